@@ -134,3 +134,11 @@ func TestTimesOfElections(t *testing.T) {
 		t.Errorf("a voter campaigns too early:\n%s", all)
 	}
 }
+
+// The controller repeats its search for partitions without a leader. Only the log shows this, because
+// the controller also searches directly after each change that may permit an election.
+func TestElectionIntervalHasAnEffect(t *testing.T) {
+	b := startBroker(t, "unclean.leader.election.interval.ms=10")
+	ask[*kmsg.IncrementalAlterConfigsResponse](b, loggerChange(kmsg.IncrementalAlterConfigOpSet, "root", "DEBUG"))
+	b.process.awaitOutput("elect-leaders")
+}

@@ -12,12 +12,6 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
-// untested maps configuration keys that have an effect but no test to the reason why there is none.
-var untested = map[string]string{
-	"unclean.leader.election.interval.ms":                 "the controller elects a leader directly after each change that permits it, so the periodic search finds nothing",
-	"sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms": "it limits the delay after a failed refresh; a test needs a short refresh.ms to see a refresh, and that limits the delay too",
-}
-
 // withoutEffects are files that name configuration keys but do not test their effects.
 var withoutEffects = []string{"properties_shown_test.go", "dynamic_configs.go", "beyond.go"}
 
@@ -67,19 +61,14 @@ func sameValue(d *configs.Def) []string {
 	return names
 }
 
-// Every configuration key that gregor implements is set in a test of a whole node. The exceptions are
-// listed in untested.
+// Every configuration key that gregor implements is set in a test of a whole node.
 func TestEveryKeyIsShown(t *testing.T) {
 	shown := namesIn(t, ".", "../../tests/clients", "../../tests/twin", "../../tests/crash", "../../tests/chaos", "../../tests/interop", "../../tests/node", "../../tests/certs")
 	for _, kind := range []configs.Kind{configs.Broker, configs.Topic, configs.Group} {
 		for _, d := range configs.All(kind) {
 			isShown := slices.ContainsFunc(sameValue(d), func(name string) bool { return shown[name] })
-			_, excused := untested[d.Name]
-			if d.Acts && !isShown && !excused {
-				t.Errorf("%s: show its effect on a node, or say in `untested` why not", d.Name)
-			}
-			if excused && (isShown || !d.Acts) {
-				t.Errorf("%s is shown, or has no effect: remove it from `untested`", d.Name)
+			if d.Acts && !isShown {
+				t.Errorf("%s: show its effect in a test of a whole node", d.Name)
 			}
 		}
 	}

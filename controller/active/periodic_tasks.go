@@ -47,6 +47,7 @@ func ignore(kmsg.Response, error) {}
 
 // periodicTask is a decision that the active controller repeats without a request.
 type periodicTask struct {
+	name   string
 	every  int64 // interval in ms; 0 = no interval, so each run is scheduled separately
 	decide func(*decide.Env) (d decide.Decision, more bool)
 	due    int64 // time of the next run in ms; if no run is scheduled, the constant `never`
@@ -59,10 +60,10 @@ type periodicTasks struct{ balance, elect, expireTokens periodicTask }
 // partitions without a leader runs at once, because the previous controller may have failed
 // before it elected all leaders.
 func (c *core) scheduleTasks(now int64) {
-	c.tasks.balance = periodicTask{every: c.o.BalanceInterval.Milliseconds(), decide: decide.BalanceLeaders}
+	c.tasks.balance = periodicTask{name: "balance-leaders", every: c.o.BalanceInterval.Milliseconds(), decide: decide.BalanceLeaders}
 	c.tasks.balance.schedule(now)
-	c.tasks.elect = periodicTask{every: c.o.ElectionInterval.Milliseconds(), decide: decide.ElectLeaderless, due: now}
-	c.tasks.expireTokens = periodicTask{every: c.o.TokenCheckInterval.Milliseconds(), decide: decide.RemoveExpiredTokens}
+	c.tasks.elect = periodicTask{name: "elect-leaders", every: c.o.ElectionInterval.Milliseconds(), decide: decide.ElectLeaderless, due: now}
+	c.tasks.expireTokens = periodicTask{name: "expire-tokens", every: c.o.TokenCheckInterval.Milliseconds(), decide: decide.RemoveExpiredTokens}
 	c.tasks.expireTokens.schedule(now)
 }
 
@@ -84,6 +85,7 @@ func (c *core) runTasks(now int64) (next int64) {
 		more := false
 		c.request(func(e *decide.Env) (d decide.Decision, _ error) {
 			d, more = x.decide(e)
+			c.log.Debug("Ran a periodic task", zap.String("task", x.name), zap.Int("records", len(d.Records)))
 			return d, nil
 		}, ignore, now)
 		if x.schedule(now); more {

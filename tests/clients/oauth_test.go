@@ -154,3 +154,31 @@ func TestNodeGetsAccessTokens(t *testing.T) {
 	controller := startAt(t, node.Place{ID: 100, Roles: "controller"}, settings)
 	startAt(t, node.Place{ID: 1, Roles: "broker", Controller: controller}, settings) // it starts only if the controller accepts its login
 }
+
+// After a failed refresh of the keys, a node waits for the largest backoff that is configured. The default
+// would be 10 s.
+func TestLargestBackoffForKeys(t *testing.T) {
+	t.Parallel()
+	p := newProvider(t)
+	const prefix = "listener.name.plaintext.oauthbearer."
+	startAt(t, node.Place{Format: loginUsers}, withLogins(map[string]string{
+		"sasl.enabled.mechanisms":                     "SCRAM-SHA-512,OAUTHBEARER",
+		prefix + "sasl.jaas.config":                   tokenModule + p.trust(t) + ";",
+		prefix + "sasl.server.callback.handler.class": "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
+		prefix + "sasl.oauthbearer.jwks.endpoint.url": p.URL,
+		"sasl.oauthbearer.expected.issuer":            "https://id.example",
+		"sasl.oauthbearer.expected.audience":          "kafka",
+
+		"sasl.oauthbearer.jwks.endpoint.refresh.ms":           "10500",
+		"sasl.oauthbearer.jwks.endpoint.retry.backoff.ms":     "3600000",
+		"sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms": "10400",
+	}))
+	select {
+	case pause := <-p.retry:
+		if pause < 10400*time.Millisecond {
+			t.Errorf("the node asks for the keys again after %v", pause)
+		}
+	case <-testContext(t).Done():
+		t.Error("the node never refreshes the keys")
+	}
+}
