@@ -33,6 +33,7 @@ type Config struct {
 	ConsumerDowngrade          bool
 
 	ShareMaxSize            int32 // group.share.max.size
+	ShareRackAware          bool  // group.share.assignors is "rack"
 	ShareSessionTimeout     int32 // group.share.session.timeout.ms
 	ShareHeartbeatInterval  int32 // group.share.heartbeat.interval.ms
 	ShareAssignmentInterval int32 // group.share.assignment.interval.ms; −1: the interval depends on the size of the group
@@ -104,5 +105,5 @@ func (c *Config) shareGroups(settings func(string) modern.Settings) share.Config
 		}
 		settings = func(string) modern.Settings { return own }
 	}
-	return share.Config{MaxSize: int(c.ShareMaxSize), RebalanceInterval: c.RebalanceInterval, Settings: settings}
+	return share.Config{MaxSize: int(c.ShareMaxSize), RackAware: c.ShareRackAware, RebalanceInterval: c.RebalanceInterval, Settings: settings}
 }

@@ -93,6 +93,7 @@ func consumerConfig(c *groupcoord.Config, v *configs.Values) {
 	c.ConsumerDowngrade = policy == "DOWNGRADE" || policy == "BIDIRECTIONAL"
 	c.ConsumerAssignors = assignors(v.List("group.consumer.assignors"))
 	c.ShareMaxSize = v.Int("group.share.max.size")
+	c.ShareRackAware = slices.Contains(v.List("group.share.assignors"), "rack")
 }
 
 // assignors returns the short names of the configured assignors.

@@ -48,6 +48,7 @@ var others = map[string]string{
 	"offsets.topic.segment.bytes":                  "1048576",
 
 	"group.share.assignment.interval.ms":     "1234",
+	"group.share.assignors":                  "rack",
 	"group.share.heartbeat.interval.ms":      "6000",
 	"group.share.max.assignment.interval.ms": "1500",
 	"group.share.max.heartbeat.interval.ms":  "6000",

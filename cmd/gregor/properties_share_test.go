@@ -225,3 +225,29 @@ func TestSnapshotsOfShareStates(t *testing.T) {
 		t.Errorf("the second write is %v, %v", written, err)
 	}
 }
+
+// With the assignor "rack", a member loses its partition when a member in the broker's rack joins. With
+// the assignor "simple", both members would have the partition.
+func TestShareAssignorRack(t *testing.T) {
+	b := startBroker(t, "group.share.assignors=rack", "broker.rack=a", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
+		"group.share.assignment.interval.ms=0")
+	if err := b.create("t", 1, 1); err != nil {
+		t.Fatal(err)
+	}
+	b.joinShareGroup(shareMember)
+	join := func(member string, rack *string) (topics int) {
+		req := kmsg.NewPtrShareGroupHeartbeatRequest()
+		req.GroupID, req.MemberID, req.RackID, req.SubscribedTopicNames = "g", member, rack, []string{"t"}
+		resp := ask[*kmsg.ShareGroupHeartbeatResponse](b, req)
+		if resp.Assignment == nil {
+			t.Fatalf("no assignment: %v", kerr.ErrorForCode(resp.ErrorCode))
+		}
+		return len(resp.Assignment.TopicPartitions)
+	}
+	if local, remote := join("AAAAAAAAAAAAAAAAAAAAAw", new("a")), join(shareMember, nil); local != 1 || remote != 0 {
+		t.Errorf("the member in the rack has %d topics and the other member %d, want 1 and 0", local, remote)
+	}
+	if join(shareMember, new("a")) != 1 {
+		t.Error("a member that moved into the rack has no partition")
+	}
+}

@@ -6,12 +6,12 @@
 //	uniform  divides all topics together, as evenly as the subscriptions allow, and moves
 //	         few partitions
 //	simple   is for share groups, whose members may share partitions
+//	rack     is like simple, but assigns partitions to members in the partition's rack
 //
 // # Invariants
 //
 //   - Every partition of a subscribed topic has exactly one owner, and this owner subscribes
-//     to the topic. An exception is the assignor "simple": it may give a partition several
-//     owners.
+//     to the topic. The assignors of share groups may give a partition several owners.
 //   - The load of a member is its number of partitions. The assignor "uniform" finds an assignment
 //     with the smallest possible sum of squared loads, unless the search exceeds maxSteps.
 //   - If all subscriptions are equal, the assignor "uniform" moves no partition without need,
@@ -23,7 +23,7 @@
 //     slice, so that comparing is cheap.
 //
 // In Kafka 4.3.1 the assignors receive the racks of replicas, but do not use them. In this package
-// only the assignor "uniform" uses the racks. The assignor "range" ignores them, because the ranges
+// the assignors "uniform" and "rack" use them. The assignor "range" ignores them, because the ranges
 // already determine which member receives a partition. It returns the same assignments as Kafka. The
 // assignor "uniform" may return other assignments than Kafka: package assignortest defines the allowed
 // differences, and checks them for many groups.

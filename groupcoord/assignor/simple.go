@@ -14,6 +14,11 @@ import (
 // subscriptions differ, each topic is divided separately. Every partition gets at least one member.
 // Partitions move only if the members would otherwise have different loads.
 func Simple(members []Member, assignable func(ids.TopicID) []int32) []Assignment {
+	return packAll(members, divide(members, assignable))
+}
+
+// divide returns the partitions of each member.
+func divide(members []Member, assignable func(ids.TopicID) []int32) [][]ids.TopicIDPartition {
 	own := make([][]ids.TopicIDPartition, len(members))
 	for _, p := range pools(members, assignable) {
 		p.keepOwned(members)
@@ -22,6 +27,11 @@ func Simple(members []Member, assignable func(ids.TopicID) []int32) []Assignment
 			own[m] = append(own[m], p.own[i]...)
 		}
 	}
+	return own
+}
+
+// packAll converts the partitions of each member to an Assignment. It reuses unchanged assignments.
+func packAll(members []Member, own [][]ids.TopicIDPartition) []Assignment {
 	out := make([]Assignment, len(members))
 	for i := range members {
 		if out[i] = pack(own[i]); out[i].Equal(members[i].Owned) {

@@ -29,7 +29,7 @@ func (u *Subscriptions) Hash(names *Set, img Image) int64 {
 			if !exists {
 				continue
 			}
-			h = hashTopic(t, img)
+			h = u.hashTopic(t, img)
 			u.hashes[name] = h
 		}
 		buf = binary.LittleEndian.AppendUint64(buf, uint64(h))
@@ -40,8 +40,11 @@ func (u *Subscriptions) Hash(names *Set, img Image) int64 {
 	return int64(xxh3.Hash(buf))
 }
 
-func hashTopic(t Topic, img Image) int64 {
+func (u *Subscriptions) hashTopic(t Topic, img Image) int64 {
 	buf := []byte{0}
+	if u.HashRackOrder {
+		buf[0] = 1 // groups get a new assignment when the setting changes
+	}
 	buf = binary.LittleEndian.AppendUint64(buf, binary.BigEndian.Uint64(t.ID[:8]))
 	buf = binary.LittleEndian.AppendUint64(buf, binary.BigEndian.Uint64(t.ID[8:]))
 	buf = appendChars(buf, t.Name)
@@ -49,7 +52,9 @@ func hashTopic(t Topic, img Image) int64 {
 	for p := range t.Partitions {
 		buf = binary.LittleEndian.AppendUint32(buf, uint32(p))
 		racks := slices.Clone(img.Racks(t.Name, p))
-		slices.Sort(racks)
+		if !u.HashRackOrder {
+			slices.Sort(racks)
+		}
 		for _, r := range racks {
 			buf = binary.LittleEndian.AppendUint32(buf, uint32(len(utf16.Encode([]rune(r)))))
 			buf = appendChars(buf, r)

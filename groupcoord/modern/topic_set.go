@@ -31,6 +31,10 @@ func (s *Set) Has(name string) bool {
 // Subscriptions holds the sets of topic names that the groups of a shard use, and the hashes
 // of their topics.
 type Subscriptions struct {
+	// HashRackOrder makes the hash of a topic change when a preferred leader moves to another rack. Such
+	// a hash differs from Kafka's. Set it before the first call of Hash.
+	HashRackOrder bool
+
 	sets   map[string]*Set
 	hashes map[string]int64 // of topics, until the topics change
 }

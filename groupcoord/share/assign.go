@@ -35,8 +35,8 @@ type goal struct {
 
 // advance begins a new group epoch if necessary, and computes a new target assignment if necessary.
 // The parameter `d` is the member that the decision changes, or nil. The result is the goal of this
-// member. The parameter `subscribed` is true if the subscription of `d` has changed. The caller must
-// call initializeStates afterwards.
+// member. The parameter `subscribed` is true if the subscription or the rack of `d` has changed. The
+// caller must call initializeStates afterwards.
 func (c *change) advance(d *draft, subscribed bool) goal {
 	g := c.g
 	names := g.subscribedTopics(d, nil)
@@ -107,10 +107,7 @@ func (c *change) existing(names *modern.Set) []modern.Topic {
 // target assignment of d.
 func (c *change) assign(d *draft, epoch int32) assignor.Assignment {
 	members, mine := c.assignees(d)
-	assigned := assignor.Simple(members, func(id ids.TopicID) []int32 {
-		t, _ := c.ctx.Image.TopicByID(id)
-		return c.g.states.assignable(t)
-	})
+	assigned := c.runAssignor(members)
 	changed := 0
 	for i := range members {
 		if old, known := c.g.targets[members[i].ID]; !known || !old.Equal(assigned[i]) {
@@ -127,11 +124,33 @@ func (c *change) assign(d *draft, epoch int32) assignor.Assignment {
 	return assigned[mine]
 }
 
+// runAssignor calls the assignor that group.share.assignors names.
+func (c *change) runAssignor(members []assignor.Member) []assignor.Assignment {
+	assignable := func(id ids.TopicID) []int32 {
+		t, _ := c.ctx.Image.TopicByID(id)
+		return c.g.states.assignable(t)
+	}
+	if c.gs.cfg.RackAware {
+		return assignor.RackAware(members, assignable, c.preferredRack)
+	}
+	return assignor.Simple(members, assignable)
+}
+
+// preferredRack returns the first rack among a partition's replicas, or "". If all brokers have racks,
+// this is the rack of the preferred leader. Share groups read only from leaders.
+func (c *change) preferredRack(id ids.TopicID, partition int32) string {
+	t, _ := c.ctx.Image.TopicByID(id)
+	if racks := c.ctx.Image.Racks(t.Name, partition); len(racks) > 0 {
+		return racks[0]
+	}
+	return ""
+}
+
 // assignees returns the members that partitions are assigned to, ordered by id, and the index of d in
 // this list.
 func (c *change) assignees(d *draft) (members []assignor.Member, mine int) {
 	known := map[*modern.Set][]ids.TopicID{}
-	add := func(id string, names *modern.Set) {
+	add := func(id string, names *modern.Set, rack *string) {
 		if _, ok := known[names]; !ok {
 			list := []ids.TopicID{}
 			for _, t := range c.existing(names) {
@@ -139,17 +158,17 @@ func (c *change) assignees(d *draft) (members []assignor.Member, mine int) {
 			}
 			known[names] = list
 		}
-		members = append(members, assignor.Member{ID: id, Topics: known[names], Owned: c.g.targets[id]})
+		members = append(members, assignor.Member{ID: id, Topics: known[names], Owned: c.g.targets[id], Rack: rack})
 	}
 	for _, m := range c.g.list {
 		if d == nil || m != d.old {
-			add(m.ID, m.Topics)
+			add(m.ID, m.Topics, m.Rack)
 		}
 	}
 	if d == nil {
 		return members, 0
 	}
-	add(d.ID, d.Topics)
+	add(d.ID, d.Topics, d.Rack)
 	slices.SortFunc(members, func(a, b assignor.Member) int { return strings.Compare(a.ID, b.ID) })
 	return members, slices.IndexFunc(members, func(m assignor.Member) bool { return m.ID == d.ID })
 }

@@ -7,13 +7,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// assignorName is the name of the only assignor of share groups.
-const assignorName = "simple"
+func (c *Config) assignorName() string {
+	if c.RackAware {
+		return "rack"
+	}
+	return "simple"
+}
 
 // Describe returns the group's entry for ShareGroupDescribe.
 func (g *Group) Describe(img modern.Image) kmsg.ShareGroupDescribeResponseGroup {
 	r := kmsg.NewShareGroupDescribeResponseGroup()
-	r.GroupID, r.GroupState, r.GroupEpoch, r.AssignmentEpoch, r.Assignor = g.ID, g.State(), g.epoch, g.assignmentEpoch, assignorName
+	r.GroupID, r.GroupState, r.GroupEpoch, r.AssignmentEpoch, r.Assignor = g.ID, g.State(), g.epoch, g.assignmentEpoch, g.groups.cfg.assignorName()
 	r.Members = make([]kmsg.ShareGroupDescribeResponseGroupMember, len(g.list))
 	for i, m := range g.list {
 		r.Members[i] = m.describe(img)

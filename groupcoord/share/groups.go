@@ -12,7 +12,8 @@ import (
 
 // Config is the broker's configuration of share groups.
 type Config struct {
-	MaxSize int // largest number of members in a group (group.share.max.size)
+	MaxSize   int  // largest number of members in a group (group.share.max.size)
+	RackAware bool // the assignor is "rack", not "simple" (group.share.assignors)
 	// RebalanceInterval is the heartbeat interval, in ms, of members that wait for a new assignment. If it
 	// is 0, these members use the normal heartbeat interval of the group.
 	RebalanceInterval int32
@@ -68,7 +69,9 @@ type Groups struct {
 
 // New returns an empty Groups.
 func New(cfg Config) *Groups {
-	return &Groups{cfg: cfg, byID: map[string]*Group{}, subscriptions: modern.NewSubscriptions(), settingsVersion: 1}
+	subscriptions := modern.NewSubscriptions()
+	subscriptions.HashRackOrder = cfg.RackAware
+	return &Groups{cfg: cfg, byID: map[string]*Group{}, subscriptions: subscriptions, settingsVersion: 1}
 }
 
 // Get returns the group with this id, or nil.

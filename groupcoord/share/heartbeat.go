@@ -156,7 +156,8 @@ func (c *change) heartbeat(d *draft, r *kmsg.ShareGroupHeartbeatRequest) Reply {
 		c.log("member %s subscribes to other topics", d.ID)
 	}
 	before := d.Assigned
-	to := c.advance(d, subscribed)
+	movedRack := c.gs.cfg.RackAware && d.old != nil && !sameText(d.old.Rack, d.Rack)
+	to := c.advance(d, subscribed || movedRack)
 	c.reconcile(d, to)
 	c.initializeStates(to)
 	out := Reply{Epoch: d.Epoch, Interval: c.g.interval(to.groupEpoch)}

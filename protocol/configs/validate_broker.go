@@ -125,8 +125,8 @@ func (p *problems) groups() {
 	p.require(len(v.List("group.share.assignors")) == 1, "group.share.assignors must contain exactly one assignor, but found %d",
 		len(v.List("group.share.assignors")))
 	for _, name := range v.List("group.share.assignors") {
-		p.require(name == "simple" || name == "org.apache.kafka.coordinator.group.assignor.SimpleAssignor",
-			"group.share.assignors: there is no assignor %s; name simple, or its class in Kafka (classes of your own do not run in gregor)", name)
+		p.require(name == "simple" || name == "rack" || name == "org.apache.kafka.coordinator.group.assignor.SimpleAssignor",
+			"group.share.assignors: there is no assignor %s; name simple or rack (classes of your own do not run in gregor)", name)
 	}
 	for _, name := range v.List("group.consumer.assignors") {
 		_, known := ConsumerAssignor(name)
