@@ -197,6 +197,9 @@ func (p *Partition) Acknowledge(member string, acks []window.Ack, done func(erro
 	if err == nil {
 		changes, err = p.window.Acknowledge(member, acks, &s, p.service.Clock())
 	}
+	if err == nil {
+		p.service.countAcknowledged(acks)
+	}
 	if len(changes) > 0 {
 		p.store(changes, func(err error) {
 			p.stored(changes, err == nil)

@@ -2,6 +2,7 @@ package sharegroup
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
@@ -37,6 +38,7 @@ type Settings struct {
 // Service has the share groups of this broker.
 type Service struct {
 	Options
+	acknowledged [window.Renew + 1]atomic.Int64 // records, by the type of their acknowledgement
 
 	mu         sync.Mutex // guards the fields below and all sessions; must not be locked while a Partition is locked
 	groups     map[string]*group

@@ -1,6 +1,9 @@
 package sharegroup
 
-import "github.com/gregorbroker/gregor/protocol/ids"
+import (
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/sharegroup/window"
+)
 
 // StatsTag is a private tagged field (KIP-482). If a DescribeShareGroupOffsets request contains this
 // field, with any value, the response contains it too. Its value in the response is []Stats as JSON,
@@ -54,4 +57,27 @@ func (p *Partition) stats() (Stats, bool) {
 		x.OldestLockMs = max(0, p.service.Clock()-(c.Expires-lockMs))
 	}
 	return x, true
+}
+
+// Acknowledged returns the number of records that were acknowledged with one type, such as
+// window.Accept, since the start of the broker. A repeated acknowledgement is counted again.
+func (s *Service) Acknowledged(kind int8) int64 { return s.acknowledged[kind].Load() }
+
+// countAcknowledged counts the records of valid acknowledgements.
+func (s *Service) countAcknowledged(acks []window.Ack) {
+	var records [len(s.acknowledged)]int64
+	for _, a := range acks {
+		perType := int64(1)
+		if len(a.Types) == 1 {
+			perType = int64(a.Last-a.First) + 1
+		}
+		for _, kind := range a.Types {
+			records[kind] += perType
+		}
+	}
+	for kind, n := range records {
+		if n > 0 {
+			s.acknowledged[kind].Add(n)
+		}
+	}
 }

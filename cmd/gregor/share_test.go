@@ -51,7 +51,9 @@ func TestShareCommandAndMetrics(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	(&shareReader{b: b, topic: b.joinShareGroup(shareMember), one: true}).fetch()
+	reader := &shareReader{b: b, topic: b.joinShareGroup(shareMember), one: true}
+	reader.fetch()
+	reader.fetch(kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{AcknowledgeTypes: []int8{1}}) // accepts the first record
 
 	ends := func(args ...string) string {
 		p := gregor(t, nil, append(args, "-b", b.address)...)
@@ -72,6 +74,8 @@ func TestShareCommandAndMetrics(t *testing.T) {
 	}
 	_, text := b.process.ask("/metrics")
 	for _, want := range []string{
+		`kafka_server_sharegroupmetrics_recordacknowledgements_total{ack_type="Accept"} 1`,
+		`kafka_server_sharegroupmetrics_recordacknowledgements_total{ack_type="Reject"} 0`,
 		`gregor_sharegroup_acquired{partition="0",sharegroup="g",topic="t"} 1`,
 		`gregor_sharegroup_redeliveries_total{partition="0",sharegroup="g",topic="t"} 0`,
 		`gregor_sharegroup_oldest_unacknowledged_seconds{partition="0",sharegroup="g",topic="t"} `,

@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
 // ShareGroups returns the metrics of the share partitions that this broker serves. It calls name() to
@@ -33,6 +34,16 @@ func ShareGroups(each func(func(sharegroup.Stats)), name func(ids.TopicID) (stri
 				p.Own("gregor_sharegroup_oldest_unacknowledged_seconds", "Age of the oldest record that a share group has not finished.", float64(ms)/1000, labels...)
 			}
 		})
+	}
+}
+
+// ShareAcknowledgements returns Kafka's counters of the records that share groups have acknowledged.
+func ShareAcknowledgements(records func(kind int8) int64) Source {
+	names := map[int8]string{window.Accept: "Accept", window.Release: "Release", window.Reject: "Reject", window.Renew: "Renew"}
+	return func(p *Page) {
+		for kind, name := range names {
+			p.Counter("kafka.server", "ShareGroupMetrics", "RecordAcknowledgementsPerSec", float64(records(kind)), Label{"ack_type", name})
+		}
 	}
 }
 
