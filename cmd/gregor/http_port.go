@@ -113,7 +113,8 @@ func (r *running) sources(node *config.Node) []monitor.Source {
 		list = append(list, monitor.ClientMetrics(r.broker.telemetry.Each), monitor.LostClientMetrics(r.broker.clientMetrics), monitor.Replicas(r.broker.replicas), monitor.Groups(r.broker.groups.Stats),
 			monitor.Lag(r.broker.groups.EachGroup, ends.find), monitor.ShareLag(r.broker.shares.Each, r.broker.topicName, ends.find),
 			monitor.ShareGroups(r.broker.readers.Each, r.broker.topicName, r.broker.recordAge),
-			monitor.ShareAcknowledgements(r.broker.readers.Acknowledged))
+			monitor.ShareAcknowledgements(r.broker.readers.Acknowledged),
+			monitor.KernelTLS(r.broker.server.Counters().KernelTLS.Load))
 	}
 	return list
 }

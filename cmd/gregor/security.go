@@ -55,6 +55,7 @@ func (c *certificates) securityOf(protocol string, o tlsconfig.Options) (*conn.S
 	}
 	c.listeners = append(c.listeners, l)
 	s.ServerTLS, s.ClientTLS = l.Server, l.Client
+	s.KernelTLS = c.values.Bool("gregor.ssl.kernel.enable")
 	if !o.SASL { // with SASL, the client is identified by its login, not by its certificate
 		s.Identify = l.Identify
 	}

@@ -17,6 +17,8 @@ var ownKeys = []row{
 		"Topic to which this node also sends the lines of gregor.audit.log.file; none if it is unset."},
 	{"gregor.require.authentication", Boolean, "false", nil, Low, ReadOnly, acts | internal,
 		"If true, the node does not start with a listener that other machines can reach without a login or a client certificate."},
+	{"gregor.ssl.kernel.enable", Boolean, "false", nil, Low, ReadOnly, acts | internal,
+		"If true, Linux encrypts the records for consumers and followers with TLS 1.3 (kernel TLS), so that they are sent without a copy."},
 	{"gregor.audit.log.failure", String, "refuse", oneOf("refuse", "count"), Low, ReadOnly, acts | internal,
 		"What happens to a change that cannot be written to the audit log: refuse it, or make it and count the missing line."},
 	{"gregor.client.metrics.otlp.url", String, null, webAddress{}, Low, ReadOnly, acts | internal,

@@ -92,7 +92,7 @@ type RegionFile interface {
 }
 
 // Region is a part of a file that a reply contains. On Linux it is sent with sendfile if
-// the connection is not encrypted; otherwise it is copied.
+// the connection is not encrypted, or if the kernel encrypts it. Otherwise it is copied.
 type Region struct {
 	At      int // number of bytes of the reply's head that are sent before the region
 	File    RegionFile

@@ -19,6 +19,8 @@ import (
 type Security struct {
 	// ServerTLS returns the configuration for an accepted connection; nil = no TLS.
 	ServerTLS func() *tls.Config
+	// KernelTLS lets the kernel encrypt the replies on connections that fetch many records.
+	KernelTLS bool
 	// Identify returns the principal for the first certificate of a client. The field Identify is nil if
 	// certificates do not identify clients, as with SASL_SSL.
 	Identify func(*x509.Certificate) (principal.Principal, error)

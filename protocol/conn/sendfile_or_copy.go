@@ -13,13 +13,24 @@ const (
 // region adds r to the reply. A large region is written with sendfile, and a small region is copied to
 // o.store.
 func (o *output) region(c *Conn, r Region) error {
-	if r.Len > copyBelow && c.raw != nil && c.tls == nil {
-		if err := o.send(c, true); err != nil {
-			return err
-		}
-		c.srv.counters.BytesOut.Add(int64(r.Len))
-		return o.raw.sendFile(c, r)
+	if r.Len <= copyBelow || c.raw == nil {
+		return o.copyRegion(c, r)
 	}
+	if err := o.tryKernelTLS(c); err != nil {
+		return err
+	}
+	if c.encryptsInProcess() {
+		return o.copyRegion(c, r)
+	}
+	if err := o.send(c, true); err != nil {
+		return err
+	}
+	c.srv.counters.BytesOut.Add(int64(r.Len))
+	return o.raw.sendFile(c, r)
+}
+
+// copyRegion reads r into o.store, and writes o.store whenever the copies reach copyPiece bytes.
+func (o *output) copyRegion(c *Conn, r Region) error {
 	for off := 0; off < r.Len; {
 		n := min(r.Len-off, copyPiece)
 		b := takeBlock(n)
@@ -30,7 +41,8 @@ func (o *output) region(c *Conn, r Region) error {
 		o.store = append(o.store, b.mem)
 		off += n
 		if o.copied += n; o.copied >= copyPiece {
-			if err := o.send(c, true); err != nil {
+			// The reply may end here, so the kernel must not wait for more bytes.
+			if err := o.send(c, false); err != nil {
 				return err
 			}
 		}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/protocol/ktls"
 )
 
 // ErrServerClosed is the error that Serve returns after Shutdown or Close.
@@ -53,6 +55,8 @@ func (o Options) withDefaults() Options {
 // present number of connections.
 type Counters struct {
 	Open, Accepted, Refused, FailedHandshakes, Panics, Requests, BytesIn, BytesOut atomic.Int64
+
+	KernelTLS atomic.Int64 // connections whose encryption the kernel has taken over
 }
 
 // Server accepts and serves the connections of any number of listeners.
@@ -67,6 +71,8 @@ type Server struct {
 	ctx        context.Context // Close cancels it, which also ends every wait for the memory budget
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup // goroutines of accept, serve and closeIdle
+
+	warnedOfKernelTLS atomic.Bool
 
 	unsupported  unsupportedLog
 	maxSlow      int // see Options
@@ -207,7 +213,11 @@ func (s *Server) startConn(ln *listener, nc net.Conn) {
 	c := &Conn{srv: s, number: uint32(s.counters.Accepted.Load()), ln: ln, nc: nc, raw: rawOf(nc)}
 	if cfg := ln.options.Security.ServerTLS; cfg != nil {
 		c.transport = &tlsTransport{Conn: nc, act: &c.act}
-		c.tls = tls.Server(c.transport, cfg())
+		config := cfg()
+		if ln.options.Security.KernelTLS && c.raw != nil {
+			config, c.transport.tracker = ktls.Track(config)
+		}
+		c.tls = tls.Server(c.transport, config)
 		c.nc = c.tls
 	}
 	if ln.options.Security.Sasl != nil {

@@ -3,6 +3,9 @@ package conn
 import (
 	"net"
 	"sync"
+	"sync/atomic"
+
+	"github.com/gregorbroker/gregor/protocol/ktls"
 )
 
 // recordSize is the largest content of a TLS record, in bytes.
@@ -20,12 +23,22 @@ type tlsTransport struct {
 	// held contains the records that are not written yet; nil = none.
 	held    *block
 	holding bool
+	// tracker is nil unless the kernel may still take over the encryption. Only the goroutine that writes
+	// replies changes this field, so it may read it without the lock.
+	tracker  *ktls.Tracker
+	inKernel atomic.Bool // the kernel encrypts; may be read without the lock
 }
 
 // Write writes encrypted records. If older records are still in memory, it writes them first.
 func (t *tlsTransport) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.inKernel.Load() {
+		return 0, t.refuseRecord()
+	}
+	if t.tracker != nil {
+		t.tracker.Count(p)
+	}
 	if t.holding {
 		t.held = t.held.replace(append(t.held.mem, p...))
 		return len(p), nil
@@ -125,9 +138,7 @@ func (o *output) tryEncrypted(c *Conn) (all bool, err error) {
 	if !c.transport.hold() {
 		return false, nil
 	}
-	for _, b := range o.store {
-		c.srv.counters.BytesOut.Add(int64(len(b)))
-	}
+	o.countBytes(c)
 	failed := o.encrypt(c)
 	all, err = c.transport.release(c)
 	o.reset()

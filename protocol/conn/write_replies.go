@@ -175,7 +175,7 @@ func (o *output) gather(c *Conn, batch []*Call) error {
 // tryWrite writes as much of o.store as the socket accepts without blocking, and reports whether
 // everything was written. The rest remains in o.store.
 func (o *output) tryWrite(c *Conn) (all bool, err error) {
-	if c.tls != nil {
+	if c.encryptsInProcess() {
 		return o.tryEncrypted(c)
 	}
 	n, err := o.raw.try(c, o.store)
@@ -206,13 +206,9 @@ func skip(bufs [][]byte, n int) [][]byte {
 // send writes the pieces in o.store. If `more` is true, other parts of the reply follow, and the
 // kernel may delay an incomplete packet.
 func (o *output) send(c *Conn, more bool) (err error) {
-	n := 0
-	for _, b := range o.store {
-		n += len(b)
-	}
-	c.srv.counters.BytesOut.Add(int64(n))
+	n := o.countBytes(c)
 	switch {
-	case c.tls != nil:
+	case c.encryptsInProcess():
 		if err = c.transport.flush(); err == nil && n > 0 {
 			err = o.encrypt(c)
 		}
@@ -227,6 +223,15 @@ func (o *output) send(c *Conn, more bool) (err error) {
 	}
 	o.reset()
 	return err
+}
+
+// countBytes adds the size of o.store to the counter of sent bytes, and returns this size.
+func (o *output) countBytes(c *Conn) (n int) {
+	for _, b := range o.store {
+		n += len(b)
+	}
+	c.srv.counters.BytesOut.Add(int64(n))
+	return n
 }
 
 // reset releases the copies of regions and empties o.store.

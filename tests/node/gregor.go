@@ -31,7 +31,13 @@ func Gregor(path string) Software {
 
 // Build compiles cmd/gregor once per process and returns the path of the binary,
 // which is below .cache. Clean removes it.
-func Build() (string, error) { return build() }
+// If the variable GREGOR_TEST_BINARY is set, Build returns its value; this is for machines without Go.
+func Build() (string, error) {
+	if path := os.Getenv("GREGOR_TEST_BINARY"); path != "" {
+		return path, nil
+	}
+	return build()
+}
 
 var build = sync.OnceValues(func() (string, error) {
 	root, err := Root()

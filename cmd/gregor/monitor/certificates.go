@@ -1,6 +1,10 @@
 package monitor
 
-import "time"
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
 
 // Certificate is the state of a listener's certificate.
 type Certificate struct {
@@ -20,5 +24,12 @@ func Certificates(states func() []Certificate, failed func() int64) Source {
 				p.Own("gregor_tls_certificate_expiry_timestamp_seconds", "Time at which the certificate of a listener expires.", float64(c.Expires.Unix()), listener)
 			}
 		}
+	}
+}
+
+// KernelTLS returns the metric that shows whether gregor.ssl.kernel.enable has an effect.
+func KernelTLS(connections func() int64) Source {
+	return func(p *Page) {
+		p.put("gregor_tls_kernel_connections_total", "Connections whose encryption the kernel has taken over.", prometheus.CounterValue, float64(connections()), nil)
 	}
 }

@@ -26,6 +26,7 @@ import (
 var (
 	against    = flag.String("against", "gregor", "gregor or apache")
 	size       = flag.Int("mib", 1024, "MiB to produce and consume")
+	kernel     = flag.Bool("kernel", false, "set gregor.ssl.kernel.enable")
 	handshakes = flag.Int("handshakes", 2000, "TLS connections to open")
 )
 
@@ -69,6 +70,7 @@ func measure(id *certs.Identity, secure *tls.Config) {
 		name = "SSL"
 		props, err = id.Properties(dir, "PKCS12")
 		check(err)
+		props["gregor.ssl.kernel.enable"] = strconv.FormatBool(*kernel)
 		props["listener.security.protocol.map"], props["inter.broker.listener.name"] = "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", "PLAINTEXT"
 	}
 	srv, err := node.NewAt(software(), node.Place{TLS: secure}, props)
