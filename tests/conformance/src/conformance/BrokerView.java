@@ -34,9 +34,9 @@ public final class BrokerView {
         public Missing(String what) { super("needs Apache's server object: " + what); }
     }
 
-    private interface Answer { Object to(String method, Object[] args) throws Exception; }
+    interface Answer { Object to(String method, Object[] args) throws Exception; }
 
-    private static <T> T proxy(Class<T> type, String name, Answer answer) {
+    static <T> T proxy(Class<T> type, String name, Answer answer) {
         InvocationHandler h = (self, m, args) -> switch (m.getName()) {
             case "equals" -> self == args[0];
             case "hashCode" -> System.identityHashCode(self);

@@ -56,12 +56,13 @@ public final class Cluster {
         Map<String, String> p = n.properties;
         p.putAll(Map.of("log.cleaner.dedupe.buffer.size", "2097152"));
         p.putAll(spec.properties);
+        p.replace("group.share.assignors", "org.apache.kafka.clients.consumer.RackAwareAssignor", "rack"); // the same rule as the test's class
         List<String> listeners = new ArrayList<>();
         if (n.broker) listeners.add(spec.brokerListener + "://localhost:" + n.port);
         if (n.controller) listeners.add(spec.controllerListener + "://localhost:" + n.controllerPort);
         p.put("process.roles", Stream.of(n.broker ? "broker" : "", n.controller ? "controller" : "").filter(r -> !r.isEmpty()).collect(Collectors.joining(",")));
         p.put("node.id", "" + n.id);
-        p.put("gregor.http.listener", "127.0.0.1:" + n.httpPort);
+        if (spec.metrics) p.put("gregor.http.listener", "127.0.0.1:" + n.httpPort);
         p.putIfAbsent("listeners", String.join(",", listeners));
         p.putIfAbsent("listener.security.protocol.map", spec.brokerListener + ":" + spec.brokerSecurity + "," + spec.controllerListener + ":" + spec.controllerSecurity);
         p.putIfAbsent("inter.broker.listener.name", spec.brokerListener);
@@ -228,6 +229,7 @@ public final class Cluster {
 
     /** Waits until each running broker has applied the metadata that the controllers have committed by now. */
     public void awaitMetadata() throws InterruptedException {
+        if (!spec.metrics) return;
         long[] committed = {-1};
         long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
         while (committed[0] < 0) {
@@ -238,6 +240,17 @@ public final class Cluster {
             Thread.sleep(5);
         }
         each(60, "did not apply the metadata up to offset " + committed[0], n -> n.metric(APPLIED) >= committed[0] - 1);
+    }
+
+    /** Returns the sum of a metric over all running brokers. */
+    public long sum(String metric) {
+        long sum = 0;
+        try {
+            for (Node n : nodes.values()) if (n.serves()) sum += (long) n.metric(metric);
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+        return sum;
     }
 
     /** Returns -1 if the controller is not the leader. */

@@ -7,6 +7,7 @@ import java.util.TreeMap;
 public final class Spec {
     public int brokers = 1, controllers = 1, disks = 1;
     public boolean combined, standalone;
+    public boolean metrics = true;                                   // the nodes open their HTTP ports
     public String brokerListener = "EXTERNAL", controllerListener = "CONTROLLER";
     public String brokerSecurity = "PLAINTEXT", controllerSecurity = "PLAINTEXT";
     public String metadataVersion;                                   // null for the newest version of the server

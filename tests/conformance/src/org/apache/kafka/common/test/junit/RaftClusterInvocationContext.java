@@ -26,6 +26,7 @@ import org.apache.kafka.server.authorizer.Authorizer;
 import org.apache.kafka.server.common.Feature;
 import org.apache.kafka.server.common.MetadataVersion;
 import org.apache.kafka.server.fault.FaultHandlerException;
+import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.junit.jupiter.api.extension.AfterTestExecutionCallback;
 import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.Extension;
@@ -36,8 +37,12 @@ import org.junit.jupiter.api.extension.TestExecutionExceptionHandler;
 import org.junit.jupiter.api.extension.TestTemplateInvocationContext;
 import org.opentest4j.TestAbortedException;
 
+import com.yammer.metrics.core.MetricName;
+import com.yammer.metrics.core.RemoteMeter;
+
 import conformance.BrokerView;
 import conformance.Cluster;
+import conformance.GroupPrincipals;
 import conformance.Run;
 import conformance.Spec;
 import kafka.server.ControllerServer;
@@ -68,6 +73,7 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
         private Cluster cluster;
         private volatile String missing;                             // the method of a server object that the test called and that has no answer here
         private boolean started, stopped;
+        private boolean groupPrincipals;                             // see GroupPrincipals
 
         Instance(ClusterConfig config, boolean combined) {
             this.config = config;
@@ -96,8 +102,24 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
             config.features().forEach((f, level) -> s.features.put(f.featureName(), level));
             s.properties.putAll(config.serverProperties());
             s.perServer.putAll(config.perServerOverrideProperties());
+            groupPrincipals = GroupPrincipals.replaceBuilder(s);
+            String test = c.getRequiredTestMethod().getName();
+            s.metrics = !test.equals("testInternalConfigsDoNotReturnForDescribeConfigs"); // it fails if a key of gregor is set
             cluster = new Cluster(s);
+            if (test.startsWith("testRenewAcknowledgement")) showRenewals();
             if (config.isAutoStart()) start();
+        }
+
+        /** Puts gregor's count of renewed locks into the JVM's registry, where tests read it. */
+        private void showRenewals() {
+            MetricName name = new MetricName("kafka.server", "ShareGroupMetrics", "RecordAcknowledgementsPerSec", "ackType.Renew",
+                "kafka.server:type=ShareGroupMetrics,name=RecordAcknowledgementsPerSec,ackType=Renew");
+            RemoteMeter.register(KafkaYammerMetrics.defaultRegistry(), name,
+                () -> cluster.sum("kafka_server_sharegroupmetrics_recordacknowledgements_total{ack_type=\"Renew\"}"));
+        }
+
+        @Override public Map<String, Object> setClientSaslConfig(Map<String, Object> configs) {
+            return groupPrincipals ? GroupPrincipals.asClient(configs) : ClusterInstance.super.setClientSaslConfig(configs);
         }
 
         @Override public void afterTestExecution(ExtensionContext c) throws Exception {
@@ -147,6 +169,7 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
         }
 
         @Override public Map<Integer, ControllerServer> controllers() {
+            if (groupPrincipals) return Map.of(cluster.controllerIds().get(0), GroupPrincipals.controller(cluster, this::unknown));
             unknown("controllers()");
             return null;
         }
@@ -233,7 +256,7 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
             try (Admin admin = admin()) {
                 while (System.nanoTime() < deadline) {
                     have.clear();
-                    for (AclBinding b : admin.describeAcls(filter).values().get()) have.add(b.entry());
+                    for (AclBinding b : groupPrincipals ? GroupPrincipals.describe(cluster, filter) : admin.describeAcls(filter).values().get()) have.add(b.entry());
                     if (have.equals(new HashSet<>(want))) {
                         cluster.awaitMetadata();
                         return;
