@@ -78,7 +78,7 @@ func TestUpdatedReport(t *testing.T) {
 	want := "# Benchmarks\n\n| work |\n|---|\n| 2,000 rec/s: acknowledged, p50 (ms) | 9 |\n| … p99 (ms) | 9 |\n" +
 		"| 500 topics × 10 partitions with leaders (s) |  | 0.05 |  |  | ≤ 0.5 | reached |\n| … CPU (s) |  | 0.02 |  |  |  |  |\n| program | 7 |\n" +
 		"| 3 replicas: 500 topics × 10 partitions with leaders (s) |  | 0.50 |  |  | ≤ 0.5 | reached |\n" +
-		"\nMeasured alone since then:\n- replicated-topics: today\n- topics: today\n\nThe end.\n"
+		"\nMeasured again separately since then:\n- replicated-topics: today\n- topics: today\n\nThe end.\n"
 	if old != want {
 		t.Errorf("got\n%s\nwant\n%s", old, want)
 	}

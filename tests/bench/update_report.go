@@ -51,7 +51,7 @@ func endOfTable(lines []string) int {
 	return first + n
 }
 
-const madeAlone = "Measured alone since then:"
+const madeAlone = "Measured again separately since then:"
 
 // setDate adds or replaces the line with the date of a measurement that was made without the others.
 func setDate(lines []string, name, made string) []string {
