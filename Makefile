@@ -14,7 +14,7 @@ FOR_TESTS := ^(storage/vfs/|protocol/schema/|controller/raftio/simulated_replica
 
 export CGO_ENABLED = 0
 
-.PHONY: help build run test check tools interop conformance upstream chaos bench fuzz soak clean
+.PHONY: help build run test check cross tools interop conformance ktls upstream chaos bench fuzz soak clean
 
 help: ## list the targets
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
@@ -31,7 +31,7 @@ test: ## everything that needs nothing but Go
 	$(GO) vet ./...
 	$(GO) test -timeout 40m ./...
 
-check: ## formatting, vet, staticcheck, functions that nothing calls, and the other systems gregor compiles for
+check: ## formatting, vet, staticcheck, and functions that nothing calls
 	@files="$$(gofmt -l cmd protocol storage controller groupcoord sharegroup broker tests)"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
 	$(GO) vet ./...
 	$(GO) run $(STATICCHECK) ./...
@@ -39,6 +39,8 @@ check: ## formatting, vet, staticcheck, functions that nothing calls, and the ot
 	  server="$$($(GO) run $(DEADCODE) -filter gregorbroker/gregor ./cmd/gregor)" || exit 1; \
 	  dead="$$dead$$(echo "$$server" | grep -vE '$(FOR_TESTS)')"; \
 	  test -z "$$dead" || { echo "$$dead"; echo 'only tests call these functions, or nothing does: call them, or remove them'; exit 1; }
+
+cross: ## compile for macOS, Windows and Linux on ARM; run it after a change of code for one system
 	GOOS=darwin GOARCH=arm64 $(GO) build ./...
 	GOOS=windows GOARCH=amd64 $(GO) build ./...
 	GOOS=linux GOARCH=arm64 $(GO) build ./...
@@ -53,6 +55,9 @@ interop: build ## real clients and Apache Kafka, through the package registries;
 
 conformance: build ## Apache Kafka's own integration tests; ONLY=Class#method runs some, CI=1 those of .ci/run
 	$(GO) run ./tests/conformance $(if $(ONLY),-run '$(ONLY)') $(if $(CI),-ci)
+
+ktls: ## the tests of kernel TLS, in a virtual machine with a kernel that has it
+	tests/ktls/run
 
 upstream: ## what another release of Apache Kafka changes that gregor does not have yet; RELEASE=4.5.0 names it
 	$(GO) run ./tests/upstream $(RELEASE)
