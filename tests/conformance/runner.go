@@ -97,7 +97,8 @@ const givenUp = 75
 func (r *runner) runClass(class, method string) results {
 	short := shortName(class)
 	out := r.target("out", *against, short)
-	_ = os.RemoveAll(out)
+	_ = os.RemoveAll(out + ".previous")
+	_ = os.Rename(out, out+".previous") // a second attempt keeps the logs of the failure
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return results{crashed(short): failure}
 	}
