@@ -77,20 +77,18 @@ func PythonInterpreter(cache string) (string, error) {
 	})
 }
 
-// Node installs kafkajs and @confluentinc/kafka-javascript. The second package downloads a prebuilt
-// library from a release page. If this page cannot be reached, Node compiles the library on this
-// machine. If the compilation fails too, nativeErr contains the reason.
-func Node(cache string) (cs []Client, nativeErr error, err error) {
+// Node installs a client for Node.js: "kafkajs" or "confluent-javascript". The second one downloads a
+// prebuilt library from a release page. If this page cannot be reached, Node compiles the library,
+// which takes minutes.
+func Node(cache, name string) ([]Client, error) {
 	dir, err := NodeModules(cache)
+	if err == nil && name == "confluent-javascript" {
+		err = buildNative(dir)
+	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	prog := filepath.Join(dir, "roundtrip.js")
-	cs = []Client{{"kafkajs", program("node", prog, "kafkajs")}}
-	if nativeErr = buildNative(dir); nativeErr == nil {
-		cs = append(cs, Client{"confluent-javascript", program("node", prog, "confluent-javascript")})
-	}
-	return cs, nativeErr, nil
+	return []Client{{name, program("node", filepath.Join(dir, "roundtrip.js"), name)}}, nil
 }
 
 // NodeModules installs the packages of the programs for Node.js, without compiled libraries, and

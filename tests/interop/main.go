@@ -79,9 +79,11 @@ func main() {
 	}
 	s.srv = srv
 	s.all()
-	for name := range s.leftOut {
-		fmt.Printf("by_hand.txt names %s, which is not a case\n", name)
-		s.results[name] = lost
+	for name, found := range s.leftOut {
+		if !found {
+			fmt.Printf("by_hand.txt names %s, which is not a case\n", name)
+			s.results[name] = lost
+		}
 	}
 	if names := s.with(failed); len(names) > 0 {
 		s.closeServer(true)
@@ -106,7 +108,7 @@ func byHand() map[string]bool {
 	names := map[string]bool{}
 	for line := range strings.Lines(byHandList) {
 		if name := strings.TrimSpace(line); name != "" && !strings.HasPrefix(name, "#") {
-			names[name] = true
+			names[name] = false
 		}
 	}
 	return names
@@ -206,7 +208,7 @@ type suite struct {
 	ours        node.Software // the software under test
 	srv         *node.Server
 	filter      *regexp.Regexp
-	leftOut     map[string]bool   // names of the cases to leave out; a name is removed when its case is skipped
+	leftOut     map[string]bool   // names of the cases to leave out; true after the case was found
 	results     map[string]result // by the name of the case
 	skipped     int
 }
@@ -278,13 +280,18 @@ func (t *c) soon(f func()) {
 	}
 }
 
+// leavesOut reports whether this run leaves out a case, and records that the case exists.
+func (s *suite) leavesOut(name string) bool {
+	_, listed := s.leftOut[name]
+	if listed {
+		s.leftOut[name] = true
+	}
+	return listed
+}
+
 // run runs one case and prints its result. If the case failed, run also prints the log of the case.
 func (s *suite) run(name string, f func(t *c)) {
-	if s.leftOut[name] {
-		delete(s.leftOut, name)
-		return
-	}
-	if !s.filter.MatchString(name) {
+	if s.leavesOut(name) || !s.filter.MatchString(name) {
 		return
 	}
 	t, start := &c{suite: s, srv: s.srv, name: name}, time.Now()

@@ -32,14 +32,10 @@ func (s *suite) roundTrips() {
 		cs, err := clients.Python(s.cache)
 		s.programs(cs, err, "confluent-python", "aiokafka")
 	}
-	if s.wantsClient("kafkajs", "confluent-javascript") {
-		cs, native, err := clients.Node(s.cache)
-		s.programs(cs, err, "kafkajs")
-		if err == nil {
-			err = native
-		}
-		if err != nil {
-			s.programs(nil, err, "confluent-javascript")
+	for _, name := range []string{"kafkajs", "confluent-javascript"} {
+		if !s.leavesOut("client/"+name) && s.wantsClient(name) {
+			cs, err := clients.Node(s.cache, name)
+			s.programs(cs, err, name)
 		}
 	}
 }
