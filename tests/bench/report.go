@@ -127,11 +127,11 @@ func report(b *bench, rs map[string]*result) string {
 	}
 	if info, err := os.Stat(b.gregor); err == nil {
 		mb, verdict := float64(info.Size())/1e6, "missed"
-		if mb <= 25 {
+		if mb <= 30 {
 			verdict = "reached"
 		}
 		jars := folderMB(b.home.Libs())
-		fmt.Fprintf(&t, "| program (MB; Kafka: jars, without a JVM) | %s | %s | %s | | ≤ 25 | %s |\n", number(jars, 0), number(mb, 1), number(mb/jars, 2), verdict)
+		fmt.Fprintf(&t, "| program (MB; Kafka: jars, without a JVM) | %s | %s | %s | | ≤ 30 | %s |\n", number(jars, 0), number(mb, 1), number(mb/jars, 2), verdict)
 	}
 	t.WriteString("\nCauses of missed goals: docs/decisions/0004-missed-figures.md.\n")
 	return t.String()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os/exec"
 
 	"github.com/gregorbroker/gregor/tests/node"
 )
@@ -31,6 +32,9 @@ func (b *bench) shareGroup(s *node.Server, size int, mode string, args ...string
 		return nil, err
 	}
 	if _, err := b.kb(s, "produce", "-t", topic, "-bytes", fmt.Sprint(size), "-size", "256"); err != nil {
+		return nil, err
+	}
+	if err := exec.Command("sync").Run(); err != nil { // otherwise the kernel writes the topic during the measurement
 		return nil, err
 	}
 	return b.kb(s, mode, append([]string{"-t", topic, "-group", topic}, args...)...)
