@@ -84,23 +84,32 @@ func (p *provider) token(t *testing.T, other map[string]any) string {
 	return token
 }
 
-func TestLoginWithAccessTokens(t *testing.T) {
-	p, foreign := newProvider(t), newProvider(t)
+// startNode starts a node that accepts the provider's tokens from clients.
+func (p *provider) startNode(t *testing.T, more map[string]string) *node.Server {
+	t.Helper()
 	const prefix = "listener.name.plaintext.oauthbearer."
-	srv := startAt(t, node.Place{Format: loginUsers}, withLogins(map[string]string{
+	settings := map[string]string{
 		"sasl.enabled.mechanisms":                     "SCRAM-SHA-512,OAUTHBEARER",
 		prefix + "sasl.jaas.config":                   tokenModule + p.trust(t) + ";",
 		prefix + "sasl.server.callback.handler.class": "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
 		prefix + "sasl.oauthbearer.jwks.endpoint.url": p.URL,
 		"sasl.oauthbearer.expected.issuer":            "https://id.example",
 		"sasl.oauthbearer.expected.audience":          "kafka",
-		"sasl.oauthbearer.sub.claim.name":             "user",
-		"sasl.oauthbearer.scope.claim.name":           "rights",
-		"sasl.oauthbearer.clock.skew.seconds":         "100",
+	}
+	maps.Copy(settings, more)
+	return startAt(t, node.Place{Format: loginUsers}, withLogins(settings))
+}
+
+func TestLoginWithAccessTokens(t *testing.T) {
+	p, foreign := newProvider(t), newProvider(t)
+	srv := p.startNode(t, map[string]string{
+		"sasl.oauthbearer.sub.claim.name":     "user",
+		"sasl.oauthbearer.scope.claim.name":   "rights",
+		"sasl.oauthbearer.clock.skew.seconds": "100",
 
 		"sasl.oauthbearer.jwks.endpoint.refresh.ms":       "1000",
 		"sasl.oauthbearer.jwks.endpoint.retry.backoff.ms": "900",
-	}))
+	})
 	for name, tt := range map[string]struct {
 		token    string
 		accepted bool
@@ -160,19 +169,11 @@ func TestNodeGetsAccessTokens(t *testing.T) {
 func TestLargestBackoffForKeys(t *testing.T) {
 	t.Parallel()
 	p := newProvider(t)
-	const prefix = "listener.name.plaintext.oauthbearer."
-	startAt(t, node.Place{Format: loginUsers}, withLogins(map[string]string{
-		"sasl.enabled.mechanisms":                     "SCRAM-SHA-512,OAUTHBEARER",
-		prefix + "sasl.jaas.config":                   tokenModule + p.trust(t) + ";",
-		prefix + "sasl.server.callback.handler.class": "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
-		prefix + "sasl.oauthbearer.jwks.endpoint.url": p.URL,
-		"sasl.oauthbearer.expected.issuer":            "https://id.example",
-		"sasl.oauthbearer.expected.audience":          "kafka",
-
+	p.startNode(t, map[string]string{
 		"sasl.oauthbearer.jwks.endpoint.refresh.ms":           "10500",
 		"sasl.oauthbearer.jwks.endpoint.retry.backoff.ms":     "3600000",
 		"sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms": "10400",
-	}))
+	})
 	select {
 	case pause := <-p.retry:
 		if pause < 10400*time.Millisecond {
