@@ -4,22 +4,23 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/gregorbroker/gregor/protocol/javaregexp"
 )
 
 // mappingRule is one rule of ssl.principal.mapping.rules (KIP-371). The zero value is DEFAULT, which returns the whole
 // name.
 type mappingRule struct {
-	applies     *regexp.Regexp // matches the names that the rule applies to
-	pattern     *regexp.Regexp // matches the parts of the name that are replaced
-	replacement string         // in the syntax of regexp.Expand
+	pattern     *javaregexp.Regexp
+	replacement string
 	change      func(string) string
 }
 
 var (
 	// nextRule matches the first rule of a text, and the comma after this rule.
 	nextRule = regexp.MustCompile(`^\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?)|)\s*(?:,|$)`)
-	// javaReference matches an escaped character or a reference to a group in a replacement.
-	javaReference = regexp.MustCompile(`\\(.)|\$([0-9]+)|\$`)
+	// groupReference matches an escaped character in a replacement, or the first digit of a reference to a group.
+	groupReference = regexp.MustCompile(`\\.|\$[0-9]`)
 )
 
 // parseMappingRules parses ssl.principal.mapping.rules.
@@ -45,11 +46,11 @@ func parseMappingRules(text string) (out []mappingRule, err error) {
 }
 
 func newMappingRule(pattern, replacement, change string) (mappingRule, error) {
-	parts, err := regexp.Compile(pattern)
+	compiled, err := javaregexp.Compile(pattern)
 	if err != nil {
 		return mappingRule{}, fmt.Errorf("ssl.principal.mapping.rules: %w", err)
 	}
-	r := mappingRule{applies: regexp.MustCompile(`^(?:` + pattern + `)$`), pattern: parts, replacement: expandSyntax(replacement, parts.NumSubexp())}
+	r := mappingRule{pattern: compiled, replacement: escapeMissingGroups(replacement, compiled.Groups())}
 	switch change {
 	case "L":
 		r.change = strings.ToLower
@@ -59,21 +60,13 @@ func newMappingRule(pattern, replacement, change string) (mappingRule, error) {
 	return r, nil
 }
 
-// expandSyntax converts the replacement of a Java regular expression with groups to the syntax of
-// regexp.Expand. As in Java, $12 means group 1 and then the character 2 if there is no group 12. A
-// reference to a group that does not exist is kept as text.
-func expandSyntax(replacement string, groups int) string {
-	return javaReference.ReplaceAllStringFunc(replacement, func(ref string) string {
-		if ref[0] == '\\' {
-			return strings.ReplaceAll(ref[1:], "$", "$$")
+// escapeMissingGroups turns references to groups that do not exist into text, as Kafka does.
+func escapeMissingGroups(replacement string, groups int) string {
+	return groupReference.ReplaceAllStringFunc(replacement, func(ref string) string {
+		if ref[0] == '$' && int(ref[1]-'0') > groups {
+			return `\` + ref
 		}
-		for end := len(ref); end > 1; end-- {
-			n := 0
-			if _, err := fmt.Sscan(ref[1:end], &n); err == nil && n <= groups {
-				return "${" + ref[1:end] + "}" + ref[end:]
-			}
-		}
-		return "$" + ref
+		return ref
 	})
 }
 
@@ -83,10 +76,17 @@ func mapName(rules []mappingRule, name string) (string, error) {
 		if r.pattern == nil {
 			return name, nil
 		}
-		if !r.applies.MatchString(name) {
+		applies, err := r.pattern.Matches(name)
+		if err != nil { // a later rule could give the client another principal
+			return "", fmt.Errorf("ssl.principal.mapping.rules: %w", err)
+		}
+		if !applies {
 			continue
 		}
-		out := r.pattern.ReplaceAllString(name, r.replacement)
+		out, err := r.pattern.ReplaceAll(name, r.replacement)
+		if err != nil {
+			return "", fmt.Errorf("ssl.principal.mapping.rules: %w", err)
+		}
 		if r.change != nil {
 			out = r.change(out)
 		}

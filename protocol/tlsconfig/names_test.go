@@ -55,7 +55,9 @@ func TestMappingRulesAreThoseOfKafka(t *testing.T) {
 		``:                                                                     "",
 		` , DEFAULT`:                                                           name,
 		`RULE:^CN=([^,]+),.*$/{$1}x/`:                                          "{Duke}x",
-		`RULE:(.*)/$1/`:                                                        name,
+		`RULE:^CN=(?!Duke)(.*?),.*$/$1/,RULE:^CN=(\p{Alpha}++),.*$/x$1/`: "xDuke",
+		`RULE:^CN=(?<user>[^,]+),.*$/${user}/`:                           "Duke",
+		`RULE:(.*)/$1/`:                                                  name,
 	} {
 		parsed, err := parseMappingRules(rules)
 		if err != nil {
