@@ -48,8 +48,8 @@ func (s securities) addLogins(node *config.Node, b *login.Builder) (*listenerLog
 		s[name].Sasl = l.server(name)
 	}
 	for name := range first.clients {
-		s[name].Login = func(ctx context.Context, nc net.Conn) (net.Conn, error) {
-			return l.current.Load().clients[name].LogIn(ctx, nc)
+		s[name].Login = func(ctx context.Context, nc net.Conn, host string) (net.Conn, error) {
+			return l.current.Load().clients[name].LogIn(ctx, nc, host)
 		}
 	}
 	return l, nil

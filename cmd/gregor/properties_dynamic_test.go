@@ -117,7 +117,7 @@ func TestNewListenersAreChecked(t *testing.T) {
 	for listener, reason := range map[string]string{
 		"OPEN://:0":           "other machines can connect without authentication",
 		"TLS://127.0.0.1:0":   "ssl.keystore.location is not set",
-		"LOGIN://127.0.0.1:0": "gregor does not support the mechanism GSSAPI",
+		"LOGIN://127.0.0.1:0": "sasl.kerberos.service.name is missing",
 	} {
 		if err := b.alter("1", "listeners", listeners+listener); !errors.Is(err, kerr.InvalidRequest) || !strings.Contains(err.Error(), reason) {
 			t.Errorf("%s: %v, want an error with %q", listener, err, reason)

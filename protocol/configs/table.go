@@ -25,7 +25,7 @@ const (
 const (
 	noTiers      = " gregor has no tiered storage."
 	noStreams    = " gregor has no streams groups."
-	noKerberos   = " gregor has no login with Kerberos."
+	noRenewal    = " gregor renews no Kerberos tickets; it requests new ones when it connects."
 	noAssertions = " gregor gets its access tokens with a client id and a secret, not with an assertion."
 	noRefresh    = " gregor gets a new access token for each connection."
 )

@@ -78,11 +78,14 @@ func (c *Conn) beginLogin(call *Call) {
 func (c *Conn) authenticate(call *Call) {
 	if c.login.withoutRequests {
 		answer, _, err := c.stepLogin(call, call.Body)
-		if err != nil {
+		switch {
+		case err != nil:
 			c.failLogin(call, nil, err)
-			return
+		case answer == nil: // the last message of GSSAPI
+			call.NoReply()
+		default:
+			call.ReplyRegions(append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...), nil)
 		}
-		call.ReplyRegions(append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...), nil)
 		return
 	}
 	req, err := call.Request()

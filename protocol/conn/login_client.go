@@ -20,7 +20,8 @@ const maxLoginResponse = 64 << 10
 // ClientLogin describes how this node logs in to other nodes.
 type ClientLogin struct {
 	Mechanism string
-	Start     func(context.Context) (sasl.Client, error)
+	// Start begins one login. Kerberos needs the host, because a ticket is valid for only one.
+	Start func(ctx context.Context, host string) (sasl.Client, error)
 }
 
 // session is a connection on which this node has logged in for a limited time. Client and
@@ -28,6 +29,7 @@ type ClientLogin struct {
 type session struct {
 	net.Conn
 	login *ClientLogin
+	host  string
 	due   time.Time // time of the next login; zero = never
 }
 
@@ -42,7 +44,7 @@ func (s *session) isDue() bool { return s != nil && !s.due.IsZero() && time.Now(
 
 // run performs a login. It calls `do` to send a request and to wait for the response.
 func (s *session) run(ctx context.Context, do func(kmsg.Request) (kmsg.Response, error)) error {
-	client, err := s.login.Start(ctx)
+	client, err := s.login.Start(ctx, s.host)
 	if err != nil {
 		return err
 	}
@@ -90,12 +92,12 @@ func (s *session) step(do func(kmsg.Request) (kmsg.Response, error), message []b
 	return append([]byte{}, r.SASLAuthBytes...), nil
 }
 
-// LogIn logs in on a new connection and returns the connection. Client and Exchange log in again when
+// LogIn logs in on a new connection to host and returns the connection. Client and Exchange log in again when
 // the session is about to expire.
-func (l *ClientLogin) LogIn(ctx context.Context, nc net.Conn) (net.Conn, error) {
+func (l *ClientLogin) LogIn(ctx context.Context, nc net.Conn, host string) (net.Conn, error) {
 	stop := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	s, correlation := &session{Conn: nc, login: l}, int32(0)
+	s, correlation := &session{Conn: nc, login: l, host: host}, int32(0)
 	return s, s.run(ctx, func(req kmsg.Request) (kmsg.Response, error) {
 		correlation++
 		return exchangeLogin(nc, req, correlation)

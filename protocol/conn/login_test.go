@@ -33,13 +33,13 @@ func whoami(c *Call) {
 }
 
 func loginAs(mechanism, password string) *ClientLogin {
-	return &ClientLogin{Mechanism: mechanism, Start: func(context.Context) (sasl.Client, error) { return sasl.NewPlainClient("alice", password), nil }}
+	return &ClientLogin{Mechanism: mechanism, Start: func(context.Context, string) (sasl.Client, error) { return sasl.NewPlainClient("alice", password), nil }}
 }
 
 func logIn(c net.Conn, mechanism, password string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	return loginAs(mechanism, password).LogIn(ctx, c)
+	return loginAs(mechanism, password).LogIn(ctx, c, "")
 }
 
 func askName(t *testing.T, c net.Conn) string {
@@ -88,10 +88,10 @@ func TestLogOfLongNames(t *testing.T) {
 	core, logged := observer.New(zap.InfoLevel)
 	_, dial := serve(t, HandlerFunc(func(c *Call) { c.Close(ErrNotServed) }), loginOptions(0), Options{Logger: zap.New(core)})
 	name := strings.Repeat("x", 5000)
-	login := ClientLogin{Mechanism: sasl.Plain, Start: func(context.Context) (sasl.Client, error) { return sasl.NewPlainClient(name, "p"), nil }}
+	login := ClientLogin{Mechanism: sasl.Plain, Start: func(context.Context, string) (sasl.Client, error) { return sasl.NewPlainClient(name, "p"), nil }}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	if _, err := login.LogIn(ctx, dial()); err == nil {
+	if _, err := login.LogIn(ctx, dial(), ""); err == nil {
 		t.Fatal("an unknown user has logged in")
 	}
 	versions := kmsg.NewPtrApiVersionsRequest() // the only request that the handler gets before the login
@@ -188,7 +188,7 @@ func TestNodesLogInAgain(t *testing.T) {
 	ask := kmsg.NewPtrMetadataRequest()
 	ask.Version = 1
 	open := func() net.Conn {
-		nc, err := loginAs(sasl.Plain, "secret").LogIn(ctx, dial())
+		nc, err := loginAs(sasl.Plain, "secret").LogIn(ctx, dial(), "")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -31,9 +31,9 @@ type Security struct {
 	LoginDone func(LoginResult)
 	// ClientTLS returns the configuration for a connection to host; nil = no TLS.
 	ClientTLS func(host string) *tls.Config
-	// Login authenticates this node on a connection that this node has opened. It is called before the
+	// Login authenticates this node on a connection that it has opened to host. It is called before the
 	// first request, and returns the connection to use for requests. nil = the listener needs no login.
-	Login func(context.Context, net.Conn) (net.Conn, error)
+	Login func(ctx context.Context, nc net.Conn, host string) (net.Conn, error)
 }
 
 // Dialer opens connections to a listener of other nodes. Every connection between nodes is opened by a
@@ -90,11 +90,11 @@ func refusalOf(err error) error {
 
 // secure runs the TLS handshake and the login on a connection to address.
 func (s *Security) secure(ctx context.Context, nc net.Conn, address string) (net.Conn, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
 	if s.ClientTLS != nil {
-		host, _, err := net.SplitHostPort(address)
-		if err != nil {
-			return nil, err
-		}
 		t := tls.Client(nc, s.ClientTLS(host))
 		if err := t.HandshakeContext(ctx); err != nil {
 			return nil, refusalOf(fmt.Errorf("TLS handshake with %s: %w", address, err))
@@ -102,7 +102,7 @@ func (s *Security) secure(ctx context.Context, nc net.Conn, address string) (net
 		nc = t
 	}
 	if s.Login != nil {
-		in, err := s.Login(ctx, nc)
+		in, err := s.Login(ctx, nc, host)
 		if err != nil {
 			return nil, refusalOf(fmt.Errorf("log in to %s: %w", address, err))
 		}

@@ -59,7 +59,7 @@ func TestDialerConnectsWithTLSAndLogsIn(t *testing.T) {
 		c.Reply(c.request(t).ResponseKind())
 	}), ListenerOptions{Security: s}, Options{})
 	address := dial().RemoteAddr().String()
-	s.Login = func(_ context.Context, nc net.Conn) (net.Conn, error) {
+	s.Login = func(_ context.Context, nc net.Conn, _ string) (net.Conn, error) {
 		if _, ok := nc.(*tls.Conn); !ok {
 			t.Errorf("login over %T", nc)
 		}
@@ -78,7 +78,7 @@ func TestDialerConnectsWithTLSAndLogsIn(t *testing.T) {
 		t.Errorf("the client was taken for %v", got)
 	}
 	refused := errors.New("wrong password")
-	s.Login = func(context.Context, net.Conn) (net.Conn, error) { return nil, refused }
+	s.Login = func(context.Context, net.Conn, string) (net.Conn, error) { return nil, refused }
 	if _, err := d.Dial(t.Context(), address); !errors.Is(err, refused) {
 		t.Errorf("dialed with error %v, want %v", err, refused)
 	}

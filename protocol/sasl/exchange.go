@@ -14,6 +14,7 @@ const (
 	ScramSHA256 = "SCRAM-SHA-256"
 	ScramSHA512 = "SCRAM-SHA-512"
 	OAuthBearer = "OAUTHBEARER"
+	GSSAPI      = "GSSAPI" // in package kerberos
 )
 
 // Identity is a client that has authenticated.
@@ -25,7 +26,7 @@ type Identity struct {
 
 // Exchange is one run of a mechanism on the server's side. Step takes a message of the client,
 // and the time in ms since 1970, and returns the answer. The identity is nil until the client
-// has authenticated. After an error the exchange is over.
+// has authenticated. A nil answer means that the mechanism sends none. After an error the exchange is over.
 type Exchange interface {
 	Step(now int64, message []byte) (answer []byte, who *Identity, err error)
 }

@@ -139,11 +139,12 @@ func AptInstall(pkgs ...string) error {
 	if os.Geteuid() != 0 {
 		return fmt.Errorf("not root, so `apt-get install %v` was not tried", pkgs)
 	}
+	noQuestions := []string{"DEBIAN_FRONTEND=noninteractive"}
 	install := append([]string{"apt-get", "install", "-y", "-q", "--no-install-recommends", "-o", "DPkg::Lock::Timeout=300"}, pkgs...)
-	if run("", nil, install...) == nil {
+	if run("", noQuestions, install...) == nil {
 		return nil
 	}
-	return download("", nil, append([]string{"sh", "-c", `apt-get update -q; exec "$@"`, "sh"}, install...)...)
+	return download("", noQuestions, append([]string{"sh", "-c", `apt-get update -q; exec "$@"`, "sh"}, install...)...)
 }
 
 // unpack writes the programs of one language to a folder in the cache, and returns this folder.

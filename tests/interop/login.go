@@ -40,6 +40,7 @@ var firstUsers = []string{"--add-scram", "SCRAM-SHA-512=[name=admin,password=adm
 func (s *suite) login() {
 	s.run("login/tools", loginTools)
 	s.run("login/clients", loginClients)
+	s.run("login/kerberos", loginKerberos)
 	s.run("login/our-broker-under-their-controller", func(t *c) { loginMixed(t, t.home.Light(), t.ours) })
 	s.run("login/their-broker-under-our-controller", func(t *c) { loginMixed(t, t.ours, t.home.Light()) })
 }

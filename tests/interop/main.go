@@ -73,7 +73,7 @@ func main() {
 		}
 		return
 	}
-	srv, err := s.start(root)
+	srv, err := s.start()
 	if err != nil {
 		fatal(err)
 	}
@@ -87,7 +87,7 @@ func main() {
 	}
 	if names := s.with(failed); len(names) > 0 {
 		s.closeServer(true)
-		if s.srv, err = s.start(root); err != nil {
+		if s.srv, err = s.start(); err != nil {
 			fatal(err)
 		}
 		s.repeat(names)
@@ -114,12 +114,8 @@ func byHand() map[string]bool {
 	return names
 }
 
-func (s *suite) start(root string) (*node.Server, error) {
-	bin := *binary
-	if bin == "" {
-		bin = filepath.Join(root, "bin", "gregor")
-	}
-	sw := node.Gregor(bin)
+func (s *suite) start() (*node.Server, error) {
+	sw := node.Gregor(s.gregor())
 	sw.Ready = waitLimit // a broker may have to wait for the JVMs of its controllers
 	s.ours = sw
 	if *against == "apache" {

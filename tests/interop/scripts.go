@@ -137,13 +137,9 @@ func (s *scriptServer) runByName(script string, call scriptCall) printed {
 	return printed{s.comparable(script, string(b)), err != nil}
 }
 
-// gregorBinary returns the path of gregor, even if the cases run against Apache Kafka.
+// gregorBinary returns the absolute path of gregor, even if the cases run against Apache Kafka.
 func (t *c) gregorBinary() string {
-	path := *binary
-	if path == "" {
-		path = filepath.Join(t.root, "bin", "gregor")
-	}
-	path, err := filepath.Abs(path)
+	path, err := filepath.Abs(t.gregor())
 	t.check(err)
 	return path
 }

@@ -17,7 +17,10 @@ import (
 func Client(v *configs.Values, listener, mechanism string) (*conn.ClientLogin, error) {
 	s := scope{values: v, listener: listener, mechanism: mechanism}
 	if modules[mechanism] == "" {
-		return nil, fmt.Errorf("gregor does not support the mechanism %q: use %s, %s, %s or %s", mechanism, sasl.ScramSHA512, sasl.ScramSHA256, sasl.OAuthBearer, sasl.Plain)
+		return nil, fmt.Errorf("gregor does not support the mechanism %q: use %s", mechanism, supported)
+	}
+	if mechanism == sasl.GSSAPI {
+		return s.kerberosClient()
 	}
 	m, err := s.module()
 	if err != nil {
@@ -28,7 +31,7 @@ func Client(v *configs.Values, listener, mechanism string) (*conn.ClientLogin, e
 	}
 	name, password := m.Options["username"], m.Options["password"]
 	token := strings.EqualFold(m.Options["tokenauth"], "true")
-	return &conn.ClientLogin{Mechanism: mechanism, Start: func(context.Context) (sasl.Client, error) {
+	return &conn.ClientLogin{Mechanism: mechanism, Start: func(context.Context, string) (sasl.Client, error) {
 		switch {
 		case name == "" || password == "": // checked only at the first login, because a single node needs no user
 			return nil, fmt.Errorf("%s: username and password are missing, with which to log in", s.prefixed("sasl.jaas.config"))

@@ -1,11 +1,13 @@
 package login
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/sasl"
 	"github.com/gregorbroker/gregor/protocol/tlsconfig"
 )
 
@@ -27,7 +29,7 @@ func Command(props map[string]string) (*conn.Security, error) {
 		out.ClientTLS = l.Client
 	}
 	if strings.HasPrefix(protocol, "SASL_") {
-		client, err := Client(v, "", props["sasl.mechanism"])
+		client, err := Client(v, "", cmp.Or(props["sasl.mechanism"], sasl.GSSAPI))
 		if err != nil {
 			return nil, fmt.Errorf("sasl.mechanism: %w", err)
 		}

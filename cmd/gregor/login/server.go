@@ -18,6 +18,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/jwks"
+	"github.com/gregorbroker/gregor/protocol/kerberos"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
@@ -55,6 +56,7 @@ type Builder struct {
 	// DecoySalt is passed to sasl.NewScram.
 	DecoySalt string
 	keys      map[string]*jwks.Keys // by URL
+	replays   kerberos.ReplayCache
 }
 
 // Close stops the background tasks that Server has started.
@@ -99,10 +101,14 @@ func (b *Builder) start(s scope) (sasl.Mechanism, error) {
 		return sasl.NewScram(s.mechanism, users, b.DecoySalt), nil
 	case sasl.OAuthBearer:
 		return b.oauthBearer(s)
+	case sasl.GSSAPI:
+		return b.kerberosServer(s)
 	}
-	return nil, fmt.Errorf("%s: listener %s: gregor does not support the mechanism %s: use %s, %s, %s or %s",
-		s.name("sasl.enabled.mechanisms"), s.listener, s.mechanism, sasl.ScramSHA512, sasl.ScramSHA256, sasl.OAuthBearer, sasl.Plain)
+	return nil, fmt.Errorf("%s: listener %s: gregor does not support the mechanism %s: use %s", s.name("sasl.enabled.mechanisms"), s.listener, s.mechanism, supported)
 }
+
+// supported lists the mechanisms for error messages.
+const supported = "SCRAM-SHA-512, SCRAM-SHA-256, OAUTHBEARER, GSSAPI or PLAIN"
 
 // passwords returns the options user_<name>=<password>.
 func passwords(m sasl.LoginModule) map[string]string {
@@ -121,6 +127,7 @@ var modules = map[string]string{
 	sasl.ScramSHA256: "org.apache.kafka.common.security.scram.ScramLoginModule",
 	sasl.ScramSHA512: "org.apache.kafka.common.security.scram.ScramLoginModule",
 	sasl.OAuthBearer: "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",
+	sasl.GSSAPI:      "com.sun.security.auth.module.Krb5LoginModule",
 }
 
 // serverHandlers maps each mechanism to the classes that sasl.server.callback.handler.class may name.
@@ -129,6 +136,7 @@ var serverHandlers = map[string][]string{
 	sasl.Plain:       {"org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler"},
 	sasl.ScramSHA256: {"org.apache.kafka.common.security.scram.internals.ScramServerCallbackHandler"},
 	sasl.ScramSHA512: {"org.apache.kafka.common.security.scram.internals.ScramServerCallbackHandler"},
+	sasl.GSSAPI:      {"org.apache.kafka.common.security.authenticator.SaslServerCallbackHandler"},
 	sasl.OAuthBearer: {"org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
 		"org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler"},
 }

@@ -38,7 +38,7 @@ func (s scope) tokenClient(m sasl.LoginModule) (*conn.ClientLogin, error) {
 	if scope := cmp.Or(v.String(s.name("sasl.oauthbearer.scope")), m.Options["scope"]); scope != "" {
 		r.form.Set("scope", scope)
 	}
-	return &conn.ClientLogin{Mechanism: sasl.OAuthBearer, Start: func(ctx context.Context) (sasl.Client, error) {
+	return &conn.ClientLogin{Mechanism: sasl.OAuthBearer, Start: func(ctx context.Context, _ string) (sasl.Client, error) {
 		if r.url == "" || r.id == "" {
 			return nil, fmt.Errorf("%s or sasl.oauthbearer.client.credentials.client.id is missing, with which this node logs in to others", endpoint)
 		}

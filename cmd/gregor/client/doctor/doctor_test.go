@@ -122,7 +122,7 @@ func TestBootstrapAddressIsWrong(t *testing.T) {
 }
 
 func TestErrorsOfOtherLayers(t *testing.T) {
-	d := &conn.Dialer{Timeout: time.Second, Security: &conn.Security{Login: func(context.Context, net.Conn) (net.Conn, error) { return nil, nil }}}
+	d := &conn.Dialer{Timeout: time.Second, Security: &conn.Security{Login: func(context.Context, net.Conn, string) (net.Conn, error) { return nil, nil }}}
 	for want, err := range map[string]error{
 		"the name 127.0.0.1 does not resolve": &net.DNSError{IsNotFound: true},
 		"refuses the user or the password":    fmt.Errorf("log in: %w", kerr.SaslAuthenticationFailed),

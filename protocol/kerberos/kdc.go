@@ -1,0 +1,156 @@
+package kerberos
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jcmturner/gokrb5/v8/client"
+	"github.com/jcmturner/gokrb5/v8/credentials"
+	"github.com/jcmturner/gokrb5/v8/keytab"
+	"github.com/jcmturner/gokrb5/v8/messages"
+)
+
+// Credentials say how a client proves its identity to the KDC. With both a ticket cache and a keytab, the cache is
+// tried first.
+type Credentials struct {
+	Principal   string // may be "" with a ticket cache
+	Keytab      string // path; "" for none
+	TicketCache string // path of a file that kinit has written; "" for none
+}
+
+// kdcClient requests tickets from the KDC. It reads the credentials again for each one, so they may be replaced.
+type kdcClient struct {
+	config  *Config
+	who     Credentials
+	service string
+}
+
+// ticketFor requests a ticket for the service on a host.
+func (k *kdcClient) ticketFor(host string) (t *ticket, err error) {
+	service := name{components: []string{k.service, k.config.canonicalHost(host)}}
+	err = withoutPanic(func() error {
+		if t, err = k.grantingTicket(); err != nil {
+			return err
+		}
+		own := t.client.realm
+		service.realm = cmp.Or(k.config.forLibrary().ResolveRealm(service.components[1]), own)
+		if service.realm != own {
+			if t, err = k.exchange(t, name{[]string{"krbtgt", service.realm}, own}); err != nil {
+				return err
+			}
+		}
+		if t, err = k.exchange(t, service); err != nil {
+			return err
+		}
+		return checkKey(t.key)
+	})
+	return t, err
+}
+
+// grantingTicket returns a ticket-granting ticket of the client's realm.
+func (k *kdcClient) grantingTicket() (*ticket, error) {
+	if k.who.TicketCache != "" {
+		if t, err := k.fromCache(); err == nil || k.who.Keytab == "" {
+			return t, err
+		}
+	}
+	if k.who.Keytab == "" {
+		return nil, errors.New("the login module has no credentials: add useKeyTab=true, keyTab and principal, or useTicketCache=true")
+	}
+	return k.fromKeytab()
+}
+
+func (k *kdcClient) fromCache() (*ticket, error) {
+	raw, err := readSmallFile(k.who.TicketCache)
+	if err != nil {
+		return nil, fmt.Errorf("%w: run kinit -c FILE:%s", err, k.who.TicketCache)
+	}
+	var cache credentials.CCache
+	if withoutPanic(func() error { return cache.Unmarshal(raw) }) != nil {
+		return nil, fmt.Errorf("%s is damaged or is no ticket cache: run kinit", k.who.TicketCache)
+	}
+	owner := name{cache.GetClientPrincipalName().NameString, cache.GetClientRealm()}
+	if wanted, err := parseName(k.who.Principal, k.config.DefaultRealm()); k.who.Principal != "" && (err != nil || !wanted.equal(owner)) {
+		return nil, fmt.Errorf("%s has the tickets of %s: run kinit %s", k.who.TicketCache, owner, k.who.Principal)
+	}
+	granting, found := cache.GetEntry(name{components: []string{"krbtgt", owner.realm}}.wire())
+	if !found || time.Now().After(granting.EndTime) {
+		return nil, fmt.Errorf("%s has no valid ticket of %s: run kinit", k.who.TicketCache, owner)
+	}
+	t := &ticket{client: owner, key: granting.Key, end: granting.EndTime}
+	return t, t.encrypted.Unmarshal(granting.Ticket)
+}
+
+func (k *kdcClient) fromKeytab() (*ticket, error) {
+	owner, err := parseName(k.who.Principal, k.config.DefaultRealm())
+	if err != nil {
+		return nil, err
+	}
+	keys, err := readKeys(k.who.Keytab, owner)
+	if err != nil {
+		return nil, err
+	}
+	cl := k.libraryClient(owner, newestKeys(keys))
+	defer cl.Destroy()
+	req, err := messages.NewASReqForTGT(owner.realm, cl.Config, owner.wire())
+	if err != nil {
+		return nil, err
+	}
+	req.ReqBody.EType = preferredTypes(cl.Credentials.Keytab())
+	reply, err := cl.ASExchange(owner.realm, req, 0)
+	if err != nil {
+		return nil, fmt.Errorf("log in to the KDC as %s with %s: %w", owner, k.who.Keytab, err)
+	}
+	return ticketIn(&reply.KDCRepFields, owner), nil
+}
+
+// exchange requests a ticket for a service with a ticket-granting ticket of the service's realm.
+func (k *kdcClient) exchange(granting *ticket, service name) (*ticket, error) {
+	cl := k.libraryClient(granting.client, keytab.New())
+	defer cl.Destroy()
+	_, reply, err := cl.TGSREQGenerateAndExchange(service.wire(), service.realm, granting.encrypted, granting.key, false)
+	if err != nil {
+		return nil, fmt.Errorf("request a ticket for %s: %w", service, err)
+	}
+	return ticketIn(&reply.KDCRepFields, granting.client), nil
+}
+
+func (k *kdcClient) libraryClient(owner name, keys *keytab.Keytab) *client.Client {
+	// Active Directory does not answer the negotiation of FAST as the library expects.
+	return client.NewWithKeytab(strings.Join(owner.components, "/"), owner.realm, keys, k.config.forLibrary(), client.DisablePAFXFAST(true))
+}
+
+func ticketIn(reply *messages.KDCRepFields, owner name) *ticket {
+	return &ticket{client: owner, encrypted: reply.Ticket, key: reply.DecryptedEncPart.Key, end: reply.DecryptedEncPart.EndTime}
+}
+
+// canonicalHost returns the host name for a service principal, as Kafka's Java client finds it. An address is replaced
+// with its name, and a short name is completed with its domain.
+func (c *Config) canonicalHost(host string) string {
+	host = strings.ToLower(strings.TrimSuffix(host, "."))
+	isAddress := net.ParseIP(host) != nil
+	if !isAddress && c.isOff("dns_canonicalize_hostname") {
+		return host
+	}
+	addresses, err := net.LookupHost(host)
+	if err != nil {
+		return host
+	}
+	names, _ := net.LookupAddr(addresses[0])
+	if len(names) == 0 {
+		return host
+	}
+	full := strings.ToLower(strings.TrimSuffix(names[0], "."))
+	if !isAddress && !strings.HasPrefix(full, host+".") {
+		return host
+	}
+	if confirmed, _ := net.LookupHost(full); !slices.Contains(confirmed, addresses[0]) { // the owner of an address can give it any name
+		return host
+	}
+	return full
+}
