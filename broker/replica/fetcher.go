@@ -115,7 +115,7 @@ func (f *fetcher) applyChanges() {
 // time until the next retry of a delayed partition, 0 if no partition is delayed.
 func (f *fetcher) nextRequest(now int64) (req *kmsg.FetchRequest, wait time.Duration) {
 	f.applyChanges()
-	f.retryDelayed(now)
+	nextRetry := f.retryDelayed(now)
 	if f.epoch == 0 { // a full request
 		for _, key := range f.forgotten {
 			delete(f.inSession, key) // such a partition is in f.named, or it is delayed or no longer followed
@@ -134,6 +134,9 @@ func (f *fetcher) nextRequest(now int64) (req *kmsg.FetchRequest, wait time.Dura
 		return nil, f.retryDelayed(now) // again, because namedPartitions delays partitions whose log cannot be opened
 	}
 	req = f.m.fetchRequest()
+	if nextRetry > 0 { // otherwise a delayed partition would wait until one of the others has records
+		req.MaxWaitMillis = min(req.MaxWaitMillis, int32(nextRetry.Milliseconds()))
+	}
 	req.SessionID, req.SessionEpoch = f.session, f.epoch
 	for _, key := range f.forgotten {
 		t := kmsg.NewFetchRequestForgottenTopic()

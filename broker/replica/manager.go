@@ -109,7 +109,6 @@ func New(o Options) *Manager {
 	m.broker.Store(o.Broker)
 	m.changed.Store(new(make(chan struct{})))
 	m.maxLag.Store(o.Broker.Long("replica.lag.time.max.ms"))
-	m.quotas.leader.Burst, m.quotas.follower.Burst = replicationBurst, replicationBurst
 	m.quotas.configure(o.Broker)
 	m.reporter, m.mover, m.fetchers, m.repairer = newReporter(m), newMover(m), newFetcherManager(m), newRepairer(m)
 	m.defaults.Store(newTopicDefaults(o.Broker))

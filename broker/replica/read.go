@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
@@ -47,7 +46,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	res.Limit = p.readLimit(o.Isolation, log)
 	throttled := p.leaderThrottles(o.Follower)
 	if throttled {
-		res.Wait = p.m.quotas.leader.Add(0, time.Now())
+		res.Wait = p.m.quotas.leader.charge(0)
 	}
 	if res.Wait == 0 {
 		res.Slice, err = log.Read(o.From, o.MaxBytes, res.Limit, o.MinOneBatch)
@@ -56,7 +55,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 		return res, p.handleLogError(err)
 	}
 	if throttled {
-		p.m.quotas.leader.Add(res.Slice.Len, time.Now())
+		p.m.quotas.leader.charge(res.Slice.Len)
 	}
 	if o.Follower != nil {
 		p.m.counts.BytesOut.Add(int64(res.Slice.Len))

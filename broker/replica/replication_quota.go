@@ -15,11 +15,20 @@ import (
 // second, until they join the ISR (KIP-73). Clients thus keep their bandwidth during a
 // reassignment.
 type replicationQuotas struct {
-	leader, follower throttle.Throttle
+	leader, follower replicationQuota
 }
 
-// replicationBurst is the period over which the rates are measured.
-const replicationBurst = time.Second
+// replicationQuota is the limit of one direction.
+type replicationQuota struct{ bytes throttle.Throttle }
+
+// replicationLead is how far the copying may be ahead of its rate. It is short, because the bytes of this period are
+// copied at full speed, which delays the requests of clients. It is not 0, so that the time of a fetch is not lost.
+const replicationLead = 20 * time.Millisecond
+
+// charge counts n copied bytes, and returns the time until more may be copied.
+func (q *replicationQuota) charge(n int) time.Duration {
+	return max(0, q.bytes.Add(n, time.Now())-replicationLead)
+}
 
 func (q *replicationQuotas) configure(v *configs.Values) {
 	set := func(t *throttle.Throttle, key string) {
@@ -29,8 +38,8 @@ func (q *replicationQuotas) configure(v *configs.Values) {
 		}
 		t.SetRate(float64(rate))
 	}
-	set(&q.leader, "leader.replication.throttled.rate")
-	set(&q.follower, "follower.replication.throttled.rate")
+	set(&q.leader.bytes, "leader.replication.throttled.rate")
+	set(&q.follower.bytes, "follower.replication.throttled.rate")
 }
 
 // throttledReplicas is the value of {leader,follower}.replication.throttled.replicas: a
@@ -56,7 +65,7 @@ func (p *Partition) followerQuotaDelay(n int) time.Duration {
 	if !p.topic.settings().FollowerThrottled.contain(p.index, p.m.opts.Node) || p.inISR(p.m.opts.Node) {
 		return 0
 	}
-	return min(p.m.quotas.follower.Add(n, time.Now()), maxQuotaDelay)
+	return min(p.m.quotas.follower.charge(n), maxQuotaDelay)
 }
 
 func (p *Partition) inISR(id ids.NodeID) bool {

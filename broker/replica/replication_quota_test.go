@@ -2,6 +2,8 @@ package replica
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -61,5 +63,41 @@ func TestFollowerContinuesWhenTheQuotaIsRemoved(t *testing.T) {
 	setRate("9223372036854775807")
 	if f.retryDelayed(now + maxQuotaDelay.Milliseconds() + 1); len(f.named) != 1 {
 		t.Error("the follower still waits after the quota was removed")
+	}
+}
+
+// A throttled replica is copied at an even pace, and reaches its rate although each fetch takes time.
+func TestThrottledCopyingIsEven(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const megabyte, period = 1_000_000, 100 * time.Millisecond
+		var q replicationQuota
+		q.bytes.SetRate(100 * megabyte)
+		var copied [30]int // MB in each period
+		for began := time.Now(); time.Since(began) < 30*period; {
+			copied[time.Since(began)/period]++
+			time.Sleep(2*time.Millisecond + q.charge(megabyte))
+		}
+		for _, n := range copied {
+			if n < 9 || n > 14 {
+				t.Fatalf("MB in each %v at 100 MB/s: %v", period, copied)
+			}
+		}
+	})
+}
+
+// The leader must not hold a fetch for idle partitions beyond the time at which a throttled one may continue.
+func TestFetchEndsWhenADelayedPartitionMayContinue(t *testing.T) {
+	w := newWorld(t)
+	w.create("t", 1, 2, 2, 1)
+	f := newFetcher(w.m, 2)
+	w.m.Each(func(p *Partition) bool {
+		f.add(p, 0)
+		return true
+	})
+	f.applyChanges()
+	throttled := f.named[partitionKey{idOf("t", 1), 0}]
+	f.delay(throttled, 10)
+	if req, _ := f.nextRequest(throttled.retryAt - 7); req.MaxWaitMillis != 7 {
+		t.Errorf("the leader may hold the fetch for %d ms", req.MaxWaitMillis)
 	}
 }
