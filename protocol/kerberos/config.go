@@ -125,6 +125,19 @@ func (c *Config) addKDC(realm, address string) {
 // DefaultRealm returns the realm of names that have none; "" if krb5.conf names none.
 func (c *Config) DefaultRealm() string { return c.defaults["default_realm"] }
 
+// realmsOf returns the realms in which a client of the realm `own` looks for the services of a host, in this order.
+func (c *Config) realmsOf(host, own string) []string {
+	for domain := host; domain != ""; _, domain, _ = strings.Cut(domain, ".") {
+		if realm := c.domains["."+domain]; realm != "" && domain != host {
+			return []string{realm}
+		}
+		if realm := c.domains[domain]; realm != "" {
+			return []string{realm}
+		}
+	}
+	return slices.Compact([]string{own, cmp.Or(c.DefaultRealm(), own)})
+}
+
 // DefaultKeytab returns the path of the keytab for login modules that name none.
 func (c *Config) DefaultKeytab() string {
 	return cmp.Or(strings.TrimPrefix(c.defaults["default_keytab_name"], "FILE:"), "/etc/krb5.keytab")
@@ -149,7 +162,6 @@ func (c *Config) isOff(key string) bool {
 // forLibrary returns the settings with which gokrb5 talks to the KDC.
 func (c *Config) forLibrary() *config.Config {
 	out := config.New()
-	out.DomainRealm = c.domains
 	for realm, kdcs := range c.kdcs {
 		out.Realms = append(out.Realms, config.Realm{Realm: realm, KDC: slices.Clone(kdcs)})
 	}

@@ -37,9 +37,11 @@ func TestReadConfig(t *testing.T) {
     }
 [domain_realm]
     .B.test = B.TEST
+    c.test = C.TEST
 `))))
-	got := []any{c.DefaultRealm(), c.clockSkew(), c.kdcs, c.forLibrary().ResolveRealm("host.b.test")}
-	want := []any{"A.TEST", 2 * time.Minute, map[string][]string{"A.TEST": {"first:88", "second:750", "[::1]:88"}}, "B.TEST"}
+	got := []any{c.DefaultRealm(), c.clockSkew(), c.kdcs, c.realmsOf("host.b.test", "OWN"), c.realmsOf("host.c.test", "OWN"), c.realmsOf("b.test", "OWN")}
+	want := []any{"A.TEST", 2 * time.Minute, map[string][]string{"A.TEST": {"first:88", "second:750", "[::1]:88"}},
+		[]string{"B.TEST"}, []string{"C.TEST"}, []string{"OWN", "A.TEST"}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

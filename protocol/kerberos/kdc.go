@@ -1,12 +1,13 @@
 package kerberos
 
 import (
-	"cmp"
+	"crypto/hmac"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/client"
@@ -28,28 +29,47 @@ type kdcClient struct {
 	config  *Config
 	who     Credentials
 	service string
+
+	mu      sync.Mutex // held during a login with the keytab, so that the logins for many hosts try a wrong key once
+	refused refusedKey
 }
+
+// refusedKey is a key that the KDC has refused.
+type refusedKey struct {
+	key []byte
+	at  time.Time
+	err error
+}
+
+// retryRefusedKeyAfter is long because KDCs lock an account after a few wrong keys. A new key is tried at once.
+const retryRefusedKeyAfter = 10 * time.Minute
 
 // ticketFor requests a ticket for the service on a host.
 func (k *kdcClient) ticketFor(host string) (t *ticket, err error) {
-	service := name{components: []string{k.service, k.config.canonicalHost(host)}}
+	service := []string{k.service, k.config.canonicalHost(host)}
 	err = withoutPanic(func() error {
-		if t, err = k.grantingTicket(); err != nil {
+		granting, err := k.grantingTicket()
+		if err != nil {
 			return err
 		}
-		own := t.client.realm
-		service.realm = cmp.Or(k.config.forLibrary().ResolveRealm(service.components[1]), own)
-		if service.realm != own {
-			if t, err = k.exchange(t, name{[]string{"krbtgt", service.realm}, own}); err != nil {
-				return err
+		for _, realm := range k.config.realmsOf(service[1], granting.client.realm) {
+			if t, err = k.serviceTicket(granting, name{service, realm}); err == nil {
+				return checkKey(t.key)
 			}
 		}
-		if t, err = k.exchange(t, service); err != nil {
-			return err
-		}
-		return checkKey(t.key)
+		return err
 	})
 	return t, err
+}
+
+// serviceTicket requests a ticket for a service. If it is in another realm, this realm must trust that of the client.
+func (k *kdcClient) serviceTicket(granting *ticket, service name) (t *ticket, err error) {
+	if own := granting.client.realm; service.realm != own {
+		if granting, err = k.exchange(granting, name{[]string{"krbtgt", service.realm}, own}); err != nil {
+			return nil, err
+		}
+	}
+	return k.exchange(granting, service)
 }
 
 // grantingTicket returns a ticket-granting ticket of the client's realm.
@@ -95,24 +115,56 @@ func (k *kdcClient) fromKeytab() (*ticket, error) {
 	if err != nil {
 		return nil, err
 	}
-	cl := k.libraryClient(owner, newestKeys(keys))
+	keys = newestKeys(keys)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	key := keys.Entries[0].Key.KeyValue
+	if hmac.Equal(key, k.refused.key) && time.Since(k.refused.at) < retryRefusedKeyAfter {
+		return nil, k.refused.err
+	}
+	t, err := k.logIn(owner, keys)
+	if version, found := missingVersion(err); found { // Java also uses its newest key then
+		for i := range keys.Entries {
+			keys.Entries[i].KVNO = version
+		}
+		t, err = k.logIn(owner, keys)
+	}
+	if err == nil {
+		return t, nil
+	}
+	err = fmt.Errorf("log in to the KDC as %s with %s: %w", owner, k.who.Keytab, err)
+	if strings.Contains(err.Error(), "KDC_ERR_PREAUTH_FAILED") { // the library's errors are only text
+		k.refused = refusedKey{key, time.Now(), err}
+	}
+	return nil, err
+}
+
+// missingVersion returns the key version of the KDC's reply if the keytab has no key with this number. This is usual
+// for keytabs that were made from a password of Active Directory.
+func missingVersion(err error) (version uint32, found bool) {
+	_, rest, _ := strings.Cut(fmt.Sprint(err), " kvno: ")
+	_, err = fmt.Sscan(rest, &version)
+	return version, err == nil && version > 0
+}
+
+// logIn requests a ticket-granting ticket.
+func (k *kdcClient) logIn(owner name, keys *keytab.Keytab) (*ticket, error) {
+	cl := k.libraryClient(owner, keys)
 	defer cl.Destroy()
 	req, err := messages.NewASReqForTGT(owner.realm, cl.Config, owner.wire())
 	if err != nil {
 		return nil, err
 	}
-	req.ReqBody.EType = preferredTypes(cl.Credentials.Keytab())
+	req.ReqBody.EType = preferredTypes(keys)
 	reply, err := cl.ASExchange(owner.realm, req, 0)
-	if err != nil {
-		return nil, fmt.Errorf("log in to the KDC as %s with %s: %w", owner, k.who.Keytab, err)
-	}
-	return ticketIn(&reply.KDCRepFields, owner), nil
+	return ticketIn(&reply.KDCRepFields, owner), err
 }
 
 // exchange requests a ticket for a service with a ticket-granting ticket of the service's realm.
 func (k *kdcClient) exchange(granting *ticket, service name) (*ticket, error) {
 	cl := k.libraryClient(granting.client, keytab.New())
 	defer cl.Destroy()
+	cl.Config.LibDefaults.Canonicalize = true // the KDC may refer the client to the realm of the service (RFC 6806)
 	_, reply, err := cl.TGSREQGenerateAndExchange(service.wire(), service.realm, granting.encrypted, granting.key, false)
 	if err != nil {
 		return nil, fmt.Errorf("request a ticket for %s: %w", service, err)

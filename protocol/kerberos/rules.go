@@ -46,7 +46,7 @@ func ParseRules(texts []string, defaultRealm string) (Rules, error) {
 		if err != nil {
 			return nil, fmt.Errorf("rule %q: %w", text, err)
 		}
-		r.changeCase = map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[m[7]]
+		r.changeCase = map[string]func(string) string{"L": toLower, "U": strings.ToUpper}[m[7]]
 		if r.components > 0 && !strings.Contains(text, "]()") { // the others apply to no principal
 			out = append(out, r)
 		}
@@ -92,6 +92,9 @@ func (rules Rules) userOf(n name) (string, error) {
 	}
 	return "", errors.New("add a rule to sasl.kerberos.principal.to.local.rules; DEFAULT applies only to the default_realm of krb5.conf")
 }
+
+// toLower keeps the dot of İ, as Java does. Otherwise the principal admİn would be the user admin.
+func toLower(s string) string { return strings.ToLower(strings.ReplaceAll(s, "İ", "i\u0307")) }
 
 func hasSeparator(s string) bool { return strings.ContainsAny(s, "/@") }
 

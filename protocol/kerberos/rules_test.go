@@ -43,3 +43,9 @@ func FuzzRules(f *testing.F) {
 		}
 	})
 }
+
+func TestLowerCaseKeepsNamesApart(t *testing.T) {
+	if user := userFor("RULE:[1:$1]/L", "admİn"); user != "admi\u0307n" {
+		t.Errorf("user %q", user)
+	}
+}

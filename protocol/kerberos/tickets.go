@@ -21,7 +21,7 @@ type ticket struct {
 }
 
 // retryAfter is the least time between two requests to the KDC for a host without a valid ticket. Nodes connect again
-// much more often, and some KDCs lock an account after many failures.
+// much more often.
 const retryAfter = time.Second
 
 // Tickets holds the tickets of a client, one for each host. A login with a valid ticket never waits for the KDC.

@@ -12,14 +12,18 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/jcmturner/gofork/encoding/asn1"
 	"github.com/jcmturner/gokrb5/v8/crypto"
 	"github.com/jcmturner/gokrb5/v8/iana"
+	"github.com/jcmturner/gokrb5/v8/iana/errorcode"
 	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
 	"github.com/jcmturner/gokrb5/v8/iana/keyusage"
 	"github.com/jcmturner/gokrb5/v8/iana/msgtype"
+	"github.com/jcmturner/gokrb5/v8/iana/patype"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
@@ -32,7 +36,8 @@ const aes = etypeID.AES256_CTS_HMAC_SHA1_96
 
 // KDC is a running key distribution center.
 type KDC struct {
-	Config string // the path of a krb5.conf for it
+	Config   string       // the path of a krb5.conf for it
+	Refusals atomic.Int32 // the number of logins of principals that it does not know
 
 	t        testing.TB
 	dir      string
@@ -105,11 +110,12 @@ func (k *KDC) answer(request []byte) ([]byte, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if as := (messages.ASReq{}); as.Unmarshal(request) == nil {
-		key, _, err := k.keys.GetEncryptionKey(as.ReqBody.CName, Realm, 0, aes)
+		key, version, err := k.keys.GetEncryptionKey(as.ReqBody.CName, Realm, 0, aes)
 		if err != nil {
-			return nil, err
+			return k.refuse(as.ReqBody.SName)
 		}
 		reply, err := k.issue(as.ReqBody, msgtype.KRB_AS_REP, key, keyusage.AS_REP_ENCPART)
+		reply.EncPart.KVNO = version
 		raw, marshalErr := (&messages.ASRep{KDCRepFields: reply}).Marshal()
 		return raw, errors.Join(err, marshalErr)
 	}
@@ -124,6 +130,17 @@ func (k *KDC) answer(request []byte) ([]byte, error) {
 	reply, err := k.issue(tgs.ReqBody, msgtype.KRB_TGS_REP, granting.Ticket.DecryptedEncPart.Key, keyusage.TGS_REP_ENCPART_SESSION_KEY)
 	raw, marshalErr := (&messages.TGSRep{KDCRepFields: reply}).Marshal()
 	return raw, errors.Join(err, marshalErr)
+}
+
+// refuse returns the answer to a wrong key.
+func (k *KDC) refuse(service types.PrincipalName) ([]byte, error) {
+	k.Refusals.Add(1)
+	info, errInfo := asn1.Marshal(types.ETypeInfo2{{EType: aes}})
+	hints, errHints := asn1.Marshal(types.PADataSequence{{PADataType: patype.PA_ETYPE_INFO2, PADataValue: info}})
+	refusal := messages.NewKRBError(service, Realm, errorcode.KDC_ERR_PREAUTH_FAILED, "")
+	refusal.EData = hints
+	raw, err := refusal.Marshal()
+	return raw, errors.Join(errInfo, errHints, err)
 }
 
 // issue returns a reply with a ticket that is valid for an hour. The client decrypts the reply with key.
