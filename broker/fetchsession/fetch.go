@@ -125,13 +125,13 @@ func (f *Fetch) replyIncremental(results []Result, include []bool) error {
 		return ErrEpoch // a repeated request with the same epoch was processed in the meantime
 	}
 	served := false
-	again := make([]bool, len(f.watchKeys))
+	outcomes := make([]wait.Outcome, len(f.watchKeys))
 	for i := range results {
 		r := &results[i]
 		p := f.live[i]
 		p.Topic = r.Topic
 		if f.watchKeys != nil {
-			again[i] = r.More || r.Error || r.Notable
+			outcomes[i] = wait.Outcome{Served: r.Bytes > 0, Again: r.More || r.Error || r.Notable}
 		}
 		if include[i] = p.mustSend(r); !include[i] {
 			continue
@@ -141,7 +141,7 @@ func (f *Fetch) replyIncremental(results []Result, include []bool) error {
 	}
 	switch {
 	case s.watch != nil:
-		s.watch.Settle(f.watchKeys, again)
+		s.watch.Settle(f.watchKeys, outcomes)
 	case served:
 		s.rotate(f, results, include)
 	}

@@ -38,6 +38,9 @@ type fetcher struct {
 	named          map[partitionKey]*fetchedPartition // partitions for the next request
 	forgotten      []partitionKey                     // partitions to remove from the session
 	delayed        []*fetchedPartition                // partitions that are not fetched until their delay has passed
+	throttled      []*fetchedPartition                // partitions that are not fetched until the replication quota allows it
+	resumeAt       int64                              // time at which the quota is checked again, in ms
+	turns          uint64                             // the highest turn of a partition
 	outOfRange     []*fetchedPartition                // partitions whose fetch offset the leader does not have
 }
 
@@ -53,9 +56,10 @@ type fetchedPartition struct {
 	epoch      ids.LeaderEpoch // leader epoch in which this replica is a follower
 	removed    atomic.Bool
 	at         fetchPoint
-	positioned bool  // whether the position of the next fetch is known
-	retryAt    int64 // time at which a delayed partition is fetched again, in ms
-	backoff    int64 // ms
+	positioned bool   // whether the position of the next fetch is known
+	retryAt    int64  // time at which a delayed partition is fetched again, in ms
+	backoff    int64  // ms
+	turn       uint64 // orders the partitions that catch up by when they last got records; 0 for the others
 }
 
 func newFetcher(m *Manager, leader ids.NodeID) *fetcher {
@@ -103,6 +107,7 @@ func (f *fetcher) applyChanges() {
 	removed := func(fp *fetchedPartition) bool { return fp.removed.Load() }
 	maps.DeleteFunc(f.named, func(_ partitionKey, fp *fetchedPartition) bool { return removed(fp) })
 	f.delayed, f.outOfRange = slices.DeleteFunc(f.delayed, removed), slices.DeleteFunc(f.outOfRange, removed)
+	f.throttled = slices.DeleteFunc(f.throttled, removed)
 	f.forgotten = append(f.forgotten, gone...)
 	for _, fp := range added {
 		if !removed(fp) {
@@ -148,16 +153,11 @@ func (f *fetcher) nextRequest(now int64) (req *kmsg.FetchRequest, wait time.Dura
 	return req, 0
 }
 
-// retryDelayed adds delayed partitions to the next request when their delay has ended. Partitions are
-// delayed after an error or by the replication quota. The quota is checked again, because its limit
-// may have changed. The result `wait` is the shortest remaining delay, 0 if no partition is delayed.
+// retryDelayed adds partitions to the next request when their delay after an error has ended, or when the replication
+// quota allows it. The result `wait` is the shortest remaining delay, 0 if no partition is delayed.
 func (f *fetcher) retryDelayed(now int64) (wait time.Duration) {
+	wait = f.resumeThrottled(now)
 	f.delayed = slices.DeleteFunc(f.delayed, func(fp *fetchedPartition) bool {
-		if fp.retryAt <= now {
-			if quota := fp.p.followerQuotaDelay(0); quota > 0 {
-				fp.retryAt = now + quota.Milliseconds() + 1
-			}
-		}
 		if fp.retryAt <= now {
 			f.named[fp.key] = fp
 			return true
@@ -170,10 +170,10 @@ func (f *fetcher) retryDelayed(now int64) (wait time.Duration) {
 	return wait
 }
 
-// namedPartitions returns the partitions to name in the next request, sorted by topic. For a new
+// namedPartitions returns the partitions to name in the next request, in the order of compareTurns. For a new
 // partition, it opens the log to determine the fetch offset.
 func (f *fetcher) namedPartitions() []*fetchedPartition {
-	named := slices.SortedFunc(maps.Values(f.named), func(a, b *fetchedPartition) int { return compareKeys(a.key, b.key) })
+	named := slices.SortedFunc(maps.Values(f.named), compareTurns)
 	clear(f.named)
 	return slices.DeleteFunc(named, func(fp *fetchedPartition) bool {
 		if fp.positioned {
@@ -221,6 +221,12 @@ func (f *fetcher) addNamed(req *kmsg.FetchRequest, named []*fetchedPartition) {
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
 	}
+}
+
+// compareTurns puts the partition that has got records last at the end, because a response may have room for only the
+// first ones. Partitions that are caught up are sorted by topic.
+func compareTurns(a, b *fetchedPartition) int {
+	return cmp.Or(cmp.Compare(a.turn, b.turn), compareKeys(a.key, b.key))
 }
 
 func compareKeys(a, b partitionKey) int {
@@ -283,9 +289,7 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 		return
 	}
 	f.continueAt(fp, at)
-	if wait := fp.p.followerQuotaDelay(len(r.RecordBatches)); wait > 0 {
-		f.delay(fp, wait.Milliseconds()+1)
-	}
+	f.pace(fp, len(r.RecordBatches), ids.Offset(r.HighWatermark))
 }
 
 // continueAt sets the position of the next fetch.
@@ -322,8 +326,13 @@ func (f *fetcher) retryLater(fp *fetchedPartition, err error) {
 // delay excludes a partition from the requests for some time, in ms.
 func (f *fetcher) delay(fp *fetchedPartition, ms int64) {
 	fp.retryAt = f.m.opts.Monotonic() + ms
-	delete(f.named, fp.key)
 	f.delayed = append(f.delayed, fp)
+	f.exclude(fp)
+}
+
+// exclude removes a partition from the next request and from the fetch session.
+func (f *fetcher) exclude(fp *fetchedPartition) {
+	delete(f.named, fp.key)
 	f.forgotten = append(f.forgotten, fp.key)
 }
 

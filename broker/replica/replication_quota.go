@@ -21,11 +21,12 @@ type replicationQuotas struct {
 // replicationQuota is the limit of one direction.
 type replicationQuota struct{ bytes throttle.Throttle }
 
-// replicationLead is how far the copying may be ahead of its rate. It is short, because the bytes of this period are
-// copied at full speed, which delays the requests of clients. It is not 0, so that the time of a fetch is not lost.
-const replicationLead = 20 * time.Millisecond
+// replicationLead is how far the copying may be ahead of its rate. It lets a follower reach the rate although each
+// fetch takes up to this time, for example from another region.
+const replicationLead = 250 * time.Millisecond
 
-// charge counts n copied bytes, and returns the time until more may be copied.
+// charge counts n copied bytes, and returns the time until more may be copied. It does not wait until the whole lead is
+// available again, because those bytes would then be copied at full speed, which delays the requests of clients.
 func (q *replicationQuota) charge(n int) time.Duration {
 	return max(0, q.bytes.Add(n, time.Now())-replicationLead)
 }

@@ -1,6 +1,10 @@
 package wait
 
-import "sync"
+import (
+	"cmp"
+	"slices"
+	"sync"
+)
 
 // Watch keeps track of the partitions that have changed since a follower last read them. It is used
 // for all requests of a follower's fetch session. A follower fetches thousands of partitions, but only
@@ -18,6 +22,7 @@ type Watch struct {
 	waiter  *Waiter // waiter of the parked request; nil if no request is parked
 	version uint64  // number of changes that wake a waiting request
 	closed  bool
+	turns   uint64 // the highest turn of a key
 }
 
 // Key is one partition in a Watch.
@@ -30,13 +35,17 @@ type Key struct {
 	due     bool
 	gone    bool
 	changes uint32
+	turn    uint64   // the position in the order of reading
 	wakeOn  Position // positions that wake a waiting request
 }
 
 // NewKey returns a new key. The key is due: its partition must be read.
 func (w *Watch) NewKey(value any) *Key {
-	k := &Key{watch: w, Value: value, wakeOn: LogEnd}
-	k.Mark()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.turns++
+	k := &Key{watch: w, Value: value, wakeOn: LogEnd, turn: w.turns}
+	k.markLocked()
 	return k
 }
 
@@ -90,11 +99,12 @@ type DueKey struct {
 	changes uint32
 }
 
-// Due appends the due keys to dst, in the order in which they became due. Pass the returned version to
-// Park.
+// Due appends the due keys to dst. Pass the returned version to Park. The keys that were served or added last are at
+// the end, as in Kafka. So partitions with many unread records cannot fill every response, or use up a quota.
 func (w *Watch) Due(dst []DueKey) ([]DueKey, uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	slices.SortFunc(w.due, func(a, b *Key) int { return cmp.Compare(a.turn, b.turn) })
 	live := w.due[:0]
 	for _, k := range w.due {
 		if k.gone {
@@ -109,29 +119,26 @@ func (w *Watch) Due(dst []DueKey) ([]DueKey, uint64) {
 	return dst, w.version
 }
 
+// Outcome is the result of reading the partition of a key.
+type Outcome struct {
+	Served bool // the response has records of the partition
+	Again  bool // the partition must be read again, even if it does not change
+}
+
 // Settle is called after a reply. The argument `looks` contains the keys whose partitions were read.
-// These keys are no longer due, except if they have changed since Due() returned them. If again[i] is
-// set, the key looks[i] becomes due again, after all other keys.
-func (w *Watch) Settle(looks []DueKey, again []bool) {
+// These keys are no longer due, except if they have changed since Due() returned them, or if their
+// outcome says so.
+func (w *Watch) Settle(looks []DueKey, outcomes []Outcome) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var last []*Key
 	for i, l := range looks {
-		if l.due = l.Key.changes != l.changes; !l.due && again[i] {
-			last = append(last, l.Key)
+		l.due = l.Key.changes != l.changes || outcomes[i].Again
+		if outcomes[i].Served {
+			w.turns++
+			l.turn = w.turns
 		}
 	}
-	rest := w.due[:0]
-	for _, k := range w.due {
-		if k.due {
-			rest = append(rest, k)
-		}
-	}
-	clear(w.due[len(rest):])
-	w.due = append(rest, last...)
-	for _, k := range last {
-		k.due = true
-	}
+	w.due = slices.DeleteFunc(w.due, func(k *Key) bool { return !k.due })
 }
 
 // Park stores a waiter, which is woken by the next change. The argument version is the result of

@@ -25,16 +25,16 @@ func TestWatchRemembersWhatChanged(t *testing.T) {
 		t.Fatalf("new keys due: %v", names)
 	}
 	b.Wake(1, HighWatermark, false) // the partition changes after the call of Due()
-	w.Settle(looks, []bool{false, false})
+	w.Settle(looks, []Outcome{{}, {}})
 	if _, names, _ = dueOf(&w); !slices.Equal(names, []string{"b"}) {
 		t.Errorf("due after a change during the read: %v", names)
 	}
 	looks, _, _ = dueOf(&w)
-	w.Settle(looks, []bool{false})
+	w.Settle(looks, []Outcome{{}})
 	a.Wake(1, LogEnd, false)
 	b.Wake(1, LogEnd, false)
 	looks, _, _ = dueOf(&w)
-	w.Settle(looks, []bool{true, false})
+	w.Settle(looks, []Outcome{{Again: true}, {}})
 	a.Wake(0, HighWatermark, false)
 	kc := w.NewKey("c")
 	if _, names, _ = dueOf(&w); !slices.Equal(names, []string{"a", "c"}) {
@@ -46,16 +46,30 @@ func TestWatchRemembersWhatChanged(t *testing.T) {
 	}
 }
 
-// A key with unread records becomes due again after the other keys, so that every key is read.
-func TestKeysWithUnreadRecordsComeLast(t *testing.T) {
+// Each response has room for one partition. The partitions with unread records take turns, although their logs grow.
+// A partition that was idle is served at once.
+func TestKeysTakeTurns(t *testing.T) {
 	var w Watch
-	w.NewKey("busy")
-	w.NewKey("small")
-	looks, _, _ := dueOf(&w)
-	w.NewKey("new")
-	w.Settle(looks, []bool{true, true})
-	if _, names, _ := dueOf(&w); !slices.Equal(names, []string{"new", "busy", "small"}) {
-		t.Errorf("due: %v", names)
+	keys := map[string]*Key{}
+	for _, name := range []string{"idle", "a", "b", "c"} {
+		keys[name] = w.NewKey(name)
+	}
+	var served []string
+	for response := range 9 {
+		if response == 5 {
+			keys["idle"].Mark()
+		}
+		looks, names, _ := dueOf(&w)
+		keys["a"].Mark()
+		outcomes := make([]Outcome, len(looks))
+		for i, name := range names {
+			outcomes[i] = Outcome{Served: i == 0, Again: name != "idle"}
+		}
+		w.Settle(looks, outcomes)
+		served = append(served, names[0])
+	}
+	if want := []string{"idle", "a", "b", "c", "a", "idle", "b", "c", "a"}; !slices.Equal(served, want) {
+		t.Errorf("served %v, want %v", served, want)
 	}
 }
 

@@ -115,6 +115,34 @@ func TestReplicationKeysHaveAnEffect(t *testing.T) {
 	first.awaitPartition("unclean", 1, 1)
 }
 
+// A small partition is copied while a large one, whose copying began earlier, uses up the quota. The large one needs a
+// minute, and is not awaited.
+func TestThrottledPartitionsShareTheQuota(t *testing.T) {
+	t.Parallel()
+	first := startBroker(t)
+	first.startSecond("replica.fetch.max.bytes=1")
+	var throttled [][2]string
+	for _, side := range []string{"leader", "follower"} {
+		throttled = append(throttled, [2]string{side + ".replication.throttled.replicas", "*"})
+		if err := first.alter("", side+".replication.throttled.rate", "50000"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	first.createWithRecords("large", 1, throttled...)
+	for range 300 {
+		first.write("large", make([]byte, 10_000), time.Now())
+	}
+	first.reassign("large", 1, 2)
+	for _, small := range []string{"a", "b", "c"} {
+		first.createWithRecords(small, 1, throttled...)
+		first.reassign(small, 1, 2)
+		first.awaitPartition(small, 1, 2)
+	}
+	if isr := first.partition("large").ISR; len(isr) != 1 {
+		t.Errorf("the large partition was copied first: the replicas %v are in sync", isr)
+	}
+}
+
 // Brokers use the listener with the protocol of security.inter.broker.protocol to connect to each other.
 func TestProtocolBetweenBrokers(t *testing.T) {
 	t.Parallel()

@@ -1,0 +1,58 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// maxResumed limits the throttled partitions that are added to one request. A response has room for about ten, and the
+// others would only be removed from the fetch session again.
+const maxResumed = 64
+
+// pace charges the bytes that a partition has got to the follower's quota. Above the quota, it excludes the partition
+// from the next requests. As in Kafka, a replica that has reached the high watermark is not excluded: it can join the
+// ISR only if it reports its position before the high watermark moves.
+func (f *fetcher) pace(fp *fetchedPartition, bytes int, highWatermark ids.Offset) {
+	wait := fp.p.followerQuotaDelay(bytes)
+	if fp.at.offset >= highWatermark {
+		fp.turn = 0
+		return
+	}
+	if bytes > 0 {
+		f.turns++
+		fp.turn = f.turns
+	}
+	if wait > 0 {
+		f.throttled, f.resumeAt = append(f.throttled, fp), f.m.opts.Monotonic()+wait.Milliseconds()+1
+		f.exclude(fp)
+	}
+}
+
+// resumeThrottled adds the throttled partitions to the next request if the quota allows it. It returns the time until
+// it must be called again, 0 if no partition is throttled. The quota is checked for each partition, because its limit
+// and the list of throttled replicas may have changed.
+func (f *fetcher) resumeThrottled(now int64) time.Duration {
+	if len(f.throttled) > 0 && now >= f.resumeAt {
+		slices.SortFunc(f.throttled, compareTurns)
+		resumed, wait := 0, time.Duration(0)
+		f.throttled = slices.DeleteFunc(f.throttled, func(fp *fetchedPartition) bool {
+			if resumed == maxResumed {
+				return false
+			}
+			if d := fp.p.followerQuotaDelay(0); d > 0 {
+				wait = d
+				return false
+			}
+			f.named[fp.key] = fp
+			resumed++
+			return true
+		})
+		f.resumeAt = now + wait.Milliseconds() + 1
+	}
+	if len(f.throttled) == 0 {
+		return 0
+	}
+	return time.Duration(f.resumeAt-now) * time.Millisecond
+}
