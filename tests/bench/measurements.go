@@ -134,7 +134,7 @@ func (b *bench) round(n int, servers []*node.Server, results map[string]*result)
 		f, err := busyFloor(b)
 		b.note(results, "floor", "floor", f, err)
 	}
-	if wanted("replicated-move") && n == 0 {
+	if wanted("replicated-move") {
 		f, err := moveFloor(b)
 		b.note(results, "floor", "floor", f, err)
 	}

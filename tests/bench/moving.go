@@ -2,50 +2,124 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
+	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The measurement replicated-move compares the latency of acknowledgements in two cases: while another
-// partition is moved to another node, and without a move. A large partition does not fit into the page
-// cache. So the moved partition is removed from the page cache before the move. Operators limit the
-// rate of a move, so the partition is copied at moveMBps. The baseline (moveFloor) reads and writes at
-// the same rate.
+// The measurement replicated-move compares the latency of acknowledgements while another partition is moved to another
+// node with the latency before and after the move. A large partition does not fit into the page cache, so the moved
+// partition is removed from it first. Operators limit the rate of a move, so the partition is copied at moveMBps. The
+// baseline (moveFloor) reads and writes as many bytes at the same rate.
+var moveMB = flag.Int("move", 10_000, "MB of the partition that the measurement replicated-move moves")
+
 const (
-	moveMBps  = 50
-	movePairs = 4 // each pair is one turn without a move and one turn with a move
+	moveMBps = 100
 	// moveRate is the number of records per second. Apache Kafka answers the requests of a connection one
 	// after the other. With a higher rate, requests would wait in a queue, and the latency would depend on
 	// the length of the queue.
 	moveRate = "200"
+	// quietTime is the length of each measurement without a move.
+	quietTime = 25 * time.Second
 )
 
+// moveTime returns how long a move takes if it reaches moveMBps.
+func moveTime() time.Duration { return time.Duration(*moveMB) * time.Second / moveMBps }
+
+// aroundMove calls quiet, move and quiet again. They return latencies in ms.
+func (b *bench) aroundMove(quiet, move func() ([]float64, error)) (figures, error) {
+	awake := b.background("awake")
+	before, errBefore := quiet()
+	stolenBefore, began := stolen(), time.Now()
+	busy, errMove := move()
+	out := figures{"move_s": time.Since(began).Seconds(), "stolen_s": stolen() - stolenBefore}
+	after, errAfter := quiet()
+	_, errAwake := awake()
+	if err := errors.Join(errBefore, errMove, errAfter, errAwake); err != nil {
+		return nil, err
+	}
+	for name, acks := range map[string][]float64{"quiet": append(before, after...), "busy": busy} {
+		slices.Sort(acks)
+		out[name+"_p50_ms"], out[name+"_p99_ms"] = quantile(acks, .5), quantile(acks, .99)
+	}
+	out["ratio"] = out["busy_p99_ms"] / out["quiet_p99_ms"]
+	return out, nil
+}
+
+// movedPartition moves a partition from node 2 to node 3. Both also follow the partition whose latency is measured.
 func movedPartition(c *cluster) (figures, error) {
 	if err := errors.Join(c.place("paced", 1, 2, 3), c.place("moved", 2)); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(c.await("paced", c.nodes), c.await("moved", c.nodes[1:2])); err != nil {
+	if err := errors.Join(c.await("paced", c.nodes), c.await("moved", c.nodes[1:2]), c.limitMoves()); err != nil {
 		return nil, err
 	}
-	if err := c.limitMoves(); err != nil {
+	if _, err := c.exec("produce", "-b", c.addresses(), "-t", "moved", "-bytes", fmt.Sprint(*moveMB*1_000_000)); err != nil {
 		return nil, err
 	}
-	if _, err := c.exec("produce", "-b", c.addresses(), "-t", "moved", "-bytes", fmt.Sprint(2*turnSeconds*moveMBps*1_000_000)); err != nil {
+	if _, err := c.pace(quietTime); err != nil { // not counted, because a JVM is slow until it has compiled its code
 		return nil, err
 	}
-	awake := c.background("awake")
-	out, err := takeTurns(movePairs, c.moveTurn)
-	if _, failed := awake(); err != nil || failed != nil {
-		return nil, errors.Join(err, failed)
+	return c.aroundMove(func() ([]float64, error) {
+		if err := c.chillMoved(); err != nil {
+			return nil, err
+		}
+		return c.pace(quietTime)
+	}, c.move)
+}
+
+func (c *cluster) pace(d time.Duration) ([]float64, error) {
+	leader := c.nodes[0]
+	_, acks, err := c.paced(leader.Dir(), "-b", leader.Addr(), "-pid", fmt.Sprint(leader.PID()), "-t", "paced", "-rate", moveRate, "-d", d.String())
+	return acks, err
+}
+
+// chillMoved writes the moved partition to the disk, and removes it from the page cache.
+func (c *cluster) chillMoved() (err error) {
+	for _, s := range c.nodes {
+		files, _ := filepath.Glob(filepath.Join(s.LogDir(), "moved-0", "*.log"))
+		for _, name := range files {
+			if failed := chillFile(name); !errors.Is(failed, os.ErrNotExist) { // node 2 deletes its replica after the move
+				err = errors.Join(err, failed)
+			}
+		}
 	}
-	out["ratio"] = out["busy_p99_ms"] / out["quiet_p99_ms"]
-	return out, nil
+	return err
+}
+
+// move moves the partition, and measures acknowledgements until the move is complete.
+func (c *cluster) move() (acks []float64, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*moveTime()+clusterLimit)
+	defer cancel()
+	adm := kadm.NewClient(c.cl)
+	var req kadm.AlterPartitionAssignmentsReq
+	req.Assign("moved", 0, []int32{3})
+	if resp, err := adm.AlterPartitionAssignments(ctx, req); err != nil || resp.Error() != nil {
+		return nil, errors.Join(err, resp.Error())
+	}
+	for d := moveTime(); ; d = turnSeconds * time.Second {
+		more, err := c.pace(d)
+		acks = append(acks, more...)
+		moving, listErr := adm.ListPartitionReassignments(ctx, kadm.TopicsSet{"moved": {0: {}}})
+		if err = errors.Join(err, listErr); err != nil {
+			return nil, err
+		}
+		if len(moving["moved"]) == 0 {
+			break
+		}
+	}
+	if copied := folderMB(filepath.Join(c.nodes[2].LogDir(), "moved-0")); copied < 0.95*float64(*moveMB) {
+		return nil, fmt.Errorf("the new replica has only %.0f of %d MB", copied, *moveMB)
+	}
+	return acks, nil
 }
 
 // limitMoves sets the configurations that kafka-reassign-partitions.sh --throttle sets.
@@ -68,80 +142,39 @@ func (c *cluster) limitMoves() error {
 	return err
 }
 
-// moveTurn measures acknowledgements for one turn. If moving is set, the partition is copied to node 3
-// during the turn, and the move is cancelled after it.
-func (c *cluster) moveTurn(moving bool) (f figures, acks []float64, err error) {
-	if moving {
-		files, _ := filepath.Glob(filepath.Join(c.nodes[1].LogDir(), "moved-0", "*.log"))
-		for _, name := range files {
-			if err := chillFile(name); err != nil {
-				return nil, nil, err
-			}
-		}
-		if err := c.reassign(3); err != nil {
-			return nil, nil, err
-		}
-	}
-	f, acks, err = c.paced(c.nodes[0].Dir(), "-b", c.nodes[0].Addr(), "-pid", fmt.Sprint(c.nodes[0].PID()), "-t", "paced", "-rate", moveRate)
-	if err != nil || !moving {
-		return f, acks, err
-	}
-	copied := folderMB(filepath.Join(c.nodes[2].LogDir(), "moved-0"))
-	if least := float64(turnSeconds * moveMBps / 2); copied < least {
-		return nil, nil, fmt.Errorf("only %.0f MB were copied in a turn of %d s", copied, turnSeconds)
-	}
-	f["cold_MBps"] = copied / turnSeconds
-	return f, acks, c.reassign()
-}
-
-// reassign moves the partition to the given nodes. Without nodes, it cancels the current move.
-func (c *cluster) reassign(to ...int32) error {
-	ctx, cancel := context.WithTimeout(context.Background(), clusterLimit)
-	defer cancel()
-	var req kadm.AlterPartitionAssignmentsReq
-	if len(to) > 0 {
-		req.Assign("moved", 0, to)
-	} else {
-		req.CancelAssign("moved", 0)
-	}
-	resp, err := kadm.NewClient(c.cl).AlterPartitionAssignments(ctx, req)
-	if err == nil {
-		err = resp.Error()
-	}
-	if errors.Is(err, kerr.NoReassignmentInProgress) { // the turn lasted longer than the move
-		err = c.reassign(2)
-	}
-	if err != nil || len(to) > 0 {
-		return err
-	}
-	for folder := filepath.Join(c.nodes[2].LogDir(), "moved-0"); ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
-		if _, err := os.Stat(folder); errors.Is(err, os.ErrNotExist) { // the next move begins with an empty log
-			return nil
-		}
-	}
-	return fmt.Errorf("the copy was not removed after the move was cancelled: %w", ctx.Err())
-}
-
 // moveFloor is the baseline of the measurement replicated-move. It uses no broker: a process
-// acknowledges records while another thread reads an uncached file and writes a copy of it, at the
-// same rate as in a move.
+// acknowledges records while another thread reads an uncached file and writes a copy of it.
 func moveFloor(b *bench) (figures, error) {
 	dir, err := os.MkdirTemp("", "gregor-bench-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	cold := filepath.Join(dir, "cold")
-	if err := os.WriteFile(cold, make([]byte, 2*turnSeconds*moveMBps*1_000_000), 0o600); err != nil {
+	cold, copied := filepath.Join(dir, "cold"), filepath.Join(dir, "copy")
+	if err := errors.Join(writeRandom(cold, *moveMB), writeRandom(copied, 0)); err != nil {
 		return nil, err
 	}
-	awake := b.background("awake")
-	out, err := takeTurns(movePairs, func(moving bool) (figures, []float64, error) {
-		return b.floorTurn(dir, cold, moving, "-rate", moveRate, "-copy", filepath.Join(dir, "copy"))
-	})
-	if _, failed := awake(); err != nil || failed != nil {
-		return nil, errors.Join(err, failed)
+	turn := func(moving bool, d time.Duration) ([]float64, error) {
+		if err := chillFile(copied); err != nil {
+			return nil, err
+		}
+		_, acks, err := b.floorTurn(dir, cold, moving, "-rate", moveRate, "-copy", copied, "-mbps", fmt.Sprint(moveMBps), "-d", d.String())
+		return acks, err
+	}
+	out, err := b.aroundMove(func() ([]float64, error) { return turn(false, quietTime) }, func() ([]float64, error) { return turn(true, moveTime()) })
+	if err != nil {
+		return nil, err
 	}
 	fmt.Printf("%-8s move %v\n", "floor", out)
-	return figures{"move_ratio": out["busy_p99_ms"] / out["quiet_p99_ms"], "move_busy_p99_ms": out["busy_p99_ms"]}, nil
+	return figures{"move_ratio": out["ratio"], "move_quiet_p99_ms": out["quiet_p99_ms"], "move_busy_p99_ms": out["busy_p99_ms"]}, nil
+}
+
+// writeRandom writes a file that the host of a virtual machine cannot store as a hole.
+func writeRandom(name string, megabytes int) error {
+	f, err := os.Create(name)
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyN(f, rand.Reader, int64(megabytes)*1_000_000)
+	return errors.Join(err, f.Close())
 }

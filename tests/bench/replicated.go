@@ -21,7 +21,7 @@ func replicatedMeasurements() []measurement {
 		{"replicated-topics", true, onCluster(replicatedTopics)},
 		{"replicated-kill", true, onCluster(killedNodes)},
 		{"replicated-stop", true, onCluster(stoppedNodes)},
-		{"replicated-move", true, onCluster(movedPartition)},
+		{"replicated-move", false, onCluster(movedPartition)},
 	}
 }
 
@@ -167,7 +167,9 @@ func replicatedRows() []row {
 		{"replicated-kill", "broker_ms", "kill -9 of a broker: longest pause of acknowledgements (of 3; Kafka: of 1)", "ms", 0, "", "≤ 500", atMost(500)},
 		{"replicated-kill", "controller_ms", "… of the active controller and broker in one", "ms", 0, "", "≤ 1500", atMost(1500)},
 		{"replicated-stop", "slowest_ms", "clean stop after much was written: slowest acknowledgement", "ms", 0, "", "≤ 100", atMost(100)},
-		{"replicated-move", "ratio", "a partition moves at 50 MB/s: p99 of acknowledgements ÷ p99 without", "×", 2, "move_ratio", "≤ 1.1 × floor", func(_, g, fl float64) bool { return g <= 1.1*fl }},
+		{"replicated-move", "ratio", fmt.Sprintf("a partition of %g GB moves at %d MB/s: p99 of acknowledgements ÷ p99 without", float64(*moveMB)/1000, moveMBps), "×", 2, "move_ratio", "≤ 1.1 × floor", func(_, g, fl float64) bool { return g <= 1.1*fl }},
 		{"replicated-move", "busy_p99_ms", "… p99 while it moves", "ms", 2, "move_busy_p99_ms", "", nil},
+		{"replicated-move", "quiet_p99_ms", "… p99 before and after", "ms", 2, "move_quiet_p99_ms", "", nil},
+		{"replicated-move", "move_s", "… the move is complete within", "s", 0, "", "", nil},
 	}
 }

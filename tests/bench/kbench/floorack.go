@@ -137,7 +137,10 @@ func readCold(ctx context.Context, o options) error {
 	}
 	buf, begin := make([]byte, 1<<20), time.Now()
 	for n := 1; ctx.Err() == nil; n++ {
-		if _, err := io.ReadFull(f, buf); err != nil {
+		if _, err := io.ReadFull(f, buf); errors.Is(err, io.ErrUnexpectedEOF) {
+			<-ctx.Done() // the client may need a moment longer than the file
+			return nil
+		} else if err != nil {
 			return err
 		}
 		if _, err := copied.Write(buf); err != nil {

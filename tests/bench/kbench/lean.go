@@ -37,7 +37,7 @@ func paceLean(ctx context.Context, o options) error {
 	sent := make(chan time.Time, 1<<16) // send times of the unanswered requests; the buffer is enough for half a minute
 	var acks latencies
 	done := make(chan error, 1)
-	warm := time.Now().Add(o.duration / 5)
+	warm := time.Now().Add(min(o.duration/5, time.Second))
 	go func() {
 		err := timeAnswers(c, sent, warm, &acks)
 		if err != nil {
