@@ -2,6 +2,9 @@ module github.com/gregorbroker/gregor
 
 go 1.26.8
 
+// Java accepts certificates with a negative serial number.
+godebug x509negativeserial=1
+
 require (
 	github.com/cockroachdb/datadriven v1.0.3
 	github.com/dlclark/regexp2/v2 v2.13.3

@@ -71,8 +71,21 @@ func (c *certificates) reload(v *configs.Values) {
 		}
 		if changed {
 			c.log.Info("New certificates are in use", zap.String("listener", l.Name), zap.Time("expire", l.Expires()))
+			for _, w := range l.Warnings() {
+				c.log.Warn(w)
+			}
 		}
 	}
+}
+
+// warnings returns one line for each part of the listeners' configurations that cannot be used.
+func (c *certificates) warnings() (out []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range c.listeners {
+		out = append(out, l.Warnings()...)
+	}
+	return out
 }
 
 // check returns an error if the configuration v has certificates that reload() cannot use.

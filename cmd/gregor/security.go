@@ -20,7 +20,9 @@ func loadSecurity(node *config.Node, log *zap.Logger) (securities, *certificates
 	protocols, _ := node.Values.ProtocolMap() // config.Load has already refused invalid values
 	out, certs := securities{}, &certificates{log: log, values: node.Values, failures: map[string]string{}}
 	for _, e := range slices.Concat(node.Listeners, node.ControllerListeners) {
-		s, err := certs.securityOf(e.Protocol, tlsconfig.Options{Name: e.Name, InterBroker: e.Name == node.InterBroker})
+		interBroker := e.Name == node.InterBroker
+		s, err := certs.securityOf(e.Protocol, tlsconfig.Options{Name: e.Name, InterBroker: interBroker,
+			KeyOptional: !interBroker && e.Name != node.ControllerNames[0]})
 		if err != nil {
 			return nil, nil, err
 		}

@@ -71,7 +71,7 @@ func start(ctx context.Context, node *config.Node, warnings []string, log logs) 
 	if r.folders, err = openFolders(node, log.Logger, r.directoryFailed); err != nil {
 		return nil, err
 	}
-	for _, w := range warnings {
+	for _, w := range append(warnings, certs.warnings()...) {
 		log.Warn(w)
 	}
 	if err := node.OpenListeners(); err != nil {

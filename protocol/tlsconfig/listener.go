@@ -29,6 +29,9 @@ type Options struct {
 	// InterBroker is true for the listener by which brokers connect to each other. Each broker must then
 	// accept the certificates of the other brokers.
 	InterBroker bool
+	// KeyOptional is true if the node works without this listener. As in Kafka, the listener then opens
+	// without a private key, and every handshake fails.
+	KeyOptional bool
 }
 
 // generation is the TLS configuration of a listener. Each change of the configuration creates a new
@@ -39,6 +42,8 @@ type generation struct {
 	client *tls.Config // without the name of the server
 	trust  *x509.CertPool
 	rules  []mappingRule
+	// warnings describe the parts of the configuration that cannot be used.
+	warnings []error
 }
 
 // Load reads the configuration of a listener.
@@ -50,7 +55,9 @@ func Load(v *configs.Values, o Options) (*Listener, error) {
 	}
 	g, err := l.build(s)
 	if err == nil && l.InterBroker {
-		err = tryHandshake(g, g)
+		if err = tryHandshake(g, g); err != nil && len(g.warnings) > 0 {
+			err = fmt.Errorf("%w; %w", err, g.warnings[0])
+		}
 	}
 	if err != nil {
 		return nil, l.describe(err)
@@ -61,6 +68,14 @@ func Load(v *configs.Values, o Options) (*Listener, error) {
 
 func (l *Listener) describe(err error) error {
 	return fmt.Errorf("TLS of listener %s: %w", l.Name, err)
+}
+
+// Warnings returns one line for each part of the present configuration that cannot be used.
+func (l *Listener) Warnings() (out []string) {
+	for _, w := range l.current.Load().warnings {
+		out = append(out, l.describe(w).Error())
+	}
+	return out
 }
 
 // Server returns the configuration for a connection that was accepted.
@@ -91,14 +106,15 @@ func (l *Listener) Identify(c *x509.Certificate) (principal.Principal, error) {
 // build creates the TLS configurations. For connections between nodes it also tests them with a
 // handshake.
 func (l *Listener) build(s source) (*generation, error) {
-	keys, err := s.keys()
+	keys, keyWarnings, err := l.keys(s)
 	if err != nil {
 		return nil, err
 	}
 	g := &generation{source: s, server: &tls.Config{Certificates: keys, DynamicRecordSizingDisabled: true}} // like Java, use fewer and larger TLS records
-	if g.trust, err = s.trusted(); err != nil {
+	if g.trust, g.warnings, err = s.trusted(); err != nil {
 		return nil, err
 	}
+	g.warnings = append(g.warnings, keyWarnings...)
 	if g.rules, err = parseMappingRules(s.rules); err != nil {
 		return nil, err
 	}
@@ -118,6 +134,23 @@ func (l *Listener) build(s source) (*generation, error) {
 		g.server.ClientAuth = tls.VerifyClientCertIfGiven
 	}
 	return g, nil
+}
+
+// keys is like source.keys, but also checks that the listener has a key if it needs one.
+func (l *Listener) keys(s source) (keys []tls.Certificate, warnings []error, err error) {
+	keys, warnings, err = s.keys()
+	if err != nil || len(keys) > 0 || l.ClientOnly {
+		return keys, warnings, err
+	}
+	cause := "ssl.keystore.location is not set"
+	if s.keyStore.path != "" {
+		cause = "key store " + s.keyStore.path + " has no private key"
+	}
+	err = fmt.Errorf("%s: a listener with TLS needs a private key and a certificate", cause)
+	if now := l.current.Load(); !l.KeyOptional || now != nil && len(now.server.Certificates) > 0 {
+		return nil, nil, err
+	}
+	return nil, []error{fmt.Errorf("no client can connect: %w", err)}, nil
 }
 
 func split(list string) []string {

@@ -31,14 +31,10 @@ func pemBlocks(text, kind string) (out []*pem.Block) {
 	}
 }
 
-// pemCertificates returns the certificates in text. A text without certificates is an error.
-func pemCertificates(text string) (out []*x509.Certificate, err error) {
+// pemCertificates returns the encoded certificates in text. A text without certificates is an error.
+func pemCertificates(text string) (out [][]byte, err error) {
 	for _, b := range pemBlocks(text, "CERTIFICATE") {
-		c, err := x509.ParseCertificate(b.Bytes)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, c)
+		out = append(out, b.Bytes)
 	}
 	if len(out) == 0 {
 		return nil, errors.New("no certificate in PEM format found")
@@ -57,9 +53,13 @@ func pemKey(key, chain, password string) ([]tls.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("private key: %w", err)
 	}
-	certs, err := pemCertificates(chain)
+	encoded, err := pemCertificates(chain)
 	if err != nil {
 		return nil, err
+	}
+	certs, unreadable := parseCertificates(encoded)
+	if len(unreadable) > 0 {
+		return nil, unreadable[0]
 	}
 	c, err := certificate(private, certs)
 	return []tls.Certificate{c}, err
@@ -75,7 +75,9 @@ func pemPrivateKey(b *pem.Block, password string) (crypto.PrivateKey, error) {
 		if password == "" {
 			return nil, errors.New("the key is encrypted: set ssl.key.password")
 		}
-		if plain, ok, err := decryptPKCS12(b.Bytes, password); ok {
+		var k encryptedKey
+		if parseDER(b.Bytes, &k) && k.Algorithm.Algorithm.String() != pbes2 { // package pkcs8 has only PBES2, but more variants of it
+			plain, err := decrypt(k.Algorithm, k.Data, password)
 			if err != nil {
 				return nil, err
 			}

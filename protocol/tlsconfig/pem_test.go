@@ -44,9 +44,10 @@ func FuzzDecryptKey(f *testing.F) {
 	for _, b := range pemBlocks(string(text), "PRIVATE KEY") {
 		f.Add(b.Bytes)
 	}
-	f.Fuzz(func(t *testing.T, der []byte) {
-		if plain, ok, err := decryptPKCS12(der, "x"); !ok && (plain != nil || err != nil) {
-			t.Error("another algorithm, and a result")
+	f.Fuzz(func(_ *testing.T, der []byte) {
+		var k encryptedKey
+		if parseDER(der, &k) {
+			_, _ = decrypt(k.Algorithm, k.Data, "x")
 		}
 	})
 }

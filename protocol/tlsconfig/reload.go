@@ -128,6 +128,9 @@ func tryHandshake(client, server *generation) error {
 	if refused := <-served; refused != nil && err == nil {
 		err = refused
 	}
+	if err != nil && strings.Contains(err.Error(), "insecure algorithm") { // crypto/x509 does not wrap this error
+		err = fmt.Errorf("%w: sign the certificates again with SHA-256", err)
+	}
 	if err != nil {
 		return fmt.Errorf("nodes with this configuration cannot connect to each other: %w", err)
 	}

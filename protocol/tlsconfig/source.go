@@ -19,11 +19,13 @@ type source struct {
 	enabledProtocols, cipherSuites         string // separated by commas
 	clientAuth, identification, rules      string
 	allowNameChanges, allowAltNamesChanges bool
+	defaultTrustError                      string // why the file of javax.net.ssl.trustStore cannot be read
 }
 
 // store is a key store or a trust store.
 type store struct {
 	kind, path, password string
+	hasPassword          bool   // the password may be empty
 	content              string // of the file, or the certificates of ssl.truststore.certificates
 }
 
@@ -43,7 +45,13 @@ func (l *Listener) read(v *configs.Values) (s source, err error) {
 		s.trustStore, err = readStore(v, "ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password")
 	}
 	if err == nil {
-		err = s.check(string(v.Secret("ssl.truststore.certificates")), l.ClientOnly)
+		err = s.check(string(v.Secret("ssl.truststore.certificates")))
+	}
+	if err == nil && s.trustStore.path == "" && s.trustStore.content == "" {
+		err = s.readDefaultTrustStore(l.current.Load())
+	}
+	if l.SASL { // the login determines the principal
+		s.rules = ""
 	}
 	return s, err
 }
@@ -53,7 +61,7 @@ const maxStoreSize = 16 << 20
 
 // readStore reads the file of a store. The string arguments are names of properties.
 func readStore(v *configs.Values, kind, location, password string) (store, error) {
-	s := store{kind: v.String(kind), path: v.String(location), password: string(v.Secret(password))}
+	s := store{kind: v.String(kind), path: v.String(location), password: string(v.Secret(password)), hasPassword: v.IsSet(password)}
 	if s.path == "" {
 		if s.password != "" {
 			return s, fmt.Errorf("%s is set, but not %s", password, location)
@@ -71,9 +79,30 @@ func readStore(v *configs.Values, kind, location, password string) (store, error
 	return s, err
 }
 
+// readDefaultTrustStore reads the trust store that an option of Java names, if there is one. If the file
+// cannot be read, the listener trusts the system's certificates, as in Java. But a listener that has
+// started with the file keeps it. The argument now is the present configuration, or nil at the start.
+func (s *source) readDefaultTrustStore(now *generation) error {
+	const name = "javax.net.ssl.trustStore"
+	java := configs.JavaProperties()
+	if java[name] == "" {
+		return nil
+	}
+	content, err := configs.ReadRegularFile(java[name], maxStoreSize)
+	switch {
+	case err == nil:
+		s.trustStore = store{path: java[name], password: java[name+"Password"], content: string(content)}
+	case now == nil || now.trust == nil:
+		s.defaultTrustError = fmt.Sprintf("-D%s: %v", name, err)
+	default:
+		return fmt.Errorf("-D%s: %w", name, err)
+	}
+	return nil
+}
+
 // check returns an error if properties are missing or contradict each other, as in Kafka. It also
 // stores the trusted certificates that are given as a property.
-func (s *source) check(trusted string, clientOnly bool) error {
+func (s *source) check(trusted string) error {
 	switch {
 	case (s.key == "") != (s.chain == ""):
 		return errors.New("ssl.keystore.key and ssl.keystore.certificate.chain must be set together")
@@ -81,9 +110,7 @@ func (s *source) check(trusted string, clientOnly bool) error {
 		return fmt.Errorf("ssl.keystore.key needs ssl.keystore.type=PEM, which is %s", s.keyStore.kind)
 	case s.key != "" && s.keyStore.path != "":
 		return errors.New("ssl.keystore.key and ssl.keystore.location are both set: remove one of them")
-	case s.key == "" && s.keyStore.path == "" && !clientOnly:
-		return errors.New("ssl.keystore.location is not set: a listener with TLS needs a private key and a certificate")
-	case s.keyStore.kind != "PEM" && s.keyStore.path != "" && s.keyStore.password == "":
+	case s.keyStore.kind != "PEM" && s.keyStore.path != "" && !s.keyStore.hasPassword:
 		return errors.New("ssl.keystore.password is not set")
 	case trusted != "" && s.trustStore.kind != "PEM":
 		return fmt.Errorf("ssl.truststore.certificates needs ssl.truststore.type=PEM, which is %s", s.trustStore.kind)
@@ -100,10 +127,10 @@ func (s *source) protocols() []string { return split(s.enabledProtocols) }
 func (s *source) ciphers() []string   { return split(s.cipherSuites) }
 
 // keys returns the private keys of the listener with their certificates.
-func (s *source) keys() (keys []tls.Certificate, err error) {
+func (s *source) keys() (keys []tls.Certificate, warnings []error, err error) {
 	switch {
 	case s.key == "" && s.keyStore.path == "":
-		return nil, nil
+		return nil, nil, nil
 	case s.key != "":
 		keys, err = pemKey(s.key, s.chain, s.keyPassword)
 	case s.keyStore.kind == "PEM":
@@ -113,36 +140,47 @@ func (s *source) keys() (keys []tls.Certificate, err error) {
 		if password == "" {
 			password = s.keyStore.password
 		}
-		keys, err = javaKeys([]byte(s.keyStore.content), s.keyStore.password, password)
+		keys, warnings, err = javaKeys([]byte(s.keyStore.content), s.keyStore.password, password)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("key store %s: %w", s.keyStore.path, err)
+		return nil, nil, fmt.Errorf("key store %s: %w", s.keyStore.path, err)
 	}
-	return keys, nil
+	for i, w := range warnings {
+		warnings[i] = fmt.Errorf("key store %s: %w", s.keyStore.path, w)
+	}
+	return keys, warnings, nil
 }
 
 // trusted returns the certificates that the trust store contains, or nil for the system's
-// certificates.
-func (s *source) trusted() (*x509.CertPool, error) {
-	if s.trustStore.content == "" && s.trustStore.path == "" {
-		return nil, nil
+// certificates. An empty store trusts nobody.
+func (s *source) trusted() (pool *x509.CertPool, warnings []error, err error) {
+	t := s.trustStore
+	if s.defaultTrustError != "" {
+		return nil, []error{fmt.Errorf("%s: the system's certificates are trusted instead; correct the path", s.defaultTrustError)}, nil
 	}
-	var certs []*x509.Certificate
-	var err error
-	if s.trustStore.kind == "PEM" {
-		certs, err = pemCertificates(s.trustStore.content)
+	if t.content == "" && t.path == "" {
+		return nil, nil, nil
+	}
+	var encoded [][]byte
+	if t.kind == "PEM" {
+		encoded, err = pemCertificates(t.content)
 	} else {
-		certs, err = javaTrusted([]byte(s.trustStore.content), s.trustStore.password)
+		encoded, err = javaTrusted([]byte(t.content), t.password)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("trust store %s: %w", s.trustStore.path, err)
+		return nil, nil, fmt.Errorf("trust store %s: %w", t.path, err)
 	}
-	if len(certs) == 0 {
-		return nil, fmt.Errorf("trust store %s: it has no certificates", s.trustStore.path)
+	certs, unreadable := parseCertificates(encoded)
+	for _, err := range unreadable {
+		warnings = append(warnings, fmt.Errorf("trust store %s: %w: it is not trusted; remove or replace it", t.path, err))
 	}
-	pool := x509.NewCertPool()
+	if len(encoded) == 0 {
+		warnings = append(warnings, fmt.Errorf("trust store %s has no trusted certificate: add one with keytool -importcert, "+
+			"or set ssl.truststore.password if the certificates are encrypted", t.path))
+	}
+	pool = x509.NewCertPool()
 	for _, c := range certs {
 		pool.AddCert(c)
 	}
-	return pool, nil
+	return pool, warnings, nil
 }

@@ -6,42 +6,76 @@ import (
 	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/pavlo-v-chernykh/keystore-go/v4"
-	"software.sslmate.com/src/go-pkcs12"
 )
 
-// jksMagic begins every JKS file.
-const jksMagic = 0xfeedfeed
+// The first bytes of JKS and JCEKS files. As in Java, the configured type does not matter: keytool writes
+// PKCS12 since Java 9, although the default of ssl.keystore.type is still JKS.
+var jksMagic, jceksMagic = []byte{0xfe, 0xed, 0xfe, 0xed}, []byte{0xce, 0xce, 0xce, 0xce}
 
-// isJKS reports whether a Java key store is in the format JKS. Otherwise it is PKCS12. As in Java, the
-// configured type does not matter: keytool writes PKCS12 since Java 9, although the default of
-// ssl.keystore.type is still JKS.
-func isJKS(store []byte) bool {
-	return len(store) >= 4 && binary.BigEndian.Uint32(store) == jksMagic
+var errJCEKS = errors.New("gregor cannot read the format JCEKS: convert the file with keytool -importkeystore -deststoretype PKCS12")
+
+// storedKey is a private key in a JKS or PKCS12 store.
+type storedKey struct {
+	pkcs8        []byte
+	certificates [][]byte // the chain of the key, and possibly other certificates
 }
 
-// javaKeys returns the private keys in a JKS or PKCS12 store, with their certificate chains.
-func javaKeys(store []byte, password, keyPassword string) ([]tls.Certificate, error) {
-	if isJKS(store) {
-		return jksKeys(store, password, keyPassword)
+// javaKeys returns the private keys in a JKS or PKCS12 store, with their certificate chains. Keys that
+// crypto/tls cannot use are left out with a warning, unless the store has no other key.
+func javaKeys(store []byte, password, keyPassword string) (keys []tls.Certificate, warnings []error, err error) {
+	var stored []storedKey
+	switch {
+	case bytes.HasPrefix(store, jceksMagic):
+		err = errJCEKS
+	case bytes.HasPrefix(store, jksMagic):
+		stored, err = jksKeys(store, password, keyPassword)
+	default:
+		stored, err = pkcs12Keys(store, password, keyPassword)
 	}
-	if keyPassword != password {
-		return nil, errors.New("the key of a PKCS12 store must have the password of the store: remove ssl.key.password")
+	for _, k := range stored {
+		if c, err := k.parse(); err != nil {
+			warnings = append(warnings, fmt.Errorf("a private key cannot be used (%w): replace it by one of type RSA, EC or Ed25519 with its certificate", err))
+		} else {
+			keys = append(keys, c)
+		}
 	}
-	key, first, others, err := pkcs12.DecodeChain(store, password)
+	if len(keys) == 0 && len(warnings) > 0 {
+		return nil, nil, warnings[0]
+	}
+	return keys, warnings, err
+}
+
+func (k storedKey) parse() (tls.Certificate, error) {
+	key, err := x509.ParsePKCS8PrivateKey(k.pkcs8)
 	if err != nil {
-		return nil, err
+		return tls.Certificate{}, err
 	}
-	c, err := certificate(key, append([]*x509.Certificate{first}, others...))
-	return []tls.Certificate{c}, err
+	certs, unreadable := parseCertificates(k.certificates)
+	c, err := certificate(key, certs)
+	if err != nil && len(unreadable) > 0 {
+		err = unreadable[0]
+	}
+	return c, err
 }
 
-func jksKeys(store []byte, password, keyPassword string) (out []tls.Certificate, err error) {
+// parseCertificates returns the certificates that crypto/x509 can read, and an error for each of the others.
+func parseCertificates(encoded [][]byte) (certs []*x509.Certificate, unreadable []error) {
+	for i, der := range encoded {
+		if c, err := x509.ParseCertificate(der); err != nil {
+			unreadable = append(unreadable, fmt.Errorf("certificate %d of %d: %w", i+1, len(encoded), err))
+		} else {
+			certs = append(certs, c)
+		}
+	}
+	return certs, unreadable
+}
+
+func jksKeys(store []byte, password, keyPassword string) (out []storedKey, err error) {
 	ks := keystore.New(keystore.WithOrderedAliases())
 	if err := ks.Load(bytes.NewReader(store), []byte(password)); err != nil {
 		return nil, err
@@ -54,26 +88,11 @@ func jksKeys(store []byte, password, keyPassword string) (out []tls.Certificate,
 		if err != nil {
 			return nil, err
 		}
-		key, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
-		if err != nil {
-			return nil, err
-		}
-		var chain []*x509.Certificate
+		k := storedKey{pkcs8: entry.PrivateKey}
 		for _, c := range entry.CertificateChain {
-			parsed, err := x509.ParseCertificate(c.Content)
-			if err != nil {
-				return nil, err
-			}
-			chain = append(chain, parsed)
+			k.certificates = append(k.certificates, c.Content)
 		}
-		c, err := certificate(key, chain)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, c)
-	}
-	if len(out) == 0 {
-		return nil, errors.New("the store has no private key")
+		out = append(out, k)
 	}
 	return out, nil
 }
@@ -105,11 +124,14 @@ func certificate(key crypto.PrivateKey, certs []*x509.Certificate) (tls.Certific
 	return out, nil
 }
 
-// javaTrusted returns the certificates that a JKS or PKCS12 store trusts. Without a password the integrity of a JKS
-// store is not checked, as in Java.
-func javaTrusted(store []byte, password string) ([]*x509.Certificate, error) {
-	if !isJKS(store) {
-		return pkcs12.DecodeTrustStore(store, password)
+// javaTrusted returns the encoded certificates that a JKS or PKCS12 store trusts. Without a password the
+// integrity of the store is not checked, as in Java.
+func javaTrusted(store []byte, password string) (out [][]byte, err error) {
+	switch {
+	case bytes.HasPrefix(store, jceksMagic):
+		return nil, errJCEKS
+	case !bytes.HasPrefix(store, jksMagic):
+		return pkcs12Trusted(store, password)
 	}
 	if password == "" {
 		store = signWithoutPassword(store)
@@ -118,19 +140,12 @@ func javaTrusted(store []byte, password string) ([]*x509.Certificate, error) {
 	if err := ks.Load(bytes.NewReader(store), []byte(password)); err != nil {
 		return nil, err
 	}
-	var out []*x509.Certificate
 	for _, alias := range ks.Aliases() {
-		var der []byte
 		if trusted, err := ks.GetTrustedCertificateEntry(alias); err == nil {
-			der = trusted.Certificate.Content
+			out = append(out, trusted.Certificate.Content)
 		} else if chain, err := ks.GetPrivateKeyEntryCertificateChain(alias); err == nil && len(chain) > 0 {
-			der = chain[0].Content // Java trusts the store's own certificates too
+			out = append(out, chain[0].Content) // Java trusts the store's own certificates too
 		}
-		c, err := x509.ParseCertificate(der)
-		if err != nil {
-			return nil, fmt.Errorf("certificate %s: %w", alias, err)
-		}
-		out = append(out, c)
 	}
 	return out, nil
 }

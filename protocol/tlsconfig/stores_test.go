@@ -6,11 +6,157 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"math/big"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
 )
+
+// load reads a listener whose properties are given as key=value, separated by spaces. A location is a file in
+// testdata/stores, which Java 17 or OpenSSL 3 has written.
+func load(o Options, text string) (*Listener, error) {
+	props := map[string]string{}
+	for property := range strings.FieldsSeq(text) {
+		key, value, _ := strings.Cut(property, "=")
+		if strings.HasSuffix(key, "location") {
+			value = "testdata/stores/" + value
+		}
+		props["ssl."+key] = value
+	}
+	v, _ := configs.Resolve(props)
+	return Load(v, o)
+}
+
+// summary lists the common names in the chain of each key, the trusted subjects, and the warnings.
+func summary(l *Listener, err error) string {
+	if err != nil {
+		return "error: " + err.Error()
+	}
+	g := l.current.Load()
+	var names []string
+	for _, key := range g.server.Certificates {
+		chain, _ := parseCertificates(key.Certificate)
+		for _, c := range chain {
+			names = append(names, c.Subject.CommonName)
+		}
+	}
+	if g.trust != nil {
+		var trusted []string
+		//lint:ignore SA1019 Subjects is deprecated only for the pool of the system
+		for _, der := range g.trust.Subjects() {
+			name, _ := distinguishedName(der)
+			trusted = append(trusted, name)
+		}
+		slices.Sort(trusted)
+		names = append(append(names, "trusts"), trusted...)
+	}
+	return strings.Join(append(names, l.Warnings()...), " ") + "."
+}
+
+// Apache Kafka 4.3.1 starts with each of these stores, if the passwords are right.
+func TestStoresThatKafkaReads(t *testing.T) {
+	const keys, trust = "keystore.password=secret keystore.location=", "truststore.password=secret truststore.location="
+	const prefix = "TLS of listener L: "
+	for props, want := range map[string]string{
+		keys + "key_and_ca.p12":                        "ec ca.",
+		keys + "two_keys.p12":                          "rsa ca ec ca.",
+		keys + "key_password.p12 key.password=another": "ec ca.",
+		keys + "secret_key.p12":                        "ec ca.",
+		keys + "rc2_40.p12":                            "ec ca.",
+		keys + "rc2_128_sha512.p12":                    "ec ca.",
+		keys + "no_checksum.p12":                       "ec ca.",
+		keys + "empty_password.p12 keystore.password=": "ec ca.",
+		keys + "dsa_and_rsa.jks":                       "rsa ca " + prefix + "key store testdata/stores/dsa_and_rsa.jks: a private key cannot be used",
+		keys + "dsa.p12":                               "error: " + prefix + "key store testdata/stores/dsa.p12: a private key cannot be used",
+		keys + "key_and_ca.jceks":                      "error: " + prefix + "key store testdata/stores/key_and_ca.jceks: gregor cannot read the format JCEKS",
+		keys + "key_password.p12":                      "error: " + prefix + "key store testdata/stores/key_password.p12: private key (ssl.key.password): the password is wrong",
+		keys + "key_and_ca.p12 keystore.password=":     "error: " + prefix + "key store testdata/stores/key_and_ca.p12: the password is wrong",
+		"keystore.type=PEM keystore.location=md5_des.pem key.password=secret": "ec.",
+		"keystore.type=PEM keystore.location=negative_serial.pem":             "neg ca.",
+
+		trust + "key_and_ca.p12":                                 "trusts CN=ca CN=ec.",
+		trust + "two_keys.p12":                                   "trusts CN=ec CN=rsa.", // not the issuer of the keys
+		trust + "ca_of_openssl.p12":                              "trusts " + prefix + "trust store testdata/stores/ca_of_openssl.p12 has no trusted certificate",
+		trust + "empty.p12":                                      "trusts " + prefix + "trust store testdata/stores/empty.p12 has no trusted certificate",
+		trust + "empty.jks":                                      "trusts " + prefix + "trust store testdata/stores/empty.jks has no trusted certificate",
+		trust + "brainpool_and_ca.jks":                           "trusts CN=ca " + prefix + "trust store testdata/stores/brainpool_and_ca.jks: certificate 1 of 2",
+		"truststore.location=ca_not_encrypted.p12":               "trusts CN=ca.",
+		"truststore.location=ca.p12":                             "trusts " + prefix + "trust store testdata/stores/ca.p12 has no trusted certificate",
+		trust + "ca_not_encrypted.p12 truststore.password=wrong": "error: " + prefix + "trust store testdata/stores/ca_not_encrypted.p12: the password is wrong",
+	} {
+		if got := summary(load(Options{Name: "L", ClientOnly: true}, props)); !strings.HasPrefix(got, want) {
+			t.Errorf("%s:\ngot  %s\nwant %s", props, got, want)
+		}
+	}
+}
+
+// go-pkcs12 writes the checksum of RFC 9579, like Java 26.
+func TestStoreWithPBMAC1(t *testing.T) {
+	store, err := pkcs12.Modern2026.WithIterations(1).EncodeTrustStore([]*x509.Certificate{{Raw: []byte("certificate")}}, "secret")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if trusted, err := javaTrusted(store, "secret"); err != nil || len(trusted) != 1 {
+		t.Error(trusted, err)
+	}
+	store[len(store)/2] ^= 1
+	if _, err := javaTrusted(store, "secret"); err == nil {
+		t.Error("a changed store was accepted")
+	}
+}
+
+func TestListenerWithoutKey(t *testing.T) {
+	if got := summary(load(Options{KeyOptional: true}, "")); !strings.Contains(got, "no client can connect: ssl.keystore.location is not set") {
+		t.Error(got)
+	}
+	l, err := load(Options{KeyOptional: true}, "keystore.password=secret keystore.location=key_and_ca.p12")
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, _ := configs.Resolve(map[string]string{"ssl.allow.dn.changes": "true", "ssl.allow.san.changes": "true"})
+	if _, err := l.Reload(v); err == nil {
+		t.Error("a running listener has lost its key")
+	}
+}
+
+// Kafka parses the rules only for listeners that use them.
+func TestMappingRulesOfAListenerWithSASL(t *testing.T) {
+	if _, err := load(Options{SASL: true, ClientOnly: true}, "principal.mapping.rules=RULE:[1:$1]"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestTrustStoreOfJavaOptions(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "trust.p12")
+	t.Setenv("KAFKA_OPTS", "-Djavax.net.ssl.trustStore="+file+" -Djavax.net.ssl.trustStorePassword=secret")
+	if got := summary(load(Options{ClientOnly: true}, "")); !strings.Contains(got, "the system's certificates are trusted instead") {
+		t.Error(got)
+	}
+	store, err := os.ReadFile("testdata/stores/ca.p12")
+	if err == nil {
+		err = os.WriteFile(file, store, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := load(Options{ClientOnly: true}, "")
+	if got := summary(l, err); got != "trusts CN=ca." {
+		t.Fatal(got)
+	}
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	v, _ := configs.Resolve(nil)
+	if _, err := l.Reload(v); err == nil {
+		t.Error("a running listener has begun to trust the system's certificates")
+	}
+}
 
 // A damaged key store or trust store causes an error, not a panic.
 func FuzzStores(f *testing.F) {
@@ -31,13 +177,14 @@ func FuzzStores(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	if keys, err := javaKeys(store, "secret", "secret"); err != nil || len(keys) != 1 {
+	if keys, _, err := javaKeys(store, "secret", "secret"); err != nil || len(keys) != 1 {
 		f.Fatal(keys, err)
 	}
 	f.Add(store)
 	f.Add([]byte("\xfe\xed\xfe\xed\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00\x01\x00\x01a"))
 	f.Fuzz(func(_ *testing.T, store []byte) {
-		_, _ = javaKeys(store, "secret", "secret")
+		_, _, _ = javaKeys(store, "secret", "secret")
 		_, _ = javaTrusted(store, "secret")
+		_, _ = javaTrusted(store, "") // without the checksum, which would refuse every changed store
 	})
 }

@@ -23,7 +23,7 @@ func versions(enabled []string) (lowest, highest uint16, err error) {
 		found = []uint16{tls.VersionTLS12, tls.VersionTLS13}
 	}
 	if len(found) == 0 {
-		return 0, 0, fmt.Errorf("ssl.enabled.protocols: gregor supports TLSv1.2 and TLSv1.3, but not %s", strings.Join(enabled, ","))
+		return 0, 0, fmt.Errorf("ssl.enabled.protocols: gregor supports TLSv1.2 and TLSv1.3, but not %s: add one of them", strings.Join(enabled, ","))
 	}
 	return slices.Min(found), slices.Max(found), nil
 }
@@ -52,7 +52,7 @@ func limitCiphers(c *tls.Config, names []string) error {
 		c.MaxVersion = min(c.MaxVersion, tls.VersionTLS12)
 	}
 	if c.MinVersion > c.MaxVersion {
-		return fmt.Errorf("ssl.cipher.suites: gregor supports none of %s for the versions in ssl.enabled.protocols", strings.Join(names, ","))
+		return fmt.Errorf("ssl.cipher.suites: gregor supports none of %s for the versions in ssl.enabled.protocols: add a suite with ECDHE and GCM, or remove the key", strings.Join(names, ","))
 	}
 	return nil
 }

@@ -1,0 +1,33 @@
+package configs
+
+import (
+	"os"
+	"strings"
+)
+
+// javaOptionVariables are the environment variables from which Java and Kafka's scripts take the options
+// of the virtual machine. A later one overrides an earlier one.
+var javaOptionVariables = []string{"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS",
+	"KAFKA_JMX_OPTS", "KAFKA_LOG4J_OPTS", "KAFKA_OPTS", "EXTRA_ARGS", "_JAVA_OPTIONS"}
+
+// JavaProperties returns the system properties that Apache Kafka would have in this environment: those
+// that an option -Dname=value sets, for example in KAFKA_OPTS, and the directories that Java sets itself.
+// The values may be passwords.
+func JavaProperties() map[string]string {
+	out := map[string]string{"file.separator": string(os.PathSeparator), "java.io.tmpdir": os.TempDir()}
+	if dir, err := os.UserHomeDir(); err == nil {
+		out["user.home"] = dir
+	}
+	if dir, err := os.Getwd(); err == nil {
+		out["user.dir"] = dir
+	}
+	for _, variable := range javaOptionVariables {
+		for option := range strings.FieldsSeq(os.Getenv(variable)) {
+			if property, ok := strings.CutPrefix(option, "-D"); ok {
+				name, value, _ := strings.Cut(property, "=")
+				out[name] = strings.Trim(value, `"'`)
+			}
+		}
+	}
+	return out
+}
