@@ -71,6 +71,8 @@ const (
 type tokenizer struct {
 	rest string
 	text string // the text of the last token; "" if the token is not a word
+	// braces is "{}" in a JAAS file, where each brace is a word by itself.
+	braces string
 }
 
 func (t *tokenizer) next() rune {
@@ -88,10 +90,11 @@ func (t *tokenizer) next() rune {
 		t.text = t.quoted(c)
 		return word
 	}
-	n := strings.IndexFunc(t.rest, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`;="'/`, r) })
+	n := strings.IndexFunc(t.rest, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`;="'/`+t.braces, r) })
 	if n < 0 {
 		n = len(t.rest)
 	}
+	n = max(n, 1) // n is 0 for a brace
 	t.text, t.rest = t.rest[:n], t.rest[n:]
 	return word
 }

@@ -3,7 +3,6 @@ package sasl
 import (
 	"errors"
 	"fmt"
-	"strings"
 )
 
 // ParseJAASFile parses a JAAS file, which has sections with login modules:
@@ -14,14 +13,10 @@ import (
 //
 // It returns the login modules of each section. Error texts do not contain the values of options.
 func ParseJAASFile(text string) (map[string][]LoginModule, error) {
-	sections, t := map[string][]LoginModule{}, tokenizer{rest: text}
+	sections, t := map[string][]LoginModule{}, tokenizer{rest: text, braces: "{}"}
 	for t.next() != endOfText {
-		name, opened := strings.CutSuffix(t.text, "{")
-		if !opened {
-			t.next()
-			opened = t.text == "{"
-		}
-		if !opened || name == "" {
+		name := t.text
+		if t.next(); t.text != "{" || name == "" {
 			return nil, errors.New("a section of a JAAS file begins with its name and {")
 		}
 		modules, err := t.modules()

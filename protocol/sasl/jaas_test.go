@@ -46,7 +46,7 @@ func TestParseJAASFile(t *testing.T) {
 			a.Plain required user_a="1};" user_b="2";
 			a.Scram required;
 		};
-		clients.KafkaServer{ a.Plain required; };
+		clients.KafkaServer{a.Plain required;};
 		Empty { };`)
 	if err != nil || len(sections) != 3 || len(sections["KafkaServer"]) != 2 || sections["KafkaServer"][0].Options["user_a"] != "1};" ||
 		sections["KafkaServer"][1].Class != "a.Scram" || len(sections["clients.KafkaServer"]) != 1 {

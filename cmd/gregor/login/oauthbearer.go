@@ -17,6 +17,12 @@ import (
 // sasl.oauthbearer.allow.unverified.issuer or ...audience is true. Kafka 4.4 has the same rules.
 func (b *Builder) oauthBearer(s scope) (sasl.Mechanism, error) {
 	v := s.values
+	if key := s.name("sasl.oauthbearer.jwt.validator.class"); !strings.HasPrefix(v.String(key), kafkaPackages) {
+		return nil, fmt.Errorf("%s: gregor loads no Java classes, and would accept tokens that this class refuses: remove the key to use its own checks", key)
+	}
+	if key := s.name("sasl.oauthbearer.jwks.endpoint.url"); v.String(key) == "" {
+		return nil, s.unsecured(key + " is missing")
+	}
 	r := &sasl.TokenRules{Issuer: v.String(s.name("sasl.oauthbearer.expected.issuer")), Audiences: v.List(s.name("sasl.oauthbearer.expected.audience")),
 		SubjectClaim: v.String(s.name("sasl.oauthbearer.sub.claim.name")), ScopeClaim: v.String(s.name("sasl.oauthbearer.scope.claim.name")),
 		Skew: time.Duration(v.Int(s.name("sasl.oauthbearer.clock.skew.seconds"))) * time.Second}
@@ -32,6 +38,15 @@ func (b *Builder) oauthBearer(s scope) (sasl.Mechanism, error) {
 	}
 	r.Keys = keys.Find
 	return sasl.NewOAuthBearer(r.Validate), nil
+}
+
+// unsecuredValidator is Kafka's default for OAUTHBEARER. It accepts tokens without a signature.
+const unsecuredValidator = "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler"
+
+// unsecured returns the error for a configuration with which Kafka uses unsecuredValidator.
+func (s scope) unsecured(cause string) error {
+	return fmt.Errorf("%s: the signatures of tokens cannot be checked, so anybody could log in to listener %s as any user (Kafka's unsecured validator): "+
+		"set sasl.oauthbearer.jwks.endpoint.url, .expected.issuer and .expected.audience and name no unsecured handler, or use PLAIN or SCRAM-SHA-512 for tests", cause, s.listener)
 }
 
 // allows returns true if the configuration permits tokens without a check of the given claim.

@@ -70,7 +70,7 @@ func (b *Builder) Close() {
 func (b *Builder) Server(v *configs.Values, listener string) (*sasl.Server, error) {
 	const key = "sasl.enabled.mechanisms"
 	s, out := scope{values: v, listener: listener}, &sasl.Server{}
-	for _, name := range v.List(s.name(key)) {
+	for _, name := range b.usableMechanisms(s, s.name(key)) {
 		s.mechanism = name
 		start, err := b.start(s)
 		if err != nil {
@@ -92,7 +92,7 @@ func (b *Builder) start(s scope) (sasl.Mechanism, error) {
 		if err != nil {
 			return nil, err
 		}
-		return sasl.NewPlain(passwords(m)), nil
+		return b.plain(s, m), nil
 	case sasl.ScramSHA256, sasl.ScramSHA512:
 		users, err := b.scramUsers(s)
 		if err != nil {
@@ -155,8 +155,11 @@ func (s scope) module() (sasl.LoginModule, error) {
 func (s scope) refuseClasses(key string, known []string) error {
 	name := s.name(key)
 	class := s.values.String(name)
-	if class == "" {
+	if class == "" || name != s.prefixed(key) && strings.HasPrefix(class, kafkaPackages) { // Kafka reads only the key with both prefixes
 		return nil
+	}
+	if class == unsecuredValidator {
+		return s.unsecured(name)
 	}
 	for _, k := range known {
 		if class == k {
