@@ -61,6 +61,9 @@ func serve(ctx context.Context, node *config.Node, warnings []string, log logs) 
 	ctx, forget := stopOnSignal(ctx, log.Logger, !node.UsesTLS())
 	defer forget()
 
+	for _, w := range node.MissingValues() { // before the start, which may fail because of them
+		log.Warn(w)
+	}
 	s, err := start(ctx, node, warnings, log)
 	if errors.Is(err, errStoppedDuringStart) {
 		log.Info("Stopped before the start was over")

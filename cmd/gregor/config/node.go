@@ -36,23 +36,25 @@ type Node struct {
 
 	Voters    []configs.Voter    // controller.quorum.voters; only set for a static quorum
 	Bootstrap []configs.HostPort // controller.quorum.bootstrap.servers
+
+	missing []placeholderError // the placeholders whose providers have no value
 }
 
 // Load replaces the placeholders in props, checks the values, and returns them as a Node. The error has
 // one line for each invalid property.
 func Load(props map[string]string) (*Node, error) {
-	props, providers, err := Expand(props)
+	props, providers, missing, err := expandForNode(props)
 	if err != nil {
 		return nil, err
 	}
 	v, err := configs.Resolve(props)
 	if err != nil {
-		return nil, errors.Join(withoutZooKeeper(props), err)
+		return nil, errors.Join(withoutZooKeeper(props), err, joinErrors(missing))
 	}
 	if errs := v.Validate(); len(errs) > 0 {
-		return nil, errors.Join(errs...)
+		return nil, errors.Join(append(errs, joinErrors(missing))...)
 	}
-	n := &Node{Values: v, Providers: providers, ID: ids.NodeID(v.Int("node.id"))}
+	n := &Node{Values: v, Providers: providers, missing: missing, ID: ids.NodeID(v.Int("node.id"))}
 	for _, r := range v.List("process.roles") {
 		n.Broker = n.Broker || r == "broker"
 		n.Controller = n.Controller || r == "controller"

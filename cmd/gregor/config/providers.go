@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/javaregexp"
 )
 
 // provider returns the value of a key from another source than the configuration itself (KIP-297). The
@@ -44,9 +46,11 @@ func newProviders(props map[string]string) (Providers, error) {
 		class := strings.TrimSpace(props[prefix+".class"])
 		create, known := providerClasses[class]
 		if !known {
-			out[name] = func(string, string) (string, error) {
-				return "", fmt.Errorf("%s.class is %q: gregor has Kafka's FileConfigProvider, DirectoryConfigProvider and EnvVarConfigProvider", prefix, class)
+			err := fmt.Errorf("%s.class is %q: gregor has Kafka's FileConfigProvider, DirectoryConfigProvider and EnvVarConfigProvider", prefix, class)
+			if class == "" {
+				err = missingValue{err}
 			}
+			out[name] = func(string, string) (string, error) { return "", err }
 			continue
 		}
 		params := map[string]string{}
@@ -71,23 +75,23 @@ func Expand(props map[string]string) (map[string]string, Providers, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	out, err := p.expand(props, func(string) bool { return true })
-	return out, p, err
+	out, errs := p.expand(props, func(string) bool { return true })
+	return out, p, joinErrors(errs)
 }
 
 // ExpandPasswords returns a copy of a dynamic configuration in which the placeholders in passwords are
 // replaced. All other values stay as they are: their text appears in responses and error messages, so a
 // client could read files and environment variables of the node.
 func (p Providers) ExpandPasswords(props map[string]string) (map[string]string, error) {
-	return p.expand(props, func(key string) bool {
+	out, errs := p.expand(props, func(key string) bool {
 		d, known := configs.Lookup(configs.Broker, key)
 		return known && d.Sensitive
 	})
+	return out, joinErrors(errs)
 }
 
-func (p Providers) expand(props map[string]string, selected func(key string) bool) (map[string]string, error) {
-	out := maps.Clone(props)
-	var errs []error
+func (p Providers) expand(props map[string]string, selected func(key string) bool) (out map[string]string, errs []placeholderError) {
+	out = maps.Clone(props)
 	for _, key := range sortedKeys(props) {
 		if !selected(key) || strings.HasPrefix(key, "config.providers") {
 			continue
@@ -100,19 +104,22 @@ func (p Providers) expand(props map[string]string, selected func(key string) boo
 			}
 			value, err := get(parts[2], parts[3])
 			if err != nil {
-				errs = append(errs, fmt.Errorf("%s: %s: %w", key, found, err))
+				errs = append(errs, placeholderError{key, found, err})
 				return found
 			}
 			return value
 		})
 	}
-	return out, errors.Join(errs...)
+	return out, errs
 }
 
 // newFileProvider returns a provider that reads keys of properties files.
 func newFileProvider(params map[string]string) (provider, error) {
 	allowed, err := newAllowedPaths(params)
 	return func(path, key string) (string, error) {
+		if path == "" {
+			return "", missingValue{errors.New("write the file before the last colon, and the key after it")}
+		}
 		raw, err := allowed.read(path)
 		if err != nil {
 			return "", err
@@ -126,7 +133,7 @@ func newFileProvider(params map[string]string) (provider, error) {
 		}
 		value, ok := props[key]
 		if !ok {
-			return "", fmt.Errorf("the file has no key %s", key)
+			return "", missingValue{fmt.Errorf("the file has no key %s", key)}
 		}
 		return value, nil
 	}, err
@@ -137,9 +144,12 @@ func newDirectoryProvider(params map[string]string) (provider, error) {
 	allowed, err := newAllowedPaths(params)
 	return func(path, key string) (string, error) {
 		if key != filepath.Base(key) {
-			return "", errors.New("write the directory before the last colon, and the name of a file after it")
+			return "", missingValue{errors.New("write the directory before the last colon, and the name of a file after it")}
 		}
 		raw, err := allowed.read(filepath.Join(path, key))
+		if errors.Is(err, fs.ErrNotExist) {
+			err = missingValue{err}
+		}
 		return string(raw), err
 	}, err
 }
@@ -151,7 +161,7 @@ func newEnvProvider(params map[string]string) (provider, error) {
 	if !set {
 		pattern = ".*"
 	}
-	allowed, err := regexp.Compile(`^(?:` + pattern + `)$`)
+	allowed, err := javaregexp.Compile(pattern)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", param, err)
 	}
@@ -161,10 +171,10 @@ func newEnvProvider(params map[string]string) (provider, error) {
 		}
 		value, ok := os.LookupEnv(key)
 		if !ok {
-			return "", errors.New("the environment variable is not set")
+			return "", missingValue{errors.New("the environment variable is not set")}
 		}
-		if !allowed.MatchString(key) {
-			return "", fmt.Errorf("%s does not allow the environment variable", param)
+		if ok, err := allowed.Matches(key); !ok || err != nil {
+			return "", missingValue{fmt.Errorf("%s does not allow the environment variable", param)}
 		}
 		return value, nil
 	}, nil
@@ -195,7 +205,7 @@ func newAllowedPaths(params map[string]string) (out allowedPaths, err error) {
 func (a allowedPaths) read(path string) ([]byte, error) {
 	path = filepath.Clean(path)
 	if a != nil && !a.contains(path) {
-		return nil, errors.New("allowed.paths does not allow the path")
+		return nil, missingValue{errors.New("allowed.paths does not allow the path")}
 	}
 	return configs.ReadRegularFile(path, maxFileSize)
 }

@@ -29,7 +29,7 @@ func secrets(t *testing.T) (dir string, props map[string]string) {
 		"config.providers.dir.class":                   kafkaProviders + "DirectoryConfigProvider",
 		"config.providers.dir.param.allowed.paths":     dir + "/secrets.properties," + dir,
 		"config.providers.env.class":                   kafkaProviders + "EnvVarConfigProvider",
-		"config.providers.env.param.allowlist.pattern": "GREGOR_TEST.*",
+		"config.providers.env.param.allowlist.pattern": "(?=GREGOR_TEST).*",
 		"config.providers.vault.class":                 "io.example.VaultConfigProvider",
 	}
 }
@@ -71,12 +71,50 @@ func TestProviders(t *testing.T) {
 	}
 }
 
+// Kafka 4.3.1 starts if a provider has no value. gregor does too, unless the placeholder would be a secret of logins.
+func TestNodeWithMissingValues(t *testing.T) {
+	dir, providers := secrets(t)
+	const absent = "${env:GREGOR_TEST_ABSENT}"
+	for _, c := range []struct {
+		key, value string
+		starts     bool
+	}{
+		{"broker.rack", absent, true},
+		{"broker.rack", "${env:PATH}${classless:a}${file:a}${file:/etc/passwd:a}${file:DIR/secrets.properties:none}${dir:DIR:none}", true},
+		{"ssl.keystore.password", absent, true},
+		{"listener.name.unused.plain.sasl.jaas.config", absent, true},
+		{"listener.name.plaintext.plain.sasl.jaas.config", absent, false},
+		{"listener.name.controller.plain.sasl.jaas.config", absent, false},
+		{"delegation.token.secret.key", absent, false},
+		{"broker.rack", "${file:DIR/none:a}", false},
+		{"broker.rack", "${vault:a:b}", false},
+	} {
+		props := combined()
+		maps.Copy(props, providers)
+		props[c.key] = strings.ReplaceAll(c.value, "DIR", dir)
+		n, err := Load(props)
+		if (err == nil) != c.starts {
+			t.Errorf("%s=%s: %v", c.key, c.value, err)
+		}
+		if err != nil {
+			continue
+		}
+		want := props[c.key]
+		if strings.HasSuffix(c.key, "jaas.config") {
+			want = ""
+		}
+		if got, _ := n.Values.Raw(c.key); got != want || len(n.MissingValues()) != strings.Count(c.value, "$") {
+			t.Errorf("%s is %q, with the warnings %q", c.key, got, n.MissingValues())
+		}
+	}
+}
+
 // Parameters of providers that restrict access must be valid.
 func TestProvidersRefuseTheirParameters(t *testing.T) {
 	for key, c := range map[string]struct{ value, want string }{
 		"config.providers.file.param.allowed.paths":    {"secrets", "config.providers.file.param.allowed.paths: the path secrets is not absolute"},
 		"config.providers.dir.param.allowed.paths":     {"/no/such/folder", "config.providers.dir.param.allowed.paths: stat /no/such/folder: no such file"},
-		"config.providers.env.param.allowlist.pattern": {"(", "config.providers.env.param.allowlist.pattern: error parsing regexp"},
+		"config.providers.env.param.allowlist.pattern": {"(", "config.providers.env.param.allowlist.pattern: regular expression ("},
 	} {
 		_, props := secrets(t)
 		props[key] = c.value
