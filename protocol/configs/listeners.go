@@ -87,7 +87,7 @@ func checkPorts(endpoints []Endpoint) error {
 func (v *Values) ProtocolMap() (map[string]string, error) {
 	const key = "listener.security.protocol.map"
 	out := map[string]string{}
-	for _, entry := range splitList(trim(v.String(key))) {
+	for _, entry := range splitMap(v.String(key)) {
 		colon := strings.LastIndex(entry, ":")
 		if colon < 0 {
 			return nil, fmt.Errorf("Error parsing configuration property '%s': entry %q is not of the form NAME:PROTOCOL", key, entry)
@@ -300,7 +300,7 @@ func parseHostPort(key, entry, form string) (HostPort, error) {
 // which Validate refuses.
 func (v *Values) ConnectionOverrides() map[string]int {
 	out := map[string]int{}
-	for _, entry := range splitList(trim(v.String("max.connections.per.ip.overrides"))) {
+	for _, entry := range splitMap(v.String("max.connections.per.ip.overrides")) {
 		if checkOverride(entry) == nil {
 			colon := strings.LastIndex(entry, ":")
 			out[trim(entry[:colon])], _ = strconv.Atoi(trim(entry[colon+1:]))

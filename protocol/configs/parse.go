@@ -131,6 +131,12 @@ func (t Type) parseNumber(text string) any {
 			return n
 		}
 	case Double:
+		if text == "Infinity" {
+			return math.Inf(1)
+		}
+		if n := len(text) - 1; n > 0 && strings.IndexByte("fFdD", text[n]) >= 0 { // Java allows the suffix of a literal
+			text = text[:n]
+		}
 		// Go accepts some texts that Java does not, such as inf and 1_0.
 		if strings.Trim(text, "0123456789+-.eE") != "" {
 			return nil
@@ -157,6 +163,11 @@ func splitList(text string) []string {
 		parts[i] = strings.Trim(parts[i], " \t\n\v\f\r")
 	}
 	return parts
+}
+
+// splitMap returns the entries of a text such as a:1,b:2. Unlike in a list, Kafka ignores commas at its end.
+func splitMap(text string) []string {
+	return splitList(strings.TrimRight(trim(text), ", \t"))
 }
 
 // Format returns a parsed value as text, as in DescribeConfigs. The result may differ from the text

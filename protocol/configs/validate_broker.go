@@ -150,7 +150,7 @@ func (p *problems) connections() {
 	v := p.v
 	queued, frame := v.Long("queued.max.request.bytes"), int64(v.Int("socket.request.max.bytes"))
 	p.require(queued <= 0 || queued >= frame, "queued.max.request.bytes must be larger or equal to socket.request.max.bytes")
-	overrides := splitList(trim(v.String("max.connections.per.ip.overrides")))
+	overrides := splitMap(v.String("max.connections.per.ip.overrides"))
 	p.require(v.Int("max.connections.per.ip") > 0 || len(overrides) > 0,
 		"max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set.")
 	for _, entry := range overrides {

@@ -54,6 +54,8 @@ func TestLoadAcceptsSimilarSettings(t *testing.T) {
 		"no port":                             {"gregor.http.listener": ""},
 		"listeners with authentication":       {"gregor.require.authentication": "true", "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:SSL", "ssl.client.auth": "required"},
 		"listeners of this machine":           {"gregor.require.authentication": "true", "listeners": "PLAINTEXT://localhost:9092,CONTROLLER://[::1]:9093"},
+		"commas after maps":                   {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT, ", "max.connections.per.ip.overrides": "127.0.0.1:9,"},
+		"numbers as in Java":                  {"log.cleaner.min.cleanable.ratio": "0.5f", "log.cleaner.io.max.bytes.per.second": "Infinity"},
 		"ZooKeeper's address in a new file":   {"zookeeper.connect": "zk:2181"},
 	} {
 		props := combined()
