@@ -163,6 +163,8 @@ func Passthrough(name string) bool {
 	switch cmp.Or(base, name) {
 	case "sasl.oauthbearer.allow.unverified.issuer", "sasl.oauthbearer.allow.unverified.audience": // these two keys exist since Kafka 4.4
 		return true
+	case "sasl.oauthbearer.header.urlencode": // a key of clients
+		return true
 	}
 	switch name {
 	case "super.users", "allow.everyone.if.no.acl.found":

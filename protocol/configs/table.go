@@ -23,11 +23,10 @@ const (
 // Why groups of keys have no effect in gregor. The description of each key without the flag `acts` ends
 // with such a reason.
 const (
-	noTiers      = " gregor has no tiered storage."
-	noStreams    = " gregor has no streams groups."
-	noRenewal    = " gregor renews no Kerberos tickets; it requests new ones when it connects."
-	noAssertions = " gregor gets its access tokens with a client id and a secret, not with an assertion."
-	noRefresh    = " gregor gets a new access token for each connection."
+	noTiers   = " gregor has no tiered storage."
+	noStreams = " gregor has no streams groups."
+	noRenewal = " gregor renews no Kerberos tickets; it requests new ones when it connects."
+	noRefresh = " gregor gets a new access token for each connection."
 )
 
 const (

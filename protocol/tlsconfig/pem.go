@@ -45,13 +45,9 @@ func pemCertificates(text string) (out [][]byte, err error) {
 // pemKey parses a private key. The parameter `key` is the private key, and `chain` has its certificate
 // and the certificates of the issuers. Both are texts in PEM format.
 func pemKey(key, chain, password string) ([]tls.Certificate, error) {
-	blocks := pemBlocks(key, "PRIVATE KEY")
-	if len(blocks) != 1 {
-		return nil, fmt.Errorf("%d private keys in PEM format found, want one", len(blocks))
-	}
-	private, err := pemPrivateKey(blocks[0], password)
+	private, err := ParsePrivateKey(key, password)
 	if err != nil {
-		return nil, fmt.Errorf("private key: %w", err)
+		return nil, err
 	}
 	encoded, err := pemCertificates(chain)
 	if err != nil {
@@ -65,6 +61,19 @@ func pemKey(key, chain, password string) ([]tls.Certificate, error) {
 	return []tls.Certificate{c}, err
 }
 
+// ParsePrivateKey returns the only private key in a text in PEM format. The password is for an encrypted key.
+func ParsePrivateKey(text, password string) (crypto.PrivateKey, error) {
+	blocks := pemBlocks(text, "PRIVATE KEY")
+	if len(blocks) != 1 {
+		return nil, fmt.Errorf("%d private keys in PEM format found, want one", len(blocks))
+	}
+	key, err := pemPrivateKey(blocks[0], password)
+	if err != nil {
+		return nil, fmt.Errorf("private key: %w", err)
+	}
+	return key, nil
+}
+
 func pemPrivateKey(b *pem.Block, password string) (crypto.PrivateKey, error) {
 	switch b.Type {
 	case "RSA PRIVATE KEY":
@@ -73,7 +82,7 @@ func pemPrivateKey(b *pem.Block, password string) (crypto.PrivateKey, error) {
 		return x509.ParseECPrivateKey(b.Bytes)
 	case "ENCRYPTED PRIVATE KEY":
 		if password == "" {
-			return nil, errors.New("the key is encrypted: set ssl.key.password")
+			return nil, errors.New("the key is encrypted: set its password (for TLS, ssl.key.password)")
 		}
 		var k encryptedKey
 		if parseDER(b.Bytes, &k) && k.Algorithm.Algorithm.String() != pbes2 { // package pkcs8 has only PBES2, but more variants of it

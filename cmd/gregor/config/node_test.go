@@ -50,8 +50,8 @@ func TestLoadNamesTheInvalidKey(t *testing.T) {
 }
 
 func TestWarnings(t *testing.T) {
-	got := strings.Join(Warnings(map[string]string{"log.retentoin.hours": "1", "sasl.oauthbearer.assertion.file": "x", "sasl.kerberos.kinit.cmd": "y", "node.id": "1"}), "\n")
-	want := "unknown property log.retentoin.hours is ignored; did you mean log.retention.hours?\nthese properties have no effect yet: sasl.kerberos.kinit.cmd, sasl.oauthbearer.assertion.file"
+	got := strings.Join(Warnings(map[string]string{"log.retentoin.hours": "1", "ssl.provider": "x", "sasl.kerberos.kinit.cmd": "y", "node.id": "1"}), "\n")
+	want := "unknown property log.retentoin.hours is ignored; did you mean log.retention.hours?\nthese properties have no effect yet: sasl.kerberos.kinit.cmd, ssl.provider"
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,64 +12,110 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
-// tokenRequest asks the identity provider for an access token with the client-credentials grant
-// (RFC 6749, section 4.4).
-type tokenRequest struct {
-	url, id, secret string
-	form            url.Values
-	client          *http.Client
+// jwtBearerRetriever is the value of sasl.oauthbearer.jwt.retriever.class that chooses the grant jwt-bearer (KIP-1139).
+const jwtBearerRetriever = "org.apache.kafka.common.security.oauthbearer.JwtBearerJwtRetriever"
+
+// tokenSource gets the access tokens of this node from the identity provider, or from a file.
+type tokenSource struct {
+	scope
+	options map[string]string // of the login module
+	client  *http.Client
 }
 
-// tokenClient returns a login with access tokens, which this node uses to connect to other nodes. The
-// client id and the client secret are properties, or options in sasl.jaas.config.
+// tokenClient returns a login with access tokens, which this node uses to connect to other nodes.
 func (s scope) tokenClient(m sasl.LoginModule) (*conn.ClientLogin, error) {
-	v, endpoint := s.values, s.name("sasl.oauthbearer.token.endpoint.url")
-	r := tokenRequest{url: v.String(endpoint), form: url.Values{"grant_type": {"client_credentials"}},
-		id:     cmp.Or(v.String(s.name("sasl.oauthbearer.client.credentials.client.id")), m.Options["clientId"]),
-		secret: cmp.Or(string(v.Secret(s.name("sasl.oauthbearer.client.credentials.client.secret"))), m.Options["clientSecret"])}
-	var err error
-	if r.client, err = providerClient(m, r.url); err != nil {
+	const endpoint = "sasl.oauthbearer.token.endpoint.url"
+	client, err := providerClient(m, s.text(endpoint))
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.prefixed("sasl.jaas.config"), err)
 	}
-	r.client.Timeout = 10 * time.Second
-	if scope := cmp.Or(v.String(s.name("sasl.oauthbearer.scope")), m.Options["scope"]); scope != "" {
-		r.form.Set("scope", scope)
-	}
+	client.Timeout = 10 * time.Second
+	source := tokenSource{scope: s, options: m.Options, client: client}
 	return &conn.ClientLogin{Mechanism: sasl.OAuthBearer, Start: func(ctx context.Context, _ string) (sasl.Client, error) {
-		if r.url == "" || r.id == "" {
-			return nil, fmt.Errorf("%s or sasl.oauthbearer.client.credentials.client.id is missing, with which this node logs in to others", endpoint)
-		}
-		token, err := r.fetch(ctx)
+		token, err := source.token(ctx, s.text(endpoint))
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", endpoint, err)
+			return nil, fmt.Errorf("%s: %w", s.name(endpoint), err)
 		}
 		return sasl.NewOAuthBearerClient(token), nil
 	}}, nil
 }
 
-// fetch gets a new token from the identity provider. Its errors do not contain the response of the
-// provider.
-func (r *tokenRequest) fetch(ctx context.Context) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, r.url, strings.NewReader(r.form.Encode()))
+// token returns the present token from the URL endpoint.
+func (t tokenSource) token(ctx context.Context, endpoint string) (string, error) {
+	if endpoint == "" {
+		return "", errors.New("the key is missing: set the https, http or file URL that has the tokens with which to log in")
+	}
+	if u, err := url.Parse(endpoint); err == nil && u.Scheme == "file" {
+		raw, err := configs.ReadRegularFile(cmp.Or(u.Path, u.Opaque), maxTokenFileSize)
+		return strings.TrimSpace(string(raw)), err
+	}
+	form, user, err := t.grant()
+	if err != nil {
+		return "", err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint, strings.NewReader(form.Encode()))
 	if err != nil {
 		return "", err
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	req.SetBasicAuth(r.id, r.secret)
-	resp, err := r.client.Do(req)
+	req.Header.Set("Accept", "application/json")
+	if secret, ok := user.Password(); ok {
+		req.SetBasicAuth(user.Username(), secret)
+	}
+	return t.fetch(req)
+}
+
+// grant returns the form of a request for a token. With the client-credentials grant (RFC 6749, section 4.4), it
+// also returns the client id and the client secret, which are properties or options in sasl.jaas.config.
+func (t tokenSource) grant() (form url.Values, user *url.Userinfo, err error) {
+	id := cmp.Or(t.text("sasl.oauthbearer.client.credentials.client.id"), t.options["clientId"])
+	scope := t.text("sasl.oauthbearer.scope")
+	fields := map[string]string{"grant_type": "client_credentials", "scope": cmp.Or(scope, t.options["scope"])}
+	switch {
+	case t.text("sasl.oauthbearer.jwt.retriever.class") == jwtBearerRetriever:
+		fields["grant_type"], fields["scope"] = "urn:ietf:params:oauth:grant-type:jwt-bearer", scope
+		fields["assertion"], err = t.assertion(time.Now())
+	case t.hasClientAssertion():
+		fields["client_id"], fields["client_assertion_type"] = id, "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"
+		fields["client_assertion"], err = t.assertion(time.Now())
+	case id == "":
+		err = errors.New("sasl.oauthbearer.client.credentials.client.id is missing, with which to ask for tokens")
+	default:
+		secret := cmp.Or(string(t.values.Secret(t.name("sasl.oauthbearer.client.credentials.client.secret"))), t.options["clientSecret"])
+		if encode, _ := t.values.Raw(t.name("sasl.oauthbearer.header.urlencode")); strings.EqualFold(encode, "true") {
+			id, secret = url.QueryEscape(id), url.QueryEscape(secret)
+		}
+		user = url.UserPassword(id, secret)
+	}
+	form = url.Values{}
+	for name, value := range fields {
+		if value != "" {
+			form.Set(name, value)
+		}
+	}
+	return form, user, err
+}
+
+// fetch sends a request for a token. Its errors do not contain the response of the provider.
+func (t tokenSource) fetch(req *http.Request) (string, error) {
+	resp, err := t.client.Do(req)
 	if err != nil {
 		return "", err
 	}
 	defer resp.Body.Close()
 	var answer struct {
-		Token string `json:"access_token"`
+		Access string `json:"access_token"`
+		ID     string `json:"id_token"` // some providers send only this one
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&answer); err != nil || resp.StatusCode != http.StatusOK || answer.Token == "" {
+	err = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&answer)
+	token := cmp.Or(answer.Access, answer.ID)
+	if err != nil || resp.StatusCode != http.StatusOK || token == "" {
 		return "", fmt.Errorf("the identity provider gives no token: %s", resp.Status)
 	}
-	return answer.Token, nil
+	return token, nil
 }
