@@ -93,6 +93,18 @@ func (s pbkdf2Scheme) key(password string, size int) ([]byte, error) {
 	return pbkdf2.Key(h.New, password, p.Salt, p.Iterations, size)
 }
 
+// decryptKey decrypts an encoded encryptedKey of a store.
+func decryptKey(der []byte, password string) (plain []byte, err error) {
+	var k encryptedKey
+	if _, err = asn1.Unmarshal(der, &k); err == nil {
+		plain, err = decrypt(k.Algorithm, k.Data, password)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("private key (ssl.key.password): %w", err)
+	}
+	return plain, nil
+}
+
 // decrypt decrypts one value in the encoding DER.
 func decrypt(a pkix.AlgorithmIdentifier, data []byte, password string) ([]byte, error) {
 	for _, secret := range bmpPasswords(password) {
@@ -117,8 +129,11 @@ func decrypt(a pkix.AlgorithmIdentifier, data []byte, password string) ([]byte, 
 func passwordCipher(a pkix.AlgorithmIdentifier, password string, secret []byte) (block cipher.Block, iv []byte, err error) {
 	const pbeWithMD5AndDES = "1.2.840.113549.1.5.3" // the default of OpenSSL 1.0 (RFC 8018, section 6.1)
 	name := a.Algorithm.String()
-	if name == pbes2 {
+	switch name {
+	case pbes2:
 		return pbes2Cipher(a, password)
+	case pbeWithMD5AndTripleDES:
+		return jceksCipher(a, password)
 	}
 	c, known := pkcs12Ciphers[name]
 	if !known && name != pbeWithMD5AndDES {

@@ -45,9 +45,6 @@ func FuzzDecryptKey(f *testing.F) {
 		f.Add(b.Bytes)
 	}
 	f.Fuzz(func(_ *testing.T, der []byte) {
-		var k encryptedKey
-		if parseDER(der, &k) {
-			_, _ = decrypt(k.Algorithm, k.Data, "x")
-		}
+		_, _ = decryptKey(der, "x")
 	})
 }

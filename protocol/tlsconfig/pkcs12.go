@@ -157,11 +157,7 @@ func (b safeBag) key(password string) ([]byte, error) {
 	if b.Type.String() == plainKeyBag {
 		return b.Value.Bytes, nil
 	}
-	var k encryptedKey
-	if !parseDER(b.Value.Bytes, &k) {
-		return nil, errNotPKCS12
-	}
-	return decrypt(k.Algorithm, k.Data, password)
+	return decryptKey(b.Value.Bytes, password)
 }
 
 // certificate returns the encoded certificate in the bag, or nil if the bag has something else.
@@ -194,7 +190,7 @@ func pkcs12Keys(store []byte, password, keyPassword string) (out []storedKey, er
 		}
 		var entry storedKey
 		if entry.pkcs8, err = k.key(keyPassword); err != nil {
-			return nil, fmt.Errorf("private key (ssl.key.password): %w", err)
+			return nil, err
 		}
 		for _, b := range bags {
 			if der := b.certificate(); der != nil && b.belongsTo(k) { // the store may also have an older certificate for this key

@@ -3,7 +3,6 @@ package tlsconfig
 import (
 	"bytes"
 	"crypto"
-	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -17,21 +16,19 @@ import (
 // PKCS12 since Java 9, although the default of ssl.keystore.type is still JKS.
 var jksMagic, jceksMagic = []byte{0xfe, 0xed, 0xfe, 0xed}, []byte{0xce, 0xce, 0xce, 0xce}
 
-var errJCEKS = errors.New("gregor cannot read the format JCEKS: convert the file with keytool -importkeystore -deststoretype PKCS12")
-
-// storedKey is a private key in a JKS or PKCS12 store.
+// storedKey is a private key in a JKS, JCEKS or PKCS12 store.
 type storedKey struct {
 	pkcs8        []byte
 	certificates [][]byte // the chain of the key, and possibly other certificates
 }
 
-// javaKeys returns the private keys in a JKS or PKCS12 store, with their certificate chains. Keys that
+// javaKeys returns the private keys in a JKS, JCEKS or PKCS12 store, with their certificate chains. Keys that
 // crypto/tls cannot use are left out with a warning, unless the store has no other key.
 func javaKeys(store []byte, password, keyPassword string) (keys []tls.Certificate, warnings []error, err error) {
 	var stored []storedKey
 	switch {
 	case bytes.HasPrefix(store, jceksMagic):
-		err = errJCEKS
+		stored, err = jceksKeys(store, password, keyPassword)
 	case bytes.HasPrefix(store, jksMagic):
 		stored, err = jksKeys(store, password, keyPassword)
 	default:
@@ -124,17 +121,17 @@ func certificate(key crypto.PrivateKey, certs []*x509.Certificate) (tls.Certific
 	return out, nil
 }
 
-// javaTrusted returns the encoded certificates that a JKS or PKCS12 store trusts. Without a password the
+// javaTrusted returns the encoded certificates that a JKS, JCEKS or PKCS12 store trusts. Without a password the
 // integrity of the store is not checked, as in Java.
 func javaTrusted(store []byte, password string) (out [][]byte, err error) {
 	switch {
 	case bytes.HasPrefix(store, jceksMagic):
-		return nil, errJCEKS
+		return jceksTrusted(store, password)
 	case !bytes.HasPrefix(store, jksMagic):
 		return pkcs12Trusted(store, password)
 	}
 	if password == "" {
-		store = signWithoutPassword(store)
+		store = signStore(store, "")
 	}
 	ks := keystore.New(keystore.WithOrderedAliases())
 	if err := ks.Load(bytes.NewReader(store), []byte(password)); err != nil {
@@ -148,14 +145,4 @@ func javaTrusted(store []byte, password string) (out [][]byte, err error) {
 		}
 	}
 	return out, nil
-}
-
-// signWithoutPassword returns a copy of a JKS store. The digest at the end of the copy is the digest
-// for an empty password.
-func signWithoutPassword(store []byte) []byte {
-	body := store[:max(0, len(store)-sha1.Size)]
-	h := sha1.New()
-	h.Write([]byte("Mighty Aphrodite")) // Java puts these words between the password and the content
-	h.Write(body)
-	return h.Sum(slices.Clone(body))
 }

@@ -64,23 +64,25 @@ func TestStoresThatKafkaReads(t *testing.T) {
 	const keys, trust = "keystore.password=secret keystore.location=", "truststore.password=secret truststore.location="
 	const prefix = "TLS of listener L: "
 	for props, want := range map[string]string{
-		keys + "key_and_ca.p12":                        "ec ca.",
-		keys + "two_keys.p12":                          "rsa ca ec ca.",
-		keys + "key_password.p12 key.password=another": "ec ca.",
-		keys + "secret_key.p12":                        "ec ca.",
-		keys + "rc2_40.p12":                            "ec ca.",
-		keys + "rc2_128_sha512.p12":                    "ec ca.",
-		keys + "no_checksum.p12":                       "ec ca.",
-		keys + "empty_password.p12 keystore.password=": "ec ca.",
-		keys + "dsa_and_rsa.jks":                       "rsa ca " + prefix + "key store testdata/stores/dsa_and_rsa.jks: a private key cannot be used",
-		keys + "dsa.p12":                               "error: " + prefix + "key store testdata/stores/dsa.p12: a private key cannot be used",
-		keys + "key_and_ca.jceks":                      "error: " + prefix + "key store testdata/stores/key_and_ca.jceks: gregor cannot read the format JCEKS",
-		keys + "key_password.p12":                      "error: " + prefix + "key store testdata/stores/key_password.p12: private key (ssl.key.password): the password is wrong",
-		keys + "key_and_ca.p12 keystore.password=":     "error: " + prefix + "key store testdata/stores/key_and_ca.p12: the password is wrong",
+		keys + "key_and_ca.p12":                                               "ec ca.",
+		keys + "two_keys.p12":                                                 "rsa ca ec ca.",
+		keys + "key_password.p12 key.password=another":                        "ec ca.",
+		keys + "secret_key.p12":                                               "ec ca.",
+		keys + "rc2_40.p12":                                                   "ec ca.",
+		keys + "rc2_128_sha512.p12":                                           "ec ca.",
+		keys + "no_checksum.p12":                                              "ec ca.",
+		keys + "empty_password.p12 keystore.password=":                        "ec ca.",
+		keys + "dsa_and_rsa.jks":                                              "rsa ca " + prefix + "key store testdata/stores/dsa_and_rsa.jks: a private key cannot be used",
+		keys + "dsa.p12":                                                      "error: " + prefix + "key store testdata/stores/dsa.p12: a private key cannot be used",
+		keys + "key_and_ca.jceks key.password=another":                        "ec ca.",
+		keys + "key_and_ca.jceks keystore.password=wrong":                     "error: " + prefix + "key store testdata/stores/key_and_ca.jceks: the password is wrong",
+		keys + "key_password.p12":                                             "error: " + prefix + "key store testdata/stores/key_password.p12: private key (ssl.key.password): the password is wrong",
+		keys + "key_and_ca.p12 keystore.password=":                            "error: " + prefix + "key store testdata/stores/key_and_ca.p12: the password is wrong",
 		"keystore.type=PEM keystore.location=md5_des.pem key.password=secret": "ec.",
 		"keystore.type=PEM keystore.location=negative_serial.pem":             "neg ca.",
 
 		trust + "key_and_ca.p12":                                 "trusts CN=ca CN=ec.",
+		trust + "key_and_ca.jceks":                               "trusts CN=ca CN=ec.",
 		trust + "two_keys.p12":                                   "trusts CN=ec CN=rsa.", // not the issuer of the keys
 		trust + "ca_of_openssl.p12":                              "trusts " + prefix + "trust store testdata/stores/ca_of_openssl.p12 has no trusted certificate",
 		trust + "empty.p12":                                      "trusts " + prefix + "trust store testdata/stores/empty.p12 has no trusted certificate",
@@ -181,6 +183,7 @@ func FuzzStores(f *testing.F) {
 		f.Fatal(keys, err)
 	}
 	f.Add(store)
+	f.Add([]byte("\xce\xce\xce\xce\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00\x01\x00\x01a"))
 	f.Add([]byte("\xfe\xed\xfe\xed\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00\x01\x00\x01a"))
 	f.Fuzz(func(_ *testing.T, store []byte) {
 		_, _, _ = javaKeys(store, "secret", "secret")
