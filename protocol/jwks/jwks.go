@@ -59,7 +59,7 @@ func Open(o Options) (*Keys, error) {
 	}
 	client := *o.Client
 	client.Timeout = fetchTimeout
-	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	client.CheckRedirect = followWithinServer
 	o.Client = &client
 	k := &Keys{o: o, missing: make(chan struct{}, 1), done: make(chan struct{})}
 	ctx, stop := context.WithCancel(context.Background())
@@ -70,6 +70,16 @@ func Open(o Options) (*Keys, error) {
 	k.stop = stop
 	go k.refresh(ctx)
 	return k, nil
+}
+
+// followWithinServer allows a few redirects, but none to another server. A provider could otherwise make
+// the node send requests into its own network (CVE-2025-27817).
+func followWithinServer(next *http.Request, earlier []*http.Request) error {
+	const most = 5
+	if first := earlier[0].URL; next.URL.Scheme != first.Scheme || next.URL.Host != first.Host || len(earlier) > most {
+		return http.ErrUseLastResponse
+	}
+	return nil
 }
 
 // Find returns the keys with the given id. If id is empty, it returns all keys.
@@ -168,6 +178,9 @@ func (k *Keys) read(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
+	if resp.StatusCode/100 == 3 {
+		return nil, fmt.Errorf("%s answers %s, and only redirects within one server are followed: set the final URL", k.o.URL, resp.Status)
+	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s answers %s", k.o.URL, resp.Status)
 	}
@@ -188,7 +201,7 @@ func parse(raw []byte) (out []jose.JSONWebKey, err error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, errors.New("the key set has no public key")
+		return nil, errors.New("the key set has no public key: add the key with which the provider signs tokens")
 	}
 	return out, nil
 }

@@ -99,3 +99,19 @@ func FuzzParse(f *testing.F) {
 	f.Add(keySet("a"))
 	f.Fuzz(func(t *testing.T, text string) { _, _ = parse([]byte(text)) })
 }
+
+// Kafka follows redirects too.
+func TestRedirectWithinTheServer(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.Handle("/old", http.RedirectHandler("/keys", http.StatusMovedPermanently))
+	mux.HandleFunc("/keys", func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte(`{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`))
+	})
+	provider := httptest.NewServer(mux)
+	defer provider.Close()
+	k, err := Open(Options{URL: provider.URL + "/old", Refresh: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	k.Close()
+}
