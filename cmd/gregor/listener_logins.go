@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -33,6 +34,7 @@ type listenerLogins struct {
 type loginSettings struct {
 	servers map[string]*sasl.Server
 	clients map[string]*conn.ClientLogin
+	props   map[string]string // the SASL properties of this version
 }
 
 // addLogins adds the SASL settings of the node's own listeners, and of the listeners of other nodes to
@@ -63,7 +65,8 @@ func (l *listenerLogins) server(listener string) func() *sasl.Server {
 func (l *listenerLogins) create(v *configs.Values) (*loginSettings, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := &loginSettings{servers: map[string]*sasl.Server{}, clients: map[string]*conn.ClientLogin{}}
+	out := &loginSettings{servers: map[string]*sasl.Server{}, clients: map[string]*conn.ClientLogin{}, props: maps.Clone(v.Props())}
+	maps.DeleteFunc(out.props, func(key, _ string) bool { return !strings.Contains(key, "sasl.") })
 	listeners, err := l.node.BrokerListeners(v)
 	if err != nil {
 		listeners = l.node.Listeners // as for the ports, see listenersIn
@@ -108,7 +111,13 @@ func (l *listenerLogins) reload(v *configs.Values) {
 		l.log.Error("Cannot use the new SASL settings; the present ones remain in use", zap.Error(err))
 		return
 	}
-	for name, server := range l.current.Load().servers {
+	now := l.current.Load()
+	for name, client := range now.clients {
+		if client.Mechanism == sasl.GSSAPI && maps.Equal(now.props, next.props) { // keep the tickets, because the KDC may be down
+			next.clients[name] = client
+		}
+	}
+	for name, server := range now.servers {
 		if next.servers[name] == nil { // v removes this listener, but its connections may still need the settings
 			next.servers[name] = server
 		}

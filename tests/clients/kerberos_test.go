@@ -108,7 +108,7 @@ func TestClusterWithKerberos(t *testing.T) {
 	}
 }
 
-// The key of the nodes is replaced while they run. Then the KDC stops.
+// The key of the nodes is replaced while they run. Then the KDC stops, and a change of the configuration keeps the tickets.
 func TestKerberosKeyIsReplaced(t *testing.T) {
 	k, props := withKerberos(t, map[string]string{"sasl.kerberos.min.time.before.relogin": "0"})
 	ctrl := startAt(t, node.Place{ID: 100, Roles: "controller"}, props)
@@ -133,6 +133,9 @@ func TestKerberosKeyIsReplaced(t *testing.T) {
 	}
 	createAfterRestart("with-a-new-ticket")
 	k.Stop()
+	if resp, err := adm.AlterBrokerConfigs(testContext(t), []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("1000000")}}, 1); err != nil || resp[0].Err != nil {
+		t.Fatal(err, resp)
+	}
 	createAfterRestart("without-the-kdc")
 }
 
