@@ -39,8 +39,8 @@ const (
 )
 
 // Call is a request and its reply. It must be finished by exactly one call of Reply, ReplyLater,
-// ReplyRegions, NoReply or Close, from any goroutine. Afterwards Body, and the byte slices decoded
-// from it, must not be used, because their memory is reused.
+// ReplyRegions, ReplyWithoutCopy, NoReply or Close, from any goroutine. Afterwards Body, and the byte
+// slices decoded from it, must not be used, because their memory is reused.
 type Call struct {
 	Header   frame.Header
 	Body     []byte // after the header
@@ -56,6 +56,8 @@ type Call struct {
 	replied time.Time     // when the call was finished
 	pause   time.Duration // see Throttle
 	failed  bool          // the response has an error code
+
+	bodySize int // len(Body), also after DropBody
 
 	req     kmsg.Request
 	edit    func(kmsg.Response) // see EditReply
@@ -155,12 +157,22 @@ func (c *Call) encode(resp kmsg.Response) {
 // `head` are copied. They begin with the size of the whole reply and the response header. The regions
 // must be ordered by Region.At. Like Reply, ReplyRegions may write a small reply itself.
 func (c *Call) ReplyRegions(head []byte, regions []Region) {
+	out := takeBlock(len(head))
+	copy(out.mem, head)
+	c.replyBlock(out, regions)
+}
+
+// ReplyWithoutCopy is ReplyRegions for a large head. It does not copy `head`, so the caller must not use
+// `head` afterwards.
+func (c *Call) ReplyWithoutCopy(head []byte, regions []Region) {
+	c.replyBlock(&block{mem: head, class: -1}, regions)
+}
+
+func (c *Call) replyBlock(out *block, regions []Region) {
 	c.claim()
 	c.countWork()
-	c.out = takeBlock(len(head))
-	copy(c.out.mem, head)
-	c.throttleHead(c.out.mem)
-	c.regions = regions
+	c.out, c.regions = out, regions
+	c.throttleHead(out.mem)
 	c.Conn.finish(c, atOnce)
 }
 
@@ -196,6 +208,10 @@ func (c *Call) claim() {
 // Body, and byte slices that were decoded from it, must not be read afterwards. The handler must call
 // ReleaseBody before another goroutine can finish the call.
 func (c *Call) ReleaseBody() { c.releaseRequest(c.Conn.srv.budget) }
+
+// DropBody sets Body to nil, so that the garbage collector can free a large request after it was decoded.
+// Unlike ReleaseBody, it keeps the call's part of the memory budget.
+func (c *Call) DropBody() { c.Body = nil }
 
 // releaseRequest releases the memory and the budget of the request.
 func (c *Call) releaseRequest(b *budget) {

@@ -18,5 +18,5 @@ func (s *Server) logRequest(c *Call, sent time.Time) {
 	}
 	line.Write(zap.Stringer("key", c.Header.Key), zap.Int16("version", c.Header.Version), zap.String("clientId", c.Header.ClientID),
 		zap.Stringer("principal", c.Principal()), zap.Stringer("peer", c.Conn.RemoteAddr()), zap.String("listener", c.Listener),
-		zap.Int("bytes", len(c.Body)), zap.Bool("failed", c.failed), zap.Duration("took", sent.Sub(c.Received)))
+		zap.Int("bytes", c.bodySize), zap.Bool("failed", c.failed), zap.Duration("took", sent.Sub(c.Received)))
 }

@@ -167,6 +167,7 @@ func (c *Conn) nextMessage() (*Call, error) {
 	}
 	call := &Call{Listener: c.ln.name, Conn: c, Received: time.Now(), Header: frame.Header{Key: apikey.SaslAuthenticate}}
 	call.Body = append([]byte(nil), in.buf[in.r+4:in.r+4+size]...)
+	call.bodySize = len(call.Body)
 	in.r += 4 + size
 	c.act.complete(call.Received)
 	return call, nil

@@ -74,7 +74,7 @@ func (c *Conn) nextCall() (*Call, error) {
 		call.releaseRequest(c.srv.budget)
 		return nil, err
 	}
-	call.Header = c.header
+	call.Header, call.bodySize = c.header, len(call.Body)
 	e, _ := apikey.Lookup(call.Header.Key)
 	call.class = e.Class
 	return call, nil

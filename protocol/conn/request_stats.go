@@ -121,7 +121,7 @@ func (t *requestTable) count(c *Call, began, sent time.Time) {
 	r.addTime(ReplyTime, began.Sub(c.replied))
 	r.addTime(SendTime, sent.Sub(began))
 	r.addTime(TotalTime, sent.Sub(c.Received))
-	r.add(RequestSize, uint64(len(c.Body)))
+	r.add(RequestSize, uint64(c.bodySize))
 	if c.failed {
 		r.failed.Add(1)
 	}

@@ -63,7 +63,7 @@ func TestPhasesOfRequests(t *testing.T) {
 // BenchmarkCountRequest measures how much time the metrics of a Produce request take.
 func BenchmarkCountRequest(b *testing.B) {
 	s, now := NewServer(Options{}), time.Now()
-	c := &Call{Conn: &Conn{srv: s}, Received: now, started: now, replied: now.Add(20 * time.Microsecond), Body: make([]byte, 1000)}
+	c := &Call{Conn: &Conn{srv: s}, Received: now, started: now, replied: now.Add(20 * time.Microsecond), bodySize: 1000}
 	resp := &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Partitions: make([]kmsg.ProduceResponseTopicPartition, 1)}}}
 	b.ReportAllocs()
 	for b.Loop() {
