@@ -137,8 +137,19 @@ func (c *Conn) readFrame(call *Call, size int) (raw []byte, err error) {
 			in.record(size)
 			return raw, nil
 		}
-		raw = call.growMemory(raw, min(size, max(nextGrant, 2*n)), pooled)
+		raw = call.growMemory(raw, grownSize(n, size), pooled)
 	}
+}
+
+// grownSize returns the next size of the buffer for a frame, after `received` bytes have filled it. The result
+// is at most nextGrant or twice the received bytes. It is the frame's size divided by a power of two. So
+// the last buffer replaces one of half its size, and never one that is almost as large.
+func grownSize(received, frameSize int) int {
+	size := frameSize
+	for size > max(nextGrant, 2*received) {
+		size = (size + 1) / 2
+	}
+	return size
 }
 
 // allocateEarly reports whether the buffer for a frame of n bytes may be allocated before
