@@ -3,6 +3,7 @@ package frame
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/schema/wire"
@@ -62,11 +63,11 @@ func AppendResponse(dst []byte, key apikey.Key, version int16, correlation int32
 	start := len(dst)
 	dst = AppendResponseHeader(dst, key, version, correlation)
 	resp.SetVersion(version)
-	return patchSize(resp.AppendTo(dst), start)
+	return patchSize(resp.AppendTo(slices.Grow(dst, estimateSize(resp))), start)
 }
 
 // AppendResponseHeader appends a size of zero and the header of a response. The caller must replace
-// the size. The function is for responses that contain parts of files.
+// the size. The function is for responses that are not encoded by kmsg.
 func AppendResponseHeader(dst []byte, key apikey.Key, version int16, correlation int32) []byte {
 	dst = wire.AppendInt32(append(dst, 0, 0, 0, 0), correlation)
 	if responseFlexible(key, version) {
@@ -87,6 +88,10 @@ func AppendRequest(dst []byte, req kmsg.Request, correlation int32, clientID str
 	}
 	return patchSize(req.AppendTo(dst), start)
 }
+
+// SetSize writes the size of a frame into its first bytes, and returns the frame. It completes a response that
+// was begun with AppendResponseHeader.
+func SetSize(frame []byte) []byte { return patchSize(frame, 0) }
 
 func patchSize(dst []byte, start int) []byte {
 	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-sizePrefix))
