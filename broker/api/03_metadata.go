@@ -7,8 +7,11 @@ import (
 	"github.com/gregorbroker/gregor/broker/forward"
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/distinct"
+	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -59,6 +62,8 @@ func (m *metadata) handle(c *conn.Call, r *kmsg.MetadataRequest) {
 		return
 	}
 	w := newMetadataWriter(r.Version, v, withOps, &a)
+	c.DropBody()
+	w.b = frame.AppendResponseHeader(nil, apikey.Metadata, r.Version, c.Header.CorrelationID)
 	w.brokers(m.cluster.ID)
 	w.controller(v.randomAliveBroker())
 	if byID := requestedIDs(r); len(byID) > 0 {
@@ -68,7 +73,7 @@ func (m *metadata) handle(c *conn.Call, r *kmsg.MetadataRequest) {
 		m.writeByName(w, img, c, r)
 	}
 	w.end(clusterOps)
-	c.Reply(&encoded{Response: r.ResponseKind(), body: w.b})
+	c.ReplyWithoutCopy(frame.SetSize(w.b), nil)
 }
 
 func wantsAllTopics(r *kmsg.MetadataRequest) bool {
@@ -108,21 +113,22 @@ func metadataError(r *kmsg.MetadataRequest, code int16) kmsg.Response {
 
 // requestedIDs returns the distinct topic ids in the request. If the request contains topic ids, its
 // topic names are ignored.
-func requestedIDs(r *kmsg.MetadataRequest) (out []ids.TopicID) {
+func requestedIDs(r *kmsg.MetadataRequest) []ids.TopicID {
 	if r.Version < 12 {
 		return nil
 	}
+	out := make([]ids.TopicID, 0, len(r.Topics))
 	for i := range r.Topics {
 		id := ids.TopicID(r.Topics[i].TopicID)
 		if !id.IsZero() {
 			out = append(out, id)
 		}
 	}
-	return distinct(out)
+	return distinct.Values(out)
 }
 
 func writeByID(w *metadataWriter, img *image.Image, byID []ids.TopicID) {
-	w.b = slices.Grow(w.b, 32*len(byID)) // enough if the topics do not exist
+	w.reserve(len(byID), 0)
 	w.arrayLen(len(byID))
 	for _, id := range byID {
 		switch t := img.Topics.ByID(id); {
@@ -141,9 +147,14 @@ func writeByID(w *metadataWriter, img *image.Image, byID []ids.TopicID) {
 // every missing topic, even if the topic is being created. The client then asks again.
 func (m *metadata) writeByName(w *metadataWriter, img *image.Image, c *conn.Call, r *kmsg.MetadataRequest) {
 	names := distinctNames(r)
+	nameBytes := 0
+	for _, name := range names {
+		nameBytes += len(name)
+	}
+	w.reserve(len(names), nameBytes)
 	w.arrayLen(len(names))
 	allowed := (r.Version < 4 || r.AllowAutoTopicCreation) && m.creator != nil && m.config.Now().Bool("auto.create.topics.enable")
-	var create []string
+	create := names[:0] // overwrites only names that are already in the response
 	for i := range names {
 		name := &names[i]
 		if !w.access.topic(opDescribe, *name) {
@@ -170,21 +181,7 @@ func distinctNames(r *kmsg.MetadataRequest) []string {
 	for i := range r.Topics {
 		names = append(names, *r.Topics[i].Topic)
 	}
-	return distinct(names)
-}
-
-// distinct removes duplicates in place and keeps the order. Its running time is linear, because a
-// client may send a very long list.
-func distinct[T comparable](list []T) []T {
-	if len(list) < 2 {
-		return list
-	}
-	seen := make(map[T]bool, len(list))
-	return slices.DeleteFunc(list, func(x T) bool {
-		again := seen[x]
-		seen[x] = true
-		return again
-	})
+	return distinct.Values(names)
 }
 
 // encoded is a response whose body is already encoded.

@@ -38,6 +38,16 @@ func newMetadataWriter(version int16, v *view, withOps bool, a *access) *metadat
 	return &metadataWriter{version: version, flexible: version >= 9, view: v, withOps: withOps, access: a}
 }
 
+// reserve grows the buffer once for the given number of topics, whose names have nameBytes bytes in total. The
+// space is enough if the topics have no partitions, which is the case if they do not exist.
+func (w *metadataWriter) reserve(topics, nameBytes int) {
+	perTopic := 13 // the error code, the lengths, the internal flag and the operations
+	if w.version >= 10 {
+		perTopic += len(ids.TopicID{})
+	}
+	w.b = slices.Grow(w.b, (topics+1)*perTopic+nameBytes) // one more, for the fields before and after the topics
+}
+
 func (w *metadataWriter) int32(n int32) { w.b = kbin.AppendInt32(w.b, n) }
 
 func (w *metadataWriter) arrayLen(n int) {

@@ -3,6 +3,7 @@ package api
 import (
 	"slices"
 
+	"github.com/gregorbroker/gregor/protocol/distinct"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -57,7 +58,7 @@ func listGroupsPermission(z *authorization) kmsg.Response {
 
 func deleteGroupsPermission(z *authorization) kmsg.Response {
 	r := z.req.(*kmsg.DeleteGroupsRequest)
-	denied := distinct(removeDenied(&r.Groups, func(group *string) bool { return z.group(opDelete, *group) }))
+	denied := distinct.Values(removeDenied(&r.Groups, func(group *string) bool { return z.group(opDelete, *group) }))
 	if len(denied) == 0 {
 		return nil
 	}
