@@ -100,9 +100,12 @@ type fetchCall struct {
 // read contains the result for one partition.
 type read struct {
 	*partitionRead // &nothingRead until the partition is found
-	code           int16
+	// topic is the name of a topic that the client requests by id. It is empty until a request of the
+	// session has found the topic.
+	topic string
 	// preferred is the follower that the consumer should read from, NoNode for none.
 	preferred ids.NodeID
+	code      int16
 	// known is true after a read of this request has found the partition in the metadata. If a later read
 	// does not find the partition, it was deleted, and the response contains an error.
 	known bool
@@ -110,9 +113,6 @@ type read struct {
 	// in Kafka, the request still waits for records of other partitions. The partition's list of aborted
 	// transactions is empty in the response, not null.
 	unknown bool
-	// topic is the name of a topic that the client requests by id. It is empty until a request of the
-	// session has found the topic.
-	topic string
 	// behind is set if the follower has newer metadata of the partition than this broker.
 	behind bool
 }
@@ -126,6 +126,7 @@ type partitionRead struct {
 }
 
 func (h *fetch) handle(c *conn.Call, req *kmsg.FetchRequest) {
+	c.DropBody()
 	f := &fetchCall{h: h, c: c, req: req, version: req.Version, access: h.access.of(c)}
 	isBroker := replicaID(req) >= 0 && f.access.cluster(opClusterAction)
 	var err error

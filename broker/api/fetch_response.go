@@ -35,6 +35,10 @@ import (
 // the reply, because package conn copies its content.
 var heads = sync.Pool{New: func() any { return new([]byte) }}
 
+// maxPooledHead is the size, in bytes, of the largest head that is copied and returned to the pool. It is
+// enough for about 25,000 partitions. The pools would keep a larger head and its copy in memory.
+const maxPooledHead = 1 << 20
+
 // reply sends the results of the last read.
 func (f *fetchCall) reply() {
 	if !f.withinQuota() {
@@ -45,8 +49,31 @@ func (f *fetchCall) reply() {
 	for i := range f.reads {
 		f.c.CountError(f.reads[i].code)
 	}
-	results := make([]fetchsession.Result, len(f.reads))
 	include := make([]bool, len(f.reads))
+	id, err := f.session.Reply(f.sessionResults(), include)
+	if err != nil {
+		f.releaseAll()
+		f.replyEmpty(id, err)
+		return
+	}
+	head := heads.Get().(*[]byte)
+	e := fetchEncoder{f: f, dst: (*head)[:0], include: include, flexible: f.version >= 12}
+	e.encode(id)
+	if len(e.dst) > maxPooledHead {
+		f.c.ReplyWithoutCopy(e.dst, e.regions)
+		return
+	}
+	f.c.ReplyRegions(e.dst, e.regions)
+	*head = e.dst
+	heads.Put(head)
+}
+
+// sessionResults returns the results of the last read for the fetch session, or nil if it needs none.
+func (f *fetchCall) sessionResults() []fetchsession.Result {
+	if !f.session.NeedsResults() {
+		return nil
+	}
+	results := make([]fetchsession.Result, len(f.reads))
 	for i := range f.reads {
 		r := &f.reads[i]
 		// After a wait for metadata, the progress of a follower was not recorded. So More is set, and the next fetch
@@ -56,18 +83,7 @@ func (f *fetchCall) reply() {
 			More: r.res.More || f.behind, Error: r.code != 0, Notable: r.res.Diverging.Epoch != ids.NoEpoch || r.preferred != ids.NoNode || r.behind,
 		}
 	}
-	id, err := f.session.Reply(results, include)
-	if err != nil {
-		f.releaseAll()
-		f.replyEmpty(id, err)
-		return
-	}
-	head := heads.Get().(*[]byte)
-	e := fetchEncoder{f: f, dst: (*head)[:0], include: include, flexible: f.version >= 12}
-	e.encode(id)
-	f.c.ReplyRegions(e.dst, e.regions)
-	*head = e.dst
-	heads.Put(head)
+	return results
 }
 
 // withinQuota adds the size of the records to the consumer's usage, and reports whether the quota
@@ -123,21 +139,31 @@ func (e *fetchEncoder) encode(session int32) {
 	binary.BigEndian.PutUint32(e.dst, uint32(size))
 }
 
+// Usual sizes in a response, in bytes: of a topic without its name and partitions, and of a partition without
+// its records. With them, the buffer of a large response grows only once.
+const (
+	topicSize     = 20
+	partitionSize = 42
+)
+
 // topics encodes the partitions that the response must contain. Consecutive partitions of one topic
 // form a group.
 func (e *fetchEncoder) topics() {
 	parts := e.f.session.Partitions
-	count := 0
+	count, size := 0, 0
 	for i := e.next(0); i < len(parts); i = e.groupEnd(i) {
 		count++
+		size += topicSize + len(parts[i].Name)
 	}
-	e.dst = wire.AppendCount(e.dst, count, e.flexible)
+	for i := e.next(0); i < len(parts); i = e.next(i + 1) {
+		size += partitionSize
+	}
+	e.dst = wire.AppendCount(slices.Grow(e.dst, size), count, e.flexible)
 	for i := e.next(0); i < len(parts); {
 		end, n := e.groupEnd(i), 0
 		for j := i; j < end; j = e.next(j + 1) {
 			n++
 		}
-		e.dst = slices.Grow(e.dst, 64*n)
 		e.topic(&parts[i].Key)
 		e.dst = wire.AppendCount(e.dst, n, e.flexible)
 		for ; i < end; i = e.next(i + 1) {

@@ -31,6 +31,7 @@ import (
 	"sync"
 
 	"github.com/gregorbroker/gregor/broker/wait"
+	"github.com/gregorbroker/gregor/protocol/distinct"
 )
 
 // Errors of Open and Reply.
@@ -137,20 +138,7 @@ func (c *Cache) openFull(r *Request) *Fetch {
 // dedupe keeps one entry per partition. If a partition has several entries, dedupe keeps the last
 // entry, at the position of the first entry.
 func dedupe(in []Partition) []Partition {
-	if len(in) < 2 {
-		return in
-	}
-	at := make(map[Key]int, len(in))
-	out := in[:0]
-	for _, p := range in {
-		if i, ok := at[p.Key]; ok {
-			out[i] = p
-			continue
-		}
-		at[p.Key] = len(out)
-		out = append(out, p)
-	}
-	return out
+	return distinct.LastByKey(in, func(p *Partition) Key { return p.Key })
 }
 
 // create creates a session for a full fetch and returns its id, or 0 if there is no space

@@ -85,6 +85,9 @@ func (f *Fetch) Follow(i int, l *wait.List) { l.Watch(f.watchKeys[i].Key) }
 // has changed since Open or Refresh.
 func (f *Fetch) Park(w *wait.Waiter) bool { return f.s.watch.Park(w, f.version) }
 
+// NeedsResults reports whether Reply reads its results. It does so if the fetch has a session or may create one.
+func (f *Fetch) NeedsResults() bool { return f.s != nil || f.full }
+
 // Reply ends a fetch. results[i] is the result for f.Partitions[i]. Reply sets include[i]
 // if the response must contain that partition, and returns the session id for the response.
 func (f *Fetch) Reply(results []Result, include []bool) (id int32, err error) {
