@@ -47,12 +47,9 @@ func (a *alterer) alterConfigs(c *conn.Call, r *kmsg.AlterConfigsRequest) {
 }
 
 func (a *alterer) judgeWhole(call *conn.Call, q *kmsg.AlterConfigsRequestResource, id resourceID) (done bool, e refusal) {
-	changes := make([]change, len(q.Configs))
-	for j, c := range q.Configs {
-		changes[j] = change{c.Name, c.Value, opSet}
-	}
-	if e = checkShape(changes); e.code == nil {
-		e = a.checkResource(call, id, func() (map[string]string, refusal) { return applyChanges(map[string]string{}, changes) })
+	changeOf := func(c *kmsg.AlterConfigsRequestResourceConfig) change { return change{c.Name, c.Value, opSet} }
+	if e = checkShape(q.Configs, changeOf); e.code == nil {
+		e = a.checkResource(call, id, func() (map[string]string, refusal) { return applyChanges(map[string]string{}, q.Configs, changeOf) })
 	}
 	return false, e
 }

@@ -53,16 +53,15 @@ func (a *alterer) incrementalAlterConfigs(c *conn.Call, r *kmsg.IncrementalAlter
 // judgeChanges validates the changes of one resource. It also applies changes of log levels, unless
 // validateOnly is set.
 func (a *alterer) judgeChanges(c *conn.Call, q *kmsg.IncrementalAlterConfigsRequestResource, id resourceID, validateOnly bool) (done bool, e refusal) {
-	changes := make([]change, len(q.Configs))
-	for j, c := range q.Configs {
-		changes[j] = change{c.Name, c.Value, int8(c.Op)}
+	changeOf := func(c *kmsg.IncrementalAlterConfigsRequestResourceConfig) change {
+		return change{c.Name, c.Value, int8(c.Op)}
 	}
-	switch e = checkShape(changes); {
+	switch e = checkShape(q.Configs, changeOf); {
 	case e.code != nil:
 	case int8(id.typ) == image.BrokerLoggerResource:
 		return true, a.alterLoggers(c, q, validateOnly)
 	default:
-		e = a.checkResource(c, id, func() (map[string]string, refusal) { return applyChanges(a.present(id.name), changes) })
+		e = a.checkResource(c, id, func() (map[string]string, refusal) { return applyChanges(a.present(id.name), q.Configs, changeOf) })
 	}
 	return false, e
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/loglevels"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/distinct"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -68,19 +69,17 @@ type change struct {
 	op    int8
 }
 
-// checkShape refuses duplicate keys and null values. This applies to resources of all types.
-func checkShape(changes []change) refusal {
+// checkShape refuses duplicate keys and null values. This applies to resources of all types. The function
+// changeOf converts the entries one at a time, because a request can have 300,000 of them.
+func checkShape[E any](entries []E, changeOf func(*E) change) refusal {
+	if distinct.HasDuplicates(entries, func(e *E) string { return changeOf(e).name }) {
+		return badRequest("Error due to duplicate config keys")
+	}
 	var nulls []string
-	names := make([]string, 0, len(changes))
-	for _, ch := range changes {
-		names = append(names, ch.name)
-		if ch.value == nil && ch.op != opUnset && len(nulls) < 100 { // the message needs no more names
+	for i := 0; i < len(entries) && len(nulls) < 100; i++ { // the message needs no more names
+		if ch := changeOf(&entries[i]); ch.value == nil && ch.op != opUnset {
 			nulls = append(nulls, ch.name)
 		}
-	}
-	slices.Sort(names) // a map would need more memory, and a request can have 300,000 keys
-	if len(slices.Compact(names)) < len(changes) {
-		return badRequest("Error due to duplicate config keys")
 	}
 	if len(nulls) > 0 {
 		return badRequest("Null value not supported for : %s", strings.Join(nulls, ", "))
@@ -141,9 +140,9 @@ func (a *alterer) checkBroker(name string, props map[string]string) refusal {
 }
 
 // applyChanges makes the changes in the map props, and returns this map.
-func applyChanges(props map[string]string, changes []change) (map[string]string, refusal) {
-	for _, ch := range changes {
-		switch ch.op {
+func applyChanges[E any](props map[string]string, entries []E, changeOf func(*E) change) (map[string]string, refusal) {
+	for i := range entries {
+		switch ch := changeOf(&entries[i]); ch.op {
 		case opSet:
 			props[ch.name] = *ch.value
 		case opUnset:
@@ -234,7 +233,7 @@ func (x *alteration[Q]) run(all []Q) {
 	out, open := make([]outcome, len(all)), make([]int, 0, len(all))
 	for i := range all {
 		id := x.named(&all[i])
-		done, e := true, badRequest("Each resource must appear at most once.")
+		done, e := true, refusal{kerr.InvalidRequest, "Each resource must appear at most once."}
 		if count[id] == 1 {
 			done, e = x.judge(&all[i], id)
 		}
