@@ -17,6 +17,7 @@ var software = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`
 // end offset of their image. Since version 3, the request contains the name and version of the client
 // software.
 func (s *Server) apiVersions() handle {
+	keys := apikey.Advertised(apikey.Controller, s.parts.UnstableVersions)
 	return typed(func(r *request, req *kmsg.ApiVersionsRequest) {
 		resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 		if req.Version >= 3 && !(software.MatchString(req.ClientSoftwareName) && software.MatchString(req.ClientSoftwareVersion)) {
@@ -28,7 +29,7 @@ func (s *Server) apiVersions() handle {
 			r.reply(resp)
 			return
 		}
-		resp.ApiKeys = apikey.Advertised(apikey.Controller, s.parts.UnstableVersions)
+		resp.ApiKeys = keys
 		s.features(resp)
 		r.reply(resp)
 	})
