@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -293,12 +294,16 @@ var hugeUvarint = []byte{0xff, 0xff, 0xff, 0xff, 0x0f} // 2^32-1
 func attacks() []attack {
 	as := append(framing(), exchanges()...)
 	as = append(as, bodies()...)
+	as = append(as, largeRequests()...)
 	as = append(as, storms()...)
-	return append(as, batches()...)
+	as = append(as, batches()...)
+	return append(as, batchHeaders()...)
 }
 
-// storms returns attacks of 3,000 requests each. For every request the broker must store something: a
-// fetch session, a producer id or a group member.
+func frameOf(r kmsg.Request) []byte { return kmsg.NewRequestFormatter().AppendRequest(nil, r, 1) }
+
+// storms returns attacks of 3,000 requests each. The requests make the broker store a fetch session, a
+// producer id or a group member, or make it ask a coordinator or the controller.
 func storms() []attack {
 	session := kmsg.NewPtrFetchRequest()
 	session.Version, session.ReplicaID, session.MaxBytes, session.MaxWaitMillis = 12, -1, 1<<20, 0
@@ -308,11 +313,45 @@ func storms() []attack {
 	member := kmsg.NewPtrJoinGroupRequest()
 	member.Version, member.Group, member.ProtocolType, member.SessionTimeoutMillis, member.RebalanceTimeoutMillis = 4, "victims", "consumer", 30_000, 30_000
 	member.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: make([]byte, 1000)}}
-	var as []attack
-	for name, r := range map[string]kmsg.Request{"sessions": session, "producers": producer, "members": member} {
-		as = append(as, attack{name: "three thousand " + name, wantsAnswer: true, frames: [][]byte{bytes.Repeat(kmsg.NewRequestFormatter().AppendRequest(nil, r, 1), 3000)}})
+	heartbeat := kmsg.NewPtrHeartbeatRequest()
+	heartbeat.Version, heartbeat.Group, heartbeat.MemberID = 4, "victims", "no-such-member"
+	offsets := kmsg.NewPtrOffsetFetchRequest() // without a list of topics, it requests all offsets
+	offsets.Version, offsets.Group = 7, "victims"
+	partitions := kmsg.NewPtrCreatePartitionsRequest()
+	partitions.Version, partitions.TimeoutMillis = 3, 5000
+	partitions.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "victim", Count: 1_000_000}}
+	storm := func(name string, r kmsg.Request) attack {
+		return attack{name: "three thousand " + name, wantsAnswer: true, frames: [][]byte{bytes.Repeat(frameOf(r), 3000)}}
 	}
-	return as
+	return []attack{
+		storm("sessions", session), storm("producers", producer), storm("members", member),
+		storm("heartbeats", heartbeat), storm("requests for all offsets", offsets), storm("requests for a million partitions", partitions),
+	}
+}
+
+// largeRequests returns requests with a million elements or several MiB. The broker may refuse those whose
+// decoding would need too much memory.
+func largeRequests() []attack {
+	partitions := kmsg.NewPtrFetchRequest()
+	partitions.Version, partitions.ReplicaID, partitions.MaxBytes = 4, -1, 1<<31-1
+	partitions.Topics = []kmsg.FetchRequestTopic{{Topic: "victim", Partitions: make([]kmsg.FetchRequestTopicPartition, 1_000_000)}}
+	topicIDs := func(n int, partitions ...kmsg.FetchRequestTopicPartition) []byte {
+		r := kmsg.NewPtrFetchRequest()
+		r.Version, r.ReplicaID, r.SessionEpoch, r.MaxBytes = 13, -1, -1, 1<<31-1
+		for i := range n {
+			r.Topics = append(r.Topics, kmsg.FetchRequestTopic{TopicID: [16]byte{byte(i), byte(i >> 8), byte(i >> 16), 1}, Partitions: partitions})
+		}
+		return frameOf(r)
+	}
+	member := kmsg.NewPtrJoinGroupRequest() // in version 3, the group stores the member at its first request
+	member.Version, member.Group, member.ProtocolType, member.SessionTimeoutMillis, member.RebalanceTimeoutMillis = 3, "large", "consumer", 6000, 100
+	member.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: make([]byte, 4<<20)}}
+	return []attack{
+		{name: "Fetch: a million partitions", frames: [][]byte{frameOf(partitions)}},
+		{name: "Fetch: a million topic ids", frames: [][]byte{topicIDs(1_000_000)}},
+		{name: "Fetch: 100,000 topic ids", wantsAnswer: true, frames: [][]byte{topicIDs(100_000, kmsg.NewFetchRequestTopicPartition())}},
+		{name: "JoinGroup: 4 MiB of metadata", frames: [][]byte{frameOf(member)}},
+	}
 }
 
 // exchanges returns attacks with invalid or very many login requests.
@@ -369,6 +408,8 @@ func framing() []attack {
 		{name: "header tag larger than the frame", frames: [][]byte{sized(cat(header(18, 3, false), []byte{1, 0}, hugeUvarint))}},
 		{name: "header tags out of order and twice", frames: [][]byte{sized(cat(header(18, 3, false), []byte{3, 5, 0, 5, 0, 1, 0}, []byte{2, 'a', 2, 'b', 0}))}},
 		{name: "varint of eleven bytes", frames: [][]byte{sized(cat(header(18, 3, false), bytes.Repeat([]byte{0x80}, 11)))}},
+		{name: "varint of five bytes for zero", frames: [][]byte{sized(cat(header(18, 3, false), []byte{0x80, 0x80, 0x80, 0x80, 0}, []byte{2, 'a', 2, 'b', 0}))}},
+		{name: "compact strings that are null and empty", frames: [][]byte{sized(cat(header(18, 3, true), []byte{0, 1, 0}))}},
 		{name: "one mebibyte of zeros", frames: [][]byte{make([]byte, 1<<20)}},
 		{name: "bytes after a good request", frames: [][]byte{sized(cat(header(18, 0, false), big[:100]))}},
 		{name: "five thousand requests before reading", frames: [][]byte{bytes.Repeat(sized(header(18, 0, false)), 5000)}, wantsAnswer: true},
@@ -401,7 +442,7 @@ func bodies() []attack {
 	offsets := kmsg.NewPtrOffsetFetchRequest() // the response would need much more memory than the request
 	offsets.Version, offsets.Group = 1, "g"
 	offsets.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "victim", Partitions: make([]int32, 3_000_000)}}
-	as = append(as, attack{name: "OffsetFetch: three million partitions", frames: [][]byte{kmsg.NewRequestFormatter().AppendRequest(nil, offsets, 1)}})
+	as = append(as, attack{name: "OffsetFetch: three million partitions", frames: [][]byte{frameOf(offsets)}})
 	parts := kmsg.NewPtrCreateTopicsRequest()
 	parts.Version, parts.TimeoutMillis = 5, 5000
 	parts.Topics = append(parts.Topics, kmsg.CreateTopicsRequestTopic{Topic: "too-many", NumPartitions: 1<<31 - 1, ReplicationFactor: 1})
@@ -433,7 +474,7 @@ func bodies() []attack {
 	pattern := kmsg.NewPtrListTransactionsRequest()
 	pattern.Version, pattern.TransactionalIDPattern = 2, kmsg.StringPtr(strings.Repeat("(?:.?){1000}", 1600))
 	for _, r := range []kmsg.Request{many, parts, fetch, ids, keys, described, pattern} {
-		as = append(as, attack{name: fmt.Sprintf("%s v%d: far too many", kmsg.NameForKey(r.Key()), r.GetVersion()), wantsAnswer: true, frames: [][]byte{kmsg.NewRequestFormatter().AppendRequest(nil, r, 1)}})
+		as = append(as, attack{name: fmt.Sprintf("%s v%d: far too many", kmsg.NameForKey(r.Key()), r.GetVersion()), wantsAnswer: true, frames: [][]byte{frameOf(r)}})
 	}
 	return as
 }
@@ -480,12 +521,37 @@ func batches() []attack {
 		attack{name: "Produce: half a header", wantsAnswer: true, frames: [][]byte{produceFrame("victim", short)}})
 }
 
+// batchHeaders are Produce requests with a valid checksum and extreme values in the batch's header or record.
+func batchHeaders() []attack {
+	const transactional = 0x10
+	produce := func(name string, change func(*kmsg.RecordBatch)) attack {
+		b := newBatch(0, 1, []byte{0x0c, 0, 0, 0, 1, 1, 0})
+		change(&b)
+		return attack{name: "Produce: " + name, wantsAnswer: true, frames: [][]byte{produceFrame("victim", encodeBatch(b))}}
+	}
+	return []attack{
+		produce("transaction without a producer id", func(b *kmsg.RecordBatch) { b.Attributes = transactional }),
+		produce("smallest timestamp", func(b *kmsg.RecordBatch) { b.FirstTimestamp, b.MaxTimestamp = math.MinInt64, math.MinInt64 }),
+		produce("largest timestamp", func(b *kmsg.RecordBatch) { b.FirstTimestamp, b.MaxTimestamp = math.MaxInt64, math.MaxInt64 }),
+		produce("timestamp that overflows", func(b *kmsg.RecordBatch) { b.FirstTimestamp, b.Records = math.MaxInt64, []byte{0x0c, 0, 2, 0, 1, 1, 0} }),
+		produce("negative deltas in a record", func(b *kmsg.RecordBatch) { b.Records = []byte{0x0c, 0, 3, 3, 1, 1, 0} }),
+	}
+}
+
 type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
 func recordBatch(attrs int16, count int32, records []byte) []byte {
-	b := kmsg.RecordBatch{PartitionLeaderEpoch: -1, Magic: 2, Attributes: attrs, LastOffsetDelta: max(count-1, 0), ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: count, Records: records}
+	return encodeBatch(newBatch(attrs, count, records))
+}
+
+func newBatch(attrs int16, count int32, records []byte) kmsg.RecordBatch {
+	return kmsg.RecordBatch{PartitionLeaderEpoch: -1, Magic: 2, Attributes: attrs, LastOffsetDelta: max(count-1, 0), ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: count, Records: records}
+}
+
+// encodeBatch encodes b with the correct length and checksum.
+func encodeBatch(b kmsg.RecordBatch) []byte {
 	out := b.AppendTo(nil)
 	binary.BigEndian.PutUint32(out[8:], uint32(len(out)-12))
 	binary.BigEndian.PutUint32(out[17:], crc32.Checksum(out[21:], crc32.MakeTable(crc32.Castagnoli)))
@@ -499,5 +565,5 @@ func produceFrame(topic string, records []byte) []byte {
 	t.Topic = topic
 	t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Records: records})
 	req.Topics = append(req.Topics, t)
-	return kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)
+	return frameOf(req)
 }
