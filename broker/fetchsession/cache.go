@@ -150,15 +150,15 @@ func (c *Cache) create(f *Fetch, results []Result) int32 {
 	now := c.clock()
 	s := &session{
 		id: c.newID(), usesIDs: f.req.UsesIDs, privileged: f.req.Privileged, created: now, lastUsed: now,
-		epoch: nextEpoch(initialEpoch), byKey: make(map[Key]*Partition, len(f.Partitions)),
+		epoch: nextEpoch(initialEpoch), byKey: make(map[Key]*entry, len(f.Partitions)),
 	}
 	if s.privileged {
 		s.watch, s.allRead = &wait.Watch{}, now
 	}
 	for i := range f.Partitions {
-		p := f.Partitions[i]
-		p.sent(&results[i])
-		s.add(&p)
+		e := &entry{Partition: f.Partitions[i]}
+		e.sent(&results[i])
+		s.add(e)
 	}
 	c.sessions[s.id] = s
 	c.partitions += len(s.order)

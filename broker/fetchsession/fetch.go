@@ -26,7 +26,7 @@ type Fetch struct {
 	full  bool     // the reply may create a session
 	// live[i] is the session's own copy of Partitions[i]. It is valid as long as the session's epoch is
 	// equal to f.epoch.
-	live []*Partition
+	live []*entry
 	// The fields `watchKeys` and `version` are only set for a follower's session. watchKeys[i] is the
 	// watch key of Partitions[i]. The value of `version` is passed to wait.Watch.Park.
 	watchKeys []wait.DueKey
@@ -48,10 +48,10 @@ func nextEpoch(e int32) int32 {
 }
 
 // setPartitions stores the given partitions in f.live, and copies of them in f.Partitions.
-func (f *Fetch) setPartitions(live []*Partition) {
+func (f *Fetch) setPartitions(live []*entry) {
 	f.live, f.Partitions = live, make([]Partition, len(live))
 	for i, p := range live {
-		f.Partitions[i] = *p
+		f.Partitions[i] = p.Partition
 	}
 }
 
@@ -59,9 +59,9 @@ func (f *Fetch) setPartitions(live []*Partition) {
 // must belong to a follower.
 func (f *Fetch) setChanged() {
 	f.watchKeys, f.version = f.s.watch.Due(f.watchKeys[:0])
-	live := make([]*Partition, len(f.watchKeys))
+	live := make([]*entry, len(f.watchKeys))
 	for i, l := range f.watchKeys {
-		live[i] = l.Value.(*Partition)
+		live[i] = l.Value.(*entry)
 	}
 	f.setPartitions(live)
 }
@@ -154,7 +154,7 @@ func (f *Fetch) replyIncremental(results []Result, include []bool) error {
 // sent remembers what the client knows after a response. After an error, and after a diverging epoch, it
 // knows neither the high watermark nor the log start offset: a follower that truncates its log ignores them. So
 // the next result is sent in any case.
-func (p *Partition) sent(r *Result) {
+func (p *entry) sent(r *Result) {
 	p.sentHighWatermark, p.sentLogStart, p.Topic = r.HighWatermark, r.LogStart, r.Topic
 	if r.Error || r.Notable {
 		p.sentHighWatermark = ids.NoOffset
@@ -163,6 +163,6 @@ func (p *Partition) sent(r *Result) {
 
 // mustSend reports whether the response must contain the result: it has records or an
 // error, or differs from what the client knows.
-func (p *Partition) mustSend(r *Result) bool {
+func (p *entry) mustSend(r *Result) bool {
 	return r.Bytes > 0 || r.Error || r.Notable || r.HighWatermark != p.sentHighWatermark || r.LogStart != p.sentLogStart
 }

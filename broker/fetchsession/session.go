@@ -12,8 +12,7 @@ type Key struct {
 	Partition int32
 }
 
-// Partition is one partition of a fetch. It holds the values of the request, and the values that were
-// last sent to the client.
+// Partition is one partition of a fetch. It holds the values of the request.
 type Partition struct {
 	Key
 	Offset           ids.Offset
@@ -28,7 +27,11 @@ type Partition struct {
 	// Topic is set only if the client requests the topic by id. It is the topic's name, or empty until a
 	// read has found the topic.
 	Topic string
+}
 
+// entry is a partition in a session. It also holds the values that were last sent to the client.
+type entry struct {
+	Partition
 	sentHighWatermark, sentLogStart ids.Offset
 	watched                         *wait.Key // only set in a follower's session
 }
@@ -41,8 +44,8 @@ type session struct {
 	created    int64
 	lastUsed   int64
 	epoch      int32 // the epoch that the next request must have
-	order      []*Partition
-	byKey      map[Key]*Partition
+	order      []*entry
+	byKey      map[Key]*entry
 	watch      *wait.Watch // nil if the session does not belong to a follower
 	allRead    int64       // time when all partitions of a follower's session were last read, in ms
 }
@@ -55,21 +58,22 @@ const readAllAfter = 30_000
 // update applies the partitions of an incremental request to the session.
 func (s *session) update(r *Request) {
 	for i := range r.Partitions {
-		p := r.Partitions[i]
-		if old := s.byKey[p.Key]; old != nil {
-			p.sentHighWatermark, p.sentLogStart, p.Topic, p.watched = old.sentHighWatermark, old.sentLogStart, old.Topic, old.watched
-			if p.CurrentEpoch != old.CurrentEpoch {
-				p.sentHighWatermark = ids.NoOffset // a follower ignores responses of its previous leader epoch
-			}
-			*old = p
-			if s.watch != nil {
-				p.watched.WakeAt(p.wakesAt())
-				p.watched.Mark()
-			}
+		p := &r.Partitions[i]
+		e := s.byKey[p.Key]
+		if e == nil {
+			s.add(&entry{Partition: *p, sentHighWatermark: ids.NoOffset, sentLogStart: ids.NoOffset})
 			continue
 		}
-		p.sentHighWatermark, p.sentLogStart = ids.NoOffset, ids.NoOffset
-		s.add(&p)
+		if p.CurrentEpoch != e.CurrentEpoch {
+			e.sentHighWatermark = ids.NoOffset // a follower ignores responses of its previous leader epoch
+		}
+		topic := e.Topic // the request does not contain it
+		e.Partition = *p
+		e.Topic = topic
+		if s.watch != nil {
+			e.watched.WakeAt(e.wakesAt())
+			e.watched.Mark()
+		}
 	}
 	gone := false
 	for _, k := range r.Forgotten {
@@ -82,11 +86,11 @@ func (s *session) update(r *Request) {
 		}
 	}
 	if gone {
-		s.order = compact(s.order, func(p *Partition) bool { return s.byKey[p.Key] == p })
+		s.order = compact(s.order, func(p *entry) bool { return s.byKey[p.Key] == p })
 	}
 }
 
-func (s *session) add(p *Partition) {
+func (s *session) add(p *entry) {
 	s.byKey[p.Key] = p
 	s.order = append(s.order, p)
 	if s.watch != nil {
@@ -96,7 +100,7 @@ func (s *session) add(p *Partition) {
 }
 
 // wakesAt returns the positions whose change wakes a waiting fetch.
-func (p *Partition) wakesAt() wait.Position {
+func (p *entry) wakesAt() wait.Position {
 	if p.HighWatermark == ids.NoOffset {
 		return wait.LogEnd
 	}
@@ -104,7 +108,7 @@ func (p *Partition) wakesAt() wait.Position {
 }
 
 // compact removes the partitions for which keep() returns false.
-func compact(list []*Partition, keep func(*Partition) bool) []*Partition {
+func compact(list []*entry, keep func(*entry) bool) []*entry {
 	out := list[:0]
 	for _, p := range list {
 		if keep(p) {
@@ -120,13 +124,13 @@ func (s *session) rotate(f *Fetch, results []Result, include []bool) {
 	if len(s.order) < 2 {
 		return
 	}
-	served := make(map[*Partition]bool)
-	var last []*Partition
+	served := make(map[*entry]bool)
+	var last []*entry
 	for i := range results {
 		if include[i] && results[i].Bytes > 0 {
 			served[f.live[i]] = true
 			last = append(last, f.live[i])
 		}
 	}
-	s.order = append(compact(s.order, func(p *Partition) bool { return !served[p] }), last...)
+	s.order = append(compact(s.order, func(p *entry) bool { return !served[p] }), last...)
 }
