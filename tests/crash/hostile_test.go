@@ -49,7 +49,7 @@ const (
 )
 
 // cpuBound limits the CPU time of the broker during one attack. docs/SECURITY.md has the measured times, at most
-// a quarter of a second. The bound is far above that, because CPU time is longer on a busy machine.
+// a third of a second. The bound is far above that, because CPU time is longer on a busy machine.
 // It finds handlers whose time grows with the square of the request's size.
 const cpuBound = 10 * time.Second
 
