@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/frame"
@@ -20,6 +22,9 @@ const manyElements = 30_000
 func checkAllocations(t *testing.T, nc net.Conn, req kmsg.Request, maxBytes, maxObjects float64) {
 	t.Helper()
 	defer nc.Close()
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		maxBytes *= 2 // with the race detector, slices.Grow and kmsg allocate each slice twice
+	}
 	encoded := frame.AppendRequest(nil, req, 1, "test")
 	var before, after runtime.MemStats
 	for range 2 {

@@ -17,8 +17,8 @@ func TestBufferOfDescribeConfigsGrowsOnce(t *testing.T) {
 	resp.Resources = slices.Repeat([]kmsg.DescribeConfigsResponseResource{resource}, 10_000)
 	header := make([]byte, 0, 16)
 	for version := int16(1); version <= resp.MaxVersion(); version++ {
-		// With the race detector, slices.Grow allocates twice.
-		if n := testing.AllocsPerRun(3, func() { AppendResponse(header, apikey.DescribeConfigs, version, 1, resp) }); n > 2 {
+		// The race detector adds a few allocations. Growing in steps needs about 30.
+		if n := testing.AllocsPerRun(3, func() { AppendResponse(header, apikey.DescribeConfigs, version, 1, resp) }); n > 8 {
 			t.Errorf("version %d: %v allocations", version, n)
 		}
 		if size := len(resp.AppendTo(nil)); estimateSize(resp) < size {
