@@ -156,19 +156,23 @@ func (c *Conn) nextMessage() (*Call, error) {
 		return nil, err
 	}
 	size := int(int32(binary.BigEndian.Uint32(in.buf[in.r:])))
-	if size < 0 || size > peekLarge-4 {
-		return nil, fmt.Errorf("%w: SASL message of %d bytes", ErrFrameSize, size)
+	if size < 0 || size > int(c.maxFrame()) {
+		return nil, fmt.Errorf("%w: SASL message of %d bytes, at most %d", ErrFrameSize, size, c.maxFrame())
 	}
-	if size+4 > len(in.buf) {
-		in.grow()
-	}
-	if err := c.fillBuffer(4 + size); err != nil {
+	if err := c.fillBuffer(4 + min(size, minFrame)); err != nil {
 		return nil, err
 	}
-	call := &Call{Listener: c.ln.name, Conn: c, Received: time.Now(), Header: frame.Header{Key: apikey.SaslAuthenticate}}
-	call.Body = append([]byte(nil), in.buf[in.r+4:in.r+4+size]...)
-	call.bodySize = len(call.Body)
-	in.r += 4 + size
+	in.r += 4
+	call := &Call{Listener: c.ln.name, Conn: c, Header: frame.Header{Key: apikey.SaslAuthenticate}, bodySize: size}
+	var err error
+	if size < minFrame {
+		call.Body = append(call.Body, in.buf[in.r:in.r+size]...)
+		in.r += size
+	} else if call.Body, err = c.readFrame(call, size); err != nil {
+		call.releaseRequest(c.srv.budget)
+		return nil, err
+	}
+	call.Received = time.Now()
 	c.act.complete(call.Received)
 	return call, nil
 }

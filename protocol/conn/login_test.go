@@ -254,3 +254,22 @@ func FuzzLogin(f *testing.F) {
 		c.Close()
 	})
 }
+
+// The Kerberos tickets of Active Directory can be much larger than the read buffer.
+func TestLargeMessageWithoutRequest(t *testing.T) {
+	for size, accepted := range map[int]bool{9000: true, 10_001: false} {
+		password := strings.Repeat("p", size-len("\x00alice\x00"))
+		o := loginOptions(0)
+		o.Security.Sasl().Mechanisms[0].Start = sasl.NewPlain(map[string]string{"alice": password})
+		_, dial := serve(t, HandlerFunc(whoami), o, Options{})
+		c := dial()
+		c.Write(request(apikey.SaslHandshake, 0, 1, 0, 5, 'P', 'L', 'A', 'I', 'N'))
+		readReply(t, c)
+		c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(size)), "\x00alice\x00"+password...))
+		if _, err := io.ReadFull(c, make([]byte, 4)); (err == nil) != accepted {
+			t.Errorf("%d bytes: %v", size, err)
+		} else if accepted && askName(t, c) != "alice" {
+			t.Error("the client is not alice")
+		}
+	}
+}
