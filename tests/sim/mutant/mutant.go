@@ -51,7 +51,7 @@ func Build(dir, root, pkg string, all []Mutant) (string, error) {
 		return "", err
 	}
 	binary := filepath.Join(dir, "mutants.test")
-	build := exec.Command("go", "test", "-c", "-overlay", overlay, "-o", binary, "./"+pkg)
+	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary, "./"+pkg)
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the mutants: %w\n%s", err, out)
