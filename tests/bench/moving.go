@@ -68,12 +68,37 @@ func movedPartition(c *cluster) (figures, error) {
 	if _, err := c.pace(quietTime); err != nil { // not counted, because a JVM is slow until it has compiled its code
 		return nil, err
 	}
-	return c.aroundMove(func() ([]float64, error) {
+	out, err := c.aroundMove(func() ([]float64, error) {
 		if err := c.chillMoved(); err != nil {
 			return nil, err
 		}
 		return c.pace(quietTime)
 	}, c.move)
+	if err == nil {
+		out["beside_copy_p99_ms"], err = c.besideCopy()
+	}
+	return out, err
+}
+
+// besideCopy returns the p99 of acknowledgements while no partition moves, but the process of the baseline copies a
+// file. It shows how much of the latency of a move is caused by the machine: the baseline answers a request itself,
+// while an acknowledgement of the cluster waits for three processes.
+func (c *cluster) besideCopy() (float64, error) {
+	dir := c.nodes[0].Dir()
+	cold := filepath.Join(dir, "cold")
+	if err := errors.Join(writeRandom(cold, int(quietTime.Seconds())*moveMBps), chillFile(cold)); err != nil {
+		return 0, err
+	}
+	awake := c.background("awake")
+	copying := c.background("floor-ack", "-dir", dir, "-address", filepath.Join(dir, "address"), "-cold", cold, "-copy", filepath.Join(dir, "copy"), "-mbps", fmt.Sprint(moveMBps))
+	acks, err := c.pace(quietTime)
+	_, errCopying := copying()
+	_, errAwake := awake()
+	if err := errors.Join(err, errCopying, errAwake); err != nil {
+		return 0, err
+	}
+	slices.Sort(acks)
+	return quantile(acks, .99), nil
 }
 
 func (c *cluster) pace(d time.Duration) ([]float64, error) {

@@ -170,6 +170,7 @@ func replicatedRows() []row {
 		{"replicated-move", "ratio", fmt.Sprintf("a partition of %g GB moves at %d MB/s: p99 of acknowledgements ÷ p99 without", float64(*moveMB)/1000, moveMBps), "×", 2, "move_ratio", "≤ 1.1 × floor", func(_, g, fl float64) bool { return g <= 1.1*fl }},
 		{"replicated-move", "busy_p99_ms", "… p99 while it moves", "ms", 2, "move_busy_p99_ms", "", nil},
 		{"replicated-move", "quiet_p99_ms", "… p99 before and after", "ms", 2, "move_quiet_p99_ms", "", nil},
+		{"replicated-move", "beside_copy_p99_ms", "… p99 without a move, while another process copies as much", "ms", 2, "", "", nil},
 		{"replicated-move", "move_s", "… the move is complete within", "s", 0, "", "", nil},
 	}
 }
