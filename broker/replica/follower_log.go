@@ -87,6 +87,9 @@ func (p *Partition) replicate(epoch ids.LeaderEpoch, records []byte, highWaterma
 			p.core.logEnd = end // the first batches may have been stored
 			return g, err
 		}
+		if info.Bytes > 0 && log.EndOffset() < highWatermark { // the replica catches up, for example during a move
+			log.StartWriteback(info.Bytes)
+		}
 		p.core.onReplicated(log.StartOffset(), log.EndOffset(), highWatermark)
 		p.m.counts.BytesIn.Add(int64(info.Bytes))
 		p.lag.Store(max(int64(highWatermark-log.EndOffset()), 0))

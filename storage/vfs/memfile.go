@@ -186,3 +186,6 @@ func copyBlock(dst, src []byte, b int64, n int) {
 		copy(dst[from:to], src[from:to])
 	}
 }
+
+// StartWriteback does nothing. A crash may already keep any part of the data that was not synced.
+func (f *memFile) StartWriteback(int64, int64) {}

@@ -28,6 +28,8 @@ func (f osFile) Allocate(size int64) error {
 	return f.Truncate(size)
 }
 
+func (f osFile) StartWriteback(off, n int64) { startWriteback(f.File, off, n) }
+
 func (f osFile) Forget(off, n int64) error {
 	if err := forget(f.File, off, n); err != nil {
 		return &os.PathError{Op: "fadvise", Path: f.Name(), Err: err}

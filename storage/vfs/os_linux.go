@@ -38,3 +38,8 @@ func space(name string) (free, total int64, err error) {
 func forget(f *os.File, off, n int64) error {
 	return unix.Fadvise(int(f.Fd()), off, n, unix.FADV_DONTNEED)
 }
+
+// startWriteback has no flag that waits. With such a flag, Linux would report a failed write here, and not again in fsync.
+func startWriteback(f *os.File, off, n int64) {
+	_ = unix.SyncFileRange(int(f.Fd()), off, n, unix.SYNC_FILE_RANGE_WRITE)
+}

@@ -33,3 +33,6 @@ func space(name string) (free, total int64, err error) {
 
 // forget does nothing: the system has no such call.
 func forget(*os.File, int64, int64) error { return nil }
+
+// startWriteback does nothing: the system has no such call.
+func startWriteback(*os.File, int64, int64) {}

@@ -65,6 +65,9 @@ type File interface {
 	// preallocate=true.
 	Allocate(size int64) error
 	Sync() error
+	// StartWriteback asks the kernel to begin writing [off, off+n) to the disk, so that a later Sync has less to do. It
+	// makes nothing durable. That Sync reports errors.
+	StartWriteback(off, n int64)
 	// Forget drops the cached clean pages of [off, off+n), so that the next read comes from the disk. If a
 	// sync has failed in this process or in an earlier process, the cache may have data that the disk does
 	// not have.
