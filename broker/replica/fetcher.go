@@ -38,6 +38,7 @@ type fetcher struct {
 	named          map[partitionKey]*fetchedPartition // partitions for the next request
 	forgotten      []partitionKey                     // partitions to remove from the session
 	delayed        []*fetchedPartition                // partitions that are not fetched until their delay has passed
+	catchingUp     map[partitionKey]*fetchedPartition // partitions that are fetched, and were below the high watermark in their last response
 	throttled      []*fetchedPartition                // partitions that are not fetched until the replication quota allows it
 	resumeAt       int64                              // time at which the quota is checked again, in ms
 	turns          uint64                             // the highest turn of a partition
@@ -59,12 +60,12 @@ type fetchedPartition struct {
 	positioned bool   // whether the position of the next fetch is known
 	retryAt    int64  // time at which a delayed partition is fetched again, in ms
 	backoff    int64  // ms
-	turn       uint64 // orders the partitions that catch up by when they last got records; 0 for the others
+	turn       uint64 // orders partitions by when they last got records; 0 if the order is left to the leader
 }
 
 func newFetcher(m *Manager, leader ids.NodeID) *fetcher {
 	return &fetcher{m: m, leader: leader, parts: map[partitionKey]*fetchedPartition{},
-		inSession: map[partitionKey]*fetchedPartition{}, named: map[partitionKey]*fetchedPartition{}}
+		inSession: map[partitionKey]*fetchedPartition{}, named: map[partitionKey]*fetchedPartition{}, catchingUp: map[partitionKey]*fetchedPartition{}}
 }
 
 // add starts to fetch the partition p in a leader epoch. If the fetcher already fetches p in another
@@ -108,6 +109,7 @@ func (f *fetcher) applyChanges() {
 	maps.DeleteFunc(f.named, func(_ partitionKey, fp *fetchedPartition) bool { return removed(fp) })
 	f.delayed, f.outOfRange = slices.DeleteFunc(f.delayed, removed), slices.DeleteFunc(f.outOfRange, removed)
 	f.throttled = slices.DeleteFunc(f.throttled, removed)
+	maps.DeleteFunc(f.catchingUp, func(_ partitionKey, fp *fetchedPartition) bool { return removed(fp) })
 	f.forgotten = append(f.forgotten, gone...)
 	for _, fp := range added {
 		if !removed(fp) {
@@ -246,13 +248,17 @@ func (f *fetcher) handle(resp *kmsg.FetchResponse) error {
 		return kerr.ErrorForCode(resp.ErrorCode)
 	}
 	f.nextEpoch(resp.SessionID)
+	var quotaDelay time.Duration
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			if fp := f.inSession[partitionKey{t.TopicID, t.Partitions[j].Partition}]; fp != nil {
-				f.handlePartition(fp, &t.Partitions[j])
+				quotaDelay = max(quotaDelay, f.handlePartition(fp, &t.Partitions[j]))
 			}
 		}
+	}
+	if quotaDelay > 0 {
+		f.throttle(quotaDelay)
 	}
 	return nil
 }
@@ -270,14 +276,15 @@ func (f *fetcher) nextEpoch(session int32) {
 	}
 }
 
-// handlePartition applies the response for one partition.
-func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTopicPartition) {
+// handlePartition applies the response for one partition. It returns the time until the follower's quota allows more.
+func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTopicPartition) (quotaDelay time.Duration) {
+	delete(f.catchingUp, fp.key)
 	var at fetchPoint
 	err := kerr.ErrorForCode(r.ErrorCode)
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		f.outOfRange = append(f.outOfRange, fp)
-		return
+		return 0
 	case err != nil:
 	case r.DivergingEpoch.EndOffset >= 0:
 		at, err = fp.p.truncateToLeader(fp.epoch, ids.OffsetAndEpoch{Offset: ids.Offset(r.DivergingEpoch.EndOffset), Epoch: ids.LeaderEpoch(r.DivergingEpoch.Epoch)})
@@ -286,10 +293,10 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 	}
 	if err != nil {
 		f.retryLater(fp, err)
-		return
+		return 0
 	}
 	f.continueAt(fp, at)
-	f.pace(fp, len(r.RecordBatches), ids.Offset(r.HighWatermark))
+	return f.charge(fp, len(r.RecordBatches), ids.Offset(r.HighWatermark))
 }
 
 // continueAt sets the position of the next fetch.
@@ -332,6 +339,7 @@ func (f *fetcher) delay(fp *fetchedPartition, ms int64) {
 
 // exclude removes a partition from the next request and from the fetch session.
 func (f *fetcher) exclude(fp *fetchedPartition) {
+	delete(f.catchingUp, fp.key)
 	delete(f.named, fp.key)
 	f.forgotten = append(f.forgotten, fp.key)
 }

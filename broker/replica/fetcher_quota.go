@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -11,22 +12,32 @@ import (
 // others would only be removed from the fetch session again.
 const maxResumed = 64
 
-// pace charges the bytes that a partition has got to the follower's quota. Above the quota, it excludes the partition
-// from the next requests. As in Kafka, a replica that has reached the high watermark is not excluded: it can join the
-// ISR only if it reports its position before the high watermark moves.
-func (f *fetcher) pace(fp *fetchedPartition, bytes int, highWatermark ids.Offset) {
-	wait := fp.p.followerQuotaDelay(bytes)
-	if fp.at.offset >= highWatermark {
-		fp.turn = 0
-		return
+// charge records that a partition has got some bytes, and returns the time until the follower's quota allows more.
+func (f *fetcher) charge(fp *fetchedPartition, bytes int, highWatermark ids.Offset) time.Duration {
+	behind := fp.at.offset < highWatermark
+	if behind {
+		f.catchingUp[fp.key] = fp
 	}
-	if bytes > 0 {
+	switch takesTurns := behind || f.session == 0; { // with a session, the leader keeps the order of the others
+	case !takesTurns:
+		fp.turn = 0
+	case bytes > 0:
 		f.turns++
 		fp.turn = f.turns
 	}
-	if wait > 0 {
-		f.throttled, f.resumeAt = append(f.throttled, fp), f.m.opts.Monotonic()+wait.Milliseconds()+1
-		f.exclude(fp)
+	return fp.p.followerQuotaDelay(bytes)
+}
+
+// throttle excludes the throttled partitions from the requests for some time, also those that the last response did
+// not contain. As in Kafka, a replica that has reached the high watermark is not excluded: it can join the ISR only if it
+// reports its position before the high watermark moves.
+func (f *fetcher) throttle(wait time.Duration) {
+	f.resumeAt = f.m.opts.Monotonic() + wait.Milliseconds() + 1
+	for _, fp := range slices.SortedFunc(maps.Values(f.catchingUp), compareTurns) {
+		if fp.p.followerQuotaDelay(0) > 0 {
+			f.throttled = append(f.throttled, fp)
+			f.exclude(fp)
+		}
 	}
 }
 

@@ -58,7 +58,7 @@ func TestFollowerContinuesWhenTheQuotaIsRemoved(t *testing.T) {
 	setRate("1")
 	f := newFetcher(w.m, 2)
 	fp := &fetchedPartition{p: p, key: partitionKey{p.TopicID(), p.index}}
-	f.pace(fp, 1_000_000, 1)
+	f.throttle(f.charge(fp, 1_000_000, 1))
 	now := f.resumeAt
 	if f.retryDelayed(now); len(f.named) != 0 {
 		t.Fatal("the follower fetches above its quota")
@@ -166,5 +166,30 @@ func TestReplicaAtTheHighWatermarkReportsItAtOnce(t *testing.T) {
 	answerFirst(t, f, req, 1)
 	if req, wait := f.nextRequest(0); req == nil || req.Topics[0].Partitions[0].FetchOffset != 1 {
 		t.Errorf("request %+v, waits %v", req, wait)
+	}
+}
+
+// A response leaves out the partitions that got no records. They must not get any in the next one.
+func TestQuotaStopsPartitionsThatTheResponseLeftOut(t *testing.T) {
+	f, setRate := throttledFetcher(t, 3)
+	req, _ := f.nextRequest(0)
+	answerFirst(t, f, req, 1000)
+	setRate("1")
+	req, _ = f.nextRequest(0)
+	answerFirst(t, f, req, 1000)
+	if req, _ := f.nextRequest(0); req != nil {
+		t.Errorf("the follower still fetches: %+v", req)
+	}
+}
+
+// A leader without free session slots reads the partitions in the order of each request.
+func TestPartitionsTakeTurnsWithoutASession(t *testing.T) {
+	f, _ := throttledFetcher(t, 2)
+	f.nextRequest(0)
+	if err := f.handle(fetched(0, batchAt(0))); err != nil {
+		t.Fatal(err)
+	}
+	if req, _ := f.nextRequest(0); req.Topics[0].Partitions[0].Partition != 1 {
+		t.Errorf("the partition that was served is the first again: %+v", req.Topics)
 	}
 }
