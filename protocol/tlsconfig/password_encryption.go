@@ -160,7 +160,11 @@ func pbes2Cipher(a pkix.AlgorithmIdentifier, password string) (cipher.Block, []b
 	if _, err := asn1.Unmarshal(a.Parameters.FullBytes, &s); err != nil {
 		return nil, nil, errInvalidParameters
 	}
-	size := aesKeySizes[s.Use.Algorithm.String()]
+	const tripleDES = "1.2.840.113549.3.7" // the default of openssl req
+	size, create := aesKeySizes[s.Use.Algorithm.String()], aes.NewCipher
+	if s.Use.Algorithm.String() == tripleDES {
+		size, create = 24, des.NewTripleDESCipher
+	}
 	if size == 0 {
 		return nil, nil, unsupportedEncryption(s.Use)
 	}
@@ -168,7 +172,7 @@ func pbes2Cipher(a pkix.AlgorithmIdentifier, password string) (cipher.Block, []b
 	if err != nil {
 		return nil, nil, err
 	}
-	block, err := aes.NewCipher(key)
+	block, err := create(key)
 	return block, s.Use.Parameters.Bytes, err
 }
 

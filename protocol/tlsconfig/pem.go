@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-
-	"github.com/youmark/pkcs8"
 )
 
 // pemLine matches the first and the last line of a PEM block.
@@ -85,14 +83,17 @@ func pemPrivateKey(b *pem.Block, password string) (crypto.PrivateKey, error) {
 			return nil, errors.New("the key is encrypted: set its password (for TLS, ssl.key.password)")
 		}
 		var k encryptedKey
-		if parseDER(b.Bytes, &k) && k.Algorithm.Algorithm.String() != pbes2 { // package pkcs8 has only PBES2, but more variants of it
-			plain, err := decrypt(k.Algorithm, k.Data, password)
-			if err != nil {
-				return nil, err
-			}
-			return x509.ParsePKCS8PrivateKey(plain)
+		if !parseDER(b.Bytes, &k) {
+			return nil, errInvalidParameters
 		}
-		return pkcs8.ParsePKCS8PrivateKey(b.Bytes, []byte(password))
+		if k.Algorithm.Algorithm.String() == pbeWithMD5AndTripleDES { // only for JCEKS; with a long password it can take hours
+			return nil, unsupportedEncryption(k.Algorithm)
+		}
+		plain, err := decrypt(k.Algorithm, k.Data, password)
+		if err != nil {
+			return nil, err
+		}
+		return x509.ParsePKCS8PrivateKey(plain)
 	}
 	return x509.ParsePKCS8PrivateKey(b.Bytes)
 }

@@ -1,6 +1,7 @@
 package tlsconfig
 
 import (
+	"encoding/pem"
 	"os"
 	"reflect"
 	"strings"
@@ -36,6 +37,19 @@ func TestPrivateKeysOfOpenSSL(t *testing.T) {
 	}
 }
 
+// A client can send a key with AlterConfigs. Scrypt is refused, because its parameters can ask for any amount of memory.
+func TestOtherEncryptionsOfOpenSSL(t *testing.T) {
+	for file, accepted := range map[string]bool{"testdata/pbes2_des3.pem": true, "testdata/scrypt.pem": false} {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := ParsePrivateKey(string(text), "secret"); (err == nil) != accepted {
+			t.Errorf("%s: %v", file, err)
+		}
+	}
+}
+
 func FuzzDecryptKey(f *testing.F) {
 	text, err := os.ReadFile("testdata/one_key_three_times.pem")
 	if err != nil {
@@ -45,6 +59,6 @@ func FuzzDecryptKey(f *testing.F) {
 		f.Add(b.Bytes)
 	}
 	f.Fuzz(func(_ *testing.T, der []byte) {
-		_, _ = decryptKey(der, "x")
+		_, _ = pemPrivateKey(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: der}, "x")
 	})
 }

@@ -55,6 +55,9 @@ func (l *Listener) changedConfig(v *configs.Values) (*generation, error) {
 	if err == nil {
 		err = now.checkNames(g)
 	}
+	if err == nil && g.trustsNobody() && !now.trustsNobody() {
+		err = errors.New("the new trust store has no trusted certificate: add one with keytool -importcert")
+	}
 	if err == nil && l.InterBroker { // brokers reload one after the other: for a time, some use the old configuration and others the new one
 		old := now
 		if tryHandshake(now, now) != nil { // the present certificate has expired, and no broker accepts it any more
@@ -67,6 +70,8 @@ func (l *Listener) changedConfig(v *configs.Values) (*generation, error) {
 	}
 	return g, nil
 }
+
+func (g *generation) trustsNobody() bool { return g.trust != nil && g.trust.Equal(x509.NewCertPool()) }
 
 // checkNames returns an error if the certificates of the new configuration have other names than the
 // present certificates. This prevents the use of another service's certificate by mistake.

@@ -88,6 +88,9 @@ func (s *source) readDefaultTrustStore(now *generation) error {
 	if java[name] == "" {
 		return nil
 	}
+	if java[name] == "NONE" { // Java's name for a store that is not a file
+		return fmt.Errorf("-D%s=NONE: gregor reads trust stores only from files: set ssl.truststore.location", name)
+	}
 	content, err := configs.ReadRegularFile(java[name], maxStoreSize)
 	switch {
 	case err == nil:

@@ -3,6 +3,7 @@ package tlsconfig
 import (
 	"bytes"
 	"crypto"
+	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -72,9 +73,24 @@ func parseCertificates(encoded [][]byte) (certs []*x509.Certificate, unreadable 
 	return certs, unreadable
 }
 
-func jksKeys(store []byte, password, keyPassword string) (out []storedKey, err error) {
+// loadJKS reads a JKS store. It first checks the counts and lengths, because the library allocates as much as they say.
+func loadJKS(store []byte, password string) (keystore.KeyStore, error) {
+	const version, leastKeySize = "\x00\x00\x00\x02", 2 * sha1.Size // an encrypted key has a salt and a checksum
 	ks := keystore.New(keystore.WithOrderedAliases())
-	if err := ks.Load(bytes.NewReader(store), []byte(password)); err != nil {
+	entries, err := readJCEKS(store)
+	isShort := func(e storedKey) bool {
+		var k encryptedKey
+		return e.pkcs8 != nil && (!parseDER(e.pkcs8, &k) || len(k.Data) < leastKeySize)
+	}
+	if err != nil || string(store[4:8]) != version || slices.ContainsFunc(entries, isShort) {
+		return ks, errors.New("the JKS file is damaged")
+	}
+	return ks, ks.Load(bytes.NewReader(store), []byte(password))
+}
+
+func jksKeys(store []byte, password, keyPassword string) (out []storedKey, err error) {
+	ks, err := loadJKS(store, password)
+	if err != nil {
 		return nil, err
 	}
 	for _, alias := range ks.Aliases() {
@@ -133,8 +149,8 @@ func javaTrusted(store []byte, password string) (out [][]byte, err error) {
 	if password == "" {
 		store = signStore(store, "")
 	}
-	ks := keystore.New(keystore.WithOrderedAliases())
-	if err := ks.Load(bytes.NewReader(store), []byte(password)); err != nil {
+	ks, err := loadJKS(store, password)
+	if err != nil {
 		return nil, err
 	}
 	for _, alias := range ks.Aliases() {

@@ -191,3 +191,29 @@ func FuzzStores(f *testing.F) {
 		_, _ = javaTrusted(store, "") // without the checksum, which would refuse every changed store
 	})
 }
+
+func TestRunningListenerKeepsItsTrustedCertificates(t *testing.T) {
+	l, err := load(Options{ClientOnly: true}, "truststore.password=secret truststore.location=ca.p12")
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, _ := configs.Resolve(map[string]string{"ssl.truststore.password": "secret", "ssl.truststore.location": "testdata/stores/ca_of_openssl.p12"})
+	if _, err := l.Reload(v); err == nil || summary(l, nil) != "trusts CN=ca." {
+		t.Errorf("%v: the listener %s", err, summary(l, nil))
+	}
+}
+
+func TestTrustStoreThatIsNoFile(t *testing.T) {
+	t.Setenv("KAFKA_OPTS", "-Djavax.net.ssl.trustStore=NONE")
+	if got := summary(load(Options{ClientOnly: true}, "")); !strings.HasPrefix(got, "error") {
+		t.Error(got)
+	}
+}
+
+// The store has one private key, whose chain claims to have 2^32-1 certificates.
+func TestJKSWithHugeCount(t *testing.T) {
+	store := "\xfe\xed\xfe\xed\x00\x00\x00\x02\x00\x00\x00\x01" + "\x00\x00\x00\x01\x00\x01a12345678\x00\x00\x00\x01k\xff\xff\xff\xff"
+	if _, _, err := javaKeys([]byte(store), "secret", "secret"); err == nil || !strings.Contains(err.Error(), "damaged") {
+		t.Error(err)
+	}
+}
