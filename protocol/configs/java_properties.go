@@ -2,6 +2,7 @@ package configs
 
 import (
 	"os"
+	"regexp"
 	"strings"
 )
 
@@ -22,12 +23,25 @@ func JavaProperties() map[string]string {
 		out["user.dir"] = dir
 	}
 	for _, variable := range javaOptionVariables {
-		for option := range strings.FieldsSeq(os.Getenv(variable)) {
+		for _, option := range javaOptions(os.Getenv(variable)) {
 			if property, ok := strings.CutPrefix(option, "-D"); ok {
 				name, value, _ := strings.Cut(property, "=")
-				out[name] = strings.Trim(value, `"'`)
+				out[name] = value
 			}
 		}
 	}
 	return out
+}
+
+// javaOptions splits a text at the spaces outside of quotes, and removes the quotes. A quote without a partner remains.
+func javaOptions(text string) []string {
+	if text == "" {
+		return nil
+	}
+	const quoted = `"[^"]*"|'[^']*'`
+	options, quotes := regexp.MustCompile(`(?:`+quoted+`|\S)+`).FindAllString(text, -1), regexp.MustCompile(quoted)
+	for i := range options {
+		options[i] = quotes.ReplaceAllStringFunc(options[i], func(q string) string { return q[1 : len(q)-1] })
+	}
+	return options
 }

@@ -59,7 +59,7 @@ func Open(o Options) (*Keys, error) {
 	}
 	client := *o.Client
 	client.Timeout = fetchTimeout
-	client.CheckRedirect = followWithinServer
+	client.CheckRedirect = FollowWithinServer
 	o.Client = &client
 	k := &Keys{o: o, missing: make(chan struct{}, 1), done: make(chan struct{})}
 	ctx, stop := context.WithCancel(context.Background())
@@ -72,9 +72,9 @@ func Open(o Options) (*Keys, error) {
 	return k, nil
 }
 
-// followWithinServer allows a few redirects, but none to another server. A provider could otherwise make
+// FollowWithinServer allows a few redirects, but none to another server. A provider could otherwise make
 // the node send requests into its own network (CVE-2025-27817).
-func followWithinServer(next *http.Request, earlier []*http.Request) error {
+func FollowWithinServer(next *http.Request, earlier []*http.Request) error {
 	const most = 5
 	if first := earlier[0].URL; next.URL.Scheme != first.Scheme || next.URL.Host != first.Host || len(earlier) > most {
 		return http.ErrUseLastResponse

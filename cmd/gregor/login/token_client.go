@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/jwks"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
@@ -34,7 +35,7 @@ func (s scope) tokenClient(m sasl.LoginModule) (*conn.ClientLogin, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.prefixed("sasl.jaas.config"), err)
 	}
-	client.Timeout = 10 * time.Second
+	client.Timeout, client.CheckRedirect = 10*time.Second, jwks.FollowWithinServer // a redirect repeats the assertion
 	source := tokenSource{scope: s, options: m.Options, client: client}
 	return &conn.ClientLogin{Mechanism: sasl.OAuthBearer, Start: func(ctx context.Context, _ string) (sasl.Client, error) {
 		token, err := source.token(ctx, s.text(endpoint))

@@ -19,6 +19,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
 // oauthScope returns the scope of a command. text has its properties as key=value, separated by spaces and without
@@ -91,5 +92,19 @@ func TestSignedAssertion(t *testing.T) {
 	}
 	if h := signed.Signatures[0].Protected; h.KeyID != "k1" || h.ExtraHeaders["typ"] != "JWT" {
 		t.Errorf("%+v", h)
+	}
+}
+
+func TestAssertionIsNotSentToAnotherServer(t *testing.T) {
+	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the redirect was followed") }))
+	defer other.Close()
+	provider := httptest.NewServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
+	defer provider.Close()
+	login, err := oauthScope(t, "assertion.file=DIR/jwt token.endpoint.url="+provider.URL, map[string]string{"jwt": "a.b.c"}).tokenClient(sasl.LoginModule{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := login.Start(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "307") {
+		t.Error(err)
 	}
 }

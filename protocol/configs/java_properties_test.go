@@ -1,0 +1,10 @@
+package configs
+
+import "testing"
+
+func TestQuotedJavaProperties(t *testing.T) {
+	t.Setenv("JAVA_TOOL_OPTIONS", `-Xmx1g -Da="correct horse" "-Db=x y" -Dc=it's`)
+	if p := JavaProperties(); p["a"] != "correct horse" || p["b"] != "x y" || p["c"] != "it's" {
+		t.Errorf("%q", p)
+	}
+}
