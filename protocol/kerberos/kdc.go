@@ -14,6 +14,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/credentials"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
 // Credentials say how a client proves its identity to the KDC. With both a ticket cache and a keytab, the cache is
@@ -86,7 +88,7 @@ func (k *kdcClient) grantingTicket() (*ticket, error) {
 }
 
 func (k *kdcClient) fromCache() (*ticket, error) {
-	raw, err := readSmallFile(k.who.TicketCache)
+	raw, err := configs.ReadRegularFile(k.who.TicketCache, maxFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("%w: run kinit -c FILE:%s", err, k.who.TicketCache)
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
 	"github.com/jcmturner/gokrb5/v8/keytab"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
 // aesTypes are the encryption types that gregor accepts. RFC 8429 deprecates the older ones, RC4 and Triple DES.
@@ -18,7 +20,7 @@ var aesTypes = []int32{
 
 // readKeys returns the AES keys that a keytab has for a principal. It returns an error if there are none.
 func readKeys(path string, owner name) (*keytab.Keytab, error) {
-	raw, err := readSmallFile(path)
+	raw, err := configs.ReadRegularFile(path, maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -40,13 +42,6 @@ func readKeys(path string, owner name) (*keytab.Keytab, error) {
 
 // maxFileBytes limits keytabs and ticket caches. A client that may change the configuration can name any file.
 const maxFileBytes = 16 << 20
-
-func readSmallFile(path string) ([]byte, error) {
-	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxFileBytes) {
-		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB", path, maxFileBytes>>20)
-	}
-	return os.ReadFile(path)
-}
 
 // newestKeys returns the keys with the highest version. The KDC knows only these.
 func newestKeys(all *keytab.Keytab) *keytab.Keytab {
