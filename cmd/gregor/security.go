@@ -21,8 +21,7 @@ func loadSecurity(node *config.Node, log *zap.Logger) (securities, *certificates
 	out, certs := securities{}, &certificates{log: log, values: node.Values, failures: map[string]string{}}
 	for _, e := range slices.Concat(node.Listeners, node.ControllerListeners) {
 		interBroker := e.Name == node.InterBroker
-		s, err := certs.securityOf(e.Protocol, tlsconfig.Options{Name: e.Name, InterBroker: interBroker,
-			KeyOptional: !interBroker && e.Name != node.ControllerNames[0]})
+		s, err := certs.securityOf(e.Protocol, tlsconfig.Options{Name: e.Name, InterBroker: interBroker, KeyOptional: !interBroker})
 		if err != nil {
 			return nil, nil, err
 		}

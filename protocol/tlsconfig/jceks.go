@@ -11,61 +11,73 @@ import (
 	"slices"
 )
 
-// jceksReader reads the fields of a JCEKS store. This format is JKS with another encryption of the keys,
-// which the library keystore-go lacks.
-type jceksReader struct {
-	rest      []byte
-	truncated bool
-}
+// This file reads JCEKS stores. This format is JKS with another encryption of the keys, which the library
+// keystore-go lacks.
 
-func (r *jceksReader) take(n uint64) (out []byte) {
-	if n > uint64(len(r.rest)) {
-		r.rest, r.truncated = nil, true
-		return nil
+// readJCEKS returns the entries of a store. Private keys remain encrypted, and a trusted certificate is an
+// entry without a key. Secret keys are left out, because TLS does not use them.
+func readJCEKS(store []byte) (out []storedKey, err error) {
+	const privateKey, trustedCertificate, secretKey = 1, 2, 3
+	r := &byteReader{rest: store}
+	r.take(8) // the magic number and the version
+	for n := r.number(4); n > 0 && !r.failed; n-- {
+		kind := r.number(4)
+		r.take(r.number(2) + 8) // the alias and the date
+		switch kind {
+		case privateKey:
+			entry := storedKey{pkcs8: r.take(r.number(4))}
+			for n := r.number(4); n > 0 && !r.failed; n-- {
+				entry.certificates = append(entry.certificates, readCertificate(r))
+			}
+			out = append(out, entry)
+		case trustedCertificate:
+			out = append(out, storedKey{certificates: [][]byte{readCertificate(r)}})
+		case secretKey:
+			skipSecretKey(r)
+		default:
+			r.fail()
+		}
 	}
-	out, r.rest = r.rest[:n], r.rest[n:]
-	return out
-}
-
-func (r *jceksReader) number(size uint64) (n uint64) {
-	for _, b := range r.take(size) {
-		n = n<<8 | uint64(b)
+	if r.failed {
+		return nil, errors.New("the file is not complete, or has an entry of an unknown form: convert it with keytool -importkeystore -deststoretype PKCS12")
 	}
-	return n
+	return out, nil
 }
 
-func (r *jceksReader) certificate() []byte {
+func readCertificate(r *byteReader) []byte {
 	r.take(r.number(2)) // the type, X.509
 	return r.take(r.number(4))
 }
 
-// readJCEKS returns the entries of a store. Private keys remain encrypted, and a trusted certificate is an
-// entry without a key.
-func readJCEKS(store []byte) (out []storedKey, err error) {
-	const privateKey, trustedCertificate = 1, 2
-	r := jceksReader{rest: store}
-	r.take(8) // the magic number and the version
-	for n := r.number(4); n > 0 && !r.truncated; n-- {
-		kind := r.number(4)
-		r.take(r.number(2) + 8) // the alias and the date
-		var entry storedKey
-		switch {
-		case kind == privateKey:
-			entry.pkcs8 = r.take(r.number(4))
-			for n := r.number(4); n > 0 && !r.truncated; n-- {
-				entry.certificates = append(entry.certificates, r.certificate())
-			}
-		case kind == trustedCertificate:
-			entry.certificates = [][]byte{r.certificate()}
-		case !r.truncated: // a secret key is a serialized Java object, whose length is not stored
-			return nil, errors.New("gregor cannot read a JCEKS store with secret keys: convert it with keytool -importkeystore -deststoretype PKCS12")
+// sealedObjectHeader is the beginning of every secret key that OpenJDK writes. It describes the classes in
+// the format of Java's object serialization.
+const sealedObjectHeader = "\xac\xed\x00\x05" +
+	"sr\x00\x33com.sun.crypto.provider.SealedObjectForKeyProtector\xcd\x57\xca\x59\xe7\x30\xbb\x53\x02\x00\x00x" +
+	"r\x00\x19javax.crypto.SealedObject\x3e\x36\x3d\xa6\xc3\xb7\x54\x70\x02\x00\x04" +
+	"[\x00\x0dencodedParamst\x00\x02[B" +
+	"[\x00\x10encryptedContentq\x00\x7e\x00\x02" +
+	"L\x00\x09paramsAlgt\x00\x12Ljava/lang/String;" +
+	"L\x00\x07sealAlgq\x00\x7e\x00\x03xp"
+
+// skipSecretKey skips a serialized Java object of the class SealedObject, whose length is not stored. It accepts
+// only this one class, and creates no objects.
+func skipSecretKey(r *byteReader) {
+	const newString, reference = 't', 'q'
+	r.expect(sealedObjectHeader)
+	r.expect("ur\x00\x02[B\xac\xf3\x17\xf8\x06\x08\x54\xe0\x02\x00\x00xp") // an array of the class byte[]
+	r.take(r.number(4))                                                    // encodedParams
+	r.expect("uq\x00\x7e\x00\x05")                                         // another array of this class
+	r.take(r.number(4))                                                    // encryptedContent
+	for range 2 {                                                          // paramsAlg and sealAlg
+		switch r.number(1) {
+		case newString:
+			r.take(r.number(2))
+		case reference: // both fields have the same String object
+			r.take(4)
+		default:
+			r.fail()
 		}
-		out = append(out, entry)
 	}
-	if r.truncated {
-		return nil, errors.New("the file is not complete")
-	}
-	return out, nil
 }
 
 // verifyDigest returns an error unless a JCEKS store ends with the digest for the password.

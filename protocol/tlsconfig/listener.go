@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -29,8 +30,8 @@ type Options struct {
 	// InterBroker is true for the listener by which brokers connect to each other. Each broker must then
 	// accept the certificates of the other brokers.
 	InterBroker bool
-	// KeyOptional is true if the node works without this listener. As in Kafka, the listener then opens
-	// without a private key, and every handshake fails.
+	// KeyOptional is true if the listener may open without a private key, as in Kafka. Every handshake
+	// then fails.
 	KeyOptional bool
 }
 
@@ -114,24 +115,27 @@ func (l *Listener) build(s source) (*generation, error) {
 	if g.trust, g.warnings, err = s.trusted(); err != nil {
 		return nil, err
 	}
-	g.warnings = append(g.warnings, keyWarnings...)
 	if g.rules, err = parseMappingRules(s.rules); err != nil {
 		return nil, err
 	}
-	if g.server.MinVersion, g.server.MaxVersion, err = versions(s.protocols()); err != nil {
+	versionWarnings, err := limitVersions(g.server, s.protocols())
+	if err != nil {
 		return nil, err
 	}
-	if err := limitCiphers(g.server, s.ciphers()); err != nil {
+	cipherWarnings, err := limitCiphers(g.server, s.ciphers())
+	if err != nil {
 		return nil, err
 	}
+	g.warnings = slices.Concat(g.warnings, keyWarnings, versionWarnings, cipherWarnings)
 	g.client = g.server.Clone()
 	g.client.InsecureSkipVerify = true // verifyServer verifies the server
-	g.server.ClientCAs = g.trust
+	g.server.ClientCAs = g.trust       // only tells clients the names of the authorities
+	g.server.VerifyConnection = verifyClient(g.trust)
 	switch s.clientAuth {
 	case "required":
-		g.server.ClientAuth = tls.RequireAndVerifyClientCert
+		g.server.ClientAuth = tls.RequireAnyClientCert
 	case "requested":
-		g.server.ClientAuth = tls.VerifyClientCertIfGiven
+		g.server.ClientAuth = tls.RequestClientCert
 	}
 	return g, nil
 }
@@ -146,7 +150,7 @@ func (l *Listener) keys(s source) (keys []tls.Certificate, warnings []error, err
 	if s.keyStore.path != "" {
 		cause = "key store " + s.keyStore.path + " has no private key"
 	}
-	err = fmt.Errorf("%s: a listener with TLS needs a private key and a certificate", cause)
+	err = fmt.Errorf("%s: a listener with TLS needs a key store with a private key and its certificate", cause)
 	if now := l.current.Load(); !l.KeyOptional || now != nil && len(now.server.Certificates) > 0 {
 		return nil, nil, err
 	}

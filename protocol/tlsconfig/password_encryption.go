@@ -7,6 +7,7 @@ import (
 	"crypto/des"
 	"crypto/md5"
 	"crypto/pbkdf2"
+	"crypto/rc4"
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
@@ -29,6 +30,9 @@ var pkcs12Ciphers = map[string]struct {
 	"1.2.840.113549.1.12.1.5": {16, newRC2},
 	"1.2.840.113549.1.12.1.6": {5, newRC2},
 }
+
+// rc4KeySizes has the size of the key, in bytes, for the two stream ciphers of RFC 7292, appendix C.
+var rc4KeySizes = map[string]int{"1.2.840.113549.1.12.1.1": 16, "1.2.840.113549.1.12.1.2": 5}
 
 // aesKeySizes has the size of the key, in bytes, for AES in CBC mode.
 var aesKeySizes = map[string]int{"2.16.840.1.101.3.4.1.2": 16, "2.16.840.1.101.3.4.1.22": 24, "2.16.840.1.101.3.4.1.42": 32}
@@ -105,24 +109,54 @@ func decryptKey(der []byte, password string) (plain []byte, err error) {
 	return plain, nil
 }
 
-// decrypt decrypts one value in the encoding DER.
+// decrypt decrypts one sequence in the encoding BER, and returns it in the encoding DER.
 func decrypt(a pkix.AlgorithmIdentifier, data []byte, password string) ([]byte, error) {
+	decryptBytes := decryptCBC
+	if rc4KeySizes[a.Algorithm.String()] != 0 {
+		decryptBytes = decryptRC4
+	}
 	for _, secret := range bmpPasswords(password) {
-		block, iv, err := passwordCipher(a, password, secret)
+		plain, err := decryptBytes(a, data, password, secret)
 		if err != nil {
 			return nil, err
 		}
-		if size := block.BlockSize(); len(iv) != size || len(data) == 0 || len(data)%size != 0 {
-			return nil, errInvalidParameters
-		}
-		plain := make([]byte, len(data))
-		cipher.NewCBCDecrypter(block, iv).CryptBlocks(plain, data)
-		var value asn1.RawValue
-		if padding, err := asn1.Unmarshal(plain, &value); err == nil && len(padding) > 0 && len(padding) == int(plain[len(plain)-1]) {
-			return value.FullBytes, nil
+		if der, rest, ok := appendDER(nil, plain, 0, false); ok && len(rest) == 0 && der[0] == tagSequence {
+			return der, nil
 		}
 	}
 	return nil, errWrongPassword
+}
+
+// decryptCBC decrypts data with a block cipher, and removes the padding. The result is empty if the padding is invalid.
+func decryptCBC(a pkix.AlgorithmIdentifier, data []byte, password string, secret []byte) ([]byte, error) {
+	block, iv, err := passwordCipher(a, password, secret)
+	if err != nil {
+		return nil, err
+	}
+	if size := block.BlockSize(); len(iv) != size || len(data) == 0 || len(data)%size != 0 {
+		return nil, errInvalidParameters
+	}
+	plain := make([]byte, len(data))
+	cipher.NewCBCDecrypter(block, iv).CryptBlocks(plain, data)
+	padding := int(plain[len(plain)-1])
+	if padding == 0 || padding > len(plain) {
+		return nil, nil
+	}
+	return plain[:len(plain)-padding], nil
+}
+
+func decryptRC4(a pkix.AlgorithmIdentifier, data []byte, _ string, secret []byte) ([]byte, error) {
+	p, err := parsePBEParameters(a)
+	if err != nil {
+		return nil, err
+	}
+	stream, err := rc4.NewCipher(deriveKey(crypto.SHA1, forKey, rc4KeySizes[a.Algorithm.String()], secret, p))
+	if err != nil {
+		return nil, err
+	}
+	plain := make([]byte, len(data))
+	stream.XORKeyStream(plain, data)
+	return plain, nil
 }
 
 // passwordCipher returns the cipher and the initialization vector. The argument secret is from bmpPasswords.

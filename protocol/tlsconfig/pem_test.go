@@ -58,6 +58,7 @@ func FuzzDecryptKey(f *testing.F) {
 	for _, b := range pemBlocks(string(text), "PRIVATE KEY") {
 		f.Add(b.Bytes)
 	}
+	f.Add([]byte("\x30\x1a\x30\x14\x06\x0a\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x01\x01\x30\x06\x04\x01s\x02\x01\x01\x04\x02ab")) // RC4
 	f.Fuzz(func(_ *testing.T, der []byte) {
 		_, _ = pemPrivateKey(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: der}, "x")
 	})

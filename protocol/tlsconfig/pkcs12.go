@@ -30,8 +30,20 @@ type encryptedData struct {
 	Info    struct {
 		Type      asn1.ObjectIdentifier
 		Algorithm pkix.AlgorithmIdentifier
-		Data      []byte `asn1:"tag:0,optional"`
+		Data      asn1.RawValue `asn1:"tag:0,optional"` // an octet string with another tag
 	}
+}
+
+// ciphertext returns the encrypted bytes, which BER may divide into pieces. It returns nil if a piece is invalid.
+func (e *encryptedData) ciphertext() (joined []byte) {
+	data := e.Info.Data
+	if !data.IsCompound {
+		return data.Bytes
+	}
+	for pieces, ok := data.Bytes, true; ok && len(pieces) > 0; {
+		joined, pieces, ok = appendDER(joined, pieces, 0, true)
+	}
+	return joined
 }
 
 type pkcs12MAC struct {
@@ -60,7 +72,7 @@ const (
 	javaTrustedUsage = "2.16.840.1.113894.746875.1.1"
 )
 
-var errNotPKCS12 = errors.New("the file is neither JKS nor PKCS12 in the encoding DER: convert it with keytool -importkeystore, or set the store's type to PEM for a PEM file")
+var errNotPKCS12 = errors.New("the file is neither JKS nor PKCS12: convert it with keytool -importkeystore, or set the store's type to PEM for a PEM file")
 
 // readPKCS12 returns the entries of a store. If passwordOptional is true and password is empty, the
 // integrity of the store is not checked, and its encrypted parts are left out.
@@ -68,7 +80,7 @@ func readPKCS12(store []byte, password string, passwordOptional bool) (bags []sa
 	var file pfx
 	var signed []byte
 	var parts []contentInfo
-	if !parseDER(store, &file) || !parseDER(file.Contents.Content.Bytes, &signed) || !parseDER(signed, &parts) {
+	if !parseBER(store, &file) || !parseDER(file.Contents.Content.Bytes, &signed) || !parseBER(signed, &parts) {
 		return nil, errNotPKCS12
 	}
 	withoutPassword := passwordOptional && password == ""
@@ -128,11 +140,11 @@ func (c contentInfo) bags(password string) (bags []safeBag, err error) {
 	switch {
 	case c.Type.String() == plainContent && parseDER(c.Content.Bytes, &plain):
 	case parseDER(c.Content.Bytes, &e):
-		if plain, err = decrypt(e.Info.Algorithm, e.Info.Data, password); err != nil {
+		if plain, err = decrypt(e.Info.Algorithm, e.ciphertext(), password); err != nil {
 			return nil, err
 		}
 	}
-	if !parseDER(plain, &bags) {
+	if !parseBER(plain, &bags) {
 		return nil, errNotPKCS12
 	}
 	return bags, nil

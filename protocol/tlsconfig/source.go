@@ -20,6 +20,7 @@ type source struct {
 	clientAuth, identification, rules      string
 	allowNameChanges, allowAltNamesChanges bool
 	defaultTrustError                      string // why the file of javax.net.ssl.trustStore cannot be read
+	defaultTrustNone                       bool   // javax.net.ssl.trustStore is NONE
 }
 
 // store is a key store or a trust store.
@@ -88,8 +89,9 @@ func (s *source) readDefaultTrustStore(now *generation) error {
 	if java[name] == "" {
 		return nil
 	}
-	if java[name] == "NONE" { // Java's name for a store that is not a file
-		return fmt.Errorf("-D%s=NONE: gregor reads trust stores only from files: set ssl.truststore.location", name)
+	if java[name] == "NONE" { // Java then uses an empty store, unless the store's type is a device such as PKCS11
+		s.defaultTrustNone = true
+		return nil
 	}
 	content, err := configs.ReadRegularFile(java[name], maxStoreSize)
 	switch {
@@ -161,6 +163,10 @@ func (s *source) trusted() (pool *x509.CertPool, warnings []error, err error) {
 	if s.defaultTrustError != "" {
 		return nil, []error{fmt.Errorf("%s: the system's certificates are trusted instead; correct the path", s.defaultTrustError)}, nil
 	}
+	if s.defaultTrustNone {
+		return x509.NewCertPool(), []error{errors.New("-Djavax.net.ssl.trustStore=NONE: no certificate is trusted: " +
+			"set ssl.truststore.location if this listener must verify certificates")}, nil
+	}
 	if t.content == "" && t.path == "" {
 		return nil, nil, nil
 	}
@@ -181,9 +187,9 @@ func (s *source) trusted() (pool *x509.CertPool, warnings []error, err error) {
 		warnings = append(warnings, fmt.Errorf("trust store %s has no trusted certificate: add one with keytool -importcert, "+
 			"or set ssl.truststore.password if the certificates are encrypted", t.path))
 	}
-	pool = x509.NewCertPool()
-	for _, c := range certs {
-		pool.AddCert(c)
+	pool, expired := trustAnchors(certs)
+	if expired != nil {
+		warnings = append(warnings, fmt.Errorf("trust store %s: %w", t.path, expired))
 	}
 	return pool, warnings, nil
 }

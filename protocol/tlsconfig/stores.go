@@ -129,7 +129,7 @@ func certificate(key crypto.PrivateKey, certs []*x509.Certificate) (tls.Certific
 	for i >= 0 && len(out.Certificate) < len(certs) {
 		c := certs[i]
 		out.Certificate = append(out.Certificate, c.Raw)
-		if bytes.Equal(c.RawIssuer, c.RawSubject) {
+		if isSelfIssued(c) {
 			break
 		}
 		i = slices.IndexFunc(certs, func(issuer *x509.Certificate) bool { return bytes.Equal(issuer.RawSubject, c.RawIssuer) })

@@ -19,7 +19,7 @@ import (
 )
 
 // load reads a listener whose properties are given as key=value, separated by spaces. A location is a file in
-// testdata/stores, which Java 17 or OpenSSL 3 has written.
+// testdata/stores, which Java 17, OpenSSL 3, BouncyCastle or NSS has written.
 func load(o Options, text string) (*Listener, error) {
 	props := map[string]string{}
 	for property := range strings.FieldsSeq(text) {
@@ -70,6 +70,11 @@ func TestStoresThatKafkaReads(t *testing.T) {
 		keys + "secret_key.p12":                                               "ec ca.",
 		keys + "rc2_40.p12":                                                   "ec ca.",
 		keys + "rc2_128_sha512.p12":                                           "ec ca.",
+		keys + "rc4.p12":                                                      "ec ca.",
+		keys + "ber_of_bouncycastle.p12":                                      "ec ca.",
+		keys + "ber_of_nss.p12":                                               "ec ca.",
+		keys + "secret_keys.jceks":                                            "ec ca.",
+		keys + "rc4.p12 key.password=wrong":                                   "error: " + prefix + "key store testdata/stores/rc4.p12: private key (ssl.key.password): the password is wrong",
 		keys + "no_checksum.p12":                                              "ec ca.",
 		keys + "empty_password.p12 keystore.password=":                        "ec ca.",
 		keys + "dsa_and_rsa.jks":                                              "rsa ca " + prefix + "key store testdata/stores/dsa_and_rsa.jks: a private key cannot be used",
@@ -83,6 +88,8 @@ func TestStoresThatKafkaReads(t *testing.T) {
 
 		trust + "key_and_ca.p12":                                 "trusts CN=ca CN=ec.",
 		trust + "key_and_ca.jceks":                               "trusts CN=ca CN=ec.",
+		trust + "secret_keys.jceks":                              "trusts CN=ca CN=ec.",
+		trust + "ber_of_bouncycastle.p12":                        "trusts CN=ca CN=ec.",
 		trust + "two_keys.p12":                                   "trusts CN=ec CN=rsa.", // not the issuer of the keys
 		trust + "ca_of_openssl.p12":                              "trusts " + prefix + "trust store testdata/stores/ca_of_openssl.p12 has no trusted certificate",
 		trust + "empty.p12":                                      "trusts " + prefix + "trust store testdata/stores/empty.p12 has no trusted certificate",
@@ -183,6 +190,13 @@ func FuzzStores(f *testing.F) {
 		f.Fatal(keys, err)
 	}
 	f.Add(store)
+	for _, name := range []string{"rc4.p12", "ber_of_bouncycastle.p12", "secret_keys.jceks"} {
+		store, err := os.ReadFile("testdata/stores/" + name)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(store)
+	}
 	f.Add([]byte("\xce\xce\xce\xce\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00\x01\x00\x01a"))
 	f.Add([]byte("\xfe\xed\xfe\xed\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00\x01\x00\x01a"))
 	f.Fuzz(func(_ *testing.T, store []byte) {
@@ -205,7 +219,7 @@ func TestRunningListenerKeepsItsTrustedCertificates(t *testing.T) {
 
 func TestTrustStoreThatIsNoFile(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "-Djavax.net.ssl.trustStore=NONE")
-	if got := summary(load(Options{ClientOnly: true}, "")); !strings.HasPrefix(got, "error") {
+	if got := summary(load(Options{ClientOnly: true}, "")); !strings.HasPrefix(got, "trusts TLS of listener : -Djavax.net.ssl.trustStore=NONE: no certificate is trusted") {
 		t.Error(got)
 	}
 }
@@ -215,5 +229,21 @@ func TestJKSWithHugeCount(t *testing.T) {
 	store := "\xfe\xed\xfe\xed\x00\x00\x00\x02\x00\x00\x00\x01" + "\x00\x00\x00\x01\x00\x01a12345678\x00\x00\x00\x01k\xff\xff\xff\xff"
 	if _, _, err := javaKeys([]byte(store), "secret", "secret"); err == nil || !strings.Contains(err.Error(), "damaged") {
 		t.Error(err)
+	}
+}
+
+// Java writes a reference instead of the second algorithm name if both names are the same object.
+func TestSecretKeyWithReference(t *testing.T) {
+	const name = "t\x00\x16PBEWithMD5AndTripleDES"
+	store, err := os.ReadFile("testdata/stores/secret_keys.jceks")
+	if err != nil || !strings.Contains(string(store), name+name) {
+		t.Fatal("the store has no secret key", err)
+	}
+	changed := strings.ReplaceAll(string(store), name+name, name+"q\x00\x7e\x00\x08")
+	if entries, err := readJCEKS([]byte(changed)); err != nil || len(entries) != 2 {
+		t.Error(len(entries), err)
+	}
+	if _, err := readJCEKS([]byte(strings.ReplaceAll(changed, "SealedObject", "AnotherClass"))); err == nil {
+		t.Error("an object of another class was accepted")
 	}
 }

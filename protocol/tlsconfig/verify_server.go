@@ -17,18 +17,13 @@ func verifyServer(trusted *x509.CertPool, host string) func(tls.ConnectionState)
 		if len(s.PeerCertificates) == 0 {
 			return errors.New("the server has no certificate")
 		}
-		leaf := s.PeerCertificates[0]
-		o := x509.VerifyOptions{Roots: trusted, Intermediates: x509.NewCertPool()}
-		for _, c := range s.PeerCertificates[1:] {
-			o.Intermediates.AddCert(c)
-		}
-		if _, err := leaf.Verify(o); err != nil {
+		if err := verifyChain(s.PeerCertificates, trusted, x509.ExtKeyUsageServerAuth); err != nil {
 			return err
 		}
 		if host == "" {
 			return nil
 		}
-		return verifyHost(leaf, host)
+		return verifyHost(s.PeerCertificates[0], host)
 	}
 }
 
