@@ -31,9 +31,14 @@ type Identity struct {
 }
 
 // NewCA returns a certificate authority with a new key.
-func NewCA(name string) (*CA, error) {
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	id, err := issue(template, nil)
+func NewCA(name string) (*CA, error) { return NewCAUntil(name, nil, time.Time{}) }
+
+// NewCAUntil returns a certificate authority that parent has signed, or a self-signed one if parent is nil. Its
+// certificate expires at the time end, or after a day if end is zero.
+func NewCAUntil(name string, parent *CA, end time.Time) (*CA, error) {
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+		NotBefore: time.Unix(0, 0), NotAfter: end}
+	id, err := issue(template, parent)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +47,7 @@ func NewCA(name string) (*CA, error) {
 
 // Issue returns an identity for a node or a client. The certificate is valid for localhost and
 // 127.0.0.1 for a day. The second parameter may be a function that alters the certificate before it is
-// signed, or nil.
+// signed, or nil. If ca is nil, the certificate is self-signed.
 func (ca *CA) Issue(name string, change func(*x509.Certificate)) (*Identity, error) {
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: name, Organization: []string{"gregor"}},
 		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
