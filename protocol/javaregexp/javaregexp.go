@@ -4,7 +4,8 @@
 //
 // Differences from Java:
 //   - (?i) also ignores the case of letters outside ASCII, like Java's (?iu).
-//   - Compile refuses the flags U and d, Unicode blocks such as \p{InGreek}, and most \p{java…} classes.
+//   - Compile refuses the flag c, \N{name}, \b{g}, \p{javaMirrored}, the four-letter codes of scripts, and
+//     the Unicode blocks that properties.go does not list.
 package javaregexp
 
 import (
@@ -47,7 +48,7 @@ func Compile(pattern string) (*Regexp, error) {
 }
 
 func compile(pattern string) (*regexp2.Regexp, error) {
-	// With the option RE2, \d and \w match only ASCII, as in Java. Java also numbers named groups by their position.
+	// With the option RE2, any punctuation may be escaped, as in Java. Java also numbers named groups by their position.
 	re, err := regexp2.Compile(pattern, regexp2.RE2, regexp2.OptionMaintainCaptureOrder())
 	if err == nil {
 		re.MatchTimeout = timeLimit

@@ -9,13 +9,16 @@ import (
 	"time"
 )
 
+// lineBreaks replaces the symbols that testdata/java.tsv has for line breaks.
+var lineBreaks = strings.NewReplacer("␊", "\n", "␍", "\r")
+
 func TestResultsAreThoseOfJava(t *testing.T) {
 	raw, err := os.ReadFile("testdata/java.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, line := range strings.Split(strings.TrimSuffix(string(raw), "\n"), "\n")[1:] {
-		f := strings.SplitN(line, "\t", 4)
+		f := strings.SplitN(lineBreaks.Replace(line), "\t", 4)
 		if got := results(f[0], f[1], f[2]); got != f[3] {
 			t.Errorf("%s on %q with %s: %q, want %q", f[0], f[1], f[2], got, f[3])
 		}
@@ -35,6 +38,26 @@ func results(pattern, text, replacement string) string {
 	}
 	first, _ := r.ReplaceFirst(text, replacement)
 	return fmt.Sprintf("%t\t%s\t%s", matches, all, first)
+}
+
+func TestUnsupportedSyntaxIsRefused(t *testing.T) {
+	for _, pattern := range []string{`\N{DIGIT ONE}`, `\b{g}`, `(?c)a`, `\p{javaMirrored}`, `\p{IsLatn}`, `\p{InOgham}`} {
+		if _, err := Compile(pattern); err == nil || !strings.Contains(err.Error(), "is not supported: ") {
+			t.Errorf("%s: %v, want an error that says what to write instead", pattern, err)
+		}
+	}
+}
+
+func TestEverySetCompiles(t *testing.T) {
+	for prefix, sets := range map[string][]map[string]string{"": {namedSets}, "Is": {posixSets, binaryProperties}, "In": {blocks}} {
+		for _, set := range sets {
+			for name := range set {
+				if _, err := Compile(`\p{` + prefix + name + `}`); err != nil {
+					t.Error(err)
+				}
+			}
+		}
+	}
 }
 
 func TestEndlessBacktrackingIsAnError(t *testing.T) {

@@ -9,56 +9,46 @@ import (
 	"unicode/utf8"
 )
 
-// namedSets has the content of the character classes that Java writes as \p{name}, if regexp2 lacks them
-// or defines them differently.
-var namedSets = map[string]string{
-	"Lower": `a-z`, "Upper": `A-Z`, "ASCII": `\x00-\x7f`, "Alpha": `a-zA-Z`, "Digit": `0-9`, "Alnum": `a-zA-Z0-9`,
-	"Punct": `\x21-\x2f\x3a-\x40\x5b-\x60\x7b-\x7e`, "Graph": `\x21-\x7e`, "Print": `\x20-\x7e`, "Blank": `\x20\t`,
-	"Cntrl": `\x00-\x1f\x7f`, "XDigit": `0-9a-fA-F`, "Space": `\x20\t-\r`,
-	"IsLetter": `\p{L}`, "IsDigit": `\p{Nd}`, "IsAlphabetic": `\p{L}\p{Nl}\p{Other_Alphabetic}`,
-	"javaLetter": `\p{L}`, "javaDigit": `\p{Nd}`, "javaLetterOrDigit": `\p{L}\p{Nd}`,
-	"javaLowerCase": `\p{Ll}\p{Other_Lowercase}`, "javaUpperCase": `\p{Lu}\p{Other_Uppercase}`,
-}
-
-// letterSets is like namedSets, for \s, \h and \v.
-var letterSets = map[rune]string{
-	's': namedSets["Space"],
-	'h': `\x20\t\xa0\u1680\u180e\u2000-\u200a\u202f\u205f\u3000`,
-	'v': `\n-\r\x85\u2028\u2029`,
-}
-
 // inlineFlags matches the flags after an opening parenthesis, as in (?i) and (?i-s:X).
 var inlineFlags = regexp.MustCompile(`^\?([a-zA-Z]*)(?:-([a-zA-Z]*))?([:)])`)
 
 // translator converts a pattern from the syntax of Java to that of regexp2.
 type translator struct {
-	rest   string
-	dotAll []bool // the flag s, for the pattern and for each open group
-	err    error
+	rest  string
+	flags flags   // of the present group
+	outer []flags // of the groups around the present group
+	err   error
 }
 
 func translate(pattern string) (string, error) {
-	t := translator{rest: unquote(pattern), dotAll: []bool{false}}
+	t := translator{rest: unquote(pattern)}
 	var out strings.Builder
 	for t.rest != "" && t.err == nil {
-		switch c := t.next(); {
-		case c == '\\':
-			text, _ := t.escape()
-			out.WriteString(text)
-		case c == '[':
-			out.WriteString(t.class())
-		case c == '(':
-			out.WriteString(t.openGroup())
-		case c == ')' && len(t.dotAll) > 1:
-			t.dotAll = t.dotAll[:len(t.dotAll)-1]
-			out.WriteRune(c)
-		case c == '.' && !t.dotAll[len(t.dotAll)-1]:
-			out.WriteString(`[^\n\r\x85\u2028\u2029]`)
-		default:
-			out.WriteRune(c)
-		}
+		out.WriteString(t.element())
 	}
 	return out.String(), t.err
+}
+
+// element translates the next character, escape or class.
+func (t *translator) element() string {
+	switch c := t.next(); c {
+	case '\\':
+		return t.escapeOutsideClass()
+	case '[':
+		return t.class()
+	case '(':
+		return t.openGroup()
+	case ')':
+		return t.closeGroup()
+	case '.':
+		return t.flags.dot()
+	case '^':
+		return t.flags.caret()
+	case '$':
+		return t.flags.dollar()
+	default:
+		return string(c)
+	}
 }
 
 // quotation matches \Q…\E, or any other escape.
@@ -96,40 +86,71 @@ func (t *translator) skip(prefix string) (found bool) {
 
 // openGroup translates an opening parenthesis and the flags after it.
 func (t *translator) openGroup() string {
-	dotAll := t.dotAll[len(t.dotAll)-1]
 	m := inlineFlags.FindStringSubmatch(t.rest)
 	if m == nil {
-		t.dotAll = append(t.dotAll, dotAll)
+		t.outer = append(t.outer, t.flags)
 		return "("
 	}
 	t.rest = t.rest[len(m[0]):]
-	if strings.Trim(m[1]+m[2], "imsux") != "" {
-		t.err = fmt.Errorf("(%s is not supported: use only the flags i, m, s, u and x", m[0])
+	on, off, end := m[1], m[2], m[3]
+	if without(on+off, "dimsuxU") != "" {
+		t.err = fmt.Errorf("(%s is not supported: use only the flags d, i, m, s, u, x and U", m[0])
 	}
-	if m[3] == ")" { // the flags apply to the rest of the present group
-		t.dotAll = t.dotAll[:len(t.dotAll)-1]
+	if end == ":" { // otherwise the flags apply to the rest of the present group
+		t.outer = append(t.outer, t.flags)
 	}
-	t.dotAll = append(t.dotAll, (dotAll || strings.Contains(m[1], "s")) && !strings.Contains(m[2], "s"))
-	if text := "(" + strings.ReplaceAll(m[0], "u", ""); text != "(?)" { // regexp2 always applies Java's flag u
+	t.flags = flags(without(string(t.flags)+on, off))
+	const translated = "dmsuU" // regexp2 gets only i and x; it always applies Java's flag u
+	if on, off = without(on, translated), without(off, translated); off != "" {
+		off = "-" + off
+	}
+	if text := "(?" + on + off + end; text != "(?)" {
 		return text
 	}
 	return ""
 }
 
+// closeGroup translates a closing parenthesis, and restores the flags of the outer group.
+func (t *translator) closeGroup() string {
+	if last := len(t.outer) - 1; last >= 0 {
+		t.flags, t.outer = t.outer[last], t.outer[:last]
+	}
+	return ")"
+}
+
+// escapeOutsideClass translates the text after a backslash that is not in brackets.
+func (t *translator) escapeOutsideClass() string {
+	switch {
+	case t.skip("b{g}"):
+		t.err = errors.New(`\b{g} is not supported: match whole graphemes with \X`)
+		return ""
+	case t.skip("R"):
+		return `(?:\r\n|[` + letterSets['v'] + `])`
+	case t.skip("X"):
+		return grapheme
+	case t.skip("Z"):
+		return t.flags.endOfLastLine()
+	case t.flags.has("U") && t.skip("b"):
+		return wordBoundary
+	case t.flags.has("U") && t.skip("B"):
+		return "(?!" + wordBoundary + ")"
+	}
+	text, _ := t.escape()
+	return text
+}
+
 // escape translates the text after a backslash. If isClass is true, the result is a complete character class.
 func (t *translator) escape() (text string, isClass bool) {
 	c := t.next()
-	set := letterSets[unicode.ToLower(c)]
+	set := letterSet(unicode.ToLower(c), t.flags.has("U"))
 	switch {
 	case c == 'p' || c == 'P':
 		set = t.property()
-	case c == 'R':
-		return `(?:\r\n|[` + letterSets['v'] + `])`, false
 	case c == 'c':
 		return fmt.Sprintf(`\x{%x}`, t.next()^64), false
-	case strings.ContainsRune("dDwW", c):
-		return `[\` + string(c) + `]`, true
-	case strings.ContainsRune("CEFIJKLMNOTUXYgijlmoqy", c): // regexp2 would match the letter itself
+	case c == 'N':
+		t.err = errors.New(`\N{name} is not supported: write the character itself, or its number as \x{…}`)
+	case strings.ContainsRune("CEFIJKLMORTUXYZgijlmoqy", c): // regexp2 would match the letter itself
 		t.err = fmt.Errorf(`\%c is not supported`, c)
 	}
 	switch {
@@ -141,22 +162,24 @@ func (t *translator) escape() (text string, isClass bool) {
 	return "[" + set + "]", true
 }
 
-// property returns the content of the character class that the text after \p names.
+// property returns the set that the text after \p names.
 func (t *translator) property() string {
-	var name string
+	name, closed := "", true
 	if t.skip("{") {
-		name, t.rest, _ = strings.Cut(t.rest, "}")
+		name, t.rest, closed = strings.Cut(t.rest, "}")
 	} else {
 		name = string(t.next())
 	}
-	if set, ok := namedSets[name]; ok {
-		return set
+	set := propertySet(name, t.flags.has("U"))
+	switch {
+	case !closed:
+		t.err = errors.New(`\p{ has no closing brace`)
+	case set == "":
+		t.err = fmt.Errorf(`\p{%s} is not supported: list the characters in brackets, as in [\u0370-\u03ff]`, name)
+	case t.flags.has("i") && (set == lowercase || set == uppercase):
+		return lowercase + uppercase + `\p{Lt}`
 	}
-	short := strings.TrimPrefix(name[strings.Index(name, "=")+1:], "Is")
-	if unicode.Categories[short] == nil && unicode.Scripts[short] == nil || strings.HasPrefix(name, "bl") {
-		t.err = fmt.Errorf(`\p{%s} is not supported: list the characters in brackets`, name)
-	}
-	return `\p{` + short + `}`
+	return set
 }
 
 // class translates the text after an opening bracket. regexp2 has no nested classes and no intersections,
