@@ -73,6 +73,7 @@ type ShareOptions struct {
 // change a request afterwards.
 type Service struct {
 	cfg    Config
+	log    Log
 	topics Topics
 	logger *zap.Logger
 	uuid   func() string
@@ -88,7 +89,7 @@ type Service struct {
 
 // New returns a Service that leads no partition yet.
 func New(o Options) *Service {
-	s := &Service{cfg: o.Config, topics: o.Topics, logger: o.Logger, uuid: o.NewUUID}
+	s := &Service{cfg: o.Config, log: o.Log, topics: o.Topics, logger: o.Logger, uuid: o.NewUUID}
 	if s.consumerProtocol = o.ConsumerProtocol; s.consumerProtocol == nil {
 		s.consumerProtocol = func() bool { return true }
 	}

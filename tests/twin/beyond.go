@@ -22,6 +22,7 @@ var beyond = []string{
 	"If a partition refuses a transaction marker with INVALID_PRODUCER_EPOCH, gregor's coordinator completes the transaction. Kafka's stops sending its markers, and the producer waits until the coordinator moves.",
 	"InitProducerId waits until the broker has a block of producer ids. Kafka answers COORDINATOR_LOAD_IN_PROGRESS until then.",
 	"If a member repeats a JoinGroup or SyncGroup while the first one waits, the first one is answered REBALANCE_IN_PROGRESS. Kafka never answers it.",
+	"A JoinGroup is answered UNKNOWN_SERVER_ERROR if the metadata of one protocol is larger than `max.message.bytes` of `__consumer_offsets`, or that of all protocols is more than eight times as large. There is no such limit if `offsets.topic.compression.codec` is set. Kafka accepts the member; if it cannot store the group, it answers the SyncGroup of every member with this error.",
 	"When a member is refused with GROUP_MAX_SIZE_REACHED, the rebalance can complete at once. Kafka waits for the rebalance timeout.",
 	"If a member leaves while its SyncGroup waits, the SyncGroup is answered UNKNOWN_MEMBER_ID. Kafka never answers it.",
 	"An OffsetFetch by topic name never returns an offset that was committed for an earlier topic with the same name.",
