@@ -21,6 +21,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -105,6 +106,7 @@ func TestHostileInput(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	createTopics(t, ctx, srv.Addr())
+	startCoordinators(t, ctx, srv.Addr())
 	produced, stopWitness := witness(t, ctx, srv.Addr())
 	idle, all := peakMemory(t, srv.PID()), attacks()
 	for _, to := range []target{
@@ -156,6 +158,26 @@ func createTopics(t *testing.T, ctx context.Context, addr string) {
 	defer cl.Close()
 	for topic, settings := range map[string]map[string]*string{"victim": nil, "squeezed": {"compression.type": kmsg.StringPtr("lz4")}} {
 		if _, err := kadm.NewClient(cl).CreateTopic(ctx, 1, 1, settings, topic); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// startCoordinators waits until the coordinators of the attacked groups are loaded. Without them, the broker would
+// answer every attack on a group with NOT_COORDINATOR.
+func startCoordinators(t *testing.T, ctx context.Context, addr string) {
+	t.Helper()
+	cl, err := kgo.NewClient(loggedIn(addr)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	for _, group := range []string{"victims", "large", "g"} {
+		_, err := kadm.NewClient(cl).FetchOffsets(ctx, group)
+		for kerr.IsRetriable(err) { // the topic __consumer_offsets is being created
+			_, err = kadm.NewClient(cl).FetchOffsets(ctx, group)
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -343,14 +365,14 @@ func largeRequests() []attack {
 		}
 		return frameOf(r)
 	}
-	member := kmsg.NewPtrJoinGroupRequest() // in version 3, the group stores the member at its first request
+	member := kmsg.NewPtrJoinGroupRequest() // in version 3, the first request adds the member to the group
 	member.Version, member.Group, member.ProtocolType, member.SessionTimeoutMillis, member.RebalanceTimeoutMillis = 3, "large", "consumer", 6000, 100
 	member.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: make([]byte, 4<<20)}}
 	return []attack{
 		{name: "Fetch: a million partitions", frames: [][]byte{frameOf(partitions)}},
 		{name: "Fetch: a million topic ids", frames: [][]byte{topicIDs(1_000_000)}},
 		{name: "Fetch: 100,000 topic ids", wantsAnswer: true, frames: [][]byte{topicIDs(100_000, kmsg.NewFetchRequestTopicPartition())}},
-		{name: "JoinGroup: 4 MiB of metadata", frames: [][]byte{frameOf(member)}},
+		{name: "JoinGroup: 4 MiB of metadata", wantsAnswer: true, frames: [][]byte{frameOf(member)}},
 	}
 }
 
