@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -139,7 +140,8 @@ func (b *brokerRole) cannotOpen(e configs.Endpoint, err error) {
 // port is released.
 func (b *brokerRole) openAdded(p *port) {
 	defer p.release()
-	err := config.RefuseOpenListeners(b.config.Now(), []configs.Endpoint{p.Endpoint})
+	v := b.config.Now()
+	err := errors.Join(v.CheckListener(p.Name), config.RefuseOpenListeners(v, []configs.Endpoint{p.Endpoint}))
 	var security *conn.Security
 	if err == nil {
 		security, err = b.secure(p.Endpoint)
@@ -169,7 +171,7 @@ func (b *brokerRole) serve(p *port, s *conn.Security) error {
 	return nil
 }
 
-// checkListeners returns an error if the configuration v adds a listener whose certificates cannot be
+// checkListeners returns an error if the configuration v adds a listener whose keys or certificates cannot be
 // used, or opens a listener to clients without authentication although this is forbidden.
 func (b *brokerRole) checkListeners(v *configs.Values) error {
 	all, err := b.node.BrokerListeners(v)
@@ -181,11 +183,20 @@ func (b *brokerRole) checkListeners(v *configs.Values) error {
 	}
 	present, _ := b.listenersIn(b.config.Now())
 	for _, e := range all {
-		if usesTLS(e.Protocol) && !hasListener(present, e.Name) {
-			if _, err := tlsconfig.Load(v, tlsconfig.Options{Name: e.Name, SASL: usesSASL(e.Protocol)}); err != nil {
-				return err
-			}
+		if hasListener(present, e.Name) {
+			continue
+		}
+		if err := checkAddedListener(v, e); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func checkAddedListener(v *configs.Values, e configs.Endpoint) error {
+	if err := v.CheckListener(e.Name); err != nil || !usesTLS(e.Protocol) {
+		return err
+	}
+	_, err := tlsconfig.Load(v, tlsconfig.Options{Name: e.Name, SASL: usesSASL(e.Protocol)})
+	return err
 }

@@ -23,7 +23,8 @@ type Values struct {
 
 // Resolve parses the properties of a node. The returned error contains one error for each invalid or
 // missing key. Unknown keys are no error. Even after an error the result can be used: invalid keys
-// have their defaults. Validate compares the keys with each other.
+// have their defaults. Validate compares the keys with each other. Invalid keys with the prefix of a
+// listener are no error either, because the node may not have this listener: see CheckListener.
 func Resolve(props map[string]string) (*Values, error) {
 	props = maps.Clone(props)
 	if props == nil {
@@ -45,7 +46,8 @@ func Resolve(props map[string]string) (*Values, error) {
 	return v, errors.Join(errs...)
 }
 
-// parseAll parses the known keys of props. The errors have the order of the names.
+// parseAll parses the known keys of props. The errors have the order of the names. There are none for
+// keys with the prefix of a listener.
 func parseAll(kind Kind, props map[string]string, base *Values) (*Values, []error) {
 	v := &Values{kind: kind, raw: props, parsed: make(map[string]any, len(props)), base: base}
 	var errs []error
@@ -55,11 +57,12 @@ func parseAll(kind Kind, props map[string]string, base *Values) (*Values, []erro
 			continue
 		}
 		value, err := d.ParseAs(name, props[name])
-		if err != nil {
+		switch {
+		case err == nil:
+			v.parsed[name] = value
+		case name == d.Name:
 			errs = append(errs, err)
-			continue
 		}
-		v.parsed[name] = value
 	}
 	return v, errs
 }
@@ -93,7 +96,7 @@ func (v *Values) Listener(name string) *Values {
 			own[base] = raw
 		}
 	}
-	out, _ := parseAll(v.kind, own, v) // there can be no error, because Resolve and Overlay have already checked the values
+	out, _ := parseAll(v.kind, own, v) // CheckListener reports the errors
 	return out
 }
 
