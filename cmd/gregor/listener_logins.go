@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -89,7 +90,7 @@ func (l *listenerLogins) create(v *configs.Values) (*loginSettings, error) {
 		if !usesSASL(protocols[listener]) {
 			continue
 		}
-		client, err := login.Client(v, listener, v.String(key))
+		client, err := l.builder.Client(v, listener, key)
 		if err != nil {
 			return nil, err
 		}
@@ -98,10 +99,20 @@ func (l *listenerLogins) create(v *configs.Values) (*loginSettings, error) {
 	return out, nil
 }
 
-// check returns an error if the configuration v has SASL settings that reload() cannot use.
+// check returns an error if the configuration v has SASL settings that reload() cannot use. It also
+// refuses a change that leaves a listener without mechanisms, because no client could log in to undo it.
 func (l *listenerLogins) check(v *configs.Values) error {
-	_, err := l.create(v)
-	return err
+	next, err := l.create(v)
+	if err != nil {
+		return err
+	}
+	for name, server := range next.servers {
+		before := l.current.Load().servers[name]
+		if len(server.Mechanisms) == 0 && (before == nil || len(before.Mechanisms) > 0) {
+			return fmt.Errorf("sasl.enabled.mechanisms: listener %s would have no known mechanism: use one such as SCRAM-SHA-512", name)
+		}
+	}
+	return nil
 }
 
 // reload applies the SASL settings of a changed configuration.

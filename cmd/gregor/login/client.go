@@ -6,18 +6,35 @@ import (
 	"fmt"
 	"strings"
 
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
 // Client returns the login that this node uses when it connects to a listener of another node. The
-// user and the password are in the listener's sasl.jaas.config, as in Kafka. If listener is "", the
-// properties are those of a client, without a listener prefix.
-func Client(v *configs.Values, listener, mechanism string) (*conn.ClientLogin, error) {
-	s := scope{values: v, listener: listener, mechanism: mechanism}
-	if modules[mechanism] == "" {
-		return nil, fmt.Errorf("gregor does not support the mechanism %q: use %s", mechanism, supported)
+// user and the password are in the listener's sasl.jaas.config, as in Kafka. The property key names the
+// mechanism. If it is unknown, the node starts as Kafka does, and each login fails.
+func (b *Builder) Client(v *configs.Values, listener, key string) (*conn.ClientLogin, error) {
+	s := scope{values: v, listener: listener, mechanism: v.String(key)}
+	if isMechanism(s.mechanism) {
+		return s.client()
+	}
+	err := fmt.Errorf("%s: %w", key, unknownMechanism(s.mechanism))
+	b.warnOnce("This node cannot log in to other nodes", zap.String("listener", listener), zap.String("error", err.Error()))
+	return &conn.ClientLogin{Mechanism: s.mechanism, Start: func(context.Context, string) (sasl.Client, error) { return nil, err }}, nil
+}
+
+func unknownMechanism(name string) error {
+	return fmt.Errorf("gregor does not support the mechanism %q: use %s", name, supported)
+}
+
+// client returns the login of a node or a command.
+func (s scope) client() (*conn.ClientLogin, error) {
+	mechanism := s.mechanism
+	if !isMechanism(mechanism) {
+		return nil, unknownMechanism(mechanism)
 	}
 	if mechanism == sasl.GSSAPI {
 		return s.kerberosClient()

@@ -29,7 +29,7 @@ func Command(props map[string]string) (*conn.Security, error) {
 		out.ClientTLS = l.Client
 	}
 	if strings.HasPrefix(protocol, "SASL_") {
-		client, err := Client(v, "", cmp.Or(props["sasl.mechanism"], sasl.GSSAPI))
+		client, err := scope{values: v, mechanism: cmp.Or(props["sasl.mechanism"], sasl.GSSAPI)}.client()
 		if err != nil {
 			return nil, fmt.Errorf("sasl.mechanism: %w", err)
 		}

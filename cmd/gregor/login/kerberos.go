@@ -38,7 +38,7 @@ func (b *Builder) kerberosServer(s scope) (sasl.Mechanism, error) {
 	}
 	if l.Keytab == "" { // Kafka starts too, and the other mechanisms of the listener work
 		err := fmt.Errorf("%s: add %s with useKeyTab=true, keyTab and principal", l.place, modules[sasl.GSSAPI])
-		b.Logger.Warn("A listener refuses all logins with Kerberos, because it has no keytab", zap.String("listener", s.listener), zap.Error(err))
+		b.warnOnce("A listener refuses all logins with Kerberos, because it has no keytab", zap.String("listener", s.listener), zap.String("error", err.Error()))
 		return func(io.Reader) sasl.Exchange { return failingExchange{err} }, nil
 	}
 	server, err := kerberos.NewServer(l.config, l.Principal, l.Keytab, rules, &b.replays)

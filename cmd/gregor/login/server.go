@@ -57,6 +57,7 @@ type Builder struct {
 	DecoySalt string
 	keys      map[string]*jwks.Keys // by URL
 	replays   kerberos.ReplayCache
+	warned    map[string]bool // the warnings that were logged
 }
 
 // Close stops the background tasks that Server has started.
@@ -66,7 +67,7 @@ func (b *Builder) Close() {
 	}
 }
 
-// Server returns the mechanisms with which clients of a listener may log in.
+// Server returns the mechanisms with which clients of a listener may log in. There may be none.
 func (b *Builder) Server(v *configs.Values, listener string) (*sasl.Server, error) {
 	const key = "sasl.enabled.mechanisms"
 	s, out := scope{values: v, listener: listener}, &sasl.Server{}
@@ -104,7 +105,7 @@ func (b *Builder) start(s scope) (sasl.Mechanism, error) {
 	case sasl.GSSAPI:
 		return b.kerberosServer(s)
 	}
-	return nil, fmt.Errorf("%s: listener %s: gregor does not support the mechanism %s: use %s", s.name("sasl.enabled.mechanisms"), s.listener, s.mechanism, supported)
+	return nil, unknownMechanism(s.mechanism)
 }
 
 // supported lists the mechanisms for error messages.

@@ -26,7 +26,6 @@ func TestServerRefuses(t *testing.T) {
 		"a handler of another class":     {[]string{"sasl.enabled.mechanisms", "PLAIN", plain + "sasl.server.callback.handler.class", "io.example.Handler"}, "gregor loads no Java classes"},
 		"passwords are missing":          {[]string{"sasl.enabled.mechanisms", "PLAIN"}, "sasl.jaas.config is missing"},
 		"Kerberos":                       {[]string{"sasl.enabled.mechanisms", "GSSAPI"}, "sasl.kerberos.service.name is missing"},
-		"an unknown mechanism":           {[]string{"sasl.enabled.mechanisms", "DIGEST-MD5"}, "does not support the mechanism DIGEST-MD5"},
 		"no keys for signatures":         {tokens(bearer+"jwks.endpoint.url", ""), "the signatures of tokens cannot be checked"},
 		"keys from a program":            {tokens(bearer+"jwks.endpoint.url", "jar:file:/x!/y"), "the signatures of tokens cannot be checked"},
 		"no issuer":                      {tokens(bearer+"expected.issuer", ""), "would accept tokens with any issuer"},
