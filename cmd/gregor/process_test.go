@@ -43,6 +43,7 @@ func TestMain(m *testing.M) {
 		}
 		main()
 	}
+	os.Setenv("JDK_JAVA_OPTIONS", "-Duser.home="+os.DevNull+" -Djava.home="+os.DevNull) // hides the JAAS files of this machine
 	os.Exit(m.Run())
 }
 

@@ -2,6 +2,7 @@ package configs
 
 import (
 	"os"
+	"os/user"
 	"regexp"
 	"strings"
 )
@@ -16,8 +17,13 @@ var javaOptionVariables = []string{"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "KAF
 // The values may be passwords.
 func JavaProperties() map[string]string {
 	out := map[string]string{"file.separator": string(os.PathSeparator), "java.io.tmpdir": os.TempDir()}
-	if dir, err := os.UserHomeDir(); err == nil {
+	if u, err := user.Current(); err == nil { // not $HOME, which may be the folder of another user after sudo
+		out["user.home"] = u.HomeDir
+	} else if dir, err := os.UserHomeDir(); err == nil {
 		out["user.home"] = dir
+	}
+	if dir := os.Getenv("JAVA_HOME"); dir != "" {
+		out["java.home"] = dir
 	}
 	if dir, err := os.Getwd(); err == nil {
 		out["user.dir"] = dir

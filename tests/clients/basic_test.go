@@ -17,6 +17,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	os.Setenv("JDK_JAVA_OPTIONS", "-Duser.home="+os.DevNull+" -Djava.home="+os.DevNull) // hides the JAAS files of this machine
 	code := m.Run()
 	node.Clean()
 	os.Exit(code)

@@ -3,6 +3,7 @@ package clients
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/gregorbroker/gregor/tests/node"
@@ -31,4 +32,49 @@ func TestJAASFile(t *testing.T) {
 		t.Error("the listener accepts a user of another section")
 	}
 	commandLogsIn(t, broker, "sasl.mechanism=PLAIN")
+}
+
+// writeFiles writes files into a new folder, and returns its path.
+func writeFiles(t *testing.T, files map[string]string) string {
+	dir := t.TempDir()
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// Without the system property for it, a node finds the JAAS file in Java's security properties, or else in the home folder.
+func TestJAASFileIsFoundAsInJava(t *testing.T) {
+	dir := writeFiles(t, map[string]string{
+		".java.login.config": `KafkaServer { ` + plainModule + `user_home="secret"; };`,
+		"first":              `KafkaServer { ` + plainModule + `user_first="secret"; };`,
+		"second":             `plaintext.KafkaServer { ` + plainModule + `user_second="secret"; };`,
+		"security":           "login.config.url.1=file:${user.home}/first\nlogin.config.url.2=file:${user.home}/second",
+	})
+	props := map[string]string{"listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "inter.broker.listener.name": "PLAINTEXT",
+		"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "connection.failed.authentication.delay.ms": "0"}
+	security := " -Djava.security.properties=" + filepath.Join(dir, "security")
+	var srv *node.Server
+	for options, want := range map[string]string{"": "home", security: "second"} {
+		t.Setenv("KAFKA_OPTS", "-Duser.home="+dir+options)
+		srv = start(t, props)
+		for _, user := range []string{"home", "first", "second"} {
+			if err := ping(t, srv, plainUser(user, "secret")); (err == nil) != (user == want) {
+				t.Errorf("options %q, user %s: %v", options, user, err)
+			}
+		}
+	}
+	stopCleanly(t, srv)
+	t.Setenv("KAFKA_OPTS", "-Duser.home="+dir+security+" -Djava.security.auth.login.config=${user.home}/.java.login.config")
+	if err := srv.Start(); err == nil || !strings.Contains(err.Error(), "both have the section KafkaServer") {
+		t.Errorf("two files with the same section: %v", err)
+	}
+}
+
+// A damaged JAAS file does not prevent the start of a node that needs nothing from it.
+func TestJAASFileIsNotNeeded(t *testing.T) {
+	t.Setenv("KAFKA_OPTS", "-Duser.home="+writeFiles(t, map[string]string{".java.login.config": "damaged"}))
+	startAt(t, node.Place{Format: loginUsers}, withLogins(nil))
 }

@@ -4,16 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
 // findModule returns the login module for the mechanism, and the place where it is configured. As in Kafka, this
-// is the property sasl.jaas.config, or else the JAAS file that KAFKA_OPTS names. The place is empty if there is no
+// is the property sasl.jaas.config, or else a JAAS file. The place is empty if there is no
 // login module.
 func (s scope) findModule() (m sasl.LoginModule, place string, err error) {
 	key := s.prefixed("sasl.jaas.config")
@@ -30,32 +28,57 @@ func (s scope) findModule() (m sasl.LoginModule, place string, err error) {
 	return s.combine([]sasl.LoginModule{m}), key, nil
 }
 
-// moduleOfFile is like findModule, but looks only in the JAAS file.
+// moduleOfFile is like findModule, but looks only in the JAAS files.
 func (s scope) moduleOfFile() (m sasl.LoginModule, place string, err error) {
-	path := strings.TrimPrefix(strings.Trim(javaProperty("java.security.auth.login.config"), `="'`), "file:")
-	if path == "" {
-		return m, "", nil
-	}
-	raw, err := os.ReadFile(path)
+	sections, err := readJAASFiles()
 	if err != nil {
-		return m, "", fmt.Errorf("the JAAS file in KAFKA_OPTS: %w", err)
+		return m, "", err
 	}
-	sections, err := sasl.ParseJAASFile(string(raw))
-	if err != nil {
-		return m, "", fmt.Errorf("%s: %w", path, err)
-	}
-	section := slices.DeleteFunc(s.section(sections), func(m sasl.LoginModule) bool { return !isStandardModule(m) })
+	found := s.section(sections)
+	section := slices.DeleteFunc(found.modules, func(m sasl.LoginModule) bool { return !isStandardModule(m) })
 	if len(section) == 0 {
 		return m, "", nil
 	}
 	if err := expandJavaProperties(section); err != nil {
-		return m, "", fmt.Errorf("%s: %w", path, err)
+		return m, "", fmt.Errorf("%s: %w", found.path, err)
 	}
-	return s.combine(section), path, nil
+	return s.combine(section), found.path, nil
+}
+
+// jaasSection has the login modules of one section of a JAAS file.
+type jaasSection struct {
+	path    string
+	modules []sasl.LoginModule
+}
+
+// readJAASFiles returns the sections of all JAAS files, by name. As in Java, only one file may have each section.
+func readJAASFiles() (map[string]jaasSection, error) {
+	paths, err := findJAASFiles()
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]jaasSection{}
+	for _, path := range paths {
+		raw, err := os.ReadFile(path)
+		if err != nil {
+			return nil, fmt.Errorf("the JAAS file: %w", err)
+		}
+		sections, err := sasl.ParseJAASFile(string(raw))
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		for name, modules := range sections {
+			if other, twice := all[name]; twice {
+				return nil, fmt.Errorf("%s and %s both have the section %.40s: remove one of them", other.path, path, name)
+			}
+			all[name] = jaasSection{path, modules}
+		}
+	}
+	return all, nil
 }
 
 // section returns the login modules for the listener. A listener can have a section of its own.
-func (s scope) section(all map[string][]sasl.LoginModule) []sasl.LoginModule {
+func (s scope) section(all map[string]jaasSection) jaasSection {
 	if s.listener == "" {
 		return all["KafkaClient"]
 	}
@@ -88,30 +111,3 @@ func (s scope) combine(section []sasl.LoginModule) sasl.LoginModule {
 	}
 	return out
 }
-
-// propertyReference matches ${name} in a JAAS file. It also matches ${{text}}, which Java leaves as it is.
-var propertyReference = regexp.MustCompile(`\$\{\{.*?(?:\}\}|$)|\$\{[^}]*\}`)
-
-// expandJavaProperties replaces the references to Java's system properties in the values of options.
-func expandJavaProperties(section []sasl.LoginModule) (err error) {
-	properties := configs.JavaProperties()
-	properties["/"] = properties["file.separator"]
-	for _, m := range section {
-		for option, value := range m.Options {
-			m.Options[option] = propertyReference.ReplaceAllStringFunc(value, func(found string) string {
-				if strings.HasPrefix(found, "${{") {
-					return found
-				}
-				text, ok := properties[found[2:len(found)-1]]
-				if !ok { // the message has no name, because the text may be a part of a password
-					err = fmt.Errorf("the option %s refers to a system property that is not set: add -Dname=value to KAFKA_OPTS", option)
-				}
-				return text
-			})
-		}
-	}
-	return err
-}
-
-// javaProperty returns a system property that KAFKA_OPTS or a similar variable sets, or "".
-func javaProperty(name string) string { return configs.JavaProperties()[name] }
