@@ -19,7 +19,11 @@ import (
 func (b *Builder) Client(v *configs.Values, listener, key string) (*conn.ClientLogin, error) {
 	s := scope{values: v, listener: listener, mechanism: v.String(key)}
 	if isMechanism(s.mechanism) {
-		return s.client()
+		client, err := s.client()
+		if err == nil {
+			b.warnOfForeignModules(s)
+		}
+		return client, err
 	}
 	err := fmt.Errorf("%s: %w", key, unknownMechanism(s.mechanism))
 	b.warnOnce("This node cannot log in to other nodes", zap.String("listener", listener), zap.String("error", err.Error()))

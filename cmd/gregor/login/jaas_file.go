@@ -10,44 +10,56 @@ import (
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
-// findModule returns the login module for the mechanism, and the place where it is configured. As in Kafka, this
-// is the property sasl.jaas.config, or else a JAAS file. The place is empty if there is no
-// login module.
+// findModule returns the login module for the mechanism, and the place where it is configured. The place is
+// empty if there is no login module.
 func (s scope) findModule() (m sasl.LoginModule, place string, err error) {
-	key := s.prefixed("sasl.jaas.config")
-	if !s.values.IsSet(key) {
-		return s.moduleOfFile()
-	}
-	m, err = sasl.ParseJAAS(string(s.values.Secret(key)))
-	if err == nil && !isStandardModule(m) {
-		err = fmt.Errorf("gregor loads no Java classes: for %s the login module must be %s", s.mechanism, modules[s.mechanism])
-	}
-	if err != nil {
-		return m, key, fmt.Errorf("%s: %w", key, err)
-	}
-	return s.combine([]sasl.LoginModule{m}), key, nil
-}
-
-// moduleOfFile is like findModule, but looks only in the JAAS files.
-func (s scope) moduleOfFile() (m sasl.LoginModule, place string, err error) {
-	sections, err := readJAASFiles()
-	if err != nil {
+	section, err := s.findSection()
+	if err != nil || len(section.modules) == 0 {
 		return m, "", err
 	}
-	found := s.section(sections)
-	section := slices.DeleteFunc(found.modules, func(m sasl.LoginModule) bool { return !isStandardModule(m) })
-	if len(section) == 0 {
-		return m, "", nil
+	if standard := slices.DeleteFunc(slices.Clone(section.modules), isForeignModule); len(standard) > 0 {
+		return s.combine(standard), section.place, nil
 	}
-	if err := expandJavaProperties(section); err != nil {
-		return m, "", fmt.Errorf("%s: %w", found.path, err)
+	if err := s.refuseForeignModules(section.modules); err != nil {
+		return m, "", fmt.Errorf("%s: %w", section.place, err)
 	}
-	return s.combine(section), found.path, nil
+	return withoutCredentials(section.modules[0]), section.place, nil
 }
 
-// jaasSection has the login modules of one section of a JAAS file.
+// findSection returns all login modules for the mechanism. As in Kafka, they are in the property
+// sasl.jaas.config, or else in a JAAS file.
+func (s scope) findSection() (jaasSection, error) {
+	key := s.prefixed("sasl.jaas.config")
+	if !s.values.IsSet(key) {
+		return s.sectionOfFile()
+	}
+	m, err := sasl.ParseJAAS(string(s.values.Secret(key)))
+	if err != nil {
+		return jaasSection{}, fmt.Errorf("%s: %w", key, err)
+	}
+	return jaasSection{key, []sasl.LoginModule{m}}, nil
+}
+
+// sectionOfFile is like findSection, but looks only in the JAAS files.
+func (s scope) sectionOfFile() (jaasSection, error) {
+	sections, err := readJAASFiles()
+	if err != nil {
+		return jaasSection{}, err
+	}
+	found := s.section(sections)
+	used := slices.DeleteFunc(slices.Clone(found.modules), isForeignModule)
+	if len(used) == 0 {
+		used = found.modules
+	}
+	if err := expandJavaProperties(used); err != nil {
+		return jaasSection{}, fmt.Errorf("%s: %w", found.place, err)
+	}
+	return found, nil
+}
+
+// jaasSection has the login modules of one section of a JAAS file, or the one of sasl.jaas.config.
 type jaasSection struct {
-	path    string
+	place   string // the path of the file, or the name of the property
 	modules []sasl.LoginModule
 }
 
@@ -69,7 +81,7 @@ func readJAASFiles() (map[string]jaasSection, error) {
 		}
 		for name, modules := range sections {
 			if other, twice := all[name]; twice {
-				return nil, fmt.Errorf("%s and %s both have the section %.40s: remove one of them", other.path, path, name)
+				return nil, fmt.Errorf("%s and %s both have the section %.40s: remove one of them", other.place, path, name)
 			}
 			all[name] = jaasSection{path, modules}
 		}
@@ -86,11 +98,6 @@ func (s scope) section(all map[string]jaasSection) jaasSection {
 		return own
 	}
 	return all["KafkaServer"]
-}
-
-// isStandardModule reports whether m is the login module of a mechanism that gregor implements.
-func isStandardModule(m sasl.LoginModule) bool {
-	return slices.Contains(slices.Collect(maps.Values(modules)), m.Class)
 }
 
 // combine returns one login module with the options that Kafka uses for the mechanism. Kafka runs all

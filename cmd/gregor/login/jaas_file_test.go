@@ -27,7 +27,9 @@ func TestOptionsOfAJAASFile(t *testing.T) {
 		`a.Other optional username=a user_a=x; PLAIN user_b=y;`:  "map[user_b:y]",
 		`PLAIN user_a="x${/}${secret}" user_b="${{secret}}${x";`: "map[user_a:x" + string(os.PathSeparator) + "pw user_b:${{secret}}${x]",
 		`PLAIN user_a="${absent}";`:                              file + ": the option user_a refers to a system property that is not set",
-		`a.Other required user_a=x;`:                             "listener.name.clients.plain.sasl.jaas.config is missing",
+		`a.Other required user_a=x;`:                             file + ": gregor loads no Java classes",
+		jdkModules + `UnixLoginModule required user_a=x;`:        "map[]",
+		``: "listener.name.clients.plain.sasl.jaas.config is missing",
 	} {
 		if err := os.WriteFile(file, []byte("KafkaServer{"+classes.Replace(section)+"};"), 0o600); err != nil {
 			t.Fatal(err)

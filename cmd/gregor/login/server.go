@@ -5,8 +5,8 @@
 //	listener.name.external.plain.sasl.jaas.config=org.apache...PlainLoginModule required user_alice="..." ;
 //	sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512
 //
-// gregor implements Kafka's standard mechanisms itself and loads no Java classes. A configuration that
-// names another class is refused, because gregor does not know how that class would check the clients.
+// gregor implements Kafka's standard mechanisms itself and loads no Java classes. A configuration is
+// refused if another class would check the clients, because gregor does not know how that class does it.
 package login
 
 import (
@@ -77,6 +77,7 @@ func (b *Builder) Server(v *configs.Values, listener string) (*sasl.Server, erro
 		if err != nil {
 			return nil, err
 		}
+		b.warnOfForeignModules(s)
 		most := v.Time(s.name("connections.max.reauth.ms"), time.Millisecond)
 		out.Mechanisms = append(out.Mechanisms, sasl.Enabled{Name: name, Start: start, MaxSession: most})
 	}
