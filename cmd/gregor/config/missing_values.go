@@ -1,11 +1,9 @@
 package config
 
 import (
+	"crypto/rand"
 	"errors"
-	"slices"
 	"strings"
-
-	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
 // missingValue is the error of a provider that has no value for a key. Kafka then starts, and uses the
@@ -30,8 +28,33 @@ func joinErrors(list []placeholderError) error {
 	return errors.Join(errs...)
 }
 
-// expandForNode is like Expand, but a missing value is no error. The property keeps its placeholder, or
-// is removed if it has passwords for logins.
+// tokenSecretKey is the secret from which the passwords of all delegation tokens are derived.
+const tokenSecretKey = "delegation.token.secret.key"
+
+func isJAASKey(key string) bool { return strings.HasSuffix(key, "sasl.jaas.config") }
+
+// substitute returns the text for a placeholder that could not be replaced. In Kafka this is the placeholder itself.
+// But anybody could guess this text, so a login module gets a new random one for each placeholder.
+func (e placeholderError) substitute() string {
+	if isJAASKey(e.key) {
+		return "missing-value-" + rand.Text()
+	}
+	return e.placeholder
+}
+
+// effect describes what the node does without the value.
+func (e placeholderError) effect() string {
+	switch {
+	case isJAASKey(e.key):
+		return "a random text takes its place, so nobody can log in with this value: give the provider the value, and restart"
+	case e.key == tokenSecretKey:
+		return "delegation tokens are off: give the provider the value, and restart"
+	}
+	return "the placeholder is not replaced, as in Apache Kafka"
+}
+
+// expandForNode is like Expand, but a missing value is no error. The result has no tokenSecretKey if a part
+// of its value is missing.
 func expandForNode(props map[string]string) (out map[string]string, p Providers, missing []placeholderError, err error) {
 	if p, err = newProviders(props); err != nil {
 		return nil, nil, nil, err
@@ -41,30 +64,17 @@ func expandForNode(props map[string]string) (out map[string]string, p Providers,
 		if !errors.As(e.cause, &missingValue{}) {
 			return nil, nil, nil, joinErrors(missing)
 		}
-		if strings.HasSuffix(e.key, "sasl.jaas.config") { // a listener that is added later must not use the placeholder either
+		if e.key == tokenSecretKey {
 			delete(out, e.key)
 		}
 	}
 	return out, p, missing, nil
 }
 
-// refuseMissingSecrets returns an error if a placeholder would be a secret that authenticates clients or
-// nodes, because anybody could guess it.
-func (n *Node) refuseMissingSecrets() error {
-	used := append([]string{n.InterBroker}, n.ControllerNames...)
-	for _, e := range n.Listeners {
-		used = append(used, e.Name)
-	}
-	return joinErrors(slices.DeleteFunc(slices.Clone(n.missing), func(e placeholderError) bool {
-		listener, base, _ := configs.SplitListener(e.key)
-		return e.key != "delegation.token.secret.key" && (base != "sasl.jaas.config" || !slices.Contains(used, strings.ToUpper(listener)))
-	}))
-}
-
 // MissingValues returns a warning for each placeholder whose provider has no value.
 func (n *Node) MissingValues() (out []string) {
 	for _, e := range n.missing {
-		out = append(out, e.Error()+": the placeholder is not replaced, as in Apache Kafka")
+		out = append(out, e.Error()+": "+e.effect())
 	}
 	return out
 }

@@ -104,8 +104,9 @@ func (p Providers) expand(props map[string]string, selected func(key string) boo
 			}
 			value, err := get(parts[2], parts[3])
 			if err != nil {
-				errs = append(errs, placeholderError{key, found, err})
-				return found
+				failed := placeholderError{key, found, err}
+				errs = append(errs, failed)
+				return failed.substitute()
 			}
 			return value
 		})

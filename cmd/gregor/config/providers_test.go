@@ -71,7 +71,7 @@ func TestProviders(t *testing.T) {
 	}
 }
 
-// Kafka 4.3.1 starts if a provider has no value. gregor does too, unless the placeholder would be a secret of logins.
+// Kafka 4.3.1 starts if a provider has no value. gregor does too.
 func TestNodeWithMissingValues(t *testing.T) {
 	dir, providers := secrets(t)
 	const absent = "${env:GREGOR_TEST_ABSENT}"
@@ -82,10 +82,6 @@ func TestNodeWithMissingValues(t *testing.T) {
 		{"broker.rack", absent, true},
 		{"broker.rack", "${env:PATH}${classless:a}${file:a}${file:/etc/passwd:a}${file:DIR/secrets.properties:none}${dir:DIR:none}", true},
 		{"ssl.keystore.password", absent, true},
-		{"listener.name.unused.plain.sasl.jaas.config", absent, true},
-		{"listener.name.plaintext.plain.sasl.jaas.config", absent, false},
-		{"listener.name.controller.plain.sasl.jaas.config", absent, false},
-		{"delegation.token.secret.key", absent, false},
 		{"broker.rack", "${file:DIR/none:a}", false},
 		{"broker.rack", "${vault:a:b}", false},
 	} {
@@ -99,13 +95,20 @@ func TestNodeWithMissingValues(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		want := props[c.key]
-		if strings.HasSuffix(c.key, "jaas.config") {
-			want = ""
-		}
-		if got, _ := n.Values.Raw(c.key); got != want || len(n.MissingValues()) != strings.Count(c.value, "$") {
+		if got, _ := n.Values.Raw(c.key); got != props[c.key] || len(n.MissingValues()) != strings.Count(c.value, "$") {
 			t.Errorf("%s is %q, with the warnings %q", c.key, got, n.MissingValues())
 		}
+	}
+}
+
+// The text that replaces a missing password must not be predictable.
+func TestMissingPasswordsAreRandom(t *testing.T) {
+	const key = "listener.name.plaintext.plain.sasl.jaas.config"
+	_, props := secrets(t)
+	props[key] = "${env:GREGOR_TEST_ABSENT} ${env:GREGOR_TEST_ABSENT}"
+	out, _, _, err := expandForNode(props)
+	if first, second, _ := strings.Cut(out[key], " "); err != nil || first == second {
+		t.Errorf("%q, %v", out[key], err)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 // a port that should require authentication could be open to everybody. Each error has one line.
 func (n *Node) refuse() error {
 	return errors.Join(n.refuseListenerKeys(), n.refuseAuthorizer(), n.refuseMonitorPort(), n.refuseUnknownHosts(),
-		RefuseOpenListeners(n.Values, slices.Concat(n.Listeners, n.ControllerListeners)), n.refuseAuditTopic(), n.refuseMissingSecrets())
+		RefuseOpenListeners(n.Values, slices.Concat(n.Listeners, n.ControllerListeners)), n.refuseAuditTopic())
 }
 
 // standardAuthorizer is the only authorizer that gregor supports, because gregor cannot load Java
