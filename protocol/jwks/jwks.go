@@ -59,7 +59,7 @@ func Open(o Options) (*Keys, error) {
 	}
 	client := *o.Client
 	client.Timeout = fetchTimeout
-	client.CheckRedirect = FollowWithinServer
+	client.CheckRedirect = followSameScheme
 	o.Client = &client
 	k := &Keys{o: o, missing: make(chan struct{}, 1), done: make(chan struct{})}
 	ctx, stop := context.WithCancel(context.Background())
@@ -72,13 +72,16 @@ func Open(o Options) (*Keys, error) {
 	return k, nil
 }
 
-// FollowWithinServer allows a few redirects, but none to another server. A provider could otherwise make
-// the node send requests into its own network (CVE-2025-27817).
-func FollowWithinServer(next *http.Request, earlier []*http.Request) error {
-	const most = 5
-	if first := earlier[0].URL; next.URL.Scheme != first.Scheme || next.URL.Host != first.Host || len(earlier) > most {
+// maxRedirects is Java's limit.
+const maxRedirects = 20
+
+// followSameScheme allows redirects to any server, but none between https and http, as in Java. Only the operator
+// can set the first URL, so a client cannot make the node send requests (CVE-2025-27817).
+func followSameScheme(next *http.Request, earlier []*http.Request) error {
+	if next.URL.Scheme != earlier[0].URL.Scheme || len(earlier) > maxRedirects {
 		return http.ErrUseLastResponse
 	}
+	next.Header.Del("Referer") // the earlier URL may have a secret in its query
 	return nil
 }
 
@@ -179,7 +182,7 @@ func (k *Keys) read(ctx context.Context) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode/100 == 3 {
-		return nil, fmt.Errorf("%s answers %s, and only redirects within one server are followed: set the final URL", k.o.URL, resp.Status)
+		return nil, fmt.Errorf("%s answers %s, but at most %d redirects are followed, and none between https and http: set the final URL", k.o.URL, resp.Status, maxRedirects)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s answers %s", k.o.URL, resp.Status)

@@ -22,7 +22,25 @@ func providerClient(m sasl.LoginModule, endpoint string) (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.TLSClientConfig = l.Client(u.Hostname())
-	return &http.Client{Transport: t}, nil
+	return &http.Client{Transport: tlsTransport{l}}, nil
+}
+
+// tlsTransport checks the certificate of each server against the host name of that server. After a redirect, this
+// is not the host of the first URL.
+type tlsTransport struct{ settings *tlsconfig.Listener }
+
+// RoundTrip implements http.RoundTripper. Requests are rare, so each has its own connection.
+func (t tlsTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	single := http.DefaultTransport.(*http.Transport).Clone()
+	single.TLSClientConfig, single.DisableKeepAlives = t.settings.Client(req.URL.Hostname()), true
+	return single.RoundTrip(req)
+}
+
+// followWithinServer allows a few redirects, but none to another server, because a redirect repeats the assertion.
+func followWithinServer(next *http.Request, earlier []*http.Request) error {
+	const most = 5
+	if first := earlier[0].URL; next.URL.Scheme != first.Scheme || next.URL.Host != first.Host || len(earlier) > most {
+		return http.ErrUseLastResponse
+	}
+	return nil
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/jwks"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
@@ -35,7 +34,7 @@ func (s scope) tokenClient(m sasl.LoginModule) (*conn.ClientLogin, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.prefixed("sasl.jaas.config"), err)
 	}
-	client.Timeout, client.CheckRedirect = 10*time.Second, jwks.FollowWithinServer // a redirect repeats the assertion
+	client.Timeout, client.CheckRedirect = 10*time.Second, followWithinServer
 	source := tokenSource{scope: s, options: m.Options, client: client}
 	return &conn.ClientLogin{Mechanism: sasl.OAuthBearer, Start: func(ctx context.Context, _ string) (sasl.Client, error) {
 		token, err := source.token(ctx, s.text(endpoint))
