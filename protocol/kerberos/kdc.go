@@ -11,11 +11,8 @@ import (
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/client"
-	"github.com/jcmturner/gokrb5/v8/credentials"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
-
-	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
 // Credentials say how a client proves its identity to the KDC. With both a ticket cache and a keytab, the cache is
@@ -88,24 +85,22 @@ func (k *kdcClient) grantingTicket() (*ticket, error) {
 }
 
 func (k *kdcClient) fromCache() (*ticket, error) {
-	raw, err := configs.ReadRegularFile(k.who.TicketCache, maxFileBytes)
+	path := k.who.TicketCache
+	raw, err := readOwnFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("%w: run kinit -c FILE:%s", err, k.who.TicketCache)
+		return nil, fmt.Errorf("%w: run kinit -c FILE:%s", err, path)
 	}
-	var cache credentials.CCache
-	if withoutPanic(func() error { return cache.Unmarshal(raw) }) != nil {
-		return nil, fmt.Errorf("%s is damaged or is no ticket cache: run kinit", k.who.TicketCache)
+	owner, granting, err := parseTicketCache(raw, time.Now())
+	if err != nil {
+		return nil, fmt.Errorf("%s is damaged or is no ticket cache: run kinit", path)
 	}
-	owner := name{cache.GetClientPrincipalName().NameString, cache.GetClientRealm()}
 	if wanted, err := parseName(k.who.Principal, k.config.DefaultRealm()); k.who.Principal != "" && (err != nil || !wanted.equal(owner)) {
-		return nil, fmt.Errorf("%s has the tickets of %s: run kinit %s", k.who.TicketCache, owner, k.who.Principal)
+		return nil, fmt.Errorf("%s has the tickets of %q: run kinit %s", path, owner, k.who.Principal)
 	}
-	granting, found := cache.GetEntry(name{components: []string{"krbtgt", owner.realm}}.wire())
-	if !found || time.Now().After(granting.EndTime) {
-		return nil, fmt.Errorf("%s has no valid ticket of %s: run kinit", k.who.TicketCache, owner)
+	if granting == nil {
+		return nil, fmt.Errorf("%s has no valid ticket of %q: run kinit", path, owner)
 	}
-	t := &ticket{client: owner, key: granting.Key, end: granting.EndTime}
-	return t, t.encrypted.Unmarshal(granting.Ticket)
+	return granting, nil
 }
 
 func (k *kdcClient) fromKeytab() (*ticket, error) {
