@@ -59,8 +59,19 @@ func Start(t testing.TB) *KDC {
 	k.Config = k.write("krb5.conf", fmt.Appendf(nil,
 		"[libdefaults]\ndefault_realm = %s\nudp_preference_limit = 1\ndns_lookup_kdc = false\n[realms]\n%[1]s = {\nkdc = %s\n}\n", Realm, l.Addr()))
 	k.NewKey("krbtgt/" + Realm)
-	go k.serve()
+	go k.serve(l)
 	return k
+}
+
+// AlsoListen opens another TCP port, which is closed at the end of the test.
+func (k *KDC) AlsoListen(address string) error {
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	k.t.Cleanup(func() { l.Close() })
+	go k.serve(l)
+	return nil
 }
 
 // Stop closes the KDC's port.
@@ -90,9 +101,9 @@ func (k *KDC) write(name string, content []byte) string {
 	return path
 }
 
-func (k *KDC) serve() {
+func (k *KDC) serve(l net.Listener) {
 	for {
-		c, err := k.listener.Accept()
+		c, err := l.Accept()
 		if err != nil {
 			return
 		}
