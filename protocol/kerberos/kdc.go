@@ -13,6 +13,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/client"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
 // Credentials say how a client proves its identity to the KDC. With both a ticket cache and a keytab, the cache is
@@ -86,7 +88,7 @@ func (k *kdcClient) grantingTicket() (*ticket, error) {
 
 func (k *kdcClient) fromCache() (*ticket, error) {
 	path := k.who.TicketCache
-	raw, err := readOwnFile(path)
+	raw, err := configs.ReadRegularFile(path, maxFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("%w: run kinit -c FILE:%s", err, path)
 	}

@@ -2,7 +2,6 @@ package clients
 
 import (
 	"math"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -33,24 +32,17 @@ func awaitLog(t *testing.T, srv *node.Server, started <-chan error, text string)
 	}
 }
 
-// A broker logs in to its controller with a ticket cache, but not with a damaged one, or with that of another user.
+// A broker logs in to its controller with a ticket cache, but not with a damaged one.
 func TestKerberosTicketCache(t *testing.T) {
 	k, props := withKerberos(t, nil)
 	ctrl := startAt(t, node.Place{ID: 100, Roles: "controller"}, props)
-	valid := string(k.TicketCache("node", 0))
-	dir := writeFiles(t, map[string]string{"valid": valid, "foreign": valid, "crafted": string(k.TicketCache("node", math.MaxInt32))})
-	foreign := filepath.Join(dir, "foreign")
-	if os.Chown(foreign, os.Geteuid()+1, -1) != nil { // only root may do this
-		foreign = "/etc/passwd"
-	}
+	dir := writeFiles(t, map[string]string{"valid": string(k.TicketCache("node", 0)), "crafted": string(k.TicketCache("node", math.MaxInt32))})
 	use := func(cache string) map[string]string {
 		props[controllerModuleKey] = `com.sun.security.auth.module.Krb5LoginModule required useTicketCache=true ticketCache="` + cache + `";`
 		return props
 	}
-	for cache, want := range map[string]string{filepath.Join(dir, "crafted"): "is damaged", foreign: "belongs to user"} {
-		broker, started := startInBackground(t, ctrl, use(cache))
-		awaitLog(t, broker, started, want)
-		broker.Close()
-	}
+	broker, started := startInBackground(t, ctrl, use(filepath.Join(dir, "crafted")))
+	awaitLog(t, broker, started, "is damaged")
+	broker.Close()
 	startAt(t, node.Place{ID: 1, Roles: "broker", Controller: ctrl}, use(filepath.Join(dir, "valid")))
 }
