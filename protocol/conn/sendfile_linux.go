@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"unsafe"
 
+	"github.com/gregorbroker/gregor/protocol/netpoll"
 	"golang.org/x/sys/unix"
 )
 
@@ -37,6 +38,7 @@ type rawWriter struct {
 	msg  unix.Msghdr
 	iov  [maxPieces]unix.Iovec
 	file int
+	disk netpoll.Guard
 	off  int64
 	left int // bytes of the file that are not sent yet
 	sent int // bytes that sendSome has sent
@@ -115,7 +117,9 @@ func (w *rawWriter) sendNext(fd int) error {
 		w.bufs = skip(w.bufs, n)
 		return nil
 	}
+	began := w.disk.Begin()
 	n, err := unix.Sendfile(fd, w.file, &w.off, min(w.left, maxSend))
+	w.disk.End(began)
 	if err != nil {
 		return os.NewSyscallError("sendfile", err)
 	}

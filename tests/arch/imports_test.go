@@ -17,7 +17,7 @@ var allowed = []struct {
 	{"protocol/ids", nil, "identifiers have no logic and import nothing"},
 	{"protocol/invariant", nil, "invariants import nothing"},
 	{"protocol", []string{"protocol"}, "protocol is bytes on a connection, without topics and disks"},
-	{"storage/vfs", []string{"protocol/invariant"}, "the file system does not depend on logs"},
+	{"storage/vfs", []string{"protocol/invariant", "protocol/netpoll"}, "the file system does not depend on logs"},
 	{"storage", []string{"storage", "protocol/ids", "protocol/invariant", "protocol/batch"}, "storage handles batches and offsets, not requests or error codes"},
 	{"controller/image", []string{"controller/records", "protocol/ids", "protocol/invariant"}, "the image is pure metadata"},
 	{"controller/records", []string{"protocol/ids", "protocol/invariant", "protocol/schema/wire"}, "records are bytes and structs"},

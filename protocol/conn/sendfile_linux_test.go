@@ -1,0 +1,44 @@
+package conn
+
+import (
+	"net"
+	"os"
+	"runtime/metrics"
+	"testing"
+	"time"
+)
+
+// netpoll.HandOff starts a goroutine.
+func TestSlowSendfileHandsOffTheNetwork(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	nc, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	f, err := os.Open("sendfile_linux_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	const calls = 10
+	w := rawWriter{file: int(f.Fd())}
+	w.disk.End(time.Now().Add(-time.Second))
+	created := []metrics.Sample{{Name: "/sched/goroutines-created:goroutines"}}
+	metrics.Read(created)
+	before := created[0].Value.Uint64()
+	for range calls {
+		w.left = 1
+		if failed := rawOf(nc).Control(func(fd uintptr) { err = w.sendNext(int(fd)) }); failed != nil || err != nil {
+			t.Fatal(failed, err)
+		}
+	}
+	metrics.Read(created)
+	if n := created[0].Value.Uint64() - before; n < calls {
+		t.Errorf("%d hand-offs for %d calls", n, calls)
+	}
+}
