@@ -34,16 +34,15 @@ const (
 // moveTime returns how long a move takes if it reaches moveMBps.
 func moveTime() time.Duration { return time.Duration(*moveMB) * time.Second / moveMBps }
 
-// aroundMove calls quiet, move and quiet again. They return latencies in ms.
+// aroundMove calls quiet, move and quiet again. They return latencies in ms. Unlike the measurement busy, it runs no idle
+// loops: they would use up the CPU quota of a virtual machine, whose host then stops all cores every 100 ms (docs/decisions/0007).
 func (b *bench) aroundMove(quiet, move func() ([]float64, error)) (figures, error) {
-	awake := b.background("awake")
 	before, errBefore := quiet()
 	stolenBefore, began := stolen(), time.Now()
 	busy, errMove := move()
 	out := figures{"move_s": time.Since(began).Seconds(), "stolen_s": stolen() - stolenBefore}
 	after, errAfter := quiet()
-	_, errAwake := awake()
-	if err := errors.Join(errBefore, errMove, errAfter, errAwake); err != nil {
+	if err := errors.Join(errBefore, errMove, errAfter); err != nil {
 		return nil, err
 	}
 	for name, acks := range map[string][]float64{"quiet": append(before, after...), "busy": busy} {
@@ -89,12 +88,10 @@ func (c *cluster) besideCopy() (float64, error) {
 	if err := errors.Join(writeRandom(cold, int(quietTime.Seconds())*moveMBps), chillFile(cold)); err != nil {
 		return 0, err
 	}
-	awake := c.background("awake")
 	copying := c.background("floor-ack", "-dir", dir, "-address", filepath.Join(dir, "address"), "-cold", cold, "-copy", filepath.Join(dir, "copy"), "-mbps", fmt.Sprint(moveMBps))
 	acks, err := c.pace(quietTime)
 	_, errCopying := copying()
-	_, errAwake := awake()
-	if err := errors.Join(err, errCopying, errAwake); err != nil {
+	if err := errors.Join(err, errCopying); err != nil {
 		return 0, err
 	}
 	slices.Sort(acks)

@@ -119,7 +119,7 @@ func report(b *bench, rs map[string]*result) string {
 	fmt.Fprintf(&t, "# Benchmarks\n\nWritten by `make bench` (tests/bench) on %s, commit %s.\nMachine: %s; everything on loopback of this one machine. "+
 		"Apache Kafka 4.3.1 with a 1 GiB heap.\nThe figures are medians of %d rounds. In each round both servers do the same work, one after the other, on new topics. A throughput measurement sends %d MiB. Topics, idle connections, groups, the log and the quorum are measured in the first round only.\n"+
 		"The floor is a minimal process that only receives data, computes its checksum and writes it, or sends data with sendfile. For the rows with a busy disk it appends and answers, while another thread writes, syncs and reads as much as the producers and the cold reader require of a broker.\n"+
-		"While these latencies are measured, idle loops keep the cores from halting, because virtual machines resume a halted core with a delay.\n\n", time.Now().UTC().Format("2006-01-02"), commit(b.root), machine(), *rounds, *mib)
+		"While these latencies are measured, idle loops keep the cores from halting, because virtual machines resume a halted core with a delay. The move of a partition is measured without them.\n\n", time.Now().UTC().Format("2006-01-02"), commit(b.root), machine(), *rounds, *mib)
 	t.WriteString("| work | Apache Kafka | gregor | gregor ÷ Kafka | floor | goal | |\n|---|---:|---:|---:|---:|---|---|\n")
 	told := map[string]bool{}
 	for _, r := range rows() {
