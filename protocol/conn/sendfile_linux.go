@@ -38,7 +38,6 @@ type rawWriter struct {
 	msg  unix.Msghdr
 	iov  [maxPieces]unix.Iovec
 	file int
-	disk netpoll.Guard
 	off  int64
 	left int // bytes of the file that are not sent yet
 	sent int // bytes that sendSome has sent
@@ -117,9 +116,9 @@ func (w *rawWriter) sendNext(fd int) error {
 		w.bufs = skip(w.bufs, n)
 		return nil
 	}
-	began := w.disk.Begin()
+	call := netpoll.Begin(uintptr(w.file))
 	n, err := unix.Sendfile(fd, w.file, &w.off, min(w.left, maxSend))
-	w.disk.End(began)
+	call.End()
 	if err != nil {
 		return os.NewSyscallError("sendfile", err)
 	}

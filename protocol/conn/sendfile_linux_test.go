@@ -6,6 +6,8 @@ import (
 	"runtime/metrics"
 	"testing"
 	"time"
+
+	"github.com/gregorbroker/gregor/protocol/netpoll"
 )
 
 // netpoll.HandOff starts a goroutine.
@@ -27,7 +29,9 @@ func TestSlowSendfileHandsOffTheNetwork(t *testing.T) {
 	defer f.Close()
 	const calls = 10
 	w := rawWriter{file: int(f.Fd())}
-	w.disk.End(time.Now().Add(-time.Second))
+	slow := netpoll.Begin(f.Fd())
+	time.Sleep(time.Millisecond) // like a read that waits for the disk
+	slow.End()
 	created := []metrics.Sample{{Name: "/sched/goroutines-created:goroutines"}}
 	metrics.Read(created)
 	before := created[0].Value.Uint64()

@@ -24,22 +24,30 @@ func HandOff() {
 	go func() {}() // the runtime wakes a thread for a new goroutine, and that thread polls when it has no more work
 }
 
-// Guard calls HandOff only before the calls on a file that has been slow, so that reads and writes of the page cache cost
-// nothing more. The zero value is ready, and it is safe for concurrent use.
-type Guard struct{ left atomic.Int32 }
+// guarded counts, by file descriptor, the calls that still hand off. A table of fixed size costs no memory per file. Files
+// that share an entry only hand off more often.
+var guarded [1024]atomic.Int32
 
-// Begin is called before a system call. Pass its result to End.
-func (g *Guard) Begin() time.Time {
-	if g.left.Load() > 0 {
-		g.left.Add(-1)
-		HandOff()
-	}
-	return time.Now()
+// FileCall is a read or write that has begun.
+type FileCall struct {
+	guarded *atomic.Int32
+	began   time.Time
 }
 
-// End is called after the system call.
-func (g *Guard) End(began time.Time) {
-	if time.Since(began) > slowCall {
-		g.left.Store(guardedCalls)
+// Begin is called before a read or write of the file fd. It calls HandOff only if the file has been slow, so that reads and
+// writes of the page cache wake no thread.
+func Begin(fd uintptr) FileCall {
+	left := &guarded[fd%uintptr(len(guarded))]
+	if left.Load() > 0 {
+		left.Add(-1)
+		HandOff()
+	}
+	return FileCall{left, time.Now()}
+}
+
+// End is called after the read or write.
+func (c FileCall) End() {
+	if time.Since(c.began) > slowCall {
+		c.guarded.Store(guardedCalls)
 	}
 }

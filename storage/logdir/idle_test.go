@@ -2,6 +2,7 @@ package logdir
 
 import (
 	"runtime"
+	"sync"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -18,11 +19,24 @@ func liveHeap() int64 {
 	return int64(m.HeapAlloc)
 }
 
+// reserveGoroutines runs n goroutines at once. The runtime reuses their memory and never frees it, so the
+// short goroutines of netpoll.HandOff are then not counted as memory of the logs.
+func reserveGoroutines(n int) {
+	var all sync.WaitGroup
+	end := make(chan struct{})
+	for range n {
+		all.Go(func() { <-end })
+	}
+	close(end)
+	all.Wait()
+}
+
 // TestIdleLogsAreSmall: an idle log takes at most 1 KiB of memory.
 func TestIdleLogsAreSmall(t *testing.T) {
 	const logs = 600
 	fsys := vfs.OS
 	n := newNode(t, fsys, t.TempDir())
+	reserveGoroutines(1000)
 	before := liveHeap()
 	for i := range int32(logs) {
 		n.must(n.append(n.log(ids.TopicPartition{Topic: "t", Partition: i}, id1)))

@@ -13,27 +13,24 @@ var OS FS = osFS{}
 
 type osFS struct{}
 
-type osFile struct {
-	*os.File
-	guard netpoll.Guard
-}
+type osFile struct{ *os.File }
 
-func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
-	defer f.guard.End(f.guard.Begin())
+func (f osFile) ReadAt(p []byte, off int64) (int, error) {
+	defer netpoll.Begin(f.Fd()).End()
 	return f.File.ReadAt(p, off)
 }
 
-func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
-	defer f.guard.End(f.guard.Begin())
+func (f osFile) WriteAt(p []byte, off int64) (int, error) {
+	defer netpoll.Begin(f.Fd()).End()
 	return f.File.WriteAt(p, off)
 }
 
-func (f *osFile) Sync() error {
+func (f osFile) Sync() error {
 	netpoll.HandOff()
 	return f.File.Sync()
 }
 
-func (f *osFile) Size() (int64, error) {
+func (f osFile) Size() (int64, error) {
 	st, err := f.Stat()
 	if err != nil {
 		return 0, err
@@ -41,16 +38,16 @@ func (f *osFile) Size() (int64, error) {
 	return st.Size(), nil
 }
 
-func (f *osFile) Allocate(size int64) error {
+func (f osFile) Allocate(size int64) error {
 	if err := fallocate(f.File, size); err != nil {
 		return &os.PathError{Op: "fallocate", Path: f.Name(), Err: err}
 	}
 	return f.Truncate(size)
 }
 
-func (f *osFile) StartWriteback(off, n int64) { startWriteback(f.File, off, n) }
+func (f osFile) StartWriteback(off, n int64) { startWriteback(f.File, off, n) }
 
-func (f *osFile) Forget(off, n int64) error {
+func (f osFile) Forget(off, n int64) error {
 	if err := forget(f.File, off, n); err != nil {
 		return &os.PathError{Op: "fadvise", Path: f.Name(), Err: err}
 	}
@@ -63,7 +60,7 @@ func (osFS) OpenFile(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{File: f}, nil
+	return osFile{f}, nil
 }
 
 // Remove deletes a file or an empty directory.

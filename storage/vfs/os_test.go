@@ -6,6 +6,8 @@ import (
 	"runtime/metrics"
 	"testing"
 	"time"
+
+	"github.com/gregorbroker/gregor/protocol/netpoll"
 )
 
 func goroutinesCreated() uint64 {
@@ -21,7 +23,9 @@ func TestSlowFileHandsOffTheNetwork(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	f.(*osFile).guard.End(time.Now().Add(-time.Second))
+	slow := netpoll.Begin(f.(osFile).Fd())
+	time.Sleep(time.Millisecond) // like a read that waits for the disk
+	slow.End()
 	one, before := make([]byte, 1), goroutinesCreated()
 	_, errWrite := f.WriteAt(one, 0)
 	_, errRead := f.ReadAt(one, 0)
