@@ -1,11 +1,12 @@
 package kerberos
 
 import (
-	"encoding/binary"
 	"errors"
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"github.com/gregorbroker/gregor/protocol/bytereader"
 )
 
 // Limits of a principal's name in a ticket cache. Real names are far below them.
@@ -28,24 +29,24 @@ var errDamagedCache = errors.New("the ticket cache is damaged")
 //	list       = count:4 (type:2 data)...
 //	data       = length:4 bytes
 func parseTicketCache(raw []byte, now time.Time) (owner name, granting *ticket, err error) {
-	r := &cacheReader{rest: raw}
-	switch r.version = r.uint16(); r.version {
+	r := &cacheReader{Reader: bytereader.New(raw)}
+	switch r.version = r.Number(2); r.version {
 	case cacheVersion3:
 	case cacheVersion4:
-		r.take(uint32(r.uint16()))
+		r.Take(r.Number(2))
 	default:
 		return name{}, nil, errDamagedCache
 	}
 	owner = r.principal()
 	wanted := name{[]string{"krbtgt", owner.realm}, owner.realm}
-	for !r.damaged && len(r.rest) > 0 {
+	for !r.Failed() && len(r.Rest()) > 0 {
 		c := r.credential()
-		if !r.damaged && c.client.equal(owner) && c.server.equal(wanted) && now.Before(c.end) {
+		if !r.Failed() && c.client.equal(owner) && c.server.equal(wanted) && now.Before(c.end) {
 			granting = &ticket{client: owner, key: c.key, end: c.end}
 			return owner, granting, withoutPanic(func() error { return granting.encrypted.Unmarshal(c.ticket) })
 		}
 	}
-	if r.damaged {
+	if r.Failed() {
 		return name{}, nil, errDamagedCache
 	}
 	return owner, nil, nil
@@ -65,22 +66,21 @@ type cachedCredential struct {
 	ticket         []byte
 }
 
-// cacheReader reads the fields of a ticket cache. After it has found damage, all fields are empty.
+// cacheReader reads the fields of a ticket cache.
 type cacheReader struct {
-	rest    []byte
-	version uint16
-	damaged bool
+	*bytereader.Reader
+	version uint64
 }
 
 func (r *cacheReader) credential() (c cachedCredential) {
 	c.client, c.server = r.principal(), r.principal()
 	if r.version == cacheVersion3 {
-		r.uint16()
+		r.Number(2)
 	}
-	c.key = types.EncryptionKey{KeyType: int32(r.uint16()), KeyValue: r.data()}
-	r.take(4 + 4) // authtime, start
-	c.end = time.Unix(int64(r.uint32()), 0)
-	r.take(4 + 1 + 4) // renew, skey, flags
+	c.key = types.EncryptionKey{KeyType: int32(r.Number(2)), KeyValue: r.data()}
+	r.Take(4 + 4) // authtime, start
+	c.end = time.Unix(int64(r.Number(4)), 0)
+	r.Take(4 + 1 + 4) // renew, skey, flags
 	r.skipList()
 	r.skipList()
 	c.ticket = r.data()
@@ -89,51 +89,24 @@ func (r *cacheReader) credential() (c cachedCredential) {
 }
 
 func (r *cacheReader) principal() (n name) {
-	r.uint32()
-	count := r.uint32()
-	r.require(count <= maxNameComponents)
+	r.Number(4)
+	count := r.NumberAtMost(4, maxNameComponents)
 	n.realm = r.namePart()
-	for ; count > 0 && !r.damaged; count-- {
+	for ; count > 0 && !r.Failed(); count-- {
 		n.components = append(n.components, r.namePart())
 	}
 	return n
 }
 
 func (r *cacheReader) namePart() string {
-	size := r.uint32()
-	r.require(size <= maxNamePartBytes)
-	return string(r.take(size))
+	return string(r.Take(r.NumberAtMost(4, maxNamePartBytes)))
 }
 
 func (r *cacheReader) skipList() {
-	for count := r.uint32(); count > 0 && !r.damaged; count-- {
-		r.uint16()
+	for count := r.Number(4); count > 0 && !r.Failed(); count-- {
+		r.Number(2)
 		r.data()
 	}
 }
 
-func (r *cacheReader) data() []byte { return r.take(r.uint32()) }
-
-func (r *cacheReader) uint16() uint16 {
-	if b := r.take(2); !r.damaged {
-		return binary.BigEndian.Uint16(b)
-	}
-	return 0
-}
-
-func (r *cacheReader) uint32() uint32 {
-	if b := r.take(4); !r.damaged {
-		return binary.BigEndian.Uint32(b)
-	}
-	return 0
-}
-
-// take returns the next bytes without a copy.
-func (r *cacheReader) take(size uint32) (b []byte) {
-	if r.require(int64(size) <= int64(len(r.rest))); !r.damaged {
-		b, r.rest = r.rest[:size], r.rest[size:]
-	}
-	return b
-}
-
-func (r *cacheReader) require(condition bool) { r.damaged = r.damaged || !condition }
+func (r *cacheReader) data() []byte { return r.Take(r.Number(4)) }

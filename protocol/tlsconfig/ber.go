@@ -3,6 +3,8 @@ package tlsconfig
 import (
 	"math/bits"
 	"slices"
+
+	"github.com/gregorbroker/gregor/protocol/bytereader"
 )
 
 // This file converts the encoding BER, which BouncyCastle and NSS use for PKCS12 stores, for encoding/asn1.
@@ -63,17 +65,17 @@ func readBERHeader(ber []byte) (tag byte, length int, rest []byte, ok bool) {
 	if len(ber) < 2 || ber[0]&longTag == longTag { // Java does not read tags of several bytes either
 		return 0, 0, nil, false
 	}
-	r := byteReader{rest: ber[2:]}
+	r := bytereader.New(ber[2:])
 	tag, n := ber[0], uint64(ber[1])
 	switch {
 	case n == longLength:
-		return tag, indefinite, r.rest, tag&flagConstructed != 0
+		return tag, indefinite, r.Rest(), tag&flagConstructed != 0
 	case n > longLength+4:
 		return 0, 0, nil, false
 	case n > longLength:
-		n = r.number(n - longLength)
+		n = r.Number(n - longLength)
 	}
-	return tag, int(n), r.rest, !r.failed && n <= uint64(len(r.rest))
+	return tag, int(n), r.Rest(), !r.Failed() && n <= uint64(len(r.Rest()))
 }
 
 func derHeader(tag byte, length int) []byte {

@@ -9,6 +9,8 @@ import (
 	"crypto/x509/pkix"
 	"errors"
 	"slices"
+
+	"github.com/gregorbroker/gregor/protocol/bytereader"
 )
 
 // This file reads JCEKS stores. This format is JKS with another encryption of the keys, which the library
@@ -18,15 +20,15 @@ import (
 // entry without a key. Secret keys are left out, because TLS does not use them.
 func readJCEKS(store []byte) (out []storedKey, err error) {
 	const privateKey, trustedCertificate, secretKey = 1, 2, 3
-	r := &byteReader{rest: store}
-	r.take(8) // the magic number and the version
-	for n := r.number(4); n > 0 && !r.failed; n-- {
-		kind := r.number(4)
-		r.take(r.number(2) + 8) // the alias and the date
+	r := bytereader.New(store)
+	r.Take(8) // the magic number and the version
+	for n := r.Number(4); n > 0 && !r.Failed(); n-- {
+		kind := r.Number(4)
+		r.Take(r.Number(2) + 8) // the alias and the date
 		switch kind {
 		case privateKey:
-			entry := storedKey{pkcs8: r.take(r.number(4))}
-			for n := r.number(4); n > 0 && !r.failed; n-- {
+			entry := storedKey{pkcs8: r.Take(r.Number(4))}
+			for n := r.Number(4); n > 0 && !r.Failed(); n-- {
 				entry.certificates = append(entry.certificates, readCertificate(r))
 			}
 			out = append(out, entry)
@@ -35,18 +37,18 @@ func readJCEKS(store []byte) (out []storedKey, err error) {
 		case secretKey:
 			skipSecretKey(r)
 		default:
-			r.fail()
+			r.Fail()
 		}
 	}
-	if r.failed {
+	if r.Failed() {
 		return nil, errors.New("the file is not complete, or has an entry of an unknown form: convert it with keytool -importkeystore -deststoretype PKCS12")
 	}
 	return out, nil
 }
 
-func readCertificate(r *byteReader) []byte {
-	r.take(r.number(2)) // the type, X.509
-	return r.take(r.number(4))
+func readCertificate(r *bytereader.Reader) []byte {
+	r.Take(r.Number(2)) // the type, X.509
+	return r.Take(r.Number(4))
 }
 
 // sealedObjectHeader is the beginning of every secret key that OpenJDK writes. It describes the classes in
@@ -61,21 +63,21 @@ const sealedObjectHeader = "\xac\xed\x00\x05" +
 
 // skipSecretKey skips a serialized Java object of the class SealedObject, whose length is not stored. It accepts
 // only this one class, and creates no objects.
-func skipSecretKey(r *byteReader) {
+func skipSecretKey(r *bytereader.Reader) {
 	const newString, reference = 't', 'q'
-	r.expect(sealedObjectHeader)
-	r.expect("ur\x00\x02[B\xac\xf3\x17\xf8\x06\x08\x54\xe0\x02\x00\x00xp") // an array of the class byte[]
-	r.take(r.number(4))                                                    // encodedParams
-	r.expect("uq\x00\x7e\x00\x05")                                         // another array of this class
-	r.take(r.number(4))                                                    // encryptedContent
+	r.Expect(sealedObjectHeader)
+	r.Expect("ur\x00\x02[B\xac\xf3\x17\xf8\x06\x08\x54\xe0\x02\x00\x00xp") // an array of the class byte[]
+	r.Take(r.Number(4))                                                    // encodedParams
+	r.Expect("uq\x00\x7e\x00\x05")                                         // another array of this class
+	r.Take(r.Number(4))                                                    // encryptedContent
 	for range 2 {                                                          // paramsAlg and sealAlg
-		switch r.number(1) {
+		switch r.Number(1) {
 		case newString:
-			r.take(r.number(2))
+			r.Take(r.Number(2))
 		case reference: // both fields have the same String object
-			r.take(4)
+			r.Take(4)
 		default:
-			r.fail()
+			r.Fail()
 		}
 	}
 }

@@ -105,8 +105,7 @@ func TestHostileInput(t *testing.T) {
 	defer srv.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	createTopics(t, ctx, srv.Addr())
-	startCoordinators(t, ctx, srv.Addr())
+	prepareVictims(t, ctx, srv.Addr())
 	produced, stopWitness := witness(t, ctx, srv.Addr())
 	idle, all := peakMemory(t, srv.PID()), attacks()
 	for _, to := range []target{
@@ -147,9 +146,10 @@ func TestHostileInput(t *testing.T) {
 	}
 }
 
-// createTopics creates the topics "victim" and "squeezed". The topic "squeezed" has a
-// compression.type, so that the broker must decompress every batch.
-func createTopics(t *testing.T, ctx context.Context, addr string) {
+// prepareVictims creates the topics "victim" and "squeezed", and waits until the coordinators of the attacked groups
+// are loaded. Without them, the broker would answer every attack on a group with NOT_COORDINATOR. The topic "squeezed"
+// has a compression.type, so that the broker must decompress every batch.
+func prepareVictims(t *testing.T, ctx context.Context, addr string) {
 	t.Helper()
 	cl, err := kgo.NewClient(loggedIn(addr)...)
 	if err != nil {
@@ -161,17 +161,6 @@ func createTopics(t *testing.T, ctx context.Context, addr string) {
 			t.Fatal(err)
 		}
 	}
-}
-
-// startCoordinators waits until the coordinators of the attacked groups are loaded. Without them, the broker would
-// answer every attack on a group with NOT_COORDINATOR.
-func startCoordinators(t *testing.T, ctx context.Context, addr string) {
-	t.Helper()
-	cl, err := kgo.NewClient(loggedIn(addr)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
 	for _, group := range []string{"victims", "large", "g"} {
 		_, err := kadm.NewClient(cl).FetchOffsets(ctx, group)
 		for kerr.IsRetriable(err) { // the topic __consumer_offsets is being created
