@@ -77,3 +77,13 @@ func stopCleanly(t *testing.T, srv *node.Server) {
 		t.Fatal(code, err)
 	}
 }
+
+// A dynamic change cannot give a listener an invalid value, even if the node does not have the listener.
+func TestChangeToAnInvalidListenerKey(t *testing.T) {
+	adm := kadm.NewClient(client(t, start(t, nil)))
+	for _, setting := range []string{"plaintext.max.connections=few", "plaintext.ssl.client.auth=requird", "extra.max.connections=few"} {
+		if err := setBrokerConfigs(t, adm, "listener.name."+setting); !errors.Is(err, kerr.InvalidRequest) {
+			t.Errorf("%s: %v", setting, err)
+		}
+	}
+}
