@@ -87,6 +87,9 @@ func (c *cluster) kb(mode string, args ...string) (figures, error) {
 	for _, s := range c.nodes {
 		pids = append(pids, fmt.Sprint(s.PID()))
 	}
+	if mode == "produce" {
+		touchMemoryForPayload(3)
+	}
 	return c.exec(mode, append([]string{"-b", c.addresses(), "-pid", strings.Join(pids, ","), "-rf", "3"}, args...)...)
 }
 

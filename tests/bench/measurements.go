@@ -126,6 +126,7 @@ func (b *bench) round(n int, servers []*node.Server, results map[string]*result)
 		}
 	}
 	if wanted("produce") || wanted("consume") {
+		touchMemoryForPayload(1)
 		f, err := b.exec("floor", "-bytes", fmt.Sprint(*mib<<20))
 		fmt.Printf("%-8s %v\n", "floor", f)
 		b.note(results, "floor", "floor", f, err)
@@ -218,6 +219,9 @@ func (b *bench) kb(s *node.Server, mode string, args ...string) (figures, error)
 	if err := b.start(s); err != nil {
 		return nil, err
 	}
+	if mode == "produce" {
+		touchMemoryForPayload(1)
+	}
 	f, err := b.exec(mode, append([]string{"-b", s.Addr(), "-pid", fmt.Sprint(s.PID())}, args...)...)
 	fmt.Printf("%-8s %s %v %v\n", s.Name(), mode, args, f)
 	return f, err
@@ -225,9 +229,6 @@ func (b *bench) kb(s *node.Server, mode string, args ...string) (figures, error)
 
 // exec runs kbench and returns the figures that it prints.
 func (b *bench) exec(mode string, args ...string) (figures, error) {
-	if mode == "produce" || mode == "floor" {
-		touchMemory(*mib * 3 / 2)
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), stepLimit)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
