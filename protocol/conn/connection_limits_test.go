@@ -91,6 +91,8 @@ func TestProtectedListener(t *testing.T) {
 	a, b := dial("CLIENTS"), dial("CLIENTS")
 	mustServe(t, a)
 	mustServe(t, b)
+	// The server notes the time of a write after the write, so b could otherwise seem more recent than a.
+	waitUntil(t, func() bool { return countStacks("conn.(*Conn).flushFrom(") == 0 })
 	mustServe(t, a)
 	broker := dial("BROKERS")
 	mustServe(t, broker)

@@ -133,6 +133,7 @@ func TestLateRepliesWithTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	waitUntil(t, func() bool { return len(calls) == n }) // otherwise the reader could block in a write before it has read all
 	for i := range n {
 		call := <-calls
 		if i == 0 {
