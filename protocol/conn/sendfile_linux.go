@@ -143,16 +143,19 @@ func (w *rawWriter) send(c *Conn, bufs [][]byte, more bool) error {
 // maxPieces is the largest number of buffers that sendmsg sends without an allocation.
 const maxPieces = 8
 
-// sendmsg makes one system call for bufs. For small writes it uses RawSyscall, which does not inform
-// Go's scheduler. This is allowed because the call never blocks. It saves time: informing the
-// scheduler costs more than the call itself, and in an idle process it wakes the monitor thread each
-// time.
+// maxBuffers is the largest number of buffers that Linux accepts in one call (UIO_MAXIOV).
+const maxBuffers = 1024
+
+// sendmsg makes one system call for the first maxBuffers of bufs. For small writes it uses RawSyscall,
+// which does not inform Go's scheduler. This is allowed because the call never blocks. It saves time:
+// informing the scheduler costs more than the call itself, and in an idle process it wakes the monitor
+// thread each time.
 func (w *rawWriter) sendmsg(fd int) (int, error) {
 	flags := w.more | unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL
 	size := 0
 	for i, b := range w.bufs {
 		if size += len(b); size > copyBelow || i == maxPieces {
-			return unix.SendmsgBuffers(fd, w.bufs, nil, nil, flags)
+			return unix.SendmsgBuffers(fd, w.bufs[:min(len(w.bufs), maxBuffers)], nil, nil, flags)
 		}
 		w.iov[i].Base = unsafe.SliceData(b)
 		w.iov[i].SetLen(len(b))
