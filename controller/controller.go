@@ -53,8 +53,11 @@ type Options struct {
 	// Endpoints are the advertised controller listeners.
 	Endpoints []image.Endpoint
 	// Publishers are called in order, from one goroutine, for every committed change of the
-	// metadata. They must not wait for a request to the controller.
+	// metadata. They must not wait for a request to the controller, or for a disk.
 	Publishers []image.Publisher
+	// Local applies every change to the rest of this process, after the Publishers. The controller goes on
+	// while Local blocks. It may be nil.
+	Local image.Publisher
 	// LeaderChanged is called when the leader of the quorum changes. It must not block, and
 	// may be nil.
 	LeaderChanged func(ids.LeaderAndEpoch)
@@ -99,7 +102,7 @@ func New(o Options) (*Controller, error) {
 		ProcessEnded: func(id ids.NodeID, epoch int64) { c.active.BrokerProcessEnded(id, epoch) }})
 	node := decide.Node{ID: o.Raft.NodeID, Incarnation: o.Incarnation, ClusterID: o.Raft.ClusterID, Config: o.Config}
 	c.active = active.New(active.Options{
-		Node: node, Controller: o.Raft.CanBeVoter, Bootstrap: c.bootstrap, Publishers: o.Publishers,
+		Node: node, Controller: o.Raft.CanBeVoter, Bootstrap: c.bootstrap, Publishers: o.Publishers, Local: o.Local,
 		SessionTimeout:     time.Duration(o.Config.Int("broker.session.timeout.ms")) * time.Millisecond,
 		MaxIdle:            time.Duration(o.Config.Int("metadata.max.idle.interval.ms")) * time.Millisecond,
 		BalanceInterval:    balanceInterval(o.Config),

@@ -39,6 +39,9 @@ type node struct {
 	client *conn.Client
 	dialed chan struct{} // closed when n.client is set
 
+	disk        sync.Mutex // the broker applies no metadata while a test holds it
+	brokerImage *image.Image
+
 	mu      sync.Mutex
 	img     *image.Image
 	changed chan struct{}
@@ -68,7 +71,7 @@ func openWithClock(t testing.TB, fs vfs.FS, dir string, props map[string]string,
 			StaticVoters: []raft.Voter{{Key: raft.ReplicaKey{ID: 1}, Endpoints: []raft.Endpoint{endpoint}}},
 			Endpoints:    []raft.Endpoint{endpoint}, ListenerName: "CONTROLLER", Seed: 3, Clock: clock, Logger: zap.NewNop(), Failed: func(err error) { t.Errorf("failed: %v", err) }},
 		Config: values, BootstrapPath: filepath.Join(dir, "bootstrap.checkpoint"), Incarnation: ids.UUID{9},
-		Endpoints: []image.Endpoint{{Name: "CONTROLLER", Host: "127.0.0.1", Port: 21411}}, Publishers: []image.Publisher{n.publish}, Active: n,
+		Endpoints: []image.Endpoint{{Name: "CONTROLLER", Host: "127.0.0.1", Port: 21411}}, Publishers: []image.Publisher{n.publish}, Local: n.applyToBroker, Active: n,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -154,9 +154,9 @@ func (r *running) assemble(node *config.Node, security securities, p *ports) err
 		r.broker.reloadSecurity, r.broker.config.CheckListeners = r.reloadSecurity, r.checkSecurity
 		r.broker.secure, r.broker.forgetSecurity = r.secure, r.certificates.forget
 		r.broker.config.ExpandPasswords = r.expandPasswords(node.Providers)
-		o.Publishers = append(o.Publishers, r.broker.publish)
+		o.Local = r.broker.publish
 	} else {
-		o.Publishers = append(o.Publishers, r.publishSecurity(node))
+		o.Local = r.publishSecurity(node)
 	}
 	if r.controller, err = controller.New(o); err != nil {
 		return err

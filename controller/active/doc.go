@@ -32,8 +32,10 @@
 //
 // The loop owns all state. Type core holds the state and has no goroutine of its own, so tests can run
 // it with the transcripts in testdata. A second goroutine calls the publishers in order. Then it sends
-// the replies that waited for the published change. A client that gets a reply therefore finds the
-// change in this node's image. A publisher must not wait for a request to this controller.
+// the replies that waited for the published change. A publisher must not wait for a request to this
+// controller. A third goroutine passes the changes to the broker of this process, whose disks may hang.
+// Replies to clients wait for it for up to a second, so a client finds its change on a healthy broker.
+// Replies to other nodes, such as those to heartbeats, never wait for it.
 //
 // # Invariants
 //

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,8 +35,11 @@ type Options struct {
 	// Bootstrap returns the first records of a new cluster. It is called when this node
 	// becomes active and the log is empty.
 	Bootstrap func() (decide.Bootstrap, error)
-	// Publishers are called in this order for every committed change.
+	// Publishers are called in this order for every committed change. All replies wait for them, so they
+	// must not wait for a disk or a lock of the broker.
 	Publishers []image.Publisher
+	// Local is called after the Publishers, on another goroutine. It may block, and may be nil.
+	Local image.Publisher
 
 	SessionTimeout     time.Duration // broker.session.timeout.ms
 	MaxIdle            time.Duration // metadata.max.idle.interval.ms; 0 disables NoOp records
@@ -82,6 +86,7 @@ type Controller struct {
 	image      atomic.Pointer[image.Image]
 	leader     atomic.Pointer[ids.LeaderAndEpoch]
 	pub        *publisher
+	local      *localPublisher
 	partitions partitionCounts
 	// The field `written` is the time of the latest snapshot, in ms since 1970. The field `writtenBytes`
 	// is the size of that snapshot.
@@ -102,10 +107,11 @@ func New(o Options) *Controller {
 	c.core.wall = func() int64 { return o.Clock().UnixMilli() }
 	c.image.Store(c.core.committed)
 	c.leader.Store(&ids.LeaderAndEpoch{Leader: ids.NoNode, Epoch: ids.NoEpoch})
-	c.pub = newPublisher(append([]image.Publisher{func(d *image.Delta, img *image.Image) {
+	c.local = newLocalPublisher(o.Local)
+	c.pub = newPublisher(slices.Concat([]image.Publisher{func(d *image.Delta, img *image.Image) {
 		c.image.Store(img)
 		c.partitions.follow(d)
-	}}, o.Publishers...))
+	}}, o.Publishers, []image.Publisher{c.local.enqueue}))
 	c.core.publish = c.pub.enqueue
 	c.core.snapshot = c.writeSnapshot
 	return c
@@ -115,6 +121,7 @@ func New(o Options) *Controller {
 func (c *Controller) Start(q Quorum) {
 	c.core.quorum = q
 	go c.pub.run()
+	go c.local.run()
 	go c.run()
 }
 
@@ -127,9 +134,10 @@ func (c *Controller) Close() {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
-	c.wake()
+	wake(c.wakeup)
 	<-c.done
 	c.pub.close()
+	c.local.close()
 	c.snapshots <- struct{}{} // waits for the current snapshot
 }
 
@@ -150,7 +158,7 @@ func (c *Controller) Do(cmd Command, timeout time.Duration, reply Reply) {
 	refuse := func() { reply(nil, ErrNotController) }
 	from := c.now()
 	ok := c.post(event{cancel: refuse, run: func(now int64) error {
-		c.core.requestWithin(cmd, deadline(from, timeout), reply, now)
+		c.core.requestWithin(cmd, deadline(from, timeout), c.local.hold(reply), now)
 		return nil
 	}})
 	if !ok {
@@ -218,15 +226,8 @@ func (c *Controller) post(e event) bool {
 	e.posted = time.Now()
 	c.inbox = append(c.inbox, e)
 	c.mu.Unlock()
-	c.wake()
+	wake(c.wakeup)
 	return true
-}
-
-func (c *Controller) wake() {
-	select {
-	case c.wakeup <- struct{}{}:
-	default: // a wake-up is already pending
-	}
 }
 
 func (c *Controller) takeInbox() (work []event, closed bool) {

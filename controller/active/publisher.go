@@ -28,12 +28,13 @@ func (p *publisher) enqueue(x publication) {
 	p.mu.Lock()
 	p.queue = append(p.queue, x)
 	p.mu.Unlock()
-	p.wake()
+	wake(p.wakeup)
 }
 
-func (p *publisher) wake() {
+// wake signals a channel with a buffer of one, unless a signal is pending.
+func wake(wakeup chan<- struct{}) {
 	select {
-	case p.wakeup <- struct{}{}:
+	case wakeup <- struct{}{}:
 	default:
 	}
 }
@@ -70,6 +71,6 @@ func (p *publisher) close() {
 	p.mu.Lock()
 	p.closed = true
 	p.mu.Unlock()
-	p.wake()
+	wake(p.wakeup)
 	<-p.done
 }

@@ -48,5 +48,5 @@ func (i *Image) IsEmpty() bool {
 
 // Publisher is called for every change of the metadata, in order, from one goroutine. The base image
 // of the delta d is the image of the previous call; in the first call it is the empty image. The
-// publisher may keep the image img, but must not keep the delta d.
+// publisher may keep the image img and the delta d, but must not change them.
 type Publisher func(d *Delta, img *Image)
