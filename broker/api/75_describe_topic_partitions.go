@@ -116,6 +116,7 @@ func (p *topicPage) add(name string, t *image.Topic) bool {
 		p.resp.Topics = append(p.resp.Topics, d)
 		return true
 	}
+	t = p.view.topic(t)
 	d.TopicID = t.ID
 	first := 0
 	if p.cursor != nil && p.cursor.Topic == name {

@@ -19,6 +19,8 @@ type Cluster struct {
 	// KRaftVersion returns the finalized kraft.version, which images do not contain. If KRaftVersion is
 	// nil, the level is 0.
 	KRaftVersion func() int16
+	// AsServed returns a topic as this broker's clients must see it; nil = as in the image.
+	AsServed func(*image.Topic) *image.Topic
 
 	views sync.Map // listener → *view
 	full  atomic.Pointer[fullAnswers]
@@ -33,6 +35,16 @@ type view struct {
 	sparse map[ids.NodeID]*node
 	alive  []*node      // unfenced and reachable through the listener, sorted by id
 	active []ids.NodeID // unfenced
+
+	asServed func(*image.Topic) *image.Topic // see Cluster.AsServed
+}
+
+// topic returns the topic as clients must see it.
+func (v *view) topic(t *image.Topic) *image.Topic {
+	if v.asServed == nil {
+		return t
+	}
+	return v.asServed(t)
 }
 
 // maxDense bounds the length of view.dense, because the id of a broker can be a very large number.
@@ -51,6 +63,7 @@ func (c *Cluster) view(img *image.Image, listener string) *view {
 		return v.(*view)
 	}
 	v := newView(img.Cluster, listener)
+	v.asServed = c.AsServed
 	c.views.Store(listener, v)
 	return v
 }

@@ -146,7 +146,7 @@ func (w *metadataWriter) topicTail(ops int32) {
 
 func (w *metadataWriter) topic(t *image.Topic) {
 	w.topicHead(0, &t.Name, t.ID, t.Internal(), len(t.Partitions))
-	for i, p := range t.Partitions {
+	for i, p := range w.view.topic(t).Partitions {
 		w.partition(int32(i), p)
 	}
 	w.topicTail(w.operations(t.Name))

@@ -13,6 +13,7 @@ import (
 // and followers, and passes changed configurations to the logs. It implements
 // image.Publisher.
 func (m *Manager) Apply(d *image.Delta, img *image.Image) {
+	retiered := m.recordTieredTopics(d, img)
 	m.image.Store(img)
 	if t := d.Topics(); t != nil {
 		local := t.Local(m.opts.Node)
@@ -23,6 +24,7 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 		m.assignPartitions(local.Leaders)
 		m.assignPartitions(local.Followers)
 	}
+	m.assignPartitions(retiered)
 	if !m.registered && m.isRegistered(img) {
 		m.registered = true
 		m.announceLeaderships()
@@ -69,14 +71,19 @@ func (m *Manager) SetBroker(v *configs.Values) {
 func (m *Manager) assignPartitions(changed []image.LocalPartition) {
 	for _, l := range changed {
 		p := m.getOrCreate(l.Topic, l.Index)
-		t, err := p.assign(l.New)
+		reg := m.registration(l)
+		t, err := p.assign(reg)
 		if err != nil {
 			m.log.Error("Cannot record the start of the leader epoch", zap.Stringer("partition", p.TP()), zap.Error(err))
 		}
 		m.notifyLeadership(p, t)
-		m.resolveDirectory(p, l.New)
+		if reg == nil {
+			m.fetchers.assigned(p)
+			continue
+		}
+		m.resolveDirectory(p, reg)
 		m.fetchers.assigned(p)
-		m.reporter.assigned(p, l.New)
+		m.reporter.assigned(p, reg)
 	}
 }
 

@@ -69,6 +69,9 @@ type Manager struct {
 	// registered is true when Apply has received an image with the registration of this process. Earlier
 	// images may be old, because a node begins with its latest snapshot. Only Apply uses the field.
 	registered bool
+	// tieredTopics has the names of the tiered topics. tieredLogged has those that were logged; only Apply uses it.
+	tieredTopics sync.Map
+	tieredLogged map[string]bool
 
 	mu     sync.RWMutex // guards the maps and every topic.parts
 	byName map[string]*topic
@@ -94,7 +97,7 @@ func New(o Options) *Manager {
 	m := &Manager{
 		opts: o, log: o.Logger, stop: make(chan struct{}), caughtUp: make(chan struct{}),
 		leadership: map[string]func(int32, bool, ids.LeaderEpoch){}, watermarks: map[string]func(int32, ids.Offset){},
-		byName: map[string]*topic{}, byID: map[ids.TopicID]*topic{},
+		byName: map[string]*topic{}, byID: map[ids.TopicID]*topic{}, tieredLogged: map[string]bool{},
 	}
 	if m.log == nil {
 		m.log = zap.NewNop()

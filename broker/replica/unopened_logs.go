@@ -78,7 +78,7 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 		if m.stopping() || opened == maxOpenedAtOnce {
 			return i
 		}
-		if r.p == nil || r.p.log.Load() != nil || r.p.isRetired() {
+		if r.p == nil || r.p.log.Load() != nil || r.p.isRetired() || m.tiered(r.p.topic.name) {
 			*r = unopenedLog{}
 			continue
 		}

@@ -81,7 +81,7 @@ func newBroker(node *config.Node, s securities, access *api.Authorizer, l logs, 
 		Dial: b.dialCoordinator("txn"), Logger: log.Named(transactionsLogger)})
 	b.config = api.NewConfig(v, node.ID, b.replicas.Image)
 	b.readers = coord.NewShareGroups(b.replicas, v, b.shares.Persister, b.newDeadLetters(), monotonicMs)
-	b.cluster = &api.Cluster{ID: f.meta.ClusterID, Image: b.replicas.Image}
+	b.cluster = &api.Cluster{ID: f.meta.ClusterID, Image: b.replicas.Image, AsServed: b.replicas.AsServed}
 	b.quotas = quota.New(quota.Settings{Samples: int(v.Int("quota.window.num")), PeriodMs: 1000 * int64(v.Int("quota.window.size.seconds"))}, monotonicMs)
 	b.setConnectionRates(v)
 	if url := v.String("gregor.client.metrics.otlp.url"); url != "" {

@@ -50,10 +50,11 @@ func ValidateTopic(existing, props map[string]string, broker *Values) error {
 	if low > high {
 		return fmt.Errorf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", low, high)
 	}
+	wasTiered := strings.EqualFold(existing["remote.storage.enable"], "true")
 	if v.Bool("remote.storage.enable") {
-		return validateTiered(v, broker)
+		return validateTiered(v, broker, wasTiered)
 	}
-	if strings.EqualFold(existing["remote.storage.enable"], "true") && !v.Bool("remote.log.delete.on.disable") {
+	if wasTiered && !v.Bool("remote.log.delete.on.disable") {
 		return errors.New("It is invalid to disable remote storage without deleting remote data. If you want to keep the remote data and " +
 			"turn to read only, please set `remote.storage.enable=true,remote.log.copy.disable=true`. If you want to disable remote storage " +
 			"and delete all remote data, please set `remote.storage.enable=false,remote.log.delete.on.disable=true`.")
@@ -61,9 +62,12 @@ func ValidateTopic(existing, props map[string]string, broker *Values) error {
 	return nil
 }
 
-func validateTiered(v, broker *Values) error {
+func validateTiered(v, broker *Values, wasTiered bool) error {
 	if !broker.Bool("remote.log.storage.system.enable") {
 		return errors.New("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
+	}
+	if !wasTiered && slices.Contains(broker.List("process.roles"), "broker") { // the brokers of a separate controller may all be Apache Kafka
+		return errors.New("gregor has no tiered storage, and its brokers would not serve the topic: leave remote.storage.enable=false")
 	}
 	if policy := v.List("cleanup.policy"); len(policy) > 0 && !slices.Equal(policy, []string{"delete"}) {
 		return errors.New("Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty list.")

@@ -39,6 +39,8 @@ type Set struct {
 	deleted map[ids.TopicPartition]*Dir
 	opened  bool // set at the end of Open: from then on failures are reported
 
+	keptClosed sync.Map // the names of the topics that were passed to KeepClosed
+
 	inUse            logsInUse
 	closeIdleSoon    atomic.Bool // no file could be opened: Tick must close idle logs
 	shortageReported atomic.Bool // the shortage of files was reported

@@ -40,6 +40,9 @@ func (s *Set) OpenPartition(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *
 	if log, in, ok := s.Partition(tp); ok {
 		return log, in, nil
 	}
+	if err := s.checkMayOpen(tp); err != nil {
+		return nil, nil, err
+	}
 	lies, has, err := s.locate(tp, id, dir)
 	if err != nil {
 		return nil, nil, err

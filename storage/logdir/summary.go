@@ -14,7 +14,7 @@ func (s *Set) Summarize(tp ids.TopicPartition, c *partlog.Config) (g partlog.Sum
 	s.mu.Lock()
 	d := s.found[tp]
 	s.mu.Unlock()
-	if d == nil || d.Err() != nil {
+	if d == nil || d.Err() != nil || s.checkMayOpen(tp) != nil {
 		return g, nil, false
 	}
 	d.checkpointMu.Lock()

@@ -247,7 +247,7 @@ func (s *Set) recoverUnopened() {
 		if d := s.foundIn(rest[i]); d != nil {
 			d.dirty.Store(true)
 		}
-		if s.o.Env.Warn != nil {
+		if s.o.Env.Warn != nil && !errors.Is(err, ErrKeptClosed) {
 			s.o.Env.Warn(rest[i], "cannot recover the log", err)
 		}
 	})

@@ -15,7 +15,7 @@ import (
 // refuse returns an error for each unsupported setting that would be dangerous to ignore. For example,
 // a port that should require authentication could be open to everybody. Each error has one line.
 func (n *Node) refuse() error {
-	return errors.Join(n.refuseListenerKeys(), n.refuseAuthorizer(), n.refuseMonitorPort(), n.refuseUnknownHosts(),
+	return errors.Join(n.refuseListenerKeys(), n.refuseAuthorizer(), n.refuseClasses(), n.refuseMonitorPort(), n.refuseUnknownHosts(),
 		RefuseOpenListeners(n.Values, slices.Concat(n.Listeners, n.ControllerListeners)), n.refuseAuditTopic())
 }
 

@@ -22,6 +22,13 @@ func TestLoadRefusesSettingsThatItCannotApply(t *testing.T) {
 		"an open listener":          {map[string]string{"gregor.require.authentication": "true"}, []string{"gregor.require.authentication", "PLAINTEXT://:9092", "SASL_SSL", "ssl.client.auth=required"}},
 		"TLS without certificates of clients": {map[string]string{"gregor.require.authentication": "true", "listeners": "PLAINTEXT://127.0.0.1:9092,CONTROLLER://10.0.0.1:9093",
 			"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.client.auth": "requested"}, []string{"to CONTROLLER://10.0.0.1:9093:"}},
+		"a policy for topics":   {map[string]string{"create.topic.policy.class.name": "io.example.Policy"}, []string{"create.topic.policy.class.name", "remove the key"}},
+		"a policy for settings": {map[string]string{"alter.config.policy.class.name": "io.example.Policy"}, []string{"alter.config.policy.class.name", "remove the key"}},
+		"another persister":     {map[string]string{"group.share.persister.class.name": "io.example.Persister"}, []string{"group.share.persister.class.name", "lose the state"}},
+		"another TLS engine": {map[string]string{"listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", "listener.name.plaintext.ssl.engine.factory.class": "io.example.Engine"},
+			[]string{"ssl.engine.factory.class", "listener PLAINTEXT"}},
+		"another trust manager": {map[string]string{"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.trustmanager.algorithm": "Spiffe"},
+			[]string{"ssl.trustmanager.algorithm", "listener CONTROLLER"}},
 		"ZooKeeper": {map[string]string{"process.roles": "", "zookeeper.connect": "zk:2181"}, []string{"ZooKeeper is no longer supported"}},
 	} {
 		props := combined()
@@ -44,19 +51,21 @@ func TestLoadRefusesSettingsThatItCannotApply(t *testing.T) {
 // Load accepts settings that are similar to refused settings but not dangerous.
 func TestLoadAcceptsSimilarSettings(t *testing.T) {
 	for name, c := range map[string]map[string]string{
-		"a secured listener in the map alone": {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTERNAL:SASL_SSL"},
-		"an authorizer":                       {"super.users": "User:admin; User:CN=box,O=x", "authorizer.class.name": standardAuthorizer},
-		"text that no provider has":           {"broker.rack": "${env:HOME}", "config.providers": "file"},
-		"text without providers":              {"broker.rack": "${env:HOME}"},
-		"a port of its own":                   {"gregor.http.listener": "127.0.0.1:9404"},
-		"any port":                            {"gregor.http.listener": "[::1]:0"},
-		"a port on another address":           {"gregor.http.listener": "127.0.0.1:9093", "listeners": "PLAINTEXT://:9092,CONTROLLER://10.0.0.1:9093"},
-		"no port":                             {"gregor.http.listener": ""},
-		"listeners with authentication":       {"gregor.require.authentication": "true", "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:SSL", "ssl.client.auth": "required"},
-		"listeners of this machine":           {"gregor.require.authentication": "true", "listeners": "PLAINTEXT://localhost:9092,CONTROLLER://[::1]:9093"},
-		"commas after maps":                   {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT, ", "max.connections.per.ip.overrides": "127.0.0.1:9,"},
-		"numbers as in Java":                  {"log.cleaner.min.cleanable.ratio": "0.5f", "log.cleaner.io.max.bytes.per.second": "Infinity"},
-		"ZooKeeper's address in a new file":   {"zookeeper.connect": "zk:2181"},
+		"a secured listener in the map alone":  {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTERNAL:SASL_SSL"},
+		"an authorizer":                        {"super.users": "User:admin; User:CN=box,O=x", "authorizer.class.name": standardAuthorizer},
+		"text that no provider has":            {"broker.rack": "${env:HOME}", "config.providers": "file"},
+		"text without providers":               {"broker.rack": "${env:HOME}"},
+		"a port of its own":                    {"gregor.http.listener": "127.0.0.1:9404"},
+		"any port":                             {"gregor.http.listener": "[::1]:0"},
+		"a port on another address":            {"gregor.http.listener": "127.0.0.1:9093", "listeners": "PLAINTEXT://:9092,CONTROLLER://10.0.0.1:9093"},
+		"no port":                              {"gregor.http.listener": ""},
+		"listeners with authentication":        {"gregor.require.authentication": "true", "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:SSL", "ssl.client.auth": "required"},
+		"listeners of this machine":            {"gregor.require.authentication": "true", "listeners": "PLAINTEXT://localhost:9092,CONTROLLER://[::1]:9093"},
+		"commas after maps":                    {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT, ", "max.connections.per.ip.overrides": "127.0.0.1:9,"},
+		"numbers as in Java":                   {"log.cleaner.min.cleanable.ratio": "0.5f", "log.cleaner.io.max.bytes.per.second": "Infinity"},
+		"a TLS engine without TLS":             {"ssl.engine.factory.class": "io.example.Engine"},
+		"tiered storage without tiered topics": {"remote.log.storage.system.enable": "true"},
+		"ZooKeeper's address in a new file":    {"zookeeper.connect": "zk:2181"},
 	} {
 		props := combined()
 		for k, v := range c {

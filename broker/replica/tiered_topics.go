@@ -1,0 +1,87 @@
+package replica
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"go.uber.org/zap"
+)
+
+// A tiered topic keeps its older segments in remote storage (KIP-405), which gregor cannot read. Opening its log
+// would raise the log start to the first local segment, and Apache Kafka would then delete the remote segments.
+// This broker therefore neither opens, leads nor follows the partitions of such a topic.
+
+func isTiered(config map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(config["remote.storage.enable"]), "true")
+}
+
+// tiered reports whether the topic with the given name is tiered.
+func (m *Manager) tiered(topic string) bool {
+	_, ok := m.tieredTopics.Load(topic)
+	return ok
+}
+
+// recordTieredTopics records which topics are tiered after the delta. It returns this broker's partitions of the topics
+// for which this has changed, because their roles must be assigned again.
+func (m *Manager) recordTieredTopics(d *image.Delta, img *image.Image) (changed []image.LocalPartition) {
+	c := d.Configs()
+	if c == nil {
+		return nil
+	}
+	for _, change := range c.Changed {
+		name, tiered := change.Resource.Name, isTiered(change.New)
+		if change.Resource.Type != image.TopicResource || tiered == m.tiered(name) {
+			continue
+		}
+		m.opts.Logs.KeepClosed(name, tiered)
+		if tiered {
+			m.tieredTopics.Store(name, nil)
+		} else {
+			m.tieredTopics.Delete(name)
+			delete(m.tieredLogged, name)
+		}
+		if t := img.Topics.ByName(name); t != nil {
+			for i, p := range t.Partitions {
+				if p.Has(m.opts.Node) {
+					changed = append(changed, image.LocalPartition{Topic: t, Index: int32(i), New: p})
+				}
+			}
+		}
+	}
+	return changed
+}
+
+// registration returns the registration from which the partition takes its role. It is nil if the topic is tiered.
+func (m *Manager) registration(l image.LocalPartition) *image.Partition {
+	name := l.Topic.Name
+	if !m.tiered(name) {
+		return l.New
+	}
+	if !m.tieredLogged[name] {
+		m.tieredLogged[name] = true
+		m.log.Error("A topic has tiered storage (remote.storage.enable=true), which gregor lacks, so this broker does not serve or copy it and leaves its files unchanged: "+
+			"run Apache Kafka on this node, move the replicas to its brokers, or give up the remote records with remote.storage.enable=false,remote.log.delete.on.disable=true",
+			zap.String("topic", name))
+	}
+	return nil
+}
+
+// AsServed returns the topic as clients must see it. A partition of a tiered topic has no leader if the metadata
+// names this broker as its leader.
+func (m *Manager) AsServed(t *image.Topic) *image.Topic {
+	if !m.tiered(t.Name) {
+		return t
+	}
+	served := *t
+	served.Partitions = slices.Clone(t.Partitions)
+	for i, p := range served.Partitions {
+		if p.Leader == m.opts.Node {
+			leaderless := *p
+			leaderless.Leader = ids.NoNode
+			served.Partitions[i] = &leaderless
+		}
+	}
+	return &served
+}

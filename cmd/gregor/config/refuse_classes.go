@@ -1,0 +1,44 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// refuseClasses returns an error for each Java class that would refuse requests or clients, or that stores data.
+// Without the class, the node would allow more than the operator intends, or would not find the data.
+func (n *Node) refuseClasses() error {
+	var errs []error
+	refuse := func(key, value, effect string) {
+		errs = append(errs, fmt.Errorf("%s: %s: gregor cannot load Java classes, and %s: remove the key to accept this", key, value, effect))
+	}
+	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
+		if class := n.Values.String(key); class != "" && n.Controller { // only controllers apply policies
+			refuse(key, class, "would allow the requests that the policy forbids")
+		}
+	}
+	const persister = "group.share.persister.class.name"
+	if class := n.Values.String(persister); class != "" && n.Broker && !strings.HasPrefix(class, "org.apache.kafka.server.share.persister.") {
+		refuse(persister, class, "share groups would lose the state that this class has stored")
+	}
+	for _, e := range slices.Concat(n.Listeners, n.ControllerListeners) {
+		if !strings.HasSuffix(e.Protocol, "SSL") {
+			continue
+		}
+		v := n.Values.Listener(e.Name)
+		effect := fmt.Sprintf("listener %s would accept the certificates that this class refuses", e.Name)
+		const factory, algorithm = "ssl.engine.factory.class", "ssl.trustmanager.algorithm"
+		if class := v.String(factory); class != "" && class != "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory" {
+			refuse(factory, class, effect)
+		}
+		if name := v.String(algorithm); !slices.Contains(standardTrustManagers, strings.ToUpper(name)) {
+			refuse(algorithm, name, effect)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// standardTrustManagers are the names of the JDK's own algorithms, which check certificates as gregor does.
+var standardTrustManagers = []string{"", "PKIX", "SUNPKIX", "X509", "X.509", "SUNX509", "IBMX509", "IBMPKIX"}
