@@ -74,6 +74,8 @@ func TestProduceErrors(t *testing.T) {
 		{"count lies", 9, 1, "t", 0, setCRC(tamper(57, 0, 0, 0, 9)), kerr.InvalidRecord},
 		{"too large", 9, 1, "t", 0, testBatch(1, 1<<20+100, batch.Options{}), kerr.MessageTooLarge},
 		{"transactional without id", 9, 1, "t", 0, setCRC(tamper(21, 0, 0x10)), kerr.TransactionalIDAuthorizationFailed},
+		{"empty log, later sequence", 9, 1, "t", 0, testBatch(1, 1, batch.Options{Producer: &batch.Producer{ID: 77, Sequence: 5}}), kerr.OutOfOrderSequenceNumber},
+		{"empty log, sequence 0", 9, 1, "t", 0, testBatch(1, 1, batch.Options{Producer: &batch.Producer{ID: 76}}), nil},
 		{"first sequence", 9, 1, "t", 0, testBatch(1, 1, batch.Options{Producer: &batch.Producer{ID: 77, Epoch: 0, Sequence: 5}}), nil},
 		{"gap in sequence", 9, 1, "t", 0, testBatch(1, 1, batch.Options{Producer: &batch.Producer{ID: 77, Epoch: 0, Sequence: 9}}), kerr.OutOfOrderSequenceNumber},
 		{"new epoch", 9, 1, "t", 0, testBatch(1, 1, batch.Options{Producer: &batch.Producer{ID: 77, Epoch: 1}}), nil},

@@ -61,7 +61,7 @@ func (l *Log) checkProducer(b *producers.Batch, origin Origin, info *AppendInfo)
 			return true, nil
 		}
 	}
-	err = l.producers.Check(b, producers.Rules{Sequences: origin == Client, StrictMarker: origin == MarkerTV2})
+	err = l.producers.Check(b, producers.Rules{Sequences: origin == Client, StrictMarker: origin == MarkerTV2, NewLog: l.end == 0})
 	if err != nil {
 		return false, l.errf("append", err)
 	}

@@ -51,6 +51,7 @@ type Rules struct {
 	// StrictMarker: the marker's epoch must be larger than the producer's (transaction
 	// version 2).
 	StrictMarker bool
+	NewLog       bool // the log has never had a record, so no producer state can have been lost
 }
 
 type written struct {
@@ -169,6 +170,11 @@ func (s *State) Duplicate(b *Batch) (first, last ids.Offset, timestamp int64, ok
 func (s *State) Check(b *Batch, r Rules) error {
 	p := s.producers[b.ProducerID]
 	if p == nil {
+		if r.Sequences && r.NewLog && b.FirstSeq > 0 {
+			// This batch has overtaken the producer's first one. If it were appended, the first one would be
+			// refused indefinitely (KAFKA-15591).
+			return fmt.Errorf("%w: producer %d begins an empty log with %d instead of 0", ErrOutOfOrderSequence, b.ProducerID, b.FirstSeq)
+		}
 		return nil // the state was lost by retention or expiry: any sequence is accepted
 	}
 	if b.Marker {

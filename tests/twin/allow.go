@@ -17,6 +17,7 @@ var allowed = []Allowed{
 	{`^ApiVersions `, `ApiKeys\[`, "gregor advertises only the keys that it supports; the table above lists the missing ones"},
 	{`^ApiVersions `, `SupportedFeatures\["(metadata|share)\.version"\]\.MaxVersion$`, "gregor also supports the feature levels of Apache Kafka 4.4"},
 	{`^Produce .*: null records$`, ``, "Kafka fails with an internal error and never answers; gregor answers INVALID_RECORD"},
+	{`^Produce .*: (idempotent: (sequence wraps|unknown producer starts in the middle)|a transaction begins with a later sequence number)$`, ``, "Kafka before 4.5 accepts any first sequence number in a log that has never had a record, and then refuses the batch that was overtaken; gregor accepts only 0 there, like Kafka 4.5"},
 	{`^AlterConfigs .*: same resource twice$`, ``, "Kafka fails with an internal error and never answers; gregor answers INVALID_REQUEST"},
 	{`^IncrementalAlterConfigs .*: operation that is none$`, `^1 `, "Kafka fails with an internal error and answers UNKNOWN_SERVER_ERROR; gregor answers INVALID_REQUEST with a reason"},
 	{`^FetchSnapshot .*: snapshot (in a future epoch|in an old epoch|of another topic)$`, ``, "Kafka fails while it encodes an error response, which has no records, and answers UNKNOWN_SERVER_ERROR; gregor answers with the partition's error and the leader, which Kafka's followers understand"},
