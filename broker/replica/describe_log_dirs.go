@@ -74,7 +74,7 @@ type copyStatus struct {
 
 func (m *Manager) describe(d *logdir.Dir, parts []LogDirPartition) LogDir {
 	out := LogDir{Path: d.Path, Total: -1, Free: -1, Partitions: parts}
-	if free, total, err := d.Space(); err == nil {
+	if free, total, err := d.Space(); err == nil && total > 0 {
 		out.Free, out.Total = free, total
 	}
 	out.Cordoned = d.Cordoned() && m.Image().Features.MetadataVersion().SupportsCordonedDirs()

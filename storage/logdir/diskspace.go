@@ -2,6 +2,7 @@ package logdir
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -28,6 +29,9 @@ func (s *Set) watchSpace(d *Dir) {
 			s.FailDir(d, err)
 		}
 		return
+	}
+	if total <= 0 { // the size is unknown, so only a write that fails shows a full disk
+		free, total = math.MaxInt64, math.MaxInt64
 	}
 	reserve := Reserve(total)
 	level := d.space.Level()

@@ -92,3 +92,21 @@ func TestDiskSpaceHysteresis(t *testing.T) {
 		}
 	}
 }
+
+// sizeless is a file system that reports no size, as many FUSE file systems do.
+type sizeless struct{ vfs.FS }
+
+func (sizeless) Space(string) (free, total int64, err error) { return 0, 0, nil }
+
+func TestFileSystemWithoutASizeIsNotFull(t *testing.T) {
+	faulty := vfs.NewFaulty(sizeless{vfs.NewMem()})
+	n := newNode(t, faulty, "/d")
+	l := n.log(tp0, id1)
+	n.must(n.append(l))
+	faulty.Set(vfs.Fault{Op: vfs.OpWrite, Name: ".log", Times: 1, Err: vfs.ErrNoSpace})
+	if err := n.append(l); !errors.Is(err, partlog.ErrDiskFull) {
+		t.Fatal(err)
+	}
+	n.s.Tick(n.now, n.hw)
+	n.must(n.append(l))
+}

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"errors"
 	"io"
 	"os"
 	"sort"
@@ -66,8 +67,25 @@ func (osFS) OpenFile(name string, flag int) (File, error) {
 // Remove deletes a file or an empty directory.
 func (osFS) Remove(name string) error { return os.Remove(name) }
 
-// RemoveAll deletes a directory and its contents. A missing directory is no error.
-func (osFS) RemoveAll(name string) error { return os.RemoveAll(name) }
+// RemoveAll deletes a directory and its contents. A missing directory is no error. If name is a symbolic link, the
+// link and the files in its target are deleted. The target itself is kept, because it may be a mount point.
+func (osFS) RemoveAll(name string) error {
+	if st, err := os.Lstat(name); err == nil && st.Mode()&os.ModeSymlink != 0 {
+		list, err := os.ReadDir(name)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		for _, e := range list {
+			if e.IsDir() {
+				continue // not part of a log, for example lost+found
+			}
+			if err := os.Remove(name + "/" + e.Name()); err != nil {
+				return err
+			}
+		}
+	}
+	return os.RemoveAll(name)
+}
 
 // Rename renames a file and replaces newName atomically.
 func (osFS) Rename(oldName, newName string) error { return os.Rename(oldName, newName) }
@@ -75,7 +93,7 @@ func (osFS) Rename(oldName, newName string) error { return os.Rename(oldName, ne
 // MkdirAll creates name and its parents.
 func (osFS) MkdirAll(name string) error { return os.MkdirAll(name, 0o755) }
 
-// ReadDir lists names in ascending order.
+// ReadDir lists names in ascending order. A symbolic link to a directory counts as a directory.
 func (osFS) ReadDir(name string) ([]Entry, error) {
 	d, err := os.Open(name)
 	if err != nil {
@@ -89,6 +107,10 @@ func (osFS) ReadDir(name string) ([]Entry, error) {
 	out := make([]Entry, len(list))
 	for i, e := range list {
 		out[i] = Entry{Name: e.Name(), IsDir: e.IsDir()}
+		if e.Type()&os.ModeSymlink != 0 {
+			st, err := os.Stat(name + "/" + e.Name())
+			out[i].IsDir = err == nil && st.IsDir()
+		}
 	}
 	sort.Slice(out, func(i, j int) bool { return out[i].Name < out[j].Name })
 	return out, nil

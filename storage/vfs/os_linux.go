@@ -1,7 +1,9 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
+	"math"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -28,10 +30,22 @@ func fallocate(f *os.File, size int64) error {
 
 func space(name string) (free, total int64, err error) {
 	var st unix.Statfs_t
-	if err := unix.Statfs(name, &st); err != nil {
+	switch err := unix.Statfs(name, &st); {
+	case errors.Is(err, errors.ErrUnsupported):
+		return 0, 0, nil
+	case err != nil:
 		return 0, 0, &os.PathError{Op: "statfs", Path: name, Err: err}
 	}
-	return int64(st.Bavail) * st.Bsize, int64(st.Blocks) * st.Bsize, nil
+	free, total = spaceOf(&st)
+	return free, total, nil
+}
+
+// spaceOf converts blocks to bytes. Blocks are counted in Frsize. Bsize is the preferred size of a transfer, which is
+// much larger on some network and FUSE file systems. Others report more bytes than an int64 holds.
+func spaceOf(st *unix.Statfs_t) (free, total int64) {
+	unit := uint64(max(cmp.Or(st.Frsize, st.Bsize), 1))
+	most := math.MaxInt64 / unit
+	return int64(min(st.Bavail, most) * unit), int64(min(st.Blocks, most) * unit)
 }
 
 // forget asks the kernel to drop the pages from the cache. The kernel may keep them.

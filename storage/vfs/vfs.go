@@ -37,7 +37,8 @@ type FS interface {
 	// Lock takes an exclusive lock that ends with the process. The error is ErrLocked if
 	// another process holds it.
 	Lock(name string) (io.Closer, error)
-	// Space returns the free and total bytes of the file system that holds name.
+	// Space returns the free and total bytes of the file system that holds name. The total is 0 if the file
+	// system reports no size.
 	Space(name string) (free, total int64, err error)
 }
 

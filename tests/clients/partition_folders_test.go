@@ -1,0 +1,85 @@
+package clients
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// The second batch of a producer reaches an empty log before the first one.
+func TestSecondBatchCannotBeginALog(t *testing.T) {
+	t.Parallel()
+	ctx, cl := testContext(t), client(t, start(t, nil))
+	if err := topicCreated(kadm.NewClient(cl).CreateTopic(ctx, 1, 1, nil, "new")); err != nil {
+		t.Fatal(err)
+	}
+	for i, c := range []struct {
+		producer int64
+		sequence int32
+		want     error
+	}{{7, 1, kerr.OutOfOrderSequenceNumber}, {7, 0, nil}, {7, 1, nil}, {8, 5, nil}} {
+		b := batch.NewBuilder(batch.Options{Producer: &batch.Producer{ID: c.producer, Sequence: c.sequence}})
+		b.Append(time.Now().UnixMilli(), nil, []byte("v"), nil)
+		records, err := b.Bytes()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := produceBatch(ctx, t, cl, "new", records); !errors.Is(err, c.want) {
+			t.Fatalf("batch %d: %v, want %v", i, err, c.want)
+		}
+	}
+}
+
+// An operator moves a partition's folder to another disk and leaves a symbolic link.
+func TestPartitionFolderIsALink(t *testing.T) {
+	t.Parallel()
+	srv := start(t, map[string]string{"log.segment.delete.delay.ms": "0"})
+	ctx, cl := testContext(t), client(t, srv)
+	adm, target := kadm.NewClient(cl), filepath.Join(t.TempDir(), "elsewhere")
+	if err := topicCreated(adm.CreateTopic(ctx, 1, 1, nil, "linked")); err != nil {
+		t.Fatal(err)
+	}
+	now := time.Now().UnixMilli()
+	produceAt(ctx, t, cl, "linked", now, now, now)
+	var before kadm.Offsets
+	before.AddOffset("linked", 0, 2, -1)
+	if _, err := adm.DeleteRecords(ctx, before); err != nil {
+		t.Fatal(err)
+	}
+	restartWith(t, srv, "linked", func(folder string) error { return errors.Join(os.Rename(folder, target), os.Symlink(target, folder)) })
+	starts, err := adm.ListStartOffsets(ctx, "linked")
+	if got, _ := starts.Lookup("linked", 0); err != nil || got.Offset != 2 {
+		t.Fatalf("the log starts at %+v, want 2: %v", got, err)
+	}
+
+	if _, err := srv.Term(time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(target, target+".unmounted"); err != nil {
+		t.Fatal(err)
+	}
+	if err := srv.Start(); err == nil || !strings.Contains(srv.Output(), "restore the target or remove the link") {
+		t.Fatalf("start without the target of the link: %v\n%s", err, srv.Output())
+	}
+	if err := errors.Join(os.Rename(target+".unmounted", target), srv.Start()); err != nil {
+		t.Fatal(err)
+	}
+
+	if end := endOffset(ctx, t, adm, "linked"); end != 3 {
+		t.Fatalf("the log ends at %d, want 3", end)
+	}
+	if _, err := adm.DeleteTopic(ctx, "linked"); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the files of the deleted topic are removed", func() bool {
+		left, err := os.ReadDir(target)
+		return err == nil && len(left) == 0
+	})
+}
