@@ -107,12 +107,21 @@ func (s *Service) Push(id [16]byte, who Client, subscription int32, last bool, c
 	return nil
 }
 
-// Each iterates over the clients that have sent metrics recently, and calls f for each of them.
+// Each calls f for each client that has sent metrics recently. Clients can send metrics while f runs.
 func (s *Service) Each(f func(id [16]byte, who Client, series []Series)) {
+	type sender struct {
+		id     [16]byte
+		who    Client
+		series []Series // the next push replaces this slice and does not change it
+	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.clients.expire(s.clock())
+	all := make([]sender, 0, len(s.clients.byID))
 	for id, i := range s.clients.byID {
-		f(id, i.Client, i.series)
+		all = append(all, sender{id, i.Client, i.series})
+	}
+	s.mu.Unlock()
+	for _, c := range all {
+		f(c.id, c.who, c.series)
 	}
 }

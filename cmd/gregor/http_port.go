@@ -39,7 +39,8 @@ func (m *monitorPort) open(r *running, node *config.Node) {
 	if m == nil {
 		return
 	}
-	m.server = monitor.New(monitor.Options{Ready: func() error { return m.isReady(r) }, Sources: r.sources(node), Logger: r.log.Logger})
+	m.server = monitor.New(monitor.Options{Ready: func() error { return m.isReady(r) }, Sources: r.sources(node),
+		Profiles: node.Values.Bool("gregor.http.pprof.enable"), Logger: r.log.Logger})
 	r.log.Info("HTTP port", zap.Stringer("bound", m.listener.Addr()))
 	go func() {
 		if err := m.server.Serve(m.listener); err != nil {

@@ -23,6 +23,8 @@ var ownKeys = []row{
 		"What happens to a change that cannot be written to the audit log: refuse it, or make it and count the missing line."},
 	{"gregor.client.metrics.otlp.url", String, null, webAddress{}, Low, ReadOnly, acts | internal,
 		"Address to which this broker sends the metrics of clients (KIP-714) with OTLP over HTTP, such as http://collector:4318/v1/metrics; they are not sent if it is unset."},
+	{"gregor.http.pprof.enable", Boolean, "true", nil, Low, ReadOnly, acts | internal,
+		"If false, the HTTP port does not serve /debug/pprof."},
 	{"gregor.http.listener", String, null, hostAndPort{}, Low, ReadOnly, acts | internal,
 		"Address, as host:port, for HTTP requests of /metrics, /livez, /readyz and /debug/pprof; no port is opened if it is unset."},
 }

@@ -3,7 +3,6 @@ package monitor
 import (
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -45,22 +44,19 @@ func LostClientMetrics(f *telemetry.Forwarder) Source {
 // clientMetric adds one metric of a client. It does nothing if the page already has a metric with the
 // same name and labels.
 func (p *Page) clientMetric(who telemetry.Client, s *telemetry.Series, seen map[string]bool) {
-	names := []string{"client_id", "client_instance_id"}
-	values := []string{printable(who["client_id"]), who["client_instance_id"]}
-	for _, a := range s.Attributes {
-		name := toUnderscore.Replace(a[0])
-		if labelName.MatchString(name) && !slices.Contains(names, name) {
-			names, values = append(names, name), append(values, printable(a[1]))
-		}
-	}
 	name := toUnderscore.Replace(s.Name)
-	key := name + "\x00" + strings.Join(names, "\x00") + "\x00" + strings.Join(values, "\x00")
-	if seen[key] {
+	if !p.wants(name) {
 		return
 	}
-	seen[key] = true
-	desc := prometheus.NewDesc(name, s.Name+" of clients.", names, nil)
-	if m, err := prometheus.NewConstMetric(desc, prometheus.UntypedValue, s.Value, values...); err == nil {
-		p.out <- m
+	labels := []Label{{"client_id", who["client_id"]}, {"client_instance_id", who["client_instance_id"]}}
+	for _, a := range s.Attributes {
+		label := toUnderscore.Replace(a[0])
+		if labelName.MatchString(label) && !slices.ContainsFunc(labels, func(l Label) bool { return l.Name == label }) {
+			labels = append(labels, Label{label, a[1]})
+		}
+	}
+	if key := string(appendLabels([]byte(name), labels)); !seen[key] {
+		seen[key] = true
+		p.put(name, s.Name+" of clients.", prometheus.UntypedValue, s.Value, labels)
 	}
 }

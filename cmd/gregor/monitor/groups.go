@@ -1,6 +1,8 @@
 package monitor
 
 import (
+	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/gregorbroker/gregor/groupcoord"
@@ -66,31 +68,44 @@ func sum(by map[string]int) (n float64) {
 // kafka_exporter uses. A partition has no lag metric if its high watermark is not known.
 func Lag(each func(func(groupcoord.GroupInfo)), ends Ends) Source {
 	return func(p *Page) {
-		var groups []groupcoord.GroupInfo
-		wanted := map[ids.TopicPartition]bool{}
+		known := ends.ofAll(p, "groups", func(add func(ids.TopicPartition)) {
+			each(func(g groupcoord.GroupInfo) {
+				for _, o := range g.Offsets {
+					add(ids.TopicPartition{Topic: o.Topic, Partition: o.Partition})
+				}
+			})
+		})
+		if p.ended() {
+			return
+		}
+		sums := map[string]ids.Offset{}
 		each(func(g groupcoord.GroupInfo) {
-			groups = append(groups, g)
-			for _, o := range g.Offsets {
-				wanted[ids.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = true
+			if !p.ended() {
+				lagOf(p, &g, known, sums)
 			}
 		})
-		list := make([]ids.TopicPartition, 0, len(wanted))
-		for tp := range wanted {
-			list = append(list, tp)
-		}
-		known := ends(list)
-		for i := range groups {
-			lagOf(p, &groups[i], known)
-		}
 	}
 }
 
-func lagOf(p *Page, g *groupcoord.GroupInfo, ends map[ids.TopicPartition]ids.Offset) {
-	p.Own("kafka_consumergroup_members", "Members of a group.", float64(g.Members), Label{"consumergroup", g.Group})
-	var sums []Label
-	total := map[string]ids.Offset{}
+// ofAll returns the high watermarks of the partitions that collect adds. It asks for them once per
+// request and key.
+func (e Ends) ofAll(p *Page, key string, collect func(add func(ids.TopicPartition))) map[ids.TopicPartition]ids.Offset {
+	return once(p, key, func() map[ids.TopicPartition]ids.Offset {
+		wanted := map[ids.TopicPartition]bool{}
+		collect(func(tp ids.TopicPartition) { wanted[tp] = true })
+		if p.ended() {
+			return nil
+		}
+		return e(slices.Collect(maps.Keys(wanted)))
+	})
+}
+
+// lagOf adds the metrics of one group. The map sums is empty before and after the call.
+func lagOf(p *Page, g *groupcoord.GroupInfo, ends map[ids.TopicPartition]ids.Offset, sums map[string]ids.Offset) {
+	group := Label{"consumergroup", g.Group}
+	p.Own("kafka_consumergroup_members", "Members of a group.", float64(g.Members), group)
 	for _, o := range g.Offsets {
-		labels := []Label{{"consumergroup", g.Group}, {"topic", o.Topic}, {"partition", strconv.Itoa(int(o.Partition))}}
+		labels := []Label{group, {"partition", strconv.Itoa(int(o.Partition))}, {"topic", o.Topic}}
 		p.Own("kafka_consumergroup_current_offset", "Committed offset of a group.", float64(o.Offset), labels...)
 		end, ok := ends[ids.TopicPartition{Topic: o.Topic, Partition: o.Partition}]
 		if !ok {
@@ -98,13 +113,12 @@ func lagOf(p *Page, g *groupcoord.GroupInfo, ends map[ids.TopicPartition]ids.Off
 		}
 		lag := max(0, end-o.Offset)
 		p.Own("kafka_consumergroup_lag", "Records between a group's committed offset and the high watermark.", float64(lag), labels...)
-		if _, seen := total[o.Topic]; !seen {
-			sums = append(sums, Label{"topic", o.Topic})
-		}
-		total[o.Topic] += lag
+		sums[o.Topic] += lag
 	}
-	for _, topic := range sums {
-		p.Own("kafka_consumergroup_lag_sum", "Lag of a group over the partitions of a topic.", float64(total[topic.Value]),
-			Label{"consumergroup", g.Group}, topic)
+	for _, o := range g.Offsets {
+		if lag, ok := sums[o.Topic]; ok {
+			p.Own("kafka_consumergroup_lag_sum", "Lag of a group over the partitions of a topic.", float64(lag), group, Label{"topic", o.Topic})
+			delete(sums, o.Topic)
+		}
 	}
 }

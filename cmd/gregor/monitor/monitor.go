@@ -3,7 +3,7 @@
 //	/metrics      metrics for Prometheus, with the names that the common rules for the JMX exporter give to Kafka's beans
 //	/livez        200 while the process runs
 //	/readyz       200 if clients are served (for a controller: if it knows a leader), else 503 and the reason
-//	/debug/pprof  Go's profiles
+//	/debug/pprof  Go's profiles, unless they are turned off
 //
 // Other packages count events and return plain numbers. Only this package knows the names of metrics.
 // Metrics are computed only when a request arrives.
@@ -18,13 +18,12 @@ import (
 	"net/http/pprof"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.uber.org/zap"
 )
 
-// Source adds metrics to a Page.
+// Source adds metrics to a Page, in any order. If it adds many series, it is called several times for one
+// request, and the Page may wait for the client. So a Source holds no lock while it adds series of all
+// partitions, groups or clients.
 type Source func(*Page)
 
 // Options are the settings of a Server.
@@ -32,7 +31,9 @@ type Options struct {
 	// Ready returns the reason why the node is not ready, or nil.
 	Ready   func() error
 	Sources []Source
-	Logger  *zap.Logger
+	// Profiles enables /debug/pprof.
+	Profiles bool
+	Logger   *zap.Logger
 }
 
 // Server is an HTTP server for metrics, liveness and readiness.
@@ -43,13 +44,8 @@ const headerTimeout = 10 * time.Second
 
 // New returns a Server that does not serve yet.
 func New(o Options) *Server {
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		collector(o.Sources))
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{
-		ErrorLog: zap.NewStdLog(o.Logger), ErrorHandling: promhttp.ContinueOnError,
-	}))
+	mux.Handle("GET /metrics", newScrapes(o.Sources, o.Logger))
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if err := o.Ready(); err != nil {
@@ -58,9 +54,11 @@ func New(o Options) *Server {
 		}
 		fmt.Fprintln(w, "ok")
 	})
-	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	if o.Profiles {
+		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	}
 	return &Server{http: http.Server{Handler: mux, ReadHeaderTimeout: headerTimeout, ErrorLog: zap.NewStdLog(o.Logger)}}
 }
 

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -15,21 +16,30 @@ import (
 //	Counter("kafka.server", "ReplicaManager", "IsrShrinksPerSec") … its Count: …_isrshrinks_total
 //	Gauge("kafka.server", "raft-metrics", "current-leader", …)    attribute current-leader of kafka.server:type=raft-metrics
 type Page struct {
-	out   chan<- prometheus.Metric
-	descs map[string]*prometheus.Desc
+	ctx       context.Context // ends when the client has left
+	text      *familyWriter
+	beanNames map[beanAttribute]nameAndHelp
+	results   map[string]any // see once
 }
+
+type beanAttribute struct {
+	domain, bean, name string
+	kind               prometheus.ValueType
+}
+
+type nameAndHelp struct{ name, help string }
 
 // Label is one label of a metric.
 type Label struct{ Name, Value string }
 
 // Gauge adds a value that can increase and decrease.
 func (p *Page) Gauge(domain, bean, name string, value float64, labels ...Label) {
-	p.add(MetricName(domain, bean, name), domain, bean, name, prometheus.GaugeValue, value, labels)
+	p.putBean(beanAttribute{domain, bean, name, prometheus.GaugeValue}, value, labels)
 }
 
 // Counter adds a value that never decreases.
 func (p *Page) Counter(domain, bean, name string, value float64, labels ...Label) {
-	p.add(counterName(domain, bean, name), domain, bean, name, prometheus.CounterValue, value, labels)
+	p.putBean(beanAttribute{domain, bean, name, prometheus.CounterValue}, value, labels)
 }
 
 // Own adds a gauge that Kafka does not have. The argument name is the complete name of the metric.
@@ -37,8 +47,17 @@ func (p *Page) Own(name, help string, value float64, labels ...Label) {
 	p.put(name, help, prometheus.GaugeValue, value, labels)
 }
 
-func (p *Page) add(metric, domain, bean, name string, kind prometheus.ValueType, value float64, labels []Label) {
-	p.put(metric, beanText(domain, bean, name), kind, value, labels)
+// putBean computes the name of a metric once per request, because it may have a series for each partition.
+func (p *Page) putBean(a beanAttribute, value float64, labels []Label) {
+	n, ok := p.beanNames[a]
+	if !ok {
+		n = nameAndHelp{MetricName(a.domain, a.bean, a.name), beanText(a.domain, a.bean, a.name)}
+		if a.kind == prometheus.CounterValue {
+			n.name = counterName(a.domain, a.bean, a.name)
+		}
+		p.beanNames[a] = n
+	}
+	p.put(n.name, n.help, a.kind, value, labels)
 }
 
 // beanText returns the help text of a metric: the name of Kafka's JMX bean.
@@ -50,17 +69,33 @@ func beanText(domain, bean, name string) string {
 }
 
 func (p *Page) put(name, help string, kind prometheus.ValueType, value float64, labels []Label) {
+	if !p.wants(name) {
+		return
+	}
 	if strings.HasSuffix(name, "_count") { // Kafka has gauges with the suffix _count, which Prometheus reserves for histograms
 		kind = prometheus.UntypedValue
 	}
-	values := make([]string, len(labels))
-	for i, l := range labels {
-		values[i] = printable(l.Value)
+	for _, l := range labels {
 		if l.Name == "quantile" { // Prometheus reserves the label quantile for summaries, and would print 0.50 as 0.5 there
 			kind = prometheus.UntypedValue
 		}
 	}
-	p.out <- prometheus.MustNewConstMetric(p.desc(name, help, labels), kind, value, values...)
+	p.text.add(name, help, kind, value, labels)
+}
+
+// wants reports whether this call of the source must add the series of a metric. A source may ask
+// before it computes an expensive value.
+func (p *Page) wants(name string) bool { return !p.ended() && p.text.accepts(name) }
+
+// ended reports whether the client has left.
+func (p *Page) ended() bool { return p.text.err != nil || p.ctx.Err() != nil }
+
+// once returns the result of compute, which it calls only once per request for each key.
+func once[T any](p *Page, key string, compute func() T) T {
+	if _, ok := p.results[key]; !ok {
+		p.results[key] = compute()
+	}
+	return p.results[key].(T)
 }
 
 // printable returns v as a valid label value. Group names can contain bytes that are not UTF-8. With
@@ -80,36 +115,6 @@ func printable(v string) string {
 		v = v[n:]
 	}
 	return b.String()
-}
-
-// desc returns the description of a metric. Each description is created only once per request for
-// /metrics.
-func (p *Page) desc(name, help string, labels []Label) *prometheus.Desc {
-	if d, ok := p.descs[name]; ok {
-		return d
-	}
-	names := make([]string, len(labels))
-	for i, l := range labels {
-		names[i] = l.Name
-	}
-	d := prometheus.NewDesc(name, help, names, nil)
-	p.descs[name] = d
-	return d
-}
-
-// collector calls the sources for each request. It does not describe its metrics in advance, because they depend on the
-// roles and topics of the node.
-type collector []Source
-
-// Describe implements prometheus.Collector.
-func (collector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (c collector) Collect(out chan<- prometheus.Metric) {
-	p := &Page{out: out, descs: map[string]*prometheus.Desc{}}
-	for _, s := range c {
-		s(p)
-	}
 }
 
 // typesWithoutDashes has the bean types from which the common rules for the JMX exporter remove the

@@ -1,11 +1,11 @@
 package monitor
 
 import (
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // The metrics have the names that dashboards for Apache Kafka with the JMX exporter use.
@@ -42,15 +42,9 @@ func beans(t *testing.T) map[string]bool {
 // scrape returns the names of the metrics of a source.
 func scrape(t *testing.T, s Source) []string {
 	t.Helper()
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(collector{s})
-	families, err := registry.Gather()
-	if err != nil {
+	var text strings.Builder
+	if err := writePage(t.Context(), &text, []Source{s}); err != nil {
 		t.Fatal(err)
 	}
-	var names []string
-	for _, f := range families {
-		names = append(names, f.GetName())
-	}
-	return names
+	return slices.Sorted(maps.Keys(parsePage(t, text.String())))
 }

@@ -30,8 +30,12 @@ func ShareGroups(each func(func(sharegroup.Stats)), name func(ids.TopicID) (stri
 				prometheus.CounterValue, float64(s.DeadLetters), labels)
 			p.put("gregor_sharegroup_dead_letters_lost_total", "Records that could not be written to the dead-letter topic of a share group.",
 				prometheus.CounterValue, float64(s.LostDeadLetters), labels)
+			const oldest = "gregor_sharegroup_oldest_unacknowledged_seconds"
+			if !p.wants(oldest) { // age reads from the log
+				return
+			}
 			if ms, ok := age(ids.TopicPartition{Topic: topic, Partition: s.Partition}, s.Start); ok {
-				p.Own("gregor_sharegroup_oldest_unacknowledged_seconds", "Age of the oldest record that a share group has not finished.", float64(ms)/1000, labels...)
+				p.Own(oldest, "Age of the oldest record that a share group has not finished.", float64(ms)/1000, labels...)
 			}
 		})
 	}
@@ -50,33 +54,24 @@ func ShareAcknowledgements(records func(kind int8) int64) Source {
 // ShareLag returns the lag of all share groups whose state this broker coordinates, including groups
 // without members.
 func ShareLag(each func(func(sharestate.Key, sharestate.State)), name func(ids.TopicID) (string, bool), ends Ends) Source {
-	type partition struct {
-		group string
-		tp    ids.TopicPartition
-		state sharestate.State
-	}
-	return func(p *Page) {
-		var all []partition
-		wanted := map[ids.TopicPartition]bool{}
+	eachStarted := func(f func(string, ids.TopicPartition, sharestate.State)) {
 		each(func(k sharestate.Key, s sharestate.State) {
 			topic, ok := name(k.TopicID)
-			if !ok || s.StartOffset == ids.NoOffset || s.DeliveryCompleteCount < 0 {
-				return // the group has not read from the partition yet
+			if ok && s.StartOffset != ids.NoOffset && s.DeliveryCompleteCount >= 0 { // otherwise the group has not read from the partition yet
+				f(k.Group, ids.TopicPartition{Topic: topic, Partition: k.Partition}, s)
 			}
-			tp := ids.TopicPartition{Topic: topic, Partition: k.Partition}
-			all, wanted[tp] = append(all, partition{k.Group, tp, s}), true
 		})
-		list := make([]ids.TopicPartition, 0, len(wanted))
-		for tp := range wanted {
-			list = append(list, tp)
-		}
-		known := ends(list)
-		for _, x := range all {
-			if end, ok := known[x.tp]; ok {
-				lag := max(0, end-x.state.StartOffset-ids.Offset(x.state.DeliveryCompleteCount))
-				p.Own("gregor_sharegroup_lag", "Records that a share group has not finished.", float64(lag), shareLabels(x.group, x.tp.Topic, x.tp.Partition)...)
+	}
+	return func(p *Page) {
+		known := ends.ofAll(p, "share groups", func(add func(ids.TopicPartition)) {
+			eachStarted(func(_ string, tp ids.TopicPartition, _ sharestate.State) { add(tp) })
+		})
+		eachStarted(func(group string, tp ids.TopicPartition, s sharestate.State) {
+			if end, ok := known[tp]; ok {
+				lag := max(0, end-s.StartOffset-ids.Offset(s.DeliveryCompleteCount))
+				p.Own("gregor_sharegroup_lag", "Records that a share group has not finished.", float64(lag), shareLabels(group, tp.Topic, tp.Partition)...)
 			}
-		}
+		})
 	}
 }
 
