@@ -29,6 +29,8 @@ type core struct {
 	partitionEpoch int32
 	replicas, isr  []ids.NodeID // shared with the image, read-only
 	elr            []ids.NodeID // the eligible leader replicas (KIP-966), shared with the image too
+	// directories are the log directories of the replicas, shared with the image too.
+	directories []ids.DirectoryID
 	// logOpened is true after the log was opened. Before that, the log end and the high watermark are 0.
 	logOpened bool
 	// logEnd is the end of the local log. The high watermark is never higher than logEnd.
@@ -81,6 +83,7 @@ func (c *core) assign(p *image.Partition, x *conditions) transition {
 			c.proposed = nil // the proposal was accepted, or another change has made it outdated
 		}
 		c.partitionEpoch, c.replicas, c.isr, c.elr, c.recovering = p.PartitionEpoch, p.Replicas, p.ISR, p.ELR, p.Recovering
+		c.directories = p.Directories
 	}
 	t := transition{
 		began:    next.leads && !c.role.leads,

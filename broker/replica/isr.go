@@ -12,6 +12,8 @@ import (
 type follower struct {
 	id     ids.NodeID
 	inSync bool // whether the metadata lists this follower in the ISR
+	// dir is the follower's log directory according to the metadata.
+	dir ids.DirectoryID
 	// The follower's log contains the offsets from `start` up to `end`, without `end`. Until the follower
 	// has sent a fetch request to this leader, `end` is NoOffset. The field `fetched` is true when the
 	// follower has sent a fetch request in the current leader epoch.
@@ -46,7 +48,7 @@ func (c *core) trackFollowers(t transition, now int64) {
 		return
 	}
 	next := make([]follower, 0, len(c.replicas)-1)
-	for _, id := range c.replicas {
+	for at, id := range c.replicas {
 		if id == c.self {
 			continue
 		}
@@ -56,6 +58,9 @@ func (c *core) trackFollowers(t transition, now int64) {
 			f = c.followers[i]
 		}
 		f.inSync = slices.Contains(c.isr, id)
+		if at < len(c.directories) {
+			f.dir = c.directories[at]
+		}
 		if i < 0 || t.began || t.newEpoch {
 			f.restart(c.logEnd, now)
 		}
@@ -85,10 +90,26 @@ func (f *follower) caughtUp(leaderEnd ids.Offset, x *conditions) bool {
 
 // eligible returns true if the controller would accept the follower in the ISR. The follower's broker
 // must be registered, and it must be neither fenced nor shutting down. The process that fetches must
-// be the registered process (KIP-841, KIP-903).
+// be the registered process (KIP-841, KIP-903), and its log directory must be online.
 func (f *follower) eligible(brokers *image.Cluster) bool {
 	b := brokers.Broker(f.id)
-	return b != nil && b.Active() && (f.brokerEpoch == -1 || f.brokerEpoch == b.Epoch)
+	return b != nil && b.Active() && (f.brokerEpoch == -1 || f.brokerEpoch == b.Epoch) && directoryOnline(b, f.dir)
+}
+
+// stays reports whether a follower is in the ISR and may remain there. The position of an idle follower does not show
+// that its log directory has failed, so the metadata decides.
+func (f *follower) stays(leaderEnd ids.Offset, x *conditions) bool {
+	if !f.inSync || !f.caughtUp(leaderEnd, x) {
+		return false
+	}
+	b := x.brokers.Broker(f.id)
+	return b == nil || directoryOnline(b, f.dir)
+}
+
+// directoryOnline reports whether dir is a log directory of b that has not failed (KIP-858). A directory that the
+// broker has not reported yet counts as online.
+func directoryOnline(b *image.Broker, dir ids.DirectoryID) bool {
+	return dir == ids.UnassignedDir || dir == ids.MigratingDir || dir != ids.LostDir && len(b.Directories) == 0 || slices.Contains(b.Directories, dir)
 }
 
 // onFetch updates the progress of a follower after a fetch. The follower has all records before
@@ -141,7 +162,7 @@ func (c *core) wantsISRChange(x *conditions) bool {
 		return false
 	}
 	for i := range c.followers {
-		if f := &c.followers[i]; f.inSync && !f.caughtUp(c.logEnd, x) || c.mayJoin(f, x) {
+		if f := &c.followers[i]; f.inSync && !f.stays(c.logEnd, x) || c.mayJoin(f, x) {
 			return true
 		}
 	}
@@ -161,7 +182,7 @@ func (c *core) proposal(x *conditions) []ids.NodeID {
 	}
 	want := []ids.NodeID{c.self}
 	for i := range c.followers {
-		if f := &c.followers[i]; f.inSync && f.caughtUp(c.logEnd, x) || c.mayJoin(f, x) {
+		if f := &c.followers[i]; f.stays(c.logEnd, x) || c.mayJoin(f, x) {
 			want = append(want, f.id)
 		}
 	}
