@@ -19,6 +19,10 @@ func (m *Manager) Start() {
 		m.stopped.Add(1)
 		go m.runCleaner()
 	}
+	for _, d := range m.disks {
+		m.stopped.Add(1)
+		go m.watchSpace(d)
+	}
 	m.StartReports()
 }
 

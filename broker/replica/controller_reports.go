@@ -95,6 +95,7 @@ type partitionReport struct {
 	n       int // how often the partition had been queued when the report was made
 	dir     ids.DirectoryID
 	moved   bool      // the directory must be reported
+	elects  bool      // the partition has no leader, and this replica returns from ids.FullDir
 	isr     *proposal // nil = no change
 	refused error
 }
@@ -106,7 +107,7 @@ func (r *reporter) moved(p *Partition, reg *image.Partition) (ids.DirectoryID, b
 	if !here || !r.m.Image().Features.MetadataVersion().SupportsDirectories() {
 		return known, false
 	}
-	dir, open := p.directory()
+	dir, open := p.directory(reg)
 	return dir, open && dir != known
 }
 
@@ -191,6 +192,8 @@ func (r *reporter) collect() []*partitionReport {
 		s := &partitionReport{p: p, n: n}
 		if reg != nil {
 			s.dir, s.moved = r.moved(p, reg)
+			noted, _ := reg.DirectoryOf(r.m.opts.Node)
+			s.elects = s.moved && noted == ids.FullDir && !reg.HasLeader()
 			s.isr = p.proposeISR()
 		}
 		if s.moved || s.isr != nil {
@@ -222,6 +225,13 @@ func (r *reporter) send(ctx context.Context, reports []*partitionReport) error {
 	defer cancel()
 	if err := r.sendDirectories(ctx, reports); err != nil {
 		return err
+	}
+	// Apache Kafka's controller judges a replica by the directory that it had before the request. It elects the replica
+	// only if the request is repeated.
+	if slices.ContainsFunc(reports, func(s *partitionReport) bool { return s.elects }) {
+		if err := r.sendDirectories(ctx, reports); err != nil {
+			return err
+		}
 	}
 	return r.sendISRs(ctx, reports)
 }

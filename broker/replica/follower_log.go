@@ -79,13 +79,19 @@ func (p *Partition) replicate(epoch ids.LeaderEpoch, records []byte, highWaterma
 			info, err = log.AppendAsFollower(records, epoch)
 			p.m.reportTooManyFiles(err)
 		}
+		if p.noteFullDisk(err, partlog.Coordinator, len(records)) && !p.holdsBack.Swap(true) {
+			p.m.reporter.enqueue(p)
+		}
 		if err != nil {
 			end := log.EndOffset()
 			if end < p.core.logEnd { // the log was restarted before its first batch, and the batch was not stored
 				return p.publishTruncationLocked(log, end), err
 			}
 			p.core.logEnd = end // the first batches may have been stored
-			return g, err
+			if !errors.Is(err, partlog.ErrDiskFull) {
+				return g, err
+			}
+			info.FirstUnstableChanged = true // go on, because only the leader's log start offset can free the disk
 		}
 		if info.Bytes > 0 && log.EndOffset() < highWatermark { // the replica catches up, for example during a move
 			log.StartWriteback(info.Bytes)
@@ -95,7 +101,9 @@ func (p *Partition) replicate(epoch ids.LeaderEpoch, records []byte, highWaterma
 		p.lag.Store(max(int64(highWatermark-log.EndOffset()), 0))
 		g = p.progressLocked(log, info.Bytes, info.FirstUnstableChanged)
 		if start := min(logStart, p.core.highWatermark); start > log.StartOffset() {
-			_, err = log.AdvanceStartOffset(start)
+			if _, failed := log.AdvanceStartOffset(start); failed != nil {
+				err = failed
+			}
 			p.core.deletedBefore = start
 			if p.publishLocked(log, false) { // the last stable offset is never below the log start
 				g.moved |= wait.LastStable

@@ -348,7 +348,8 @@ func (p *Partition) promoteLocked(mv *move) error {
 	if err != nil {
 		return err
 	}
-	p.move, p.dir = nil, dir.ID()
+	p.move = nil
+	p.setDirectoryLocked(dir.ID())
 	if p.core.role.leads {
 		if err := beginEpoch(log, p.core.role.epoch); err != nil {
 			return err

@@ -54,6 +54,7 @@ type Manager struct {
 	mover    *mover
 	repairer *repairer
 	fetchers *fetcherManager
+	disks    []*disk      // in the order of log.dirs
 	maxLag   atomic.Int64 // replica.lag.time.max.ms
 	fetches  fetchTimes
 	quotas   replicationQuotas
@@ -95,7 +96,7 @@ func New(o Options) *Manager {
 		o.Monotonic = o.Clock
 	}
 	m := &Manager{
-		opts: o, log: o.Logger, stop: make(chan struct{}), caughtUp: make(chan struct{}),
+		opts: o, log: o.Logger, stop: make(chan struct{}), caughtUp: make(chan struct{}), disks: newDisks(o.Logs),
 		leadership: map[string]func(int32, bool, ids.LeaderEpoch){}, watermarks: map[string]func(int32, ids.Offset){},
 		byName: map[string]*topic{}, byID: map[ids.TopicID]*topic{}, tieredLogged: map[string]bool{},
 	}

@@ -32,6 +32,11 @@ type Partition struct {
 	offline    atomic.Bool // set when the log directory of the partition has failed; never reset
 	unrepaired atomic.Bool // the latest attempt to replace a damaged batch has failed
 
+	// home is the disk of the log, nil until the log is opened. holdsBack is set when that disk has had no space for the
+	// leader's records, until it has space again.
+	home      atomic.Pointer[disk]
+	holdsBack atomic.Bool
+
 	// readAt is the time of the last read by a consumer from this follower, in ms since 1970.
 	readAt atomic.Int64
 	lag    atomic.Int64 // see Stats.Lag
@@ -114,7 +119,7 @@ func (p *Partition) openLogLocked() (*partlog.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.dir = dir
+	p.setDirectoryLocked(dir)
 	if p.core.role.leads {
 		if err := beginEpoch(log, p.core.role.epoch); err != nil {
 			return nil, err
@@ -142,13 +147,21 @@ func (p *Partition) refreshConfig(log *partlog.Log) {
 }
 
 // directory returns the log directory to report to the controller. This is the directory of the log
-// or, if the partition is moving and the copy has caught up, the new directory. The bool is false
-// until the log is opened or its directory fails.
-func (p *Partition) directory() (ids.DirectoryID, bool) {
+// or, if the partition is moving and the copy has caught up, the new directory. It is ids.FullDir while the replica
+// steps aside. The bool is false if there is nothing to report, because the log has not been opened.
+func (p *Partition) directory(reg *image.Partition) (ids.DirectoryID, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.move != nil && p.move.reported {
 		return p.move.dir.ID(), true
+	}
+	if p.stepsAside(reg) {
+		return ids.FullDir, true
+	}
+	if noted, _ := reg.DirectoryOf(p.m.opts.Node); noted == ids.FullDir && p.dir.IsZero() {
+		if d := p.disk(); d != nil {
+			return d.ID(), true
+		}
 	}
 	return p.dir, !p.dir.IsZero()
 }

@@ -68,6 +68,8 @@ func (a *assignment) partition(topic *image.Topic, index int32, dir ids.Director
 		return kerr.NotLeaderForPartition.Code
 	case !a.ownsDirectory(dir):
 		return kerr.LogDirNotFound.Code
+	case dir == ids.FullDir && a.needsReplica(p, a.minISR(topic), a.broker.ID):
+		return 0
 	}
 	c := a.newChange(p, a.minISR(topic), a.active)
 	c.moved, c.election = &replicaLocation{a.broker.ID, dir}, a.electionOf(topic.Name)
@@ -84,5 +86,5 @@ func (a *assignment) partition(topic *image.Topic, index int32, dir ids.Director
 // report its own directories with this epoch. Kafka accepts these directories, and the replicas of the
 // first process go offline.
 func (a *assignment) ownsDirectory(dir ids.DirectoryID) bool {
-	return dir == ids.LostDir || directoryOnline(a.broker, dir) || slices.Contains(a.Sessions.offlineDirs(a.broker.ID), [16]byte(dir))
+	return dir == ids.LostDir || dir == ids.FullDir || directoryOnline(a.broker, dir) || slices.Contains(a.Sessions.offlineDirs(a.broker.ID), [16]byte(dir))
 }

@@ -23,6 +23,10 @@ var (
 	LostDir       = DirectoryID{15: 2}
 )
 
+// FullDir is the directory that gregor reports for a replica while its disk is full. Apache Kafka takes it for a
+// directory that the broker has not registered, and so treats the replica as offline.
+var FullDir = DirectoryID([]byte("gregor:disk-full"))
+
 func (u UUID) String() string        { return base64.RawURLEncoding.EncodeToString(u[:]) }
 func (t TopicID) String() string     { return UUID(t).String() }
 func (d DirectoryID) String() string { return UUID(d).String() }

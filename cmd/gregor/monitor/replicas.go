@@ -34,6 +34,7 @@ func Replicas(m *replica.Manager) Source {
 			p.Gauge("kafka.log", "Log", "NumLogSegments", float64(s.Segments), labels...)
 		})
 		n.print(p)
+		p.Own("gregor_log_directories_full", "Log directories that have no space for the records of clients.", float64(m.FullDirs()))
 		c := m.Replication()
 		p.Counter("kafka.server", "ReplicaManager", "IsrShrinksPerSec", float64(c.ISRShrinks.Load()))
 		p.Counter("kafka.server", "ReplicaManager", "IsrExpandsPerSec", float64(c.ISRExpands.Load()))

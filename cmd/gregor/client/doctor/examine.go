@@ -70,6 +70,7 @@ func (r *Report) brokers(ctx context.Context, d *conn.Dialer, first *visit, visi
 			r.add(where, fmt.Sprintf("a broker of another cluster answers there (%s instead of %s)", *id, r.Cluster), "Correct advertised.listeners of the broker")
 		}
 		r.tooOld(where, v.versions)
+		r.disks(ctx, v, b.NodeID)
 		v.nc.Close()
 	}
 }
