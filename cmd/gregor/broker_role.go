@@ -108,8 +108,8 @@ func (b *brokerRole) newDeadLetters() *coord.DeadLetters {
 // dialBroker connects to another broker to copy partitions from it.
 func (b *brokerRole) dialBroker(ctx context.Context, id ids.NodeID) (replica.Peer, error) {
 	buffer := 0
-	if size := "replica.socket.receive.buffer.bytes"; b.values.IsSet(size) { // if it is not set, the system adjusts the buffer size automatically; a fixed size, such as Kafka's default, would prevent this
-		buffer = int(b.values.Int(size))
+	if size := "replica.socket.receive.buffer.bytes"; b.node.Values.IsSet(size) { // if it is not set, the system adjusts the buffer size automatically; a fixed size, such as Kafka's default, would prevent this
+		buffer = int(b.node.Values.Int(size))
 	}
 	nc, err := b.connect(ctx, id, buffer)
 	if err != nil {
@@ -136,7 +136,7 @@ func (b *brokerRole) connect(ctx context.Context, id ids.NodeID, receiveBuffer i
 	if !ok {
 		return nil, fmt.Errorf("broker %d has no listener %s, the inter-broker listener here", id, b.node.InterBroker)
 	}
-	d := conn.Dialer{Security: b.security[b.node.InterBroker], Timeout: ms(b.values.Int("replica.socket.timeout.ms")), ReceiveBuffer: receiveBuffer}
+	d := conn.Dialer{Security: b.security[b.node.InterBroker], Timeout: ms(b.node.Values.Int("replica.socket.timeout.ms")), ReceiveBuffer: receiveBuffer}
 	return d.Dial(ctx, net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port))))
 }
 

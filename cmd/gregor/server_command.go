@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
@@ -58,7 +59,11 @@ func serve(ctx context.Context, node *config.Node, warnings []string, log logs) 
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	ctx, forget := stopOnSignal(ctx, log.Logger, !node.UsesTLS())
+	var hangup chan os.Signal
+	if node.UsesTLS() || node.Values.String("gregor.audit.log.file") != "" {
+		hangup = make(chan os.Signal, 1)
+	}
+	ctx, forget := stopOnSignal(ctx, log.Logger, hangup)
 	defer forget()
 
 	for _, w := range node.MissingValues() { // before the start, which may fail because of them
@@ -72,7 +77,7 @@ func serve(ctx context.Context, node *config.Node, warnings []string, log logs) 
 	if err != nil {
 		return err
 	}
-	go s.certificates.watch(ctx, node.UsesTLS())
+	go s.reopenOnHangup(ctx, hangup)
 	var failed error
 	select {
 	case failed = <-s.failed:

@@ -16,8 +16,8 @@ import (
 var repeatedSignalWindow = 250 * time.Millisecond
 
 // stopOnSignal returns a context that ends with SIGTERM or SIGINT. The node then shuts down cleanly,
-// also if it is still starting. SIGHUP has the same effect if stopsOnHangup is set, like in a JVM;
-// otherwise certificates.watch handles it. Under nohup, SIGHUP is ignored.
+// also if it is still starting. If hangup is nil, SIGHUP has the same effect, like in a JVM, except
+// under nohup. Otherwise SIGHUP is sent to hangup.
 //
 // A second signal ends the process at once. It is ignored if it arrives within repeatedSignalWindow,
 // because programs such as timeout(1) send a signal first to the process and then to its process
@@ -26,12 +26,12 @@ var repeatedSignalWindow = 250 * time.Millisecond
 // SIGQUIT prints the stacks of all goroutines, like in a JVM. SIGPIPE is ignored, so that the node
 // continues when the process that reads its log output ends. Call forget() to restore the previous
 // handling of the signals.
-func stopOnSignal(parent context.Context, log *zap.Logger, stopsOnHangup bool) (ctx context.Context, forget func()) {
+func stopOnSignal(parent context.Context, log *zap.Logger, hangup chan<- os.Signal) (ctx context.Context, forget func()) {
 	ctx, cancel := context.WithCancel(parent)
 	stop, quit, done := make(chan os.Signal, 2), make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(stop, syscall.SIGTERM, os.Interrupt)
-	if !stopsOnHangup {
-		signal.Ignore(syscall.SIGHUP)
+	if hangup != nil {
+		signal.Notify(hangup, syscall.SIGHUP) // never undone, because SIGHUP would then end a node that is closing its logs
 	} else if !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(stop, syscall.SIGHUP)
 	}
@@ -65,6 +65,19 @@ func stopOnSignal(parent context.Context, log *zap.Logger, stopsOnHangup bool) (
 		signal.Reset(syscall.SIGPIPE)
 		close(done)
 		cancel()
+	}
+}
+
+// reopenOnHangup reads the certificates again after each signal, until ctx ends.
+func (r *running) reopenOnHangup(ctx context.Context, hangup <-chan os.Signal) {
+	for {
+		select {
+		case <-hangup:
+			r.log.Info("SIGHUP: reading the certificates again")
+			r.certificates.readAgain()
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

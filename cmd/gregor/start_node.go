@@ -82,6 +82,7 @@ func start(ctx context.Context, node *config.Node, warnings []string, log logs) 
 		return nil, err
 	}
 	r.monitor.open(r, node)
+	go r.certificates.watch(ctx) // a broker with a wrong certificate cannot join until it gets a new one
 	if err = r.controller.Start(); err != nil {
 		return nil, err
 	}
@@ -158,6 +159,7 @@ func (r *running) assemble(node *config.Node, security securities, p *ports) err
 	} else {
 		o.Local = r.publishSecurity(node)
 	}
+	o.Local = r.certificates.publishAfter(o.Local)
 	if r.controller, err = controller.New(o); err != nil {
 		return err
 	}
@@ -174,7 +176,7 @@ func (r *running) assemble(node *config.Node, security securities, p *ports) err
 
 // reloadSecurity applies the certificates and the SASL settings of a changed configuration.
 func (r *running) reloadSecurity(v *configs.Values) {
-	r.certificates.reload(v)
+	r.certificates.configure(v)
 	r.logins.reload(v)
 }
 

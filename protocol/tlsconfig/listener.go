@@ -30,6 +30,9 @@ type Options struct {
 	// InterBroker is true for the listener by which brokers connect to each other. Each broker must then
 	// accept the certificates of the other brokers.
 	InterBroker bool
+	// NodeListeners are the names of the listeners with TLS by which nodes connect to each other. If this listener
+	// is one of them or has the same stores, a new certificate must be trusted as the present one is.
+	NodeListeners []string
 	// KeyOptional is true if the listener may open without a private key, as in Kafka. Every handshake
 	// then fails.
 	KeyOptional bool
@@ -45,6 +48,7 @@ type generation struct {
 	rules  []mappingRule
 	// warnings describe the parts of the configuration that cannot be used.
 	warnings []error
+	selfTest error // the result of Listener.selfTest when the generation was created
 }
 
 // Load reads the configuration of a listener.
@@ -55,8 +59,11 @@ func Load(v *configs.Values, o Options) (*Listener, error) {
 		return nil, l.describe(err)
 	}
 	g, err := l.build(s)
+	if err == nil {
+		g.selfTest = l.selfTest(g, v)
+	}
 	if err == nil && l.InterBroker {
-		if err = tryHandshake(g, g); err != nil && len(g.warnings) > 0 {
+		if err = g.selfTest; err != nil && len(g.warnings) > 0 {
 			err = fmt.Errorf("%w; %w", err, g.warnings[0])
 		}
 	}
@@ -104,8 +111,7 @@ func (l *Listener) Identify(c *x509.Certificate) (principal.Principal, error) {
 	return principal.Principal{Type: principal.User, Name: user}, err
 }
 
-// build creates the TLS configurations. For connections between nodes it also tests them with a
-// handshake.
+// build creates the TLS configurations.
 func (l *Listener) build(s source) (*generation, error) {
 	keys, keyWarnings, err := l.keys(s)
 	if err != nil {

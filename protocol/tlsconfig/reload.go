@@ -1,11 +1,8 @@
 package tlsconfig
 
 import (
-	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -53,17 +50,8 @@ func (l *Listener) changedConfig(v *configs.Values) (*generation, error) {
 		g, err = l.build(s)
 	}
 	if err == nil {
-		err = now.checkNames(g)
-	}
-	if err == nil && g.trustsNobody() && !now.trustsNobody() {
-		err = errors.New("the new trust store has no trusted certificate: add one with keytool -importcert")
-	}
-	if err == nil && l.InterBroker { // brokers reload one after the other: for a time, some use the old configuration and others the new one
-		old := now
-		if tryHandshake(now, now) != nil { // the present certificate has expired, and no broker accepts it any more
-			old = g
-		}
-		err = errors.Join(tryHandshake(old, g), tryHandshake(g, old))
+		g.selfTest = l.selfTest(g, v)
+		err = l.checkRenewal(now, g)
 	}
 	if err != nil {
 		return nil, l.describe(err)
@@ -110,34 +98,4 @@ func altNames(c *x509.Certificate) []string {
 		out = append(out, uri.String())
 	}
 	return out
-}
-
-// tryHandshake connects a client to a server in memory. It returns an error if they do not accept each other.
-func tryHandshake(client, server *generation) error {
-	a, b := net.Pipe()
-	defer a.Close()
-	served := make(chan error, 1)
-	go func() {
-		s := tls.Server(b, server.server)
-		err := s.Handshake()
-		if err == nil {
-			_, err = s.Write([]byte{0}) // with TLS 1.3, the client does not know that the server has accepted its certificate until the server sends data
-		}
-		served <- err
-		b.Close()
-	}()
-	c := client.client.Clone()
-	c.VerifyConnection = verifyServer(client.trust, "")
-	_, err := tls.Client(a, c).Read(make([]byte, 1))
-	a.Close()
-	if refused := <-served; refused != nil && err == nil {
-		err = refused
-	}
-	if err != nil && strings.Contains(err.Error(), "insecure algorithm") { // crypto/x509 does not wrap this error
-		err = fmt.Errorf("%w: sign the certificates again with SHA-256", err)
-	}
-	if err != nil {
-		return fmt.Errorf("nodes with this configuration cannot connect to each other: %w", err)
-	}
-	return nil
 }

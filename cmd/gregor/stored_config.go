@@ -1,0 +1,45 @@
+package main
+
+import (
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/gregorbroker/gregor/broker/api"
+	"github.com/gregorbroker/gregor/cmd/gregor/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/format"
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/raftio"
+	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/vfs"
+)
+
+// storedTLSConfig returns server.properties with the dynamic ssl.* keys in this node's copy of the metadata log,
+// and the offset of the last change of these keys. It returns nil if there are none. The node needs them before it
+// can connect to the quorum: the stores in server.properties may have expired, or may be deleted.
+func storedTLSConfig(node *config.Node) (*configs.Values, ids.Offset) {
+	changes, last, self := image.NewDelta(image.Empty()), ids.NoOffset, strconv.Itoa(int(node.ID))
+	// An error is ignored: a crash may leave an incomplete last batch, and the quorum reports real damage when it opens the log.
+	_ = raftio.ReadStored(vfs.OS, filepath.Join(node.MetadataDir, format.MetadataFolder), func(b raftio.CommittedBatch) {
+		for _, raw := range b.Records {
+			rec, _, err := records.Parse(raw)
+			c, ok := rec.(*records.ConfigRecord)
+			if err == nil && ok && c.ResourceType == image.BrokerResource && c.ResourceName == self && isTLSKey(c.Name) && changes.Replay(c) == nil {
+				last = b.LastOffset
+			}
+		}
+	})
+	if last == ids.NoOffset {
+		return nil, last
+	}
+	img := changes.Apply(image.Provenance{})
+	stored := api.NewConfig(node.Values, node.ID, func() *image.Image { return img })
+	stored.ExpandPasswords = node.Providers.ExpandPasswords
+	return stored.Now(), last
+}
+
+func isTLSKey(name string) bool {
+	return strings.HasPrefix(name, "ssl.") || strings.Contains(name, ".ssl.")
+}
