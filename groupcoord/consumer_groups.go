@@ -120,7 +120,7 @@ func (k *consumerGroups) matchTopics(m *consumer.TopicMatcher) {
 		if !m.Run(s.background.stopped.Load) {
 			return
 		}
-		s.do(m.Group(), func(sh *shard, now int64) runtime.Outcome {
+		s.resume(m.Group(), func(sh *shard, now int64) runtime.Outcome {
 			return sh.consumer.outcome(sh.consumer.MatchingDone(m, sh.context(now)), nil)
 		}, func(error) {})
 	})

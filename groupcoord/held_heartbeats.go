@@ -246,7 +246,7 @@ func (sh *shard) holdHeartbeat(h *heldHeartbeat, longest int64, ask func(func())
 	}
 	sh.heldHeartbeats.add(h, now+longest)
 	release := func() {
-		s.do(h.group, func(sh *shard, _ int64) runtime.Outcome {
+		s.resume(h.group, func(sh *shard, _ int64) runtime.Outcome {
 			sh.heldHeartbeats.release(h)
 			return runtime.Outcome{}
 		}, func(error) {}) // nothing to do: the shard has ended, and has already answered the heartbeat

@@ -145,7 +145,12 @@ func (s *Service) PartitionOf(group string) int32 {
 	return PartitionFor(group, n)
 }
 
-// do runs an operation on the group's shard.
+// do runs the request of a client on the group's shard.
 func (s *Service) do(group string, op func(*shard, int64) runtime.Outcome, refuse func(error)) {
+	s.rt.Serve(s.PartitionOf(group), group, op, refuse)
+}
+
+// resume continues work that the group's shard has begun.
+func (s *Service) resume(group string, op func(*shard, int64) runtime.Outcome, refuse func(error)) {
 	s.rt.Do(s.PartitionOf(group), group, op, refuse)
 }

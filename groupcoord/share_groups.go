@@ -109,7 +109,7 @@ func (s *Service) initializeStates(init *share.Initialization, done func([]*kerr
 			}
 			done(errs)
 		}
-		s.do(init.Group, func(sh *shard, now int64) runtime.Outcome {
+		s.resume(init.Group, func(sh *shard, now int64) runtime.Outcome {
 			return sh.share.outcome(sh.share.StatesInitialized(init, failed, sh.context(now)), report)
 		}, report)
 	})

@@ -149,6 +149,7 @@ func (h *fetch) handle(c *conn.Call, req *kmsg.FetchRequest) {
 			f.follower.BrokerEpoch = req.ReplicaState.Epoch
 		}
 		h.replicas.FollowerSeen(f.follower.ID)
+		f.deadline = c.Received.Add(h.replicas.FollowerWait(f.deadline.Sub(c.Received)))
 		c.Exempt = true
 	} else {
 		f.max = min(f.max, h.quotas.FetchMax(c))
@@ -483,6 +484,9 @@ func (f *fetchCall) wake(why wait.Reason) {
 func (f *fetchCall) answerNow(ev conn.Event) {
 	f.last.Store(true)
 	w := f.waiter.Load()
+	if ev == conn.Closed && f.follower != nil {
+		f.h.replicas.FollowerLeft(f.follower.ID)
+	}
 	switch {
 	case ev != conn.Closed:
 		w.Fire(wait.Enough)

@@ -98,9 +98,13 @@ func (l *loop) sendHeartbeat() time.Duration {
 	req := l.heartbeat(&mail)
 	l.leaving = mail.stopping
 	l.unfenceRequested = l.unfenceRequested || !req.WantFence
+	sent := time.Now()
 	resp, err := l.send(l.ctx, req)
 	if err == nil {
 		err = l.receive(resp, &mail)
+	}
+	if err == nil && l.o.Answered != nil {
+		l.o.Answered(time.Since(sent), resp.(*kmsg.BrokerHeartbeatResponse).IsFenced)
 	}
 	if err != nil && l.ctx.Err() == nil && !l.interrupted() {
 		l.o.Logger.Warn("heartbeat to the controller failed", zap.Error(err))

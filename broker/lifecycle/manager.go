@@ -66,7 +66,9 @@ type Options struct {
 	SessionTimeout      time.Duration // broker.session.timeout.ms: bounds one request
 	RegistrationTimeout time.Duration // initial.broker.registration.timeout.ms
 	Controller          Controller
-	Logger              *zap.Logger
+	// Answered is called for each heartbeat that the controller accepts, with the time since it was sent. It may be nil.
+	Answered func(ago time.Duration, fenced bool)
+	Logger   *zap.Logger
 }
 
 // Manager drives a broker through its states. Its methods are safe for concurrent use.

@@ -34,6 +34,7 @@ func (p *Partition) proposeISR() *proposal {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	isr := p.core.proposal(&x)
+	p.proposing.Store(isr != nil)
 	if isr == nil || p.retired || p.offline.Load() {
 		return nil
 	}

@@ -155,6 +155,11 @@ func (p *Partition) writableLocked(o AppendOptions) (*partlog.Log, error) {
 	if err := p.core.checkAppend(o, p.topic.settings().MinISR); err != nil {
 		return nil, err
 	}
+	if o.Origin == partlog.Client {
+		if err := p.CheckLease(); err != nil {
+			return nil, err
+		}
+	}
 	return p.openLogLocked()
 }
 

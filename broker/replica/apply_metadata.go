@@ -15,6 +15,7 @@ import (
 func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	retiered := m.recordTieredTopics(d, img)
 	m.image.Store(img)
+	defer m.lease.metadataApplied(img)
 	if t := d.Topics(); t != nil {
 		local := t.Local(m.opts.Node)
 		for _, l := range local.Deleted {

@@ -11,8 +11,9 @@ import (
 // TopicConfig is the part of a topic's configuration that this package uses. It is
 // immutable.
 type TopicConfig struct {
-	Log    *partlog.Config
-	MinISR int // min.insync.replicas
+	Log     *partlog.Config
+	MinISR  int  // min.insync.replicas
+	Unclean bool // unclean.leader.election.enable
 	// LeaderThrottled and FollowerThrottled are {leader,follower}.replication.throttled.replicas.
 	LeaderThrottled, FollowerThrottled throttledReplicas
 }
@@ -65,7 +66,7 @@ func typedConfig(v *configs.Values) *TopicConfig {
 		c.SegmentBytes = v.Int("internal.segment.bytes")
 	}
 	c.Recompress, c.Codec, c.CompressionLevel = compression(v)
-	return &TopicConfig{Log: c, MinISR: int(v.Int("min.insync.replicas")),
+	return &TopicConfig{Log: c, MinISR: int(v.Int("min.insync.replicas")), Unclean: v.Bool("unclean.leader.election.enable"),
 		LeaderThrottled: v.List("leader.replication.throttled.replicas"), FollowerThrottled: v.List("follower.replication.throttled.replicas")}
 }
 

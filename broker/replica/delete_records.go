@@ -27,6 +27,9 @@ func (p *Partition) DeleteRecords(before ids.Offset) (ids.Offset, error) {
 	if !p.core.role.leads {
 		return ids.NoOffset, ErrNotLeader
 	}
+	if err := p.CheckLease(); err != nil {
+		return ids.NoOffset, err
+	}
 	log, err := p.openLogLocked()
 	if err != nil {
 		return ids.NoOffset, err

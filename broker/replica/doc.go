@@ -13,6 +13,7 @@
 //	controller_reports.go, alter_partition.go
 //	                   ask the controller to change the ISR and report log directories
 //	apply_metadata.go  applies the metadata image to the partitions
+//	lease.go           refuses clients while another broker may have become the leader
 //	full_disk.go       takes the replicas on a full disk out of leadership and ISR
 //	repairer.go        replaces damaged batches by the copies of other replicas
 //

@@ -19,7 +19,7 @@ func (m *Manager) ListOffset(tp ids.TopicPartition, ts int64, iso Isolation, cur
 // ListOffset does the same as Manager.ListOffset, for this partition.
 func (p *Partition) ListOffset(ts int64, iso Isolation, current ids.LeaderEpoch) (res partlog.TimestampOffset, found bool, err error) {
 	r := p.role.Load()
-	if err := p.CheckLeader(current); err != nil {
+	if err := p.checkLeaderFor(iso, current); err != nil {
 		return res, false, err
 	}
 	log, err := p.opened()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -57,6 +58,7 @@ type Manager struct {
 	disks    []*disk      // in the order of log.dirs
 	maxLag   atomic.Int64 // replica.lag.time.max.ms
 	fetches  fetchTimes
+	lease    lease
 	quotas   replicationQuotas
 	counts   ReplicationCounts
 	stop     chan struct{}
@@ -113,6 +115,8 @@ func New(o Options) *Manager {
 	m.broker.Store(o.Broker)
 	m.changed.Store(new(make(chan struct{})))
 	m.maxLag.Store(o.Broker.Long("replica.lag.time.max.ms"))
+	m.lease.leaseTimes = newLeaseTimes(o.Broker)
+	m.lease.until.Store(math.MaxInt64)
 	m.quotas.configure(o.Broker)
 	m.reporter, m.mover, m.fetchers, m.repairer = newReporter(m), newMover(m), newFetcherManager(m), newRepairer(m)
 	m.defaults.Store(newTopicDefaults(o.Broker))

@@ -36,6 +36,7 @@ type Partition struct {
 	// leader's records, until it has space again.
 	home      atomic.Pointer[disk]
 	holdsBack atomic.Bool
+	proposing atomic.Bool // the controller may have a larger ISR than the metadata, see core.proposed
 
 	// readAt is the time of the last read by a consumer from this follower, in ms since 1970.
 	readAt atomic.Int64
@@ -274,6 +275,7 @@ func (p *Partition) assign(reg *image.Partition) (transition, error) {
 		p.m.counts.isrChanged(before, len(p.core.isr))
 	}
 	r := p.core.role
+	p.proposing.Store(p.core.proposed != nil)
 	p.epochStart.Store(int64(p.core.epochStart))
 	p.role.Store(&r)
 	g, err := p.prepareLeaderLocked(t, &x)

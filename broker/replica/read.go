@@ -169,7 +169,7 @@ func (p *Partition) endOfEpoch(log *partlog.Log, epoch ids.LeaderEpoch) ids.Offs
 
 // EndOfEpoch returns the result of OffsetForLeaderEpoch.
 func (p *Partition) EndOfEpoch(epoch, current ids.LeaderEpoch) (ids.OffsetAndEpoch, error) {
-	if err := p.CheckLeader(current); err != nil {
+	if err := p.checkLeaderFor(Uncommitted, current); err != nil {
 		return noDivergence, err
 	}
 	log, err := p.opened()
@@ -213,7 +213,11 @@ func (p *Partition) handleLogErrorLocked(err error) error {
 func (p *Partition) checkReadable(o *ReadOptions) error {
 	r := p.role.Load()
 	if !o.AnyReplica || r.leads || r.leader == ids.NoNode || p.offline.Load() {
-		return p.CheckLeader(o.CurrentEpoch)
+		err := p.checkLeaderFor(o.Isolation, o.CurrentEpoch)
+		if err != nil && o.Follower != nil && errors.Is(err, ErrUnknownEpoch) {
+			p.m.FollowerLeft(o.Follower.ID)
+		}
+		return err
 	}
 	if now := p.m.opts.Monotonic(); now-p.readAt.Swap(now) > consumerActiveMs {
 		p.m.fetchers.interruptFetch(p)
@@ -228,4 +232,12 @@ func (p *Partition) CheckLeader(current ids.LeaderEpoch) error {
 		return ErrOffline
 	}
 	return p.role.Load().checkLeader(current)
+}
+
+// checkLeaderFor is CheckLeader for a reader. If the reader is a client, it also calls CheckLease.
+func (p *Partition) checkLeaderFor(reader Isolation, current ids.LeaderEpoch) error {
+	if err := p.CheckLeader(current); err != nil || reader == LogEnd {
+		return err
+	}
+	return p.CheckLease()
 }

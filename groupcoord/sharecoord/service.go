@@ -153,7 +153,7 @@ func (s *Service) do(k sharestate.Key, decide func(*sharestate.Store, int64) sha
 		return
 	}
 	id := k.CoordinatorKey()
-	s.rt.Do(groupcoord.PartitionFor(id, n), id, func(sh *shard, now int64) runtime.Outcome {
+	s.rt.Serve(groupcoord.PartitionFor(id, n), id, func(sh *shard, now int64) runtime.Outcome {
 		d := decide(sh.store, now)
 		if d.Err == nil && k.Partition >= s.o.TopicPartitions(k.TopicID) {
 			d = sharestate.Decision{Err: kerr.UnknownTopicOrPartition}

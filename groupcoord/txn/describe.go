@@ -33,7 +33,7 @@ func (s *Service) Describe(id string, reply func(kmsg.DescribeTransactionsRespon
 		answer(runtime.ErrNotCoordinator)
 		return
 	}
-	s.rt.Do(p, id, func(sh *shard, _ int64) runtime.Outcome {
+	s.rt.Serve(p, id, func(sh *shard, _ int64) runtime.Outcome {
 		t := sh.store.Get(id)
 		if t == nil {
 			return runtime.Outcome{Done: func(int64, error) { answer(kerr.TransactionalIDNotFound) }}

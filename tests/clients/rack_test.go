@@ -32,7 +32,7 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	var nodes []*node.Server
 	for id := 1; id <= 2; id++ {
 		nodes = append(nodes, startAt(t, node.Place{ID: id, Roles: "broker", Controller: ctrl}, map[string]string{"broker.rack": fmt.Sprint("rack-", id),
-			"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector", "replica.fetch.wait.max.ms": "25000", "replica.lag.time.max.ms": "60000"}))
+			"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector", "replica.fetch.wait.max.ms": "25000", "broker.session.timeout.ms": "60000", "replica.lag.time.max.ms": "60000"}))
 	}
 	ctx, from := testContext(t), &fetchedFrom{bytes: map[int32]int{}}
 	producer := clusterClient(t, nodes, kgo.DefaultProduceTopic("racks"), kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0))
