@@ -91,7 +91,7 @@ func newBroker(node *config.Node, s securities, access *api.Authorizer, l logs, 
 	b.lifecycle = b.newLifecycle(incarnation)
 	var err error
 	b.handler, err = b.newHandler(l.levels, access)
-	b.server = conn.NewServer(serverOptions(v, b.limits(v), log))
+	b.server = conn.NewServer(serverOptions(node, b.limits(v), log))
 	return b, err
 }
 
@@ -361,8 +361,9 @@ func (b *brokerRole) watermarks() func(ids.TopicPartition) (ids.Offset, bool) {
 }
 
 // serverOptions returns the limits that apply to all listeners of a role in total.
-func serverOptions(v *configs.Values, l conn.Limits, log *zap.Logger) conn.Options {
-	return conn.Options{Logger: log, Limits: &l, RequestBytes: v.Long("queued.max.request.bytes"),
+func serverOptions(node *config.Node, l conn.Limits, log *zap.Logger) conn.Options {
+	v := node.Values
+	return conn.Options{Logger: log, Limits: &l, RequestBytes: node.RequestBytes, CountAllocated: !v.IsSet("queued.max.request.bytes"),
 		MaxSlow: int(v.Int("gregor.slow.connections.max")), MaxSlowBytes: v.Long("gregor.slow.connections.max.bytes")}
 }
 

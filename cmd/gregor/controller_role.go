@@ -96,7 +96,7 @@ type controllerServer struct {
 // serveControllers opens the controller listeners.
 func serveControllers(node *config.Node, security securities, c *controller.Controller, p *ports, log *zap.Logger) (*controllerServer, error) {
 	v := node.Values
-	s := &controllerServer{server: conn.NewServer(serverOptions(v, connectionLimits(v, node.ControllerListeners, node.InterBroker, hostAddresses{}), log))}
+	s := &controllerServer{server: conn.NewServer(serverOptions(node, connectionLimits(v, node.ControllerListeners, node.InterBroker, hostAddresses{}), log))}
 	for i := range p.controller {
 		l, err := p.controller[i].open(v.Int("socket.listen.backlog.size"))
 		if err != nil {

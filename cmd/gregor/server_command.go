@@ -69,6 +69,9 @@ func serve(ctx context.Context, node *config.Node, warnings []string, log logs) 
 	for _, w := range node.MissingValues() { // before the start, which may fail because of them
 		log.Warn(w)
 	}
+	if err := fitIntoMemory(node, log.Logger); err != nil {
+		return err
+	}
 	s, err := start(ctx, node, warnings, log)
 	if errors.Is(err, errStoppedDuringStart) {
 		log.Info("Stopped before the start was over")

@@ -21,7 +21,7 @@ var networkKeys = []row{
 	{"max.connections.per.ip.overrides", String, "", nil, Medium, ClusterWide, acts,
 		"Exceptions to max.connections.per.ip, as host:count,…."},
 	{"queued.max.request.bytes", Long, "-1", nil, Medium, ReadOnly, acts,
-		"Bytes of waiting requests above which no more are read; -1 for no limit."},
+		"Bytes of waiting requests above which no more are read; -1 for no limit. If it is not set, the limit is an eighth of the node's memory."},
 	{"queued.max.requests", Int, "500", atLeast(1), High, ReadOnly, 0,
 		"Number of waiting requests above which no more are read; gregor has no common queue of requests, and limits their memory with queued.max.request.bytes."},
 	{"request.timeout.ms", Int, "30000", nil, High, ReadOnly, acts,

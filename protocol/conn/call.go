@@ -59,11 +59,12 @@ type Call struct {
 
 	bodySize int // len(Body), also after DropBody
 
-	req     kmsg.Request
-	edit    func(kmsg.Response) // see EditReply
-	class   apikey.Class
-	frame   *block       // the memory of Body; nil if it is not from the buffer pool
-	claimed atomic.Int64 // bytes taken from the memory budget
+	req       kmsg.Request
+	edit      func(kmsg.Response) // see EditReply
+	class     apikey.Class
+	frame     *block       // the memory of Body; nil if it is not from the buffer pool
+	claimed   atomic.Int64 // bytes taken from the memory budget
+	overdrawn atomic.Bool  // the call has the overdraft of the memory budget
 	// finished is set by the goroutine that finishes the call, before it writes the fields below.
 	finished atomic.Bool
 
@@ -216,7 +217,7 @@ func (c *Call) DropBody() { c.Body = nil }
 // releaseRequest releases the memory and the budget of the request.
 func (c *Call) releaseRequest(b *budget) {
 	c.frame.free()
-	b.release(c.claimed.Swap(0))
+	b.release(c)
 	c.frame = nil
 }
 

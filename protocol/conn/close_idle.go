@@ -37,6 +37,8 @@ type activity struct {
 	due     atomic.Int64 // when the request being received becomes slow; 0 = no request is being received
 	held    atomic.Int64 // memory of the request being received, in bytes: the size of its buffer or the amount reserved in the memory budget, whichever is larger
 	written atomic.Int64 // last progress of the current write; 0 = nothing is being written
+	// keepsUntil is when the request being received loses its part of the memory budget, if others wait for it; 0 = it has none.
+	keepsUntil atomic.Int64
 }
 
 // expect calculates the time at which the next request becomes slow. This time depends on the size of
@@ -50,11 +52,28 @@ func (a *activity) expect(size int) {
 // received is called when a part of a request has arrived.
 func (a *activity) received() { a.last.Store(sinceEpoch(time.Now())) }
 
+// budgetGrace is how far a request may fall behind slowRate while other requests wait for its memory.
+func budgetGrace() time.Duration { return SlowAfter / 6 }
+
+// expectLarge does the work of expect for a request that has a part of the memory budget.
+func (a *activity) expectLarge(size int) {
+	a.expect(size)
+	a.keepsUntil.Store(a.last.Load() + int64(budgetGrace()))
+}
+
+// receivedLarge is called when n bytes have arrived of a request that has a part of the memory budget.
+func (a *activity) receivedLarge(n int) {
+	a.received()
+	earned := int64(time.Duration(n) * time.Second / slowRate)
+	a.keepsUntil.Store(min(a.keepsUntil.Load()+earned, a.last.Load()+int64(budgetGrace())))
+}
+
 // complete is called when a request has arrived completely.
 func (a *activity) complete(now time.Time) {
 	a.last.Store(sinceEpoch(now))
 	a.due.Store(0)
 	a.held.Store(0)
+	a.keepsUntil.Store(0)
 }
 
 func (a *activity) writeProgress() time.Time {
@@ -135,6 +154,8 @@ func (s *Server) checkConns() (period time.Duration, stop bool) {
 		c.mu.Unlock()
 		if err := c.act.check(c.ln.options.Idle, now, busy); err != nil {
 			ended[c] = err
+		} else if until := c.act.keepsUntil.Load(); until != 0 && now > until && s.budget.awaited() {
+			ended[c] = ErrBlocking
 		} else if due := c.slowFrom(); due != 0 && now > due {
 			slow = append(slow, slowConn{c, due, c.act.held.Load()})
 		}
@@ -194,6 +215,9 @@ func (s *Server) checkPeriod() time.Duration {
 		return minCheckPeriod
 	}
 	p := maxCheckPeriod
+	if s.budget.scarce(sinceEpoch(time.Now())) {
+		p = scarceCheckPeriod
+	}
 	for _, ln := range s.listeners {
 		if d := ln.options.Idle; d > 0 {
 			p = min(p, d/4)

@@ -162,7 +162,7 @@ func (c *Conn) closeAfterReplies(err error) error {
 // is released, by ReleaseBody or at the end of the call.
 func (c *Conn) releaseBudget(call *Call) {
 	if call.Header.Key != apikey.Produce {
-		c.srv.budget.release(call.claimed.Swap(0))
+		c.srv.budget.release(call)
 	}
 }
 

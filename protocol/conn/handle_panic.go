@@ -26,7 +26,7 @@ func (c *Conn) handle(call *Call) {
 		c.srv.log.Error("Handler panicked; closing its connection", zap.Stringer("key", call.Header.Key),
 			zap.Int16("version", call.Header.Version), zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
 		c.end(fmt.Errorf("panic in handler of %v: %v", call.Header.Key, p))
-		c.srv.budget.release(call.claimed.Swap(0)) // released here, because perhaps no other goroutine will finish the call
+		c.srv.budget.release(call) // released here, because perhaps no other goroutine will finish the call
 	}()
 	if call.Header.IsUnknownApiVersions() { // a newer client asks which versions are served
 		call.Header.Version = 0

@@ -2,6 +2,8 @@ package conn
 
 import (
 	"context"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -12,13 +14,19 @@ import (
 type budget struct {
 	sem   *semaphore.Weighted
 	limit int64
+	// overdraft has an element while one request exceeds the budget. Requests whose buffers grow could otherwise
+	// hold the whole budget and wait for each other.
+	overdraft chan struct{}
+
+	waiting  atomic.Int32 // requests that wait for memory
+	lastWait atomic.Int64 // when the last wait began, in ns since epoch; 0 = never
 }
 
 func newBudget(limit int64) *budget {
 	if limit <= 0 {
 		return nil
 	}
-	return &budget{semaphore.NewWeighted(limit), limit}
+	return &budget{sem: semaphore.NewWeighted(limit), limit: limit, overdraft: make(chan struct{}, 1)}
 }
 
 // acquire takes n bytes, or the whole budget if n is larger. It returns the number of bytes that the
@@ -32,6 +40,8 @@ func (b *budget) acquire(ctx context.Context, n int64, waits func()) (int64, err
 	if b.sem.TryAcquire(n) {
 		return n, nil
 	}
+	b.waiting.Add(1)
+	defer b.waiting.Add(-1)
 	waits()
 	if err := b.sem.Acquire(ctx, n); err != nil {
 		return 0, err
@@ -39,8 +49,72 @@ func (b *budget) acquire(ctx context.Context, n int64, waits func()) (int64, err
 	return n, nil
 }
 
-func (b *budget) release(n int64) {
-	if b != nil && n > 0 {
+// extend takes n more bytes for a call that has a part of the budget. If they are not available, it calls `waits`,
+// and waits for the bytes or for the overdraft. A call that has the overdraft needs no more of the budget.
+func (b *budget) extend(ctx context.Context, call *Call, n int64, waits func()) error {
+	if b == nil || call.overdrawn.Load() {
+		return nil
+	}
+	if b.sem.TryAcquire(n) {
+		call.claimed.Add(n)
+		return nil
+	}
+	b.waiting.Add(1)
+	defer b.waiting.Add(-1)
+	waits()
+	either, cancel := context.WithCancel(ctx)
+	overdrawn := make(chan bool, 1)
+	go func() {
+		select {
+		case b.overdraft <- struct{}{}:
+			cancel()
+			overdrawn <- true
+		case <-either.Done():
+			overdrawn <- false
+		}
+	}()
+	if b.sem.Acquire(either, n) == nil {
+		call.claimed.Add(n)
+	}
+	cancel()
+	call.overdrawn.Store(<-overdrawn)
+	return ctx.Err()
+}
+
+// release gives back the call's part of the budget.
+func (b *budget) release(call *Call) {
+	if b == nil {
+		return
+	}
+	if n := call.claimed.Swap(0); n > 0 {
 		b.sem.Release(n)
 	}
+	if call.overdrawn.Load() && call.overdrawn.Swap(false) {
+		<-b.overdraft
+	}
+}
+
+// While requests wait for the budget, and for scarceFor after a wait has begun, the connections are checked every
+// scarceCheckPeriod. A client that stops in the middle of a request must not keep the budget from the others.
+const (
+	scarceFor         = 10 * time.Second
+	scarceCheckPeriod = time.Second
+)
+
+// beginWait records that a request begins to wait. It reports whether the budget was not scarce before.
+func (b *budget) beginWait(now int64) bool {
+	last := b.lastWait.Swap(now)
+	return last == 0 || now-last > int64(scarceFor)
+}
+
+// awaited reports whether a request waits for memory.
+func (b *budget) awaited() bool { return b != nil && b.waiting.Load() > 0 }
+
+// scarce reports whether a request waits for memory, or has begun to wait within scarceFor.
+func (b *budget) scarce(now int64) bool {
+	if b == nil {
+		return false
+	}
+	last := b.lastWait.Load()
+	return b.awaited() || last != 0 && now-last <= int64(scarceFor)
 }

@@ -1,8 +1,10 @@
 package conn
 
 import (
+	"net"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
 )
@@ -90,4 +92,41 @@ func TestPanicGivesTheBudgetBack(t *testing.T) {
 	mustBeClosed(t, bad)
 	good.Write(produce(1, 90<<10))
 	readReply(t, good)
+}
+
+// A client whose machine dies in the middle of a request must not stop the others.
+func TestStalledRequestLosesTheBudget(t *testing.T) {
+	was := SlowAfter
+	t.Cleanup(func() { SlowAfter = was })
+	SlowAfter = time.Second
+	_, dial := serve(t, HandlerFunc(answer), ListenerOptions{}, Options{RequestBytes: 100 << 10})
+	stalled, c := dial(), dial()
+	stalled.Write(produce(1, 40<<10)[:1000]) // within the limit for slow connections
+	waitUntil(t, func() bool { return countGoroutinesIn("readFull") == 1 })
+	c.Write(produce(2, 90<<10))
+	readReply(t, c)
+	mustBeClosed(t, stalled)
+}
+
+// Requests whose buffers grow at the same time do not wait for each other indefinitely, and return the whole budget.
+func TestGrowingRequestsAllFinish(t *testing.T) {
+	const limit = 300 << 10
+	s, dial := serve(t, HandlerFunc(answer), ListenerOptions{}, Options{RequestBytes: limit, CountAllocated: true})
+	body := produce(1, 3<<20)
+	var clients []net.Conn
+	for range 4 {
+		c := dial()
+		c.Write(body[:1000])
+		clients = append(clients, c)
+	}
+	waitUntil(t, func() bool { return countGoroutinesIn("readFull") == len(clients) })
+	for _, c := range clients {
+		go c.Write(body[1000:])
+	}
+	for _, c := range clients {
+		readReply(t, c)
+	}
+	if !s.budget.sem.TryAcquire(limit) || len(s.budget.overdraft) > 0 {
+		t.Error("some of the budget is lost")
+	}
 }

@@ -36,6 +36,7 @@ var (
 	ErrFrameSize = errors.New("request size is out of bounds")
 	ErrTooMany   = errors.New("too many connections")
 	ErrSlow      = errors.New("too many connections are slow to send a request")
+	ErrBlocking  = errors.New("peer does not send the rest of a request, and other requests wait for its memory")
 	ErrIdle      = errors.New("connection was idle for too long")
 	ErrStalled   = errors.New("peer does not read its replies")
 )
@@ -116,16 +117,26 @@ func (c *Conn) readFrame(call *Call, size int) (raw []byte, err error) {
 		in.r += size
 		return raw, nil
 	}
-	if err := c.claim(call, size); err != nil {
-		return nil, err
-	}
-	c.act.expect(size)
-	grant := firstGrant
+	return c.readLargeFrame(call, size, pooled)
+}
+
+// readLargeFrame reads a frame that is larger than the connection's buffer.
+func (c *Conn) readLargeFrame(call *Call, size int, pooled bool) ([]byte, error) {
+	in := &c.in
+	grant := min(size, firstGrant)
 	if size <= in.largest && c.srv.allocateEarly(size) {
 		defer c.srv.early.Add(-int64(size))
 		grant = size
 	}
-	raw = call.memory(min(size, grant), pooled)
+	covered := size // the part of the frame for which the budget was asked
+	if c.srv.countAllocated {
+		covered = grant
+	}
+	if err := c.claim(call, covered); err != nil {
+		return nil, err
+	}
+	c.act.expectLarge(size)
+	raw := call.memory(grant, pooled)
 	n := copy(raw, in.buf[in.r:in.w])
 	in.r += n
 	for {
@@ -137,7 +148,17 @@ func (c *Conn) readFrame(call *Call, size int) (raw []byte, err error) {
 			in.record(size)
 			return raw, nil
 		}
-		raw = call.growMemory(raw, grownSize(n, size), pooled)
+		grown := grownSize(n, size)
+		if grown > covered {
+			if err := c.srv.budget.extend(c.srv.ctx, call, int64(grown-covered), c.beginBudgetWait); err != nil {
+				return nil, err
+			}
+			covered = grown
+		}
+		if c.act.due.Load() == 0 { // the reader has waited for the budget
+			c.act.expectLarge(size - n)
+		}
+		raw = call.growMemory(raw, grown, pooled)
 	}
 }
 
@@ -169,15 +190,24 @@ func (in *input) record(size int) {
 	}
 }
 
-// claim reserves a part of the memory budget for a frame of the given size. If the budget is
+// claim reserves a part of the memory budget for a buffer of the given size. If the budget is
 // exhausted, claim waits until other requests release memory. This can take long, because some of
 // these requests may not have arrived completely. The reader therefore sends the pending replies
 // before it waits.
 func (c *Conn) claim(call *Call, size int) error {
-	c.act.due.Store(0) // while the connection waits for the memory budget, it does not count as slow
-	n, err := c.srv.budget.acquire(c.srv.ctx, int64(size), c.Yield)
+	n, err := c.srv.budget.acquire(c.srv.ctx, int64(size), c.beginBudgetWait)
 	call.claimed.Store(n)
 	return err
+}
+
+// beginBudgetWait is called before the reader waits for the memory budget. Meanwhile the connection does not count as slow.
+func (c *Conn) beginBudgetWait() {
+	c.act.due.Store(0)
+	c.act.keepsUntil.Store(0)
+	if c.srv.budget.beginWait(sinceEpoch(time.Now())) {
+		c.srv.checkNow()
+	}
+	c.Yield()
 }
 
 // memory returns a new buffer of n bytes for the frame.
@@ -248,7 +278,7 @@ func (c *Conn) readFull(p []byte) error {
 		if err != nil && n < len(p) {
 			return midFrame(err, 1)
 		}
-		c.act.received()
+		c.act.receivedLarge(m)
 	}
 	return nil
 }

@@ -27,6 +27,10 @@ type Options struct {
 	// (queued.max.request.bytes); 0 or less = no limit. Requests of less than about
 	// 4 KiB are not counted.
 	RequestBytes int64
+	// By default a request takes its announced size from RequestBytes before it is read, as in Kafka. With
+	// CountAllocated, it takes only the size of its growing buffer, so that clients cannot delay others by announcing
+	// large requests. One request at a time may then exceed the limit.
+	CountAllocated bool
 	// A connection is slow if it takes long to send a request (see SlowAfter). MaxSlow limits the number
 	// of slow connections (gregor.slow.connections.max, default 10,000). MaxSlowBytes limits the memory
 	// for the incomplete requests of these connections (gregor.slow.connections.max.bytes, default 256
@@ -63,14 +67,15 @@ type Counters struct {
 type Server struct {
 	log *zap.Logger
 	// requestLog has a line for each request if its level is DEBUG.
-	requestLog *zap.Logger
-	budget     *budget
-	counters   Counters
-	requests   requestTable
-	early      atomic.Int64    // bytes allocated for requests that have not arrived yet, at most maxEarly
-	ctx        context.Context // Close cancels it, which also ends every wait for the memory budget
-	cancel     context.CancelFunc
-	wg         sync.WaitGroup // goroutines of accept, serve and closeIdle
+	requestLog     *zap.Logger
+	budget         *budget
+	countAllocated bool // see Options
+	counters       Counters
+	requests       requestTable
+	early          atomic.Int64    // bytes allocated for requests that have not arrived yet, at most maxEarly
+	ctx            context.Context // Close cancels it, which also ends every wait for the memory budget
+	cancel         context.CancelFunc
+	wg             sync.WaitGroup // goroutines of accept, serve and closeIdle
 
 	warnedOfKernelTLS atomic.Bool
 
@@ -104,7 +109,7 @@ type listener struct {
 // NewServer returns a Server without listeners.
 func NewServer(o Options) *Server {
 	o = o.withDefaults()
-	s := &Server{log: o.Logger, requestLog: o.Logger.Named(RequestLogger), budget: newBudget(o.RequestBytes), requests: newRequestTable(), maxSlow: o.MaxSlow, maxSlowBytes: o.MaxSlowBytes,
+	s := &Server{log: o.Logger, requestLog: o.Logger.Named(RequestLogger), budget: newBudget(o.RequestBytes), countAllocated: o.CountAllocated, requests: newRequestTable(), maxSlow: o.MaxSlow, maxSlowBytes: o.MaxSlowBytes,
 		limits: *o.Limits, conns: map[*Conn]struct{}{}, perAddress: map[netip.Addr]int{},
 		wake: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
+	"golang.org/x/sync/semaphore"
 )
 
 // Origin is the source of an append. It determines which checks are made.
@@ -104,6 +105,8 @@ type Env struct {
 
 	altered    atomic.Int64 // the current producer.id.expiration.ms, 0 if it was not altered
 	largeBatch sync.Mutex   // held while a batch with more than maxParallelRecordBytes is checked
+	makeSlots  sync.Once
+	codecSlots *semaphore.Weighted // see validator.takeSlot
 }
 
 // SetProducerExpiration alters producer.id.expiration.ms for all logs. The new value must be at least

@@ -36,6 +36,7 @@ type validator struct {
 	now     int64
 	errs    []RecordError
 	anyTime bool // the field errs has an error about a timestamp
+	hasSlot bool // see takeSlot
 }
 
 // singleBatch returns the only batch in buf after a check of its size and CRC.
@@ -116,6 +117,10 @@ func (vd *validator) records(v batch.View) (batch.View, error) {
 	recompress := vd.cfg.Recompress && vd.cfg.Codec != v.Codec()
 	walk := vd.origin == Client || v.Codec() == batch.None || recompress || vd.cfg.Compact || vd.cfg.TimestampBeforeMaxMs != math.MaxInt64
 	info := batch.Info{MaxTimestamp: v.MaxTimestamp(), MinTimestamp: v.MaxTimestamp(), NullKey: -1, Contiguous: true}
+	if walk && v.Codec() != batch.None || recompress {
+		vd.takeSlot()
+		defer vd.releaseSlot()
+	}
 	if walk {
 		var err error
 		if info, err = vd.validate(v); err != nil {
@@ -148,6 +153,7 @@ func (vd *validator) validate(v batch.View) (batch.Info, error) {
 	if !errors.Is(err, batch.ErrTooLarge) {
 		return info, err
 	}
+	vd.releaseSlot() // small batches must not wait for the large ones
 	vd.env.largeBatch.Lock()
 	defer vd.env.largeBatch.Unlock()
 	return v.Validate(maxRecordBytes)
@@ -160,6 +166,7 @@ func (vd *validator) iterate(v batch.View) (it *batch.Iterator, release func(), 
 		return it, func() { it.Release() }, err
 	}
 	large := &vd.env.largeBatch // a variable, so that the closure does not move vd to the heap
+	vd.releaseSlot()
 	large.Lock()
 	if it, err = v.Iterate(maxRecordBytes); err != nil {
 		large.Unlock()

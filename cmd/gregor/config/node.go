@@ -37,6 +37,10 @@ type Node struct {
 	Voters    []configs.Voter    // controller.quorum.voters; only set for a static quorum
 	Bootstrap []configs.HostPort // controller.quorum.bootstrap.servers
 
+	// RequestBytes limits the memory for the requests that are being read or handled; -1 = no limit. It is
+	// queued.max.request.bytes, or what FitInto has chosen.
+	RequestBytes int64
+
 	missing []placeholderError // the placeholders whose providers have no value
 }
 
@@ -54,7 +58,7 @@ func Load(props map[string]string) (*Node, error) {
 	if errs := v.Validate(); len(errs) > 0 {
 		return nil, errors.Join(append(errs, joinErrors(missing))...)
 	}
-	n := &Node{Values: v, Providers: providers, missing: missing, ID: ids.NodeID(v.Int("node.id"))}
+	n := &Node{Values: v, Providers: providers, missing: missing, ID: ids.NodeID(v.Int("node.id")), RequestBytes: v.Long("queued.max.request.bytes")}
 	for _, r := range v.List("process.roles") {
 		n.Broker = n.Broker || r == "broker"
 		n.Controller = n.Controller || r == "controller"

@@ -1,0 +1,24 @@
+package partlog
+
+import (
+	"context"
+	"runtime"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// takeSlot waits until the batch may be decompressed or compressed. A codec needs up to several MiB, and
+// the scheduler interrupts it. Without a limit, each connection could therefore hold such memory at the same time.
+func (vd *validator) takeSlot() {
+	e := vd.env
+	e.makeSlots.Do(func() { e.codecSlots = semaphore.NewWeighted(2 * int64(runtime.GOMAXPROCS(0))) })
+	vd.hasSlot = e.codecSlots.Acquire(context.Background(), 1) == nil
+}
+
+// releaseSlot gives the slot back, if the validator has one.
+func (vd *validator) releaseSlot() {
+	if vd.hasSlot {
+		vd.hasSlot = false
+		vd.env.codecSlots.Release(1)
+	}
+}
