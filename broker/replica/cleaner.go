@@ -26,7 +26,7 @@ type cleanerPool struct {
 // changed settings apply from the next cleaning on.
 func (m *Manager) runCleaner() {
 	c := &cleanerPool{Cleaner: &compact.Cleaner{
-		Set: m.opts.Logs, Stable: m.stable, OnFailure: m.logCleanerFailure, Stopped: m.stopping, Throttle: m.cleanerThrottle(),
+		Set: m.opts.Logs, Stable: m.stable, ReplicaBehind: m.replicaBehind, OnFailure: m.logCleanerFailure, Stopped: m.stopping, Throttle: m.cleanerThrottle(),
 	}}
 	c.running.Store(1)
 	m.cleanerThread(c, 0)
@@ -116,6 +116,13 @@ func (m *Manager) stable(tp ids.TopicPartition) (ids.Offset, bool) {
 		return 0, false
 	}
 	return p.LastStable(), true
+}
+
+// replicaBehind reports whether a replica of the partition is outside the ISR. Followers use it too, because they may
+// become the leader from which that replica catches up.
+func (m *Manager) replicaBehind(tp ids.TopicPartition) bool {
+	reg := m.Image().Topics.Partition(tp)
+	return reg == nil || len(reg.ISR) < len(reg.Replicas)
 }
 
 // logCleanerFailure logs that a log can no longer be compacted.

@@ -22,6 +22,9 @@ type Cleaner struct {
 	// Stable returns a partition's last stable offset; ok is false if this broker does
 	// not know it, or if the log is being copied to another directory.
 	Stable logdir.HighWatermarks
+	// ReplicaBehind reports whether a replica of the partition may lack committed records. That replica may have a key or
+	// an open transaction, so it still needs the tombstone or the marker. May be nil.
+	ReplicaBehind func(ids.TopicPartition) bool
 	// Limits has the memory limits. They apply to each cleaning separately.
 	Limits Limits
 	// Throttle is shared by all cleanings; may be nil.
@@ -161,11 +164,12 @@ func (c *Cleaner) firstDirty(tp ids.TopicPartition, log *partlog.Log, dir *logdi
 
 func (c *Cleaner) clean(cand candidate, now int64, share *throttle.DutyCycle) error {
 	stable, _ := c.Stable(cand.tp)
+	behind := c.ReplicaBehind != nil && c.ReplicaBehind(cand.tp) // after Stable, so that the answer covers all records before that offset
 	cuts := cand.log.TruncationCount()
 	c.mu.Lock()
 	limits := c.Limits
 	c.mu.Unlock()
-	st, err := Clean(cand.log, Options{FirstDirty: cand.first, Stable: stable, Now: now, Stopped: c.Stopped,
+	st, err := Clean(cand.log, Options{FirstDirty: cand.first, Stable: stable, Now: now, KeepDeletions: behind, Stopped: c.Stopped,
 		MaxKeys: limits.MaxKeys, Slots: limits.MaxSlots, Buffer: limits.Buffer, Throttle: c.Throttle, Share: share})
 	if err != nil {
 		return err

@@ -47,8 +47,10 @@ type Options struct {
 	FirstDirty ids.Offset // end of the last cleaning, from the cleaner checkpoint
 	Stable     ids.Offset // last stable offset: later records are kept
 	Now        int64      // ms
-	MaxKeys    int        // limit of keys in the map, 0 for none
-	Slots      int        // limit of slots in the map, of SlotBytes each
+	// KeepDeletions keeps all tombstones and transaction markers, and does not start their delete.retention.ms.
+	KeepDeletions bool
+	MaxKeys       int // limit of keys in the map, 0 for none
+	Slots         int // limit of slots in the map, of SlotBytes each
 	// Buffer is the size of each read and write, in bytes; 0 means 1 MiB. A larger batch is read whole.
 	Buffer   int
 	Throttle *throttle.Throttle  // may be nil

@@ -20,7 +20,7 @@ func (c *cleaner) filter(h *segment.Header, v batch.View) ([]byte, error) {
 	}
 	emptyTxn := discard && h.Control()
 	if h.Control() {
-		discard = discard && horizon >= 0 && horizon <= c.o.Now
+		discard = discard && c.expired(horizon)
 	}
 	must := h.Next() == c.end || h.ProducerID >= 0 && c.last[h.ProducerID].Is(h)
 	if h.Count == 0 || discard {
@@ -37,7 +37,7 @@ func (c *cleaner) filter(h *segment.Header, v batch.View) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	setHorizon := horizon < 0 && (f.tombstones || emptyTxn)
+	setHorizon := horizon < 0 && (f.tombstones || emptyTxn) && !c.o.KeepDeletions
 	switch {
 	case f.count == 0 && !must:
 		return nil, nil
@@ -94,7 +94,12 @@ func (c *cleaner) keeps(r *batch.Record, horizon int64) bool {
 	if c.keys.get(r.Key) > r.Offset {
 		return false
 	}
-	return r.Value != nil || horizon < 0 || c.o.Now < horizon
+	return r.Value != nil || !c.expired(horizon)
+}
+
+// expired reports whether the tombstones or the marker of a batch may be removed. horizon is -1 if the batch has none.
+func (c *cleaner) expired(horizon int64) bool {
+	return horizon >= 0 && horizon <= c.o.Now && !c.o.KeepDeletions
 }
 
 // pack encodes the records that are kept. The base timestamp is the timestamp of the first record, or
