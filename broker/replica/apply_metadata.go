@@ -11,7 +11,7 @@ import (
 
 // Apply applies one change of the metadata: it removes deleted partitions, updates leaders
 // and followers, and passes changed configurations to the logs. It implements
-// image.Publisher.
+// image.Publisher. It leaves all work on files to other goroutines, because the next change may be a failover.
 func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	retiered := m.recordTieredTopics(d, img)
 	m.image.Store(img)
@@ -21,7 +21,12 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 		for _, l := range local.Deleted {
 			m.deletePartition(l.Topic, l.Index)
 		}
-		m.saveStartsOfLeaders(local.Leaders)
+		if len(local.Deleted) > 0 {
+			m.inBackground(m.finishRemovals)
+		}
+		if led := local.Leaders; len(led) > 0 {
+			m.inBackground(func() { m.saveStartsOfLeaders(led) })
+		}
 		m.assignPartitions(local.Leaders)
 		m.assignPartitions(local.Followers)
 	}
@@ -70,6 +75,7 @@ func (m *Manager) SetBroker(v *configs.Values) {
 
 // assignPartitions applies the registrations of new and changed partitions.
 func (m *Manager) assignPartitions(changed []image.LocalPartition) {
+	var withoutLog []*Partition
 	for _, l := range changed {
 		p := m.getOrCreate(l.Topic, l.Index)
 		reg := m.registration(l)
@@ -82,35 +88,66 @@ func (m *Manager) assignPartitions(changed []image.LocalPartition) {
 			m.fetchers.assigned(p)
 			continue
 		}
-		m.resolveDirectory(p, reg)
+		if m.resolveDirectory(p, reg) {
+			withoutLog = append(withoutLog, p)
+		}
 		m.fetchers.assigned(p)
 		m.reporter.assigned(p, reg)
+	}
+	if len(withoutLog) > 0 {
+		m.inBackground(func() { m.createLogs(withoutLog) })
+	}
+}
+
+// inBackground runs work on files that a change of the metadata has caused. Close waits for it.
+func (m *Manager) inBackground(work func()) {
+	if m.stopping() {
+		return
+	}
+	m.stopped.Add(1)
+	m.opts.Tasks.Go(func() {
+		defer m.stopped.Done()
+		work()
+	})
+}
+
+// finishRemovals renames the directories of deleted partitions.
+func (m *Manager) finishRemovals() {
+	if err := m.opts.Logs.FinishRemovals(); err != nil {
+		m.log.Error("Cannot delete the logs of partitions", zap.Error(err))
+	}
+}
+
+// createLogs creates empty logs for partitions whose log directory was removed.
+func (m *Manager) createLogs(partitions []*Partition) {
+	for _, p := range partitions {
+		if _, err := p.opened(); err != nil && !p.isRetired() {
+			m.log.Error("Cannot create the log of a partition whose log directory was removed", zap.Stringer("partition", p.TP()), zap.Error(err))
+		}
 	}
 }
 
 // resolveDirectory resumes an unfinished move to another log directory. It also handles a partition
 // whose registered directory is not available. If this broker has an offline directory, the partition
 // may be in it, and is treated as offline. If all directories are online, the operator has removed the
-// registered directory. An empty log is then created in another directory, and this directory is
+// registered directory. The result is then true: an empty log must be created in another directory, which is
 // reported to the controller.
-func (m *Manager) resolveDirectory(p *Partition, reg *image.Partition) {
+func (m *Manager) resolveDirectory(p *Partition, reg *image.Partition) (create bool) {
 	if dir := m.opts.Logs.FutureDir(p.TP()); dir != nil && dir.Err() == nil {
 		p.resumeMove(dir)
 	}
 	id, here := reg.DirectoryOf(m.opts.Node)
 	if !here || id == ids.UnassignedDir || id == ids.MigratingDir || id == ids.LostDir || p.offline.Load() {
-		return
+		return false
 	}
 	if _, ok := m.opts.Logs.DirByID(id); ok || p.log.Load() != nil || m.opts.Logs.FoundDir(p.TP()) != nil {
-		return
+		return false
 	}
 	if len(m.opts.Logs.OfflineDirs()) > 0 {
 		p.offline.Store(true)
-		return
+		return false
 	}
-	if _, err := p.opened(); err != nil {
-		m.log.Error("Cannot create the log of a partition whose log directory was removed", zap.Stringer("partition", p.TP()), zap.Error(err))
-	}
+	return true
 }
 
 // notifyLeadership calls the leadership hook of p's topic if this broker's leadership has begun or
@@ -160,7 +197,7 @@ func (m *Manager) getOrCreate(reg *image.Topic, index int32) *Partition {
 	return p
 }
 
-// deletePartition removes a partition from this broker and deletes its log.
+// deletePartition removes a partition from this broker. finishRemovals deletes its log.
 func (m *Manager) deletePartition(reg *image.Topic, index int32) {
 	p := m.detach(reg.ID, index)
 	if p == nil {
@@ -168,9 +205,7 @@ func (m *Manager) deletePartition(reg *image.Topic, index int32) {
 	}
 	m.notifyLeadership(p, p.retire())
 	m.fetchers.assigned(p)
-	if err := m.opts.Logs.DeletePartition(p.TP()); err != nil {
-		m.log.Error("Cannot delete the log of a partition", zap.Stringer("partition", p.TP()), zap.Error(err))
-	}
+	m.opts.Logs.DeletePartition(p.TP())
 }
 
 // detach removes a partition from the maps and returns it, nil if it was not there.
@@ -183,7 +218,9 @@ func (m *Manager) detach(id ids.TopicID, index int32) *Partition {
 		return nil
 	}
 	t.parts[index] = nil
-	if !slices.ContainsFunc(t.parts, func(p *Partition) bool { return p != nil }) {
+	present := func(p *Partition) bool { return p != nil }
+	// The later partitions are searched first, because a topic's partitions are deleted in ascending order.
+	if !slices.ContainsFunc(t.parts[index:], present) && !slices.ContainsFunc(t.parts[:index], present) {
 		delete(m.byID, id)
 		if m.byName[t.name] == t {
 			delete(m.byName, t.name)
@@ -222,13 +259,13 @@ func (m *Manager) updateTopicConfig(name string) {
 func (m *Manager) MarkStrays() {
 	defer close(m.caughtUp)
 	img := m.Image()
-	for _, tp := range m.opts.Logs.Unopened() {
-		if img.Topics.Partition(tp).Has(m.opts.Node) {
-			continue
-		}
-		m.log.Warn("The metadata does not assign a partition to this broker; its log is kept as a stray", zap.Stringer("partition", tp))
-		if err := m.opts.Logs.MarkStray(tp); err != nil {
-			m.log.Error("Cannot rename the directory of a stray partition", zap.Stringer("partition", tp), zap.Error(err))
-		}
+	strays := slices.DeleteFunc(m.opts.Logs.Unopened(), func(tp ids.TopicPartition) bool { return img.Topics.Partition(tp).Has(m.opts.Node) })
+	if len(strays) == 0 {
+		return
+	}
+	m.log.Warn("The metadata does not assign a partition to this broker; its log is kept as a stray",
+		zap.Stringer("partition", strays[0]), zap.Int("partitions", len(strays)))
+	if err := m.opts.Logs.MarkStray(strays...); err != nil {
+		m.log.Error("Cannot rename the directory of a stray partition", zap.Error(err))
 	}
 }

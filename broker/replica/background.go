@@ -11,7 +11,8 @@ import (
 // time, deletes files and writes checkpoints, for all partitions. Other goroutines run the log cleaner
 // and the scrubber, and open unused logs that need maintenance. Start also calls StartReports.
 func (m *Manager) Start() {
-	m.stopped.Add(3)
+	m.stopped.Add(4)
+	go m.watchFollowers()
 	go m.maintainLogs()
 	go m.openUnopenedLogs()
 	go m.runScrubber()
@@ -57,8 +58,6 @@ func (m *Manager) maintainLogs() {
 	defer m.stopped.Done()
 	checkpoint := time.NewTicker(max(m.broker.Load().Time("replica.high.watermark.checkpoint.interval.ms", time.Millisecond), time.Millisecond))
 	defer checkpoint.Stop()
-	lag := time.NewTicker(max(time.Duration(m.maxLag.Load())*time.Millisecond/2, time.Second))
-	defer lag.Stop()
 	for {
 		next := time.NewTimer(m.tick())
 		select {
@@ -66,15 +65,21 @@ func (m *Manager) maintainLogs() {
 			next.Stop()
 			return
 		case <-next.C:
-		case <-lag.C:
-			next.Stop()
-			m.CheckFollowers()
 		case <-checkpoint.C:
 			next.Stop()
 			if err := m.opts.Logs.SaveChangedCheckpoints(m.Committed); err != nil {
 				m.log.Error("Cannot write the checkpoint files", zap.Error(err))
 			}
 		}
+	}
+}
+
+// watchFollowers calls CheckFollowers until the manager stops. It has its own goroutine, because the periodic work on
+// logs can wait long for a disk.
+func (m *Manager) watchFollowers() {
+	defer m.stopped.Done()
+	for m.pause(max(time.Duration(m.maxLag.Load())*time.Millisecond/2, time.Second)) {
+		m.CheckFollowers()
 	}
 }
 

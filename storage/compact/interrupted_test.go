@@ -43,7 +43,8 @@ func TestTopicIsDeletedDuringACleaning(t *testing.T) {
 		c := Cleaner{Set: set, Stable: func(ids.TopicPartition) (ids.Offset, bool) { return 30, true }, Stopped: func() bool {
 			if batches++; batches == at+1 {
 				deleted = true
-				if err := set.DeletePartition(tp); err != nil {
+				set.DeletePartition(tp)
+				if err := set.FinishRemovals(); err != nil {
 					t.Error(err)
 				}
 			}

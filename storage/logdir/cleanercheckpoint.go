@@ -42,15 +42,18 @@ func (d *Dir) loadCleaner() {
 	d.cleaned = o
 }
 
-// forgetCleaner removes the partition's entry from the cleaner checkpoint. Otherwise a new partition
-// with the same name would get this entry.
-func (d *Dir) forgetCleaner(tp ids.TopicPartition) error {
+// forgetCleaner removes the partitions' entries from the cleaner checkpoint. Otherwise a new partition
+// with the same name would get such an entry.
+func (d *Dir) forgetCleaner(partitions ...ids.TopicPartition) error {
 	d.cleanerMu.Lock()
 	defer d.cleanerMu.Unlock()
 	d.loadCleaner()
-	if _, ok := d.cleaned[tp]; !ok {
+	before := len(d.cleaned)
+	for _, tp := range partitions {
+		delete(d.cleaned, tp)
+	}
+	if len(d.cleaned) == before {
 		return nil
 	}
-	delete(d.cleaned, tp)
 	return WriteOffsets(d.fs, d.Path, CleanerFile, d.cleaned)
 }

@@ -251,7 +251,7 @@ func TestPeriodicWorkWithoutFiles(t *testing.T) {
 		t.Fatalf("after the move (%v): %v, the log ends at %d, want %d", promoted, err, l.EndOffset(), end)
 	}
 
-	n.must(n.s.DeletePartition(tp0))
+	n.delete(tp0)
 	n.now += 61_000
 	few.most = few.open
 	n.s.Tick(n.now, n.hw)

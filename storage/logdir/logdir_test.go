@@ -239,7 +239,7 @@ func TestDeleteAndCreateAgain(t *testing.T) {
 	}
 	n.must(n.log(tp0, id1).Flush())
 	n.must(n.s.SaveCheckpoints(n.hw))
-	n.must(n.s.DeletePartition(tp0))
+	n.delete(tp0)
 	l := n.log(tp0, ids.TopicID{2})
 	if l.EndOffset() != 0 {
 		t.Fatal("the new topic has the old one's records")
@@ -268,7 +268,7 @@ func TestDeletedBeforeACrash(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), "/d")
 	n.must(n.append(n.log(tp0, id1)))
 	n.must(n.s.SaveCheckpoints(n.hw))
-	n.must(n.s.DeletePartition(tp0))
+	n.delete(tp0)
 	for range 2 {
 		n.s.CloseUnclean()
 		n.s = n.open("/d")
@@ -504,7 +504,7 @@ func TestTopicIsDeletedDuringASummary(t *testing.T) {
 	disk.then = func(dir string) {
 		if strings.HasSuffix(dir, tp0.String()) {
 			disk.then = nil
-			n.must(n.s.DeletePartition(tp0))
+			n.delete(tp0)
 		}
 	}
 	n.s.Summarize(tp0, &n.cfg)

@@ -28,7 +28,7 @@ func TestSaveLogStarts(t *testing.T) {
 		t.Errorf("after a kill the log starts at %d", start)
 	}
 
-	n.must(n.s.DeletePartition(tp0))
+	n.delete(tp0)
 	n.must(n.append(n.log(tp0, ids.TopicID{2})))
 	kill()
 	if l := n.log(tp0, ids.TopicID{2}); l.StartOffset() != 0 || l.EndOffset() != 1 {

@@ -110,7 +110,7 @@ func (s *Set) DropFuture(tp ids.TopicPartition) error {
 	if f.dir.Err() != nil {
 		return nil // the copy remains in the offline directory
 	}
-	return s.discard(f.dir, tp, f.path, f.log, deleteSuffix)
+	return s.discard(f.dir, tp, f.path, f.log)
 }
 
 // Promote replaces the partition's log by its copy and returns the copy. The caller must prevent
@@ -141,7 +141,7 @@ func (s *Set) Promote(tp ids.TopicPartition) (*partlog.Log, *Dir, error) {
 	s.mu.Unlock()
 	e.dir.partitions.Add(-1)
 	if e.log.HasDirectory() {
-		_ = s.discard(e.dir, tp, "", e.log, deleteSuffix)
+		_ = s.discard(e.dir, tp, "", e.log)
 	}
 	for _, d := range []*Dir{f.dir, e.dir} {
 		if d.Err() != nil {

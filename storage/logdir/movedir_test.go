@@ -125,7 +125,7 @@ func TestMoveGoesOnAfterARestart(t *testing.T) {
 	}
 	// The copy belongs to an earlier topic with the same name.
 	n.must(n.copyAll(tp0, id1, n.dir("/b")))
-	n.must(n.s.DeletePartition(tp0))
+	n.delete(tp0)
 	if n.names("/a") != "my-topic-0-delete" || n.names("/b") != "my-topic-0-delete my-topic-0-delete" {
 		t.Fatal(n.names("/a"), n.names("/b"))
 	}

@@ -37,7 +37,9 @@ type Set struct {
 	// saved. The checkpoint file still has their high watermarks, which must not apply to a new partition
 	// of the same name.
 	deleted map[ids.TopicPartition]*Dir
-	opened  bool // set at the end of Open: from then on failures are reported
+	// removing holds the directories in which a removal of the partition is queued.
+	removing map[ids.TopicPartition][]*Dir
+	opened   bool // set at the end of Open: from then on failures are reported
 
 	keptClosed sync.Map // the names of the topics that were passed to KeepClosed
 
@@ -86,6 +88,9 @@ type Dir struct {
 	// Entries of the checkpoint files, for partitions that are not open.
 	recovery, starts Offsets
 
+	removalMu sync.Mutex // held while removals are done
+	removals  []removal  // guarded by Set.mu
+
 	cleanerMu sync.Mutex
 	cleaned   Offsets // nil until the file is read
 }
@@ -128,7 +133,7 @@ func Open(o Options) (*Set, error) {
 	s := &Set{
 		o: o, logs: map[ids.TopicPartition]*entry{}, found: map[ids.TopicPartition]*Dir{}, secondDirs: map[ids.TopicPartition]*Dir{},
 		futures: map[ids.TopicPartition]*future{}, preferred: map[ids.TopicPartition]*Dir{}, watermark: Offsets{}, deleted: map[ids.TopicPartition]*Dir{},
-		ticked: o.Env.Clock(), saved: o.Env.Clock(),
+		removing: map[ids.TopicPartition][]*Dir{}, ticked: o.Env.Clock(), saved: o.Env.Clock(),
 	}
 	for _, p := range o.Dirs {
 		d := &Dir{Path: path.Clean(p), fs: o.FS}

@@ -2,7 +2,6 @@ package logdir
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,6 +41,9 @@ func (s *Set) OpenPartition(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *
 	}
 	if err := s.checkMayOpen(tp); err != nil {
 		return nil, nil, err
+	}
+	if err := s.finishRemovalOf(tp); err != nil {
+		return nil, nil, fmt.Errorf("partition %s: %w", tp, err)
 	}
 	lies, has, err := s.locate(tp, id, dir)
 	if err != nil {
@@ -178,85 +180,6 @@ func (s *Set) Partition(tp ids.TopicPartition) (*partlog.Log, *Dir, bool) {
 		return nil, nil, false
 	}
 	return e.log, e.dir, true
-}
-
-// DeletePartition closes a partition and renames its directory. Tick removes the files
-// after file.delete.delay.ms. A partition that was never used has no log, and nothing is done.
-func (s *Set) DeletePartition(tp ids.TopicPartition) error {
-	return s.putAside(tp, deleteSuffix)
-}
-
-// MarkStray closes a partition and renames its directory. The operator may remove the directory.
-func (s *Set) MarkStray(tp ids.TopicPartition) error { return s.putAside(tp, straySuffix) }
-
-func (s *Set) putAside(tp ids.TopicPartition, suffix string) error {
-	s.mu.Lock()
-	e, d := s.logs[tp], s.found[tp]
-	delete(s.logs, tp)
-	if e != nil {
-		d = e.dir
-	}
-	if _, saved := s.watermark[tp]; saved && d != nil {
-		s.deleted[tp] = d
-	}
-	delete(s.found, tp)
-	delete(s.watermark, tp)
-	delete(s.preferred, tp)
-	s.mu.Unlock()
-	copyErr := s.DropFuture(tp)
-	if d == nil {
-		return copyErr
-	}
-	d.partitions.Add(-1)
-	if err := d.Err(); err != nil {
-		return errors.Join(copyErr, fmt.Errorf("partition %s: %w", tp, err))
-	}
-	var log *partlog.Log
-	if e != nil {
-		log = e.log
-		if err := log.Close(false); err != nil {
-			return s.openError(tp, d, err)
-		}
-		s.inUse.remove(log)
-	}
-	err := s.discard(d, tp, d.Path+"/"+tp.String(), log, suffix)
-	if err == nil {
-		if err = d.forgetCleaner(tp); err != nil {
-			err = s.openError(tp, d, err)
-		}
-	}
-	return errors.Join(copyErr, err)
-}
-
-// discard renames a partition's directory. If `suffix` is deleteSuffix, Tick removes the directory
-// later. The parameter `log` is the open log, or nil.
-func (s *Set) discard(d *Dir, tp ids.TopicPartition, path string, log *partlog.Log, suffix string) error {
-	delay := int64(60000)
-	to := d.Path + "/" + renamed(tp, suffix)
-	var err error
-	switch {
-	case log == nil:
-		if err = d.fs.Rename(path, to); err == nil {
-			err = d.fs.SyncDir(d.Path)
-		}
-		if partlog.FilesRanOut(err) { // the directory has its new name, and the next checkpoint makes the name durable
-			err = nil
-		}
-	case log.HasDirectory():
-		delay = log.Config().FileDeleteDelayMs
-		err = log.MoveTo(to)
-	default:
-		return log.Close(false)
-	}
-	if err != nil {
-		return s.openError(tp, d, err)
-	}
-	if suffix == deleteSuffix {
-		s.mu.Lock()
-		s.trash = append(s.trash, trash{d, to, s.o.Env.Clock() + delay, log})
-		s.mu.Unlock()
-	}
-	return nil
 }
 
 // HighWatermark returns the checkpointed high watermark of a partition, or 0.

@@ -25,6 +25,8 @@ const (
 	// closeIdleParallel is the number of idle logs that are closed in parallel: the disk
 	// combines their syncs.
 	closeIdleParallel = 4
+	// trashBudgetMs is the time that one Tick may spend on removing deleted directories.
+	trashBudgetMs = tickMs / 2
 	// shortageTickMs replaces closeIdleAfterMs and tickMs while the process can open no more files.
 	shortageTickMs = 200
 )
@@ -75,6 +77,7 @@ func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
 	}
 	s.closeIdle(awake, now, idle)
 	s.applyRetention(now, hw)
+	_ = s.FinishRemovals() // repeats those that lacked space; the first attempt has reported the error
 	s.emptyTrash(now)
 	if s.outOfFiles() {
 		return now + shortageTickMs
@@ -161,7 +164,14 @@ func (s *Set) emptyTrash(now int64) {
 	}
 	s.trash = keep
 	s.mu.Unlock()
-	for _, t := range due {
+	until := s.o.Env.Clock() + trashBudgetMs
+	for i, t := range due {
+		if s.o.Env.Clock() > until {
+			s.mu.Lock()
+			s.trash = append(s.trash, due[i:]...)
+			s.mu.Unlock()
+			return
+		}
 		if t.log != nil {
 			s.inUse.remove(t.log)
 			_ = t.log.Close(false)
@@ -197,9 +207,10 @@ func parallel(atOnce, n int, f func(i int)) {
 // to each directory whose logs were all closed cleanly, and unlocks the directories.
 // After an unclean start it first recovers the partitions that were never opened.
 func (s *Set) Close(brokerEpoch int64, hw HighWatermarks) error {
+	removed := s.FinishRemovals()
 	s.recoverUnopened()
 	list := s.openLogs()
-	errs := make([]error, len(list), len(list)+2*len(s.dirs))
+	errs := make([]error, len(list))
 	parallel(s.o.Parallel, len(list), func(i int) {
 		if e := list[i]; e.dir.Err() == nil {
 			failed := e.log.Err()
@@ -208,9 +219,9 @@ func (s *Set) Close(brokerEpoch int64, hw HighWatermarks) error {
 			}
 		}
 	})
-	errs = append(errs, s.SaveCheckpoints(hw))
+	errs = append(errs, removed, s.SaveCheckpoints(hw))
 	for _, d := range s.OnlineDirs() {
-		if d.dirty.Load() {
+		if d.dirty.Load() || s.hasRemovals(d) {
 			continue
 		}
 		if err := writeClean(d.fs, d.Path, brokerEpoch); err != nil {

@@ -7,7 +7,6 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/segment"
-	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // EpochsFlushFile is the name of the temporary file with which a flush replaces leader-epoch-checkpoint.
@@ -80,10 +79,11 @@ type flushJob struct {
 	bytes      int64 // appended since the previous flush
 	files      []*segment.File
 	txns       []*segment.Segment
-	snapshots  []string // snapshot files of the producer state that were written when segments were rolled
-	epochs     []byte   // nil if the file is up to date
-	named      int64    // the new value of fileCountSynced after this flush
-	names      bool     // the directory must be synced
+	snapshots  []string  // snapshot files of the producer state that were written when segments were rolled
+	epochs     []byte    // nil if the file is up to date
+	named      int64     // the new value of fileCountSynced after this flush
+	after      *detached // the flush waits until these segments are renamed; may be nil
+	names      bool      // the directory must be synced
 }
 
 // generation returns a number that changes with every truncation.
@@ -105,6 +105,9 @@ func (l *Log) planFlush(target ids.Offset) (*flushJob, error) {
 		return nil, err
 	}
 	job := &flushJob{dir: l.dir.Path, end: l.end, generation: l.generation(), bytes: l.unflushed, named: l.fileCount, names: l.namesDirty()}
+	if d := l.detached; d != nil && d.unflushed {
+		job.after = d
+	}
 	for _, s := range l.unflushedSegs() {
 		f, err := s.Log()
 		if err != nil {
@@ -142,6 +145,11 @@ func (l *Log) unflushedSegs() []*segment.Segment {
 }
 
 func (j *flushJob) run(l *Log) error {
+	if j.after != nil {
+		if <-j.after.renamed; j.after.err != nil {
+			return j.after.err
+		}
+	}
 	for _, f := range j.files {
 		if err := f.Sync(); err != nil {
 			return err
@@ -152,10 +160,8 @@ func (j *flushJob) run(l *Log) error {
 			return err
 		}
 	}
-	for _, name := range j.snapshots {
-		if err := vfs.SyncFile(l.dir.FS, name); err != nil {
-			return err
-		}
+	if err := l.syncFiles(j.snapshots); err != nil {
+		return err
 	}
 	if j.epochs != nil {
 		if err := l.flushEpochs(j); err != nil {
@@ -205,8 +211,7 @@ func (l *Log) Tick(now int64) error {
 			return err
 		}
 	}
-	l.wmu.Lock()
-	defer l.wmu.Unlock()
+	trashErr := l.emptyTrash(now)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed || l.failed != nil {
@@ -218,7 +223,7 @@ func (l *Log) Tick(now int64) error {
 	if l.used {
 		l.used, l.lastUse = false, now
 	}
-	return errors.Join(l.emptyTrash(now), l.unloadSealed())
+	return errors.Join(trashErr, l.saveActiveIndexes(), l.unloadSealed())
 }
 
 // CloseIdle closes a log that was not used for the given time, in ms: it flushes the log, saves the
@@ -289,7 +294,7 @@ func (l *Log) unload() error {
 // have saved the state in a snapshot.
 func (l *Log) dropProducers() {
 	if _, unstable := l.unstableOffset(); !unstable {
-		l.producers = nil
+		l.producers, l.decided = nil, l.decided || l.producers != nil
 	}
 }
 
@@ -356,7 +361,7 @@ func (l *Log) saveBeforeUnload(s *segment.Segment) error {
 
 // unloadSealed unloads the sealed segments that were not read since the last Tick and are durable. A
 // file that must still be synced stays open: if one of its writes fails, a sync through another
-// descriptor may not report the error. Callers hold wmu and mu.
+// descriptor may not report the error. Callers hold mu, which is released during syncs.
 func (l *Log) unloadSealed() error {
 	for i := 0; i+1 < len(l.segs); i++ {
 		s := l.segs[i]
@@ -364,15 +369,33 @@ func (l *Log) unloadSealed() error {
 			s.UsedSinceTick = false
 			continue
 		}
-		if err := s.SaveIndexes(true, false); err != nil {
+		err := s.SaveIndexes(false, false)
+		if err == nil {
+			names := s.UnsyncedIndexes()
+			l.mu.Unlock()
+			err = l.syncFiles(names)
+			l.mu.Lock()
+		}
+		if l.closed {
+			return nil
+		}
+		if err != nil {
 			s.IndexFilesStale = true // if too many files are open, the index is not saved now; the segment is still unloaded, to close its files
 			if err = l.failUnlessTemporary("save an index", err); !errors.Is(err, ErrTooManyFiles) {
 				return err
 			}
+		} else if s == l.active() || s.UsedSinceTick || s.HasUnsavedIndexes() {
+			continue // it was used during the sync
+		} else {
+			s.IndexesSynced()
 		}
 		s.Unload()
 	}
-	// The index entries of the active segment are written for tools that read the files.
+	return nil
+}
+
+// saveActiveIndexes writes the index entries of the active segment for tools that read the files. Callers hold mu.
+func (l *Log) saveActiveIndexes() error {
 	if s := l.active(); s != nil && s.Active {
 		if err := s.Save(false, false); err != nil && !FilesRanOut(err) {
 			return l.failUnlessTemporary("save an index", err)
@@ -397,6 +420,7 @@ func (l *Log) Close(clean bool) error {
 		return nil
 	}
 	l.closed = true
+	l.awaitDetached()
 	l.unloadAll()
 	return err
 }

@@ -21,9 +21,11 @@
 // Locks, in this order:
 //
 //	flushMu  one flush at a time; a flush that had to wait may have nothing left to do
-//	wmu      the writer: append, roll, truncate, retention, close
-//	mu       the state that readers see; held for work in memory and for opening
-//	         files of an unloaded segment, never for a write or a sync
+//	wmu      the writer: append, roll, truncate, close
+//	mu       the state that readers see; held for work in memory and for opening and
+//	         creating files, but not while batches are written, flushed or rolled
+//
+// Retention holds no lock while it renames or removes files (trash.go).
 package partlog
 
 import (
@@ -63,6 +65,7 @@ type Log struct {
 	producers *producers.State // nil until needed
 	snapshots []ids.Offset     // end offsets of the .snapshot files, ascending
 	trash     []deletion       // *.deleted files that are removed later
+	detached  *detached        // nil unless retention is renaming files
 	hints     *hints           // nil when idle
 	jitter    int64            // ms by which the active segment is rolled earlier
 
@@ -99,6 +102,9 @@ type lifecycle struct {
 	used      bool        // used since the last Tick
 	untouched bool        // not written since a clean shutdown, so closing writes nothing
 	closed    bool
+	// decided: the producer state had no undecided transaction when it was released. A new leader needs to know
+	// only this, so an election reads no file.
+	decided bool
 }
 
 // unsaved describes what the next flush must write.
@@ -202,11 +208,14 @@ func (l *Log) Segments() int {
 	return len(l.segs)
 }
 
-// FirstSegmentBase returns the base offset of the oldest segment, or the end offset if there is no
-// segment.
+// FirstSegmentBase returns the base offset of the oldest segment that a restart would find, or the end offset if there
+// is no segment.
 func (l *Log) FirstSegmentBase() ids.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.detached != nil {
+		return l.detached.bases[0]
+	}
 	if len(l.segs) == 0 {
 		return l.end
 	}

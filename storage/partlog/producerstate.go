@@ -144,6 +144,7 @@ func (l *Log) loadProducers() error {
 		return nil
 	}
 	l.markUsed()
+	l.decided = false
 	st := &producers.State{}
 	st.Clear(l.start)
 	for len(l.snapshots) > 0 {
@@ -206,7 +207,7 @@ func unusable(err error) bool {
 // replayProducers applies the batches from an offset to the end of the log.
 func (l *Log) replayProducers(from ids.Offset) error {
 	for i, s := range l.segs {
-		if i+1 < len(l.segs) && l.segs[i+1].Base <= from {
+		if from >= l.end || i+1 < len(l.segs) && l.segs[i+1].Base <= from {
 			continue
 		}
 		if err := l.replaySegment(s, from); err != nil {
@@ -268,7 +269,7 @@ func (l *Log) dropSnapshots(match func(ids.Offset) bool) error {
 func (l *Log) FirstUnstableOffset() (ids.Offset, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.segs) == 0 {
+	if len(l.segs) == 0 || l.producers == nil && l.decided {
 		return 0, false
 	}
 	if err := l.loadProducers(); err != nil {

@@ -38,7 +38,7 @@ func (l *Log) Sealed() (Sealed, error) {
 	out := Sealed{generation: l.truncations}
 	segs := l.segs
 	for i := 0; i+1 < len(segs); i++ {
-		if at := l.floor(segs[i].Base); at < 0 || l.segs[at] != segs[i] || l.truncations != out.generation {
+		if !l.contains(segs[i]) || l.truncations != out.generation {
 			return out, l.errf("list segments", ErrChanged)
 		}
 		s, err := l.describe(segs[i], segs[i+1].Base)
@@ -104,17 +104,16 @@ func (l *Log) OpenSegment(base ids.Offset) (*segment.File, error) {
 	if l.closed {
 		return nil, l.errf("open a segment", ErrClosed)
 	}
-	for _, s := range l.segs {
-		if s.Base == base {
-			l.markUsed()
-			f, err := s.Log()
-			if err != nil {
-				return nil, l.errf("open a segment", err)
-			}
-			return f.Acquire(), nil
-		}
+	i := l.floor(base)
+	if i < 0 || l.segs[i].Base != base {
+		return nil, l.errf("open a segment", ErrChanged)
 	}
-	return nil, l.errf("open a segment", ErrChanged)
+	l.markUsed()
+	f, err := l.segs[i].Log()
+	if err != nil {
+		return nil, l.errf("open a segment", err)
+	}
+	return f.Acquire(), nil
 }
 
 // CleanedDir returns the directory in which a cleaner writes its files. It is the log's directory, but
@@ -166,7 +165,12 @@ func (l *Log) renameCleaned(base ids.Offset) error {
 
 func (l *Log) swap(first int, base ids.Offset, n int) error {
 	now, files := l.env.Clock(), l.fileCount
-	if err := l.discard(l.segs[first:first+n], now); err != nil {
+	for _, s := range l.segs[first : first+n] {
+		if err := l.discard(s, now+l.config.Load().FileDeleteDelayMs); err != nil {
+			return err
+		}
+	}
+	if err := l.syncEntries(); err != nil {
 		return err
 	}
 	if n > 1 && l.fileCount > files { // not durable yet, and after a power cut an old segment could overlap the new one

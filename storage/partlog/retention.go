@@ -12,20 +12,57 @@ import (
 // before the start offset and, with cleanup.policy=delete, segments that exceed retention.ms or
 // retention.bytes. Segments that end after hw, the high watermark, are kept. An active segment that
 // has expired is rolled first. `now` is the current time in ms.
+//
+// Appends and reads do not wait while the files of the segments are examined and renamed.
 func (l *Log) ApplyRetention(now int64, hw ids.Offset) (int, error) {
-	l.wmu.Lock()
-	defer l.wmu.Unlock()
+	if due, err := l.examineSegments(now, hw); !due || err != nil {
+		return 0, err
+	}
+	gone, err := l.detachExpired(now, hw)
+	if gone == nil {
+		return 0, err
+	}
+	return len(gone.bases), l.discardDetached(gone, now)
+}
+
+// examineSegments reports whether a segment may have expired. It reads the sizes and timestamps that retention needs,
+// which the segments then keep in memory. It releases the lock after each segment.
+func (l *Log) examineSegments(now int64, hw ids.Offset) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
-		return 0, err
+		return false, err
 	}
 	if !l.inUse.Load() && now-l.lastUse > repeatMs {
 		l.dropProducers()
 	}
-	n, err := l.expired(now, hw)
+	n, err := l.expired(now, hw, func(s *segment.Segment) bool {
+		l.mu.Unlock()
+		l.mu.Lock()
+		return !l.closed && l.contains(s)
+	})
+	return n != 0, err
+}
+
+// contains reports whether s is a segment of the log. Callers hold mu.
+func (l *Log) contains(s *segment.Segment) bool {
+	i := l.floor(s.Base)
+	return i >= 0 && l.segs[i] == s
+}
+
+// detachExpired removes the expired segments from the log, but leaves their files. Unless the result is nil, the caller
+// must pass it to discardDetached.
+func (l *Log) detachExpired(now int64, hw ids.Offset) (*detached, error) {
+	l.wmu.Lock()
+	defer l.wmu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil || l.detached != nil {
+		return nil, err
+	}
+	n, err := l.expired(now, hw, func(*segment.Segment) bool { return true })
 	if err != nil || n == 0 {
-		return 0, err
+		return nil, err
 	}
 	if n == len(l.segs) {
 		// The active segment can be removed only after a new one was created. If the disk is too full for a
@@ -33,18 +70,22 @@ func (l *Log) ApplyRetention(now int64, hw ids.Offset) (int, error) {
 		if err := l.roll(now); errors.Is(err, ErrDiskFull) && n > 1 {
 			n--
 		} else if err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
-	return n, l.removeFront(n, now)
+	return l.detachFront(n), nil
 }
 
-// expired returns the number of segments to remove. Callers hold wmu and mu.
-func (l *Log) expired(now int64, hw ids.Offset) (int, error) {
-	cfg := l.config.Load()
+// expired returns the number of segments to remove. It calls proceed before it uses a segment, and returns -1 if the
+// result is false. Callers hold mu.
+func (l *Log) expired(now int64, hw ids.Offset, proceed func(*segment.Segment) bool) (int, error) {
+	cfg, segs := l.config.Load(), l.segs
 	var total int64
 	if cfg.Delete && cfg.RetentionBytes >= 0 {
-		for _, s := range l.segs {
+		for _, s := range segs {
+			if !proceed(s) {
+				return -1, nil
+			}
 			size, err := s.Size()
 			if err != nil {
 				return 0, l.errf("retention", err)
@@ -53,16 +94,19 @@ func (l *Log) expired(now int64, hw ids.Offset) (int, error) {
 		}
 	}
 	n := 0
-	for i, s := range l.segs {
+	for i, s := range segs {
+		if !proceed(s) {
+			return -1, nil
+		}
 		next := l.end
-		if i+1 < len(l.segs) {
-			next = l.segs[i+1].Base
+		if i+1 < len(segs) {
+			next = segs[i+1].Base
 		}
 		size, err := s.Size()
 		if err != nil {
 			return n, l.errf("retention", err)
 		}
-		if next > hw || i+1 == len(l.segs) && size == 0 {
+		if next > hw || i+1 == len(segs) && size == 0 {
 			return n, nil
 		}
 		go1 := next <= l.start
@@ -97,29 +141,6 @@ func (l *Log) newest(s *segment.Segment, cfg *Config) (int64, error) {
 	return max(m.Timestamp, written), err
 }
 
-// removeFront removes the first n segments.
-func (l *Log) removeFront(n int, now int64) error {
-	gone := l.segs[:n]
-	l.segs = append([]*segment.Segment(nil), l.segs[n:]...)
-	first := l.end
-	if len(l.segs) > 0 {
-		first = l.segs[0].Base
-	}
-	if first > l.start {
-		l.moveStart(first)
-	}
-	// The newest snapshot before the new start is kept: the batches alone do not have
-	// the whole producer state.
-	keepFrom := first
-	for _, off := range l.snapshots {
-		if off <= first {
-			keepFrom = off
-		}
-	}
-	err := l.dropSnapshots(func(off ids.Offset) bool { return off < keepFrom })
-	return errors.Join(l.discard(gone, now), err)
-}
-
 // Delete closes the log and removes its directory.
 func (l *Log) Delete() error {
 	if err := l.Close(false); err != nil {
@@ -140,23 +161,34 @@ func (l *Log) Delete() error {
 	return nil
 }
 
-// MoveTo renames the directory, durably. If the log has no directory yet, MoveTo only changes the
-// path. Readers are not affected.
+// MoveTo is like Rename, but makes the new name durable.
 func (l *Log) MoveTo(dir string) error {
+	if err := l.Rename(dir); err != nil || !l.HasDirectory() {
+		return err
+	}
+	err := l.dir.FS.SyncDir(path.Dir(dir))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.asShortage(err) != nil { // the directory has its new name, and the next flush makes the name durable
+		l.created.Add(1)
+		l.fileCount++
+	} else if err != nil {
+		return l.fail("rename", err)
+	}
+	return nil
+}
+
+// Rename renames the directory. If the log has no directory yet, Rename only changes the path. Readers are not
+// affected.
+func (l *Log) Rename(dir string) error {
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.awaitDetached()
 	if l.dirExists {
 		if err := l.dir.FS.Rename(l.dir.Path, dir); err != nil {
 			return l.errf("rename", err)
-		}
-		err := l.dir.FS.SyncDir(path.Dir(dir))
-		if l.asShortage(err) != nil { // the directory has its new name, and the next flush makes the name durable
-			l.created.Add(1)
-			l.fileCount++
-		} else if err != nil {
-			return l.fail("rename", err)
 		}
 	}
 	l.dir.Path = dir

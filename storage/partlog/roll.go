@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/segment"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // rollDue reports whether a batch must go to a new segment because of segment.bytes,
@@ -60,7 +61,7 @@ func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment,
 		return nil, l.failUnlessTemporary("roll", err)
 	}
 	s.Active = true
-	l.segs = append(l.segs[:len(l.segs):len(l.segs)], s)
+	l.segs = append(l.segs, s)
 	l.fileCount++
 	l.drawJitter()
 	if old == nil {
@@ -72,9 +73,6 @@ func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment,
 // sealActive seals the active segment: it adds the final entry to the time index, trims preallocated
 // space and takes a producer snapshot at the base offset of the next segment. An empty segment is
 // removed.
-//
-// The directory entry of the sealed segment must be durable before the next segment is created.
-// Otherwise a crash might remove the sealed segment and keep the next segment.
 func (l *Log) sealActive(old *segment.Segment, base ids.Offset) error {
 	if l.sizeOf(old) == 0 {
 		old.Unload()
@@ -85,25 +83,62 @@ func (l *Log) sealActive(old *segment.Segment, base ids.Offset) error {
 		}
 		return nil
 	}
-	if l.namesDirty() {
-		if err := l.syncNames(l.dir.Path); err != nil {
-			return l.failUnlessTemporary("roll", err)
-		}
-		l.fileCountSynced = l.fileCount
-	}
-	if l.config.Load().Compact {
-		// A compacted log has gaps between segments, so a recovery could not notice that the end of this
-		// segment is lost. So the segment must be durable now. Tick keeps the unsynced part small
-		// (flushAhead).
-		if err := old.Save(true, true); err != nil {
-			return l.failUnlessTemporary("roll", err)
-		}
-	}
-	if err := errors.Join(old.Trim(), old.Save(false, true)); err != nil {
+	if err := l.saveBeforeRoll(old); err != nil {
 		return l.failUnlessTemporary("roll", err)
 	}
 	old.Active = false
 	return l.takeSnapshot(base, false)
+}
+
+// saveBeforeRoll completes the files of the active segment, and syncs what must be durable before the next segment is
+// created. Callers hold wmu and mu. It releases mu during the syncs, so that readers do not wait for the disk.
+//
+// The directory entry must be durable. Otherwise a crash might remove the sealed segment and keep the next segment.
+// A compacted log has gaps between segments, so a recovery could not notice that the end of a segment is lost. So its
+// batches must be durable too. Tick keeps the unsynced part small (flushAhead).
+func (l *Log) saveBeforeRoll(s *segment.Segment) error {
+	if err := s.Save(false, true); err != nil {
+		return err
+	}
+	f, err := s.Log()
+	if err != nil {
+		return err
+	}
+	trimmed, err := s.TrimUnsynced()
+	if err != nil {
+		return err
+	}
+	compact, names, files := l.config.Load().Compact, l.namesDirty(), l.fileCount
+	var indexes []string
+	if compact {
+		indexes = s.UnsyncedIndexes()
+	}
+	defer f.Acquire().Release()
+	l.mu.Unlock()
+	if trimmed || compact {
+		err = f.Sync()
+	}
+	if err == nil {
+		err = l.syncFiles(indexes)
+	}
+	if err == nil && names {
+		err = l.syncNames(l.dir.Path)
+	}
+	l.mu.Lock()
+	if err == nil && names {
+		l.fileCountSynced = max(l.fileCountSynced, files)
+	}
+	return err
+}
+
+// syncFiles makes files durable. Missing files are no error.
+func (l *Log) syncFiles(names []string) error {
+	for _, name := range names {
+		if err := vfs.SyncFile(l.dir.FS, name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Roll seals the active segment and creates a new one. It does nothing if the active
@@ -127,52 +162,6 @@ func (l *Log) roll(now int64) error {
 	}
 	_, err = l.rollTo(l.end, cfg, now)
 	return err
-}
-
-// deletion is a segment whose files were renamed to .deleted. They are removed after
-// file.delete.delay.ms.
-type deletion struct {
-	base ids.Offset
-	at   int64
-}
-
-// discard renames the files of the given segments to .deleted, so that they are removed later. The
-// caller removes the segments from l.segs. Callers hold wmu and mu.
-func (l *Log) discard(segs []*segment.Segment, now int64) error {
-	for _, s := range segs {
-		if err := s.MarkDeleted(); err != nil {
-			return l.fail("delete a segment", err)
-		}
-		l.markInUse()
-		l.trash = append(l.trash, deletion{s.Base, now + l.config.Load().FileDeleteDelayMs})
-	}
-	l.hints = nil
-	if len(segs) == 0 {
-		return nil
-	}
-	if err := l.syncEntries(); err != nil {
-		return l.fail("delete a segment", err)
-	}
-	return nil
-}
-
-// emptyTrash removes the .deleted files that are due. Callers hold wmu and mu.
-func (l *Log) emptyTrash(now int64) error {
-	keep := l.trash[:0]
-	var errs []error
-	for _, d := range l.trash {
-		if d.at > now {
-			keep = append(keep, d)
-			continue
-		}
-		if err := segment.Remove(&l.dir, d.base, segment.DeletedSuffix); err != nil {
-			errs = append(errs, err)
-		}
-	}
-	if l.trash = keep; len(keep) == 0 {
-		l.trash = nil
-	}
-	return errors.Join(errs...)
 }
 
 // removeAllFiles deletes the directory. partition.metadata is deleted last.

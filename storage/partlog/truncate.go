@@ -103,8 +103,7 @@ func (l *Log) truncate(off ids.Offset, durable bool) error {
 	cfg := l.config.Load()
 	i := l.floor(off)
 	for n := len(l.segs) - 1; n > i; n-- {
-		l.segs[n].Unload()
-		if err := segment.Remove(&l.dir, l.segs[n].Base, ""); err != nil {
+		if err := l.discard(l.segs[n], 0); err != nil {
 			return err
 		}
 		l.segs = l.segs[:n:n]
@@ -119,7 +118,7 @@ func (l *Log) truncate(off ids.Offset, durable bool) error {
 	if err := l.dropSnapshots(func(o ids.Offset) bool { return o > l.end }); err != nil {
 		return err
 	}
-	l.producers = nil // loaded again when needed
+	l.producers, l.decided = nil, false // loaded again when needed
 	l.epochs.TruncateEnd(l.end)
 	if !durable {
 		l.epochsDirty = true // so that the next flush has something to do
@@ -139,6 +138,7 @@ func (l *Log) lower(off ids.Offset) (err error) {
 		}
 	}()
 	l.truncations++
+	l.decided = false
 	l.markUsed()
 	lowered := l.saveRecoveryPoint
 	if off >= l.recovered && off >= l.start {
@@ -181,11 +181,11 @@ func (l *Log) restartAt(off ids.Offset) error {
 		return l.failUnlessTemporary("truncate", err)
 	}
 	l.truncations++ // lower() had released mu, so TruncationCount may have been read after the first increment
+	l.awaitDetached()
 	old := l.segs
 	l.segs, l.hints, l.producers, l.untouched = nil, nil, nil, false
 	for i := len(old) - 1; i >= 0; i-- {
-		old[i].Unload()
-		if err := segment.Remove(&l.dir, old[i].Base, ""); err != nil {
+		if err := l.discard(old[i], 0); err != nil {
 			return l.fail("truncate", err)
 		}
 	}

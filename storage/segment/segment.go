@@ -220,17 +220,55 @@ func (s *Segment) SaveIndexes(sync, sealed bool) error {
 
 // Trim removes preallocated space from the end of the file, durably.
 func (s *Segment) Trim() error {
+	if trimmed, err := s.TrimUnsynced(); !trimmed || err != nil {
+		return err
+	}
+	return s.loaded.log.Sync()
+}
+
+// TrimUnsynced is like Trim, but does not sync. It reports whether the file had preallocated space.
+func (s *Segment) TrimUnsynced() (bool, error) {
 	f, err := s.Log()
 	if err != nil {
-		return err
+		return false, err
 	}
 	if size, err := f.Size(); err != nil || size == s.size {
-		return err
+		return false, err
 	}
-	if err := f.Truncate(s.size); err != nil {
-		return err
+	return true, f.Truncate(s.size)
+}
+
+// UnsyncedIndexes returns the names of the index files that may have entries which are not durable.
+func (s *Segment) UnsyncedIndexes() (names []string) {
+	h := s.loaded
+	if h == nil {
+		return nil
 	}
-	return f.Sync()
+	if h.index.loaded && !h.index.synced {
+		names = append(names, s.name(IndexSuffix))
+	}
+	if h.times.loaded && !h.times.synced {
+		names = append(names, s.name(TimeSuffix))
+	}
+	if len(h.txns) > 0 {
+		names = append(names, s.name(TxnSuffix))
+	}
+	return names
+}
+
+// IndexesSynced records that the files which UnsyncedIndexes has returned were synced, and not changed since.
+func (s *Segment) IndexesSynced() {
+	h := s.loaded
+	if h == nil {
+		return
+	}
+	s.IndexFilesStale = false
+	if h.index.loaded {
+		h.index.synced, s.synced.offsets = true, uint32(len(h.index.buf))+1
+	}
+	if h.times.loaded {
+		h.times.synced, s.synced.times = true, uint32(len(h.times.buf))+1
+	}
 }
 
 // HasUnsavedIndexes reports whether the index files lack entries that are in memory.

@@ -170,13 +170,12 @@ func (s *Segment) lastIndexEntry(size int64) (OffsetPosition, error) {
 	return start, nil
 }
 
-// MarkDeleted unloads the segment and renames its files to *.deleted. Readers that hold
-// the log file can continue.
-func (s *Segment) MarkDeleted() error {
-	s.Unload()
+// MarkDeleted renames the files of the segment with the given base offset to *.deleted. The segment must be unloaded.
+// Readers that hold the log file can continue.
+func MarkDeleted(dir *Dir, base ids.Offset) error {
 	for _, suf := range Suffixes {
-		err := s.dir.FS.Rename(s.name(suf), s.name(suf)+DeletedSuffix)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		name := dir.name(base, suf)
+		if err := dir.FS.Rename(name, name+DeletedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
