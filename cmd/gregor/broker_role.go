@@ -61,6 +61,7 @@ type brokerRole struct {
 	server         *conn.Server
 	values         *configs.Values // the current configuration; used only by publish()
 	hosts          hostAddresses
+	progress       metadataProgress
 }
 
 // newBroker creates a broker without starting it.
@@ -203,6 +204,7 @@ func (b *brokerRole) newHandler(levels *loglevels.Levels, access *api.Authorizer
 // publish applies a new metadata image. The replica manager comes first, because the coordinators use
 // its partitions. The lifecycle comes last, because it reports that this broker has applied the image.
 func (b *brokerRole) publish(d *image.Delta, img *image.Image) {
+	defer b.progress.begin()()
 	b.replicas.Apply(d, img)
 	b.groups.Apply(d, img)
 	b.shares.Apply(d, img)

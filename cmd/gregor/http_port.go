@@ -39,7 +39,8 @@ func (m *monitorPort) open(r *running, node *config.Node) {
 	if m == nil {
 		return
 	}
-	m.server = monitor.New(monitor.Options{Ready: func() error { return m.isReady(r) }, Sources: r.sources(node),
+	ready := func(ctx context.Context) error { return m.isReady(ctx, r) }
+	m.server = monitor.New(monitor.Options{Ready: ready, InSync: r.inSync, Sources: r.sources(node),
 		Profiles: node.Values.Bool("gregor.http.pprof.enable"), Logger: r.log.Logger})
 	r.log.Info("HTTP port", zap.Stringer("bound", m.listener.Addr()))
 	go func() {
@@ -58,11 +59,14 @@ func (m *monitorPort) setReady(ready bool) {
 
 // isReady returns an error if the node is not ready. A node with only the controller role is ready when it knows the
 // leader of the quorum.
-func (m *monitorPort) isReady(r *running) error {
+func (m *monitorPort) isReady(ctx context.Context, r *running) error {
 	if !m.ready.Load() {
 		return errors.New("starting or stopping: no clients are served")
 	}
-	if r.broker == nil && r.controller.QuorumMetrics().Leader < 0 {
+	if r.broker != nil {
+		return r.brokerReady(ctx)
+	}
+	if r.controller.QuorumMetrics().Leader < 0 {
 		return errors.New("no leader of the quorum is known")
 	}
 	return nil

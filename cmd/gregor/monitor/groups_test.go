@@ -15,7 +15,7 @@ import (
 // page returns the text of /metrics.
 func page(t *testing.T, sources ...Source) string {
 	t.Helper()
-	s := httptest.NewServer(New(Options{Ready: func() error { return nil }, Sources: sources, Logger: zap.NewNop()}).http.Handler)
+	s := httptest.NewServer(New(Options{Sources: sources, Logger: zap.NewNop()}).http.Handler)
 	defer s.Close()
 	resp, err := s.Client().Get(s.URL + "/metrics")
 	if err != nil {

@@ -3,6 +3,7 @@
 //	/metrics      metrics for Prometheus, with the names that the common rules for the JMX exporter give to Kafka's beans
 //	/livez        200 while the process runs
 //	/readyz       200 if clients are served (for a controller: if it knows a leader), else 503 and the reason
+//	/insyncz      200 if the node is also in sync in the quorum and in all its partitions, else 503 and the reason
 //	/debug/pprof  Go's profiles, unless they are turned off
 //
 // Other packages count events and return plain numbers. Only this package knows the names of metrics.
@@ -29,7 +30,9 @@ type Source func(*Page)
 // Options are the settings of a Server.
 type Options struct {
 	// Ready returns the reason why the node is not ready, or nil.
-	Ready   func() error
+	Ready func(context.Context) error
+	// InSync returns the reason why a ready node is not in sync, or nil.
+	InSync  func(context.Context) error
 	Sources []Source
 	// Profiles enables /debug/pprof.
 	Profiles bool
@@ -47,19 +50,27 @@ func New(o Options) *Server {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", newScrapes(o.Sources, o.Logger))
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if err := o.Ready(); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		fmt.Fprintln(w, "ok")
-	})
+	mux.Handle("GET /readyz", passes(o.Ready))
+	mux.Handle("GET /insyncz", passes(o.Ready, o.InSync))
 	if o.Profiles {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
 	return &Server{http: http.Server{Handler: mux, ReadHeaderTimeout: headerTimeout, ErrorLog: zap.NewStdLog(o.Logger)}}
+}
+
+// passes returns a handler that answers 200 if all checks pass, and otherwise 503 with the first error.
+func passes(checks ...func(context.Context) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		for _, check := range checks {
+			if err := check(r.Context()); err != nil {
+				http.Error(w, err.Error(), http.StatusServiceUnavailable)
+				return
+			}
+		}
+		fmt.Fprintln(w, "ok")
+	}
 }
 
 // Serve accepts connections from the listener l until Close is called.
