@@ -79,6 +79,9 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 		result.Leader = ids.LeaderAndEpoch{Leader: p.core.role.leader, Epoch: p.core.role.epoch}
 		return result, g
 	}
+	if o.Acks != -1 {
+		p.maybeAcknowledged = max(p.maybeAcknowledged, result.LastOffset+1)
+	}
 	if !result.Duplicate {
 		p.core.onAppend(result.LastOffset+1, &x)
 		g = p.progressLocked(log, result.Bytes, result.FirstUnstableChanged)

@@ -242,13 +242,17 @@ func (m *Manager) updateTopicConfig(name string) {
 		return
 	}
 	c := m.defaults.Load().config(m.Image().Configs.Topic(name))
-	t.config.Store(c)
+	was := t.config.Swap(c)
 	for _, p := range parts {
 		if p == nil {
 			continue
 		}
 		if log := p.log.Load(); log != nil {
 			p.refreshConfig(log)
+		}
+		if was != nil && was.MinISR != c.MinISR { // records may wait for the high watermark, or a full disk for other replicas
+			p.checkFollowers()
+			m.reporter.enqueue(p)
 		}
 	}
 }
@@ -263,8 +267,10 @@ func (m *Manager) MarkStrays() {
 	if len(strays) == 0 {
 		return
 	}
-	m.log.Warn("The metadata does not assign a partition to this broker; its log is kept as a stray",
-		zap.Stringer("partition", strays[0]), zap.Int("partitions", len(strays)))
+	for _, tp := range strays {
+		m.incidents.add(strayLog, tp, 0)
+	}
+	m.incidents.write(strayLog)
 	if err := m.opts.Logs.MarkStray(strays...); err != nil {
 		m.log.Error("Cannot rename the directory of a stray partition", zap.Error(err))
 	}

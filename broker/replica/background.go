@@ -47,6 +47,7 @@ func (m *Manager) Close() {
 	m.repairer.cancel()
 	m.fetchers.close()
 	m.stopped.Wait()
+	m.incidents.flush()
 	m.Each(func(p *Partition) bool {
 		p.retire()
 		return true
@@ -106,13 +107,17 @@ func (m *Manager) Committed(tp ids.TopicPartition) (ids.Offset, bool) {
 // producers may send nothing before they get their acknowledgements.
 func (m *Manager) CheckFollowers() {
 	m.Each(func(p *Partition) bool {
-		if p.log.Load() == nil || !p.role.Load().leads || p.offline.Load() {
-			return true
-		}
-		p.updateHighWatermark((*core).advanceHighWatermark)
-		if p.wantsISRChange() {
-			m.reporter.enqueue(p)
-		}
+		p.checkFollowers()
 		return true
 	})
+}
+
+func (p *Partition) checkFollowers() {
+	if p.log.Load() == nil || !p.role.Load().leads || p.offline.Load() {
+		return
+	}
+	p.updateHighWatermark((*core).advanceHighWatermark)
+	if p.wantsISRChange() {
+		p.m.reporter.enqueue(p)
+	}
 }

@@ -52,16 +52,19 @@ func (l *fetchLoop) run() {
 	defer l.cancel()
 	defer l.disconnect()
 	l.m.opts.Tasks.Sleep(l.ctx.Done(), l.m.caughtUp, 0)
-	backoff := time.Duration(0)
+	backoff, failures := time.Duration(0), outage{}
+	defer failures.end(l.m)
 	for l.ctx.Err() == nil {
 		req, wait := l.nextRequest(l.m.opts.Monotonic())
 		if req == nil {
 			l.sleep(wait)
 			continue
 		}
+		sent := l.m.opts.Monotonic()
 		err := l.exchange(req)
 		if err == nil {
 			backoff = 0
+			failures.end(l.m)
 			continue
 		}
 		l.disconnect()
@@ -70,10 +73,8 @@ func (l *fetchLoop) run() {
 			return
 		}
 		most := time.Duration(max(l.m.broker.Load().Int("replica.fetch.backoff.ms"), firstBackoff)) * time.Millisecond
-		was := backoff
-		if backoff = min(max(2*backoff, firstBackoff*time.Millisecond), most); backoff == most && was != most { // log once per outage
-			l.m.log.Warn("Cannot fetch from a leader; retrying", zap.Int32("leader", int32(l.leader)), zap.Error(err))
-		}
+		backoff = min(max(2*backoff, firstBackoff*time.Millisecond), most)
+		failures.failed(l.m, l.leader, sent, backoff == most, err)
 		l.sleep(backoff)
 	}
 }

@@ -324,8 +324,7 @@ func (f *fetcher) retryLater(fp *fetchedPartition, err error) {
 	was := fp.backoff
 	fp.backoff = min(max(2*fp.backoff, firstBackoff), max(most, firstBackoff))
 	if was != fp.backoff && fp.backoff >= most { // log only once, when the delay reaches its maximum
-		f.m.log.Warn("Cannot copy a partition from its leader; retrying", zap.Stringer("partition", fp.p.TP()),
-			zap.Int32("leader", int32(f.leader)), zap.Error(err))
+		f.m.incidents.add(copyFailed, fp.p.TP(), 0, zap.Int32("leader", int32(f.leader)), zap.Error(err))
 	}
 	f.delay(fp, fp.backoff)
 }

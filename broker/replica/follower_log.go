@@ -147,8 +147,12 @@ func (p *Partition) truncateToEnd(epoch ids.LeaderEpoch, end ids.Offset) (fetchP
 // necessary when the leader has deleted records that this follower has not copied.
 func (p *Partition) restartAt(epoch ids.LeaderEpoch, start ids.Offset) (fetchPoint, error) {
 	return p.withFollowerLog(epoch, func(log *partlog.Log) (progress, error) {
+		first, end := log.StartOffset(), log.EndOffset()
 		if err := log.TruncateFullyAndStartAt(start); err != nil {
 			return progress{}, err
+		}
+		if first < end { // a new replica has nothing to lose
+			p.m.incidents.add(logRestarted, p.TP(), int64(end-first), zap.Int64("end", int64(end)), zap.Int64("leader's start", int64(start)))
 		}
 		p.core.highWatermark = start
 		return p.publishTruncationLocked(log, start), nil
@@ -158,16 +162,11 @@ func (p *Partition) restartAt(epoch ids.LeaderEpoch, start ids.Offset) (fetchPoi
 // truncateLocked truncates the log to an offset. If this removes records, it writes a message to the
 // server's log.
 func (p *Partition) truncateLocked(log *partlog.Log, to ids.Offset) (progress, error) {
-	if to < p.core.highWatermark {
-		p.m.log.Warn("Committed records are removed because the leader does not have them: it was elected uncleanly",
-			zap.Stringer("partition", p.TP()), zap.Int64("from", int64(to)), zap.Int64("high watermark", int64(p.core.highWatermark)))
-	} else if end := log.EndOffset(); to < end {
-		p.m.log.Info("Uncommitted records are removed because the leader does not have them",
-			zap.Stringer("partition", p.TP()), zap.Int64("from", int64(to)), zap.Int64("end", int64(end)))
-	}
+	end := log.EndOffset()
 	if err := log.TruncateTo(to); err != nil {
 		return progress{}, fmt.Errorf("truncate to the leader's log: %w", err)
 	}
+	p.noteTruncationLocked(log.EndOffset(), end)
 	return p.publishTruncationLocked(log, log.EndOffset()), nil
 }
 

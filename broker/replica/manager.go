@@ -45,25 +45,26 @@ type Options struct {
 // Manager holds the partitions of this broker. Apply must be called from one goroutine; all
 // other methods are safe for concurrent use.
 type Manager struct {
-	opts     Options
-	log      *zap.Logger
-	defaults atomic.Pointer[topicDefaults]
-	broker   atomic.Pointer[configs.Values]
-	changed  atomic.Pointer[chan struct{}] // closed when `broker` is replaced
-	image    atomic.Pointer[image.Image]
-	reporter *reporter
-	mover    *mover
-	repairer *repairer
-	fetchers *fetcherManager
-	disks    []*disk      // in the order of log.dirs
-	maxLag   atomic.Int64 // replica.lag.time.max.ms
-	fetches  fetchTimes
-	lease    lease
-	quotas   replicationQuotas
-	counts   ReplicationCounts
-	stop     chan struct{}
-	stopped  sync.WaitGroup
-	caughtUp chan struct{} // closed by MarkStrays, when the metadata has caught up
+	opts      Options
+	log       *zap.Logger
+	defaults  atomic.Pointer[topicDefaults]
+	broker    atomic.Pointer[configs.Values]
+	changed   atomic.Pointer[chan struct{}] // closed when `broker` is replaced
+	image     atomic.Pointer[image.Image]
+	reporter  *reporter
+	mover     *mover
+	repairer  *repairer
+	fetchers  *fetcherManager
+	disks     []*disk      // in the order of log.dirs
+	maxLag    atomic.Int64 // replica.lag.time.max.ms
+	fetches   fetchTimes
+	lease     lease
+	quotas    replicationQuotas
+	counts    ReplicationCounts
+	incidents incidents
+	stop      chan struct{}
+	stopped   sync.WaitGroup
+	caughtUp  chan struct{} // closed by MarkStrays, when the metadata has caught up
 
 	// The maps `leadership` and `watermarks` contain the registered callbacks by topic name. They are
 	// written only before the first Apply.
@@ -105,6 +106,7 @@ func New(o Options) *Manager {
 	if m.log == nil {
 		m.log = zap.NewNop()
 	}
+	m.incidents.log = m.log
 	if o.Tasks == nil {
 		m.opts.Tasks = goroutines{}
 	}
@@ -220,8 +222,7 @@ func (m *Manager) openLog(p *Partition) (*partlog.Log, ids.DirectoryID, error) {
 	if reg := m.Image().Topics.Partition(p.TP()); reg != nil {
 		id, _ = reg.DirectoryOf(m.opts.Node)
 		if reg.HasLeader() && !slices.Contains(reg.ISR, m.opts.Node) && m.opts.Logs.LacksTopicID(p.TP()) {
-			m.log.Warn("The topic id of a log was lost in a crash; the log is kept as a stray, and its records are copied from the leader",
-				zap.Stringer("partition", p.TP()))
+			m.incidents.add(topicIDLost, p.TP(), 0)
 			if err := m.opts.Logs.MarkStray(p.TP()); err != nil {
 				return nil, id, fmt.Errorf("%w: %w", ErrOffline, err)
 			}
@@ -235,6 +236,9 @@ func (m *Manager) openLog(p *Partition) (*partlog.Log, ids.DirectoryID, error) {
 		d, ok := m.opts.Logs.DirByID(id)
 		if off := m.opts.Logs.OfflineDirs(); !ok && len(off) > 0 {
 			return nil, id, fmt.Errorf("%w: directory %v of %v may be one of %v", ErrOffline, id, p.TP(), off)
+		}
+		if !ok && id != ids.FullDir && m.opts.Logs.FoundDir(p.TP()) == nil {
+			m.incidents.add(logReplaced, p.TP(), 0)
 		}
 		dir = d // nil if the operator removed the directory: an empty log is created in another directory
 	}

@@ -52,6 +52,9 @@ type Partition struct {
 	retired   bool
 	unacked   []unacked // appends with acks=-1 that wait for the high watermark, sorted by offset
 	deletions []deletion
+	// maybeAcknowledged is the offset before which records may have been acknowledged, also if they are above the high
+	// watermark: with acks=1, before a crash, or before an unclean election.
+	maybeAcknowledged ids.Offset
 	// lowestUnconfirmedSequence is used while the coordinator has not confirmed a transaction yet. The key is the id of
 	// a producer without state in the log. The value is the lowest sequence number of the producer's
 	// refused batches.
@@ -125,6 +128,9 @@ func (p *Partition) openLogLocked() (*partlog.Log, error) {
 		if err := beginEpoch(log, p.core.role.epoch); err != nil {
 			return nil, err
 		}
+	}
+	if !p.m.opts.Logs.CleanShutdown() || p.core.recovering {
+		p.maybeAcknowledged = log.EndOffset()
 	}
 	x := p.conditions()
 	p.core.onOpen(log.StartOffset(), log.EndOffset(), log.RecoveryPoint(), p.m.opts.Logs.HighWatermark(p.TP()), &x)
@@ -269,10 +275,16 @@ func (p *Partition) announce(g *progress, inline bool) {
 func (p *Partition) assign(reg *image.Partition) (transition, error) {
 	x := p.conditions()
 	p.mu.Lock()
-	before, replicas := len(p.core.isr), p.core.replicas
+	isr, proposed, replicas, hadLeader := p.core.isr, p.core.proposed, p.core.replicas, p.core.role.leader != ids.NoNode
 	t := p.core.assign(reg, &x)
 	if p.core.role.leads && !t.began {
-		p.m.counts.isrChanged(before, len(p.core.isr))
+		p.m.counts.isrChanged(len(isr), len(p.core.isr))
+	}
+	if p.core.role.leads && hadLeader && p.m.hasCaughtUp() {
+		p.noteShrinkLocked(reg, isr, proposed, x.brokers)
+	}
+	if p.core.recovering {
+		p.maybeAcknowledged = p.core.logEnd
 	}
 	r := p.core.role
 	p.proposing.Store(p.core.proposed != nil)

@@ -36,6 +36,7 @@ type ReplicationCounts struct {
 	ISRShrinks, ISRExpands atomic.Int64 // ISR changes of partitions that this broker leads
 	ISRFailures            atomic.Int64 // changes that the controller refused
 	BytesIn, BytesOut      atomic.Int64 // bytes of records copied from leaders and to followers
+	FailingFetchers        atomic.Int64 // fetchers that cannot reach their leader at present
 }
 
 // Replication returns the counts of this broker.

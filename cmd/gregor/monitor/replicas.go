@@ -3,6 +3,8 @@ package monitor
 import (
 	"strconv"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -35,13 +37,23 @@ func Replicas(m *replica.Manager) Source {
 		})
 		n.print(p)
 		p.Own("gregor_log_directories_full", "Log directories that have no space for the records of clients.", float64(m.FullDirs()))
+		losses(p, m.Losses())
 		c := m.Replication()
+		p.Own("gregor_replica_failing_fetchers", "Fetchers of this broker that cannot reach their leader.", float64(c.FailingFetchers.Load()))
 		p.Counter("kafka.server", "ReplicaManager", "IsrShrinksPerSec", float64(c.ISRShrinks.Load()))
 		p.Counter("kafka.server", "ReplicaManager", "IsrExpandsPerSec", float64(c.ISRExpands.Load()))
 		p.Counter("kafka.server", "ReplicaManager", "FailedIsrUpdatesPerSec", float64(c.ISRFailures.Load()))
 		p.Counter("kafka.server", "BrokerTopicMetrics", "ReplicationBytesInPerSec", float64(c.BytesIn.Load()))
 		p.Counter("kafka.server", "BrokerTopicMetrics", "ReplicationBytesOutPerSec", float64(c.BytesOut.Load()))
 	}
+}
+
+func losses(p *Page, l replica.Losses) {
+	const name, help = "gregor_replica_truncated_records_total", "Offsets that followers have removed because the leader does not have them."
+	p.put(name, help, prometheus.CounterValue, float64(l.Committed), []Label{{"state", "committed"}})
+	p.put(name, help, prometheus.CounterValue, float64(l.Acknowledged), []Label{{"state", "maybe_acknowledged"}})
+	p.put(name, help, prometheus.CounterValue, float64(l.Unacknowledged), []Label{{"state", "unacknowledged"}})
+	p.put("gregor_replica_dropped_logs_total", "Logs that were emptied, replaced or set aside as strays.", prometheus.CounterValue, float64(l.Logs), nil)
 }
 
 // tally has the sums over all partitions.

@@ -1,0 +1,210 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+)
+
+// incident is a kind of event in which a partition loses records or redundancy.
+type incident uint8
+
+const (
+	committedRemoved incident = iota
+	acknowledgedRemoved
+	unacknowledgedRemoved
+	logRestarted
+	logReplaced
+	topicIDLost
+	strayLog
+	followerRemoved
+	isrShrank
+	copyFailed
+	incidentKinds
+)
+
+// incidentLines has the line in the server's log for each kind. Kinds that occur in orderly restarts have the level INFO.
+var incidentLines = [incidentKinds]struct {
+	level zapcore.Level
+	text  string
+}{
+	committedRemoved:      {zap.ErrorLevel, "Committed records are removed and lost, because the leader does not have them: it was elected uncleanly"},
+	acknowledgedRemoved:   {zap.WarnLevel, "Records are removed, because the leader does not have them; they may have been acknowledged, with acks=1 or before an unclean election"},
+	unacknowledgedRemoved: {zap.InfoLevel, "Records that this broker has not acknowledged are removed, because the leader does not have them"},
+	logRestarted:          {zap.WarnLevel, "All records of a follower are removed, and it restarts at the leader's log start: retention or a deletion has passed it"},
+	logReplaced:           {zap.WarnLevel, "The log directory of a replica no longer exists; the replica begins with an empty log in another directory"},
+	topicIDLost:           {zap.WarnLevel, "The topic id of a log was lost in a crash; the log is kept as a stray, and its records are copied from the leader"},
+	strayLog:              {zap.WarnLevel, "The metadata does not assign a partition to this broker; its log is kept as a stray"},
+	followerRemoved:       {zap.WarnLevel, "The ISR shrinks, because a follower lags or its disk has failed or is full"},
+	isrShrank:             {zap.InfoLevel, "The ISR shrinks, because the controller has removed a broker that stops or is fenced"},
+	copyFailed:            {zap.WarnLevel, "Cannot copy a partition from its leader; retrying"},
+}
+
+const (
+	// incidentWindow is the time in which the incidents of one kind are collected for one line.
+	incidentWindow = 500 * time.Millisecond
+	// maxNamedPartitions is the maximum number of partitions that a line names.
+	maxNamedPartitions = 10
+)
+
+// incidents counts incidents and logs them, with one line for many partitions.
+type incidents struct {
+	log                 *zap.Logger
+	partitions, records [incidentKinds]atomic.Int64
+
+	mu      sync.Mutex // guards pending; no other lock is acquired while mu is held
+	pending [incidentKinds]*incidentGroup
+}
+
+// incidentGroup is the content of one line.
+type incidentGroup struct {
+	partitions, records int64
+	names               []string
+	first               []zap.Field // details of the first partition
+}
+
+// add records an incident that has removed the given number of records. The line has the details of the first incident.
+func (in *incidents) add(kind incident, tp ids.TopicPartition, records int64, details ...zap.Field) {
+	in.partitions[kind].Add(1)
+	in.records[kind].Add(records)
+	if !in.log.Core().Enabled(incidentLines[kind].level) {
+		return
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	g := in.pending[kind]
+	if g == nil {
+		g = &incidentGroup{first: details}
+		in.pending[kind] = g
+		time.AfterFunc(incidentWindow, func() { in.write(kind) })
+	}
+	g.partitions++
+	g.records += records
+	if len(g.names) < maxNamedPartitions {
+		g.names = append(g.names, tp.String())
+	}
+}
+
+// write logs the pending incidents of one kind.
+func (in *incidents) write(kind incident) {
+	in.mu.Lock()
+	g := in.pending[kind]
+	in.pending[kind] = nil
+	in.mu.Unlock()
+	if g == nil {
+		return
+	}
+	fields := []zap.Field{zap.Int64("count", g.partitions), zap.Strings("partitions", g.names)}
+	if g.records > 0 {
+		fields = append(fields, zap.Int64("records", g.records))
+	}
+	if len(g.first) > 0 {
+		fields = append(fields, zap.Dict("first", g.first...))
+	}
+	in.log.Log(incidentLines[kind].level, incidentLines[kind].text, fields...)
+}
+
+// flush logs all pending incidents.
+func (in *incidents) flush() {
+	for kind := range incidentKinds {
+		in.write(kind)
+	}
+}
+
+// Losses counts what the replicas of this broker have lost since its start.
+type Losses struct {
+	// Committed, Acknowledged and Unacknowledged are the offsets that truncations have removed. Acknowledged counts those
+	// that were not known to be committed, but may have been acknowledged.
+	Committed, Acknowledged, Unacknowledged int64
+	// Logs is the number of logs that were emptied, replaced or set aside as strays.
+	Logs int64
+}
+
+// Losses returns the counts of this broker.
+func (m *Manager) Losses() Losses {
+	in := &m.incidents
+	l := Losses{Committed: in.records[committedRemoved].Load(), Acknowledged: in.records[acknowledgedRemoved].Load(), Unacknowledged: in.records[unacknowledgedRemoved].Load()}
+	for _, kind := range []incident{logRestarted, logReplaced, topicIDLost, strayLog} {
+		l.Logs += in.partitions[kind].Load()
+	}
+	return l
+}
+
+// noteTruncationLocked records that the offsets from `to` up to `end` were removed.
+func (p *Partition) noteTruncationLocked(to, end ids.Offset) {
+	add := func(kind incident, before ids.Offset) {
+		if before = min(before, end); to < before {
+			p.m.incidents.add(kind, p.TP(), int64(before-to), zap.Int64("from", int64(to)), zap.Int64("end", int64(before)))
+			to = before
+		}
+	}
+	acknowledged := p.maybeAcknowledged
+	p.maybeAcknowledged = min(acknowledged, to)
+	add(committedRemoved, max(p.core.highWatermark, p.core.checkpointed))
+	add(acknowledgedRemoved, acknowledged)
+	add(unacknowledgedRemoved, end)
+}
+
+// noteShrinkLocked records the replicas that have left the ISR of a partition that this broker leads. `was` is the former
+// ISR, and `proposed` is the ISR that this leader had requested, or nil.
+func (p *Partition) noteShrinkLocked(reg *image.Partition, was, proposed []ids.NodeID, brokers *image.Cluster) {
+	var left []int32
+	kind := isrShrank
+	for _, id := range was {
+		if slices.Contains(reg.ISR, id) || !reg.Has(id) {
+			continue
+		}
+		left = append(left, int32(id))
+		dir, _ := reg.DirectoryOf(id)
+		if b := brokers.Broker(id); proposed != nil && !slices.Contains(proposed, id) || b != nil && !directoryOnline(b, dir) {
+			kind = followerRemoved
+		}
+	}
+	if left != nil {
+		p.m.incidents.add(kind, p.TP(), 0, zap.Int32s("removed", left), zap.Int("in sync", len(reg.ISR)), zap.Int("replicas", len(reg.Replicas)))
+	}
+}
+
+// outage follows the failures of the requests to one leader. Only the goroutine of a fetchLoop uses it.
+type outage struct {
+	since  int64 // time at which the first failed request was sent, in ms; 0 while requests succeed
+	logged bool
+}
+
+// failed records that a request has failed, which was sent at the given time. An outage is logged once: when the delay
+// between attempts is at its maximum, or earlier if the attempts themselves take that long.
+func (o *outage) failed(m *Manager, leader ids.NodeID, sent int64, longestDelay bool, err error) {
+	if o.since == 0 {
+		o.since = sent
+	}
+	waited := int64(m.broker.Load().Int("replica.fetch.wait.max.ms")) + 2*int64(m.broker.Load().Int("replica.fetch.backoff.ms"))
+	if !o.logged && (longestDelay || m.opts.Monotonic()-o.since > waited) {
+		o.logged = true
+		m.counts.FailingFetchers.Add(1)
+		m.log.Warn("Cannot fetch from a leader; retrying", zap.Int32("leader", int32(leader)), zap.Error(err))
+	}
+}
+
+// end is called after a request has succeeded, and when the fetcher ends.
+func (o *outage) end(m *Manager) {
+	if o.logged {
+		m.counts.FailingFetchers.Add(-1)
+	}
+	*o = outage{}
+}
+
+// hasCaughtUp reports whether the metadata that Apply gets is new. Before that, a starting broker replays old changes.
+func (m *Manager) hasCaughtUp() bool {
+	select {
+	case <-m.caughtUp:
+		return true
+	default:
+		return false
+	}
+}
