@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
@@ -184,7 +186,7 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 	}
 	s := segment.NewScanner(p.res.Slice.File, p.res.Slice.Off, p.res.Slice.Off+int64(p.res.Slice.Len))
 	defer s.Close()
-	aborted := abortedBatches{txns: p.res.Aborted}
+	aborted := newAbortedBatches(p.res.Aborted)
 	for next := from; next < to; {
 		h, pos, err := s.Next()
 		if err == io.EOF {
@@ -222,6 +224,12 @@ func (p *sharePart) trim() {
 type abortedBatches struct {
 	txns []partlog.AbortedTxn // aborted transactions that begin after the current batch, ordered by first offset
 	open map[int64]bool       // producers whose current transaction is aborted later in the log
+}
+
+// newAbortedBatches sorts the transactions, which the log returns in the order of their markers.
+func newAbortedBatches(txns []partlog.AbortedTxn) abortedBatches {
+	slices.SortFunc(txns, func(a, b partlog.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	return abortedBatches{txns: txns}
 }
 
 // contain reports whether the next batch belongs to an aborted transaction.
