@@ -59,12 +59,6 @@ type sharePartition struct {
 	end       LogEnd
 }
 
-// hasLag reports whether the lag can be computed. This is possible only after the group has read from
-// the partition.
-func (p *sharePartition) hasLag() bool {
-	return p.state.StartOffset != -1 && p.state.DeliveryCompleteCount != -1
-}
-
 // requestedOffsets returns the partitions that the request names. If the request names no topics, it
 // returns all partitions for which the group has a state.
 func (sh *shard) requestedOffsets(req *kmsg.DescribeShareGroupOffsetsRequestGroup) *shareOffsets {
@@ -118,7 +112,7 @@ func (s *Service) readLogEnds(d *shareOffsets, done func(*shareOffsets)) {
 	var asked []ids.TopicPartition
 	var at []*sharePartition
 	for i := range d.partitions {
-		if p := &d.partitions[i]; p.hasLag() {
+		if p := &d.partitions[i]; p.state.HasLag() {
 			asked, at = append(asked, ids.TopicPartition{Topic: p.topic, Partition: p.partition}), append(at, p)
 		}
 	}
@@ -164,8 +158,11 @@ func (p *sharePartition) describe() kmsg.DescribeShareGroupOffsetsResponseGroupT
 		return r
 	}
 	r.StartOffset, r.LeaderEpoch, r.Lag = int64(p.state.StartOffset), int32(p.state.LeaderEpoch), unknownLag
-	if p.hasLag() {
-		r.Lag = int64(p.end.Offset-p.state.StartOffset) - int64(p.state.DeliveryCompleteCount)
+	switch {
+	case p.state.IsUnreadFromZero() && p.end.Offset == 0:
+		r.StartOffset = -1 // Kafka's clients expect no offset for a partition that has never had a record
+	case p.state.HasLag():
+		r.Lag = p.state.Lag(p.end.Offset)
 	}
 	return r
 }

@@ -114,11 +114,7 @@ func (s *Service) initializeStates(init *share.Initialization, done func([]*kerr
 		}, report)
 	})
 	for i, tp := range init.Partitions {
-		offset := ids.Offset(-1)
-		if init.Offsets != nil {
-			offset = init.Offsets[i]
-		}
-		s.share.States.Initialize(stateKey(init.Group, tp), init.Epoch, offset, func(err *kerr.Error) { all.set(i, err) })
+		s.share.States.Initialize(stateKey(init.Group, tp), init.Epoch, init.Offsets[i], func(err *kerr.Error) { all.set(i, err) })
 	}
 }
 

@@ -42,8 +42,8 @@ type Initialization struct {
 	Group      string
 	Epoch      int32 // the group epoch, which becomes the state epoch
 	Partitions []ids.TopicIDPartition
-	// Offsets are the start offsets of the partitions. If the slice is nil, share.auto.offset.reset
-	// determines all start offsets.
+	// Offsets are the start offsets of the partitions. For ids.NoOffset, share.auto.offset.reset
+	// determines the start offset.
 	Offsets []ids.Offset
 }
 

@@ -152,9 +152,27 @@ func topicsOf(list []records.TopicPartitionsInfo) topics {
 
 // initializeStates requests the initialization of subscribed partitions that have no state.
 func (c *change) initializeStates(to goal) {
-	if missing := c.g.states.missing(to.topics); len(missing) > 0 {
-		c.beginInitialization(&Initialization{Group: c.g.ID, Epoch: to.groupEpoch, Partitions: missing})
+	missing := c.g.states.missing(to.topics)
+	if len(missing) == 0 {
+		return
 	}
+	offsets := make([]ids.Offset, len(missing))
+	for i, tp := range missing {
+		offsets[i] = c.g.states.firstOffset(tp)
+	}
+	c.beginInitialization(&Initialization{Group: c.g.ID, Epoch: to.groupEpoch, Partitions: missing, Offsets: offsets})
+}
+
+// firstOffset returns the start offset for a partition without a state. A partition that was added to
+// a topic of the group starts at its beginning, because all its records are newer than the subscription
+// (KAFKA-20742).
+func (s *partitionStates) firstOffset(tp ids.TopicIDPartition) ids.Offset {
+	_, reads := s.initialized[tp.Topic]
+	_, begins := s.initializing[tp.Topic]
+	if reads || begins && !s.initializing.has(tp.Topic, tp.Partition) {
+		return 0
+	}
+	return ids.NoOffset
 }
 
 // beginInitialization writes a record with the partitions that are about to be initialized. If an

@@ -49,6 +49,29 @@ type State struct {
 	Batches               []Batch // ordered by offset, without overlaps
 }
 
+// Unread returns the state of a partition for which a leader has chosen the start offset, and from which
+// the group has read nothing.
+func Unread(start ids.Offset) State {
+	if start == 0 {
+		return State{DeliveryCompleteCount: -1} // differs from an offset 0 that an administrator has set
+	}
+	return State{StartOffset: start}
+}
+
+// IsUnreadFromZero reports whether s has the offset and the count of Unread(0).
+func (s *State) IsUnreadFromZero() bool { return s.StartOffset == 0 && s.DeliveryCompleteCount == -1 }
+
+// HasLag reports whether the lag can be computed. This is possible only after the group has fetched from
+// the partition, or has got a start offset.
+func (s *State) HasLag() bool {
+	return s.StartOffset != ids.NoOffset && s.DeliveryCompleteCount >= 0 || s.IsUnreadFromZero()
+}
+
+// Lag returns the number of unfinished records in a log with this end offset. HasLag must be true.
+func (s *State) Lag(end ids.Offset) int64 {
+	return int64(end-s.StartOffset) - int64(max(0, s.DeliveryCompleteCount))
+}
+
 // CoordinatorKey returns the key as text, as in FindCoordinator requests. The hash of this text
 // selects the partition of __share_group_state.
 func (k Key) CoordinatorKey() string {
