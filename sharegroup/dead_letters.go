@@ -1,60 +1,103 @@
 package sharegroup
 
 import (
+	"time"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// writeDeadLetters writes the records whose state is archiving to the dead-letter topic. If an earlier
-// write is unfinished, writeDeadLetters does nothing, because it is called again after that write. It
-// must also work when the group has no members: the last member can reject a record and leave at once.
+// LetterTag is a private tagged field (KIP-482) without a value. It marks the Produce requests with which a
+// broker writes dead letters, because the quotas of clients do not apply to them.
+const LetterTag = 1_000_003
+
+// Delays between attempts to write dead letters.
+const (
+	firstLetterRetry = 20 * time.Millisecond
+	lastLetterRetry  = 2 * time.Second
+)
+
+// LetterWrite is one attempt to write the dead letters of a share partition.
+type LetterWrite struct {
+	Key      sharestate.Key
+	Leader   ids.LeaderEpoch
+	Letters  []window.DeadLetter // by offset
+	Failures int                 // attempts in a row that have failed
+	WaitedMs int64               // time for which letters have waited and none was finished
+	Last     bool                // no attempt follows, because the group's offsets were changed or deleted
+}
+
+// LetterResult is the result of a LetterWrite.
+type LetterResult struct {
+	// Finished are the records that were written, were given up, or need no letter.
+	Finished      []window.DeadLetter
+	Written, Lost int64 // numbers of records
+	Err           error // why other records are not finished
+}
+
+// letterQueue is the state of a partition's attempts to write dead letters.
+type letterQueue struct {
+	writing  bool  // an attempt is in progress, or waits for its timer; there is at most one
+	since    int64 // when the first attempt began, or the last one that finished records ended, in ms
+	failures int
+	err      error // of the last attempt
+}
+
+// writeDeadLetters begins to write the records whose state is archiving to the dead-letter topic. It must also
+// work when the group has no members: the last member can reject a record and leave at once. The caller holds p.mu.
 func (p *Partition) writeDeadLetters() {
-	p.mu.Lock()
-	var letters []window.DeadLetter
-	if p.window != nil && !p.writingDeadLetters && p.service.WriteDeadLetters != nil {
-		letters = p.window.DeadLetters()
-	}
-	p.writingDeadLetters = p.writingDeadLetters || len(letters) > 0
-	p.mu.Unlock()
-	if len(letters) > 0 {
-		p.service.WriteDeadLetters(p.key, p.leader, letters, func(err error) { p.archive(letters, err) })
+	if !p.letters.writing && p.service.WriteDeadLetters != nil {
+		p.letters = letterQueue{since: p.service.Clock()}
+		p.attemptLetters()
 	}
 }
 
-// archive is called after the attempt to write records to the dead-letter topic. It changes the state
-// of these records from archiving to archived, even if the write failed. err is the result of
-// WriteDeadLetters.
-func (p *Partition) archive(letters []window.DeadLetter, err error) {
-	if err == kerr.NotLeaderForPartition {
+// attemptLetters starts an attempt if letters wait. The caller holds p.mu.
+func (p *Partition) attemptLetters() {
+	w := LetterWrite{Key: p.key, Leader: p.leader, Failures: p.letters.failures, WaitedMs: p.service.Clock() - p.letters.since, Last: p.stale.Load()}
+	if p.err == nil && !p.resigned.Load() || w.Last { // otherwise the next leader writes them
+		w.Letters = p.window.DeadLetters()
+	}
+	if len(w.Letters) == 0 {
+		p.letters = letterQueue{}
 		return
 	}
-	p.mu.Lock()
-	p.writingDeadLetters = false
-	for _, l := range letters {
-		if n := int64(l.Last - l.First + 1); err == nil {
-			p.deadLetters += n
-		} else {
-			p.lostDeadLetters += n
-		}
-	}
-	changes := p.window.Archive(letters)
-	if len(changes) > 0 {
-		p.store(changes, func(error) {})
-	}
-	p.mu.Unlock()
-	if len(changes) == 0 { // nothing was stored, so the method p.store has not called writeDeadLetters
-		p.writeDeadLetters()
-	}
-	p.changed()
+	p.letters.writing = true
+	p.service.WriteDeadLetters(w, p.archive)
 }
 
-// storedStart returns the start offset to store. If this Partition can no longer be used, it returns
-// NoOffset, and the stored offset does not change: a newer Partition may have increased it. The caller
-// holds p.mu.
-func (p *Partition) storedStart() ids.Offset {
-	if p.err != nil {
-		return ids.NoOffset
+// archive changes the state of the finished records from archiving to archived, and continues with the others.
+func (p *Partition) archive(r LetterResult) {
+	p.counters.deadLetters.Add(r.Written)
+	p.counters.lostDeadLetters.Add(r.Lost)
+	p.mu.Lock()
+	if changes := p.window.Archive(r.Finished); len(changes) > 0 && p.err == nil {
+		p.store(sharestate.Combine(nil, changes, ids.NoOffset), func(error) {})
 	}
-	return p.window.Start()
+	if len(r.Finished) > 0 {
+		p.letters.since = p.service.Clock()
+	}
+	if p.letters.err = r.Err; r.Err == nil {
+		p.letters.failures = 0
+		p.attemptLetters()
+	} else {
+		time.AfterFunc(min(firstLetterRetry<<min(p.letters.failures, 10), lastLetterRetry), p.retryLetters)
+		p.letters.failures++
+	}
+	p.mu.Unlock()
+	if len(r.Finished) > 0 {
+		p.changed()
+	}
+}
+
+// retryLetters starts the attempt after a failed one. It also checks the stored state, so that the attempts
+// end when the group is deleted.
+func (p *Partition) retryLetters() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err == nil && !p.check.running {
+		p.checkState()
+	}
+	p.attemptLetters()
 }

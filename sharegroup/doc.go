@@ -13,6 +13,7 @@
 //   - While a record is acquired, the timer of its partition is set, even if changes cannot be
 //     stored (KAFKA-19476).
 //   - Callbacks run without locks of this package (KAFKA-18129).
-//   - A group without sessions has no partitions in this package. Other code may then change the
-//     group's state, for example for an AlterShareGroupOffsets request.
+//   - A group without sessions keeps a partition only until its state and its dead letters are written.
+//   - The stored state may be replaced while the partition is loaded, for example by AlterShareGroupOffsets.
+//     A member that begins to fetch therefore gets records only after a check of the state.
 package sharegroup

@@ -26,6 +26,8 @@ type Partition struct {
 	// acquire before.
 	changes  atomic.Int64
 	resigned atomic.Bool // another broker leads the partition
+	stale    atomic.Bool // the stored state was replaced or deleted
+	counters *counters
 	// acquiring is a mutex. It is locked while a member chooses an offset, reads the log and acquires the
 	// records. Two members thus do not read the same part of the log.
 	acquiring sync.Mutex
@@ -37,10 +39,10 @@ type Partition struct {
 	timer      *time.Timer // expires locks
 	timerAt    int64       // ms; math.MaxInt64 if the timer is not set
 
-	redeliveries       int64 // records that were acquired again
-	deadLetters        int64 // records that were written to the dead-letter topic
-	lostDeadLetters    int64 // records that could not be written to the dead-letter topic
-	writingDeadLetters bool  // a write to the dead-letter topic is unfinished; there is at most one
+	storedStart ids.Offset // the highest start offset that is known to be stored
+	writes      int        // unfinished writes of the state
+	check       stateCheck
+	letters     letterQueue
 }
 
 // LogPart is a part of the log from which Acquire can acquire records.
@@ -49,8 +51,9 @@ type LogPart struct {
 	Batches  []window.Batch
 }
 
+// newPartition returns a share partition that begins to load. The caller holds s.mu.
 func newPartition(s *Service, k sharestate.Key, leader ids.LeaderEpoch) *Partition {
-	p := &Partition{service: s, key: k, leader: leader, err: errLoading, timerAt: math.MaxInt64}
+	p := &Partition{service: s, key: k, leader: leader, counters: s.countersOf(k), err: errLoading, timerAt: math.MaxInt64}
 	s.States.Read(k, leader, func(state sharestate.State, err *kerr.Error) {
 		if err != nil {
 			s.drop(p, stateError(err))
@@ -61,22 +64,44 @@ func newPartition(s *Service, k sharestate.Key, leader ids.LeaderEpoch) *Partiti
 	return p
 }
 
-// load makes the partition usable. It may read the log to find the first offset.
+// load makes the partition usable. It may read the log to find the first offset. It stores this offset before it
+// is used, because another load would choose a later one, and would skip the records in between.
 func (p *Partition) load(state *sharestate.State) {
-	if state.StartOffset == ids.NoOffset {
-		start, err := p.service.StartOffset(p.key, p.leader)
+	if state.StartOffset != ids.NoOffset {
+		p.open(state)
+		return
+	}
+	start, err := p.service.StartOffset(p.key, p.leader)
+	if err != nil {
+		p.service.drop(p, err)
+		return
+	}
+	first := sharestate.Unread(start)
+	first.StateEpoch, first.LeaderEpoch, state.StartOffset = state.StateEpoch, p.leader, start
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err != errLoading {
+		return
+	}
+	p.service.States.Write(p.key, first, func(err *kerr.Error) {
 		if err != nil {
-			p.service.drop(p, err)
+			p.service.drop(p, stateError(err))
 			return
 		}
-		state.StartOffset = start
-	}
+		p.open(state)
+	})
+}
+
+// open ends the load with a stored state.
+func (p *Partition) open(state *sharestate.State) {
 	p.mu.Lock()
 	if p.err == errLoading {
-		p.err, p.window, p.stateEpoch = nil, window.New(state), state.StateEpoch
+		p.err, p.window, p.stateEpoch, p.storedStart = nil, window.New(state), state.StateEpoch, state.StartOffset
+		p.check.usedAt = p.service.Clock()
+		p.writeDeadLetters()
 	}
 	p.mu.Unlock()
-	p.writeDeadLetters()
+	p.service.dropIfUnused(p)
 	p.changed()
 }
 
@@ -107,7 +132,7 @@ func (p *Partition) readAndAcquire(r *window.Request, read func(from, to ids.Off
 	defer p.acquiring.Unlock()
 	s := p.service.Settings(p.key.Group).Settings
 	for len(got) == 0 {
-		from, to, err := p.next(r.MaxRecords, &s)
+		from, to, err := p.next(r.Member, r.MaxRecords, &s)
 		if err != nil || from == to {
 			return nil, false, err
 		}
@@ -125,12 +150,12 @@ func (p *Partition) readAndAcquire(r *window.Request, read func(from, to ids.Off
 
 // Next returns the range of offsets that a member must read to acquire up to count records. The range
 // is empty if no record can be acquired until another member releases records.
-func (p *Partition) Next(count int32) (from, to ids.Offset, err error) {
+func (p *Partition) Next(member string, count int32) (from, to ids.Offset, err error) {
 	s := p.service.Settings(p.key.Group).Settings
-	return p.next(count, &s)
+	return p.next(member, count, &s)
 }
 
-func (p *Partition) next(count int32, s *window.Settings) (from, to ids.Offset, err error) {
+func (p *Partition) next(member string, count int32, s *window.Settings) (from, to ids.Offset, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err == errLoading {
@@ -138,6 +163,9 @@ func (p *Partition) next(count int32, s *window.Settings) (from, to ids.Offset, 
 	}
 	if p.err != nil {
 		return 0, 0, p.err
+	}
+	if p.check.usedAt = p.service.Clock(); p.check.delays(member) {
+		return 0, 0, nil
 	}
 	from, to = p.window.Next(count, s)
 	return from, to, nil
@@ -151,9 +179,7 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 	if p.err != nil {
 		return nil, true // the caller then calls p.next, which returns the error
 	}
-	if moved = records.LogStart > p.window.Start(); moved {
-		p.window.Truncate(records.LogStart)
-	}
+	moved = p.window.Truncate(records.LogStart)
 	var skipped []sharestate.Batch
 	if from >= records.LogStart && len(records.Batches) > 0 {
 		got, skipped = p.window.Acquire(r, s, from, records.Batches)
@@ -163,7 +189,7 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 	}
 	for _, a := range got {
 		if a.Deliveries > 1 {
-			p.redeliveries += int64(a.Last - a.First + 1)
+			p.counters.redeliveries.Add(int64(a.Last - a.First + 1))
 		}
 	}
 	if moved = moved || len(skipped) > 0; moved {
@@ -222,24 +248,28 @@ func (p *Partition) stored(changes []sharestate.Batch, ok bool) {
 	p.changed()
 }
 
-// store writes changes of the window to the coordinator. The caller holds p.mu.
+// store writes changes of the window to the coordinator. The caller holds p.mu, and p.err is nil.
 func (p *Partition) store(changes []sharestate.Batch, done func(error)) {
-	state := sharestate.State{
-		StateEpoch: p.stateEpoch, LeaderEpoch: p.leader, StartOffset: p.storedStart(),
-		DeliveryCompleteCount: p.window.Finished(), Batches: changes,
+	if merged := p.window.Merge(); len(merged) > 0 {
+		changes = sharestate.Combine(merged, changes, ids.NoOffset)
 	}
+	start := p.window.Start()
+	state := sharestate.State{StateEpoch: p.stateEpoch, LeaderEpoch: p.leader, StartOffset: start, DeliveryCompleteCount: p.window.Finished(), Batches: changes}
+	p.writes++
 	p.service.States.Write(p.key, state, func(err *kerr.Error) {
-		switch {
-		case err == nil:
+		if err == nil {
 			done(nil)
-		case endsPartition(err):
-			p.service.drop(p, stateError(err))
-			done(stateError(err))
-			return // another leader writes the dead letters
-		default:
+		} else {
+			p.dropIfInvalid(err)
 			done(stateError(err))
 		}
+		p.mu.Lock()
+		if p.writes--; err == nil {
+			p.storedStart = start
+		}
 		p.writeDeadLetters()
+		p.mu.Unlock()
+		p.service.dropIfUnused(p)
 	})
 }
 
@@ -299,6 +329,10 @@ func (p *Partition) expire() {
 func (p *Partition) end(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.endLocked(err)
+}
+
+func (p *Partition) endLocked(err error) {
 	if p.err == nil || p.err == errLoading {
 		p.err = err
 	}
@@ -307,14 +341,28 @@ func (p *Partition) end(err error) {
 	}
 }
 
-// endsPartition reports whether err means that the state in this broker is no longer valid. This happens when
-// another broker has become the leader, or when the group's offsets were changed.
-func endsPartition(err *kerr.Error) bool {
-	switch err.Code {
-	case kerr.FencedLeaderEpoch.Code, kerr.FencedStateEpoch.Code, kerr.GroupIDNotFound.Code, kerr.UnknownTopicOrPartition.Code:
-		return true
+// endIfIdle ends the partition unless it loads, or still has to write its state or dead letters. It reports
+// whether the partition has ended.
+func (p *Partition) endIfIdle() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	idle := p.err != errLoading && p.writes == 0 && !p.letters.writing
+	if idle {
+		p.endLocked(kerr.NotLeaderForPartition)
 	}
-	return false
+	return idle
+}
+
+// dropIfInvalid drops the partition if the coordinator's error means that the state in this broker is no longer
+// valid. This happens when another broker has become the leader, or when the group's offsets were changed.
+func (p *Partition) dropIfInvalid(err *kerr.Error) {
+	switch err.Code {
+	case kerr.FencedStateEpoch.Code, kerr.GroupIDNotFound.Code:
+		p.stale.Store(true)
+		fallthrough
+	case kerr.FencedLeaderEpoch.Code, kerr.UnknownTopicOrPartition.Code:
+		p.service.drop(p, stateError(err))
+	}
 }
 
 // stateError returns the error for a client after the coordinator has refused a change, as in

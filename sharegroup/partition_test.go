@@ -88,11 +88,16 @@ func TestDeadLettersAreWrittenInTurn(t *testing.T) {
 		s.leader.Settings = func(string) Settings { return settings }
 		var written []window.DeadLetter
 		var finish func(error)
-		s.leader.WriteDeadLetters = func(_ sharestate.Key, _ ids.LeaderEpoch, l []window.DeadLetter, done func(error)) {
+		s.leader.WriteDeadLetters = func(w LetterWrite, done func(LetterResult)) {
 			if finish != nil {
 				t.Error("two writes at a time")
 			}
-			written, finish = append(written, l...), done
+			written, finish = append(written, w.Letters...), func(err error) {
+				if err != nil {
+					w.Letters = nil
+				}
+				done(LetterResult{Finished: w.Letters, Err: err})
+			}
 		}
 		c := &testConn{}
 		if _, err := s.leader.Open(&SessionRequest{Group: "g", Member: "a", Conn: c}); err != nil {

@@ -18,11 +18,9 @@ type Options struct {
 	// StartOffset returns the first offset for a group that has not read from the partition yet
 	// (share.auto.offset.reset).
 	StartOffset func(sharestate.Key, ids.LeaderEpoch) (ids.Offset, error)
-	// WriteDeadLetters writes records to the dead-letter topic of a group. It returns at once, and calls
-	// the function `done` later on another goroutine. After kerr.NotLeaderForPartition another broker has
-	// to write the records. After any other error, nobody tries to write the records again.
-	// WriteDeadLetters is nil if there are no dead-letter topics.
-	WriteDeadLetters func(k sharestate.Key, leader ids.LeaderEpoch, letters []window.DeadLetter, done func(error))
+	// WriteDeadLetters makes one attempt to write records to the dead-letter topic of a group. It returns at
+	// once, and calls the function `done` later on another goroutine. It is nil if there are no dead-letter topics.
+	WriteDeadLetters func(w LetterWrite, done func(LetterResult))
 	// Changed is called when one of the members that wait for records of a partition must try again.
 	Changed     func(sharestate.Key)
 	Clock       func() int64 // ms
@@ -42,12 +40,13 @@ type Service struct {
 
 	mu         sync.Mutex // guards the fields below and all sessions; must not be locked while a Partition is locked
 	groups     map[string]*group
+	counters   map[sharestate.Key]*counters
 	conns      map[Conn]bool // connections that must close sessions when they end
 	sessions   int
 	partitions int // of all sessions
 }
 
-// group is a share group with at least one session.
+// group is a share group with at least one session or share partition.
 type group struct {
 	sessions   map[string]*session // by member
 	partitions map[ids.TopicIDPartition]*Partition
@@ -55,7 +54,7 @@ type group struct {
 
 // New returns a Service without groups.
 func New(o Options) *Service {
-	return &Service{Options: o, groups: map[string]*group{}, conns: map[Conn]bool{}}
+	return &Service{Options: o, groups: map[string]*group{}, counters: map[sharestate.Key]*counters{}, conns: map[Conn]bool{}}
 }
 
 // Partition returns the share partition of the key k. The parameter `leader` is the epoch in which
@@ -65,7 +64,7 @@ func (s *Service) Partition(k sharestate.Key, leader ids.LeaderEpoch) *Partition
 	tp := ids.TopicIDPartition{Topic: k.TopicID, Partition: k.Partition}
 	s.mu.Lock()
 	g := s.groups[k.Group]
-	if g == nil {
+	if g == nil || len(g.sessions) == 0 {
 		s.mu.Unlock()
 		return nil
 	}
@@ -98,8 +97,10 @@ func (s *Service) Known(k sharestate.Key) *Partition {
 
 // Resign frees the share partitions that this broker no longer leads. Each share partition is freed
 // when its locks have expired. Until then, members may acknowledge its records. Such an
-// acknowledgement takes effect only if the new leader has not read the state yet.
+// acknowledgement takes effect only if the new leader has not read the state yet. For ids.NoEpoch, leads()
+// reports whether this broker is the leader in any epoch.
 func (s *Service) Resign(leads func(sharestate.Key, ids.LeaderEpoch) bool) {
+	s.forgetCounters(func(k sharestate.Key) bool { return !leads(k, ids.NoEpoch) })
 	for _, p := range s.all() {
 		if !leads(p.key, p.leader) && !p.resigned.Swap(true) {
 			time.AfterFunc(time.Duration(s.Settings(p.key.Group).LockMs)*time.Millisecond, func() { s.drop(p, kerr.NotLeaderForPartition) })
@@ -122,12 +123,42 @@ func (s *Service) all() (list []*Partition) {
 // drop removes a share partition that cannot be used because of err. The next fetch loads it
 // again.
 func (s *Service) drop(p *Partition, err error) {
-	tp := ids.TopicIDPartition{Topic: p.key.TopicID, Partition: p.key.Partition}
 	s.mu.Lock()
-	if g := s.groups[p.key.Group]; g != nil && g.partitions[tp] == p {
-		delete(g.partitions, tp)
-	}
+	s.remove(p)
 	p.end(err)
 	s.mu.Unlock()
 	p.changed()
+}
+
+// dropIfUnused removes a share partition if its group has no session, and it has nothing left to write.
+func (s *Service) dropIfUnused(p *Partition) {
+	s.mu.Lock()
+	g := s.groups[p.key.Group]
+	unused := g != nil && len(g.sessions) == 0 && p.endIfIdle()
+	if unused {
+		s.remove(p)
+	}
+	s.mu.Unlock()
+	if unused {
+		p.changed()
+	}
+}
+
+// remove takes a share partition out of its group. The caller holds s.mu.
+func (s *Service) remove(p *Partition) {
+	tp := ids.TopicIDPartition{Topic: p.key.TopicID, Partition: p.key.Partition}
+	g := s.groups[p.key.Group]
+	if g == nil || g.partitions[tp] != p {
+		return
+	}
+	delete(g.partitions, tp)
+	s.releaseCounters(p.key)
+	s.removeIfEmpty(p.key.Group, g)
+}
+
+// removeIfEmpty removes a group without sessions and share partitions. The caller holds s.mu.
+func (s *Service) removeIfEmpty(name string, g *group) {
+	if len(g.sessions) == 0 && len(g.partitions) == 0 {
+		delete(s.groups, name)
+	}
 }

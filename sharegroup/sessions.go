@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Errors of sessions.
@@ -209,29 +208,12 @@ func (s *Service) closeIf(name, member string, f func(*session) bool) {
 	s.partitions -= len(g.sessions[member].partitions)
 	delete(g.sessions, member)
 	s.sessions--
+	s.removeIfEmpty(name, g)
 	partitions := slices.Collect(maps.Values(g.partitions))
 	s.mu.Unlock()
 	for _, p := range partitions {
 		p.release(member)
-	}
-	s.dropUnused(name)
-}
-
-// dropUnused removes a group and its share partitions if the group has no session.
-func (s *Service) dropUnused(name string) {
-	s.mu.Lock()
-	g := s.groups[name]
-	if g == nil || len(g.sessions) > 0 {
-		s.mu.Unlock()
-		return
-	}
-	delete(s.groups, name)
-	for _, p := range g.partitions {
-		p.end(kerr.NotLeaderForPartition)
-	}
-	s.mu.Unlock()
-	for _, p := range g.partitions {
-		p.changed()
+		s.dropIfUnused(p)
 	}
 }
 

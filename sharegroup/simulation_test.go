@@ -66,23 +66,25 @@ func (s *simulation) settings(string) Settings {
 	return Settings{Settings: window.Settings{LockMs: 1000, MaxDeliveries: 10_000, MaxRecords: 300, Renew: true, DeadLetters: true}}
 }
 
-// writeDeadLetters writes records to the dead-letter topic. Meanwhile another broker may become the
-// leader.
-func (s *simulation) writeDeadLetters(_ sharestate.Key, leader ids.LeaderEpoch, letters []window.DeadLetter, done func(error)) {
+// writeDeadLetters writes records to the dead-letter topic. Some attempts fail, and another broker may
+// become the leader.
+func (s *simulation) writeDeadLetters(w LetterWrite, done func(LetterResult)) {
 	go func() {
 		time.Sleep(time.Duration(s.random(500)) * time.Millisecond)
 		s.mu.Lock()
-		var err error
-		if leader != s.epoch {
-			err = kerr.NotLeaderForPartition
+		r := LetterResult{Finished: w.Letters}
+		if w.Leader != s.epoch {
+			r = LetterResult{Err: kerr.NotLeaderForPartition}
+		} else if s.rng.IntN(3) == 0 {
+			r = LetterResult{Finished: w.Letters[:s.rng.IntN(len(w.Letters))], Err: kerr.NotEnoughReplicas}
 		}
-		for _, l := range letters {
-			for o := l.First; o <= l.Last && err == nil; o++ {
+		for _, l := range r.Finished {
+			for o := l.First; o <= l.Last; o++ {
 				s.handled[o] = true
 			}
 		}
 		s.mu.Unlock()
-		done(err)
+		done(r)
 	}()
 }
 

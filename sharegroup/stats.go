@@ -1,6 +1,8 @@
 package sharegroup
 
 import (
+	"maps"
+
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
@@ -30,14 +32,31 @@ type Stats struct {
 	// leads the partition. LostDeadLetters counts records that could not be written there.
 	DeadLetters     int64 `json:"deadLetters"`
 	LostDeadLetters int64 `json:"lostDeadLetters"`
+	// WaitingDeadLetters is the number of records that are not yet in the dead-letter topic. DeadLetterWaitMs is
+	// the time for which none of them could be written, and DeadLetterError is the error of the last attempt.
+	WaitingDeadLetters int64  `json:"waitingDeadLetters"`
+	DeadLetterWaitMs   int64  `json:"deadLetterWaitMs"`
+	DeadLetterError    string `json:"deadLetterError,omitempty"`
+	// OnlyCounters is true if the share partition is not loaded. Only the three counters are then valid.
+	OnlyCounters bool `json:"-"`
 }
 
-// Each calls the function f for every share partition that members read from this broker.
+// Each calls the function f for every share partition that members read from this broker, and for those that
+// only have counters.
 func (s *Service) Each(f func(Stats)) {
+	s.mu.Lock()
+	rest := maps.Clone(s.counters)
+	s.mu.Unlock()
 	for _, p := range s.all() {
 		if x, ok := p.stats(); ok {
+			delete(rest, p.key)
 			f(x)
 		}
+	}
+	for k, c := range rest {
+		x := c.stats(k)
+		x.OnlyCounters = true
+		f(x)
 	}
 }
 
@@ -50,9 +69,14 @@ func (p *Partition) stats() (Stats, bool) {
 		return Stats{}, false
 	}
 	c := p.window.Count()
-	x := Stats{Group: p.key.Group, TopicID: p.key.TopicID, Partition: p.key.Partition, Start: p.window.Start(),
-		Available: c.Available, Acquired: c.Acquired, Acknowledged: c.Acknowledged, Archived: c.Archived, Redeliveries: p.redeliveries,
-		DeadLetters: p.deadLetters, LostDeadLetters: p.lostDeadLetters}
+	x := p.counters.stats(p.key)
+	x.Start, x.Available, x.Acquired, x.Acknowledged, x.Archived = p.window.Start(), c.Available, c.Acquired, c.Acknowledged, c.Archived
+	if x.WaitingDeadLetters = c.Archiving; p.letters.writing {
+		x.DeadLetterWaitMs = p.service.Clock() - p.letters.since
+	}
+	if p.letters.err != nil {
+		x.DeadLetterError = p.letters.err.Error()
+	}
 	if c.Expires != 0 {
 		x.OldestLockMs = max(0, p.service.Clock()-(c.Expires-lockMs))
 	}

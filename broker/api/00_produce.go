@@ -391,7 +391,9 @@ func (p *produceCall) reply() {
 			}
 		}
 	}
-	p.c.Throttle(p.h.quotas.Produced(p.c, len(p.c.Body)))
+	if p.c.Exempt = p.hasDeadLetters(); !p.c.Exempt {
+		p.c.Throttle(p.h.quotas.Produced(p.c, len(p.c.Body)))
+	}
 	switch {
 	case p.req.Acks != 0:
 		p.c.Reply(p.resp)

@@ -2,23 +2,28 @@ package api
 
 import (
 	"encoding/json"
-	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // DescribeShareGroupOffsets, versions 0 and 1: returns the offset from which share groups read each
 // partition. v1: also the lag.
-func newDescribeShareGroupOffsets(g Groups, readers *sharegroup.Service) Handle {
-	if g == nil {
+func newDescribeShareGroupOffsets(p Parts) Handle {
+	if p.Groups == nil {
 		return nil
 	}
 	return Typed(func(c *conn.Call, r *kmsg.DescribeShareGroupOffsetsRequest) {
-		g.DescribeShareGroupOffsets(r, func(resp *kmsg.DescribeShareGroupOffsetsResponse) {
-			if readers != nil {
-				addShareStats(r, resp, readers)
+		describes := p.Authorizer.describes(c)
+		visible := func(id ids.TopicID) bool {
+			t := p.Replicas.Image().Topics.ByID(id)
+			return t != nil && (describes == nil || describes(t.Name))
+		}
+		p.Groups.DescribeShareGroupOffsets(r, func(resp *kmsg.DescribeShareGroupOffsetsResponse) {
+			if p.ShareGroups != nil {
+				addShareStats(r, resp, p.ShareGroups, visible)
 			}
 			c.Reply(resp)
 		})
@@ -26,16 +31,20 @@ func newDescribeShareGroupOffsets(g Groups, readers *sharegroup.Service) Handle 
 }
 
 // addShareStats adds the statistics of the share partitions that this broker leads, if the
-// request has sharegroup.StatsTag.
-func addShareStats(r *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse, readers *sharegroup.Service) {
+// request has sharegroup.StatsTag. It leaves out the topics for which visible() is false.
+func addShareStats(r *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse, readers *sharegroup.Service, visible func(ids.TopicID) bool) {
 	wanted := false
 	r.UnknownTags.Each(func(tag uint32, _ []byte) { wanted = wanted || tag == sharegroup.StatsTag })
 	if !wanted {
 		return
 	}
+	groups := map[string]bool{}
+	for i := range r.Groups {
+		groups[r.Groups[i].GroupID] = true
+	}
 	list := []sharegroup.Stats{}
 	readers.Each(func(s sharegroup.Stats) {
-		if slices.ContainsFunc(r.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) bool { return g.GroupID == s.Group }) {
+		if groups[s.Group] && !s.OnlyCounters && visible(s.TopicID) {
 			list = append(list, s)
 		}
 	})

@@ -67,7 +67,9 @@ func (f *shareFetchCall) find() {
 		p.share = f.h.groups.Partition(sharestate.Key{Group: f.group, TopicID: p.Topic, Partition: p.Partition}, epoch)
 		if p.share == nil {
 			p.err = sharegroup.ErrSessionNotFound // another request has closed the session in the meantime
+			continue
 		}
+		p.share.Admit(f.member, p.report)
 	}
 }
 
@@ -75,7 +77,7 @@ func (f *shareFetchCall) find() {
 // size in bytes. The parameter `first` is true if no other partition has records. The first batch may
 // then be larger.
 func (p *sharePart) acquire(f *shareFetchCall, count int32, bytes int, first bool) {
-	if p.begin(bytes, first); p.err != nil {
+	if p.begin(f, bytes, first); p.err != nil {
 		return
 	}
 	r := window.Request{
@@ -92,7 +94,8 @@ func (p *sharePart) acquire(f *shareFetchCall, count int32, bytes int, first boo
 }
 
 // begin prepares an attempt to read.
-func (p *sharePart) begin(bytes int, first bool) {
+func (p *sharePart) begin(f *shareFetchCall, bytes int, first bool) {
+	p.share = p.share.Current()
 	p.changes = p.share.Changes()
 	p.err = p.replica.CheckLeader(p.options.CurrentEpoch)
 	p.options.MaxBytes, p.options.MinOneBatch = bytes, first
@@ -101,8 +104,8 @@ func (p *sharePart) begin(bytes int, first bool) {
 // readable returns how many bytes the member could acquire, up to a maximum.
 func (p *sharePart) readable(f *shareFetchCall, most int) int {
 	var from, to ids.Offset
-	if p.begin(most, true); p.err == nil {
-		from, to, p.err = p.share.Next(f.req.MaxRecords)
+	if p.begin(f, most, true); p.err == nil {
+		from, to, p.err = p.share.Next(f.member, f.req.MaxRecords)
 	}
 	p.await(f, from < to)
 	if p.err != nil || from == to {

@@ -1,10 +1,10 @@
 package coord
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
@@ -12,7 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/sharegroup/window"
+	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
@@ -37,37 +37,81 @@ type DeadLetterOptions struct {
 type DeadLetters struct {
 	DeadLetterOptions
 	peers *peers
+	// largeBatch is locked while a batch of more than parallelLetterBytes is decompressed.
+	largeBatch sync.Mutex
 }
 
 // NewDeadLetters returns a DeadLetters.
 func NewDeadLetters(o DeadLetterOptions) *DeadLetters {
-	return &DeadLetters{o, o.States.Persister.letters}
+	return &DeadLetters{DeadLetterOptions: o, peers: o.States.Persister.letters}
 }
 
-// Write implements sharegroup.Options.WriteDeadLetters. After a temporary error it retries for 30 s.
-// If the records cannot be written, it logs their offsets.
-func (d *DeadLetters) Write(k sharestate.Key, leader ids.LeaderEpoch, letters []window.DeadLetter, done func(error)) {
-	go func() { done(d.write(k, leader, letters)) }()
+// letterTimeout is the time limit for one request to the leader of a dead-letter topic.
+const letterTimeout = 30 * time.Second
+
+// warnAfterFailures is the number of failed attempts, about 3 s, after which the log says that letters wait. The
+// creation of a topic and a normal election take less time.
+const warnAfterFailures = 7
+
+// Reasons why letters are given up.
+var (
+	errNoLetterTopic = errors.New("the group no longer has a dead-letter topic")
+	errOwnTopic      = errors.New("the group reads its own dead-letter topic, and would get each letter again; give it another dead-letter topic")
+)
+
+// Write implements sharegroup.Options.WriteDeadLetters. It logs the offsets of the records that it gives up.
+func (d *DeadLetters) Write(w sharegroup.LetterWrite, done func(sharegroup.LetterResult)) {
+	go func() { done(d.write(&w)) }()
 }
 
-func (d *DeadLetters) write(k sharestate.Key, leader ids.LeaderEpoch, letters []window.DeadLetter) error {
-	source := d.Replicas.Image().Topics.ByID(k.TopicID)
-	if source == nil {
-		return kerr.NotLeaderForPartition // the topic was deleted
+func (d *DeadLetters) write(w *sharegroup.LetterWrite) sharegroup.LetterResult {
+	source, err := d.Replicas.GetByID(w.Key.TopicID, w.Key.Partition)
+	if err != nil || source.CheckLeader(w.Leader) != nil {
+		return sharegroup.LetterResult{Err: kerr.NotLeaderForPartition}
 	}
-	own := d.group(k.Group)
-	if own["errors.deadletterqueue.topic.name"] == "" {
-		return nil // the dead-letter topic was disabled after the group had rejected these records
+	own := d.group(w.Key.Group)
+	topic := own["errors.deadletterqueue.topic.name"]
+	b := &letterBatches{
+		source:   letterSource{log: &log{d.Replicas, source.TP().Topic}, key: w.Key, largeBatch: &d.largeBatch},
+		maxBytes: d.maxBytes(topic), send: func(batch []byte) error { return d.send(w.Key, topic, batch) },
 	}
-	b := newLetterBatches(d.Replicas, k, source.Name, strings.EqualFold(own["errors.deadletterqueue.copy.record.enable"], "true"))
-	b.maxBytes = d.maxBytes(own["errors.deadletterqueue.topic.name"])
-	err := b.sendAll(letters, func(batch []byte) error { return d.send(k, leader, batch) })
-	if err != nil && err != kerr.NotLeaderForPartition {
+	b.source.copies = strings.EqualFold(own["errors.deadletterqueue.copy.record.enable"], "true")
+	err = d.checkName(topic, source.TP().Topic)
+	giveUp := err != nil
+	if err == nil {
+		err = d.checkTopic(topic)
+	}
+	if err == nil {
+		err = b.sendAll(w.Letters)
+	}
+	if errors.Is(err, errPeersClosed) {
+		return sharegroup.LetterResult{Err: kerr.NotLeaderForPartition} // the next leader writes the records
+	}
+	if limit := d.Config().Long("gregor.share.dead.letters.timeout.ms"); err != nil && (giveUp || w.Last || limit >= 0 && w.WaitedMs >= limit) {
+		b.giveUpRest(w.Letters, err)
+		err = nil
+	}
+	b.result.Err = err
+	d.report(w, b, topic)
+	return b.result
+}
+
+// report logs the records that an attempt has given up, and the start and the end of a long wait.
+func (d *DeadLetters) report(w *sharegroup.LetterWrite, b *letterBatches, topic string) {
+	about := func(more ...zap.Field) []zap.Field {
+		fields := []zap.Field{zap.String("group", w.Key.Group), zap.String("topic", b.source.log.topic), zap.Int32("partition", w.Key.Partition)}
+		return append(append(fields, more...), zap.String("deadLetterTopic", topic))
+	}
+	for _, l := range b.losses {
 		d.Logger.Error("records could not be written to the dead-letter topic of a share group; they can be read from their own topic until its retention deletes them",
-			zap.String("group", k.Group), zap.String("topic", source.Name), zap.Int32("partition", k.Partition), zap.Int64("firstOffset", int64(b.first)),
-			zap.Int64("lastOffset", int64(letters[len(letters)-1].Last)), zap.String("deadLetterTopic", own["errors.deadletterqueue.topic.name"]), zap.Error(err))
+			about(zap.Int64("firstOffset", int64(l.first)), zap.Int64("lastOffset", int64(l.last)), zap.Int64("records", l.records), zap.String("error", l.reason))...)
 	}
-	return err
+	switch err := b.result.Err; {
+	case err != nil && w.Failures == warnAfterFailures:
+		d.Logger.Warn("dead letters of a share group wait until their topic takes them", about(zap.Error(err))...)
+	case err == nil && w.Failures > warnAfterFailures:
+		d.Logger.Info("dead letters of a share group no longer wait", about()...)
+	}
 }
 
 func (d *DeadLetters) group(name string) map[string]string {
@@ -80,64 +124,25 @@ func (d *DeadLetters) maxBytes(topic string) int {
 	return int(configs.ResolveDefaults(configs.Topic, d.Config()).Overlay(own).Int("max.message.bytes"))
 }
 
-// send writes a batch to the dead-letter topic. After a temporary error it retries for 30 s, but only
-// while this broker leads the partition from which the records come.
-func (d *DeadLetters) send(k sharestate.Key, leader ids.LeaderEpoch, batch []byte) error {
-	began, delay := time.Now(), firstShareRetry
-	for {
-		p, err := d.Replicas.GetByID(k.TopicID, k.Partition)
-		if err != nil || p.CheckLeader(leader) != nil {
-			return kerr.NotLeaderForPartition
-		}
-		err = d.try(k, batch)
-		switch {
-		case errors.Is(err, errPeersClosed):
-			return kerr.NotLeaderForPartition // the next leader writes the records
-		case err == nil || !isTemporary(err) || time.Since(began) > shareRetryTime:
-			return err
-		}
-		time.Sleep(delay)
-		delay = min(2*delay, lastShareRetry)
-	}
-}
-
-// deadLetterError is an error in the configuration of a dead-letter topic.
-type deadLetterError string
-
-func (e deadLetterError) Error() string { return string(e) }
-
-// isTemporary reports whether another attempt may succeed.
-func isTemporary(err error) bool {
-	var wrong deadLetterError
-	var code *kerr.Error
-	return !errors.As(err, &wrong) && (!errors.As(err, &code) || code.Retriable)
-}
-
-// try sends a batch once to the group's dead-letter topic. The partition of k determines the partition
-// of the dead-letter topic.
-func (d *DeadLetters) try(k sharestate.Key, batch []byte) error {
-	name := d.group(k.Group)["errors.deadletterqueue.topic.name"]
-	if err := d.check(name); err != nil {
-		return err
-	}
+// send sends a batch once to a dead-letter topic. The partition of k determines the partition of the
+// dead-letter topic.
+func (d *DeadLetters) send(k sharestate.Key, name string, batch []byte) error {
 	topic := d.Replicas.Image().Topics.ByName(name)
 	if topic == nil || len(topic.Partitions) == 0 {
-		d.CreateTopic(name)
 		return kerr.UnknownTopicOrPartition
 	}
-	p := kmsg.NewProduceRequestTopicPartition()
-	p.Partition, p.Records = k.Partition%int32(len(topic.Partitions)), batch
-	node := topic.Partitions[p.Partition].Leader
+	tp := ids.TopicPartition{Topic: name, Partition: k.Partition % int32(len(topic.Partitions))}
+	node := topic.Partitions[tp.Partition].Leader
 	if node == ids.NoNode {
 		return kerr.LeaderNotAvailable
 	}
-	t := kmsg.NewProduceRequestTopic()
-	t.Topic, t.Partitions = name, append(t.Partitions, p)
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis, req.Topics = 9, -1, int32(shareRetryTime.Milliseconds()), append(req.Topics, t)
-	ctx, cancel := context.WithTimeout(context.Background(), shareRetryTime)
-	defer cancel()
-	resp, err := d.peers.do(ctx, node, req)
+	req.Version, req.Acks, req.TimeoutMillis = 9, -1, int32(letterTimeout.Milliseconds())
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: tp.Partition, Records: batch}}}}
+	req.UnknownTags.Set(sharegroup.LetterTag, nil)
+	ctx, watch := watchLeader(d.Replicas.Image, node, []ids.TopicPartition{tp}, letterTimeout, nil)
+	defer watch.stop()
+	resp, err := d.peers.do(ctx, node, req, tp)
 	if err != nil {
 		return err
 	}
@@ -146,26 +151,38 @@ func (d *DeadLetters) try(k sharestate.Key, batch []byte) error {
 		return fmt.Errorf("broker %d did not answer for the partition", node)
 	}
 	if err := kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode); err != nil {
-		// The error is wrapped, because NotLeaderForPartition alone means the partition of the original records.
-		return fmt.Errorf("dead-letter topic: %w", err)
+		return fmt.Errorf("%v: %w", tp, err)
 	}
 	return nil
 }
 
-// check returns an error if share groups may not write to a topic.
-func (d *DeadLetters) check(topic string) error {
-	v := d.Config()
-	prefix := v.String("errors.deadletterqueue.topic.name.prefix")
-	own := d.Replicas.Image().Configs.Of(image.Resource{Type: image.TopicResource, Name: topic})
-	switch exists := d.Replicas.Image().Topics.ByName(topic) != nil; {
+// checkName returns an error if no topic with this name may have dead letters of the topic `source`.
+func (d *DeadLetters) checkName(topic, source string) error {
+	switch prefix := d.Config().String("errors.deadletterqueue.topic.name.prefix"); {
+	case topic == "":
+		return errNoLetterTopic
+	case topic == source:
+		return errOwnTopic
 	case strings.HasPrefix(topic, "__"):
-		return deadLetterError("the name of a dead-letter topic may not begin with __")
+		return errors.New("the name of a dead-letter topic may not begin with __")
 	case !strings.HasPrefix(topic, prefix):
-		return deadLetterError("the name of the topic must begin with " + prefix + ", the value of errors.deadletterqueue.topic.name.prefix")
-	case !exists && !v.Bool("errors.deadletterqueue.auto.create.topics.enable"):
-		return deadLetterError("the topic does not exist; create it with errors.deadletterqueue.group.enable=true")
-	case exists && !strings.EqualFold(own["errors.deadletterqueue.group.enable"], "true"):
-		return deadLetterError("the topic does not take dead letters; set its configuration errors.deadletterqueue.group.enable=true")
+		return errors.New("the name of the topic must begin with " + prefix + ", the value of errors.deadletterqueue.topic.name.prefix")
+	}
+	return nil
+}
+
+// checkTopic returns an error while a topic takes no dead letters. If it may, it starts to create the topic.
+func (d *DeadLetters) checkTopic(topic string) error {
+	img := d.Replicas.Image()
+	own := img.Configs.Of(image.Resource{Type: image.TopicResource, Name: topic})
+	switch exists := img.Topics.ByName(topic) != nil; {
+	case !exists && d.Config().Bool("errors.deadletterqueue.auto.create.topics.enable"):
+		d.CreateTopic(topic)
+		return fmt.Errorf("the topic %s is not created yet", topic)
+	case !exists:
+		return fmt.Errorf("the topic %s does not exist; create it with errors.deadletterqueue.group.enable=true", topic)
+	case !strings.EqualFold(own["errors.deadletterqueue.group.enable"], "true"):
+		return fmt.Errorf("the topic %s does not take dead letters; set its configuration errors.deadletterqueue.group.enable=true", topic)
 	}
 	return nil
 }

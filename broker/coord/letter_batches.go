@@ -1,151 +1,179 @@
 package coord
 
 import (
-	"bytes"
 	"cmp"
+	"errors"
 	"slices"
-	"strconv"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/replica"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/sharegroup/window"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// letterHeaders is the prefix of the headers that say where a dead letter is from, and why.
-const letterHeaders = "__dlq.errors."
+// letterBatchBytes is the size, in bytes, from which collected letters are sent.
+const letterBatchBytes = 1 << 19
 
-// letterReadBytes is a limit in bytes. At most this many bytes of original records are read at a time.
-// A batch may also have at most this size after its decompression, as in Kafka.
-const letterReadBytes = 1 << 20
-
-// causeTexts are the values of the header __dlq.errors.message, as in Kafka.
-var causeTexts = map[window.Cause]string{
-	window.Rejected: "Offset rejected by client.", window.Undeliverable: "Offset delivery count exceeded the threshold."}
-
-// letterBatches builds the batches for a dead-letter topic.
+// letterBatches sends the letters of one attempt in batches, and collects the result.
 type letterBatches struct {
-	key      sharestate.Key
-	topic    string
-	maxBytes int
-	source   *letterSource // nil if records are not copied
-	builder  *batch.Builder
-	first    ids.Offset // offset of the first record in the current batch
+	source   letterSource
+	maxBytes int // of a batch of the dead-letter topic
+	send     func(batch []byte) error
+
+	result sharegroup.LetterResult
+	losses []letterLoss
 }
 
-func newLetterBatches(r *replica.Manager, k sharestate.Key, topic string, copies bool) *letterBatches {
-	b := &letterBatches{key: k, topic: topic, builder: batch.NewBuilder(batch.Options{})}
-	if copies {
-		b.source = &letterSource{log: &log{r, topic}, partition: k.Partition}
-	}
-	return b
+// letterLoss describes the records that were given up for one reason.
+type letterLoss struct {
+	reason      string
+	first, last ids.Offset
+	records     int64
 }
 
-// sendAll calls send() for every batch, one after another. It stops when send() returns an error.
-func (b *letterBatches) sendAll(letters []window.DeadLetter, send func([]byte) error) error {
-	b.first = letters[0].First
-	for i := range letters {
-		l := &letters[i]
-		for at := l.First; at <= l.Last; at++ {
-			key, value, headers := b.record(l, at)
-			if b.builder.Count() > 0 && b.builder.Len()+sizeOf(key, value, headers) > b.maxBytes {
-				if err := b.flush(send); err != nil {
-					return err
-				}
-				b.first = at
+// sendAll sends the letters, and stops at the first temporary error of the dead-letter topic. It leaves out records
+// that cannot be read now. The result is nil if all records are finished.
+func (b *letterBatches) sendAll(rest []window.DeadLetter) (unread error) {
+	rest = slices.Clone(rest)
+	for len(rest) > 0 {
+		var list []letter
+		for size := 0; len(rest) > 0 && size < letterBatchBytes; {
+			more, err := b.source.read(rest, letterBatchBytes-size)
+			if err != nil {
+				unread, rest = err, rest[1:]
+				continue
 			}
-			b.builder.Append(time.Now().UnixMilli(), key, value, headers)
+			for _, l := range more {
+				if rest[0].First++; rest[0].First > rest[0].Last {
+					rest = rest[1:]
+				}
+				if size += l.size(); l.noRecord {
+					b.finish(&l)
+				} else {
+					list = append(list, l)
+				}
+			}
+		}
+		if err := b.sendSome(list); err != nil {
+			return err
 		}
 	}
-	return b.flush(send)
+	return unread
 }
 
-func (b *letterBatches) flush(send func([]byte) error) error {
-	v, err := b.builder.Bytes()
-	if err == nil {
-		err = send(v)
-	}
-	b.builder.Reset(batch.Options{})
-	return err
-}
-
-// record returns the dead letter for one offset. It copies key, value and headers of the original
-// record if the group is configured to do this, the record still exists, and the result is not too
-// large.
-func (b *letterBatches) record(l *window.DeadLetter, at ids.Offset) (key, value []byte, headers []batch.Header) {
-	headers = b.origin(l, at)
-	if b.source == nil {
-		return nil, nil, headers
-	}
-	r := b.source.record(at)
-	if r == nil {
-		return nil, nil, headers
-	}
-	all := slices.DeleteFunc(slices.Clone(r.Headers), func(h batch.Header) bool { return bytes.HasPrefix(h.Key, []byte(letterHeaders)) })
-	all = append(all, headers...)
-	if batch.HeaderSize+sizeOf(r.Key, r.Value, all) > b.maxBytes {
-		return nil, nil, headers
-	}
-	return r.Key, r.Value, all
-}
-
-// origin returns the headers that describe the original record and the reason why it was rejected.
-func (b *letterBatches) origin(l *window.DeadLetter, at ids.Offset) []batch.Header {
-	header := func(name, value string) batch.Header {
-		return batch.Header{Key: []byte(letterHeaders + name), Value: []byte(value)}
-	}
-	out := []batch.Header{
-		header("topic", b.topic), header("partition", strconv.Itoa(int(b.key.Partition))), header("offset", strconv.FormatInt(int64(at), 10)),
-		header("group", b.key.Group), header("delivery.count", strconv.Itoa(int(l.Deliveries))),
-	}
-	if text := causeTexts[l.Cause]; text != "" {
-		out = append(out, header("message", text))
-	}
-	return out
-}
-
-// sizeOf returns an upper bound of a record's size in bytes.
-func sizeOf(key, value []byte, headers []batch.Header) int {
-	const lengths = 10 // maximum size of two length fields
-	n := 3*lengths + len(key) + len(value)
-	for _, h := range headers {
-		n += lengths + len(h.Key) + len(h.Value)
-	}
-	return n
-}
-
-// letterSource reads the original records. The records must be requested in the order of their
-// offsets.
-type letterSource struct {
-	log       *log
-	partition int32
-	rest      []byte         // batches that were read but not decoded
-	records   []batch.Record // the records of the last decoded batch
-	next      ids.Offset     // the offset after the last decoded batch
-}
-
-// record returns the record at the given offset. It returns nil if the record no longer exists or
-// cannot be read.
-func (s *letterSource) record(at ids.Offset) *batch.Record {
-	for at >= s.next {
-		if len(s.rest) == 0 {
-			s.rest, _ = s.log.Read(s.partition, at, letterReadBytes)
-		}
-		v, rest, err := batch.Next(s.rest)
-		if err != nil || len(v) == 0 {
-			s.rest = nil
-			return nil
-		}
-		s.rest, s.next, s.records = rest, v.NextOffset(), s.records[:0]
-		if at < s.next && !v.IsControl() {
-			s.records, _ = v.Records(s.records, letterReadBytes)
-		}
-	}
-	i, ok := slices.BinarySearchFunc(s.records, at, func(r batch.Record, at ids.Offset) int { return cmp.Compare(r.Offset, at) })
-	if !ok {
+// sendSome sends letters as one batch. If the topic refuses the batch, it sends the halves, so that only the letters
+// that cause the refusal are given up.
+func (b *letterBatches) sendSome(list []letter) error {
+	if len(list) == 0 {
 		return nil
 	}
-	return &s.records[i]
+	err := b.sendBatch(list, batch.None)
+	switch {
+	case err == nil:
+		for i := range list {
+			b.finish(&list[i])
+		}
+		return nil
+	case !isRefusal(err):
+		return err
+	case len(list) == 1:
+		return b.sendRefused(list, err)
+	}
+	if err := b.sendSome(list[:len(list)/2]); err != nil {
+		return err
+	}
+	return b.sendSome(list[len(list)/2:])
+}
+
+// sendRefused handles the only letter of a list that the topic has refused. It compresses the letter like the original
+// record. If that does not help, it gives the record up, and sends only the headers that say where the record is.
+func (b *letterBatches) sendRefused(one []letter, err error) error {
+	l := &one[0]
+	if l.codec != batch.None {
+		err = b.sendBatch(one, l.codec)
+	}
+	if isRefusal(err) {
+		l.lost, l.key, l.value, l.headers = err, nil, nil, l.origin
+		err = b.sendBatch(one, batch.None)
+	}
+	if err != nil && !isRefusal(err) {
+		return err
+	}
+	b.finish(l)
+	return nil
+}
+
+var errLetterTooLarge = errors.New("the letter is larger than max.message.bytes of the dead-letter topic")
+
+func (b *letterBatches) sendBatch(list []letter, codec batch.Codec) error {
+	builder, now := batch.NewBuilder(batch.Options{Codec: codec}), time.Now().UnixMilli()
+	for i := range list {
+		builder.Append(now, list[i].key, list[i].value, list[i].headers)
+	}
+	v, err := builder.Bytes()
+	switch {
+	case err != nil:
+		return err
+	case len(v) > b.maxBytes:
+		return errLetterTooLarge
+	}
+	return b.send(v)
+}
+
+// isRefusal reports whether the dead-letter topic has refused a batch because of its records. Another attempt would
+// have the same result.
+func isRefusal(err error) bool {
+	return errors.Is(err, errLetterTooLarge) || errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) || errors.Is(err, kerr.InvalidRecord)
+}
+
+// finish adds a letter to the result.
+func (b *letterBatches) finish(l *letter) {
+	if l.lost != nil {
+		b.lose(l.offset, l.offset, l.lost)
+	} else if !l.noRecord {
+		b.result.Written++
+	}
+	done := b.result.Finished
+	if n := len(done); n > 0 && done[n-1].Last+1 == l.offset && done[n-1].Deliveries == l.deliveries {
+		done[n-1].Last = l.offset
+		return
+	}
+	b.result.Finished = append(done, window.DeadLetter{First: l.offset, Last: l.offset, Deliveries: l.deliveries})
+}
+
+// lose counts the records from first to last as given up.
+func (b *letterBatches) lose(first, last ids.Offset, why error) {
+	reason, records := why.Error(), int64(last-first+1)
+	i := slices.IndexFunc(b.losses, func(l letterLoss) bool { return l.reason == reason })
+	if i < 0 {
+		i, b.losses = len(b.losses), append(b.losses, letterLoss{reason: reason, first: first})
+	}
+	b.losses[i].last = last
+	b.losses[i].records += records
+	b.result.Lost += records
+}
+
+// giveUpRest gives up those of all letters that are not finished.
+func (b *letterBatches) giveUpRest(all []window.DeadLetter, why error) {
+	done := b.result.Finished
+	slices.SortFunc(done, func(x, y window.DeadLetter) int { return cmp.Compare(x.First, y.First) })
+	for _, l := range all {
+		for at := l.First; at <= l.Last; {
+			switch {
+			case len(done) > 0 && done[0].Last < at:
+				done = done[1:]
+			case len(done) > 0 && done[0].First <= at:
+				at = done[0].Last + 1
+			case len(done) > 0 && done[0].First <= l.Last:
+				b.lose(at, done[0].First-1, why)
+				at = done[0].First
+			default:
+				b.lose(at, l.Last, why)
+				at = l.Last + 1
+			}
+		}
+	}
+	b.result.Finished = all
 }

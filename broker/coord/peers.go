@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
+	"slices"
 	"sync"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -23,85 +25,156 @@ type DialPeer func(ctx context.Context, node ids.NodeID) (Peer, error)
 
 var errPeersClosed = errors.New("the broker shuts down")
 
-// peers holds one connection to each broker to which a request was sent.
+// maxLinks is the largest number of connections that one `peers` opens to a broker.
+const maxLinks = 32
+
+// peers holds the connections to the brokers to which requests were sent.
+//
+// A broker answers the requests of a connection in order, so a request that waits for a partition would delay
+// all later ones. Requests in progress therefore share a connection only if they wait for the same partitions.
 type peers struct {
 	dial DialPeer
+	seed maphash.Seed
 
-	mu     sync.Mutex // guards the fields below; no other lock is taken while it is held
-	open   map[ids.NodeID]Peer
+	mu     sync.Mutex // guards the fields below and those of the links; no other lock is taken while it is held
+	links  map[ids.NodeID][]*link
+	uses   int64 // how often an idle link was taken
 	closed bool
 }
 
-func newPeers(dial DialPeer) *peers { return &peers{dial: dial, open: map[ids.NodeID]Peer{}} }
+// link is a connection to a broker.
+type link struct {
+	dialed chan struct{} // closed when peer or err is set
+	peer   Peer
+	err    error
 
-// do sends a request to a broker and waits for the response. The version of req must be set.
-func (p *peers) do(ctx context.Context, node ids.NodeID, req kmsg.Request) (kmsg.Response, error) {
-	peer, err := p.get(ctx, node)
+	requests   int    // in progress
+	partitions uint64 // hash of the partitions for which the first of these requests waits
+	taken      int64  // value of peers.uses when the link was last idle
+	failed     bool   // the link takes no more requests, and is closed after the last one
+}
+
+func newPeers(dial DialPeer) *peers {
+	return &peers{dial: dial, seed: maphash.MakeSeed(), links: map[ids.NodeID][]*link{}}
+}
+
+// do sends a request to a broker and waits for the response. The version of req must be set. The response may
+// wait for the replicas of the partitions in waitsFor.
+func (p *peers) do(ctx context.Context, node ids.NodeID, req kmsg.Request, waitsFor ...ids.TopicPartition) (_ kmsg.Response, err error) {
+	var h maphash.Hash
+	h.SetSeed(p.seed)
+	for _, tp := range waitsFor {
+		maphash.WriteComparable(&h, tp)
+	}
+	l, isNew := p.take(node, h.Sum64())
+	if l == nil {
+		return nil, errPeersClosed
+	}
+	defer func() { p.release(node, l, err != nil) }()
+	if isNew {
+		p.connect(ctx, node, l)
+	}
+	select {
+	case <-l.dialed:
+		err = l.err
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("connect to broker %d: %w", node, err)
 	}
-	resp, err := peer.Do(ctx, req)
+	resp, err := l.peer.Do(ctx, req)
 	if err != nil {
-		p.drop(node, peer)
 		return nil, fmt.Errorf("broker %d: %w", node, err)
 	}
 	return resp, nil
 }
 
-func (p *peers) get(ctx context.Context, node ids.NodeID) (Peer, error) {
-	if peer := p.find(node); peer != nil {
-		return peer, nil
-	}
-	peer, err := p.dial(ctx, node)
-	if err != nil {
-		return nil, err
-	}
+// take returns the link for a request, or nil after close. The caller must connect a new link.
+func (p *peers) take(node ids.NodeID, partitions uint64) (_ *link, isNew bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
-		_ = peer.Close()
-		return nil, errPeersClosed
+		return nil, false
 	}
-	if other := p.open[node]; other != nil {
-		_ = peer.Close() // another goroutine has connected in the meantime
-		return other, nil
+	p.links[node] = slices.DeleteFunc(p.links[node], (*link).hasEnded)
+	var idle, newest *link
+	for _, l := range p.links[node] {
+		switch {
+		case l.failed:
+		case l.requests > 0 && l.partitions == partitions:
+			l.requests++
+			return l, false
+		case l.requests == 0 && idle == nil:
+			idle = l
+		case newest == nil || l.taken > newest.taken:
+			newest = l
+		}
 	}
-	p.open[node] = peer
-	return peer, nil
+	if idle == nil && newest != nil && len(p.links[node]) >= maxLinks {
+		newest.requests++ // its requests are the least likely ones to wait for long
+		return newest, false
+	}
+	if isNew = idle == nil; isNew {
+		idle = &link{dialed: make(chan struct{})}
+		p.links[node] = append(p.links[node], idle)
+	}
+	p.uses++
+	idle.requests, idle.partitions, idle.taken = 1, partitions, p.uses
+	return idle, isNew
 }
 
-// find returns the open connection to a broker, nil if there is none.
-func (p *peers) find(node ids.NodeID) Peer {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	peer := p.open[node]
-	if peer == nil {
-		return nil
+func (l *link) hasEnded() bool {
+	if l.peer == nil {
+		return false
 	}
 	select {
-	case <-peer.Done():
-		delete(p.open, node)
-		return nil
+	case <-l.peer.Done():
+		return true
 	default:
-		return peer
+		return false
 	}
 }
 
-func (p *peers) drop(node ids.NodeID, peer Peer) {
+func (p *peers) connect(ctx context.Context, node ids.NodeID, l *link) {
+	peer, err := p.dial(ctx, node)
 	p.mu.Lock()
-	if p.open[node] == peer {
-		delete(p.open, node)
+	defer p.mu.Unlock()
+	if err == nil && p.closed {
+		_ = peer.Close()
+		err = errPeersClosed
+	}
+	if l.err = err; err == nil {
+		l.peer = peer
+	}
+	close(l.dialed)
+}
+
+// release is called when a request has ended.
+func (p *peers) release(node ids.NodeID, l *link, failed bool) {
+	p.mu.Lock()
+	l.requests--
+	l.failed = l.failed || failed
+	ends := l.failed && l.requests == 0
+	if ends {
+		p.links[node] = slices.DeleteFunc(p.links[node], func(other *link) bool { return other == l })
 	}
 	p.mu.Unlock()
-	_ = peer.Close()
+	if ends && l.peer != nil {
+		_ = l.peer.Close()
+	}
 }
 
 func (p *peers) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
-	for _, peer := range p.open {
-		_ = peer.Close()
+	for _, links := range p.links {
+		for _, l := range links {
+			if l.peer != nil {
+				_ = l.peer.Close()
+			}
+		}
 	}
-	clear(p.open)
+	clear(p.links)
 }

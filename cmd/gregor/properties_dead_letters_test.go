@@ -20,9 +20,14 @@ const (
 // acknowledge acknowledges one record.
 func (r *shareReader) acknowledge(offset int64, kind int8) {
 	r.b.t.Helper()
+	r.acknowledgeRange(offset, offset, kind)
+}
+
+func (r *shareReader) acknowledgeRange(offset, last int64, kind int8) {
+	r.b.t.Helper()
 	id, group := shareMember, "g"
 	part := kmsg.NewShareAcknowledgeRequestTopicPartition()
-	part.AcknowledgementBatches = []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{kind}}}
+	part.AcknowledgementBatches = []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{FirstOffset: offset, LastOffset: last, AcknowledgeTypes: []int8{kind}}}
 	req := kmsg.NewPtrShareAcknowledgeRequest()
 	req.GroupID, req.MemberID, req.ShareSessionEpoch = &group, &id, r.epoch
 	req.Topics = []kmsg.ShareAcknowledgeRequestTopic{{TopicID: r.topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{part}}}
@@ -106,24 +111,25 @@ func (r *shareReader) configure(topic, key, value string) {
 }
 
 // A rejected record is written to the dead-letter topic only if the configuration of that topic
-// permits it. If not, the record is archived without a copy. If the write to the dead-letter topic
-// fails, the broker tries again.
+// permits it. Until then, and while the write fails, the letter waits.
 func TestRejectedRecordsGoToTheDeadLetterTopic(t *testing.T) {
 	r := startDeadLetters(t, "dlq.g")
 	if err := r.b.create("dlq.g", 1, 1); err != nil {
 		t.Fatal(err)
 	}
 	r.acknowledge(r.next(), reject)
-	r.finished(1)
-	r.configure("dlq.g", "errors.deadletterqueue.group.enable", "true")
+	r.b.eventually("the letter waits for the permission", func() bool {
+		_, stats := r.describe()
+		return strings.Contains(stats[0].DeadLetterError, "does not take dead letters")
+	})
 	r.configure("dlq.g", "min.insync.replicas", "2")
-	r.acknowledge(r.next(), reject)
+	r.configure("dlq.g", "errors.deadletterqueue.group.enable", "true")
 	r.configure("dlq.g", "min.insync.replicas", "1")
-	want := "= topic=t partition=0 offset=1 group=g delivery.count=1 message=Offset rejected by client."
+	want := "= topic=t partition=0 offset=0 group=g delivery.count=1 message=Offset rejected by client."
 	if got := deadLetter(deadLetterReader(r.b, "dlq.g")); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	r.finished(2)
+	r.finished(1)
 }
 
 // The broker creates the dead-letter topic. After the last permitted delivery of a record, it copies

@@ -7,6 +7,8 @@ var ownKeys = []row{
 		"Longest time, in ms, for which the response to a heartbeat of a group member is delayed while nothing changes; 0 for no delay."},
 	{"gregor.group.rebalance.heartbeat.interval.ms", Int, "500", atLeast(0), Low, ReadOnly, acts | internal,
 		"Heartbeat interval, in ms, of consumer group members while their assignment is changing; 0 for the group's normal interval."},
+	{"gregor.share.dead.letters.timeout.ms", Long, "-1", atLeast(-1), Low, ReadOnly, acts | internal,
+		"Time, in ms, after which dead letters of a share group that cannot be written are given up; -1 for never."},
 	{"gregor.slow.connections.max", Int, "10000", atLeast(1), Low, ReadOnly, acts | internal,
 		"Largest number of connections that send a request too slowly or have sent none for 30 s; above it, those that have been slow for the longest time are closed."},
 	{"gregor.slow.connections.max.bytes", Long, "268435456", atLeast(1), Low, ReadOnly, acts | internal,

@@ -59,7 +59,7 @@ func (w *Window) Next(count int32, s *Settings) (from, to ids.Offset) {
 
 // room returns the number of records that may still be added to the window.
 func (w *Window) room(s *Settings) ids.Offset {
-	return ids.Offset(s.MaxRecords) - (w.end - w.Start())
+	return ids.Offset(s.MaxRecords) - (w.end - w.front)
 }
 
 // LockedAt returns the time, in ms, at which the member has last acquired or renewed one of its locked

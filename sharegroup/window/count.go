@@ -3,6 +3,7 @@ package window
 // Count is the number of records of a window by state.
 type Count struct {
 	Available, Acquired, Acknowledged, Archived int64
+	Archiving                                   int64 // those of Archived that wait for their dead letter
 	// Expires is the earliest deadline of a lock, in ms. It is 0 if no record is locked.
 	Expires int64
 }
@@ -22,7 +23,10 @@ func (w *Window) Count() (c Count) {
 			}
 		case acknowledged:
 			c.Acknowledged += n
-		case archiving, archived:
+		case archiving:
+			c.Archiving += n
+			fallthrough
+		case archived:
 			c.Archived += n
 		}
 	}

@@ -1,6 +1,8 @@
 package window
 
 import (
+	"math"
+
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -28,6 +30,22 @@ func (w *Window) DeadLetters() (out []DeadLetter) {
 		if r := &w.runs[i]; r.state == archiving {
 			out = append(out, DeadLetter{r.first, w.endOf(i) - 1, r.deliveries, r.cause})
 		}
+	}
+	return out
+}
+
+// Merge returns changes that join the stored batches of finished records after waiting dead letters. Without
+// them, the stored state would grow with each change of the delivery count. The coordinator keeps the higher
+// count, so these changes have the highest one.
+func (w *Window) Merge() []sharestate.Batch {
+	var out changes
+	if from := max(w.merged, w.Start()); from < w.front {
+		for i := w.find(from); i < len(w.runs) && w.runs[i].first < w.front; i++ {
+			if w.runs[i].finished() {
+				out.add(w.runs[i].first, w.endOf(i), acknowledged, math.MaxInt16)
+			}
+		}
+		w.merged = w.front
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package window
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -45,7 +46,9 @@ func (m *model) covered() ids.Offset { return m.start + ids.Offset(len(m.records
 func (m *model) store(changes []sharestate.Batch) {
 	for _, c := range changes {
 		for o := c.First; o <= c.Last; o++ {
-			m.stored[o] = storedRecord{c.DeliveryState, c.DeliveryCount}
+			if m.stored[o].deliveries < math.MaxInt16 {
+				m.stored[o] = storedRecord{c.DeliveryState, c.DeliveryCount}
+			}
 		}
 	}
 }
@@ -274,6 +277,9 @@ func (m *model) advance() {
 		if r.next >= acknowledged {
 			finished++
 		}
+		if got.finished() && r.state >= acknowledged && o < m.w.front {
+			continue // the window does not distinguish these records
+		}
 		if got.state != r.state || got.next != r.next || r.state == acquired && (got.member != r.member || got.deadline != r.deadline) ||
 			r.state < acknowledged && got.deliveries != r.deliveries {
 			m.t.Fatalf("record %d is %+v, want %+v", o, got, *r)
@@ -287,12 +293,12 @@ func (m *model) advance() {
 func (m *model) truncate() {
 	start := m.start + ids.Offset(m.rng.IntN(30))
 	m.w.Truncate(start)
-	for o := range m.records {
-		if o < start {
-			delete(m.records, o)
+	for o := m.start; o < start; o++ {
+		if r := m.records[o]; r == nil || r.state < acknowledged && r.next != archiving {
+			m.records[o] = &modelRecord{state: archived, next: archived}
+			m.stored[o] = storedRecord{sharestate.Archived, math.MaxInt16} // a write in progress does not undo this
 		}
 	}
-	m.start = start
 }
 
 // reload replaces the window by a new one, which is loaded from the stored state. A new leader does
@@ -322,6 +328,10 @@ func (m *model) reload() {
 				m.t.Fatalf("record %d was finished, but is stored as available", o)
 			}
 			*r = modelRecord{deliveries: b.deliveries}
+		case b.state == sharestate.Acknowledged && r.state == archived: // by Merge
+			r.state, r.next = acknowledged, acknowledged
+		case b.state == sharestate.Archived && r.state == acknowledged:
+			r.state, r.next = archived, archived
 		}
 	}
 }
@@ -370,6 +380,7 @@ func TestWindowFollowsTheNaiveModel(t *testing.T) {
 			default:
 				m.reload()
 			}
+			m.store(m.w.Merge())
 			m.advance()
 		}
 		if m.start == 0 {

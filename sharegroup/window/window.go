@@ -14,14 +14,15 @@
 //	acquired      an acknowledgement could not be stored       acquired, with the same deadline
 //	acquired      deadline passed, or the member has left      available ¹
 //	available     not in the log, or its transaction aborted   archived
-//	archiving     the dead-letter write succeeded or failed    archived
-//	any           the log start has passed it                  not covered
+//	archiving     its dead letter is stored, or given up       archived
+//	not archiving the log start has passed it                  archived
 //
 //	¹ if the record was delivered as often as the group allows: the same as after a rejection
 //	² if the group has no dead-letter topic (KIP-1191): archived
 //
 // Acknowledged and archived records are finished. They leave the window when all records before them
-// are finished.
+// are finished. Records at the start of the window that only wait for dead letters do not count
+// for its size, so that the group continues while its dead-letter topic is unavailable.
 //
 // Neighbouring records with the same state are stored together as one run, a struct of 48 bytes. A run
 // is split when its records are treated differently, and joined when they are equal again.
@@ -32,6 +33,7 @@
 package window
 
 import (
+	"math"
 	"slices"
 	"sort"
 
@@ -102,7 +104,15 @@ type run struct {
 type Window struct {
 	runs []run // sorted by offset, without gaps; the first run is not finished
 	end  ids.Offset
+	// front is the offset from which records count for Settings.MaxRecords. The records before it are
+	// finished or archiving.
+	front  ids.Offset
+	merged ids.Offset // Merge has returned the finished records before this offset
 }
+
+// maxWaitingRuns limits the runs before Window.front. With more runs, the group waits for its dead
+// letters: a snapshot of the state needs 20 bytes for each run, and must fit into a batch of 1 MiB.
+const maxWaitingRuns = 30_000
 
 // Settings are the current settings of the group.
 type Settings struct {
@@ -156,19 +166,25 @@ func (w *Window) Finished() int32 {
 			n += w.endOf(i) - w.runs[i].first
 		}
 	}
-	return int32(n)
+	return int32(min(n, math.MaxInt32))
 }
 
-// Truncate removes the records before the offset `start`, at which the log now begins.
-func (w *Window) Truncate(start ids.Offset) {
-	if start >= w.end {
-		w.runs, w.end = nil, start
-		return
+// Truncate finishes the records before the offset `start`, at which the log now begins. It keeps those that
+// need a dead letter. It reports whether the window has changed.
+func (w *Window) Truncate(start ids.Offset) (changed bool) {
+	if start <= w.Start() {
+		return false
 	}
-	if start > w.Start() {
-		w.runs = slices.Delete(w.runs, 0, w.split(start))
-		w.settle()
+	w.extend(start, record{})
+	runs := w.runsBetween(w.Start(), start)
+	for i := range runs {
+		if r := &runs[i]; !r.finished() && r.next != archiving {
+			r.setState(archived)
+			changed = true
+		}
 	}
+	w.settle()
+	return changed
 }
 
 // endOf returns the offset after the i-th run.
@@ -222,19 +238,29 @@ func (w *Window) extend(to ids.Offset, r record) {
 }
 
 // settle joins neighbouring runs whose records have the same state. It removes the finished records at
-// the start of the window.
+// the start of the window, and sets w.front.
 func (w *Window) settle() {
-	kept := w.runs[:0]
+	kept, waiting := w.runs[:0], 0
+	w.front = w.end
 	for i := range w.runs {
 		r := w.runs[i]
+		if r.state < archiving {
+			w.front = min(w.front, r.first)
+		} else if r.finished() && r.first < w.front {
+			r.setState(acknowledged) // so that the records between two dead letters are one run
+		}
 		n := len(kept)
 		if n == 0 && r.finished() || n > 0 && kept[n-1].record == r.record {
 			continue
 		}
-		kept = append(kept, r)
+		if kept = append(kept, r); r.first < w.front {
+			waiting++
+		}
 	}
 	clear(w.runs[len(kept):])
-	w.runs = kept
+	if w.runs = kept; waiting > maxWaitingRuns {
+		w.front = w.Start()
+	}
 }
 
 // changes are the state changes to store.

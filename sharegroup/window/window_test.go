@@ -1,6 +1,7 @@
 package window
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
@@ -35,5 +36,43 @@ func TestRecordsNearTheLimitAreSeparated(t *testing.T) {
 	}
 	if first, n := deliver(); first != 1 || n != 1 {
 		t.Fatalf("after the first record: %d from %d on", n, first)
+	}
+}
+
+// While letters wait, the group continues. The window and the stored state grow with the letters, not with the
+// records, and the group stops before the state is too large to be stored.
+func TestWaitingDeadLettersDoNotFillTheWindow(t *testing.T) {
+	w, s := New(&sharestate.State{}), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 1000, DeadLetters: true}
+	var stored []sharestate.Batch
+	process := func(types ...int8) bool {
+		from, to := w.Next(int32(len(types)), s)
+		if from == to {
+			return false
+		}
+		w.Acquire(&Request{Member: "m", MaxRecords: int32(len(types))}, s, from, []Batch{{First: from, Last: to - 1}})
+		changes, err := w.Acknowledge("m", []Ack{{from, to - 1, types}}, s, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.Stored(changes, true)
+		stored = sharestate.Combine(sharestate.Combine(stored, changes, 0), w.Merge(), 0)
+		return true
+	}
+	process(Reject)
+	for range 2000 {
+		if !process(Accept, Gap) {
+			t.Fatalf("the group stops at offset %d", w.end)
+		}
+	}
+	if len(w.runs) != 2 || len(stored) != 2 {
+		t.Fatalf("%d runs and %d stored batches for one letter", len(w.runs), len(stored))
+	}
+	for process(slices.Repeat([]int8{Reject, Accept}, 500)...) {
+		if len(stored) > maxWaitingRuns+1000 {
+			t.Fatalf("%d stored batches", len(stored))
+		}
+	}
+	if w.Archive(w.DeadLetters()); !process(Accept) {
+		t.Fatal("the group does not continue after its letters are written")
 	}
 }

@@ -22,14 +22,18 @@ func ShareGroups(each func(func(sharegroup.Stats)), name func(ids.TopicID) (stri
 				return
 			}
 			labels := shareLabels(s.Group, topic, s.Partition)
-			p.Own("gregor_sharegroup_acquired", "Records that members of a share group have locked.", float64(s.Acquired), labels...)
-			p.Own("gregor_sharegroup_oldest_lock_seconds", "Time since the oldest lock of a share group was given or renewed.", float64(s.OldestLockMs)/1000, labels...)
 			p.put("gregor_sharegroup_redeliveries_total", "Records that were delivered again to a share group since the broker leads the partition.",
 				prometheus.CounterValue, float64(s.Redeliveries), labels)
 			p.put("gregor_sharegroup_dead_letters_total", "Records that were written to the dead-letter topic of a share group since the broker leads the partition.",
 				prometheus.CounterValue, float64(s.DeadLetters), labels)
 			p.put("gregor_sharegroup_dead_letters_lost_total", "Records that could not be written to the dead-letter topic of a share group.",
 				prometheus.CounterValue, float64(s.LostDeadLetters), labels)
+			p.Own("gregor_sharegroup_dead_letters_waiting", "Records that wait to be written to the dead-letter topic of a share group.", float64(s.WaitingDeadLetters), labels...)
+			if s.OnlyCounters {
+				return
+			}
+			p.Own("gregor_sharegroup_acquired", "Records that members of a share group have locked.", float64(s.Acquired), labels...)
+			p.Own("gregor_sharegroup_oldest_lock_seconds", "Time since the oldest lock of a share group was given or renewed.", float64(s.OldestLockMs)/1000, labels...)
 			const oldest = "gregor_sharegroup_oldest_unacknowledged_seconds"
 			if !p.wants(oldest) { // age reads from the log
 				return
@@ -57,7 +61,7 @@ func ShareLag(each func(func(sharestate.Key, sharestate.State)), name func(ids.T
 	eachStarted := func(f func(string, ids.TopicPartition, sharestate.State)) {
 		each(func(k sharestate.Key, s sharestate.State) {
 			topic, ok := name(k.TopicID)
-			if ok && s.StartOffset != ids.NoOffset && s.DeliveryCompleteCount >= 0 { // otherwise the group has not read from the partition yet
+			if ok && s.HasLag() { // otherwise the group has not read from the partition yet
 				f(k.Group, ids.TopicPartition{Topic: topic, Partition: k.Partition}, s)
 			}
 		})
@@ -68,7 +72,7 @@ func ShareLag(each func(func(sharestate.Key, sharestate.State)), name func(ids.T
 		})
 		eachStarted(func(group string, tp ids.TopicPartition, s sharestate.State) {
 			if end, ok := known[tp]; ok {
-				lag := max(0, end-s.StartOffset-ids.Offset(s.DeliveryCompleteCount))
+				lag := max(0, s.Lag(end))
 				p.Own("gregor_sharegroup_lag", "Records that a share group has not finished.", float64(lag), shareLabels(group, tp.Topic, tp.Partition)...)
 			}
 		})

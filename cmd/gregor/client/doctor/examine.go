@@ -48,8 +48,9 @@ func Examine(ctx context.Context, d *conn.Dialer, bootstrap []string, visited fu
 	return r
 }
 
-// brokers visits the advertised addresses.
+// brokers visits the advertised addresses, and asks the brokers that answer about dead letters.
 func (r *Report) brokers(ctx context.Context, d *conn.Dialer, first *visit, visited func()) {
+	var answering []*visit
 	for _, b := range first.metadata.Brokers {
 		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 		where := fmt.Sprintf("broker %d advertises %s", b.NodeID, address)
@@ -71,8 +72,10 @@ func (r *Report) brokers(ctx context.Context, d *conn.Dialer, first *visit, visi
 		}
 		r.tooOld(where, v.versions)
 		r.disks(ctx, v, b.NodeID)
-		v.nc.Close()
+		answering = append(answering, v)
+		defer v.nc.Close()
 	}
+	r.deadLetters(ctx, answering)
 }
 
 // oldestFetch is a version of Fetch that only Kafka 2.1 and later releases support. Clients of Kafka 4

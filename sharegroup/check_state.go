@@ -1,0 +1,78 @@
+package sharegroup
+
+import (
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// An administrator may change or delete the offsets of a group without members, and the leaders of its partitions
+// are not told. A share partition can outlive the members: a hung member's session lasts as long as its connection.
+// The partition therefore reads the stored state again before it gives records to a member that may have joined since.
+
+// uncheckedAfterMs is the time without fetches after which a member of an old session may have left and joined again.
+const uncheckedAfterMs = 5000
+
+// stateCheck has the members that wait for a comparison of the window with the stored state.
+type stateCheck struct {
+	running bool
+	current map[string]bool // members that wait for the running check
+	next    map[string]bool // members that came after the running check had begun
+	usedAt  int64           // time of the last fetch, in ms
+}
+
+func (c *stateCheck) delays(member string) bool { return c.current[member] || c.next[member] }
+
+// Admit must be called for each fetch, before Acquire. The parameter `added` is true if the partition is new in the
+// member's session.
+func (p *Partition) Admit(member string, added bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c, now := &p.check, p.service.Clock()
+	unchecked := added || now-c.usedAt > uncheckedAfterMs
+	if c.usedAt = now; !unchecked || p.err != nil {
+		return
+	}
+	if c.next == nil {
+		c.next = map[string]bool{}
+	}
+	if c.next[member] = true; !c.running {
+		p.checkState()
+	}
+}
+
+// Current returns p, or the share partition that replaces it if the stored state was changed.
+func (p *Partition) Current() *Partition {
+	if p.stale.Load() {
+		if next := p.service.Partition(p.key, p.leader); next != nil {
+			return next
+		}
+	}
+	return p
+}
+
+// checkState reads the stored state. The caller holds p.mu.
+func (p *Partition) checkState() {
+	c := &p.check
+	c.running, c.current, c.next = true, c.next, nil
+	p.service.States.Read(p.key, p.leader, p.stateRead)
+}
+
+// stateRead ends a check. If the coordinator is not available, the members continue with the window.
+func (p *Partition) stateRead(s sharestate.State, err *kerr.Error) {
+	p.mu.Lock()
+	// The epochs of a group that was deleted and created again may be the same as before, so the offset is compared too.
+	replaced := s.StateEpoch != p.stateEpoch || s.StartOffset < p.storedStart || s.StartOffset > p.window.Start()
+	p.mu.Unlock()
+	if err == nil && replaced || err != nil && err.Code == kerr.InvalidRequest.Code { // the state is deleted
+		err = kerr.FencedStateEpoch
+	}
+	if err != nil {
+		p.dropIfInvalid(err)
+	}
+	p.mu.Lock()
+	if p.check.running, p.check.current = false, nil; len(p.check.next) > 0 && p.err == nil {
+		p.checkState()
+	}
+	p.mu.Unlock()
+	p.changed()
+}

@@ -1,0 +1,78 @@
+package sharegroup
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+)
+
+// counterRetention is how long the counters of a share partition are kept while no member reads it. The broker
+// is not told when a group is deleted.
+const counterRetention = 7 * 24 * time.Hour
+
+// counters count records of a share partition. They outlive the Partition, which ends with the group's sessions.
+type counters struct {
+	redeliveries    atomic.Int64 // records that were acquired again
+	deadLetters     atomic.Int64 // records that were written to the dead-letter topic
+	lostDeadLetters atomic.Int64 // records that could not be written to the dead-letter topic
+
+	expiry *time.Timer // nil while a Partition uses the counters; Service.mu guards it
+}
+
+func (c *counters) stats(k sharestate.Key) Stats {
+	return Stats{Group: k.Group, TopicID: k.TopicID, Partition: k.Partition,
+		Redeliveries: c.redeliveries.Load(), DeadLetters: c.deadLetters.Load(), LostDeadLetters: c.lostDeadLetters.Load()}
+}
+
+func (c *counters) stopExpiry() {
+	if c.expiry != nil {
+		c.expiry.Stop()
+		c.expiry = nil
+	}
+}
+
+// countersOf returns the counters for a new Partition. The caller holds s.mu.
+func (s *Service) countersOf(k sharestate.Key) *counters {
+	c := s.counters[k]
+	if c == nil {
+		c = &counters{}
+		s.counters[k] = c
+	}
+	c.stopExpiry()
+	return c
+}
+
+// releaseCounters is called when the Partition of a key is removed. The caller holds s.mu.
+func (s *Service) releaseCounters(k sharestate.Key) {
+	c := s.counters[k]
+	if c == nil || c.redeliveries.Load()+c.deadLetters.Load()+c.lostDeadLetters.Load() == 0 {
+		delete(s.counters, k)
+		return
+	}
+	c.expiry = time.AfterFunc(counterRetention, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.counters[k] == c && c.expiry != nil {
+			delete(s.counters, k)
+		}
+	})
+}
+
+// forgetCounters removes the counters of the keys for which gone() is true.
+func (s *Service) forgetCounters(gone func(sharestate.Key) bool) {
+	s.mu.Lock()
+	keys := slices.Collect(maps.Keys(s.counters))
+	s.mu.Unlock()
+	keys = slices.DeleteFunc(keys, func(k sharestate.Key) bool { return !gone(k) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, k := range keys {
+		if c := s.counters[k]; c != nil {
+			c.stopExpiry()
+			delete(s.counters, k)
+		}
+	}
+}
