@@ -193,6 +193,20 @@ func (s *Service) hasSession(group, member string) bool {
 	return g != nil && g.sessions[member] != nil
 }
 
+// HasLocks reports whether a member has locked records of any partition.
+func (s *Service) HasLocks(group, member string) bool {
+	var partitions []*Partition
+	s.mu.Lock()
+	if g := s.groups[group]; g != nil {
+		partitions = slices.Collect(maps.Values(g.partitions))
+	}
+	s.mu.Unlock()
+	return slices.ContainsFunc(partitions, func(p *Partition) bool {
+		_, locked := p.LockedAt(member)
+		return locked
+	})
+}
+
 // Close ends a session, and releases the records that the member has acquired.
 func (s *Service) Close(group, member string) {
 	s.closeIf(group, member, func(*session) bool { return true })

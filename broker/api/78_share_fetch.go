@@ -27,6 +27,8 @@ import (
 //   - The first batch in the response is complete, even if it exceeds MaxBytes.
 //   - If several members wait for the same partition, a change wakes only one of them. If this
 //     member leaves records for others, it wakes the next member.
+//   - A client that has exceeded its quota acquires no records. A member with locked records pauses only
+//     briefly, because its acknowledgements come on the same connection.
 //   - The session epoch -1 closes the session and releases the member's records.
 //
 // Versions: 2 acquire mode (KIP-1206) and renewal of locks (KIP-1222).
@@ -64,6 +66,9 @@ type shareFetchCall struct {
 	settings      sharegroup.Settings
 	parts         []sharePart
 
+	maxBytes int           // of the records in the response
+	pause    time.Duration // that the client's quota demands
+
 	deadline   time.Time
 	last       atomic.Bool // the next attempt must reply, even if there are no records
 	waiter     atomic.Pointer[wait.Waiter]
@@ -85,6 +90,7 @@ func (h *shareFetch) handle(c *conn.Call, req *kmsg.ShareFetchRequest) {
 	h.acknowledge(&f.access, f.group, f.member, acks, f.finish)
 	f.deadline = c.Received.Add(time.Duration(req.MaxWaitMillis) * time.Millisecond)
 	f.last.Store(req.MaxWaitMillis <= 0)
+	f.maxBytes = min(int(min(req.MaxBytes, h.maxBytes)), h.quotas.FetchMax(c))
 	f.find()
 	f.fetch()
 }
@@ -196,7 +202,11 @@ func (f *shareFetchCall) refuseLater(err error) {
 
 // fetch acquires records. If there are none, it parks the request.
 func (f *shareFetchCall) fetch() {
-	records, bytes := f.req.MaxRecords, int(min(f.req.MaxBytes, f.h.maxBytes))
+	records, bytes := f.req.MaxRecords, f.maxBytes
+	if records > 0 && bytes > 0 && f.h.quotas.ShareFetched(f.c, 0) > 0 {
+		f.finishFetch()
+		return
+	}
 	if !f.enough(min(int(f.req.MinBytes), bytes)) {
 		f.park()
 		return
@@ -281,12 +291,29 @@ func (f *shareFetchCall) answerNow(ev conn.Event) {
 // request. If this request was woken, and the partition may have more records, this function also
 // wakes the request of another member.
 func (f *shareFetchCall) finishFetch() {
+	bytes := 0
+	for i := range f.parts {
+		bytes += f.parts[i].res.Slice.Len
+	}
+	f.pause = f.h.quotas.ShareFetched(f.c, bytes) // before the next member is woken, which may share the quota
 	for i := range f.parts {
 		if p := &f.parts[i]; f.waiter.Load() != nil && p.share != nil && (len(p.acquired) > 0 || p.err != nil || !p.tried || p.moved()) {
 			p.replica.Waiters.WakeMember(f.group)
 		}
 	}
 	f.finish()
+}
+
+// maxPauseWithLocks is the longest pause of a member that has locked records.
+const maxPauseWithLocks = 500 * time.Millisecond
+
+// throttle makes the connection pause if the client has exceeded its quota.
+func (f *shareFetchCall) throttle() {
+	short := min(maxPauseWithLocks, time.Duration(f.settings.LockMs/10)*time.Millisecond)
+	if f.pause > short && f.h.groups.HasLocks(f.group, f.member) {
+		f.pause = short
+	}
+	f.c.Throttle(f.pause)
 }
 
 // finish is called twice: when the acknowledgements are finished, and when the fetch is finished. The

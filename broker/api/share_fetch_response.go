@@ -27,11 +27,7 @@ func (f *shareFetchCall) reply() {
 	head := heads.Get().(*[]byte)
 	e := shareEncoder{f: f, dst: (*head)[:0]}
 	e.encode()
-	bytes := 0
-	for i := range e.regions {
-		bytes += e.regions[i].Len
-	}
-	f.c.Throttle(f.h.quotas.ShareFetched(f.c, bytes))
+	f.throttle()
 	f.c.ReplyRegions(e.dst, e.regions)
 	*head = e.dst
 	heads.Put(head)

@@ -16,12 +16,15 @@ func (s Settings) savedMs() int64 { return max(int64(s.Samples-1), 1) * s.Period
 // the quota. A request may use more than the bucket contains. The amount is then negative, and the
 // client pauses until the amount is zero again.
 //
-// Kafka instead calculates an average over the last periods, and ignores what was used before these
-// periods. In Kafka, several connections with large requests can therefore use up to twice their
-// quota.
+// The amount falls at most as far below zero as it can rise above it. What is used beyond that is the
+// excess. It lengthens the pauses after large requests, so that many connections together cannot use more
+// than the quota. It is forgotten when the amount is zero again, that is after a window of little use. Kafka
+// calculates an average over the window, and also forgets what was used before it.
 type bucket struct {
-	amount float64
-	at     int64 // time of the last update of amount, in ms
+	amount  float64
+	excess  float64
+	largest float64 // the largest request since the amount was last positive
+	at      int64   // time of the last update of amount, in ms
 }
 
 // newBucket returns a bucket that contains the quota for one period, so that a new client does not get
@@ -32,15 +35,23 @@ func newBucket(s Settings, now int64, rate float64) *bucket {
 
 func (b *bucket) refill(s Settings, now int64, rate float64) {
 	b.amount = min(b.amount+rate*float64(max(now-b.at, 0))/1000, rate*float64(s.savedMs())/1000)
-	b.at = now
+	if b.at = now; b.amount >= 0 {
+		b.excess, b.largest = 0, 0
+	}
 }
 
-// take removes the amount n from the bucket. If the amount in the bucket is then negative, the result
-// is the time in ms until it is zero again. Otherwise the result is 0.
+// take removes the amount n from the bucket, and returns the pause in ms. It is the time until the amount is
+// zero again, and the time for a part of the excess that grows with n.
 func (b *bucket) take(s Settings, now int64, rate, n float64) int64 {
 	b.refill(s, now, rate)
-	b.amount -= n
-	return int64(math.Ceil(min(max(-b.amount/rate*1000, 0), math.MaxInt32)))
+	lowest := -rate * float64(s.savedMs()) / 1000
+	b.excess += max(lowest-(b.amount-n), 0)
+	b.amount, b.largest = max(b.amount-n, lowest), max(b.largest, n)
+	over := -b.amount
+	if n > 0 {
+		over += b.excess * n / b.largest
+	}
+	return int64(math.Ceil(min(max(over/rate*1000, 0), math.MaxInt32)))
 }
 
 // isFull reports whether the bucket is full. A full bucket can be removed and created again later.

@@ -116,7 +116,6 @@ func (c *clients) use(who client, now int64, amount float64) int64 {
 	}
 	pause := l.bucket.take(c.settings, now, l.rate, amount)
 	if who.kind == request {
-		l.bucket.amount = max(l.bucket.amount, -l.rate*float64(c.settings.savedMs())/1000)
 		pause = min(pause, c.settings.PeriodMs)
 	}
 	return pause

@@ -150,6 +150,29 @@ func TestUnusedQuotaIsSaved(t *testing.T) {
 	}
 }
 
+// Thirty connections overdraw a shared quota. They pause for what they have used. A small producer pauses for about
+// the window at most, and not at all when the window has passed.
+func TestDebtIsLimitedToTheWindow(t *testing.T) {
+	c := newClients(defaults)
+	c.setQuotas(quotas(t, "producer_byte_rate", 20_000, "client-id", "shop"))
+	who, pause := client{produce, "u", "shop"}, int64(0)
+	for range 30 {
+		pause = c.use(who, 0, 400_000)
+	}
+	if pause != 599_000 {
+		t.Errorf("the last large producer pauses for %d ms", pause)
+	}
+	if pause = c.use(who, 0, 10); pause < 10_000 || pause > 11_000 {
+		t.Errorf("a small producer pauses for %d ms", pause)
+	}
+	if pause = c.use(who, 11_000, 10_000); pause != 0 {
+		t.Errorf("a pause of %d ms after the window", pause)
+	}
+	if pause = c.use(who, 11_000, 30_000); pause != 1000 {
+		t.Errorf("a pause of %d ms for the quota of a second", pause)
+	}
+}
+
 // After a request that needs much CPU time, the client pauses for at most one period. One expensive
 // request must not slow the client down for a long time.
 func TestRequestTime(t *testing.T) {

@@ -164,8 +164,8 @@ func (s *Service) Fetched(c *conn.Call, n int) (pause time.Duration, allowed boo
 }
 
 // ShareFetched counts a response with n bytes of records of share groups, and returns the time for
-// which its connection must pause. The response is sent even if the client has exceeded its quota,
-// because the records are already locked for the client.
+// which its connection must pause. The records are already locked for the client, so it must be asked
+// before they are acquired: with n = 0, a pause means that the client may get no records now.
 func (s *Service) ShareFetched(c *conn.Call, n int) time.Duration { return s.use(fetch, c, float64(n)) }
 
 // FetchMax returns the largest number of bytes that a response to the client should have.
