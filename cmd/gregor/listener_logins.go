@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -42,11 +43,11 @@ type loginSettings struct {
 // which it connects.
 func (s securities) addLogins(node *config.Node, b *login.Builder) (*listenerLogins, error) {
 	l := &listenerLogins{node: node, log: b.Logger, builder: b}
-	first, err := l.create(node.Values)
+	first, err := l.create(node.Values, keysWait)
 	if err != nil {
 		return nil, err
 	}
-	l.current.Store(first)
+	l.use(first)
 	for name := range first.servers {
 		s[name].Sasl = l.server(name)
 	}
@@ -63,9 +64,15 @@ func (l *listenerLogins) server(listener string) func() *sasl.Server {
 	return func() *sasl.Server { return l.current.Load().servers[listener] }
 }
 
-func (l *listenerLogins) create(v *configs.Values) (*loginSettings, error) {
+// keysWait is the time for which a node waits for the first keys of an identity provider. Then it continues
+// without them, so that clients with other mechanisms or of other listeners are served.
+const keysWait = 3 * time.Second
+
+// create creates the settings of a configuration. The argument wait is login.Builder.KeysWait.
+func (l *listenerLogins) create(v *configs.Values, wait time.Duration) (*loginSettings, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.builder.KeysWait = wait
 	out := &loginSettings{servers: map[string]*sasl.Server{}, clients: map[string]*conn.ClientLogin{}, props: maps.Clone(v.Props())}
 	maps.DeleteFunc(out.props, func(key, _ string) bool { return !strings.Contains(key, "sasl.") })
 	listeners, err := l.node.BrokerListeners(v)
@@ -102,7 +109,7 @@ func (l *listenerLogins) create(v *configs.Values) (*loginSettings, error) {
 // check returns an error if the configuration v has SASL settings that reload() cannot use. It also
 // refuses a change that leaves a listener without mechanisms, because no client could log in to undo it.
 func (l *listenerLogins) check(v *configs.Values) error {
-	next, err := l.create(v)
+	next, err := l.create(v, 0)
 	if err != nil {
 		return err
 	}
@@ -117,7 +124,7 @@ func (l *listenerLogins) check(v *configs.Values) error {
 
 // reload applies the SASL settings of a changed configuration.
 func (l *listenerLogins) reload(v *configs.Values) {
-	next, err := l.create(v)
+	next, err := l.create(v, keysWait)
 	if err != nil {
 		l.log.Error("Cannot use the new SASL settings; the present ones remain in use", zap.Error(err))
 		return
@@ -133,11 +140,21 @@ func (l *listenerLogins) reload(v *configs.Values) {
 			next.servers[name] = server
 		}
 	}
-	l.current.Store(next)
+	l.use(next)
+}
+
+// use makes new logins use the given settings.
+func (l *listenerLogins) use(s *loginSettings) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.builder.Use(slices.Collect(maps.Values(s.clients)))
+	l.current.Store(s)
 }
 
 func (l *listenerLogins) close() {
 	if l != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
 		l.builder.Close()
 	}
 }

@@ -26,7 +26,6 @@ const (
 	noTiers   = " gregor has no tiered storage."
 	noStreams = " gregor has no streams groups."
 	noRenewal = " gregor renews no Kerberos tickets; it requests new ones when it connects."
-	noRefresh = " gregor gets a new access token for each connection."
 )
 
 const (

@@ -10,13 +10,14 @@ package jwks
 
 import (
 	"context"
-	"encoding/json"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,7 @@ const (
 	fetchTimeout = 10 * time.Second
 	maxBytes     = 1 << 20
 	minInterval  = 10 * time.Second // the shortest time between two fetches that are caused by unknown key ids
+	maxNamed     = 20               // dropped keys of one set that are logged
 )
 
 // Options are the settings of Keys.
@@ -38,8 +40,11 @@ type Options struct {
 	Refresh time.Duration
 	// Backoff is the delay after a failed fetch. It doubles with each failure, up to MaxBackoff.
 	Backoff, MaxBackoff time.Duration
-	Client              *http.Client // nil = the system's certificates
-	Logger              *zap.Logger
+	// OutageWait is the time for which Open waits for the keys. If the provider is down or has not answered
+	// by then, Open succeeds, and no token is valid until the keys arrive. With 0, Open fails instead.
+	OutageWait time.Duration
+	Client     *http.Client // nil = the system's certificates
+	Logger     *zap.Logger
 }
 
 // Keys has the current keys of one identity provider.
@@ -49,10 +54,11 @@ type Keys struct {
 	missing chan struct{} // has an element when a token has named an unknown key
 	stop    context.CancelFunc
 	done    chan struct{}
+	dropped []string // the dropped keys of the last fetch; used only by fetch
 }
 
-// Open fetches the keys, and refreshes them until Close is called. It fails if the provider returns no
-// keys, because no client could log in then.
+// Open fetches the keys, and refreshes them until Close is called. It fails if the provider answers
+// without keys, because the URL is probably wrong.
 func Open(o Options) (*Keys, error) {
 	if o.Client == nil {
 		o.Client = &http.Client{}
@@ -62,15 +68,32 @@ func Open(o Options) (*Keys, error) {
 	client.CheckRedirect = followSameScheme
 	o.Client = &client
 	k := &Keys{o: o, missing: make(chan struct{}, 1), done: make(chan struct{})}
+	k.current.Store(new([]jose.JSONWebKey))
 	ctx, stop := context.WithCancel(context.Background())
-	if err := k.fetch(ctx); err != nil {
-		stop()
+	k.stop = stop
+	first := make(chan error, 1)
+	go k.refresh(ctx, first)
+	var limit <-chan time.Time
+	if o.OutageWait > 0 {
+		limit = time.After(o.OutageWait)
+	}
+	var err error
+	select {
+	case err = <-first:
+	case <-limit:
+		err = outage{fmt.Errorf("%s has not answered within %v", o.URL, o.OutageWait)}
+	}
+	if _, down := errors.AsType[outage](err); down && o.OutageWait > 0 {
+		o.Logger.Error("Cannot get the keys of the identity provider; access tokens are refused until it answers", zap.Error(err))
+	} else if err != nil {
+		k.Close()
 		return nil, err
 	}
-	k.stop = stop
-	go k.refresh(ctx)
 	return k, nil
 }
+
+// outage is an error that can end without a change of this node's configuration.
+type outage struct{ error }
 
 // maxRedirects is Java's limit.
 const maxRedirects = 20
@@ -111,11 +134,18 @@ func (k *Keys) Close() {
 	<-k.done
 }
 
-func (k *Keys) refresh(ctx context.Context) {
+// refresh fetches the keys until ctx ends. It sends the result of the first fetch to first.
+func (k *Keys) refresh(ctx context.Context, first chan<- error) {
 	defer close(k.done)
-	failures := 0
+	failures, err := 0, k.fetch(ctx)
+	if first <- err; err != nil {
+		failures++
+	}
 	for k.wait(ctx, k.interval(failures)) {
 		err := k.fetch(ctx)
+		if err == nil && failures > 0 {
+			k.o.Logger.Info("The identity provider gives its keys again")
+		}
 		if failures++; err == nil {
 			failures = 0
 		} else if failures == 1 && ctx.Err() == nil {
@@ -156,12 +186,28 @@ func (k *Keys) fetch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	keys, err := parse(raw)
+	set, err := parse(raw)
 	if err != nil {
 		return fmt.Errorf("%s: %w", k.o.URL, err)
 	}
-	k.current.Store(&keys)
+	k.logDropped(set.dropped)
+	k.current.Store(&set.keys)
 	return nil
+}
+
+// logDropped logs the dropped keys that the last fetch did not have.
+func (k *Keys) logDropped(dropped []droppedKey) {
+	var texts []string
+	for _, d := range dropped[:min(len(dropped), maxNamed)] {
+		level := zap.WarnLevel
+		if errors.Is(d.reason, errOtherPurpose) { // many providers publish keys for encryption too
+			level = zap.InfoLevel
+		}
+		if texts = append(texts, d.String()); !slices.Contains(k.dropped, d.String()) {
+			k.o.Logger.Log(level, "A key of the identity provider is dropped; tokens that it has signed are refused", zap.String("reason", d.String()))
+		}
+	}
+	k.dropped = texts
 }
 
 func (k *Keys) read(ctx context.Context) ([]byte, error) {
@@ -177,34 +223,24 @@ func (k *Keys) read(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	resp, err := k.o.Client.Do(req)
-	if err != nil {
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		return nil, err
+	} else if err != nil {
+		return nil, outage{err}
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode/100 == 3 {
 		return nil, fmt.Errorf("%s answers %s, but at most %d redirects are followed, and none between https and http: set the final URL", k.o.URL, resp.Status, maxRedirects)
 	}
+	if resp.StatusCode >= 500 || resp.StatusCode == http.StatusTooManyRequests {
+		return nil, outage{fmt.Errorf("%s answers %s", k.o.URL, resp.Status)}
+	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s answers %s", k.o.URL, resp.Status)
 	}
-	return io.ReadAll(io.LimitReader(resp.Body, maxBytes))
-}
-
-// parse returns the public keys of a key set. It ignores keys of a kind that it does not know, as
-// RFC 7517 requires.
-func parse(raw []byte) (out []jose.JSONWebKey, err error) {
-	var set struct{ Keys []json.RawMessage }
-	if err := json.Unmarshal(raw, &set); err != nil {
-		return nil, errors.New("the answer is not a JSON Web Key Set")
+	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxBytes))
+	if err != nil {
+		return nil, outage{err}
 	}
-	for _, text := range set.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(text) == nil && key.IsPublic() {
-			out = append(out, key)
-		}
-	}
-	if len(out) == 0 {
-		return nil, errors.New("the key set has no public key: add the key with which the provider signs tokens")
-	}
-	return out, nil
+	return raw, nil
 }

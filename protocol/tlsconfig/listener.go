@@ -97,7 +97,13 @@ func (l *Listener) Client(host string) *tls.Config {
 	if g.source.identification == "" {
 		host = ""
 	}
-	c.VerifyConnection = verifyServer(g.trust, host)
+	verify := verifyServer(g.trust, host)
+	c.VerifyConnection = func(s tls.ConnectionState) error {
+		if err := verify(s); err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err} // as the check in crypto/tls does
+		}
+		return nil
+	}
 	return c
 }
 

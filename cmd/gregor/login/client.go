@@ -19,7 +19,11 @@ import (
 func (b *Builder) Client(v *configs.Values, listener, key string) (*conn.ClientLogin, error) {
 	s := scope{values: v, listener: listener, mechanism: v.String(key)}
 	if isMechanism(s.mechanism) {
-		client, err := s.client()
+		create := scope.client
+		if s.mechanism == sasl.OAuthBearer {
+			create = b.tokenClient
+		}
+		client, err := create(s)
 		if err == nil {
 			b.warnOfForeignModules(s)
 		}

@@ -22,15 +22,20 @@ func providerClient(m sasl.LoginModule, endpoint string) (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &http.Client{Transport: tlsTransport{l}}, nil
+	return &http.Client{Transport: tlsTransport{l, v}}, nil
 }
 
 // tlsTransport checks the certificate of each server against the host name of that server. After a redirect, this
 // is not the host of the first URL.
-type tlsTransport struct{ settings *tlsconfig.Listener }
+type tlsTransport struct {
+	settings *tlsconfig.Listener
+	values   *configs.Values
+}
 
-// RoundTrip implements http.RoundTripper. Requests are rare, so each has its own connection.
+// RoundTrip implements http.RoundTripper. Requests are rare and not concurrent, so each reads the
+// stores again and has its own connection.
 func (t tlsTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	_, _ = t.settings.Reload(t.values) // after an error the present stores remain in use
 	single := http.DefaultTransport.(*http.Transport).Clone()
 	single.TLSClientConfig, single.DisableKeepAlives = t.settings.Client(req.URL.Hostname()), true
 	return single.RoundTrip(req)

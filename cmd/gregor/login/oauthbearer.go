@@ -75,7 +75,7 @@ func (b *Builder) keysOf(s scope) (*jwks.Keys, error) {
 	if err != nil {
 		return nil, err
 	}
-	k, err := jwks.Open(jwks.Options{URL: at, Client: client, Logger: b.Logger,
+	k, err := jwks.Open(jwks.Options{URL: at, Client: client, Logger: b.Logger, OutageWait: b.KeysWait,
 		Refresh:    max(time.Second, v.Time(s.name("sasl.oauthbearer.jwks.endpoint.refresh.ms"), time.Millisecond)),
 		Backoff:    max(time.Millisecond, v.Time(s.name("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"), time.Millisecond)),
 		MaxBackoff: max(time.Second, v.Time(s.name("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"), time.Millisecond))})

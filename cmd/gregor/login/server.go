@@ -55,13 +55,17 @@ type Builder struct {
 	Logger *zap.Logger
 	// DecoySalt is passed to sasl.NewScram.
 	DecoySalt string
-	keys      map[string]*jwks.Keys // by URL
-	replays   kerberos.ReplayCache
-	warned    map[string]bool // the warnings that were logged
+	// KeysWait is passed to jwks.Open as OutageWait. With 0, Server fails while an identity provider is down.
+	KeysWait time.Duration
+	keys     map[string]*jwks.Keys // by URL
+	tokens   map[string]tokenLogin // by their settings
+	replays  kerberos.ReplayCache
+	warned   map[string]bool // the warnings that were logged
 }
 
-// Close stops the background tasks that Server has started.
+// Close stops the background tasks that Server and Use have started.
 func (b *Builder) Close() {
+	b.Use(nil)
 	for _, k := range b.keys {
 		k.Close()
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -27,22 +28,56 @@ type tokenSource struct {
 	client  *http.Client
 }
 
-// tokenClient returns a login with access tokens, which this node uses to connect to other nodes.
+// tokenClient returns a login with access tokens for a command.
 func (s scope) tokenClient(m sasl.LoginModule) (*conn.ClientLogin, error) {
-	const endpoint = "sasl.oauthbearer.token.endpoint.url"
-	client, err := providerClient(m, s.text(endpoint))
+	l, err := s.newTokenLogin(m)
+	return l.ClientLogin, err
+}
+
+func (s scope) newTokenLogin(m sasl.LoginModule) (tokenLogin, error) {
+	const key = "sasl.oauthbearer.token.endpoint.url"
+	endpoint := s.text(key)
+	client, err := providerClient(m, endpoint)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", s.prefixed("sasl.jaas.config"), err)
+		return tokenLogin{}, fmt.Errorf("%s: %w", s.prefixed("sasl.jaas.config"), err)
 	}
 	client.Timeout, client.CheckRedirect = 10*time.Second, followWithinServer
 	source := tokenSource{scope: s, options: m.Options, client: client}
-	return &conn.ClientLogin{Mechanism: sasl.OAuthBearer, Start: func(ctx context.Context, _ string) (sasl.Client, error) {
-		token, err := source.token(ctx, s.text(endpoint))
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", s.name(endpoint), err)
+	fetch := func(ctx context.Context) (string, error) { return source.token(ctx, endpoint) }
+	l, get := tokenLogin{listener: s.listener}, lastReadable(fetch)
+	if strings.HasPrefix(strings.ToLower(endpoint), "http") {
+		l.cache = &tokenCache{fetch: fetch, rules: s.renewalRules()}
+		get = l.cache.get
+	}
+	l.ClientLogin = &conn.ClientLogin{Mechanism: sasl.OAuthBearer, Start: func(ctx context.Context, _ string) (sasl.Client, error) {
+		token, err := get(ctx)
+		if err != nil { // not wrapped: a connection that the provider refuses must not look like one that the peer refuses
+			return nil, fmt.Errorf("%s: %v", s.name(key), err)
 		}
-		return sasl.NewOAuthBearerClient(token), nil
-	}}, nil
+		exchange := sasl.NewOAuthBearerClient(token)
+		return func(challenge []byte) ([]byte, error) {
+			if len(challenge) > 0 && l.cache != nil {
+				l.cache.refused()
+			}
+			return exchange(challenge)
+		}, nil
+	}}
+	return l, nil
+}
+
+// lastReadable returns a function that reads a token file for each login. While another program
+// replaces the file, it may be missing or empty. The function then returns the last token.
+func lastReadable(read func(context.Context) (string, error)) func(context.Context) (string, error) {
+	var last atomic.Pointer[string]
+	return func(ctx context.Context) (string, error) {
+		token, err := read(ctx)
+		if token != "" {
+			last.Store(&token)
+		} else if before := last.Load(); before != nil {
+			return *before, nil
+		}
+		return token, err
+	}
 }
 
 // token returns the present token from the URL endpoint.
