@@ -1,10 +1,8 @@
 package telemetry
 
 import (
-	"bytes"
 	"context"
-	"fmt"
-	"io"
+	"math/rand/v2"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -13,30 +11,41 @@ import (
 )
 
 const (
-	maxQueued      = 1000             // messages that wait for the receiver
-	maxQueuedBytes = 64 << 20         // bytes of these messages
-	forwardTimeout = 10 * time.Second // time limit for one message
-	forwardWarning = time.Minute      // least time between two warnings
+	maxQueued      = 1000                   // messages that wait for the receiver
+	maxQueuedBytes = 64 << 20               // bytes of these messages
+	forwardTimeout = 10 * time.Second       // time limit for one request
+	forwardWarning = time.Minute            // least time between two warnings
+	firstBackoff   = 500 * time.Millisecond // pause after a failure; it doubles with each further one
+	maxBackoff     = 30 * time.Second
+	maxRetryTime   = 5 * time.Minute // time after which a message is given up
 )
 
 // Forwarder sends the metrics of clients to a receiver for OTLP, the protocol of OpenTelemetry, over HTTP.
-// It sends one message after the other. If the receiver is too slow or fails, messages are lost and
-// counted. Lost counts them.
+// It sends one message after the other. If the receiver refuses a message, or fails for so long that the
+// queue is full, messages are lost.
 type Forwarder struct {
-	Lost atomic.Int64
+	Lost     atomic.Int64 // messages
+	Rejected atomic.Int64 // data points of messages that the receiver has accepted in part
 
-	url   string
-	log   *zap.Logger
-	queue chan []byte
-	bytes atomic.Int64 // bytes of the messages in the queue
-	stop  context.CancelFunc
-	done  chan struct{}
+	url     string
+	headers http.Header
+	client  *http.Client
+	warned  time.Time // used only by run
+	log     *zap.Logger
+	queue   chan []byte
+	bytes   atomic.Int64 // bytes of the messages in the queue
+	stop    context.CancelFunc
+	done    chan struct{}
 }
 
 // NewForwarder returns a running Forwarder for a URL such as http://collector:4318/v1/metrics.
-func NewForwarder(url string, log *zap.Logger) *Forwarder {
+// Each request has the given headers, which are pairs of name and value.
+func NewForwarder(url string, headers [][2]string, log *zap.Logger) *Forwarder {
 	ctx, stop := context.WithCancel(context.Background())
-	f := &Forwarder{url: url, log: log, queue: make(chan []byte, maxQueued), stop: stop, done: make(chan struct{})}
+	f := &Forwarder{url: url, headers: http.Header{}, client: newExportClient(), log: log, queue: make(chan []byte, maxQueued), stop: stop, done: make(chan struct{})}
+	for _, h := range headers {
+		f.headers.Add(h[0], h[1])
+	}
 	go f.run(ctx)
 	return f
 }
@@ -69,42 +78,48 @@ func (f *Forwarder) add(who Client, data []byte) {
 
 func (f *Forwarder) run(ctx context.Context) {
 	defer close(f.done)
-	var warned time.Time
-	for {
+	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-			return
 		case message := <-f.queue:
 			f.bytes.Add(-int64(len(message)))
-			err := f.send(ctx, message)
-			if err == nil || ctx.Err() != nil {
-				continue
-			}
-			if f.Lost.Add(1); time.Since(warned) >= forwardWarning {
-				warned = time.Now()
-				f.log.Warn("metrics of clients could not be sent to gregor.client.metrics.otlp.url", zap.Error(err))
-			}
+			f.send(ctx, message)
 		}
 	}
 }
 
-// send sends one message and returns an error unless the receiver accepts it.
-func (f *Forwarder) send(ctx context.Context, message []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, f.url, bytes.NewReader(message))
-	if err != nil {
-		return err
+// send sends one message until the receiver accepts it or refuses it finally, for at most maxRetryTime.
+func (f *Forwarder) send(ctx context.Context, message []byte) {
+	began := time.Now()
+	for backoff := firstBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		o := f.export(ctx, message)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case o.err == nil:
+			if f.Rejected.Add(o.rejected); o.rejected > 0 || o.warning != "" {
+				f.warn("gregor.client.metrics.otlp.url has accepted metrics of clients only in part, or with a warning", zap.Int64("rejected", o.rejected), zap.String("reason", o.warning))
+			}
+			return
+		}
+		f.warn("metrics of clients could not be sent to gregor.client.metrics.otlp.url", zap.Error(o.err), zap.Bool("retry", o.retryable))
+		if o.retryable { // the pause protects the receiver, so it also applies to the next message
+			select {
+			case <-time.After(max(o.wait, backoff+rand.N(backoff/2))):
+			case <-ctx.Done():
+				return
+			}
+		}
+		if !o.retryable || time.Since(began) > maxRetryTime {
+			f.Lost.Add(1)
+			return
+		}
 	}
-	req.Header.Set("Content-Type", "application/x-protobuf")
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
+}
+
+func (f *Forwarder) warn(text string, fields ...zap.Field) {
+	if time.Since(f.warned) >= forwardWarning {
+		f.warned = time.Now()
+		f.log.Warn(text, fields...)
 	}
-	defer resp.Body.Close()
-	_, _ = io.CopyN(io.Discard, resp.Body, 64<<10) // so that the connection can be used again
-	if resp.StatusCode/100 != 2 {
-		return fmt.Errorf("%s: HTTP status %s", req.URL.Redacted(), resp.Status)
-	}
-	return nil
 }

@@ -86,7 +86,8 @@ func newBroker(node *config.Node, s securities, access *api.Authorizer, l logs, 
 	b.quotas = quota.New(quota.Settings{Samples: int(v.Int("quota.window.num")), PeriodMs: 1000 * int64(v.Int("quota.window.size.seconds"))}, monotonicMs)
 	b.setConnectionRates(v)
 	if url := v.String("gregor.client.metrics.otlp.url"); url != "" {
-		b.clientMetrics = telemetry.NewForwarder(url, log)
+		headers, _ := configs.ParseHeaders(v.Secret("gregor.client.metrics.otlp.headers")) // config.Load has already refused invalid values
+		b.clientMetrics = telemetry.NewForwarder(url, headers, log)
 	}
 	b.telemetry = telemetry.New(v.Int("telemetry.max.bytes"), monotonicMs, b.clientMetrics)
 	b.lifecycle = b.newLifecycle(incarnation)

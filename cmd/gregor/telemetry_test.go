@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,12 +36,18 @@ func clientMetric(name string, value float64) []byte {
 // Clients learn which metrics to send, and /metrics shows them.
 func TestMetricsOfClients(t *testing.T) {
 	received := make(chan string, 10)
-	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	var requests atomic.Int32
+	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if requests.Add(1) == 1 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
 		body, _ := io.ReadAll(r.Body)
-		received <- r.Header.Get("Content-Type") + string(body)
+		received <- r.Header.Get("Authorization") + r.Header.Get("Content-Type") + string(body)
 	}))
 	defer collector.Close()
-	b := startBroker(t, "gregor.http.listener=127.0.0.1:0", "telemetry.max.bytes=10000", "gregor.client.metrics.otlp.url="+collector.URL)
+	b := startBroker(t, "gregor.http.listener=127.0.0.1:0", "telemetry.max.bytes=10000", "gregor.client.metrics.otlp.url="+collector.URL,
+		"gregor.client.metrics.otlp.headers=X-Tenant=a, Authorization=Basic a%2Cb==")
 	advertised := func() bool {
 		resp, err := b.client("new").Do(context.Background(), kmsg.NewPtrApiVersionsRequest())
 		if err != nil {
@@ -96,7 +103,7 @@ func TestMetricsOfClients(t *testing.T) {
 	}
 	select {
 	case message := <-received:
-		for _, want := range []string{"application/x-protobuf", "org.apache.kafka.producer.record.error.total", "client_id\x12\x0a\x0a\x08observed"} {
+		for _, want := range []string{"Basic a,b==", "application/x-protobuf", "org.apache.kafka.producer.record.error.total", "client_id\x12\x0a\x0a\x08observed"} {
 			if !strings.Contains(message, want) {
 				t.Errorf("the collector got %q without %q", message, want)
 			}

@@ -25,6 +25,8 @@ var ownKeys = []row{
 		"What happens to a change that cannot be written to the audit log: refuse it, or make it and count the missing line."},
 	{"gregor.client.metrics.otlp.url", String, null, webAddress{}, Low, ReadOnly, acts | internal,
 		"Address to which this broker sends the metrics of clients (KIP-714) with OTLP over HTTP, such as http://collector:4318/v1/metrics; they are not sent if it is unset."},
+	{"gregor.client.metrics.otlp.headers", Password, null, headerList{}, Low, ReadOnly, acts | internal,
+		"HTTP headers of the requests to gregor.client.metrics.otlp.url, such as Authorization=Bearer abc,X-Scope-OrgID=kafka."},
 	{"gregor.http.pprof.enable", Boolean, "true", nil, Low, ReadOnly, acts | internal,
 		"If false, the HTTP port does not serve /debug/pprof."},
 	{"gregor.http.listener", String, null, hostAndPort{}, Low, ReadOnly, acts | internal,

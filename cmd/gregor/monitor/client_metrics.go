@@ -37,6 +37,7 @@ func LostClientMetrics(f *telemetry.Forwarder) Source {
 	return func(p *Page) {
 		if f != nil {
 			p.Own("gregor_client_metrics_lost_messages", "Messages with metrics of clients that could not be sent with OTLP since the start.", float64(f.Lost.Load()))
+			p.Own("gregor_client_metrics_rejected_points", "Data points that the receiver for OTLP has rejected in messages that it has accepted, since the start.", float64(f.Rejected.Load()))
 		}
 	}
 }
