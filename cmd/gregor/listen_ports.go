@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"syscall"
 
@@ -30,9 +31,10 @@ type ports struct {
 // listener.
 func reservePorts(node *config.Node) (*ports, error) {
 	p := &ports{}
+	all := slices.Concat(node.ControllerListeners, node.Listeners)
 	var err error
-	if p.controller, err = reserveAll(node.ControllerListeners, node.ControllerAdvertised); err == nil {
-		p.broker, err = reserveAll(node.Listeners, node.Advertised)
+	if p.controller, err = reserveAll(node.ControllerListeners, node.ControllerAdvertised, all...); err == nil {
+		p.broker, err = reserveAll(node.Listeners, node.Advertised, all...)
 	}
 	if err != nil {
 		p.release()
@@ -41,10 +43,16 @@ func reservePorts(node *config.Node) (*ports, error) {
 	return p, nil
 }
 
-func reserveAll(listeners, advertised []configs.Endpoint) ([]port, error) {
+// reserveAll reserves the addresses of listeners. One of the node's other listeners may have the same port, if
+// one of the two has an IPv4 address and the other an IPv6 address.
+func reserveAll(listeners, advertised []configs.Endpoint, others ...configs.Endpoint) ([]port, error) {
 	var out []port
 	for _, e := range listeners {
-		r, err := conn.Reserve(addr(e))
+		reserve := conn.Reserve
+		if slices.ContainsFunc(others, func(o configs.Endpoint) bool { return e.Port != 0 && o.Port == e.Port && o.Name != e.Name }) {
+			reserve = conn.ReserveOneFamily
+		}
+		r, err := reserve(addr(e))
 		if err != nil {
 			return out, portError(e, err)
 		}

@@ -37,6 +37,12 @@ func Resolve(props map[string]string) (*Values, error) {
 	} else if id, ok := props["broker.id"]; ok && props["node.id"] == "" {
 		props["node.id"] = id
 	}
+	for name, raw := range props { // scripts that join a list often end it with a comma
+		items := strings.TrimRight(trim(raw), ", \t")
+		if d, ok := Lookup(Broker, name); ok && d.Type == List && items != "" && items != trim(raw) {
+			props[name] = items
+		}
+	}
 	v, errs := parseAll(Broker, props, nil)
 	for _, d := range All(Broker) {
 		if _, ok := props[d.Name]; d.Required && !ok {

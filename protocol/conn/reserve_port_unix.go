@@ -3,6 +3,7 @@
 package conn
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -20,13 +21,34 @@ type Reservation struct {
 
 // Reserve binds host:port. A node reserves all ports before it writes to its disk: if a port is in
 // use, the node fails before it has changed anything on disk. The node calls Listen later, for the
-// client port last. For port 0 the system chooses a port (see Addr). An empty host means all
-// interfaces.
+// client port last. For port 0 the system chooses a port (see Addr). An empty host, 0.0.0.0 and ::
+// all mean every interface with IPv4 and IPv6, as in Java.
 func Reserve(address string) (*Reservation, error) {
 	addr, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {
 		return nil, err
 	}
+	if addr.IP != nil && !addr.IP.IsUnspecified() {
+		return reserve(address, addr)
+	}
+	r, err := reserve(address, &net.TCPAddr{Port: addr.Port})
+	if err != nil && (addr.IP.To4() != nil || !errors.Is(err, unix.EADDRINUSE)) { // this host has no IPv6, or another program has the port for IPv6
+		return reserve(address, &net.TCPAddr{IP: net.IPv4zero, Port: addr.Port})
+	}
+	return r, err
+}
+
+// ReserveOneFamily is like Reserve, but 0.0.0.0 means only IPv4, and :: only IPv6. So another listener
+// can have the same port in the other family.
+func ReserveOneFamily(address string) (*Reservation, error) {
+	addr, err := net.ResolveTCPAddr("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	return reserve(address, addr)
+}
+
+func reserve(address string, addr *net.TCPAddr) (*Reservation, error) {
 	fd, bound, err := bindTCP(addr)
 	if err != nil {
 		return nil, fmt.Errorf("bind %s: %w", address, err)
@@ -49,9 +71,6 @@ func bindTCP(addr *net.TCPAddr) (int, *net.TCPAddr, error) {
 		unix.CloseOnExec(fd)
 	}
 	syscall.ForkLock.RUnlock()
-	if family == unix.AF_INET6 && addr.IP == nil && err != nil {
-		return bindTCP(&net.TCPAddr{IP: net.IPv4zero, Port: addr.Port}) // this host has no IPv6
-	}
 	if err != nil {
 		return -1, nil, os.NewSyscallError("socket", err)
 	}
@@ -67,8 +86,12 @@ func bindFD(fd, family int, sa unix.Sockaddr, addr *net.TCPAddr) (*net.TCPAddr, 
 	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
 		return nil, os.NewSyscallError("setsockopt", err)
 	}
-	if family == unix.AF_INET6 && addr.IP == nil { // one socket for all interfaces, for both IPv4 and IPv6
-		if err := unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0); err != nil {
+	if family == unix.AF_INET6 {
+		only := 1
+		if addr.IP == nil { // one socket for all interfaces, for both IPv4 and IPv6
+			only = 0
+		}
+		if err := unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, only); err != nil {
 			return nil, os.NewSyscallError("setsockopt", err)
 		}
 	}
