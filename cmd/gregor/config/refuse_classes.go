@@ -5,19 +5,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
-// refuseClasses returns an error for each Java class that would refuse requests or clients, or that stores data.
+// refuseClasses returns an error for each Java class that would refuse clients, or that stores data.
 // Without the class, the node would allow more than the operator intends, or would not find the data.
 func (n *Node) refuseClasses() error {
 	var errs []error
 	refuse := func(key, value, effect string) {
 		errs = append(errs, fmt.Errorf("%s: %s: gregor cannot load Java classes, and %s: remove the key to accept this", key, value, effect))
-	}
-	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
-		if class := n.Values.String(key); class != "" && n.Controller { // only controllers apply policies
-			refuse(key, class, "would allow the requests that the policy forbids")
-		}
 	}
 	const persister = "group.share.persister.class.name"
 	if class := n.Values.String(persister); class != "" && n.Broker && !strings.HasPrefix(class, "org.apache.kafka.server.share.persister.") {
@@ -42,3 +39,15 @@ func (n *Node) refuseClasses() error {
 
 // standardTrustManagers are the names of the JDK's own algorithms, which check certificates as gregor does.
 var standardTrustManagers = []string{"", "PKIX", "SUNPKIX", "X509", "X.509", "SUNX509", "IBMX509", "IBMPKIX"}
+
+// checkPolicies returns a warning for each policy class. A policy only limits what authorized clients may ask for, so
+// the node starts without it.
+func checkPolicies(v *configs.Values) (out []string) {
+	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
+		if class := v.String(key); class != "" && slices.Contains(v.List("process.roles"), "controller") {
+			out = append(out, fmt.Sprintf("%s: the policy %s is not enforced, because gregor cannot load Java classes: "+
+				"use ACLs to limit who may create topics and change configurations", key, class))
+		}
+	}
+	return out
+}

@@ -22,9 +22,7 @@ func TestLoadRefusesSettingsThatItCannotApply(t *testing.T) {
 		"an open listener":          {map[string]string{"gregor.require.authentication": "true"}, []string{"gregor.require.authentication", "PLAINTEXT://:9092", "SASL_SSL", "ssl.client.auth=required"}},
 		"TLS without certificates of clients": {map[string]string{"gregor.require.authentication": "true", "listeners": "PLAINTEXT://127.0.0.1:9092,CONTROLLER://10.0.0.1:9093",
 			"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.client.auth": "requested"}, []string{"to CONTROLLER://10.0.0.1:9093:"}},
-		"a policy for topics":   {map[string]string{"create.topic.policy.class.name": "io.example.Policy"}, []string{"create.topic.policy.class.name", "remove the key"}},
-		"a policy for settings": {map[string]string{"alter.config.policy.class.name": "io.example.Policy"}, []string{"alter.config.policy.class.name", "remove the key"}},
-		"another persister":     {map[string]string{"group.share.persister.class.name": "io.example.Persister"}, []string{"group.share.persister.class.name", "lose the state"}},
+		"another persister": {map[string]string{"group.share.persister.class.name": "io.example.Persister"}, []string{"group.share.persister.class.name", "lose the state"}},
 		"another TLS engine": {map[string]string{"listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", "listener.name.plaintext.ssl.engine.factory.class": "io.example.Engine"},
 			[]string{"ssl.engine.factory.class", "listener PLAINTEXT"}},
 		"another trust manager": {map[string]string{"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.trustmanager.algorithm": "Spiffe"},
@@ -103,5 +101,15 @@ property log.message.format.version is ignored, as in Apache Kafka 4: records al
 property zookeeper.session.timeout.ms is ignored, as in Apache Kafka 4: the controllers store the metadata, not ZooKeeper`
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestIgnoredPoliciesAreNamed(t *testing.T) {
+	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
+		props := combined()
+		props[key] = "io.example.Policy"
+		if got := strings.Join(Warnings(props), "\n"); !strings.Contains(got, key+": the policy io.example.Policy is not enforced") {
+			t.Errorf("%s: the warnings are %q", key, got)
+		}
 	}
 }
