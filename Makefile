@@ -14,7 +14,7 @@ FOR_TESTS := ^(storage/vfs/|protocol/schema/|controller/raftio/simulated_replica
 
 export CGO_ENABLED = 0
 
-.PHONY: help build run test check cross tools interop conformance ktls upstream chaos bench fuzz soak clean
+.PHONY: help build run test check cross tools interop conformance ktls upstream chaos scale bench fuzz soak clean
 
 help: ## list the targets
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
@@ -64,6 +64,10 @@ upstream: ## what another release of Apache Kafka changes that gregor does not h
 
 chaos: build ## three nodes under load while faults strike them, for DURATION (5m); SERVER=apache strikes Apache Kafka
 	$(GO) run ./tests/chaos $(if $(SERVER),-against $(SERVER)) $(if $(DURATION),-duration $(DURATION)) $(if $(SEED),-seed $(SEED))
+
+scale: build ## three nodes with 15,000 partitions through restarts and kills, then the slow tests of sizes; CI=1 runs only the nodes, with 2,000
+	$(GO) run ./tests/scale $(if $(CI),-partitions 2000)
+	$(if $(CI),,GREGOR_TEST_SCALE=1 $(GO) test -vet=off -p 1 -timeout 40m -run '^TestScale' ./...)
 
 bench: build ## Apache Kafka and gregor in turn; writes docs/BENCHMARKS.md
 	$(GO) run ./tests/bench
