@@ -24,8 +24,8 @@ import (
 //     refreshes its metadata.
 //   - With acks=1 the broker replies after the append. With acks=-1 it replies when the high
 //     watermark has passed the records, or with REQUEST_TIMED_OUT after the request's timeout.
-//   - Batches are appended in the order of the requests: the broker processes the next request of a
-//     connection only after it has appended the batches of the previous request.
+//   - The batches of a connection are appended to each partition in the order of the requests. A batch
+//     that waits for its transaction coordinator delays no other partition (deferred_appends.go).
 //   - A repeated batch of an idempotent producer succeeds with the offset of the first append.
 //
 // Versions: 3 record batches, 5 log start offset, 7 zstd allowed, 8 record errors (KIP-467), 9
@@ -41,13 +41,14 @@ type produce struct {
 	transactions Transactions
 	access       *Authorizer
 	quotas       *quota.Service
+	deferred     *deferredAppends
 }
 
 func newProduce(p Parts) Handle {
 	if p.Replicas == nil {
 		return nil
 	}
-	h := &produce{replicas: p.Replicas, leaders: leaderHints{p.Replicas}, transactions: p.Transactions, access: p.Authorizer, quotas: p.Quotas}
+	h := &produce{replicas: p.Replicas, leaders: leaderHints{p.Replicas}, transactions: p.Transactions, access: p.Authorizer, quotas: p.Quotas, deferred: p.deferred}
 	return Typed(h.handle)
 }
 
@@ -74,6 +75,8 @@ type produceCall struct {
 	// unconfirmed contains the batches that would begin a transaction in their partition. The transaction
 	// coordinator must confirm the transaction before these batches are appended.
 	unconfirmed []unconfirmed
+	earlier     []*deferredRequest // requests of the connection whose batches were not all appended when this one arrived
+	queued      []queuedBatch      // batches that wait for these requests
 }
 
 func (h *produce) handle(c *conn.Call, req *kmsg.ProduceRequest) {
@@ -85,6 +88,7 @@ func (h *produce) handle(c *conn.Call, req *kmsg.ProduceRequest) {
 		return
 	}
 	p.unfinished.Store(int32(n) + 1)
+	p.earlier = h.deferred.of(c.Conn)
 	next := 0
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
@@ -92,7 +96,10 @@ func (h *produce) handle(c *conn.Call, req *kmsg.ProduceRequest) {
 			next++
 		}
 	}
-	p.confirm()
+	if len(p.unconfirmed)+len(p.queued) > 0 {
+		p.deferRest()
+		return
+	}
 	c.ReleaseBody() // as in Kafka: the fetches of the followers may need this memory, and the reply waits for them
 	p.finishStart()
 	if p.wakes.Waiting() {
@@ -189,7 +196,7 @@ func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.Produc
 	if v.IsTransactional() {
 		b.check = p.h.replicas.NewTransactionCheck(v.ProducerID(), v.ProducerEpoch(), v.BaseSequence(), p.req.Version >= implicitAdd)
 	}
-	p.appendBatch(b)
+	p.appendInOrder(b)
 }
 
 func (p *produceCall) appendBatch(b unconfirmed) {

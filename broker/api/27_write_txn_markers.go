@@ -1,8 +1,11 @@
 package api
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
+	"github.com/gregorbroker/gregor/broker/coord"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -20,23 +23,35 @@ func newWriteTxnMarkers(t Transactions) Handle {
 	}
 	return Typed(func(c *conn.Call, req *kmsg.WriteTxnMarkersRequest) {
 		c.Exempt = true
-		w := &writingMarkers{c: c, resp: req.ResponseKind().(*kmsg.WriteTxnMarkersResponse), unfinished: 1}
+		w := &writingMarkers{c: c, resp: req.ResponseKind().(*kmsg.WriteTxnMarkersResponse), writes: map[ids.TopicPartition][]markerWrite{}, unfinished: 1}
 		for i := range req.Markers {
 			w.addToResponse(&req.Markers[i])
 		}
 		for i := range req.Markers {
-			w.write(t, &req.Markers[i], &w.resp.Markers[i])
+			w.addWrites(&req.Markers[i], &w.resp.Markers[i])
 		}
+		coord.EachPartition(slices.Collect(maps.Keys(w.writes)), func(tp ids.TopicPartition) {
+			for _, x := range w.writes[tp] {
+				t.WriteMarker(tp, *x.marker, func(err error) { w.finish(x.code, err) })
+			}
+		})
 		w.finish(nil, nil)
 	})
 }
 
 type writingMarkers struct {
-	c    *conn.Call
-	resp *kmsg.WriteTxnMarkersResponse
+	c      *conn.Call
+	resp   *kmsg.WriteTxnMarkersResponse
+	writes map[ids.TopicPartition][]markerWrite // in the order of the request
 
 	mu         sync.Mutex // guards unfinished and the error codes
 	unfinished int        // number of partitions without a result; one higher while writes are still being started, so that it cannot reach 0 too early
+}
+
+// markerWrite is a marker for one partition, and its error code in the response.
+type markerWrite struct {
+	marker *runtime.Marker
+	code   *int16
 }
 
 // addToResponse adds a marker to the response, with all its partitions.
@@ -57,14 +72,15 @@ func (w *writingMarkers) addToResponse(m *kmsg.WriteTxnMarkersRequestMarker) {
 	w.resp.Markers = append(w.resp.Markers, out)
 }
 
-func (w *writingMarkers) write(t Transactions, m *kmsg.WriteTxnMarkersRequestMarker, out *kmsg.WriteTxnMarkersResponseMarker) {
+func (w *writingMarkers) addWrites(m *kmsg.WriteTxnMarkersRequestMarker, out *kmsg.WriteTxnMarkersResponseMarker) {
 	marker := runtime.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Commit: m.Committed,
 		CoordinatorEpoch: m.CoordinatorEpoch, TransactionVersion: int16(m.TransactionVersion)}
 	for i := range out.Topics {
 		topic := &out.Topics[i]
 		for j := range topic.Partitions {
 			p := &topic.Partitions[j]
-			t.WriteMarker(ids.TopicPartition{Topic: topic.Topic, Partition: p.Partition}, marker, func(err error) { w.finish(&p.ErrorCode, err) })
+			tp := ids.TopicPartition{Topic: topic.Topic, Partition: p.Partition}
+			w.writes[tp] = append(w.writes[tp], markerWrite{&marker, &p.ErrorCode})
 		}
 	}
 }

@@ -38,6 +38,7 @@ type Server struct {
 	image      func() *image.Image
 	replicas   *replica.Manager
 	groups     Groups // nil without a group coordinator
+	deferred   deferredAppends
 }
 
 // New returns a server with the handlers of table.go.
@@ -46,7 +47,7 @@ func New(p Parts) (*Server, error) {
 	if p.Cluster != nil {
 		s.image = p.Cluster.Image
 	}
-	p.record = s.recordRequest
+	p.record, p.deferred = s.recordRequest, &s.deferred
 	for _, r := range routes(p) {
 		if r.handle == nil {
 			continue // some tests create a server without the parts that this handler needs
@@ -69,6 +70,9 @@ func (s *Server) Handle(c *conn.Call) {
 	if !ok || !e.Served(apikey.Broker) || !e.Enabled(c.Header.Version, s.unstable) || s.handles[e.Key] == nil {
 		c.Close(fmt.Errorf("%w: %v version %d", conn.ErrNotServed, c.Header.Key, c.Header.Version))
 		return
+	}
+	if e.Key != apikey.Produce && e.Key != apikey.Metadata {
+		s.deferred.await(c.Conn, 0) // the request may depend on earlier appends, as EndTxn does
 	}
 	if s.Auditor != nil && changedHere[e.Key] {
 		s.handleChange(c)

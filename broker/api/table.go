@@ -40,7 +40,8 @@ type Parts struct {
 	ShareStates      sharestate.Persister // the share-state coordinator of this broker
 	ShareGroups      *sharegroup.Service  // the share groups that read from this broker
 
-	record recordRequest // set by New
+	record   recordRequest    // set by New
+	deferred *deferredAppends // set by New
 }
 
 // recordRequest adds a request and the old values to the audit log. If it returns an error, the request

@@ -52,11 +52,9 @@ const maxConfirmations = 3
 const implicitAdd = 12
 
 // confirm asks the transaction coordinator about the partitions in which the request begins a
-// transaction, and then appends to these partitions. Until this is done, the connection's next request
-// waits, so that pipelined batches keep their order.
+// transaction, and then appends to these partitions.
 func (p *produceCall) confirm() {
 	for len(p.unconfirmed) > 0 {
-		p.c.Conn.Yield()
 		list := p.unconfirmed
 		n := 1 // number of batches of the first producer; normally a request has only one producer
 		for n < len(list) && list[n].check.ProducerID == list[0].check.ProducerID && list[n].check.Epoch == list[0].check.Epoch {

@@ -1,7 +1,7 @@
 package coord
 
 import (
-	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -274,9 +274,10 @@ func (p *SharePersister) exchange(r shareRoute, list []*shareOperation) {
 }
 
 func (p *SharePersister) request(r shareRoute, list []*shareOperation) {
-	ctx, cancel := context.WithTimeout(context.Background(), p.timeout)
-	defer cancel()
-	resp, err := p.peers.do(ctx, r.node, r.kind.encode(r.group, list))
+	partitions := p.statePartitions(list)
+	ctx, watch := watchLeader(p.image, r.node, partitions, p.timeout, nil)
+	resp, err := p.peers.do(ctx, r.node, r.kind.encode(r.group, list), partitions...)
+	watch.stop()
 	if err != nil {
 		for _, o := range list {
 			p.finish(o, sharestate.State{}, kerr.NetworkException)
@@ -291,6 +292,16 @@ func (p *SharePersister) request(r shareRoute, list []*shareOperation) {
 		}
 		p.finish(o, res.state, res.err)
 	}
+}
+
+// statePartitions returns the partitions of __share_group_state that have the keys of operations.
+func (p *SharePersister) statePartitions(list []*shareOperation) (out []ids.TopicPartition) {
+	count := max(1, topics{p.image}.Partitions(ids.ShareStateTopic))
+	for _, o := range list {
+		out = append(out, ids.TopicPartition{Topic: ids.ShareStateTopic, Partition: groupcoord.PartitionFor(o.key.CoordinatorKey(), count)})
+	}
+	slices.SortFunc(out, ids.TopicPartition.Compare)
+	return slices.Compact(out)
 }
 
 func (p *SharePersister) close() {

@@ -26,14 +26,15 @@ func (t *Transactions) Admit(a txn.Addition) []int16 {
 	if !ok {
 		return all(kerr.CoordinatorNotAvailable.Code)
 	}
-	reg := t.replicas.Image().Topics.Partition(ids.TopicPartition{Topic: ids.TransactionsTopic, Partition: p})
+	state := ids.TopicPartition{Topic: ids.TransactionsTopic, Partition: p}
+	reg := t.replicas.Image().Topics.Partition(state)
 	switch {
 	case reg == nil || reg.Leader == ids.NoNode:
 		return all(kerr.CoordinatorNotAvailable.Code)
 	case reg.Leader == t.node:
 		return t.admitHere(a, all)
 	}
-	return t.admitThere(reg.Leader, a, all)
+	return t.admitThere(reg.Leader, state, a, all)
 }
 
 func (t *Transactions) admitHere(a txn.Addition, all func(int16) []int16) []int16 {
@@ -61,15 +62,15 @@ func VerifiedCodes(code int16, has []bool, out []int16) []int16 {
 // admitThere sends the request to a coordinator on another broker. If the previous transaction does not
 // complete within a few ms, or if other requests wait on the connection, the coordinator returns an error.
 // Apache Kafka's coordinator returns this error at once. admitThere then repeats the request for up to
-// add.partitions.to.txn.retry.backoff.max.ms.
-func (t *Transactions) admitThere(node ids.NodeID, a txn.Addition, all func(int16) []int16) []int16 {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(t.broker.Int("request.timeout.ms"))*time.Millisecond)
-	defer cancel()
+// add.partitions.to.txn.retry.backoff.max.ms. It gives up when the coordinator's partition `state` gets another leader.
+func (t *Transactions) admitThere(node ids.NodeID, state ids.TopicPartition, a txn.Addition, all func(int16) []int16) []int16 {
+	ctx, watch := watchLeader(t.replicas.Image, node, []ids.TopicPartition{state}, time.Duration(t.broker.Int("request.timeout.ms"))*time.Millisecond, nil)
+	defer watch.stop()
 	most := time.Duration(t.broker.Int("add.partitions.to.txn.retry.backoff.ms")) * time.Millisecond
 	pause := min(time.Millisecond, most) // most transactions complete within a few ms
 	until := time.Now().Add(time.Duration(t.broker.Int("add.partitions.to.txn.retry.backoff.max.ms")) * time.Millisecond)
 	for {
-		codes := t.askCoordinator(ctx, node, a, all)
+		codes := t.askCoordinator(ctx, node, state, a, all)
 		if a.Version < 2 || codes[0] != kerr.ConcurrentTransactions.Code || time.Now().Add(pause).After(until) {
 			return codes
 		}
@@ -78,7 +79,7 @@ func (t *Transactions) admitThere(node ids.NodeID, a txn.Addition, all func(int1
 	}
 }
 
-func (t *Transactions) askCoordinator(ctx context.Context, node ids.NodeID, a txn.Addition, all func(int16) []int16) []int16 {
+func (t *Transactions) askCoordinator(ctx context.Context, node ids.NodeID, state ids.TopicPartition, a txn.Addition, all func(int16) []int16) []int16 {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.Version = 5
 	x := kmsg.NewAddPartitionsToTxnRequestTransaction()
@@ -95,7 +96,7 @@ func (t *Transactions) askCoordinator(ctx context.Context, node ids.NodeID, a tx
 		x.Topics = append(x.Topics, topic)
 	}
 	req.Transactions = append(req.Transactions, x)
-	r, err := t.peers.do(ctx, node, req)
+	r, err := t.peers.do(ctx, node, req, state)
 	resp, ok := r.(*kmsg.AddPartitionsToTxnResponse)
 	if err != nil || !ok {
 		return all(kerr.CoordinatorNotAvailable.Code)

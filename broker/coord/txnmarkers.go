@@ -1,11 +1,13 @@
 package coord
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
@@ -22,8 +24,8 @@ import (
 // Delays before markers are sent again to partitions that did not accept them.
 const (
 	firstMarkerRetry = 20 * time.Millisecond
-	lastMarkerRetry  = time.Second
-	markerTimeout    = 30 * time.Second // time limit for one request to another broker
+	lastMarkerRetry  = 200 * time.Millisecond // a new leader gets its marker after at most this time
+	markerTimeout    = 30 * time.Second       // time limit for one request to another broker
 )
 
 // markerWriter writes markers to partitions of this broker and of other brokers. It implements
@@ -38,102 +40,133 @@ type markerWriter struct {
 
 // WriteMarkers implements txn.MarkerWriter.
 func (w *markerWriter) WriteMarkers(m *txnstate.Markers, epoch ids.LeaderEpoch, active func() bool, done func()) (unmarked func() []ids.TopicPartition) {
-	t := &markerTask{w: w, id: m.TransactionalID, active: active, done: done, backoff: firstMarkerRetry,
+	t := &markerTask{w: w, id: m.TransactionalID, active: active, done: done, left: len(m.Partitions),
 		partitions: m.Partitions, marked: make([]bool, len(m.Partitions)),
 		marker: runtime.Marker{ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, CoordinatorEpoch: int32(epoch), Commit: m.Commit, TransactionVersion: m.Version}}
-	t.send(m.Partitions)
+	t.send(m.Partitions, firstMarkerRetry)
 	return t.unmarked
 }
 
-// markerTask writes the markers of one transaction.
+// markerTask writes the markers of one transaction. No partition waits for the result of another one.
 type markerTask struct {
-	w       *markerWriter
-	id      string
-	marker  runtime.Marker
-	active  func() bool
-	done    func()
-	backoff time.Duration
+	w      *markerWriter
+	id     string
+	marker runtime.Marker
+	active func() bool
+	done   func()
 
 	partitions []ids.TopicPartition // sorted
 
 	mu     sync.Mutex // guards the fields below
 	marked []bool     // marked[i] is true when partitions[i] has its marker
-	open   int        // partitions without a result in this attempt
-	failed []ids.TopicPartition
+	left   int        // partitions without their marker
 }
 
-// send writes the marker to the partitions, and retries partitions that fail.
-func (t *markerTask) send(partitions []ids.TopicPartition) {
+// send writes the marker to the partitions. It does not block, because the coordinator's goroutine calls it. Partitions
+// that fail are tried again after the delay.
+func (t *markerTask) send(partitions []ids.TopicPartition, delay time.Duration) {
 	if !t.active() {
 		return
 	}
-	t.open, t.failed = len(partitions), nil
-	remote := map[ids.NodeID][]ids.TopicPartition{}
-	var local []ids.TopicPartition
+	byLeader := map[ids.NodeID][]ids.TopicPartition{}
 	img := t.w.replicas.Image()
 	for _, tp := range partitions {
-		switch p := img.Topics.Partition(tp); {
-		case p == nil:
+		if p := img.Topics.Partition(tp); p != nil {
+			byLeader[p.Leader] = append(byLeader[p.Leader], tp)
+		} else {
 			t.finish(tp, nil) // the topic was deleted
-		case p.Leader == t.w.node:
-			local = append(local, tp)
-		case p.Leader == ids.NoNode:
-			t.finish(tp, kerr.LeaderNotAvailable)
-		default:
-			remote[p.Leader] = append(remote[p.Leader], tp)
 		}
 	}
-	for node, list := range remote {
-		go t.sendTo(node, list)
-	}
-	for _, tp := range local {
-		t.w.Write(tp, t.marker, func(err error) { t.finish(tp, err) })
+	for node, list := range byLeader {
+		switch node {
+		case ids.NoNode:
+			t.retry(list, delay)
+		case t.w.node:
+			go t.writeHere(list, delay)
+		default:
+			go t.sendTo(node, list, delay)
+		}
 	}
 }
 
-// sendTo writes the marker into partitions that another broker leads.
-func (t *markerTask) sendTo(node ids.NodeID, list []ids.TopicPartition) {
-	outcome, err := t.w.request(node, t.marker, list)
-	for _, tp := range list {
+func (t *markerTask) retry(partitions []ids.TopicPartition, delay time.Duration) {
+	if len(partitions) > 0 {
+		time.AfterFunc(delay, func() { t.send(partitions, min(2*delay, lastMarkerRetry)) })
+	}
+}
+
+// writeHere writes the marker into partitions that this broker leads.
+func (t *markerTask) writeHere(list []ids.TopicPartition, delay time.Duration) {
+	EachPartition(list, func(tp ids.TopicPartition) {
+		t.w.Write(tp, t.marker, func(err error) {
+			if !t.finish(tp, err) {
+				t.retry([]ids.TopicPartition{tp}, delay)
+			}
+		})
+	})
+}
+
+// maxMarkerWriters is the largest number of goroutines for one call of EachPartition.
+const maxMarkerWriters = 32
+
+// EachPartition calls write() for each partition, and returns after the last call. The calls run concurrently, so
+// that a partition whose disk hangs does not delay the markers of the others.
+func EachPartition(list []ids.TopicPartition, write func(ids.TopicPartition)) {
+	var next atomic.Int64
+	work := func() {
+		for i := next.Add(1); i <= int64(len(list)); i = next.Add(1) {
+			write(list[i-1])
+		}
+	}
+	var others sync.WaitGroup
+	for range min(len(list), maxMarkerWriters) - 1 {
+		others.Go(work)
+	}
+	work()
+	others.Wait()
+}
+
+// sendTo writes the marker into partitions that another broker leads. If a partition gets another leader before the
+// broker answers, this leader gets the marker at once.
+func (t *markerTask) sendTo(node ids.NodeID, list []ids.TopicPartition, delay time.Duration) {
+	ctx, watch := watchLeader(t.w.replicas.Image, node, list, markerTimeout, func(moved []ids.TopicPartition) { t.send(moved, firstMarkerRetry) })
+	outcome, err := t.w.request(ctx, node, t.marker, list)
+	var failed []ids.TopicPartition
+	for _, tp := range watch.stop() {
 		code, answered := outcome[tp]
-		switch {
-		case err != nil:
-			t.finish(tp, err)
-		case !answered:
-			t.finish(tp, errors.New("no answer for the partition"))
-		default:
-			t.finish(tp, kerr.ErrorForCode(code))
+		result := kerr.ErrorForCode(code)
+		if !answered {
+			result = cmp.Or(err, errors.New("no answer for the partition"))
+		}
+		if !t.finish(tp, result) {
+			failed = append(failed, tp)
 		}
 	}
+	t.retry(failed, delay)
 }
 
-// finish stores the result of one partition. When all partitions have a result, it ends the task, or
-// starts another attempt for the partitions that have failed.
-func (t *markerTask) finish(tp ids.TopicPartition, err error) {
+// finish stores the result of one partition, and reports whether the partition needs no other attempt. After the
+// last partition it ends the task.
+func (t *markerTask) finish(tp ids.TopicPartition, err error) bool {
 	again := err != nil && !superseded(err)
 	if err != nil {
 		t.w.logger.Debug("a transaction marker was not written", zap.String("transactionalId", t.id), zap.Stringer("partition", tp),
 			zap.Bool("again", again), zap.Error(err))
 	}
-	t.mu.Lock()
 	if again {
-		t.failed = append(t.failed, tp)
-	} else if i, ok := slices.BinarySearchFunc(t.partitions, tp, ids.TopicPartition.Compare); ok {
+		return false
+	}
+	t.mu.Lock()
+	if i, ok := slices.BinarySearchFunc(t.partitions, tp, ids.TopicPartition.Compare); ok {
 		t.marked[i] = true
 	}
-	t.open--
-	over, failed := t.open == 0, t.failed
+	t.left--
+	over := t.left == 0
 	t.mu.Unlock()
-	if !over {
-		return
-	}
-	if len(failed) == 0 {
+	if over {
 		t.done()
-		return
 	}
-	delay := t.backoff
-	t.backoff = min(2*delay, lastMarkerRetry)
-	time.AfterFunc(delay, func() { t.send(failed) })
+	return true
 }
 
 // unmarked returns the partitions that have no marker yet.
@@ -162,7 +195,7 @@ func superseded(err error) bool {
 }
 
 // request sends one WriteTxnMarkers to a broker.
-func (w *markerWriter) request(node ids.NodeID, m runtime.Marker, list []ids.TopicPartition) (map[ids.TopicPartition]int16, error) {
+func (w *markerWriter) request(ctx context.Context, node ids.NodeID, m runtime.Marker, list []ids.TopicPartition) (map[ids.TopicPartition]int16, error) {
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Version = 2
 	marker := kmsg.NewWriteTxnMarkersRequestMarker()
@@ -178,9 +211,7 @@ func (w *markerWriter) request(node ids.NodeID, m runtime.Marker, list []ids.Top
 		topic.Partitions = append(topic.Partitions, tp.Partition)
 	}
 	req.Markers = append(req.Markers, marker)
-	ctx, cancel := context.WithTimeout(context.Background(), markerTimeout)
-	defer cancel()
-	r, err := w.peers.do(ctx, node, req)
+	r, err := w.peers.do(ctx, node, req, list...)
 	if err != nil {
 		return nil, err
 	}
