@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/controller/records"
 )
 
 const (
@@ -75,7 +77,7 @@ func (l *loop) applyMailbox() bool {
 	}
 	if caughtUp && mail.fenced != l.fenced {
 		l.fenced, l.unfenceRequested = mail.fenced, false
-		if mail.fenced {
+		if mail.fenced && !mail.stopping {
 			l.o.Logger.Warn("the controller has fenced this broker: it missed heartbeats or was replaced")
 		}
 	}
@@ -130,6 +132,9 @@ func (l *loop) heartbeat(mail *mailbox) *kmsg.BrokerHeartbeatRequest {
 	req.OfflineLogDirs = rawDirs(mail.offline)
 	if l.State() != Starting && mail.cordonsSupported {
 		req.CordonedLogDirs = rawDirs(mail.cordoned)
+	}
+	if len(mail.incomplete)+len(mail.logEnds) > 0 {
+		req.UnknownTags.Set(records.LogEndsTag, slices.Concat(mail.incomplete, mail.logEnds))
 	}
 	return req
 }

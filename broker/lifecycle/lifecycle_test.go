@@ -347,8 +347,8 @@ func TestShutdownOfAnotherBrokerIsAnsweredAtOnce(t *testing.T) {
 		}
 		replay(t, m, img, 11, &records.BrokerRegistrationChangeRecord{BrokerID: 2, BrokerEpoch: 9, Fenced: 1})
 		synctest.Wait()
-		if len(c.beats) > 0 {
-			t.Error("a heartbeat for a broker that has stopped")
+		if len(c.beats) != 1 {
+			t.Error("no heartbeat shows that this broker has outlived the fenced one")
 		}
 	})
 }

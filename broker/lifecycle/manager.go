@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
@@ -66,6 +67,7 @@ type Options struct {
 	SessionTimeout      time.Duration // broker.session.timeout.ms: bounds one request
 	RegistrationTimeout time.Duration // initial.broker.registration.timeout.ms
 	Controller          Controller
+	Logs                Logs // may be nil
 	// Answered is called for each heartbeat that the controller accepts, with the time since it was sent. It may be nil.
 	Answered func(ago time.Duration, fenced bool)
 	Logger   *zap.Logger
@@ -78,6 +80,7 @@ type Manager struct {
 	caughtUp, unfenced, stopped chan struct{}
 	failed                      chan error // receives at most one error
 	wake                        chan struct{}
+	leaderless                  chan struct{} // wakes watchLogEnds; buffer of one
 	cancel                      context.CancelFunc
 	ctx                         context.Context
 
@@ -106,8 +109,10 @@ type mailbox struct {
 	// directoriesMissing is true if the metadata version supports log directories, but the registration
 	// contains none (KIP-858).
 	directoriesMissing bool
-	// prompts counts the events after which a heartbeat is sent at once: another
-	// broker has entered controlled shutdown, or there is another controller.
+	// incomplete and logEnds are the encoded results of Options.Logs. incomplete is sent until the broker is unfenced.
+	incomplete, logEnds []byte
+	// prompts counts the events after which a heartbeat is sent at once: another broker has entered
+	// controlled shutdown or was fenced, there are new log ends, or there is another controller.
 	prompts int
 	// interrupt cancels the pending request when Shutdown is called. A controller that does not answer
 	// therefore cannot delay a shutdown.
@@ -120,7 +125,7 @@ func New(o Options) *Manager {
 		o.Logger = zap.NewNop()
 	}
 	m := &Manager{o: o, caughtUp: make(chan struct{}), unfenced: make(chan struct{}),
-		stopped: make(chan struct{}), failed: make(chan error, 1), wake: make(chan struct{}, 1)}
+		stopped: make(chan struct{}), failed: make(chan error, 1), wake: make(chan struct{}, 1), leaderless: make(chan struct{}, 1)}
 	m.mail.offset, m.mail.cordoned = -1, o.CordonedDirs
 	m.epoch.Store(-1)
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -163,23 +168,37 @@ func (m *Manager) Publish(d *image.Delta, img *image.Image) {
 	if m.othersShutDown(d) {
 		m.mail.prompts++
 	}
+	if !m.mail.fenced {
+		m.mail.incomplete = nil
+	}
 	m.mu.Unlock()
 	m.notify()
+	if m.changesLeaderless(d) {
+		m.readLogEnds()
+	}
 }
 
 // othersShutDown reports whether another broker has entered controlled shutdown. The controller allows
 // that broker to stop when every broker has reported in a heartbeat that it has applied the new
-// leaders.
+// leaders. It also reports whether another broker was fenced: the heartbeat then shows the controller
+// that the two brokers have not failed together.
 func (m *Manager) othersShutDown(d *image.Delta) bool {
 	return d.Cluster() != nil && slices.ContainsFunc(d.Cluster().Brokers, func(c image.BrokerChange) bool {
-		return c.New != nil && c.New.ID != m.o.Node && c.New.InControlledShutdown && !c.New.Fenced
+		return c.New != nil && c.New.ID != m.o.Node && (c.New.InControlledShutdown && !c.New.Fenced || c.New.Fenced && c.Old != nil && !c.Old.Fenced)
 	})
 }
 
 // ReadyToUnfence must be called when all other parts of the broker are ready to serve clients.
+// It must be called once.
 func (m *Manager) ReadyToUnfence() {
+	var incomplete []byte
+	if m.o.Logs != nil {
+		incomplete = records.EncodeLogEnds(m.o.Logs.IncompleteLogs())
+		m.readLogEnds()
+		go m.watchLogEnds()
+	}
 	m.mu.Lock()
-	m.mail.ready = true
+	m.mail.ready, m.mail.incomplete = true, incomplete
 	m.mu.Unlock()
 	m.notify()
 }

@@ -152,7 +152,7 @@ func (b *brokerRole) newLifecycle(incarnation ids.UUID) *lifecycle.Manager {
 		SessionTimeout:      ms(v.Int("broker.session.timeout.ms")),
 		RegistrationTimeout: ms(v.Int("initial.broker.registration.timeout.ms")),
 		DirectoryTimeout:    v.Time("log.dir.failure.timeout.ms", time.Millisecond),
-		Controller:          b.links.reports, Answered: b.replicas.HeartbeatAnswered, Logger: b.log,
+		Controller:          b.links.reports, Logs: b.replicas, Answered: b.replicas.HeartbeatAnswered, Logger: b.log,
 	}
 	if rack := v.String("broker.rack"); rack != "" {
 		o.Rack = &rack

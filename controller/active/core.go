@@ -74,6 +74,9 @@ type core struct {
 
 	metrics loopMetrics
 	tasks   periodicTasks
+	events  partitionEvents // not logged yet
+	// waiting are the partitions whose unclean recovery waited at the latest election.
+	waiting decide.Recoveries
 }
 
 // transaction is an open metadata transaction. The field delta has the changes since the transaction's

@@ -70,6 +70,8 @@ func (c *core) stepDown() {
 		return
 	}
 	c.log.Info("This node is no longer the active controller", zap.Int32("epoch", int32(c.epoch)), zap.Int("uncommitted", len(c.queue)))
+	c.logEvents()
+	c.waiting = decide.Recoveries{}
 	for _, p := range c.pendingReplies {
 		c.publish(publication{replies: []func(){func() { p.reply(nil, ErrNotController) }}})
 	}

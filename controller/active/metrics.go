@@ -19,14 +19,18 @@ type Metrics struct {
 	Features  []image.NamedLevel
 	Snapshots SnapshotMetrics
 
-	Partitions         int   // GlobalPartitionCount
-	OfflinePartitions  int64 // OfflinePartitionsCount
-	WithoutPreferred   int64 // PreferredReplicaImbalanceCount
-	UncleanElections   uint64
-	ElectionsFromELR   uint64
-	NewActive          uint64 // NewActiveControllersCount: number of changes of the active controller
-	Errors             uint64 // MetadataErrorCount: failed decisions
-	HeartbeatsTimedOut uint64 // TimedOutBrokerHeartbeatCount
+	Partitions        int   // GlobalPartitionCount
+	OfflinePartitions int64 // OfflinePartitionsCount
+	WithoutPreferred  int64 // PreferredReplicaImbalanceCount
+	UncleanElections  uint64
+	ElectionsFromELR  uint64
+	// ISRShrinks and LeadersLost count the partitions that lost an in-sync replica or their leader through
+	// a failure, while this node was the active controller. AwaitingRecovery partitions wait for log ends.
+	ISRShrinks, LeadersLost uint64
+	AwaitingRecovery        int
+	NewActive               uint64 // NewActiveControllersCount: number of changes of the active controller
+	Errors                  uint64 // MetadataErrorCount: failed decisions
+	HeartbeatsTimedOut      uint64 // TimedOutBrokerHeartbeatCount
 
 	// Applied is the offset of the latest record in the image. AppliedTime is the append time of this
 	// record, in ms since 1970. AppliedLag is the time that has passed since AppliedTime, in ms.
@@ -71,6 +75,7 @@ type BrokerMetrics struct {
 // loopMetrics are accessed only by the loop.
 type loopMetrics struct {
 	started, timedOut, newActive, errors, heartbeats, loaded uint64
+	isrShrinks, leadersLost                                  uint64
 	queueTime, processing                                    Histogram
 	idle                                                     idleness
 }
@@ -129,7 +134,7 @@ func (t *partitionCounts) election(was, is *image.Partition) {
 	if was == nil || is == nil || was.Leader == is.Leader || !is.HasLeader() {
 		return
 	}
-	if is.Recovering && !was.Recovering {
+	if isUncleanElection(was, is) {
 		t.unclean.Add(1)
 	}
 	for _, r := range was.ELR {
@@ -169,6 +174,7 @@ func (c *core) measure(m *Metrics, now int64) {
 	m.OperationsStarted, m.OperationsTimedOut = c.metrics.started, c.metrics.timedOut
 	m.QueueTime, m.ProcessingTime = c.metrics.queueTime.clone(), c.metrics.processing.clone()
 	m.IdleRatio, m.Snapshots.Loaded = c.metrics.idle.ratio, c.metrics.loaded
+	m.ISRShrinks, m.LeadersLost, m.AwaitingRecovery = c.metrics.isrShrinks, c.metrics.leadersLost, c.waiting.Partitions
 	if c.sessions == nil {
 		return
 	}

@@ -1,6 +1,8 @@
 package active
 
 import (
+	"slices"
+
 	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -19,6 +21,9 @@ func (c *core) tick(now int64) (next int64) {
 	next = min(next, c.expire(now))
 	next = min(next, c.fenceExpired(now))
 	next = min(next, c.runTasks(now))
+	if next > now { // otherwise a task continues at once, and its partitions belong into the same line
+		c.logEvents()
+	}
 	return min(next, c.noOp(now))
 }
 
@@ -39,7 +44,9 @@ func (c *core) fenceEndedProcess(id ids.NodeID, epoch, now int64) {
 	if c.epoch == notLeading {
 		return
 	}
-	c.log.Warn("Fencing a broker, because its process has ended", zap.Int32("broker", int32(id)), zap.Int64("epoch", epoch))
+	if b := c.pending.Cluster.Broker(id); b != nil && b.Epoch == epoch && !b.Fenced {
+		c.log.Warn("Fencing a broker, because its process has ended", zap.Int32("broker", int32(id)), zap.Int64("epoch", epoch))
+	}
 	c.request(func(e *decide.Env) (decide.Decision, error) { return decide.FenceEndedProcess(e, id, epoch), nil }, ignore, now)
 }
 
@@ -62,9 +69,38 @@ type periodicTasks struct{ balance, elect, expireTokens periodicTask }
 func (c *core) scheduleTasks(now int64) {
 	c.tasks.balance = periodicTask{name: "balance-leaders", every: c.o.BalanceInterval.Milliseconds(), decide: decide.BalanceLeaders}
 	c.tasks.balance.schedule(now)
-	c.tasks.elect = periodicTask{name: "elect-leaders", every: c.o.ElectionInterval.Milliseconds(), decide: decide.ElectLeaderless, due: now}
+	c.balanceSoon(now)
+	c.tasks.elect = periodicTask{name: "elect-leaders", every: c.o.ElectionInterval.Milliseconds(), decide: c.electLeaderless, due: now}
 	c.tasks.expireTokens = periodicTask{name: "expire-tokens", every: c.o.TokenCheckInterval.Milliseconds(), decide: decide.RemoveExpiredTokens}
 	c.tasks.expireTokens.schedule(now)
+}
+
+// balanceDelay is the time in ms after which a preferred replica that has joined the ISR becomes the
+// leader. One election then serves all replicas that a returning broker brings in sync meanwhile.
+const balanceDelay = 2000
+
+// balanceSoon moves the next balancing of leaders forward, unless balancing is disabled.
+func (c *core) balanceSoon(now int64) {
+	if x := &c.tasks.balance; x.every > 0 {
+		x.due = min(x.due, now+balanceDelay)
+	}
+}
+
+// recoveryInterval is the time in ms between two elections while an unclean recovery waits.
+const recoveryInterval = 1000
+
+// electLeaderless elects leaders, and logs for which brokers the remaining partitions wait.
+func (c *core) electLeaderless(e *decide.Env) (d decide.Decision, more bool) {
+	if d, more = decide.ElectLeaderless(e); more {
+		return d, more
+	}
+	w := d.Waiting
+	if slices.ContainsFunc(w.Brokers, func(id ids.NodeID) bool { return !slices.Contains(c.waiting.Brokers, id) }) {
+		c.log.Warn("Partitions have no leader until the logs of their replicas are compared; start these brokers, or accept a loss of records with an unclean election",
+			zap.Any("brokers", w.Brokers), zap.Int("count", w.Partitions), zap.Stringer("first", w.First))
+	}
+	c.waiting = w
+	return d, false
 }
 
 // schedule sets the time of the next run: one interval after the current time.
@@ -91,6 +127,9 @@ func (c *core) runTasks(now int64) (next int64) {
 		if x.schedule(now); more {
 			x.due = now
 		}
+	}
+	if c.waiting.Partitions > 0 {
+		c.tasks.elect.due = min(c.tasks.elect.due, now+recoveryInterval)
 	}
 	return min(c.tasks.balance.due, c.tasks.elect.due, c.tasks.expireTokens.due)
 }

@@ -138,13 +138,17 @@ func (c *core) execute(d *decide.Decision, now int64) error {
 		c.appendOffset = max(c.appendOffset, last+1)
 	}
 	first := max(c.appendOffset, c.quorum.EndOffset())
+	queued := len(c.queue)
 	if err := c.append(d, now); err != nil {
 		return err
 	}
-	c.sessions.Apply(d.Session, first-1, c.appendOffset-1)
-	if decide.MayAllowElections(d.Records) {
+	for _, batch := range c.queue[queued:] {
+		c.observe(d, batch.delta.Topics(), now)
+	}
+	if decide.MayAllowElections(d.Records) || c.sessions.HasNewLogEnds(d.Session) {
 		c.tasks.elect.due = now
 	}
+	c.sessions.Apply(d.Session, first-1, c.appendOffset-1)
 	return nil
 }
 

@@ -135,6 +135,10 @@ func (e *Env) checkAlteration(broker ids.NodeID, p *image.Partition, in *kmsg.Al
 		if b == nil || !b.Active() || m.BrokerEpoch != anyEpoch && m.BrokerEpoch != b.Epoch {
 			return kerr.IneligibleReplica
 		}
+		// A follower whose directory has failed still runs, and may have been caught up at its last fetch.
+		if dir, _ := p.DirectoryOf(b.ID); !directoryOnline(b, dir) && !slices.Contains(p.ISR, b.ID) {
+			return kerr.IneligibleReplica
+		}
 	}
 	return nil
 }

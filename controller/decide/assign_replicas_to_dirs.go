@@ -14,7 +14,7 @@ import (
 // can lead now, the replica becomes the leader. If the directory is offline, the replica is removed
 // from the ISR. The controller could not remove the replica earlier: when the broker reported the
 // failed directory in a heartbeat, the controller did not know yet that the replica was in this
-// directory.
+// directory. A replica whose former directory is gone is no longer eligible as leader.
 func AssignReplicasToDirs(e *Env, req *kmsg.AssignReplicasToDirsRequest) (Decision, error) {
 	if !e.mv().SupportsDirectories() {
 		return Decision{}, errorf(kerr.UnsupportedVersion, "Directory assignment is not supported yet.")
@@ -75,6 +75,9 @@ func (a *assignment) partition(topic *image.Topic, index int32, dir ids.Director
 	c.moved, c.election = &replicaLocation{a.broker.ID, dir}, a.electionOf(topic.Name)
 	if !directoryOnline(a.broker, dir) {
 		c.isr = without(c.isr, a.broker.ID)
+	}
+	if hasNewDirectory(p, a.broker, dir) {
+		c.disqualify(a.broker.ID)
 	}
 	a.elect(&a.d, c, topic.ID, index)
 	return 0

@@ -38,6 +38,13 @@ func BrokerHeartbeat(e *Env, req *kmsg.BrokerHeartbeatRequest) (Decision, error)
 	now := e.stateOf(b)
 	next := e.nextState(b, now, req, caughtUp)
 	var d Decision
+	ends := logEndsOf(req)
+	// A decision changes a partition only once. So after a disqualification, the rest waits for the next heartbeat.
+	e.disqualifyIncomplete(&d, b.ID, ends)
+	disqualified := len(d.Records) > 0
+	if disqualified {
+		next = now
+	}
 	if next != now {
 		switch next {
 		case stateFenced, stateShutdownNow:
@@ -50,8 +57,11 @@ func BrokerHeartbeat(e *Env, req *kmsg.BrokerHeartbeatRequest) (Decision, error)
 	}
 	fenced := next == stateFenced || next == stateShutdownNow
 	d.Session = &SessionUpdate{Broker: b.ID, Epoch: b.Epoch, Heartbeat: true, MetadataOffset: req.CurrentMetadataOffset, OfflineDirs: req.OfflineLogDirs,
-		Fenced: fenced, ShuttingDown: next == stateControlled, Gone: next == stateShutdownNow}
-	e.updateDirectories(&d, b, req)
+		Fenced: fenced, ShuttingDown: next == stateControlled, Gone: next == stateShutdownNow, LogEnds: ends}
+	d.Orderly = req.WantShutdown
+	if !disqualified {
+		e.updateDirectories(&d, b, req)
+	}
 	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
 	resp.IsCaughtUp, resp.IsFenced, resp.ShouldShutdown = caughtUp, fenced, next == stateShutdownNow
 	d.Reply = resp

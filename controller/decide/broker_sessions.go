@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -31,6 +32,26 @@ type session struct {
 	shutdownOffset int64
 	// offline are the log directories that the latest heartbeat reported as failed.
 	offline [][16]byte
+	// logEnds are the log ends in the latest heartbeat.
+	logEnds map[partitionKey]records.LogEnd
+	// firstHeard is the time of the first heartbeat of the current process, in ms; valid if heard is set.
+	firstHeard int64
+	// fencedAt is the offset of the record that fenced the broker: beforeActive if an earlier controller
+	// appended it, and notFenced if the broker is unfenced or is starting.
+	fencedAt int64
+	// applied is the highest offset that the current process is known to have applied while it was unfenced,
+	// or -1. formerlyApplied is the same for the broker's earlier processes.
+	applied, formerlyApplied int64
+}
+
+// Special values of session.fencedAt.
+const (
+	beforeActive = 0
+	notFenced    = math.MaxInt64
+)
+
+func newSession() *session {
+	return &session{offset: -1, shutdownOffset: -1, fencedAt: notFenced, applied: -1, formerlyApplied: -1}
 }
 
 // SessionUpdate is the change that a decision makes to Sessions.
@@ -42,10 +63,11 @@ type SessionUpdate struct {
 	// NewIncarnation discards the state of the broker's earlier process.
 	NewIncarnation bool
 	Removed        bool
-	// Heartbeat is set if the broker has reported MetadataOffset and OfflineDirs.
+	// Heartbeat is set if the broker has reported MetadataOffset, OfflineDirs and LogEnds.
 	Heartbeat      bool
 	MetadataOffset int64
 	OfflineDirs    [][16]byte
+	LogEnds        []records.LogEnd
 	Fenced         bool
 	// ShuttingDown is set if the broker enters controlled shutdown. The offset of the decision's last
 	// record is then stored in the field shutdownOffset of the broker's session.
@@ -60,9 +82,12 @@ type SessionUpdate struct {
 func NewSessions(img *image.Image, sessionMs, now int64) *Sessions {
 	l := &Sessions{sessionMs: sessionMs, brokers: map[ids.NodeID]*session{}}
 	img.Cluster.EachBroker(func(b *image.Broker) bool {
-		s := &session{epoch: b.Epoch, offset: -1, registered: ids.Offset(b.Epoch), shutdownOffset: -1}
-		if !b.Fenced {
-			s.contact = now
+		s := newSession()
+		s.epoch, s.registered = b.Epoch, ids.Offset(b.Epoch)
+		if b.Fenced {
+			s.fencedAt = beforeActive
+		} else {
+			s.contact, s.applied = now, beforeActive
 		}
 		l.brokers[b.ID] = s
 		return true
@@ -73,6 +98,9 @@ func NewSessions(img *image.Image, sessionMs, now int64) *Sessions {
 // Renew extends a broker's session. It is called before the decision on the broker's heartbeat.
 func (l *Sessions) Renew(id ids.NodeID, epoch, now int64) {
 	if s := l.brokers[id]; s != nil && s.epoch == epoch {
+		if !s.heard {
+			s.firstHeard = now
+		}
 		s.contact, s.heard = now, true
 	}
 }
@@ -99,7 +127,11 @@ func (l *Sessions) Apply(t *SessionUpdate, previous, last ids.Offset) {
 	}
 	s := l.brokers[t.Broker]
 	if s == nil || t.NewIncarnation {
-		s = &session{offset: -1, shutdownOffset: -1}
+		former := s
+		s = newSession()
+		if former != nil {
+			s.formerlyApplied = former.applied
+		}
 		l.brokers[t.Broker] = s
 	}
 	s.epoch = t.Epoch
@@ -108,6 +140,13 @@ func (l *Sessions) Apply(t *SessionUpdate, previous, last ids.Offset) {
 	}
 	if t.Heartbeat {
 		s.offset, s.offline = t.MetadataOffset, t.OfflineDirs
+		s.setLogEnds(t.LogEnds)
+	}
+	switch {
+	case t.Heartbeat && !t.Fenced:
+		s.fencedAt, s.applied = notFenced, t.MetadataOffset
+	case t.Fenced && (!t.Heartbeat || t.Gone) && !t.Registered:
+		s.fencedAt = min(s.fencedAt, int64(last))
 	}
 	if t.Fenced {
 		s.shutdownOffset = -1
@@ -118,6 +157,46 @@ func (l *Sessions) Apply(t *SessionUpdate, previous, last ids.Offset) {
 	if t.ShuttingDown && s.shutdownOffset < 0 {
 		s.shutdownOffset = int64(max(previous, last))
 	}
+}
+
+func (s *session) setLogEnds(ends []records.LogEnd) {
+	s.logEnds = nil
+	if len(ends) > 0 {
+		s.logEnds = make(map[partitionKey]records.LogEnd, len(ends))
+	}
+	for _, e := range ends {
+		s.logEnds[partitionKey{e.Topic, e.Partition}] = e
+	}
+}
+
+// HasNewLogEnds reports whether an update has a log end that the broker's session lacks.
+func (l *Sessions) HasNewLogEnds(t *SessionUpdate) bool {
+	return t != nil && slices.ContainsFunc(t.LogEnds, func(e records.LogEnd) bool {
+		known, _ := l.logEnd(t.Broker, partitionKey{e.Topic, e.Partition})
+		return known != e
+	})
+}
+
+func (l *Sessions) logEnd(id ids.NodeID, key partitionKey) (end records.LogEnd, ok bool) {
+	if s := l.brokers[id]; s != nil {
+		end, ok = s.logEnds[key]
+	}
+	return end, ok
+}
+
+// outlived reports whether the former process of a leader still ran after the broker `other` was fenced.
+// If it did not, both may have failed together, and the other replica may have every committed record.
+func (l *Sessions) outlived(leader, other ids.NodeID) bool {
+	s, o := l.brokers[leader], l.brokers[other]
+	return o == nil || s != nil && s.formerlyApplied >= o.fencedAt
+}
+
+// heardFor returns the time since the first heartbeat of a broker's process in ms, or 0 if there was none.
+func (l *Sessions) heardFor(id ids.NodeID, now int64) int64 {
+	if s := l.brokers[id]; s != nil && s.heard {
+		return now - s.firstHeard
+	}
+	return 0
 }
 
 // SinceContact returns the time since a broker's last heartbeat in ms, or -1 if there was

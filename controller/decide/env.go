@@ -73,6 +73,10 @@ type Decision struct {
 	Reply   kmsg.Response
 	// Session is the change to Sessions; nil for none.
 	Session *SessionUpdate
+	// Orderly is set if replicas leave ISRs because their broker was stopped on purpose.
+	Orderly bool
+	// Waiting is set by ElectLeaderless.
+	Waiting Recoveries
 	// KRaftVersion is the level to which the quorum upgrades kraft.version, or 0 for no change. If
 	// ValidateOnly is set, the quorum only checks whether the upgrade is possible.
 	KRaftVersion int16

@@ -68,6 +68,9 @@ func (e *Env) updatePartitions(d *Decision, s brokerChange, broker ids.NodeID, w
 func (e *Env) updatePartition(d *Decision, s brokerChange, c *change, topic ids.TopicID, index int32) {
 	if s.uncleanShutdown != ids.NoNode {
 		c.uncleanReplicas = []ids.NodeID{s.uncleanShutdown}
+		if !c.elrEnabled && len(c.replicas) > 1 && slices.Equal(c.isr, c.uncleanReplicas) {
+			c.recovering = true // the replica stays in the ISR, so this marks it as possibly incomplete
+		}
 	}
 	c.isr = without(without(c.isr, s.removed), s.uncleanShutdown)
 	if r := c.record(topic, index); r != nil {
@@ -130,7 +133,7 @@ func (e *Env) enterShutdown(d *Decision, b *image.Broker) {
 // removeFromISRs removes a broker from all ISRs after its process has restarted. After an unclean
 // shutdown the broker may lack committed records, so it is also removed from the ELRs.
 func (e *Env) removeFromISRs(d *Decision, id ids.NodeID, clean bool) {
-	if e.elr() && !clean {
+	if !clean {
 		e.updatePartitions(d, brokerChange{removed: ids.NoNode, added: ids.NoNode, uncleanShutdown: id}, id, inISRorELR(id))
 		return
 	}

@@ -241,7 +241,8 @@ func askKafka(t *testing.T, addr string) {
 // kafkaLike returns an Env with the same metadata as the Apache Kafka node whose responses were
 // recorded.
 func kafkaLike(t testing.TB) *Env {
-	values, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker,controller", "log.dirs": "/d", "controller.listener.names": "CONTROLLER"})
+	values, err := configs.Resolve(map[string]string{"node.id": "1", "process.roles": "broker,controller", "log.dirs": "/d", "controller.listener.names": "CONTROLLER",
+		recoveryTimeoutKey: "0"}) // Kafka elects the last known leader without waiting for other replicas
 	if err != nil {
 		t.Fatal(err)
 	}

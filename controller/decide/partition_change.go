@@ -35,7 +35,11 @@ const (
 // holds every committed record: it is in the ISR or, while the ISR is empty, in the ELR
 // (KIP-966).
 type change struct {
-	p          *image.Partition
+	env *Env
+	key partitionKey
+	p   *image.Partition
+	// stored is the partition in the image if disqualify has changed p, and otherwise nil.
+	stored     *image.Partition
 	available  func(ids.NodeID) bool
 	mv         image.MetadataVersion
 	minISR     int
@@ -52,6 +56,8 @@ type change struct {
 	uncleanReplicas []ids.NodeID
 
 	elr []ids.NodeID // target state
+	// awaited are the replicas for whose log ends the election waits.
+	awaited []ids.NodeID
 }
 
 // replicaLocation is the log directory of a broker's replica.
@@ -65,7 +71,7 @@ type replicaLocation struct {
 // directory is online.
 func (e *Env) newChange(p *image.Partition, minISR int, live func(ids.NodeID) bool) *change {
 	c := &change{
-		p: p, mv: e.mv(), minISR: minISR, elrEnabled: e.elr(), isr: p.ISR, elr: p.ELR,
+		env: e, p: p, mv: e.mv(), minISR: minISR, elrEnabled: e.elr(), isr: p.ISR, elr: p.ELR,
 		replicas: p.Replicas, adding: p.Adding, removing: p.Removing, recovering: p.Recovering, directoryFor: e.directoryFor,
 	}
 	c.available = func(id ids.NodeID) bool {
@@ -92,7 +98,7 @@ func directoryOnline(b *image.Broker, dir ids.DirectoryID) bool {
 }
 
 func (c *change) canLead(id ids.NodeID) bool {
-	return (slices.Contains(c.isr, id) || len(c.isr) == 0 && slices.Contains(c.elr, id)) && c.available(id)
+	return (slices.Contains(c.isr, id) && !c.isrCrashed() || len(c.isr) == 0 && slices.Contains(c.elr, id)) && c.available(id)
 }
 
 // elect returns the new leader. The result `lossy` is true if the leader may lack committed records.
@@ -108,24 +114,14 @@ func (c *change) elect() (leader ids.NodeID, lossy bool) {
 			return r, false
 		}
 	}
-	if c.canElectLastKnown() {
-		return c.p.LastKnownELR[0], true
+	leader = ids.NoNode
+	if c.needsRecovery() {
+		leader = c.recoveryLeader()
 	}
-	if c.election == unclean {
-		for _, r := range c.replicas {
-			if c.available(r) {
-				return r, true
-			}
-		}
+	if leader == ids.NoNode && c.election == unclean {
+		leader = c.uncleanLeader()
 	}
-	return ids.NoNode, false
-}
-
-// canElectLastKnown reports whether the last known leader can be elected. This is allowed only while
-// both ISR and ELR are empty. Of all replicas, the last known leader is the most likely to have every
-// committed record.
-func (c *change) canElectLastKnown() bool {
-	return c.elrEnabled && len(c.elr) == 0 && len(c.isr) == 0 && len(c.p.LastKnownELR) == 1 && c.available(c.p.LastKnownELR[0])
+	return leader, leader != ids.NoNode
 }
 
 // updateELR computes the target ELR. While the ISR is smaller than min.insync.replicas, no records are
@@ -134,6 +130,9 @@ func (c *change) canElectLastKnown() bool {
 // from the ELR. Kafka keeps such a replica in the ELR.
 func (c *change) updateELR() {
 	if !c.elrEnabled {
+		for _, r := range c.uncleanReplicas { // the ELR may be left from the time when it was enabled
+			c.elr = without(c.elr, r)
+		}
 		return
 	}
 	if len(c.isr) >= c.minISR {
@@ -141,7 +140,11 @@ func (c *change) updateELR() {
 		return
 	}
 	var out []ids.NodeID
-	for _, r := range slices.Concat(c.p.ELR, c.p.ISR) {
+	complete := c.p.ELR
+	if !c.isrCrashed() {
+		complete = slices.Concat(complete, c.p.ISR)
+	}
+	for _, r := range complete {
 		if slices.Contains(c.replicas, r) && !slices.Contains(c.isr, r) && !slices.Contains(c.uncleanReplicas, r) && !slices.Contains(out, r) {
 			out = append(out, r)
 		}
@@ -153,6 +156,7 @@ func (c *change) updateELR() {
 // record returns a PartitionChangeRecord with the changes, or nil if nothing changes.
 func (c *change) record(topic ids.TopicID, index int32) *records.PartitionChangeRecord {
 	r := &records.PartitionChangeRecord{PartitionID: index, TopicID: topic, Leader: noLeaderChange, LeaderRecoveryState: noRecoveryChange}
+	c.key = partitionKey{topic, index}
 	c.completeReassignment()
 	c.updateELR()
 	c.applyElection(r)
@@ -174,6 +178,7 @@ func (c *change) record(topic ids.TopicID, index int32) *records.PartitionChange
 		r.Leader = c.p.Leader
 	}
 	c.updateLastKnownELR(r)
+	c.recordDisqualification(r)
 	c.applyAssignment(r)
 	if c.recovering != c.p.Recovering {
 		r.LeaderRecoveryState = recovered

@@ -1,6 +1,8 @@
 package decide
 
 import (
+	"slices"
+
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -15,7 +17,7 @@ const maxElections = 1000
 func BalanceLeaders(e *Env) (d Decision, more bool) {
 	e.Image.Topics.Each(func(t *image.Topic) bool {
 		for i, p := range t.Partitions {
-			if !p.HasLeader() || p.Leader == p.Preferred() || !e.active(p.Preferred()) {
+			if !p.HasLeader() || p.Leader == p.Preferred() || !slices.Contains(p.ISR, p.Preferred()) || !e.active(p.Preferred()) {
 				continue
 			}
 			c := e.newChange(p, e.minISR(t), e.active)
@@ -34,15 +36,18 @@ func BalanceLeaders(e *Env) (d Decision, more bool) {
 // lead. It changes at most maxElections partitions; if this limit is reached, the second result is
 // true.
 //
-// Usually, the decision that makes a replica able to lead also elects this replica. Two cases remain
-// for ElectLeaderless: a configuration change that allows unclean elections, and an active controller
-// that failed after it had unfenced a broker and before it elected the broker.
+// Usually, the decision that makes a replica able to lead also elects this replica. Three cases remain
+// for ElectLeaderless: unclean recovery, a configuration change that allows unclean elections, and an active
+// controller that failed after it had unfenced a broker and before it elected the broker.
 func ElectLeaderless(e *Env) (d Decision, more bool) {
 	e.eachPartitionOf(ids.NoNode, func(t *image.Topic, i int32, p *image.Partition) bool {
 		if !p.HasLeader() {
 			c := e.newChange(p, e.minISR(t), e.active)
 			c.election = e.electionOf(t.Name)
-			e.elect(&d, c, t.ID, i)
+			before := len(d.Records)
+			if e.elect(&d, c, t.ID, i); len(d.Records) == before && len(c.awaited) > 0 {
+				d.Waiting.add(ids.TopicPartition{Topic: t.Name, Partition: i}, c.awaited)
+			}
 		}
 		return len(d.Records) < maxElections
 	})
@@ -58,6 +63,12 @@ func MayAllowElections(recs []records.Versioned) bool {
 			if r.Name == uncleanElectionKey {
 				return true
 			}
+		case *records.PartitionChangeRecord:
+			if r.Leader < 0 && (r.EligibleLeaderReplicas != nil && len(r.EligibleLeaderReplicas) == 0 || r.LeaderRecoveryState == recovering) {
+				return true // an unclean recovery may begin
+			}
+		case *records.ClearELRRecord, *records.UnregisterBrokerRecord:
+			return true
 		case *records.RegisterBrokerRecord:
 			if !r.Fenced { // a running broker has registered again with other log directories
 				return true

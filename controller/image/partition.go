@@ -32,6 +32,12 @@ func (p *Partition) Preferred() ids.NodeID {
 // Reassigning reports whether a reassignment is in progress.
 func (p *Partition) Reassigning() bool { return len(p.Adding)+len(p.Removing) > 0 }
 
+// IsEligible reports whether a replica that is not in sync with a leader is known to have all committed
+// records. It is in the ELR, or it is the last member of the ISR and has not crashed since.
+func (p *Partition) IsEligible(broker ids.NodeID) bool {
+	return slices.Contains(p.ELR, broker) || !p.HasLeader() && !p.Recovering && slices.Contains(p.ISR, broker)
+}
+
 // partitionOf converts a record to a partition. To save memory, partitions share equal lists. The
 // parameter `previous` is the topic's previous partition, which usually has the same lists. It may be
 // nil. Lists that differ are stored by the allocator m. If m is nil, the partition uses the slices of

@@ -29,6 +29,10 @@ var ownKeys = []row{
 		"HTTP headers of the requests to gregor.client.metrics.otlp.url, such as Authorization=Bearer abc,X-Scope-OrgID=kafka."},
 	{"gregor.http.pprof.enable", Boolean, "true", nil, Low, ReadOnly, acts | internal,
 		"If false, the HTTP port does not serve /debug/pprof."},
+	{"gregor.unclean.recovery.timeout.ms", Long, "300000", atLeast(0), Low, ReadOnly, acts | internal,
+		"How long the controller waits for the log ends of absent replicas when the last leader of a partition has returned from a crash and shows no loss."},
+	{"gregor.fast.fencing.enable", Boolean, "true", nil, Low, ReadOnly, acts | internal,
+		"If true, the controller fences a broker as soon as its heartbeat connection is closed and its ports refuse connections; otherwise when its session expires."},
 	{"gregor.http.listener", String, null, hostAndPort{}, Low, ReadOnly, acts | internal,
 		"Address, as host:port, for HTTP requests of /metrics, /livez, /readyz and /debug/pprof; no port is opened if it is unset."},
 }

@@ -149,12 +149,15 @@ func (c *controller) decide(command func(*decide.Env) (decide.Decision, error)) 
 	c.do(command, func(kmsg.Response, error) {})
 }
 
-// tick fences brokers whose session has ended, and gives leaderships back to the preferred replicas.
+// tick fences brokers whose session has ended, elects missing leaders, and gives leaderships back to the preferred replicas.
 func (c *controller) tick() {
 	expired, _ := c.sessions.Expired(c.latest(), c.s.monotonic())
 	for _, id := range expired {
 		c.s.log("controller: the session of broker %d has ended", id)
 		c.decide(func(e *decide.Env) (decide.Decision, error) { return decide.Fence(e, id), nil })
+	}
+	if c.s.leaderless() {
+		c.decide(func(e *decide.Env) (decide.Decision, error) { d, _ := decide.ElectLeaderless(e); return d, nil })
 	}
 	if c.s.chance(0.1) {
 		c.decide(func(e *decide.Env) (decide.Decision, error) { d, _ := decide.BalanceLeaders(e); return d, nil })

@@ -33,6 +33,8 @@ type plan struct {
 	flushed bool
 	// upgrade means that the cluster has no eligible leader replicas (KIP-966) at first, and gets them during the run.
 	upgrade bool
+	// blackouts means that all brokers fail at once, and some lose records.
+	blackouts bool
 }
 
 func (s *simulation) drawPlan() {
@@ -93,6 +95,11 @@ func (s *simulation) drawExtremes() {
 		// These faults lose flushed records, or records without eligible leader replicas.
 		p.powerCuts, p.badDisks, p.lostDisks, p.damage = p.flushed, false, false, false
 	}
+	if p.blackouts = s.cfg.Seed%8 == 5; p.blackouts {
+		// A new controller cannot know whether a fenced broker failed together with the leader, and waits only
+		// seconds for it. TestCase2And4Blackout has failovers.
+		p.failovers, p.damage = false, false
+	}
 }
 
 func (p *plan) partitions() []ids.TopicPartition { return p.tps }
@@ -110,7 +117,9 @@ func (s *simulation) build() {
 	s.controller = newController(s, clusterSettings)
 	mv := image.LatestMetadataVersion
 	s.controller.decide(func(e *decide.Env) (decide.Decision, error) {
-		levels := slices.DeleteFunc(image.DefaultFeatureLevels(mv), func(l image.NamedLevel) bool { return s.plan.upgrade && l.Name == image.ELRVersionFeature })
+		levels := slices.DeleteFunc(image.DefaultFeatureLevels(mv), func(l image.NamedLevel) bool {
+			return (s.plan.upgrade || s.cfg.WithoutELR) && l.Name == image.ELRVersionFeature
+		})
 		return decide.Activate(e, decide.NewBootstrap(mv, levels, nil, "simulation"), false), nil
 	})
 	for i := range s.plan.brokers {
@@ -222,6 +231,7 @@ const (
 	DeletedRecords
 	RefusedBatch
 	Upgrade
+	Blackout
 	faultCount
 )
 
@@ -230,7 +240,7 @@ var faultNames = [faultCount]string{"a message stalls", "a connection breaks", "
 	"a disk is lost", "the clocks of the brokers jump", "a broker stays dead after the faults",
 	"each broker reaches only its neighbours on a ring", "brokers are isolated one after another",
 	"the clocks of the brokers drift", "records are deleted", "a broker refuses a batch of a producer without idempotence",
-	"eligible leader replicas are turned on"}
+	"eligible leader replicas are turned on", "all brokers fail at once"}
 
 func (f Fault) String() string { return faultNames[f] }
 
@@ -258,6 +268,7 @@ func (s *simulation) scheduleFaults() {
 		{p.badDisks, 2000, 10_000, func() { s.breakDisk(s.victim()) }},
 		{p.fullDisks, 2000, 10_000, func() { s.fillDisk(s.victim()) }},
 		{p.lostDisks, 3000, 15_000, func() { s.loseDisk(s.victim()) }},
+		{p.blackouts, 5000, 15_000, s.blackout},
 		{p.clockJumps, 2000, 12_000, s.setClocks},
 	} {
 		if f.on {
@@ -308,8 +319,8 @@ func (s *simulation) stop(n *node) {
 
 // cutPower ends a process and loses unsynced data. It does nothing unless all replicas are in sync.
 // Afterwards no process is killed until the broker is in sync again, so that other replicas still have
-// the committed records. If several brokers failed at the same time, Kafka might elect the last known
-// leader, which may have lost records (KIP-966). None of this applies if brokers flush each record.
+// the committed records. The function blackout makes all brokers fail at the same time.
+// None of this applies if brokers flush each record.
 func (s *simulation) cutPower(n *node) {
 	if !n.up() || !s.plan.flushed && !s.allInSync() {
 		return

@@ -21,7 +21,8 @@ func (c *checker) decided(before, after *image.Image) {
 	after.Topics.Each(func(t *image.Topic) bool {
 		old := before.Topics.ByID(t.ID)
 		for i, p := range t.Partitions {
-			last := !after.Features.ELR() && !p.HasLeader() // without eligible leader replicas, the last member stays in the ISR
+			// Without eligible leader replicas, the last member stays in the ISR, also when they are turned on later.
+			last := (!after.Features.ELR() || c.s.plan.upgrade) && !p.HasLeader() && len(p.ISR) > 0
 			checkReplicaSets(after, t.Name, i, p, last)
 			if p.Recovering || last {
 				c.history(partitionID{t.ID, int32(i)}).recovering = true
@@ -66,7 +67,7 @@ func (c *checker) hasCommitted(n *node, id partitionID, end ids.Offset) {
 	if t == nil || end >= c.history(id).end() {
 		return
 	}
-	if p := t.Partition(id.index); isMember(p.ISR, n.id) || isMember(p.ELR, n.id) {
+	if p := t.Partition(id.index); p.HasLeader() && isMember(p.ISR, n.id) || p.IsEligible(n.id) {
 		fail("broker %d is in the isr or elr of %s-%d with a log that ends at %d; batches up to %d are committed: %+v", n.id, t.Name, id.index, end, c.history(id).end(), *p)
 	}
 }

@@ -23,8 +23,8 @@ var mutants = []mutant.Mutant{
 		New:  "(MUTANT || f.end >= c.highWatermark && f.end >= c.epochStart) &&"}}},
 	{Name: "any replica may lead", Edits: []mutant.Edit{{
 		File: "controller/decide/partition_change.go",
-		Old:  "	if c.election == unclean {\n",
-		New:  "	if c.election == unclean || MUTANT {\n"}}},
+		Old:  "	if leader == ids.NoNode && c.election == unclean {\n",
+		New:  "	if leader == ids.NoNode && (c.election == unclean || MUTANT) {\n"}}},
 	{Name: "followers keep no producer state", Edits: []mutant.Edit{{ // a retry after a leader change is then stored twice
 		File: "storage/partlog/producerstate.go",
 		Old:  "	if h.ProducerID < 0 {\n",
@@ -38,8 +38,12 @@ var mutants = []mutant.Mutant{
 		New:  "		if MUTANT && g.wakeAll {\n			at.lastEpoch = ids.NoEpoch\n		}\n		if p.m.opts.Monotonic()-p.readAt.Load() < consumerActiveMs {\n"}}},
 	{Name: "an unclean shutdown keeps a broker eligible", Edits: []mutant.Edit{{ // KIP-966
 		File: "controller/decide/fence_broker.go",
-		Old:  "	if e.elr() && !clean {\n",
-		New:  "	if e.elr() && !clean && !MUTANT {\n"}}},
+		Old:  "	if !clean {\n",
+		New:  "	if !clean && !MUTANT {\n"}}},
+	{Name: "the last leader leads again after a crash", Edits: []mutant.Edit{{ // Apache Kafka 4
+		File: "controller/decide/unclean_recovery.go",
+		Old:  "	last, leader := c.lastLeader(), c.longestLog(c.replicas)\n",
+		New:  "	last, leader := c.lastLeader(), c.longestLog(c.replicas)\n	if MUTANT && c.available(last) {\n		return last\n	}\n"}}},
 	{Name: "a stale broker epoch joins the ISR", Edits: []mutant.Edit{{ // before KIP-903
 		File: "controller/decide/alter_partition.go",
 		Old:  "m.BrokerEpoch != anyEpoch && m.BrokerEpoch != b.Epoch {",

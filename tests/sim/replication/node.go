@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/fetchsession"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -236,7 +237,7 @@ func (n *node) inAllISRs(img *image.Image) bool {
 	in := true
 	img.Topics.Each(func(t *image.Topic) bool {
 		for _, p := range t.Partitions {
-			in = in && (!p.Has(n.id) || isMember(p.ISR, n.id))
+			in = in && (!p.Has(n.id) || p.HasLeader() && isMember(p.ISR, n.id))
 		}
 		return true
 	})
@@ -298,6 +299,7 @@ func (n *node) heartbeat() {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.WantShutdown = int32(n.id), n.epoch, n.stopping
 	req.CurrentMetadataOffset = int64(n.replicas.Image().Provenance.Last.Offset)
+	req.UnknownTags.Set(records.LogEndsTag, n.logEnds())
 	n.ask(req, func(resp kmsg.Response, err error) {
 		if r, ok := resp.(*kmsg.BrokerHeartbeatResponse); ok && err == nil && r.ShouldShutdown && n.stopping {
 			n.stopCleanly()

@@ -102,7 +102,7 @@ func TestCase3FollowerLosesPowerThenTheLeaderDies(t *testing.T) {
 
 // TestCase4AllReplicasLosePower: the topic flushes records before it acknowledges them. All brokers
 // lose power one after another, and return in a different order. No acknowledged record may be lost,
-// and the last leader must recover the partition (KIP-966).
+// and the partition must get a leader when the last leader is back (KIP-966).
 func TestCase4AllReplicasLosePower(t *testing.T) {
 	runCase(t, func(s *simulation) {
 		s.flushEveryRecord()
@@ -121,7 +121,7 @@ func TestCase4AllReplicasLosePower(t *testing.T) {
 		}
 		s.mustNotReach("a leader that may lack records", 3000, func() bool { return s.firstPartition().HasLeader() })
 		s.node(last).boot()
-		s.await("the last leader", func() bool { return s.firstPartition().Leader == last })
+		s.await("a leader", func() bool { return s.firstPartition().HasLeader() })
 	})
 }
 

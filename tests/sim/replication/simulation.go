@@ -27,6 +27,8 @@ type Config struct {
 	Seed uint64
 	// Transactions adds a transactional producer and a read_committed consumer to each partition.
 	Transactions bool
+	// WithoutELR turns eligible leader replicas off.
+	WithoutELR bool
 	// Log, if not nil, is called with a line for each important event.
 	Log func(string)
 	// Script, if not nil, replaces the random faults. It runs in the first phase.

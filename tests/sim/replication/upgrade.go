@@ -8,16 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// upgrade turns on eligible leader replicas, and repeats this until it is committed. It waits until all partitions have
-// leaders. If the only member of an ISR was killed before the upgrade and returns after it, the controller elects no
-// leader. Apache Kafka does the same.
+// upgrade turns on eligible leader replicas, and repeats this until it is committed.
 func (s *simulation) upgrade() {
 	if s.controller.committedImage().Features.ELR() {
 		s.hit(Upgrade)
-		return
-	}
-	if s.leaderless() {
-		s.after(1000, s.upgrade)
 		return
 	}
 	req, f := kmsg.NewPtrUpdateFeaturesRequest(), kmsg.NewUpdateFeaturesRequestFeatureUpdate()

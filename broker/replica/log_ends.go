@@ -1,0 +1,76 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// IncompleteLogs returns the replicas that the controller regards as complete, but whose logs end before
+// their stored high watermarks: files were removed or restored while the broker was stopped.
+func (m *Manager) IncompleteLogs() (ends []records.LogEnd) {
+	m.eachReplicated(func(p *Partition, reg *image.Partition) {
+		if !reg.IsEligible(m.opts.Node) || m.opts.Logs.HighWatermark(p.TP()) == 0 {
+			return
+		}
+		if end, _ := p.logEnd(reg.LeaderEpoch); end.Incomplete {
+			end.LeaderEpoch = ids.NoEpoch // the log may still grow
+			ends = append(ends, end)
+		}
+	})
+	return ends
+}
+
+// LogEnds returns the ends of the logs that the controller may have to compare: those of partitions
+// without a leader, for which this broker is not eligible. It opens these logs. The bool is false if a
+// log is missing from the result, and a later call may include it.
+func (m *Manager) LogEnds() (ends []records.LogEnd, all bool) {
+	all = true
+	m.eachReplicated(func(p *Partition, reg *image.Partition) {
+		if reg.HasLeader() || reg.IsEligible(m.opts.Node) || p.offline.Load() {
+			return
+		}
+		if end, ok := p.logEnd(reg.LeaderEpoch); ok {
+			ends = append(ends, end)
+		} else {
+			all = false
+		}
+	})
+	return ends, all
+}
+
+// logEnd describes the log. The bool is false until the partition has the given leader epoch, because the
+// log may still grow in an earlier one.
+func (p *Partition) logEnd(epoch ids.LeaderEpoch) (records.LogEnd, bool) {
+	hw := p.m.opts.Logs.HighWatermark(p.TP())
+	log, err := p.opened()
+	if err != nil {
+		return records.LogEnd{}, false
+	}
+	final := p.role.Load().epoch == epoch
+	end := ids.OffsetAndEpoch{Offset: log.EndOffset(), Epoch: ids.NoEpoch}
+	if last, ok := log.EpochForOffset(end.Offset - 1); ok && end.Offset > log.StartOffset() {
+		end.Epoch = last
+	}
+	return records.LogEnd{Topic: p.TopicID(), Partition: p.index, LeaderEpoch: epoch, End: end, Incomplete: end.Offset < hw}, final
+}
+
+// eachReplicated calls f for the partitions of this broker that have other replicas too, sorted by topic.
+func (m *Manager) eachReplicated(f func(*Partition, *image.Partition)) {
+	m.Image().Topics.Each(func(t *image.Topic) bool {
+		for i, reg := range t.Partitions {
+			if len(reg.Replicas) < 2 || !slices.Contains(reg.Replicas, m.opts.Node) {
+				continue
+			}
+			m.mu.RLock()
+			p := m.byID[t.ID].part(int32(i))
+			m.mu.RUnlock()
+			if p != nil {
+				f(p, reg)
+			}
+		}
+		return !m.stopping()
+	})
+}

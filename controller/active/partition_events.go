@@ -1,0 +1,114 @@
+package active
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/gregorbroker/gregor/controller/decide"
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// partitionEvents collects the changes that cost records or redundancy. Each field becomes one log line.
+type partitionEvents struct {
+	unclean, leaderless, shrunk, disqualified affected
+	// stopped are the partitions that lost a replica or their leader because a broker was stopped on purpose.
+	stopped affected
+}
+
+// affected summarizes the partitions that had the same event, and the brokers that caused it.
+type affected struct {
+	count   int
+	names   []string // of the first maxNames partitions
+	brokers []ids.NodeID
+}
+
+const maxNames = 10
+
+func (a *affected) add(tp ids.TopicPartition, broker ids.NodeID) {
+	if a.count++; len(a.names) < maxNames {
+		a.names = append(a.names, tp.String())
+	}
+	if !slices.Contains(a.brokers, broker) {
+		a.brokers = append(a.brokers, broker)
+	}
+}
+
+// observe records the events in one batch of a decision, and schedules the return of preferred leaders.
+func (c *core) observe(d *decide.Decision, topics *image.TopicsDelta, now int64) {
+	if topics == nil {
+		return
+	}
+	for _, t := range topics.Changed {
+		for _, p := range t.Partitions {
+			if p.Old == nil {
+				continue
+			}
+			c.observePartition(d, ids.TopicPartition{Topic: t.New.Name, Partition: p.Index}, p.Old, p.New)
+			if first := p.New.Preferred(); p.New.Leader != first && slices.Contains(p.New.ISR, first) && !slices.Contains(p.Old.ISR, first) {
+				c.balanceSoon(now)
+			}
+		}
+	}
+}
+
+func (c *core) observePartition(d *decide.Decision, tp ids.TopicPartition, was, is *image.Partition) {
+	_, byLeader := d.Reply.(*kmsg.AlterPartitionResponse) // the leader logs the changes that it asks for
+	left := firstOf(was.ISR, func(id ids.NodeID) bool { return is.Has(id) && !slices.Contains(is.ISR, id) })
+	lostLeader := was.HasLeader() && !is.HasLeader()
+	if lostLeader {
+		left = was.Leader
+	}
+	switch {
+	case isUncleanElection(was, is):
+		c.events.unclean.add(tp, is.Leader)
+	case left == ids.NoNode || byLeader && !lostLeader:
+		lost := func(id ids.NodeID) bool { return is.Has(id) && !is.IsEligible(id) && !slices.Contains(is.ISR, id) }
+		if id := firstOf(was.ELR, lost); id != ids.NoNode && len(is.ISR) <= len(was.ISR) && d.Session != nil {
+			c.events.disqualified.add(tp, id)
+		}
+	case d.Orderly:
+		c.events.stopped.add(tp, left)
+	case lostLeader:
+		c.metrics.leadersLost++
+		c.events.leaderless.add(tp, left)
+	default:
+		c.metrics.isrShrinks++
+		c.events.shrunk.add(tp, left)
+	}
+}
+
+// firstOf returns the first broker for which f is true, or NoNode.
+func firstOf(brokers []ids.NodeID, f func(ids.NodeID) bool) ids.NodeID {
+	if i := slices.IndexFunc(brokers, f); i >= 0 {
+		return brokers[i]
+	}
+	return ids.NoNode
+}
+
+// isUncleanElection reports whether a change elects a leader that may lack committed records.
+func isUncleanElection(was, is *image.Partition) bool {
+	wasComplete := was.IsEligible(is.Leader) || was.HasLeader() && slices.Contains(was.ISR, is.Leader)
+	return is.HasLeader() && is.Leader != was.Leader && is.Recovering && !wasComplete
+}
+
+// logEvents writes one line for each kind of event since the previous call.
+func (c *core) logEvents() {
+	e := c.events
+	c.events = partitionEvents{}
+	c.logAffected(zap.InfoLevel, "Replicas left the ISR, because their broker stops", e.stopped)
+	c.logAffected(zap.WarnLevel, "Replicas left the ISR, because their broker or log directory has failed", e.shrunk)
+	c.logAffected(zap.ErrorLevel, "Partitions have no leader, because their last in-sync replica has failed; start its broker or repair its log directory", e.leaderless)
+	c.logAffected(zap.WarnLevel, "Replicas are no longer eligible as leaders, because they may have lost records", e.disqualified)
+	c.logAffected(zap.WarnLevel, "Unclean election: no replica was known to be complete, and acknowledged records that the new leaders lack are lost", e.unclean)
+}
+
+func (c *core) logAffected(level zapcore.Level, text string, a affected) {
+	if a.count > 0 {
+		slices.Sort(a.brokers)
+		c.log.Log(level, text, zap.Any("brokers", a.brokers), zap.Int("count", a.count), zap.Strings("partitions", a.names))
+	}
+}

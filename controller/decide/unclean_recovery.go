@@ -1,0 +1,225 @@
+package decide
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// Unclean recovery (KIP-966) elects a leader when every replica that had all committed records has
+// restarted after a crash, and so may have lost some. Brokers report their log ends in heartbeats, and
+// the longest log wins. The metadata holds all other state, so a new active controller continues:
+//
+//	                                       with ELR                      without ELR
+//	the last leader may be complete        LastKnownELR has it           the ISR has it; Recovering is set
+//	the last leader has lost records       LastKnownELR is empty         the ISR is empty
+//
+// In the first state, the election waits a limited time for replicas that do not report. In the second
+// state it waits for all of them, or for an operator.
+
+const (
+	recoveryTimeoutKey = "gregor.unclean.recovery.timeout.ms"
+	// formerReplicaWaitMs limits the wait for a replica without which the last leader had gone on.
+	formerReplicaWaitMs = 9000
+)
+
+// partitionKey identifies a partition.
+type partitionKey struct {
+	topic ids.TopicID
+	index int32
+}
+
+// Recoveries describes the partitions whose unclean recovery waits.
+type Recoveries struct {
+	Partitions int
+	First      ids.TopicPartition
+	Brokers    []ids.NodeID // whose log ends are missing; sorted
+}
+
+func (r *Recoveries) add(tp ids.TopicPartition, brokers []ids.NodeID) {
+	if r.Partitions++; r.Partitions == 1 {
+		r.First = tp
+	}
+	for _, id := range brokers {
+		if i, found := slices.BinarySearch(r.Brokers, id); !found {
+			r.Brokers = slices.Insert(r.Brokers, i, id)
+		}
+	}
+}
+
+// needsRecovery reports whether the partition has no replica that is known to be complete.
+func (c *change) needsRecovery() bool {
+	return !c.p.HasLeader() && len(c.elr) == 0 && (len(c.p.ISR) == 0 || c.isrCrashed())
+}
+
+// isrCrashed reports whether the last member of the ISR may lack committed records.
+func (c *change) isrCrashed() bool {
+	return !c.p.HasLeader() && c.p.Recovering && len(c.replicas) > 1
+}
+
+// lastLeader returns the last leader of a partition that needs recovery. It returns NoNode if that
+// replica is unknown or has lost records.
+func (c *change) lastLeader() ids.NodeID {
+	switch {
+	case len(c.p.ISR) == 1:
+		return c.p.ISR[0]
+	case c.elrEnabled && len(c.p.LastKnownELR) == 1:
+		return c.p.LastKnownELR[0]
+	}
+	return ids.NoNode
+}
+
+// recoveryLeader returns the leader for a partition that needs recovery. If the election must wait, it
+// returns NoNode and sets c.awaited.
+func (c *change) recoveryLeader() ids.NodeID {
+	if len(c.replicas) == 1 {
+		return c.firstAvailable(c.replicas)
+	}
+	last, leader := c.lastLeader(), c.longestLog(c.replicas)
+	missing := slices.DeleteFunc(slices.Clone(c.replicas), func(id ids.NodeID) bool {
+		_, reported := c.logEnd(id)
+		return reported && c.available(id) || c.env.Image.Cluster.Broker(id) == nil
+	})
+	uncompared := missing
+	if slices.Contains(missing, last) {
+		leader, uncompared = last, without(c.replicas, last)
+	}
+	if c.available(leader) && (len(missing) == 0 || c.available(last) && c.env.waitedFor(uncompared, last)) {
+		return leader
+	}
+	c.awaited = missing
+	return ids.NoNode
+}
+
+// waitedFor reports whether the last leader has been back for so long that the election goes on without
+// the given replicas.
+func (e *Env) waitedFor(replicas []ids.NodeID, last ids.NodeID) bool {
+	limit := e.Config.Long(recoveryTimeoutKey)
+	if !slices.ContainsFunc(replicas, func(id ids.NodeID) bool { return !e.Sessions.outlived(last, id) }) {
+		limit = min(limit, formerReplicaWaitMs)
+	}
+	return e.Sessions.heardFor(last, e.Now) >= limit
+}
+
+// uncleanLeader returns the available replica that probably has the most records, or NoNode.
+func (c *change) uncleanLeader() ids.NodeID {
+	available := slices.DeleteFunc(slices.Clone(c.replicas), func(id ids.NodeID) bool { return !c.available(id) })
+	last, longest := c.lastLeader(), c.longestLog(available)
+	if _, reported := c.logEnd(last); !reported && c.needsRecovery() && c.available(last) {
+		return last
+	}
+	if end, _ := c.logEnd(longest); end.Offset > 0 {
+		return longest
+	}
+	// A log that was not reported may have records, and the reported ones have none.
+	unreported := slices.DeleteFunc(slices.Clone(available), func(id ids.NodeID) bool { _, ok := c.logEnd(id); return ok })
+	return c.firstAvailable(append(unreported, available...))
+}
+
+func (c *change) firstAvailable(replicas []ids.NodeID) ids.NodeID {
+	if i := slices.IndexFunc(replicas, c.available); i >= 0 {
+		return replicas[i]
+	}
+	return ids.NoNode
+}
+
+// longestLog returns the replica with the longest reported log, or NoNode. Among equal logs it prefers
+// an available replica, and then the last leader.
+func (c *change) longestLog(replicas []ids.NodeID) ids.NodeID {
+	best, bestEnd := ids.NoNode, ids.OffsetAndEpoch{}
+	for _, id := range replicas {
+		end, reported := c.logEnd(id)
+		if !reported {
+			continue
+		}
+		preferred := c.available(id) && (!c.available(best) || id == c.lastLeader())
+		if best == ids.NoNode || longer(end, bestEnd) || preferred && !longer(bestEnd, end) {
+			best, bestEnd = id, end
+		}
+	}
+	return best
+}
+
+// longer reports whether the log with the end a has more committed records than the one with the end b
+// can have. Epochs come first, because a later leader has replaced the uncommitted records of earlier
+// ones. A log whose records were all deleted has no epoch.
+func longer(a, b ids.OffsetAndEpoch) bool {
+	if a.Epoch != b.Epoch && a.Epoch != ids.NoEpoch && b.Epoch != ids.NoEpoch {
+		return a.Epoch > b.Epoch
+	}
+	return a.Offset > b.Offset
+}
+
+// logEnd returns what the registered process of a broker has reported since the partition lost its leader.
+func (c *change) logEnd(id ids.NodeID) (ids.OffsetAndEpoch, bool) {
+	r, ok := c.env.Sessions.logEnd(id, c.key)
+	if !ok || c.p.HasLeader() || r.LeaderEpoch != c.p.LeaderEpoch {
+		return ids.OffsetAndEpoch{}, false
+	}
+	return r.End, true
+}
+
+// disqualify ends the claim of a replica that has lost records to lead without a comparison of logs. It
+// reports whether the replica had such a claim. The only replica of a partition keeps it.
+func (c *change) disqualify(id ids.NodeID) bool {
+	waits := !c.p.HasLeader() && (slices.Contains(c.p.ISR, id) || slices.Contains(c.p.LastKnownELR, id))
+	if len(c.replicas) == 1 || !waits && !slices.Contains(c.p.ELR, id) {
+		return false
+	}
+	p := *c.p
+	p.ISR, p.LastKnownELR = without(p.ISR, id), without(p.LastKnownELR, id)
+	c.stored, c.p = c.p, &p
+	c.isr, c.uncleanReplicas = p.ISR, []ids.NodeID{id}
+	return true
+}
+
+// recordDisqualification adds the changes of disqualify to a record, unless it replaces the same lists.
+func (c *change) recordDisqualification(r *records.PartitionChangeRecord) {
+	if c.stored == nil {
+		return
+	}
+	if r.ISR == nil && len(c.p.ISR) != len(c.stored.ISR) {
+		r.ISR = orEmpty(c.p.ISR)
+	}
+	if r.LastKnownELR == nil && len(c.p.LastKnownELR) != len(c.stored.LastKnownELR) {
+		r.LastKnownELR = orEmpty(c.p.LastKnownELR)
+	}
+}
+
+// disqualifyIncomplete disqualifies the replicas that a broker reports as incomplete.
+func (e *Env) disqualifyIncomplete(d *Decision, id ids.NodeID, ends []records.LogEnd) {
+	done := map[partitionKey]bool{}
+	for _, end := range ends {
+		key, t := partitionKey{end.Topic, end.Partition}, e.Image.Topics.ByID(end.Topic)
+		if !end.Incomplete || done[key] || t == nil || t.Partition(key.index) == nil {
+			continue
+		}
+		done[key] = true
+		// No replica counts as available: the election follows when the controller has stored this report.
+		p := t.Partition(key.index)
+		c := e.newChange(p, e.minISR(t), func(r ids.NodeID) bool { return r == p.Leader })
+		if c.disqualify(id) {
+			e.elect(d, c, t.ID, key.index)
+		}
+	}
+}
+
+// logEndsOf returns the log ends in a heartbeat.
+func logEndsOf(req *kmsg.BrokerHeartbeatRequest) (ends []records.LogEnd) {
+	req.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == records.LogEndsTag {
+			ends = records.DecodeLogEnds(value)
+		}
+	})
+	return ends
+}
+
+// hasNewDirectory reports whether a broker stores its replica in dir because the former directory is gone.
+func hasNewDirectory(p *image.Partition, b *image.Broker, dir ids.DirectoryID) bool {
+	former, _ := p.DirectoryOf(b.ID)
+	return former != ids.FullDir && !directoryOnline(b, former) && directoryOnline(b, dir)
+}

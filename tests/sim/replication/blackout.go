@@ -1,0 +1,58 @@
+package replication
+
+import (
+	"slices"
+
+	"github.com/gregorbroker/gregor/controller/records"
+)
+
+// loss is what a broker lacks when it returns from a blackout.
+type loss int
+
+const (
+	nothing loss = iota
+	unsyncedData
+	wholeDisk
+)
+
+// blackout ends all processes at the same moment, and starts them in a random order. Up to two brokers lose
+// records, so every partition keeps a complete replica, but the controller cannot know which.
+func (s *simulation) blackout() {
+	if !s.allInSync() {
+		return
+	}
+	s.hit(Blackout)
+	for i, at := range s.rnd.Perm(len(s.nodes)) {
+		n, lost := s.nodes[at], nothing
+		if i < 2 {
+			lost = loss(s.rnd.IntN(3))
+		}
+		n.crash(lost)
+		s.after(s.between(10, 8000), n.boot)
+	}
+}
+
+// crash ends the process of a broker, which then lacks the given data.
+func (n *node) crash(lost loss) {
+	n.s.log("broker %d crashes with loss %d", n.id, lost)
+	n.lostTail = lost != nothing
+	if lost == unsyncedData {
+		n.kill(n.disk.CrashClone(0, n.s.rnd))
+		return
+	}
+	n.kill(nil)
+	if lost == wholeDisk {
+		n.dir[1]++
+		n.format()
+	}
+}
+
+// logEnds returns what broker/lifecycle adds to a heartbeat.
+func (n *node) logEnds() []byte {
+	var incomplete []records.LogEnd
+	if !n.open {
+		incomplete = n.replicas.IncompleteLogs()
+	}
+	ends, _ := n.replicas.LogEnds()
+	return records.EncodeLogEnds(slices.Concat(incomplete, ends))
+}
