@@ -99,7 +99,13 @@ func New(o Options) (*Controller, error) {
 		o.Publishers = append(o.Publishers[:len(o.Publishers):len(o.Publishers)], c.reg.publish)
 	}
 	c.liveness = liveness.New(liveness.Options{Self: o.Raft.NodeID, Image: c.Image, VoterAddresses: c.voterAddresses,
-		ProcessEnded: func(id ids.NodeID, epoch int64) { c.active.BrokerProcessEnded(id, epoch) }})
+		ProcessEnded: func(id ids.NodeID, epoch int64) { c.active.BrokerProcessEnded(id, epoch) },
+		Refuses:      func(id ids.NodeID, epoch int64) { c.active.BrokerRefuses(id, epoch) }})
+	var heartbeats api.HeartbeatMonitor
+	var becameActive func(*image.Image)
+	if o.Config.Bool("gregor.fast.fencing.enable") {
+		heartbeats, becameActive = c.liveness, c.liveness.CheckBrokers
+	}
 	node := decide.Node{ID: o.Raft.NodeID, Incarnation: o.Incarnation, ClusterID: o.Raft.ClusterID, Config: o.Config}
 	c.active = active.New(active.Options{
 		Node: node, Controller: o.Raft.CanBeVoter, Bootstrap: c.bootstrap, Publishers: o.Publishers, Local: o.Local,
@@ -111,14 +117,14 @@ func New(o Options) (*Controller, error) {
 		SnapshotBytes:      o.Config.Long("metadata.log.max.record.bytes.between.snapshots"),
 		SnapshotInterval:   o.Config.Time("metadata.log.max.snapshot.interval.ms", time.Millisecond),
 		Clock:              o.Raft.Clock, Seed: o.Raft.Seed, Logger: o.Raft.Logger, Failed: o.Raft.Failed,
-		BecameActive: c.liveness.CheckBrokers,
+		BecameActive: becameActive,
 	})
 	o.Raft.Listener = listener{c.active, o.LeaderChanged}
 	var err error
 	if c.node, err = raftio.New(o.Raft); err != nil {
 		return nil, err
 	}
-	c.api, err = api.New(api.Parts{Node: node, Active: c.active, Quorum: quorum{c.node}, Heartbeats: c.liveness, UnstableVersions: o.Config.Bool("unstable.api.versions.enable"), Authorizer: o.Authorizer, Auditor: o.Auditor, Loggers: o.Loggers})
+	c.api, err = api.New(api.Parts{Node: node, Active: c.active, Quorum: quorum{c.node}, Heartbeats: heartbeats, UnstableVersions: o.Config.Bool("unstable.api.versions.enable"), Authorizer: o.Authorizer, Auditor: o.Auditor, Loggers: o.Loggers})
 	if err != nil {
 		return nil, errors.Join(err, c.node.Close())
 	}

@@ -188,6 +188,17 @@ func (c *Controller) BrokerProcessEnded(id ids.NodeID, epoch int64) {
 	}})
 }
 
+// BrokerRefuses records that a broker's ports refuse connections, although its process may still run. A new
+// process with the same log directories may then register before the session expires.
+func (c *Controller) BrokerRefuses(id ids.NodeID, epoch int64) {
+	c.post(event{run: func(int64) error {
+		if c.core.sessions != nil {
+			c.core.sessions.Refuses(id, epoch)
+		}
+		return nil
+	}})
+}
+
 // Committed implements raftio.Listener.
 func (c *Controller) Committed(batches []raftio.CommittedBatch) {
 	c.post(event{run: func(now int64) error { return c.core.commit(batches, now) }})

@@ -72,6 +72,8 @@ func (c *core) observePartition(d *decide.Decision, tp ids.TopicPartition, was, 
 		}
 	case d.Orderly:
 		c.events.stopped.add(tp, left)
+	case !was.HasLeader():
+		c.events.disqualified.add(tp, left)
 	case lostLeader:
 		c.metrics.leadersLost++
 		c.events.leaderless.add(tp, left)

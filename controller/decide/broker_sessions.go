@@ -23,6 +23,8 @@ type session struct {
 	contact int64 // ms; 0: no heartbeat yet, or the session has ended
 	// heard is set when this controller has received a heartbeat of the broker's current process.
 	heard bool
+	// refuses is set if the broker's ports have refused connections since its latest heartbeat.
+	refuses bool
 	// offset is the metadata offset that the broker reported last, or -1 if unknown.
 	offset int64
 	// registered is the offset of the broker's latest registration record.
@@ -101,7 +103,14 @@ func (l *Sessions) Renew(id ids.NodeID, epoch, now int64) {
 		if !s.heard {
 			s.firstHeard = now
 		}
-		s.contact, s.heard = now, true
+		s.contact, s.heard, s.refuses = now, true, false
+	}
+}
+
+// Refuses records that the ports of a broker's process refuse connections.
+func (l *Sessions) Refuses(id ids.NodeID, epoch int64) {
+	if s := l.brokers[id]; s != nil && s.epoch == epoch {
+		s.refuses = true
 	}
 }
 
@@ -215,10 +224,10 @@ func (l *Sessions) hasSession(id ids.NodeID, epoch, now int64) bool {
 }
 
 // heard() reports whether this controller has received a heartbeat of the broker's process with the
-// given epoch.
+// given epoch, and its ports have not refused since.
 func (l *Sessions) heard(id ids.NodeID, epoch int64) bool {
 	s := l.brokers[id]
-	return s != nil && s.epoch == epoch && s.heard
+	return s != nil && s.epoch == epoch && s.heard && !s.refuses
 }
 
 // Expired returns the ids of the unfenced brokers of img whose session has expired, in ascending

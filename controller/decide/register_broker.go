@@ -96,7 +96,8 @@ func checkProtocol(listener string, protocol int16) *Error {
 //     process had locked the data directory. The current process holds this lock now.
 //   - The new process has the log directories of b, and this controller has received no heartbeat
 //     from the earlier process. This happens after the election of a new controller, which starts a
-//     session for every broker without waiting for a heartbeat. If the earlier process does send
+//     session for every broker without waiting for a heartbeat. The same holds if the ports of the earlier
+//     process have refused connections since its last heartbeat. If the earlier process does send
 //     heartbeats, it still runs, and somebody has copied its disk.
 //
 // A broker that has finished a controlled shutdown has no session, so a new process can register at

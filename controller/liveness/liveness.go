@@ -12,6 +12,9 @@
 //	                                   all ports refuse ─▶ Options.ProcessEnded
 //	                                   otherwise        ─▶ probe again, until there is a new heartbeat connection
 //
+// A proxy or firewall beside the controller makes all brokers look like this at once. So a broker is not
+// reported if other brokers refuse too and none is reached as usual (witnesses.go). Their sessions decide.
+//
 // The probe is repeated for a few seconds. A process may close its connections before its ports, and it
 // may end between the loss of a connection and the next heartbeat. On a busy machine, a probe may also
 // time out. If the ports never refuse, the broker is fenced when its session expires.
@@ -50,7 +53,7 @@ type Connection interface {
 	OnEnd(f func())
 }
 
-// Options configure a Monitor. Image and ProcessEnded are required.
+// Options configure a Monitor. Image, ProcessEnded and Refuses are required.
 type Options struct {
 	Self  ids.NodeID // the broker in the monitor's own process, which is not monitored
 	Image func() *image.Image
@@ -59,7 +62,9 @@ type Options struct {
 	VoterAddresses func(ids.NodeID) []string
 	// ProcessEnded is called when a broker's process has ended. It must not block.
 	ProcessEnded func(id ids.NodeID, epoch int64)
-	Dial         func(ctx context.Context, addr string) (net.Conn, error) // nil = TCP
+	// Refuses is called instead of ProcessEnded if the ports of other brokers refuse too. It must not block.
+	Refuses func(id ids.NodeID, epoch int64)
+	Dial    func(ctx context.Context, addr string) (net.Conn, error) // nil = TCP
 }
 
 // Monitor watches the heartbeat connections of all brokers. It is safe for concurrent use.
@@ -246,7 +251,8 @@ func (m *Monitor) connectionClosed(c Connection) {
 
 // confirmPauses are the pauses before each probe of a broker that lost its last connection. Together they are
 // longer than the default heartbeat interval (2 s), after which a living broker has a new connection.
-var confirmPauses = []time.Duration{0, 10 * time.Millisecond, 30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond, time.Second, time.Second, time.Second}
+// The first pause lets a failing proxy close the connections and ports of all brokers.
+var confirmPauses = []time.Duration{5 * time.Millisecond, 5 * time.Millisecond, 30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond, time.Second, time.Second, time.Second}
 
 // confirmEnd probes a broker that lost its last connection. It reports that the process has ended if
 // all ports that were open refuse now.
@@ -257,7 +263,7 @@ func (m *Monitor) confirmEnd(r registration, open []string) {
 			return
 		}
 		if all(m.probe(open), refuses) {
-			m.reportEnd(r)
+			m.judge(r)
 			return
 		}
 	}
@@ -284,7 +290,7 @@ func (m *Monitor) confirmEarlyEnd(r registration, ports []string) {
 			return
 		}
 		if refusals == 2 {
-			m.reportEnd(r)
+			m.judge(r)
 			return
 		}
 	}
@@ -296,20 +302,6 @@ func (m *Monitor) disconnected(r registration) bool {
 	defer m.mu.Unlock()
 	b := m.brokers[r.id]
 	return b != nil && b.epoch == r.epoch && b.connections == 0
-}
-
-// reportEnd calls ProcessEnded unless the broker has a connection again.
-func (m *Monitor) reportEnd(r registration) {
-	m.mu.Lock()
-	b := m.brokers[r.id]
-	ended := b != nil && b.epoch == r.epoch && b.connections == 0 && !m.closed
-	if ended {
-		delete(m.brokers, r.id)
-	}
-	m.mu.Unlock()
-	if ended {
-		m.o.ProcessEnded(r.id, r.epoch)
-	}
 }
 
 // CheckBrokers probes all brokers that are also voters. A new active controller calls it with the
@@ -339,13 +331,7 @@ func (m *Monitor) checkVoter(r registration, voter, others []string) {
 		if !all(m.probe(voter), refuses) || slices.Contains(m.probe(others), accepts) {
 			continue
 		}
-		m.mu.Lock()
-		b := m.brokers[r.id]
-		ended := !m.closed && (b == nil || b.connections == 0 && b.epoch == r.epoch)
-		m.mu.Unlock()
-		if ended {
-			m.o.ProcessEnded(r.id, r.epoch)
-		}
+		m.judge(r)
 		return
 	}
 }

@@ -44,10 +44,11 @@ func (c *connection) close() {
 // N listens on "broker:N". Node 4 is also a voter and listens on "controller:4".
 type cluster struct {
 	*Monitor
-	mu    sync.Mutex
-	ports map[string]error // result of an attempt to connect; a port that is not in the map refuses
-	img   *image.Image
-	ended []registration
+	mu       sync.Mutex
+	ports    map[string]error // result of an attempt to connect; a port that is not in the map refuses
+	img      *image.Image
+	ended    []registration
+	refusals int // calls of Options.Refuses
 }
 
 var (
@@ -66,7 +67,16 @@ func newCluster(t *testing.T, epochs ...int64) *cluster {
 			}
 			return nil
 		},
-		ProcessEnded: func(id ids.NodeID, epoch int64) { c.ended = append(c.ended, registration{id, epoch}) },
+		ProcessEnded: func(id ids.NodeID, epoch int64) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.ended = append(c.ended, registration{id, epoch})
+		},
+		Refuses: func(ids.NodeID, int64) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.refusals++
+		},
 		Dial: func(_ context.Context, addr string) (net.Conn, error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -105,6 +115,7 @@ func (c *cluster) setPort(addr string, err error) {
 // expect fails the test unless the monitor has reported exactly the given processes.
 func (c *cluster) expect(t *testing.T, want ...registration) {
 	t.Helper()
+	time.Sleep(confirmPauses[0])
 	synctest.Wait()
 	if len(c.ended) != len(want) || len(want) == 1 && c.ended[0] != want[0] {
 		t.Errorf("reported %v, want %v", c.ended, want)

@@ -59,11 +59,18 @@ func (w *network) send(m raft.Message) {
 		reply := raft.Message{Call: m.Call, From: m.To.ID}
 		body, err := w.exchange(m)
 		if err != nil {
-			body = raft.Unreachable{Refused: errors.Is(err, syscall.ECONNREFUSED)}
+			body = raft.Unreachable{Refused: peerRefused(err)}
 		}
 		reply.Body = body
 		w.node.receive(reply)
 	}()
+}
+
+// peerRefused reports whether no process listens at the peer's address. A refusal during the login comes
+// from another server, such as an identity provider.
+func peerRefused(err error) bool {
+	var login *conn.SecurityError
+	return errors.Is(err, syscall.ECONNREFUSED) && !errors.As(err, &login)
 }
 
 func (w *network) exchange(m raft.Message) (raft.Body, error) {
