@@ -84,15 +84,11 @@ func (m *Manager) assignPartitions(changed []image.LocalPartition) {
 			m.log.Error("Cannot record the start of the leader epoch", zap.Stringer("partition", p.TP()), zap.Error(err))
 		}
 		m.notifyLeadership(p, t)
-		if reg == nil {
-			m.fetchers.assigned(p)
-			continue
-		}
-		if m.resolveDirectory(p, reg) {
+		if reg != nil && m.resolveDirectory(p, reg) {
 			withoutLog = append(withoutLog, p)
 		}
 		m.fetchers.assigned(p)
-		m.reporter.assigned(p, reg)
+		m.reporter.assigned(p, l.New)
 	}
 	if len(withoutLog) > 0 {
 		m.inBackground(func() { m.createLogs(withoutLog) })

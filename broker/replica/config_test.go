@@ -23,7 +23,7 @@ type effect struct {
 }
 
 const (
-	remote = "there is no tiered storage: the keys are accepted only while it is off"
+	remote = "there is no tiered storage: a broker does not serve a topic that has it"
 )
 
 var effects = map[string]effect{

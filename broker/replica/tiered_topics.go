@@ -68,6 +68,13 @@ func (m *Manager) registration(l image.LocalPartition) *image.Partition {
 	return nil
 }
 
+// tieredStepsAside reports whether a replica of a tiered topic must be reported as offline, in the same way as a replica
+// on a full disk. Another member of the ISR then leads, and does not wait for this replica.
+func tieredStepsAside(reg *image.Partition, self ids.NodeID) bool {
+	dir, _ := reg.DirectoryOf(self)
+	return dir == ids.FullDir || len(reg.ISR) > 1 && slices.Contains(reg.ISR, self)
+}
+
 // AsServed returns the topic as clients must see it. A partition of a tiered topic has no leader if the metadata
 // names this broker as its leader.
 func (m *Manager) AsServed(t *image.Topic) *image.Topic {

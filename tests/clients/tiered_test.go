@@ -144,3 +144,32 @@ func TestTieredStorageCanBeTurnedOffButNotOn(t *testing.T) {
 		t.Errorf("the next record has offset %d: %v", r.Offset, err)
 	}
 }
+
+// A separate controller accepts tiered topics, because the brokers may be Apache Kafka's.
+func TestBrokersStepAsideWhileATopicIsTiered(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t)
+	settings := map[string]string{"remote.log.storage.system.enable": "true"}
+	brokers, adm := twoBrokers(t, ctx, startAt(t, node.Place{ID: 9, Roles: "controller"}, settings), settings)
+	if err := topicCreated(adm.CreateTopic(ctx, 1, 2, nil, "t")); err != nil {
+		t.Fatal(err)
+	}
+	cl := clusterClient(t, brokers)
+	for i, tiered := range []string{"false", "true", "false"} {
+		altered, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "remote.storage.enable", Value: &tiered}, {Name: "remote.log.delete.on.disable", Value: new("true")}}, "t")
+		if err != nil || altered[0].Err != nil {
+			t.Fatal(altered, err)
+		}
+		want := map[string]int{"false": 2, "true": 1}[tiered] // the controller keeps the last member
+		await(t, "the ISR", func() bool {
+			p := partitionsOf(t, ctx, adm, "t")
+			return len(p) == 1 && len(p[0].ISR) == want
+		})
+		if tiered == "true" {
+			continue
+		}
+		if r, err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t"}).First(); err != nil || r.Offset != int64(i/2) {
+			t.Fatalf("offset %d: %v", r.Offset, err)
+		}
+	}
+}
