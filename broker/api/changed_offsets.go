@@ -20,6 +20,8 @@ func (s *Server) oldOffsets(c *conn.Call, req kmsg.Request) any {
 	switch r := req.(type) {
 	case *kmsg.DeleteGroupsRequest:
 		s.committedOffsets(r.Groups, answer)
+	case *kmsg.OffsetCommitRequest:
+		s.committedOffsets([]string{r.Group}, answer)
 	case *kmsg.OffsetDeleteRequest:
 		s.committedOffsets([]string{r.Group}, answer)
 	case *kmsg.AlterShareGroupOffsetsRequest:

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -49,7 +50,7 @@ func (s *Server) oldValues(c *conn.Call, req kmsg.Request) any {
 	return s.oldOffsets(c, req)
 }
 
-// changeErrors returns the errors in a response to a request of the list changedHere, with the names of the
+// changeErrors returns the errors in a response to a request that handleChange has recorded, with the names of the
 // partitions, topics or groups. It returns nil if there are none.
 func changeErrors(resp kmsg.Response) error {
 	var e errorList
@@ -69,6 +70,12 @@ func changeErrors(resp kmsg.Response) error {
 	case *kmsg.DeleteGroupsResponse:
 		for _, g := range r.Groups {
 			e.add(g.Group, g.ErrorCode)
+		}
+	case *kmsg.OffsetCommitResponse:
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				e.addPartition(cmp.Or(t.Topic, ids.TopicID(t.TopicID).String()), p.Partition, p.ErrorCode)
+			}
 		}
 	case *kmsg.OffsetDeleteResponse:
 		e.add("", r.ErrorCode)

@@ -27,13 +27,19 @@ func (s *Server) handleChange(c *conn.Call) {
 		c.Close(err)
 		return
 	}
-	if err := s.recordRequest(c, s.oldValues(c, req), req, granted); err != nil {
+	recorded := true
+	if commit, ok := req.(*kmsg.OffsetCommitRequest); ok {
+		recorded, err = s.recordCommit(c, commit, granted)
+	} else {
+		err = s.recordRequest(c, s.oldValues(c, req), req, granted)
+	}
+	if err != nil {
 		c.Reply(refused(req, kerr.PolicyViolation))
 		return
 	}
 	client, header := clientOf(c), c.Header
 	c.EditReply(func(resp kmsg.Response) {
-		if err := changeErrors(resp); err != nil {
+		if err := changeErrors(resp); err != nil && recorded {
 			go s.Auditor.Failed(&client, &header, err) // it waits for the disk, and the caller may hold a lock
 		}
 	})

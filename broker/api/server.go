@@ -34,6 +34,7 @@ type Server struct {
 
 	// Auditor records administrative requests; it may be nil. It must be set before the first request.
 	Auditor    RequestAuditor
+	committers commitCounts
 	authorizer *Authorizer // nil: clients may do everything
 	image      func() *image.Image
 	replicas   *replica.Manager
@@ -74,7 +75,7 @@ func (s *Server) Handle(c *conn.Call) {
 	if e.Key != apikey.Produce && e.Key != apikey.Metadata {
 		s.deferred.await(c.Conn, 0) // the request may depend on earlier appends, as EndTxn does
 	}
-	if s.Auditor != nil && changedHere[e.Key] {
+	if s.Auditor != nil && (changedHere[e.Key] || isAdminCommit(c)) {
 		s.handleChange(c)
 		return
 	}

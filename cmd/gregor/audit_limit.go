@@ -76,5 +76,8 @@ func (a *auditLog) close() error {
 		return nil
 	}
 	a.writeOmitted()
-	return a.file.Close()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.closed = true
+	return a.closeFiles()
 }

@@ -8,10 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/spf13/cobra"
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/config"
 	"github.com/gregorbroker/gregor/controller/audit"
 	"github.com/gregorbroker/gregor/controller/authz"
@@ -23,17 +21,18 @@ import (
 // auditLog appends entries to gregor.audit.log.file.
 type auditLog struct {
 	node    ids.NodeID
-	log     *zap.Logger
 	refuse  bool         // refuse changes that cannot be recorded: gregor.audit.log.failure
 	missing atomic.Int64 // entries that could not be written
 	sender  *auditSender // nil without gregor.audit.log.topic
 	limit   auditLimit
 
-	mu    sync.Mutex // guards the fields below
-	file  *os.File
-	size  int64 // size of the complete lines, in bytes
-	chain audit.Chain
-	line  []byte // buffer
+	written atomic.Int64 // the number of the last entry
+
+	mu sync.Mutex // guards the fields below
+	auditFile
+	line    []byte // buffer
+	failing bool   // the last entry could not be written
+	closed  bool
 }
 
 // openAuditLog opens the audit log, or returns nil if no file is configured. It continues the hash
@@ -44,17 +43,12 @@ func openAuditLog(node *config.Node, log *zap.Logger) (*auditLog, error) {
 	if path == "" {
 		return nil, nil
 	}
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
+	a := &auditLog{node: node.ID, refuse: node.Values.String("gregor.audit.log.failure") == "refuse",
+		auditFile: auditFile{path: path, maxBytes: node.Values.Long("gregor.audit.log.max.bytes"), log: log}}
+	if err := a.open(); err != nil {
 		return nil, fmt.Errorf("%s: %w", key, err)
 	}
-	a := &auditLog{node: node.ID, log: log, refuse: node.Values.String("gregor.audit.log.failure") == "refuse", file: f}
-	if a.chain, a.size, err = audit.Verify(f); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %s: %w: move the file away to begin a new one", key, path, err), f.Close())
-	}
-	if err := f.Truncate(a.size); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", key, err), f.Close())
-	}
+	a.written.Store(a.chain.Sequence)
 	return a, nil
 }
 
@@ -71,30 +65,50 @@ func (a *auditLog) append(e audit.Entry, flush bool) error {
 		e.Changes = []audit.Change{c}
 		line, err = chain.Append(a.line[:0], e)
 	}
-	if err == nil {
-		_, err = a.file.WriteAt(line, a.size)
+	if err == nil && a.closed {
+		err = os.ErrClosed
 	}
-	if err == nil && flush {
-		err = a.file.Sync()
+	if err == nil {
+		err = a.write(line, chain, flush)
 	}
 	if err != nil {
-		if a.missing.Add(1) == 1 {
-			a.log.Error("Cannot write to the audit log", zap.String("file", a.file.Name()), zap.Bool("changes are refused", a.refuse), zap.Error(err))
+		if a.missing.Add(1); !a.failing && !a.closed {
+			a.log.Error("Cannot write to the audit log", zap.String("file", a.path), zap.Bool("changes are refused", a.refuse), zap.Error(err))
 		}
-		return errors.Join(err, a.file.Truncate(a.size))
+		a.failing = true
+		return err
 	}
-	a.line, a.chain, a.size = line, chain, a.size+int64(len(line))
-	a.sender.notify()
+	a.line, a.failing = line, false
+	a.written.Store(chain.Sequence)
+	a.sender.add(line[:len(line)-1], chain)
 	return nil
 }
 
-// flushed() writes the file to disk. It returns the size that the file had before the flush. All lines
-// up to this size are safely on disk.
-func (a *auditLog) flushed() (int64, error) {
+// rotateOnSignal begins a new file, or opens the one that logrotate has created. It does nothing on a nil auditLog.
+func (a *auditLog) rotateOnSignal() {
+	if a == nil {
+		return
+	}
 	a.mu.Lock()
-	size := a.size
+	defer a.mu.Unlock()
+	if a.closed {
+		return
+	}
+	if err := a.hangup(); err != nil {
+		a.log.Error("Cannot open a new audit log", zap.String("file", a.path), zap.Error(err))
+	}
+}
+
+// flushed() writes the file to disk. It returns the last entry before the flush. All entries up to
+// this one are safely on disk.
+func (a *auditLog) flushed() (audit.Chain, error) {
+	a.mu.Lock()
+	end, file := a.chain, a.file
 	a.mu.Unlock()
-	return size, a.file.Sync()
+	if err := file.Sync(); err != nil && !errors.Is(err, os.ErrClosed) { // a rotation flushes the file before it closes it
+		return end, err
+	}
+	return end, nil
 }
 
 // unsent returns the number of entries that the topic does not have yet.
@@ -102,9 +116,7 @@ func (a *auditLog) unsent() int64 {
 	if a.sender == nil {
 		return 0
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.chain.Sequence - a.sender.reached.Load()
+	return max(0, a.written.Load()-a.sender.reached.Load())
 }
 
 // Change is a method of api.Auditor, for controllers. The entry is on disk when the method returns.
@@ -132,29 +144,4 @@ func (a *auditLog) Failed(c *authz.Client, h *frame.Header, err error) {
 	e := audit.NewEntry(audit.Failed, c, h)
 	e.Error = err.Error()
 	_ = a.append(e, true) // append() counts the error
-}
-
-func newAuditCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "audit", Short: "Verify an audit log", Args: command.NoArgs,
-		Example: "  gregor audit verify /var/log/gregor/audit.log",
-		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
-	cmd.AddCommand(&cobra.Command{
-		Use: "verify FILE", Short: "Find lines that were changed, removed or inserted", Args: cobra.ExactArgs(1),
-		Example: "  gregor audit verify /var/log/gregor/audit.log",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			f, err := os.Open(args[0])
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			end, _, err := audit.Verify(f)
-			if err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%d entries, the last has the hash %s\n", end.Sequence, end.Last)
-			return nil
-		},
-	})
-	cmd.AddCommand(newVerifyTopicCommand())
-	return cmd
 }

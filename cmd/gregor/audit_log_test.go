@@ -92,7 +92,7 @@ func TestAuditLogAfterACrash(t *testing.T) {
 		if err := a.Change(&authz.Client{}, &frame.Header{Key: apikey.CreateTopics}, nil, nil); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.file.WriteAt([]byte(`{"seq":9,"ti`), a.size); err != nil {
+		if _, err := a.file.WriteString(`{"seq":9,"ti`); err != nil {
 			t.Fatal(err)
 		}
 		if log, _ := os.ReadFile(path); bytes.Count(log, []byte("\n")) != n+1 {

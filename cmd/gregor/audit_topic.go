@@ -3,13 +3,8 @@ package main
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
-	"io/fs"
 	"net"
-	"os"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -23,12 +18,10 @@ import (
 	"github.com/gregorbroker/gregor/controller/audit"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/storage/partlog"
-	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // auditSender copies the lines of the audit log to gregor.audit.log.topic, in their order and with one
-// record per line. Lines that cannot be sent yet remain in the file, so no line is lost while the
+// record per line. Lines that cannot be sent yet remain in the files, so no line is lost while the
 // topic cannot be written.
 type auditSender struct {
 	log   *auditLog
@@ -37,18 +30,13 @@ type auditSender struct {
 	// them.
 	brokers func() []string
 	dialer  *conn.Dialer
-	sent    sentLines     // used only by run()
+	recent  unsentLines
+	sent    audit.Chain   // the last entry that was sent; used only by run()
+	resent  bool          // the present file was sent from its beginning, because it has another chain; used only by run()
 	reached atomic.Int64  // the sequence number of the last entry that was sent
 	wake    chan struct{} // has an element if there are new lines
 	stop    context.CancelFunc
 	done    chan struct{}
-}
-
-// sentLines describes the part of the audit log that was sent to the topic. It is stored in a file
-// next to the audit log.
-type sentLines struct {
-	Length int64 `json:"length"` // number of bytes of the audit log that were sent
-	audit.Chain
 }
 
 const (
@@ -60,36 +48,6 @@ const (
 	maxAuditRetry = 30 * time.Second
 )
 
-func (a *auditLog) sentFile() string { return a.file.Name() + ".sent" }
-
-// readSent returns the part of the audit log that was already sent to the topic.
-func (a *auditLog) readSent() (s sentLines, err error) {
-	raw, err := os.ReadFile(a.sentFile())
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(raw, &s)
-	}
-	if err != nil {
-		return s, fmt.Errorf("%s: %w: remove the file to send all entries again", a.sentFile(), err)
-	}
-	if a.size < s.Length { // the audit log was replaced by a new file
-		s = sentLines{}
-	}
-	return s, nil
-}
-
-// writeSent writes s to a file. It replaces the whole file, so that after a crash the file has either
-// the old or the new content.
-func (a *auditLog) writeSent(s sentLines) error {
-	raw, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	return partlog.ReplaceFile(vfs.OS, a.sentFile(), raw)
-}
-
 // startSender starts the goroutine that copies entries to the audit topic. It does nothing if no audit topic
 // is configured.
 func (a *auditLog) startSender(node *config.Node, security securities, img func() *image.Image) error {
@@ -99,8 +57,11 @@ func (a *auditLog) startSender(node *config.Node, security securities, img func(
 	}
 	s := &auditSender{log: a, topic: topic, dialer: &conn.Dialer{Security: security[node.InterBroker], Timeout: 10 * time.Second},
 		brokers: func() []string { return brokerAddresses(img(), node.InterBroker) }, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	a.mu.Lock() // controllers already accept logins
+	defer a.mu.Unlock()
+	s.recent.before = a.chain
 	var err error
-	if s.sent, err = a.readSent(); err != nil {
+	if s.sent, err = a.readSent(a.chain); err != nil {
 		return err
 	}
 	s.reached.Store(s.sent.Sequence)
@@ -120,11 +81,12 @@ func brokerAddresses(img *image.Image, listener string) (out []string) {
 	return out
 }
 
-// notify tells the goroutine of the sender that there are new lines.
-func (s *auditSender) notify() {
+// add gives a new line to the goroutine of the sender.
+func (s *auditSender) add(line []byte, entry audit.Chain) {
 	if s == nil {
 		return
 	}
+	s.recent.add(line, entry)
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -211,31 +173,72 @@ func (s *auditSender) create(ctx context.Context, cl *kgo.Client) error {
 // sendNew sends the new lines of the audit log. It flushes the file first. Otherwise, after a power
 // failure, the topic could contain lines that the file has lost.
 func (s *auditSender) sendNew(ctx context.Context, cl *kgo.Client) error {
-	size, err := s.log.flushed()
-	if err != nil {
+	end, err := s.log.flushed()
+	if err != nil || s.sent.Sequence >= end.Sequence {
 		return err
 	}
-	in := bufio.NewReader(io.NewSectionReader(s.log.file, s.sent.Length, size-s.sent.Length))
-	for n := 1; s.sent.Length < size; n++ {
-		line, err := audit.ReadLine(in)
-		if err != nil {
-			return err
-		}
-		next := sentLines{Length: s.sent.Length + int64(len(line)) + 1, Chain: s.sent.Chain}
-		if err := next.Follow(line); err != nil { // the audit log was replaced after the last line was sent
-			s.sent = sentLines{}
-			return fmt.Errorf("%w: sending the whole file", err)
-		}
-		if err := cl.ProduceSync(ctx, &kgo.Record{Key: strconv.AppendInt(nil, int64(s.log.node), 10), Value: line}).FirstErr(); err != nil {
-			return err
-		}
-		s.sent = next
-		s.reached.Store(next.Sequence)
-		if n%audit.MaxRepeated == 0 || next.Length == size {
-			if err := s.log.writeSent(next); err != nil {
-				return err
-			}
+	send := func(line []byte) error { return s.send(ctx, cl, line) }
+	for s.sent.Sequence < end.Sequence && err == nil {
+		if line, before := s.recent.after(s.sent); line != nil {
+			err = send(line)
+		} else {
+			err = s.sendStored(before, end.Sequence, send)
 		}
 	}
+	return errors.Join(err, s.log.writeSent(s.sent))
+}
+
+// send sends one line. It skips a line that is not an entry of this node.
+func (s *auditSender) send(ctx context.Context, cl *kgo.Client, line []byte) error {
+	entry, err := audit.Begin(line)
+	if err != nil || entry.End.Sequence > s.log.written.Load() {
+		return nil
+	}
+	if err := cl.ProduceSync(ctx, &kgo.Record{Key: strconv.AppendInt(nil, int64(s.log.node), 10), Value: line}).FirstErr(); err != nil {
+		return err
+	}
+	s.setSent(entry.End)
+	if s.sent.Sequence%audit.MaxRepeated == 0 {
+		return s.log.writeSent(s.sent)
+	}
+	return nil
+}
+
+func (s *auditSender) setSent(entry audit.Chain) {
+	s.sent = entry
+	s.reached.Store(entry.Sequence)
+}
+
+// sendStored sends the next lines from the file that has them, up to the entry with the number last. If no file has
+// them, it skips to the present file, or to the entry inMemory, after which the lines are in memory.
+func (s *auditSender) sendStored(inMemory audit.Chain, last int64, send func([]byte) error) error {
+	from := s.sent
+	for _, name := range s.log.filesAfter(from) {
+		var failed error
+		_ = readAuditFile(name, func(in *bufio.Reader) error { // a file that cannot be read counts as one without the lines
+			for s.sent.Sequence < last && failed == nil {
+				line, err := audit.ReadLine(in)
+				if err != nil {
+					return err
+				}
+				if s.sent != from || from.Precedes(line) {
+					failed = send(line)
+				}
+			}
+			return nil
+		})
+		if failed != nil || s.sent != from {
+			return failed
+		}
+	}
+	next := inMemory
+	if before, ok := entryBefore(s.log.path); ok && before == (audit.Chain{}) && !s.resent {
+		next, s.resent = before, true
+	} else if ok && before.Sequence > from.Sequence && before.Sequence < next.Sequence {
+		next = before
+	}
+	s.log.log.Error("Entries of the audit log were removed before they were sent to its topic; verify-topic will report the gap",
+		zap.Int64("last sent", from.Sequence), zap.Int64("next", next.Sequence+1))
+	s.setSent(next)
 	return nil
 }

@@ -146,7 +146,7 @@ func TestShareOffsetsChangeBesideAHungMember(t *testing.T) {
 			req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
 			req.GroupID, req.Topics = "g", []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}}}}
 			resp := ask[*kmsg.AlterShareGroupOffsetsResponse](r.b, req)
-			r.b.succeeds(kerr.ErrorForCode(resp.ErrorCode|resp.Topics[0].Partitions[0].ErrorCode))
+			r.b.succeeds(kerr.ErrorForCode(resp.ErrorCode | resp.Topics[0].Partitions[0].ErrorCode))
 		}
 	}
 	for name, c := range map[string]struct {

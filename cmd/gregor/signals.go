@@ -68,13 +68,16 @@ func stopOnSignal(parent context.Context, log *zap.Logger, hangup chan<- os.Sign
 	}
 }
 
-// reopenOnHangup reads the certificates again after each signal, until ctx ends.
+// reopenOnHangup reads the certificates again and rotates the audit log after each signal, until ctx ends.
 func (r *running) reopenOnHangup(ctx context.Context, hangup <-chan os.Signal) {
 	for {
 		select {
 		case <-hangup:
-			r.log.Info("SIGHUP: reading the certificates again")
-			r.certificates.readAgain()
+			if listeners, _ := r.certificates.present(); len(listeners) > 0 {
+				r.log.Info("SIGHUP: reading the certificates again")
+				r.certificates.readAgain()
+			}
+			r.audit.rotateOnSignal()
 		case <-ctx.Done():
 			return
 		}

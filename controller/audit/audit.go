@@ -120,20 +120,8 @@ const maxLine = 64 << 20
 // total length of all complete lines, in bytes. If the last line has no newline, it was not written
 // completely and is ignored.
 func Verify(r io.Reader) (c Chain, length int64, err error) {
-	in := bufio.NewReader(r)
-	for {
-		line, err := ReadLine(in)
-		if errors.Is(err, io.EOF) {
-			return c, length, nil
-		}
-		if err != nil {
-			return c, length, err
-		}
-		if err := c.Follow(line); err != nil {
-			return c, length, err
-		}
-		length += int64(len(line)) + 1
-	}
+	s, length, err := VerifySpan(r)
+	return s.End, length, err
 }
 
 // link has the fields of an entry that determine its position in the chain.

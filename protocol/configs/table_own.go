@@ -15,6 +15,8 @@ var ownKeys = []row{
 		"Most memory, in bytes, for incomplete requests of slow connections; above it, those that have been slow for the longest time are closed."},
 	{"gregor.audit.log.file", String, null, nil, Low, ReadOnly, acts | internal,
 		"File to which this node appends a line for each administrative change, login and refused request; none if it is unset."},
+	{"gregor.audit.log.max.bytes", Long, "104857600", atLeast(0), Low, ReadOnly, acts | internal,
+		"Size, in bytes, at which the node renames gregor.audit.log.file and begins a new one; 0 for no limit."},
 	{"gregor.audit.log.topic", String, null, nil, Low, ReadOnly, acts | internal,
 		"Topic to which this node also sends the lines of gregor.audit.log.file; none if it is unset."},
 	{"gregor.require.authentication", Boolean, "false", nil, Low, ReadOnly, acts | internal,
