@@ -65,7 +65,8 @@ type core struct {
 	appendOffset ids.Offset // lowest offset that the next batch may get
 	sessions     *decide.Sessions
 	// index is the partition index of the pending image. It is nil until a decision needs it.
-	index *image.PartitionIndex
+	index  *image.PartitionIndex
+	tokens decide.TokenIndex // of the pending image
 
 	lastAppend    int64 // ms; decides when a NoOp record is due
 	followerFetch int64 // ms, latest fetch of another node

@@ -71,7 +71,7 @@ func (c *core) stepDown() {
 	}
 	c.log.Info("This node is no longer the active controller", zap.Int32("epoch", int32(c.epoch)), zap.Int("uncommitted", len(c.queue)))
 	c.logEvents()
-	c.waiting = decide.Recoveries{}
+	c.waiting, c.tokens = decide.Recoveries{}, decide.TokenIndex{}
 	for _, p := range c.pendingReplies {
 		c.publish(publication{replies: []func(){func() { p.reply(nil, ErrNotController) }}})
 	}
@@ -83,7 +83,7 @@ func (c *core) env(now int64) *decide.Env {
 	voters, kraft := c.quorum.State()
 	return &decide.Env{
 		Node: c.o.Node, Image: c.pending, Now: now, Wall: c.wall(), Rand: c.rand, NextOffset: max(c.appendOffset, c.quorum.EndOffset()),
-		KRaftVersion: kraft, Voters: voters, Sessions: c.sessions, PartitionIndex: c.partitions,
+		KRaftVersion: kraft, Voters: voters, Sessions: c.sessions, PartitionIndex: c.partitions, Tokens: &c.tokens,
 	}
 }
 

@@ -186,6 +186,7 @@ func (c *core) appendBatch(recs []records.Versioned, all bool, now int64) (int, 
 	}
 	at := image.Provenance{Last: ids.OffsetAndEpoch{Offset: last, Epoch: c.epoch}, AppendTime: wall}
 	c.pending = delta.Apply(at)
+	c.tokens.Update(delta.Tokens())
 	if c.index != nil {
 		c.index.Update(c.pending.Topics, delta.Topics())
 	}

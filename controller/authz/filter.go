@@ -31,6 +31,15 @@ func (f *Filter) Matches(a *image.ACL) bool {
 		f.matchesPattern(a)
 }
 
+// Each calls yield for the entries that the filter selects, until yield returns false.
+func (f *Filter) Each(acls *image.ACLs, yield func(*image.ACL) bool) {
+	name := f.ResourceName
+	if f.PatternType == kmsg.ACLResourcePatternTypeMatch { // entries with other names may apply
+		name = nil
+	}
+	acls.EachWith(name, f.Principal, f.Host, func(a *image.ACL) bool { return !f.Matches(a) || yield(a) })
+}
+
 func (f *Filter) matchesPattern(a *image.ACL) bool {
 	switch f.PatternType {
 	case kmsg.ACLResourcePatternTypeAny:
@@ -52,10 +61,8 @@ func Describe(acls *image.ACLs, r *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsR
 	resp := r.ResponseKind().(*kmsg.DescribeACLsResponse)
 	f := Filter{r.ResourceType, r.ResourceName, r.ResourcePatternType, r.Principal, r.Host, r.Operation, r.PermissionType}
 	var found []*image.ACL
-	acls.Each(func(a *image.ACL) bool {
-		if f.Matches(a) {
-			found = append(found, a)
-		}
+	f.Each(acls, func(a *image.ACL) bool {
+		found = append(found, a)
 		return true
 	})
 	slices.SortFunc(found, compareResource)

@@ -4,21 +4,23 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
-	"strings"
+
+	"github.com/tidwall/btree"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// patternList has the patterns of one resource type and pattern type, sorted by name.
-type patternList []*pattern
+// patternList has the patterns of one resource type and pattern type, by name. Versions of a list share the
+// nodes of their trees, so a change copies only one path.
+type patternList struct{ byName btree.Map[string, *pattern] }
 
-// pattern has the entries of one resource pattern, sorted by principal.
+// pattern has the entries of one resource pattern.
 type pattern struct {
-	name    string
-	entries []entry
+	name string
+	// entries has the name of the principal as its key. The slices are read-only.
+	entries btree.Map[string, []entry]
 }
 
 // entry is an access control entry, prepared for comparisons.
@@ -51,17 +53,10 @@ func (v *verdict) add(p *pattern) bool {
 
 // addOf collects the entries that the pattern has for one principal.
 func (v *verdict) addOf(p *pattern, who *principal.Principal) bool {
-	low, high := 0, len(p.entries)
-	for low < high {
-		if mid := int(uint(low+high) >> 1); compare(&p.entries[mid].who, who) < 0 {
-			low = mid + 1
-		} else {
-			high = mid
-		}
-	}
-	for ; low < len(p.entries) && compare(&p.entries[low].who, who) == 0; low++ {
-		e := &p.entries[low]
-		if e.operations&v.bit == 0 || !e.anyHost && !e.hosts.Contains(v.client.Host) {
+	entries, _ := p.entries.Get(who.Name)
+	for i := range entries {
+		e := &entries[i]
+		if e.operations&v.bit == 0 || e.who.Type != who.Type || !e.anyHost && !e.hosts.Contains(v.client.Host) {
 			continue
 		}
 		if v.by = e.acl; !e.allows {
@@ -72,34 +67,19 @@ func (v *verdict) addOf(p *pattern, who *principal.Principal) bool {
 	return false
 }
 
-// compare orders principals by type and name. How a principal has authenticated does not matter.
-func compare(a, b *principal.Principal) int {
-	if c := strings.Compare(a.Name, b.Name); c != 0 {
-		return c
-	}
-	return strings.Compare(a.Type, b.Type)
-}
-
-// indexAfter returns the index of the first pattern whose name sorts after the given name, or the length of
-// the list if there is none.
-func (l patternList) indexAfter(name string) int {
-	low, high := 0, len(l)
-	for low < high {
-		if mid := int(uint(low+high) >> 1); l[mid].name <= name {
-			low = mid + 1
-		} else {
-			high = mid
-		}
-	}
-	return low
+// lastUpTo returns the last pattern whose name does not sort after the given name, or nil.
+func (l *patternList) lastUpTo(name string) (last *pattern) {
+	l.byName.Descend(name, func(_ string, p *pattern) bool {
+		last = p
+		return false
+	})
+	return last
 }
 
 // find returns the pattern with the given name, or nil.
-func (l patternList) find(name string) *pattern {
-	if i := l.indexAfter(name); i > 0 && l[i-1].name == name {
-		return l[i-1]
-	}
-	return nil
+func (l *patternList) find(name string) *pattern {
+	p, _ := l.byName.Get(name)
+	return p
 }
 
 // eachPrefixOf adds the entries of all patterns that are a prefix of the given name. It returns true
@@ -108,13 +88,12 @@ func (l patternList) find(name string) *pattern {
 // First it finds the last pattern, in sorted order, that is not greater than the name. Every other
 // pattern that is a prefix of the name is also a prefix of the pattern found. So the search continues
 // with the common prefix of the name and the pattern found.
-func (l patternList) eachPrefixOf(name string, v *verdict) bool {
+func (l *patternList) eachPrefixOf(name string, v *verdict) bool {
 	for name != "" {
-		i := l.indexAfter(name)
-		if i == 0 {
+		p := l.lastUpTo(name)
+		if p == nil {
 			return false
 		}
-		p := l[i-1]
 		shared := sharedPrefix(p.name, name)
 		if shared == len(p.name) {
 			if v.add(p) {
@@ -181,12 +160,6 @@ func covered(op kmsg.ACLOperation, allows bool) int32 {
 	return set
 }
 
-// edit is an entry that is added or removed.
-type edit struct {
-	acl    *image.ACL
-	remove bool
-}
-
 // Apply returns the rules after changes of the access control entries. It copies only the patterns
 // that change. Before the first call of Apply, the rules refuse all clients except super users.
 func (r *Rules) Apply(changes []image.Change[*image.ACL]) *Rules {
@@ -195,27 +168,22 @@ func (r *Rules) Apply(changes []image.Change[*image.ACL]) *Rules {
 	}
 	next := *r
 	next.loaded = true
-	var edits []edit
-	for _, c := range changes {
-		if c.Old != nil {
-			edits = append(edits, edit{c.Old, true})
-			next.ofHosts -= hostsOf(c.Old)
-		}
-		if c.New != nil {
-			edits = append(edits, edit{c.New, false})
-			next.ofHosts += hostsOf(c.New)
-		}
+	for t := range next.lists {
+		l, was := &next.lists[t], &r.lists[t]
+		l.literal.byName, l.prefixed.byName = *was.literal.byName.Copy(), *was.prefixed.byName.Copy()
 	}
-	slices.SortStableFunc(edits, func(a, b edit) int { return compareKind(a.acl, b.acl) })
-	for len(edits) > 0 {
-		n := 1
-		for n < len(edits) && compareKind(edits[0].acl, edits[n].acl) == 0 {
-			n++
+	copied := map[*pattern]bool{}
+	for _, c := range changes {
+		if a := c.Old; a != nil {
+			next.ofHosts -= hostsOf(a)
+			next.edit(a, copied, func(old []entry) []entry {
+				return slices.DeleteFunc(slices.Clone(old), func(e entry) bool { return e.acl.ID == a.ID })
+			})
 		}
-		if l := next.listOf(edits[0].acl); l != nil {
-			*l = l.edited(edits[:n])
+		if a := c.New; a != nil {
+			next.ofHosts += hostsOf(a)
+			next.edit(a, copied, func(old []entry) []entry { return append([]entry{newEntry(a)}, old...) })
 		}
-		edits = edits[n:]
 	}
 	return &next
 }
@@ -247,47 +215,27 @@ func compareKind(a, b *image.ACL) int {
 	return cmp.Or(cmp.Compare(a.ResourceType, b.ResourceType), cmp.Compare(a.PatternType, b.PatternType))
 }
 
-// edited returns a new list in which the given entries are added or removed. Patterns that do not
-// change are shared with the old list.
-func (l patternList) edited(edits []edit) patternList {
-	slices.SortStableFunc(edits, func(a, b edit) int { return strings.Compare(a.acl.ResourceName, b.acl.ResourceName) })
-	out := make(patternList, 0, len(l)+len(edits))
-	for len(edits) > 0 {
-		name := edits[0].acl.ResourceName
-		n := 1
-		for n < len(edits) && edits[n].acl.ResourceName == name {
-			n++
-		}
-		same := l.indexAfter(name)
-		var old []entry
-		if same > 0 && l[same-1].name == name {
-			out, old = append(out, l[:same-1]...), l[same-1].entries
-		} else {
-			out = append(out, l[:same]...)
-		}
-		if p := (&pattern{name, editedEntries(old, edits[:n])}); len(p.entries) > 0 {
-			out = append(out, p)
-		}
-		l, edits = l[same:], edits[n:]
+// edit replaces the entries that have the pattern and the principal of a. The set `copied` has the patterns that
+// older rules do not share.
+func (r *Rules) edit(a *image.ACL, copied map[*pattern]bool, change func(old []entry) []entry) {
+	l := r.listOf(a)
+	if l == nil {
+		return
 	}
-	return append(out, l...)
-}
-
-func editedEntries(old []entry, edits []edit) []entry {
-	removed := map[ids.UUID]bool{}
-	out := make([]entry, 0, len(old)+len(edits))
-	for _, e := range edits {
-		if e.remove {
-			removed[e.acl.ID] = true
-		} else {
-			out = append(out, newEntry(e.acl))
+	p := l.find(a.ResourceName)
+	if old := p; !copied[p] {
+		p = &pattern{name: a.ResourceName}
+		if old != nil {
+			p.entries = *old.entries.Copy()
 		}
+		copied[p] = true
+		l.byName.Set(p.name, p)
 	}
-	for _, e := range old {
-		if !removed[e.acl.ID] {
-			out = append(out, e)
-		}
+	who, _ := parsePrincipal(a.Principal)
+	old, _ := p.entries.Get(who.Name)
+	if entries := change(old); len(entries) > 0 {
+		p.entries.Set(who.Name, entries)
+	} else if p.entries.Delete(who.Name); p.entries.Len() == 0 {
+		l.byName.Delete(p.name)
 	}
-	slices.SortStableFunc(out, func(a, b entry) int { return compare(&a.who, &b.who) })
-	return out
 }

@@ -134,15 +134,15 @@ func (r *Rules) AllowsAny(c *Client, op kmsg.ACLOperation, t kmsg.ACLResourceTyp
 			return !v.denied
 		}
 	}
-	for _, list := range []patternList{lists.literal, lists.prefixed} {
-		for _, p := range list {
+	found := false
+	for _, list := range []*patternList{&lists.literal, &lists.prefixed} {
+		list.byName.Scan(func(_ string, p *pattern) bool {
 			v := verdict{client: c, bit: 1 << op}
-			if !v.add(p) && v.by != nil && !lists.prefixed.eachPrefixOf(p.name, &v) {
-				return true
-			}
-		}
+			found = found || !v.add(p) && v.by != nil && !lists.prefixed.eachPrefixOf(p.name, &v)
+			return !found
+		})
 	}
-	return false
+	return found
 }
 
 // operationsOn has the operations that exist for each resource type, in the order of the

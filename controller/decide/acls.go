@@ -20,17 +20,11 @@ func CreateACLs(e *Env, req *kmsg.CreateACLsRequest) (Decision, error) {
 	fresh := map[image.ACL]bool{} // new entries; their ids are zero
 	for i := range req.Creations {
 		err := checkACL(&req.Creations[i])
-		if err == nil {
-			fresh[aclOf(&req.Creations[i])] = true
+		if a := aclOf(&req.Creations[i]); err == nil && !e.hasACL(a) {
+			fresh[a] = true
 		}
 		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: err.code(), ErrorMessage: err.message()})
 	}
-	e.Image.ACLs.Each(func(a *image.ACL) bool {
-		known := *a
-		known.ID = ids.UUID{}
-		delete(fresh, known)
-		return len(fresh) > 0
-	})
 	for i := range req.Creations {
 		a := aclOf(&req.Creations[i])
 		if !fresh[a] {
@@ -44,6 +38,16 @@ func CreateACLs(e *Env, req *kmsg.CreateACLsRequest) (Decision, error) {
 		return Decision{}, errTooManyRecords()
 	}
 	return d, nil
+}
+
+// hasACL reports whether an entry exists that differs from a only in its id.
+func (e *Env) hasACL(a image.ACL) (found bool) {
+	e.Image.ACLs.EachWith(&a.ResourceName, &a.Principal, &a.Host, func(known *image.ACL) bool {
+		a.ID = known.ID
+		found = a == *known
+		return !found
+	})
+	return found
 }
 
 func aclOf(c *kmsg.CreateACLsRequestCreation) image.ACL {
@@ -90,10 +94,7 @@ func DeleteACLs(e *Env, req *kmsg.DeleteACLsRequest) (Decision, error) {
 		f := authz.Filter{ResourceType: r.ResourceType, ResourceName: r.ResourceName, PatternType: r.ResourcePatternType,
 			Principal: r.Principal, Host: r.Host, Operation: r.Operation, Permission: r.PermissionType}
 		out := kmsg.NewDeleteACLsResponseResult()
-		e.Image.ACLs.Each(func(a *image.ACL) bool {
-			if !f.Matches(a) {
-				return true
-			}
+		f.Each(e.Image.ACLs, func(a *image.ACL) bool {
 			out.MatchingACLs = append(out.MatchingACLs, matchingACL(a))
 			if !removed[a.ID] {
 				removed[a.ID] = true

@@ -1,8 +1,6 @@
 package decide
 
 import (
-	"crypto/hmac"
-
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/principal"
@@ -42,7 +40,7 @@ func CreateDelegationToken(who principal.Principal) func(*Env, *kmsg.CreateDeleg
 			resp.ErrorCode = kerr.DelegationTokenAuthDisabled.Code
 		case !e.mv().SupportsTokens():
 			resp.ErrorCode = kerr.UnsupportedVersion.Code
-		case resp.ErrorCode == 0 && (len(t.Renewers) > maxRenewers || size > maxRenewersSize || e.tokensOf(t.Requester) >= maxTokensOfRequester):
+		case resp.ErrorCode == 0 && (len(t.Renewers) > maxRenewers || size > maxRenewersSize || e.tokenIndex().byRequester[t.Requester] >= maxTokensOfRequester):
 			resp.ErrorCode = kerr.PolicyViolation.Code
 		}
 		if resp.ErrorCode != 0 {
@@ -56,17 +54,6 @@ func CreateDelegationToken(who principal.Principal) func(*Env, *kmsg.CreateDeleg
 		d.add(&t, 0)
 		return d, nil
 	}
-}
-
-// tokensOf returns the number of tokens that a principal has requested.
-func (e *Env) tokensOf(requester string) (n int) {
-	e.Image.Tokens.Each(func(t *image.Token) bool {
-		if t.Requester == requester {
-			n++
-		}
-		return true
-	})
-	return n
 }
 
 // RenewDelegationToken returns the function that decides on the renewal of a token. The argument is
@@ -136,17 +123,9 @@ func limitedBy(limit, requested int64) int64 {
 	return min(limit, requested)
 }
 
-// tokenOf finds a token by its HMAC. It returns an error if the client may not renew the token. The
-// HMACs are not stored, so tokenOf computes the HMAC of one token after another until it finds an
-// equal one. That takes about a microsecond per token.
-func (e *Env) tokenOf(mac []byte, who principal.Principal) (found *image.Token, err *kerr.Error) {
-	secret := e.tokenSecret()
-	e.Image.Tokens.Each(func(t *image.Token) bool {
-		if hmac.Equal(mac, sasl.TokenHMAC(secret, t.ID)) {
-			found = t
-		}
-		return found == nil
-	})
+// tokenOf finds a token by its HMAC. It returns an error if the client may not renew the token.
+func (e *Env) tokenOf(mac []byte, who principal.Principal) (*image.Token, *kerr.Error) {
+	found := e.Image.Tokens.Get(e.tokenIndex().idOf[string(mac)])
 	switch {
 	case found == nil:
 		return nil, kerr.DelegationTokenNotFound

@@ -46,7 +46,9 @@ type Env struct {
 	// PartitionIndex returns an index of Image's partitions by broker. The index may be built on the first
 	// call. If the field PartitionIndex is nil, decisions scan all partitions instead.
 	PartitionIndex func() *image.PartitionIndex
-	Rand           *rand.Rand
+	// Tokens is the index of Image's delegation tokens. If it is nil, each decision builds its own.
+	Tokens *TokenIndex
+	Rand   *rand.Rand
 	// NextOffset is a lower bound of the offsets that the records of this decision will get. It is greater
 	// than the offset of any record in Image.
 	NextOffset ids.Offset

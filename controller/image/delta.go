@@ -115,8 +115,7 @@ func (d *Delta) Apply(p Provenance) *Image {
 		next.ClientQuotas.byEntity, d.other.quotas = d.quotas.apply(sameIf[*Quota](d.snapshot))
 	}
 	if len(d.acls.to) > 0 {
-		next.ACLs = &ACLs{}
-		next.ACLs.byID, d.other.acls = d.acls.apply(sameIf[*ACL](d.snapshot))
+		next.ACLs = d.applyACLs()
 	}
 	if len(d.scram.to) > 0 {
 		next.Scram = &Scram{}
