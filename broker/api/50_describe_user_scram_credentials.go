@@ -19,11 +19,7 @@ func describeUserScramCredentialsHandler(cluster *Cluster) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.DescribeUserSCRAMCredentialsRequest) {
 		resp := r.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 		resp.ErrorMessage = new(string) // as in Kafka, the message is empty and not null if there is no error
-		known := map[string][]*image.ScramCredential{}
-		cluster.Image().Scram.Each(func(x *image.ScramCredential) bool {
-			known[x.User] = append(known[x.User], x)
-			return true
-		})
+		known := credentialsOf(cluster.Image().Scram, r.Users)
 		count := map[string]int{}
 		var users []string
 		add := func(user string) {
@@ -44,6 +40,27 @@ func describeUserScramCredentialsHandler(cluster *Cluster) Handle {
 		}
 		c.Reply(resp)
 	})
+}
+
+// credentialsOf returns the credentials of the given users, or of all users if none is given.
+func credentialsOf(all *image.Scram, users []kmsg.DescribeUserSCRAMCredentialsRequestUser) map[string][]*image.ScramCredential {
+	known := map[string][]*image.ScramCredential{}
+	add := func(x *image.ScramCredential) bool {
+		if x != nil {
+			known[x.User] = append(known[x.User], x)
+		}
+		return true
+	}
+	if len(users) == 0 {
+		all.Each(add)
+	}
+	for _, u := range users {
+		if known[u.Name] == nil {
+			add(all.Get(image.ScramSHA256, u.Name))
+			add(all.Get(image.ScramSHA512, u.Name))
+		}
+	}
+	return known
 }
 
 func scramResult(user string, known []*image.ScramCredential, twice bool) kmsg.DescribeUserSCRAMCredentialsResponseResult {

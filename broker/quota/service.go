@@ -24,13 +24,15 @@ type Service struct {
 	clock func() int64 // monotonic, in ms
 	// limited[k] is true if any client has a quota of kind k.
 	limited [kinds]atomic.Bool
+	// counts[k] is the number of entities with a quota of kind k. Only Apply uses it.
+	counts [kinds]int
 	// limitsConnections is true if there is any limit for new connections.
 	limitsConnections atomic.Bool
 
 	mu          sync.Mutex
 	clients     *clients
 	connections *connections
-	changes     int // number of calls of Apply that changed quotas
+	changes     int // number of calls of Apply that changed limits for addresses
 }
 
 // New returns a Service without quotas.
@@ -43,14 +45,36 @@ func (s *Service) Apply(d *image.Delta, img *image.Image) {
 	if len(d.Quotas()) == 0 {
 		return
 	}
-	var limited [kinds]bool
-	img.ClientQuotas.Each(func(q *image.Quota) bool {
+	s.mu.Lock()
+	s.clients.setQuotas(img.ClientQuotas)
+	s.mu.Unlock()
+	addresses := false
+	for _, c := range d.Quotas() {
 		for k := range kinds {
-			_, ok := q.Values[keys[k]]
-			limited[k] = limited[k] || ok
+			s.counts[k] += countKey(c.New, keys[k]) - countKey(c.Old, keys[k])
 		}
-		return true
-	})
+		addresses = addresses || countKey(c.New, connectionRate)+countKey(c.Old, connectionRate) > 0
+	}
+	for k := range kinds {
+		s.limited[k].Store(s.counts[k] > 0)
+	}
+	if addresses {
+		s.applyAddresses(img)
+	}
+}
+
+// countKey returns 1 if q has a value for the key, and otherwise 0.
+func countKey(q *image.Quota, key string) int {
+	if q != nil {
+		if _, ok := q.Values[key]; ok {
+			return 1
+		}
+	}
+	return 0
+}
+
+// applyAddresses applies the limits for new connections.
+func (s *Service) applyAddresses(img *image.Image) {
 	names := 0
 	rates := ratesOf(img.ClientQuotas, func(host string) []netip.Addr {
 		if a, err := netip.ParseAddr(host); err == nil {
@@ -62,12 +86,8 @@ func (s *Service) Apply(d *image.Delta, img *image.Image) {
 	s.mu.Lock()
 	s.changes++
 	change := s.changes
-	s.clients.setQuotas(img.ClientQuotas)
 	s.setAddressesLocked(rates)
 	s.mu.Unlock()
-	for k := range kinds {
-		s.limited[k].Store(limited[k])
-	}
 	if names > 0 { // looking up host names must not delay the metadata
 		go s.resolve(img.ClientQuotas, change)
 	}
