@@ -51,6 +51,9 @@ type groupKind interface {
 	Shift(ms int64)
 }
 
+// kindNames are the types of ListGroups, in the order of shard.kinds.
+var kindNames = [...]string{"classic", "consumer", "share"}
+
 // find returns the group with this id, or nil, and its kind. A group that does not
 // exist is classic: JoinGroup and offset commits create classic groups.
 func (sh *shard) find(id string) (groupKind, group) {

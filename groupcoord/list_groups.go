@@ -47,7 +47,10 @@ func (s *Service) ListGroups(req *kmsg.ListGroupsRequest, reply func(*kmsg.ListG
 
 func (sh *shard) list(f filter) []kmsg.ListGroupsResponseGroup {
 	var out []kmsg.ListGroupsResponseGroup
-	for _, k := range sh.kinds {
+	for i, k := range sh.kinds {
+		if !among(f.types, kindNames[i]) {
+			continue
+		}
 		for _, id := range k.IDs() {
 			if g := k.find(id).Listed(); f.wants(&g) {
 				out = append(out, g)

@@ -19,6 +19,10 @@ const (
 	commitKnowsGroupID = 9
 )
 
+// maxAtomicOffsets is the largest number of offsets that a commit always writes as one batch. A larger commit is split
+// if it exceeds max.message.bytes, where Kafka refuses it. After an error, a part of its offsets may then be committed.
+const maxAtomicOffsets = 100
+
 // CommitOffsets handles OffsetCommit, versions 2–10. Unknown topics and partitions are refused
 // individually; the other offsets are committed together. When CommitOffsets returns, the commit is
 // queued, so the connection's next request may be handled before the reply. If out is not nil,
@@ -52,7 +56,7 @@ func (s *Service) CommitOffsets(req *kmsg.OffsetCommitRequest, out runtime.Outbo
 		}
 		records, topics := offsets.Commit(known, int(s.cfg.OffsetMetadataMaxBytes), now)
 		_, exists := sh.find(req.Group) // if the group already exists, the following commits do not depend on this commit
-		return runtime.Outcome{Records: records, Out: out, Commutes: exists != nil, Done: func(_ int64, err error) {
+		return runtime.Outcome{Records: records, Split: len(records) > maxAtomicOffsets, Out: out, Commutes: exists != nil, Done: func(_ int64, err error) {
 			if err != nil {
 				failed(code(err))
 				return

@@ -58,7 +58,7 @@ func (s *Service) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, confirmed fu
 			}
 		}
 		records, topics := offsets.Commit(known, int(s.cfg.OffsetMetadataMaxBytes), now)
-		o := runtime.Outcome{Records: records, Done: func(_ int64, err error) {
+		o := runtime.Outcome{Records: records, Split: len(records) > maxAtomicOffsets, Done: func(_ int64, err error) {
 			if err != nil {
 				fail(err)
 				return

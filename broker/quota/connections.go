@@ -58,6 +58,7 @@ type connections struct {
 	listeners listenerRates
 	from      map[netip.Addr]*bucket
 	to        map[string]*bucket // listener → bucket; "" is the bucket of the whole broker
+	forgetAt  int                // number of addresses at which idle ones are removed next, so that not each connection scans them
 }
 
 func newConnections(s Settings) *connections {
@@ -105,9 +106,10 @@ func takeConnection[K comparable](buckets map[K]*bucket, key K, s Settings, now 
 
 // forget removes addresses without recent connections.
 func (c *connections) forget(now int64) {
-	if len(c.from) < maxIdle {
+	if len(c.from) < max(maxIdle, c.forgetAt) {
 		return
 	}
+	defer func() { c.forgetAt = 2 * len(c.from) }()
 	for a, b := range c.from {
 		if b.isFull(c.settings, now, c.rateFrom(a)) {
 			delete(c.from, a)

@@ -159,10 +159,14 @@ func byHash(names []string) []string {
 // Assignor returns the name of the group's assignor.
 func (g *Group) Assignor() string { return g.assignorWith(nil, nil) }
 
+func (g *Group) needsAssignment() bool {
+	return len(g.list) > 0 && (g.epoch > g.assignmentEpoch || !g.hashKnown())
+}
+
 // scheduleAssignment sets a timer if a new target assignment has to be computed, or if changed topics
 // have to be examined.
 func (gs *Groups) scheduleAssignment(g *Group, now int64) {
-	if len(g.list) == 0 || g.epoch <= g.assignmentEpoch && g.hashKnown() {
+	if !g.needsAssignment() {
 		return
 	}
 	at := max(now, g.earliestAssignment(now))

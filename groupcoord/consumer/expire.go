@@ -180,7 +180,7 @@ func (d *timerTarget) overdueReason() string {
 }
 
 // Failed must be called if the records of a decision could not be written. The timers that caused the
-// decision fire again after retryAfter.
+// decision fire again after retryAfter. The session of a member that wanted to leave ends then too.
 func (gs *Groups) Failed(d Decision, now int64) {
 	if n := len(d.expired); n > 0 {
 		d.group.fenceLimit = max(1, n/2)
@@ -190,6 +190,9 @@ func (gs *Groups) Failed(d Decision, now int64) {
 		if gs.byID[g.ID] == g && g.members[m.ID] == m && !a.IsSet() {
 			gs.timers.Set(a, now+retryAfter)
 		}
+	}
+	if m := d.left; m != nil && gs.byID[m.group.ID] == m.group && m.group.members[m.ID] == m {
+		gs.restartSession(m, now+retryAfter-m.sessionTimeout()) // clients do not repeat the request
 	}
 	if d.group != nil {
 		delete(gs.unwritten, d.group.ID)

@@ -40,6 +40,7 @@ type Decision struct {
 	// finished, the caller passes it to MatchingDone.
 	Match   *TopicMatcher
 	group   *Group
+	left    *Member                     // the member whose request to leave has caused this decision
 	expired []*timer.Timer[timerTarget] // timers that have caused this decision
 }
 
@@ -59,6 +60,7 @@ func newRefusal(code *kerr.Error, message string) *modern.Refusal {
 type Groups struct {
 	cfg           Config
 	byID          map[string]*Group
+	withMembers   map[string]*Group // changes of topics and settings concern only these groups
 	timers        timer.Queue[timerTarget]
 	subscriptions *modern.Subscriptions
 	notifications []notification
@@ -75,7 +77,7 @@ type Groups struct {
 
 // New returns the Groups of one shard, which contain no group yet.
 func New(cfg Config) *Groups {
-	return &Groups{cfg: cfg, byID: map[string]*Group{}, subscriptions: modern.NewSubscriptions(), unwritten: map[string]*Group{}, newTopics: -1, settingsVersion: 1}
+	return &Groups{cfg: cfg, byID: map[string]*Group{}, withMembers: map[string]*Group{}, subscriptions: modern.NewSubscriptions(), unwritten: map[string]*Group{}, newTopics: -1, settingsVersion: 1}
 }
 
 // Get returns the group with this id, or nil.
@@ -104,8 +106,8 @@ func (gs *Groups) Shift(ms int64) { gs.timers.Shift(ms) }
 // its timer is set again, because the assignment interval may be shorter now.
 func (gs *Groups) SettingsChanged(now int64) {
 	gs.settingsVersion++
-	for _, id := range gs.IDs() {
-		gs.scheduleAssignment(gs.byID[id], now)
+	for _, g := range modern.Select(gs.withMembers, (*Group).needsAssignment) {
+		gs.scheduleAssignment(g, now)
 	}
 }
 
@@ -148,6 +150,7 @@ func (gs *Groups) remove(g *Group) {
 	gs.timers.Cancel(&g.assignTimer)
 	gs.timers.Cancel(&g.matchTimer)
 	delete(gs.byID, g.ID)
+	delete(gs.withMembers, g.ID)
 }
 
 // TakeEvents returns and clears the events that replayed records have caused.
@@ -165,8 +168,8 @@ func (gs *Groups) TopicsChanged(names []string, created bool, ctx modern.Decisio
 	if created {
 		gs.newTopics = ctx.Image.Version()
 	}
-	for _, id := range gs.IDs() {
-		g := gs.byID[id]
+	concerned := func(g *Group) bool { return len(g.regexes) > 0 || slices.ContainsFunc(names, g.Subscribed) }
+	for _, g := range modern.Select(gs.withMembers, concerned) {
 		if slices.ContainsFunc(names, g.Subscribed) {
 			g.forgetHash()
 			gs.scheduleAssignment(g, ctx.Now)

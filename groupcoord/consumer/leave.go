@@ -24,7 +24,9 @@ func (gs *Groups) leave(g *Group, b *HeartbeatRequest, ctx modern.DecisionContex
 		return out, d, nil
 	}
 	g.history.AddReason("member " + m.ID + " left")
-	return out, gs.fence(g, []*Member{m}, ctx), nil
+	d := gs.fence(g, []*Member{m}, ctx)
+	d.left = m
+	return out, d, nil
 }
 
 // leaver returns the member that leaves.

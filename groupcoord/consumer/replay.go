@@ -216,7 +216,15 @@ func (w *recordReplay) startSession(m *Member) {
 // rebalance may have ended.
 func (w *recordReplay) finish() {
 	g := w.g
-	if w.loading || g.groups.byID[g.ID] != g {
+	if g.groups.byID[g.ID] != g {
+		return
+	}
+	if len(g.list) > 0 {
+		g.groups.withMembers[g.ID] = g
+	} else {
+		delete(g.groups.withMembers, g.ID)
+	}
+	if w.loading {
 		return
 	}
 	g.groups.scheduleAssignment(g, w.now)

@@ -115,8 +115,8 @@ func (a *Expiration) expired(c *Committed, now int64) bool {
 // for another topic of the same name remain.
 func (s *Store) TopicDeleted(name string, id ids.TopicID) []runtime.Record {
 	gone := map[offsetKey]struct{}{}
-	for group, topics := range s.groups {
-		for n, c := range topics[name] {
+	for _, group := range s.byTopic.Of(name) {
+		for n, c := range s.groups[group][name] {
 			if c.TopicID.IsZero() || c.TopicID == id {
 				gone[offsetKey{group, name, n}] = struct{}{}
 			}

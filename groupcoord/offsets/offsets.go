@@ -23,6 +23,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -52,6 +53,7 @@ type Store struct {
 	pending       map[int64]map[offsetKey]Committed // by producer id
 	openProducers map[offsetKey]map[int64]struct{}  // producers with a pending offset
 	openByGroup   map[string]int                    // number of keys with pending offsets, by group
+	byTopic       modern.GroupIndex[string]         // groups with committed offsets
 	count         int
 	last          lastUsed // see partitionsOf
 }
@@ -86,6 +88,7 @@ func (s *Store) put(p offsetKey, c Committed) {
 	if parts == nil {
 		parts = partitions{}
 		topics[p.topic] = parts
+		s.byTopic.Add(p.topic, p.group)
 	}
 	before := len(parts)
 	parts[p.partition] = c
@@ -103,6 +106,7 @@ func (s *Store) remove(p offsetKey) {
 	delete(parts, p.partition)
 	if len(parts) == 0 {
 		delete(topics, p.topic)
+		s.byTopic.Remove(p.topic, p.group)
 	}
 	if len(topics) == 0 {
 		delete(s.groups, p.group)

@@ -134,7 +134,9 @@ func (s *Store) partitionsOf(group, topic []byte) partitions {
 		parts = partitions{}
 		topics[string(topic)] = parts
 	}
-	s.last = lastUsed{string(group), string(topic), parts}
+	if s.last = (lastUsed{string(group), string(topic), parts}); !ok {
+		s.byTopic.Add(s.last.topic, s.last.group)
+	}
 	return parts
 }
 

@@ -128,7 +128,9 @@ func (g *openBatch) fail(now int64, err error, outboxes *outboxes) {
 
 func (g *openBatch) reset() {
 	clear(g.records)
-	clear(g.scopes)
+	if clear(g.scopes); len(g.operations) > 1024 {
+		g.scopes = nil // clear takes time for the largest size that a map has ever had
+	}
 	clear(g.operations)
 	g.records, g.operations, g.bytes, g.shardWide = g.records[:0], g.operations[:0], 0, false
 	g.producer, g.marker = nil, nil

@@ -120,7 +120,7 @@ type Outcome struct {
 	// several operations end at the same time, Send is called once, after all their Done functions.
 	Out Outbox
 	// Producer is nil unless the records belong to a transaction. In this case it identifies the producer
-	// of the transaction. These records are always appended as one separate batch, even if Split is true.
+	// of the transaction. These records share no batch with those of other operations.
 	Producer *batch.Producer
 	// marker is nil or a transaction marker. The marker is appended instead of records.
 	marker *Marker

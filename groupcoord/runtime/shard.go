@@ -1,6 +1,9 @@
 package runtime
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -210,29 +213,18 @@ func (s *shard[M]) perform(t *task[M], now int64) {
 // gather adds the outcome to the open batch. If the batch would exceed the size limit, gather first
 // appends the open batch to the log and begins a new batch.
 //
-// Some records must all be in one batch, but are together larger than the limit. If batches are not
-// compressed, these records are refused. If batches are compressed, the records get a batch of their
-// own, as in Kafka, because the compressed batch may be small enough. If this batch cannot be
-// appended, no other operation fails.
+// Some records must all be in one batch, but may together be larger than the limit. They get a batch of
+// their own, as in Kafka, because the size is an estimate, and compression may reduce it. If this batch
+// cannot be appended, no other operation fails.
 func (s *shard[M]) gather(o Outcome, scope string, now int64) {
 	limit := s.rt.opts.Log.MaxBatchBytes(s.partition)
 	size := sizeOf(o.Records)
-	switch {
-	case o.Producer != nil || o.marker != nil:
-		s.appendAlone(o, scope, now)
-		return
-	case batch.HeaderSize+size <= limit:
-	case o.Split && len(o.Records) > 1:
+	switch large := batch.HeaderSize+size > limit; {
+	case large && o.Split && len(o.Records) > 1:
 		s.split(o, scope, now)
 		return
-	case s.batch.codec != batch.None:
+	case large || o.Producer != nil || o.marker != nil:
 		s.appendAlone(o, scope, now)
-		return
-	default:
-		if o.Done != nil {
-			o.Done(now, ErrTooLarge)
-			s.parked.outboxes.add(o.Out)
-		}
 		return
 	}
 	if s.batch.size()+size > limit {
@@ -263,14 +255,14 @@ func (s *shard[M]) split(o Outcome, scope string, now int64) {
 		if n == len(rest) {
 			break
 		}
-		s.gather(Outcome{Records: rest[:n], Split: true, Done: note}, scope, now)
+		s.gather(Outcome{Records: rest[:n], Split: true, Producer: o.Producer, Done: note}, scope, now)
 		s.flush(now)
 		rest = rest[n:]
 	}
 	if first != nil {
-		rest = nil
+		rest, o.Producer = nil, nil
 	}
-	s.gather(Outcome{Records: rest, Split: true, Out: o.Out, Done: func(now int64, err error) {
+	s.gather(Outcome{Records: rest, Split: true, Producer: o.Producer, Out: o.Out, Done: func(now int64, err error) {
 		if note(now, err); o.Done != nil {
 			o.Done(now, first)
 		}
@@ -319,9 +311,10 @@ func (s *shard[M]) append(now int64) error {
 	if err != nil {
 		return err
 	}
-	if len(data) > s.rt.opts.Log.MaxBatchBytes(s.partition) {
+	if limit := s.rt.opts.Log.MaxBatchBytes(s.partition); len(data) > limit {
 		g.builder.Recycle(data)
-		return ErrTooLarge
+		return fmt.Errorf("%w: those of %.200q need %d bytes; raise max.message.bytes of the coordinator's topic, which is %d",
+			ErrTooLarge, slices.Collect(maps.Keys(g.scopes)), len(data), limit)
 	}
 	end, err := s.appendToLog(data)
 	g.builder.Recycle(data) // this is allowed because the log keeps no reference to data

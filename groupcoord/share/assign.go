@@ -39,6 +39,7 @@ type goal struct {
 // caller must call initializeStates afterwards.
 func (c *change) advance(d *draft, subscribed bool) goal {
 	g := c.g
+	c.gs.markAbsent(g, c.ctx.Now)
 	names := g.subscribedTopics(d, nil)
 	exist := c.existing(names)
 	hash := c.gs.subscriptions.Hash(names, c.ctx.Image)
@@ -161,7 +162,7 @@ func (c *change) assignees(d *draft) (members []assignor.Member, mine int) {
 		members = append(members, assignor.Member{ID: id, Topics: known[names], Owned: c.g.targets[id], Rack: rack})
 	}
 	for _, m := range c.g.list {
-		if d == nil || m != d.old {
+		if (d == nil || m != d.old) && !m.absent {
 			add(m.ID, m.Topics, m.Rack)
 		}
 	}

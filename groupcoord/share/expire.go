@@ -40,6 +40,7 @@ func (gs *Groups) Loaded(now int64) {
 		for _, m := range g.list {
 			gs.restartSession(m, now)
 		}
+		g.expectHeartbeats(now)
 		gs.wake(g, now)
 	}
 }
@@ -83,7 +84,7 @@ func (gs *Groups) expireSessions(t *timer.Timer[timerTarget], ctx modern.Decisio
 }
 
 // Failed must be called if the records of a decision could not be written. The timers of the decision
-// fire again after retryAfter.
+// fire again after retryAfter. The session of a member that wanted to leave ends then too.
 func (gs *Groups) Failed(d Decision, now int64) {
 	if d.group == nil {
 		return
@@ -101,6 +102,9 @@ func (gs *Groups) Failed(d Decision, now int64) {
 		if m := t.Value.member; g.members[m.ID] == m && !t.IsSet() {
 			gs.timers.Set(t, now+retryAfter)
 		}
+	}
+	if m := d.left; m != nil && g.members[m.ID] == m {
+		gs.timers.Set(&m.session, now+retryAfter) // clients do not repeat the request
 	}
 	gs.wake(g, now+retryAfter)
 }

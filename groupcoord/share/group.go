@@ -41,6 +41,7 @@ type Group struct {
 	// wakeTimer fires when the group has to compute an assignment or to request the state of partitions.
 	// These tasks must not depend on the next heartbeat.
 	wakeTimer timer.Timer[timerTarget]
+	absentAt  int64 // ms; from then on, members without a heartbeat since the load count as absent
 
 	settings        modern.Settings
 	settingsVersion uint64 // value of Groups.settingsVersion when the group read its settings
@@ -73,6 +74,8 @@ type Member struct {
 	MemberState
 	group   *Group
 	session timer.Timer[timerTarget]
+	unheard bool // the member has sent no heartbeat since the group was loaded
+	absent  bool // assignments leave the member out, and it keeps its last one; see absent.go
 }
 
 // State returns the group's state, as ListGroups names it.
@@ -113,7 +116,10 @@ func (g *Group) assignmentDiffers(subscribed []modern.Topic) bool {
 		return false
 	}
 	assigned := map[ids.TopicID]map[int32]struct{}{}
-	for _, target := range g.targets {
+	for id, target := range g.targets {
+		if m := g.members[id]; m != nil && m.absent {
+			continue
+		}
 		for _, t := range target {
 			if assigned[t.Topic] == nil {
 				assigned[t.Topic] = map[int32]struct{}{}

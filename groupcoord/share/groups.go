@@ -34,6 +34,7 @@ type Decision struct {
 	// requested is the same as Initialize. It remains if the caller creates the states itself and clears
 	// Initialize.
 	requested *Initialization
+	left      *Member                     // the member whose request to leave caused this decision
 	expired   []*timer.Timer[timerTarget] // the timers whose firing caused this decision
 }
 
@@ -58,6 +59,8 @@ type LogEvent struct {
 type Groups struct {
 	cfg           Config
 	byID          map[string]*Group
+	withMembers   map[string]*Group              // changes of topics and settings concern only these groups
+	withStates    modern.GroupIndex[ids.TopicID] // groups whose partitionStates name the topic
 	subscriptions *modern.Subscriptions
 	timers        timer.Queue[timerTarget]
 	notifications []string // groups that have changed, so that heartbeats of their members may get new answers
@@ -71,7 +74,7 @@ type Groups struct {
 func New(cfg Config) *Groups {
 	subscriptions := modern.NewSubscriptions()
 	subscriptions.HashRackOrder = cfg.RackAware
-	return &Groups{cfg: cfg, byID: map[string]*Group{}, subscriptions: subscriptions, settingsVersion: 1}
+	return &Groups{cfg: cfg, byID: map[string]*Group{}, withMembers: map[string]*Group{}, subscriptions: subscriptions, settingsVersion: 1}
 }
 
 // Get returns the group with this id, or nil.
@@ -94,16 +97,19 @@ func (gs *Groups) IDs() []string {
 func (gs *Groups) Deadline() (int64, bool) { return gs.timers.Next() }
 
 // Shift moves all deadlines by the given number of milliseconds, after a change of the wall clock.
-func (gs *Groups) Shift(ms int64) { gs.timers.Shift(ms) }
+func (gs *Groups) Shift(ms int64) {
+	gs.timers.Shift(ms)
+	for _, g := range gs.withMembers {
+		g.absentAt += ms
+	}
+}
 
 // SettingsChanged makes all groups read their settings again. A group that waits for its next assignment
 // is examined at once, because the assignment interval may be shorter now.
 func (gs *Groups) SettingsChanged(now int64) {
 	gs.settingsVersion++
-	for _, id := range gs.IDs() {
-		if g := gs.byID[id]; g.epoch > g.assignmentEpoch {
-			gs.wake(g, now)
-		}
+	for _, g := range modern.Select(gs.withMembers, func(g *Group) bool { return g.epoch > g.assignmentEpoch }) {
+		gs.wake(g, now)
 	}
 }
 
@@ -114,10 +120,8 @@ func (gs *Groups) Rebalances() uint64 { return gs.rebalances }
 // subscribe to these topics are examined at once.
 func (gs *Groups) TopicsChanged(names []string, now int64) {
 	gs.subscriptions.TopicsChanged(names)
-	for _, id := range gs.IDs() {
-		if g := gs.byID[id]; slices.ContainsFunc(names, g.Subscribed) {
-			gs.wake(g, now)
-		}
+	for _, g := range modern.Select(gs.withMembers, func(g *Group) bool { return slices.ContainsFunc(names, g.Subscribed) }) {
+		gs.wake(g, now)
 	}
 }
 
@@ -135,7 +139,7 @@ func (gs *Groups) TakeNotifications(f func(group string)) {
 }
 
 func (gs *Groups) notify(g *Group) {
-	if !slices.Contains(gs.notifications, g.ID) {
+	if n := len(gs.notifications); n == 0 || gs.notifications[n-1] != g.ID {
 		gs.notifications = append(gs.notifications, g.ID)
 	}
 }
@@ -156,6 +160,8 @@ func (gs *Groups) remove(g *Group) {
 		gs.subscriptions.Release(m.Topics)
 	}
 	gs.timers.Cancel(&g.wakeTimer)
+	g.states.eachTopic(func(id ids.TopicID) { gs.withStates.Remove(id, g.ID) })
 	delete(gs.byID, g.ID)
+	delete(gs.withMembers, g.ID)
 	gs.notify(g)
 }

@@ -75,6 +75,7 @@ func (gs *Groups) Heartbeat(b *HeartbeatRequest, ctx modern.DecisionContext) (Re
 	}
 	if m != nil && !b.WasHeld {
 		gs.restartSession(m, ctx.Now)
+		gs.heard(m, ctx.Now)
 	}
 	if m != nil && m.idle(b) {
 		return Reply{Epoch: m.Epoch, Interval: g.interval(g.epoch), Idle: true}, Decision{}, nil
@@ -113,7 +114,7 @@ func unknownMember(group, member string) *modern.Refusal {
 // idle() returns true if the heartbeat changes nothing and the member has the latest assignment.
 func (m *Member) idle(b *HeartbeatRequest) bool {
 	r := b.Req
-	return r.MemberEpoch == m.Epoch && m.Epoch == m.group.assignmentEpoch && r.SubscribedTopicNames == nil &&
+	return !m.absent && r.MemberEpoch == m.Epoch && m.Epoch == m.group.assignmentEpoch && r.SubscribedTopicNames == nil &&
 		(r.RackID == nil || sameText(r.RackID, m.Rack)) && b.ClientID == m.ClientID && b.Host == m.Host
 }
 
@@ -157,7 +158,7 @@ func (c *change) heartbeat(d *draft, r *kmsg.ShareGroupHeartbeatRequest) Reply {
 	}
 	before := d.Assigned
 	movedRack := c.gs.cfg.RackAware && d.old != nil && !sameText(d.old.Rack, d.Rack)
-	to := c.advance(d, subscribed || movedRack)
+	to := c.advance(d, subscribed || movedRack || d.old.absent)
 	c.reconcile(d, to)
 	c.initializeStates(to)
 	out := Reply{Epoch: d.Epoch, Interval: c.g.interval(to.groupEpoch)}
@@ -225,5 +226,7 @@ func (gs *Groups) leave(g *Group, r *kmsg.ShareGroupHeartbeatRequest, ctx modern
 	c := &change{gs: gs, g: g, ctx: ctx}
 	c.log("member %s left", m.ID)
 	c.fence([]*Member{m})
-	return Reply{Epoch: epochLeave}, c.decision(), nil
+	d := c.decision()
+	d.left = m
+	return Reply{Epoch: epochLeave}, d, nil
 }

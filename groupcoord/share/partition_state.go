@@ -76,6 +76,19 @@ func (s *partitionStates) clone() partitionStates {
 	return partitionStates{initializing: maps.Clone(s.initializing), initialized: maps.Clone(s.initialized), deleting: maps.Clone(s.deleting)}
 }
 
+// eachTopic calls f for the topics of all three lists.
+func (s *partitionStates) eachTopic(f func(ids.TopicID)) {
+	for id := range s.initializing {
+		f(id)
+	}
+	for id := range s.initialized {
+		f(id)
+	}
+	for id := range s.deleting {
+		f(id)
+	}
+}
+
 // assignable returns those partitions of the topic t that can be assigned.
 func (s *partitionStates) assignable(t modern.Topic) []int32 {
 	list := s.initialized[t.ID].partitions
@@ -227,17 +240,14 @@ func (gs *Groups) StatesInitialized(init *Initialization, failed []bool, ctx mod
 // the states of these topics without a request.
 func (gs *Groups) TopicsDeleted(deleted []ids.TopicID) []runtime.Record {
 	var out []runtime.Record
-	for _, id := range gs.IDs() {
+	for _, id := range gs.withStates.Of(deleted...) {
 		states := gs.byID[id].states.clone()
-		before := len(states.initializing) + len(states.initialized) + len(states.deleting)
 		for _, t := range deleted {
 			delete(states.initializing, t)
 			delete(states.initialized, t)
 			delete(states.deleting, t)
 		}
-		if len(states.initializing)+len(states.initialized)+len(states.deleting) < before {
-			out = append(out, states.record(id))
-		}
+		out = append(out, states.record(id))
 	}
 	return out
 }

@@ -161,7 +161,7 @@ func (w *recordReplay) member(id string) *Member {
 		m = &Member{ID: id, group: g, Metadata: Metadata{Topics: modern.NoTopics}, MemberState: MemberState{Previous: -1}}
 		g.members[id] = m
 		at, _ := g.indexOf(id)
-		g.list = slices.Insert(g.list, at, m)
+		g.list, g.groups.withMembers[g.ID] = slices.Insert(g.list, at, m), g
 		if !w.loading {
 			g.groups.restartSession(m, w.now)
 		}
@@ -178,7 +178,9 @@ func (w *recordReplay) removeMember(id string) {
 	g.subscribe(m.Topics, -1)
 	at, _ := g.indexOf(id)
 	g.list = slices.Delete(g.list, at, at+1)
-	delete(g.members, id)
+	if delete(g.members, id); len(g.list) == 0 {
+		delete(g.groups.withMembers, g.ID)
+	}
 	if !w.loading {
 		g.groups.notify(g)
 	}
@@ -204,7 +206,8 @@ func (w *recordReplay) currentAssignment(id string, v *records.ShareGroupCurrent
 // partitions are therefore added to the map s.requested.
 func (w *recordReplay) partitionStates(v *records.ShareGroupStatePartitionMetadataValue) {
 	s := &w.g.states
-	old := s.initializing
+	old, index := s.initializing, &w.g.groups.withStates
+	s.eachTopic(func(id ids.TopicID) { index.Remove(id, w.g.ID) })
 	s.initializing, s.initialized, s.deleting = topics{}, topics{}, map[ids.TopicID]string{}
 	if v == nil {
 		return
@@ -213,6 +216,7 @@ func (w *recordReplay) partitionStates(v *records.ShareGroupStatePartitionMetada
 	for _, t := range v.DeletingTopics {
 		s.deleting[t.TopicID] = t.TopicName
 	}
+	s.eachTopic(func(id ids.TopicID) { index.Add(id, w.g.ID) })
 	if w.loading {
 		return
 	}

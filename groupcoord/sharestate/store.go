@@ -15,6 +15,7 @@ import (
 type Store struct {
 	maxUpdates int32 // number of updates after which a state is written as a snapshot
 	byKey      map[Key]*stored
+	perTopic   map[ids.TopicID]int // number of keys
 	first      *stored
 	last       *stored
 	end        ids.Offset // offset after the last record
@@ -35,7 +36,7 @@ type stored struct {
 // NewStore returns an empty Store. maxUpdates is the number of update records after which a
 // state is written as a snapshot.
 func NewStore(maxUpdates int32) *Store {
-	return &Store{maxUpdates: maxUpdates, byKey: map[Key]*stored{}}
+	return &Store{maxUpdates: maxUpdates, byKey: map[Key]*stored{}, perTopic: map[ids.TopicID]int{}}
 }
 
 // Replay applies a record of the log. Records of unknown types are skipped, as in Kafka.
@@ -114,6 +115,7 @@ func (s *State) apply(leader ids.LeaderEpoch, start ids.Offset, complete int32, 
 }
 
 func (s *Store) link(x *stored) {
+	s.perTopic[x.key.TopicID]++
 	x.previous = s.last
 	if s.last == nil {
 		s.first = x
@@ -124,6 +126,9 @@ func (s *Store) link(x *stored) {
 }
 
 func (s *Store) unlink(x *stored) {
+	if s.perTopic[x.key.TopicID]--; s.perTopic[x.key.TopicID] == 0 {
+		delete(s.perTopic, x.key.TopicID)
+	}
 	if x.previous == nil {
 		s.first = x.following
 	} else {
@@ -181,9 +186,15 @@ func (s *Store) SnapshotOld(before, now int64) []runtime.Record {
 
 // DeleteTopics returns the records that delete all states of topics that no longer exist.
 func (s *Store) DeleteTopics(exists func(ids.TopicID) bool) []runtime.Record {
+	gone, keys := map[ids.TopicID]bool{}, 0
+	for id, n := range s.perTopic {
+		if !exists(id) {
+			gone[id], keys = true, keys+n
+		}
+	}
 	var out []runtime.Record
-	for x := s.first; x != nil; x = x.following {
-		if !exists(x.key.TopicID) {
+	for x := s.first; len(out) < keys; x = x.following {
+		if gone[x.key.TopicID] {
 			out = append(out, tombstone(x.key))
 		}
 	}

@@ -157,10 +157,7 @@ func newListing(req *kmsg.ListTransactionsRequest, r *kmsg.ListTransactionsRespo
 
 // find returns the transactions that pass all filters except the pattern.
 func (l *listing) find(store *txnstate.Store, now int64) (out []kmsg.ListTransactionsResponseTransactionState) {
-	for _, t := range store.All() {
-		if !l.match(t, now) {
-			continue
-		}
+	for _, t := range store.Select(func(t *txnstate.Transaction) bool { return l.match(t, now) }) {
 		s := kmsg.NewListTransactionsResponseTransactionState()
 		s.TransactionalID, s.ProducerID, s.TransactionState = t.ID, t.Value.ProducerID, t.Status().String()
 		out = append(out, s)

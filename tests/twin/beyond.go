@@ -40,6 +40,8 @@ var beyond = []string{
 	"The controller writes NoOp records only while other nodes fetch the metadata log, so that an idle single node does not write to its disk.",
 	"If a configuration violates several rules, each violation is reported on its own line. Kafka reports only the first.",
 	"DescribeConfigs returns gregor's own documentation of configuration keys.",
+	"A commit of more than 100 offsets that exceeds max.message.bytes of __consumer_offsets is written in several batches. Kafka answers UNKNOWN_SERVER_ERROR.",
+	"If a member of a share group sends no heartbeat within its interval and 2 s after a coordinator has loaded the group, other members get its partitions too. In Kafka they wait for the end of its session.",
 	"A WriteShareGroupState with a batch that ends before it begins is answered INVALID_REQUEST. It makes Kafka's coordinator loop indefinitely.",
 	"Dead-letter topics of share groups (KIP-1191) are those of Kafka 4.4, but need no `share.version` 2. A record is archived only when its letter is stored, unless gregor.share.dead.letters.timeout.ms is set.",
 	"The start offset that share.auto.offset.reset chooses is stored at the first fetch, so DescribeShareGroupOffsets returns it from then on, unless the partition has never had a record. Kafka stores it with the first acknowledgement.",

@@ -132,10 +132,8 @@ func markersOf(t *Transaction) *Markers {
 // coordinator has to write these markers.
 func (s *Store) Unfinished() []*Markers {
 	var out []*Markers
-	for _, t := range s.All() {
-		if t.isCompleting() {
-			out = append(out, markersOf(t))
-		}
+	for _, t := range s.Select((*Transaction).isCompleting) {
+		out = append(out, markersOf(t))
 	}
 	return out
 }

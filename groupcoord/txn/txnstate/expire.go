@@ -29,10 +29,11 @@ func (s *Store) Shift(ms int64) { s.timeouts.Shift(ms) }
 // was last updated more than `retention` ms ago (transactional.id.expiration.ms).
 func (s *Store) Expire(now, retention int64) []runtime.Record {
 	var out []runtime.Record
-	for _, t := range s.All() {
-		if t.Status() != Ongoing && !t.isCompleting() && t.Value.TransactionLastUpdateTimestampMs+retention <= now {
-			out = append(out, runtime.Record{Key: keyOf(t.ID)})
-		}
+	unused := func(t *Transaction) bool {
+		return t.Status() != Ongoing && !t.isCompleting() && t.Value.TransactionLastUpdateTimestampMs+retention <= now
+	}
+	for _, t := range s.Select(unused) {
+		out = append(out, runtime.Record{Key: keyOf(t.ID)})
 	}
 	return out
 }

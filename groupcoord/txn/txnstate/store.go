@@ -1,8 +1,8 @@
 package txnstate
 
 import (
-	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/staterecords"
@@ -64,12 +64,14 @@ func (s *Store) Get(id string) *Transaction { return s.byID[id] }
 // Len is the number of transactional ids.
 func (s *Store) Len() int { return len(s.byID) }
 
-// All lists the transactional ids in order.
-func (s *Store) All() []*Transaction {
-	out := make([]*Transaction, 0, len(s.byID))
-	for _, id := range slices.Sorted(maps.Keys(s.byID)) {
-		out = append(out, s.byID[id])
+// Select lists the transactional ids for which wanted() is true, in order.
+func (s *Store) Select(wanted func(*Transaction) bool) (out []*Transaction) {
+	for _, t := range s.byID {
+		if wanted(t) {
+			out = append(out, t)
+		}
 	}
+	slices.SortFunc(out, func(a, b *Transaction) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }
 

@@ -1,6 +1,7 @@
 package txnstate
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -116,16 +117,21 @@ func findTopic(list []topicPartitions, topic string) (int, bool) {
 // union returns all partitions that are in at least one of the two lists. It does not change the list
 // `old`, but the result may share memory with `old`.
 func union(old []topicPartitions, more []ids.TopicPartition) []topicPartitions {
-	out := slices.Clone(old)
+	added := map[string][]int32{}
 	for _, tp := range more {
-		i, ok := findTopic(out, tp.Topic)
-		if !ok {
-			out = slices.Insert(out, i, topicPartitions{Topic: tp.Topic})
-		}
-		if at, ok := slices.BinarySearch(out[i].PartitionIDs, tp.Partition); !ok {
-			out[i].PartitionIDs = slices.Insert(slices.Clip(out[i].PartitionIDs), at, tp.Partition)
-		}
+		added[tp.Topic] = append(added[tp.Topic], tp.Partition)
 	}
+	out := slices.Clone(old)
+	for _, topic := range slices.Sorted(maps.Keys(added)) {
+		i, ok := findTopic(old, topic)
+		if !ok {
+			i, out = len(out), append(out, topicPartitions{Topic: topic})
+		}
+		all := slices.Concat(out[i].PartitionIDs, added[topic])
+		slices.Sort(all)
+		out[i].PartitionIDs = slices.Compact(all)
+	}
+	slices.SortFunc(out, func(a, b topicPartitions) int { return strings.Compare(a.Topic, b.Topic) })
 	return out
 }
 

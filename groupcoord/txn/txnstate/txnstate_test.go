@@ -3,6 +3,7 @@ package txnstate
 import (
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
@@ -194,5 +195,21 @@ func TestRandomOperations(t *testing.T) {
 		if a, b := loaded.Get("x"), m.store.Get("x"); a != nil && !reflect.DeepEqual(a.Value, b.Value) {
 			t.Fatalf("seed %d: loaded %+v, live %+v", seed, a.Value, b.Value)
 		}
+	}
+}
+
+// The memory for adding partitions to a transaction grows with their number, not with its square.
+func TestManyPartitionsAreAddedAtOnce(t *testing.T) {
+	var more []ids.TopicPartition
+	for p := int32(9999); p >= 0; p-- {
+		more = append(more, ids.TopicPartition{Topic: "t", Partition: p})
+	}
+	old := []topicPartitions{{Topic: "t", PartitionIDs: []int32{5, 10_000}}, {Topic: "u", PartitionIDs: []int32{1}}}
+	var all []topicPartitions
+	if n := testing.AllocsPerRun(1, func() { all = union(old, append(more, ids.TopicPartition{Topic: "a"})) }); n > 100 {
+		t.Errorf("%.0f allocations", n)
+	}
+	if len(all) != 3 || all[0].Topic != "a" || len(all[1].PartitionIDs) != 10_001 || !slices.IsSorted(all[1].PartitionIDs) || len(old[0].PartitionIDs) != 2 {
+		t.Errorf("%d topics, and %d partitions of the second", len(all), len(all[1].PartitionIDs))
 	}
 }

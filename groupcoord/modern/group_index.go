@@ -1,0 +1,56 @@
+package modern
+
+import (
+	"maps"
+	"slices"
+)
+
+// Select returns the groups for which wanted() is true, in the order of their ids.
+func Select[G any](byID map[string]G, wanted func(G) bool) []G {
+	var names []string
+	for id, g := range byID {
+		if wanted(g) {
+			names = append(names, id)
+		}
+	}
+	slices.Sort(names)
+	out := make([]G, len(names))
+	for i, id := range names {
+		out[i] = byID[id]
+	}
+	return out
+}
+
+// GroupIndex has the ids of the groups that concern each key, such as a topic. With it, a change of a topic
+// costs nothing for the other groups. The zero value is empty.
+type GroupIndex[K comparable] struct {
+	groups map[K]map[string]struct{}
+}
+
+// Add adds a group to a key.
+func (x *GroupIndex[K]) Add(key K, group string) {
+	if x.groups == nil {
+		x.groups = map[K]map[string]struct{}{}
+	}
+	if x.groups[key] == nil {
+		x.groups[key] = map[string]struct{}{}
+	}
+	x.groups[key][group] = struct{}{}
+}
+
+// Remove removes a group from a key.
+func (x *GroupIndex[K]) Remove(key K, group string) {
+	if delete(x.groups[key], group); len(x.groups[key]) == 0 {
+		delete(x.groups, key)
+	}
+}
+
+// Of returns the ids of the groups of any of the keys, in order.
+func (x *GroupIndex[K]) Of(keys ...K) []string {
+	var out []string
+	for _, key := range keys {
+		out = slices.AppendSeq(out, maps.Keys(x.groups[key]))
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
