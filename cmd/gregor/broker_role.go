@@ -293,7 +293,9 @@ func (b *brokerRole) cannotJoin(err error) error {
 // requests, and closes the connections. The logs stay open until close() is called.
 func (b *brokerRole) leave() {
 	if b.node.Values.Bool("controlled.shutdown.enable") {
-		if err := b.handOver(); err != nil {
+		if err := b.handOver(); errors.Is(err, errNoQuorum) { // as on the last nodes when a whole cluster is stopped
+			b.log.Info("The controller did not confirm the shutdown", zap.Error(err))
+		} else if err != nil {
 			b.log.Warn("The controller did not confirm the shutdown", zap.Error(err))
 		}
 	}
@@ -312,6 +314,8 @@ func (b *brokerRole) leave() {
 // quorumLossTimeout limits the wait for the controller during a shutdown. If the quorum has had no leader for
 // this time, the other controllers were probably stopped too, and the shutdown continues.
 const quorumLossTimeout = 2 * time.Second
+
+var errNoQuorum = errors.New("the controllers have no leader: most of them are not running")
 
 // handOver asks the controller to move all leaderships to other brokers.
 func (b *brokerRole) handOver() error {
@@ -334,7 +338,7 @@ func (b *brokerRole) handOver() error {
 			if b.links.reports.Leader().Leader != ids.NoNode {
 				led = now
 			} else if now.Sub(led) > quorumLossTimeout {
-				giveUp(errors.New("the controllers have no leader: most of them are not running"))
+				giveUp(errNoQuorum)
 			}
 		}
 	}

@@ -26,7 +26,7 @@
 //
 // The active controller also acts without a request: it fences brokers whose session has expired,
 // moves leadership back to preferred replicas, elects leaders for partitions that have no leader, and
-// appends a NoOp record when the log is idle.
+// appends a NoOp record when the log is idle. It logs the changes that cost records or redundancy.
 //
 // # Goroutines
 //

@@ -151,6 +151,9 @@ func TestRollingRestartCausesNoWarning(t *testing.T) {
 			w.awaitISR(int32(s.ID()), "spread", p, 1, 2, 3)
 		}
 	}
+	for _, s := range all { // the last node finds no quorum
+		w.term(s)
+	}
 	for _, s := range all {
 		for _, line := range logged(s, " WARN | ERROR ") {
 			t.Errorf("node %d: %s", s.ID(), line)
