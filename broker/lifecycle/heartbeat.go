@@ -108,7 +108,7 @@ func (l *loop) sendHeartbeat() time.Duration {
 	if err == nil && l.o.Answered != nil {
 		l.o.Answered(time.Since(sent), resp.(*kmsg.BrokerHeartbeatResponse).IsFenced)
 	}
-	if err != nil && l.ctx.Err() == nil && !l.interrupted() {
+	if err != nil && l.ctx.Err() == nil && !l.read().stopping { // the caller of Shutdown logs how it has ended
 		l.o.Logger.Warn("heartbeat to the controller failed", zap.Error(err))
 	}
 	switch {
@@ -138,9 +138,6 @@ func (l *loop) heartbeat(mail *mailbox) *kmsg.BrokerHeartbeatRequest {
 	}
 	return req
 }
-
-// interrupted reports whether Shutdown has cancelled the request. This does not count as a failure.
-func (l *loop) interrupted() bool { return l.read().stopping && !l.leaving }
 
 // retryAfter returns the time between a failed heartbeat and the next one. This time is short while
 // the broker starts or stops, because a user may be waiting.
