@@ -67,7 +67,6 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 	}
 	if err == nil {
 		result.AppendInfo, err = log.AppendAsLeader(batches, p.core.role.epoch, o.Origin, p.m.opts.Clock()) // not x.now, which ignores changes of the system time
-		p.m.reportTooManyFiles(err)
 		p.noteFullDisk(err, o.Origin, len(batches))
 		result.LogStartOffset = log.StartOffset()
 	}

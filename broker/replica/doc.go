@@ -8,6 +8,7 @@
 //	fetcher_manager.go chooses the fetcher of each follower partition
 //	fetch_loop.go      sends the requests of a fetcher to one leader
 //	fetcher.go         builds Fetch requests and handles their responses
+//	fetcher_cold.go    limits the work on files between two of these requests
 //	fetcher_quota.go   keeps throttled partitions out of these requests
 //	follower_log.go    appends to, truncates and restarts the log of a follower
 //	controller_reports.go, alter_partition.go

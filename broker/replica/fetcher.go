@@ -42,6 +42,8 @@ type fetcher struct {
 	throttled      []*fetchedPartition                // partitions that are not fetched until the replication quota allows it
 	resumeAt       int64                              // time at which the quota is checked again, in ms
 	turns          uint64                             // the highest turn of a partition
+	cold           []*fetchedPartition                // see fetcher_cold.go
+	coldSteps      int                                // cold partitions that were met while this request was built or its response was handled
 	outOfRange     []*fetchedPartition                // partitions whose fetch offset the leader does not have
 }
 
@@ -58,6 +60,7 @@ type fetchedPartition struct {
 	removed    atomic.Bool
 	at         fetchPoint
 	positioned bool   // whether the position of the next fetch is known
+	waited     bool   // the partition comes from fetcher.cold
 	retryAt    int64  // time at which a delayed partition is fetched again, in ms
 	backoff    int64  // ms
 	turn       uint64 // orders partitions by when they last got records; 0 if the order is left to the leader
@@ -123,6 +126,7 @@ func (f *fetcher) applyChanges() {
 func (f *fetcher) nextRequest(now int64) (req *kmsg.FetchRequest, wait time.Duration) {
 	f.applyChanges()
 	nextRetry := f.retryDelayed(now)
+	f.resumeCold()
 	if f.epoch == 0 { // a full request
 		for _, key := range f.forgotten {
 			delete(f.inSession, key) // such a partition is in f.named, or it is delayed or no longer followed
@@ -134,10 +138,14 @@ func (f *fetcher) nextRequest(now int64) (req *kmsg.FetchRequest, wait time.Dura
 		}
 		clear(f.inSession)
 	}
-	f.pruneForgotten()
 	named := f.namedPartitions()
+	if len(f.cold) > 0 {
+		nextRetry = time.Millisecond
+	}
 	if len(named) == 0 && len(f.inSession) == 0 {
-		f.endSession()
+		if f.endSession(); len(f.cold) > 0 {
+			return nil, nextRetry
+		}
 		return nil, f.retryDelayed(now) // again, because namedPartitions delays partitions whose log cannot be opened
 	}
 	req = f.m.fetchRequest()
@@ -175,7 +183,8 @@ func (f *fetcher) retryDelayed(now int64) (wait time.Duration) {
 // namedPartitions returns the partitions to name in the next request, in the order of compareTurns. For a new
 // partition, it opens the log to determine the fetch offset.
 func (f *fetcher) namedPartitions() []*fetchedPartition {
-	named := slices.SortedFunc(maps.Values(f.named), compareTurns)
+	named := f.openLogs(slices.SortedFunc(maps.Values(f.named), compareTurns))
+	f.pruneForgotten()
 	clear(f.named)
 	return slices.DeleteFunc(named, func(fp *fetchedPartition) bool {
 		if fp.positioned {
@@ -288,6 +297,8 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 	case err != nil:
 	case r.DivergingEpoch.EndOffset >= 0:
 		at, err = fp.p.truncateToLeader(fp.epoch, ids.OffsetAndEpoch{Offset: ids.Offset(r.DivergingEpoch.EndOffset), Epoch: ids.LeaderEpoch(r.DivergingEpoch.Epoch)})
+	case len(r.RecordBatches) > 0 && fp.p.coldForAppend() && f.postpone(fp):
+		return 0 // the records are fetched again
 	default:
 		at, err = fp.p.replicate(fp.epoch, r.RecordBatches, ids.Offset(r.HighWatermark), ids.Offset(r.LogStartOffset))
 	}

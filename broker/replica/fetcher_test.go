@@ -2,6 +2,8 @@ package replica
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -98,8 +100,11 @@ func TestIdlePartitionsAreNotNamed(t *testing.T) {
 		}
 		return partitions
 	}
-	if n := exchange(); n != idle {
-		t.Fatalf("the first request names %d partitions", n)
+	for total := 0; total < idle; {
+		n := exchange()
+		if total += n; n == 0 || n > 2*maxColdPerRequest {
+			t.Fatalf("a request has opened %d logs", n)
+		}
 	}
 	named := 0
 	allocations := testing.AllocsPerRun(10, func() { named += exchange() })
@@ -132,5 +137,45 @@ func TestFetcherRetriesToOpenLogs(t *testing.T) {
 	disk.Set(vfs.Fault{})
 	if req, _ := f.nextRequest(now + 60_000); req == nil {
 		t.Error("no request after the logs can be opened")
+	}
+}
+
+// A response has the first records of many partitions. The fetcher creates only some of their logs before its next
+// request, which reports the progress of a busy partition.
+func TestFirstRecordsOfManyPartitions(t *testing.T) {
+	const parts = 5 * maxColdPerRequest
+	w := newWorld(t)
+	w.create("t", 1, parts, 2, 1)
+	f := newFetcher(w.m, 2)
+	w.m.Each(func(p *Partition) bool {
+		f.add(p, 0)
+		_, err := p.opened()
+		return err == nil
+	})
+	busy, _ := w.m.Get(tp("t", parts-1))
+	if _, err := busy.replicate(0, batchAt(0), 0, 0); err != nil {
+		t.Fatal(err)
+	}
+	for round, created := int64(1), 1; created < parts; round++ {
+		req, _ := f.nextRequest(w.m.opts.Clock())
+		resp := fetched(7, nil)
+		resp.Topics[0].Partitions = nil
+		for _, topic := range req.Topics {
+			for _, named := range topic.Partitions {
+				part := kmsg.NewFetchResponseTopicPartition()
+				if part.Partition = named.Partition; named.FetchOffset == 0 || named.Partition == busy.index {
+					part.RecordBatches = batchAt(ids.Offset(named.FetchOffset))
+				}
+				resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, part)
+			}
+		}
+		if err := f.handle(resp); err != nil || int64(busy.log.Load().EndOffset()) != round+1 {
+			t.Fatalf("round %d: the busy partition has waited: %v", round, err)
+		}
+		before := created
+		created = len(slices.DeleteFunc(w.names(), func(name string) bool { return !strings.HasPrefix(name, "t-") }))
+		if created == before || created > before+maxColdPerRequest {
+			t.Fatalf("round %d has created %d logs", round, created-before)
+		}
 	}
 }

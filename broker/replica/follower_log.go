@@ -77,7 +77,6 @@ func (p *Partition) replicate(epoch ids.LeaderEpoch, records []byte, highWaterma
 		var info partlog.AppendInfo
 		if len(records) > 0 {
 			info, err = log.AppendAsFollower(records, epoch)
-			p.m.reportTooManyFiles(err)
 		}
 		if p.noteFullDisk(err, partlog.Coordinator, len(records)) && !p.holdsBack.Swap(true) {
 			p.m.reporter.enqueue(p)

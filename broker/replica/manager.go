@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -244,7 +243,6 @@ func (m *Manager) openLog(p *Partition) (*partlog.Log, ids.DirectoryID, error) {
 	}
 	log, in, err := m.opts.Logs.OpenPartition(p.TP(), p.topic.id, dir, p.topic.settings().Log)
 	if err != nil {
-		m.reportTooManyFiles(err)
 		return nil, id, fmt.Errorf("%w: %w", ErrOffline, err)
 	}
 	return log, in.Meta.DirectoryID, nil
@@ -258,11 +256,4 @@ func (t *topic) settings() *TopicConfig {
 	c := t.m.defaults.Load().config(t.m.Image().Configs.Topic(t.name))
 	t.config.CompareAndSwap(nil, c)
 	return t.config.Load()
-}
-
-// reportTooManyFiles closes unused logs if err is ErrTooManyFiles.
-func (m *Manager) reportTooManyFiles(err error) {
-	if err != nil && errors.Is(err, partlog.ErrTooManyFiles) {
-		m.opts.Logs.ReportTooManyFiles()
-	}
 }

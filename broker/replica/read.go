@@ -193,7 +193,6 @@ func (p *Partition) handleLogError(err error) error {
 // handleLogErrorLocked does the same as handleLogError, for callers that hold p.mu. The lock is needed
 // only after a disk error.
 func (p *Partition) handleLogErrorLocked(err error) error {
-	p.m.reportTooManyFiles(err)
 	switch {
 	case errors.Is(err, partlog.ErrCorrupt):
 		p.m.repairer.enqueue(p)

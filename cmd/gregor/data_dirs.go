@@ -80,7 +80,7 @@ func openLogs(node *config.Node, clusterID string, log *zap.Logger, failed func(
 		OnFailure:           failed,
 		RetentionIntervalMs: v.Long("log.retention.check.interval.ms"),
 		RecoveryIntervalMs:  int64(min(v.Int("log.flush.offset.checkpoint.interval.ms"), v.Int("log.flush.start.offset.checkpoint.interval.ms"))),
-		MaxLogsInUse:        vfs.MaxOpenFiles() / 2,
+		MaxOpenLogs:         vfs.MaxOpenFiles() / 4 * 3,
 		Env: &partlog.Env{
 			Clock:                nowMs,
 			ProducerExpirationMs: int64(v.Int("producer.id.expiration.ms")),

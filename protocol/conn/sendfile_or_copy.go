@@ -10,10 +10,13 @@ const (
 	copyPiece = 256 << 10
 )
 
+// noFd is the result of RegionFile.Fd for a file that has no descriptor at the moment.
+const noFd = ^uintptr(0)
+
 // region adds r to the reply. A large region is written with sendfile, and a small region is copied to
 // o.store.
 func (o *output) region(c *Conn, r Region) error {
-	if r.Len <= copyBelow || c.raw == nil {
+	if r.Len <= copyBelow || c.raw == nil || r.File.Fd() == noFd {
 		return o.copyRegion(c, r)
 	}
 	if err := o.tryKernelTLS(c); err != nil {

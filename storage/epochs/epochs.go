@@ -63,7 +63,10 @@ func (h *History) Assign(epoch ids.LeaderEpoch, start ids.Offset) bool {
 	for n > 0 && (h.entries[n-1].Epoch >= epoch || h.entries[n-1].Start >= start) {
 		n--
 	}
-	h.entries = append(h.entries[:n:n], Entry{epoch, start})
+	if n < len(h.entries) {
+		h.entries = h.entries[:n:n] // readers hold copies of the history, whose entries must not be overwritten
+	}
+	h.entries = append(h.entries, Entry{epoch, start})
 	return true
 }
 

@@ -62,14 +62,14 @@ type Options struct {
 	// OnFailure is called once per directory, on a new goroutine, when its I/O fails
 	// after Open. May be nil.
 	OnFailure func(dir string, id ids.DirectoryID, err error)
-	Parallel  int // number of partitions that are opened or closed at the same time; 0 means the number of CPUs
+	Parallel  int // number of partitions that are opened or closed at the same time; 0 means 32
 	// RetentionIntervalMs is log.retention.check.interval.ms; 0 = 5 minutes.
 	RetentionIntervalMs int64
 	// RecoveryIntervalMs is log.flush.offset.checkpoint.interval.ms; 0 = 1 minute.
 	RecoveryIntervalMs int64
-	// MaxLogsInUse is the number of logs that may have open files. If more logs have open files, Tick
-	// closes idle logs early. 0 means no limit.
-	MaxLogsInUse int
+	// MaxOpenLogs is the number of log files that may keep a descriptor. The others are opened for each read and
+	// write. 0 means no limit.
+	MaxOpenLogs int
 }
 
 // HighWatermarks returns the high watermark of a partition; ok is false if it is

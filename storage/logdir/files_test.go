@@ -3,6 +3,8 @@ package logdir
 import (
 	"errors"
 	"io/fs"
+	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -70,31 +72,90 @@ func (c *countedFile) Close() error {
 	return c.File.Close()
 }
 
-// The test writes to more logs than the process can have open files. Some appends are refused and
-// succeed later, because idle logs are closed.
+// singleSyncs is a file system whose files can only be synced one by one.
+type singleSyncs struct{ vfs.FS }
+
+func (singleSyncs) OpenVolume(string) (vfs.Volume, error) { return nil, errors.ErrUnsupported }
+
+// The test writes to more logs than the process can have open files, and reads from all of them at once, as one fetch
+// does. Nothing is refused, and flushed records survive a power cut.
 func TestFewFiles(t *testing.T) {
-	few := &fewFiles{FS: vfs.NewMem(), most: 30}
-	n := newNode(t, few, "/d")
-	refused := 0
-	for i := range int32(100) {
-		for tries := 0; ; tries++ {
-			l, _, err := n.s.OpenPartition(ids.TopicPartition{Topic: "t", Partition: i}, id1, nil, &n.cfg)
-			if err == nil {
-				err = n.append(l)
+	for _, bulk := range []bool{true, false} {
+		mem := vfs.NewMem()
+		few := &fewFiles{FS: mem, most: 30}
+		if !bulk {
+			few.FS = singleSyncs{mem}
+		}
+		n := newNode(t, few, "/d")
+		var reads []partlog.Slice
+		for i := range 300 {
+			n.must(n.append(n.log(numbered(i%100), id1)))
+		}
+		for i := range 100 {
+			s, err := n.log(numbered(i), id1).Read(0, 1000, 3, true)
+			n.must(err)
+			reads = append(reads, s)
+		}
+		for i, s := range reads {
+			_, err := s.ReadAt(make([]byte, s.Len), 0)
+			n.must(err)
+			s.Release()
+			n.must(n.log(numbered(i), id1).Flush())
+		}
+		after := newNode(t, mem.CrashClone(0, rand.New(rand.NewPCG(1, 1))), "/d")
+		for i := range 100 {
+			if end := after.log(numbered(i), id1).EndOffset(); end != 3 {
+				t.Fatalf("bulk %v: partition %d ends at %d", bulk, i, end)
 			}
-			if err == nil {
-				break
-			}
-			if !errors.Is(err, partlog.ErrTooManyFiles) || tries > 5 {
-				t.Fatalf("partition %d, try %d: %v", i, tries, err)
-			}
-			refused++
-			n.now += 1000
-			n.s.Tick(n.now, n.hw)
 		}
 	}
-	if refused == 0 || len(n.s.OfflineDirs()) != 0 {
-		t.Fatal(refused, n.s.OfflineDirs())
+}
+
+// A reader of a file without a descriptor continues when retention or the deletion of the topic renames the file.
+func TestReadersSurviveRenamesWithFewFiles(t *testing.T) {
+	n := newNode(t, vfs.NewMem(), "/d")
+	n.s.CloseUnclean()
+	o := n.options("/d")
+	o.MaxOpenLogs = 1
+	var err error
+	n.s, err = Open(o)
+	n.must(err)
+	n.cfg.SegmentBytes, n.cfg.RetentionBytes = 100, 1
+	var reads []partlog.Slice
+	for i := range 6 {
+		l := n.log(numbered(i), id1)
+		n.must(errors.Join(n.append(l), n.append(l)))
+		s, err := l.Read(0, 1000, 1, true)
+		n.must(err)
+		reads = append(reads, s)
+		if i%2 == 0 {
+			_, err = l.ApplyRetention(n.now, 2)
+			n.must(err)
+		} else {
+			n.delete(numbered(i))
+		}
+	}
+	n.s.Tick(n.now+61_000, n.hw)
+	for _, s := range reads {
+		_, err := s.ReadAt(make([]byte, s.Len), 0)
+		n.must(err)
+		s.Release()
+	}
+}
+
+// A write has failed after its descriptor was closed. Only the sync of the whole file system reports this.
+func TestFailedWriteIsSeenWithoutADescriptor(t *testing.T) {
+	faulty := vfs.NewFaulty(vfs.NewMem())
+	few := &fewFiles{FS: faulty, most: 1 << 20}
+	n := newNode(t, few, "/d")
+	l := n.log(tp0, id1)
+	n.must(n.append(l))
+	few.most = few.open
+	n.must(n.append(n.log(tp1, id1))) // takes the descriptor of the first log
+	few.most = 1 << 20
+	faulty.Set(vfs.Fault{Op: vfs.OpSync, Name: "/d/", Skip: 1, Times: 1, Err: syscall.EIO}) // the first sync is that of the file
+	if err := l.Flush(); !errors.Is(err, partlog.ErrFailed) || !strings.Contains(err.Error(), "sync /d/:") {
+		t.Fatal(err)
 	}
 }
 
@@ -125,6 +186,9 @@ func TestIdleLogsHoldNoFile(t *testing.T) {
 	for _, slow := range []bool{false, true} {
 		const logs = 3000
 		few := &fewFiles{FS: vfs.NewMem(), most: 1 << 20}
+		if slow {
+			few.FS = singleSyncs{few.FS}
+		}
 		n := newNode(t, few, "/d")
 		var clock atomic.Int64
 		n.s.o.Env.Clock = clock.Load
@@ -159,55 +223,41 @@ func TestIdleLogsHoldNoFile(t *testing.T) {
 	}
 }
 
-// TestClosingNeedsNoFile: idle logs are closed even if no file can be opened. As long as appends are
-// refused, reads must not open files either. Nothing is lost.
-func TestClosingNeedsNoFile(t *testing.T) {
+// Connections take every descriptor that becomes free. The logs keep some and go on, and Tick frees the others.
+func TestConnectionsTakeAllFiles(t *testing.T) {
 	few := &fewFiles{FS: vfs.NewMem(), most: 1 << 20}
 	n := newNode(t, few, "/d")
-	n.cfg.IndexIntervalBytes, n.cfg.SegmentBytes = 1, 200
-	var logs []*partlog.Log
-	for i := range int32(10) {
-		l := n.log(ids.TopicPartition{Topic: "t", Partition: i}, id1)
-		for range 5 {
-			n.must(n.append(l))
+	for i := range 100 {
+		n.must(n.append(n.log(numbered(i), id1)))
+	}
+	for round := range ids.Offset(20) {
+		few.most = few.open
+		n.now += closeIdleAfterMs
+		n.s.Tick(n.now, n.hw)
+		few.most = few.open
+		for i := range 110 {
+			if err := n.append(n.log(numbered(i), id1)); err != nil && (round < 5 || !errors.Is(err, partlog.ErrTooManyFiles)) {
+				t.Fatalf("round %d, partition %d: %v", round, i, err)
+			}
 		}
-		n.must(l.Flush())
-		logs = append(logs, l)
 	}
-	n.s.Tick(n.now, n.hw)
-	few.most = 0
-	cold := n.log(ids.TopicPartition{Topic: "t", Partition: 99}, id1)
-	if err := n.append(cold); !errors.Is(err, partlog.ErrTooManyFiles) {
-		t.Fatal(err)
+	if few.open > 20 {
+		t.Errorf("the logs keep %d descriptors", few.open)
 	}
-	n.now += shortageTickMs
-	if next := n.s.Tick(n.now, n.hw); next != n.now+shortageTickMs {
-		t.Fatal("the next Tick comes in", next-n.now)
-	}
-	if few.open > 1 { // only the lock file may be open
-		t.Fatalf("%d files are open", few.open)
-	}
-	few.most = 1 << 20 // files can be opened again, but no Tick has noticed it yet
-	if _, err := logs[0].Read(0, 100, 1, true); !errors.Is(err, partlog.ErrTooManyFiles) {
-		t.Fatal("a read opens files while appends wait for them:", err)
-	}
-	n.s.Tick(n.now, n.hw)
-	for _, l := range logs {
-		n.must(n.append(l))
-		for off := range ids.Offset(6) {
-			s, err := l.Read(off, 1, 6, true)
-			n.must(err)
-			s.Release()
-		}
+	few.most = 1 << 20
+	ends := map[int]ids.Offset{}
+	for i := range 110 {
+		n.must(n.append(n.log(numbered(i), id1)))
+		ends[i] = n.log(numbered(i), id1).EndOffset()
 	}
 	n.must(n.s.Close(1, n.hw))
-	if few.open > 1 {
-		t.Fatalf("%d files are open", few.open)
+	if few.open > 0 {
+		t.Errorf("%d files are open", few.open)
 	}
 	n.s = n.open("/d")
-	for _, l := range logs {
-		if end := n.log(l.TP(), id1).EndOffset(); end != 6 {
-			t.Fatal(l.TP(), end)
+	for i, want := range ends {
+		if end := n.log(numbered(i), id1).EndOffset(); end != want {
+			t.Fatalf("partition %d ends at %d, want %d", i, end, want)
 		}
 	}
 }

@@ -301,15 +301,14 @@ func TestPeriodicWorkSkipsIdleLogs(t *testing.T) {
 func TestFilesRunOut(t *testing.T) {
 	faulty := vfs.NewFaulty(vfs.NewMem())
 	n := newNode(t, faulty, "/d")
-	n.s.o.MaxLogsInUse = 5
 	for i := range int32(8) {
 		n.must(n.append(n.log(ids.TopicPartition{Topic: "t", Partition: i}, id1)))
 	}
 	n.s.Tick(n.now, n.hw)
-	n.now += 1000
+	n.now += closeIdleAfterMs
 	n.s.Tick(n.now, n.hw)
 	if got := len(n.s.inUse.list()); got != 0 {
-		t.Fatal("more logs are open than may be, and none was closed:", got)
+		t.Fatal("idle logs are open:", got)
 	}
 	l, _, _ := n.s.Partition(ids.TopicPartition{Topic: "t"})
 	faulty.Set(vfs.Fault{Op: vfs.OpOpen, Err: syscall.EMFILE})

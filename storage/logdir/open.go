@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -44,9 +43,8 @@ type Set struct {
 	keptClosed sync.Map // the names of the topics that were passed to KeepClosed
 
 	inUse            logsInUse
-	closeIdleSoon    atomic.Bool // no file could be opened: Tick must close idle logs
-	shortageReported atomic.Bool // the shortage of files was reported
-	spare            []vfs.File  // see holdSpare; used by Open, Tick and Close
+	descriptors      *vfs.Descriptors
+	shortageReported atomic.Int64 // ms, when a lack of file descriptors was reported last
 }
 
 type entry struct {
@@ -68,16 +66,17 @@ type Dir struct {
 	Path string
 	Meta MetaProperties
 
-	fs    vfs.FS
+	fs    *vfs.Pool
 	lock  io.Closer
 	clean bool
 	epoch int64       // broker epoch of the last clean shutdown, -1 if unknown
 	dirty atomic.Bool // a partition could not be closed cleanly, so no clean-shutdown file is written
 
-	unsaved    bool // recovery points may have changed since they were saved; guarded by Set.mu
-	space      partlog.DiskSpace
-	cordoned   atomic.Bool
-	partitions atomic.Int64 // number of partitions, including copies
+	unsaved       bool  // recovery points may have changed since they were saved; guarded by Set.mu
+	savedTogether int64 // ms, when Tick last saved all idle logs together
+	space         partlog.DiskSpace
+	cordoned      atomic.Bool
+	partitions    atomic.Int64 // number of partitions, including copies
 
 	hooks hooks
 
@@ -117,12 +116,15 @@ func (s *Set) hooksOf(d *Dir) hooks {
 	}
 }
 
+// defaultParallel does not depend on the number of CPUs: opening and closing mostly wait for the disk, which combines syncs.
+const defaultParallel = 32
+
 // Open locks the directories and reads their files. A directory with an I/O error is reported and is
 // offline from the start. Open fails if all directories have an I/O error, or if any directory is
 // locked, unformatted or foreign.
 func Open(o Options) (*Set, error) {
 	if o.Parallel <= 0 {
-		o.Parallel = runtime.NumCPU()
+		o.Parallel = defaultParallel
 	}
 	if o.RetentionIntervalMs <= 0 {
 		o.RetentionIntervalMs = 5 * 60 * 1000
@@ -133,10 +135,10 @@ func Open(o Options) (*Set, error) {
 	s := &Set{
 		o: o, logs: map[ids.TopicPartition]*entry{}, found: map[ids.TopicPartition]*Dir{}, secondDirs: map[ids.TopicPartition]*Dir{},
 		futures: map[ids.TopicPartition]*future{}, preferred: map[ids.TopicPartition]*Dir{}, watermark: Offsets{}, deleted: map[ids.TopicPartition]*Dir{},
-		removing: map[ids.TopicPartition][]*Dir{}, ticked: o.Env.Clock(), saved: o.Env.Clock(),
+		descriptors: vfs.NewDescriptors(o.MaxOpenLogs), removing: map[ids.TopicPartition][]*Dir{}, ticked: o.Env.Clock(), saved: o.Env.Clock(),
 	}
 	for _, p := range o.Dirs {
-		d := &Dir{Path: path.Clean(p), fs: o.FS}
+		d := &Dir{Path: path.Clean(p), fs: vfs.NewPool(o.FS, path.Clean(p), s.descriptors)}
 		d.hooks = s.hooksOf(d)
 		s.dirs = append(s.dirs, d)
 		err := s.openDir(d)
@@ -155,7 +157,6 @@ func Open(o Options) (*Set, error) {
 	for _, d := range s.OnlineDirs() {
 		s.watchSpace(d)
 	}
-	s.holdSpare()
 	s.opened = true
 	return s, nil
 }
@@ -175,8 +176,8 @@ func (s *Set) firstFailure() error {
 }
 
 func (s *Set) unlock() {
-	s.dropSpare()
 	for _, d := range s.dirs {
+		d.fs.Close()
 		if d.lock != nil {
 			d.lock.Close()
 			d.lock = nil

@@ -16,19 +16,10 @@ import (
 
 const (
 	tickMs = 1000
-	// closeIdleAfterMs is the time without use after which a log is flushed and its files are
-	// closed.
-	closeIdleAfterMs = 30000
-	// closeIdleBudgetMs is the time that one Tick may spend on closing idle logs. Most of this time is
-	// spent waiting for syncs.
-	closeIdleBudgetMs = tickMs / 2
-	// closeIdleParallel is the number of idle logs that are closed in parallel: the disk
-	// combines their syncs.
-	closeIdleParallel = 4
+	// shortageReportMs is the time between two warnings about a lack of file descriptors.
+	shortageReportMs = 60_000
 	// trashBudgetMs is the time that one Tick may spend on removing deleted directories.
 	trashBudgetMs = tickMs / 2
-	// shortageTickMs replaces closeIdleAfterMs and tickMs while the process can open no more files.
-	shortageTickMs = 200
 )
 
 // ioFailure reports whether err means that the disk fails. It returns false for damaged data, for a
@@ -57,54 +48,26 @@ func shortage(err error) bool {
 // result is the time at which Tick must be called again. Both are in ms. Only one goroutine may call
 // Tick at a time.
 func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
-	for _, d := range s.OnlineDirs() {
-		s.watchSpace(d)
+	for i, d := range s.OnlineDirs() {
+		if s.watchSpace(d); i == 0 {
+			s.descriptors.Adjust(s.o.FS, d.Path+"/"+MetaFile)
+		}
 	}
 	awake := s.inUse.list()
-	idle := int64(closeIdleAfterMs)
-	pressed := s.closeIdleSoon.Swap(false) || s.outOfFiles()
-	if pressed {
-		s.dropSpare()
-		defer s.holdSpare()
-	}
-	if pressed || s.o.MaxLogsInUse > 0 && len(awake) > s.o.MaxLogsInUse {
-		idle = shortageTickMs
-	}
 	for _, l := range awake {
 		if l.dir.Err() == nil {
 			s.report(l.log.TP(), l.dir, l.log.Tick(now))
 		}
 	}
-	s.closeIdle(awake, now, idle)
+	s.closeIdle(awake, now)
 	s.applyRetention(now, hw)
 	_ = s.FinishRemovals() // repeats those that lacked space; the first attempt has reported the error
 	s.emptyTrash(now)
-	if s.outOfFiles() {
-		return now + shortageTickMs
-	}
 	return now + tickMs
-}
-
-// closeIdle closes the logs that were not used for at least the time `idle`, in ms. When
-// closeIdleBudgetMs have passed, closeIdle closes no more logs.
-func (s *Set) closeIdle(awake []logInUse, now, idle int64) {
-	until := s.o.Env.Clock() + closeIdleBudgetMs
-	parallel(closeIdleParallel, len(awake), func(i int) {
-		l := awake[i]
-		if l.dir.Err() == nil && s.o.Env.Clock() < until {
-			_, err := l.log.CloseIdle(now, idle)
-			s.report(l.log.TP(), l.dir, err)
-		}
-		s.inUse.settle(l.log)
-	})
 }
 
 // SetProducerExpiration alters producer.id.expiration.ms for all logs.
 func (s *Set) SetProducerExpiration(ms int64) { s.o.Env.SetProducerExpiration(ms) }
-
-// ReportTooManyFiles is called when the process could not open a file. The next Tick
-// then closes idle logs early.
-func (s *Set) ReportTooManyFiles() { s.closeIdleSoon.Store(true) }
 
 // applyRetention applies retention to the open logs if log.retention.check.interval.ms have
 // passed.
@@ -138,9 +101,9 @@ func (s *Set) report(tp ids.TopicPartition, d *Dir, err error) {
 		return
 	}
 	if errors.Is(err, partlog.ErrTooManyFiles) {
-		s.ReportTooManyFiles()
-		if !s.shortageReported.CompareAndSwap(false, true) {
-			return // the lack of file descriptors was already reported
+		now, last := s.o.Env.Clock(), s.shortageReported.Load()
+		if max(now-last, last-now) < shortageReportMs || !s.shortageReported.CompareAndSwap(last, now) {
+			return
 		}
 	}
 	if ioFailure(err) {
@@ -209,17 +172,7 @@ func parallel(atOnce, n int, f func(i int)) {
 func (s *Set) Close(brokerEpoch int64, hw HighWatermarks) error {
 	removed := s.FinishRemovals()
 	s.recoverUnopened()
-	list := s.openLogs()
-	errs := make([]error, len(list))
-	parallel(s.o.Parallel, len(list), func(i int) {
-		if e := list[i]; e.dir.Err() == nil {
-			failed := e.log.Err()
-			if errs[i] = e.log.Close(true); errs[i] != nil || failed != nil {
-				e.dir.dirty.Store(true)
-			}
-		}
-	})
-	errs = append(errs, removed, s.SaveCheckpoints(hw))
+	errs := append(s.closeAll(), removed, s.SaveCheckpoints(hw))
 	for _, d := range s.OnlineDirs() {
 		if d.dirty.Load() || s.hasRemovals(d) {
 			continue

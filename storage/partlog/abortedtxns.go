@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/producers"
@@ -43,8 +44,9 @@ func (l *Log) abortedTxns(dst []AbortedTxn, from, to ids.Offset) (_ []AbortedTxn
 		if s.Recovered && s.TxnIndex < segment.TxnIndexComplete && (len(txns) > 0 || !l.producers.Empty()) {
 			return dst, s, nil
 		}
-		for _, t := range txns {
-			if t.Last >= from && t.First < to {
+		ended := sort.Search(len(txns), func(i int) bool { return txns[i].Last >= from })
+		for _, t := range txns[ended:] {
+			if t.First < to {
 				dst = append(dst, AbortedTxn{t.ProducerID, t.First})
 			}
 			if t.LastStable < to {
@@ -181,7 +183,7 @@ func (l *Log) beginTxnCheck(s *segment.Segment) (*txnCheck, error) {
 	if l.closed {
 		return nil, ErrClosed
 	}
-	if !slices.Contains(l.segs, s) {
+	if !l.contains(s) {
 		return nil, nil
 	}
 	st := &producers.State{}
@@ -238,7 +240,7 @@ func (p *txnCheck) replay() error {
 func (l *Log) endTxnCheck(p *txnCheck, known bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.truncations != p.truncations || !slices.Contains(l.segs, p.seg) {
+	if l.closed || l.truncations != p.truncations || !l.contains(p.seg) {
 		return nil // the segment changed: the caller tries again
 	}
 	txns, err := l.txnsOf(p.seg)

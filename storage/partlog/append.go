@@ -60,7 +60,7 @@ func (l *Log) appendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 		}
 	}
 	if l.space.refuses(origin, len(v)) { // this check is after checkProducer, because a duplicate needs no space
-		return info, l.errf("append", l.space.refusal())
+		return info, l.errf("append", ErrDiskFull)
 	}
 	v.SetBaseOffset(end)
 	v.SetLeaderEpoch(epoch)
@@ -69,8 +69,8 @@ func (l *Log) appendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 	if err := l.checkSegmentSize(v, cfg); err != nil {
 		return info, err
 	}
-	l.one[0] = h
-	err = l.store(v, l.one[:], &info, cfg, now, &pb)
+	l.one = append(l.one[:0], h)
+	err = l.store(v, l.one, &info, cfg, now, &pb)
 	return info, err
 }
 
@@ -108,7 +108,7 @@ func (l *Log) appendRaft(buf []byte, epoch ids.LeaderEpoch, info AppendInfo, cfg
 		return info, l.errf("append", fmt.Errorf("%w: no batch", ErrInvalidRecord))
 	}
 	if l.space.refuses(Raft, len(buf)) {
-		return info, l.errf("append", l.space.refusal())
+		return info, l.errf("append", ErrDiskFull)
 	}
 	if err := l.checkSegmentSize(buf, cfg); err != nil {
 		return info, err
@@ -172,7 +172,7 @@ func (l *Log) appendAsFollower(batches []byte, epoch ids.LeaderEpoch) (AppendInf
 		return info, nil
 	}
 	if l.space.refuses(Coordinator, size) {
-		return info, l.errf("append", l.space.refusal())
+		return info, l.errf("append", ErrDiskFull)
 	}
 	if hs[0].Base < l.endForWriter() {
 		if err := l.restartBefore(hs[0].Base); err != nil {
@@ -311,6 +311,14 @@ func (l *Log) segmentFor(size int, first *segment.Header, last ids.Offset, info 
 		base = l.end // the log starts here, even if the leader's compaction has removed its first records
 	}
 	return l.rollTo(base, cfg, now)
+}
+
+// ReadyForAppend reports whether the active segment exists and is loaded.
+func (l *Log) ReadyForAppend() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.active()
+	return s != nil && s.Active
 }
 
 // activeForAppend loads the active segment for appends. It returns nil if there is no active segment.

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // DiskSpace limits how many bytes the logs on one disk may append. A refused append leaves its log
@@ -21,10 +23,6 @@ type DiskSpace struct {
 	// writers. Both limits are valid only if the field `known` is set.
 	known             atomic.Bool
 	clients, internal atomic.Int64
-	// noFiles: a file could not be opened because too many files are open. Until some files are closed,
-	// appends are refused, and so are reads that would open a file. This keeps file descriptors free for
-	// closing a log, which also opens files.
-	noFiles atomic.Bool
 }
 
 // SpaceLevel says who may append.
@@ -47,20 +45,6 @@ func (r *DiskSpace) SetBytesLeft(clients, few int64) {
 	r.known.Store(true)
 }
 
-// FilesAvailable records that files can be opened again, so that appends are allowed again.
-func (r *DiskSpace) FilesAvailable() { r.noFiles.Store(false) }
-
-// OutOfFiles reports whether too many files are open, so that the process cannot open another one.
-func (r *DiskSpace) OutOfFiles() bool { return r != nil && r.noFiles.Load() }
-
-// refusal returns the error for a refused append.
-func (r *DiskSpace) refusal() error {
-	if r.noFiles.Load() {
-		return ErrTooManyFiles
-	}
-	return ErrDiskFull
-}
-
 // Level returns who may append.
 func (r *DiskSpace) Level() SpaceLevel { return SpaceLevel(r.level.Load()) }
 
@@ -69,9 +53,6 @@ func (r *DiskSpace) Level() SpaceLevel { return SpaceLevel(r.level.Load()) }
 func (r *DiskSpace) refuses(o Origin, bytes int) bool {
 	if r == nil {
 		return false
-	}
-	if r.noFiles.Load() {
-		return true
 	}
 	limit, left := SpaceForNone, &r.internal
 	if o == Client {
@@ -103,9 +84,6 @@ func (l *Log) asShortage(err error) error {
 		}
 		return fmt.Errorf("%w: %w", ErrDiskFull, err)
 	case FilesRanOut(err):
-		if l.space != nil {
-			l.space.noFiles.Store(true)
-		}
 		return fmt.Errorf("%w: %w", ErrTooManyFiles, err)
 	}
 	return nil
@@ -114,7 +92,7 @@ func (l *Log) asShortage(err error) error {
 // FilesRanOut reports whether an operation failed because the process or the machine can
 // open no more files.
 func FilesRanOut(err error) bool {
-	return errors.Is(err, ErrTooManyFiles) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+	return errors.Is(err, ErrTooManyFiles) || vfs.RanOut(err)
 }
 
 // failUnlessTemporary returns the error of an operation that left the log unchanged. It also stops the

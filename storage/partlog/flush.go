@@ -3,6 +3,7 @@ package partlog
 import (
 	"errors"
 	"io/fs"
+	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
@@ -44,7 +45,11 @@ func (l *Log) flushOnce(target ids.Offset) (bool, error) {
 	if err != nil || job == nil {
 		return false, err
 	}
-	err = job.run(l)
+	return true, l.endFlush(job, job.run(l))
+}
+
+// endFlush records the result of a flush. The argument err is the error of its writes and syncs.
+func (l *Log) endFlush(job *flushJob, err error) error {
 	for _, f := range job.files {
 		f.Release()
 	}
@@ -56,9 +61,12 @@ func (l *Log) flushOnce(target ids.Offset) (bool, error) {
 		l.epochsDirty = l.epochsDirty || job.epochs != nil
 		l.txnsDirty = l.txnsDirty || len(job.txns) > 0
 		if errors.Is(err, fs.ErrNotExist) && l.dir.Path != job.dir {
-			return true, errRenamed
+			return errRenamed
 		}
-		return true, l.failUnlessTemporary("flush", err)
+		if errors.Is(err, ErrClosed) {
+			return err
+		}
+		return l.failUnlessTemporary("flush", err)
 	}
 	if job.names {
 		l.fileCountSynced = max(l.fileCountSynced, job.named)
@@ -69,7 +77,7 @@ func (l *Log) flushOnce(target ids.Offset) (bool, error) {
 		l.recovered = max(l.recovered, min(job.end, l.end))
 	}
 	l.lastFlush = l.env.Clock()
-	return true, nil
+	return nil
 }
 
 type flushJob struct {
@@ -79,7 +87,7 @@ type flushJob struct {
 	bytes      int64 // appended since the previous flush
 	files      []*segment.File
 	txns       []*segment.Segment
-	snapshots  []string  // snapshot files of the producer state that were written when segments were rolled
+	others     []string  // further files to sync, such as the producer snapshots that rolls have written
 	epochs     []byte    // nil if the file is up to date
 	named      int64     // the new value of fileCountSynced after this flush
 	after      *detached // the flush waits until these segments are renamed; may be nil
@@ -104,6 +112,11 @@ func (l *Log) planFlush(target ids.Offset) (*flushJob, error) {
 	if _, err := l.activeForAppend(l.config.Load()); err != nil {
 		return nil, err
 	}
+	return l.newFlushJob()
+}
+
+// newFlushJob returns the job that makes the whole log durable. Callers hold wmu and mu.
+func (l *Log) newFlushJob() (*flushJob, error) {
 	job := &flushJob{dir: l.dir.Path, end: l.end, generation: l.generation(), bytes: l.unflushed, named: l.fileCount, names: l.namesDirty()}
 	if d := l.detached; d != nil && d.unflushed {
 		job.after = d
@@ -113,7 +126,7 @@ func (l *Log) planFlush(target ids.Offset) (*flushJob, error) {
 		if err != nil {
 			return nil, l.failUnlessTemporary("flush", err)
 		}
-		job.files = append(job.files, f.Acquire())
+		job.files = append(job.files, f)
 		if l.txnsDirty {
 			if err := s.SaveTxns(); err != nil {
 				return nil, l.failUnlessTemporary("flush", err)
@@ -121,10 +134,12 @@ func (l *Log) planFlush(target ids.Offset) (*flushJob, error) {
 			job.txns, job.names = append(job.txns, s), true // the index file may be new, so the directory is synced too
 		}
 	}
-	for _, off := range l.snapshots {
-		if off > l.recovered {
-			job.snapshots = append(job.snapshots, l.snapshotName(off))
-		}
+	for _, f := range job.files {
+		f.Acquire()
+	}
+	first, _ := slices.BinarySearch(l.snapshots, l.recovered+1)
+	for _, off := range l.snapshots[first:] {
+		job.others = append(job.others, l.snapshotName(off))
 	}
 	if l.epochsDirty {
 		job.epochs = l.epochs.Encode()
@@ -136,19 +151,21 @@ func (l *Log) planFlush(target ids.Offset) (*flushJob, error) {
 // unflushedSegs returns the segments that may hold batches after the recovery point, and always the
 // active segment. Callers hold mu.
 func (l *Log) unflushedSegs() []*segment.Segment {
-	for i := range l.segs {
-		if i+1 == len(l.segs) || l.segs[i+1].Base > l.recovered {
-			return l.segs[i:]
-		}
+	return l.segs[max(l.floor(l.recovered), 0):]
+}
+
+// awaitRetention waits until segments that retention has removed unflushed cannot return after a crash.
+func (j *flushJob) awaitRetention() error {
+	if j.after == nil {
+		return nil
 	}
-	return nil
+	<-j.after.renamed
+	return j.after.err
 }
 
 func (j *flushJob) run(l *Log) error {
-	if j.after != nil {
-		if <-j.after.renamed; j.after.err != nil {
-			return j.after.err
-		}
+	if err := j.awaitRetention(); err != nil {
+		return err
 	}
 	for _, f := range j.files {
 		if err := f.Sync(); err != nil {
@@ -160,11 +177,14 @@ func (j *flushJob) run(l *Log) error {
 			return err
 		}
 	}
-	if err := l.syncFiles(j.snapshots); err != nil {
+	if err := l.syncFiles(j.others); err != nil {
 		return err
 	}
 	if j.epochs != nil {
-		if err := l.flushEpochs(j); err != nil {
+		if err := l.writeEpochs(j, true); err != nil {
+			return err
+		}
+		if err := l.installEpochs(j); err != nil {
 			return err
 		}
 	}
@@ -177,21 +197,24 @@ func (j *flushJob) run(l *Log) error {
 	return nil
 }
 
-// flushEpochs replaces leader-epoch-checkpoint. A truncation may write the same file at any time, because
-// the locks that exclude it are not held. So flushEpochs uses another temporary file, and a truncation that
-// began after the flush was planned wins.
-func (l *Log) flushEpochs(j *flushJob) error {
-	dir := l.Dir() + "/"
-	if err := writeFile(l.dir.FS, dir+EpochsFlushFile, j.epochs, true); err != nil {
-		return err
-	}
+// writeEpochs writes the file that installEpochs renames to leader-epoch-checkpoint. A truncation may write the
+// checkpoint at any time, because the locks that exclude it are not held. So a flush uses another temporary file.
+func (l *Log) writeEpochs(j *flushJob, sync bool) error {
+	return writeFile(l.dir.FS, l.Dir()+"/"+EpochsFlushFile, j.epochs, sync)
+}
+
+// installEpochs replaces leader-epoch-checkpoint, unless a truncation began after the flush was planned.
+func (l *Log) installEpochs(j *flushJob) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.closed {
+		return l.errf("flush", ErrClosed)
+	}
 	if l.generation() != j.generation {
 		l.epochsDirty = true // the next flush writes the current history
 		return nil
 	}
-	return l.dir.FS.Rename(dir+EpochsFlushFile, dir+epochs.FileName)
+	return l.dir.FS.Rename(l.dir.Path+"/"+EpochsFlushFile, l.dir.Path+"/"+epochs.FileName)
 }
 
 // Tick does the periodic work of a log. It rolls an old segment, flushes rolled segments and records
@@ -224,78 +247,6 @@ func (l *Log) Tick(now int64) error {
 		l.used, l.lastUse = false, now
 	}
 	return errors.Join(trashErr, l.saveActiveIndexes(), l.unloadSealed())
-}
-
-// CloseIdle closes a log that was not used for the given time, in ms: it flushes the log, saves the
-// producer state, and releases files and memory. It reports whether it closed the log. The next use
-// loads everything again.
-func (l *Log) CloseIdle(now, idle int64) (bool, error) {
-	if !l.inUse.Load() || !l.idle(now, idle) {
-		return false, nil
-	}
-	if err := l.Flush(); err != nil {
-		return true, err
-	}
-	l.wmu.Lock()
-	defer l.wmu.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed || l.failed != nil || l.used || l.recovered < l.end {
-		return false, nil
-	}
-	if err := l.unload(); err != nil {
-		return true, err
-	}
-	l.inUse.Store(len(l.trash) > 0)
-	return true, nil
-}
-
-func (l *Log) idle(now, idle int64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return !l.closed && l.failed == nil && !l.used && max(now-l.lastUse, l.lastUse-now) >= idle
-}
-
-// repeatMs is the time, in ms, for which an unused log can still recognize every batch that a producer
-// sends again. Java's clients stop retrying a batch after 2 minutes, librdkafka after 5 minutes.
-const repeatMs = 15 * 60_000
-
-// unload releases files and memory. It keeps the producer state while a transaction is undecided, that
-// is, until the high watermark has passed the transaction's marker. If the snapshot does not contain
-// the whole producer state, unload also keeps the state for repeatMs.
-//
-// If the process can open no more files, unload still closes the open files, so that their descriptors
-// become free. The next call saves what could not be saved.
-func (l *Log) unload() error {
-	var short error
-	if l.producers != nil && !l.producers.Empty() {
-		if short = l.takeSnapshot(l.end, true); short != nil && !errors.Is(short, ErrTooManyFiles) {
-			return short
-		}
-	}
-	if short == nil && l.producers != nil && !l.producers.ExceedsSnapshot(l.env.producerExpirationMs()) {
-		l.dropProducers()
-	}
-	for _, s := range l.segs {
-		err := l.saveBeforeUnload(s)
-		if err != nil && !errors.Is(err, ErrTooManyFiles) {
-			return err
-		}
-		short = errors.Join(short, err)
-	}
-	if short == nil {
-		short = l.dropStraySnapshots()
-	}
-	l.unloadAll()
-	return short
-}
-
-// dropProducers releases the producer state, except while a transaction is undecided. The caller must
-// have saved the state in a snapshot.
-func (l *Log) dropProducers() {
-	if _, unstable := l.unstableOffset(); !unstable {
-		l.producers, l.decided = nil, l.decided || l.producers != nil
-	}
 }
 
 func (l *Log) isClosed() bool {
@@ -341,24 +292,6 @@ func (l *Log) flushDue(now int64, cfg *Config) (ids.Offset, bool) {
 	return 0, false
 }
 
-func (l *Log) saveBeforeUnload(s *segment.Segment) error {
-	var err error
-	if s.IndexFilesStale {
-		err = s.Activate(l.config.Load().IndexIntervalBytes)
-	}
-	if err == nil && s.Active { // without Trim, the preallocated space would be read as batches when the segment is opened again
-		err = s.Trim()
-	}
-	if err == nil {
-		err = s.SaveIndexes(true, true) // the log file needs no sync, because CloseIdle has flushed the log
-	}
-	if err != nil {
-		s.IndexFilesStale = true
-		return l.failUnlessTemporary("save an index", err)
-	}
-	return nil
-}
-
 // unloadSealed unloads the sealed segments that were not read since the last Tick and are durable. A
 // file that must still be synced stays open: if one of its writes fails, a sync through another
 // descriptor may not report the error. Callers hold mu, which is released during syncs.
@@ -400,70 +333,6 @@ func (l *Log) saveActiveIndexes() error {
 		if err := s.Save(false, false); err != nil && !FilesRanOut(err) {
 			return l.failUnlessTemporary("save an index", err)
 		}
-	}
-	return nil
-}
-
-// Close closes the log. If clean is true, it first flushes, and leaves the same files as Kafka: a
-// producer snapshot at the end offset, trimmed files and complete indexes. If clean is false, it
-// writes nothing, as if the process had been killed.
-func (l *Log) Close(clean bool) error {
-	var err error
-	if clean && l.Err() == nil {
-		err = l.closeCleanly()
-	}
-	l.wmu.Lock()
-	defer l.wmu.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed {
-		return nil
-	}
-	l.closed = true
-	l.awaitDetached()
-	l.unloadAll()
-	return err
-}
-
-func (l *Log) closeCleanly() error {
-	l.mu.Lock()
-	if l.closed || !l.dirExists || l.untouched && l.recovered == l.end {
-		l.mu.Unlock()
-		return nil // nothing was written since the last clean shutdown
-	}
-	l.mu.Unlock()
-	if err := l.Flush(); err != nil {
-		return err
-	}
-	l.wmu.Lock()
-	defer l.wmu.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.producers != nil || len(l.segs) > 0 && l.segs[len(l.segs)-1].Active {
-		if err := l.takeSnapshot(l.end, true); err != nil {
-			return err
-		}
-	}
-	for _, s := range l.segs {
-		if s.IndexFilesStale {
-			if err := s.Activate(l.config.Load().IndexIntervalBytes); err != nil {
-				return l.fail("close", err)
-			}
-		}
-		if !s.Loaded() {
-			continue
-		}
-		if s.Active {
-			if err := s.Trim(); err != nil {
-				return l.fail("close", err)
-			}
-		}
-		if err := s.Save(true, true); err != nil {
-			return l.fail("close", err)
-		}
-	}
-	if err := l.syncNames(l.dir.Path); err != nil {
-		return l.fail("close", err)
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ type Log struct {
 
 	flushMu sync.Mutex
 	wmu     sync.Mutex
-	one     [1]segment.Header // buffer for the header of a batch that is appended; guarded by wmu
+	one     []segment.Header // buffer for the header of a batch that is appended; guarded by wmu, nil when idle
 
 	mu  sync.Mutex
 	dir segment.Dir
@@ -100,7 +100,7 @@ type lifecycle struct {
 	lastUse   int64       // ms
 	inUse     atomic.Bool // the log holds files or memory, or has work for Tick
 	used      bool        // used since the last Tick
-	untouched bool        // not written since a clean shutdown, so closing writes nothing
+	untouched bool        // not written since a clean shutdown or a Saving, so closing writes nothing
 	closed    bool
 	// decided: the producer state had no undecided transaction when it was released. A new leader needs to know
 	// only this, so an election reads no file.

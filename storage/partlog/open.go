@@ -340,5 +340,5 @@ func (l *Log) unloadAll() {
 	for _, s := range l.segs {
 		s.Unload()
 	}
-	l.hints = nil
+	l.hints, l.one = nil, nil
 }

@@ -226,16 +226,16 @@ func (l *Log) snapshotName(off ids.Offset) string {
 	return l.dir.Path + "/" + segment.FileName(off, segment.SnapshotSuffix)
 }
 
-// takeSnapshot writes the producer state to a snapshot file. The parameter off is the end of the log.
+// takeSnapshot writes the producer state to a snapshot file, without a sync. The parameter off is the end of the log.
 // Callers hold wmu and mu.
-func (l *Log) takeSnapshot(off ids.Offset, sync bool) error {
+func (l *Log) takeSnapshot(off ids.Offset) error {
 	if n := len(l.snapshots); !l.dirExists || off == 0 || n > 0 && l.snapshots[n-1] >= off {
 		return nil
 	}
 	if err := l.loadProducers(); err != nil {
 		return l.failUnlessTemporary("load the producer state", err)
 	}
-	if err := writeFile(l.dir.FS, l.snapshotName(off), l.producers.Encode(), sync); err != nil {
+	if err := writeFile(l.dir.FS, l.snapshotName(off), l.producers.Encode(), false); err != nil {
 		return l.failUnlessTemporary("write a producer snapshot", err)
 	}
 	l.snapshots = append(l.snapshots, off)
@@ -243,7 +243,8 @@ func (l *Log) takeSnapshot(off ids.Offset, sync bool) error {
 }
 
 // dropSnapshots calls a function with the offset of each snapshot file. If the function returns true,
-// the file is removed.
+// the file is removed. The next flush makes the removal durable. This is early enough, because a recovery uses no
+// snapshot after the recovery point.
 func (l *Log) dropSnapshots(match func(ids.Offset) bool) error {
 	var errs []error
 	n := len(l.snapshots)
@@ -258,7 +259,7 @@ func (l *Log) dropSnapshots(match func(ids.Offset) bool) error {
 		return true
 	})
 	if len(l.snapshots) < n {
-		errs = append(errs, l.dir.FS.SyncDir(l.dir.Path))
+		l.fileCount++ // see namesDirty
 	}
 	return errors.Join(errs...)
 }

@@ -175,9 +175,6 @@ func (l *Log) locate(from, limit ids.Offset) (reading, error) {
 	if i+1 < len(l.segs) {
 		r.nextBase = l.segs[i+1].Base
 	}
-	if !s.Loaded() && l.space.OutOfFiles() {
-		return reading{}, l.errf("read", ErrTooManyFiles)
-	}
 	s.UsedSinceTick = true
 	l.markUsed()
 	f, err := s.Log()

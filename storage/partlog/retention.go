@@ -186,6 +186,10 @@ func (l *Log) Rename(dir string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitDetached()
+	for _, s := range l.segs {
+		s.BeginRename()
+		defer s.EndRename()
+	}
 	if l.dirExists {
 		if err := l.dir.FS.Rename(l.dir.Path, dir); err != nil {
 			return l.errf("rename", err)

@@ -87,7 +87,7 @@ func (l *Log) sealActive(old *segment.Segment, base ids.Offset) error {
 		return l.failUnlessTemporary("roll", err)
 	}
 	old.Active = false
-	return l.takeSnapshot(base, false)
+	return l.takeSnapshot(base)
 }
 
 // saveBeforeRoll completes the files of the active segment, and syncs what must be durable before the next segment is
@@ -104,7 +104,7 @@ func (l *Log) saveBeforeRoll(s *segment.Segment) error {
 	if err != nil {
 		return err
 	}
-	trimmed, err := s.TrimUnsynced()
+	trimmed, err := s.Trim()
 	if err != nil {
 		return err
 	}

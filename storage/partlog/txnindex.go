@@ -69,7 +69,6 @@ func (l *Log) batchAt(off ids.Offset) (segment.Header, bool, error) {
 // producer snapshot before the segment, because transactions may have begun earlier.
 // Callers hold mu.
 func (l *Log) rebuildTxns(s *segment.Segment, why error) error {
-	l.warn("a transaction index is missing or wrong and is rebuilt from the log", why)
 	st, err := l.stateBefore(s.Base)
 	if err != nil {
 		return err
@@ -92,6 +91,14 @@ func (l *Log) rebuildTxns(s *segment.Segment, why error) error {
 		if err != nil {
 			return err
 		}
+	}
+	missing := errors.Is(why, segment.ErrNoTxnIndex)
+	if missing && len(found) == 0 {
+		s.SetNoAborts()
+		return nil
+	}
+	if !missing || !s.Recovered || found[0].Last < l.recovered { // entries after the recovery point are written by the next flush
+		l.warn("a transaction index is missing or wrong and is rebuilt from the log", why)
 	}
 	return s.SetTxns(found)
 }

@@ -118,7 +118,7 @@ func Parse(b []byte, end ids.Offset) (*State, error) {
 		s.producers = make(map[int64]*producer, len(infos))
 	}
 	for _, i := range infos {
-		p := &producer{epoch: i.Epoch, coordinatorEpoch: i.CoordinatorEpoch, lastTimestamp: i.Timestamp, txnFirst: ids.NoOffset}
+		p := &producer{id: i.ProducerID, epoch: i.Epoch, coordinatorEpoch: i.CoordinatorEpoch, lastTimestamp: i.Timestamp, txnFirst: ids.NoOffset}
 		if i.LastOffset >= 0 {
 			p.add(written{lastSeq: i.LastSequence, delta: i.OffsetDelta, last: i.LastOffset, timestamp: i.Timestamp})
 		}
@@ -127,6 +127,7 @@ func Parse(b []byte, end ids.Offset) (*State, error) {
 			s.openTxns = insert(s.openTxns, txn{i.ProducerID, i.TxnFirst, ids.NoOffset, i.Timestamp})
 		}
 		s.producers[i.ProducerID] = p
+		s.byAge.update(p)
 	}
 	return s, nil
 }

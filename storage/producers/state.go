@@ -70,6 +70,8 @@ func (w *written) firstSeq() int32 {
 }
 
 type producer struct {
+	id               int64
+	place            int32 // index in State.byAge plus one, 0 while a transaction is open
 	epoch            int16
 	n                int8 // number of batches in `ring`
 	head             int8 // index of the oldest batch in `ring`
@@ -119,6 +121,7 @@ type txn struct {
 // State is the producer state of a partition. The zero value is empty.
 type State struct {
 	producers map[int64]*producer
+	byAge     ageHeap
 	// Both lists are ordered by the first offset of the transactions. openTxns has the open transactions.
 	// undecidedTxns has the ended transactions whose marker is not below the high watermark.
 	openTxns, undecidedTxns []txn
@@ -242,12 +245,13 @@ func (s *State) Apply(b *Batch) (CompletedTxn, bool) {
 	}
 	p := s.producers[b.ProducerID]
 	if p == nil {
-		p = &producer{epoch: noEpoch, coordinatorEpoch: -1, lastTimestamp: -1, txnFirst: ids.NoOffset}
+		p = &producer{id: b.ProducerID, epoch: noEpoch, coordinatorEpoch: -1, lastTimestamp: -1, txnFirst: ids.NoOffset}
 		if s.producers == nil {
 			s.producers = map[int64]*producer{}
 		}
 		s.producers[b.ProducerID] = p
 	}
+	defer s.byAge.update(p)
 	p.setEpoch(b.Epoch)
 	p.lastTimestamp, p.lastAppend = b.Timestamp, b.AppendedAt
 	if b.Marker {
@@ -367,20 +371,6 @@ func (s *State) Guard(producerID int64, epoch int16) Guard {
 		return Guard{Unknown: true}
 	}
 	return Guard{Open: p.txnFirst != ids.NoOffset && p.epoch == epoch, markers: p.markers}
-}
-
-// Expire removes the producers that have no open transaction and have written nothing for the given
-// time, in ms. It returns the number of removed producers. The timestamps of the last batch are not
-// enough, because a producer may write records that are years old.
-func (s *State) Expire(now, expiration int64) int {
-	n := 0
-	for id, p := range s.producers { // the result does not depend on the order
-		if p.txnFirst == ids.NoOffset && now-max(p.lastTimestamp, p.lastAppend) >= expiration {
-			delete(s.producers, id)
-			n++
-		}
-	}
-	return n
 }
 
 // Clear empties the state. The next batch is expected at the given offset.

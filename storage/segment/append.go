@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // indexBatch adds the index entries for the batch at pos.
@@ -44,6 +45,9 @@ func (s *Segment) Append(buf []byte) error {
 		return err
 	}
 	if _, err := f.WriteAt(buf, s.size); err != nil {
+		if vfs.RanOut(err) {
+			return &AppendError{err} // the file could not be opened, so nothing was written
+		}
 		if terr := f.Truncate(s.size); terr != nil {
 			return errors.Join(err, terr)
 		}

@@ -124,7 +124,7 @@ func (s *Segment) rebuild(interval int32) error {
 	h.times.reset()
 	h.last, s.max, s.first, s.IndexesPartial = 0, TimestampOffset{-1, s.Base}, -1, false
 	if len(h.txns) == 0 {
-		h.hasTxn = false // so that the transaction index is read again; hasMarkers now shows whether a missing file was lost
+		h.hasTxn, s.noAborts = false, false // so that the transaction index is read again; hasMarkers now shows whether a missing file was lost
 	}
 	sc := NewScanner(f, 0, size)
 	defer sc.Close()

@@ -77,19 +77,23 @@ func (s *Segment) Recover(o RecoverOptions) (Recovered, error) {
 	buf := readBufs.Get().(*[]byte)
 	defer readBufs.Put(buf)
 	r := &recovery{s: s, o: o, f: f, buf: *buf, out: Recovered{Next: s.Base, Epoch: o.Epoch}, contradictionEnd: -1}
+	if r.times, err = s.laterTimeEntries(); err != nil {
+		return Recovered{}, err
+	}
 	if err := r.run(start, end); err != nil {
 		if start == 0 {
 			return r.out, err
 		}
 		// The index entry did not point to a batch: scan the whole log.
 		s.resetIndexes()
+		r.times = nil
 		r.out, start = Recovered{Next: s.Base, Epoch: o.Epoch}, 0
 		if err := r.run(0, end); err != nil {
 			return r.out, err
 		}
 	}
 	s.verified = verifiedRanges{from: max(start, r.contradictionEnd)}
-	if err := s.finishRecovery(r.pos, end, r.out.Next, len(r.out.Damaged) > 0); err != nil {
+	if err := s.finishRecovery(r, end); err != nil {
 		return r.out, err
 	}
 	for _, d := range r.out.Damaged {
@@ -105,6 +109,8 @@ type recovery struct {
 	buf []byte
 	out Recovered
 	pos int64 // end of the last batch that was kept
+	// times holds the entries of the time index file that no batch has confirmed yet. It is nil if the file is wrong.
+	times TimeIndex
 	// contradictionEnd is the position after the last batch that contradicts the epoch history.
 	// contradictionEpoch is the epoch of this batch.
 	contradictionEnd   int64
@@ -153,6 +159,9 @@ func (r *recovery) run(start, end int64) error {
 			continue
 		}
 		r.s.indexBatch(&h, pos, r.o.Interval)
+		if r.times.Len() > 0 && r.times.At(r.s.Base, 0) == r.s.max {
+			r.times = r.times[timeEntry:]
+		}
 		// The scan began at the first batch because the index is missing or empty.
 		r.s.hasMarkers = r.s.hasMarkers || start == 0 && h.Control() && h.Transactional()
 		if r.o.OnBatch != nil {
@@ -363,9 +372,21 @@ func (s *Segment) keepFlushedIndex(size int64, flushed ids.Offset) (int64, error
 	return last.Position, nil
 }
 
+// laterTimeEntries returns the entries of the time index file after those that keepFlushedIndex has loaded. Each clean
+// close adds an entry that a recovery would not add, but that is correct.
+func (s *Segment) laterTimeEntries() (TimeIndex, error) {
+	b, err := readIndexFile(s.dir.FS, s.name(TimeSuffix))
+	rest, ok := bytes.CutPrefix(b, s.loaded.times.buf)
+	if !ok {
+		return nil, err
+	}
+	return append(TimeIndex{}, rest...), err
+}
+
 // finishRecovery cuts the log and the transaction index, and saves the offset and time
 // indexes if their files are wrong.
-func (s *Segment) finishRecovery(good, end int64, next ids.Offset, damaged bool) error {
+func (s *Segment) finishRecovery(r *recovery, end int64) error {
+	good, next, damaged := r.pos, r.out.Next, len(r.out.Damaged) > 0
 	if good < end {
 		if err := s.loaded.log.Truncate(good); err != nil {
 			return err
@@ -376,11 +397,11 @@ func (s *Segment) finishRecovery(good, end int64, next ids.Offset, damaged bool)
 		return err
 	}
 	s.seal()
-	indexFits, err1 := s.begins(s.loaded.index.buf, IndexSuffix)
-	timesFit, err2 := s.begins(s.loaded.times.buf, TimeSuffix)
-	if err := errors.Join(err1, err2); err != nil {
+	indexFits, err := s.begins(s.loaded.index.buf, IndexSuffix)
+	if err != nil {
 		return err
 	}
+	timesFit := r.times != nil && len(r.times) == 0
 	if good == end && indexFits && timesFit && !damaged {
 		// The index files are correct but incomplete. Completing them now would be most of the cost of opening
 		// many small logs. If the log is damaged, the files are written now, because only the index leads to

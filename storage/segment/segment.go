@@ -86,6 +86,8 @@ type indexState struct {
 	// hasMarkers: the offset index was missing and the log has transaction markers. If the transaction
 	// index is missing too, it was lost.
 	hasMarkers bool
+	// noAborts: the transaction index is empty. A read of committed records asks all later segments, and must not open their files.
+	noAborts bool
 	// `synced` has a number for each index file: the file's size at the last sync by this process, plus
 	// one. The number is 0 if this process has not synced the file, or has written to it since then.
 	synced struct{ offsets, times uint32 }
@@ -134,7 +136,7 @@ func ExistingVerified(dir *Dir, base ids.Offset, now int64) *Segment {
 // created by the first save. `preallocate` is the number of bytes to reserve, or 0. `now` is the
 // current time in ms.
 func Create(dir *Dir, base ids.Offset, now, preallocate int64) (*Segment, error) {
-	f, err := dir.FS.OpenFile(dir.name(base, LogSuffix), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+	f, err := openFile(dir.FS, dir.name(base, LogSuffix), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +146,7 @@ func Create(dir *Dir, base ids.Offset, now, preallocate int64) (*Segment, error)
 			return nil, errors.Join(err, dir.FS.Remove(dir.name(base, LogSuffix)))
 		}
 	}
-	s := &Segment{Base: base, dir: dir, facts: facts{0, TimestampOffset{-1, base}, -1}, Usage: Usage{Created: now}, loaded: &loaded{log: newFile(f), hasTxn: true}}
+	s := &Segment{Base: base, dir: dir, facts: facts{0, TimestampOffset{-1, base}, -1}, Usage: Usage{Created: now}, loaded: &loaded{log: f, hasTxn: true}}
 	s.TxnIndex = TxnIndexComplete
 	s.loaded.index.reset()
 	s.loaded.times.reset()
@@ -218,16 +220,8 @@ func (s *Segment) SaveIndexes(sync, sealed bool) error {
 	return s.SyncTxns()
 }
 
-// Trim removes preallocated space from the end of the file, durably.
-func (s *Segment) Trim() error {
-	if trimmed, err := s.TrimUnsynced(); !trimmed || err != nil {
-		return err
-	}
-	return s.loaded.log.Sync()
-}
-
-// TrimUnsynced is like Trim, but does not sync. It reports whether the file had preallocated space.
-func (s *Segment) TrimUnsynced() (bool, error) {
+// Trim removes preallocated space from the end of the file, without a sync. It reports whether there was any.
+func (s *Segment) Trim() (bool, error) {
 	f, err := s.Log()
 	if err != nil {
 		return false, err
@@ -280,6 +274,9 @@ func (s *Segment) HasUnsavedIndexes() bool {
 // Unload closes the files and drops the indexes. Entries that were not saved are lost.
 func (s *Segment) Unload() {
 	if s.loaded != nil && s.loaded.log != nil {
+		if f := s.pooled(); f != nil && s.loaded.log.shared() {
+			f.Pin() // the file may be renamed or removed while its readers continue
+		}
 		s.loaded.log.Release()
 	}
 	s.loaded, s.Active = nil, false

@@ -15,6 +15,10 @@ import (
 // must rebuild it from the log and call SetTxns.
 var ErrTxnIndex = errors.New("the transaction index is missing or damaged")
 
+// ErrNoTxnIndex is returned with ErrTxnIndex if a segment with markers has no transaction index. That is correct if all
+// its transactions were committed.
+var ErrNoTxnIndex = errors.New("there is no such file")
+
 const txnEntry = 34
 
 // AbortedTxn is an entry of the transaction index. The transaction's records are in
@@ -60,6 +64,9 @@ func ParseAbortedTxns(name string, b []byte) ([]AbortedTxn, error) {
 // Txns returns the aborted transactions whose markers are in this segment, or
 // ErrTxnIndex.
 func (s *Segment) Txns() ([]AbortedTxn, error) {
+	if s.noAborts {
+		return nil, nil
+	}
 	h := s.ensureLoaded()
 	if h.hasTxn {
 		return h.txns, nil
@@ -74,11 +81,14 @@ func (s *Segment) Txns() ([]AbortedTxn, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrTxnIndex, err)
 	case missing && s.hasMarkers:
-		return nil, fmt.Errorf("%w: %s is missing", ErrTxnIndex, s.name(TxnSuffix))
+		return nil, fmt.Errorf("%w: %s: %w", ErrTxnIndex, s.name(TxnSuffix), ErrNoTxnIndex)
 	}
-	h.txns, h.hasTxn, h.txnSaved = txns, true, len(txns)
+	h.txns, h.hasTxn, h.txnSaved, s.noAborts = txns, true, len(txns), len(txns) == 0
 	return txns, nil
 }
+
+// SetNoAborts records that the segment needs no transaction index.
+func (s *Segment) SetNoAborts() { s.noAborts, s.hasMarkers, s.TxnIndex = true, false, TxnIndexComplete }
 
 // SetTxns replaces the transaction index, durably.
 func (s *Segment) SetTxns(txns []AbortedTxn) error {
@@ -99,7 +109,7 @@ func (s *Segment) SetTxns(txns []AbortedTxn) error {
 		return err
 	}
 	h.txns, h.hasTxn, h.txnSaved, s.hasMarkers = txns, true, len(txns), false
-	s.TxnIndex = TxnIndexComplete
+	s.TxnIndex, s.noAborts = TxnIndexComplete, false
 	return f.Sync()
 }
 
@@ -113,7 +123,9 @@ func (s *Segment) AddTxn(a AbortedTxn) error {
 	if n := len(txns); n > 0 && txns[n-1].Last >= a.Last {
 		return nil
 	}
-	s.loaded.txns = append(txns[:len(txns):len(txns)], a)
+	h := s.ensureLoaded()
+	s.noAborts, h.hasTxn = false, true
+	h.txns = append(txns, a) // cutTxns limits the capacity, so no entry that a caller holds is overwritten
 	return nil
 }
 

@@ -126,6 +126,28 @@ func (f *Faulty) ReadDir(name string) ([]Entry, error) {
 	return f.FS.ReadDir(name)
 }
 
+// OpenVolume implements FS. Faults of OpSync apply to its Sync under the name of the directory.
+func (f *Faulty) OpenVolume(dir string) (Volume, error) {
+	v, err := f.FS.OpenVolume(dir)
+	if err != nil {
+		return nil, err
+	}
+	return faultyVolume{v, f, dir + "/"}, nil
+}
+
+type faultyVolume struct {
+	Volume
+	fs   *Faulty
+	name string
+}
+
+func (v faultyVolume) Sync() error {
+	if err := v.fs.fail(OpSync, "sync", v.name); err != nil {
+		return err
+	}
+	return v.Volume.Sync()
+}
+
 type faultyFile struct {
 	File
 	fs *Faulty

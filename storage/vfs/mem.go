@@ -3,6 +3,7 @@ package vfs
 import (
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"sort"
@@ -292,4 +293,30 @@ func (m *Mem) resize(n *memNode, size int64) {
 	}
 	n.resized = true
 	m.touch(n)
+}
+
+// OpenVolume implements FS.
+func (m *Mem) OpenVolume(string) (Volume, error) { return memVolume{m}, nil }
+
+type memVolume struct{ m *Mem }
+
+func (v memVolume) Sync() error {
+	v.m.mu.Lock()
+	defer v.m.mu.Unlock()
+	v.m.root.syncTree()
+	return nil
+}
+
+func (memVolume) Contains(string) bool { return true }
+func (memVolume) Close() error         { return nil }
+
+func (n *memNode) syncTree() {
+	if !n.isDir {
+		n.syncData()
+		return
+	}
+	n.diskNames = maps.Clone(n.names)
+	for _, c := range n.names {
+		c.syncTree()
+	}
 }

@@ -106,7 +106,11 @@ func (f *memFile) Sync() error {
 	if err := f.check("sync", false); err != nil {
 		return err
 	}
-	n := f.n
+	f.n.syncData()
+	return nil
+}
+
+func (n *memNode) syncData() {
 	if n.resized {
 		n.disk = resized(n.disk, len(n.cache))
 	}
@@ -114,7 +118,6 @@ func (f *memFile) Sync() error {
 		copyBlock(n.disk, n.cache, b, BlockSize)
 	}
 	n.dirty, n.resized = map[int64]struct{}{}, false
-	return nil
 }
 
 // dropDirty does what a failing disk does: the pages are marked clean, but their data is

@@ -6,6 +6,7 @@
 //   - Written data is durable only after File.Sync returned nil.
 //   - A created, renamed or removed name is durable only after SyncDir of its directory
 //     returned nil.
+//   - Volume.Sync has the effect of both, for all files and directories.
 //   - After an error of File.Sync the written data may be lost. Later reads may still
 //     return this data, and a second sync may succeed, because fsync reports an error
 //     only once. So the process must not use the file any more.
@@ -40,6 +41,19 @@ type FS interface {
 	// Space returns the free and total bytes of the file system that holds name. The total is 0 if the file
 	// system reports no size.
 	Space(name string) (free, total int64, err error)
+	// OpenVolume returns the file system that holds a directory. The error is errors.ErrUnsupported if its files can
+	// only be synced one by one.
+	OpenVolume(dir string) (Volume, error)
+}
+
+// Volume is a whole file system.
+type Volume interface {
+	// Sync makes all its files and names durable. It reports every write that has failed since the Volume was opened,
+	// also to files that are closed now, but only once.
+	Sync() error
+	// Contains reports whether a file or directory is on this file system.
+	Contains(name string) bool
+	io.Closer
 }
 
 // Entry is an entry of a directory.
@@ -81,7 +95,7 @@ type File interface {
 
 var errTooLong = errors.New("file is longer than any valid one")
 
-// NoFd is returned by Fd for files that the kernel does not know.
+// NoFd is returned by Fd for files that the kernel does not know, or that have no descriptor at the moment.
 const NoFd = ^uintptr(0)
 
 // ErrLocked is returned when another process holds the lock.

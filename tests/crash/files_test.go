@@ -59,8 +59,8 @@ func TestFilesRunOut(t *testing.T) {
 	defer cancel()
 	w := newFileWitness(t, ctx, srv)
 	w.round("with few files")
-	if w.refused == 0 {
-		t.Errorf("all %d partitions could be written with %d files: nothing was tried", filePartitions, fileLimit)
+	if w.refused > 0 {
+		t.Errorf("%d records were refused, although descriptors of other logs could be closed", w.refused)
 	}
 	taken := takeAllFiles(t, ctx, srv.Addr())
 	w.try("without any")

@@ -1,0 +1,222 @@
+package partlog
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/gregorbroker/gregor/storage/segment"
+)
+
+// Saving is a flush that leaves the files of a log as Kafka does after a clean shutdown: a producer snapshot at the end offset,
+// trimmed files and complete indexes. It has steps, so that many logs can share two syncs of their file system:
+//
+//	BeginSave, Write, sync, Rename, sync, End
+//
+// Appends and reads continue meanwhile. Other flushes of the log wait until End is called.
+type Saving struct {
+	l      *Log
+	job    *flushJob
+	active *segment.Segment
+	err    error
+	damage error // a damaged batch hides the producer state, so there is no snapshot
+}
+
+// BeginSave writes the snapshot and the indexes without a sync. If the result is not nil, the caller must call End.
+func (l *Log) BeginSave() (*Saving, error) {
+	l.flushMu.Lock()
+	s, err := l.planSave()
+	if s == nil {
+		l.flushMu.Unlock()
+	}
+	return s, err
+}
+
+// planSave returns nil if all files are complete and durable.
+func (l *Log) planSave() (*Saving, error) {
+	l.wmu.Lock()
+	defer l.wmu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil || !l.dirExists || l.complete() {
+		return nil, err
+	}
+	used := l.used
+	defer func() { l.used = used }() // loading the producer state is no use of the log
+	if _, err := l.activeForAppend(l.config.Load()); err != nil {
+		return nil, err
+	}
+	damage := l.takeSnapshot(l.end)
+	if damage != nil && !errors.Is(damage, ErrCorrupt) {
+		return nil, damage
+	}
+	var indexes []string
+	for _, s := range l.segs {
+		if err := l.completeFiles(s); err != nil {
+			return nil, l.failUnlessTemporary("save an index", err)
+		}
+		indexes = append(indexes, s.UnsyncedIndexes()...)
+	}
+	job, err := l.newFlushJob()
+	if err != nil {
+		return nil, err
+	}
+	if name := l.snapshotName(l.end); !slices.Contains(job.others, name) {
+		job.others = append(job.others, name)
+	}
+	job.others, job.names = append(job.others, indexes...), true
+	return &Saving{l: l, job: job, active: l.active(), damage: damage}, nil
+}
+
+// complete reports whether the files are as after a clean shutdown. A leader epoch without records need not be saved.
+// Callers hold mu.
+func (l *Log) complete() bool {
+	if n := len(l.snapshots); l.producers != nil && l.end > 0 && (n == 0 || l.snapshots[n-1] < l.end) {
+		return false
+	}
+	return l.untouched && l.recovered == l.end && !(l.epochsDirty && l.epochsRebuilt) &&
+		!slices.ContainsFunc(l.segs, func(s *segment.Segment) bool { return s.IndexFilesStale || s.HasUnsavedIndexes() })
+}
+
+// completeFiles trims a segment and writes its indexes, without a sync. Callers hold wmu and mu.
+func (l *Log) completeFiles(s *segment.Segment) error {
+	if s.IndexFilesStale {
+		if err := s.Activate(l.config.Load().IndexIntervalBytes); err != nil {
+			return err
+		}
+	}
+	if s.Active { // preallocated space would be read as batches when the segment is opened again
+		if _, err := s.Trim(); err != nil {
+			return err
+		}
+	}
+	return s.SaveIndexes(false, true)
+}
+
+// Write writes the leader epochs to a temporary file, without a sync.
+func (s *Saving) Write() {
+	if s.err = s.job.awaitRetention(); s.err == nil && s.job.epochs != nil {
+		s.err = s.l.writeEpochs(s.job, false)
+	}
+}
+
+// Rename gives the file of Write its name. The file must be durable.
+func (s *Saving) Rename() {
+	if s.err == nil && s.job.epochs != nil {
+		s.err = s.l.installEpochs(s.job)
+	}
+}
+
+// End raises the recovery point, unless a step has failed. The argument is the error of the syncs.
+func (s *Saving) End(synced error) error {
+	l := s.l
+	defer l.flushMu.Unlock()
+	if err := l.endFlush(s.job, errors.Join(s.err, synced)); err != nil {
+		return err
+	}
+	l.wmu.Lock()
+	defer l.wmu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed || l.recovered < l.end || l.end != s.job.end || l.generation() != s.job.generation || l.active() != s.active {
+		return nil // the log was changed in the meantime
+	}
+	l.untouched = s.damage == nil
+	l.createdSynced.Store(l.created.Load() + 1)
+	for _, seg := range l.segs {
+		if seg.Loaded() && !seg.HasUnsavedIndexes() {
+			seg.IndexesSynced()
+		}
+	}
+	return errors.Join(s.damage, l.dropStraySnapshots())
+}
+
+// save does the steps of a Saving for one log, and syncs each file.
+func (l *Log) save() error {
+	for {
+		s, err := l.BeginSave()
+		if s == nil {
+			return err
+		}
+		if err := s.End(s.job.run(l)); err != errRenamed {
+			return err
+		}
+	}
+}
+
+// Idle reports whether the log is in use, but was not used for the given time, in ms.
+func (l *Log) Idle(now, idle int64) bool {
+	if !l.inUse.Load() {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.closed && l.failed == nil && !l.used && max(now-l.lastUse, l.lastUse-now) >= idle
+}
+
+// Unsaved reports whether CloseIdle or a clean Close would write files.
+func (l *Log) Unsaved() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.usable() == nil && l.dirExists && !l.complete()
+}
+
+// repeatMs is the time, in ms, for which an unused log can still recognize every batch that a producer
+// sends again. Java's clients stop retrying a batch after 2 minutes, librdkafka after 5 minutes.
+const repeatMs = 15 * 60_000
+
+// CloseIdle closes a log that was not used for the given time, in ms: it saves the log, and releases files and memory.
+// It reports whether it closed the log. The next use loads everything again.
+//
+// The producer state is kept while a transaction is undecided, that is, until the high watermark has passed the
+// transaction's marker. If the snapshot does not contain the whole producer state, it is kept for repeatMs.
+func (l *Log) CloseIdle(now, idle int64) (bool, error) {
+	if !l.Idle(now, idle) {
+		return false, nil
+	}
+	err := l.save()
+	damaged := errors.Is(err, ErrCorrupt) // it was reported, and another attempt would fail too
+	if err != nil && !damaged {
+		return false, err
+	}
+	l.wmu.Lock()
+	defer l.wmu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed || l.failed != nil || l.used || l.dirExists && !l.complete() && !(damaged && l.recovered == l.end) {
+		return false, nil
+	}
+	if l.producers != nil && !l.producers.ExceedsSnapshot(l.env.producerExpirationMs()) {
+		l.dropProducers()
+	}
+	l.unloadAll()
+	l.inUse.Store(len(l.trash) > 0)
+	return true, nil
+}
+
+// dropProducers releases the producer state, except while a transaction is undecided. The caller must
+// have saved the state in a snapshot.
+func (l *Log) dropProducers() {
+	if _, unstable := l.unstableOffset(); !unstable {
+		l.producers, l.decided = nil, l.decided || l.producers != nil
+	}
+}
+
+// Close closes the log. If clean is true, it first saves the log; see Saving. If clean is false, it
+// writes nothing, as if the process had been killed.
+func (l *Log) Close(clean bool) error {
+	var err error
+	if clean && l.Unsaved() {
+		err = l.save()
+	}
+	l.wmu.Lock()
+	defer l.wmu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return nil
+	}
+	l.closed = true
+	l.awaitDetached()
+	l.unloadAll()
+	return err
+}

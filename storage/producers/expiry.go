@@ -1,0 +1,60 @@
+package producers
+
+import (
+	"container/heap"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// Expire removes the producers that have no open transaction and have written nothing for the given
+// time, in ms. It returns the number of removed producers. Its cost does not depend on the number of other producers.
+func (s *State) Expire(now, expiration int64) int {
+	n := 0
+	for len(s.byAge) > 0 && now-s.byAge[0].lastWrite() >= expiration {
+		if p := heap.Pop(&s.byAge).(*producer); s.producers[p.id] == p { // a snapshot may name a producer twice
+			delete(s.producers, p.id)
+			n++
+		}
+	}
+	return n
+}
+
+// lastWrite returns the time, in ms, from which the expiration is counted. The timestamps of the last batch are not
+// enough, because a producer may write records that are years old.
+func (p *producer) lastWrite() int64 { return max(p.lastTimestamp, p.lastAppend) }
+
+// ageHeap holds the producers without an open transaction. The first one expires next.
+type ageHeap []*producer
+
+// update must be called after a producer has changed.
+func (h *ageHeap) update(p *producer) {
+	switch open := p.txnFirst != ids.NoOffset; {
+	case p.place == 0 && !open:
+		heap.Push(h, p)
+	case p.place != 0 && !open:
+		heap.Fix(h, int(p.place-1))
+	case p.place != 0:
+		heap.Remove(h, int(p.place-1))
+	}
+}
+
+func (h ageHeap) Len() int           { return len(h) }
+func (h ageHeap) Less(i, j int) bool { return h[i].lastWrite() < h[j].lastWrite() }
+
+func (h ageHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].place, h[j].place = int32(i+1), int32(j+1)
+}
+
+func (h *ageHeap) Push(x any) {
+	p := x.(*producer)
+	*h = append(*h, p)
+	p.place = int32(len(*h))
+}
+
+func (h *ageHeap) Pop() any {
+	last := len(*h) - 1
+	p := (*h)[last]
+	(*h)[last], *h, p.place = nil, (*h)[:last], 0
+	return p
+}

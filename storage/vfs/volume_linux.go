@@ -1,0 +1,59 @@
+package vfs
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/gregorbroker/gregor/protocol/netpoll"
+)
+
+type osVolume struct {
+	dir    *os.File
+	device uint64
+}
+
+// OpenVolume supports only the file systems whose syncfs writes everything and reports failed writes. It does so from
+// Linux 5.8 on.
+func (osFS) OpenVolume(dir string) (Volume, error) {
+	var system unix.Utsname
+	var kind unix.Statfs_t
+	var st unix.Stat_t
+	if unix.Uname(&system) != nil || !syncfsReportsErrors(unix.ByteSliceToString(system.Release[:])) || unix.Statfs(dir, &kind) != nil || unix.Stat(dir, &st) != nil {
+		return nil, errors.ErrUnsupported
+	}
+	switch uint32(kind.Type) {
+	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC:
+	default:
+		return nil, errors.ErrUnsupported
+	}
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	return osVolume{f, uint64(st.Dev)}, nil
+}
+
+func syncfsReportsErrors(release string) bool {
+	var major, minor int
+	_, err := fmt.Sscanf(release, "%d.%d", &major, &minor)
+	return err == nil && (major > 5 || major == 5 && minor >= 8)
+}
+
+// Sync also syncs the directory, because before Linux 5.17 syncfs does not report that the journal has failed.
+func (v osVolume) Sync() error {
+	netpoll.HandOff()
+	if err := unix.Syncfs(int(v.dir.Fd())); err != nil {
+		return &os.PathError{Op: "sync", Path: v.dir.Name(), Err: err}
+	}
+	return v.dir.Sync()
+}
+
+func (v osVolume) Contains(name string) bool {
+	var st unix.Stat_t
+	return unix.Stat(name, &st) == nil && uint64(st.Dev) == v.device
+}
+
+func (v osVolume) Close() error { return v.dir.Close() }
