@@ -111,7 +111,7 @@ func (s *sim) judgeLoading(b *simBroker, p int32) {
 // log.
 func (s *sim) judgeState(b *simBroker, p int32) {
 	var got, want string
-	b.svc.readShard(p, func(sh *shard) { got = sh.picture() })
+	b.svc.rt.Look(p, func(sh *shard) { got = sh.picture() })
 	if got == "" {
 		return // the coordinator is still loading
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -47,7 +46,7 @@ func (s *Service) Stats() Stats {
 	out.OffsetCommits, out.OffsetExpirations, out.OffsetDeletions = s.count.committed.Load(), s.count.expired.Load(), s.count.deleted.Load()
 	out.ClassicRebalances, out.ConsumerRebalances, out.ShareRebalances = s.count.classic.Load(), s.count.consumer.Load(), s.count.share.Load()
 	for _, p := range s.rt.Partitions() {
-		s.readShard(p, func(sh *shard) { sh.addTo(&out) })
+		s.rt.Look(p, func(sh *shard) { sh.addTo(&out) })
 	}
 	return out
 }
@@ -91,10 +90,10 @@ type GroupOffset struct {
 func (s *Service) EachGroup(f func(GroupInfo)) {
 	for _, p := range s.rt.Partitions() {
 		var names []string
-		s.readShard(p, func(sh *shard) { names = sh.groupIDs() })
+		s.rt.Look(p, func(sh *shard) { names = sh.groupIDs() })
 		for part := range slices.Chunk(names, readChunk) {
 			var list []GroupInfo
-			s.readShard(p, func(sh *shard) { list = sh.infos(part) })
+			s.rt.Look(p, func(sh *shard) { list = sh.infos(part) })
 			for _, g := range list {
 				f(g)
 			}
@@ -118,16 +117,4 @@ func (sh *shard) infos(names []string) []GroupInfo {
 		out = append(out, info)
 	}
 	return out
-}
-
-// readShard calls the function `look` on the goroutine of one shard, and waits until `look` returns.
-// If the shard is not loaded, readShard does nothing.
-func (s *Service) readShard(partition int32, look func(*shard)) {
-	done := make(chan struct{})
-	s.rt.Do(partition, "", func(sh *shard, _ int64) runtime.Outcome {
-		look(sh)
-		close(done)
-		return runtime.Outcome{}
-	}, func(error) { close(done) })
-	<-done
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -35,6 +36,9 @@ func (m *Manager) AlterLogDir(tp ids.TopicPartition, path string) error {
 
 // moveTo implements AlterLogDir for a partition of this broker.
 func (p *Partition) moveTo(dir *logdir.Dir) error {
+	if err := p.refusal(); errors.Is(err, ErrOffline) {
+		return fmt.Errorf("%w: %v", err, p.TP())
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.offline.Load() {
@@ -85,7 +89,7 @@ func (p *Partition) cancelMoveLocked(remove bool) error {
 func (p *Partition) resumeMove(dir *logdir.Dir) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.move == nil && !p.retired && !p.offline.Load() {
+	if p.move == nil && !p.retired.Load() && !p.offline.Load() {
 		p.move = &move{dir: dir}
 	}
 	p.m.mover.enqueue(p)
@@ -95,7 +99,9 @@ func (p *Partition) resumeMove(dir *logdir.Dir) {
 // compacted in the meantime: the cleaner could delete a tombstone that the copy does not
 // have yet, and the copy would keep the deleted record.
 func (p *Partition) isMoving() bool {
-	p.mu.Lock()
+	if !p.lockUnlessStalled() {
+		return true
+	}
 	defer p.mu.Unlock()
 	return p.move != nil
 }

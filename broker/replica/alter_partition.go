@@ -31,11 +31,13 @@ func (p *Partition) wantsISRChange() bool {
 func (p *Partition) proposeISR() *proposal {
 	x := p.conditions()
 	self := p.m.opts.BrokerEpoch()
-	p.mu.Lock()
+	if !p.lockUnlessStalled() {
+		return nil
+	}
 	defer p.mu.Unlock()
 	isr := p.core.proposal(&x)
 	p.proposing.Store(isr != nil)
-	if isr == nil || p.retired || p.offline.Load() {
+	if isr == nil || p.retired.Load() || p.offline.Load() {
 		return nil
 	}
 	out := &proposal{leaderEpoch: p.core.role.epoch, partitionEpoch: p.core.partitionEpoch, isr: isr}
@@ -48,7 +50,9 @@ func (p *Partition) proposeISR() *proposal {
 // withdrawISR removes a refused proposal. It does nothing if the partition's registration has changed
 // after the proposal was made.
 func (p *Partition) withdrawISR(refused *proposal) {
-	p.updateHighWatermark(func(c *core, x *conditions) bool { return c.partitionEpoch == refused.partitionEpoch && c.withdraw(x) })
+	p.m.runSteps([]step{p.step(func(p *Partition) {
+		p.updateHighWatermark(func(c *core, x *conditions) bool { return c.partitionEpoch == refused.partitionEpoch && c.withdraw(x) })
+	})})
 }
 
 // updateHighWatermark calls f, which reports whether the high watermark has advanced. If so, it answers the requests

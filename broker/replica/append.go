@@ -24,6 +24,10 @@ func (m *Manager) Append(tp ids.TopicPartition, batches []byte, o AppendOptions,
 
 // Append does the same as Manager.Append, for a partition that the caller has already looked up.
 func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResult)) {
+	if err := p.refusal(); err != nil {
+		done(AppendResult{AppendInfo: nothingAppended, Err: err, Leader: p.m.leaderOf(p.TP())})
+		return
+	}
 	p.mu.Lock()
 	result, g := p.appendLocked(batches, o)
 	if result.Err == nil && o.Acks == -1 && result.LastOffset >= p.core.highWatermark {
@@ -44,6 +48,9 @@ func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResu
 // AppendLocal appends like Append, but returns without waiting for the high watermark. Coordinators
 // use it. They learn of a new high watermark through OnHighWatermark.
 func (p *Partition) AppendLocal(batches []byte, o AppendOptions) (partlog.AppendInfo, error) {
+	if err := p.refusal(); err != nil {
+		return nothingAppended, err
+	}
 	p.mu.Lock()
 	result, g := p.appendLocked(batches, o)
 	p.mu.Unlock()
@@ -54,10 +61,12 @@ func (p *Partition) AppendLocal(batches []byte, o AppendOptions) (partlog.Append
 // MaxBatchBytes returns max.message.bytes, the size limit of a batch.
 func (p *Partition) MaxBatchBytes() int32 { return p.topic.settings().Log.MaxMessageBytes }
 
+var nothingAppended = partlog.AppendInfo{FirstOffset: ids.NoOffset, LastOffset: ids.NoOffset, LogAppendTime: -1, LogStartOffset: ids.NoOffset}
+
 // appendLocked appends to the log. The high watermark advances at once if no follower is in
 // the ISR.
 func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result AppendResult, g progress) {
-	result.AppendInfo = partlog.AppendInfo{FirstOffset: ids.NoOffset, LastOffset: ids.NoOffset, LogAppendTime: -1, LogStartOffset: ids.NoOffset}
+	result.AppendInfo = nothingAppended
 	log, err := p.writableLocked(o)
 	x := p.conditions()
 	if err == nil && o.Transaction != nil {
@@ -137,6 +146,9 @@ func (p *Partition) checkFirstSequenceLocked(c *TransactionCheck) error {
 // coordinator calls it just before it appends offsets, on the goroutine that also appends the markers
 // of the partition.
 func (p *Partition) CheckTransaction(c *TransactionCheck) error {
+	if err := p.refusal(); err != nil {
+		return err
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	log, err := p.writableLocked(AppendOptions{Epoch: ids.NoEpoch})
@@ -151,7 +163,7 @@ func (p *Partition) writableLocked(o AppendOptions) (*partlog.Log, error) {
 	if p.offline.Load() {
 		return nil, ErrOffline
 	}
-	if p.retired {
+	if p.retired.Load() {
 		return nil, ErrNotLeader
 	}
 	if err := p.core.checkAppend(o, p.topic.settings().MinISR); err != nil {

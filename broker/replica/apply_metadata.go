@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -18,9 +19,7 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	defer m.lease.metadataApplied(img)
 	if t := d.Topics(); t != nil {
 		local := t.Local(m.opts.Node)
-		for _, l := range local.Deleted {
-			m.deletePartition(l.Topic, l.Index)
-		}
+		m.deletePartitions(local.Deleted)
 		if len(local.Deleted) > 0 {
 			m.inBackground(m.finishRemovals)
 		}
@@ -31,8 +30,8 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 		m.assignPartitions(local.Followers)
 	}
 	m.assignPartitions(retiered)
-	if !m.registered && m.isRegistered(img) {
-		m.registered = true
+	if !m.registered.Load() && m.isRegistered(img) {
+		m.registered.Store(true)
 		m.announceLeaderships()
 	}
 	if c := d.Configs(); c != nil {
@@ -53,10 +52,7 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 // topics.
 func (m *Manager) SetBroker(v *configs.Values) {
 	if was := m.broker.Swap(v); was.Int("num.replica.fetchers") != v.Int("num.replica.fetchers") {
-		m.Each(func(p *Partition) bool {
-			m.fetchers.assigned(p)
-			return true
-		})
+		m.eachStep(nil, m.fetchers.assigned)
 	}
 	close(*m.changed.Swap(new(make(chan struct{}))))
 	m.quotas.configure(v)
@@ -75,24 +71,64 @@ func (m *Manager) SetBroker(v *configs.Values) {
 
 // assignPartitions applies the registrations of new and changed partitions.
 func (m *Manager) assignPartitions(changed []image.LocalPartition) {
-	var withoutLog []*Partition
-	for _, l := range changed {
-		p := m.getOrCreate(l.Topic, l.Index)
+	withoutLog := newLogs{m: m}
+	steps := make([]step, len(changed))
+	for i, l := range changed {
 		reg := m.registration(l)
-		t, err := p.assign(reg)
-		if err != nil {
-			m.log.Error("Cannot record the start of the leader epoch", zap.Stringer("partition", p.TP()), zap.Error(err))
-		}
-		m.notifyLeadership(p, t)
-		if reg != nil && m.resolveDirectory(p, reg) {
-			withoutLog = append(withoutLog, p)
-		}
+		steps[i] = step{tp: ids.TopicPartition{Topic: l.Topic.Name, Partition: l.Index}, do: func() {
+			m.assignPartition(m.getOrCreate(l.Topic, l.Index), reg, &withoutLog)
+		}}
+	}
+	m.runSteps(steps)
+	withoutLog.create()
+}
+
+func (m *Manager) assignPartition(p *Partition, reg *image.Partition, withoutLog *newLogs) {
+	t, err := p.assign(reg)
+	if err != nil {
+		m.log.Error("Cannot record the start of the leader epoch", zap.Stringer("partition", p.TP()), zap.Error(err))
+	}
+	m.notifyLeadership(p, t)
+	if reg == nil {
 		m.fetchers.assigned(p)
-		m.reporter.assigned(p, l.New)
+		return
 	}
-	if len(withoutLog) > 0 {
-		m.inBackground(func() { m.createLogs(withoutLog) })
+	removed := m.resolveDirectory(p, reg)
+	needsDisk := m.separatesDisks() && reg.HasLeader() && reg.Leader != m.opts.Node && !p.offline.Load() && p.disk() == nil
+	if removed || needsDisk {
+		withoutLog.add(p)
 	}
+	if !needsDisk { // the fetcher depends on the disk
+		m.fetchers.assigned(p)
+	}
+	m.reporter.assigned(p, reg)
+}
+
+// newLogs collects the partitions for which createLogs must be called.
+type newLogs struct {
+	m       *Manager
+	mu      sync.Mutex
+	list    []*Partition
+	started bool // late steps must call create themselves
+}
+
+func (n *newLogs) add(p *Partition) {
+	n.mu.Lock()
+	n.list = append(n.list, p)
+	late := n.started
+	n.mu.Unlock()
+	if late {
+		n.create()
+	}
+}
+
+func (n *newLogs) create() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if list := n.list; len(list) > 0 {
+		n.m.inBackground(func() { n.m.createLogs(list) })
+	}
+	n.list, n.started = nil, true
 }
 
 // inBackground runs work on files that a change of the metadata has caused. Close waits for it.
@@ -114,13 +150,20 @@ func (m *Manager) finishRemovals() {
 	}
 }
 
-// createLogs creates empty logs for partitions whose log directory was removed.
+// createLogs creates empty logs, for partitions whose log directory was removed or must be known.
 func (m *Manager) createLogs(partitions []*Partition) {
-	for _, p := range partitions {
-		if _, err := p.opened(); err != nil && !p.isRetired() {
-			m.log.Error("Cannot create the log of a partition whose log directory was removed", zap.Stringer("partition", p.TP()), zap.Error(err))
-		}
+	steps := make([]step, len(partitions))
+	for i, p := range partitions {
+		steps[i] = p.step(func(p *Partition) {
+			if _, err := p.opened(); err != nil && !p.isRetired() {
+				m.log.Error("Cannot create the log of a partition", zap.Stringer("partition", p.TP()), zap.Error(err))
+			}
+			if m.separatesDisks() {
+				m.fetchers.assigned(p)
+			}
+		})
 	}
+	m.runSteps(steps)
 }
 
 // resolveDirectory resumes an unfinished move to another log directory. It also handles a partition
@@ -150,7 +193,7 @@ func (m *Manager) resolveDirectory(p *Partition, reg *image.Partition) (create b
 // ended, or if it leads in a new leader epoch.
 func (m *Manager) notifyLeadership(p *Partition, t transition) {
 	r := p.role.Load()
-	if f := p.topic.onLeadership; m.registered && f != nil && (t.began || t.ended || t.newEpoch && r.leads) {
+	if f := p.topic.onLeadership; m.registered.Load() && f != nil && (t.began || t.ended || t.newEpoch && r.leads) {
 		f(p.index, r.leads, r.epoch)
 	}
 }
@@ -163,11 +206,10 @@ func (m *Manager) isRegistered(img *image.Image) bool {
 
 // announceLeaderships calls the leadership hooks for all partitions that this broker leads.
 func (m *Manager) announceLeaderships() {
-	m.Each(func(p *Partition) bool {
-		if r := p.role.Load(); r.leads && p.topic.onLeadership != nil {
+	m.eachStep(func(p *Partition) bool { return p.topic.onLeadership != nil }, func(p *Partition) {
+		if r := p.role.Load(); r.leads {
 			p.topic.onLeadership(p.index, true, r.epoch)
 		}
-		return true
 	})
 }
 
@@ -191,6 +233,14 @@ func (m *Manager) getOrCreate(reg *image.Topic, index int32) *Partition {
 	}
 	t.parts[index] = p
 	return p
+}
+
+func (m *Manager) deletePartitions(deleted []image.LocalPartition) {
+	steps := make([]step, len(deleted))
+	for i, l := range deleted {
+		steps[i] = step{tp: ids.TopicPartition{Topic: l.Topic.Name, Partition: l.Index}, do: func() { m.deletePartition(l.Topic, l.Index) }}
+	}
+	m.runSteps(steps)
 }
 
 // deletePartition removes a partition from this broker. finishRemovals deletes its log.
@@ -239,18 +289,20 @@ func (m *Manager) updateTopicConfig(name string) {
 	}
 	c := m.defaults.Load().config(m.Image().Configs.Topic(name))
 	was := t.config.Swap(c)
+	var steps []step
 	for _, p := range parts {
-		if p == nil {
+		if p == nil || p.log.Load() == nil {
 			continue
 		}
-		if log := p.log.Load(); log != nil {
-			p.refreshConfig(log)
-		}
-		if was != nil && was.MinISR != c.MinISR { // records may wait for the high watermark, or a full disk for other replicas
-			p.checkFollowers()
-			m.reporter.enqueue(p)
-		}
+		steps = append(steps, p.step(func(p *Partition) {
+			p.refreshConfig(p.log.Load())
+			if was != nil && was.MinISR != c.MinISR { // records may wait for the high watermark, or a full disk for other replicas
+				p.checkFollowers()
+				m.reporter.enqueue(p)
+			}
+		}))
 	}
+	m.runSteps(steps)
 }
 
 // MarkStrays renames the directories of partitions that the metadata does not assign to this broker.

@@ -20,6 +20,8 @@ func (m *Manager) Start() {
 		m.stopped.Add(1)
 		go m.runCleaner()
 	}
+	m.stopped.Add(1)
+	go m.watchHangs()
 	for _, d := range m.disks {
 		m.stopped.Add(1)
 		go m.watchSpace(d)
@@ -40,18 +42,14 @@ func (m *Manager) StartReports() {
 	}
 }
 
-// Close stops the background work and ends all leaderships. The logs remain open; their
-// owner closes them.
+// Close stops the background work and ends all leaderships. The logs remain open, see CloseLogs.
 func (m *Manager) Close() {
 	close(m.stop)
 	m.repairer.cancel()
 	m.fetchers.close()
-	m.stopped.Wait()
+	m.StopUnlessHung(m.stopped.Wait)
 	m.incidents.flush()
-	m.Each(func(p *Partition) bool {
-		p.retire()
-		return true
-	})
+	m.eachStep(nil, func(p *Partition) { p.retire() })
 }
 
 // maintainLogs runs the periodic work on logs until the manager stops.
@@ -106,14 +104,15 @@ func (m *Manager) Committed(tp ids.TopicPartition) (ids.Offset, bool) {
 // Without new records, no other event would advance them: followers report a position only when it changes, and
 // producers may send nothing before they get their acknowledgements.
 func (m *Manager) CheckFollowers() {
-	m.Each(func(p *Partition) bool {
-		p.checkFollowers()
-		return true
-	})
+	m.eachStep((*Partition).leadsOpenLog, (*Partition).checkFollowers)
+}
+
+func (p *Partition) leadsOpenLog() bool {
+	return p.log.Load() != nil && p.role.Load().leads && !p.offline.Load()
 }
 
 func (p *Partition) checkFollowers() {
-	if p.log.Load() == nil || !p.role.Load().leads || p.offline.Load() {
+	if !p.leadsOpenLog() {
 		return
 	}
 	p.updateHighWatermark((*core).advanceHighWatermark)

@@ -70,7 +70,12 @@ func (m *Manager) cleanerThread(c *cleanerPool, i int32) {
 		}
 		c.SetLimits(cleanerLimits(v))
 		c.Throttle.SetRate(cleanerRate(v))
-		if !m.stopping() && c.CleanOne(m.opts.Clock(), share) {
+		used := share
+		cleaned, ok := unlessHangs(m, nil, func() bool { return !m.stopping() && c.CleanOne(m.opts.Clock(), used) })
+		if !ok { // the cleaning may wait for a disk that hangs, and keeps its share
+			share = m.cleanerShare()
+		}
+		if cleaned || !ok {
 			continue // the next cleaning uses the current settings
 		}
 		share.Done()

@@ -61,6 +61,9 @@ type conditions struct {
 	maxLag  int64 // replica.lag.time.max.ms
 	brokers *image.Cluster
 	fetches *fetchTimes
+	// stalled is set while the leader's own disk stalls. Followers may then lag through no fault of theirs. They stay in
+	// the ISR, because one of them must take over if the disk fails.
+	stalled bool
 }
 
 // transition describes how a change of the metadata has changed the role.

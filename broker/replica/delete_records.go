@@ -19,6 +19,9 @@ var ErrPolicy = errors.New("cleanup.policy does not allow to delete records")
 // NoOffset stands for the high watermark. DeleteRecords has no effect if the log already starts at the
 // offset or later. It returns the log start offset.
 func (p *Partition) DeleteRecords(before ids.Offset) (ids.Offset, error) {
+	if err := p.refusal(); err != nil {
+		return ids.NoOffset, err
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.offline.Load() {

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"errors"
+
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 )
@@ -36,22 +38,24 @@ func (m *Manager) LogDirs(want func(ids.TopicPartition) bool) []LogDir {
 		return true
 	})
 	var out []LogDir
-	for _, d := range m.opts.Logs.AllDirs() {
-		if d.Err() != nil {
+	for _, d := range m.disks {
+		if d.Err() != nil || d.hangs.Load() {
 			out = append(out, LogDir{Path: d.Path, Offline: true, Total: -1, Free: -1})
 			continue
 		}
-		out = append(out, m.describe(d, byID[d.ID()]))
+		out = append(out, m.describe(d.Dir, byID[d.ID()]))
 	}
 	return out
 }
 
 func (p *Partition) describe(byID map[ids.DirectoryID][]LogDirPartition) {
-	log, err := p.opened()
-	if err != nil {
+	if errors.Is(p.refusal(), ErrOffline) {
 		return
 	}
-	p.mu.Lock()
+	log, err := p.opened()
+	if err != nil || !p.lockUnlessStalled() {
+		return
+	}
 	dir, mv := p.dir, p.move
 	var copied copyStatus
 	if mv != nil && mv.log != nil {
@@ -88,10 +92,7 @@ func (m *Manager) LogDirOf(tp ids.TopicPartition) string {
 	if err != nil {
 		return ""
 	}
-	p.mu.Lock()
-	id := p.directoryLocked()
-	p.mu.Unlock()
-	if d, ok := m.opts.Logs.DirByID(id); ok {
+	if d := p.disk(); d != nil && d.Err() == nil {
 		return d.Path
 	}
 	return ""

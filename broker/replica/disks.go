@@ -16,6 +16,10 @@ type disk struct {
 	refused      atomic.Int32
 	refusedBytes atomic.Int64
 	refusal      chan struct{}
+
+	hangs     atomic.Bool  // see hung_disk.go
+	probing   atomic.Bool  // a probe has not returned yet
+	stalledAt atomic.Int64 // time at which appends or reads were last seen to stall, in ms; 0 for never
 }
 
 func newDisks(logs *logdir.Set) (all []*disk) {

@@ -16,6 +16,8 @@
 //	apply_metadata.go  applies the metadata image to the partitions
 //	lease.go           refuses clients while another broker may have become the leader
 //	incidents.go       logs and counts the loss of records and of redundancy
+//	hung_disk.go, steps.go
+//	                   keep a disk that does not answer from stopping the rest
 //	full_disk.go       takes the replicas on a full disk out of leadership and ISR
 //	repairer.go        replaces damaged batches by the copies of other replicas
 //

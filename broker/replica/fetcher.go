@@ -261,7 +261,7 @@ func (f *fetcher) handle(resp *kmsg.FetchResponse) error {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
-			if fp := f.inSession[partitionKey{t.TopicID, t.Partitions[j].Partition}]; fp != nil {
+			if fp := f.inSession[partitionKey{t.TopicID, t.Partitions[j].Partition}]; fp != nil && !fp.removed.Load() { // another fetcher may have it
 				quotaDelay = max(quotaDelay, f.handlePartition(fp, &t.Partitions[j]))
 			}
 		}

@@ -19,9 +19,10 @@ type Peer interface {
 }
 
 // fetcherID identifies a fetcher. The partitions of each leader are divided among num.replica.fetchers
-// fetchers.
+// fetchers for each disk, so that a disk that hangs stops only its own partitions.
 type fetcherID struct {
 	leader ids.NodeID
+	disk   *disk // nil if there is only one
 	n      uint32
 }
 
@@ -48,10 +49,13 @@ func (s *fetcherManager) assigned(p *Partition) {
 	if s.m.opts.DialBroker == nil {
 		return
 	}
+	next := fetcherID{leader: r.leader, n: s.fetcherIndex(p)}
+	if follows && s.m.separatesDisks() {
+		next.disk = p.disk()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id, was := s.assignments[p]
-	next := fetcherID{r.leader, s.fetcherIndex(p)}
 	if was && (!follows || id != next) {
 		delete(s.assignments, p)
 		if l := s.loops[id]; l.remove(p) {

@@ -34,7 +34,7 @@ const consumerActiveMs = 60_000
 // leader epoch, f() is not called and the error is errNotFollowing.
 func (p *Partition) withFollowerLog(epoch ids.LeaderEpoch, f func(*partlog.Log) (progress, error)) (fetchPoint, error) {
 	p.mu.Lock()
-	if p.retired || p.core.role.leads || p.core.role.epoch != epoch {
+	if p.retired.Load() || p.core.role.leads || p.core.role.epoch != epoch {
 		p.mu.Unlock()
 		return fetchPoint{}, errNotFollowing
 	}

@@ -99,7 +99,7 @@ func (f *follower) eligible(brokers *image.Cluster) bool {
 // stays reports whether a follower is in the ISR and may remain there. The position of an idle follower does not show
 // that its log directory has failed, so the metadata decides.
 func (f *follower) stays(leaderEnd ids.Offset, x *conditions) bool {
-	if !f.inSync || !f.caughtUp(leaderEnd, x) {
+	if !f.inSync || !x.stalled && !f.caughtUp(leaderEnd, x) {
 		return false
 	}
 	b := x.brokers.Broker(f.id)

@@ -6,10 +6,16 @@ import "github.com/gregorbroker/gregor/protocol/ids"
 // requests for them fail with ErrOffline until the process ends. The caller reports the
 // failure to the controller.
 func (m *Manager) DirectoryFailed(dir ids.DirectoryID) {
-	m.Each(func(p *Partition) bool {
-		p.directoryFailed(dir)
-		return true
-	})
+	if d := m.diskByID(dir); d != nil && d.Stalled() { // the locks of its partitions may never be free again
+		m.Each(func(p *Partition) bool {
+			if p.disk() == d {
+				p.offline.Store(true)
+				p.wentOffline()
+			}
+			return true
+		})
+	}
+	m.eachStep(nil, func(p *Partition) { p.directoryFailed(dir) })
 }
 
 func (p *Partition) directoryFailed(dir ids.DirectoryID) {
@@ -17,7 +23,7 @@ func (p *Partition) directoryFailed(dir ids.DirectoryID) {
 	if p.move != nil && p.move.dir.ID() == dir {
 		_ = p.cancelMoveLocked(false)
 	}
-	hit := !p.offline.Load() && !p.retired && p.directoryLocked() == dir
+	hit := !p.retired.Load() && p.directoryLocked() == dir
 	var due completedAppends
 	if hit {
 		p.dir = dir
@@ -28,12 +34,16 @@ func (p *Partition) directoryFailed(dir ids.DirectoryID) {
 	p.mu.Unlock()
 	due.complete()
 	if hit {
-		// If the metadata does not name the failed directory, the controller does not know yet that this
-		// replica is offline. This is the case at the end of a move, and before the first report.
-		p.m.reporter.enqueue(p)
-		p.m.fetchers.assigned(p)
-		p.Waiters.WakeAll()
+		p.wentOffline()
 	}
+}
+
+func (p *Partition) wentOffline() {
+	// If the metadata does not name the failed directory, the controller does not know yet that this
+	// replica is offline. This is the case at the end of a move, and before the first report.
+	p.m.reporter.enqueue(p)
+	p.m.fetchers.assigned(p)
+	p.Waiters.WakeAll()
 }
 
 // directoryLocked returns the log directory of the partition. While the log is not open, this is the

@@ -128,6 +128,9 @@ func (v *mover) stepAll(list []*Partition) bool {
 			v.m.log.Error("Cannot copy a partition to another log directory", zap.Stringer("partition", p.TP()), zap.Error(err))
 		default:
 			starved = false
+			if v.m.separatesDisks() { // the partition may be on another disk by now
+				v.m.runSteps([]step{p.step(v.m.fetchers.assigned)})
+			}
 		}
 		v.rate.SetRate(float64(v.m.moveRate()))
 		if !v.sleep(min(v.rate.Add(n, time.Now()), moveWait)) {
@@ -155,7 +158,7 @@ func (m *Manager) moveRate() int64 {
 func (v *mover) step(p *Partition) (n int, again bool, err error) {
 	p.mu.Lock()
 	mv, source := p.move, p.log.Load()
-	if mv == nil || mv.halted || p.retired || p.offline.Load() {
+	if mv == nil || mv.halted || p.retired.Load() || p.offline.Load() {
 		p.mu.Unlock()
 		return 0, false, nil
 	}
@@ -305,7 +308,7 @@ func (v *mover) finish(p *Partition, mv *move) (again bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	source := p.log.Load()
-	if p.move != mv || source == nil || p.retired || p.offline.Load() {
+	if p.move != mv || source == nil || p.retired.Load() || p.offline.Load() {
 		return false, nil
 	}
 	mv.reported = true

@@ -65,13 +65,17 @@ type Manager struct {
 	stopped   sync.WaitGroup
 	caughtUp  chan struct{} // closed by MarkStrays, when the metadata has caught up
 
+	// supervised is false in the simulation, which has no disks that hang and must schedule all goroutines itself.
+	supervised bool
+	queues     stepQueues
+
 	// The maps `leadership` and `watermarks` contain the registered callbacks by topic name. They are
 	// written only before the first Apply.
 	leadership map[string]func(partition int32, leader bool, epoch ids.LeaderEpoch)
 	watermarks map[string]func(partition int32, hw ids.Offset)
 	// registered is true when Apply has received an image with the registration of this process. Earlier
-	// images may be old, because a node begins with its latest snapshot. Only Apply uses the field.
-	registered bool
+	// images may be old, because a node begins with its latest snapshot.
+	registered atomic.Bool
 	// tieredTopics has the names of the tiered topics. tieredLogged has those that were logged; only Apply uses it.
 	tieredTopics sync.Map
 	tieredLogged map[string]bool
@@ -107,11 +111,11 @@ func New(o Options) *Manager {
 	}
 	m.incidents.log = m.log
 	if o.Tasks == nil {
-		m.opts.Tasks = goroutines{}
+		m.opts.Tasks, m.supervised = goroutines{}, true
 	}
 	if o.BrokerEpoch == nil {
 		m.opts.BrokerEpoch = func() int64 { return -1 }
-		m.registered = true // this process never registers
+		m.registered.Store(true) // this process never registers
 	}
 	m.broker.Store(o.Broker)
 	m.changed.Store(new(make(chan struct{})))
@@ -125,7 +129,7 @@ func New(o Options) *Manager {
 	return m
 }
 
-// OnLeadership registers fn for the partitions of a topic. Apply calls fn, in order, whenever this
+// OnLeadership registers fn for the partitions of a topic. Apply calls fn, in order for each partition, whenever this
 // broker becomes the leader of a partition, stops being the leader, or leads the partition in a new
 // epoch. The first calls follow when the metadata contains the registration of this process, so that fn
 // never sees outdated metadata. Register before the first Apply.

@@ -363,7 +363,7 @@ func TestAppendAfterAChangeOfTheClock(t *testing.T) {
 // deleted ones.
 func TestLeadershipIsAnnouncedAfterTheRegistration(t *testing.T) {
 	w := newWorld(t)
-	w.m.registered = false
+	w.m.registered.Store(false)
 	w.m.opts.BrokerEpoch = func() int64 { return 7 }
 	var led []string
 	w.m.OnLeadership("t", func(p int32, leader bool, e ids.LeaderEpoch) { led = append(led, fmt.Sprint(p, leader, e)) })

@@ -36,7 +36,8 @@ type Partition struct {
 	// leader's records, until it has space again.
 	home      atomic.Pointer[disk]
 	holdsBack atomic.Bool
-	proposing atomic.Bool // the controller may have a larger ISR than the metadata, see core.proposed
+	blocked   atomic.Int32 // number of callers of lockUnlessStalled that have given up, until the lock is free
+	proposing atomic.Bool  // the controller may have a larger ISR than the metadata, see core.proposed
 
 	// readAt is the time of the last read by a consumer from this follower, in ms since 1970.
 	readAt atomic.Int64
@@ -49,8 +50,8 @@ type Partition struct {
 	core      core
 	dir       ids.DirectoryID // zero until the log is opened or its directory fails
 	move      *move           // nil unless the partition is moving to another directory
-	retired   bool
-	unacked   []unacked // appends with acks=-1 that wait for the high watermark, sorted by offset
+	retired   atomic.Bool     // may be read without mu
+	unacked   []unacked       // appends with acks=-1 that wait for the high watermark, sorted by offset
 	deletions []deletion
 	// maybeAcknowledged is the offset before which records may have been acknowledged, also if they are above the high
 	// watermark: with acks=1, before a crash, or before an unclean election.
@@ -116,7 +117,7 @@ func (p *Partition) openLogLocked() (*partlog.Log, error) {
 	if l := p.log.Load(); l != nil {
 		return l, nil
 	}
-	if p.retired {
+	if p.retired.Load() {
 		return nil, ErrNotLeader
 	}
 	log, dir, err := p.m.openLog(p)
@@ -157,7 +158,12 @@ func (p *Partition) refreshConfig(log *partlog.Log) {
 // or, if the partition is moving and the copy has caught up, the new directory. It is ids.FullDir while the replica
 // steps aside. The bool is false if there is nothing to report, because the log has not been opened.
 func (p *Partition) directory(reg *image.Partition) (ids.DirectoryID, bool) {
-	p.mu.Lock()
+	if !p.lockUnlessStalled() {
+		if d := p.disk(); d != nil && d.Err() != nil {
+			return d.ID(), true
+		}
+		return ids.UnassignedDir, false
+	}
 	defer p.mu.Unlock()
 	if p.move != nil && p.move.reported {
 		return p.move.dir.ID(), true
@@ -189,14 +195,20 @@ func beginEpoch(log *partlog.Log, epoch ids.LeaderEpoch) error {
 // the partition.
 func (p *Partition) Followers() []FollowerState {
 	now := p.m.opts.Monotonic()
-	p.mu.Lock()
+	if !p.lockUnlessStalled() {
+		return nil
+	}
 	defer p.mu.Unlock()
 	return p.core.states(now)
 }
 
 // conditions returns the current settings and metadata for a decision of the core.
 func (p *Partition) conditions() conditions {
-	return conditions{now: p.m.opts.Monotonic(), minISR: p.topic.settings().MinISR, maxLag: p.m.maxLag.Load(), brokers: p.m.Image().Cluster, fetches: &p.m.fetches}
+	x := conditions{now: p.m.opts.Monotonic(), minISR: p.topic.settings().MinISR, maxLag: p.m.maxLag.Load(), brokers: p.m.Image().Cluster, fetches: &p.m.fetches}
+	if d := p.home.Load(); d != nil {
+		x.stalled = d.stalledRecently(x.now)
+	}
+	return x
 }
 
 // publishLocked makes the core's high watermark visible to readers and to the log. It recomputes the
@@ -324,7 +336,8 @@ func (p *Partition) prepareLeaderLocked(t transition, x *conditions) (g progress
 // retire removes the partition from service and fails the requests that wait for it.
 func (p *Partition) retire() transition {
 	p.mu.Lock()
-	p.retired, p.move = true, nil
+	p.retired.Store(true)
+	p.move = nil
 	p.mu.Unlock()
 	t, _ := p.assign(nil)
 	return t

@@ -93,7 +93,9 @@ func (r *ReadResult) release() {
 // fetches that must be woken are added to the list o.Wakes.
 func (p *Partition) recordFetch(log *partlog.Log, o *ReadOptions) error {
 	x := p.conditions()
-	p.mu.Lock()
+	if !p.lockUnlessStalled() {
+		return errDiskHangs
+	}
 	_, ok := p.core.onFetch(o.Follower, o.From, &x)
 	if !ok {
 		p.mu.Unlock()
@@ -210,6 +212,11 @@ func (p *Partition) handleLogErrorLocked(err error) error {
 // checkReadable returns an error unless this replica may serve the read. A leader serves
 // every reader, a follower only consumers that accept any replica (KIP-392).
 func (p *Partition) checkReadable(o *ReadOptions) error {
+	if o.Follower != nil || o.Isolation != LogEnd { // a coordinator does not repeat a load that has failed
+		if err := p.refusal(); errors.Is(err, ErrOffline) {
+			return err
+		}
+	}
 	r := p.role.Load()
 	if !o.AnyReplica || r.leads || r.leader == ids.NoNode || p.offline.Load() {
 		err := p.checkLeaderFor(o.Isolation, o.CurrentEpoch)
@@ -230,12 +237,18 @@ func (p *Partition) CheckLeader(current ids.LeaderEpoch) error {
 	if p.offline.Load() {
 		return ErrOffline
 	}
+	if p.outdated() {
+		return ErrNotLeader
+	}
 	return p.role.Load().checkLeader(current)
 }
 
 // checkLeaderFor is CheckLeader for a reader. If the reader is a client, it also calls CheckLease.
 func (p *Partition) checkLeaderFor(reader Isolation, current ids.LeaderEpoch) error {
 	if err := p.CheckLeader(current); err != nil || reader == LogEnd {
+		return err
+	}
+	if err := p.refusal(); err != nil {
 		return err
 	}
 	return p.CheckLease()

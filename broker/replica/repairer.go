@@ -80,7 +80,10 @@ func (r *repairer) run() {
 				queue = append(queue, p)
 			}
 		}
-		failed = slices.DeleteFunc(queue, func(p *Partition) bool { return p.repair(r.ctx) })
+		failed = slices.DeleteFunc(queue, func(p *Partition) bool {
+			done, _ := unlessHangs(r.m, p, func() bool { return p.repair(r.ctx) })
+			return done || p.offline.Load()
+		})
 		r.m.opts.Tasks.Sleep(r.m.stop, nil, repairPause)
 	}
 }

@@ -66,21 +66,33 @@ func (m *Manager) scrubAll(pause func(time.Duration) bool) {
 		if p.log.Load() == nil && !spend(scrubOpening) {
 			return
 		}
-		log, err := p.opened()
-		if err != nil {
-			continue // the partition was removed, or its log cannot be opened; that error was already logged
-		}
 		for at, more := (partlog.ScrubPoint{}), true; more; {
-			var n int64
-			if at, n, more, err = log.Scrub(at, scrubStep); err != nil || !spend(n) {
-				break
-			}
-		}
-		if log.DamageCount() > 0 {
-			m.repairer.enqueue(p)
+			from := at
+			read, ok := unlessHangs(m, p, func() scrubbed { return p.scrub(from) })
+			at, more = read.next, ok && spend(read.bytes) && read.more
 		}
 		if m.stopping() {
 			return
 		}
 	}
+}
+
+// scrubbed is the result of one read of the scrubber.
+type scrubbed struct {
+	next  partlog.ScrubPoint
+	bytes int64
+	more  bool
+}
+
+// scrub reads the next part of the log. After the last one, it requests the repair of damaged batches.
+func (p *Partition) scrub(from partlog.ScrubPoint) (s scrubbed) {
+	log, err := p.opened()
+	if err != nil {
+		return s // the partition was removed, or its log cannot be opened; that error was already logged
+	}
+	s.next, s.bytes, s.more, err = log.Scrub(from, scrubStep)
+	if s.more = s.more && err == nil; !s.more && log.DamageCount() > 0 {
+		p.m.repairer.enqueue(p)
+	}
+	return s
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/producers"
 )
 
-// Stats are the metrics of one partition. EachStats does not open logs. If a log is not open, the
+// Stats are the metrics of one partition. EachStats does not open logs. If a log is not open or its disk stalls, the
 // fields that describe the log are 0.
 type Stats struct {
 	TP                 ids.TopicPartition
@@ -72,7 +72,7 @@ func (p *Partition) stats(t *image.Topic) Stats {
 		s.Offline = reg.Leader == ids.NoNode
 	}
 	log := p.log.Load()
-	if log == nil {
+	if log == nil || p.Stalled() { // the log's lock may be held
 		return s
 	}
 	s.Opened = true

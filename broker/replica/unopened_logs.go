@@ -78,28 +78,46 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 		if m.stopping() || opened == maxOpenedAtOnce {
 			return i
 		}
-		if r.p == nil || r.p.log.Load() != nil || r.p.isRetired() || m.tiered(r.p.topic.name) {
+		if r.p == nil || r.p.log.Load() != nil || r.p.offline.Load() || r.p.isRetired() || m.tiered(r.p.topic.name) {
 			*r = unopenedLog{}
 			continue
 		}
-		if c := r.p.topic.settings().Log; c != r.config {
+		p := r.p
+		if c := p.topic.settings().Log; c != r.config {
 			if i > 0 && time.Since(began) >= maxSummaryTime {
 				return i
 			}
-			if r.config = c; m.mustOpen(r) {
-				r.newest = math.MinInt64
+			summarized, ok := unlessHangs(m, p, func() unopenedLog { return m.summarize(p, c) })
+			if !ok {
+				continue
 			}
+			*r = summarized
 		}
 		if c := r.config; r.newest != math.MinInt64 && !(c.Delete && c.RetentionMs >= 0 && r.newest < now-c.RetentionMs) {
 			continue
 		}
-		if _, err := r.p.opened(); err != nil && !r.p.isRetired() {
-			m.log.Error("Cannot open a log; retention is not applied to it", zap.Stringer("partition", r.p.TP()), zap.Error(err))
+		err, ok := unlessHangs(m, p, func() error {
+			_, err := p.opened()
+			return err
+		})
+		if !ok {
+			continue
+		}
+		if err != nil && !p.isRetired() {
+			m.log.Error("Cannot open a log; retention is not applied to it", zap.Stringer("partition", p.TP()), zap.Error(err))
 		}
 		*r = unopenedLog{}
 		opened++
 	}
 	return len(rest)
+}
+
+func (m *Manager) summarize(p *Partition, c *partlog.Config) unopenedLog {
+	r := unopenedLog{p: p, config: c}
+	if m.mustOpen(&r) {
+		r.newest = math.MinInt64
+	}
+	return r
 }
 
 // mustOpen reports whether the log must be opened now. It calls Logs.Summarize, which examines the log
@@ -120,8 +138,4 @@ func (m *Manager) mustOpen(r *unopenedLog) bool {
 }
 
 // isRetired reports whether the partition was removed from this broker.
-func (p *Partition) isRetired() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.retired
-}
+func (p *Partition) isRetired() bool { return p.retired.Load() }

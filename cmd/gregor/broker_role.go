@@ -301,13 +301,18 @@ func (b *brokerRole) leave() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
-	if err := b.server.Shutdown(ctx); err != nil {
-		b.log.Warn("Closed connections with requests that were not answered", zap.Error(err))
-	}
+	b.replicas.StopUnlessHung(func() {
+		if err := b.server.Shutdown(ctx); err != nil {
+			b.log.Warn("Closed connections with requests that were not answered", zap.Error(err))
+		}
+	})
+	cancel()
 	b.clientMetrics.Close()
-	b.groups.Close()
-	b.txns.Close()
-	b.shares.Close()
+	b.replicas.StopUnlessHung(func() {
+		b.groups.Close()
+		b.txns.Close()
+		b.shares.Close()
+	})
 	b.lifecycle.Close()
 }
 
@@ -348,7 +353,7 @@ func (b *brokerRole) handOver() error {
 func (b *brokerRole) close() error {
 	hw := b.watermarks()
 	b.replicas.Close()
-	return b.folders.logs.Close(b.lifecycle.Epoch(), hw)
+	return b.replicas.CloseLogs(b.lifecycle.Epoch(), hw)
 }
 
 // watermarks reads the high watermarks of all partitions once, and returns a function that looks them

@@ -51,6 +51,9 @@ func (e *logEnds) find(list []ids.TopicPartition) map[ids.TopicPartition]ids.Off
 			}
 			continue
 		}
+		if p.Stalled() {
+			continue
+		}
 		if _, hw, _, err := e.replicas.Offsets(tp); err == nil {
 			known[tp] = hw
 		}
@@ -91,6 +94,9 @@ func (e *logEnds) ask(topics map[string]bool, known map[ids.TopicPartition]ids.O
 // recordAge returns the age, in ms, of the record batch that contains the given offset. The bool is
 // false if this broker does not lead the partition or consumers cannot read the offset.
 func (b *brokerRole) recordAge(tp ids.TopicPartition, offset ids.Offset) (int64, bool) {
+	if p, err := b.replicas.Get(tp); err != nil || p.Stalled() {
+		return 0, false
+	}
 	res, err := b.replicas.Read(tp, replica.ReadOptions{From: offset, MaxBytes: 1, Isolation: replica.Uncommitted, MinOneBatch: true,
 		CurrentEpoch: ids.NoEpoch, LastFetchedEpoch: ids.NoEpoch})
 	if err != nil {

@@ -308,7 +308,7 @@ func (r *running) stop() error {
 	defer cancel()
 	defer r.monitor.close(ctx)
 	r.links.close()
-	errs := []error{r.controller.Close()}
+	errs := []error{r.closeQuorum()}
 	if r.listeners != nil {
 		errs = append(errs, r.listeners.server.Shutdown(ctx))
 	}
@@ -320,6 +320,21 @@ func (r *running) stop() error {
 		errs = append(errs, r.folders.lock.Close())
 	}
 	return errors.Join(append(errs, r.audit.close())...)
+}
+
+// closeQuorum ends the node's part in the quorum. The metadata log may be on the same disk as a log directory that hangs.
+func (r *running) closeQuorum() error {
+	if r.broker == nil {
+		return r.controller.Close()
+	}
+	closed := make(chan error, 1)
+	r.broker.replicas.StopUnlessHung(func() { closed <- r.controller.Close() })
+	select {
+	case err := <-closed:
+		return err
+	case <-time.After(quorumLossTimeout):
+		return errors.New("the metadata log was not closed, because a disk does not answer")
+	}
 }
 
 // abandon releases everything after a failed start.

@@ -1,17 +1,60 @@
 package runtime
 
+import (
+	"sync/atomic"
+	"time"
+)
+
 // Lease is an optional interface of a Log whose partitions can get another leader before Resign is called.
 type Lease interface {
 	// MayBeReplaced reports whether another broker may lead the partition by now.
 	MayBeReplaced(partition int32) bool
+	// Stalled reports whether the partition's disk does not answer at present.
+	Stalled(partition int32) bool
 }
 
 // Serve is like Do, for the request of a client. It refuses the request while another broker may be the coordinator,
 // because the state may be outdated. The coordinator's own operations use Do, because nobody would repeat them.
 func (r *Runtime[M]) Serve(partition int32, scope string, op func(m M, now int64) Outcome, refuse func(error)) {
-	if l, ok := r.opts.Log.(Lease); ok && l.MayBeReplaced(partition) {
+	if r.mayBeReplaced(partition) {
 		refuse(ErrNotCoordinator)
 		return
 	}
 	r.Do(partition, scope, op, refuse)
+}
+
+func (r *Runtime[M]) mayBeReplaced(partition int32) bool {
+	l, ok := r.opts.Log.(Lease)
+	return ok && l.MayBeReplaced(partition)
+}
+
+// stallInterval is the time between two calls of Lease.Stalled while Look waits.
+const stallInterval = 100 * time.Millisecond
+
+// Look calls f on the goroutine of a shard, and waits until f returns. It does not call f if the shard is not loaded, or
+// may be waiting for its disk.
+func (r *Runtime[M]) Look(partition int32, f func(M)) {
+	l, ok := r.opts.Log.(Lease)
+	if ok && l.Stalled(partition) {
+		return
+	}
+	var decided atomic.Bool // whether f is called
+	done := make(chan struct{})
+	r.Do(partition, "", func(m M, _ int64) Outcome {
+		if !decided.Swap(true) {
+			f(m)
+		}
+		close(done)
+		return Outcome{}
+	}, func(error) { close(done) })
+	for {
+		select {
+		case <-done:
+			return
+		case <-time.After(stallInterval):
+			if ok && l.Stalled(partition) && !decided.Swap(true) {
+				return
+			}
+		}
+	}
 }

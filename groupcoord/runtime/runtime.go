@@ -212,9 +212,13 @@ func (r *Runtime[M]) Do(partition int32, scope string, op func(m M, now int64) O
 	r.post(partition, task[M]{scope: scope, op: op, refuse: refuse})
 }
 
-// DoCommuting is like Do, but for an operation that does not depend on outcomes in which Commutes is
+// DoCommuting is like Serve, but for an operation that does not depend on outcomes in which Commutes is
 // true. The operation does not wait until the records of such outcomes are appended.
 func (r *Runtime[M]) DoCommuting(partition int32, scope string, op func(m M, now int64) Outcome, refuse func(error)) {
+	if r.mayBeReplaced(partition) {
+		refuse(ErrNotCoordinator)
+		return
+	}
 	r.post(partition, task[M]{scope: scope, commutes: true, op: op, refuse: refuse})
 }
 

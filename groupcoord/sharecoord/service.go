@@ -132,12 +132,9 @@ func (s *Service) ReadSummary(k sharestate.Key, _ ids.LeaderEpoch, done func(sha
 // these states is empty. The function f runs on the caller's goroutine.
 func (s *Service) Each(f func(sharestate.Key, sharestate.State)) {
 	for _, p := range s.rt.Partitions() {
-		got := make(chan []sharestate.Summary, 1)
-		s.rt.Do(p, "", func(sh *shard, _ int64) runtime.Outcome {
-			got <- sh.store.Summaries()
-			return runtime.Outcome{}
-		}, func(error) { got <- nil })
-		for _, x := range <-got {
+		var got []sharestate.Summary
+		s.rt.Look(p, func(sh *shard) { got = sh.store.Summaries() })
+		for _, x := range got {
 			f(x.Key, x.State)
 		}
 	}

@@ -49,7 +49,7 @@ var logKeys = []row{
 	{"log.dir", List, "/tmp/kafka-logs", listOf(false), High, ReadOnly, acts,
 		"Directory of the logs; log.dirs overrides it."},
 	{"log.dir.failure.timeout.ms", Long, "30000", atLeast(1), Low, ReadOnly, acts,
-		"Time, in ms, after which a broker stops when it cannot tell the controller that a log directory failed."},
+		"Time, in ms, after which a log directory that does not answer has failed, and a broker that cannot report a failure stops."},
 	{"log.dirs", List, null, listOf(false), High, ReadOnly, acts,
 		"Directories of the logs, comma separated."},
 	{"log.flush.interval.messages", Long, "9223372036854775807", atLeast(1), High, ClusterWide, acts,

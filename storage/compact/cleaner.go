@@ -125,7 +125,7 @@ func (c *Cleaner) take(now int64) (best candidate, ok bool) {
 	}
 	c.Set.Each(func(tp ids.TopicPartition, log *partlog.Log, dir *logdir.Dir) {
 		cfg := log.Config()
-		if !cfg.Compact || c.busy[tp] == log || dir.Err() != nil || log.Segments() < 2 {
+		if !cfg.Compact || c.busy[tp] == log || dir.Err() != nil || dir.Stalled() || log.Segments() < 2 {
 			return
 		}
 		stable, known := c.Stable(tp)

@@ -29,7 +29,6 @@ type Set struct {
 	futures    map[ids.TopicPartition]*future
 	preferred  map[ids.TopicPartition]*Dir // where to create partitions that do not exist yet
 	trash      []trash
-	ticked     int64   // ms, when retention ran last
 	saved      int64   // ms, when recovery points were saved last
 	watermark  Offsets // the high watermarks in the checkpoint files
 	// deleted holds the partitions that were deleted since the high watermarks of their directory were
@@ -73,12 +72,16 @@ type Dir struct {
 	dirty atomic.Bool // a partition could not be closed cleanly, so no clean-shutdown file is written
 
 	unsaved       bool  // recovery points may have changed since they were saved; guarded by Set.mu
+	retained      int64 // ms, when retention ran last
 	savedTogether int64 // ms, when Tick last saved all idle logs together
 	space         partlog.DiskSpace
 	cordoned      atomic.Bool
 	partitions    atomic.Int64 // number of partitions, including copies
 
 	hooks hooks
+
+	watched *vfs.Watched // the file system below fs
+	working sync.Mutex   // held during the periodic work of eachWorking
 
 	failMu sync.Mutex
 	failed error
@@ -135,10 +138,11 @@ func Open(o Options) (*Set, error) {
 	s := &Set{
 		o: o, logs: map[ids.TopicPartition]*entry{}, found: map[ids.TopicPartition]*Dir{}, secondDirs: map[ids.TopicPartition]*Dir{},
 		futures: map[ids.TopicPartition]*future{}, preferred: map[ids.TopicPartition]*Dir{}, watermark: Offsets{}, deleted: map[ids.TopicPartition]*Dir{},
-		descriptors: vfs.NewDescriptors(o.MaxOpenLogs), removing: map[ids.TopicPartition][]*Dir{}, ticked: o.Env.Clock(), saved: o.Env.Clock(),
+		descriptors: vfs.NewDescriptors(o.MaxOpenLogs), removing: map[ids.TopicPartition][]*Dir{}, saved: o.Env.Clock(),
 	}
 	for _, p := range o.Dirs {
-		d := &Dir{Path: path.Clean(p), fs: vfs.NewPool(o.FS, path.Clean(p), s.descriptors)}
+		watched := vfs.Watch(o.FS)
+		d := &Dir{Path: path.Clean(p), fs: vfs.NewPool(watched, path.Clean(p), s.descriptors), watched: watched, retained: o.Env.Clock()}
 		d.hooks = s.hooksOf(d)
 		s.dirs = append(s.dirs, d)
 		err := s.openDir(d)

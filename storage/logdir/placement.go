@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
 // maxPreferred limits the number of preferred directories that are kept.
@@ -38,7 +39,7 @@ func (s *Set) DirWithFewestPartitions() *Dir {
 	var best *Dir
 	dirs := s.OnlineDirs()
 	for _, d := range dirs {
-		if !d.Cordoned() && (best == nil || d.partitions.Load() < best.partitions.Load()) {
+		if !d.Cordoned() && (best == nil || d.betterThan(best)) {
 			best = d
 		}
 	}
@@ -46,6 +47,19 @@ func (s *Set) DirWithFewestPartitions() *Dir {
 		return dirs[0]
 	}
 	return best
+}
+
+// betterThan reports whether a new partition should be in d rather than in the other directory. One that is full or
+// stalled is the last choice.
+func (d *Dir) betterThan(other *Dir) bool {
+	if takes := d.takesRecords(); takes != other.takesRecords() {
+		return takes
+	}
+	return d.partitions.Load() < other.partitions.Load()
+}
+
+func (d *Dir) takesRecords() bool {
+	return d.SpaceLevel() == partlog.SpaceForAll && d.Stall().Quick < stalledAfter
 }
 
 // SetPreferredDir sets the directory for a partition that does not exist yet. When the partition is

@@ -35,7 +35,13 @@ func (s *Set) SaveChangedCheckpoints(hw HighWatermarks) error {
 		s.saved = now
 	}
 	s.mu.Unlock()
-	return s.checkpoint(dirs, all, hw)
+	failures := make(chan error, len(dirs))
+	s.eachWorking(dirs, func(d *Dir) { failures <- s.checkpoint([]*Dir{d}, all, hw) })
+	var errs []error
+	for range len(failures) {
+		errs = append(errs, <-failures)
+	}
+	return errors.Join(errs...)
 }
 
 func (s *Set) checkpoint(dirs []*Dir, all bool, hw HighWatermarks) error {

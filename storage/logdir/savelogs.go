@@ -22,23 +22,19 @@ const (
 	togetherIntervalMs = 10_000
 )
 
-// closeIdle closes the logs that were not used for closeIdleAfterMs.
-func (s *Set) closeIdle(awake []logInUse, now int64) {
+// closeIdle closes the logs of a directory that were not used for closeIdleAfterMs.
+func (s *Set) closeIdle(d *Dir, awake []logInUse, now int64) {
 	until := s.o.Env.Clock() + closeIdleBudgetMs
-	for _, d := range s.OnlineDirs() {
-		var idle []*partlog.Log
-		for _, l := range awake {
-			if l.dir == d && l.log.Idle(now, closeIdleAfterMs) {
-				idle = append(idle, l.log)
-			}
+	var idle []*partlog.Log
+	for _, l := range awake {
+		if d.Err() == nil && l.log.Idle(now, closeIdleAfterMs) {
+			idle = append(idle, l.log)
 		}
-		together := len(idle) >= minTogether && d.fs.CanSyncAll(d.Path)
-		if together && max(now-d.savedTogether, d.savedTogether-now) < togetherIntervalMs {
-			continue
-		}
-		if s.closeLogs(d, idle, now, until) && together {
-			d.savedTogether = now
-		}
+	}
+	together := len(idle) >= minTogether && d.fs.CanSyncAll(d.Path)
+	collecting := together && max(now-d.savedTogether, d.savedTogether-now) < togetherIntervalMs
+	if !collecting && s.closeLogs(d, idle, now, until) && together {
+		d.savedTogether = now
 	}
 	for _, l := range awake {
 		s.inUse.settle(l.log)

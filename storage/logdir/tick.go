@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -48,42 +49,40 @@ func shortage(err error) bool {
 // result is the time at which Tick must be called again. Both are in ms. Only one goroutine may call
 // Tick at a time.
 func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
-	for i, d := range s.OnlineDirs() {
-		if s.watchSpace(d); i == 0 {
-			s.descriptors.Adjust(s.o.FS, d.Path+"/"+MetaFile)
+	var adjusted atomic.Bool
+	s.eachWorking(s.OnlineDirs(), func(d *Dir) {
+		if s.watchSpace(d); !adjusted.Swap(true) {
+			s.descriptors.Adjust(d.watched, d.Path+"/"+MetaFile)
 		}
-	}
-	awake := s.inUse.list()
-	for _, l := range awake {
-		if l.dir.Err() == nil {
-			s.report(l.log.TP(), l.dir, l.log.Tick(now))
+		awake := slices.DeleteFunc(s.inUse.list(), func(l logInUse) bool { return l.dir != d })
+		for _, l := range awake {
+			if d.Err() == nil {
+				s.report(l.log.TP(), d, l.log.Tick(now))
+			}
 		}
-	}
-	s.closeIdle(awake, now)
-	s.applyRetention(now, hw)
-	_ = s.FinishRemovals() // repeats those that lacked space; the first attempt has reported the error
-	s.emptyTrash(now)
+		s.closeIdle(d, awake, now)
+		s.applyRetention(d, now, hw)
+		if d.Err() == nil {
+			_ = s.finishRemovalsIn(d) // repeats those that lacked space; the first attempt has reported the error
+		}
+		s.emptyTrash(d, now)
+	})
 	return now + tickMs
 }
 
 // SetProducerExpiration alters producer.id.expiration.ms for all logs.
 func (s *Set) SetProducerExpiration(ms int64) { s.o.Env.SetProducerExpiration(ms) }
 
-// applyRetention applies retention to the open logs if log.retention.check.interval.ms have
+// applyRetention applies retention to the open logs of d if log.retention.check.interval.ms have
 // passed.
-func (s *Set) applyRetention(now int64, hw HighWatermarks) {
-	s.mu.Lock()
-	due := max(now-s.ticked, s.ticked-now) >= s.o.RetentionIntervalMs // also if the clock was set back
-	if due {
-		s.ticked = now
-	}
-	s.mu.Unlock()
-	if !due {
+func (s *Set) applyRetention(d *Dir, now int64, hw HighWatermarks) {
+	if max(now-d.retained, d.retained-now) < s.o.RetentionIntervalMs { // it is also due if the clock was set back
 		return
 	}
+	d.retained = now
 	for tp, e := range s.snapshot() {
-		if e.dir.Err() == nil {
-			s.report(tp, e.dir, retainLog(tp, e.log, now, hw))
+		if e.dir == d && d.Err() == nil {
+			s.report(tp, d, retainLog(tp, e.log, now, hw))
 		}
 	}
 }
@@ -113,13 +112,13 @@ func (s *Set) report(tp ids.TopicPartition, d *Dir, err error) {
 	}
 }
 
-// emptyTrash removes the deleted directories whose planned time of removal has passed.
-func (s *Set) emptyTrash(now int64) {
+// emptyTrash removes the deleted directories in d whose planned time of removal has passed.
+func (s *Set) emptyTrash(d *Dir, now int64) {
 	s.mu.Lock()
 	var due []trash
 	keep := s.trash[:0]
 	for _, t := range s.trash {
-		if t.at <= now {
+		if t.dir == d && t.at <= now {
 			due = append(due, t)
 		} else {
 			keep = append(keep, t)
@@ -170,6 +169,7 @@ func parallel(atOnce, n int, f func(i int)) {
 // to each directory whose logs were all closed cleanly, and unlocks the directories.
 // After an unclean start it first recovers the partitions that were never opened.
 func (s *Set) Close(brokerEpoch int64, hw HighWatermarks) error {
+	s.awaitWork()
 	removed := s.FinishRemovals()
 	s.recoverUnopened()
 	errs := append(s.closeAll(), removed, s.SaveCheckpoints(hw))

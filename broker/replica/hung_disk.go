@@ -1,0 +1,229 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir"
+)
+
+// An operation on a disk cannot be cancelled, so the rest of the broker goes on without the goroutine that waits for it:
+//
+//	stalled  after 0.5 s: the metadata (steps.go), periodic work, reports and metrics no longer wait for the disk
+//	hangs    after 5 s: if there are other disks, requests for this one are refused, so that they block no connection
+//	failed   after log.dir.failure.timeout.ms: the controller elects other leaders
+//
+// Each disk also has its own fetchers.
+
+const (
+	hangInterval = 500 * time.Millisecond // time between two looks at the disks
+	hangsAfter   = 5 * time.Second
+	// shortestTimeout is the lower limit of log.dir.failure.timeout.ms for this purpose. Working disks stall for less.
+	shortestTimeout = 2 * time.Second
+	// stallGraceMs is the time after a stall of the leader's disk in which its followers can catch up.
+	stallGraceMs = 3000
+	// stopGrace is the time for which each part of a shutdown waits although a disk hangs.
+	stopGrace = 500 * time.Millisecond
+)
+
+var errDiskHangs = fmt.Errorf("%w: its disk does not answer", ErrOffline)
+
+// watchHangs calls checkDisks until the manager stops.
+func (m *Manager) watchHangs() {
+	defer m.stopped.Done()
+	for m.pause(hangInterval) {
+		m.checkDisks()
+	}
+}
+
+// checkDisks finds the disks that hang, and takes them offline after log.dir.failure.timeout.ms. It does no I/O.
+func (m *Manager) checkDisks() {
+	timeout := max(m.broker.Load().Time("log.dir.failure.timeout.ms", time.Millisecond), shortestTimeout)
+	soon := min(hangsAfter, timeout/2)
+	for _, d := range m.disks {
+		s := d.Stall()
+		if s.Quick >= hangInterval || s.Slow >= soon {
+			d.stalledAt.Store(m.opts.Monotonic())
+		}
+		d.hangs.Store(s.Quick >= soon || s.Slow >= timeout)
+		if max(s.Quick, s.Slow) >= timeout {
+			m.opts.Logs.FailDir(d.Dir, fmt.Errorf("the disk has not answered for %v (log.dir.failure.timeout.ms)", timeout))
+		} else if s.Slow >= soon && d.Err() == nil && d.probing.CompareAndSwap(false, true) { // a sync may just have much to write
+			go func() {
+				defer d.probing.Store(false)
+				d.Probe(true)
+			}()
+		}
+	}
+}
+
+func (d *disk) stalledRecently(now int64) bool {
+	at := d.stalledAt.Load()
+	return at != 0 && now-at < stallGraceMs
+}
+
+func (m *Manager) anyStalled() bool {
+	return slices.ContainsFunc(m.disks, func(d *disk) bool { return d.Stalled() })
+}
+
+// separatesDisks reports whether there is another disk to protect from one that hangs.
+func (m *Manager) separatesDisks() bool { return m.supervised && len(m.disks) > 1 }
+
+// Stalled reports whether a call that needs the partition's log could wait for long. A long sync in the background
+// does not count at first.
+func (p *Partition) Stalled() bool {
+	d := p.disk()
+	return d != nil && d.stalledRecently(p.m.opts.Monotonic())
+}
+
+// refusal returns an error if a request must not wait for the partition's lock or disk.
+func (p *Partition) refusal() error {
+	switch d := p.home.Load(); {
+	case p.offline.Load():
+		return ErrOffline
+	case p.outdated():
+		return ErrNotLeader
+	case !p.m.separatesDisks():
+	case d != nil && d.hangs.Load():
+		return errDiskHangs
+	case d == nil:
+		if d = p.disk(); d != nil && d.hangs.Load() {
+			return errDiskHangs
+		}
+	}
+	return nil
+}
+
+// lockUnlessStalled locks p.mu, for callers that also work for other disks. It returns false if the lock's holder waits for a
+// stalled disk. The followers are then checked, and the reports repeated, when the lock is free again.
+func (p *Partition) lockUnlessStalled() bool {
+	switch {
+	case !p.m.separatesDisks():
+		p.mu.Lock()
+		return true
+	case p.mu.TryLock():
+		return true
+	case p.blocked.Load() > 0:
+		return false
+	}
+	locked, gaveUp := make(chan struct{}), make(chan struct{})
+	go func() {
+		p.mu.Lock()
+		select {
+		case locked <- struct{}{}:
+		case <-gaveUp:
+			p.blocked.Add(-1)
+			p.mu.Unlock()
+			p.checkFollowers()
+			p.m.reporter.enqueue(p)
+		}
+	}()
+	if await(locked, p.m.anyStalled) {
+		return true
+	}
+	p.blocked.Add(1)
+	close(gaveUp)
+	return false
+}
+
+// await returns true when it can receive from `done`, and false if giveUp returns true first.
+func await(done <-chan struct{}, giveUp func() bool) bool {
+	look := time.NewTicker(logdir.StallInterval)
+	defer look.Stop()
+	for {
+		select {
+		case <-done:
+			return true
+		case <-look.C:
+			if giveUp() {
+				return false
+			}
+		}
+	}
+}
+
+// runUnless calls f on another goroutine and returns its result. It returns false if giveUp returns true first.
+func runUnless[T any](giveUp func() bool, f func() T) (result T, ok bool) {
+	var got T
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		got = f()
+	}()
+	if !await(done, giveUp) {
+		return result, false
+	}
+	return got, true
+}
+
+// unlessHangs is for background tasks that serve all disks. It calls f and returns its result, or returns false if a disk
+// begins to hang meanwhile. f then continues in the background. If p is not nil and its disk hangs, f is not called.
+func unlessHangs[T any](m *Manager, p *Partition, f func() T) (result T, ok bool) {
+	if !m.separatesDisks() {
+		return f(), true
+	}
+	if p != nil && errors.Is(p.refusal(), ErrOffline) {
+		return result, false
+	}
+	working := slices.DeleteFunc(slices.Clone(m.disks), func(d *disk) bool { return d.hangs.Load() })
+	m.stopped.Add(1)
+	return runUnless(func() bool { return slices.ContainsFunc(working, func(d *disk) bool { return d.hangs.Load() }) }, func() T {
+		defer m.stopped.Done()
+		return f()
+	})
+}
+
+// giveUpAtStop reports whether one of the disks hangs. It takes such a disk offline, because a shutdown must not last until
+// log.dir.failure.timeout.ms.
+func (m *Manager) giveUpAtStop(disks []*disk) (hangs bool) {
+	m.checkDisks()
+	for _, d := range disks {
+		if d.hangs.Load() {
+			m.opts.Logs.FailDir(d.Dir, errors.New("the disk does not answer during the shutdown"))
+			hangs = true
+		}
+	}
+	return hangs
+}
+
+// StopUnlessHung runs a part of the broker's shutdown. If a disk hangs, it returns without waiting for the end of that part.
+func (m *Manager) StopUnlessHung(part func()) {
+	if !m.supervised {
+		part()
+		return
+	}
+	began := time.Now()
+	runUnless(func() bool { return m.giveUpAtStop(m.disks) && time.Since(began) >= stopGrace }, func() bool {
+		part()
+		return true
+	})
+}
+
+// CloseLogs closes the log directories after Close, except for those that hang.
+func (m *Manager) CloseLogs(brokerEpoch int64, hw func(ids.TopicPartition) (ids.Offset, bool)) error {
+	online := func() []*disk {
+		return slices.DeleteFunc(slices.Clone(m.disks), func(d *disk) bool { return d.Err() != nil })
+	}
+	if m.separatesDisks() { // an idle disk may hang too, and must not keep the others from being closed
+		var probes sync.WaitGroup
+		for _, d := range online() {
+			probes.Go(func() {
+				runUnless(func() bool { return m.giveUpAtStop([]*disk{d}) }, func() bool {
+					d.Probe(false)
+					return true
+				})
+			})
+		}
+		probes.Wait()
+	}
+	rest := online()
+	err, ok := runUnless(func() bool { return m.giveUpAtStop(rest) }, func() error { return m.opts.Logs.Close(brokerEpoch, hw) })
+	if !ok {
+		return errDiskHangs
+	}
+	return err
+}

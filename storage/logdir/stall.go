@@ -1,0 +1,68 @@
+package logdir
+
+import (
+	"time"
+
+	"github.com/gregorbroker/gregor/storage/vfs"
+)
+
+const (
+	// stalledAfter is the age of a pending operation from which nobody else waits for its directory.
+	stalledAfter = 500 * time.Millisecond
+	// StallInterval is the time between two calls of Stalled while somebody waits.
+	StallInterval = 50 * time.Millisecond
+	probeFile     = ".gregor-probe.tmp"
+)
+
+// Stall returns for how long operations in the directory have not returned. It does no I/O.
+func (d *Dir) Stall() vfs.Stall { return d.watched.Stall() }
+
+// Stalled reports whether an operation in the directory takes so long that work on other directories should not wait for it.
+func (d *Dir) Stalled() bool {
+	s := d.Stall()
+	return max(s.Quick, s.Slow) >= stalledAfter
+}
+
+// Probe returns when the disk has answered a small write, and a sync if `sync` is set. See vfs.Watched.Probe.
+func (d *Dir) Probe(sync bool) { d.watched.Probe(d.Path+"/"+probeFile, sync) }
+
+// eachWorking does periodic work in one directory after the other. If a directory stalls, its work continues in the
+// background, and the directory is left out until that work has ended.
+func (s *Set) eachWorking(dirs []*Dir, work func(*Dir)) {
+	for _, d := range dirs {
+		if len(s.dirs) == 1 {
+			work(d)
+		} else if d.working.TryLock() {
+			d.workUnlessStalled(work)
+		}
+	}
+}
+
+func (d *Dir) workUnlessStalled(work func(*Dir)) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer d.working.Unlock()
+		work(d)
+	}()
+	look := time.NewTicker(StallInterval)
+	defer look.Stop()
+	for {
+		select {
+		case <-done:
+			return
+		case <-look.C:
+			if d.Stalled() {
+				return
+			}
+		}
+	}
+}
+
+// awaitWork waits for the work that eachWorking has left running in online directories.
+func (s *Set) awaitWork() {
+	for _, d := range s.OnlineDirs() {
+		d.working.Lock()
+		defer d.working.Unlock()
+	}
+}

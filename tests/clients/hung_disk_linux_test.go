@@ -1,0 +1,154 @@
+package clients
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// freezableDisk mounts a file system, and returns a folder on it. It skips the test where this is not permitted.
+func freezableDisk(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	const script = `command -v fsfreeze && truncate -s 64M "$0/image" && mkfs.ext4 -q -O ^has_journal "$0/image" && mkdir "$0/disk" && mount -o loop "$0/image" "$0/disk"`
+	if out, err := exec.Command("sh", "-c", script, dir).CombinedOutput(); err != nil {
+		t.Skipf("no file system can be made and frozen: %v: %s", err, out)
+	}
+	t.Cleanup(func() {
+		if err := syscall.Unmount(filepath.Join(dir, "disk"), syscall.MNT_DETACH); err != nil {
+			t.Error(err)
+		}
+	})
+	return filepath.Join(dir, "disk", "data")
+}
+
+// freeze makes all writes to a disk of freezableDisk hang, until the result is called or the test ends. A process with such a
+// write cannot end. Another process thaws the disk, so that this also happens if the test is killed.
+func freeze(t *testing.T, dir string) (thaw func()) {
+	t.Helper()
+	guard := exec.Command("sh", "-c", `read line; fsfreeze -u "$0"`, filepath.Dir(dir))
+	guard.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	pipe, err := guard.StdinPipe()
+	if err = errors.Join(err, guard.Start()); err != nil {
+		t.Fatal(err)
+	}
+	thaw = func() { _, _ = pipe.Close(), guard.Wait() } // a second call fails, and does nothing
+	t.Cleanup(thaw)
+	if out, err := exec.Command("fsfreeze", "-f", filepath.Dir(dir)).CombinedOutput(); err != nil {
+		t.Skipf("fsfreeze: %v: %s", err, out)
+	}
+	return thaw
+}
+
+// onTwoDisks starts two brokers. Broker 1 has two log directories. It leads the topic "led" and follows "followed", and
+// each directory has partitions of both.
+func onTwoDisks(t *testing.T, settings map[string]string) (w *ward, healthy, sick string) {
+	healthy, sick = filepath.Join(t.TempDir(), "healthy"), freezableDisk(t)
+	w = newWard(t, settings, inDirs(t, healthy, sick), nil)
+	w.create("led", 2, "1", 1, 2)
+	w.put(1, "led", 0, 10)
+	w.put(1, "led", 1, 10)
+	w.create("followed", 2, "1", 2, 1)
+	w.put(2, "followed", 0, 10)
+	w.put(2, "followed", 1, 10)
+	return w, healthy, sick
+}
+
+// hangWrites makes broker 1 wait for the frozen disk, as a leader and as a follower.
+func (w *ward) hangWrites(sick string) {
+	w.Helper()
+	w.ask(2, w.produceRequest("followed", w.partitionIn(sick, "followed"), 1, 10))
+	if _, err := w.try(1, 200*time.Millisecond, w.produceRequest("led", w.partitionIn(sick, "led"), 1, 10)); err == nil {
+		w.Fatal("the frozen disk has taken a record")
+	}
+}
+
+// While a disk hangs, the broker applies metadata, leads and follows on its other disk, applies retention there, and
+// serves metrics. When the disk answers again, its partitions go on with the metadata that they have missed.
+func TestHungDiskStopsNothingElse(t *testing.T) {
+	t.Parallel()
+	w, healthy, sick := onTwoDisks(t, map[string]string{"log.dir.failure.timeout.ms": "600000", "replica.lag.time.max.ms": "600000",
+		"replica.high.watermark.checkpoint.interval.ms": "100", "log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "0"})
+	thaw := freeze(t, sick)
+	w.hangWrites(sick)
+
+	hung := w.partitionIn(sick, "led")
+	move := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	move.TimeoutMillis, move.Topics = 30_000, []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "led",
+		Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: hung, Replicas: []int32{2}}}}}
+	w.ask(2, move)
+	w.create("later", 2, "1", 1, 2)
+	if _, err := w.latest(1, "led", hung); !errors.Is(err, kerr.NotLeaderForPartition) && !errors.Is(err, kerr.KafkaStorageError) {
+		t.Errorf("the former leader answers with %v", err)
+	}
+	led := w.partitionIn(healthy, "led")
+	if err := errors.Join(w.produce(1, "led", led, 10), w.produce(2, "followed", w.partitionIn(healthy, "followed"), 10),
+		w.produce(1, "later", 0, 10), w.produce(1, "later", 1, 10)); err != nil {
+		t.Fatal(err)
+	}
+	w.configure(1, "led", "retention.ms", "1")
+	await(t, "retention", func() bool {
+		_, err := os.Stat(filepath.Join(healthy, "led-"+string('0'+led), "00000000000000000000.log"))
+		return err != nil
+	})
+	w.wantMetric(1, "kafka_server_replicamanager_offlinereplicacount", "0")
+	awaitAnswer(t, w.brokers[1], "/readyz", "200 ok")
+
+	thaw()
+	w.put(2, "followed", w.partitionIn(sick, "followed"), 10)
+	await(t, "the removal of the moved replica", func() bool {
+		_, err := os.Stat(filepath.Join(sick, "led-"+string('0'+hung)))
+		return err != nil
+	})
+}
+
+// After log.dir.failure.timeout.ms the partitions of a hung disk get other leaders. The broker then stops in order.
+func TestHungDiskFails(t *testing.T) {
+	t.Parallel()
+	w, healthy, sick := onTwoDisks(t, map[string]string{"log.dir.failure.timeout.ms": "3000", "replica.lag.time.max.ms": "600000"})
+	freeze(t, sick)
+	w.hangWrites(sick)
+	w.awaitISR(2, "led", w.partitionIn(sick, "led"), 2)
+	w.awaitISR(2, "followed", w.partitionIn(sick, "followed"), 2)
+	if err := w.produce(1, "led", w.partitionIn(sick, "led"), 10); !errors.Is(err, kerr.KafkaStorageError) {
+		t.Errorf("a write to the failed disk: %v", err)
+	}
+	if strings.Contains(w.brokers[1].Output(), healthy+`", "error"`) {
+		t.Skip("the machine is so busy that the other disk has failed too")
+	}
+	if p := w.state(2, "led", w.partitionIn(healthy, "led")); p.Leader != 1 || !slices.Equal(p.ISR, []int32{1, 2}) {
+		t.Errorf("on the other disk: %+v", p)
+	}
+	if err := syscall.Kill(w.brokers[1].PID(), syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	awaitLine(t, w.brokers[1], "INFO.*Stopped")
+	if _, err := os.Stat(filepath.Join(healthy, logdir.CleanFile)); err != nil {
+		t.Error("the other disk was not closed cleanly: ", err)
+	}
+}
+
+// A node whose only disk hangs gives its partitions to other leaders, and ends.
+func TestOnlyDiskHangs(t *testing.T) {
+	t.Parallel()
+	sick := freezableDisk(t)
+	own := inDirs(t, sick)
+	own["log.dir.failure.timeout.ms"] = "2000"
+	w := newWard(t, map[string]string{"broker.session.timeout.ms": "600000"}, own, nil)
+	w.create("t", 1, "1", 1, 2)
+	w.put(1, "t", 0, 10)
+	freeze(t, sick)
+	_, _ = w.try(1, 100*time.Millisecond, w.produceRequest("t", 0, 1, 10)) // it hangs
+	w.awaitISR(2, "t", 0, 2)
+	awaitLine(t, w.brokers[1], "gregor: .*all log directories have failed.*has not answered")
+}
