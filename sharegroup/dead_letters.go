@@ -9,7 +9,8 @@ import (
 )
 
 // LetterTag is a private tagged field (KIP-482) without a value. It marks the Produce requests with which a
-// broker writes dead letters, because the quotas of clients do not apply to them.
+// broker writes dead letters, because the quotas of clients do not apply to them. In ReadShareGroupStateSummary, it
+// tells the leader of the partitions that they have dead letters.
 const LetterTag = 1_000_003
 
 // Delays between attempts to write dead letters.
@@ -43,6 +44,10 @@ type letterQueue struct {
 	failures int
 	err      error // of the last attempt
 }
+
+// Resume loads a share partition whose dead letters wait, even if the group has no session. The parameter `leader` is
+// the epoch in which this broker leads the partition.
+func (s *Service) Resume(k sharestate.Key, leader ids.LeaderEpoch) { s.partition(k, leader, true) }
 
 // writeDeadLetters begins to write the records whose state is archiving to the dead-letter topic. It must also
 // work when the group has no members: the last member can reject a record and leave at once. The caller holds p.mu.

@@ -52,6 +52,10 @@ type group struct {
 	partitions map[ids.TopicIDPartition]*Partition
 }
 
+func newGroup() *group {
+	return &group{sessions: map[string]*session{}, partitions: map[ids.TopicIDPartition]*Partition{}}
+}
+
 // New returns a Service without groups.
 func New(o Options) *Service {
 	return &Service{Options: o, groups: map[string]*group{}, counters: map[sharestate.Key]*counters{}, conns: map[Conn]bool{}}
@@ -61,12 +65,20 @@ func New(o Options) *Service {
 // this broker leads the partition. If the share partition is new, it begins to load. The result is nil
 // if the group has no session.
 func (s *Service) Partition(k sharestate.Key, leader ids.LeaderEpoch) *Partition {
+	return s.partition(k, leader, false)
+}
+
+func (s *Service) partition(k sharestate.Key, leader ids.LeaderEpoch, withoutSession bool) *Partition {
 	tp := ids.TopicIDPartition{Topic: k.TopicID, Partition: k.Partition}
 	s.mu.Lock()
 	g := s.groups[k.Group]
-	if g == nil || len(g.sessions) == 0 {
+	if !withoutSession && (g == nil || len(g.sessions) == 0) {
 		s.mu.Unlock()
 		return nil
+	}
+	if g == nil {
+		g = newGroup()
+		s.groups[k.Group] = g
 	}
 	old := g.partitions[tp]
 	if old != nil && old.leader == leader {

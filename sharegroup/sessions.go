@@ -117,7 +117,7 @@ func (s *Service) create(r *SessionRequest) ([]SessionPartition, error) {
 	s.mu.Lock()
 	g := s.groups[r.Group]
 	if g == nil {
-		g = &group{sessions: map[string]*session{}, partitions: map[ids.TopicIDPartition]*Partition{}}
+		g = newGroup()
 	}
 	old, x := g.sessions[r.Member], &session{conn: r.Conn, epoch: 1}
 	replaced := 0 // partitions of the old session

@@ -12,13 +12,18 @@ import (
 // share group in a partition.
 //
 // v1: also the number of finished records, to calculate the lag (KIP-1226).
-func newReadShareGroupStateSummary(all sharestate.Persister, access *Authorizer) Handle {
-	if all == nil {
+func newReadShareGroupStateSummary(parts Parts) Handle {
+	if parts.ShareStates == nil {
 		return nil
 	}
 	return Typed(func(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest) {
 		resp := req.ResponseKind().(*kmsg.ReadShareGroupStateSummaryResponse)
-		g, states := gatherShareStates(c, resp), shareStatesFor(c, all, access)
+		g, states := gatherShareStates(c, resp), shareStatesFor(c, parts.ShareStates, parts.Authorizer)
+		if hasLetterTag(&req.UnknownTags) && c.Exempt { // only the request of a broker is exempt
+			resumeDeadLetters(&parts, req)
+			g.done()
+			return
+		}
 		for _, t := range req.Topics {
 			topic := kmsg.NewReadShareGroupStateSummaryResponseTopic()
 			topic.TopicID, topic.Partitions = t.TopicID, make([]kmsg.ReadShareGroupStateSummaryResponseTopicPartition, len(t.Partitions))

@@ -1,16 +1,33 @@
 package api
 
 import (
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // hasDeadLetters reports whether a broker has sent the request to write dead letters. Like the fetch of a follower,
 // such a request counts for no quota, and needs CLUSTER_ACTION.
-func (p *produceCall) hasDeadLetters() (tagged bool) {
-	if p.req.UnknownTags.Len() == 0 {
-		return false
+func (p *produceCall) hasDeadLetters() bool {
+	return p.req.UnknownTags.Len() > 0 && hasLetterTag(&p.req.UnknownTags) && p.access.quiet().cluster(opClusterAction)
+}
+
+func hasLetterTag(tags *kmsg.Tags) (found bool) {
+	tags.Each(func(tag uint32, _ []byte) { found = found || tag == sharegroup.LetterTag })
+	return found
+}
+
+// resumeDeadLetters loads the share partitions of which a share-state coordinator says that their dead letters wait.
+func resumeDeadLetters(parts *Parts, req *kmsg.ReadShareGroupStateSummaryRequest) {
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			part, err := parts.Replicas.GetByID(t.TopicID, p.Partition)
+			if err != nil {
+				continue
+			}
+			if epoch := part.Leader().Epoch; part.CheckLeader(epoch) == nil {
+				parts.ShareGroups.Resume(sharestate.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}, epoch)
+			}
+		}
 	}
-	p.req.UnknownTags.Each(func(tag uint32, _ []byte) { tagged = tagged || tag == sharegroup.LetterTag })
-	return tagged && p.access.quiet().cluster(kmsg.ACLOperationClusterAction)
 }

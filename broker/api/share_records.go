@@ -95,9 +95,10 @@ func (p *sharePart) acquire(f *shareFetchCall, count int32, bytes int, first boo
 
 // begin prepares an attempt to read.
 func (p *sharePart) begin(f *shareFetchCall, bytes int, first bool) {
-	p.share = p.share.Current()
+	if p.err = p.replica.CheckLeader(p.options.CurrentEpoch); p.err == nil {
+		p.share = p.share.Current()
+	}
 	p.changes = p.share.Changes()
-	p.err = p.replica.CheckLeader(p.options.CurrentEpoch)
 	p.options.MaxBytes, p.options.MinOneBatch = bytes, first
 }
 

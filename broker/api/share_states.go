@@ -40,10 +40,11 @@ func codeAndMessage(err *kerr.Error) (int16, *string) {
 	return err.Code, &err.Description
 }
 
-// shareStatesFor returns the given persister if the client may act as a broker. For other clients it
-// returns a persister that refuses every request.
+// shareStatesFor returns the given persister if the client may act as a broker; no quota applies to
+// its request. For other clients it returns a persister that refuses every request.
 func shareStatesFor(c *conn.Call, all sharestate.Persister, access *Authorizer) sharestate.Persister {
 	if a := access.of(c); a.cluster(opClusterAction) {
+		c.Exempt = true
 		return all
 	}
 	return refusedShareStates{}

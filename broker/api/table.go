@@ -136,7 +136,7 @@ func shareRoutes(p Parts) []route {
 		{apikey.ReadShareGroupState, newReadShareGroupState(p.ShareStates, p.Authorizer)},
 		{apikey.WriteShareGroupState, newWriteShareGroupState(p.ShareStates, p.Authorizer)},
 		{apikey.DeleteShareGroupState, newDeleteShareGroupState(p.ShareStates, p.Authorizer)},
-		{apikey.ReadShareGroupStateSummary, newReadShareGroupStateSummary(p.ShareStates, p.Authorizer)},
+		{apikey.ReadShareGroupStateSummary, newReadShareGroupStateSummary(p)},
 		{apikey.DescribeShareGroupOffsets, newDescribeShareGroupOffsets(p)},
 		{apikey.AlterShareGroupOffsets, newAlterShareGroupOffsets(p.Groups)},
 		{apikey.DeleteShareGroupOffsets, newDeleteShareGroupOffsets(p.Groups)},

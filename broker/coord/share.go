@@ -5,6 +5,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/sharecoord"
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"go.uber.org/zap"
@@ -33,7 +34,8 @@ type ShareOptions struct {
 // NewShareStates returns the share-state coordinator and registers it with the replicas. It must be
 // called before the first Apply of the replicas.
 func NewShareStates(o ShareOptions) *ShareStates {
-	s := &ShareStates{Service: sharecoord.New(sharecoord.Options{
+	s := &ShareStates{}
+	s.Service = sharecoord.New(sharecoord.Options{
 		Config: shareConfig(o.Broker),
 		Log:    shareLog{&log{o.Replicas, ids.ShareStateTopic}},
 		Clock:  runtime.SystemClock{},
@@ -47,7 +49,8 @@ func NewShareStates(o ShareOptions) *ShareStates {
 			}
 			return 0
 		},
-	})}
+		LettersWait: func(keys []sharestate.Key) { s.Persister.remindLeaders(keys) },
+	})
 	s.Persister = newSharePersister(o, s.Service)
 	o.Replicas.OnLeadership(ids.ShareStateTopic, func(partition int32, leader bool, epoch ids.LeaderEpoch) {
 		if leader {

@@ -99,7 +99,7 @@ func encodeDelete(group string, list []*shareOperation) kmsg.Request {
 	return req
 }
 
-func encodeReadSummary(group string, list []*shareOperation) kmsg.Request {
+func encodeReadSummary(group string, list []*shareOperation) *kmsg.ReadShareGroupStateSummaryRequest {
 	req := kmsg.NewPtrReadShareGroupStateSummaryRequest()
 	req.Version, req.GroupID = 1, group
 	for _, o := range list {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -103,6 +104,20 @@ func TestDeadLettersWaitForTheirTopic(t *testing.T) {
 		_, stats := r.describe()
 		return len(stats) == 0
 	})
+	r.awaitLetterCounts(1, 0, 0)
+}
+
+// No member fetches after the restart of the broker.
+func TestWaitingDeadLettersOutliveTheirLeader(t *testing.T) {
+	r := startCopies(t)
+	r.acknowledge(r.next(), reject)
+	file := r.b.Args[len(r.b.Args)-1]
+	r.b.send(syscall.SIGTERM)
+	r.b.awaitExit(0)
+	r.b = startFormatted(t, file)
+	r.awaitLetterCounts(0, 0, 1)
+	r.createLetterTopic()
+	r.finished(1)
 	r.awaitLetterCounts(1, 0, 0)
 }
 

@@ -54,6 +54,9 @@ type Options struct {
 	StatePartitions func() int32
 	// TopicPartitions returns the number of partitions of a topic, or 0 if the topic does not exist.
 	TopicPartitions func(ids.TopicID) int32
+	// LettersWait is called every few seconds with the keys whose records wait for dead letters. It must not
+	// block, and may be nil.
+	LettersWait func([]sharestate.Key)
 }
 
 // Service is the share-state coordinator of one broker. It has the methods of sharestate.Persister for

@@ -16,7 +16,11 @@ type shard struct {
 	prunedBefore ids.Offset // this shard has deleted the records before this offset; 0 = none yet
 	nextPrune    int64      // ms
 	nextCold     int64      // ms; when old snapshots are written again
+	nextLetters  int64      // ms; when Options.LettersWait is called next
 }
+
+// letterInterval is the time between two calls of Options.LettersWait for a shard, in ms.
+const letterInterval = 2000
 
 func newShard(s *Service, partition int32) *shard {
 	return &shard{s: s, partition: partition, store: sharestate.NewStore(s.o.Config.UpdatesPerSnapshot)}
@@ -42,8 +46,19 @@ func (sh *shard) deleteTopics() runtime.Outcome {
 	return runtime.Outcome{Records: records, Split: true}
 }
 
-// Deadline implements runtime.Machine. There is a deadline only while the log has redundant records.
+// Deadline implements runtime.Machine. There is a deadline only while the log has redundant records, or dead
+// letters wait.
 func (sh *shard) Deadline() (int64, bool) {
+	at, ok := sh.nextCleanup()
+	if sh.hasLetters() && (!ok || sh.nextLetters < at) {
+		return sh.nextLetters, true
+	}
+	return at, ok
+}
+
+func (sh *shard) hasLetters() bool { return sh.s.o.LettersWait != nil && sh.store.MayHaveArchiving() }
+
+func (sh *shard) nextCleanup() (int64, bool) {
 	prune, cold := sh.store.RedundantBefore() > sh.prunedBefore, sh.store.HoldsRedundant()
 	switch {
 	case prune && cold:
@@ -56,6 +71,11 @@ func (sh *shard) Deadline() (int64, bool) {
 
 // Expire implements runtime.Machine.
 func (sh *shard) Expire(now int64) runtime.Outcome {
+	if now >= sh.nextLetters && sh.hasLetters() {
+		sh.nextLetters = now + letterInterval
+		sh.s.o.LettersWait(sh.store.Archiving())
+		return runtime.Outcome{}
+	}
 	if now >= sh.nextCold && sh.store.HoldsRedundant() {
 		sh.nextCold = now + sh.s.o.Config.ColdInterval
 		return runtime.Outcome{Records: sh.store.SnapshotOld(now-sh.s.o.Config.ColdInterval, now), Split: true}
@@ -83,6 +103,7 @@ func (sh *shard) prune(before ids.Offset) {
 func (sh *shard) ShiftDeadlines(ms int64) {
 	sh.nextPrune += ms
 	sh.nextCold += ms
+	sh.nextLetters += ms
 }
 
 // Unloaded implements runtime.Machine.

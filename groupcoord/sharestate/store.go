@@ -16,6 +16,7 @@ type Store struct {
 	maxUpdates int32 // number of updates after which a state is written as a snapshot
 	byKey      map[Key]*stored
 	perTopic   map[ids.TopicID]int // number of keys
+	archiving  map[Key]struct{}    // keys that may have batches in the state Archiving
 	first      *stored
 	last       *stored
 	end        ids.Offset // offset after the last record
@@ -36,7 +37,7 @@ type stored struct {
 // NewStore returns an empty Store. maxUpdates is the number of update records after which a
 // state is written as a snapshot.
 func NewStore(maxUpdates int32) *Store {
-	return &Store{maxUpdates: maxUpdates, byKey: map[Key]*stored{}, perTopic: map[ids.TopicID]int{}}
+	return &Store{maxUpdates: maxUpdates, byKey: map[Key]*stored{}, perTopic: map[ids.TopicID]int{}, archiving: map[Key]struct{}{}}
 }
 
 // Replay applies a record of the log. Records of unknown types are skipped, as in Kafka.
@@ -82,6 +83,7 @@ func (s *Store) replaySnapshot(k Key, v *staterecords.ShareSnapshotValue, offset
 	}
 	s.byKey[k] = x
 	s.link(x)
+	s.noteArchiving(k, x.state.Batches)
 }
 
 // replayUpdate applies an update. While the log is loaded, the key may have no snapshot yet, because
@@ -100,6 +102,7 @@ func (s *Store) replayUpdate(k Key, v *staterecords.ShareUpdateValue, offset ids
 		added[i] = Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount}
 	}
 	x.state.apply(v.LeaderEpoch, v.StartOffset, v.DeliveryCompleteCount, added)
+	s.noteArchiving(k, added)
 }
 
 // apply merges an update into the state. It reuses the memory of the batches.

@@ -1,0 +1,31 @@
+package coord
+
+import (
+	"context"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/sharegroup"
+)
+
+// remindLeaders tells the leaders of share partitions that dead letters wait. A new leader loads a share partition
+// for the first fetch, so it would not know of the letters of a group without members. The reminder is a
+// ReadShareGroupStateSummary with sharegroup.LetterTag, which has no effect on Apache Kafka's brokers.
+func (p *SharePersister) remindLeaders(keys []sharestate.Key) {
+	img, routes := p.image(), map[shareRoute][]*shareOperation{}
+	for _, k := range keys {
+		if t := img.Topics.ByID(k.TopicID); t != nil && int(k.Partition) < len(t.Partitions) && t.Partitions[k.Partition].Leader != ids.NoNode {
+			r := shareRoute{node: t.Partitions[k.Partition].Leader, group: k.Group}
+			routes[r] = append(routes[r], &shareOperation{key: k})
+		}
+	}
+	for r, list := range routes {
+		req := encodeReadSummary(r.group, list)
+		req.UnknownTags.Set(sharegroup.LetterTag, nil)
+		go func() {
+			ctx, cancel := context.WithTimeout(context.Background(), p.timeout)
+			defer cancel()
+			_, _ = p.letters.do(ctx, r.node, req) // the coordinator repeats the reminder
+		}()
+	}
+}
