@@ -87,22 +87,29 @@ type GroupOffset struct {
 
 // EachGroup calls the function f for every group of the loaded partitions, on the caller's goroutine.
 // The groups have no particular order. Groups that are created or deleted meanwhile may be missed.
+// The function f must not keep GroupInfo.Offsets, whose memory is used again.
 func (s *Service) EachGroup(f func(GroupInfo)) {
+	var chunk groupInfos
 	for _, p := range s.rt.Partitions() {
 		var names []string
 		s.rt.Look(p, func(sh *shard) { names = sh.groupIDs() })
 		for part := range slices.Chunk(names, readChunk) {
-			var list []GroupInfo
-			s.rt.Look(p, func(sh *shard) { list = sh.infos(part) })
-			for _, g := range list {
+			chunk.groups, chunk.offsets = chunk.groups[:0], chunk.offsets[:0]
+			s.rt.Look(p, func(sh *shard) { chunk.add(sh, part) })
+			for _, g := range chunk.groups {
 				f(g)
 			}
 		}
 	}
 }
 
-func (sh *shard) infos(names []string) []GroupInfo {
-	out := make([]GroupInfo, 0, len(names))
+// groupInfos has the descriptions of some groups, and the memory of their offsets.
+type groupInfos struct {
+	groups  []GroupInfo
+	offsets []GroupOffset
+}
+
+func (l *groupInfos) add(sh *shard, names []string) {
 	for _, id := range names {
 		_, g := sh.find(id)
 		if g == nil {
@@ -110,11 +117,12 @@ func (sh *shard) infos(names []string) []GroupInfo {
 		}
 		listed := g.Listed()
 		info := GroupInfo{Group: id, Type: listed.GroupType, State: listed.GroupState, Members: g.Members()}
-		info.Offsets = make([]GroupOffset, 0, sh.offsets.CountOf(id))
+		first := len(l.offsets)
+		l.offsets = slices.Grow(l.offsets, sh.offsets.CountOf(id))
 		sh.offsets.EachOf(id, func(topic string, topicID ids.TopicID, partition int32, offset ids.Offset) {
-			info.Offsets = append(info.Offsets, GroupOffset{topic, topicID, partition, offset})
+			l.offsets = append(l.offsets, GroupOffset{topic, topicID, partition, offset})
 		})
-		out = append(out, info)
+		info.Offsets = l.offsets[first:]
+		l.groups = append(l.groups, info)
 	}
-	return out
 }

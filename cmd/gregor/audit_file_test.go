@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gregorbroker/gregor/controller/audit"
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/protocol/apikey"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/frame"
 )
 
@@ -133,5 +135,21 @@ func TestStartVerifiesOnlyTheEnd(t *testing.T) {
 		if after, _ := os.ReadFile(f.path); c.opens && !bytes.HasSuffix(after, []byte(lines[3])) {
 			t.Errorf("%s: the file does not end with its last entry", name)
 		}
+	}
+}
+
+func TestLoginsDoNotWaitForAHangingAuditLog(t *testing.T) {
+	t.Parallel()
+	a := auditLogAt(t, filepath.Join(t.TempDir(), "audit.log"), "refuse")
+	a.mu.Lock() // as a write that does not return
+	for range maxWaitingEntries + 5 {
+		a.login(conn.LoginResult{})
+	}
+	a.mu.Unlock()
+	for a.waiting.Load() > 0 {
+		time.Sleep(time.Millisecond)
+	}
+	if wantChain(t, a.path, 1, maxWaitingEntries); a.missing.Load() != 5 {
+		t.Errorf("%d entries are missing", a.missing.Load())
 	}
 }

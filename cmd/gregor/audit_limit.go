@@ -2,6 +2,7 @@ package main
 
 import (
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 )
 
 // omittedInterval is the time after which the audit log gets the numbers of the omitted entries.
@@ -38,7 +40,7 @@ func (a *auditLog) login(r conn.LoginResult) {
 		e.Principal = r.Principal.String()
 	}
 	if r.Err == nil {
-		_ = a.append(e, false) // append() counts the error
+		a.appendBriefly(e)
 		return
 	}
 	e.Event, e.Error = audit.LoginFailed, r.Err.Error()
@@ -54,19 +56,55 @@ func (a *auditLog) appendLimited(from netip.Addr, e audit.Entry) {
 	}
 	a.limit.mu.Unlock()
 	if write {
+		a.appendBriefly(e)
+	}
+}
+
+const (
+	// auditWait is the longest time for which a login or a refused request waits for its entry.
+	auditWait = time.Second
+	// maxWaitingEntries limits the entries that wait for a disk that does not answer. Others are missing.
+	maxWaitingEntries = 1000
+)
+
+// appendBriefly writes an entry, but does not wait for a disk that hangs. Otherwise no client and no
+// other node could log in.
+func (a *auditLog) appendBriefly(e audit.Entry) {
+	if a.waiting.Add(1) > maxWaitingEntries && a.stalled.Load() {
+		a.waiting.Add(-1)
+		a.missing.Add(1)
+		return
+	}
+	e.ClientID = strings.Clone(e.ClientID)
+	done := make(chan struct{})
+	go func() {
 		_ = a.append(e, false) // append() counts the error
+		a.waiting.Add(-1)
+		a.stalled.Store(false)
+		close(done)
+	}()
+	if a.stalled.Load() {
+		return
+	}
+	select {
+	case <-done:
+	case <-time.After(auditWait):
+		if !a.stalled.Swap(true) {
+			a.log.Warn("The disk of the audit log does not answer; logins continue, and changes wait", zap.String("file", a.path))
+		}
 	}
 }
 
 // writeOmitted writes the numbers of the entries that were omitted.
 func (a *auditLog) writeOmitted() {
 	a.limit.mu.Lock()
-	defer a.limit.mu.Unlock()
 	if a.limit.timer != nil {
 		a.limit.timer.Stop()
 		a.limit.timer = nil
 	}
-	for _, e := range a.limit.counts.Omitted() {
+	omitted := a.limit.counts.Omitted()
+	a.limit.mu.Unlock()
+	for _, e := range omitted {
 		_ = a.append(e, false) // append() counts the error
 	}
 }

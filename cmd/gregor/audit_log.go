@@ -27,6 +27,8 @@ type auditLog struct {
 	limit   auditLimit
 
 	written atomic.Int64 // the number of the last entry
+	waiting atomic.Int64 // entries of appendBriefly that are not written yet
+	stalled atomic.Bool  // one of them has waited for auditWait
 
 	mu sync.Mutex // guards the fields below
 	auditFile

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"net"
 	"testing"
-
-	"github.com/gregorbroker/gregor/tests/node"
 )
 
 func TestWildcardListeners(t *testing.T) {
@@ -15,14 +13,16 @@ func TestWildcardListeners(t *testing.T) {
 	}
 	l.Close()
 	for _, listeners := range []string{"PLAINTEXT://0.0.0.0:%[1]d", "PLAINTEXT://[::]:%[1]d", "PLAINTEXT://0.0.0.0:%[1]d,SIX://[::1]:%[1]d", "PLAINTEXT://0.0.0.0:%[1]d,SIX://[::]:%[1]d"} {
-		ports, err := node.FreePorts(1)
+		free, err := net.Listen("tcp", ":0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := startBroker(t, fmt.Sprintf("listeners=CONTROLLER://127.0.0.1:0,"+listeners+"\nadvertised.listeners=PLAINTEXT://127.0.0.1:%[1]d", ports[0]),
+		port := free.Addr().(*net.TCPAddr).Port
+		free.Close()
+		b := startBroker(t, fmt.Sprintf("listeners=CONTROLLER://127.0.0.1:0,"+listeners+"\nadvertised.listeners=PLAINTEXT://127.0.0.1:%[1]d", port),
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SIX:PLAINTEXT,CONTROLLER:PLAINTEXT")
 		for _, host := range []string{"127.0.0.1", "[::1]"} {
-			b.address = fmt.Sprint(host, ":", ports[0])
+			b.address = fmt.Sprint(host, ":", port)
 			if _, answers := b.connects(); !answers {
 				t.Errorf("%s: no answer at %s", listeners, b.address)
 			}

@@ -122,7 +122,14 @@ func (s *Store) topicsOf(group string) []string {
 }
 
 // sorted returns the partition numbers in order.
-func (p partitions) sorted() []int32 { return slices.Sorted(maps.Keys(p)) }
+func (p partitions) sorted() []int32 {
+	out := make([]int32, 0, len(p))
+	for n := range p {
+		out = append(out, n)
+	}
+	slices.Sort(out)
+	return out
+}
 
 // pendingOf returns the keys of the group's pending offsets in order.
 func (s *Store) pendingOf(group string) []offsetKey {

@@ -110,8 +110,8 @@ func (r *rawKey) contradicts(key crypto.PublicKey) bool {
 	}
 	der, _ := decodeBase64(chain[0])
 	c, err := x509.ParseCertificate(der)
-	public, comparable := key.(interface{ Equal(crypto.PublicKey) bool })
-	return err == nil && comparable && !public.Equal(c.PublicKey) // Java reads some certificates that Go refuses
+	public, ok := key.(interface{ Equal(crypto.PublicKey) bool })
+	return err == nil && ok && !public.Equal(c.PublicKey) // Java reads some certificates that Go refuses
 }
 
 var toURLAlphabet = strings.NewReplacer("+", "-", "/", "_", "=", "", " ", "", "\t", "")

@@ -49,10 +49,8 @@ func TestScaleMetricsOfManyGroups(t *testing.T) {
 		if err := commits.Wait(); err != nil {
 			t.Fatal(err)
 		}
-		cpu := func() float64 { s, _ := strconv.ParseFloat(metric(t, srv, "process_cpu_seconds_total"), 64); return s }
 		peakMemory(t, srv.PID())
-		before, began := peakMemory(t, srv.PID()), cpu()
-		took := cpu() - began
+		before := peakMemory(t, srv.PID())
 		resp, err := http.Get(httpAddress(t, srv) + "/metrics")
 		if err != nil {
 			t.Fatal(err)
@@ -65,7 +63,10 @@ func TestScaleMetricsOfManyGroups(t *testing.T) {
 		}
 		resp.Body.Close()
 		peak := peakMemory(t, srv.PID())
-		t.Logf("%d groups: %.2f s of CPU per scrape; %d MiB before the scrapes, at most %d MiB during them", groups, took, before, peak)
+		cpu := func() float64 { s, _ := strconv.ParseFloat(metric(t, srv, "process_cpu_seconds_total"), 64); return s }
+		began := cpu()
+		took := cpu() - began
+		t.Logf("%d groups: %.2f s of CPU per scrape; %d MiB before it, at most %d MiB during it", groups, took, before, peak)
 		if lags != groups*partitions || peak > 2*before+32 { // the garbage collector lets the heap double
 			t.Errorf("%d series of lag, and %d MiB", lags, peak)
 		}

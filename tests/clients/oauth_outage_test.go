@@ -25,7 +25,8 @@ type failingProvider struct {
 	*certs.Issuer
 	url    string
 	down   atomic.Bool
-	tokens atomic.Int32 // requests for tokens
+	tokens atomic.Int32   // requests for tokens
+	asked  chan time.Time // gets the times of the first of these requests
 }
 
 func newFailingProvider(t *testing.T) *failingProvider {
@@ -33,10 +34,12 @@ func newFailingProvider(t *testing.T) *failingProvider {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &failingProvider{Issuer: issuer}
+	p := &failingProvider{Issuer: issuer, asked: make(chan time.Time, 100)}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/token" {
-			p.tokens.Add(1)
+			if int(p.tokens.Add(1)) <= cap(p.asked) {
+				p.asked <- time.Now()
+			}
 		}
 		token, err := issuer.Token(nil)
 		switch {
@@ -139,5 +142,34 @@ func TestKeysOfAProviderThatWasDown(t *testing.T) {
 	await(t, "a login", func() bool { return ping(t, srv, login) == nil })
 	if out := srv.Output(); !strings.Contains(out, "Cannot get the keys") || strings.Count(out, `key \"second\"`) != 1 {
 		t.Errorf("the log lacks the outage or the dropped key:\n%s", out)
+	}
+}
+
+// Tokens live for an hour. With these settings a node asks for the next one within seconds, without a
+// connection that needs it.
+func TestTokenIsRenewedInTheBackground(t *testing.T) {
+	for name, c := range map[string]struct {
+		settings map[string]string
+		down     bool
+		least    time.Duration
+	}{
+		"minimum period": {settings: map[string]string{"sasl.login.refresh.window.factor": "0", "sasl.login.refresh.window.jitter": "0",
+			"sasl.login.refresh.min.period.seconds": "2"}, least: 2 * time.Second},
+		"buffer":  {settings: map[string]string{"sasl.login.refresh.buffer.seconds": "3597", "sasl.login.refresh.min.period.seconds": "0"}, least: time.Second},
+		"backoff": {settings: map[string]string{"sasl.login.retry.backoff.ms": "3600000", "sasl.login.retry.backoff.max.ms": "1000"}, down: true, least: time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := newFailingProvider(t)
+			p.down.Store(c.down)
+			settings := p.properties()
+			maps.Copy(settings, c.settings)
+			settings["listener.security.protocol.map"] = "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"
+			start(t, settings)
+			await(t, "two requests", func() bool { return len(p.asked) >= 2 })
+			if first, second := <-p.asked, <-p.asked; second.Sub(first) < c.least {
+				t.Errorf("the second request came after %v", second.Sub(first))
+			}
+		})
 	}
 }

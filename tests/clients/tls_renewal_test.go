@@ -211,3 +211,28 @@ func TestDynamicStoresAfterARestart(t *testing.T) {
 		})
 	}
 }
+
+// After the certificate has expired, the node accepts one of a new authority.
+func TestRenewalAfterExpiry(t *testing.T) {
+	t.Parallel()
+	a, valid := otherCA(t, "a")
+	b, renewed := otherCA(t, "b")
+	stores := mountStores(t, valid)
+	srv := startAt(t, node.Place{TLS: anyServer()}, stores.properties())
+	var short *certs.Identity
+	await(t, "a certificate that expires soon", func() bool { // on a busy machine it may expire before the node reads it
+		if short == nil || time.Now().After(short.Cert.NotAfter) {
+			short = issue(t, a, "node", func(c *x509.Certificate) { c.NotBefore, c.NotAfter = time.Unix(0, 0), time.Now().Add(2*time.Second) })
+			stores.swap(short, short, a)
+			hangUp(t, srv)
+		}
+		return serves(t, srv, short)
+	})
+	await(t, "its end", func() bool { return time.Now().After(short.Cert.NotAfter) })
+	stores.swap(renewed, renewed, a, b)
+	hangUp(t, srv)
+	await(t, "the new certificate", func() bool { return serves(t, srv, renewed) })
+	if err := pings(t, srv, b.Client()); err != nil {
+		t.Error(err)
+	}
+}

@@ -18,7 +18,7 @@ func TestControllerShowsKafkasBeans(t *testing.T) {
 	for _, s := range []Source{Metadata(get, no, true)} {
 		for _, name := range scrape(t, s) {
 			shown[name] = true
-			if !known[name] && !known[strings.TrimSuffix(name, "_count")] {
+			if !known[name] && !known[strings.TrimSuffix(name, "_count")] && !strings.HasPrefix(name, "gregor_") {
 				t.Errorf("%s is not a name of Kafka's", name)
 			}
 		}

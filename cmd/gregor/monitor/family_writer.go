@@ -54,6 +54,7 @@ const (
 type family struct {
 	state   familyState
 	text    []byte // not written yet
+	large   bool   // it was postponed with so much text that another attempt to buffer it is useless
 	started bool   // the lines HELP and TYPE were added
 	sources []int  // indexes of the sources that have added series in this pass
 }
@@ -78,6 +79,9 @@ func (w *familyWriter) accepts(name string) bool {
 	if n := len(f.sources); f.state != written && (n == 0 || f.sources[n-1] != w.source) {
 		f.sources = append(f.sources, w.source)
 	}
+	if f.large && f.state == buffered {
+		w.unbuffer(f)
+	}
 	return f.state == buffered || f.state == streamed
 }
 
@@ -85,6 +89,9 @@ func (w *familyWriter) accepts(name string) bool {
 func (w *familyWriter) add(name, help string, kind prometheus.ValueType, value float64, labels []Label) {
 	f := w.families[name]
 	before := len(f.text)
+	if cap(f.text)-before < 256 { // append grows a large slice in small steps, which leaves much garbage
+		f.text = slices.Grow(f.text, max(before, 256))
+	}
 	if !f.started {
 		f.started = true
 		f.text = append(f.text, "# HELP "+name+" "+escapeHelp.Replace(help)+"\n# TYPE "+name+" "+typeNames[kind]+"\n"...)
@@ -97,25 +104,29 @@ func (w *familyWriter) add(name, help string, kind prometheus.ValueType, value f
 		return
 	}
 	if w.size += len(f.text) - before; w.size > maxBuffered {
-		w.unbufferLargest()
+		w.unbuffer(w.largest())
 	}
 }
 
-// unbufferLargest streams the largest family, or postpones it if another family is streamed. It writes
-// nothing, because the running source may be a small one that holds a lock.
-func (w *familyWriter) unbufferLargest() {
+func (w *familyWriter) largest() *family {
 	largest := &family{}
 	for _, f := range w.families {
 		if f.state == buffered && len(f.text) > len(largest.text) {
 			largest = f
 		}
 	}
-	w.size -= len(largest.text)
+	return largest
+}
+
+// unbuffer streams a family, or postpones it if another family is streamed. It writes nothing, because
+// the running source may be a small one that holds a lock.
+func (w *familyWriter) unbuffer(f *family) {
+	w.size -= len(f.text)
 	if w.streamed == nil {
-		largest.state, w.streamed = streamed, largest
+		f.state, w.streamed = streamed, f
 		return
 	}
-	largest.state, largest.text, largest.started = postponed, nil, false
+	*f = family{state: postponed, large: f.large || len(f.text) >= maxBuffered/4, sources: f.sources}
 }
 
 // endPass writes the complete families. It returns the indexes of the sources of the others.
@@ -131,7 +142,7 @@ func (w *familyWriter) endPass() (again []int) {
 			*f = family{state: written}
 		case postponed:
 			again = append(again, f.sources...)
-			*f = family{}
+			*f = family{large: f.large}
 		}
 	}
 	w.streamed, w.size = nil, 0
