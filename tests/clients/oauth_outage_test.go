@@ -148,6 +148,7 @@ func TestKeysOfAProviderThatWasDown(t *testing.T) {
 // Tokens live for an hour. With these settings a node asks for the next one within seconds, without a
 // connection that needs it.
 func TestTokenIsRenewedInTheBackground(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		settings map[string]string
 		down     bool
@@ -155,7 +156,7 @@ func TestTokenIsRenewedInTheBackground(t *testing.T) {
 	}{
 		"minimum period": {settings: map[string]string{"sasl.login.refresh.window.factor": "0", "sasl.login.refresh.window.jitter": "0",
 			"sasl.login.refresh.min.period.seconds": "2"}, least: 2 * time.Second},
-		"buffer":  {settings: map[string]string{"sasl.login.refresh.buffer.seconds": "3597", "sasl.login.refresh.min.period.seconds": "0"}, least: time.Second},
+		"buffer":  {settings: map[string]string{"sasl.login.refresh.buffer.seconds": "3595", "sasl.login.refresh.min.period.seconds": "0"}, least: time.Second},
 		"backoff": {settings: map[string]string{"sasl.login.retry.backoff.ms": "3600000", "sasl.login.retry.backoff.max.ms": "1000"}, down: true, least: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
