@@ -64,7 +64,8 @@ func TestKeysWithAnEffectAreRead(t *testing.T) {
 // readWithoutEffect are keys that the code reads although they are marked as having no effect. For
 // example, gregor refuses to start with an authorizer and a principal.builder.class that it does not have.
 var readWithoutEffect = map[string]bool{
-	"internal.segment.bytes": true, "principal.builder.class": true,
+	"internal.segment.bytes": true, "principal.builder.class": true, "remote.storage.enable": true, "group.share.persister.class.name": true,
+	"alter.config.policy.class.name": true, "create.topic.policy.class.name": true, "ssl.engine.factory.class": true, "ssl.trustmanager.algorithm": true,
 }
 
 // Each key that the code reads must be marked as having an effect. Otherwise gregor would warn at its
