@@ -93,11 +93,10 @@ func (c *Client) leaveFormer() {
 	}
 }
 
-// Leader returns the last known leader, which may be NoNode.
-func (c *Client) Leader() ids.LeaderAndEpoch {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.leader
+// Connected reports whether a leader is known, and the connection to it is open.
+func (c *Client) Connected() bool {
+	peer, _, _, _ := c.current()
+	return peer != nil
 }
 
 // Close closes the connection; pending requests fail with ErrClosed.

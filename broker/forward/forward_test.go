@@ -112,8 +112,8 @@ func TestFollowsTheLeader(t *testing.T) {
 		}()
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if client.Leader() != leader(1, 5) || asked < 5 || asked > 25 || c.dials != 1 {
-			t.Errorf("leader %v, asked %d times in a second over %d connections", client.Leader(), asked, c.dials)
+		if client.leader != leader(1, 5) || asked < 5 || asked > 25 || c.dials != 1 {
+			t.Errorf("leader %v, asked %d times in a second over %d connections", client.leader, asked, c.dials)
 		}
 		begin := time.Now()
 		client.SetLeader(leader(2, 6))

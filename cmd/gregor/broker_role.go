@@ -316,11 +316,11 @@ func (b *brokerRole) leave() {
 	b.lifecycle.Close()
 }
 
-// quorumLossTimeout limits the wait for the controller during a shutdown. If the quorum has had no leader for
+// quorumLossTimeout limits the wait for the controller during a shutdown. If no active controller was reached for
 // this time, the other controllers were probably stopped too, and the shutdown continues.
 const quorumLossTimeout = 2 * time.Second
 
-var errNoQuorum = errors.New("the controllers have no leader: most of them are not running")
+var errNoQuorum = errors.New("no active controller can be reached: most controllers may be stopped")
 
 // handOver asks the controller to move all leaderships to other brokers.
 func (b *brokerRole) handOver() error {
@@ -340,7 +340,7 @@ func (b *brokerRole) handOver() error {
 			}
 			return err
 		case now := <-look.C:
-			if b.links.reports.Leader().Leader != ids.NoNode {
+			if b.links.reports.Connected() {
 				led = now
 			} else if now.Sub(led) > quorumLossTimeout {
 				giveUp(errNoQuorum)

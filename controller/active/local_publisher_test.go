@@ -35,9 +35,9 @@ func TestRepliesWaitOnlyForAHealthyBroker(t *testing.T) {
 
 		p.enqueue(nil, nil)
 		reply(&kmsg.CreateTopicsResponse{}, nil)
-		time.Sleep(maxLocalDelay - 1)
+		time.Sleep(maxLocalDelay - time.Millisecond)
 		expect("before the change is overdue", 0)
-		time.Sleep(1)
+		time.Sleep(time.Millisecond)
 		expect("when the change is overdue", 1)
 		p.enqueue(nil, nil)
 		reply(&kmsg.CreateTopicsResponse{}, nil)
