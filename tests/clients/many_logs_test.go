@@ -85,7 +85,7 @@ func (w *wideTopics) rejoin(s *node.Server) {
 	if err := s.Start(); err != nil {
 		w.t.Fatal(err)
 	}
-	for adm := adminOf(w.t, s); ; time.Sleep(200 * time.Millisecond) {
+	for adm := adminOf(w.t, s); ; time.Sleep(time.Duration(len(w.names)) * 50 * time.Millisecond) {
 		topics, err := adm.ListTopics(w.ctx, w.names...)
 		if err != nil {
 			w.t.Fatal(err)
