@@ -108,6 +108,9 @@ func (f *fetcher) applyChanges() {
 	added, gone := f.added, f.gone
 	f.added, f.gone = nil, nil
 	f.mu.Unlock()
+	if len(added)+len(gone) == 0 {
+		return
+	}
 	removed := func(fp *fetchedPartition) bool { return fp.removed.Load() }
 	maps.DeleteFunc(f.named, func(_ partitionKey, fp *fetchedPartition) bool { return removed(fp) })
 	f.delayed, f.outOfRange = slices.DeleteFunc(f.delayed, removed), slices.DeleteFunc(f.outOfRange, removed)
@@ -185,7 +188,9 @@ func (f *fetcher) retryDelayed(now int64) (wait time.Duration) {
 func (f *fetcher) namedPartitions() []*fetchedPartition {
 	named := f.openLogs(slices.SortedFunc(maps.Values(f.named), compareTurns))
 	f.pruneForgotten()
-	clear(f.named)
+	if clear(f.named); len(named)+len(f.cold) > 1024 { // a map does not shrink, and each request iterates over this one
+		f.named = map[partitionKey]*fetchedPartition{}
+	}
 	return slices.DeleteFunc(named, func(fp *fetchedPartition) bool {
 		if fp.positioned {
 			return false

@@ -9,7 +9,7 @@ import (
 // from 0.1 ms to several ms, and all other partitions of the fetcher wait meanwhile, with their producers. So only a few cold
 // partitions are handled between two requests. The others wait in a queue, outside the fetch session.
 const (
-	maxColdPerRequest = 128
+	maxColdPerRequest = 64
 	// openParallel is the number of logs that a fetcher opens in parallel. Opening mostly waits for reads of the disk.
 	openParallel = 16
 )

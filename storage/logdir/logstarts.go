@@ -11,22 +11,15 @@ import (
 // deleted records could return after a crash. It only writes to directories in which a log start has changed. A full
 // disk is no error, because deletions must remain possible there. The next checkpoint then saves the offsets.
 func (s *Set) SaveLogStarts(partitions []ids.TopicPartition) error {
-	changed := map[*Dir]Offsets{}
+	byDir := map[*Dir][]ids.TopicPartition{}
 	for _, tp := range partitions {
-		log, dir, open := s.Partition(tp)
-		if !open || dir.Err() != nil {
-			continue
-		}
-		if start := log.StartOffset(); start > log.FirstSegmentBase() {
-			if changed[dir] == nil {
-				changed[dir] = Offsets{}
-			}
-			changed[dir][tp] = start
+		if _, dir := s.startToSave(tp); dir != nil {
+			byDir[dir] = append(byDir[dir], tp)
 		}
 	}
 	var errs []error
-	for d, starts := range changed {
-		if err := d.saveStarts(starts); err != nil && !shortage(err) {
+	for d, list := range byDir {
+		if err := s.saveStarts(d, list); err != nil && !shortage(err) {
 			if ioFailure(err) {
 				s.FailDir(d, err)
 			}
@@ -36,13 +29,31 @@ func (s *Set) SaveLogStarts(partitions []ids.TopicPartition) error {
 	return errors.Join(errs...)
 }
 
-// saveStarts adds log start offsets to the checkpoint file.
-func (d *Dir) saveStarts(changed Offsets) error {
+// startToSave returns the log start offset of a partition and its directory. The directory is nil if the checkpoint needs
+// no entry.
+func (s *Set) startToSave(tp ids.TopicPartition) (ids.Offset, *Dir) {
+	log, dir, open := s.Partition(tp)
+	if !open || dir.Err() != nil {
+		return 0, nil
+	}
+	if start := log.StartOffset(); start > log.FirstSegmentBase() {
+		return start, dir
+	}
+	return 0, nil
+}
+
+// saveStarts adds log start offsets to the checkpoint file. It reads them under the lock, so that the offset of a deleted
+// partition is not saved after a new partition has got its name.
+func (s *Set) saveStarts(d *Dir, partitions []ids.TopicPartition) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	all := Offsets{}
 	maps.Copy(all, d.starts)
-	maps.Copy(all, changed)
+	for _, tp := range partitions {
+		if start, in := s.startToSave(tp); in == d {
+			all[tp] = start
+		}
+	}
 	if maps.Equal(all, d.starts) {
 		return nil
 	}

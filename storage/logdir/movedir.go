@@ -143,14 +143,11 @@ func (s *Set) Promote(tp ids.TopicPartition) (*partlog.Log, *Dir, error) {
 	if e.log.HasDirectory() {
 		_ = s.discard(e.dir, tp, "", e.log)
 	}
-	for _, d := range []*Dir{f.dir, e.dir} {
-		if d.Err() != nil {
-			continue
-		}
-		if err := s.checkpointRecovery(d); err != nil && ioFailure(err) {
-			s.FailDir(d, err)
-		}
-	}
+	_ = s.SaveLogStarts([]ids.TopicPartition{tp}) // an error has taken the directory offline
+	// Producers wait for Promote, so the recovery points are left to the next SaveChangedCheckpoints.
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.saved, f.dir.unsaved, e.dir.unsaved = 0, true, true
 	return f.log, f.dir, nil
 }
 

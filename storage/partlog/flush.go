@@ -293,8 +293,8 @@ func (l *Log) flushDue(now int64, cfg *Config) (ids.Offset, bool) {
 }
 
 // unloadSealed unloads the sealed segments that were not read since the last Tick and are durable. A
-// file that must still be synced stays open: if one of its writes fails, a sync through another
-// descriptor may not report the error. Callers hold mu, which is released during syncs.
+// segment that must still be synced stays loaded: if one of its writes fails, a sync of a newly opened
+// file may not report the error. Callers hold mu, which is released during syncs.
 func (l *Log) unloadSealed() error {
 	for i := 0; i+1 < len(l.segs); i++ {
 		s := l.segs[i]

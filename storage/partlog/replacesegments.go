@@ -141,7 +141,10 @@ func (l *Log) Replace(was Sealed, base ids.Offset, old []ids.Offset) error {
 	if first < 0 || l.truncations != was.generation || first+len(old) >= len(l.segs) || l.segs[first+len(old)-1].Base != old[len(old)-1] {
 		return errors.Join(l.errf("replace segments", ErrChanged), l.removeSuffixed(base, segment.CleanedSuffix))
 	}
-	if err := l.renameCleaned(base); err != nil { // the old segments are unchanged
+	l.mu.Unlock() // readers do not use these files, and wmu keeps the segments as they are
+	err := l.renameCleaned(base)
+	l.mu.Lock()
+	if err != nil { // the old segments are unchanged
 		l.fileCount++ // the names of the removed files may still be on disk, see namesDirty
 		err = l.failUnlessTemporary("replace segments", err)
 		return errors.Join(err, l.removeSuffixed(base, segment.CleanedSuffix), l.removeSuffixed(base, segment.SwapSuffix))
@@ -178,12 +181,22 @@ func (l *Log) swap(first int, base ids.Offset, n int) error {
 			return err
 		}
 	}
-	if err := errors.Join(renameSwap(&l.dir, base), l.syncEntries()); err != nil {
+	if err := renameSwap(&l.dir, base); err != nil {
 		return err
 	}
 	fresh := segment.ExistingVerified(&l.dir, base, now)
 	segs := append([]*segment.Segment(nil), l.segs[:first]...)
 	l.segs = append(append(segs, fresh), l.segs[first+n:]...)
 	next := l.segs[first+1].Base // the snapshots between `base` and `next` belong to the merged segments and are removed
-	return l.dropSnapshots(func(off ids.Offset) bool { return off > base && off < next })
+	if err := l.dropSnapshots(func(off ids.Offset) bool { return off > base && off < next }); err != nil {
+		return err
+	}
+	l.mu.Unlock() // the new segment can be read during the sync
+	err := l.dir.FS.SyncDir(l.dir.Path)
+	l.mu.Lock()
+	if l.asShortage(err) != nil {
+		l.fileCount++ // see namesDirty
+		return nil
+	}
+	return err
 }

@@ -31,18 +31,21 @@ type entries struct {
 func (e *entries) reset() { *e = entries{loaded: true} }
 
 func (e *entries) truncate(n int) {
-	e.buf = e.buf[:n:n] // limit the capacity: a later append must not overwrite bytes that a reader searches
+	e.buf = e.buf[:n:n]             // limit the capacity: a later append must not overwrite bytes that a reader searches
+	e.made = e.made && n >= e.saved // otherwise the file must be cut
 	e.saved = min(e.saved, n)
 	e.synced = false
+}
+
+// needsSave reports whether save has work to do.
+func (e *entries) needsSave(sync bool) bool {
+	return e.loaded && (e.saved < len(e.buf) || !e.synced && (sync || !e.made))
 }
 
 // save appends the unsaved entries to the file and removes all bytes after them. The last parameter
 // points to a number in indexState.synced. After a sync, save sets this number to the file's size plus
 // one. After a write without a sync, save sets it to 0.
 func (e *entries) save(fsys vfs.FS, name string, sync bool, kept *uint32) error {
-	if !e.loaded || e.saved == len(e.buf) && (e.synced || !sync && e.made) {
-		return nil
-	}
 	*kept = 0
 	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE)
 	if err != nil {

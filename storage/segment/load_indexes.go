@@ -42,7 +42,7 @@ func (s *Segment) loadIndex(interval int32) error {
 		return s.rebuild(interval)
 	}
 	h := s.ensureLoaded()
-	h.index = entries{buf: b[:n:n], saved: n, loaded: true, synced: n == len(b) && s.synced.offsets == uint32(n)+1}
+	h.index = entries{buf: b[:n:n], saved: n, loaded: true, made: b != nil && n == len(b), synced: n == len(b) && s.synced.offsets == uint32(n)+1}
 	h.last = 0
 	if x := OffsetIndex(h.index.buf); x.Len() > 0 {
 		h.last = x.At(s.Base, x.Len()-1).Position
@@ -70,7 +70,7 @@ func (s *Segment) Times(interval int32) (TimeIndex, error) {
 			}
 			return TimeIndex(h.times.buf), nil
 		}
-		h.times = entries{buf: b[:n:n], saved: n, loaded: true, synced: n == len(b) && s.synced.times == uint32(n)+1}
+		h.times = entries{buf: b[:n:n], saved: n, loaded: true, made: b != nil && n == len(b), synced: n == len(b) && s.synced.times == uint32(n)+1}
 	}
 	return TimeIndex(h.times.buf), nil
 }

@@ -208,11 +208,15 @@ func (s *Segment) SaveIndexes(sync, sealed bool) error {
 	if sealed && h.times.loaded && s.max.Timestamp != unknown {
 		s.seal()
 	}
-	if err := h.index.save(s.dir.FS, s.name(IndexSuffix), sync, &s.synced.offsets); err != nil {
-		return err
+	if h.index.needsSave(sync) {
+		if err := h.index.save(s.dir.FS, s.name(IndexSuffix), sync, &s.synced.offsets); err != nil {
+			return err
+		}
 	}
-	if err := h.times.save(s.dir.FS, s.name(TimeSuffix), sync, &s.synced.times); err != nil {
-		return err
+	if h.times.needsSave(sync) {
+		if err := h.times.save(s.dir.FS, s.name(TimeSuffix), sync, &s.synced.times); err != nil {
+			return err
+		}
 	}
 	if err := s.SaveTxns(); err != nil || !sync || len(h.txns) == 0 {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // The second batch of a producer reaches an empty log before the first one.
@@ -82,4 +83,29 @@ func TestPartitionFolderIsALink(t *testing.T) {
 		left, err := os.ReadDir(target)
 		return err == nil && len(left) == 0
 	})
+}
+
+func TestNoWarningAfterAKillWithTransactions(t *testing.T) {
+	t.Parallel()
+	srv := start(t, nil)
+	ctx, cl := testContext(t), client(t, srv, kgo.TransactionalID("x"))
+	for topic, commit := range map[string]kgo.TransactionEndTry{"committed": kgo.TryCommit, "aborted": kgo.TryAbort} {
+		if err := topicCreated(kadm.NewClient(cl).CreateTopic(ctx, 1, 1, nil, topic)); err != nil {
+			t.Fatal(err)
+		}
+		for _, end := range []kgo.TransactionEndTry{commit, kgo.TryCommit} {
+			begin(t, ctx, cl, topic, "v")
+			if err := cl.EndTransaction(ctx, end); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if err := errors.Join(srv.Kill(), srv.Start()); err != nil {
+		t.Fatal(err)
+	}
+	readValues(t, ctx, srv, "committed", kgo.ReadCommitted(), 2)
+	readValues(t, ctx, srv, "aborted", kgo.ReadCommitted(), 1)
+	if out := srv.Output(); strings.Contains(out, "transaction index") {
+		t.Error(out)
+	}
 }

@@ -3,12 +3,14 @@
 package crash
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,7 +41,7 @@ func limited(bin string, files int) node.Software {
 }
 
 // TestFilesRunOut writes to more partitions than the process can have open at a time (see fileLimit).
-// Then it opens connections until no file descriptor is left. Refused records get KAFKA_STORAGE_ERROR
+// None is refused. Then it opens connections until no file descriptor is left. Refused records get KAFKA_STORAGE_ERROR
 // and can be sent again. Acknowledged records are kept, also after kill -9. No log directory goes
 // offline. When the connections are closed, the broker accepts all records again.
 func TestFilesRunOut(t *testing.T) {
@@ -78,6 +80,51 @@ func TestFilesRunOut(t *testing.T) {
 	if t.Failed() {
 		srv.Keep()
 		t.Logf("kept %s", srv.Dir())
+	}
+}
+
+// One fetch reads large batches from more partitions than the process has descriptors. Most of them cannot use sendfile.
+func TestWideFetchWithFewFiles(t *testing.T) {
+	t.Parallel()
+	bin, err := node.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	srv, err := node.Run(limited(bin, fileLimit), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer srv.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	newFileWitness(t, ctx, srv)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(srv.Addr()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	value := func(p int32) []byte { return bytes.Repeat([]byte{byte(p)}, 40_000) }
+	var records []*kgo.Record
+	for p := range int32(filePartitions) {
+		records = append(records, &kgo.Record{Topic: fileTopic, Partition: p, Value: value(p)})
+	}
+	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	cl.AddConsumeTopics(fileTopic)
+	for read := 0; read < filePartitions; {
+		fetches := cl.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range fetches.Records() {
+			if read++; !bytes.Equal(r.Value, value(r.Partition)) {
+				t.Fatalf("partition %d has another value", r.Partition)
+			}
+		}
+	}
+	if code, err := srv.Term(time.Minute); code != 0 || err != nil || strings.Contains(srv.Output(), "WARN") {
+		t.Errorf("exit code %d, %v:\n%s", code, err, srv.Output())
 	}
 }
 
