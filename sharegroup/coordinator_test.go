@@ -82,6 +82,8 @@ func (c *coordinator) Write(_ sharestate.Key, s sharestate.State, done func(*ker
 }
 
 func (c *coordinator) write(s *sharestate.State) *kerr.Error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if s.LeaderEpoch < c.leader {
 		return kerr.FencedLeaderEpoch
 	}

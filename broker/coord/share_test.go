@@ -44,6 +44,7 @@ func TestShareStateOfThisBroker(t *testing.T) {
 			w.shares.Persister.Write(k, finished(2*i, 2*i), ok)
 		}
 		time.Sleep(time.Second)
+		synctest.Wait()
 		if results != 1002 || w.createdShares == 0 {
 			t.Fatalf("%d results, topic created %d times", results, w.createdShares)
 		}
@@ -68,6 +69,7 @@ func TestShareStateOfThisBroker(t *testing.T) {
 			}
 		})
 		time.Sleep(time.Second)
+		synctest.Wait()
 		if results != 1004 {
 			t.Errorf("%d results", results)
 		}
