@@ -73,11 +73,21 @@ func trimmedEnd(file *os.File) (audit.Chain, int64, error) {
 	if err != nil {
 		return audit.Chain{}, 0, err
 	}
+	if isEmptyLine(file) {
+		return audit.Chain{}, 0, os.Truncate(file.Name(), 0)
+	}
 	end, size, err := audit.VerifyEnd(file, st.Size())
 	if err == nil && size < st.Size() {
 		err = os.Truncate(file.Name(), size) // Windows cannot truncate through a handle for appending
 	}
 	return end, size, err
+}
+
+// isEmptyLine reports whether a file has only a line break, which "echo > FILE" leaves when it clears a log.
+func isEmptyLine(file *os.File) bool {
+	var head [3]byte
+	n, _ := file.ReadAt(head[:], 0) // after an error the caller reads the file again
+	return string(head[:n]) == "\n" || string(head[:n]) == "\r\n"
 }
 
 // openChainFile returns the entry that the node has written last, or zero. The name of the file begins with

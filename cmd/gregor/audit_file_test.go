@@ -46,6 +46,7 @@ func TestAuditLogIsRotatedByAnotherProgram(t *testing.T) {
 		"create":       func(p string) error { return errors.Join(os.Rename(p, p+".1"), os.WriteFile(p, nil, 0o600)) },
 		"nocreate":     func(p string) error { return os.Rename(p, p+".1") },
 		"copytruncate": func(p string) error { return errors.Join(copyFile(p, p+".1"), os.Truncate(p, 0)) },
+		"echo":         func(p string) error { return errors.Join(copyFile(p, p+".1"), os.WriteFile(p, []byte("\n"), 0o600)) },
 		"renamecopy":   func(p string) error { return errors.Join(copyFile(p, p+".1"), os.Remove(p)) },
 	} {
 		for _, then := range []string{"entry", "SIGHUP", "start"} {
@@ -69,6 +70,51 @@ func TestAuditLogIsRotatedByAnotherProgram(t *testing.T) {
 				wantChain(t, path+"*", 1, 5)
 			})
 		}
+	}
+}
+
+// logrotate's mode "copy" leaves the file as it is, so each copy has the entries of the one before it.
+func TestVerifyOverlappingCopies(t *testing.T) {
+	t.Parallel()
+	a := auditLogAt(t, filepath.Join(t.TempDir(), "audit.log"), "refuse")
+	for _, suffix := range []string{".3", ".1", ".2"} {
+		addChanges(t, a, 2)
+		if err := copyFile(a.path, a.path+suffix); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.rotateOnSignal()
+	addChanges(t, a, 1)
+	wantChain(t, a.path+"*", 1, 7)
+
+	other := auditLogAt(t, filepath.Join(t.TempDir(), "audit.log"), "refuse")
+	other.login(conn.LoginResult{})
+	addChanges(t, other, 2)
+	for _, own := range []string{a.path + ".3", a.path + ".1"} {
+		for _, names := range [][]string{{own, other.path}, {other.path, own}} {
+			if _, err := verifyAuditFiles(names); !errors.Is(err, audit.ErrBroken) {
+				t.Errorf("%q have different entries: %v", names, err)
+			}
+		}
+	}
+}
+
+// The files in which the node notes what its topic has are no part of the log, and logrotate may empty them.
+func TestFilesBesideTheAuditLog(t *testing.T) {
+	t.Parallel()
+	a := auditLogAt(t, filepath.Join(t.TempDir(), "audit.log"), "refuse")
+	addChanges(t, a, 2)
+	if err := os.WriteFile(a.path+sentSuffix, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if sent, err := a.readSent(a.chain); err != nil || sent.Sequence != 0 {
+		t.Errorf("sent: %+v, %v", sent, err)
+	}
+	cmd := newAuditCommand()
+	cmd.SetOut(&bytes.Buffer{})
+	cmd.SetArgs([]string{"verify", a.path, a.path + sentSuffix, a.path + sentSuffix + ".tmp"})
+	if err := cmd.Execute(); err != nil {
+		t.Error(err)
 	}
 }
 

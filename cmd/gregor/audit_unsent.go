@@ -71,6 +71,9 @@ func (u *unsentLines) after(sent audit.Chain) (line []byte, before audit.Chain) 
 // returns the entry before the present file.
 func (a *auditLog) readSent(end audit.Chain) (sent audit.Chain, err error) {
 	raw, err := os.ReadFile(a.path + sentSuffix)
+	if err == nil && len(raw) == 0 { // logrotate empties this file too if its pattern is the whole directory
+		err = fs.ErrNotExist
+	}
 	if err == nil {
 		err = json.Unmarshal(raw, &sent)
 	}
