@@ -37,13 +37,14 @@ type DeadLetterOptions struct {
 type DeadLetters struct {
 	DeadLetterOptions
 	peers *peers
+	turns *letterTurns
 	// largeBatch is locked while a batch of more than parallelLetterBytes is decompressed.
 	largeBatch sync.Mutex
 }
 
 // NewDeadLetters returns a DeadLetters.
 func NewDeadLetters(o DeadLetterOptions) *DeadLetters {
-	return &DeadLetters{DeadLetterOptions: o, peers: o.States.Persister.letters}
+	return &DeadLetters{DeadLetterOptions: o, peers: o.States.Persister.letters, turns: newLetterTurns()}
 }
 
 // letterTimeout is the time limit for one request to the leader of a dead-letter topic.
@@ -74,6 +75,7 @@ func (d *DeadLetters) write(w *sharegroup.LetterWrite) sharegroup.LetterResult {
 	b := &letterBatches{
 		source:   letterSource{log: &log{d.Replicas, source.TP().Topic}, key: w.Key, largeBatch: &d.largeBatch},
 		maxBytes: d.maxBytes(topic), send: func(batch []byte) error { return d.send(w.Key, topic, batch) },
+		takeTurn: func() func() { return d.turns.take(destination(w.Key, topic, d.Replicas.Image().Topics.ByName(topic))) },
 	}
 	b.source.copies = strings.EqualFold(own["errors.deadletterqueue.copy.record.enable"], "true")
 	err = d.checkName(topic, source.TP().Topic)
@@ -124,14 +126,21 @@ func (d *DeadLetters) maxBytes(topic string) int {
 	return int(configs.ResolveDefaults(configs.Topic, d.Config()).Overlay(own).Int("max.message.bytes"))
 }
 
-// send sends a batch once to a dead-letter topic. The partition of k determines the partition of the
-// dead-letter topic.
+// destination returns the partition of the dead-letter topic that gets the letters of k. topic is nil if it does not exist.
+func destination(k sharestate.Key, name string, topic *image.Topic) ids.TopicPartition {
+	if topic == nil || len(topic.Partitions) == 0 {
+		return ids.TopicPartition{Topic: name}
+	}
+	return ids.TopicPartition{Topic: name, Partition: k.Partition % int32(len(topic.Partitions))}
+}
+
+// send sends a batch once to a dead-letter topic.
 func (d *DeadLetters) send(k sharestate.Key, name string, batch []byte) error {
 	topic := d.Replicas.Image().Topics.ByName(name)
 	if topic == nil || len(topic.Partitions) == 0 {
 		return kerr.UnknownTopicOrPartition
 	}
-	tp := ids.TopicPartition{Topic: name, Partition: k.Partition % int32(len(topic.Partitions))}
+	tp := destination(k, name, topic)
 	node := topic.Partitions[tp.Partition].Leader
 	if node == ids.NoNode {
 		return kerr.LeaderNotAvailable

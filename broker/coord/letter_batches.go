@@ -21,6 +21,7 @@ type letterBatches struct {
 	source   letterSource
 	maxBytes int // of a batch of the dead-letter topic
 	send     func(batch []byte) error
+	takeTurn func() (release func()) // see letterTurns
 
 	result sharegroup.LetterResult
 	losses []letterLoss
@@ -38,6 +39,7 @@ type letterLoss struct {
 func (b *letterBatches) sendAll(rest []window.DeadLetter) (unread error) {
 	rest = slices.Clone(rest)
 	for len(rest) > 0 {
+		release := b.takeTurn()
 		var list []letter
 		for size := 0; len(rest) > 0 && size < letterBatchBytes; {
 			more, err := b.source.read(rest, letterBatchBytes-size)
@@ -56,7 +58,8 @@ func (b *letterBatches) sendAll(rest []window.DeadLetter) (unread error) {
 				}
 			}
 		}
-		if err := b.sendSome(list); err != nil {
+		err := b.sendSome(list)
+		if release(); err != nil {
 			return err
 		}
 	}

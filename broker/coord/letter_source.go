@@ -19,7 +19,7 @@ const letterHeaders = "__dlq.errors."
 
 // Limits for the decompressed size of a batch with original records, in bytes.
 const (
-	parallelLetterBytes = 16 << 20  // larger batches are decompressed one at a time
+	parallelLetterBytes = 4 << 20   // larger batches are decompressed one at a time
 	maxLetterBytes      = 256 << 20 // a log accepts no larger batch
 )
 
