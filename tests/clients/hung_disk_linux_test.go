@@ -152,3 +152,15 @@ func TestOnlyDiskHangs(t *testing.T) {
 	w.awaitISR(2, "t", 0, 2)
 	awaitLine(t, w.brokers[1], "gregor: .*all log directories have failed.*has not answered")
 }
+
+// A broker whose metadata log cannot be written goes on sending heartbeats, but is not ready.
+func TestBrokerWithoutNewMetadataIsNotReady(t *testing.T) {
+	t.Parallel()
+	sick := freezableDisk(t)
+	w := newWard(t, map[string]string{"broker.heartbeat.interval.ms": "100"}, map[string]string{"metadata.log.dir": sick, "broker.session.timeout.ms": "1000"})
+	awaitAnswer(t, w.brokers[1], "/readyz", "200 ok")
+	thaw := freeze(t, sick)
+	awaitAnswer(t, w.brokers[1], "/readyz", "503 the broker no longer applies metadata")
+	thaw()
+	awaitAnswer(t, w.brokers[1], "/readyz", "200 ok")
+}
