@@ -319,6 +319,7 @@ func (f *fetchCall) readOne(r *read, i int, left int, first bool) {
 	missing := errors.Is(err, replica.ErrUnknownPartition) || errors.Is(err, replica.ErrUnknownTopicID)
 	r.known = r.known || !missing
 	r.unknown = !r.known || denied
+	f.behind = f.behind || missing && f.follower != nil // a later read may find the partition, but records no progress
 	if f.follower != nil && errors.Is(err, replica.ErrUnknownEpoch) && time.Now().Before(f.deadline) {
 		r.behind, f.behind, r.res = true, true, nothingRead.res
 		return
