@@ -231,8 +231,8 @@ func (c *cluster) cut(l *load, victim int, direction func(f func(from, to int) e
 	return err
 }
 
-// diskFull fills the disk of a node for a while. A leader with a full disk refuses records and stays the leader, unless
-// it ends because it cannot write the metadata log. So the other nodes may not get its partitions.
+// diskFull fills the disk of a node for a while. The node gives up its leaderships, or ends because it cannot write the
+// metadata log.
 func (c *cluster) diskFull(_ *load, victim, _ int) error {
 	s := c.servers[victim]
 	err := s.FillDisk()
