@@ -20,6 +20,7 @@ type Cluster struct{ nodes [3]*node.Server }
 var clusterSettings = map[string]string{
 	"broker.session.timeout.ms": "30000", "broker.heartbeat.interval.ms": "300",
 	"auto.leader.rebalance.enable": "false", "default.replication.factor": "3",
+	"gregor.unclean.recovery.timeout.ms": "0", // like Kafka, gregor then elects a crashed leader without waiting for the other replicas
 }
 
 // StartCluster formats and starts three nodes.
