@@ -20,7 +20,7 @@
 //   - A follower's fetch reads only the partitions that have changed (wait.Watch), because a
 //     follower may fetch thousands of partitions without new records.
 //   - All sessions together contain at most maxPartitions partitions, to limit the memory. A
-//     client that would exceed the limit gets no session.
+//     client that would exceed the limit gets no session. A follower first replaces sessions of consumers.
 package fetchsession
 
 import (
@@ -67,6 +67,15 @@ type Cache struct {
 // returns the time in ms since 1970.
 func New(slots int, clock func() int64) *Cache {
 	return &Cache{slots: slots, clock: clock, sessions: map[int32]*session{}, partitionLimit: maxPartitions}
+}
+
+// partitionBytes is about the memory that a session needs for one partition.
+const partitionBytes = 256
+
+// FitInto lowers the number of partitions in all sessions, so that they need at most the given number of bytes. It must be
+// called before the cache is used.
+func (c *Cache) FitInto(bytes int64) {
+	c.partitionLimit = int(min(bytes/partitionBytes, maxPartitions))
 }
 
 // Request is the part of a fetch request that concerns sessions.

@@ -339,3 +339,15 @@ func (c *Cache) Len() (sessions, partitions int) {
 	defer c.mu.Unlock()
 	return len(c.sessions), c.partitions
 }
+
+func TestFollowerReplacesConsumersAtThePartitionLimit(t *testing.T) {
+	consumer, _ := newClient(t, 10)
+	consumer.c.FitInto(5 * partitionBytes)
+	first, second := &client{t: t, c: consumer.c}, &client{t: t, c: consumer.c}
+	consumer.fetch(Request{Partitions: parts(0, 1, 2)}, nothing)
+	first.fetch(Request{Privileged: true, Partitions: parts(0, 1, 2)}, nothing)
+	second.fetch(Request{Privileged: true, Partitions: parts(0, 1, 2)}, nothing)
+	if sessions, _ := consumer.c.Len(); sessions != 1 || first.id == 0 || second.id != 0 {
+		t.Errorf("%d sessions; the followers have %d and %d", sessions, first.id, second.id)
+	}
+}

@@ -9,6 +9,11 @@ const staleAfter = 120_000
 func (c *Cache) makeSpace(privileged bool, size int) bool {
 	for size > c.partitionLimit-c.partitions {
 		s := c.stale()
+		if s == nil && privileged && size <= c.partitionLimit {
+			if s = c.lowestPriority(true); s != nil && s.privileged {
+				s = nil
+			}
+		}
 		if s == nil {
 			return false
 		}

@@ -189,10 +189,14 @@ func endpoints(list []configs.Endpoint) []image.Endpoint {
 
 func (b *brokerRole) newHandler(levels *loglevels.Levels, access *api.Authorizer) (*api.Server, error) {
 	v := b.node.Values
+	sessions := fetchsession.New(int(v.Int("max.incremental.fetch.session.cache.slots")), nowMs)
+	if b.node.SessionBytes > 0 {
+		sessions.FitInto(b.node.SessionBytes)
+	}
 	return api.New(api.Parts{
 		Node: b.node.ID, Logger: b.log, UnstableVersions: v.Bool("unstable.api.versions.enable"),
 		Replicas: b.replicas,
-		Sessions: fetchsession.New(int(v.Int("max.incremental.fetch.session.cache.slots")), nowMs),
+		Sessions: sessions,
 		Fetch: api.FetchConfig{MaxBytes: v.Int("fetch.max.bytes"), Rack: v.String("broker.rack"),
 			RackAware: v.String("replica.selector.class") == rackAwareSelector},
 		ProducerIDs: b.ids, Transactions: b.txns,

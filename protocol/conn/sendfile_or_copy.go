@@ -32,18 +32,30 @@ func (o *output) region(c *Conn, r Region) error {
 	return o.raw.sendFile(c, r)
 }
 
-// copyRegion reads r into o.store, and writes o.store whenever the copies reach copyPiece bytes.
+// pieceSize returns the number of bytes that a connection may copy before it writes them. A client that reads slowly
+// keeps its piece in memory, so the pieces become small when there are many. They remain large enough that a small
+// reply, which must not block, is complete before it is written.
+func (s *Server) pieceSize() int {
+	if s.maxCopied > 0 && s.copied.Load() > s.maxCopied {
+		return 2 * copyBelow
+	}
+	return copyPiece
+}
+
+// copyRegion reads r into o.store, and writes o.store whenever the copies reach the size of a piece.
 func (o *output) copyRegion(c *Conn, r Region) error {
 	for off := 0; off < r.Len; {
-		n := min(r.Len-off, copyPiece)
+		piece := c.srv.pieceSize()
+		n := min(r.Len-off, piece)
 		b := takeBlock(n)
-		o.copies = append(o.copies, b)
+		o.copies, o.copied = append(o.copies, b), o.copied+n
+		c.srv.copied.Add(int64(n))
 		if m, err := r.File.ReadAt(b.mem, r.Off+int64(off)); m < n {
 			return fmt.Errorf("read %d bytes of a reply at %d: %w", n, r.Off+int64(off), noEOF(err))
 		}
 		o.store = append(o.store, b.mem)
 		off += n
-		if o.copied += n; o.copied >= copyPiece {
+		if o.copied >= piece {
 			// The reply may end here, so the kernel must not wait for more bytes.
 			if err := o.send(c, false); err != nil {
 				return err

@@ -73,6 +73,8 @@ type Server struct {
 	counters       Counters
 	requests       requestTable
 	early          atomic.Int64    // bytes allocated for requests that have not arrived yet, at most maxEarly
+	copied         atomic.Int64    // bytes of regions that were copied and are not written yet
+	maxCopied      int64           // see pieceSize; 0 or less = no limit
 	ctx            context.Context // Close cancels it, which also ends every wait for the memory budget
 	cancel         context.CancelFunc
 	wg             sync.WaitGroup // goroutines of accept, serve and closeIdle
@@ -110,7 +112,7 @@ type listener struct {
 func NewServer(o Options) *Server {
 	o = o.withDefaults()
 	s := &Server{log: o.Logger, requestLog: o.Logger.Named(RequestLogger), budget: newBudget(o.RequestBytes), countAllocated: o.CountAllocated, requests: newRequestTable(), maxSlow: o.MaxSlow, maxSlowBytes: o.MaxSlowBytes,
-		limits: *o.Limits, conns: map[*Conn]struct{}{}, perAddress: map[netip.Addr]int{},
+		maxCopied: o.RequestBytes / 4, limits: *o.Limits, conns: map[*Conn]struct{}{}, perAddress: map[netip.Addr]int{},
 		wake: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s

@@ -28,7 +28,7 @@ func (o *output) tryKernelTLS(c *Conn) error {
 	}
 	o.countBytes(c)
 	failed := o.encrypt(c)
-	o.reset()
+	o.reset(c)
 	return errors.Join(failed, c.transport.releaseToKernel(c, suite))
 }
 

@@ -141,7 +141,7 @@ func (o *output) tryEncrypted(c *Conn) (all bool, err error) {
 	o.countBytes(c)
 	failed := o.encrypt(c)
 	all, err = c.transport.release(c)
-	o.reset()
+	o.reset(c)
 	if failed != nil {
 		err = failed
 	}

@@ -78,7 +78,7 @@ func (c *Conn) tryFlush() {
 	}
 	c.out.began = c.act.writeProgress()
 	if err := c.out.gather(c, batch); err != nil {
-		c.out.reset()
+		c.out.reset(c)
 		go c.finishBatch(batch, err)
 		return
 	}
@@ -87,7 +87,7 @@ func (c *Conn) tryFlush() {
 		go func() { c.flushFrom(c.finishBatch(batch, c.out.send(c, false))) }()
 		return
 	}
-	c.out.reset()
+	c.out.reset(c)
 	if err != nil { // after an error, finishBatch may need a lock that the caller holds, so it runs in another goroutine
 		go c.finishBatch(batch, err)
 	} else if batch = c.finishBatch(batch, nil); len(batch) > 0 {
@@ -143,7 +143,7 @@ func (c *Conn) stopWriting() {
 
 // write writes the replies of batch with as few system calls as possible.
 func (o *output) write(c *Conn, batch []*Call) error {
-	defer o.reset()
+	defer o.reset(c)
 	if err := o.gather(c, batch); err != nil {
 		return err
 	}
@@ -221,7 +221,7 @@ func (o *output) send(c *Conn, more bool) (err error) {
 		o.vec = o.store
 		_, err = o.vec.WriteTo(c.nc)
 	}
-	o.reset()
+	o.reset(c)
 	return err
 }
 
@@ -235,12 +235,15 @@ func (o *output) countBytes(c *Conn) (n int) {
 }
 
 // reset releases the copies of regions and empties o.store.
-func (o *output) reset() {
+func (o *output) reset(c *Conn) {
 	clear(o.store[:cap(o.store)])
 	o.store = o.store[:0]
 	for i, b := range o.copies {
 		b.free()
 		o.copies[i] = nil
+	}
+	if o.copied > 0 {
+		c.srv.copied.Add(-int64(o.copied))
 	}
 	o.copies, o.copied = o.copies[:0], 0
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/node"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // inCgroup returns software whose server runs in a new cgroup with a memory limit, below the cgroup of the test.
@@ -102,4 +104,47 @@ func TestNodeWithLittleMemorySlowsProducersDown(t *testing.T) {
 		t.Errorf("%d of %d records are stored: %v", stored, producers*records, err)
 	}
 	loggedOnce(t, srv, fmt.Sprint("socket.request.max.bytes=", 32<<20))
+}
+
+// Each consumer opens a fetch session for all partitions, and reads only the first byte of its response.
+func TestNodeWithLittleMemoryServesManySlowConsumers(t *testing.T) {
+	const consumers, partitions, size = 300, 600, 9000
+	t.Parallel()
+	ctx := testContext(t)
+	srv, err := node.Run(inCgroup(t, gregor(t), 128<<20), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { end(t, srv) })
+	cl := client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err := topicCreated(kadm.NewClient(cl).CreateTopic(ctx, partitions, 1, nil, "t")); err != nil {
+		t.Fatal(err)
+	}
+	var records []*kgo.Record
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.Version, fetch.SessionEpoch, fetch.Topics = 11, 0, []kmsg.FetchRequestTopic{{Topic: "t"}}
+	for p := range int32(partitions) {
+		records = append(records, &kgo.Record{Topic: "t", Partition: p, Value: make([]byte, size)})
+		fetch.Topics[0].Partitions = append(fetch.Topics[0].Partitions, kmsg.FetchRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, PartitionMaxBytes: 1 << 20})
+	}
+	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	request := new(kmsg.RequestFormatter).AppendRequest(nil, fetch, 1)
+	for i := range consumers {
+		c, err := net.Dial("tcp", cl.OptValue(kgo.SeedBrokers).([]string)[0])
+		if err == nil {
+			defer c.Close()
+			_, err = c.Write(request)
+		}
+		if err == nil {
+			_, err = c.Read(make([]byte, 1))
+		}
+		if err != nil {
+			t.Fatalf("consumer %d: %v", i, err)
+		}
+	}
+	if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+		t.Error(err)
+	}
 }

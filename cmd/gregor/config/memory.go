@@ -23,6 +23,7 @@ func (n *Node) FitInto(memory int64) (lowered []string, err error) {
 	if !n.Values.IsSet("queued.max.request.bytes") {
 		n.RequestBytes = memory / 8
 	}
+	n.SessionBytes = memory / 16
 	props := n.Values.Props()
 	for _, s := range memoryShares {
 		def, _ := configs.Lookup(configs.Broker, s.key)
