@@ -327,3 +327,20 @@ func TestPlantedDamage(t *testing.T) {
 		})
 	}
 }
+
+// The leader epoch checkpoint begins at the log start, but the first segment may still have older batches.
+func TestDeletedRecordsAreNoDamage(t *testing.T) {
+	d := ours(t)
+	s, err := logdir.Open(logdir.Options{FS: d, Dirs: []string{"/d"}, Env: &partlog.Env{Clock: func() int64 { return now }, ProducerExpirationMs: 1 << 50}})
+	d.must(err)
+	cfg := partlog.DefaultConfig()
+	l, _, err := s.OpenPartition(ids.TopicPartition{Topic: "t"}, ids.TopicID{1}, nil, &cfg)
+	d.must(err)
+	l.SetHighWatermark(l.EndOffset())
+	_, err = l.AdvanceStartOffset(5)
+	d.must(err)
+	d.must(s.Close(2, func(ids.TopicPartition) (ids.Offset, bool) { return l.EndOffset(), true }))
+	if found := d.found("/d"); len(found) > 0 {
+		t.Errorf("found %v", found)
+	}
+}

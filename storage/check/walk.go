@@ -212,7 +212,7 @@ func (w *walk) epochOf(h *segment.Header, pos int64) {
 	}
 	for _, off := range []ids.Offset{h.Base, h.Last} {
 		e, ok := w.partition.epochs.ForOffset(off)
-		if ok && e == h.Epoch {
+		if ok && e == h.Epoch || !ok && off < w.partition.facts.start { // the epochs of deleted records are removed
 			continue
 		}
 		w.told = h.Epoch
