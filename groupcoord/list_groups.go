@@ -18,7 +18,7 @@ type listing struct {
 // ListGroups handles versions 0–5. It returns the groups of all partitions that this
 // broker leads.
 func (s *Service) ListGroups(req *kmsg.ListGroupsRequest, reply func(*kmsg.ListGroupsResponse)) {
-	partitions := s.rt.Partitions()
+	partitions := s.rt.Listed()
 	filter := newFilter(req)
 	all := newFanIn(len(partitions), func(parts []listing) {
 		r := kmsg.NewPtrListGroupsResponse()

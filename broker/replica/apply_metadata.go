@@ -75,8 +75,10 @@ func (m *Manager) assignPartitions(changed []image.LocalPartition) {
 	steps := make([]step, len(changed))
 	for i, l := range changed {
 		reg := m.registration(l)
-		steps[i] = step{tp: ids.TopicPartition{Topic: l.Topic.Name, Partition: l.Index}, do: func() {
-			m.assignPartition(m.getOrCreate(l.Topic, l.Index), reg, &withoutLog)
+		steps[i] = step{key: stepKey{l.Topic.ID, l.Index}, do: func() {
+			if m.Image().Topics.ByID(l.Topic.ID) != nil { // a late step must not bring back a topic whose name another one has
+				m.assignPartition(m.getOrCreate(l.Topic, l.Index), reg, &withoutLog)
+			}
 		}}
 	}
 	m.runSteps(steps)
@@ -236,9 +238,10 @@ func (m *Manager) getOrCreate(reg *image.Topic, index int32) *Partition {
 }
 
 func (m *Manager) deletePartitions(deleted []image.LocalPartition) {
+	m.markLeaving(deleted)
 	steps := make([]step, len(deleted))
 	for i, l := range deleted {
-		steps[i] = step{tp: ids.TopicPartition{Topic: l.Topic.Name, Partition: l.Index}, do: func() { m.deletePartition(l.Topic, l.Index) }}
+		steps[i] = step{key: stepKey{l.Topic.ID, l.Index}, do: func() { m.deletePartition(l.Topic, l.Index) }}
 	}
 	m.runSteps(steps)
 }
@@ -251,7 +254,7 @@ func (m *Manager) deletePartition(reg *image.Topic, index int32) {
 	}
 	m.notifyLeadership(p, p.retire())
 	m.fetchers.assigned(p)
-	m.opts.Logs.DeletePartition(p.TP())
+	m.releaseLog(p)
 }
 
 // detach removes a partition from the maps and returns it, nil if it was not there.

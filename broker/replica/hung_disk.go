@@ -7,8 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
 // An operation on a disk cannot be cancelled, so the rest of the broker goes on without the goroutine that waits for it:
@@ -32,6 +34,21 @@ const (
 
 var errDiskHangs = fmt.Errorf("%w: its disk does not answer", ErrOffline)
 
+// HangTimeout returns the time after which a disk that does not answer has failed.
+func HangTimeout(v *configs.Values) time.Duration {
+	return max(v.Time("log.dir.failure.timeout.ms", time.Millisecond), shortestTimeout)
+}
+
+// HungDir returns the path of a log directory that hangs and has not failed yet, or "".
+func (m *Manager) HungDir() string {
+	for _, d := range m.disks {
+		if d.hangs.Load() && d.Err() == nil {
+			return d.Path
+		}
+	}
+	return ""
+}
+
 // watchHangs calls checkDisks until the manager stops.
 func (m *Manager) watchHangs() {
 	defer m.stopped.Done()
@@ -42,7 +59,7 @@ func (m *Manager) watchHangs() {
 
 // checkDisks finds the disks that hang, and takes them offline after log.dir.failure.timeout.ms. It does no I/O.
 func (m *Manager) checkDisks() {
-	timeout := max(m.broker.Load().Time("log.dir.failure.timeout.ms", time.Millisecond), shortestTimeout)
+	timeout := HangTimeout(m.broker.Load())
 	soon := min(hangsAfter, timeout/2)
 	for _, d := range m.disks {
 		s := d.Stall()
@@ -128,6 +145,34 @@ func (p *Partition) lockUnlessStalled() bool {
 	p.blocked.Add(1)
 	close(gaveUp)
 	return false
+}
+
+// openedUnlessStalled is opened() for a fetch, which also reads other disks and cannot be interrupted. It returns an error if
+// the log is being opened, or is locked, while its disk stalls.
+func (p *Partition) openedUnlessStalled() (*partlog.Log, error) {
+	if l := p.log.Load(); !p.m.separatesDisks() || l != nil && !l.Busy() {
+		return p.opened()
+	}
+	stalled := func() bool {
+		if d := p.disk(); d != nil {
+			return d.Stalled()
+		}
+		return slices.ContainsFunc(p.m.disks, func(d *disk) bool { return d.Err() == nil && d.Stalled() })
+	}
+	err, ok := runUnless(stalled, func() error {
+		l, err := p.opened()
+		if err == nil {
+			l.StartOffset() // waits for the lock
+		}
+		return err
+	})
+	if !ok {
+		return nil, errDiskHangs
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p.opened()
 }
 
 // await returns true when it can receive from `done`, and false if giveUp returns true first.

@@ -63,6 +63,7 @@ type Manager struct {
 	incidents incidents
 	stop      chan struct{}
 	stopped   sync.WaitGroup
+	leaving   leavingLogs
 	caughtUp  chan struct{} // closed by MarkStrays, when the metadata has caught up
 
 	// supervised is false in the simulation, which has no disks that hang and must schedule all goroutines itself.
@@ -220,6 +221,9 @@ func (m *Manager) Each(f func(*Partition) bool) {
 // openLog opens or creates the log of p in the directory that the metadata names. If the metadata
 // names no directory, package logdir chooses one.
 func (m *Manager) openLog(p *Partition) (*partlog.Log, ids.DirectoryID, error) {
+	if !m.nameIsFree(p) {
+		return nil, ids.UnassignedDir, errDiskHangs
+	}
 	var dir *logdir.Dir
 	id := ids.UnassignedDir
 	if reg := m.Image().Topics.Partition(p.TP()); reg != nil {

@@ -37,6 +37,7 @@ type Partition struct {
 	home      atomic.Pointer[disk]
 	holdsBack atomic.Bool
 	blocked   atomic.Int32 // number of callers of lockUnlessStalled that have given up, until the lock is free
+	released  bool         // the log was given up for deletion; guarded by leavingLogs.mu
 	proposing atomic.Bool  // the controller may have a larger ISR than the metadata, see core.proposed
 
 	// readAt is the time of the last read by a consumer from this follower, in ms since 1970.

@@ -29,7 +29,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	if err := p.checkReadable(&o); err != nil {
 		return res, err
 	}
-	log, err := p.opened()
+	log, err := p.openedUnlessStalled()
 	if err != nil {
 		return res, err
 	}

@@ -12,9 +12,16 @@ import (
 // step is work on one partition that takes the locks of the partition or of its log. These locks are held during writes,
 // so a step waits indefinitely if the disk hangs.
 type step struct {
-	tp    ids.TopicPartition
+	key   stepKey
 	do    func()
 	round *round // nil if nobody waits for the step
+}
+
+// stepKey identifies a partition. It has the topic's id, so that a new topic does not wait for a deleted one of the same
+// name; see leaving_logs.go.
+type stepKey struct {
+	topic ids.TopicID
+	index int32
 }
 
 // round has the steps of one call of runSteps that have not ended.
@@ -23,13 +30,12 @@ type round struct {
 	done chan struct{}
 }
 
-// stepQueues has the steps that have not ended. The key is the name, because a deleted partition must give up its log
-// before a new partition of the same name opens one.
+// stepQueues has the steps that have not ended.
 type stepQueues struct {
 	late atomic.Int32 // number of late queues
 
-	mu     sync.Mutex // guards the map and its queues; no other lock is acquired while mu is held
-	byName map[ids.TopicPartition]*stepQueue
+	mu    sync.Mutex // guards the map and its queues; no other lock is acquired while mu is held
+	byKey map[stepKey]*stepQueue
 }
 
 type stepQueue struct {
@@ -53,14 +59,14 @@ func (m *Manager) runSteps(steps []step) {
 	}
 	go func() {
 		for _, s := range steps {
-			m.queues.run(s.tp)
+			m.queues.run(s.key)
 		}
 	}()
 	if m.awaitRound(r) {
 		return
 	}
 	for _, s := range steps { // it is not known which of the others would wait too
-		go m.queues.run(s.tp)
+		go m.queues.run(s.key)
 	}
 	if !m.awaitRound(r) {
 		m.queues.markLate(steps)
@@ -79,7 +85,9 @@ func (m *Manager) eachStep(want func(*Partition) bool, f func(*Partition)) {
 	m.runSteps(steps)
 }
 
-func (p *Partition) step(f func(*Partition)) step { return step{tp: p.TP(), do: func() { f(p) }} }
+func (p *Partition) step(f func(*Partition)) step {
+	return step{key: stepKey{p.TopicID(), p.index}, do: func() { f(p) }}
+}
 
 // awaitRound returns true when all steps have ended, and false when they make no progress while a disk is stalled.
 func (m *Manager) awaitRound(r *round) bool {
@@ -103,13 +111,13 @@ func (all *stepQueues) add(steps []step) (r *round) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, s := range steps {
-		if all.byName == nil {
-			all.byName = make(map[ids.TopicPartition]*stepQueue, len(steps))
+		if all.byKey == nil {
+			all.byKey = make(map[stepKey]*stepQueue, len(steps))
 		}
-		q := all.byName[s.tp]
+		q := all.byKey[s.key]
 		if q == nil {
 			q = &stepQueue{}
-			all.byName[s.tp] = q
+			all.byKey[s.key] = q
 		}
 		if !q.late {
 			if r == nil {
@@ -124,10 +132,10 @@ func (all *stepQueues) add(steps []step) (r *round) {
 }
 
 // run runs the steps of a partition, unless another goroutine does so.
-func (all *stepQueues) run(tp ids.TopicPartition) {
+func (all *stepQueues) run(key stepKey) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	q := all.byName[tp]
+	q := all.byKey[key]
 	if q == nil || q.running {
 		return
 	}
@@ -143,8 +151,8 @@ func (all *stepQueues) run(tp ids.TopicPartition) {
 	if q.late {
 		all.late.Add(-1)
 	}
-	if delete(all.byName, tp); len(all.byName) == 0 {
-		all.byName = nil // a map never shrinks
+	if delete(all.byKey, key); len(all.byKey) == 0 {
+		all.byKey = nil // a map never shrinks
 	}
 }
 
@@ -152,7 +160,7 @@ func (all *stepQueues) markLate(steps []step) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, s := range steps {
-		if q := all.byName[s.tp]; q != nil && !q.late {
+		if q := all.byKey[s.key]; q != nil && !q.late {
 			q.late = true
 			all.late.Add(1)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/cmd/gregor/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/format"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -81,12 +82,17 @@ func openLogs(node *config.Node, clusterID string, log *zap.Logger, failed func(
 		RetentionIntervalMs: v.Long("log.retention.check.interval.ms"),
 		RecoveryIntervalMs:  int64(min(v.Int("log.flush.offset.checkpoint.interval.ms"), v.Int("log.flush.start.offset.checkpoint.interval.ms"))),
 		MaxOpenLogs:         vfs.MaxOpenFiles() / 4 * 3,
+		HangTimeout:         replica.HangTimeout(v),
 		Env: &partlog.Env{
 			Clock:                nowMs,
 			ProducerExpirationMs: int64(v.Int("producer.id.expiration.ms")),
 			MaxTxnTimeoutMs:      int64(v.Int("transaction.max.timeout.ms")),
 			Random:               rand.Int64N,
 			Warn: func(tp ids.TopicPartition, msg string, err error) {
+				if tp.Topic == "" { // it is about a whole directory
+					log.Warn(msg, zap.Error(err))
+					return
+				}
 				log.Warn(msg, zap.Stringer("partition", tp), zap.Error(err))
 			},
 		},

@@ -81,6 +81,9 @@ func (r *running) inSync(ctx context.Context) error {
 	if err := r.hasAllMetadata(ctx); err != nil || r.broker == nil {
 		return err
 	}
+	if dir := r.broker.replicas.HungDir(); dir != "" { // the ISRs show this only later
+		return fmt.Errorf("the log directory %s does not answer", dir)
+	}
 	if n, first := outOfSync(r.controller.Image(), r.broker.node.ID); n > 0 {
 		return fmt.Errorf("%d replicas of this broker are not in sync, among them %v", n, first)
 	}

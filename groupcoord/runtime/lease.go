@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -26,6 +27,13 @@ func (r *Runtime[M]) Serve(partition int32, scope string, op func(m M, now int64
 func (r *Runtime[M]) mayBeReplaced(partition int32) bool {
 	l, ok := r.opts.Log.(Lease)
 	return ok && l.MayBeReplaced(partition)
+}
+
+// Listed returns the partitions that a request for all groups or transactions asks. It leaves out those that refuse clients
+// because their disk hangs: they are offline, and their shards may never answer.
+func (r *Runtime[M]) Listed() []int32 {
+	l, ok := r.opts.Log.(Lease)
+	return slices.DeleteFunc(r.Partitions(), func(p int32) bool { return ok && l.Stalled(p) && l.MayBeReplaced(p) })
 }
 
 // stallInterval is the time between two calls of Lease.Stalled while Look waits.

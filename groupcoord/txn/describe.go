@@ -81,7 +81,7 @@ func (s *Service) List(req *kmsg.ListTransactionsRequest, reply func(*kmsg.ListT
 		reply(r)
 		return
 	}
-	partitions := s.rt.Partitions()
+	partitions := s.rt.Listed()
 	found := make([][]kmsg.ListTransactionsResponseTransactionState, len(partitions))
 	var left atomic.Int32
 	var loading atomic.Bool

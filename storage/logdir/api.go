@@ -30,6 +30,7 @@ package logdir
 
 import (
 	"errors"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -71,6 +72,8 @@ type Options struct {
 	// MaxOpenLogs is the number of log files that may keep a descriptor. The others are opened for each read and
 	// write. 0 means no limit.
 	MaxOpenLogs int
+	// HangTimeout is the time after which Open counts a directory that does not answer as failed. 0 means no limit.
+	HangTimeout time.Duration
 }
 
 // HighWatermarks returns the high watermark of a partition; ok is false if it is

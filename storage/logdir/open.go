@@ -145,7 +145,10 @@ func Open(o Options) (*Set, error) {
 		d := &Dir{Path: path.Clean(p), fs: vfs.NewPool(watched, path.Clean(p), s.descriptors), watched: watched, retained: o.Env.Clock()}
 		d.hooks = s.hooksOf(d)
 		s.dirs = append(s.dirs, d)
-		err := s.openDir(d)
+		err := d.awaitAnswer(o.HangTimeout)
+		if err == nil {
+			err = s.openDir(d)
+		}
 		if refused(err) {
 			s.unlock()
 			return nil, err

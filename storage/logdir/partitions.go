@@ -42,7 +42,7 @@ func (s *Set) OpenPartition(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *
 	if err := s.checkMayOpen(tp); err != nil {
 		return nil, nil, err
 	}
-	if err := s.finishRemovalOf(tp); err != nil {
+	if err := s.freeName(tp); err != nil {
 		return nil, nil, fmt.Errorf("partition %s: %w", tp, err)
 	}
 	lies, has, err := s.locate(tp, id, dir)
@@ -91,7 +91,8 @@ func (s *Set) locate(tp ids.TopicPartition, id ids.TopicID, named *Dir) (lies *D
 		return nil, has, s.openError(tp, lies, err)
 	}
 	if !has.IsZero() && !id.IsZero() && has != id {
-		return nil, ids.TopicID{}, s.MarkStray(tp)
+		s.forget(tp, straySuffix)
+		return nil, ids.TopicID{}, s.freeName(tp)
 	}
 	return lies, has, nil
 }
@@ -128,8 +129,14 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 	}
 	s.mu.Unlock()
 	if !lies && old != nil && old.Err() == nil {
-		if err := s.checkpointWatermarks(old, s.snapshot(), nil); err != nil {
-			return nil, s.openError(tp, old, err)
+		err := s.unlessStalled(old, func() error {
+			if err := s.checkpointWatermarks(old, s.snapshot(), nil); err != nil {
+				return s.openError(tp, old, err)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
 		}
 	}
 	l, err := partlog.Open(o)

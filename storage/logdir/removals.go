@@ -35,7 +35,7 @@ func (s *Set) MarkStray(partitions ...ids.TopicPartition) error {
 		s.forget(tp, straySuffix)
 	}
 	for _, tp := range partitions {
-		if err := s.finishRemovalOf(tp); err != nil {
+		if err := s.finishRemovalOf(tp, s.finishRemovalsIn); err != nil {
 			return err
 		}
 	}
@@ -85,7 +85,7 @@ func (s *Set) FinishRemovals() error {
 }
 
 // finishRemovalOf returns when no directory of a deleted partition has the name tp, or if that is not possible now.
-func (s *Set) finishRemovalOf(tp ids.TopicPartition) error {
+func (s *Set) finishRemovalOf(tp ids.TopicPartition, finishIn func(*Dir) error) error {
 	s.mu.Lock()
 	dirs := slices.Clone(s.removing[tp])
 	s.mu.Unlock()
@@ -93,11 +93,18 @@ func (s *Set) finishRemovalOf(tp ids.TopicPartition) error {
 		if d.Err() != nil {
 			continue
 		}
-		if err := s.finishRemovalsIn(d); err != nil {
+		if err := finishIn(d); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// freeName is finishRemovalOf for a partition that is being opened. A request waits for it, and may also be for other disks.
+func (s *Set) freeName(tp ids.TopicPartition) error {
+	return s.finishRemovalOf(tp, func(d *Dir) error {
+		return s.unlessStalled(d, func() error { return s.finishRemovalsIn(d) })
+	})
 }
 
 // finishRemovalsIn does the queued removals of d. A removal stays in the queue until it has succeeded.

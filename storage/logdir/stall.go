@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -39,24 +40,54 @@ func (s *Set) eachWorking(dirs []*Dir, work func(*Dir)) {
 }
 
 func (d *Dir) workUnlessStalled(work func(*Dir)) {
+	await(func() {
+		defer d.working.Unlock()
+		work(d)
+	}, d.Stalled)
+}
+
+// await runs work on another goroutine. It returns true when the work has ended, and false if giveUp returns true first.
+func await(work func(), giveUp func() bool) bool {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		defer d.working.Unlock()
-		work(d)
+		work()
 	}()
 	look := time.NewTicker(StallInterval)
 	defer look.Stop()
 	for {
 		select {
 		case <-done:
-			return
+			return true
 		case <-look.C:
-			if d.Stalled() {
-				return
+			if giveUp() {
+				return false
 			}
 		}
 	}
+}
+
+// unlessStalled does work in d for a partition that may be in another directory. If d stalls, it returns an error, and the
+// work continues in the background.
+func (s *Set) unlessStalled(d *Dir, work func() error) error {
+	if len(s.dirs) == 1 {
+		return work()
+	}
+	if !d.Stalled() {
+		var err error
+		if await(func() { err = work() }, d.Stalled) {
+			return err
+		}
+	}
+	return fmt.Errorf("%s has a deleted partition of this name, and does not answer", d.Path)
+}
+
+// awaitAnswer returns an error if the disk does not answer a small write in time. A timeout of 0 skips the test.
+func (d *Dir) awaitAnswer(timeout time.Duration) error {
+	if timeout > 0 && !await(func() { d.Probe(false) }, func() bool { s := d.Stall(); return max(s.Quick, s.Slow) >= timeout }) {
+		return fmt.Errorf("the disk has not answered for %v (log.dir.failure.timeout.ms)", timeout)
+	}
+	return nil
 }
 
 // awaitWork waits for the work that eachWorking has left running in online directories.

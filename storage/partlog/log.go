@@ -157,6 +157,15 @@ func (l *Log) SetConfig(c *Config) {
 	l.drawJitter()
 }
 
+// Busy reports whether a reader would have to wait now, perhaps for a file that is being created.
+func (l *Log) Busy() bool {
+	if !l.mu.TryLock() {
+		return true
+	}
+	l.mu.Unlock()
+	return false
+}
+
 // StartOffset returns the first offset that may be read.
 func (l *Log) StartOffset() ids.Offset {
 	l.mu.Lock()

@@ -167,3 +167,81 @@ func TestBrokerWithoutNewMetadataIsNotReady(t *testing.T) {
 	thaw()
 	awaitAnswer(t, w.brokers[1], "/readyz", "200 ok")
 }
+
+// A topic is deleted and created again while a disk with its old folders hangs, also with a write in progress. The other
+// disk goes on meanwhile, and the new topic works when the hung disk has failed.
+func TestTopicIsCreatedAgainWhileADiskHangs(t *testing.T) {
+	t.Parallel()
+	w, healthy, sick := onTwoDisks(t, map[string]string{"log.dir.failure.timeout.ms": "4000", "replica.lag.time.max.ms": "600000",
+		"replica.fetch.backoff.ms": "100"})
+	for _, topic := range []string{"idle", "kept"} {
+		w.create(topic, 2, "1", 1, 2)
+		w.put(1, topic, 0, 10)
+		w.put(1, topic, 1, 10)
+	}
+	freeze(t, sick)
+	w.hangWrites(sick)
+	deleted := []string{"idle", "led", "followed"}
+	w.ask(2, &kmsg.DeleteTopicsRequest{Version: 3, TopicNames: deleted, TimeoutMillis: 30_000})
+	await(t, "the deletion on the healthy disk", func() bool {
+		renamed, _ := filepath.Glob(filepath.Join(healthy, "*-delete"))
+		return len(renamed) == len(deleted)
+	})
+	for _, topic := range deleted {
+		w.create(topic, 2, "2", 1, 2)
+	}
+	w.put(1, "kept", w.partitionIn(healthy, "kept"), 10)
+	awaitAnswer(t, w.brokers[1], "/insyncz", "503")
+	for _, topic := range deleted {
+		for p := range int32(2) {
+			w.put(1, topic, p, 10)
+		}
+	}
+}
+
+// A broker starts without a disk that hangs.
+func TestStartWhileADiskHangs(t *testing.T) {
+	t.Parallel()
+	w, healthy, sick := onTwoDisks(t, map[string]string{"log.dir.failure.timeout.ms": "3000"})
+	if _, err := w.brokers[1].Term(time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	freeze(t, sick)
+	if err := w.brokers[1].Start(); err != nil {
+		t.Fatal(err)
+	}
+	awaitLine(t, w.brokers[1], "ERROR.*Cannot use a log directory.*has not answered")
+	w.awaitISR(2, "followed", w.partitionIn(healthy, "followed"), 1, 2)
+	w.awaitISR(2, "followed", w.partitionIn(sick, "followed"), 2)
+}
+
+// A coordinator whose write hangs never answers again. Lists of groups do not wait for it, and a fetch does not wait for a
+// partition whose first write hangs while it creates the folder.
+func TestListsAndFetchesDoNotWaitForAHungDisk(t *testing.T) {
+	t.Parallel()
+	sick, healthy := freezableDisk(t), filepath.Join(t.TempDir(), "healthy")
+	w := newWard(t, map[string]string{"log.dir.failure.timeout.ms": "4000", "offsets.topic.num.partitions": "1",
+		"offsets.topic.replication.factor": "1"}, inDirs(t, sick, healthy))
+	commit := &kmsg.OffsetCommitRequest{Version: 2, Group: "g", Generation: -1, RetentionTimeMillis: -1,
+		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}}}
+	w.create("t", 2, "1", 1)
+	await(t, "a commit", func() bool {
+		w.ask(1, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
+		return w.ask(1, commit).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0
+	})
+	w.partitionIn(sick, "__consumer_offsets")
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.Version, fetch.MaxBytes = 4, 1<<20
+	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{Partition: 0}, {Partition: 1}}}}
+	w.ask(1, fetch) // chooses a disk for each partition
+
+	freeze(t, sick)
+	for _, req := range []kmsg.Request{w.produceRequest("t", 0, 1, 10), w.produceRequest("t", 1, 1, 10), commit} {
+		_, _ = w.try(1, 200*time.Millisecond, req)
+	}
+	w.ask(1, fetch)
+	awaitLine(t, w.brokers[1], "Log directory failed")
+	if code := w.ask(1, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse).ErrorCode; code != 0 {
+		t.Errorf("ListGroups: %v", kerr.ErrorForCode(code))
+	}
+}
