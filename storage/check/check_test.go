@@ -336,8 +336,13 @@ func TestDeletedRecordsAreNoDamage(t *testing.T) {
 	cfg := partlog.DefaultConfig()
 	l, _, err := s.OpenPartition(ids.TopicPartition{Topic: "t"}, ids.TopicID{1}, nil, &cfg)
 	d.must(err)
-	l.SetHighWatermark(l.EndOffset())
 	_, err = l.AdvanceStartOffset(5)
+	d.must(err)
+	b := batch.NewBuilder(batch.Options{})
+	b.Append(now+100, nil, nil, nil)
+	v, err := b.Bytes()
+	d.must(err)
+	_, err = l.AppendAsLeader(v, 1, partlog.Client, now) // only a log that was written is saved
 	d.must(err)
 	d.must(s.Close(2, func(ids.TopicPartition) (ids.Offset, bool) { return l.EndOffset(), true }))
 	if found := d.found("/d"); len(found) > 0 {
