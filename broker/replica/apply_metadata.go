@@ -74,10 +74,10 @@ func (m *Manager) assignPartitions(changed []image.LocalPartition) {
 	withoutLog := newLogs{m: m}
 	steps := make([]step, len(changed))
 	for i, l := range changed {
-		reg := m.registration(l)
+		served := m.serves(l.Topic.Name)
 		steps[i] = step{key: stepKey{l.Topic.ID, l.Index}, do: func() {
 			if m.Image().Topics.ByID(l.Topic.ID) != nil { // a late step must not bring back a topic whose name another one has
-				m.assignPartition(m.getOrCreate(l.Topic, l.Index), reg, &withoutLog)
+				m.assignPartition(m.getOrCreate(l.Topic, l.Index), l.New, served, &withoutLog)
 			}
 		}}
 	}
@@ -85,16 +85,19 @@ func (m *Manager) assignPartitions(changed []image.LocalPartition) {
 	withoutLog.create()
 }
 
-func (m *Manager) assignPartition(p *Partition, reg *image.Partition, withoutLog *newLogs) {
+func (m *Manager) assignPartition(p *Partition, reg *image.Partition, served bool, withoutLog *newLogs) {
+	if !served {
+		t, _ := p.assign(nil) // only a leader can get an error
+		m.notifyLeadership(p, t)
+		m.fetchers.assigned(p)
+		m.reporter.assigned(p, reg)
+		return
+	}
 	t, err := p.assign(reg)
 	if err != nil {
 		m.log.Error("Cannot record the start of the leader epoch", zap.Stringer("partition", p.TP()), zap.Error(err))
 	}
 	m.notifyLeadership(p, t)
-	if reg == nil {
-		m.fetchers.assigned(p)
-		return
-	}
 	removed := m.resolveDirectory(p, reg)
 	needsDisk := m.separatesDisks() && reg.HasLeader() && reg.Leader != m.opts.Node && !p.offline.Load() && p.disk() == nil
 	if removed || needsDisk {

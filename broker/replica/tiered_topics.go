@@ -53,11 +53,10 @@ func (m *Manager) recordTieredTopics(d *image.Delta, img *image.Image) (changed 
 	return changed
 }
 
-// registration returns the registration from which the partition takes its role. It is nil if the topic is tiered.
-func (m *Manager) registration(l image.LocalPartition) *image.Partition {
-	name := l.Topic.Name
+// serves reports whether this broker may lead and follow a topic. If not, it logs the reason once.
+func (m *Manager) serves(name string) bool {
 	if !m.tiered(name) {
-		return l.New
+		return true
 	}
 	if !m.tieredLogged[name] {
 		m.tieredLogged[name] = true
@@ -65,7 +64,7 @@ func (m *Manager) registration(l image.LocalPartition) *image.Partition {
 			"run Apache Kafka on this node, move the replicas to its brokers, or give up the remote records with remote.storage.enable=false,remote.log.delete.on.disable=true",
 			zap.String("topic", name))
 	}
-	return nil
+	return false
 }
 
 // tieredStepsAside reports whether a replica of a tiered topic must be reported as offline, in the same way as a replica

@@ -306,7 +306,7 @@ func TestOpenListener(t *testing.T) {
 func TestStartFailsLate(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "audit.log")
 	file := formatted(t, "gregor.audit.log.file="+log, "gregor.audit.log.topic=audit")
-	if err := os.WriteFile(log+".sent", nil, 0o600); err != nil {
+	if err := os.WriteFile(log+".sent", []byte("no position"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if out := gregor(t, nil, "server", file).awaitExit(1); !strings.Contains(out, "remove the file") {
