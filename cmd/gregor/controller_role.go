@@ -19,14 +19,13 @@ import (
 	"github.com/gregorbroker/gregor/controller/raftio"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // quorumOptions returns the options for the metadata quorum.
 func quorumOptions(node *config.Node, s *conn.Security, f *folders, log *zap.Logger, failed func(error)) raftio.Options {
 	v := node.Values
 	o := raftio.Options{
-		FS: vfs.OS, Dir: filepath.Join(node.MetadataDir, format.MetadataFolder),
+		FS: f.disk.fs, Dir: filepath.Join(node.MetadataDir, format.MetadataFolder),
 		ClusterID: f.meta.ClusterID, DirectoryID: f.meta.DirectoryID, NodeID: node.ID,
 		CanBeVoter: node.Controller, ListenerName: node.ControllerNames[0],
 		AutoJoin: v.Bool("controller.quorum.auto.join.enable"),

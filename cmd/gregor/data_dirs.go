@@ -25,6 +25,7 @@ import (
 type folders struct {
 	meta        logdir.MetaProperties // meta.properties of metadata.log.dir
 	metadataDir string                // metadata.log.dir, which may also be one of the log directories
+	disk        *metadataDisk         // of metadata.log.dir
 	logs        *logdir.Set           // nil without the broker role
 	lock        io.Closer             // lock of metadata.log.dir; nil if logdir.Set locks this directory
 }
@@ -43,6 +44,7 @@ func openFolders(node *config.Node, log *zap.Logger, failed func(string, ids.Dir
 		return nil, fmt.Errorf("%s belongs to node %d, but node.id is %d: correct node.id, or use another folder", node.MetadataDir, meta.NodeID, node.ID)
 	}
 	f := &folders{meta: meta, metadataDir: node.MetadataDir}
+	f.disk = &metadataDisk{fs: vfs.Watch(vfs.OS), dir: node.MetadataDir, timeout: replica.HangTimeout(node.Values)}
 	for _, d := range node.LogDirs {
 		astray := filepath.Join(d, format.MetadataFolder)
 		if _, err := vfs.OS.Stat(astray); err == nil && d != node.MetadataDir {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -64,7 +65,10 @@ func (m *monitorPort) isReady(ctx context.Context, r *running) error {
 		return errors.New("starting or stopping: no clients are served")
 	}
 	if r.broker != nil {
-		return r.brokerReady(ctx)
+		return cmp.Or(r.brokerReady(ctx), r.folders.disk.err())
+	}
+	if err := r.folders.disk.err(); err != nil {
+		return err
 	}
 	if r.controller.QuorumMetrics().Leader < 0 {
 		return errors.New("no leader of the quorum is known")

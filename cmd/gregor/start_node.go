@@ -83,6 +83,7 @@ func start(ctx context.Context, node *config.Node, warnings []string, log logs) 
 	}
 	r.monitor.open(r, node)
 	go r.certificates.watch(ctx) // a broker with a wrong certificate cannot join until it gets a new one
+	go r.folders.disk.watch(ctx, r.fail)
 	if err = r.controller.Start(); err != nil {
 		return nil, err
 	}
@@ -324,11 +325,12 @@ func (r *running) stop() error {
 
 // closeQuorum ends the node's part in the quorum. The metadata log may be on the same disk as a log directory that hangs.
 func (r *running) closeQuorum() error {
+	closeLog := func() error { return r.folders.disk.unlessHangs(r.controller.Close) }
 	if r.broker == nil {
-		return r.controller.Close()
+		return closeLog()
 	}
 	closed := make(chan error, 1)
-	r.broker.replicas.StopUnlessHung(func() { closed <- r.controller.Close() })
+	r.broker.replicas.StopUnlessHung(func() { closed <- closeLog() })
 	select {
 	case err := <-closed:
 		return err

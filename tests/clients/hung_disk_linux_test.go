@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/tests/node"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -244,4 +245,17 @@ func TestListsAndFetchesDoNotWaitForAHungDisk(t *testing.T) {
 	if code := w.ask(1, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse).ErrorCode; code != 0 {
 		t.Errorf("ListGroups: %v", kerr.ErrorForCode(code))
 	}
+}
+
+// A controller whose metadata log hangs cannot learn that it was replaced. It must not let a rolling restart go on, and ends.
+func TestControllerWithAHungDiskIsNotReady(t *testing.T) {
+	t.Parallel()
+	sick := freezableDisk(t)
+	ctrl := startAt(t, node.Place{ID: 100, Roles: "controller"},
+		map[string]string{"metadata.log.dir": sick, "log.dir.failure.timeout.ms": "4000", "gregor.http.listener": "127.0.0.1:0"})
+	startAt(t, node.Place{ID: 1, Roles: "broker", Controller: ctrl}, nil) // without brokers, nothing is written
+	awaitAnswer(t, ctrl, "/insyncz", "200 ok")
+	freeze(t, sick)
+	awaitAnswer(t, ctrl, "/insyncz", "503 the disk of the metadata log")
+	awaitLine(t, ctrl, "Shutting down after a failure.*the directory of the metadata log has failed.*has not answered")
 }
