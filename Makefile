@@ -26,10 +26,10 @@ run: build ## a development node on localhost:9092, data in ./gregor-data
 	./bin/gregor
 
 # The random tests of package rapid repeat the same cases; `make soak` tries new ones. The slowest
-# packages begin first, and a third one runs while others wait. `make check` runs vet.
+# packages begin first, and more packages and tests run than there are cores, because many wait. `make check` runs vet.
 test: export RAPID_SEED ?= 1
 test: ## everything that needs nothing but Go
-	$(GO) test -vet=off -p 3 -timeout 40m ./tests/clients ./tests/sim/... ./tests/twin ./...
+	$(GO) test -vet=off -p 3 -parallel 4 -timeout 40m ./tests/clients ./tests/sim/... ./tests/twin ./...
 
 check: ## formatting, vet, staticcheck, and functions that nothing calls
 	@files="$$(gofmt -l cmd protocol storage controller groupcoord sharegroup broker tests)"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }

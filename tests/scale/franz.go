@@ -20,7 +20,8 @@ func (l *load) newFranz(opts ...kgo.Opt) (*kgo.Client, error) {
 func (l *load) startFranz(id int) error {
 	topics, c, stop := topicNames(), l.clients[id], make(chan struct{})
 	c.name, c.stop = "franz-go", func() { close(stop) }
-	cl, err := l.newFranz(kgo.ConsumeTopics(topics...), kgo.MetadataMinAge(time.Second))
+	cl, err := l.newFranz(kgo.ConsumeTopics(topics...), kgo.MetadataMinAge(time.Second),
+		kgo.FetchMinBytes(1<<20), kgo.FetchMaxWait(500*time.Millisecond)) // as in the programs: each fetch costs time for all partitions
 	if err != nil {
 		return err
 	}

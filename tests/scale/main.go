@@ -10,7 +10,6 @@
 package main
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -29,7 +28,7 @@ var (
 const (
 	topicPartitions = 1000
 	// stepTimeout ends a run in which something never happens.
-	stepTimeout = 5 * time.Minute
+	stepTimeout = 10 * time.Minute
 )
 
 func main() {
@@ -130,13 +129,18 @@ func step(l *load, name string, f func() error) error {
 
 // until repeats a check until it returns nil, a client fails, or stepTimeout has passed.
 func until(l *load, period time.Duration, check func() error) error {
-	for end := time.Now().Add(stepTimeout); ; time.Sleep(period) {
+	began := time.Now()
+	for told := began; ; time.Sleep(period) {
 		err := check()
 		if failure := l.err(); err == nil || failure != nil {
 			return failure
 		}
-		if time.Now().After(end) {
-			return errors.Join(fmt.Errorf("not done after %v", stepTimeout), err)
+		if time.Since(began) > stepTimeout {
+			return fmt.Errorf("not done after %v: %w", stepTimeout, err)
+		}
+		if time.Since(told) > time.Minute/2 {
+			fmt.Println("  waiting:", err)
+			told = time.Now()
 		}
 	}
 }

@@ -42,7 +42,7 @@ func installPrograms(cache string) ([]program, error) {
 	}
 	python, err := clients.PythonInterpreter(cache)
 	return []program{
-		{"Java", []string{"java", "-Xmx1G", "-XX:+UseSerialGC", "-Dlog4j2.configurationFile=" + filepath.Join(string(home), "config", "tools-log4j2.xml"),
+		{"Java", []string{"java", "-Xmx1G", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.configurationFile=" + filepath.Join(string(home), "config", "tools-log4j2.xml"),
 			"-cp", dir + ":" + home.Classpath(), "Trickle"}},
 		{"librdkafka", []string{python, filepath.Join(dir, "python", "trickle.py")}},
 	}, err

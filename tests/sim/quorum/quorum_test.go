@@ -13,7 +13,7 @@ import (
 var (
 	seed     = flag.Uint64("seed", 0, "run this seed only, with its log")
 	messages = flag.Bool("messages", false, "with -seed: log messages too")
-	seeds    = flag.Uint64("seeds", 5000, "number of seeds; a tenth of it with -short")
+	seeds    = flag.Uint64("seeds", enough, "number of seeds; a tenth of it with -short")
 	first    = flag.Bool("until-failure", false, "end at the first seed that fails")
 )
 
