@@ -14,10 +14,10 @@ FOR_TESTS := ^(storage/vfs/|protocol/schema/|controller/raftio/simulated_replica
 
 export CGO_ENABLED = 0
 
-.PHONY: help build run test check cross tools interop conformance ktls upstream chaos scale bench fuzz soak clean
+.PHONY: help build run test check cross tools interop conformance ktls upstream chaos scale lint-python bench fuzz soak clean
 
 help: ## list the targets
-	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 13
 
 build: ## bin/gregor, one static binary
 	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/gregor ./cmd/gregor
@@ -39,6 +39,11 @@ check: ## formatting, vet, staticcheck, and functions that nothing calls
 	  server="$$($(GO) run $(DEADCODE) -filter gregorbroker/gregor ./cmd/gregor)" || exit 1; \
 	  dead="$$dead$$(echo "$$server" | grep -vE '$(FOR_TESTS)')"; \
 	  test -z "$$dead" || { echo "$$dead"; echo 'only tests call these functions, or nothing does: call them, or remove them'; exit 1; }
+
+lint-python: ## ruff, for the Python programs of `make scale`
+	python3 -m venv .cache/ruff
+	.cache/ruff/bin/pip install -q ruff==0.17.8
+	.cache/ruff/bin/ruff check --no-cache tests/scale
 
 cross: ## compile for macOS, Windows and Linux on ARM; run it after a change of code for one system
 	GOOS=darwin GOARCH=arm64 $(GO) build ./...

@@ -124,15 +124,15 @@ func (h Home) software(java string) node.Software {
 	}
 }
 
-// Javac compiles one Java source against Kafka's jars into outDir.
-func (h Home) Javac(source, outDir string) error {
+// Javac compiles one Java source against Kafka's jars into outDir, with additional options for javac.
+func (h Home) Javac(source, outDir string, options ...string) error {
 	if _, err := exec.LookPath("javac"); err != nil {
 		return errors.New("javac is not installed")
 	}
 	if err := os.MkdirAll(outDir, 0o755); err != nil {
 		return err
 	}
-	if out, err := exec.Command("javac", "-cp", h.Classpath(), "-d", outDir, source).CombinedOutput(); err != nil {
+	if out, err := exec.Command("javac", append(options, "-cp", h.Classpath(), "-d", outDir, source)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("javac %s: %w\n%s", source, err, out)
 	}
 	return nil

@@ -37,7 +37,7 @@ func installPrograms(cache string) ([]program, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := home.Javac(filepath.Join(dir, "java", "Trickle.java"), dir); err != nil {
+	if err := home.Javac(filepath.Join(dir, "java", "Trickle.java"), dir, "-proc:none", "-Xlint:all,-path", "-Werror"); err != nil {
 		return nil, err
 	}
 	python, err := clients.PythonInterpreter(cache)

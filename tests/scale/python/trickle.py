@@ -2,7 +2,7 @@
 import os
 import sys
 import threading
-from typing import NoReturn, Optional
+from typing import NoReturn
 
 from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartition
 
@@ -23,7 +23,7 @@ def write(text: str) -> None:
         sys.stdout.flush()
 
 
-def answered(err: Optional[KafkaError], _: Message) -> None:
+def answered(err: KafkaError | None, _: Message) -> None:
     if err:
         fail(err)
 
