@@ -108,6 +108,7 @@ func (u *uiCluster) withoutAuthorizer() {
 
 // Kafbat UI shows functions for the version of Kafka that the finalized metadata.version stands for.
 func TestStartOfKafbatUI(t *testing.T) {
+	t.Parallel()
 	u := startForUI(t)
 	u.overview()
 	u.withoutAuthorizer()

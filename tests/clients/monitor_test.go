@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"os/exec"
 	"regexp"
@@ -25,7 +26,11 @@ func httpAddress(t *testing.T, srv *node.Server) string {
 	var found [][]string // one port for each start of the node
 	await(t, "the HTTP port in the log", func() bool {
 		found = httpPort.FindAllStringSubmatch(srv.Output(), -1)
-		return len(found) > 0
+		if len(found) == 0 {
+			return false
+		}
+		c, err := net.Dial("tcp", found[len(found)-1][1]) // a controller may answer requests before it has logged its new port
+		return err == nil && c.Close() == nil
 	})
 	return "http://" + found[len(found)-1][1]
 }

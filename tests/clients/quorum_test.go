@@ -114,6 +114,7 @@ func (q *quorum) judge() {
 // When the leader is killed, another voter with every acknowledged record becomes the leader. The
 // killed node comes back as a follower.
 func TestQuorumOutlivesItsLeaders(t *testing.T) {
+	t.Parallel()
 	for name, static := range map[string]bool{"voters in the log": false, "static voters": true} {
 		t.Run(name, func(t *testing.T) {
 			q := newQuorum(t, static)

@@ -137,6 +137,7 @@ func (q *quorum) change(done *kerr.Error, once func() (int16, *string)) {
 // removed until only the leader is left, and are added again. At the end the leader is killed. During
 // the whole test, topics are created, and every node must be listed exactly once.
 func TestStaticVotersBecomeVotersOfTheLog(t *testing.T) {
+	t.Parallel()
 	q := newQuorum(t, true)
 	q.goesOn()
 	for _, dry := range []bool{true, false} {
@@ -224,6 +225,7 @@ func TestDescribeQuorumIsForwardedToTheLeader(t *testing.T) {
 // controller has lost its disk, it replaces its old entry among the voters. A controller without the
 // setting stays an observer.
 func TestControllersJoinByThemselves(t *testing.T) {
+	t.Parallel()
 	all := []*node.Server{startAt(t, node.Place{ID: 100, Roles: "controller"}, quick)}
 	start := func(id int, auto string) *node.Server {
 		settings := maps.Clone(quick)

@@ -262,6 +262,7 @@ func logBytes(t *testing.T, s *node.Server, partition string) []byte {
 // Each node is killed and started again, and later stopped cleanly and started again. Meanwhile
 // producers continue. No acknowledged record is lost, and in the end all replicas are identical.
 func TestReplicationOutlivesEveryNode(t *testing.T) {
+	t.Parallel()
 	nodes, _ := threeNodes(t, map[string]string{"num.replica.fetchers": "2"})
 	tr := produceTo(t, nodes)
 	tr.goesOn(t)

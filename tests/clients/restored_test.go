@@ -58,6 +58,7 @@ func restartWith(t *testing.T, srv *node.Server, topic string, change func(folde
 // serve the partition and append new records at its end. It must also write to its log that records
 // are missing.
 func TestRestoredPartition(t *testing.T) {
+	t.Parallel()
 	srv := start(t, nil)
 	ctx := testContext(t)
 	cl := client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()))

@@ -60,6 +60,7 @@ func awaitRecords(t *testing.T, ctx context.Context, srv *node.Server, topic str
 // A controller and two brokers run in separate processes. Each process can restart while the other two
 // continue to work, and no record is lost.
 func TestRolesInProcessesOfTheirOwn(t *testing.T) {
+	t.Parallel()
 	for _, static := range []bool{false, true} {
 		t.Run(fmt.Sprintf("static=%v", static), func(t *testing.T) { splitRoles(t, static) })
 	}

@@ -96,6 +96,7 @@ func TestCertificatesChangeWhileTheNodeRuns(t *testing.T) {
 // A new certificate may be for other names if the configuration allows it. The node finds it without a
 // signal, because it checks the files every 10 s.
 func TestCertificateOfAnotherName(t *testing.T) {
+	t.Parallel()
 	ca, id := newCA(t)
 	dir := t.TempDir()
 	props, err := id.Properties(dir, "PKCS12")

@@ -106,6 +106,7 @@ func setTransactionVersion(t *testing.T, ctx context.Context, cl *kgo.Client, le
 // offsets, and that an aborted transaction leaves them unchanged. Therefore every record is
 // transformed exactly once.
 func TestOffsetsCommitWithTheTransaction(t *testing.T) {
+	t.Parallel()
 	srv := start(t, map[string]string{"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1"})
 	ctx := testContext(t)
 	cl := client(t, srv)
