@@ -15,6 +15,8 @@ import (
 // partitionEvents collects the changes that cost records or redundancy. Each field becomes one log line.
 type partitionEvents struct {
 	unclean, leaderless, shrunk, disqualified affected
+	// unreplicated are the partitions whose only replica has failed. Their owner has accepted this, so it is no error.
+	unreplicated affected
 	// stopped are the partitions that lost a replica or their leader because a broker was stopped on purpose.
 	stopped affected
 }
@@ -74,6 +76,9 @@ func (c *core) observePartition(d *decide.Decision, tp ids.TopicPartition, was, 
 		c.events.stopped.add(tp, left)
 	case !was.HasLeader():
 		c.events.disqualified.add(tp, left)
+	case lostLeader && len(is.Replicas) == 1:
+		c.metrics.leadersLost++
+		c.events.unreplicated.add(tp, left)
 	case lostLeader:
 		c.metrics.leadersLost++
 		c.events.leaderless.add(tp, left)
@@ -104,6 +109,7 @@ func (c *core) logEvents() {
 	c.logAffected(zap.InfoLevel, "Replicas left the ISR, because their broker stops", e.stopped)
 	c.logAffected(zap.WarnLevel, "Replicas left the ISR, because their broker or log directory has failed", e.shrunk)
 	c.logAffected(zap.ErrorLevel, "Partitions have no leader, because their last in-sync replica has failed; start its broker or repair its log directory", e.leaderless)
+	c.logAffected(zap.WarnLevel, "Partitions have no leader, because their only replica has failed; start its broker or repair its log directory", e.unreplicated)
 	c.logAffected(zap.WarnLevel, "Replicas are no longer eligible as leaders, because they may have lost records", e.disqualified)
 	c.logAffected(zap.WarnLevel, "Unclean election: no replica was known to be complete, and acknowledged records that the new leaders lack are lost", e.unclean)
 }

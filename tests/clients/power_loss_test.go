@@ -121,7 +121,7 @@ func TestFailuresAreLoggedOnce(t *testing.T) {
 	w.create("t", 30, "1", 2, 1)
 	w.create("alone", 20, "1", 2)
 	w.check(w.brokers[2].Kill())
-	w.awaitLine(`ERROR.*Partitions have no leader.*"count": 20.*alone-0`)
+	w.awaitLine(`WARN.*Partitions have no leader.*"count": 20.*alone-0`)
 	if got := logged(w.ctrl, "WARN.*left the ISR"); len(got) != 1 || !strings.Contains(got[0], `"count": 30`) {
 		t.Errorf("lines about the ISR: %q", got)
 	}
