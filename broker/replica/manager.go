@@ -77,8 +77,7 @@ type Manager struct {
 	// registered is true when Apply has received an image with the registration of this process. Earlier
 	// images may be old, because a node begins with its latest snapshot.
 	registered atomic.Bool
-	// tieredTopics has the names of the tiered topics. tieredLogged has those that were logged; only Apply uses it.
-	tieredTopics sync.Map
+	// tieredLogged has the names of the tiered topics that were logged. Only Apply uses it.
 	tieredLogged map[string]bool
 
 	mu     sync.RWMutex // guards the maps and every topic.parts

@@ -18,10 +18,7 @@ func isTiered(config map[string]string) bool {
 }
 
 // tiered reports whether the topic with the given name is tiered.
-func (m *Manager) tiered(topic string) bool {
-	_, ok := m.tieredTopics.Load(topic)
-	return ok
-}
+func (m *Manager) tiered(topic string) bool { return m.opts.Logs.KeptClosed(topic) }
 
 // recordTieredTopics records which topics are tiered after the delta. It returns this broker's partitions of the topics
 // for which this has changed, because their roles must be assigned again.
@@ -36,10 +33,7 @@ func (m *Manager) recordTieredTopics(d *image.Delta, img *image.Image) (changed 
 			continue
 		}
 		m.opts.Logs.KeepClosed(name, tiered)
-		if tiered {
-			m.tieredTopics.Store(name, nil)
-		} else {
-			m.tieredTopics.Delete(name)
+		if !tiered {
 			delete(m.tieredLogged, name)
 		}
 		if t := img.Topics.ByName(name); t != nil {

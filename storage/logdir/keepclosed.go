@@ -20,8 +20,14 @@ func (s *Set) KeepClosed(topic string, closed bool) {
 	}
 }
 
+// KeptClosed reports whether KeepClosed protects a topic.
+func (s *Set) KeptClosed(topic string) bool {
+	_, closed := s.keptClosed.Load(topic)
+	return closed
+}
+
 func (s *Set) checkMayOpen(tp ids.TopicPartition) error {
-	if _, closed := s.keptClosed.Load(tp.Topic); closed {
+	if s.KeptClosed(tp.Topic) {
 		return fmt.Errorf("partition %s: %w", tp, ErrKeptClosed)
 	}
 	return nil
