@@ -162,7 +162,7 @@ func (p *Partition) noteShrinkLocked(reg *image.Partition, was, proposed []ids.N
 		}
 		left = append(left, int32(id))
 		dir, _ := reg.DirectoryOf(id)
-		if b := brokers.Broker(id); proposed != nil && !slices.Contains(proposed, id) || b != nil && !directoryOnline(b, dir) {
+		if b := brokers.Broker(id); proposed != nil && !slices.Contains(proposed, id) || b != nil && !b.DirectoryOnline(dir) {
 			kind = followerRemoved
 		}
 	}

@@ -93,7 +93,7 @@ func (f *follower) caughtUp(leaderEnd ids.Offset, x *conditions) bool {
 // be the registered process (KIP-841, KIP-903), and its log directory must be online.
 func (f *follower) eligible(brokers *image.Cluster) bool {
 	b := brokers.Broker(f.id)
-	return b != nil && b.Active() && (f.brokerEpoch == -1 || f.brokerEpoch == b.Epoch) && directoryOnline(b, f.dir)
+	return b != nil && b.Active() && (f.brokerEpoch == -1 || f.brokerEpoch == b.Epoch) && b.DirectoryOnline(f.dir)
 }
 
 // stays reports whether a follower is in the ISR and may remain there. The position of an idle follower does not show
@@ -103,13 +103,7 @@ func (f *follower) stays(leaderEnd ids.Offset, x *conditions) bool {
 		return false
 	}
 	b := x.brokers.Broker(f.id)
-	return b == nil || directoryOnline(b, f.dir)
-}
-
-// directoryOnline reports whether dir is a log directory of b that has not failed (KIP-858). A directory that the
-// broker has not reported yet counts as online.
-func directoryOnline(b *image.Broker, dir ids.DirectoryID) bool {
-	return dir == ids.UnassignedDir || dir == ids.MigratingDir || dir != ids.LostDir && len(b.Directories) == 0 || slices.Contains(b.Directories, dir)
+	return b == nil || b.DirectoryOnline(f.dir)
 }
 
 // onFetch updates the progress of a follower after a fetch. The follower has all records before

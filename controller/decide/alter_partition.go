@@ -136,7 +136,7 @@ func (e *Env) checkAlteration(broker ids.NodeID, p *image.Partition, in *kmsg.Al
 			return kerr.IneligibleReplica
 		}
 		// A follower whose directory has failed still runs, and may have been caught up at its last fetch.
-		if dir, _ := p.DirectoryOf(b.ID); !directoryOnline(b, dir) && !slices.Contains(p.ISR, b.ID) {
+		if dir, _ := p.DirectoryOf(b.ID); !b.DirectoryOnline(dir) && !slices.Contains(p.ISR, b.ID) {
 			return kerr.IneligibleReplica
 		}
 	}

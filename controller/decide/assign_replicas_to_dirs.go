@@ -73,7 +73,7 @@ func (a *assignment) partition(topic *image.Topic, index int32, dir ids.Director
 	}
 	c := a.newChange(p, a.minISR(topic), a.active)
 	c.moved, c.election = &replicaLocation{a.broker.ID, dir}, a.electionOf(topic.Name)
-	if !directoryOnline(a.broker, dir) {
+	if !a.broker.DirectoryOnline(dir) {
 		c.isr = without(c.isr, a.broker.ID)
 	}
 	if hasNewDirectory(p, a.broker, dir) {
@@ -89,5 +89,5 @@ func (a *assignment) partition(topic *image.Topic, index int32, dir ids.Director
 // report its own directories with this epoch. Kafka accepts these directories, and the replicas of the
 // first process go offline.
 func (a *assignment) ownsDirectory(dir ids.DirectoryID) bool {
-	return dir == ids.LostDir || dir == ids.FullDir || directoryOnline(a.broker, dir) || slices.Contains(a.Sessions.offlineDirs(a.broker.ID), [16]byte(dir))
+	return dir == ids.LostDir || dir == ids.FullDir || a.broker.DirectoryOnline(dir) || slices.Contains(a.Sessions.offlineDirs(a.broker.ID), [16]byte(dir))
 }

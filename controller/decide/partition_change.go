@@ -80,21 +80,9 @@ func (e *Env) newChange(p *image.Partition, minISR int, live func(ids.NodeID) bo
 		if c.moved != nil && c.moved.broker == id {
 			dir = c.moved.dir
 		}
-		return ok && b != nil && live(id) && directoryOnline(b, dir)
+		return ok && b != nil && live(id) && b.DirectoryOnline(dir)
 	}
 	return c
-}
-
-// directoryOnline reports whether dir is a log directory of b that has not failed. An
-// unassigned directory counts as online.
-func directoryOnline(b *image.Broker, dir ids.DirectoryID) bool {
-	switch {
-	case dir == ids.LostDir:
-		return false
-	case dir == ids.UnassignedDir, dir == ids.MigratingDir, len(b.Directories) == 0:
-		return true
-	}
-	return slices.Contains(b.Directories, dir)
 }
 
 func (c *change) canLead(id ids.NodeID) bool {

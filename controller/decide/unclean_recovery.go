@@ -221,5 +221,5 @@ func logEndsOf(req *kmsg.BrokerHeartbeatRequest) (ends []records.LogEnd) {
 // hasNewDirectory reports whether a broker stores its replica in dir because the former directory is gone.
 func hasNewDirectory(p *image.Partition, b *image.Broker, dir ids.DirectoryID) bool {
 	former, _ := p.DirectoryOf(b.ID)
-	return former != ids.FullDir && !directoryOnline(b, former) && directoryOnline(b, dir)
+	return former != ids.FullDir && !b.DirectoryOnline(former) && b.DirectoryOnline(dir)
 }

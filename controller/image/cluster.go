@@ -70,6 +70,18 @@ func (b *Broker) Endpoint(listener string) (Endpoint, bool) {
 // Active reports whether the broker may lead partitions and join ISRs.
 func (b *Broker) Active() bool { return !b.Fenced && !b.InControlledShutdown }
 
+// DirectoryOnline reports whether dir is a log directory of the broker that has not failed (KIP-858). An
+// unassigned directory counts as online.
+func (b *Broker) DirectoryOnline(dir ids.DirectoryID) bool {
+	switch {
+	case dir == ids.LostDir:
+		return false
+	case dir == ids.UnassignedDir, dir == ids.MigratingDir, len(b.Directories) == 0:
+		return true
+	}
+	return slices.Contains(b.Directories, dir)
+}
+
 // Controller is the registration of a controller (KIP-919).
 type Controller struct {
 	ID               ids.NodeID
