@@ -90,8 +90,8 @@ func (m *Manager) anyStalled() bool {
 // separatesDisks reports whether there is another disk to protect from one that hangs.
 func (m *Manager) separatesDisks() bool { return m.supervised && len(m.disks) > 1 }
 
-// Stalled reports whether a call that needs the partition's log could wait for long. A long sync in the background
-// does not count at first.
+// Stalled reports whether a call that needs the partition's log could wait for long. A sync in the background
+// counts only when it has lasted as long as checkDisks allows.
 func (p *Partition) Stalled() bool {
 	d := p.disk()
 	return d != nil && d.stalledRecently(p.m.opts.Monotonic())
@@ -139,7 +139,7 @@ func (p *Partition) lockUnlessStalled() bool {
 			p.m.reporter.enqueue(p)
 		}
 	}()
-	if await(locked, p.m.anyStalled) {
+	if logdir.Await(locked, p.m.anyStalled) {
 		return true
 	}
 	p.blocked.Add(1)
@@ -175,22 +175,6 @@ func (p *Partition) openedUnlessStalled() (*partlog.Log, error) {
 	return p.opened()
 }
 
-// await returns true when it can receive from `done`, and false if giveUp returns true first.
-func await(done <-chan struct{}, giveUp func() bool) bool {
-	look := time.NewTicker(logdir.StallInterval)
-	defer look.Stop()
-	for {
-		select {
-		case <-done:
-			return true
-		case <-look.C:
-			if giveUp() {
-				return false
-			}
-		}
-	}
-}
-
 // runUnless calls f on another goroutine and returns its result. It returns false if giveUp returns true first.
 func runUnless[T any](giveUp func() bool, f func() T) (result T, ok bool) {
 	var got T
@@ -199,7 +183,7 @@ func runUnless[T any](giveUp func() bool, f func() T) (result T, ok bool) {
 		defer close(done)
 		got = f()
 	}()
-	if !await(done, giveUp) {
+	if !logdir.Await(done, giveUp) {
 		return result, false
 	}
 	return got, true

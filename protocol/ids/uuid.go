@@ -23,8 +23,8 @@ var (
 	LostDir       = DirectoryID{15: 2}
 )
 
-// FullDir is the directory that gregor reports for a replica while its disk is full. Apache Kafka takes it for a
-// directory that the broker has not registered, and so treats the replica as offline.
+// FullDir is the directory that gregor reports for a replica while its disk is full. No broker registers this
+// directory, so Apache Kafka treats the replica as offline too. gregor also reports it for replicas of tiered topics.
 var FullDir = DirectoryID([]byte("gregor:disk-full"))
 
 func (u UUID) String() string        { return base64.RawURLEncoding.EncodeToString(u[:]) }

@@ -53,6 +53,12 @@ func await(work func(), giveUp func() bool) bool {
 		defer close(done)
 		work()
 	}()
+	return Await(done, giveUp)
+}
+
+// Await returns true when it can receive from `done`, and false if giveUp returns true first. It calls giveUp every
+// StallInterval.
+func Await(done <-chan struct{}, giveUp func() bool) bool {
 	look := time.NewTicker(StallInterval)
 	defer look.Stop()
 	for {
