@@ -58,6 +58,14 @@ func testContext(t *testing.T) context.Context {
 	return ctx
 }
 
+// onlyInMakeScale skips a test that is too slow for `make test`.
+func onlyInMakeScale(t *testing.T) {
+	t.Helper()
+	if os.Getenv("GREGOR_TEST_SCALE") == "" {
+		t.Skip("`make scale` runs this test; it sets GREGOR_TEST_SCALE")
+	}
+}
+
 // await repeats a check until it succeeds.
 func await(t *testing.T, what string, yes func() bool) {
 	t.Helper()

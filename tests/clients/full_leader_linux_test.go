@@ -83,9 +83,7 @@ func TestFullDiskGivesUpLeadership(t *testing.T) {
 
 // When producers fill all disks, one leader remains. A deletion of records reaches all replicas, and they return.
 func TestScaleAllDisksAreFull(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("GREGOR_TEST_SCALE is not set")
-	}
+	onlyInMakeScale(t)
 	t.Parallel()
 	w, _ := onSmallDisks(t)
 	w.create("t", 1, "2", 1, 2, 3)

@@ -141,9 +141,7 @@ func TestHungDiskFails(t *testing.T) {
 
 // A node whose only disk hangs gives its partitions to other leaders, and ends.
 func TestScaleOnlyDiskHangs(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("GREGOR_TEST_SCALE is not set")
-	}
+	onlyInMakeScale(t)
 	t.Parallel()
 	sick := freezableDisk(t)
 	own := inDirs(t, sick)

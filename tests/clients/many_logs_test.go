@@ -139,8 +139,6 @@ func TestManyWrittenPartitions(t *testing.T) {
 }
 
 func TestScaleManyWrittenPartitions(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("GREGOR_TEST_SCALE is not set")
-	}
+	onlyInMakeScale(t)
 	newWideTopics(t, 15, 1000).run()
 }

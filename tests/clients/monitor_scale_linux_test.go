@@ -27,9 +27,7 @@ func peakMemory(t *testing.T, pid int) int {
 
 // A page with a million series needs little memory beside that of the groups themselves.
 func TestScaleMetricsOfManyGroups(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("set GREGOR_TEST_SCALE")
-	}
+	onlyInMakeScale(t)
 	const partitions = 10
 	srv := start(t, map[string]string{"gregor.http.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "50"})
 	adm, groups := adminOf(t, srv), 0
