@@ -40,6 +40,7 @@ type connector struct {
 	dialer      conn.Dialer
 	bootstrap   []string
 	controllers bool // the addresses may be those of controllers
+	silent      bool // it prints no notices
 
 	checking sync.Map // addresses for which a recheck is pending
 	told     sync.Map // addresses about which a notice was printed
@@ -89,7 +90,9 @@ func (c *connector) dial(ctx context.Context, _, address string) (net.Conn, erro
 	if err == nil || ctx.Err() != nil {
 		return nc, err
 	}
-	c.recheck(address)
+	if !c.silent {
+		c.recheck(address)
+	}
 	problem, cure := Explain(ctx, &c.dialer, address, err)
 	return nil, dialError{c.describe(address, problem, cure), err}
 }

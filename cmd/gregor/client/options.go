@@ -38,12 +38,14 @@ type Options struct {
 	// Controllers allows the addresses to be those of controllers.
 	Controllers bool
 
+	cmd       *cobra.Command
 	connector *connector // set when a bootstrap address has answered
 	warned    bool       // of unknown keys; a command that waits calls Open many times
 }
 
 // Register adds the flags to a command and its subcommands.
 func (o *Options) Register(cmd *cobra.Command) {
+	o.cmd = cmd
 	f := cmd.PersistentFlags()
 	f.StringSliceVarP(&o.Brokers, "bootstrap-server", "b", nil, "`brokers` to ask: host:port, comma separated (default "+defaultBroker+")")
 	f.StringVar(&o.Config, "command-config", "", "`file` of a Java client with security.protocol, ssl.* and sasl.* properties, and bootstrap.servers")
@@ -61,6 +63,10 @@ func (o *Options) JSON() bool { return o.Output == "json" }
 // Open checks the flags and returns a client. The first call connects to the cluster, so that a wrong address or
 // password is an error at once, with its cure. A signal ends that wait.
 func (o *Options) Open(more ...kgo.Opt) (*kgo.Client, error) {
+	if c, ok := o.given(); ok {
+		o.Brokers = c.Brokers
+		return c.Open(more...)
+	}
 	ctx, stop := command.UntilSignal(context.Background())
 	defer stop()
 	return o.open(ctx, more...)
@@ -93,6 +99,10 @@ func (o *Options) open(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error
 // Dialer returns a dialer with the security settings of the client properties. All connections must
 // use this dialer. Dialer also sets the field Brokers, to addresses of the form host:port.
 func (o *Options) Dialer() (*conn.Dialer, error) {
+	if c, ok := o.given(); ok {
+		o.Brokers = c.Brokers
+		return c.Dialer, nil
+	}
 	props, unknown, err := o.readProperties()
 	if err != nil {
 		return nil, err

@@ -17,12 +17,18 @@ import (
 )
 
 // usesProfile reports whether the properties come from a profile. --command-config replaces the profile.
-func (o *Options) usesProfile() bool { return o.Config == "" && o.Profile != "" }
+func (o *Options) usesProfile() bool {
+	_, embedded := o.given()
+	return !embedded && o.Config == "" && o.Profile != ""
+}
 
 // file returns the path of the client's properties, or "" if there is none.
 func (o *Options) file() string {
 	if o.usesProfile() {
 		return profileFile(o.Profile)
+	}
+	if _, embedded := o.given(); embedded {
+		return ""
 	}
 	return o.Config
 }
