@@ -1,0 +1,118 @@
+package web
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/a-h/templ"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// planTimeout limits the time for a preview. A plan of moves reads the whole cluster.
+const planTimeout = time.Minute
+
+// maxFormBytes limits a form. It has room for a record of 1 MiB in percent encoding.
+const maxFormBytes = 4 << 20
+
+var errReadOnly = Forbidden("This console is read-only. Use gregor's commands to change the cluster.")
+
+// Action is a change of the cluster in three steps: a form, a preview, and a job.
+type Action struct {
+	// Form returns the heading and the fields. The body is nil if the address says all; the preview is then shown at once.
+	// After a wrong input Form is called again, and the fields show that input.
+	Form func(*Request) (View, error)
+	// Plan checks the input, and changes nothing. Its error appears above the form.
+	Plan func(*Request) (Plan, error)
+}
+
+// Plan is what an action will do. The console keeps it until the user confirms, so exactly the previewed commands run.
+type Plan struct {
+	Preview  templ.Component
+	Commands []Command // run in order, until one fails; without any, the preview has no button
+	Button   string    // such as "Create topic"
+	// Destroys is a name that the user must type, if the action cannot be undone.
+	Destroys string
+	// Check runs before the commands, and fails if the preview is outdated. It may be nil.
+	Check func(context.Context, *kgo.Client) error
+	// Next is the page that shows the result.
+	Next string
+}
+
+// Action adds an action. Link to its path with [Button].
+func (s *Site) Action(path string, a Action) {
+	handle := func(w http.ResponseWriter, r *Request) {
+		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+		limited, cancel := r.WithTimeout(planTimeout)
+		defer cancel()
+		if view, err := a.step(limited); err != nil {
+			r.Fail(w, err)
+		} else {
+			r.Show(w, view)
+		}
+	}
+	s.Stream("GET "+path, handle)
+	s.Stream("POST "+path, handle)
+}
+
+// step returns the form or the preview.
+func (a Action) step(r *Request) (View, error) {
+	if r.Site.ReadOnly {
+		return View{}, errReadOnly
+	}
+	if err := r.ParseForm(); err != nil {
+		return View{}, Invalid("The form is damaged, or larger than %s: %v", Bytes(maxFormBytes), err)
+	}
+	view, err := a.Form(r)
+	if err != nil {
+		return View{}, err
+	}
+	fields := view.Body
+	if fields != nil && r.Method != http.MethodPost {
+		view.Body = form(r, view, fields, nil)
+		return view, nil
+	}
+	plan, err := a.Plan(r)
+	switch {
+	case err != nil && fields == nil:
+		return View{}, err
+	case err != nil:
+		view.Status, _ = statusOf(err)
+		view.Body = form(r, view, fields, err)
+	default:
+		view.Body = preview(r, r.User.addJob(view, plan), fields != nil)
+	}
+	return view, nil
+}
+
+// Field returns the input of a field without surrounding blanks.
+func (r *Request) Field(name string) string { return strings.TrimSpace(r.FormValue(name)) }
+
+// shown returns what a field shows: the user's input, else a parameter of the address, else the default.
+func (r *Request) shown(f Field) string {
+	if r.Method == http.MethodPost || r.URL.Query().Has(f.Name) {
+		return r.FormValue(f.Name)
+	}
+	return f.Default
+}
+
+// Field describes a field of a form.
+type Field struct {
+	Name, Label string
+	Help        string // one sentence below the field
+	Default     string // for a checkbox, "on" or ""
+	Placeholder string
+	Required    bool
+}
+
+// Option is a choice of a [Select].
+type Option struct{ Value, Text string }
+
+// backFrom returns the page above a view.
+func backFrom(v View) string {
+	if len(v.Parents) == 0 {
+		return Overview.URL
+	}
+	return v.Parents[len(v.Parents)-1].URL
+}

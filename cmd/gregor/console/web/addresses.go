@@ -1,0 +1,41 @@
+package web
+
+import (
+	"net/url"
+	"strconv"
+)
+
+// The sections of the navigation.
+var (
+	Overview     = Link{"Overview", "/"}
+	Topics       = Link{"Topics", "/topics"}
+	Groups       = Link{"Groups", "/groups"}
+	Queues       = Link{"Queues", "/queues"}
+	Transactions = Link{"Transactions", "/transactions"}
+	Moves        = Link{"Moves", "/moves"}
+	Users        = Link{"Users", "/users"}
+	ACLs         = Link{"ACLs", "/acls"}
+	Quotas       = Link{"Quotas", "/quotas"}
+	AuditLog     = Link{"Audit log", "/audit"}
+)
+
+// TopicURL returns the address of a topic's page. Its other pages are below it, such as /records.
+func TopicURL(name string) string { return "/topics/" + url.PathEscape(name) }
+
+// BrokerURL returns the address of a broker's page.
+func BrokerURL(id int32) string { return "/brokers/" + strconv.Itoa(int(id)) }
+
+// TopicTabs returns the pages of a topic.
+func TopicTabs(r *Request, name string) []Link {
+	base := TopicURL(name)
+	tabs := []Link{{"Partitions", base}}
+	if !r.Site.HideRecords {
+		tabs = append(tabs, Link{"Records", base + "/records"})
+	}
+	return append(tabs, Link{"Groups", base + "/groups"}, Link{"Configuration", base + "/config"})
+}
+
+func isCurrent(r *Request, tab Link) bool {
+	u, err := url.Parse(tab.URL)
+	return err == nil && u.Path == r.URL.Path
+}

@@ -1,0 +1,109 @@
+package web
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+)
+
+// Command is a command line of gregor. Its methods return a changed copy. No value can become a flag.
+type Command struct {
+	name     string // such as "topic create"
+	operands []string
+	flags    []string
+	input    string
+	secret   bool // the input is not shown
+}
+
+// Gregor returns a command such as Gregor("topic create", name).
+func Gregor(name string, operands ...string) Command { return Command{name: name, operands: operands} }
+
+// Flag adds --name value, unless the value is "".
+func (c Command) Flag(name, value string) Command {
+	if value != "" {
+		c.flags = append(slices.Clip(c.flags), "--"+name, value)
+	}
+	return c
+}
+
+// Switch adds --name if `on` is true.
+func (c Command) Switch(name string, on bool) Command {
+	if on {
+		c.flags = append(slices.Clip(c.flags), "--"+name)
+	}
+	return c
+}
+
+// Input sets the standard input. The command line shows it, unless it is secret.
+func (c Command) Input(text string, secret bool) Command {
+	c.input, c.secret = text, secret
+	return c
+}
+
+// args returns the arguments after the program's name.
+func (c Command) args(moreFlags []string) []string {
+	if slices.ContainsFunc(c.operands, func(s string) bool { return strings.HasPrefix(s, "-") }) {
+		return slices.Concat(strings.Fields(c.name), c.flags, moreFlags, []string{"--"}, c.operands)
+	}
+	return slices.Concat(strings.Fields(c.name), c.operands, c.flags, moreFlags)
+}
+
+// Line returns the command for bash or zsh.
+func (s *Site) Line(c Command) string {
+	line := "gregor"
+	for _, arg := range c.args(s.ClientFlags) {
+		line += " " + quote(arg)
+	}
+	if c.input != "" && !c.secret {
+		return "printf %s " + quote(c.input) + " | " + line
+	}
+	return line
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+:,./-][\w@%+=:,./-]*$`)
+
+func quote(arg string) string {
+	switch {
+	case plainWord.MatchString(arg):
+		return arg
+	case Text(arg) == arg:
+		return "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+	}
+	return "$'" + Text(strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(arg)) + "'"
+}
+
+// run runs a command in this process, with the user's connection.
+func (s *Site) run(ctx context.Context, u *User, c Command, stdout, stderr io.Writer) error {
+	root := s.Commands()
+	root.SetArgs(c.args(nil))
+	root.SetIn(strings.NewReader(c.input))
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	if err := root.ExecuteContext(client.WithConnection(ctx, u.Connection)); err != nil {
+		return explainedError{client.WithCures(ctx, c.name, err), err}
+	}
+	return nil
+}
+
+// Ask runs a command that changes nothing, and returns its JSON output. It returns a partial result with its error.
+// The command opens its own connections, so a list that must be fast calls the command's functions with r.Client.
+func Ask[T any](r *Request, c Command) (out []T, _ error) {
+	var stdout bytes.Buffer
+	err := r.Site.run(r.Context(), r.User, c.Flag("output", "json"), &stdout, io.Discard)
+	for decoder := json.NewDecoder(&stdout); decoder.More(); {
+		var one T
+		if bad := decoder.Decode(&one); bad != nil {
+			return out, errors.Join(err, fmt.Errorf("the output of gregor %s: %w", c.name, bad))
+		}
+		out = append(out, one)
+	}
+	return out, err
+}

@@ -1,0 +1,2 @@
+// This script runs before the first paint, so that a chosen theme does not flash.
+document.documentElement.dataset.theme = localStorage.getItem("theme") ?? "";
