@@ -20,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/user"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/console"
 )
 
 // clientCommands is the title of the commands that are clients of a cluster.
@@ -78,7 +79,7 @@ to 9094, and their metrics are on the next three ports.`,
 	add("Run a node:", newServerCommand(), newFormatCommand(), newRandomUUIDCommand(), newVersionCommand())
 	add(clientCommands, topic.Command(), produce.Command(), consume.Command(), group.Command(), share.Command(), txn.Command(), config.Command(), acl.Command(),
 		user.Command(), quota.Command(), logdir.Command(), restore.Command(),
-		clustercommand.Command(), quorum.Command(), bench.Command(), doctor.Command())
+		clustercommand.Command(), quorum.Command(), bench.Command(), doctor.Command(), console.Command())
 	add("Examine files:", newDumpCommand(), newCheckCommand(), newAuditCommand())
 	root.AddCommand(helpTopics()...)
 	markUsageErrors(root)
