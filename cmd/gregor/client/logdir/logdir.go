@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	stored "github.com/gregorbroker/gregor/storage/logdir"
 )
@@ -68,13 +69,14 @@ func Describe(ctx context.Context, cl *kgo.Client, brokers []int32, topics []str
 	for _, name := range topics {
 		wanted[name] = true
 	}
+	partitions := allPartitions(ctx, cl, topics)
 	dirs, failed := make([][]Dir, len(brokers)), make([]error, len(brokers))
 	var asking sync.WaitGroup
 	for i, id := range brokers {
 		asking.Go(func() {
 			err := ErrNoBroker
 			if slices.Contains(known, id) {
-				dirs[i], err = describeBroker(ctx, cl, id, nil, wanted)
+				dirs[i], err = describeBroker(ctx, cl, id, partitions, wanted)
 			} else if slices.Contains(fenced, id) {
 				err = errFenced
 			}
@@ -85,6 +87,23 @@ func Describe(ctx context.Context, cl *kgo.Client, brokers []int32, topics []str
 	}
 	asking.Wait()
 	return slices.Concat(dirs...), errors.Join(append(failed, unlisted)...)
+}
+
+// allPartitions returns the partitions of topics, so that brokers need not describe all others. It returns nil, which asks for
+// all, if the metadata lacks one of the topics.
+func allPartitions(ctx context.Context, cl *kgo.Client, topics []string) (out []kmsg.DescribeLogDirsRequestTopic) {
+	found, _ := offsets.Describe(ctx, cl, append([]string{}, topics...)) // after an error it has no topic
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+		if found.Err(name) != nil {
+			return nil
+		}
+		t := kmsg.DescribeLogDirsRequestTopic{Topic: name}
+		for _, tp := range found.Partitions(name) {
+			t.Partitions = append(t.Partitions, tp.Partition)
+		}
+		out = append(out, t)
+	}
+	return out
 }
 
 // fencedBrokers returns the registered brokers that Metadata leaves out. Apache Kafka before 4.0 names none.

@@ -67,13 +67,9 @@ func newCreateCommand(o *client.Options, named cobra.PositionalArgs) *cobra.Comm
 			if cmd.Flags().Changed("partitions") && partitions < 1 && partitions != -1 || cmd.Flags().Changed("replicas") && replicas < 1 && replicas != -1 {
 				return command.Usage("--partitions and --replicas must be at least 1; omit them for the broker's defaults")
 			}
-			set := map[string]*string{}
-			for _, c := range configs {
-				key, value, ok := strings.Cut(c, "=")
-				if !ok {
-					return command.Usage("--config %s: write key=value", c)
-				}
-				set[key] = &value
+			set, err := ParseConfigs(configs)
+			if err != nil {
+				return command.Usage("--config %v", err)
 			}
 			return eachTopic(cmd, o, args, "created", func(ctx context.Context, adm *kadm.Client, name string) error {
 				r, err := adm.CreateTopic(ctx, cmp.Or(partitions, -1), cmp.Or(replicas, -1), set, name) // -1 = the default
@@ -85,6 +81,19 @@ func newCreateCommand(o *client.Options, named cobra.PositionalArgs) *cobra.Comm
 	cmd.Flags().Int16Var(&replicas, "replicas", 0, "`number` of replicas of each partition (default: the broker's default.replication.factor)")
 	cmd.Flags().StringArrayVar(&configs, "config", nil, "`key=value` to set for the topic; may be given several times")
 	return cmd
+}
+
+// ParseConfigs parses pairs such as retention.ms=1000.
+func ParseConfigs(pairs []string) (map[string]*string, error) {
+	set := map[string]*string{}
+	for _, c := range pairs {
+		key, value, ok := strings.Cut(c, "=")
+		if !ok {
+			return nil, fmt.Errorf("%s: write key=value", c)
+		}
+		set[key] = &value
+	}
+	return set, nil
 }
 
 func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobra.CompletionFunc) *cobra.Command {

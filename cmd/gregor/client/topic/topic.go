@@ -47,12 +47,12 @@ type Partition struct {
 
 // List returns all topics, without configurations and offsets. They are returned with the errors of single topics.
 func List(ctx context.Context, cl *kgo.Client) ([]Topic, error) {
-	_, list, err := read(ctx, cl, nil)
+	_, list, err := Read(ctx, cl, nil)
 	return list, err
 }
 
-// read returns the named topics, or all if names is nil, with the errors of the others.
-func read(ctx context.Context, cl *kgo.Client, names []string) (found offsets.Topics, list []Topic, err error) {
+// Read returns the named topics, or all if names is nil, with the errors of the others. They lack configurations and offsets.
+func Read(ctx context.Context, cl *kgo.Client, names []string) (found offsets.Topics, list []Topic, err error) {
 	if found, err = offsets.Describe(ctx, cl, names); err != nil {
 		return nil, nil, err
 	}
@@ -81,7 +81,7 @@ func read(ctx context.Context, cl *kgo.Client, names []string) (found offsets.To
 
 // Describe returns the named topics with their configurations and offsets, and the errors of what it could not read.
 func Describe(ctx context.Context, cl *kgo.Client, names ...string) ([]Topic, error) {
-	found, list, err := read(ctx, cl, names)
+	found, list, err := Read(ctx, cl, names)
 	if len(list) == 0 {
 		return nil, err
 	}
