@@ -166,7 +166,7 @@ func attribute(n *html.Node, key string) string {
 func textOf(n *html.Node) string {
 	var words []string
 	for d := range n.Descendants() {
-		if d.Type == html.TextNode {
+		if d.Type == html.TextNode && attribute(d.Parent, "id") != "offline" {
 			words = append(words, strings.Fields(d.Data)...)
 		}
 	}

@@ -1,7 +1,31 @@
 // Package topics has the console's pages for topics, and the actions on them.
 package topics
 
-import "github.com/gregorbroker/gregor/cmd/gregor/console/web"
+import (
+	"github.com/a-h/templ"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+)
+
+// createPath is not below /topics/, where every word may be the name of a topic.
+const createPath = "/new-topic"
 
 // Add adds the routes of this package.
-func Add(s *web.Site) {}
+func Add(s *web.Site) {
+	s.Page("/topics", listPage)
+	s.Page("/topics/{topic}", topicPage)
+	s.Page("/topics/{topic}/config", configPage)
+	s.Fragment("/topics/{topic}/throughput", func(r *web.Request) templ.Component { return parts.Throughput(r, []string{nameOf(r)}) })
+	s.Action(createPath, web.Action{Form: createForm, Plan: planCreate})
+	s.Action("/topics/{topic}/add-partitions", web.Action{Form: growForm, Plan: planGrow})
+	s.Action("/topics/{topic}/config/change", web.Action{Form: changeForm, Plan: planChange})
+	s.Action("/topics/{topic}/delete", web.Action{Form: deleteForm, Plan: planDelete})
+}
+
+func nameOf(r *web.Request) string { return r.PathValue("topic") }
+
+// below returns the parents of an action on the request's topic.
+func below(r *web.Request) []web.Link {
+	return []web.Link{web.Topics, {Text: nameOf(r), URL: web.TopicURL(nameOf(r))}}
+}

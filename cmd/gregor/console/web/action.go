@@ -78,7 +78,9 @@ func (a Action) step(r *Request) (View, error) {
 	case err != nil && fields == nil:
 		return View{}, err
 	case err != nil:
-		view.Status, _ = statusOf(err)
+		if view.Status, _ = statusOf(err); view.Status == http.StatusNotFound { // the form exists
+			view.Status = http.StatusBadRequest
+		}
 		view.Body = form(r, view, fields, err)
 	default:
 		view.Body = preview(r, r.User.addJob(view, plan), fields != nil)

@@ -77,7 +77,18 @@ func quote(arg string) string {
 	case Text(arg) == arg:
 		return "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
 	}
-	return "$'" + Text(strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(arg)) + "'"
+	var out strings.Builder
+	for _, b := range []byte(arg) { // bytes, because \u depends on the shell's locale
+		switch {
+		case b == '\n':
+			out.WriteString(`\n`)
+		case b < ' ' || b > '~' || b == '\\' || b == '\'':
+			fmt.Fprintf(&out, `\x%02x`, b)
+		default:
+			out.WriteByte(b)
+		}
+	}
+	return "$'" + out.String() + "'"
 }
 
 // run runs a command in this process, with the user's connection.

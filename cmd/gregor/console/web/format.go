@@ -102,7 +102,7 @@ func Rounded(v float64) string {
 		v, units = v/1000, units[1:]
 	}
 	if v > 0 && v < 1 {
-		return strconv.FormatFloat(max(v, 0.0001), 'g', 2, 64)
+		return strconv.FormatFloat(max(v, 0.0001), 'g', 2, 64) + units[0]
 	}
 	return strconv.FormatFloat(v, 'g', 3, 64) + units[0]
 }

@@ -20,11 +20,12 @@ type Paging struct {
 type Orders[T any] map[string]func(a, b T) int
 
 // List returns the rows that the parameters q, sort and page select. A row matches if its text contains every word
-// of q, in any case. Equal rows keep their order. Details that are expensive should be read only for the result.
+// of q, in any case. Equal rows keep their order. A list without a filter has no text. Details that are expensive should be read
+// only for the result.
 func List[T any](r *Request, all []T, text func(T) string, orders Orders[T]) ([]T, Paging) {
 	words := strings.Fields(strings.ToLower(r.Param("q")))
 	rows := slices.DeleteFunc(slices.Clone(all), func(row T) bool {
-		return slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(strings.ToLower(text(row)), word) })
+		return text != nil && slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(strings.ToLower(text(row)), word) })
 	})
 	key, descending := strings.CutPrefix(r.Param("sort"), "-")
 	if order := orders[key]; order != nil && descending {

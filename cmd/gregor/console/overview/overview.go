@@ -1,0 +1,128 @@
+package overview
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/a-h/templ"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+)
+
+// doctorTimeout is longer than that of a page, because doctor waits for each broker that hangs.
+const doctorTimeout = 2 * time.Minute
+
+// maxFindings limits the findings on the overview.
+const maxFindings = 20
+
+func findingsPart(w http.ResponseWriter, r *web.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), doctorTimeout)
+	defer cancel()
+	report := doctor.Examine(ctx, r.User.Connection.Dialer, r.User.Connection.Brokers, func(int) {})
+	if ctx.Err() != nil { // the findings would blame healthy brokers
+		report = &doctor.Report{Failed: []error{fmt.Errorf("the checks did not end within %v; run 'gregor doctor'", doctorTimeout)}}
+	}
+	report.Forbidden = slices.Compact(slices.Sorted(slices.Values(report.Forbidden)))
+	web.Write(w, http.StatusOK, findings(r, report, errors.Join(report.Failed...)))
+}
+
+type totals struct{ topics, internal, partitions, underReplicated, leaderless int }
+
+func totalsPart(r *web.Request) templ.Component {
+	found, list, err := topic.Read(r.Context(), r.Client, nil)
+	if found == nil {
+		return web.Problem(r, web.Explained(r, "topic list", err))
+	}
+	var sum totals // the findings name the errors of single partitions
+	for _, t := range list {
+		if t.Internal {
+			sum.internal++
+		} else {
+			sum.topics++
+		}
+		sum.partitions += len(t.Partitions)
+		sum.underReplicated += t.UnderReplicated
+		sum.leaderless += t.Leaderless
+	}
+	return totalsView(sum)
+}
+
+type broker struct {
+	cluster.Broker
+	dirs []logdir.Dir
+}
+
+// readBrokers returns all brokers, with the log directories of the named ones; nil means all.
+func readBrokers(r *web.Request, withDirs []int32) (out []broker, _ error) {
+	var dirs []logdir.Dir
+	var dirsErr error
+	var asking sync.WaitGroup
+	asking.Go(func() { dirs, dirsErr = parts.LogDirs(r, withDirs, nil) })
+	list, err := cluster.Brokers(r.Context(), r.Client)
+	asking.Wait()
+	for _, b := range list {
+		out = append(out, broker{b, slices.DeleteFunc(slices.Clone(dirs), func(d logdir.Dir) bool { return d.Broker != b.ID })})
+	}
+	return out, errors.Join(web.Explained(r, "cluster brokers", err), dirsErr)
+}
+
+func (b broker) state() (web.Tone, string) {
+	switch {
+	case b.Fenced:
+		return web.Bad, "Down"
+	case b.Release == "":
+		return web.Bad, "No answer"
+	case slices.ContainsFunc(b.dirs, func(d logdir.Dir) bool { return d.Err != nil }):
+		return web.Bad, "Disk failed"
+	case len(b.dirs) > 0 && !slices.ContainsFunc(b.dirs, func(d logdir.Dir) bool { return !d.Cordoned }):
+		return web.Warning, "Cordoned"
+	}
+	return web.Good, "Running"
+}
+
+// bytes returns the size of the broker's replicas, or -1 if it is not known.
+func (b broker) bytes() (n int64) {
+	if len(b.dirs) == 0 {
+		return -1
+	}
+	for _, d := range b.dirs {
+		n += d.Bytes
+	}
+	return n
+}
+
+func brokersPart(r *web.Request) templ.Component {
+	list, err := readBrokers(r, nil)
+	return brokerTable(r, list, err)
+}
+
+func quorumPart(r *web.Request) templ.Component {
+	state, err := quorum.Ask(r.Context(), r.Client)
+	if err != nil {
+		return web.Problem(r, web.Explained(r, "quorum", err))
+	}
+	return quorumTable(state)
+}
+
+// sinceFetch returns the time since a replica's last fetch, by the leader's clock; negative if it is not known.
+func sinceFetch(s *quorum.State, replica quorum.Replica) time.Duration {
+	if replica.LastFetch < 0 {
+		return -1
+	}
+	now := int64(0)
+	for _, other := range s.Replicas {
+		now = max(now, other.LastFetch)
+	}
+	return time.Duration(now-replica.LastFetch) * time.Millisecond
+}

@@ -1,0 +1,69 @@
+package console_test
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor"
+)
+
+func TestOverviewShowsTheClusterAndItsProblems(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, gregor.ClusterOptions{Nodes: 3, Topics: []gregor.Topic{{Name: "orders", Partitions: 3}},
+		NodeProperties: map[int]map[string]string{1: {"broker.rack": markup}, 2: {"broker.rack": "b"}, 3: {"broker.rack": "c"}}})
+	b := open(t, c, "")
+	b.await("/", "No problems found. Checked: 3 brokers and 3 partitions", "Topics 1", "Under-replicated 0", "No record has a timestamp in the last hour",
+		"Broker 1 Running "+c.Addr(1)+" "+markup+" 1 3", "Active controller", "Voter").
+		click("Broker 1").has("State Running", "Leads 1 of 3 replicas", "Log directories", "Leader", "Follower").
+		click("Configuration").has(markup + " server.properties")
+	b.get("/brokers/9").is(http.StatusNotFound)
+	b.get("/brokers/-1/config").is(http.StatusNotFound)
+	b.get("/nothing").is(http.StatusNotFound)
+
+	if err := c.Kill(3); err != nil {
+		t.Fatal(err)
+	}
+	b.await("/", "broker-fenced", "Under-replicated 3", "Broker 3 Down", "Broker 2 Running")
+	b.await("/brokers/3", "State Down", "orders 0 Not in sync –")
+	b.await("/topics", "orders 3 under-replicated 3 3 0")
+	b.await("/topics/orders", "3 not in sync")
+
+	if err := c.Kill(1, 2); err != nil {
+		t.Fatal(err)
+	}
+	b.get("/overview/findings").has("nothing listens on port", "no-connection")
+}
+
+func TestThroughputComesFromTheTimestamps(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "a", Partitions: 3}, {Name: "b"}}})
+	var records []*kgo.Record
+	now := time.Now()
+	add := func(topic string, n int, age time.Duration) {
+		for i := range n {
+			records = append(records, &kgo.Record{Topic: topic, Key: []byte{byte(i)}, Timestamp: now.Add(-age)})
+		}
+	}
+	add("a", 500, 3*time.Hour)
+	add("a", 600, 30*time.Minute)
+	add("b", 120, 10*time.Minute)
+	if err := kafkaClient(t, c, "").ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	b := open(t, c, "")
+	b.get("/topics/b").has("120 records in the last hour")
+	var rates []string
+	for _, title := range b.get("/overview/throughput").has("720 records in the last hour").elements("title") {
+		if rate, _, _ := strings.Cut(textOf(title), " "); rate != "0" {
+			rates = append(rates, rate)
+		}
+	}
+	if !slices.Equal(rates, []string{"10", "2"}) {
+		t.Errorf("the minutes with records have the rates %q", rates)
+	}
+}

@@ -1,0 +1,116 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+)
+
+// lookUp returns a topic without its offsets and configurations.
+func lookUp(ctx context.Context, cl *kgo.Client, name string) (*topic.Topic, error) {
+	_, list, err := topic.Read(ctx, cl, []string{name})
+	if len(list) == 0 {
+		return nil, err
+	}
+	return &list[0], nil
+}
+
+func growForm(r *web.Request) (web.View, error) {
+	t, err := lookUp(r.Context(), r.Client, nameOf(r))
+	if err != nil {
+		return web.View{}, web.Explained(r, "topic describe", err)
+	}
+	field := web.Field{Name: "partitions", Label: "Partitions afterwards", Required: true,
+		Help: fmt.Sprintf("The topic has %s. The number can never be lowered.", web.Count(len(t.Partitions), "partition", "partitions"))}
+	return web.View{Title: "Add partitions to " + t.Topic, Parents: below(r), Body: web.Input(r, "number", field)}, nil
+}
+
+func planGrow(r *web.Request) (web.Plan, error) {
+	name := nameOf(r)
+	to, err := count(r, "partitions", 32)
+	if err != nil {
+		return web.Plan{}, err
+	}
+	t, err := lookUp(r.Context(), r.Client, name)
+	if err != nil {
+		return web.Plan{}, err
+	}
+	if int(to) <= len(t.Partitions) {
+		return web.Plan{}, web.Invalid("Enter a number above %d, which the topic has now.", len(t.Partitions))
+	}
+	checked, err := kadm.NewClient(r.Client).ValidateUpdatePartitions(r.Context(), int(to), name)
+	if err := cmp.Or(err, topic.Failed(checked[name].Err, checked[name].ErrMessage)); err != nil {
+		return web.Plan{}, web.Explained(r, "topic add-partitions", err)
+	}
+	return web.Plan{Preview: growPreview(len(t.Partitions), to), Button: "Add partitions", Next: web.TopicURL(name),
+		Commands: []web.Command{web.Gregor("topic add-partitions", name).Flag("to", flagOf(to))}}, nil
+}
+
+// entryOf returns the configuration that the parameter key names.
+func entryOf(r *web.Request) (config.Entry, error) {
+	all, err := config.Describe(r.Context(), r.Client, resourceOf(r), true)
+	if err != nil {
+		return config.Entry{}, web.Explained(r, "config show", err)
+	}
+	i := slices.IndexFunc(all, func(e config.Entry) bool { return e.Key == r.Param("key") })
+	if i < 0 {
+		return config.Entry{}, web.NotFound("Topics have no configuration %s.", r.Param("key"))
+	}
+	return all[i], nil
+}
+
+func isOwn(e config.Entry) bool { return e.Source == "DYNAMIC_TOPIC_CONFIG" }
+
+func valueOf(e config.Entry) string {
+	if e.Value == nil {
+		return ""
+	}
+	return *e.Value
+}
+
+func changeForm(r *web.Request) (web.View, error) {
+	e, err := entryOf(r)
+	parents := append(below(r), web.Link{Text: "Configuration", URL: web.TopicURL(nameOf(r)) + "/config"})
+	return web.View{Title: "Change " + e.Key, Parents: parents, Body: changeFields(r, e)}, err
+}
+
+func planChange(r *web.Request) (web.Plan, error) {
+	name, value := nameOf(r), r.Field("value")
+	old, err := entryOf(r)
+	if err != nil {
+		return web.Plan{}, err
+	}
+	next := config.Synonym{Value: &value, Source: "DYNAMIC_TOPIC_CONFIG"}
+	c := web.Gregor("config set", "topic", name, old.Key+"="+value)
+	if r.Field("unset") != "" {
+		next, c = inherited(old), web.Gregor("config unset", "topic", name, old.Key)
+	} else if err := config.Validate(r.Context(), r.Client, resourceOf(r), map[string]string{old.Key: value}); err != nil {
+		return web.Plan{}, web.Explained(r, "config set", err)
+	}
+	return web.Plan{Preview: changePreview(old, next), Commands: []web.Command{c}, Button: "Change configuration", Next: web.TopicURL(name) + "/config"}, nil
+}
+
+// inherited returns the value that applies when the topic's own is removed. The result has no value if the broker names none.
+func inherited(e config.Entry) config.Synonym {
+	for _, s := range e.Synonyms {
+		if s.Source != "DYNAMIC_TOPIC_CONFIG" {
+			return s
+		}
+	}
+	return config.Synonym{Source: parts.FromBrokers}
+}
+
+// canDeleteRecords reports whether a change of a key can make the brokers delete records.
+func canDeleteRecords(key string) bool {
+	return strings.HasPrefix(key, "retention.") || key == "cleanup.policy" || key == "remote.storage.enable"
+}
