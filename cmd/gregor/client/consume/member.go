@@ -108,7 +108,7 @@ func (f *flags) memberErrors(fetches kgo.Fetches) error {
 		if e.Topic != "" {
 			err = fmt.Errorf("%v: %w", partition{e.Topic, e.Partition}, e.Err)
 		}
-		if isRebalance(err) || e.Topic == "" && isTemporary(err) || errors.As(err, new(*kgo.ErrDataLoss)) {
+		if isRebalance(err) || e.Topic == "" && IsTemporary(err) || errors.As(err, new(*kgo.ErrDataLoss)) {
 			command.Notice("still trying: %v", err)
 		} else {
 			errs = append(errs, err)

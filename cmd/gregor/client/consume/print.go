@@ -15,7 +15,7 @@ import (
 // newOutput returns an output with one line per record. Pipes and files get the exact bytes of keys and values.
 func (f *flags) newOutput(out io.Writer) *Output {
 	if f.JSON() {
-		return NewOutput(out, formatJSON)
+		return NewOutput(out, FormatJSON)
 	}
 	text := func(line *bytes.Buffer, b []byte) { line.Write(b) }
 	if isTerminal(out) {
@@ -66,11 +66,18 @@ func (c content) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string][]byte{"base64": c})
 }
 
-func formatJSON(line *bytes.Buffer, r *kgo.Record) {
+// JSONRecord returns the form of a record that is written to JSON.
+func JSONRecord(r *kgo.Record) Record {
 	out := Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
 		out.Headers = append(out.Headers, header{h.Key, h.Value})
 	}
+	return out
+}
+
+// FormatJSON appends a record as one line of JSON, which gregor produce --input json reads.
+func FormatJSON(line *bytes.Buffer, r *kgo.Record) {
+	out := JSONRecord(r)
 	encoder := json.NewEncoder(line)
 	encoder.SetEscapeHTML(false)
 	_ = encoder.Encode(&out) // every Record can be encoded

@@ -308,7 +308,7 @@ func (r *reader) fail(c *cursor, since time.Time, err error) {
 	failing := time.Since(c.failingSince)
 	c.retryAt = time.Now().Add(retryDelay)
 	switch {
-	case !isTemporary(err) || !r.follow && failing >= r.timeout:
+	case !IsTemporary(err) || !r.follow && failing >= r.timeout:
 		what := "was not read"
 		if c.started {
 			what = fmt.Sprintf("was not read from offset %d on", c.next)
@@ -329,7 +329,8 @@ func (r *reader) fail(c *cursor, since time.Time, err error) {
 // permanentError is an error without a code of Kafka after which another attempt cannot succeed.
 type permanentError struct{ error }
 
-func isTemporary(err error) bool {
+// IsTemporary reports whether another ListOffsets or Fetch request may succeed after an error.
+func IsTemporary(err error) bool {
 	code, ok := errors.AsType[*kerr.Error](err)
 	if !ok {
 		return !errors.As(err, new(permanentError))

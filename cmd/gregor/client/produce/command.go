@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strconv"
 	"strings"
@@ -96,7 +97,7 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
-	settings, err := f.settings(topic)
+	settings, err := f.settings(cmd, topic)
 	if err != nil {
 		return err
 	}
@@ -104,12 +105,14 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
-	in := os.Stdin
+	in := cmd.InOrStdin()
 	if f.file != "" {
-		if in, err = os.Open(f.file); err != nil {
+		file, err := os.Open(f.file)
+		if err != nil {
 			return err
 		}
-		defer in.Close()
+		defer file.Close()
+		in = file
 	}
 	cl, err := f.Open(options...)
 	if err != nil {
@@ -145,7 +148,7 @@ const (
 	defaultRequestBytes = 100<<20 - 1024
 )
 
-func (f *flags) settings(topic string) (Settings, error) {
+func (f *flags) settings(cmd *cobra.Command, topic string) (Settings, error) {
 	s := Settings{Topic: topic, Acks: f.acks, Compression: f.compression, Limit: Limit{defaultRequestBytes, "max.request.size"}, Timeout: f.timeout, SignalGrace: 2 * time.Second}
 	reported := 0
 	s.Report = func(line int, err error) {
@@ -155,6 +158,10 @@ func (f *flags) settings(topic string) (Settings, error) {
 	}
 	if f.timeout <= 0 {
 		return s, command.Usage("--timeout %v: write a duration like 30s", f.timeout)
+	}
+	if client.IsEmbedded(cmd.Context()) { // the standard error and the profiles belong to another program
+		s.Report = func(_ int, err error) { fmt.Fprintln(cmd.ErrOrStderr(), err) }
+		return s, nil
 	}
 	text, err := f.Property(s.Limit.Property)
 	if err != nil || text == "" {
@@ -211,12 +218,16 @@ func countPartitions(ctx context.Context, cl *kgo.Client, topic string, wanted i
 
 // progressReader shows how much of a regular file was read.
 type progressReader struct {
-	file *os.File
-	bar  *command.Progress
+	in  io.Reader
+	bar *command.Progress
 }
 
-func withProgress(file *os.File) progressReader {
-	r := progressReader{file: file}
+func withProgress(in io.Reader) progressReader {
+	r := progressReader{in: in}
+	file, ok := in.(*os.File)
+	if !ok {
+		return r
+	}
 	if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
 		r.bar = command.NewProgress(os.Stderr, "writing", progressbar.OptionShowBytes(true))
 		r.bar.SetTotal(info.Size())
@@ -225,7 +236,7 @@ func withProgress(file *os.File) progressReader {
 }
 
 func (r progressReader) Read(p []byte) (int, error) {
-	n, err := r.file.Read(p)
+	n, err := r.in.Read(p)
 	r.bar.Add(int64(n))
 	return n, err
 }

@@ -122,7 +122,7 @@ func (s *sender) send(ctx context.Context, lines []line) (errs []error, stopped 
 
 // watch tells the user why a round waits. It returns an error after the timeout, and nil when ctx ends.
 func (s *sender) watch(ctx context.Context, r *round, lines []line) error {
-	began, cause, told := time.Now(), "", false
+	began, cause, told := time.Now(), "", client.IsEmbedded(ctx)
 	for {
 		select {
 		case <-time.After(min(checkInterval, s.timeout)):

@@ -1,0 +1,128 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/protocol/batch"
+)
+
+// The sizes of a batch without compression. Each reader holds one small batch, and a console one large batch.
+const (
+	smallBatchBytes = 4 << 20
+	largeBatchBytes = 64_000_000
+)
+
+// abortedTransactions finds the batches of aborted transactions in the response for one partition.
+type abortedTransactions struct {
+	later     []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset
+	producers map[int64]bool                                       // whose present transaction was aborted
+}
+
+// includes must be called for each batch, in order.
+func (a *abortedTransactions) includes(v batch.View) bool {
+	for ; len(a.later) > 0 && a.later[0].FirstOffset <= int64(v.LastOffset()); a.later = a.later[1:] {
+		a.producers[a.later[0].ProducerID] = true
+	}
+	if v.IsControl() {
+		delete(a.producers, v.ProducerID())
+	}
+	return v.IsTransactional() && a.producers[v.ProducerID()]
+}
+
+// readBatches reads the whole batches of a response, until the range of the cursor ends or changes.
+func (rd *reader) readBatches(ctx context.Context, c *cursor, p *kmsg.FetchResponseTopicPartition, s scanner) error {
+	aborted := abortedTransactions{p.AbortedTransactions, map[int64]bool{}}
+	slices.SortFunc(aborted.later, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+		return cmp.Compare(a.FirstOffset, b.FirstOffset)
+	})
+	for rest := p.RecordBatches; c.active(); {
+		v, after, err := batch.Next(rest)
+		if errors.Is(err, batch.ErrIncomplete) {
+			c.fetchBytes = min(4*c.fetchBytes, responseBytes)
+			return nil
+		} else if err != nil {
+			c.failAt(c.next, err)
+			return nil
+		}
+		rest = after
+		skip := aborted.includes(v) && rd.committed || v.IsControl()
+		if int64(v.NextOffset()) <= c.next {
+			continue
+		}
+		c.servedIn, c.failingSince = rd.round+1, time.Time{}
+		c.next = max(min(c.next, int64(v.BaseOffset())), c.floor)
+		if skip || int64(v.BaseOffset()) >= c.to {
+			rd.count(c, int64(v.Len()))
+		} else if err := rd.readBatch(ctx, c, v, s); err != nil || c.err != nil {
+			return err
+		}
+		next := min(int64(v.NextOffset()), c.to)
+		c.next, c.floor = next, next
+		if err := s.advance(c); err != nil || c.next != next {
+			return err
+		}
+	}
+	return nil
+}
+
+func (rd *reader) count(c *cursor, bytes int64) {
+	c.bytes += bytes
+	rd.totalBytes += bytes
+}
+
+// readBatch gives the records of a batch that are in the cursor's range to the scanner.
+func (rd *reader) readBatch(ctx context.Context, c *cursor, v batch.View, s scanner) error {
+	it, record := &rd.iterator, &rd.record
+	err := v.VerifyCRC()
+	if err == nil {
+		err = it.Reset(v, smallBatchBytes)
+	}
+	if errors.Is(err, batch.ErrTooLarge) {
+		select {
+		case rd.largeBatch <- struct{}{}:
+			defer func() { <-rd.largeBatch }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		err = it.Reset(v, largeBatchBytes)
+	}
+	defer func() { it.Release(); *record = batch.Record{} }()
+	for err == nil && !c.done && it.Next(record) && int64(record.Offset) < c.to {
+		if int64(record.Offset) < c.next {
+			continue
+		}
+		rd.records++
+		rd.count(c, int64(it.Size()))
+		matches := rd.filter.matches(ctx, record)
+		if ctx.Err() != nil { // the filter may have stopped early
+			return ctx.Err()
+		}
+		if err := s.visit(c, record, matches); err != nil {
+			return err
+		}
+	}
+	if err = cmp.Or(err, it.Err()); err != nil {
+		c.failAt(int64(v.BaseOffset()), err)
+	}
+	return nil
+}
+
+// failAt gives a partition up because of a batch.
+func (c *cursor) failAt(offset int64, err error) {
+	switch {
+	case errors.Is(err, batch.ErrTooLarge):
+		c.err = fmt.Errorf("the batch at offset %d has more than %s without compression; 'gregor consume' reads it", offset, web.Bytes(largeBatchBytes))
+	case errors.Is(err, batch.ErrMagic):
+		c.err = fmt.Errorf("the batch at offset %d has a format from before Kafka 0.11; 'gregor consume' reads it", offset)
+	default:
+		c.err = fmt.Errorf("offset %d: %w", offset, err)
+	}
+}

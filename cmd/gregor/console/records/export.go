@@ -1,0 +1,164 @@
+package records
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"mime"
+	"net/http"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client/consume"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/protocol/batch"
+)
+
+// everyMatch is a scanner that passes on all matches within the bounds of a view. It fails rather than leave one out.
+type everyMatch struct {
+	*reader
+	take   func(*cursor, *batch.Record) error
+	placed map[int32]bool
+	// checkedIn is the last round in which advance has looked for partitions that were given up.
+	checkedIn int
+}
+
+// each calls `take` for each match, in the order of the offsets of each partition.
+func (rd *reader) each(ctx context.Context, take func(*cursor, *batch.Record) error) error {
+	for _, c := range rd.cursors { // a partition without rows on a page needs no leader
+		c.done = rd.after != nil && rd.before != nil && rd.after.at(c.index) == rd.before.at(c.index)
+	}
+	err := rd.scan(ctx, &everyMatch{reader: rd, take: take, placed: map[int32]bool{}})
+	return cmp.Or(err, rd.problems())
+}
+
+func (e *everyMatch) place(c *cursor) error {
+	if !e.placed[c.id] {
+		e.placed[c.id] = true
+		c.next, c.to = e.bounds(c)
+	} else if c.next < c.start || c.to > c.end {
+		return fmt.Errorf("partition %d: records were deleted before they were read", c.id)
+	}
+	c.floor, c.done = c.next, c.next == c.to
+	return nil
+}
+
+func (e *everyMatch) visit(c *cursor, record *batch.Record, matches bool) error {
+	if !matches {
+		return nil
+	}
+	return e.take(c, record)
+}
+
+func (e *everyMatch) advance(c *cursor) error {
+	if c.done = c.next == c.to; e.checkedIn > e.round {
+		return nil
+	}
+	e.checkedIn = e.round + 1
+	return e.problems()
+}
+
+// exportBufferBytes is the part of an export that is held back. An error within it still gets a page.
+const exportBufferBytes = 64 << 10
+
+func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
+	v, err := parseView(r)
+	if err != nil {
+		return err
+	}
+	extension, contentType, heading, appendLine := "jsonl", "application/jsonl", "", consume.FormatJSON
+	switch r.Param("format") {
+	case "", "jsonl":
+	case "csv":
+		extension, contentType, heading, appendLine = "csv", "text/csv; charset=utf-8", csvHeading, appendCSV
+	default:
+		return web.Invalid("format: write jsonl or csv.")
+	}
+	rd, err := p.open(r, v, streamTimeouts)
+	if err != nil {
+		return err
+	}
+	attach(w, contentType, v.topic+"."+extension)
+	response := &flushingWriter{w: w}
+	out := bufio.NewWriterSize(response, exportBufferBytes)
+	_, _ = out.WriteString(heading) // Flush returns the error
+	var line bytes.Buffer
+	record := kgo.Record{Topic: v.topic}
+	err = rd.each(r.Context(), func(c *cursor, found *batch.Record) error {
+		record.Partition, record.Offset, record.Timestamp = c.id, int64(found.Offset), time.UnixMilli(found.Timestamp)
+		record.Key, record.Value, record.Headers = found.Key, found.Value, record.Headers[:0]
+		for _, h := range found.Headers {
+			record.Headers = append(record.Headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
+		}
+		line.Reset()
+		appendLine(&line, &record)
+		_, err := out.Write(line.Bytes())
+		return err
+	})
+	if err == nil {
+		err = out.Flush()
+	}
+	if err != nil && response.written {
+		panic(http.ErrAbortHandler) // the response then lacks its end, so the browser reports a failed download
+	} else if err != nil {
+		w.Header().Del("Content-Disposition")
+	}
+	return web.Explained(r, "consume", err)
+}
+
+// attach makes the browser save a response, and never show it.
+func attach(w http.ResponseWriter, contentType, name string) {
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+}
+
+const csvHeading = "partition,offset,time,key,key_encoding,value,value_encoding,headers\r\n"
+
+func appendCSV(line *bytes.Buffer, r *kgo.Record) {
+	var when string
+	if r.Timestamp.UnixMilli() >= 0 {
+		when = r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z")
+	}
+	key, keyEncoding := csvCell(r.Key)
+	value, valueEncoding := csvCell(r.Value)
+	var headers []byte
+	if len(r.Headers) > 0 {
+		headers, _ = json.Marshal(consume.JSONRecord(r).Headers) // all headers can be encoded
+	}
+	fmt.Fprintf(line, "%d,%d,%s,%s,%s,%s,%s,%s\r\n", r.Partition, r.Offset, when, quoteCSV(key), keyEncoding, quoteCSV(value), valueEncoding, quoteCSV(string(headers)))
+}
+
+// csvCell returns a key or value in a form that no spreadsheet evaluates, and the name of this form.
+func csvCell(data []byte) (cell, encoding string) {
+	switch {
+	case data == nil:
+		return "", "null"
+	case isBinary(data):
+		return "base64:" + base64.StdEncoding.EncodeToString(data), "base64"
+	case mayBeFormula(data):
+		return "'" + string(data), "apostrophe"
+	}
+	return string(data), "text"
+}
+
+func mayBeFormula(text []byte) bool {
+	for _, r := range string(text) {
+		if strings.ContainsRune("=+-@\t\r\n＝＋－＠", r) {
+			return true
+		} else if !unicode.IsSpace(r) && unicode.IsGraphic(r) {
+			break
+		}
+	}
+	return false
+}
+
+// quoteCSV quotes every cell, because spreadsheets also split at semicolons and tabs that are not quoted.
+func quoteCSV(cell string) string { return `"` + strings.ReplaceAll(cell, `"`, `""`) + `"` }
