@@ -7,6 +7,7 @@ FUZZTIME ?= 30s
 # Tools of `make check`; the first run downloads them.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 DEADCODE    := golang.org/x/tools/cmd/deadcode@v0.54.0
+TEMPL       := github.com/a-h/templ/cmd/templ@v0.3.1118
 APIDIFF     := golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 # Packages and functions that exist for tests: the file system in memory with its faults, the
 # generator's primitives, one replica without a node around it. Everything else that only a test
@@ -15,7 +16,7 @@ FOR_TESTS := ^(storage/vfs/|protocol/schema/|controller/raftio/simulated_replica
 
 export CGO_ENABLED = 0
 
-.PHONY: help build run image deploy-test test race docs record-data check check-api cross tools interop conformance ktls upstream chaos faults sim faults-mutants scale lint-python lint-deploy packages bench fuzz soak clean
+.PHONY: help build run image deploy-test test race docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults sim faults-mutants scale lint-python lint-deploy packages bench fuzz soak clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 13
@@ -49,11 +50,15 @@ race: ## the race detector on whole nodes and on the packages with goroutines; A
 docs: ## write docs/reference/{configuration,metrics,commands}.md, and add what is new to the lists in tests/promises/testdata
 	$(GO) test -vet=off -p 1 ./protocol/configs ./cmd/gregor ./cmd/gregor/scripts ./tests/promises -run '^TestPromised' -rewrite
 
+templates: ## format the console's *.templ files, and write their *_templ.go files
+	$(GO) run $(TEMPL) fmt -log-level warn cmd/gregor/console
+	$(GO) run $(TEMPL) generate -log-level warn -include-version=false -path cmd/gregor/console
+
 record-data: ## at a release: add data folders of this source tree to tests/promises, as NAME=v1.2
 	@test -n '$(NAME)' || { echo 'name the release: make record-data NAME=v1.2'; exit 1; }
 	$(GO) test -vet=off -count 1 ./tests/promises -run '^TestRecord$$' -record '$(NAME)'
 
-check: check-api ## formatting, vet, staticcheck, the Go API, and functions that nothing calls
+check: check-api check-templates ## formatting, vet, staticcheck, the Go API, the console's templates, and functions that nothing calls
 	@files="$$(gofmt -l *.go testdata internal cmd protocol storage controller groupcoord sharegroup broker tests)"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
 	$(GO) vet ./...
 	$(GO) run $(STATICCHECK) ./...
@@ -65,6 +70,11 @@ check: check-api ## formatting, vet, staticcheck, the Go API, and functions that
 check-api: ## the root package has exactly the API of testdata/promised
 	@changes="$$($(GO) run $(APIDIFF) ./testdata/promised .)" || exit 1; \
 	  test -z "$$changes" || { echo "$$changes"; echo 'the Go API may only grow: undo incompatible changes, and add compatible ones to testdata/promised/api.go'; exit 1; }
+
+check-templates: ## the console's *_templ.go files are those of its *.templ files
+	@sums() { find cmd/gregor/console -name '*templ*' -type f | sort | xargs cksum; }; before="$$(sums)"; \
+	  $(MAKE) -s templates || exit 1; \
+	  test "$$before" = "$$(sums)" || { echo 'make templates has changed files: commit them'; exit 1; }
 
 lint-python: ## ruff for the Python programs of `make scale` and tests/interop, and mypy for those with type hints
 	python3 -m venv .cache/lint
@@ -88,6 +98,10 @@ tools: ## download the Go modules and the tools of `make check`
 	GOBIN=$(CURDIR)/.cache/bin $(GO) install $(STATICCHECK)
 	GOBIN=$(CURDIR)/.cache/bin $(GO) install $(DEADCODE)
 	GOBIN=$(CURDIR)/.cache/bin $(GO) install $(APIDIFF)
+	GOBIN=$(CURDIR)/.cache/bin $(GO) install $(TEMPL)
+
+browser: build ## Chromium uses the console; needs Node.js, and saves screenshots in .cache/screenshots
+	tests/browser/run
 
 interop: export RAPID_SEED ?= $(CI:%=1)
 interop: build ## real clients and Apache Kafka, through the package registries; CI=1 leaves out tests/interop/by_hand.txt

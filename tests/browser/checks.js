@@ -1,0 +1,40 @@
+// What every page of the console must fulfil.
+import assert from "node:assert/strict";
+import { mkdirSync } from "node:fs";
+
+import axe from "axe-core";
+
+const screenshots = new URL("../../.cache/screenshots/", import.meta.url).pathname;
+const wide = { width: 1360, height: 860 };
+const narrow = { width: 390, height: 800 };
+
+// openPage returns a page, and a list that collects its errors, dialogs and requests to other servers.
+export async function openPage(browser, baseURL) {
+  const page = await (await browser.newContext({ baseURL, viewport: wide })).newPage();
+  const faults = [];
+  page.setDefaultTimeout(60_000);
+  page.on("console", (m) => ["error", "warning"].includes(m.type()) && faults.push(`${page.url()}: ${m.text()}`));
+  page.on("pageerror", (e) => faults.push(`${page.url()}: ${e}`));
+  page.on("dialog", (d) => faults.push(`${page.url()}: a script has opened a dialog`) && d.dismiss());
+  page.on("request", (r) => r.url().startsWith(baseURL) || faults.push(`${page.url()} loads ${r.url()}`));
+  return { page, faults };
+}
+
+// inspect checks the accessibility of a page in both themes and on a narrow window, and saves screenshots.
+export async function inspect(page, name) {
+  mkdirSync(screenshots, { recursive: true });
+  await page.locator("[aria-busy=true]").first().waitFor({ state: "detached" });
+  await page.evaluate(axe.source);
+  const violations = (options) => page.evaluate(async (o) =>
+    (await window.axe.run(o)).violations.map((v) => `${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`), { resultTypes: ["violations"], ...options });
+  assert.deepEqual(await violations({}), [], name);
+  await page.screenshot({ path: `${screenshots}${name}.png` });
+
+  await page.emulateMedia({ colorScheme: "dark" });
+  await page.setViewportSize(narrow);
+  assert.deepEqual(await violations({ runOnly: ["color-contrast", "scrollable-region-focusable"] }), [], `${name}, dark and narrow`);
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is wider than a narrow window`);
+  await page.screenshot({ path: `${screenshots}${name}-narrow-dark.png` });
+  await page.emulateMedia({ colorScheme: "light" });
+  await page.setViewportSize(wide);
+}

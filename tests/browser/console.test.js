@@ -1,0 +1,104 @@
+// Drives Chromium through the main jobs of the console. The Go tests in cmd/gregor/console cover the details.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+
+import { chromium } from "playwright-core";
+
+import { inspect, openPage } from "./checks.js";
+import { startShop } from "./cluster.js";
+
+let shop, browser;
+
+before(async () => {
+  shop = await startShop();
+  browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: ["--disable-gpu", "--disable-quic"] });
+});
+
+after(async () => {
+  await browser?.close();
+  await shop?.stop();
+});
+
+// job is a test in a new page. It fails if the browser logs an error.
+function job(name, run) {
+  test(name, async () => {
+    const { page, faults } = await openPage(browser, shop.url);
+    try {
+      await run(page);
+    } finally {
+      await page.context().close();
+    }
+    assert.deepEqual(faults, []);
+  });
+}
+
+const link = (page, name) => page.getByRole("link", { name, exact: true }).first().click();
+const button = (page, name) => page.getByRole("button", { name, exact: true }).first().click();
+const see = (page, text) => page.getByRole("main").getByText(text).first().waitFor();
+
+// reloadUntil waits for something that a broker learns a moment after an action.
+async function reloadUntil(page, text) {
+  for (const deadline = Date.now() + 60_000; !(await page.getByRole("main").getByText(text).count()); await page.reload()) {
+    assert.ok(Date.now() < deadline, `${page.url()} lacks ${text}`);
+  }
+}
+
+job("look at the cluster and a broker", async (page) => {
+  await page.goto("/");
+  await see(page, "No problems found");
+  await page.getByRole("img", { name: /^records per second/ }).waitFor();
+  await inspect(page, "overview");
+  await link(page, "Broker 2");
+  await see(page, "Log directories");
+  await inspect(page, "broker");
+});
+
+job("find a topic with the keyboard", async (page) => {
+  await page.goto("/topics");
+  await inspect(page, "topics");
+  await page.keyboard.press("Tab");
+  assert.equal(await page.locator(":focus").textContent(), "Skip to the content");
+  await page.keyboard.press("/");
+  await page.keyboard.type("ord");
+  await page.getByRole("link", { name: "payments" }).waitFor({ state: "detached" });
+  assert.ok(page.url().endsWith("/topics?q=ord"), page.url());
+  while ((await page.locator(":focus").textContent()) !== "orders") await page.keyboard.press("Tab");
+  await page.keyboard.press("Enter");
+  await see(page, "in the last hour");
+  await inspect(page, "topic");
+  await link(page, "Configuration");
+  await see(page, "Set for this topic");
+  await inspect(page, "topic-configuration");
+});
+
+job("create and delete a topic", async (page) => {
+  await page.goto("/topics");
+  await link(page, "Create topic");
+  await page.getByLabel("Name").fill("returns");
+  await page.getByLabel("Partitions").fill("5");
+  await inspect(page, "create-topic");
+  await button(page, "Preview");
+  await button(page, "Edit");
+  assert.equal(await page.getByLabel("Name").inputValue(), "returns");
+  await page.getByLabel("Partitions").fill("4");
+  await button(page, "Preview");
+  await see(page, "gregor topic create returns --partitions 4");
+  await button(page, "Create topic");
+  await see(page, "Done.");
+  await reloadUntil(page, "Delete topic");
+  await link(page, "Delete topic");
+  await inspect(page, "delete-topic");
+  await page.getByLabel("This cannot be undone").fill("returns");
+  await button(page, "Delete topic");
+  await see(page, "Done.");
+});
+
+job("a list updates by itself, and keeps the theme", async (page) => {
+  await page.clock.install();
+  await page.goto("/topics");
+  await button(page, "Light / dark");
+  shop.gregor(["topic", "create", "refunds"]);
+  while (!(await page.getByRole("link", { name: "refunds" }).count())) await page.clock.fastForward(10_000);
+  await page.reload();
+  assert.equal(await page.evaluate(() => getComputedStyle(document.documentElement).colorScheme), "dark");
+});
