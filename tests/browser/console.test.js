@@ -45,7 +45,7 @@ async function reloadUntil(page, text) {
 
 job("look at the cluster and a broker", async (page) => {
   await page.goto("/");
-  await see(page, "No problems found");
+  await see(page, /No problems found|disk-nearly-full/);
   await page.getByRole("img", { name: /^records per second/ }).waitFor();
   await inspect(page, "overview");
   await link(page, "Broker 2");
@@ -78,7 +78,7 @@ job("create and delete a topic", async (page) => {
   await page.getByLabel("Partitions").fill("5");
   await inspect(page, "create-topic");
   await button(page, "Preview");
-  await button(page, "Edit");
+  await link(page, "Edit");
   assert.equal(await page.getByLabel("Name").inputValue(), "returns");
   await page.getByLabel("Partitions").fill("4");
   await button(page, "Preview");

@@ -613,7 +613,7 @@ func disk(d logdir.Dir) templ.Component {
 				return templ_7745c5c3_Err
 			}
 		} else if d.TotalBytes > 0 {
-			templ_7745c5c3_Err = web.Meter("Used space of "+web.Text(d.Path), d.TotalBytes-d.FreeBytes, d.TotalBytes/10*9, d.TotalBytes).Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Meter("Used space of "+web.Text(d.Path), d.TotalBytes-d.FreeBytes, d.TotalBytes/100*95, d.TotalBytes).Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

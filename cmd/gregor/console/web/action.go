@@ -64,6 +64,9 @@ func (a Action) step(r *Request) (View, error) {
 	if err := r.ParseForm(); err != nil {
 		return View{}, Invalid("The form is damaged, or larger than %s: %v", Bytes(maxFormBytes), err)
 	}
+	if j := r.User.job(r.Param(editParam)); j != nil && r.Method != http.MethodPost {
+		r.Form, r.PostForm = j.input, j.input
+	}
 	view, err := a.Form(r)
 	if err != nil {
 		return View{}, err
@@ -83,7 +86,7 @@ func (a Action) step(r *Request) (View, error) {
 		}
 		view.Body = form(r, view, fields, err)
 	default:
-		view.Body = preview(r, r.User.addJob(view, plan), fields != nil)
+		view.Body = preview(r, r.User.addJob(r, view, plan))
 	}
 	return view, nil
 }
@@ -93,7 +96,7 @@ func (r *Request) Field(name string) string { return strings.TrimSpace(r.FormVal
 
 // shown returns what a field shows: the user's input, else a parameter of the address, else the default.
 func (r *Request) shown(f Field) string {
-	if r.Method == http.MethodPost || r.URL.Query().Has(f.Name) {
+	if len(r.PostForm) > 0 || r.URL.Query().Has(f.Name) {
 		return r.FormValue(f.Name)
 	}
 	return f.Default

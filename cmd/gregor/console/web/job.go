@@ -23,6 +23,8 @@ const (
 	quickJob = 2 * time.Second
 	// doneParam names the job whose result a page shows at its top.
 	doneParam = "done"
+	// editParam names the job whose input a form shows again.
+	editParam = "edit"
 )
 
 type jobState int
@@ -39,6 +41,8 @@ type job struct {
 	id      string
 	view    View // of the action, without a body
 	plan    Plan
+	input   url.Values // of the action's form
+	editURL string     // "" if the action has no form
 	created time.Time
 	done    chan struct{}
 
@@ -85,9 +89,11 @@ func (j *job) isRunning() bool {
 
 func (j *job) url() string { return "/jobs/" + j.id }
 
-func (u *User) addJob(view View, plan Plan) *job {
-	view.Body = nil
-	j := &job{id: rand.Text(), view: view, plan: plan, created: time.Now(), done: make(chan struct{})}
+func (u *User) addJob(r *Request, view View, plan Plan) *job {
+	j := &job{id: rand.Text(), view: view, plan: plan, input: r.Form, created: time.Now(), done: make(chan struct{})}
+	if view.Body != nil {
+		j.view.Body, j.editURL = nil, r.With(editParam, j.id)
+	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if len(u.jobs) == maxJobs {
@@ -179,7 +185,7 @@ func (s *Site) addJobRoutes() {
 		}
 		view, status := j.view, j.status()
 		if view.Body = progress(r, j, status); status.state == planned {
-			view.Body = preview(r, j, false)
+			view.Body = preview(r, j)
 		}
 		return view, nil
 	})

@@ -34,6 +34,7 @@ func (r *Request) Param(name string) string { return r.URL.Query().Get(name) }
 func (r *Request) With(pairs ...string) string {
 	query := r.URL.Query()
 	query.Del(doneParam)
+	query.Del(editParam)
 	return address(r.URL.EscapedPath(), query, pairs)
 }
 

@@ -131,7 +131,6 @@ document.addEventListener("submit", filter);
 document.addEventListener("click", ({ target }) => {
   if (!(target instanceof HTMLElement)) return;
   if (target.matches("[data-copy]")) copy(target);
-  if (target.matches("[data-back]")) history.back();
   if (target.matches("[data-theme-switch]")) switchTheme();
 });
 document.addEventListener("keydown", (event) => {
