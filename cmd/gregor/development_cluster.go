@@ -62,9 +62,20 @@ func runDevCluster(ctx context.Context, o devOptions) error {
 	}
 	options.Log = inprocess.Output{Core: core, Level: level}
 	log := zap.New(core, zap.IncreaseLevel(level))
+	web, err := newDevConsole(o, options.Properties, devClusterListener(options.Properties), log)
+	if err != nil {
+		return err
+	}
+	delete(options.Properties, prop.GregorConsoleListener.Name()) // the nodes share one console
 	ctx, forget := stopOnSignal(ctx, log, nil)
 	defer forget()
+	if err := web.reserve(); err != nil {
+		return err
+	}
 	c, err := devcluster.Start(ctx, options)
+	if err != nil {
+		web.close()
+	}
 	var other *devcluster.MismatchError
 	switch {
 	case errors.As(err, &other):
@@ -75,8 +86,10 @@ func runDevCluster(ctx context.Context, o devOptions) error {
 	case err != nil:
 		return err
 	}
-	printAddresses(os.Stderr, c, o.data)
-	if err := errors.Join(awaitFailure(ctx, c), c.Close()); err != nil {
+	printAddresses(os.Stderr, c, o.data, web.start(clientAddresses(c)...))
+	failed := awaitFailure(ctx, c)
+	web.close()
+	if err := errors.Join(failed, c.Close()); err != nil {
 		return err
 	}
 	log.Info("Stopped")
@@ -93,17 +106,26 @@ func explainMismatch(e *devcluster.MismatchError) error {
 	return fmt.Errorf("%s has the data of %d nodes: run gregor --nodes %[2]d, or choose another folder with --data", e.Dir, e.Nodes)
 }
 
+func clientAddresses(c *devcluster.Cluster) (all []string) {
+	for _, id := range c.IDs() {
+		all = append(all, c.Addresses(id).Client)
+	}
+	return all
+}
+
 // printAddresses writes to a stream other than the log, which may be JSON or have a higher level.
-func printAddresses(w io.Writer, c *devcluster.Cluster, data string) {
-	var all []string
+func printAddresses(w io.Writer, c *devcluster.Cluster, data, consoleURL string) {
+	all := clientAddresses(c)
 	var table strings.Builder
 	for _, id := range c.IDs() {
 		a := c.Addresses(id)
-		all = append(all, a.Client)
 		if fmt.Fprintf(&table, "  node %d  %s", id, a.Client); a.HTTP != "" {
 			fmt.Fprintf(&table, "  http://%s/metrics", a.HTTP)
 		}
 		table.WriteByte('\n')
+	}
+	if consoleURL != "" {
+		fmt.Fprintf(&table, "The console is at %s\n", consoleURL)
 	}
 	fmt.Fprintf(w, "\n%d nodes are ready, with their data in %s. Ctrl+C stops them.\n%sbootstrap.servers=%s\n\n", len(all), data, &table, strings.Join(all, ","))
 }

@@ -100,10 +100,14 @@ func runDev(ctx context.Context, o devOptions) error {
 	if err != nil {
 		return err
 	}
+	web, err := newDevConsole(o, cfg.Values.Props(), cfg.Advertised, log.Logger)
+	if err != nil {
+		return err
+	}
 	if err := formatIfEmpty(cfg); err != nil {
 		return err
 	}
-	return serve(ctx, cfg, config.Warnings(props), log, node.Start)
+	return serve(ctx, cfg, config.Warnings(props), log, node.Start, web)
 }
 
 // formatIfEmpty formats the directory of a development node if it is new, empty or left from an interrupted

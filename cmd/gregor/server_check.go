@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/broker/node"
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/broker/node/config/variables"
@@ -48,7 +50,8 @@ func (f serverFlags) checkConfiguration(out io.Writer, file string) error {
 		var cfg *config.Node
 		if cfg, invalid = s.load(); invalid == nil {
 			c.Warnings, c.Quorum = append(c.Warnings, cfg.MissingValues()...), s.describeQuorum(cfg)
-			invalid = node.CheckSecurity(cfg)
+			web, err := newConsole(cfg.Values, cfg.Advertised, zap.NewNop())
+			c.Warnings, invalid = append(c.Warnings, web.warnings()...), errors.Join(node.CheckSecurity(cfg), err)
 		}
 	}
 	if c.Valid = invalid == nil; asJSON {

@@ -93,19 +93,23 @@ func (f serverFlags) run(cmd *cobra.Command, file string) error {
 	if f.fromEnv {
 		start = s.formatAndStart
 	}
-	return serve(cmd.Context(), cfg, config.Warnings(s.Properties), log, start)
+	web, err := newConsole(cfg.Values, cfg.Advertised, log.Logger)
+	if err != nil {
+		return err
+	}
+	return serve(cmd.Context(), cfg, config.Warnings(s.Properties), log, start, web)
 }
 
 // startFunc is node.Start, or a function that calls it.
 type startFunc func(context.Context, node.Options) (*node.Node, error)
 
-// serve runs a node until the node fails or a signal stops it.
-func serve(ctx context.Context, cfg *config.Node, warnings []string, log node.Log, start startFunc) error {
+// serve runs a node and its console until the node fails or a signal stops it.
+func serve(ctx context.Context, cfg *config.Node, warnings []string, log node.Log, start startFunc, web *nodeConsole) error {
 	if ctx == nil {
 		ctx = context.Background()
 	}
 	var hangup chan os.Signal
-	if cfg.UsesTLS() || cfg.Values.String(prop.GregorAuditLogFile) != "" {
+	if cfg.UsesTLS() || web.usesTLS() || cfg.Values.String(prop.GregorAuditLogFile) != "" {
 		hangup = make(chan os.Signal, 1)
 	}
 	ctx, forget := stopOnSignal(ctx, log.Logger, hangup)
@@ -120,7 +124,13 @@ func serve(ctx context.Context, cfg *config.Node, warnings []string, log node.Lo
 	if err := refuseForeignFiles(cfg.MetadataDir, isForeign); err != nil {
 		return err
 	}
+	if err := web.reserve(); err != nil {
+		return err
+	}
 	n, err := startUnderSystemd(ctx, start, node.Options{Config: cfg, Warnings: warnings, Log: log, Version: version})
+	if err != nil {
+		web.close()
+	}
 	if ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
 		log.Info("Stopped before the start was over")
 		return nil
@@ -128,7 +138,8 @@ func serve(ctx context.Context, cfg *config.Node, warnings []string, log node.Lo
 	if err != nil {
 		return err
 	}
-	go reloadOnHangup(ctx, n, hangup)
+	web.startBeside(cfg.Advertised)
+	go reloadOnHangup(ctx, hangup, n.Reload, web.reload)
 	var failed error
 	select {
 	case <-n.Failed():
@@ -139,6 +150,7 @@ func serve(ctx context.Context, cfg *config.Node, warnings []string, log node.Lo
 		log.Error("Shutting down after a failure", zap.Error(failed))
 	case <-ctx.Done():
 	}
+	web.close()
 	if err := stopUnderSystemd(n, log); err != nil && failed == nil {
 		failed = fmt.Errorf("shutdown: %w", err)
 	}

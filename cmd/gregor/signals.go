@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-
-	"github.com/gregorbroker/gregor/broker/node"
 )
 
 // repeatedSignalWindow is the time in which a second signal is ignored. It is shorter than the time that a
@@ -77,11 +75,13 @@ func watchSignals(stop, quit <-chan os.Signal, done <-chan struct{}, log *zap.Lo
 }
 
 // reloadOnHangup reads the certificates again and rotates the audit log after each signal, until ctx ends.
-func reloadOnHangup(ctx context.Context, n *node.Node, hangup <-chan os.Signal) {
+func reloadOnHangup(ctx context.Context, hangup <-chan os.Signal, reloads ...func()) {
 	for {
 		select {
 		case <-hangup:
-			n.Reload()
+			for _, reload := range reloads {
+				reload()
+			}
 		case <-ctx.Done():
 			return
 		}

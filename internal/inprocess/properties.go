@@ -13,9 +13,12 @@ import (
 )
 
 // RefuseUnknown returns an error for each property that does not exist. A server only warns of them, as Kafka does, but
-// a node in a program has no log by default.
+// a node in a program has no log by default. It also refuses the console, which only the program gregor has.
 func RefuseUnknown(props map[string]string) error {
 	var errs []error
+	if key := prop.GregorConsoleListener.Name(); props[key] != "" {
+		errs = append(errs, fmt.Errorf("%s: a node in a Go program serves no console: remove the key, and run gregor console -b with the node's address", key))
+	}
 	for _, key := range slices.Sorted(maps.Keys(props)) {
 		if _, known := configs.Lookup(configs.Broker, key); known || configs.Passthrough(key, props) {
 			continue

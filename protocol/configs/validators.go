@@ -214,6 +214,23 @@ func (hostAndPort) check(name string, value any) error {
 	return nil
 }
 
+// webListener accepts what hostAndPort does, also after http:// or https://.
+type webListener struct{}
+
+func (webListener) check(name string, value any) error {
+	address, _ := SplitScheme(value.(string))
+	if value != "" && (address == "" || strings.Contains(address, "/") || hostAndPort{}.check(name, address) != nil) {
+		return invalid(name, value, "write it as host:port or https://host:port, such as localhost:9080")
+	}
+	return nil
+}
+
+// SplitScheme returns the address of an HTTP port as host:port, and whether its scheme is https.
+func SplitScheme(listener string) (address string, secure bool) {
+	address, secure = strings.CutPrefix(strings.TrimSuffix(listener, "/"), "https://")
+	return strings.TrimPrefix(address, "http://"), secure
+}
+
 // webAddress accepts an address that begins with http:// or https://, or an empty value.
 type webAddress struct{}
 

@@ -21,11 +21,11 @@ import (
 // askTimeout limits the time of a request to the cluster.
 const askTimeout = 30 * time.Second
 
-// dialTimeout limits the time to connect to a broker, including the TLS handshake and the login.
-const dialTimeout = 10 * time.Second
+// DialTimeout limits the time to connect to a broker, including the TLS handshake and the login.
+const DialTimeout = 10 * time.Second
 
-// defaultBroker is the address of a development node.
-const defaultBroker = "localhost:9092"
+// DefaultBroker is the address of a development node.
+const DefaultBroker = "localhost:9092"
 
 // Options are the flags of commands that connect to a cluster.
 type Options struct {
@@ -47,7 +47,7 @@ type Options struct {
 func (o *Options) Register(cmd *cobra.Command) {
 	o.cmd = cmd
 	f := cmd.PersistentFlags()
-	f.StringSliceVarP(&o.Brokers, "bootstrap-server", "b", nil, "`brokers` to ask: host:port, comma separated (default "+defaultBroker+")")
+	f.StringSliceVarP(&o.Brokers, "bootstrap-server", "b", nil, "`brokers` to ask: host:port, comma separated (default "+DefaultBroker+")")
 	f.StringVar(&o.Config, "command-config", "", "`file` of a Java client with security.protocol, ssl.* and sasl.* properties, and bootstrap.servers")
 	f.StringVarP(&o.Profile, "profile", "p", os.Getenv("GREGOR_PROFILE"), "`name` of a cluster: its command-config is gregor/NAME.properties in your configuration folder, ~/.config on Linux (default $GREGOR_PROFILE)")
 	f.StringVarP(&o.Output, "output", "o", "text", "text or json")
@@ -118,7 +118,7 @@ func (o *Options) Dialer() (*conn.Dialer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", cmp.Or(o.file(), "client properties"), err)
 	}
-	return &conn.Dialer{Security: security, Timeout: dialTimeout}, nil
+	return &conn.Dialer{Security: security, Timeout: DialTimeout}, nil
 }
 
 // Error adds the addresses of the brokers to an error.

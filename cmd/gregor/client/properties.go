@@ -59,7 +59,7 @@ func (o *Options) Property(name string) (string, error) {
 }
 
 // chooseBrokers sets o.Brokers to the addresses of the command line, or else to those of bootstrap.servers. It uses
-// defaultBroker only if nothing shows that the user means another cluster.
+// DefaultBroker only if nothing shows that the user means another cluster.
 func (o *Options) chooseBrokers(props map[string]string, unknown []string) (err error) {
 	servers, named := props["bootstrap.servers"]
 	misspelled := slices.ContainsFunc(unknown, regexp.MustCompile(`(?i)bootstrap|broker|server`).MatchString)
@@ -79,7 +79,7 @@ func (o *Options) chooseBrokers(props map[string]string, unknown []string) (err 
 		}
 		return command.Usage("%s", text)
 	default:
-		o.Brokers = []string{defaultBroker}
+		o.Brokers = []string{DefaultBroker}
 	}
 	return nil
 }

@@ -84,6 +84,12 @@ var (
 	GregorBalanceAutoRate                                = Long{"gregor.balance.auto.rate"}                                   // broker
 	GregorClientMetricsOTLPHeaders                       = Secret{"gregor.client.metrics.otlp.headers"}                       // broker
 	GregorClientMetricsOTLPURL                           = String{"gregor.client.metrics.otlp.url"}                           // broker
+	GregorConsoleAllowAnonymous                          = Bool{"gregor.console.allow.anonymous"}                             // broker
+	GregorConsoleAllowedHosts                            = List{"gregor.console.allowed.hosts"}                               // broker
+	GregorConsoleBrokerListenerName                      = String{"gregor.console.broker.listener.name"}                      // broker
+	GregorConsoleHideRecords                             = Bool{"gregor.console.hide.records"}                                // broker
+	GregorConsoleListener                                = String{"gregor.console.listener"}                                  // broker
+	GregorConsoleReadOnly                                = Bool{"gregor.console.read.only"}                                   // broker
 	GregorFastFencingEnable                              = Bool{"gregor.fast.fencing.enable"}                                 // broker
 	GregorGroupHeartbeatHoldMaxMs                        = Long{"gregor.group.heartbeat.hold.max.ms"}                         // broker
 	GregorGroupRebalanceHeartbeatIntervalMs              = Int{"gregor.group.rebalance.heartbeat.interval.ms"}                // broker
