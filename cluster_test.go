@@ -107,6 +107,7 @@ func TestImpossibleOptionsNameCauseAndCure(t *testing.T) {
 	for want, o := range map[string]options{
 		"Nodes is -1":                     {Nodes: -1},
 		"did you mean num.partitions?":    {Properties: props{"num.partition": "3"}},
+		"serves no console":               {Properties: props{"gregor.console.listener": "localhost:0"}},
 		"node 2: unknown property":        {NodeProperties: map[int]props{2: {"brokr.rack": "a"}}},
 		"numbered from 1":                 {NodeProperties: map[int]props{0: {}}},
 		"sets log.dirs by itself":         {Properties: props{"log.dirs": "x"}},

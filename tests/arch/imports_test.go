@@ -38,6 +38,7 @@ var allowed = []struct {
 	{"broker", []string{"broker", "sharegroup", "groupcoord", "storage", "controller/image", "controller/authz", "controller/records", "protocol"}, "broker uses the controller's image only"},
 	{"internal", []string{"internal", "broker", "controller", "storage", "protocol"}, "internal has helpers of the root package and of cmd"},
 	{".", []string{"internal", "broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
+	{"cmd/gregor/console", []string{"cmd/gregor/console", "cmd/gregor/client", "cmd/gregor/command", "protocol"}, "the console is a client, because a call of the server would pass the authorizer"},
 	{"cmd", []string{".", "internal", "cmd", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "cmd connects the packages"},
 	{"tests", []string{""}, "tests may import anything"},
 }
@@ -88,4 +89,15 @@ func mayImport(may []string, dep string) bool {
 		}
 	}
 	return false
+}
+
+// Go's templates call methods by name, so the linker would keep every exported method, which adds 4 MB to the program.
+func TestNoTemplatesOfTheStandardLibrary(t *testing.T) {
+	for _, s := range load(t) {
+		for _, imp := range s.file.Imports {
+			if path, _ := strconv.Unquote(imp.Path.Value); (path == "html/template" || path == "text/template") && !s.test && !under(s.pkg, "tests") {
+				t.Errorf("%s imports %s: write a templ component, or use fmt", s.path, path)
+			}
+		}
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -158,7 +159,12 @@ func (u *User) start(s *Site, j *job) error {
 	return nil
 }
 
-func (u *User) runPlan(ctx context.Context, s *Site, j *job) error {
+func (u *User) runPlan(ctx context.Context, s *Site, j *job) (err error) {
+	defer func() {
+		if bug := recover(); bug != nil { // the process may be a node
+			err = fmt.Errorf("the action has a bug, and may have made a part of its changes; please report it: %v", bug)
+		}
+	}()
 	if j.plan.Check != nil {
 		cl, release, err := u.borrow()
 		if err != nil {
