@@ -31,8 +31,8 @@ type offline struct {
 }
 
 func newOffline(t *testing.T, o Options) *offline {
-	o.Connection = client.Connection{Brokers: []string{"localhost:1"}, Dialer: &conn.Dialer{Timeout: time.Second,
-		Connect: func(context.Context, string) (net.Conn, error) { return nil, context.DeadlineExceeded }}}
+	o.Connection = client.Connection{Brokers: []string{"broker.invalid:9092"}, Dialer: &conn.Dialer{Timeout: time.Second,
+		Connect: func(context.Context, string) (net.Conn, error) { return nil, new(net.DNSError) }}} // no other error is explained without the network
 	c := &offline{Console: New(o)}
 	c.answer.Store(new(error))
 	t.Cleanup(c.Close)

@@ -1,0 +1,362 @@
+package main
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"html"
+	"io"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/tests/certs"
+)
+
+// consoleTab is a browser with its cookies.
+type consoleTab struct {
+	t    *testing.T
+	base string
+	host string // replaces that of base in the header Host
+	http *http.Client
+	last *http.Response
+}
+
+func newConsoleTab(t *testing.T, base string, trust *tls.Config) *consoleTab {
+	jar, _ := cookiejar.New(nil)
+	transport := &http.Transport{TLSClientConfig: trust, ForceAttemptHTTP2: true}
+	t.Cleanup(transport.CloseIdleConnections)
+	return &consoleTab{t: t, base: base, http: &http.Client{Jar: jar, Transport: transport}}
+}
+
+// open returns a page. With fields, given as name and value, it sends a form.
+func (b *consoleTab) open(path string, fields ...string) string {
+	b.t.Helper()
+	method, form := http.MethodGet, url.Values{}
+	for pair := range slices.Chunk(fields, 2) {
+		method = http.MethodPost
+		form.Add(pair[0], pair[1])
+	}
+	req := mustGet(http.NewRequest(method, b.base+path, strings.NewReader(form.Encode())))(b.t)
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	req.Host = cmp.Or(b.host, req.Host)
+	b.last = mustGet(b.http.Do(req))(b.t)
+	defer b.last.Body.Close()
+	return html.UnescapeString(string(mustGet(io.ReadAll(b.last.Body))(b.t)))
+}
+
+func (b *consoleTab) expect(text, path string, fields ...string) string {
+	b.t.Helper()
+	page := b.open(path, fields...)
+	if !strings.Contains(page, text) {
+		b.t.Fatalf("%s (%s) lacks %q:\n%s", path, b.last.Status, text, page)
+	}
+	return page
+}
+
+// await opens a page until it has a text.
+func (b *consoleTab) await(text, path string, fields ...string) {
+	b.t.Helper()
+	for deadline := time.Now().Add(time.Minute); !strings.Contains(b.open(path, fields...), text); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			b.expect(text, path, fields...)
+		}
+	}
+}
+
+func mustGet[T any](value T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return value
+	}
+}
+
+// awaitConsole returns the address that a node or `gregor console` has printed.
+func (p *process) awaitConsole() string {
+	p.t.Helper()
+	line := regexp.MustCompile(`(?:console is at |"url": ?")(https?://[^"\s]+)`)
+	for !line.MatchString(p.seen.String()) {
+		if !p.lines.Scan() {
+			p.t.Fatalf("it has no console:\n%s%s", &p.seen, &p.stderr)
+		}
+		p.seen.WriteString(p.lines.Text() + "\n")
+	}
+	return line.FindStringSubmatch(p.seen.String())[1]
+}
+
+var jobAddress = regexp.MustCompile(`action="(/jobs/\w+)"`)
+
+func propertyLines(props map[string]string, prefix string) (lines []string) {
+	for key, value := range props {
+		lines = append(lines, prefix+key+"="+value)
+	}
+	return lines
+}
+
+// securedNode has a listener without logins whose clients may do everything, and one with SASL_SSL.
+type securedNode struct {
+	*broker
+	ca      *certs.CA
+	dir     string
+	clients string // the address with SASL_SSL
+	admin   *kadm.Client
+	issuer  *certs.Issuer
+
+	consoleStores map[string]string
+}
+
+func startSecuredNode(t *testing.T) *securedNode {
+	n := &securedNode{dir: t.TempDir(), ca: mustGet(certs.NewCA("authority"))(t), issuer: mustGet(certs.NewIssuer("key"))(t)}
+	stores := mustGet(mustGet(n.ca.Issue("node", nil))(t).Properties(n.dir, "PEM"))(t)
+	n.consoleStores = n.issueForConsole(t, 0)
+	n.write(t, "keys", n.issuer.Keys)
+	const module = "org.apache.kafka.common.security."
+	n.broker = startBroker(t, slices.Concat(propertyLines(stores, ""), propertyLines(n.consoleStores, "listener.name.console."), []string{
+		"listeners=PLAINTEXT://127.0.0.1:0,CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CLIENTS:SASL_SSL,CONTROLLER:PLAINTEXT",
+		"listener.name.clients.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,PLAIN,OAUTHBEARER",
+		"listener.name.clients.scram-sha-256.sasl.jaas.config=" + module + "scram.ScramLoginModule required;",
+		"listener.name.clients.scram-sha-512.sasl.jaas.config=" + module + "scram.ScramLoginModule required;",
+		"listener.name.clients.plain.sasl.jaas.config=" + module + `plain.PlainLoginModule required user_admin="admin-secret";`,
+		"listener.name.clients.oauthbearer.sasl.jaas.config=" + module + "oauthbearer.OAuthBearerLoginModule required;",
+		"sasl.oauthbearer.jwks.endpoint.url=file://" + filepath.Join(n.dir, "keys"),
+		"sasl.oauthbearer.expected.issuer=https://id.example", "sasl.oauthbearer.expected.audience=kafka", "delegation.token.secret.key=key",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS;User:admin;User:alice",
+		"connection.failed.authentication.delay.ms=0", "gregor.audit.log.file=" + filepath.Join(n.dir, "audit.log"),
+		"gregor.console.listener=https://127.0.0.1:0",
+	})...)
+	n.clients = regexp.MustCompile(`"name": "CLIENTS", "bound": "([^"]+)"`).FindStringSubmatch(n.seen.String())[1]
+	n.admin = kadm.NewClient(n.cl)
+	return n
+}
+
+func (n *securedNode) write(t *testing.T, name string, content []byte) string {
+	path := filepath.Join(n.dir, name)
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// issueForConsole writes the console's own certificate, which is valid for an hour and `more`.
+func (n *securedNode) issueForConsole(t *testing.T, more time.Duration) map[string]string {
+	dir := filepath.Join(n.dir, "console")
+	identity := mustGet(n.ca.Issue("console", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(time.Hour + more) }))(t)
+	identity.PlainKey = true
+	return mustGet(identity.Properties(mustGet(dir, os.MkdirAll(dir, 0o700))(t), "PEM"))(t)
+}
+
+func (n *securedNode) setPassword(t *testing.T, user, password string) {
+	upsert := kadm.UpsertSCRAM{User: user, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: password}
+	result, err := n.admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{upsert})
+	if err := errors.Join(err, result.Error()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// awaitAudit waits for a line of the audit log that has both texts.
+func (n *securedNode) awaitAudit(t *testing.T, who, what string) {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+		audit := string(mustGet(os.ReadFile(filepath.Join(n.dir, "audit.log")))(t))
+		if slices.ContainsFunc(strings.Split(audit, "\n"), func(line string) bool { return strings.Contains(line, who) && strings.Contains(line, what) }) {
+			return
+		} else if time.Now().After(deadline) {
+			t.Fatalf("the audit log has no line with %s and %s:\n%s", who, what, audit)
+		}
+	}
+}
+
+func TestConsoleOfANodeWithLogins(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t)
+	base := n.awaitConsole()
+	tab := func() *consoleTab { return newConsoleTab(t, base, n.ca.Client()) }
+	const password = ` "; x=\ é-secret`
+	n.setPassword(t, "bob", password)
+
+	admin := tab()
+	admin.expect(`action="/login?next=%2Ftopics%3Fq%3Da"`, "/topics?q=a")
+	wrong := admin.expect("the password is wrong", "/login", "name", "admin", "secret", "wrong-secret")
+	if unknown := admin.open("/login", "name", "nobody", "secret", "wrong-secret"); strings.ReplaceAll(unknown, "nobody", "admin") != wrong || strings.Contains(wrong, "wrong-secret") {
+		t.Errorf("a wrong password shows\n%s\nand an unknown user\n%s", wrong, unknown)
+	}
+	admin.expect("Log out", "/login?next=%2Ftopics%3Fq%3Da", "name", "admin", "secret", "admin-secret")
+	cookie := admin.last.Request.Response.Cookies()[0]
+	if admin.last.Request.URL.RequestURI() != "/topics?q=a" || !cookie.Secure || !cookie.HttpOnly || cookie.SameSite != http.SameSiteLaxMode || admin.last.ProtoMajor != 2 {
+		t.Errorf("the login leads to %s with %s and the cookie %s", admin.last.Request.URL, admin.last.Proto, cookie)
+	}
+	preview := admin.expect("-b "+n.clients+" --command-config client.properties", "/new-topic", "name", "payroll")
+	admin.open(jobAddress.FindStringSubmatch(preview)[1], "confirm", "")
+	admin.await("/topics/payroll", "/topics")
+	n.awaitAudit(t, "User:admin", "payroll")
+
+	bob := tab() // has no rights, and only one of the SCRAM mechanisms
+	bob.await("Log out", "/login", "name", "bob", "secret", password)
+	if page := bob.open("/topics"); strings.Contains(page, "payroll") {
+		t.Errorf("bob sees the topic:\n%s", page)
+	}
+	bob.expect("Not allowed", "/topics/payroll")
+	bob.expect("no longer kept", jobAddress.FindStringSubmatch(preview)[1])
+	n.setPassword(t, "bob", "another-secret")
+	tab().await("Log out", "/login", "name", "bob", "secret", "another-secret")
+	bob.await("Kafka user", "/overview/findings") // by a refused connection, or by the regular verification
+
+	token := mustGet(n.issuer.Token(nil))(t)
+	tab().expect("does not accept this token", "/login?with=token", "secret", token[:len(token)-9])
+	tab().expect(">alice<", "/login?with=token", "secret", token+"\n")
+	owner := mustGet(kgo.NewClient(kgo.SeedBrokers(n.clients), kgo.DialTLSConfig(n.ca.Client()), kgo.SASL(plain.Auth{User: "admin", Pass: "admin-secret"}.AsMechanism())))(t)
+	defer owner.Close()
+	delegated := mustGet(kadm.NewClient(owner).CreateDelegationToken(t.Context(), kadm.CreateDelegationToken{MaxLifetime: time.Hour}))(t)
+	hmac := base64.StdEncoding.EncodeToString(delegated.HMAC)
+	tab().await("/topics/payroll", "/login?with=delegation&next=/topics", "name", delegated.TokenID, "secret", hmac)
+
+	checkCommandWithLogins(t, n, admin)
+	admin.expect("Kafka user", "/logout", "", "")
+	admin.http.Jar.SetCookies(admin.last.Request.URL, []*http.Cookie{cookie})
+	admin.expect("Kafka user", "/topics")
+
+	n.issueForConsole(t, 10*time.Hour)
+	n.send(syscall.SIGHUP)
+	n.awaitOutput("The console uses new certificates")
+	renewed := tab()
+	if renewed.open("/login"); renewed.last.TLS.PeerCertificates[0].NotAfter.Before(time.Now().Add(5 * time.Hour)) {
+		t.Error("the console still has its first certificate")
+	}
+	n.send(syscall.SIGTERM)
+	if log := n.awaitExit(0); strings.Contains(log, "-secret") || strings.Contains(log, token[:len(token)-9]) || strings.Contains(log, hmac) {
+		t.Errorf("the log has a secret:\n%s", log)
+	}
+}
+
+// checkCommandWithLogins runs a second console on the same host, for a browser that has logged in to the first.
+func checkCommandWithLogins(t *testing.T, n *securedNode, first *consoleTab) {
+	authority := n.write(t, "ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: n.ca.Cert.Raw}))
+	file := n.write(t, "client.properties", []byte("bootstrap.servers="+n.clients+"\nsecurity.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n"+
+		"ssl.truststore.type=PEM\nssl.truststore.location="+authority+"\n"+
+		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="admin-secret";`))
+	pair := n.consoleStores["ssl.keystore.location"]
+	p := gregor(t, nil, "console", "--command-config", file, "--login", "--listen", "127.0.0.1:0", "--tls-cert", pair, "--tls-key", pair)
+	second := &consoleTab{t: t, base: p.awaitConsole(), http: first.http}
+	second.expect("Kafka user", "/topics")
+	second.expect("Not allowed", "/login?next=/topics/payroll", "name", "bob", "secret", "another-secret")
+	first.expect(">admin<", "/topics")
+	p.send(syscall.SIGINT)
+	p.awaitExit(0)
+
+	p = gregor(t, nil, "console", "--command-config", file, "--listen", "127.0.0.1:0", "-o", "json")
+	newConsoleTab(t, p.awaitConsole(), nil).expect("--command-config "+file+"<", "/new-topic", "name", "orders")
+	p.send(syscall.SIGINT)
+	if p.awaitExit(0); !json.Valid([]byte(p.seen.String())) {
+		t.Errorf("-o json prints %s", &p.seen)
+	}
+	if out := gregor(t, nil, "console", "-b", n.address, "--login").awaitExit(1); !strings.Contains(out, "has no logins: use a listener with SASL") {
+		t.Error(out)
+	}
+}
+
+// The listener asks for certificates, and the certificate of the node would make the console a super user.
+func TestConsoleOfANodeWithoutLogins(t *testing.T) {
+	t.Parallel()
+	identity := mustGet(mustGet(certs.NewCA("authority"))(t).Issue("node", nil))(t)
+	stores := mustGet(identity.Properties(t.TempDir(), "PEM"))(t)
+	settings := append(propertyLines(stores, ""), "ssl.client.auth=requested", "ssl.principal.mapping.rules=RULE:.*/node/",
+		"listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:node", "allow.everyone.if.no.acl.found=true",
+		"gregor.console.listener=127.0.0.1:0", "gregor.console.broker.listener.name=ssl", "gregor.console.allowed.hosts=console.example",
+		"gregor.console.allow.anonymous=true", "gregor.console.read.only=true", "gregor.console.hide.records=true")
+	b := startBroker(t, settings...)
+	tab := newConsoleTab(t, b.awaitConsole(), nil)
+	if strings.Contains(b.seen.String(), `"brokers": ["`+b.address+`"`) {
+		t.Errorf("the console does not use the listener SSL:\n%s", &b.seen)
+	}
+	for _, topic := range []string{"public", "private"} {
+		if err := b.create(topic, 1, 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mustGet(kadm.NewClient(b.cl).CreateACLs(t.Context(), kadm.NewACLs().Topics("private").ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:node").Operations(kadm.OpAll)))(t)
+	tab.await("Not allowed", "/topics/private")
+	tab.await("Configuration", "/topics/public")
+	if page := tab.open("/topics/public"); strings.Contains(page, "/topics/public/records") {
+		t.Errorf("the page leads to records:\n%s", page)
+	}
+	tab.expect("This console is read-only", "/new-topic", "name", "orders")
+	for host, want := range map[string]int{"console.example": http.StatusOK, "192.0.2.1": http.StatusOK, "other.example": http.StatusMisdirectedRequest} {
+		tab.host = host
+		if tab.open("/topics"); tab.last.StatusCode != want {
+			t.Errorf("Host: %s has the status %s", host, tab.last.Status)
+		}
+	}
+}
+
+func TestWrongSettingsOfTheConsole(t *testing.T) {
+	t.Parallel()
+	taken := mustGet(net.Listen("tcp", "127.0.0.1:0"))(t)
+	defer taken.Close()
+	for want, args := range map[string][]string{
+		"or https://host:port":                       {"server", "--check", configuration(t, "gregor.console.listener=9080")},
+		"or set gregor.console.allow.anonymous=true": {"server", "--check", configuration(t, "gregor.console.listener=:9080")},
+		"only a controller":                          {"server", "--check", configuration(t, "gregor.console.listener=localhost:9080", "process.roles=controller", "listeners=CONTROLLER://127.0.0.1:0")},
+		"or change gregor.console.listener":          {"server", configuration(t, "gregor.console.listener="+taken.Addr().String())},
+		"add --login or --allow-anonymous":           {"console", "--listen", ":9095"},
+		"must be given together":                     {"console", "--tls-cert", "cert.pem"},
+	} {
+		p := gregor(t, nil, args...)
+		if out := p.awaitAnyExit(); p.ProcessState.Success() || !strings.Contains(out, want) {
+			t.Errorf("gregor %v lacks %q:\n%s", args, want, out)
+		}
+	}
+}
+
+func TestConsoleOfADevelopmentNode(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []string{"1", "2"} {
+		p := gregor(t, nil, "--nodes", nodes, "--data", t.TempDir(), "--listen", "127.0.0.1:0")
+		base := p.awaitConsole()
+		newConsoleTab(t, base, nil).await("/brokers/"+nodes, "/overview/brokers")
+		p.send(syscall.SIGINT)
+		if p.awaitExit(0); !strings.Contains(p.stderr.String(), "The console is at "+base) {
+			t.Errorf("--nodes %s prints %s", nodes, &p.stderr)
+		}
+	}
+}
+
+// A development node starts also if the console cannot have its default.
+func TestDefaultConsoleGivesWay(t *testing.T) {
+	t.Parallel()
+	o, listeners := devOptions{listen: "localhost:0"}, devClusterListener(nil)
+	taken := mustGet(net.Listen("tcp", "127.0.0.1:0"))(t)
+	defer taken.Close()
+	c := mustGet(newDevConsole(o, map[string]string{"gregor.console.listener": taken.Addr().String()}, listeners, zap.NewNop()))(t)
+	c.optional = true // as if that port were the default
+	defer c.close()
+	if err, address := c.reserve(), c.start("broker.invalid:9092"); err != nil || address == "" || address == "http://"+taken.Addr().String() {
+		t.Errorf("the console is at %q: %v", address, err)
+	}
+	for _, props := range []map[string]string{{"gregor.console.listener": ""}, {"listener.security.protocol.map": "CLIENT:SSL", "ssl.client.auth": "required"}} {
+		if c := mustGet(newDevConsole(o, props, devClusterListener(props), zap.NewNop()))(t); c.start("broker.invalid:9092") != "" {
+			t.Errorf("%v has a console", props)
+		}
+	}
+}
