@@ -198,7 +198,7 @@ func printed(t *testing.T, args ...string) []map[string]any {
 
 func (c *cluster) testJSON(t *testing.T) {
 	f := fields{}
-	known := append([]string{"version", "check", "dump", "server"}, withoutJSON...)
+	known := append([]string{"version", "check", "dump", "server", "console"}, withoutJSON...)
 	eventually(t, func() error { // the broker sends its audit log to the topic in the background
 		if out, _ := outcome(t, program(t), "audit", "verify-topic", "audit", "-o", "json", "-b", c.broker.Addr()); out == "" {
 			return errors.New("the audit topic has no entries")
@@ -223,6 +223,7 @@ func (c *cluster) testJSON(t *testing.T) {
 	}
 	f.addValue("version:", printed(t, "version")[0])
 	f.addServerCheck(t)
+	f.addConsole(t, c)
 	f.addFileCommands(t)
 	f.addLogs(t, c)
 	for _, entry := range recorded.Read(t, "commands.txt") {
@@ -240,6 +241,19 @@ func (f fields) addServerCheck(t *testing.T) {
 	out, err := cmd.Output()
 	check(t, err)
 	f.addValue("server:", objects(t, string(out))[0])
+}
+
+// addConsole adds the fields that `gregor console` prints before it serves.
+func (f fields) addConsole(t *testing.T, c *cluster) {
+	cmd := exec.Command(program(t), "console", "--listen", "127.0.0.1:0", "-o", "json", "-b", c.broker.Addr())
+	out, err := cmd.StdoutPipe()
+	check(t, err)
+	check(t, cmd.Start())
+	defer cmd.Wait()
+	defer cmd.Process.Kill()
+	var object map[string]any
+	check(t, json.NewDecoder(out).Decode(&object))
+	f.addValue("console:", object)
 }
 
 // addObject adds the fields of an object, or those of its Go type. The type must have all fields of the object.

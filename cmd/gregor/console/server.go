@@ -21,7 +21,7 @@ import (
 const (
 	// maxConnections keeps browsers from using up the descriptors of a node.
 	maxConnections = 512
-	maxHeaderBytes = 128 << 10 // an address may have a group's name of 32 kB
+	maxHeaderBytes = 256 << 10 // the address of a list of records has an offset for each partition
 	headerTimeout  = 10 * time.Second
 	// stallTimeout limits the time to read a request, to write one part of a response, and between two requests.
 	// A whole response has no limit, because a tail or an export may take any time.
