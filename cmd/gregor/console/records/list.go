@@ -89,14 +89,17 @@ func (res result) limitText() string {
 
 // percent returns the part of the offsets that this page has covered.
 func (res result) percent() int {
-	var left float64
+	var left, placed float64
 	for _, sh := range res.shares {
-		left += float64(sh.high - sh.low)
+		if left += float64(sh.high - sh.low); sh.placed {
+			placed++
+		}
 	}
-	if left == 0 {
+	known := placed / float64(max(len(res.shares), 1)) // the size of the other partitions is not known
+	if left == 0 && known == 1 {
 		return 100
 	}
-	return min(int(100*(1-left/float64(res.total))), 99)
+	return min(int(100*known*(1-left/float64(max(res.total, 1)))), 99)
 }
 
 func (res result) progressText() string {
