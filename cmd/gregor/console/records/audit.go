@@ -222,7 +222,7 @@ func (e auditEntry) resources() string {
 func (c auditChange) resource() string {
 	var named struct {
 		Topic, User, Resource, ResourceName string
-		ResourceType                        kmsg.ConfigResourceType
+		ResourceType                        int8
 	}
 	_ = json.Unmarshal(c.Old, &named) // most values have none of these fields
 	_ = json.Unmarshal(c.New, &named)
@@ -232,7 +232,7 @@ func (c auditChange) resource() string {
 	case named.User != "":
 		return "USER:" + named.User
 	case c.Record == "ConfigRecord":
-		return named.ResourceType.String() + ":" + cmp.Or(named.ResourceName, "default")
+		return kmsg.ConfigResourceType(named.ResourceType).String() + ":" + cmp.Or(named.ResourceName, "default")
 	}
 	return named.Resource
 }

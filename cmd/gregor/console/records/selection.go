@@ -147,8 +147,8 @@ func (s *selection) advance(c *cursor) error {
 		size := float64(sh.high-sh.from) * min(float64(windowBytes)/float64(max(read, 1)), 4)
 		s.endWindow(c)
 		s.beginWindow(c, int64(min(size, math.MaxInt64/2)))
-	case read > 8*windowBytes: // the records are much larger or denser than in the last window
-		s.beginWindow(c, min(c.next-sh.from, sh.high-c.next))
+	case read > 8*windowBytes && c.to-c.next > 2*(c.next-sh.from): // the records are much larger or denser than in the last window
+		s.beginWindow(c, c.next-sh.from)
 	}
 	if s.totalBytes >= s.limits.bytes && s.moved && (s.has(true) || s.has(false)) {
 		return errByteLimit
