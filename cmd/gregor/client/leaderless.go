@@ -46,6 +46,9 @@ func numbered(noun string, numbers []int32) string {
 // It looks at the wanted partitions (nil means all) of the topics, or else of those that the client consumes, until
 // stop is called.
 func WatchLeaders(ctx context.Context, cl *kgo.Client, topics []string, wanted []int32) (stop func()) {
+	if IsEmbedded(ctx) {
+		return func() {}
+	}
 	ctx, stop = context.WithCancel(ctx)
 	go func() {
 		seen, told := map[string]string{}, map[string]string{} // the line for each topic

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"strings"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
@@ -8,7 +9,7 @@ import (
 
 // CheckUserName catches a principal, as ACLs have it, in place of a user's name. A command that stores something under
 // the name gets an error. Other commands only print a notice, so that they can show and remove what is stored.
-func CheckUserName(name string, stores bool) error {
+func CheckUserName(ctx context.Context, name string, stores bool) error {
 	prefix, rest, ok := strings.Cut(name, ":")
 	if !ok || !strings.EqualFold(prefix, "User") {
 		return nil
@@ -17,6 +18,8 @@ func CheckUserName(name string, stores bool) error {
 	if stores {
 		return command.Usage(text, name, rest)
 	}
-	command.Notice(text, name, rest)
+	if !IsEmbedded(ctx) {
+		command.Notice(text, name, rest)
+	}
 	return nil
 }

@@ -160,6 +160,7 @@ func (r *resource) entries(permission kmsg.ACLPermissionType, principal string, 
 
 func newRemoveCommand(o *client.Options) *cobra.Command {
 	var r resource
+	var permission string
 	cmd := &cobra.Command{
 		Use: "remove PRINCIPAL [OPERATION...]", Short: "Remove the entries of a principal for a resource", Args: command.Named("name the principal: gregor acl remove User:alice --topic orders"),
 		Example: "  gregor acl remove User:alice read --topic orders -b broker:9092",
@@ -172,6 +173,9 @@ func newRemoveCommand(o *client.Options) *cobra.Command {
 				return command.Usage("say which entries to remove, for example with --topic")
 			}
 			f.Principal = &args[0]
+			if f.PermissionType, err = kmsg.ParseACLPermissionType(permission); err != nil {
+				return command.Usage("--permission %s: write allow, deny or any", permission)
+			}
 			if !r.prefixed {
 				f.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral // as in allow and deny
 			}
@@ -187,6 +191,7 @@ func newRemoveCommand(o *client.Options) *cobra.Command {
 		},
 	}
 	r.register(cmd.Flags())
+	cmd.Flags().StringVar(&permission, "permission", "any", "remove only the entries of this `kind`: allow or deny")
 	return cmd
 }
 

@@ -39,30 +39,36 @@ a dead broker are copied from their leaders.`,
 		Args:    command.Named("name a broker: gregor cluster drain ID ('gregor cluster brokers' shows them)"),
 		Example: "  gregor cluster drain 4 --execute -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var job moves.Job
+			var brokers []int32
 			for text := range strings.FieldsSeq(strings.ReplaceAll(strings.Join(args, " "), ",", " ")) {
 				id, err := parseID(text, "broker")
 				if err != nil {
 					return err
 				}
-				job.Drain = append(job.Drain, id)
+				brokers = append(brokers, id)
 			}
-			if job.Drain = slices.Compact(slices.Sorted(slices.Values(job.Drain))); len(job.Drain) == 0 {
+			if len(brokers) == 0 {
 				return command.Usage("write the id of a broker")
 			}
-			job.Check = func(_ context.Context, _ *moves.Session, v *moves.Survey, _ func(string, ...any)) error {
-				for _, id := range job.Drain {
-					if _, registered := v.Racks[id]; !registered && replicasOn(v.State, id).all == 0 {
-						return fmt.Errorf("broker %d is not registered and has no replicas ('gregor cluster brokers' shows the brokers)", id)
-					}
-				}
-				return nil
-			}
-			return flags.Run(cmd, o, job)
+			return flags.Run(cmd, o, DrainJob(brokers...))
 		},
 	}
 	flags.Register(cmd)
 	return cmd
+}
+
+// DrainJob returns the job of gregor cluster drain, for at least one broker.
+func DrainJob(brokers ...int32) moves.Job {
+	job := moves.Job{Drain: slices.Compact(slices.Sorted(slices.Values(brokers)))}
+	job.Check = func(_ context.Context, _ *moves.Session, v *moves.Survey, _ func(string, ...any)) error {
+		for _, id := range job.Drain {
+			if _, registered := v.Racks[id]; !registered && replicasOn(v.State, id).all == 0 {
+				return fmt.Errorf("broker %d is not registered and has no replicas ('gregor cluster brokers' shows the brokers)", id)
+			}
+		}
+		return nil
+	}
+	return job
 }
 
 func parseID(text, kind string) (int32, error) {

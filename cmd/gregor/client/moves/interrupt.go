@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
@@ -16,6 +17,10 @@ const cleanUpTimeout = 30 * time.Second
 // Guard lets a command clean up if its terminal or its pipe is closed. SIGHUP ends the context `work`, except under
 // nohup, and a closed pipe only loses output. The context `cleanUp` is for the requests that must outlast a signal.
 func Guard(parent context.Context) (work, cleanUp context.Context, release func()) {
+	if client.IsEmbedded(parent) { // the signals belong to the process, and a node reloads its certificates at SIGHUP
+		cleanUp, stop := outlast(parent, cleanUpTimeout, func() {})
+		return parent, cleanUp, stop
+	}
 	signal.Ignore(syscall.SIGPIPE)
 	work, stopSignals := parent, func() {}
 	if !signal.Ignored(syscall.SIGHUP) {

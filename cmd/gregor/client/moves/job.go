@@ -32,6 +32,23 @@ func (j *Job) concerns(topic string, replicas []int32) bool {
 	return j.isBalance() || topic == j.Topic || slices.ContainsFunc(replicas, func(id int32) bool { return slices.Contains(j.Drain, id) })
 }
 
+// survey reads the cluster, and lets Check refuse the job.
+func (j *Job) survey(ctx context.Context, s *Session, warn func(format string, args ...any)) (*Survey, error) {
+	v, err := s.Survey(ctx, BriefRetry)
+	if err == nil && j.Check != nil {
+		err = j.Check(ctx, s, v, warn)
+	}
+	return v, err
+}
+
+// hiddenErr returns an error if a broker that the job changes has logs that the user may not see.
+func (j *Job) hiddenErr(v *Survey) error {
+	if j.isBalance() {
+		return v.hiddenErr(v.Live)
+	}
+	return v.hiddenErr(j.Drain)
+}
+
 // plan returns the planner's input and its plan.
 func (j *Job) plan(v *Survey) (balance.Cluster, balance.Plan) {
 	c := v.Cluster(j.Drain)
@@ -81,6 +98,12 @@ func (j *Job) unreached(v *Survey) error {
 	return errors.Join(errs...)
 }
 
+// The defaults of --throttle and --moves-per-broker.
+const (
+	DefaultRate      Rate = 50e6
+	DefaultPerBroker      = 5
+)
+
 // Flags are the flags of the commands that plan.
 type Flags struct {
 	execute, partial, all bool
@@ -91,12 +114,12 @@ type Flags struct {
 
 // Register adds the flags to a command.
 func (f *Flags) Register(cmd *cobra.Command) {
-	f.rate = 50e6
+	f.rate = DefaultRate
 	cmd.Flags().BoolVar(&f.execute, "execute", false, "run the plan; Ctrl-C cancels the moves that have not finished")
 	cmd.Flags().BoolVar(&f.partial, "partial", false, "with --execute, run the possible moves although other partitions cannot be moved")
 	cmd.Flags().BoolVar(&f.all, "all", false, "print every move of a long plan")
 	cmd.Flags().Var(&f.rate, "throttle", "most bytes per second that each broker sends, and receives, for the moves: a `rate` such as 200MB or 1GiB, or none")
-	cmd.Flags().IntVar(&f.perBroker, "moves-per-broker", 5, "most partitions that a broker sends, and receives, at the same time; 25 small ones count as one")
+	cmd.Flags().IntVar(&f.perBroker, "moves-per-broker", DefaultPerBroker, "most partitions that a broker sends, and receives, at the same time; 25 small ones count as one")
 	cmd.Flags().DurationVar(&f.giveUpAfter, "give-up-after", 15*time.Minute, "cancel the moves if none has made progress for this `time`; 0 waits indefinitely")
 }
 
@@ -115,10 +138,7 @@ func (f *Flags) Run(cmd *cobra.Command, o *client.Options, job Job) error {
 			return err
 		}
 		out := NewReport(cmd, o)
-		v, err := s.Survey(ctx, BriefRetry)
-		if err == nil && job.Check != nil {
-			err = job.Check(ctx, s, v, out.Warn)
-		}
+		v, err := job.survey(ctx, s, out.Warn)
 		if err != nil {
 			return err
 		}
@@ -129,10 +149,7 @@ func (f *Flags) Run(cmd *cobra.Command, o *client.Options, job Job) error {
 		defer release()
 		p := job.propose(v)
 		out.plan(p, f.all)
-		obstacles, hidden := job.lastingObstacles(p), v.hiddenErr(job.Drain)
-		if job.isBalance() {
-			hidden = v.hiddenErr(v.Live)
-		}
+		obstacles, hidden := job.lastingObstacles(p), job.hiddenErr(v)
 		switch {
 		case !f.execute:
 			if len(p.Moves)+len(p.cancel) > 0 && len(obstacles) == 0 && hidden == nil {
@@ -231,7 +248,7 @@ func (r *run) electLeaders(ctx context.Context) error {
 		}
 		var keys []Key
 		for k, p := range state.Partitions {
-			if (r.moved[k] || r.job.isBalance()) && len(p.Replicas) > 0 && p.Leader != p.Replicas[0] && slices.Contains(p.InSync, p.Replicas[0]) {
+			if (r.moved[k] || r.job.isBalance()) && p.needsElection() {
 				keys = append(keys, k)
 			}
 		}

@@ -9,14 +9,13 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/internal/balance"
 )
 
 // maxRows is the length of a table of moves or obstacles from which they are summed up by reason.
 const maxRows = 30
 
 func (r *Report) plan(p proposal, all bool) {
-	v, c, plan := p.survey, p.cluster, p.Plan
+	v, plan := p.survey, p.Plan
 	var moves, obstacles []Entry
 	total := Entry{Kind: "plan", Moves: len(plan.Moves), Message: "No move is needed."}
 	for _, m := range plan.Moves {
@@ -30,22 +29,14 @@ func (r *Report) plan(p proposal, all bool) {
 	} else if len(obstacles) > 0 || v.Err() != nil || len(v.Moving)+len(p.cancel) > 0 {
 		total.Message = "The plan has no moves."
 	}
-	for _, w := range plan.Warnings {
-		r.Warn("%s", w)
-	}
-	if len(p.cancel) > 0 {
-		r.Warn("the plan first cancels %s for a broker that is drained or down, such as that of %v", client.Count(len(p.cancel), "move that waits", "moves that wait"), p.cancel[0].Key())
-	}
-	if len(v.Moving) > 0 {
-		r.Warn("the plan omits %s; 'gregor cluster moves' shows them", client.Count(len(v.Moving), "partition that is moving", "partitions that are moving"))
-	}
+	p.warn(r.Warn)
 	if r.json {
 		_ = command.JSON(r.out, slices.Concat(moves, obstacles))
 	} else {
 		_ = command.Table(r.out, func(t io.Writer) {
 			printEntries(t, "MOVES", moves, all)
 			printEntries(t, "OBSTACLES", obstacles, all)
-			printBrokers(t, v, c, plan.Moves)
+			printBrokers(t, p.brokers())
 		})
 	}
 	r.Say(total)
@@ -97,37 +88,8 @@ func printReasons(t io.Writer, title string, list []Entry) {
 	fmt.Fprintln(t, "--all or -o json lists each one.")
 }
 
-// load is what a broker holds.
-type load struct {
-	replicas, leaders int
-	bytes             int64
-}
-
-func addLoad(loads map[int32]load, replicas []int32, size int64) {
-	for i, id := range replicas {
-		l := loads[id]
-		if l.replicas, l.bytes = l.replicas+1, l.bytes+size; i == 0 {
-			l.leaders++
-		}
-		loads[id] = l
-	}
-}
-
 // printBrokers prints what each broker holds before and after the moves.
-func printBrokers(t io.Writer, v *Survey, c balance.Cluster, moves []balance.Move) {
-	targets := map[Key][]int32{}
-	for _, m := range moves {
-		targets[keyOf(m)] = m.To
-	}
-	before, after := map[int32]load{}, map[int32]load{}
-	for _, p := range c.Partitions {
-		to, moved := targets[Key{p.Topic, p.Index}]
-		if !moved {
-			to = p.Replicas
-		}
-		addLoad(before, p.Replicas, p.Size)
-		addLoad(after, to, p.Size)
-	}
+func printBrokers(t io.Writer, brokers []BrokerChange) {
 	change := func(from, to any) string {
 		if from == to {
 			return fmt.Sprint(from)
@@ -135,18 +97,14 @@ func printBrokers(t io.Writer, v *Survey, c balance.Cluster, moves []balance.Mov
 		return fmt.Sprint(from, " -> ", to)
 	}
 	fmt.Fprintln(t, "BROKER\tRACK\tSTATE\tREPLICAS\tPREFERRED LEADERS\tSIZE\tFREE")
-	for _, b := range c.Brokers {
-		state := map[balance.State]string{balance.Serving: "serving", balance.Away: "down", balance.Draining: "draining", balance.Dead: "dead"}[b.State]
-		if b.State == balance.Away && v.IsLive(b.ID) {
-			state = "no sizes"
-		}
+	for _, b := range brokers {
 		free := "-"
 		if b.Capacity > 0 {
 			free = command.Bytes(b.Free) + " of " + command.Bytes(b.Capacity)
 		}
-		from, to := before[b.ID], after[b.ID]
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID, command.OrDash(command.Text(b.Rack)), state,
-			change(from.replicas, to.replicas), change(from.leaders, to.leaders), change(command.Bytes(from.bytes), command.Bytes(to.bytes)), free)
+		from, to := b.Before, b.After
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID, command.OrDash(command.Text(b.Rack)), b.Status,
+			change(from.Replicas, to.Replicas), change(from.Leaders, to.Leaders), change(command.Bytes(from.Bytes), command.Bytes(to.Bytes)), free)
 	}
 	fmt.Fprintln(t)
 }

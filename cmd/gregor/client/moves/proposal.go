@@ -28,6 +28,19 @@ func (j *Job) propose(v *Survey) (p proposal) {
 	return p
 }
 
+// warn reports what an operator should know of a proposal.
+func (p proposal) warn(warn func(format string, args ...any)) {
+	for _, w := range p.Warnings {
+		warn("%s", w)
+	}
+	if len(p.cancel) > 0 {
+		warn("the plan first cancels %s for a broker that is drained or down, such as that of %v", client.Count(len(p.cancel), "move that waits", "moves that wait"), p.cancel[0].Key())
+	}
+	if moving := len(p.survey.Moving); moving > 0 {
+		warn("the plan omits %s; 'gregor cluster moves' shows them", client.Count(moving, "partition that is moving", "partitions that are moving"))
+	}
+}
+
 // mustCancel reports whether the job would wait for a move without effect: the move fills a drained broker, or it needs
 // a broker that is down. Another tool's move is cancelled only because of a drained broker.
 func (j *Job) mustCancel(s *State, m Running) bool {

@@ -39,6 +39,7 @@ const progressLine = 10 * time.Second
 type Report struct {
 	out, err io.Writer
 	json     bool
+	hasBar   bool // a progress bar replaces the lines of progress
 	warned   map[string]bool
 	bar      *command.Progress
 	shown    int64     // the steps of the bar
@@ -47,7 +48,8 @@ type Report struct {
 
 // NewReport returns the report of a command.
 func NewReport(cmd *cobra.Command, o *client.Options) *Report {
-	return &Report{out: cmd.OutOrStdout(), err: cmd.ErrOrStderr(), json: o.JSON(), warned: map[string]bool{}}
+	hasBar := !o.JSON() && !client.IsEmbedded(cmd.Context()) && command.IsTerminal(os.Stdout)
+	return &Report{out: cmd.OutOrStdout(), err: cmd.ErrOrStderr(), json: o.JSON(), hasBar: hasBar, warned: map[string]bool{}}
 }
 
 // Say prints an entry. Errors are ignored, because moves must be finished or cancelled even if nobody reads.
@@ -78,7 +80,7 @@ func (r *Report) hint(line string) {
 
 // moved prints a finished move, unless a progress bar shows it.
 func (r *Report) moved(e Entry) {
-	if r.json || !command.IsTerminal(os.Stdout) {
+	if !r.hasBar {
 		r.Say(e)
 	}
 }
@@ -86,7 +88,7 @@ func (r *Report) moved(e Entry) {
 func (r *Report) progress(done, all int, p Progress) {
 	if r.lastLine.IsZero() {
 		r.lastLine = time.Now()
-		if !r.json && command.IsTerminal(os.Stdout) {
+		if r.hasBar {
 			r.bar, r.shown = command.NewProgress(os.Stderr, "moving", progressbar.OptionShowBytes(true), progressbar.OptionShowCount(),
 				progressbar.OptionSetSpinnerChangeInterval(0)), 0 // the goroutine of a spinner would draw over printed lines
 		}

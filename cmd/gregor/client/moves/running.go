@@ -19,6 +19,8 @@ type Running struct {
 	// Ordered is set if From has the order from before the move. The controller does not keep that order.
 	Ordered               bool
 	ByCommand, ByBalancer bool // who has started it; neither means another tool
+	// Unread is set if the configurations of the topics were not read, so that it is not known who has started it.
+	Unread bool
 }
 
 // Key returns the partition.
@@ -29,6 +31,7 @@ func (m Running) Key() Key { return keyOf(m.Move) }
 func (s *Session) Describe(ctx context.Context, moving map[Key]Reassignment) ([]Running, error) {
 	keys := SortedKeys(moving)
 	lists, err := readConfigs(ctx, s, kmsg.ConfigResourceTypeTopic, TopicsOf(keys), LeaderReplicas, FollowerReplicas)
+	unread := err != nil
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		err = nil
 	}
@@ -40,7 +43,7 @@ func (s *Session) Describe(ctx context.Context, moving map[Key]Reassignment) ([]
 	}
 	out := make([]Running, len(keys))
 	for i, k := range keys {
-		m := Running{Move: moving[k].Move(k)}
+		m := Running{Move: moving[k].Move(k), Unread: unread}
 		has := func(e entries) bool { return e.senders[k.Partition] != nil || e.receivers[k.Partition] != nil }
 		// The balancer comes first, because a killed command also leaves entries for moves that it has not started.
 		if e := balancer[k.Topic]; has(e) {

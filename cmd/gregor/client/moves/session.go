@@ -4,6 +4,7 @@
 //	survey.go     describes the cluster for the planner, internal/balance
 //	job.go        plans one command, and plans again until its goal is reached
 //	proposal.go   finds the moves that are in the way of a plan, and the obstacles that last
+//	preview.go    describes a proposal without running it
 //	run.go        starts the moves of a plan, and watches them
 //	throttles.go  sets and removes throttles, and recognizes those of an earlier run
 package moves

@@ -60,6 +60,11 @@ type Partition struct {
 	Replicas, InSync []int32
 }
 
+// needsElection reports whether the preferred leader could lead the partition, but does not.
+func (p Partition) needsElection() bool {
+	return len(p.Replicas) > 0 && p.Leader != p.Replicas[0] && slices.Contains(p.InSync, p.Replicas[0])
+}
+
 // State is the placement of partitions.
 type State struct {
 	Live       []int32 // the brokers that are not fenced, sorted
@@ -99,6 +104,20 @@ func ReadAll(ctx context.Context, r kmsg.Requestor) (*State, error) {
 	maps.Copy(before, after)
 	s.Moving = before
 	return s, err
+}
+
+// ReadMoving returns all reassignments, and the state of only their topics.
+func ReadMoving(ctx context.Context, r kmsg.Requestor) (*State, error) {
+	moving, err := List(ctx, r, nil)
+	if err != nil {
+		return nil, err
+	}
+	s, err := ReadTopics(ctx, r, TopicsOf(SortedKeys(moving)))
+	if err != nil {
+		return nil, err
+	}
+	s.Moving = moving
+	return s, nil
 }
 
 // readSome returns the state of some partitions. An error of a topic is its error.

@@ -117,9 +117,9 @@ func distinct(entries []string) []string {
 	})
 }
 
-// readRates returns the rates that are set for brokers, or for the whole cluster.
-func (t *Throttler) readRates(ctx context.Context, brokers []int32) (map[int32]Settings, error) {
-	return EachBroker(t.s, brokers, func(id int32, broker kmsg.Requestor) (Settings, error) {
+// ReadRates returns the rates that are set for brokers, or for the whole cluster.
+func (s *Session) ReadRates(ctx context.Context, brokers []int32) (map[int32]Settings, error) {
+	return EachBroker(s, brokers, func(id int32, broker kmsg.Requestor) (Settings, error) {
 		name := strconv.Itoa(int(id))
 		found, err := readConfigs(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{name}, LeaderRate, FollowerRate)
 		return found[name], err
@@ -129,7 +129,7 @@ func (t *Throttler) readRates(ctx context.Context, brokers []int32) (map[int32]S
 // SetRates sets the rates of brokers that have none. It replaces a marked rate only in the first call for a broker,
 // because gregor cluster moves --throttle may change it later.
 func (t *Throttler) SetRates(ctx context.Context, brokers []int32, rate Rate) error {
-	current, err := t.readRates(ctx, brokers)
+	current, err := t.s.ReadRates(ctx, brokers)
 	if err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func (t *Throttler) SetRates(ctx context.Context, brokers []int32, rate Rate) er
 
 // Brokers returns the brokers among `live` that have a marked rate.
 func (t *Throttler) Brokers(ctx context.Context, live []int32) (marked []int32, err error) {
-	current, err := t.readRates(ctx, live)
+	current, err := t.s.ReadRates(ctx, live)
 	for _, id := range live {
 		if owner.OwnsRate(current[id][LeaderRate]) || owner.OwnsRate(current[id][FollowerRate]) {
 			marked = append(marked, id)
@@ -194,7 +194,7 @@ func (t *Throttler) clear(ctx context.Context) error {
 			t.warn("broker %d is down, and keeps its rates; if it returns, remove them with 'gregor cluster moves --clear-throttles'", id)
 		}
 	}
-	current, err := t.readRates(ctx, state.Live)
+	current, err := t.s.ReadRates(ctx, state.Live)
 	if err != nil {
 		return err
 	}

@@ -55,7 +55,7 @@ func withEntity(o *client.Options, run func(*cobra.Command, *client.Options, Ent
 	f.Bool("default-ip", false, "the default for addresses")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		e := Entity{}
-		for _, kind := range entityTypes {
+		for _, kind := range EntityTypes {
 			name, isDefault := f.Lookup(kind).Value.String(), f.Lookup("default-"+kind).Value.String() == "true"
 			switch {
 			case f.Changed(kind) && (isDefault || name == ""):
@@ -72,7 +72,7 @@ func withEntity(o *client.Options, run func(*cobra.Command, *client.Options, Ent
 		if len(e) == 0 && cmd.Name() != "list" {
 			return command.Usage("say whose quota it is, with --user, --client-id, --ip or one of their defaults, such as --default-user")
 		}
-		if err := client.CheckUserName(f.Lookup("user").Value.String(), cmd.Name() == "set"); err != nil {
+		if err := client.CheckUserName(cmd.Context(), f.Lookup("user").Value.String(), cmd.Name() == "set"); err != nil {
 			return err
 		}
 		return run(cmd, o, e, args)
@@ -81,13 +81,13 @@ func withEntity(o *client.Options, run func(*cobra.Command, *client.Options, Ent
 }
 
 func list(cmd *cobra.Command, o *client.Options, e Entity, _ []string) error {
-	return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]Quota, error) { return describe(ctx, cl, e, false) }, printQuotas)
+	return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]Quota, error) { return Describe(ctx, cl, e, false) }, printQuotas)
 }
 
 func set(cmd *cobra.Command, o *client.Options, e Entity, pairs []string) error {
 	var quotas []Quota
 	for _, pair := range pairs {
-		q, err := e.parse(pair)
+		q, err := e.Parse(pair)
 		if err != nil {
 			return err
 		}
@@ -111,10 +111,10 @@ func unset(cmd *cobra.Command, o *client.Options, e Entity, keys []string) error
 		}
 	}
 	if keys = slices.Compact(slices.Sorted(slices.Values(keys))); len(keys) == 0 {
-		keys = e.keys()
+		keys = e.Keys()
 	}
 	return client.Show(cmd, o, client.Destructive(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]Quota, error) {
-		before, err := describe(ctx, cl, e, true)
+		before, err := Describe(ctx, cl, e, true)
 		if err == nil {
 			err = alter(ctx, cl, e, nil, keys)
 		}
@@ -128,7 +128,7 @@ func unset(cmd *cobra.Command, o *client.Options, e Entity, keys []string) error
 func printQuotas(t io.Writer, list []Quota) {
 	fmt.Fprintln(t, "USER\tCLIENT ID\tIP\tQUOTA\tLIMIT")
 	for _, q := range list {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", q.Entity.cell("user"), q.Entity.cell("client-id"), q.Entity.cell("ip"), command.Text(q.Key), q.limit())
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", q.Entity.cell("user"), q.Entity.cell("client-id"), q.Entity.cell("ip"), command.Text(q.Key), q.Limit())
 	}
 }
 

@@ -25,8 +25,8 @@ type Quota struct {
 // Entity says whom a quota limits. It maps user, client-id or ip to a name, or to nil for the default.
 type Entity map[string]*string
 
-// entityTypes are the keys of an Entity, in the order of the columns.
-var entityTypes = []string{"user", "client-id", "ip"}
+// EntityTypes are the keys of an Entity, in the order of the columns.
+var EntityTypes = []string{"user", "client-id", "ip"}
 
 // cell returns the name for a type as a column shows it.
 func (e Entity) cell(kind string) string {
@@ -42,8 +42,8 @@ func (e Entity) cell(kind string) string {
 	}
 }
 
-// describe returns the quotas of the entities that contain e, sorted. If exact is set, it returns only those of e.
-func describe(ctx context.Context, cl *kgo.Client, e Entity, exact bool) (out []Quota, _ error) {
+// Describe returns the quotas of the entities that contain e, sorted. If exact is set, it returns only those of e.
+func Describe(ctx context.Context, cl *kgo.Client, e Entity, exact bool) (out []Quota, _ error) {
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
 	req.Strict = exact
 	for kind, name := range e {
@@ -60,23 +60,28 @@ func describe(ctx context.Context, cl *kgo.Client, e Entity, exact bool) (out []
 	if err != nil {
 		return nil, err
 	}
-	for _, entry := range resp.Entries {
+	type entry struct {
+		cells  []string // in the order of sorting
+		quotas []Quota
+	}
+	entries := make([]entry, len(resp.Entries))
+	for i, found := range resp.Entries {
 		of := Entity{}
-		for _, part := range entry.Entity {
+		for _, part := range found.Entity {
 			of[part.Type] = part.Name
 		}
-		for _, v := range entry.Values {
-			out = append(out, Quota{of, v.Key, v.Value})
+		for _, kind := range slices.Backward(EntityTypes) {
+			entries[i].cells = append(entries[i].cells, of.cell(kind))
+		}
+		for _, v := range found.Values {
+			entries[i].quotas = append(entries[i].quotas, Quota{of, v.Key, v.Value})
 		}
 	}
-	slices.SortFunc(out, func(a, b Quota) int {
-		for _, kind := range slices.Backward(entityTypes) {
-			if c := cmp.Compare(a.Entity.cell(kind), b.Entity.cell(kind)); c != 0 {
-				return c
-			}
-		}
-		return cmp.Compare(a.Key, b.Key)
-	})
+	slices.SortFunc(entries, func(a, b entry) int { return slices.Compare(a.cells, b.cells) })
+	for _, found := range entries {
+		slices.SortFunc(found.quotas, func(a, b Quota) int { return cmp.Compare(a.Key, b.Key) })
+		out = append(out, found.quotas...)
+	}
 	return out, nil
 }
 

@@ -11,46 +11,46 @@ import (
 
 // The keys of quotas.
 const (
-	producerRate   = "producer_byte_rate"
-	consumerRate   = "consumer_byte_rate"
-	requestTime    = "request_percentage"
-	mutationRate   = "controller_mutation_rate"
-	connectionRate = "connection_creation_rate"
+	ProducerRate   = "producer_byte_rate"
+	ConsumerRate   = "consumer_byte_rate"
+	RequestTime    = "request_percentage"
+	MutationRate   = "controller_mutation_rate"
+	ConnectionRate = "connection_creation_rate"
 )
 
-// keys returns the keys that an entity can have.
-func (e Entity) keys() []string {
+// Keys returns the keys that an entity can have.
+func (e Entity) Keys() []string {
 	if _, ok := e["ip"]; ok {
-		return []string{connectionRate}
+		return []string{ConnectionRate}
 	}
-	return []string{producerRate, consumerRate, requestTime, mutationRate}
+	return []string{ProducerRate, ConsumerRate, RequestTime, MutationRate}
 }
 
 func (e Entity) checkKey(key string) error {
-	if slices.Contains(e.keys(), key) {
+	if slices.Contains(e.Keys(), key) {
 		return nil
 	}
-	return command.Usage("%q: users and client ids have %s; addresses have %s", key, strings.Join(Entity{}.keys(), ", "), connectionRate)
+	return command.Usage("%q: users and client ids have %s; addresses have %s", key, strings.Join(Entity{}.Keys(), ", "), ConnectionRate)
 }
 
-// parse parses KEY=VALUE.
-func (e Entity) parse(pair string) (Quota, error) {
+// Parse parses KEY=VALUE.
+func (e Entity) Parse(pair string) (Quota, error) {
 	key, text, _ := strings.Cut(pair, "=")
 	if err := e.checkKey(key); err != nil {
 		return Quota{}, err
 	}
 	unit, example := "/s", "20"
-	if key == requestTime {
+	if key == RequestTime {
 		unit, example = "%", "50%"
 	}
 	text = strings.TrimSuffix(strings.TrimSpace(text), unit)
 	value, err := strconv.ParseFloat(text, 64)
-	if key == producerRate || key == consumerRate {
+	if key == ProducerRate || key == ConsumerRate {
 		var n int64
 		n, err = command.ParseBytes(text)
 		value, example = float64(n), "10MiB or 500kB"
 	}
-	if err != nil || !(value > 0) || math.IsInf(value, 0) || key == connectionRate && value != math.Trunc(value) {
+	if err != nil || !(value > 0) || math.IsInf(value, 0) || key == ConnectionRate && value != math.Trunc(value) {
 		return Quota{}, command.Usage("%s: write a value above 0, such as %s=%s; 'gregor quota unset' removes a quota", pair, key, example)
 	}
 	return Quota{e, key, value}, nil
@@ -69,15 +69,15 @@ func exactBytes(n float64) string {
 	return strconv.FormatFloat(n, 'f', -1, 64) + " B"
 }
 
-// limit returns the value with its unit.
-func (q *Quota) limit() string {
+// Limit returns the value with its unit, as Parse accepts it.
+func (q *Quota) Limit() string {
 	number := strconv.FormatFloat(q.Value, 'f', -1, 64)
 	switch q.Key {
-	case producerRate, consumerRate:
+	case ProducerRate, ConsumerRate:
 		return exactBytes(q.Value) + "/s"
-	case requestTime:
+	case RequestTime:
 		return number + "%"
-	case mutationRate, connectionRate:
+	case MutationRate, ConnectionRate:
 		return number + "/s"
 	}
 	return number

@@ -32,18 +32,22 @@ min.insync.replicas.`,
 			if err != nil || n < 1 {
 				return command.Usage("%s: write a number of replicas, at least 1", args[1])
 			}
-			job := moves.Job{Topic: args[0], Replicas: int(n)}
-			job.Check = func(ctx context.Context, s *moves.Session, v *moves.Survey, warn func(string, ...any)) error {
-				if err := checkReplicas(ctx, s, v, job.Topic, job.Replicas, warn); err != nil {
-					return fmt.Errorf("topic %s: %w", job.Topic, err)
-				}
-				return nil
-			}
-			return flags.Run(cmd, o, job)
+			return flags.Run(cmd, o, ReplicasJob(args[0], int(n)))
 		},
 	}
 	flags.Register(cmd)
 	return cmd
+}
+
+// ReplicasJob returns the job of gregor topic set-replicas.
+func ReplicasJob(topic string, replicas int) moves.Job {
+	check := func(ctx context.Context, s *moves.Session, v *moves.Survey, warn func(string, ...any)) error {
+		if err := checkReplicas(ctx, s, v, topic, replicas, warn); err != nil {
+			return fmt.Errorf("topic %s: %w", topic, err)
+		}
+		return nil
+	}
+	return moves.Job{Topic: topic, Replicas: replicas, Check: check}
 }
 
 // checkReplicas refuses a number of replicas that the cluster cannot have, or that breaks the topic's promise of durability.

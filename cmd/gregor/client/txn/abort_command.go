@@ -28,6 +28,7 @@ type Aborted struct {
 
 func newAbortCommand(o *client.Options) *cobra.Command {
 	var producers []int64
+	var startedMs int64
 	cmd := &cobra.Command{
 		Use: "abort [ID...]", Short: "Abort open transactions and fence their producers",
 		Long: `Aborts open transactions now, instead of after their transaction.timeout.ms. A producer
@@ -41,26 +42,36 @@ records are then aborted in these partitions, even if the transaction was commit
 			if len(names)+len(producers) == 0 {
 				return command.Usage("name a transactional id: gregor txn abort ID ('gregor txn list' shows them)")
 			}
+			if cmd.Flags().Changed("started-ms") && (len(names) != 1 || startedMs <= 0) {
+				return command.Usage("--started-ms needs one transactional id, and the startedMs that 'gregor txn list -o json' shows for it")
+			}
 			ask := func(ctx context.Context, cl *kgo.Client) ([]Aborted, error) {
 				hanging, err1 := abortProducers(ctx, cl, producers)
-				open, err2 := abortIDs(ctx, cl, names)
+				open, err2 := abortIDs(ctx, cl, names, startedMs)
 				return append(hanging, open...), errors.Join(err1, err2)
 			}
 			return client.Show(cmd, o, client.Destructive(cmd, o, ask), printAborted)
 		},
 	}
 	cmd.Flags().Int64SliceVar(&producers, "hanging", nil, "`ids` of producers whose hanging transactions are aborted, comma separated")
+	cmd.Flags().Int64Var(&startedMs, "started-ms", 0, "abort only the transaction that began at this `time`, the startedMs of 'gregor txn list -o json', and no newer one")
 	return cmd
 }
 
 // abortIDs first checks that the transactional ids exist, because aborting an unknown id would create it.
-func abortIDs(ctx context.Context, cl *kgo.Client, names []string) (out []Aborted, _ error) {
+// startedMs is 0 if any transaction may be aborted.
+func abortIDs(ctx context.Context, cl *kgo.Client, names []string, startedMs int64) (out []Aborted, _ error) {
 	known, err := describeIDs(ctx, cl, names, false)
 	all := []error{err}
 	slices.SortFunc(known, compareTransactions)
 	// The search comes first, because fencing may give the transactional id another producer id.
 	hanging := hangingProducers(ctx, cl, known)
 	for _, t := range known {
+		if startedMs != 0 { // the search may have taken seconds, and Kafka has no conditional abort
+			if err := CheckOngoing(ctx, cl, t.ID, startedMs); err != nil {
+				return nil, err
+			}
+		}
 		if t.State != "Ongoing" { // in the states Prepare…, the end is already decided
 			out = append(out, Aborted{ID: t.ID, ProducerID: t.ProducerID, State: t.State})
 		} else if aborted, err := Abort(ctx, cl, t.ID); err != nil {
@@ -97,12 +108,12 @@ func abortProducers(ctx context.Context, cl *kgo.Client, producers []int64) (out
 	if len(producers) == 0 {
 		return nil, nil
 	}
-	hanging, unsearched := FindHanging(ctx, cl, nil, Leaders)
+	hanging, unsearched := FindCertain(ctx, cl, time.Now())
 	all := []error{unsearched}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(producers))) {
 		found := false
 		for _, h := range hanging {
-			if h.ProducerID != id || !h.IsCertain(time.Now()) {
+			if h.ProducerID != id {
 				continue
 			}
 			found = true

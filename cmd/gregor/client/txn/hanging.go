@@ -77,6 +77,12 @@ func FindHanging(ctx context.Context, cl *kgo.Client, partitions []ids.TopicPart
 	return open, errors.Join(failed...)
 }
 
+// FindCertain searches all partitions, and returns the hanging transactions that are certain.
+func FindCertain(ctx context.Context, cl *kgo.Client, now time.Time) ([]Hanging, error) {
+	found, err := FindHanging(ctx, cl, nil, Leaders)
+	return slices.DeleteFunc(found, func(h Hanging) bool { return !h.IsCertain(now) }), err
+}
+
 // searched returns the named partitions, or else all that have a replica on the broker.
 func searched(ctx context.Context, cl *kgo.Client, named []ids.TopicPartition, broker int32) (offsets.Topics, []ids.TopicPartition, error) {
 	if named != nil {
@@ -129,7 +135,7 @@ func withoutRunning(ctx context.Context, cl *kgo.Client, open []Hanging) ([]Hang
 	for _, t := range described {
 		idOf[t.ProducerID] = t.ID
 		for _, p := range t.Partitions {
-			running[writer{p.name(), t.ProducerID}] = t.isOpen()
+			running[writer{p.name(), t.ProducerID}] = t.IsOpen()
 		}
 	}
 	var out []Hanging

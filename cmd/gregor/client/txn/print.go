@@ -15,7 +15,7 @@ func printTransactions(t io.Writer, list []Transaction) {
 	for i := range list {
 		x := &list[i]
 		age, timeout := "-", "-"
-		if x.isOpen() {
+		if x.IsOpen() {
 			age = time.Since(time.UnixMilli(x.StartedMs)).Round(time.Millisecond).String()
 		}
 		if x.TimeoutMs >= 0 {

@@ -50,9 +50,9 @@ func (p Partition) name() ids.TopicPartition {
 // StateHanging is the state of a transaction that only a partition knows.
 const StateHanging = "Hanging"
 
-// isOpen returns true while the transaction is open. During this time, read_committed consumers wait for
+// IsOpen returns true while the transaction is open. During this time, read_committed consumers wait for
 // its end.
-func (t *Transaction) isOpen() bool {
+func (t *Transaction) IsOpen() bool {
 	return t.State == "Ongoing" || t.State == StateHanging || strings.HasPrefix(t.State, "Prepare")
 }
 
@@ -75,13 +75,22 @@ func List(ctx context.Context, cl *kgo.Client, now time.Time) ([]Transaction, er
 	var unsearched error
 	if unlisted == nil { // without all coordinators, the search would only repeat their errors
 		var hanging []Hanging
-		hanging, unsearched = FindHanging(ctx, cl, nil, Leaders)
-		out = append(out, byProducer(slices.DeleteFunc(hanging, func(h Hanging) bool { return !h.IsCertain(now) }))...)
+		hanging, unsearched = FindCertain(ctx, cl, now)
+		out = append(out, ByProducer(hanging)...)
 	}
 	return out, errors.Join(unlisted, undescribed, unsearched, complete(ctx, cl, out))
 }
 
-func byProducer(hanging []Hanging) (out []Transaction) {
+// States is like Describe for all ids, but asks only the coordinators. [AddHeld] adds what the partitions know.
+func States(ctx context.Context, cl *kgo.Client) ([]Transaction, error) {
+	names, unlisted := listIDs(ctx, cl, nil)
+	out, err := describeIDs(ctx, cl, names, true)
+	slices.SortFunc(out, compareTransactions)
+	return out, errors.Join(unlisted, err)
+}
+
+// ByProducer returns one entry for each producer with hanging transactions.
+func ByProducer(hanging []Hanging) (out []Transaction) {
 	index := map[int64]int{}
 	for _, h := range hanging {
 		if _, ok := index[h.ProducerID]; !ok {
@@ -156,7 +165,7 @@ func failed(id string, err error) error {
 func newTransaction(d *kmsg.DescribeTransactionsResponseTransactionState, coordinator int32) Transaction {
 	t := Transaction{ID: d.TransactionalID, State: d.State, ProducerID: d.ProducerID, Epoch: d.ProducerEpoch, Coordinator: coordinator,
 		TimeoutMs: d.TimeoutMillis, StartedMs: d.StartTimestamp, Partitions: []Partition{}}
-	if !t.isOpen() {
+	if !t.IsOpen() {
 		return t
 	}
 	for _, topic := range d.Topics {
@@ -171,6 +180,11 @@ func newTransaction(d *kmsg.DescribeTransactionsResponseTransactionState, coordi
 // complete sorts the transactions, and asks the leaders of their partitions what they hold back.
 func complete(ctx context.Context, cl *kgo.Client, list []Transaction) error {
 	slices.SortFunc(list, compareTransactions)
+	return AddHeld(ctx, cl, list)
+}
+
+// AddHeld asks the leaders of the transactions' partitions, and sets Held and LastWriteMs.
+func AddHeld(ctx context.Context, cl *kgo.Client, list []Transaction) error {
 	var partitions []ids.TopicPartition
 	for _, t := range list {
 		for _, p := range t.Partitions {
@@ -211,14 +225,28 @@ func (t *Transaction) addHeld(partition int, end offsets.Found, producers Produc
 
 func compareTransactions(a, b Transaction) int {
 	switch {
-	case a.isOpen() && b.isOpen():
+	case a.IsOpen() && b.IsOpen():
 		return cmp.Or(cmp.Compare(a.StartedMs, b.StartedMs), cmp.Compare(a.ID, b.ID))
-	case a.isOpen():
+	case a.IsOpen():
 		return -1
-	case b.isOpen():
+	case b.IsOpen():
 		return 1
 	}
 	return cmp.Compare(a.ID, b.ID)
+}
+
+// CheckOngoing returns an error unless the ongoing transaction of an id is the one that began at startedMs.
+func CheckOngoing(ctx context.Context, cl *kgo.Client, id string, startedMs int64) error {
+	now, err := describeIDs(ctx, cl, []string{id}, false)
+	switch {
+	case err != nil:
+		return err
+	case now[0].State != "Ongoing":
+		return failed(id, fmt.Errorf("the transaction has ended meanwhile; the state is %s", command.Text(now[0].State)))
+	case now[0].StartedMs != startedMs:
+		return failed(id, errors.New("the transaction has ended meanwhile, and a newer one is open"))
+	}
+	return nil
 }
 
 // Abort aborts the open transaction of a transactional id and fences its producer, which must then be restarted. It

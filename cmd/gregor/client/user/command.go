@@ -28,8 +28,8 @@ func Command() *cobra.Command {
 			Use: "list [USER...]", Short: "List users with their mechanisms",
 			Example: "  gregor user list -b broker:9092 -o json",
 			RunE: func(cmd *cobra.Command, names []string) error {
-				warnOfPrincipals(names)
-				ask := func(ctx context.Context, cl *kgo.Client) ([]User, error) { return describe(ctx, cl, names...) }
+				warnOfPrincipals(cmd.Context(), names)
+				ask := func(ctx context.Context, cl *kgo.Client) ([]User, error) { return Describe(ctx, cl, names...) }
 				return client.Show(cmd, &o, ask, printUsers)
 			},
 		},
@@ -42,7 +42,7 @@ func Command() *cobra.Command {
 			Example: "  gregor user delete alice -b broker:9092",
 			Args:    command.Named("name a user: gregor user delete USER ('gregor user list' shows them)"),
 			RunE: func(cmd *cobra.Command, names []string) error {
-				warnOfPrincipals(names)
+				warnOfPrincipals(cmd.Context(), names)
 				ask := func(ctx context.Context, cl *kgo.Client) ([]User, error) { return remove(ctx, cl, names) }
 				return client.Show(cmd, &o, client.Destructive(cmd, &o, ask), printResults)
 			},
@@ -51,9 +51,9 @@ func Command() *cobra.Command {
 	return cmd
 }
 
-func warnOfPrincipals(names []string) {
+func warnOfPrincipals(ctx context.Context, names []string) {
 	for _, name := range names {
-		_ = client.CheckUserName(name, false) // it only prints
+		_ = client.CheckUserName(ctx, name, false) // it only prints
 	}
 }
 
@@ -72,18 +72,18 @@ func newPasswordCommand(o *client.Options, verb, short, long string) *cobra.Comm
 		Long: long + "\nThe password is asked for at a terminal. Otherwise it is the only line of the standard input.",
 		Example: "  gregor user " + verb + " alice -b broker:9092\n" +
 			"  gregor user " + verb + " alice --password-file /run/secrets/alice --mechanism SCRAM-SHA-512",
-		Args: func(_ *cobra.Command, args []string) error {
+		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 || args[0] == "" { // the message has no argument, because one may be the password
 				return command.Usage("name one user, and no password: gregor user %s USER", verb)
 			}
-			return client.CheckUserName(args[0], c.creates)
+			return client.CheckUserName(cmd.Context(), args[0], c.creates)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.checkFlags(); err != nil {
 				return err
 			}
 			ask := func(ctx context.Context, cl *kgo.Client) ([]User, error) {
-				return c.run(ctx, cl, args[0], cmd.ErrOrStderr())
+				return c.run(ctx, cl, args[0], cmd.InOrStdin(), cmd.ErrOrStderr())
 			}
 			if !c.creates {
 				ask = client.Destructive(cmd, o, ask)
@@ -113,13 +113,13 @@ func (c *passwordChange) checkFlags() error {
 	return nil
 }
 
-func (c *passwordChange) run(ctx context.Context, cl *kgo.Client, name string, prompts io.Writer) ([]User, error) {
+func (c *passwordChange) run(ctx context.Context, cl *kgo.Client, name string, in io.Reader, prompts io.Writer) ([]User, error) {
 	u, iterations := User{Name: name, Result: "created"}, map[string]int32{}
 	for _, m := range c.mechanisms {
 		iterations[m] = sasl.MinIterations
 	}
-	switch found, err := describe(ctx, cl, name); {
-	case c.creates && errors.Is(err, errNoUser):
+	switch found, err := Describe(ctx, cl, name); {
+	case c.creates && errors.Is(err, ErrNoUser):
 	case err != nil:
 		return nil, err
 	case c.creates:
@@ -133,7 +133,7 @@ func (c *passwordChange) run(ctx context.Context, cl *kgo.Client, name string, p
 	for _, m := range slices.Sorted(maps.Keys(iterations)) {
 		u.Credentials = append(u.Credentials, Credential{m, cmp.Or(c.iterations, iterations[m])})
 	}
-	password, err := readPassword(ctx, c.file, prompts)
+	password, err := readPassword(ctx, c.file, in, prompts)
 	if err == nil {
 		err = store(ctx, cl, u, password)
 	}

@@ -18,7 +18,7 @@ import (
 const maxPasswordBytes = 4096
 
 // readPassword reads a password from a file, or else from the terminal or the standard input.
-func readPassword(ctx context.Context, file string, prompts io.Writer) (string, error) {
+func readPassword(ctx context.Context, file string, in io.Reader, prompts io.Writer) (string, error) {
 	if file != "" && file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
@@ -27,8 +27,8 @@ func readPassword(ctx context.Context, file string, prompts io.Writer) (string, 
 		defer f.Close()
 		return passwordOf(command.Interruptible(ctx, f))
 	}
-	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return passwordOf(command.Interruptible(ctx, os.Stdin))
+	if in != os.Stdin || !term.IsTerminal(int(os.Stdin.Fd())) {
+		return passwordOf(command.Interruptible(ctx, in))
 	}
 	first, err := prompt(ctx, prompts, "New password: ")
 	if err != nil {
@@ -42,6 +42,15 @@ func readPassword(ctx context.Context, file string, prompts io.Writer) (string, 
 		return "", errors.New("the passwords differ; nothing was changed")
 	}
 	return passwordOf(strings.NewReader(first))
+}
+
+// CheckPassword returns an error unless a command reads exactly this password from its standard input.
+func CheckPassword(password string) error {
+	read, err := passwordOf(strings.NewReader(password))
+	if err == nil && read != password {
+		return errors.New("the password must not begin with a byte order mark, or end with a line break")
+	}
+	return err
 }
 
 // passwordOf returns the only line of a text. Its blanks belong to the password.

@@ -33,12 +33,13 @@ type Credential struct {
 
 var mechanisms = map[string]kadm.ScramMechanism{"SCRAM-SHA-256": kadm.ScramSha256, "SCRAM-SHA-512": kadm.ScramSha512}
 
-var errNoUser = errors.New("there is no such user; 'gregor user list' shows them")
+// ErrNoUser means that a name has no credentials.
+var ErrNoUser = errors.New("there is no such user; 'gregor user list' shows them")
 
 func failed(name string, err error) error { return fmt.Errorf("user %s: %w", command.Text(name), err) }
 
-// describe returns the named users, or all, sorted. The errors of users are returned together with the others.
-func describe(ctx context.Context, cl *kgo.Client, names ...string) (out []User, _ error) {
+// Describe returns the named users, or all, sorted. The errors of users are returned together with the others.
+func Describe(ctx context.Context, cl *kgo.Client, names ...string) (out []User, _ error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		req.Users = append(req.Users, kmsg.DescribeUserSCRAMCredentialsRequestUser{Name: name})
@@ -57,7 +58,7 @@ func describe(ctx context.Context, cl *kgo.Client, names ...string) (out []User,
 	for _, r := range resp.Results {
 		switch err := config.NewError(r.ErrorCode, r.ErrorMessage); {
 		case errors.Is(err, kerr.ResourceNotFound):
-			all = append(all, failed(r.User, errNoUser))
+			all = append(all, failed(r.User, ErrNoUser))
 		case err != nil:
 			all = append(all, failed(r.User, err))
 		default:
@@ -88,7 +89,7 @@ func store(ctx context.Context, cl *kgo.Client, u User, password string) error {
 
 // remove deletes users, with one request for each mechanism.
 func remove(ctx context.Context, cl *kgo.Client, names []string) (out []User, _ error) {
-	users, err := describe(ctx, cl, names...)
+	users, err := Describe(ctx, cl, names...)
 	all, byMechanism, failures := []error{err}, map[string][]kadm.DeleteSCRAM{}, map[string]error{}
 	for _, u := range users {
 		for _, c := range u.Credentials {
