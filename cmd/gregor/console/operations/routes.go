@@ -1,7 +1,33 @@
 // Package operations has the console's pages for transactions and moves, and the actions on them.
 package operations
 
-import "github.com/gregorbroker/gregor/cmd/gregor/console/web"
+import (
+	"time"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+)
+
+// detailTimeout limits the wait for one detail of a list, so that a broker that hangs leaves time for the others.
+const detailTimeout = 3 * time.Second
+
+// previewRows limits each table of a preview.
+const previewRows = 25
 
 // Add adds the routes of this package.
-func Add(s *web.Site) {}
+func Add(s *web.Site) {
+	s.Page("/transactions", listTransactions)
+	s.Fragment("/transactions/hanging", listHanging)
+	s.Action("/transactions/abort", web.Action{Form: abortForm, Plan: planAbort})
+	s.Action("/transactions/abort-hanging", web.Action{Form: abortHangingForm, Plan: planAbortHanging})
+
+	s.Page("/moves", listMoves)
+	s.Action("/moves/balance", web.Action{Form: balanceForm, Plan: planBalance})
+	s.Action("/moves/drain", web.Action{Form: drainForm, Plan: planDrain})
+	s.Action("/moves/replicas", web.Action{Form: replicasForm, Plan: planReplicas})
+	s.Action("/moves/throttle", web.Action{Form: throttleForm, Plan: planThrottle})
+	s.Action("/moves/clear-throttles", web.Action{Form: clearThrottlesForm, Plan: planClearThrottles})
+	s.Action("/moves/cancel", web.Action{Form: cancelForm, Plan: planCancel})
+}
+
+// head returns the first n elements of a list, or all of a shorter one.
+func head[T any](list []T, n int) []T { return list[:min(n, len(list))] }
