@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/internal/balance"
 )
 
@@ -105,6 +106,18 @@ func TestPartitionThatMovesTwiceCountsTwice(t *testing.T) {
 	}
 	if r.finished != 2 {
 		t.Errorf("%d moves have finished", r.finished)
+	}
+}
+
+func TestEmbeddedCommandLeavesSignalsAlone(t *testing.T) {
+	parent, cancel := context.WithCancel(client.WithConnection(t.Context(), client.Connection{}))
+	work, cleanUp, release := Guard(parent)
+	defer release()
+	if work != parent {
+		t.Error("something else than its parent can end the command")
+	}
+	if cancel(); cleanUp.Err() != nil {
+		t.Error("the cancellation has ended the clean-up")
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/user"
@@ -68,6 +69,9 @@ func planCreateUser(r *web.Request) (web.Plan, error) {
 	name := r.Field("name")
 	if name == "" {
 		return web.Plan{}, web.Invalid("Write the name of the user.")
+	}
+	if strings.ContainsFunc(name, func(c rune) bool { return c == 0 || c > unicode.MaxASCII }) {
+		return web.Plan{}, web.Invalid("Write the name with ASCII characters. Brokers store other names, but refuse their logins.")
 	}
 	if err := client.CheckUserName(r.Context(), name, true); err != nil {
 		return web.Plan{}, err
