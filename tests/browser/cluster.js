@@ -1,4 +1,4 @@
-// A development cluster with the topics, groups and queues of a small shop.
+// The clusters of the browser tests. The shop has the topics, groups and queues of a small business.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,7 +11,7 @@ const program = new URL("../../bin/gregor", import.meta.url).pathname;
 export const markup = `=1+1"'><img src=x onerror=alert(1)>`;
 
 // start runs gregor until its output matches all patterns, and returns the first group of each.
-export function start(args, ...patterns) {
+function start(args, ...patterns) {
   const data = mkdtempSync(join(tmpdir(), "gregor-browser-"));
   const child = spawn(program, args, { cwd: data });
   const ended = once(child, "close");
@@ -34,16 +34,27 @@ export function start(args, ...patterns) {
   });
 }
 
+const consoleAddress = /The console is at (http:\/\/[^\s/]+)[/\s]/;
+const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+const overrides = (...settings) => settings.flatMap((s) => ["--override", s]);
+
 export async function startShop() {
-  const settings = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
-    "offsets.topic.num.partitions=3"];
-  const { found, stop } = await start(["--nodes", "3", "--listen", "127.0.0.1:0", ...settings.flatMap((s) => ["--override", s])],
-    /bootstrap\.servers=(\S+)\n/);
-  const [brokers] = found;
-  const c = await start(["console", "-b", brokers, "--listen", "127.0.0.1:0"], /(http:\/\/\S+)/); const url = c.found[0];
+  const settings = overrides(authorizer, "super.users=User:ANONYMOUS", "offsets.topic.num.partitions=3");
+  const { found, stop } = await start(["--nodes", "3", "--listen", "127.0.0.1:0", ...settings], /bootstrap\.servers=(\S+)\n/, consoleAddress);
+  const [brokers, url] = found;
   const gregor = (args, input = "") => execFileSync(program, [...args, "-b", brokers], { input, encoding: "utf8", maxBuffer: 1 << 28, stdio: "pipe" });
   fill(gregor);
-  return { url: url.replace(/\/$/, ""), gregor, stop: async () => { await c.stop(); await stop(); } };
+  return { url, gregor, stop };
+}
+
+// startSecured starts a node with an audit log, and with the user admin, whose password is "admin-secret".
+export async function startSecured() {
+  const login = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="admin-secret" user_admin="admin-secret";';
+  const settings = overrides(authorizer, "super.users=User:admin;User:ANONYMOUS", "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+    "inter.broker.listener.name=PLAINTEXT", "sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
+    `listener.name.plaintext.plain.sasl.jaas.config=${login}`, "gregor.audit.log.file=audit.log", "gregor.audit.log.topic=audit-log");
+  const { found, stop } = await start(["--listen", "127.0.0.1:0", ...settings], consoleAddress);
+  return { url: found[0], stop };
 }
 
 function fill(gregor) {

@@ -1,11 +1,12 @@
 // Drives Chromium through the main jobs of the console. The Go tests in cmd/gregor/console cover the details.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 
 import { chromium } from "playwright-core";
 
 import { inspect, openPage } from "./checks.js";
-import { startShop } from "./cluster.js";
+import { markup, startSecured, startShop } from "./cluster.js";
 
 let shop, browser;
 
@@ -20,13 +21,15 @@ after(async () => {
 });
 
 // job is a test in a new page. It fails if the browser logs an error.
-function job(name, run) {
+function job(name, run, startOwnCluster) {
   test(name, async () => {
-    const { page, faults } = await openPage(browser, shop.url);
+    const own = await startOwnCluster?.();
+    const { page, faults } = await openPage(browser, (own ?? shop).url);
     try {
       await run(page);
     } finally {
       await page.context().close();
+      await own?.stop();
     }
     assert.deepEqual(faults, []);
   });
@@ -102,3 +105,51 @@ job("a list updates by itself, and keeps the theme", async (page) => {
   await page.reload();
   assert.equal(await page.evaluate(() => getComputedStyle(document.documentElement).colorScheme), "dark");
 });
+
+job("read and search records", async (page) => {
+  await page.goto("/topics/orders/records?partition=0&from=start");
+  await page.getByRole("button", { name: "Details of partition 0, offset 2", exact: true }).click();
+  await page.locator(".record-details").waitFor();
+  await inspect(page, "records");
+  await page.getByLabel("Partition", { exact: true }).fill("");
+  await page.getByLabel("Search", { exact: true }).fill("$.id == 9007199254740993");
+  await page.getByLabel("As", { exact: true }).selectOption("JSON path");
+  await button(page, "Show records");
+  await page.locator("#search[data-state=done]").waitFor();
+  assert.deepEqual(await page.locator("tr.record td:last-child code").allTextContents(), ['{"id":9007199254740993,"status":"refunded","cents":500}']);
+  await inspect(page, "search");
+  const [download] = await Promise.all([page.waitForEvent("download"), link(page, "All as CSV")]);
+  assert.match(readFileSync(await download.path(), "utf8"), /^partition,.*\r\n.*9007199254740993.*\r\n$/);
+});
+
+job("follow a topic, and produce a record", async (page) => {
+  await page.goto("/topics/payments/records");
+  await see(page, markup);
+  await button(page, "Live tail");
+  await page.locator("#tail[data-state=live]").waitFor();
+  const other = await page.context().newPage();
+  await other.goto("/topics/payments/produce");
+  await other.getByLabel("Value", { exact: true }).fill(`two lines\n${markup}`);
+  await button(other, "Preview");
+  await other.locator("form.preview button.primary").click();
+  await see(other, "Done.");
+  await other.close();
+  await see(page, `two lines\\n${markup}`);
+  await button(page, "Pause");
+  await inspect(page, "live-tail");
+});
+
+job("log in at a shared address, and read the audit log", async (page) => {
+  await page.goto("/audit");
+  await inspect(page, "login");
+  await page.keyboard.type("admin");
+  await page.keyboard.press("Tab");
+  await page.keyboard.type("admin-secret");
+  await page.keyboard.press("Enter");
+  await page.waitForURL("/audit");
+  await reloadUntil(page, "User:admin");
+  await inspect(page, "audit-log");
+  await button(page, "Log out");
+  await page.goto("/topics");
+  await page.getByLabel("Password").waitFor();
+}, startSecured);
