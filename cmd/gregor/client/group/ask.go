@@ -175,18 +175,15 @@ func (r *Report) classic(ctx context.Context, at *kgo.Broker, own owners) error 
 	if g.State == "Dead" {
 		return kerr.GroupIDNotFound
 	}
-	r.Type, r.State, r.Assignor = "classic", g.State, g.Protocol
+	r.Type, r.State, r.Assignor, r.Protocol = "classic", g.State, g.Protocol, g.ProtocolType
 	for _, m := range g.Members {
 		out := Member{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Epoch: -1}
 		if m.InstanceID != nil {
 			out.Instance = *m.InstanceID
 		}
-		var a kmsg.ConsumerMemberAssignment
-		if g.ProtocolType == "consumer" && a.ReadFrom(m.MemberAssignment) == nil {
-			for _, t := range a.Topics {
-				own.add(t.Topic, t.Partitions, m.MemberID)
-				out.Partitions += len(t.Partitions)
-			}
+		for _, t := range assignedTopics(g.ProtocolType, m.MemberAssignment) {
+			own.add(t.Topic, t.Partitions, m.MemberID)
+			out.Partitions += len(t.Partitions)
 		}
 		r.Members = append(r.Members, out)
 	}
@@ -198,7 +195,7 @@ func (r *Report) classic(ctx context.Context, at *kgo.Broker, own owners) error 
 func (r *Report) history(tags *kmsg.Tags) (err error) {
 	tags.Each(func(tag uint32, text []byte) {
 		if tag == groupcoord.RebalancesTag {
-			err = json.Unmarshal(text, &r.Rebalances)
+			r.KeepsRebalances, err = true, json.Unmarshal(text, &r.Rebalances)
 		}
 	})
 	return err

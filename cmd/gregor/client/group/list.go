@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -28,6 +27,8 @@ type Listed struct {
 	// Lag is the sum for all partitions with a committed offset. It is -1 if there is none, as in a share group, and
 	// if the lag of a partition is not known.
 	Lag int64 `json:"lag"`
+
+	coordinator int32
 }
 
 // IsShare reports whether the group is a share group.
@@ -50,7 +51,7 @@ func List(ctx context.Context, cl *kgo.Client) ([]Listed, error) {
 			continue
 		}
 		for _, g := range resp.Groups {
-			out = append(out, Listed{g.Group, g.GroupType, g.ProtocolType, g.GroupState, -1})
+			out = append(out, Listed{g.Group, g.GroupType, g.ProtocolType, g.GroupState, -1, shard.Meta.NodeID})
 		}
 	}
 	slices.SortFunc(out, func(a, b Listed) int { return cmp.Compare(a.Group, b.Group) })
@@ -58,37 +59,21 @@ func List(ctx context.Context, cl *kgo.Client) ([]Listed, error) {
 	return out, errors.Join(append(all, offsets.CheckCoordinators(ctx, cl, ids.OffsetsTopic))...)
 }
 
-// listWithLag asks each broker once for the committed offsets and once for the log ends.
 func listWithLag(ctx context.Context, cl *kgo.Client) ([]Listed, error) {
-	list, err := List(ctx, cl)
-	all := []error{err}
+	list, unlisted := List(ctx, cl)
 	var names []string
 	for _, g := range list {
 		if !g.IsShare() {
 			names = append(names, g.Group)
 		}
 	}
-	committed, read := fetchCommitted(ctx, cl, names...), map[ids.TopicPartition]bool{}
-	for _, c := range committed {
-		for tp := range c.offsets {
-			read[tp] = true
+	progress, err := ReadProgress(ctx, cl, names, "")
+	for i := range list {
+		if p, ok := progress[list[i].Group]; ok {
+			list[i].Lag = p.Lag
 		}
 	}
-	partitions := slices.SortedFunc(maps.Keys(read), ids.TopicPartition.Compare)
-	topics, err := offsets.DescribeOf(ctx, cl, partitions)
-	if err != nil {
-		return list, errors.Join(append(all, err)...)
-	}
-	partitions = slices.DeleteFunc(partitions, func(tp ids.TopicPartition) bool { return isDeleted(topics.Err(tp.Topic)) })
-	ends := topics.List(ctx, cl, partitions, offsets.End)
-	for _, tp := range partitions {
-		all = append(all, offsets.Failed(tp, ends[tp].Err))
-	}
-	for i := range list {
-		list[i].Lag, err = committed[list[i].Group].lag(ends)
-		all = append(all, failed(list[i].Group, err))
-	}
-	return list, errors.Join(all...)
+	return list, errors.Join(unlisted, err)
 }
 
 // lag returns the value of Listed.Lag and Report.Lag, and an error of the committed offsets. Deleted partitions have no end.

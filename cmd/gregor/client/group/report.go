@@ -15,20 +15,25 @@ import (
 
 // Report is the state of a group. Its JSON names must not change, because scripts use them.
 type Report struct {
-	Group       string                 `json:"group"`
-	Type        string                 `json:"type"` // classic, consumer or streams
-	State       string                 `json:"state"`
-	Epoch       int32                  `json:"epoch"` // group epoch; -1 for a classic group
-	Assignor    string                 `json:"assignor"`
-	Coordinator int32                  `json:"coordinator"`
-	Lag         int64                  `json:"lag"` // as Listed.Lag
-	Partitions  []Partition            `json:"partitions"`
-	Members     []Member               `json:"members"`
-	Rebalances  []groupcoord.Rebalance `json:"rebalances"`        // latest rebalances, the oldest first; empty if the server is not gregor
-	Streams     *Streams               `json:"streams,omitempty"` // only for a streams group
+	Group           string                 `json:"group"`
+	Type            string                 `json:"type"` // classic, consumer or streams
+	State           string                 `json:"state"`
+	Epoch           int32                  `json:"epoch"` // group epoch; -1 for a classic group
+	Assignor        string                 `json:"assignor"`
+	Coordinator     int32                  `json:"coordinator"`
+	Lag             int64                  `json:"lag"` // as Listed.Lag
+	Partitions      []Partition            `json:"partitions"`
+	Members         []Member               `json:"members"`
+	Rebalances      []groupcoord.Rebalance `json:"rebalances"`        // latest rebalances, the oldest first; empty if the server is not gregor
+	Streams         *Streams               `json:"streams,omitempty"` // only for a streams group
+	Protocol        string                 `json:"-"`                 // of a classic group, such as consumer or connect; empty if it has only offsets
+	KeepsRebalances bool                   `json:"-"`                 // the coordinator is gregor
 
 	described *StreamsGroup // nil unless it is a streams group
 }
+
+// Rebalance is one rebalance of a group.
+type Rebalance = groupcoord.Rebalance
 
 // Partition is the progress of a group in a partition. Committed and Lag are -1 if the group has no
 // committed offset.

@@ -22,7 +22,7 @@ func (r *Report) printStreams(t io.Writer, all bool) {
 	printRows(t, "SUBTOPOLOGY\tTASKS\tSTORES\tINPUTS", r.Streams.Subtopologies, all, nil, func(s Subtopology) string {
 		return fmt.Sprintf("%s\t%d\t%d\t%s", cell(s.ID), s.Tasks, len(s.Changelogs), cell(shortList(s.Inputs, ", ")))
 	})
-	printRows(t, "TASK\tLAG\tACTIVE\tSTANDBYS\tWARM-UPS\tMOVES TO", r.Streams.Tasks, all, compareUrgency, func(task Task) string {
+	printRows(t, "TASK\tLAG\tACTIVE\tSTANDBYS\tWARM-UPS\tMOVES TO", r.Streams.Tasks, all, CompareUrgency, func(task Task) string {
 		var active []Replica
 		if task.Active != nil {
 			active = append(active, *task.Active)
@@ -66,8 +66,8 @@ func printRows[T any](t io.Writer, head string, rows []T, all bool, order func(a
 	}
 }
 
-// compareUrgency puts first the tasks that do not run, then those that warm up, those that move, and the slowest.
-func compareUrgency(a, b Task) int {
+// CompareUrgency puts first the tasks that do not run, then those that warm up, those that move, and the slowest.
+func CompareUrgency(a, b Task) int {
 	rank := func(t *Task) int {
 		return slices.Index([]bool{t.Active == nil || t.Active.Lag > 0, len(t.Warmups) > 0, t.MovesTo != "", true}, true)
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,10 +31,26 @@ func List(ctx context.Context, cl *kgo.Client) ([]*Report, error) {
 			names = append(names, g.Group)
 		}
 	}
-	var out []*Report
-	all, found := []error{unlisted}, find(ctx, cl, names)
+	out, err := Summarize(ctx, cl, names)
+	return out, errors.Join(unlisted, err)
+}
+
+// Summarize is like List for the named groups. It leaves out those that do not exist.
+func Summarize(ctx context.Context, cl *kgo.Client, names []string) ([]*Report, error) {
+	return reportsOf(names, find(ctx, cl, names))
+}
+
+// DescribeAll is like Summarize, but adds the statistics of the partition leaders, with one request to each broker.
+func DescribeAll(ctx context.Context, cl *kgo.Client, names []string) ([]*Report, error) {
+	found := find(ctx, cl, names)
+	out, err := reportsOf(names, found)
+	return out, errors.Join(err, addLocks(ctx, cl, found))
+}
+
+func reportsOf(names []string, found map[string]*found) (out []*Report, _ error) {
+	var all []error
 	for _, name := range names {
-		if f := found[name]; !errors.Is(f.err, kerr.GroupIDNotFound) { // the group may have been deleted since
+		if f := found[name]; !errors.Is(f.err, kerr.GroupIDNotFound) { // the group may have been deleted since it was listed
 			if all = append(all, f.errors()); f.err == nil {
 				out = append(out, f.report)
 			}
@@ -48,11 +65,12 @@ func Describe(ctx context.Context, cl *kgo.Client, name string) (*Report, error)
 	if _, err := client.Coordinator(ctx, cl, name); err != nil {
 		return nil, err
 	}
-	f := find(ctx, cl, []string{name})[name]
+	found := find(ctx, cl, []string{name})
+	f := found[name]
 	if f.err != nil {
 		return nil, f.errors()
 	}
-	return f.report, client.Partial(errors.Join(f.errors(), f.report.locks(ctx, cl, f.places)))
+	return f.report, client.Partial(errors.Join(f.errors(), addLocks(ctx, cl, found)))
 }
 
 // found is what a coordinator has answered about a group.
@@ -175,39 +193,54 @@ func offsetsRequest(names ...string) *kmsg.DescribeShareGroupOffsetsRequest {
 	return req
 }
 
-// locks adds the statistics of acquired records to the report. Only partition leaders have these
+// addLocks adds the statistics of acquired records to the reports. Only partition leaders have these
 // statistics, and only gregor's brokers return them.
-func (r *Report) locks(ctx context.Context, cl *kgo.Client, places map[partitionKey]int) error {
+func addLocks(ctx context.Context, cl *kgo.Client, groups map[string]*found) error {
+	var names []string
+	for name, f := range groups {
+		if f.err == nil {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
 	brokers, err := kadm.NewClient(cl).ListBrokers(ctx)
 	if err != nil {
 		return err
 	}
-	var failed []error
-	for _, id := range brokers.NodeIDs() {
-		req := offsetsRequest(r.Group)
-		req.UnknownTags.Set(sharegroup.StatsTag, nil)
-		resp, err := req.RequestWith(ctx, cl.Broker(int(id)))
-		if err != nil {
-			failed = append(failed, fmt.Errorf("broker %d: %w", id, err))
-			continue
-		}
-		var stats []sharegroup.Stats
-		resp.UnknownTags.Each(func(tag uint32, text []byte) {
-			if tag == sharegroup.StatsTag {
-				err = json.Unmarshal(text, &stats)
-			}
-		})
-		if err != nil {
-			failed = append(failed, fmt.Errorf("statistics of broker %d: %w", id, err))
-			continue
-		}
-		for _, s := range stats {
-			if i, ok := places[partitionKey{s.TopicID, s.Partition}]; ok {
-				r.Partitions[i].add(&s)
+	stats, failed := make([][]sharegroup.Stats, len(brokers)), make([]error, len(brokers))
+	var asking sync.WaitGroup
+	for i, id := range brokers.NodeIDs() {
+		asking.Go(func() { stats[i], failed[i] = askStats(ctx, cl, id, names) })
+	}
+	asking.Wait()
+	for _, s := range slices.Concat(stats...) {
+		if f := groups[s.Group]; f != nil {
+			if i, ok := f.places[partitionKey{s.TopicID, s.Partition}]; ok {
+				f.report.Partitions[i].add(&s)
 			}
 		}
 	}
 	return errors.Join(failed...)
+}
+
+func askStats(ctx context.Context, cl *kgo.Client, broker int32, names []string) (stats []sharegroup.Stats, err error) {
+	req := offsetsRequest(names...)
+	req.UnknownTags.Set(sharegroup.StatsTag, nil)
+	resp, err := req.RequestWith(ctx, cl.Broker(int(broker)))
+	if err != nil {
+		return nil, fmt.Errorf("broker %d: %w", broker, err)
+	}
+	resp.UnknownTags.Each(func(tag uint32, text []byte) {
+		if tag == sharegroup.StatsTag {
+			err = json.Unmarshal(text, &stats)
+		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("statistics of broker %d: %w", broker, err)
+	}
+	return stats, nil
 }
 
 // add adds the statistics of the partition's leader. The available records include records that were
@@ -217,6 +250,7 @@ func (p *Partition) add(s *sharegroup.Stats) {
 	p.Acquired, p.Acknowledged, p.Archived = s.Acquired, s.Acknowledged, s.Archived
 	p.Claimed, p.Delayed, p.Blocked = s.Claimed, s.Delayed, s.Blocked
 	p.OldestLockMs, p.Redeliveries = s.OldestLockMs, s.Redeliveries
+	p.WaitingLetters, p.LetterError = s.WaitingDeadLetters, s.DeadLetterError
 	if p.Lag >= 0 {
 		p.Available = max(0, p.Lag-s.Acquired-s.Claimed-s.Delayed-s.Blocked-s.WaitingDeadLetters)
 	}

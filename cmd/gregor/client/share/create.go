@@ -33,6 +33,9 @@ type Created struct {
 	Result   string            `json:"result"`   // created, changed or unchanged
 	Settings map[string]string `json:"settings"` // all that are set for the group
 	Started  []Start           `json:"started"`  // partitions that had no start offset before
+	DryRun   bool              `json:"dryRun,omitempty"`
+	// LetterTopicResult says what was done to the dead-letter topic: created, enabled, or nothing.
+	LetterTopicResult string `json:"deadLetterTopicResult,omitempty"`
 }
 
 // settingFlags maps the flags of gregor share create to the keys that they set.
@@ -46,6 +49,7 @@ var settingFlags = map[string]string{
 
 func newCreateCommand(o *client.Options) *cobra.Command {
 	var from string
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "create GROUP TOPIC...", Short: "Create a queue, or change its settings",
 		Long: `Creates a share group that reads the topics, and stores its start offsets at once. The group
@@ -62,7 +66,7 @@ partitions that have no offset yet. Partitions that were added to a topic start 
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			c := creation{topics: slices.Compact(slices.Sorted(slices.Values(args[1:])))}
+			c := creation{topics: slices.Compact(slices.Sorted(slices.Values(args[1:]))), dryRun: dryRun}
 			if c.from, err = parsePosition("from", from); err != nil {
 				return err
 			}
@@ -83,6 +87,7 @@ partitions that have no offset yet. Partitions that were added to a topic start 
 	f.String("isolation", "", "`level`: read_committed, or read_uncommitted to get aborted records too (default read_committed for a new group)")
 	f.String("dead-letter-topic", "", "`topic` for records that are rejected or given up; it is created and enabled if necessary")
 	f.Bool("copy-records", true, "copy key, value and headers into the dead letters")
+	f.BoolVar(&dryRun, "dry-run", false, "only check and show the settings and start offsets")
 	return cmd
 }
 
@@ -113,6 +118,7 @@ type creation struct {
 	topics []string
 	from   position
 	set    map[string]string
+	dryRun bool
 }
 
 // run checks all that it can before the first change. It sets the offsets last, because they create the group.
@@ -126,7 +132,7 @@ func (c *creation) run(ctx context.Context, cl *kgo.Client, g *group) (*Created,
 	if err != nil {
 		return nil, err
 	}
-	out := &Created{Group: g.name, Result: "unchanged", Settings: maps.Clone(own), Started: starts}
+	out := &Created{Group: g.name, Result: "unchanged", Settings: maps.Clone(own), Started: starts, DryRun: c.dryRun}
 	maps.Copy(out.Settings, c.set)
 	differs := !maps.Equal(own, out.Settings)
 	if differs {
@@ -134,25 +140,24 @@ func (c *creation) run(ctx context.Context, cl *kgo.Client, g *group) (*Created,
 			return nil, explainLimit(ctx, g, out.Settings, err)
 		}
 	}
-	prepared := false
 	if name := out.Settings[prop.ErrorsDeadletterqueueTopicName.Name()]; name != "" {
-		if prepared, err = c.prepareLetterTopic(ctx, cl, name); err != nil {
+		if out.LetterTopicResult, err = c.prepareLetterTopic(ctx, cl, name); err != nil {
 			return nil, fmt.Errorf("dead-letter topic %s: %w", command.Text(name), err)
 		}
 	}
-	if differs {
+	if differs && !c.dryRun {
 		if err := config.Change(ctx, g.coordinator, g.resource(), c.set, nil); err != nil {
 			return nil, err
 		}
 	}
-	if len(starts) > 0 {
+	if len(starts) > 0 && !c.dryRun {
 		if err := g.setStarts(ctx, starts); err != nil {
 			return nil, err
 		}
 	}
 	if !g.exists {
 		out.Result = "created"
-	} else if differs || prepared || len(starts) > 0 {
+	} else if differs || out.LetterTopicResult != "" || len(starts) > 0 {
 		out.Result = "changed"
 	}
 	return out, nil
@@ -210,24 +215,28 @@ func (c *creation) missingStarts(ctx context.Context, cl *kgo.Client, g *group) 
 // letterOverhead is the space, in bytes, that a dead-letter topic gets for the headers of a letter.
 const letterOverhead = 4096
 
-// prepareLetterTopic creates a dead-letter topic, or lets an existing topic take letters. It reports whether it
-// has changed anything.
-func (c *creation) prepareLetterTopic(ctx context.Context, cl *kgo.Client, name string) (bool, error) {
+// prepareLetterTopic creates a dead-letter topic, or lets an existing topic take letters. It returns the value of
+// Created.LetterTopicResult.
+func (c *creation) prepareLetterTopic(ctx context.Context, cl *kgo.Client, name string) (string, error) {
 	if slices.Contains(c.topics, name) {
-		return false, errors.New("the group reads this topic; name another one")
+		return "", errors.New("the group reads this topic; name another one")
 	}
 	if prefix := letterPrefix(ctx, cl); !strings.HasPrefix(name, prefix) {
-		return false, fmt.Errorf("the name must begin with %q, the brokers' %s", prefix, prop.ErrorsDeadletterqueueTopicNamePrefix.Name())
+		return "", fmt.Errorf("the name must begin with %q, the brokers' %s", prefix, prop.ErrorsDeadletterqueueTopicNamePrefix.Name())
 	}
 	enable, of := prop.ErrorsDeadletterqueueGroupEnable.Name(), config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}
 	entries, err := config.Describe(ctx, cl, of, false)
 	switch {
 	case err == nil && strings.EqualFold(valuesOf(entries)[enable], "true"):
-		return false, nil
+		return "", nil
+	case err == nil && c.dryRun:
+		return "enabled", nil
 	case err == nil:
-		return true, config.Change(ctx, cl, of, map[string]string{enable: "true"}, nil)
+		return "enabled", config.Change(ctx, cl, of, map[string]string{enable: "true"}, nil)
 	case !errors.Is(err, kerr.UnknownTopicOrPartition):
-		return false, err
+		return "", err
+	case c.dryRun:
+		return "created", nil
 	}
 	largest := 0
 	for _, source := range c.topics {
@@ -236,7 +245,7 @@ func (c *creation) prepareLetterTopic(ctx context.Context, cl *kgo.Client, name 
 	size := strconv.FormatInt(min(int64(largest)+letterOverhead, math.MaxInt32), 10)
 	set := map[string]*string{enable: new("true"), prop.CleanupPolicy.Name(): new("delete"), prop.MaxMessageBytes.Name(): &size}
 	r, err := kadm.NewClient(cl).CreateTopic(ctx, -1, -1, set, name)
-	return true, topic.Failed(err, r.ErrMessage)
+	return "created", topic.Failed(err, r.ErrMessage)
 }
 
 // letterPrefix returns the prefix of dead-letter topics, or "" if the client may not read it.
@@ -266,7 +275,11 @@ func maxMessageBytes(ctx context.Context, cl *kgo.Client, name string) int {
 
 func printCreated(t io.Writer, list []*Created) {
 	for _, c := range list {
-		fmt.Fprintf(t, "%s: %s\n", command.Text(c.Group), c.Result)
+		result := c.Result
+		if c.DryRun {
+			result = "would be " + result + "; nothing was changed"
+		}
+		fmt.Fprintf(t, "%s: %s\n", command.Text(c.Group), result)
 		if len(c.Settings) > 0 {
 			fmt.Fprintln(t, "\nSETTING\tVALUE")
 		}

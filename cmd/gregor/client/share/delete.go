@@ -47,7 +47,7 @@ func deleteGroup(ctx context.Context, _ *kgo.Client, g *group) (Deleted, error) 
 	}
 	var keys []string
 	for key := range own {
-		if strings.HasPrefix(key, "share.") || strings.HasPrefix(key, "gregor.share.") || strings.HasPrefix(key, "errors.deadletterqueue.") {
+		if IsSetting(key) {
 			keys = append(keys, key)
 		}
 	}
@@ -65,6 +65,11 @@ func deleteGroup(ctx context.Context, _ *kgo.Client, g *group) (Deleted, error) 
 		}
 	}
 	return Deleted{Group: g.name, Result: "deleted"}, nil
+}
+
+// IsSetting reports whether a key of a group's configuration applies to share groups.
+func IsSetting(key string) bool {
+	return strings.HasPrefix(key, "share.") || strings.HasPrefix(key, "gregor.share.") || strings.HasPrefix(key, "errors.deadletterqueue.")
 }
 
 func (g *group) delete(ctx context.Context) error {

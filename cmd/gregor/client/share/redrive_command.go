@@ -112,8 +112,12 @@ func timeFlag(name, text string, to *time.Time) error {
 
 // run prints what was sent also if the run has ended early.
 func (f *redriveFlags) run(cmd *cobra.Command, o *client.Options, cl *kgo.Client, name string) error {
-	ctx, stop := command.UntilSignal(cmd.Context())
-	defer stop()
+	ctx := cmd.Context()
+	if !client.IsEmbedded(ctx) {
+		var stop context.CancelFunc
+		ctx, stop = command.UntilSignal(ctx)
+		defer stop()
+	}
 	result, err := named(func(ctx context.Context, cl *kgo.Client, g *group) (*Redriven, error) {
 		r, err := newRedrive(ctx, cl, g, f)
 		if err != nil {

@@ -41,6 +41,9 @@ type Partition struct {
 	Archived     int64 `json:"archived"`
 	OldestLockMs int64 `json:"oldestLockMs"` // time since the oldest current lock was acquired or renewed
 	Redeliveries int64 `json:"redeliveries"` // number since the current leader was elected
+	// WaitingLetters are records that are not yet in the dead-letter topic. LetterError is the error of the last attempt.
+	WaitingLetters int64  `json:"-"`
+	LetterError    string `json:"-"`
 }
 
 // MayHaveRecords reports whether a member could get records of the partition now, or whether that is not known yet.

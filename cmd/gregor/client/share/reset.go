@@ -12,8 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	groups "github.com/gregorbroker/gregor/cmd/gregor/client/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // Reset is the result of gregor share reset. Its JSON names must not change, because scripts use them.
@@ -37,12 +39,13 @@ type resetting struct {
 	topics     []string // none: all that the group reads
 	partitions []int32  // none: all
 	to         position
+	exact      groups.ExactOffsets // replaces the partitions and the position, unless it is nil
 	dryRun     bool
 }
 
 func newResetCommand(o *client.Options) *cobra.Command {
 	var r resetting
-	var to string
+	var to, exact string
 	cmd := &cobra.Command{
 		Use: "reset GROUP [TOPIC...] --to POSITION", Short: "Move a share group to other offsets",
 		Long: `Sets the start offsets of a share group without members, in all its topics or in the named ones.
@@ -53,10 +56,21 @@ Dead letters that are not written yet are given up.`,
   gregor share reset senders mails --partition 3 --to 1500`,
 		Args: command.Named("name a share group: gregor share reset GROUP --to POSITION ('gregor share list' shows them)"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if r.to, err = parsePosition("to", to); err != nil {
+			switch r.topics = args[1:]; {
+			case !cmd.Flags().Changed("offsets"):
+				r.to, err = parsePosition("to", to)
+			case cmd.Flags().Changed("to") || len(r.topics) > 0 || len(r.partitions) > 0:
+				err = command.Usage("--offsets names partitions and offsets; omit topics, --partition and --to")
+			default:
+				r.exact, err = groups.ParseExactOffsets(exact)
+			}
+			if err != nil {
 				return err
 			}
-			r.topics = slices.Compact(slices.Sorted(slices.Values(args[1:])))
+			for tp := range r.exact {
+				r.topics = append(r.topics, tp.Topic)
+			}
+			r.topics = slices.Compact(slices.Sorted(slices.Values(r.topics)))
 			ask := client.Each(args[:1], named(r.run))
 			if !r.dryRun {
 				ask = client.Destructive(cmd, o, ask)
@@ -65,6 +79,7 @@ Dead letters that are not written yet are given up.`,
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "new `position`: "+offsets.PositionHelp)
+	cmd.Flags().StringVar(&exact, "offsets", "", groups.ExactOffsetsHelp)
 	cmd.Flags().Int32SliceVar(&r.partitions, "partition", nil, "`numbers` of the partitions, comma separated (default: all)")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only show the new offsets")
 	return cmd
@@ -88,10 +103,13 @@ func (r *resetting) run(ctx context.Context, cl *kgo.Client, g *group) (*Reset, 
 	}
 	out := &Reset{Group: g.name, DryRun: r.dryRun}
 	for _, l := range logs {
-		if len(r.partitions) > 0 && !slices.Contains(r.partitions, l.partition) {
+		to := r.to
+		if offset, ok := r.exact[ids.TopicPartition{Topic: l.topic, Partition: l.partition}]; ok {
+			to.Offset, l.at = &offset, max(offset, l.start)
+		} else if r.exact != nil || len(r.partitions) > 0 && !slices.Contains(r.partitions, l.partition) {
 			continue
 		}
-		if err := r.to.checkOffset(l); err != nil {
+		if err := to.checkOffset(l); err != nil {
 			return nil, err
 		}
 		s := Start{Topic: l.topic, Partition: l.partition, Previous: -1, Start: l.at, End: l.end}
@@ -104,6 +122,9 @@ func (r *resetting) run(ctx context.Context, cl *kgo.Client, g *group) (*Reset, 
 		if !slices.ContainsFunc(out.Partitions, func(s Start) bool { return s.Partition == p }) {
 			return nil, fmt.Errorf("there is no partition %d; 'gregor share describe' shows them", p)
 		}
+	}
+	if len(out.Partitions) < len(r.exact) {
+		return nil, errors.New("--offsets names a partition that does not exist; 'gregor share describe' shows them")
 	}
 	if r.dryRun {
 		return out, nil

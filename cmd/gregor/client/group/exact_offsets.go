@@ -1,0 +1,49 @@
+package group
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// ExactOffsetsHelp describes the flag --offsets, which the resets of all types of groups have.
+const ExactOffsetsHelp = "`list` with an offset for each partition, instead of topics and --to: orders:0=1500,orders:1=1720"
+
+// ExactOffsets is the value of the flag --offsets.
+type ExactOffsets map[ids.TopicPartition]int64
+
+var exactOffset = regexp.MustCompile(`^([^:]+):(\d+)=(\d+)$`)
+
+// ParseExactOffsets returns at least one offset, or an error.
+func ParseExactOffsets(text string) (ExactOffsets, error) {
+	out := ExactOffsets{}
+	for item := range strings.SplitSeq(text, ",") {
+		parts := append(exactOffset.FindStringSubmatch(strings.TrimSpace(item)), "", "", "", "")
+		partition, badPartition := strconv.ParseInt(parts[2], 10, 32)
+		offset, badOffset := strconv.ParseInt(parts[3], 10, 64)
+		if badPartition != nil || badOffset != nil {
+			return nil, command.Usage("--offsets %q: write TOPIC:PARTITION=OFFSET, such as orders:0=1500", item)
+		}
+		tp := ids.TopicPartition{Topic: parts[1], Partition: int32(partition)}
+		if _, again := out[tp]; again {
+			return nil, command.Usage("--offsets %q: name each partition once", item)
+		}
+		out[tp] = offset
+	}
+	return out, nil
+}
+
+// String returns the text that ParseExactOffsets accepts.
+func (o ExactOffsets) String() string {
+	var items []string
+	for _, tp := range slices.SortedFunc(maps.Keys(o), ids.TopicPartition.Compare) {
+		items = append(items, fmt.Sprintf("%s:%d=%d", tp.Topic, tp.Partition, o[tp]))
+	}
+	return strings.Join(items, ",")
+}

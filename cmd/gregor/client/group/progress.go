@@ -1,0 +1,55 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// Progress is how far a group has read.
+type Progress struct {
+	Lag        int64       // as Listed.Lag
+	Partitions []Partition // those with a committed offset, in no order, and without their members
+}
+
+// ReadProgress returns an entry for each group, also after an error. It counts only one topic, unless that is "".
+// It asks each broker once for the committed offsets and once for the log ends.
+func ReadProgress(ctx context.Context, cl *kgo.Client, names []string, topic string) (map[string]Progress, error) {
+	out := make(map[string]Progress, len(names))
+	committed, read := fetchCommitted(ctx, cl, names...), map[ids.TopicPartition]bool{}
+	for name, c := range committed {
+		out[name] = Progress{Lag: -1}
+		maps.DeleteFunc(c.offsets, func(tp ids.TopicPartition, _ offsets.Found) bool { return topic != "" && tp.Topic != topic })
+		for tp := range c.offsets {
+			read[tp] = true
+		}
+	}
+	partitions := slices.SortedFunc(maps.Keys(read), ids.TopicPartition.Compare)
+	topics, err := offsets.DescribeOf(ctx, cl, partitions)
+	if err != nil {
+		return out, err
+	}
+	partitions = slices.DeleteFunc(partitions, func(tp ids.TopicPartition) bool { return isDeleted(topics.Err(tp.Topic)) })
+	var all []error
+	ends := topics.List(ctx, cl, partitions, offsets.End)
+	for _, tp := range partitions {
+		all = append(all, offsets.Failed(tp, ends[tp].Err))
+	}
+	for _, name := range names {
+		var r Report
+		for tp, at := range committed[name].offsets {
+			if end, exists := ends[tp]; exists {
+				r.add(tp, "", at.Offset, end.Offset)
+			}
+		}
+		lag, err := committed[name].lag(ends)
+		out[name], all = Progress{lag, r.Partitions}, append(all, failed(name, err))
+	}
+	return out, errors.Join(all...)
+}
