@@ -1,7 +1,48 @@
 // Package groups has the console's pages for groups and queues, and the actions on them.
+//
+// The lag in seconds has the meaning of the metric gregor_consumergroup_lag_seconds. Each page that reads a lag adds it
+// to the user's history, from which the charts and the trend come.
 package groups
 
-import "github.com/gregorbroker/gregor/cmd/gregor/console/web"
+import (
+	"time"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+)
+
+// refreshInterval is the time after which a visible page is loaded again.
+const refreshInterval = 5 * time.Second
 
 // Add adds the routes of this package.
-func Add(s *web.Site) {}
+func Add(s *web.Site) {
+	s.Page("/groups", listGroups)
+	s.Page("/topics/{topic}/groups", listReaders)
+	s.Page("/group", groupPage(showLag))
+	s.Page("/group/members", groupPage(showMembers))
+	s.Page("/group/tasks", groupPage(showTasks))
+	s.Page("/group/rebalances", groupPage(showRebalances))
+	s.Action("/group/reset", web.Action{Form: groupResetForm, Plan: planGroupReset})
+	s.Action("/group/delete", web.Action{Form: groupDeletionForm, Plan: planGroupDeletion})
+
+	s.Page("/queues", listQueues)
+	s.Page("/queue", queuePage(showBacklog))
+	s.Page("/queue/members", queuePage(showQueueMembers))
+	s.Page("/queue/settings", queuePage(showSettings))
+	s.Action("/queues/create", web.Action{Form: creationForm, Plan: planCreation})
+	s.Action("/queue/reset", web.Action{Form: queueResetForm, Plan: planQueueReset})
+	s.Action("/queue/delete", web.Action{Form: queueDeletionForm, Plan: planQueueDeletion})
+	s.Action("/queue/redrive", web.Action{Form: redriveForm, Plan: planRedrive})
+}
+
+// address returns the address of a page or action of a group or queue.
+func address(path, name string, pairs ...string) string {
+	return web.URL(path, append([]string{"name", name}, pairs...)...)
+}
+
+// label returns a group's name for a link. Kafka lets a group with only offsets have the empty name.
+func label(name string) string {
+	if name == "" {
+		return "(no name)"
+	}
+	return name
+}
