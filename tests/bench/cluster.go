@@ -90,18 +90,19 @@ func (c *cluster) kb(mode string, args ...string) (figures, error) {
 	for _, s := range c.nodes {
 		pids = append(pids, fmt.Sprint(s.PID()))
 	}
-	if mode == "produce" {
+	if mode == "produce" || mode == "flood" {
 		touchMemoryForPayload(3)
 	}
+	args = append(c.profileFlags(mode, c.nodes...), args...)
 	return c.exec(mode, append([]string{"-b", c.addresses(), "-pid", strings.Join(pids, ","), "-rf", "3"}, args...)...)
 }
 
 // topic creates a topic of 6 partitions with three replicas each, and waits until all replicas are in
 // sync.
-func (c *cluster) topic() (string, error) {
+func (c *cluster) topic(args ...string) (string, error) {
 	c.run++
 	name := fmt.Sprint("bench-", c.run)
-	if _, err := c.kb("create", "-t", name, "-partitions", "6"); err != nil {
+	if _, err := c.kb("create", append([]string{"-t", name}, args...)...); err != nil {
 		return "", err
 	}
 	return name, c.await(name, c.nodes)

@@ -2,7 +2,7 @@
 // these measurements in docs/reference/benchmarks.md. The text around the tables is not changed.
 //
 //	go run ./tests/bench                       make every measurement, in 3 rounds
-//	go run ./tests/bench -only produce,consume make only these measurements; the report keeps its other rows
+//	go run ./tests/bench -only produce,consume make only these measurements, and leave the page as it is
 //	go run ./tests/bench -only replicated      make only the measurements whose names begin with "replicated"
 //	go run ./tests/bench -bytes 256            write 256 MiB per run instead of the default
 //	go run ./tests/bench -partitions 100000    measure only the restart of a node with 100,000 partitions
@@ -18,12 +18,12 @@
 package main
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/gregorbroker/gregor/tests/apache"
@@ -31,7 +31,7 @@ import (
 )
 
 var (
-	only   = flag.String("only", "", "comma-separated beginnings of names of measurements; only their rows of docs/reference/benchmarks.md are then written")
+	only   = flag.String("only", "", "comma-separated beginnings of names of measurements; the page is then not written")
 	which  = flag.String("servers", "apache,gregor", "servers to measure; docs/reference/benchmarks.md is written with both only")
 	rounds = flag.Int("rounds", 3, "rounds, of which the median counts")
 	mib    = flag.Int64("bytes", 1024, "MiB of payload a throughput run moves")
@@ -54,6 +54,8 @@ type bench struct {
 	home                 apache.Home
 	software             []node.Software // Apache Kafka, then gregor
 	run                  int             // a number that makes the names of new topics unique
+	current              string          // the name of the measurement
+	profiled             int             // runs of kbench that could save profiles
 	unused               map[*node.Server]bool
 }
 
@@ -70,16 +72,8 @@ func run() error {
 		_, err := partitionsRun(node.Gregor(b.gregor), *manyPartitions)
 		return err
 	}
-	if m := apache.Missing(); m != "" {
-		return errors.New(m + " is not installed, so there is no Apache Kafka to compare with")
-	}
-	if b.home, err = apache.Fetch(filepath.Join(root, ".cache")); err != nil {
+	if err := b.findSoftware(); err != nil {
 		return err
-	}
-	for _, sw := range []node.Software{b.home.Software("1G"), node.Gregor(b.gregor)} {
-		if strings.Contains(*which, sw.Name) {
-			b.software = append(b.software, sw)
-		}
 	}
 	b.kbench = filepath.Join(root, ".cache", "kbench")
 	if o, err := exec.Command("go", "build", "-o", b.kbench, "./tests/bench/kbench").CombinedOutput(); err != nil {
@@ -109,12 +103,31 @@ func run() error {
 	return nil
 }
 
+// findSoftware finds the servers that -servers names.
+func (b *bench) findSoftware() (err error) {
+	if strings.Contains(*which, "apache") {
+		if b.home, err = apache.FetchRelease(filepath.Join(b.root, ".cache"), apache.Followed); err != nil {
+			return err
+		}
+		b.software = append(b.software, b.home.Software("1G"))
+	}
+	if !strings.Contains(*which, "gregor") {
+		return nil
+	}
+	sw := node.Gregor(b.gregor)
+	if *profileDir != "" {
+		sw, err = withHTTP(sw), os.MkdirAll(*profileDir, 0o755)
+	}
+	b.software = append(b.software, sw)
+	return err
+}
+
 // write writes the rows to the file -out, or else into the page. The page gets only comparisons of both servers.
 func write(b *bench, measured []block) error {
 	if *out != "" {
 		return os.WriteFile(*out, []byte(report(measured)), 0o644)
 	}
-	if len(b.software) < 2 {
+	if len(b.software) < 2 || *only != "" {
 		return nil
 	}
 	path := filepath.Join(b.root, "docs", "reference", "benchmarks.md")
@@ -131,7 +144,7 @@ func wanted(name string) bool {
 		return true
 	}
 	for _, n := range strings.Split(*only, ",") {
-		if strings.HasPrefix(name, strings.TrimSpace(n)) {
+		if n = strings.TrimSpace(n); name == n || strings.HasPrefix(name, n) && !slices.ContainsFunc(measurements(), func(m measurement) bool { return m.name == n }) {
 			return true
 		}
 	}

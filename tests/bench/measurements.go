@@ -46,7 +46,10 @@ func measurements() []measurement {
 			if _, err := b.kb(s, "produce", "-t", topic, "-bytes", size); err != nil {
 				return nil, err
 			}
-			return b.kb(s, "consume", "-t", topic, "-bytes", size)
+			if err := exec.Command("sync").Run(); err != nil {
+				return nil, err
+			}
+			return b.kb(s, "fetch", "-t", topic, "-n", "3")
 		}},
 		{"consume-min-bytes", false, func(b *bench, s *node.Server) (figures, error) {
 			topic, err := b.newTopic(s, "-partitions", "1")
@@ -74,7 +77,7 @@ func measurements() []measurement {
 		{"idle", true, func(b *bench, s *node.Server) (figures, error) {
 			return b.kb(s, "idle", "-n", "10000", "-d", "3s")
 		}},
-	}, slices.Concat(groupMeasurements(), logMeasurements(), quorumMeasurements(), partitionMeasurements(), replicatedMeasurements(), transactionMeasurements(), shareMeasurements(), streamsMeasurements(), tieredMeasurements())...)
+	}, slices.Concat(realLoadMeasurements(), groupMeasurements(), logMeasurements(), quorumMeasurements(), partitionMeasurements(), replicatedMeasurements(), transactionMeasurements(), shareMeasurements(), streamsMeasurements(), tieredMeasurements())...)
 }
 
 // formatAll formats both servers. A server starts when it is first used (see start) and runs until the
@@ -104,6 +107,9 @@ func (b *bench) start(s *node.Server) error {
 	delete(b.unused, s)
 	if err := s.Start(); err != nil {
 		return err
+	}
+	if s.Name() == "gregor" {
+		return nil
 	}
 	topic, err := b.newTopic(s)
 	if err != nil {
@@ -157,6 +163,7 @@ func (b *bench) measure(m measurement, s *node.Server) (figures, error) {
 			return nil, fmt.Errorf("start again: %w", err)
 		}
 	}
+	b.current = m.name
 	return m.run(b, s)
 }
 
@@ -219,10 +226,10 @@ func (b *bench) kb(s *node.Server, mode string, args ...string) (figures, error)
 	if err := b.start(s); err != nil {
 		return nil, err
 	}
-	if mode == "produce" {
+	if mode == "produce" || mode == "flood" {
 		touchMemoryForPayload(1)
 	}
-	f, err := b.exec(mode, append([]string{"-b", s.Addr(), "-pid", fmt.Sprint(s.PID())}, args...)...)
+	f, err := b.exec(mode, append([]string{"-b", s.Addr(), "-pid", fmt.Sprint(s.PID())}, append(b.profileFlags(mode, s), args...)...)...)
 	fmt.Printf("%-8s %s %v %v\n", s.Name(), mode, args, f)
 	return f, err
 }

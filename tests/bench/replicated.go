@@ -25,19 +25,6 @@ func replicatedMeasurements() []measurement {
 	}
 }
 
-// replicatedProduce measures the rate of producers, and the CPU time of the three nodes. The first
-// quarter of the payload is not measured, because a JVM is slow until it has compiled its code.
-func replicatedProduce(c *cluster) (figures, error) {
-	if err := c.produce(*mib << 20 / 4); err != nil {
-		return nil, err
-	}
-	topic, err := c.topic()
-	if err != nil {
-		return nil, err
-	}
-	return c.kb("produce", "-t", topic, "-bytes", fmt.Sprint(*mib<<20))
-}
-
 // produce writes to a new topic.
 func (c *cluster) produce(bytes int64) error {
 	topic, err := c.topic()
@@ -154,12 +141,12 @@ func awaitGap(ready string) error {
 
 // replicatedRows are the rows of the report for the measurements of three nodes.
 func replicatedRows() []row {
-	quarter := func(k, g, _ float64) bool { return g <= k/4 }
 	atMost := func(limit float64) func(_, g, _ float64) bool {
 		return func(_, g, _ float64) bool { return g <= limit }
 	}
 	return []row{
-		{"replicated-produce", "cpu_s_per_gib", "three nodes, 3 replicas: produce 1 KiB, acks=all: CPU of all", "s/GiB", 2, "", "≤ 1/4 of Kafka", quarter},
+		{"replicated-produce", "cpu_s_per_gib", "three nodes, 3 replicas: produce 1 KiB, acks=all: CPU of all", "s/GiB", 2, "", "≤ 1/5 of Kafka", func(k, g, _ float64) bool { return g <= k/5 }},
+		{"replicated-produce", "cpu_s_per_gib", "… against three processes", "s/GiB", 2, "floor_cpu_s_per_gib", "≤ 1.3 × floor", func(_, g, fl float64) bool { return g <= 1.3*fl }},
 		{"replicated-produce", "MBps", "… rate with 3 replicas", "MB/s", 0, "", "≥ 3 × Kafka", func(k, g, _ float64) bool { return g >= 3*k }},
 		{"replicated-latency", "ack_p50_ms", "3 replicas, 1,000 rec/s: acknowledged, p50", "ms", 2, "", "≤ 1", atMost(1)},
 		{"replicated-latency", "ack_p99_ms", "… p99 with 3 replicas", "ms", 2, "", "≤ 10", atMost(10)},

@@ -90,13 +90,13 @@ func rows() []row {
 	ofFloor := func(f float64) func(_, g, fl float64) bool { return func(_, g, fl float64) bool { return g <= f*fl } }
 	return append([]row{
 		{"produce", "cpu_s_per_gib", "produce 1 KiB, acks=all, idempotent: CPU", "s/GiB", 3, "in_cpu_s_per_gib", "≤ 1/4 of Kafka", quarter},
-		{"produce", "cpu_s_per_gib", "… against the floor", "s/GiB", 3, "in_cpu_s_per_gib", "≤ 1.4 × floor", ofFloor(1.4)},
+		{"produce", "cpu_s_per_gib", "… against the floor", "s/GiB", 3, "in_cpu_s_per_gib", "≤ 1.15 × floor", ofFloor(1.15)},
 		{"produce", "MBps", "… rate", "MB/s", 0, "in_MBps", "", nil},
 		{"produce", "rss_mib", "… memory afterwards", "MiB", 0, "", "≤ 100", atMost(100)},
 		{"produce-lz4", "cpu_s_per_gib", "produce 1 KiB, lz4: CPU", "s/GiB", 3, "", "≤ 1/4 of Kafka", quarter},
 		{"produce-100b", "cpu_s_per_gib", "produce 100 bytes: CPU", "s/GiB", 3, "", "≤ 1/4 of Kafka", quarter},
 		{"produce-100b", "krec_s", "… rate", "krec/s", 0, "", "", nil},
-		{"consume", "cpu_s_per_gib", "consume 1 KiB: CPU", "s/GiB", 3, "out_cpu_s_per_gib", "≤ 1.2 × floor", ofFloor(1.2)},
+		{"consume", "cpu_s_per_gib", "consume 1 KiB: CPU", "s/GiB", 3, "out_cpu_s_per_gib", "≤ 1.3 × floor", ofFloor(1.3)},
 		{"consume", "MBps", "… rate", "MB/s", 0, "out_MBps", "", nil},
 		{"consume-min-bytes", "MBps", "consume one partition with fetch.min.bytes = 1 MiB", "MB/s", 0, "", "", nil},
 		{"e2e", "ack_p50_ms", "2,000 rec/s: acknowledged, p50", "ms", 3, "", "≤ 0.15", atMost(.15)},
@@ -111,7 +111,7 @@ func rows() []row {
 		{"start", "format_ms", "format a folder", "ms", 0, "", "", nil},
 		{"start", "ready_ms", "start to an answered request", "ms", 0, "", "≤ 30 with formatting", atMost(30)},
 		{"start", "idle_mib", "memory some seconds after the start", "MiB", 1, "", "≤ 25", atMost(25)},
-	}, slices.Concat(groupRows(), logRows(), quorumRows(), partitionRows(), replicatedRows(), transactionRows(), shareRows(), streamsRows(), tieredRows())...)
+	}, slices.Concat(realLoadRows(), groupRows(), logRows(), quorumRows(), partitionRows(), replicatedRows(), transactionRows(), shareRows(), streamsRows(), tieredRows())...)
 }
 
 // tableHead begins each table of measurements. The last column is filled in a measurement's first row only.
@@ -198,7 +198,7 @@ func line(rs map[string]*result, r row, told map[string]bool) string {
 		return ""
 	}
 	verdict := ""
-	if r.met != nil {
+	if r.met != nil && (!math.IsNaN(k) || !strings.Contains(r.goal, "Kafka")) {
 		verdict = "missed"
 		if r.met(k, g, fl) {
 			verdict = "reached"

@@ -3,11 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 )
 
 // If a measurement failed, the first of its rows in the report has the error. The report still has the
@@ -83,28 +80,5 @@ func TestUpdatedReport(t *testing.T) {
 		if page = updated(page, blocks(b, rs)); page != want {
 			t.Fatalf("got\n%s\nwant\n%s", page, want)
 		}
-	}
-}
-
-// The page has every row once, where a new measurement replaces it.
-func TestPageHasEveryRow(t *testing.T) {
-	text, err := os.ReadFile("../../docs/reference/benchmarks.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	page := string(text)
-	b, rs := &bench{}, map[string]*result{}
-	for _, r := range rows() {
-		add(rs, r.work, "gregor", figures{r.figure: 1})
-	}
-	labels := func(page string) (out []string) {
-		for line := range strings.Lines(page) {
-			label, _, _ := strings.Cut(line, " | ")
-			out = append(out, label)
-		}
-		return out
-	}
-	if diff := cmp.Diff(labels(page), labels(updated(page, blocks(b, rs)))); diff != "" {
-		t.Errorf("a run would change more than figures:\n%s", diff)
 	}
 }

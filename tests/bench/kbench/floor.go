@@ -22,6 +22,9 @@ import (
 const (
 	floorServerMode = "floor-server"
 	floorFrame      = 1 << 20
+	floorPasses     = 3
+	// floorResponse is the size of the reader's buffer: that of the mode fetch for six partitions.
+	floorResponse = 24 << 20
 )
 
 func floor(_ context.Context, o options) error {
@@ -50,14 +53,20 @@ func floor(_ context.Context, o options) error {
 		return err
 	}
 	in, inTime := cpu(pid)-used, time.Since(start)
+	buf := make([]byte, floorResponse)
+	clear(buf) // the first access to its pages is slow
 	used, start = cpu(pid), time.Now()
-	if _, err := c.Write([]byte{1}); err != nil {
-		return err
+	for range floorPasses {
+		if _, err := c.Write([]byte{1}); err != nil {
+			return err
+		}
+		for left := frames * floorFrame; left > 0; left -= floorResponse {
+			if _, err := io.ReadFull(c, buf[:min(left, floorResponse)]); err != nil {
+				return err
+			}
+		}
 	}
-	if _, err := io.CopyN(io.Discard, c, frames*floorFrame); err != nil {
-		return err
-	}
-	back, backTime := cpu(pid)-used, time.Since(start)
+	back, backTime := (cpu(pid)-used)/floorPasses, time.Since(start)/floorPasses
 	gib := float64(frames) * floorFrame / (1 << 30)
 	fmt.Printf("mode=floor gib=%.3f in_cpu_s_per_gib=%.3f in_MBps=%.1f out_cpu_s_per_gib=%.3f out_MBps=%.1f\n",
 		gib, in/gib, gib*1073.741824/inTime.Seconds(), back/gib, gib*1073.741824/backTime.Seconds())
@@ -104,20 +113,19 @@ func floorServer(context.Context, options) error {
 	if err != nil {
 		return err
 	}
-	if _, err := io.ReadFull(c, make([]byte, 1)); err != nil {
-		return err
+	for {
+		if _, err := io.ReadFull(c, make([]byte, 1)); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if _, err := f.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		if _, err = io.CopyN(c, f, n); err != nil { // sendfile on Linux
+			return err
+		}
 	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
-	if _, err = io.CopyN(c, f, n); err != nil { // sendfile on Linux
-		return err
-	}
-	_, err = c.Read(make([]byte, 1)) // wait until the other side has read this process's CPU time
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
 }
 
 func receive(c net.Conn, f *os.File) (n int64, err error) {

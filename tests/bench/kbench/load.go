@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,8 +44,12 @@ func create(ctx context.Context, o options) error {
 		return err
 	}
 	defer cl.Close()
+	configs := map[string]*string{}
+	if key, value, ok := strings.Cut(o.config, "="); ok {
+		configs[key] = &value
+	}
 	start := time.Now()
-	if _, err := kadm.NewClient(cl).CreateTopic(ctx, int32(o.partitions), int16(o.rf), nil, o.topic); err != nil {
+	if _, err := kadm.NewClient(cl).CreateTopic(ctx, int32(o.partitions), int16(o.rf), configs, o.topic); err != nil {
 		return err
 	}
 	fmt.Printf("mode=create ms=%.1f\n", ms(time.Since(start)))
@@ -77,38 +80,35 @@ func values(size int) [][]byte {
 
 func produce(ctx context.Context, o options) error {
 	vs, per := values(o.size), o.bytes/int64(o.size)/int64(o.clients)
-	var wg sync.WaitGroup
+	u, err := o.measure(func() error { return together(o.clients, func(int) error { return o.produce(ctx, vs, per) }) })
+	if err == nil {
+		report("produce", o, per*int64(o.clients), u.took, u.cpu)
+	}
+	return err
+}
+
+// produce writes n records with one client.
+func (o options) produce(ctx context.Context, vs [][]byte, n int64) error {
+	cl, err := o.producer(o.linger)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
 	var failed atomic.Int64
-	used, start := cpu(o.pid), time.Now()
-	for range o.clients {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
-			cl, err := o.producer(o.linger)
+	commit := o.transactional(ctx, cl)
+	for k := range n {
+		if err := commit(k, false); err != nil {
+			return err
+		}
+		cl.Produce(ctx, &kgo.Record{Value: vs[k&255]}, func(_ *kgo.Record, err error) {
 			if err != nil {
-				failed.Add(per)
-				return
-			}
-			defer cl.Close()
-			commit := o.transactional(ctx, cl)
-			for k := range per {
-				if err := commit(k, false); err != nil {
-					failed.Add(per - k)
-					return
-				}
-				cl.Produce(ctx, &kgo.Record{Value: vs[k&255]}, func(_ *kgo.Record, err error) {
-					if err != nil {
-						failed.Add(1)
-					}
-				})
-			}
-			if err := errors.Join(cl.Flush(ctx), commit(per, true)); err != nil {
 				failed.Add(1)
 			}
-		}()
+		})
 	}
-	wg.Wait()
-	report("produce", o, per*int64(o.clients), time.Since(start), cpu(o.pid)-used)
+	if err := errors.Join(cl.Flush(ctx), commit(n, true)); err != nil {
+		return err
+	}
 	if n := failed.Load(); n > 0 {
 		return fmt.Errorf("%d records failed", n)
 	}
@@ -125,16 +125,20 @@ func consume(ctx context.Context, o options) error {
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
-	used, start := cpu(o.pid), time.Now()
-	for got < want {
-		fs := cl.PollFetches(ctx)
-		if err := fs.Err(); err != nil {
-			return fmt.Errorf("after %d of %d records: %w", got, want, err)
+	u, err := o.measure(func() error {
+		for got < want {
+			fs := cl.PollFetches(ctx)
+			if err := fs.Err(); err != nil {
+				return fmt.Errorf("after %d of %d records: %w", got, want, err)
+			}
+			got += int64(fs.NumRecords())
 		}
-		got += int64(fs.NumRecords())
+		return nil
+	})
+	if err == nil {
+		report("consume", o, got, u.took, u.cpu)
 	}
-	report("consume", o, got, time.Since(start), cpu(o.pid)-used)
-	return nil
+	return err
 }
 
 func report(mode string, o options, records int64, took time.Duration, used float64) {

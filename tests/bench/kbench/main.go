@@ -9,6 +9,12 @@
 //	topics    creates -n topics with -partitions partitions each, and waits until every partition has a leader
 //	produce   writes -bytes bytes in records of -size bytes
 //	consume   reads the records that produce has written
+//	flood     -clients producers write prebuilt batches of -batch bytes, for the time -d or until they have written -bytes
+//	flood-floor  the same with -rf processes that only checksum, append and replicate; baseline of flood
+//	fetch     reads a topic -n times, without decoding its records
+//	fan-out   -n consumers wait at the end of a partition that gets -rate records/s [CPU time of a delivery]
+//	touch     writes a record to each partition of the topics that the mode topics has created
+//	steady    -n producers write -rate records/s to some of these partitions [CPU time; longest pause]
 //	e2e       sends -rate records/s for the time -d [latency of acknowledgements, and from producer to consumer]
 //	pace      sends -rate records/s for the time -d, with a client that needs little CPU [latency of acknowledgements]
 //	load      writes -mbps MB/s in batches of keyed records of -size bytes, until interrupted
@@ -41,25 +47,30 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"time"
 )
 
 // options holds the flags. Each mode uses only some of them.
 type options struct {
-	addr, topic, acks, codec  string
-	pid                       processes
-	size, batch, clients      int
-	minBytes, partitionBytes  int
-	partitions, rf, rate, n   int
-	bytes                     int64
-	linger, duration          time.Duration
-	group, samples            string
-	dir, cold, copy, address  string
-	ready                     string
-	inflight, addresses, mbps int
-	idempotent, transactions  bool
+	addr, topic, acks, codec     string
+	pid                          processes
+	size, batch, clients         int
+	minBytes, partitionBytes     int
+	partitions, rf, rate, n      int
+	bytes                        int64
+	linger, duration             time.Duration
+	group, samples               string
+	dir, cold, copy, address     string
+	ready, http, profile, config string
+	perRequest, leader           int
+	warm                         time.Duration
+	inflight, addresses, mbps    int
+	idempotent, transactions     bool
 }
 
 func parse(args []string) options {
@@ -94,6 +105,12 @@ func parse(args []string) options {
 	fs.StringVar(&o.group, "group", "kbench", "group, or the beginning of groups' names")
 	fs.IntVar(&o.inflight, "inflight", 1, "requests at a time on a connection (commits)")
 	fs.IntVar(&o.addresses, "addresses", 1, "spread connections over 127.0.0.1, 127.0.1.1, … (members)")
+	fs.StringVar(&o.config, "config", "", "KEY=VALUE of the topic (create)")
+	fs.IntVar(&o.perRequest, "per-request", 1, "batches in a request (flood)")
+	fs.DurationVar(&o.warm, "warm", time.Second, "time before the measured part (flood, fan-out)")
+	fs.IntVar(&o.leader, "leader", -1, "the node that will be killed (steady)")
+	fs.StringVar(&o.http, "http", "", "HTTP addresses of gregor's nodes, to save their profiles")
+	fs.StringVar(&o.profile, "profile", "kbench", "beginning of the names of the profiles' files")
 	_ = fs.Parse(args) // ExitOnError
 	return o
 }
@@ -102,9 +119,10 @@ func main() {
 	modes := map[string]func(context.Context, options) error{
 		"create": create, "topics": topics, "produce": produce, "consume": consume, "e2e": endToEnd, "pace": paceLean, "load": loadLean, "drain": drainLean, "discard": discard, "awake": awake, "floor-ack": floorAck, "gap": gap, "idle": idle,
 		"members": members, "classic": classic, "commits": commits, "fill-offsets": fillOffsets, "loaded": awaitLoaded, "changes": changes, "txn": transactions, "share": share, "share-ack": shareAcknowledgements, "share-txn": shareTransactions, "s3": serveS3, "upload": upload, "download": download, "floor": floor, floorServerMode: floorServer,
+		"flood": flood, "flood-floor": floodFloor, floorLogMode: floorLog, "fetch": fetchAll, "fan-out": fanOut, "touch": touch, "steady": steady,
 	}
 	if len(os.Args) < 2 || modes[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: kbench create|topics|produce|consume|e2e|pace|load|drain|discard|awake|floor-ack|gap|idle|members|classic|commits|fill-offsets|loaded|changes|txn|share|share-ack|share-txn|s3|upload|download|floor [flags]")
+		fmt.Fprintln(os.Stderr, "usage: kbench", strings.Join(slices.Sorted(maps.Keys(modes)), "|"), "[flags]")
 		os.Exit(2)
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt)

@@ -27,21 +27,10 @@ func (p *processes) Set(list string) error {
 	return nil
 }
 
-// ticksPerSecond is USER_HZ, which Linux has fixed at 100 for user space.
-const ticksPerSecond = 100
-
 // cpu returns the user and system seconds of the processes, or 0 without a process.
 func cpu(of processes) (seconds float64) {
 	for _, pid := range of {
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
-			continue
-		}
-		// The process name may contain spaces, so parse after its closing parenthesis.
-		f := strings.Fields(string(b)[strings.LastIndexByte(string(b), ')')+1:])
-		user, _ := strconv.ParseFloat(f[11], 64)
-		system, _ := strconv.ParseFloat(f[12], 64)
-		seconds += (user + system) / ticksPerSecond
+		seconds += cpuOf(pid)
 	}
 	return seconds
 }

@@ -12,8 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// wire is a connection with at most one request in flight, like the connection of a group member to
-// its coordinator.
+// wire is a connection to a server, without the retries and goroutines of a client library.
 type wire struct {
 	conn net.Conn
 	next int32 // correlation id
@@ -40,11 +39,23 @@ func dialWire(addr, software string) (*wire, error) {
 }
 
 func (w *wire) do(req kmsg.Request) (kmsg.Response, error) {
-	w.next++
-	w.buf = kmsg.NewRequestFormatter(kmsg.FormatterClientID("kbench")).AppendRequest(w.buf[:0], req, w.next)
-	if _, err := w.conn.Write(w.buf); err != nil {
+	if err := w.write(req); err != nil {
 		return nil, err
 	}
+	return w.read(req)
+}
+
+var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("kbench"))
+
+func (w *wire) write(req kmsg.Request) error {
+	w.next++
+	w.buf = formatter.AppendRequest(w.buf[:0], req, w.next)
+	_, err := w.conn.Write(w.buf)
+	return err
+}
+
+// read reads the response to a request of the same kind and version. The response is valid until the next call on w.
+func (w *wire) read(req kmsg.Request) (kmsg.Response, error) {
 	var size [4]byte
 	if _, err := io.ReadFull(w.conn, size[:]); err != nil {
 		return nil, err
