@@ -75,7 +75,7 @@ func TestMovesArePlannedAndRun(t *testing.T) {
 	drain := b.get("/moves/drain?broker=2").has("Drain broker 2")
 	planMoves(drain).has("Moves 15", "draining 15 → 0", "Broker 2 is cordoned first").finish().has("Done", "is now on 1", "Broker 2 is empty")
 	awaitReplicas(t, cl, "orders", "the drain", func(all [][]int32) bool { return !slices.Contains(slices.Concat(all...), 2) })
-	planMoves(replicas, "replicas", "2").has("30 partitions cannot be moved as needed").offersNothing()
+	planMoves(replicas, "replicas", "2").has("30 partitions cannot be moved as needed", "and 27 more").offersNothing()
 
 	waitUntil(t, "the end of the cordon", func() bool {
 		s, err := moves.Open(t.Context(), cl)

@@ -16,7 +16,7 @@ var limitKinds = []limitKind{
 	{quota.ProducerRate, "Produce", "10MiB", "Bytes per second that are written."},
 	{quota.ConsumerRate, "Consume", "50MiB", "Bytes per second that are read."},
 	{quota.RequestTime, "Request time", "50%", "In percent of one thread."},
-	{quota.MutationRate, "Partition changes", "20", "Partitions per second that are created or deleted."},
+	{quota.MutationRate, "Partition changes", "20", "Partitions created or deleted per second."},
 	{quota.ConnectionRate, "Connections", "20", "New connections per second."},
 }
 

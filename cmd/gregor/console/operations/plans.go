@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/internal/balance"
 )
 
 // pace is the input that the actions which plan moves have in common.
@@ -144,6 +145,18 @@ func copyTime(p *moves.Preview, rate moves.Rate) time.Duration {
 	}
 	const longest = 100 * 365 * 24 * 3600 // in seconds; a Duration holds no more than 292 years
 	return time.Duration(min(max(most/int64(rate), 1), longest)) * time.Second
+}
+
+// byReason groups obstacles, in the order in which their reasons first occur.
+func byReason(obstacles []balance.Obstacle) (groups [][]balance.Obstacle) {
+	index := map[string]int{}
+	for _, o := range obstacles {
+		if _, seen := index[o.Reason]; !seen {
+			index[o.Reason], groups = len(groups), append(groups, nil)
+		}
+		groups[index[o.Reason]] = append(groups[index[o.Reason]], o)
+	}
+	return groups
 }
 
 func brokerTone(b moves.BrokerChange) web.Tone {

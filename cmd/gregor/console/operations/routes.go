@@ -13,6 +13,9 @@ const detailTimeout = 3 * time.Second
 // previewRows limits each table of a preview.
 const previewRows = 25
 
+// partitionsPerRow limits the partitions that one row names.
+const partitionsPerRow = 3
+
 // Add adds the routes of this package.
 func Add(s *web.Site) {
 	s.Page("/transactions", listTransactions)

@@ -17,9 +17,6 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
-// partitionsPerRow limits the partitions that a row of transactions names.
-const partitionsPerRow = 3
-
 // transactionList is one page of the transactional ids.
 type transactionList struct {
 	rows   []txn.Transaction
