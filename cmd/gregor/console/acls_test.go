@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
 )
@@ -61,6 +63,12 @@ func testACLPages(t *testing.T, c *gregor.Cluster) {
 	stored("ALLOW DESCRIBE LITERAL *", "ALLOW READ LITERAL 192.0.2.7", "ALLOW READ PREFIXED *")
 	row.click("Remove").is(http.StatusNotFound)
 	b.get("/acls/remove?principal=User:alice").is(http.StatusBadRequest)
+
+	if err := acl.Add(t.Context(), cl, []kmsg.CreateACLsRequestCreation{{ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t", Principal: "User:blank ", Host: "*",
+		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow}}); err != nil {
+		t.Fatal(err)
+	}
+	b.await("/acls", `"User:blank "`).inRow("User:blank").click("Remove").finish().has("1 entry removed")
 }
 
 func testOwnRights(t *testing.T, c *gregor.Cluster) {
