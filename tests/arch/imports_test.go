@@ -38,7 +38,7 @@ var allowed = []struct {
 	{"broker", []string{"broker", "sharegroup", "groupcoord", "storage", "controller/image", "controller/authz", "controller/records", "protocol"}, "broker uses the controller's image only"},
 	{"internal", []string{"internal", "broker", "controller", "storage", "protocol"}, "internal has helpers of the root package and of cmd"},
 	{".", []string{"internal", "broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
-	{"cmd/gregor/console", []string{"cmd/gregor/console", "cmd/gregor/client", "cmd/gregor/command", "protocol"}, "the console is a client, because a call of the server would pass the authorizer"},
+	{"cmd/gregor/console", []string{"cmd/gregor/console", "cmd/gregor/client", "cmd/gregor/command", "controller/audit", "protocol"}, "the console is a client, because a call of the server would pass the authorizer"},
 	{"cmd", []string{".", "internal", "cmd", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "cmd connects the packages"},
 	{"tests", []string{""}, "tests may import anything"},
 }

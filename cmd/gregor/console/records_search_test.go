@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"regexp"
@@ -28,6 +29,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/records"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/internal/faultproxy"
 )
@@ -186,17 +188,28 @@ func testLiveTail(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 }
 
 func testReaderSlots(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
-	b := open(t, c, "")
-	var tails []*eventStream
+	site := web.NewSite(web.Settings{})
+	records.Add(site)
+	var users []*browser
 	for range 4 {
-		tails = append(tails, b.listen("/topics/idle/records/tail"))
+		user := web.NewUser("", connection(t, c, ""))
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { site.Serve(w, r, user) }))
+		t.Cleanup(func() { server.CloseClientConnections(); server.Close(); user.Close() })
+		users = append(users, &browser{t: t, base: server.URL, http: server.Client()})
 	}
-	for _, path := range []string{"tail", "search?q=a", "export"} {
-		b.get("/topics/idle/records/" + path).is(http.StatusTooManyRequests).has("stop one of them")
+	var tail *eventStream
+	for _, b := range users[:3] {
+		for range 4 {
+			tail = b.listen("/topics/idle/records/tail")
+		}
+		for _, path := range []string{"tail", "search?q=a", "export"} {
+			b.get("/topics/idle/records/" + path).is(http.StatusTooManyRequests).has("stop one of them")
+		}
 	}
-	b.records("/topics/idle/records").is(http.StatusOK)
-	tails[0].resp.Body.Close()
-	b.searched("/topics/idle/records?q=a").has("Nothing matches")
+	users[3].get("/topics/idle/records/tail").is(http.StatusTooManyRequests).has("this console is reading 12")
+	users[0].records("/topics/idle/records").is(http.StatusOK)
+	tail.resp.Body.Close()
+	users[3].searched("/topics/idle/records?q=a").has("Nothing matches")
 }
 
 func testExport(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
@@ -306,10 +319,13 @@ func writePacked(t *testing.T, c *gregor.Cluster, topic string, partitions, batc
 	}
 }
 
-func testPackedBatches(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
+func testPackedBatches(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 	writePacked(t, c, "packed", 1, 2, 4_300_000)
 	// One response has both batches, and the limit applies between them.
 	open(t, c, "").searched("/topics/packed/records?q=last+word&from=start&max-bytes=1MB").has("1 match in 1 record, 4.3 MB (50 %)", "Stopped at the limit of 1 MB")
+
+	writeRecords(t, cl, "packed", &kgo.Record{Key: []byte("k"), Headers: make([]kgo.RecordHeader, 100_001)})
+	open(t, c, "").await("/topics/packed/records?from=2", "offset 2: a record has more than 100,000 headers")
 }
 
 // peakHeap returns by how much the heap, with its garbage, has grown at most while `work` ran.
@@ -374,6 +390,7 @@ func TestScaleRecords(t *testing.T) {
 		}
 	}
 	b.get("/topics/huge/records").has("more than 64 MB without compression")
+	b.get("/topics/packed/records/export").is(http.StatusBadRequest).has("more than 10 MB")
 	began := time.Now()
 	newest := b.get("/topics/wide/records").hasValues(counting(99_999, 99_950)...)
 	t.Logf("the newest records of 1,000 partitions: %v; the next address has %d bytes", time.Since(began), len(newest.link("Older")))

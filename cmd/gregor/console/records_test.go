@@ -154,25 +154,30 @@ func testRecordPositions(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 }
 
 // Timestamps that repeat and go backward must not cause gaps or repeats, also when limits end the pages.
-func testRecordsInDisorder(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
+func testRecordsInDisorder(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
 	b, random, records := open(t, c, ""), rand.New(rand.NewPCG(1, 2)), numberedRecords(230, 1)
 	var sevens []string
 	for _, r := range records {
+		r.Key = []byte(strings.Repeat("k", 30)) // a producer compresses only if that saves bytes
 		r.Partition, r.Timestamp = min(random.Int32N(5), 2), recordsEpoch.Add(time.Duration(random.IntN(30))*time.Second)
 		if strings.Contains(string(r.Value), "7") {
 			sevens = append(sevens, string(r.Value))
 		}
 	}
-	for some := range slices.Chunk(records, 23) {
-		writeRecords(t, cl, "disorder", some...)
+	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+	for i, codec := range codecs {
+		cl := kafkaClient(t, c, "", kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(codec))
+		for some := range slices.Chunk(records[46*i:][:46], 23) {
+			writeRecords(t, cl, "disorder", some...)
+		}
 	}
 	for _, walk := range []struct {
 		query, link string
 		want        []string
 	}{
 		{"", "Older", counting(0, 229)}, {"from=start", "Newer", counting(0, 229)},
-		{"max-bytes=300", "Older", counting(0, 229)}, {"from=start&max-bytes=300", "Newer", counting(0, 229)},
-		{"q=7&max-bytes=300", "Continue", sevens}, {"q=7&from=start&max-bytes=300", "Continue", sevens}, {"q=.&by=regex", "Continue", counting(0, 229)},
+		{"max-bytes=1500", "Older", counting(0, 229)}, {"from=start&max-bytes=1500", "Newer", counting(0, 229)},
+		{"q=7&max-bytes=1500", "Continue", sevens}, {"q=7&from=start&max-bytes=1500", "Continue", sevens}, {"q=.&by=regex", "Continue", counting(0, 229)},
 	} {
 		var got []string
 		pages := 0

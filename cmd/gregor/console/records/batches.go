@@ -3,6 +3,7 @@ package records
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,6 +20,10 @@ const (
 	smallBatchBytes = 4 << 20
 	largeBatchBytes = 64_000_000
 )
+
+const maxHeaders = 100_000
+
+var errTooManyHeaders = fmt.Errorf("a record has more than %s headers; 'gregor consume' reads it", web.Number(maxHeaders))
 
 // abortedTransactions finds the batches of aborted transactions in the response for one partition.
 type abortedTransactions struct {
@@ -81,9 +86,9 @@ func (rd *reader) count(c *cursor, bytes int64) {
 // readBatch gives the records of a batch that are in the cursor's range to the scanner.
 func (rd *reader) readBatch(ctx context.Context, c *cursor, v batch.View, s scanner) error {
 	it, record := &rd.iterator, &rd.record
-	err := v.VerifyCRC()
-	if err == nil {
-		err = it.Reset(v, smallBatchBytes)
+	plain, err := decompress(rd.buffer[:0], v, smallBatchBytes)
+	if err == nil && v.Codec() != batch.None {
+		rd.buffer = plain
 	}
 	if errors.Is(err, batch.ErrTooLarge) {
 		select {
@@ -92,7 +97,13 @@ func (rd *reader) readBatch(ctx context.Context, c *cursor, v batch.View, s scan
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		err = it.Reset(v, largeBatchBytes)
+		plain, err = decompress(nil, v, largeBatchBytes)
+	}
+	if err == nil && hasTooManyHeaders(plain.Payload()) {
+		err = errTooManyHeaders
+	}
+	if err == nil {
+		err = it.Reset(plain, 0)
 	}
 	defer func() { it.Release(); *record = batch.Record{} }()
 	for err == nil && !c.done && it.Next(record) && int64(record.Offset) < c.to {
@@ -113,6 +124,50 @@ func (rd *reader) readBatch(ctx context.Context, c *cursor, v batch.View, s scan
 		c.failAt(int64(v.BaseOffset()), err)
 	}
 	return nil
+}
+
+// decompress verifies a batch, and returns it without compression. It appends to `buffer` if there is a codec.
+func decompress(buffer []byte, v batch.View, limit int64) (batch.View, error) {
+	const codecAt, codecBits = 22, 0b111 // in the attributes
+	if err := v.VerifyCRC(); err != nil || v.Codec() == batch.None {
+		return v, err
+	}
+	buffer = append(buffer, v[:batch.HeaderSize]...)
+	buffer[codecAt] &^= codecBits
+	return batch.Decompress(buffer, v.Codec(), v.Payload(), limit)
+}
+
+// hasTooManyHeaders reads the counts of headers before an iterator allocates them. An empty header has 2 bytes in a
+// batch, and 48 in memory. The iterator reports damaged records.
+func hasTooManyHeaders(records []byte) bool {
+	// number returns the next varint, and field the bytes that it counts.
+	number := func(data *[]byte) int64 {
+		n, size := binary.Varint(*data)
+		if size <= 0 {
+			size = len(*data)
+		}
+		*data = (*data)[size:]
+		return n
+	}
+	field := func(data *[]byte) (content []byte) {
+		n := max(number(data), 0)
+		n = min(n, int64(len(*data)))
+		content, *data = (*data)[:n], (*data)[n:]
+		return content
+	}
+	for len(records) > maxHeaders {
+		if record := field(&records); len(record) > maxHeaders {
+			record = record[1:] // attributes
+			number(&record)     // timestamp
+			number(&record)     // offset
+			field(&record)      // key
+			field(&record)      // value
+			if number(&record) > maxHeaders {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // failAt gives a partition up because of a batch.

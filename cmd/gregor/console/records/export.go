@@ -65,8 +65,12 @@ func (e *everyMatch) advance(c *cursor) error {
 	return e.problems()
 }
 
-// exportBufferBytes is the part of an export that is held back. An error within it still gets a page.
-const exportBufferBytes = 64 << 10
+const (
+	// exportBufferBytes is the part of an export that is held back. An error within it still gets a page.
+	exportBufferBytes = 64 << 10
+	// maxExportedBytes limits a record, because its line is built in memory, and JSON needs up to six bytes for one.
+	maxExportedBytes = 10_000_000
+)
 
 func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 	v, err := parseView(r)
@@ -92,6 +96,9 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 	var line bytes.Buffer
 	record := kgo.Record{Topic: v.topic}
 	err = rd.each(r.Context(), func(c *cursor, found *batch.Record) error {
+		if rd.iterator.Size() > maxExportedBytes {
+			return web.Invalid("The record at offset %d of partition %d has more than %s. Export it with 'gregor consume -o json'.", found.Offset, c.id, web.Bytes(maxExportedBytes))
+		}
 		record.Partition, record.Offset, record.Timestamp = c.id, int64(found.Offset), time.UnixMilli(found.Timestamp)
 		record.Key, record.Value, record.Headers = found.Key, found.Value, record.Headers[:0]
 		for _, h := range found.Headers {

@@ -89,6 +89,7 @@ type reader struct {
 	totalBytes int64         // of these records, without compression
 	record     batch.Record
 	iterator   batch.Iterator
+	buffer     []byte // for a small batch without its compression
 }
 
 // open returns a reader that has looked up the leaders.

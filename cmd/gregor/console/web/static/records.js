@@ -97,6 +97,12 @@ document.addEventListener("click", async (event) => {
   }
 });
 
+// A query that begins like a JSON path is rarely meant as text.
+document.querySelector(".record-form #field-q")?.addEventListener("input", ({ target }) => {
+  const by = /** @type {HTMLSelectElement} */ (byId("field-by"));
+  if (target instanceof HTMLInputElement && by.value === "" && /^\$[.[]/.test(target.value)) by.value = "json";
+});
+
 // Empty fields would only make the address longer.
 document.querySelector(".record-form")?.addEventListener("formdata", (event) => {
   const { formData } = /** @type {FormDataEvent} */ (event);
