@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -93,6 +94,10 @@ func (s *sender) run(ctx context.Context) {
 	}
 }
 
+// lastAnswerTimeout is the time for which a node that ends waits for the acknowledgement of a line. Without one, it
+// sends the line again after its next start.
+const lastAnswerTimeout = time.Second
+
 // connectAndSend sends lines until an error or the end of ctx.
 func (s *sender) connectAndSend(ctx context.Context) error {
 	seeds := s.brokers()
@@ -111,7 +116,10 @@ func (s *sender) connectAndSend(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
+	closeClient := sync.OnceFunc(cl.Close)
+	defer closeClient()
+	// An idempotent producer ignores the end of ctx once it has sent a record, and would wait for a broker indefinitely.
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastAnswerTimeout, closeClient) })()
 	if err := s.create(ctx, cl); err != nil {
 		return err
 	}
