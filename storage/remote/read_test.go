@@ -93,6 +93,18 @@ func TestColdReaderReadsAheadAcrossSegmentsAndDownloadsEachByteOnce(t *testing.T
 	}
 }
 
+func TestReadingAheadBeginsWithTheSecondFetch(t *testing.T) {
+	withStorage(t, Options{}, func(t *testing.T, s *Storage, store testStore, l *testLog) {
+		l.segments(t, s, 1, 128, 4000) // 32 blocks
+		store.Set(objectstest.Fault{Delay: latency})
+		start := time.Now()
+		l.consume(t, s, 0, 16<<10)
+		if waits := time.Since(start) / latency; waits > 5 {
+			t.Errorf("%d round trips", waits)
+		}
+	})
+}
+
 func TestSmallChunksShareARequest(t *testing.T) {
 	o := Options{CacheBytes: 256 << 20, Plugin: map[string]string{"chunk.size": "16384", "compression.enabled": "true"}}
 	withStorage(t, o, func(t *testing.T, s *Storage, store testStore, l *testLog) {

@@ -104,6 +104,10 @@ func (st *stream) awaitRun(o ReadOptions, gaps []gap) (Batches, error) {
 	if err == nil {
 		st.missing, st.paused = true, false
 		st.drive()
+		if o.From == st.end { // the reader has come back for more, so later blocks need not wait for this one
+			st.continued()
+			st.readAhead()
+		}
 	}
 	return b, err
 }
@@ -151,10 +155,18 @@ func (st *stream) wake() {
 	}
 }
 
+// continued records that the reader goes on after all that it has taken.
+func (st *stream) continued() {
+	if st.progress = st.consumed; st.progress > 0 && !st.sequential {
+		st.sequential = true
+		st.s.sequential++
+	}
+}
+
 // served records that the reader has taken the offsets [from, end).
 func (st *stream) served(from, end ids.Offset, bytes int64) {
 	if from >= st.end {
-		st.progress = st.consumed
+		st.continued()
 		st.consumed += bytes
 	}
 	if st.progress > 0 && !st.sequential {
