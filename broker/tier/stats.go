@@ -26,6 +26,7 @@ type PartitionStats struct {
 	CopyLagMs         int64  `json:"copyLagMs"` // age of the newest record of the oldest sealed segment that is not copied
 	DeleteLagBytes    int64  `json:"deleteLagBytes"`
 	DeleteLagSegments int    `json:"deleteLagSegments"`
+	MissingOffsets    int64  `json:"missingOffsets"`  // offsets of the log that neither tier has; on the leader
 	Error             string `json:"error,omitempty"` // of the last attempt to copy, delete, read or clean, with its cure
 
 	oldestUncopied int64 // timestamp

@@ -229,6 +229,10 @@ func (m *Manager) refresh(t *task) error {
 		stats.DeleteLagSegments, stats.DeleteLagBytes = stats.DeleteLagSegments+1, stats.DeleteLagBytes+e.Size
 	}
 	stats.Records = s.log().Len()
+	first := s.log().FirstKept(&s.Replica)
+	if stats.MissingOffsets = s.view.Missing(first, s.LocalStart); t.gapChecked { // otherwise the log start may only be stale
+		stats.MissingOffsets += int64(first - s.LogStart)
+	}
 	t.stats = stats
 	if backlog.Due {
 		m.schedule(&t.copy)
@@ -236,7 +240,7 @@ func (m *Manager) refresh(t *task) error {
 	if expires || stats.DeleteLagSegments > 0 || s.unwitnessed() != nil {
 		m.schedule(&t.expire)
 	}
-	if now >= t.sweepAt || !t.gapChecked && s.log().FirstKept(&s.Replica) > s.LogStart {
+	if now >= t.sweepAt || !t.gapChecked && first > s.LogStart {
 		m.schedule(&t.sweep)
 	}
 	return nil

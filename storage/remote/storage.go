@@ -104,7 +104,12 @@ func Open(o Options) (*Storage, error) {
 }
 
 // String names the store for people, without secrets.
-func (s *Storage) String() string { return s.store.String() }
+func (s *Storage) String() string {
+	if prefix := s.layout.root(); prefix != "" {
+		return fmt.Sprintf("%s with the prefix %s", s.store, prefix)
+	}
+	return s.store.String()
+}
 
 // Close ends all downloads and wakes the readers that wait. Bytes that Read has returned remain valid.
 func (s *Storage) Close() {

@@ -187,6 +187,8 @@ func TestLossOfTheMetadataTopicKeepsTheObjects(t *testing.T) {
 	c.produce("t", 2*segmentRecords+1)
 	c.awaitOffset("t", localStart, 8)
 	c.deleteTopic(ids.RemoteMetadataTopic)
+	c.until("the cure is logged", func() bool { return c.logged("Their objects are kept: recover them with gregor restore") > 0 })
+	c.awaitStats(1, "t", "the gap is counted", func(s tier.PartitionStats) bool { return s.MissingOffsets == 8 })
 	c.until("the loss is logged", func() bool { return c.logged("does not name, so consumers skip") > 0 })
 	c.produce("t", segmentRecords)
 	c.awaitOffset("t", localStart, 12)

@@ -91,6 +91,15 @@ func (v *View) Before(offset ids.Offset) []Piece {
 	return pieces
 }
 
+// Missing returns how many offsets in [from, to) no piece has.
+func (v *View) Missing(from, to ids.Offset) int64 {
+	missing := max(to-from, 0)
+	for _, p := range v.From(from) {
+		missing -= max(min(p.To, to)-max(p.From, from), 0)
+	}
+	return int64(missing)
+}
+
 // Size returns the number of segments that have offsets at or after the given one, and their bytes.
 func (v *View) Size(from ids.Offset) (segments int, bytes int64) {
 	pieces := v.From(from)

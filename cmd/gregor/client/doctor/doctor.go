@@ -45,6 +45,8 @@ const (
 	StoreFailing       State = "store-failing"
 	CopyBehind         State = "copy-behind"
 	NoStore            State = "no-store"
+	StoresDiffer       State = "stores-differ"
+	RemoteGap          State = "remote-gap"
 )
 
 // Finding is a problem that was found. Its JSON names must not change, because scripts use them.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,8 +28,8 @@ const (
 
 const remoteCheck = "remote storage"
 
-// remoteStorage is a check that reports brokers that have tiered replicas and no store, a store that fails, or copies
-// that are late. Of Apache Kafka's brokers it finds only the first.
+// remoteStorage is a check that reports brokers that have tiered replicas and no store, stores that fail or differ, copies
+// that are late, or gaps. Of Apache Kafka's brokers it finds only the first.
 func (r *Report) remoteStorage(ctx context.Context, brokers []*visit) {
 	topics, names := brokers[0].metadata.Topics, []string{}
 	for _, t := range topics {
@@ -48,11 +49,39 @@ func (r *Report) remoteStorage(ctx context.Context, brokers []*visit) {
 			}
 		}
 	}
+	if len(byBroker) == 0 {
+		return
+	}
+	byStore := map[string][]string{}
 	for _, v := range brokers {
-		if own := byBroker[v.broker]; own != nil {
-			r.answered(remoteCheck, r.tieredReplicas(ctx, v, own, configs))
+		if own := byBroker[v.broker]; own != nil && !r.answered(remoteCheck, r.tieredReplicas(ctx, v, own, configs)) {
+			continue
+		}
+		if store, err := storeOf(ctx, v); r.answered(remoteCheck, err) && store != "" {
+			byStore[store] = append(byStore[store], fmt.Sprint(v.broker))
 		}
 	}
+	r.compareStores(byStore)
+}
+
+func storeOf(ctx context.Context, v *visit) (string, error) {
+	resp, err := ask[*kmsg.DescribeLogDirsResponse](ctx, v, tiered.ReplicasRequest(nil))
+	if err != nil {
+		return "", err
+	}
+	return tiered.StoreOf(resp)
+}
+
+func (r *Report) compareStores(brokersByStore map[string][]string) {
+	if len(brokersByStore) < 2 {
+		return
+	}
+	var uses []string
+	for _, store := range slices.Sorted(maps.Keys(brokersByStore)) {
+		uses = append(uses, fmt.Sprintf("%s on broker %s", store, firstOf(brokersByStore[store])))
+	}
+	r.add(StoresDiffer, "brokers", "they have different remote stores, so one may not find what another has copied: "+strings.Join(uses, "; "),
+		fmt.Sprintf("Copy all objects to one store, and give every node the same %s", prop.GregorRemoteStorageURL))
 }
 
 func (r *Report) tieredReplicas(ctx context.Context, v *visit, own []ids.TopicPartition, configs map[string]map[string]string) error {
@@ -73,13 +102,16 @@ func (r *Report) tieredReplicas(ctx context.Context, v *visit, own []ids.TopicPa
 	replicas, err := tiered.Replicas(own, func(req *kmsg.DescribeLogDirsRequest) (*kmsg.DescribeLogDirsResponse, error) {
 		return ask[*kmsg.DescribeLogDirsResponse](ctx, v, req)
 	})
-	var failing, behind []ids.TopicPartition
+	var failing, behind, gaps []ids.TopicPartition
 	var cause string
-	var bytes int64
+	var bytes, missing int64
 	for _, tp := range own {
 		s := replicas[tp].Remote
 		if s != nil && s.Error != "" {
 			failing, cause = append(failing, tp), cmp.Or(cause, s.Error)
+		}
+		if s != nil && s.MissingOffsets > 0 {
+			gaps, missing = append(gaps, tp), missing+s.MissingOffsets
 		}
 		if s != nil && s.CopyLagSegments >= behindAtLeast && isLate(s.CopyLagMs, configs[tp.Topic]) {
 			behind, bytes = append(behind, tp), bytes+s.CopyLagBytes
@@ -88,6 +120,10 @@ func (r *Report) tieredReplicas(ctx context.Context, v *visit, own []ids.TopicPa
 	if failing != nil {
 		r.add(StoreFailing, where, fmt.Sprintf("remote storage fails for %s: %s", partitionsText(failing), cause),
 			"The broker tries again; until then its disk fills up, and consumers of old records wait")
+	}
+	if gaps != nil {
+		r.add(RemoteGap, where, fmt.Sprintf("consumers skip %d offsets of %s, which neither the disk nor a known remote segment has", missing, partitionsText(gaps)),
+			"Find them with gregor check --store, and recover them with gregor restore")
 	}
 	if behind != nil {
 		r.add(CopyBehind, where, fmt.Sprintf("%s of %s wait for their copy to remote storage, and stay on the disk", command.Bytes(bytes), partitionsText(behind)),

@@ -46,6 +46,7 @@ var scenarios = map[string]struct {
 	"letters":      {lettersWait, []State{DeadLettersWait}},
 	"streams":      {streamsGroups, []State{StreamsNotReady, StreamsNoStandbys}},
 	"store":        {storeFails, []State{StoreFailing, CopyBehind, NoStore}},
+	"two stores":   {storesDiffer, []State{StoresDiffer, RemoteGap}},
 	"answers":      {changedAnswers, []State{DiskNearlyFull, OldBroker}},
 }
 
@@ -458,4 +459,30 @@ func storeFails(p *examined) {
 		return nil
 	})
 	p.found[NoStore] = true
+}
+
+func storesDiffer(p *examined) {
+	store := "file://" + p.TempDir()
+	p.start(gregor.ClusterOptions{Nodes: 2, NodeProperties: map[int]map[string]string{2: {"rsm.config.key.prefix": "other/"}},
+		Properties: map[string]string{"gregor.remote.storage.url": store, "remote.log.manager.task.interval.ms": "100", "log.retention.check.interval.ms": "100",
+			"log.initial.task.delay.ms": "0", "rlmm.config.remote.log.metadata.topic.num.partitions": "1"},
+		Topics: []gregor.Topic{{Name: "t", Replicas: 1, Configs: map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "1024", "local.retention.bytes": "1"}}}})
+	p.has(`on broker 1; folder .* with the prefix other/ on broker 2`, StoresDiffer)
+
+	cl := p.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range 3 {
+		p.must(cl.ProduceSync(p.ctx, &kgo.Record{Topic: "t", Value: make([]byte, 600)}).FirstErr())
+	}
+	admin := kadm.NewClient(cl)
+	p.eventually(func() error {
+		listed, err := admin.ListLocalLogStartOffsets(p.ctx, "t")
+		if start := listed["t"][0]; err != nil || start.Offset != 2 {
+			return fmt.Errorf("the local start is %+v: %v", start, err)
+		}
+		return nil
+	})
+	p.has("", StoresDiffer)
+	_, err := admin.DeleteTopic(p.ctx, "__remote_log_metadata")
+	p.must(err)
+	p.has(`consumers skip 2 offsets of 1 tiered partition \(t\)`, StoresDiffer, RemoteGap)
 }

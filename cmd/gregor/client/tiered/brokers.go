@@ -124,6 +124,20 @@ func addReplicas(out map[ids.TopicPartition]Replica, resp *kmsg.DescribeLogDirsR
 	return err
 }
 
+// StoreOf returns the store in an answer to ReplicasRequest, or "" if the broker has none or is Apache Kafka.
+func StoreOf(resp *kmsg.DescribeLogDirsResponse) (store string, err error) {
+	err = kerr.ErrorForCode(resp.ErrorCode)
+	var stats tier.StoreStats
+	for _, d := range resp.Dirs {
+		d.UnknownTags.Each(func(tag uint32, text []byte) {
+			if tag == tier.StatsTag {
+				err = errors.Join(err, json.Unmarshal(text, &stats))
+			}
+		})
+	}
+	return stats.Store, err
+}
+
 // SettingsRequest returns the request for the properties that say whether a broker has a store.
 func SettingsRequest(broker int32) *kmsg.DescribeConfigsRequest {
 	req := kmsg.NewPtrDescribeConfigsRequest()
