@@ -76,6 +76,9 @@ func (l *aivenLayout) upload(ctx context.Context, seg *catalog.Segment, f Files,
 	if err := l.uploadLog(ctx, m, log); err != nil {
 		return nil, err
 	}
+	if log.matchesEpochs() {
+		m.batchEpochs = seg.Epochs
+	}
 	indexes := m.packIndexes(f)
 	if err := l.store.Put(ctx, m.stem+indexesSuffix, bytes.NewReader(indexes), int64(len(indexes))); err != nil {
 		return nil, err

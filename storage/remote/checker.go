@@ -4,9 +4,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"sort"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
@@ -39,6 +41,14 @@ func parseHeader(seg *catalog.Segment, at place, b []byte) (segment.Header, erro
 	return h, at.invalid(reason)
 }
 
+// hasEpochOf reports whether a batch has the leader epoch that a history gives to its offset. The checksum does not
+// cover that field.
+func hasEpochOf(header batch.View, history []epochs.Entry) bool {
+	base := header.BaseOffset()
+	i := sort.Search(len(history), func(i int) bool { return history[i].Start > base })
+	return i > 0 && history[i-1].Epoch == header.LeaderEpoch()
+}
+
 func (at place) invalid(reason string) error {
 	return fmt.Errorf("the batch at byte %d is invalid: %s", at.pos, reason)
 }
@@ -56,11 +66,14 @@ type logChecker struct {
 	after  place // of the next batch, once the header is complete
 	header [batch.HeaderSize]byte
 	crc    uint32
+
+	history    []epochs.Entry
+	otherEpoch bool // a batch has another leader epoch than the history gives it
 }
 
 // newLogChecker returns a checker that starts with the batch at pos.
-func newLogChecker(seg *catalog.Segment, pos int64) *logChecker {
-	return &logChecker{seg: seg, read: pos, at: place{pos, seg.Start}}
+func newLogChecker(seg *catalog.Segment, history []epochs.Entry, pos int64) *logChecker {
+	return &logChecker{seg: seg, history: history, read: pos, at: place{pos, seg.Start}}
 }
 
 func (c *logChecker) check(p []byte) error {
@@ -91,7 +104,7 @@ func (c *logChecker) checkWhole(p []byte) (n int, err error) {
 	if crc32.Checksum(p[crcCoverAt:size], castagnoli) != v.CRC() {
 		return 0, c.at.invalid(wrongChecksum)
 	}
-	c.read += size
+	c.read, c.otherEpoch = c.read+size, c.otherEpoch || !hasEpochOf(v, c.history)
 	c.at = place{c.read, last + 1}
 	return int(size), nil
 }
@@ -110,6 +123,7 @@ func (c *logChecker) checkPart(p []byte) (n int, err error) {
 		if err != nil {
 			return 0, err
 		}
+		c.otherEpoch = c.otherEpoch || !hasEpochOf(c.header[:], c.history)
 		c.after = place{c.at.pos + int64(h.Size), h.Next()}
 		c.crc = crc32.Checksum(c.header[crcCoverAt:], castagnoli)
 	} else {

@@ -143,7 +143,7 @@ func (c *cursor) verifyNext(ctx context.Context) (*run, error) {
 			}
 			c.at.next = h.Base
 		}
-		r, needed, err := verifyRun(c.seg, c.at, c.rest)
+		r, needed, err := verifyRun(c.seg, c.m.batchEpochs, c.at, c.rest)
 		if r != nil && c.owner == nil { // the copy was invalid only for another description of the segment
 			c.rest = nil
 			return c.verifyNext(ctx)

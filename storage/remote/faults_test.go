@@ -95,6 +95,7 @@ func TestDamagedBatchIsNeverServed(t *testing.T) {
 		"foreign offset": func(b []byte) { b[2] = 1 },
 		"length":         func(b []byte) { b[10] += 40 },
 		"huge length":    func(b []byte) { b[8] = 0x7f },
+		"leader epoch":   func(b []byte) { b[15]++ },
 		"magic":          func(b []byte) { b[16] = 1 },
 	} {
 		for _, bad := range []ids.Offset{5, 14, 15} { // inside a block, its last whole batch, and across two

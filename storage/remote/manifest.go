@@ -34,6 +34,9 @@ type manifest struct {
 	hasTxnIndex bool
 	checksums   []uint32         // CRC-32C of each index; nil if gregor did not write the segment
 	described   *catalog.Segment // without its partition; nil if the manifest has no description
+	// batchEpochs has the leader epoch of every batch. It is nil unless gregor's upload has seen that: the epochs of a
+	// segment may differ from its batches before the log start, or after the loss of the checkpoint file.
+	batchEpochs []epochs.Entry
 }
 
 type indexRange struct{ position, size int64 }
@@ -93,8 +96,9 @@ type segmentMetadataJSON struct {
 	EventTime    int64                          `json:"eventTimestampMs"`
 	Epochs       map[ids.LeaderEpoch]ids.Offset `json:"segmentLeaderEpochs"`
 	NoAborts     bool                           `json:"txnIdxEmpty"`
-	// Checksums is gregor's addition. The plugin refuses unknown fields everywhere except in this object.
-	Checksums []uint32 `json:"gregorIndexChecksums,omitempty"`
+	// These are gregor's additions. The plugin refuses unknown fields everywhere except in this object.
+	EpochsMatch bool     `json:"gregorEpochsMatchBatches,omitempty"`
+	Checksums   []uint32 `json:"gregorIndexChecksums,omitempty"`
 }
 
 func (m *manifest) encode(seg *catalog.Segment) ([]byte, error) {
@@ -106,7 +110,8 @@ func (m *manifest) encode(seg *catalog.Segment) ([]byte, error) {
 		Compression: m.compressed,
 		Encryption:  m.encryption,
 		Segment: &segmentMetadataJSON{Start: seg.Start, Last: seg.Last, MaxTimestamp: seg.MaxTimestamp, Broker: seg.Broker,
-			EventTime: seg.EventTime, Epochs: map[ids.LeaderEpoch]ids.Offset{}, NoAborts: seg.NoAborts, Checksums: m.checksums},
+			EventTime: seg.EventTime, Epochs: map[ids.LeaderEpoch]ids.Offset{}, NoAborts: seg.NoAborts,
+			EpochsMatch: m.batchEpochs != nil, Checksums: m.checksums},
 	}
 	if m.compressed {
 		j.ChunkIndex.Type, j.ChunkIndex.Table = "variable", encodeChunkTable(m.chunkEnds)
@@ -150,11 +155,17 @@ func parseManifest(text []byte) (*manifest, error) {
 		strict.DisallowUnknownFields()
 		return m, strict.Decode(&j)
 	}
-	// The description may have unknown fields. One half of a name shows that the checksums are there under a damaged name.
-	if j.Segment.Checksums == nil && (bytes.Contains(text, []byte(`,"gregorInde`)) || bytes.Contains(text, []byte(`xChecksums":`))) {
-		return nil, errors.New("the checksums of the indexes are damaged")
+	// The description may have unknown fields, so a damaged name would turn a verification off.
+	if j.Segment.Checksums == nil && hasHalfOf(text, "gregorIndexChecksums") || !j.Segment.EpochsMatch && hasHalfOf(text, "gregorEpochsMatchBatches") {
+		return nil, errors.New("the name of a field is damaged")
 	}
 	return m, m.setDescription(j.Segment)
+}
+
+// hasHalfOf reports whether a text has a field whose name begins or ends like the given one.
+func hasHalfOf(text []byte, name string) bool {
+	half := len(name) / 2
+	return bytes.Contains(text, []byte(`,"`+name[:half])) || bytes.Contains(text, []byte(name[half:]+`":`))
 }
 
 func (m *manifest) setChunks(j chunkIndexJSON) (err error) {
@@ -194,7 +205,8 @@ func (m *manifest) setIndexes(j indexesJSON) error {
 
 func (m *manifest) setDescription(j *segmentMetadataJSON) error {
 	id, ok := parseID(j.ID.ID)
-	if !ok || j.Start < 0 || j.Last < j.Start || j.Last == math.MaxInt64 || j.Checksums != nil && len(j.Checksums) != int(indexKinds) {
+	if !ok || j.Start < 0 || j.Last < j.Start || j.Last == math.MaxInt64 || j.Checksums != nil && len(j.Checksums) != int(indexKinds) ||
+		j.EpochsMatch && len(j.Epochs) == 0 {
 		return errors.New("the description of the segment is invalid")
 	}
 	m.checksums = j.Checksums
@@ -204,6 +216,9 @@ func (m *manifest) setDescription(j *segmentMetadataJSON) error {
 		m.described.Epochs = append(m.described.Epochs, epochs.Entry{Epoch: epoch, Start: start})
 	}
 	slices.SortFunc(m.described.Epochs, func(a, b epochs.Entry) int { return cmp.Compare(a.Epoch, b.Epoch) })
+	if j.EpochsMatch {
+		m.batchEpochs = m.described.Epochs
+	}
 	return nil
 }
 

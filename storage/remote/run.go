@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
@@ -33,12 +34,13 @@ type mark struct {
 const markInterval = 16 << 10
 
 // verifyRun returns the valid batches at the start of buf, which has the segment's bytes from a place on. If there are
-// none, it returns the error of the first batch, or else how many bytes buf must have.
-func verifyRun(seg *catalog.Segment, at place, buf []byte) (r *run, needed int64, err error) {
+// none, it returns the error of the first batch, or else how many bytes buf must have. Without a history, it
+// accepts every leader epoch.
+func verifyRun(seg *catalog.Segment, history []epochs.Entry, at place, buf []byte) (r *run, needed int64, err error) {
 	r = &run{from: at.next, end: at, rest: buf}
 	for r.end.pos < seg.Size {
 		var v batch.View
-		if v, needed, err = verifyBatch(seg, r.end, r.rest); v == nil {
+		if v, needed, err = verifyBatch(seg, history, r.end, r.rest); v == nil {
 			break
 		}
 		if n := len(r.marks); n == 0 || len(r.bytes)-r.marks[n-1].at >= markInterval {
@@ -58,7 +60,7 @@ func verifyRun(seg *catalog.Segment, at place, buf []byte) (r *run, needed int64
 }
 
 // verifyBatch is verifyRun for one batch. `needed` is also set with an error: the damage is within so many bytes.
-func verifyBatch(seg *catalog.Segment, at place, buf []byte) (v batch.View, needed int64, err error) {
+func verifyBatch(seg *catalog.Segment, history []epochs.Entry, at place, buf []byte) (v batch.View, needed int64, err error) {
 	rest := seg.Size - at.pos
 	if rest < batch.HeaderSize {
 		return nil, rest, at.invalid(endsInHeader)
@@ -69,6 +71,9 @@ func verifyBatch(seg *catalog.Segment, at place, buf []byte) (v batch.View, need
 	h, err := parseHeader(seg, at, buf)
 	if err != nil {
 		return nil, batch.HeaderSize, err
+	}
+	if history != nil && !hasEpochOf(buf, history) {
+		return nil, batch.HeaderSize, at.invalid("its leader epoch is wrong")
 	}
 	// The checksum does not cover the base offset. So after a gap, only the next header shows whether compaction
 	// made the gap or the offset is damaged.

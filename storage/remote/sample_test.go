@@ -123,6 +123,7 @@ func TestUploadWritesWhatThePluginWrote(t *testing.T) {
 		for i, store := range []testStore{sample.testStore, ours} {
 			check(t, json.Unmarshal(must(store.GetAll(background, m.stem+manifestSuffix, 1<<20)), &manifests[i]))
 			delete(manifests[i]["remoteLogSegmentMetadata"].(map[string]any), "gregorIndexChecksums")
+			delete(manifests[i]["remoteLogSegmentMetadata"].(map[string]any), "gregorEpochsMatchBatches")
 			delete(manifests[i]["chunkIndex"].(map[string]any), "transformedChunks") // zstd libraries differ
 		}
 		if diff := cmp.Diff(manifests[0], manifests[1]); diff != "" {

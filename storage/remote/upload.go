@@ -47,10 +47,17 @@ type checkedLog struct {
 	pace    func(context.Context, int) error
 	limiter *rateLimiter
 
-	mu       sync.Mutex
-	checkers map[int64]*logChecker // by the position at which they continue
-	paced    ranges
-	damaged  error
+	mu         sync.Mutex
+	checkers   map[int64]*logChecker // by the position at which they continue
+	paced      ranges
+	damaged    error
+	otherEpoch bool // a batch has another leader epoch than seg.Epochs give it
+}
+
+func (l *checkedLog) matchesEpochs() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.otherEpoch && len(l.seg.Epochs) > 0
 }
 
 func (l *checkedLog) damage() error {
@@ -85,7 +92,7 @@ func (l *checkedLog) ReadAt(p []byte, pos int64) (n int, err error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.checkers[c.read] = c
+	l.checkers[c.read], l.otherEpoch = c, l.otherEpoch || c.otherEpoch
 	return len(p), err
 }
 
@@ -134,7 +141,7 @@ func (l *checkedLog) checkerAt(pos int64) (*logChecker, error) {
 	if c != nil || err != nil {
 		return c, err
 	}
-	c = newLogChecker(l.seg, l.batchBefore(pos))
+	c = newLogChecker(l.seg, l.seg.Epochs, l.batchBefore(pos))
 	buf := getBuffer(64 << 10)
 	defer putBuffer(buf)
 	for c.read < pos && err == nil {

@@ -75,13 +75,16 @@ func (s *Storage) verifyIndexes(ctx context.Context, seg *catalog.Segment, m *ma
 func (s *Storage) verifyLog(ctx context.Context, seg *catalog.Segment, m *manifest) error {
 	buf := getBuffer(m.blockAt(0, s.blockBytes).size())
 	defer putBuffer(buf)
-	for c := newLogChecker(seg, 0); c.read < seg.Size; {
+	for c := newLogChecker(seg, m.batchEpochs, 0); c.read < seg.Size; {
 		b := m.blockAt(c.read, s.blockBytes)
 		if err := m.readBlock(ctx, s.store, b, buf[:b.size()]); err != nil {
 			return err
 		}
 		if err := c.check(buf[:b.size()]); err != nil {
 			return corrupt(m.stem+logSuffix, "%v", err)
+		}
+		if c.otherEpoch && m.batchEpochs != nil {
+			return corrupt(m.stem+logSuffix, "a batch before byte %d has a wrong leader epoch", c.read)
 		}
 	}
 	return nil
