@@ -207,3 +207,18 @@ func TestSegmentInfosFollowTheLog(t *testing.T) {
 	must(t, l.Roll())
 	want("[10,20)[20,29)[29,29)")
 }
+
+func TestProducersOfExpiredRecordsSurviveAPowerCut(t *testing.T) {
+	disk, cfg := dataDisk(t), tieredConfig()
+	cfg.Tiered, cfg.RetentionMs = false, 1
+	l := mustOpen(t, testOptions(disk, quietEnv(), cfg))
+	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{Producer: &batch.Producer{ID: 7}}), 1, Client, testNow)
+	must(t, errors.Join(err, l.Flush()))
+	if n, err := l.ApplyRetention(testNow+1000, 10); n != 1 || err != nil {
+		t.Fatalf("%d segments have expired: %v", n, err)
+	}
+	crashed := mustOpen(t, testOptions(disk.CrashClone(0, rand.New(rand.NewPCG(1, 1))), quietEnv(), cfg))
+	if known, err := crashed.ActiveProducers(); err != nil || len(known) != 1 || crashed.StartOffset() != 10 {
+		t.Fatalf("the log begins at %d, and knows the producers %v: %v", crashed.StartOffset(), known, err)
+	}
+}

@@ -22,8 +22,8 @@ type detached struct {
 	dir       segment.Dir
 	bases     []ids.Offset
 	snapshots []ids.Offset
-	// kept names the snapshot at the new local start of a tiered log, which must be durable first. It alone knows the producers
-	// of the remote records, and no flush syncs it if the roll was at the recovery point.
+	// kept names the snapshot at the new local start, which must be durable first. It alone knows the producers
+	// of the removed records, and no flush syncs it if the roll was at the recovery point.
 	kept string
 	// unflushed: the segments have batches after the recovery point. If they came back incomplete, a recovery would remove
 	// all later segments. So a flush must wait until the files are renamed.
@@ -48,7 +48,7 @@ func (l *Log) detachFront(n int) *detached {
 		l.moveStart(first)
 	}
 	d.unflushed = l.recovered < first
-	if l.config.Load().Tiered && slices.Contains(l.snapshots, first) {
+	if slices.Contains(l.snapshots, first) {
 		d.kept = l.snapshotName(first)
 	}
 	// The newest snapshot before the new start is kept: the batches alone do not have the whole producer state.
