@@ -44,6 +44,8 @@ type Set struct {
 	inUse            logsInUse
 	descriptors      *vfs.Descriptors
 	shortageReported atomic.Int64 // ms, when a lack of space or file descriptors was reported last
+
+	ticking sync.Map // has each *partlog.Log whose Tick runs on another goroutine
 }
 
 type entry struct {
@@ -82,8 +84,9 @@ type Dir struct {
 
 	hooks hooks
 
-	watched *vfs.Watched // the file system below fs
-	working sync.Mutex   // held during the periodic work of eachWorking
+	watched *vfs.Watched   // the file system below fs
+	working sync.Mutex     // held during the periodic work of eachWorking
+	ticks   sync.WaitGroup // the calls of a log's Tick that tickLog has left running
 
 	failMu sync.Mutex
 	failed error

@@ -97,11 +97,12 @@ func (d *Dir) awaitAnswer(timeout time.Duration) error {
 	return nil
 }
 
-// awaitWork waits for the work that eachWorking has left running in online directories.
+// awaitWork waits for the work that eachWorking and tickLog have left running in online directories.
 func (s *Set) awaitWork() {
 	for _, d := range s.OnlineDirs() {
 		d.working.Lock()
 		defer d.working.Unlock()
+		d.ticks.Wait()
 	}
 }
 

@@ -21,6 +21,9 @@ const (
 	shortageReportMs = 60_000
 	// trashBudgetMs is the time that one Tick may spend on removing deleted directories.
 	trashBudgetMs = tickMs / 2
+	// Tick waits logBudgetMs for a log that has work for largeBacklog segments or more.
+	largeBacklog = 16
+	logBudgetMs  = tickMs / 2
 )
 
 // ioFailure reports whether err means that the disk fails. It returns false for damaged data, for a
@@ -55,11 +58,7 @@ func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
 			s.descriptors.Adjust(d.watched, d.Path+"/"+MetaFile)
 		}
 		awake := slices.DeleteFunc(s.inUse.list(), func(l logInUse) bool { return l.dir != d })
-		for _, l := range awake {
-			if d.Err() == nil {
-				s.report(l.log.TP(), d, l.log.Tick(now))
-			}
-		}
+		awake = slices.DeleteFunc(awake, func(l logInUse) bool { return !s.tickLog(d, l.log, now) })
 		s.closeIdle(d, awake, now)
 		s.applyRetention(d, now, hw)
 		if d.Err() == nil {
@@ -68,6 +67,29 @@ func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
 		s.emptyTrash(d, now)
 	})
 	return now + tickMs
+}
+
+// tickLog calls the Tick of a log, and reports whether it has ended. A log that rolls very often needs thousands of syncs.
+// They continue in the background, so that the retention and the flushes of the other logs do not wait.
+func (s *Set) tickLog(d *Dir, log *partlog.Log, now int64) bool {
+	if _, running := s.ticking.Load(log); running {
+		return false
+	}
+	if d.Err() != nil {
+		return true
+	}
+	if log.TickBacklog(now) < largeBacklog {
+		s.report(log.TP(), d, log.Tick(now))
+		return true
+	}
+	s.ticking.Store(log, nil)
+	d.ticks.Add(1)
+	until := s.o.Env.Clock() + logBudgetMs
+	return await(func() {
+		defer d.ticks.Done()
+		defer s.ticking.Delete(log)
+		s.report(log.TP(), d, log.Tick(now))
+	}, func() bool { return s.o.Env.Clock() > until })
 }
 
 // SetProducerExpiration alters producer.id.expiration.ms for all logs.

@@ -249,6 +249,23 @@ func (l *Log) Tick(now int64) error {
 	return errors.Join(trashErr, l.saveActiveIndexes(), l.unloadSealed())
 }
 
+// TickBacklog returns the number of segments whose files Tick may have to sync or remove.
+func (l *Log) TickBacklog(now int64) (segments int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, s := range l.segs {
+		if s.Loaded() || i+1 < len(l.segs) && l.segs[i+1].Base > l.recovered {
+			segments++
+		}
+	}
+	for _, d := range l.trash {
+		if d.at <= now {
+			segments++
+		}
+	}
+	return segments
+}
+
 func (l *Log) isClosed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
