@@ -16,11 +16,13 @@ func (n *Node) newHTTPServer() (open func() error) {
 	}
 	n.httpAddr = n.ports.http.Addr().String()
 	var server *monitor.Server
+	served := make(chan struct{})
 	n.onEnd(func(how ending) error {
 		if server != nil {
 			ctx, cancel := n.drainContext(how)
 			defer cancel()
 			server.Close(ctx)
+			<-served // if Serve had not begun yet, it closes the port itself
 		}
 		return nil
 	})
@@ -35,6 +37,7 @@ func (n *Node) newHTTPServer() (open func() error) {
 			Profiles: n.cfg.Values.Bool(prop.GregorHTTPPprofEnable), Logger: n.log})
 		n.log.Info("HTTP port", zap.Stringer("bound", l.Addr()))
 		go func() {
+			defer close(served)
 			if err := server.Serve(l); err != nil {
 				n.log.Error("The HTTP port failed; the node continues without it", zap.Error(err))
 			}

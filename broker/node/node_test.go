@@ -138,10 +138,10 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 		if disk.Set(); err == nil {
 			n.Kill()
 		}
-		awaitGoroutines(t, before)
 		if open := ports.open.Load(); open != 0 {
 			t.Fatalf("%d ports are left after: %v", open, err)
 		}
+		awaitGoroutines(t, before)
 		again, failed := Start(t.Context(), Options{Config: load(t, noEnvironment), FS: disk})
 		if failed != nil {
 			t.Fatalf("no start after %q: %v", err, failed)
