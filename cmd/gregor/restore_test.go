@@ -289,7 +289,8 @@ func TestRestoreAndCheckWithFaults(t *testing.T) {
 
 func TestChoosingATopicIDNeedsAlterOnTheCluster(t *testing.T) {
 	t.Parallel()
-	acls := []library.ACL{{User: "*", Operation: "All", Resource: "Topic", Name: "*"}}
+	acls := []library.ACL{{User: "*", Operation: "All", Resource: "Topic", Name: "*"},
+		{User: "*", Operation: "DescribeConfigs", Resource: "Topic", Name: ids.RemoteMetadataTopic, Deny: true}}
 	for _, op := range []string{"Create", "Describe", "DescribeConfigs"} {
 		acls = append(acls, library.ACL{User: "*", Operation: op, Resource: "Cluster"})
 	}
@@ -297,6 +298,7 @@ func TestChoosingATopicIDNeedsAlterOnTheCluster(t *testing.T) {
 	c.must(c.WaitInSync(t.Context()))
 	c.run("restore txn STORE --execute").want(1, `failed`, `topic txn: CLUSTER_AUTHORIZATION_FAILED`)
 	c.run("topic create other").want(0, `created`, ``)
+	c.await("check STORE", `orphan`)
 }
 
 // The sum is that of the output of kafka-dump-log 4.4.0 for the same files, without the lines that name them.

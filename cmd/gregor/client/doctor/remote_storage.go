@@ -39,6 +39,7 @@ func (r *Report) remoteStorage(ctx context.Context, brokers []*visit) {
 	if !unserved && !slices.Contains(names, ids.RemoteMetadataTopic) {
 		return // clusters without tiered storage need not describe all their topics
 	}
+	names = slices.DeleteFunc(names, func(name string) bool { return name == ids.RemoteMetadataTopic }) // it cannot be tiered
 	configs := r.configs(ctx, brokers[0], remoteCheck, kmsg.ConfigResourceTypeTopic, names,
 		prop.RemoteStorageEnable.Name(), prop.RemoteCopyLagMs.Name(), prop.RemoteCopyLagBytes.Name())
 	byBroker := map[int32][]ids.TopicPartition{}

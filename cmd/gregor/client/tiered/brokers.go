@@ -30,6 +30,9 @@ func IsTiered(topic map[string]string) bool {
 func PartitionsOf(ctx context.Context, cl *kgo.Client, topics offsets.Topics) (out []ids.TopicPartition, _ error) {
 	req, errs := kmsg.NewPtrDescribeConfigsRequest(), []error{}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		if name == ids.RemoteMetadataTopic { // it cannot be tiered, so its configuration needs no permission
+			continue
+		}
 		if err := topics.Err(name); err == nil {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
 				ConfigNames: []string{prop.RemoteStorageEnable.Name()}})
