@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -187,6 +188,23 @@ func (n *securedNode) awaitAudit(t *testing.T, who, what string) {
 	}
 }
 
+// checkQuota creates topics until a tiny quota of the user refuses one.
+func (n *securedNode) checkQuota(t *testing.T, tab *consoleTab, user string) {
+	mustGet(n.admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: &user}},
+		Ops: []kadm.AlterClientQuotaOp{{Key: "controller_mutation_rate", Value: 0.001}}}}))(t)
+	for i, deadline := 0, time.Now().Add(time.Minute); time.Now().Before(deadline); i++ {
+		job := jobAddress.FindStringSubmatch(tab.open("/new-topic", "name", "limited-"+strconv.Itoa(i)))[1]
+		page := tab.open(job, "confirm", "")
+		for ; strings.Contains(page, "It goes on if you leave") && time.Now().Before(deadline); page = tab.open(job) {
+			time.Sleep(20 * time.Millisecond)
+		}
+		if strings.Contains(page, "THROTTLING_QUOTA_EXCEEDED") {
+			return
+		}
+	}
+	t.Fatal("the quota has refused no topic")
+}
+
 func TestConsoleOfANodeWithLogins(t *testing.T) {
 	t.Parallel()
 	n := startSecuredNode(t)
@@ -224,7 +242,9 @@ func TestConsoleOfANodeWithLogins(t *testing.T) {
 
 	token := mustGet(n.issuer.Token(nil))(t)
 	tab().expect("does not accept this token", "/login?with=token", "secret", token[:len(token)-9])
-	tab().expect(">alice<", "/login?with=token", "secret", token+"\n")
+	alice := tab()
+	alice.expect(">alice<", "/login?with=token", "secret", token+"\n")
+	n.checkQuota(t, alice, "alice")
 	owner := mustGet(kgo.NewClient(kgo.SeedBrokers(n.clients), kgo.DialTLSConfig(n.ca.Client()), kgo.SASL(plain.Auth{User: "admin", Pass: "admin-secret"}.AsMechanism())))(t)
 	defer owner.Close()
 	delegated := mustGet(kadm.NewClient(owner).CreateDelegationToken(t.Context(), kadm.CreateDelegationToken{MaxLifetime: time.Hour}))(t)

@@ -81,8 +81,10 @@ func (c *Console) serveLogin(w http.ResponseWriter, r *http.Request, earlier *lo
 		r.Body = http.MaxBytesReader(w, r.Body, maxLoginBytes)
 		f.name = strings.TrimSpace(r.PostFormValue("name"))
 		if err = c.logIn(w, r, f.chosen, credentials{method: f.chosen.id, name: f.name, secret: r.PostFormValue("secret")}); err == nil {
-			if earlier != nil {
-				earlier.cancel() // its jobs go on, as after an expiry
+			if earlier != nil && earlier.user.HasRunningJob() {
+				earlier.cancel() // the job goes on, as after an expiry
+			} else if earlier != nil {
+				c.logins.end(earlier, "the browser has logged in again")
 			}
 			http.Redirect(w, r, localAddress(f.next), http.StatusSeeOther)
 			return
