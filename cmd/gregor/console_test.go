@@ -2,8 +2,12 @@ package main
 
 import (
 	"cmp"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
@@ -24,12 +28,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-jose/go-jose/v4"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"go.uber.org/zap"
-
-	"github.com/gregorbroker/gregor/tests/certs"
 )
 
 // consoleTab is a browser with its cookies.
@@ -108,45 +111,58 @@ func (p *process) awaitConsole() string {
 
 var jobAddress = regexp.MustCompile(`action="(/jobs/\w+)"`)
 
-func propertyLines(props map[string]string, prefix string) (lines []string) {
-	for key, value := range props {
-		lines = append(lines, prefix+key+"="+value)
-	}
-	return lines
+// selfSigned writes a key with a certificate for 127.0.0.1 into one PEM file, and returns the certificate.
+func selfSigned(t *testing.T, file string) *x509.Certificate {
+	key := mustGet(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: filepath.Base(file)}, IPAddresses: []net.IP{{127, 0, 0, 1}},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
+	certificate := mustGet(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))(t)
+	text := slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: mustGet(x509.MarshalPKCS8PrivateKey(key))(t)}),
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}))
+	return mustGet(mustGet(x509.ParseCertificate(certificate))(t), os.WriteFile(file, text, 0o600))(t)
 }
 
-// securedNode has a listener without logins whose clients may do everything, and one with SASL_SSL.
+func trusting(certificates ...*x509.Certificate) *tls.Config {
+	pool := x509.NewCertPool()
+	for _, c := range certificates {
+		pool.AddCert(c)
+	}
+	return &tls.Config{RootCAs: pool}
+}
+
+// securedNode has a listener without logins whose clients may do everything, and one with SASL_SSL. It has no trust store.
 type securedNode struct {
 	*broker
-	ca      *certs.CA
 	dir     string
-	clients string // the address with SASL_SSL
+	trust   *tls.Config // for the certificates node.pem and console.pem
+	clients string      // the address with SASL_SSL
 	admin   *kadm.Client
-	issuer  *certs.Issuer
-
-	consoleStores map[string]string
+	token   string // of alice
 }
 
 func startSecuredNode(t *testing.T) *securedNode {
-	n := &securedNode{dir: t.TempDir(), ca: mustGet(certs.NewCA("authority"))(t), issuer: mustGet(certs.NewIssuer("key"))(t)}
-	stores := mustGet(mustGet(n.ca.Issue("node", nil))(t).Properties(n.dir, "PEM"))(t)
-	n.consoleStores = n.issueForConsole(t, 0)
-	n.write(t, "keys", n.issuer.Keys)
+	n := &securedNode{dir: t.TempDir()}
+	n.trust = trusting(selfSigned(t, filepath.Join(n.dir, "node.pem")), selfSigned(t, filepath.Join(n.dir, "console.pem")))
+	key := mustGet(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
+	n.write(t, "keys", mustGet(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: "key"}}}))(t))
+	signer := mustGet(jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: key, KeyID: "key"}}, nil))(t)
+	claims := map[string]any{"iss": "https://id.example", "aud": "kafka", "sub": "alice", "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}
+	n.token = mustGet(mustGet(signer.Sign(mustGet(json.Marshal(claims))(t)))(t).CompactSerialize())(t)
 	const module = "org.apache.kafka.common.security."
-	n.broker = startBroker(t, slices.Concat(propertyLines(stores, ""), propertyLines(n.consoleStores, "listener.name.console."), []string{
+	n.broker = startBroker(t, "ssl.keystore.type=PEM", "ssl.keystore.location="+filepath.Join(n.dir, "node.pem"),
+		"listener.name.console.ssl.keystore.location="+filepath.Join(n.dir, "console.pem"),
 		"listeners=PLAINTEXT://127.0.0.1:0,CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CLIENTS:SASL_SSL,CONTROLLER:PLAINTEXT",
 		"listener.name.clients.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,PLAIN,OAUTHBEARER",
-		"listener.name.clients.scram-sha-256.sasl.jaas.config=" + module + "scram.ScramLoginModule required;",
-		"listener.name.clients.scram-sha-512.sasl.jaas.config=" + module + "scram.ScramLoginModule required;",
-		"listener.name.clients.plain.sasl.jaas.config=" + module + `plain.PlainLoginModule required user_admin="admin-secret";`,
-		"listener.name.clients.oauthbearer.sasl.jaas.config=" + module + "oauthbearer.OAuthBearerLoginModule required;",
-		"sasl.oauthbearer.jwks.endpoint.url=file://" + filepath.Join(n.dir, "keys"),
+		"listener.name.clients.scram-sha-256.sasl.jaas.config="+module+"scram.ScramLoginModule required;",
+		"listener.name.clients.scram-sha-512.sasl.jaas.config="+module+"scram.ScramLoginModule required;",
+		"listener.name.clients.plain.sasl.jaas.config="+module+`plain.PlainLoginModule required user_admin="admin-secret";`,
+		"listener.name.clients.oauthbearer.sasl.jaas.config="+module+"oauthbearer.OAuthBearerLoginModule required;",
+		"sasl.oauthbearer.jwks.endpoint.url=file://"+filepath.Join(n.dir, "keys"),
 		"sasl.oauthbearer.expected.issuer=https://id.example", "sasl.oauthbearer.expected.audience=kafka", "delegation.token.secret.key=key",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS;User:admin;User:alice",
-		"connection.failed.authentication.delay.ms=0", "gregor.audit.log.file=" + filepath.Join(n.dir, "audit.log"),
-		"gregor.console.listener=https://127.0.0.1:0",
-	})...)
+		"connection.failed.authentication.delay.ms=0", "gregor.audit.log.file="+filepath.Join(n.dir, "audit.log"),
+		"gregor.console.listener=https://127.0.0.1:0")
 	n.clients = regexp.MustCompile(`"name": "CLIENTS", "bound": "([^"]+)"`).FindStringSubmatch(n.seen.String())[1]
 	n.admin = kadm.NewClient(n.cl)
 	return n
@@ -158,14 +174,6 @@ func (n *securedNode) write(t *testing.T, name string, content []byte) string {
 		t.Fatal(err)
 	}
 	return path
-}
-
-// issueForConsole writes the console's own certificate, which is valid for an hour and `more`.
-func (n *securedNode) issueForConsole(t *testing.T, more time.Duration) map[string]string {
-	dir := filepath.Join(n.dir, "console")
-	identity := mustGet(n.ca.Issue("console", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(time.Hour + more) }))(t)
-	identity.PlainKey = true
-	return mustGet(identity.Properties(mustGet(dir, os.MkdirAll(dir, 0o700))(t), "PEM"))(t)
 }
 
 func (n *securedNode) setPassword(t *testing.T, user, password string) {
@@ -209,7 +217,7 @@ func TestConsoleOfANodeWithLogins(t *testing.T) {
 	t.Parallel()
 	n := startSecuredNode(t)
 	base := n.awaitConsole()
-	tab := func() *consoleTab { return newConsoleTab(t, base, n.ca.Client()) }
+	tab := func() *consoleTab { return newConsoleTab(t, base, n.trust.Clone()) }
 	const password = ` "; x=\ é-secret`
 	n.setPassword(t, "bob", password)
 
@@ -240,12 +248,12 @@ func TestConsoleOfANodeWithLogins(t *testing.T) {
 	tab().await("Log out", "/login", "name", "bob", "secret", "another-secret")
 	bob.await("Kafka user", "/overview/findings") // by a refused connection, or by the regular verification
 
-	token := mustGet(n.issuer.Token(nil))(t)
+	token := n.token
 	tab().expect("does not accept this token", "/login?with=token", "secret", token[:len(token)-9])
 	alice := tab()
 	alice.expect(">alice<", "/login?with=token", "secret", token+"\n")
 	n.checkQuota(t, alice, "alice")
-	owner := mustGet(kgo.NewClient(kgo.SeedBrokers(n.clients), kgo.DialTLSConfig(n.ca.Client()), kgo.SASL(plain.Auth{User: "admin", Pass: "admin-secret"}.AsMechanism())))(t)
+	owner := mustGet(kgo.NewClient(kgo.SeedBrokers(n.clients), kgo.DialTLSConfig(n.trust.Clone()), kgo.SASL(plain.Auth{User: "admin", Pass: "admin-secret"}.AsMechanism())))(t)
 	defer owner.Close()
 	delegated := mustGet(kadm.NewClient(owner).CreateDelegationToken(t.Context(), kadm.CreateDelegationToken{MaxLifetime: time.Hour}))(t)
 	hmac := base64.StdEncoding.EncodeToString(delegated.HMAC)
@@ -256,13 +264,10 @@ func TestConsoleOfANodeWithLogins(t *testing.T) {
 	admin.http.Jar.SetCookies(admin.last.Request.URL, []*http.Cookie{cookie})
 	admin.expect("Kafka user", "/topics")
 
-	n.issueForConsole(t, 10*time.Hour)
+	renewed := selfSigned(t, filepath.Join(n.dir, "console.pem"))
 	n.send(syscall.SIGHUP)
 	n.awaitOutput("The console uses new certificates")
-	renewed := tab()
-	if renewed.open("/login"); renewed.last.TLS.PeerCertificates[0].NotAfter.Before(time.Now().Add(5 * time.Hour)) {
-		t.Error("the console still has its first certificate")
-	}
+	newConsoleTab(t, base, trusting(renewed)).expect("Kafka user", "/login")
 	n.send(syscall.SIGTERM)
 	if log := n.awaitExit(0); strings.Contains(log, "-secret") || strings.Contains(log, token[:len(token)-9]) || strings.Contains(log, hmac) {
 		t.Errorf("the log has a secret:\n%s", log)
@@ -271,11 +276,11 @@ func TestConsoleOfANodeWithLogins(t *testing.T) {
 
 // checkCommandWithLogins runs a second console on the same host, for a browser that has logged in to the first.
 func checkCommandWithLogins(t *testing.T, n *securedNode, first *consoleTab) {
-	authority := n.write(t, "ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: n.ca.Cert.Raw}))
+	authority := filepath.Join(n.dir, "node.pem")
 	file := n.write(t, "client.properties", []byte("bootstrap.servers="+n.clients+"\nsecurity.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n"+
 		"ssl.truststore.type=PEM\nssl.truststore.location="+authority+"\n"+
 		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="admin-secret";`))
-	pair := n.consoleStores["ssl.keystore.location"]
+	pair := filepath.Join(n.dir, "console.pem")
 	p := gregor(t, nil, "console", "--command-config", file, "--login", "--listen", "127.0.0.1:0", "--tls-cert", pair, "--tls-key", pair)
 	second := &consoleTab{t: t, base: p.awaitConsole(), http: first.http}
 	second.expect("Kafka user", "/topics")
@@ -298,14 +303,14 @@ func checkCommandWithLogins(t *testing.T, n *securedNode, first *consoleTab) {
 // The listener asks for certificates, and the certificate of the node would make the console a super user.
 func TestConsoleOfANodeWithoutLogins(t *testing.T) {
 	t.Parallel()
-	identity := mustGet(mustGet(certs.NewCA("authority"))(t).Issue("node", nil))(t)
-	stores := mustGet(identity.Properties(t.TempDir(), "PEM"))(t)
-	settings := append(propertyLines(stores, ""), "ssl.client.auth=requested", "ssl.principal.mapping.rules=RULE:.*/node/",
+	store := filepath.Join(t.TempDir(), "node.pem")
+	selfSigned(t, store)
+	b := startBroker(t, "ssl.keystore.type=PEM", "ssl.keystore.location="+store, "ssl.truststore.type=PEM", "ssl.truststore.location="+store,
+		"ssl.client.auth=requested", "ssl.principal.mapping.rules=RULE:.*/node/",
 		"listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:node", "allow.everyone.if.no.acl.found=true",
 		"gregor.console.listener=127.0.0.1:0", "gregor.console.broker.listener.name=ssl", "gregor.console.allowed.hosts=console.example",
 		"gregor.console.allow.anonymous=true", "gregor.console.read.only=true", "gregor.console.hide.records=true")
-	b := startBroker(t, settings...)
 	tab := newConsoleTab(t, b.awaitConsole(), nil)
 	if strings.Contains(b.seen.String(), `"brokers": ["`+b.address+`"`) {
 		t.Errorf("the console does not use the listener SSL:\n%s", &b.seen)

@@ -32,6 +32,7 @@ var needs = map[string]permissions{
 	"config":               toAlterConfigs,
 	"config show":          {topic: "describe-configs", group: "describe-configs", cluster: "describe-configs"},
 	"consume":              {topic: "read", group: "read"},
+	"console":              toDescribe,
 	"doctor":               toDescribe,
 	"group":                toDescribe,
 	"group delete":         {topic: "describe", group: "delete"},
