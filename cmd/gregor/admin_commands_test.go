@@ -54,7 +54,8 @@ func TestGroupIsResetAndDeleted(t *testing.T) {
 	t.Parallel()
 	p := startProxied(t, library.ClusterOptions{Topics: []library.Topic{{Name: "t", Partitions: 2}}})
 	p.fillPartitions("t", 2, 5)
-	for _, line := range []string{"g", "g --to 1 --shift 1", "g --to soon", "g --to 1 --partition 0"} {
+	for _, line := range []string{"g", "g --to 1 --shift 1", "g --to soon", "g --to 1 --partition 0",
+		"g --offsets t:0", "g --offsets t:0=1,t:0=2", "g --offsets t:0=1 --to 1", "g t --offsets t:0=1"} {
 		p.run("group reset "+line).want(2, `^$`, ``)
 	}
 	p.run("group reset g t --to earliest").want(0, `t +0 +- +0 +5\n.*\ng: 2 partitions would be reset`, `^$`)
@@ -63,6 +64,7 @@ func TestGroupIsResetAndDeleted(t *testing.T) {
 	p.run("group reset g t absent --to 150m --execute").want(1, `t +0 +- +3 +5\nt +1 +- +3 +5\ng: 2 of 3`, `(?s)^Cluster .*topic absent: UNKNOWN_TOPIC`)
 	p.run("group reset g t --partition 1,7 --shift -9 --execute").want(1, `t +1 +3 +0 +5\n`, `t-7: UNKNOWN_TOPIC_OR_PARTITION`)
 	p.run("group reset g --to 6 --execute").want(1, `0 of 2`, `t-1: the log ends at offset 5`)
+	p.run("group reset g --offsets t:0=1,t:1=6").want(1, `t +0 +3 +1 +5\n.*\ng: 1 of 2`, `t-1: the log ends at offset 5`)
 	p.run("group reset g --to 2999-01-01 -o json").want(0, `^\{"group":"g","executed":false,"partitions":\[\{"topic":"t","partition":0,"previous":3,"offset":5,"end":5\}.*\n$`, `^$`)
 	p.run("group list").want(0, `LAG\ng +classic +- +Empty +7\n$`, `^$`)
 

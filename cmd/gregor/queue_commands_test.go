@@ -171,6 +171,7 @@ func TestQueueIsCreatedResetAndDeleted(t *testing.T) {
 	q.run("share create g mails --lock-duration 1s", 1, "--lock-duration 1s: write a value from 15s to 1m0s, or change .*group.share.min.record.lock.duration.ms")
 	q.run("share create g mails --retry-delay 1h", 1, "--retry-delay 1h0m0s is longer than --max-retry-delay, which is 15m0s")
 	q.run("share create g mails --dead-letter-topic dead", 1, `must begin with "dlq."`)
+	q.run("share create g mails --dead-letter-topic dlq.g --dry-run", 0, `(?s)^g: would be created; nothing was changed\n.*mails +0 +1 +1\n`)
 	q.run("share reset g --to earliest", 1, "no such group")
 	q.run("share delete g", 1, "no such group") // the refused commands have left neither a group nor settings
 	q.run("topic describe dlq.g", 1, "UNKNOWN_TOPIC")
@@ -195,6 +196,8 @@ func TestQueueIsCreatedResetAndDeleted(t *testing.T) {
 	q.run("share reset g --to 2", 1, "mails-1 ends at offset 1")
 	q.run("share reset g other --to 0", 1, "does not read the topic other")
 	q.run("share reset g --to 0 --partition 7", 1, "no partition 7")
+	q.run("share reset g --offsets mails:0=1,mails:7=0", 1, "names a partition that does not exist")
+	q.run("share reset g --offsets mails:0=1 --to 1", 2, "omit topics")
 	for _, c := range []struct {
 		to  string
 		lag int

@@ -71,6 +71,11 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 	queue.click("Reset").has("has 1 member, so it cannot be reset").lacks("The same in a terminal")
 	queue.click("Delete").has("has 1 member, so it cannot be deleted").lacks("The same in a terminal")
 
+	// Without members only the coordinator has a start offset, which may be that of a finished record.
+	form.submit("queue", "stopped", "topics", "mails", "from", "earliest").confirm()
+	c.work("stopped", 5, map[string]kgo.AckStatus{"good": kgo.AckAccept}).Close()
+	b.await("/queue?name=stopped", "Backlog 4", "8 d Age of the oldest", "Locked –")
+
 	hidden := openWith(t, console.Options{Connection: connection(t, c.Cluster, ""), HideRecords: true}).get(groupPath("/queue", markup))
 	if got := hidden.link("dlq.mails"); got != "/topics/dlq.mails" {
 		t.Errorf("the hidden dead letters are at %s", got)

@@ -73,9 +73,9 @@ func (g describedGroup) membersByID() map[string]group.Member {
 
 func showLag(r *web.Request, g describedGroup) templ.Component {
 	l := groupLag(g.Group, "", group.Progress{Lag: g.Lag, Partitions: g.Partitions})
-	times := measure(r, l)
+	measure(r, l)
 	ageOf := func(p group.Partition) age {
-		return times.inPartition(position(p.Topic, p.Partition, p.Committed), p.Lag)
+		return l.times.inPartition(position(p.Topic, p.Partition, p.Committed), p.Lag)
 	}
 	rows, paging := web.List(r, g.Partitions, nil, web.Orders[group.Partition]{
 		"topic": func(a, b group.Partition) int { return cmp.Compare(a.Topic, b.Topic) },

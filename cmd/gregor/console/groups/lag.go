@@ -2,27 +2,34 @@ package groups
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// lag is how far a group or queue is behind. measure sets age and samples.
+// lag is how far a group or queue is behind. measure sets age, times and samples.
 type lag struct {
 	series  seriesKey
 	records int64            // -1 if it is not known
 	unread  []group.Position // the first unread offset of each partition that has one
-	age     age
-	samples []sample // the last is the present
+	// doubtful has the backlog of those unread positions of a queue whose first records may be finished.
+	doubtful map[group.Position]int64
+	age      age
+	times    recordTimes // of the unread positions
+	samples  []sample    // the last is the present
 }
 
 // age is the age of the oldest unread record.
 type age struct {
 	time.Duration        // -1 if it is not known
 	problem       string // why the age of a partition is not known; the duration is then a lower bound
+	atLeast       bool   // an older record may be unread
 	noRecord      bool   // the unread offsets have no record, or there are none
 }
 
@@ -43,28 +50,50 @@ func groupLag(name, topic string, progress group.Progress) *lag {
 
 // queueLag returns the backlog of a queue in one topic, or in all for "".
 func queueLag(q *share.Report, topic string) *lag {
-	l := &lag{series: seriesKey{q.Group, topic}, records: -1}
+	l := &lag{series: seriesKey{q.Group, topic}, records: -1, doubtful: map[group.Position]int64{}}
 	for _, p := range q.Partitions {
 		if q.Lag >= 0 && p.Lag >= 0 && (topic == "" || p.Topic == topic) {
 			l.records = max(l.records, 0) + p.Lag
 		}
 		if p.Lag > 0 && (topic == "" || p.Topic == topic) {
-			l.unread = append(l.unread, position(p.Topic, p.Partition, p.Start))
+			at := position(p.Topic, p.Partition, p.Start)
+			if l.unread = append(l.unread, at); p.Acquired < 0 { // the start is that of the coordinator, which stores it late
+				l.doubtful[at] = p.Lag
+			}
 		}
 	}
 	return l
 }
 
-// measure finds the ages, and adds the lags to the user's history. It returns the timestamps of the unread positions.
-func measure(r *web.Request, lags ...*lag) recordTimes {
+// measure finds the ages, and adds the lags to the user's history.
+func measure(r *web.Request, lags ...*lag) {
+	ends := doubtfulEnds(r, lags)
+	// The N unfinished records of a partition begin at the latest N offsets before its end.
+	latest := func(l *lag, at group.Position) group.Position {
+		if backlog, ok := l.doubtful[at]; ok {
+			at.Offset = max(at.Offset, ids.Offset(ends[at.TopicPartition].Offset-backlog))
+		}
+		return at
+	}
 	var unread []group.Position
 	for _, l := range lags {
-		unread = append(unread, l.unread...)
+		for _, at := range l.unread {
+			unread = append(unread, latest(l, at))
+		}
 	}
 	times := findTimes(r, unread)
 	now := time.Now()
 	for _, l := range lags {
-		if l.age = times.oldest(now, l.records, l.unread...); l.records >= 0 {
+		l.times = recordTimes{}
+		for _, at := range l.unread {
+			t := times[latest(l, at)]
+			if _, ok := l.doubtful[at]; ok && ends[at.TopicPartition].Err != nil {
+				t.problem = notAnswered
+			}
+			t.isLater = latest(l, at) != at
+			l.times[at] = t
+		}
+		if l.age = l.times.oldest(now, l.records, l.unread...); l.records >= 0 {
 			s := sample{now.UnixMilli(), l.records, l.age.Duration}
 			if l.age.problem != "" {
 				s.age = -1
@@ -72,7 +101,19 @@ func measure(r *web.Request, lags ...*lag) recordTimes {
 			l.samples = web.Kept[history](r.User).add(l.series, s)
 		}
 	}
-	return times
+}
+
+// doubtfulEnds returns the log ends of the partitions with doubtful positions.
+func doubtfulEnds(r *web.Request, lags []*lag) map[ids.TopicPartition]offsets.Found {
+	set := map[ids.TopicPartition]bool{}
+	for _, l := range lags {
+		for at := range l.doubtful {
+			set[at.TopicPartition] = true
+		}
+	}
+	partitions := slices.Collect(maps.Keys(set))
+	topics, _ := offsets.DescribeOf(r.Context(), r.Client, partitions) // without topics, each end has an error
+	return topics.List(r.Context(), r.Client, partitions, offsets.End)
 }
 
 // oldest returns the age for a lag in records and its unread positions.
@@ -86,7 +127,10 @@ func (times recordTimes) oldest(now time.Time, records int64, unread ...group.Po
 			a.problem, a.noRecord = cmp.Or(a.problem, t.problem), false
 		} else if t.ms != group.NoRecord {
 			a.Duration, a.noRecord = max(a.Duration, now.Sub(time.UnixMilli(t.ms))), false
+		} else if t.isLater {
+			a.noRecord = false
 		}
+		a.atLeast = a.atLeast || times[at].isLater || a.problem != ""
 	}
 	if a.problem != "" && a.Duration == 0 {
 		a.Duration = -1
@@ -103,7 +147,7 @@ func (times recordTimes) inPartition(at group.Position, records int64) age {
 }
 
 func (a age) String() string {
-	if a.problem != "" && a.Duration > 0 {
+	if a.atLeast && a.Duration >= 0 {
 		return "≥ " + web.Duration(a.Duration)
 	}
 	return web.Duration(a.Duration)

@@ -117,10 +117,12 @@ func (q describedQueue) parents() []web.Link {
 
 func showBacklog(r *web.Request, q describedQueue) templ.Component {
 	l := queueLag(q.Report, "")
-	times := measure(r, l)
+	measure(r, l)
 	letters, err := countLetters(r, q.Group)
 	q.problem = errors.Join(q.problem, err)
-	ageOf := func(p share.Partition) age { return times.inPartition(position(p.Topic, p.Partition, p.Start), p.Lag) }
+	ageOf := func(p share.Partition) age {
+		return l.times.inPartition(position(p.Topic, p.Partition, p.Start), p.Lag)
+	}
 	rows, paging := web.List(r, q.Partitions, nil, web.Orders[share.Partition]{
 		"topic":   func(a, b share.Partition) int { return cmp.Compare(a.Topic, b.Topic) },
 		"lag":     func(a, b share.Partition) int { return cmp.Compare(a.Lag, b.Lag) },
@@ -139,7 +141,7 @@ func (q describedQueue) lockNote() string {
 	}
 	switch {
 	case sumOf(q.Report, locked) < 0:
-		return "gregor's brokers report this while a member reads"
+		return "Only from gregor, while members read"
 	case oldest > 0:
 		return "The oldest for " + web.Duration(time.Duration(oldest)*time.Millisecond)
 	}

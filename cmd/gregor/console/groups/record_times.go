@@ -32,6 +32,7 @@ const (
 type recordTime struct {
 	ms      int64  // since 1970, or group.NoRecord
 	problem string // why ms is not known; "" if it is
+	isLater bool   // ms is that of a later position
 }
 
 type recordTimes map[group.Position]recordTime
