@@ -113,6 +113,7 @@ func storeLosesReplies(r *run, s step) error {
 // storeDamages inverts one bit in half of the downloads. Meanwhile a broker returns with empty disks, so it needs the state
 // of the producers and the leader epochs from the store, and has nothing in its cache.
 func storeDamages(r *run, s step) error {
+	r.logs.tolerate(tierSeesDamage)
 	draw := r.lockedRandom("damage")
 	hit, repair := r.strikeStore(http.MethodGet, func(w http.ResponseWriter, req *http.Request, next http.Handler) {
 		reply := httptest.NewRecorder()

@@ -20,6 +20,7 @@ import (
 const (
 	tierLacksCluster = `fails, and is tried again\. .*: check that (the topic __remote_log_metadata has leaders|most controllers run)`
 	tierLacksStore   = `fails, and is tried again\. .*: check the store's address`
+	tierSeesDamage   = `fails, and is tried again\. .*: an object is damaged or missing.*corrupt batch in remote storage`
 	tierLacksDisk    = `fails, and is tried again\. .*: check the log directory`
 )
 
