@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"syscall"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -220,5 +221,24 @@ func TestProducersOfExpiredRecordsSurviveAPowerCut(t *testing.T) {
 	crashed := mustOpen(t, testOptions(disk.CrashClone(0, rand.New(rand.NewPCG(1, 1))), quietEnv(), cfg))
 	if known, err := crashed.ActiveProducers(); err != nil || len(known) != 1 || crashed.StartOffset() != 10 {
 		t.Fatalf("the log begins at %d, and knows the producers %v: %v", crashed.StartOffset(), known, err)
+	}
+}
+
+func TestFullDiskOnlyDelaysARestartAfterRemoteStorage(t *testing.T) {
+	disk := vfs.NewFaulty(dataDisk(t))
+	l := mustOpen(t, testOptions(disk, quietEnv(), tieredConfig()))
+	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{}), 1, Client, testNow)
+	must(t, err)
+	remote := RemotePart{Start: 0, End: 50, Epochs: l.EpochHistory(), Producers: producers.EncodeInfo([]producers.Info{{ProducerID: 7, TxnFirst: 40, Timestamp: testNow}})}
+	disk.Set(vfs.Fault{Op: vfs.OpWrite, Name: ".snapshot", Err: syscall.ENOSPC})
+	if err := l.RestartAfter(remote); !errors.Is(err, ErrDiskFull) {
+		t.Fatalf("on a full disk: %v", err)
+	}
+	wantTiers(t, l, "0 0 10 [{1 0}]")
+	disk.Set()
+	must(t, l.RestartAfter(remote))
+	wantTiers(t, l, "0 50 50 [{1 0}]")
+	if known, err := l.ActiveProducers(); err != nil || len(known) != 1 {
+		t.Fatalf("the log knows the producers %v: %v", known, err)
 	}
 }

@@ -194,6 +194,14 @@ func (l *Log) restart(r RemotePart) error {
 	}
 	l.truncations++ // lower() had released mu, so TruncationCount may have been read after the first increment
 	l.awaitDetached()
+	// The snapshot is written first, so that a full disk leaves the log as it was. After a crash it is beyond the end, and is removed.
+	hasSnapshot := len(r.Producers) > 0
+	if hasSnapshot {
+		if err := writeFile(l.dir.FS, l.snapshotName(off), r.Producers, true); err != nil {
+			_ = l.dir.FS.Remove(l.snapshotName(off)) // an incomplete snapshot is never used
+			return l.failUnlessTemporary("truncate", err)
+		}
+	}
 	old := l.segs
 	l.segs, l.hints, l.producers, l.untouched = nil, nil, nil, false
 	for i := len(old) - 1; i >= 0; i-- {
@@ -204,17 +212,14 @@ func (l *Log) restart(r RemotePart) error {
 	l.logStart, l.start, l.end, l.recovered = r.Start, off, off, off
 	l.committed = min(l.committed, off)
 	l.epochs = r.history()
-	if err := l.dropSnapshots(func(ids.Offset) bool { return true }); err != nil {
+	if err := l.dropSnapshots(func(o ids.Offset) bool { return o != off || !hasSnapshot }); err != nil {
 		return l.fail("truncate", err)
 	}
 	if !l.dirExists {
 		return nil
 	}
-	if len(r.Producers) > 0 {
-		if err := writeFile(l.dir.FS, l.snapshotName(off), r.Producers, true); err != nil {
-			return l.fail("truncate", err)
-		}
-		l.snapshots = append(l.snapshots, off)
+	if hasSnapshot {
+		l.snapshots = []ids.Offset{off}
 	}
 	// The deletion of the old files must be durable before the new segment is created.
 	if err := errors.Join(l.saveEpochs(), l.syncNames(l.dir.Path)); err != nil {
