@@ -153,3 +153,58 @@ job("log in at a shared address, and read the audit log", async (page) => {
   await page.goto("/topics");
   await page.getByLabel("Password").waitFor();
 }, startSecured);
+
+job("find the lag of a group, and reset its offsets", async (page) => {
+  await page.goto("/groups");
+  await see(page, markup);
+  await inspect(page, "groups");
+  await link(page, "shipping");
+  await inspect(page, "group");
+  await link(page, "Reset offsets");
+  await page.getByLabel("Continue at").selectOption("latest");
+  await button(page, "Preview");
+  await inspect(page, "reset-offsets");
+  await button(page, "Reset offsets");
+  await see(page, "Done.");
+  assert.equal(JSON.parse(shop.gregor(["group", "describe", "shipping", "-o", "json"])).lag, 0);
+});
+
+job("look at a queue", async (page) => {
+  await page.goto("/queues");
+  await link(page, "senders");
+  await see(page, "dlq.mails");
+  await inspect(page, "queue");
+});
+
+job("create a user, and allow it to read", async (page) => {
+  await page.goto("/users");
+  await link(page, "Create user");
+  await page.getByLabel("Name", { exact: true }).fill("reports");
+  for (const label of ["Password", "Repeat the password"]) await page.getByLabel(label, { exact: true }).fill("reports-secret");
+  await button(page, "Preview");
+  assert.ok(!(await page.content()).includes("reports-secret"));
+  await button(page, "Create user");
+  await see(page, "Done.");
+  await page.goto("/acls/allow?principal=User:reports");
+  await page.getByLabel("Name", { exact: true }).fill("payments");
+  await page.getByLabel("read", { exact: true }).check();
+  await inspect(page, "allow");
+  await button(page, "Preview");
+  await button(page, "Allow");
+  await see(page, "Done.");
+  await reloadUntil(page, "payments");
+  await inspect(page, "acls");
+});
+
+job("see empty pages, and the plan to change replicas", async (page) => {
+  for (const name of ["transactions", "moves", "quotas"]) {
+    await page.goto(`/${name}`);
+    await page.locator(".empty").first().waitFor();
+    await inspect(page, name);
+  }
+  await page.goto("/moves/replicas?topic=orders");
+  await page.getByLabel("Replicas", { exact: true }).fill("2");
+  await button(page, "Preview");
+  await see(page, "gregor topic set-replicas");
+  await inspect(page, "change-replicas");
+});

@@ -35,6 +35,7 @@ const (
 	running
 	succeeded
 	failed
+	cancelled
 )
 
 // job is a plan from its preview to its result.
@@ -152,7 +153,12 @@ func (u *User) start(s *Site, j *job) error {
 		err := u.runPlan(ctx, s, j)
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		if j.state, j.err = succeeded, err; err != nil {
+		switch j.err = err; {
+		case err == nil:
+			j.state = succeeded
+		case ctx.Err() != nil:
+			j.state = cancelled
+		default:
 			j.state = failed
 		}
 	})
