@@ -35,6 +35,7 @@ func connect(t *testing.T, addr string, more ...kgo.Opt) *client {
 		versions.SetMaxKeyVersion(key.Int16(), version)
 	}
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.MaxVersions(versions), kgo.ClientID("promises"),
+		kgo.ConnIdleTimeout(10 * time.Minute), // a share session ends with its connection, and its metrics with it
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(10 * time.Millisecond), kgo.DisableClientMetrics(),
 		kgo.RequestTimeoutOverhead(patience), kgo.RequestRetries(1000), kgo.UnknownTopicRetries(-1), kgo.RetryTimeout(patience),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond })}, more...)...)
