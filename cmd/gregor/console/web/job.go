@@ -210,7 +210,7 @@ func confirmJob(w http.ResponseWriter, r *Request) {
 	j := r.User.job(r.PathValue("id"))
 	var err error
 	switch {
-	case j == nil:
+	case j == nil || len(j.plan.Commands) == 0:
 		err = errNoJob
 	case r.Field("confirm") != j.typedName():
 		err = Invalid("Nothing was changed, because the name differs. Go back and type %s.", j.typedName())
