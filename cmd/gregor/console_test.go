@@ -291,7 +291,7 @@ func checkCommandWithLogins(t *testing.T, n *securedNode, first *consoleTab) {
 
 	p = gregor(t, nil, "console", "--command-config", file, "--listen", "127.0.0.1:0", "-o", "json")
 	newConsoleTab(t, p.awaitConsole(), nil).expect("--command-config "+file+"<", "/new-topic", "name", "orders")
-	p.send(syscall.SIGINT)
+	p.send(syscall.SIGHUP) // a closed terminal
 	if p.awaitExit(0); !json.Valid([]byte(p.seen.String())) {
 		t.Errorf("-o json prints %s", &p.seen)
 	}

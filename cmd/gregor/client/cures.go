@@ -34,10 +34,11 @@ func WithCures(ctx context.Context, command string, err error) string {
 
 // These match kgo's and Go's errors at the end of a line.
 var (
-	unknownBroker = regexp.MustCompile(`(?m)(^|: )unknown broker$`)
-	timedOut      = regexp.MustCompile(`(?m)(?:read|write) tcp \S+->(\S+): i/o timeout$`)
-	canceled      = regexp.MustCompile(`(?m)(^|: )context canceled$`)
-	noAnswer      = regexp.MustCompile(`(?m)(^|: )context (canceled|deadline exceeded)$`)
+	unknownBroker  = regexp.MustCompile(`(?m)(^|: )unknown broker$`)
+	timedOut       = regexp.MustCompile(`(?m)(?:read|write) tcp \S+->(\S+): i/o timeout$`)
+	connectionDied = regexp.MustCompile(`the broker connection has died and the request will be retried on a new connection`)
+	canceled       = regexp.MustCompile(`(?m)(^|: )context canceled$`)
+	noAnswer       = regexp.MustCompile(`(?m)(^|: )context (canceled|deadline exceeded)$`)
 )
 
 // PlainWords replaces the errors of the client library in a text by the cause and the cure. ctx is the context of the
@@ -45,6 +46,7 @@ var (
 func PlainWords(ctx context.Context, text string) string {
 	text = unknownBroker.ReplaceAllString(text, "${1}the broker does not exist, or is down ('gregor cluster brokers' shows them)")
 	text = timedOut.ReplaceAllString(text, "the broker at $1 does not answer; run 'gregor doctor', and read the broker's log")
+	text = connectionDied.ReplaceAllString(text, "the connection to a broker was lost; try again, or run 'gregor doctor'")
 	if errors.Is(ctx.Err(), context.Canceled) {
 		text = canceled.ReplaceAllString(text, "${1}interrupted")
 	}

@@ -41,6 +41,8 @@ func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (pr
 	var slow net.Error
 	usesTLS := d.Security != nil && d.Security.ClientTLS != nil
 	switch {
+	case errors.Is(err, errHangs):
+		return errHangs.Err.Error(), firewallCure
 	case errors.Is(err, errControllerPort), errors.Is(err, kerr.UnsupportedVersion) && answersAsController(ctx, d, address):
 		return errControllerPort.Error(), "Use the port of a broker, which is in its advertised.listeners"
 	case errors.As(err, &dns):

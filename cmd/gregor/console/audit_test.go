@@ -44,7 +44,7 @@ func TestAuditLogAndRightsToRecords(t *testing.T) {
 	root.await("/audit?event=login", "Login SCRAM-SHA-256", "Logged in")
 	root.await("/audit?q=nothing+like+this", "No entries")
 	root.get("/audit?event=other").is(http.StatusBadRequest)
-	auditor.await("/audit", "needs DESCRIBE_CONFIGS", "name it")
+	auditor.await("/audit", "DESCRIBE_CONFIGS on the cluster", "name it")
 	auditor.await("/audit?topic=trail&event=change", "retention.bytes")
 
 	// Entries that are too long for a row, and records that are no entries.

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
@@ -77,6 +79,12 @@ func (f *flags) run(cmd *cobra.Command) error {
 	if err := s.Listen(!cmd.Flags().Changed("listen")); err != nil {
 		return err
 	}
+	ctx, stop := cmd.Context(), context.CancelFunc(func() {})
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP) // the jobs must also clean up when the terminal is closed
+	}
+	defer stop()
+	signal.Ignore(syscall.SIGPIPE)
 	defer s.Close(context.Background()) // a second signal ends the process
 	for _, warning := range s.Warnings() {
 		f.Log.Warn(warning)
@@ -88,7 +96,7 @@ func (f *flags) run(cmd *cobra.Command) error {
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "The console is at %s\nCtrl+C stops it.\n", s.URL())
 	}
 	if err == nil {
-		<-cmd.Context().Done()
+		<-ctx.Done()
 	}
 	return err
 }

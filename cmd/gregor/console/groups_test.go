@@ -3,6 +3,8 @@ package console_test
 import (
 	"context"
 	"fmt"
+	"maps"
+	"math"
 	"net/http"
 	"os"
 	"slices"
@@ -15,10 +17,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/groups"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/internal/streamsmember"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // groupCluster prepares and checks the groups of a cluster.
@@ -325,5 +329,28 @@ func TestScaleListsOfGroups(t *testing.T) {
 			p.has(address[1])
 		}
 		t.Logf("%s: median %v of %v", address[0], slices.Sorted(slices.Values(times))[1], times)
+	}
+}
+
+func TestGroupThatHasMissedRecordsIsWarned(t *testing.T) {
+	t.Parallel()
+	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders"}}})
+	c.write(c.cl, "orders", 0, "x", 5, 4, 3, 2, 1)
+	adm, b := kadm.NewClient(c.cl), open(t, c.Cluster, "")
+	c.must(adm.CommitAllOffsets(c.ctx, "late", kadm.Offsets{"orders": {0: {At: 1, LeaderEpoch: -1}}}))
+	b.await("/group?name=late", "Lag in records 4").lacks("deleted")
+	_, err := adm.DeleteRecords(c.ctx, kadm.Offsets{"orders": {0: {At: 3}}})
+	c.must(err)
+	b.await("/group?name=late", "includes 2 records that were deleted")
+}
+
+func TestLargeResetFitsIntoArguments(t *testing.T) {
+	all := group.ExactOffsets{}
+	for p := range int32(2000) {
+		all[ids.TopicPartition{Topic: strings.Repeat("t", 249), Partition: p}] = math.MaxInt64
+	}
+	parsed, err := group.ParseExactOffsets(all.Lists()...)
+	if err != nil || !maps.Equal(parsed, all) || slices.ContainsFunc(all.Lists(), func(s string) bool { return len(s) >= 128<<10 }) {
+		t.Errorf("%d lists give %d offsets: %v", len(all.Lists()), len(parsed), err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/cmd/gregor/console"
 )
 
 func TestOverviewShowsTheClusterAndItsProblems(t *testing.T) {
@@ -66,4 +67,30 @@ func TestThroughputComesFromTheTimestamps(t *testing.T) {
 	if !slices.Equal(rates, []string{"10", "2"}) {
 		t.Errorf("the minutes with records have the rates %q", rates)
 	}
+}
+
+func TestABrokerThatHangsLeavesTheOthersVisible(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, gregor.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregor.Topic{{Name: "solo", Partitions: 2, Replicas: 1}}})
+	cl := kafkaClient(t, c, "", kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "solo"}, &kgo.Record{Topic: "solo", Partition: 1}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	o := console.Options{Connection: connection(t, c, "")}
+	o.Connection.Dialer.Timeout = 1500 * time.Millisecond
+	b := openWith(t, o)
+	b.await("/topics/solo", "Records 2", "On disk 136 B")
+	if err := c.Cut(2, gregor.Clients); err != nil {
+		t.Fatal(err)
+	}
+	cause := c.Addr(2) + ": the broker does not answer"
+	b.await("/overview/throughput", "1 record in the last hour", cause)
+	b.await("/overview/brokers", "Broker 1 Running", "Broker 2 No answer", cause)
+	b.await("/topics/solo", "Records –", "On disk –", cause)
+	b.await("/topics", "solo In sync 2 1 – –")
+	b.await("/audit", cause).lacks("No broker sends")
+	if err := c.Heal(); err != nil {
+		t.Fatal(err)
+	}
+	b.await("/topics", "solo In sync 2 1 2 136 B")
 }

@@ -48,6 +48,7 @@ func TestTopicsAreCreatedChangedAndDeleted(t *testing.T) {
 	b.get("/topics/-orders/config?q=retention.ms+local").has("local.retention.ms").lacks("86400000")
 	change := b.get("/topics/-orders/config").has("86400000 1 d Set for this topic").click("Change").has("Change retention.ms")
 	change.submit("value", markup).is(http.StatusBadRequest).has("INVALID_CONFIG")
+	change.submit("value", "-1").has("Afterwards -1 no limit").lacks("cannot be restored")
 	change.submit("value", "3600000").has("Now 86400000 1 d", "Afterwards 3600000 1 h", "cannot be restored").confirm()
 	b.await("/topics/-orders/config", "3600000 1 h Set for this topic")
 	change.submit("unset", "on").has("Afterwards not reported in advance From the brokers").confirm()

@@ -18,7 +18,7 @@ import (
 // resetFlags are the flags of gregor group reset.
 type resetFlags struct {
 	to         string
-	exact      string
+	exact      []string
 	shift      int64
 	partitions []int32
 	execute    bool
@@ -56,7 +56,7 @@ without state, if its local state folders are deleted too.`,
 	}
 	cmd.Flags().StringVar(&f.to, "to", "", "new `position`: "+offsets.PositionHelp)
 	cmd.Flags().Int64Var(&f.shift, "shift", 0, "`number` to add to the committed offsets, instead of --to; negative to read records again")
-	cmd.Flags().StringVar(&f.exact, "offsets", "", ExactOffsetsHelp)
+	cmd.Flags().StringArrayVar(&f.exact, "offsets", nil, ExactOffsetsHelp)
 	cmd.Flags().Int32SliceVar(&f.partitions, "partition", nil, "`numbers` of the partitions of the named topics, comma separated (default: all)")
 	cmd.Flags().BoolVar(&f.execute, "execute", false, "commit the new offsets")
 	cmd.Flags().BoolVar(&f.internal, "delete-internal-topics", false, internalTopicsHelp)
@@ -72,7 +72,7 @@ func (f *resetFlags) target(cmd *cobra.Command, args []string) (t Target, err er
 	case cmd.Flags().Changed("offsets") && (shifts || cmd.Flags().Changed("to") || len(args) > 1 || len(f.partitions) > 0):
 		return t, command.Usage("--offsets names partitions and offsets; omit topics, --partition, --to and --shift")
 	case cmd.Flags().Changed("offsets"):
-		t.Offsets, err = ParseExactOffsets(f.exact)
+		t.Offsets, err = ParseExactOffsets(f.exact...)
 	case shifts == cmd.Flags().Changed("to"):
 		return t, command.Usage("give either --to (%s) or --shift", offsets.PositionHelp)
 	case len(f.partitions) > 0 && (len(args) == 1 || slices.Min(f.partitions) < 0):

@@ -45,7 +45,8 @@ type resetting struct {
 
 func newResetCommand(o *client.Options) *cobra.Command {
 	var r resetting
-	var to, exact string
+	var to string
+	var exact []string
 	cmd := &cobra.Command{
 		Use: "reset GROUP [TOPIC...] --to POSITION", Short: "Move a share group to other offsets",
 		Long: `Sets the start offsets of a share group without members, in all its topics or in the named ones.
@@ -62,7 +63,7 @@ Dead letters that are not written yet are given up.`,
 			case cmd.Flags().Changed("to") || len(r.topics) > 0 || len(r.partitions) > 0:
 				err = command.Usage("--offsets names partitions and offsets; omit topics, --partition and --to")
 			default:
-				r.exact, err = groups.ParseExactOffsets(exact)
+				r.exact, err = groups.ParseExactOffsets(exact...)
 			}
 			if err != nil {
 				return err
@@ -79,7 +80,7 @@ Dead letters that are not written yet are given up.`,
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "new `position`: "+offsets.PositionHelp)
-	cmd.Flags().StringVar(&exact, "offsets", "", groups.ExactOffsetsHelp)
+	cmd.Flags().StringArrayVar(&exact, "offsets", nil, groups.ExactOffsetsHelp)
 	cmd.Flags().Int32SliceVar(&r.partitions, "partition", nil, "`numbers` of the partitions, comma separated (default: all)")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only show the new offsets")
 	return cmd

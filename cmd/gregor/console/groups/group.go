@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // describedGroup is a group with the errors of its partitions.
@@ -83,12 +85,31 @@ func showLag(r *web.Request, g describedGroup) templ.Component {
 		"age":   func(a, b group.Partition) int { return cmp.Compare(ageOf(a).Duration, ageOf(b).Duration) },
 		"owner": func(a, b group.Partition) int { return cmp.Compare(a.Member, b.Member) },
 	})
-	return lagTab(r, g, l, partitionTable(r, g, rows, paging, ageOf))
+	return lagTab(r, g, l, g.countDeleted(r), partitionTable(r, g, rows, paging, ageOf))
+}
+
+// countDeleted returns the number of offsets between the committed ones and the starts of their logs. It leaves out
+// partitions that do not answer, whose errors the page has from their ends.
+func (g describedGroup) countDeleted(r *web.Request) (n int64) {
+	var lagging []ids.TopicPartition
+	for _, p := range g.Partitions {
+		if p.Lag > 0 {
+			lagging = append(lagging, ids.TopicPartition{Topic: p.Topic, Partition: p.Partition})
+		}
+	}
+	topics, _ := offsets.DescribeOf(r.Context(), r.Client, lagging)
+	starts := topics.List(r.Context(), r.Client, lagging, offsets.Start)
+	for _, p := range g.Partitions {
+		if p.Lag > 0 {
+			n += max(starts[ids.TopicPartition{Topic: p.Topic, Partition: p.Partition}].Offset-p.Committed, 0)
+		}
+	}
+	return n
 }
 
 func (g describedGroup) lagNote() string {
 	if g.Lag < 0 && g.problem == nil {
-		return "No offset is committed"
+		return "No offset is committed for a topic that you may see"
 	}
 	return "in " + web.Count(len(g.Partitions), "partition", "partitions")
 }

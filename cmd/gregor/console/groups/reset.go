@@ -214,7 +214,7 @@ func planGroupReset(r *web.Request) (web.Plan, error) {
 		return cmp.Or(now.Err(), checkUnmoved(changes, current))
 	}
 	return web.Plan{Preview: resetPreview(changes, ""), Button: "Reset offsets", Check: check, Next: address("/group", name),
-		Commands: []web.Command{web.Gregor("group reset", name).Flag("offsets", exact.String()).Switch("execute", true)}}, nil
+		Commands: []web.Command{web.Gregor("group reset", name).Flag("offsets", exact.Lists()...).Switch("execute", true)}}, nil
 }
 
 func queueResetForm(r *web.Request) (web.View, error) {
@@ -258,7 +258,7 @@ func planQueueReset(r *web.Request) (web.Plan, error) {
 	const consequence = "Records from the new offset on are delivered again, also finished ones, and their delivery counts begin at 0. " +
 		"Dead letters that are not written yet are given up."
 	return web.Plan{Preview: resetPreview(changes, consequence), Button: "Reset queue", Destroys: name, Check: check, Next: address("/queue", name),
-		Commands: []web.Command{web.Gregor("share reset", name).Flag("offsets", exactOffsets(changes).String())}}, nil
+		Commands: []web.Command{web.Gregor("share reset", name).Flag("offsets", exactOffsets(changes).Lists()...)}}, nil
 }
 
 func changesOf(starts []share.Start) (changes []offsetChange) {

@@ -126,3 +126,11 @@ func sinceFetch(s *quorum.State, replica quorum.Replica) time.Duration {
 	}
 	return time.Duration(now-replica.LastFetch) * time.Millisecond
 }
+
+// lagOf returns -1 for a replica that has not fetched from the present leader.
+func lagOf(replica quorum.Replica) int64 {
+	if replica.End < 0 {
+		return -1
+	}
+	return replica.Lag
+}

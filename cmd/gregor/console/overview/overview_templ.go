@@ -375,19 +375,19 @@ func totalsView(sum totals) templ.Component {
 				}()
 			}
 			ctx = templ.InitializeContext(ctx)
-			templ_7745c5c3_Err = web.Stat("Topics", web.Number(sum.topics), "and "+web.Number(sum.internal)+" internal").Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Stat("Topics", web.Number(sum.topics), "that you may see, and "+web.Number(sum.internal)+" internal").Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			templ_7745c5c3_Err = web.Stat("Partitions", web.Number(sum.partitions), "").Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Stat("Partitions", web.Number(sum.partitions), "of these topics").Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			templ_7745c5c3_Err = web.Stat("Under-replicated", web.Number(sum.underReplicated), "partitions").Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Stat("Under-replicated", web.Number(sum.underReplicated), "of these partitions").Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			templ_7745c5c3_Err = web.Stat("Without leader", web.Number(sum.leaderless), "partitions").Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = web.Stat("Without leader", web.Number(sum.leaderless), "of these partitions").Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
@@ -435,7 +435,7 @@ func brokerTable(r *web.Request, brokers []broker, err error) templ.Component {
 					}()
 				}
 				ctx = templ.InitializeContext(ctx)
-				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 14, "<thead><tr><th>Broker</th><th>State</th><th>Address</th><th>Rack</th><th class=\"number\">Leads</th><th class=\"number\">Replicas</th><th class=\"number\">Stored</th><th>Disks</th></tr></thead> <tbody>")
+				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 14, "<thead><tr><th>Broker</th><th>State</th><th>Address</th><th>Rack</th><th class=\"number\" title=\"Of the topics that you may see\">Leads</th><th class=\"number\" title=\"Of the topics that you may see\">Replicas</th><th class=\"number\">Stored</th><th>Disks</th></tr></thead> <tbody>")
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}
@@ -748,9 +748,9 @@ func quorumTable(s *quorum.State) templ.Component {
 					return templ_7745c5c3_Err
 				}
 				var templ_7745c5c3_Var38 string
-				templ_7745c5c3_Var38, templ_7745c5c3_Err = templ.JoinStringErrs(web.Number(replica.Lag))
+				templ_7745c5c3_Var38, templ_7745c5c3_Err = templ.JoinStringErrs(web.Number(lagOf(replica)))
 				if templ_7745c5c3_Err != nil {
-					return templ.Error{Err: templ_7745c5c3_Err, FileName: `overview/overview.templ`, Line: 145, Col: 49}
+					return templ.Error{Err: templ_7745c5c3_Err, FileName: `overview/overview.templ`, Line: 145, Col: 52}
 				}
 				_, templ_7745c5c3_Err = templ_7745c5c3_Buffer.WriteString(templ.EscapeString(templ_7745c5c3_Var38))
 				if templ_7745c5c3_Err != nil {

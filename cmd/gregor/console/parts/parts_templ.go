@@ -58,7 +58,7 @@ func throughput(r *web.Request, points []web.Point, total int64, err error) temp
 				return templ_7745c5c3_Err
 			}
 		} else if err == nil {
-			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 3, "<p class=\"muted\">No record has a timestamp in the last hour.</p>")
+			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 3, "<p class=\"muted\">No record has a timestamp in the last hour, as far as you may see.</p>")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

@@ -8,7 +8,7 @@ import (
 )
 
 // DetailTimeout limits the time for details that all brokers must give, so that one that hangs does not delay a list for long.
-const DetailTimeout = 3 * time.Second
+const DetailTimeout = 5 * time.Second
 
 // LogDirs returns the log directories of brokers with the replicas of topics; nil means all. For a user who may not
 // describe the cluster it returns neither directories nor an error, and pages show the sizes as unknown.

@@ -48,7 +48,7 @@ func noAuditTopic(r *web.Request, err error) templ.Component {
 				}()
 			}
 			ctx = templ.InitializeContext(ctx)
-			if web.IsDenied(err) {
+			if err != nil {
 				templ_7745c5c3_Var3 := templruntime.GeneratedTemplate(func(templ_7745c5c3_Input templruntime.GeneratedComponentInput) (templ_7745c5c3_Err error) {
 					templ_7745c5c3_W, ctx := templ_7745c5c3_Input.Writer, templ_7745c5c3_Input.Context
 					templ_7745c5c3_Buffer, templ_7745c5c3_IsBuffer := templruntime.GetBuffer(templ_7745c5c3_W)
@@ -61,7 +61,7 @@ func noAuditTopic(r *web.Request, err error) templ.Component {
 						}()
 					}
 					ctx = templ.InitializeContext(ctx)
-					templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 1, "<p>The setting <code>gregor.audit.log.topic</code> names it, but reading that needs DESCRIBE_CONFIGS on the cluster.</p>")
+					templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 1, "<p>The setting <code>gregor.audit.log.topic</code> names it. Reading that needs a broker that answers, and DESCRIBE_CONFIGS on the cluster.</p>")
 					if templ_7745c5c3_Err != nil {
 						return templ_7745c5c3_Err
 					}
@@ -88,7 +88,7 @@ func noAuditTopic(r *web.Request, err error) templ.Component {
 						}()
 					}
 					ctx = templ.InitializeContext(ctx)
-					templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 2, "<p>The audit log has every change, login and denied request. To see it here, add these lines to the configuration of each gregor node, and restart it:</p><div class=\"command\"><code>")
+					templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 2, "<p>gregor's audit log has every change, login and denied request. To see it here, add these lines to the configuration of each gregor node, and restart it:</p><div class=\"command\"><code>")
 					if templ_7745c5c3_Err != nil {
 						return templ_7745c5c3_Err
 					}

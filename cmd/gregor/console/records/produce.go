@@ -22,7 +22,7 @@ type newHeader struct {
 
 func produceForm(r *web.Request) (web.View, error) {
 	topic := r.PathValue("topic")
-	t, err := findTopic(r, topic, allPartitions)
+	t, err := findTopic(r, "produce", topic, allPartitions)
 	parents := []web.Link{web.Topics, {Text: topic, URL: web.TopicURL(topic)}}
 	if !r.Site.HideRecords {
 		parents = append(parents, web.Link{Text: "Records", URL: recordsURL(topic)})
@@ -40,7 +40,7 @@ func planProduce(r *web.Request) (web.Plan, error) {
 	if partition != "" {
 		id, err := parsePartition(partition)
 		if err == nil {
-			_, err = findTopic(r, topic, id)
+			_, err = findTopic(r, "produce", topic, id)
 		}
 		if err != nil {
 			return web.Plan{}, err

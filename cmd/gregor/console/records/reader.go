@@ -94,7 +94,7 @@ type reader struct {
 
 // open returns a reader that has looked up the leaders.
 func (p *pages) open(r *web.Request, v view, t timeouts) (*reader, error) {
-	metadata, err := findTopic(r, v.topic, v.partition)
+	metadata, err := findTopic(r, "consume", v.topic, v.partition)
 	if err != nil {
 		return nil, err
 	}
@@ -109,16 +109,16 @@ func (p *pages) open(r *web.Request, v view, t timeouts) (*reader, error) {
 }
 
 // findTopic returns a topic with its partitions in order. It fails if the wanted partition does not exist.
-func findTopic(r *web.Request, name string, wanted int32) (t kmsg.MetadataResponseTopic, _ error) {
+func findTopic(r *web.Request, commandName, name string, wanted int32) (t kmsg.MetadataResponseTopic, _ error) {
 	found, err := client.FindTopics(r.Context(), r.Client, name)
 	if err != nil {
-		return t, web.Explained(r, "consume", err)
+		return t, web.Explained(r, commandName, err)
 	}
 	switch t = found[name]; {
 	case t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 		return t, missingTopicError{web.NotFound("The topic %s does not exist.", name)}
 	case t.ErrorCode != 0:
-		return t, web.Explained(r, "consume", client.TopicError(t))
+		return t, web.Explained(r, commandName, client.TopicError(t))
 	case int(wanted) >= len(t.Partitions):
 		return t, web.NotFound("The topic %s has no partition %d. Write a number from 0 to %d.", name, wanted, len(t.Partitions)-1)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -110,7 +111,15 @@ func inherited(e config.Entry) config.Synonym {
 	return config.Synonym{Source: parts.FromBrokers}
 }
 
-// canDeleteRecords reports whether a change of a key can make the brokers delete records.
-func canDeleteRecords(key string) bool {
-	return strings.HasPrefix(key, "retention.") || key == "cleanup.policy" || key == "remote.storage.enable"
+// canDeleteRecords reports whether a change can make the brokers delete records. The new value is nil if it is not known.
+func canDeleteRecords(old config.Entry, next *string) bool {
+	if !strings.HasPrefix(old.Key, "retention.") {
+		return old.Key == "cleanup.policy" || old.Key == "remote.storage.enable"
+	}
+	if next == nil {
+		return true
+	}
+	before, _ := strconv.ParseInt(valueOf(old), 10, 64)
+	after, _ := strconv.ParseInt(*next, 10, 64)
+	return after >= 0 && (before < 0 || after < before)
 }

@@ -33,10 +33,7 @@ func planCreate(r *web.Request) (web.Plan, error) {
 	if err := cmp.Or(err, topic.Failed(result.Err, result.ErrMessage)); err != nil {
 		return web.Plan{}, web.Explained(r, "topic create", err)
 	}
-	c := web.Gregor("topic create", name).Flag("partitions", flagOf(partitions)).Flag("replicas", flagOf(replicas))
-	for _, pair := range pairs {
-		c = c.Flag("config", pair)
-	}
+	c := web.Gregor("topic create", name).Flag("partitions", flagOf(partitions)).Flag("replicas", flagOf(replicas)).Flag("config", pairs...)
 	preview := createPreview(name, max(result.NumPartitions, int32(partitions)), max(result.ReplicationFactor, int16(replicas)), configs)
 	return web.Plan{Preview: preview, Commands: []web.Command{c}, Button: "Create topic", Next: web.TopicURL(name)}, nil
 }

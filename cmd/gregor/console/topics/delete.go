@@ -15,7 +15,7 @@ func deleteForm(r *web.Request) (web.View, error) {
 
 func planDelete(r *web.Request) (web.Plan, error) {
 	name := nameOf(r)
-	d, err := describe(r)
+	d, err := describe(r, "topic delete")
 	if err != nil {
 		return web.Plan{}, err
 	}

@@ -47,9 +47,10 @@ func listPage(r *web.Request) (web.View, error) {
 		}
 	}
 	var own, internal []row
+	reporting := reportingBrokers(dirs)
 	for i, t := range list {
-		size, known := sizes[t.Topic]
-		if !known && (dirs == nil || dirsErr != nil) {
+		size := sizes[t.Topic]
+		if !isReported(t, reporting) {
 			size = -1
 		}
 		if t.Internal {
@@ -61,6 +62,23 @@ func listPage(r *web.Request) (web.View, error) {
 	rows, paging := web.List(r, slices.Concat(own, internal), func(t row) string { return t.Topic.Topic }, orders)
 	err = web.Explained(r, "topic list", errors.Join(err, dirsErr, addRecords(r, found, rows)))
 	return web.View{Title: web.Topics.Text, Body: topicList(r, rows, paging, err)}, nil
+}
+
+// reportingBrokers returns the brokers that have described all their log directories.
+func reportingBrokers(dirs []logdir.Dir) map[int32]bool {
+	reporting := map[int32]bool{}
+	for _, d := range dirs {
+		complete, seen := reporting[d.Broker]
+		reporting[d.Broker] = d.Err == nil && (complete || !seen)
+	}
+	return reporting
+}
+
+// isReported reports whether the sizes of all replicas of a topic are known.
+func isReported(t topic.Topic, reporting map[int32]bool) bool {
+	return !slices.ContainsFunc(t.Partitions, func(p topic.Partition) bool {
+		return slices.ContainsFunc(p.Replicas, func(broker int32) bool { return !reporting[broker] })
+	})
 }
 
 // addRecords counts the offsets between the start and the end of each topic that has all its leaders.

@@ -41,26 +41,30 @@ func (d details) remoteBytes() (n int64) {
 	return n
 }
 
-func describe(r *web.Request) (details, error) {
+// describe explains an error with the permissions of a command.
+func describe(r *web.Request, commandName string) (details, error) {
 	var dirs []logdir.Dir
 	var dirsErr error
 	var asking sync.WaitGroup
 	asking.Go(func() { dirs, dirsErr = parts.LogDirs(r, nil, []string{nameOf(r)}) })
 	list, err := topic.Describe(r.Context(), r.Client, nameOf(r))
 	if asking.Wait(); len(list) == 0 {
-		return details{}, web.Explained(r, "topic describe", err)
+		return details{}, web.Explained(r, commandName, err)
 	}
-	d := details{row{&list[0], -1, recordsOf(list[0].Partitions...)}, map[int32]int64{}, web.Explained(r, "topic describe", errors.Join(err, dirsErr))}
+	d := details{row{&list[0], 0, recordsOf(list[0].Partitions...)}, map[int32]int64{}, web.Explained(r, "topic describe", errors.Join(err, dirsErr))}
 	for _, dir := range dirs {
 		for _, replica := range dir.Replicas {
-			d.bytes, d.sizes[replica.Partition] = max(d.bytes, 0)+replica.Bytes, max(d.sizes[replica.Partition], replica.Bytes)
+			d.bytes, d.sizes[replica.Partition] = d.bytes+replica.Bytes, max(d.sizes[replica.Partition], replica.Bytes)
 		}
+	}
+	if !isReported(list[0], reportingBrokers(dirs)) {
+		d.bytes = -1
 	}
 	return d, nil
 }
 
 func topicPage(r *web.Request) (web.View, error) {
-	d, err := describe(r)
+	d, err := describe(r, "topic describe")
 	if err != nil {
 		return web.View{}, err
 	}

@@ -26,10 +26,12 @@ type Command struct {
 // Gregor returns a command such as Gregor("topic create", name).
 func Gregor(name string, operands ...string) Command { return Command{name: name, operands: operands} }
 
-// Flag adds --name value, unless the value is "".
-func (c Command) Flag(name, value string) Command {
-	if value != "" {
-		c.flags = append(slices.Clip(c.flags), "--"+name, value)
+// Flag adds --name value for each value that is not "".
+func (c Command) Flag(name string, values ...string) Command {
+	for _, value := range values {
+		if value != "" {
+			c.flags = append(slices.Clip(c.flags), "--"+name, value)
+		}
 	}
 	return c
 }

@@ -82,6 +82,9 @@ const maxProblemLines = 5
 func problemLines(r *Request, err error) (lines []string) {
 	seen := map[string]bool{"": true}
 	for line := range strings.SplitSeq(client.PlainWords(r.Context(), err.Error()), "\n") {
+		if r.User.Name != "" {
+			line = strings.ReplaceAll(line, "acl allow User:NAME", "acl allow "+quote("User:"+r.User.Name))
+		}
 		if !seen[line] && len(lines) < maxProblemLines {
 			lines = append(lines, Text(line))
 		}

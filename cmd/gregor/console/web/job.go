@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/a-h/templ"
 )
 
 const (
@@ -210,10 +212,13 @@ func confirmJob(w http.ResponseWriter, r *Request) {
 	j := r.User.job(r.PathValue("id"))
 	var err error
 	switch {
-	case j == nil || len(j.plan.Commands) == 0:
+	case j == nil || j.plan.Commands == nil && j.plan.Check == nil:
 		err = errNoJob
 	case r.Field("confirm") != j.typedName():
-		err = Invalid("Nothing was changed, because the name differs. Go back and type %s.", j.typedName())
+		view := j.view
+		view.Status, view.Body = http.StatusBadRequest, templ.Join(Problem(r, Invalid("Nothing was changed, because the name differs.")), preview(r, j))
+		r.Show(w, view)
+		return
 	default:
 		err = r.User.start(r.Site, j)
 	}
@@ -251,7 +256,11 @@ func (j *job) wait(ctx context.Context) {
 }
 
 // typedName returns what the user must type to confirm; "" if nothing.
-func (j *job) typedName() string { return strings.TrimSpace(Text(j.plan.Destroys)) }
+func (j *job) typedName() string {
+	const longest = 80
+	name := []rune(strings.TrimSpace(Text(j.plan.Destroys)))
+	return strings.TrimSpace(string(name[:min(len(name), longest)]))
+}
 
 func (j *job) resultURL() string {
 	path, query, _ := strings.Cut(j.plan.Next, "?")

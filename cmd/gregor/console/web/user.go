@@ -14,8 +14,11 @@ import (
 // idleTimeout is the time after the last request at which a user's connections are closed.
 const idleTimeout = time.Minute
 
-// retryTimeout limits the retries of one request, so that a broker that is down leaves time for the rest of a page.
-const retryTimeout = 2 * time.Second
+// A request is repeated only a few times and soon, so that a broker that is down leaves time for the rest of a page.
+const (
+	maxRetries = 5
+	retryDelay = 30 * time.Millisecond // times the number of the retry
+)
 
 var errLoggedOut = errors.New("the login has ended; log in again")
 
@@ -38,7 +41,7 @@ type User struct {
 
 // NewUser returns a user, who connects at the first request. The caller must call Close.
 func NewUser(name string, c client.Connection) *User {
-	u := &User{Name: name, Connection: c, kept: map[any]any{}}
+	u := &User{Name: name, Connection: c.AvoidingHungBrokers(), kept: map[any]any{}}
 	u.ctx, u.cancel = context.WithCancel(context.Background())
 	return u
 }
@@ -68,7 +71,8 @@ func (u *User) borrow() (_ *kgo.Client, release func(), err error) {
 	}
 	if u.client == nil {
 		// kgo caches metadata for MetadataMinAge, and a page must find a topic that an action has just created.
-		if u.client, err = u.Connection.Open(kgo.RetryTimeout(retryTimeout), kgo.MetadataMinAge(10*time.Millisecond)); err != nil {
+		if u.client, err = u.Connection.Open(kgo.RequestRetries(maxRetries),
+			kgo.RetryBackoffFn(func(try int) time.Duration { return time.Duration(try) * retryDelay }), kgo.MetadataMinAge(10*time.Millisecond)); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -141,3 +141,7 @@ document.addEventListener("keydown", (event) => {
   search.focus();
 });
 start(document);
+// A broker may learn of a change a moment after the action has ended.
+if (new URL(location.href).searchParams.has("done")) {
+  setTimeout(() => document.querySelectorAll("div.region[id][data-every]").forEach((region) => region instanceof HTMLElement && reload(region, true)), 1000);
+}
