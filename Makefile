@@ -136,8 +136,8 @@ scale: build ## three nodes with 15,000 partitions through restarts and kills, t
 	$(GO) run ./tests/scale $(if $(CI),-partitions 2000)
 	$(if $(CI),,GREGOR_TEST_SCALE=1 $(GO) test -vet=off -p 1 -timeout 40m -run '^TestScale' ./...)
 
-bench: build ## Apache Kafka and gregor in turn; updates the tables of docs/reference/benchmarks.md
-	$(GO) run ./tests/bench
+bench: build ## Apache Kafka and gregor in turn; writes docs/reference/benchmarks.md (BENCH=-resume continues a run)
+	$(GO) run ./tests/bench $(BENCH)
 
 fuzz: ## every fuzz target for FUZZTIME (30s) each
 	@$(GO) list ./... | while read -r p; do \

@@ -25,8 +25,8 @@ var pairs = flag.Int("pairs", 8, "pairs of a quiet and a busy turn of 5 s each, 
 //
 // The measurement uses the clients of kbench/lean.go, which need little CPU. Other clients would
 // compete with the server for the cores.
-func busy(b *bench, like *node.Server) (figures, error) {
-	l, err := b.lab(like, frequentCleaning)
+func busy(b *bench, sw node.Software) (figures, error) {
+	l, err := b.lab(sw, frequentCleaning)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +46,6 @@ func busy(b *bench, like *node.Server) (figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	fmt.Printf("%-8s busy %v\n", l.Name(), out)
 	return out, nil
 }
 
@@ -152,6 +151,10 @@ func (l *lab) turn(working bool) (f figures, acks []float64, err error) {
 	return l.paced(l.Dir(), "-b", l.Addr(), "-pid", fmt.Sprint(l.PID()), "-t", topic)
 }
 
+// busyRate is the number of records per second. They use one connection, whose requests Apache Kafka answers one after
+// the other. With 2,000 per second they wait in a queue.
+const busyRate = 500
+
 // turnSeconds is the length of a turn.
 const turnSeconds = 5
 
@@ -159,11 +162,10 @@ const turnSeconds = 5
 // acknowledgement in ms.
 func (b *bench) paced(dir string, args ...string) (figures, []float64, error) {
 	samples := filepath.Join(dir, "samples")
-	f, err := b.exec("pace", append([]string{"-rate", "2000", "-d", fmt.Sprint(turnSeconds, "s"), "-samples", samples}, args...)...)
+	f, err := b.exec("pace", append([]string{"-rate", fmt.Sprint(busyRate), "-d", fmt.Sprint(turnSeconds, "s"), "-samples", samples}, args...)...)
 	if err != nil {
 		return nil, nil, err
 	}
-	fmt.Println("pace", args, f)
 	text, err := os.ReadFile(samples)
 	var acks []float64
 	for line := range strings.Lines(string(text)) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -28,9 +27,7 @@ func busyFloor(b *bench) (figures, error) {
 	if _, failed := awake(); err != nil || failed != nil {
 		return nil, errors.Join(err, failed)
 	}
-	fmt.Printf("%-8s busy %v\n", "floor", out)
-	// All baselines store their figures in one result, so the names need the prefix "busy".
-	return figures{"busy_quiet_p99_ms": out["quiet_p99_ms"], "busy_p99_ms": out["busy_p99_ms"], "busy_over_pct": out["over_pct"]}, nil
+	return out, nil
 }
 
 // floorTurn measures one turn of a baseline. The last parameters are additional flags for the server

@@ -20,26 +20,24 @@ import (
 // two cores.
 const clusterLimit = 3 * time.Minute
 
-// cluster is three nodes that are broker and controller in one. They start for one measurement.
+// cluster is three nodes that are broker and controller in one.
 type cluster struct {
 	*bench
 	nodes    []*node.Server
 	cl       *kgo.Client
 	settings map[string]string // additional properties of the nodes
+	filled   bool              // it has, or is getting, the topics of fill
 }
 
-// onCluster returns a measurement that starts a cluster and then calls the given function. The nodes
-// of the cluster run the same software as the server that is passed to the measurement.
-func onCluster(measure func(*cluster) (figures, error)) func(*bench, *node.Server) (figures, error) {
-	return func(b *bench, like *node.Server) (figures, error) {
+// onNewCluster returns a measurement on a cluster that has done nothing before.
+func onNewCluster(measure func(*cluster) (figures, error)) func(*bench, node.Software) (figures, error) {
+	return func(b *bench, sw node.Software) (figures, error) {
 		c := &cluster{bench: b}
 		defer c.close()
-		if err := c.start(like.Software()); err != nil {
+		if err := c.start(sw); err != nil {
 			return nil, err
 		}
-		f, err := measure(c)
-		fmt.Printf("%-8s three nodes %v\n", like.Name(), f)
-		return f, err
+		return measure(c)
 	}
 }
 
@@ -97,11 +95,11 @@ func (c *cluster) kb(mode string, args ...string) (figures, error) {
 	return c.exec(mode, append([]string{"-b", c.addresses(), "-pid", strings.Join(pids, ","), "-rf", "3"}, args...)...)
 }
 
-// topic creates a topic of 6 partitions with three replicas each, and waits until all replicas are in
+// topic creates a topic, by default of 6 partitions, with three replicas each. It waits until all replicas are in
 // sync.
 func (c *cluster) topic(args ...string) (string, error) {
 	c.run++
-	name := fmt.Sprint("bench-", c.run)
+	name := fmt.Sprint(roundTopics, c.run)
 	if _, err := c.kb("create", append([]string{"-t", name}, args...)...); err != nil {
 		return "", err
 	}

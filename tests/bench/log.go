@@ -18,32 +18,6 @@ import (
 	"github.com/gregorbroker/gregor/tests/node"
 )
 
-// logMeasurements returns the measurements of the log. Each measurement starts a new server, because
-// it kills this server or changes how often the cleaner and retention run.
-func logMeasurements() []measurement {
-	return []measurement{
-		{"recovery", true, recovery},
-		{"compact", true, compactRate},
-		{"busy", true, busy},
-	}
-}
-
-// logRows are the rows of the report for the measurements of the log.
-func logRows() []row {
-	return []row{
-		{"recovery", "ready_s", "start after kill -9, payload not flushed: ready", "s", 2, "", "", nil},
-		{"recovery", "served_s", "… the last record of every partition is read", "s", 2, "", "", nil},
-		{"recovery", "cpu_s", "… CPU until then", "s", 2, "", "", nil},
-		{"compact", "MBps_core", "compaction, 250-byte records: of one core", "MB/s", 0, "", "", nil},
-		{"compact", "MBps", "… in the run", "MB/s", 0, "", "", nil},
-		{"compact", "lz4_MBps_core", "… lz4", "MB/s", 0, "", "", nil},
-		{"busy", "quiet_p99_ms", "2,000 rec/s beside 15 MB/s of writes: acknowledged, p99", "ms", 2, "busy_quiet_p99_ms", "", nil},
-		{"busy", "busy_p99_ms", "… while compaction, retention and a cold reader run", "ms", 2, "busy_p99_ms", "", nil},
-		{"busy", "over_pct", "… above quiet", "%", 0, "busy_over_pct", "≤ 10", func(_, g, _ float64) bool { return g <= 10 }},
-		{"busy", "cold_MBps", "… cold reader", "MB/s", 0, "", "", nil},
-	}
-}
-
 // frequentCleaning: with these settings the cleaner and retention run many times per second.
 var frequentCleaning = map[string]string{
 	"log.cleaner.backoff.ms": "50", "log.retention.check.interval.ms": "200", "log.segment.delete.delay.ms": "200",
@@ -56,11 +30,7 @@ type lab struct {
 	cl *kgo.Client
 }
 
-func (b *bench) lab(like *node.Server, extra map[string]string) (*lab, error) {
-	return b.labOf(like.Software(), extra)
-}
-
-func (b *bench) labOf(sw node.Software, extra map[string]string) (*lab, error) {
+func (b *bench) lab(sw node.Software, extra map[string]string) (*lab, error) {
 	s, err := node.Run(sw, extra)
 	if err != nil {
 		return nil, err
@@ -103,8 +73,8 @@ func (l *lab) set(topic, key, value string) error {
 // recovery is a measurement: it kills a server right after records were written, and measures how long
 // the next start takes. Segments are flushed when they roll, so with default sizes all records are in
 // active segments that were not flushed.
-func recovery(b *bench, like *node.Server) (figures, error) {
-	l, err := b.lab(like, nil)
+func recovery(b *bench, sw node.Software) (figures, error) {
+	l, err := b.lab(sw, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +83,7 @@ func recovery(b *bench, like *node.Server) (figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := b.kb(l.Server, "produce", "-t", topic, "-bytes", fmt.Sprint(*mib<<20)); err != nil {
+	if _, err := b.kb(l.Server, "produce", "-t", topic, "-bytes", payload()); err != nil {
 		return nil, err
 	}
 	if err := l.Kill(); err != nil {
@@ -128,7 +98,6 @@ func recovery(b *bench, like *node.Server) (figures, error) {
 		return nil, err
 	}
 	f := figures{"ready_s": ready.Seconds(), "served_s": time.Since(begin).Seconds(), "cpu_s": cpuSeconds(l.PID())}
-	fmt.Printf("%-8s recovery %v\n", l.Name(), f)
 	return f, nil
 }
 
@@ -182,8 +151,8 @@ const (
 // compactRate writes the same keys many times while the cleaner is stopped. It then
 // starts the cleaner and measures the time until its checkpoint reaches the active
 // segment.
-func compactRate(b *bench, like *node.Server) (figures, error) {
-	l, err := b.lab(like, frequentCleaning)
+func compactRate(b *bench, sw node.Software) (figures, error) {
+	l, err := b.lab(sw, frequentCleaning)
 	if err != nil {
 		return nil, err
 	}

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"strconv"
@@ -64,7 +67,20 @@ func machine() string {
 	return fmt.Sprintf("%d cores of %s", runtime.NumCPU(), model)
 }
 
-// folderMB returns the size of a folder's files in MB.
+// system describes the memory, the kernel, and the file system that has the servers' folders.
+func system() string {
+	kernel, _ := os.ReadFile("/proc/sys/kernel/osrelease")
+	fs, _ := exec.Command("findmnt", "-n", "-o", "FSTYPE", "-T", os.TempDir()).Output()
+	cpus, _ := os.ReadFile("/proc/cpuinfo")
+	text := fmt.Sprintf("%.0f GiB, %s %s, %s", float64(meminfo("MemTotal:"))/(1<<20), strings.Replace(runtime.GOOS, "linux", "Linux", 1), regexp.MustCompile(`^\d+\.\d+`).Find(kernel),
+		cmp.Or(strings.TrimSpace(string(fs)), "unknown file system"))
+	if strings.Contains(string(cpus), " hypervisor") {
+		text += ", in a virtual machine"
+	}
+	return text
+}
+
+// folderMB returns the size of a folder's files, or of one file, in MB.
 func folderMB(dir string) float64 {
 	total := int64(0)
 	_ = filepath.WalkDir(dir, func(_ string, d os.DirEntry, err error) error {

@@ -1,29 +1,29 @@
-// Command bench measures gregor and Apache Kafka in turn on this machine, and replaces the rows of
-// these measurements in docs/reference/benchmarks.md. The text around the tables is not changed.
+// Command bench measures gregor and Apache Kafka in turn on this machine. A complete run writes
+// docs/reference/benchmarks.md from page.md, its charts, and the figures of README.md.
 //
-//	go run ./tests/bench                       make every measurement, in 3 rounds
-//	go run ./tests/bench -only produce,consume make only these measurements, and leave the page as it is
-//	go run ./tests/bench -only replicated      make only the measurements whose names begin with "replicated"
-//	go run ./tests/bench -bytes 256            write 256 MiB per run instead of the default
+//	go run ./tests/bench                       make a complete run
+//	go run ./tests/bench -resume               continue an interrupted run, and repeat what has failed
+//	go run ./tests/bench -render               write the page from the saved results, without measuring
+//	go run ./tests/bench -only produce,codecs  print a table of these measurements, and write nothing
+//	go run ./tests/bench -only fan-out -servers gregor -rounds 1 -profile DIR
+//	                                           measure without Java, and save the profiles of the measured part
 //	go run ./tests/bench -partitions 100000    measure only the restart of a node with 100,000 partitions
-//	go run ./tests/bench -servers gregor       measure only gregor, without Apache Kafka
 //
-// Absolute figures differ between machines and between hours, so the report compares ratios within one
-// round. In each round Apache Kafka and gregor do the same work in turn, with new topics. For some
-// measurements there is also a baseline, called the floor: a process that does only the work that no
-// broker can avoid.
+// Absolute figures differ between machines and between hours, so only figures of one run are compared. In each
+// round Apache Kafka and gregor do the same work in turn. Some measurements also have a floor: a process that does only
+// the work that no broker can avoid. catalog.go has all measurements and their goals, and causes.txt the causes of
+// missed goals.
 //
-// If a measurement fails, its row in the report says why, and the exit code is 1. The other
-// measurements are still made.
+// If a measurement fails, its row says why, and the exit code is 1. The other measurements are still made.
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/gregorbroker/gregor/tests/apache"
@@ -31,13 +31,17 @@ import (
 )
 
 var (
-	only   = flag.String("only", "", "comma-separated beginnings of names of measurements; the page is then not written")
-	which  = flag.String("servers", "apache,gregor", "servers to measure; docs/reference/benchmarks.md is written with both only")
-	rounds = flag.Int("rounds", 3, "rounds, of which the median counts")
-	mib    = flag.Int64("bytes", 1024, "MiB of payload a throughput run moves")
+	only   = flag.String("only", "", "comma-separated names of measurements, or beginnings of names; the page is then not written")
+	which  = flag.String("servers", "apache,gregor", "servers to measure; the page is written with both only")
+	rounds = flag.Int("rounds", pageRounds, "rounds, of which the median counts; the page is written with at least 3 only")
+	mib    = flag.Int64("bytes", 1024, "MiB of payload that a throughput run moves at most")
 	binary = flag.String("binary", "", "gregor's binary (default bin/gregor)")
-	out    = flag.String("out", "", "write the table to this file, and leave docs/reference/benchmarks.md as it is")
+	resume = flag.Bool("resume", false, "continue the run whose results are in .cache")
+	render = flag.Bool("render", false, "write the page from the results in .cache, and measure nothing")
 )
+
+// pageRounds is the least number of rounds that gives a median and a spread.
+const pageRounds = 3
 
 func main() {
 	flag.Parse()
@@ -56,7 +60,7 @@ type bench struct {
 	run                  int             // a number that makes the names of new topics unique
 	current              string          // the name of the measurement
 	profiled             int             // runs of kbench that could save profiles
-	unused               map[*node.Server]bool
+	shared               sharedServers
 }
 
 func run() error {
@@ -72,81 +76,66 @@ func run() error {
 		_, err := partitionsRun(node.Gregor(b.gregor), *manyPartitions)
 		return err
 	}
-	if err := b.findSoftware(); err != nil {
-		return err
-	}
-	b.kbench = filepath.Join(root, ".cache", "kbench")
-	if o, err := exec.Command("go", "build", "-o", b.kbench, "./tests/bench/kbench").CombinedOutput(); err != nil {
-		return fmt.Errorf("go build kbench: %w\n%s", err, o)
-	}
-	servers, err := b.formatAll()
-	defer func() {
-		for _, s := range servers {
-			s.Close()
+	saved := filepath.Join(root, ".cache", "bench.json")
+	if *render {
+		rs, err := loadResults(saved)
+		if err != nil {
+			return err
 		}
-	}()
+		return publish(root, rs)
+	}
+	stages, err := selected(*only)
 	if err != nil {
 		return err
 	}
-	results := map[string]*result{}
-	for round := range *rounds {
-		b.round(round, servers, results)
-	}
-	measured := blocks(b, results)
-	fmt.Println(report(measured))
-	if err := write(b, measured); err != nil {
+	if err := b.prepare(); err != nil {
 		return err
 	}
-	if failed := failures(results); len(failed) > 0 {
-		return fmt.Errorf("failed: %s", strings.Join(failed, ", "))
+	forPage := *only == "" && len(b.software) == 2 && *rounds >= pageRounds && *filledTopics == defaultFilledTopics && *profileDir == ""
+	if !forPage {
+		saved = ""
 	}
-	return nil
-}
-
-// findSoftware finds the servers that -servers names.
-func (b *bench) findSoftware() (err error) {
-	if strings.Contains(*which, "apache") {
-		if b.home, err = apache.FetchRelease(filepath.Join(b.root, ".cache"), apache.Followed); err != nil {
-			return err
-		}
-		b.software = append(b.software, b.home.Software("1G"))
+	rs, err := b.openResults(saved)
+	if err != nil {
+		return err
 	}
-	if !strings.Contains(*which, "gregor") {
-		return nil
+	defer b.shared.removeFolders() // after the results are out: this takes long
+	if err := b.measureAll(stages, rs); err != nil {
+		return err
 	}
-	sw := node.Gregor(b.gregor)
-	if *profileDir != "" {
-		sw, err = withHTTP(sw), os.MkdirAll(*profileDir, 0o755)
+	fmt.Print("\n", table(rs, measurements()))
+	if forPage {
+		err = publish(root, rs)
 	}
-	b.software = append(b.software, sw)
+	if failed := rs.failures(); len(failed) > 0 {
+		err = errors.Join(err, fmt.Errorf("failed: %s", strings.Join(failed, ", ")))
+	}
 	return err
 }
 
-// write writes the rows to the file -out, or else into the page. The page gets only comparisons of both servers.
-func write(b *bench, measured []block) error {
-	if *out != "" {
-		return os.WriteFile(*out, []byte(report(measured)), 0o644)
+// prepare builds kbench, and finds the servers that -servers names.
+func (b *bench) prepare() (err error) {
+	b.kbench = filepath.Join(b.root, ".cache", "kbench")
+	build := exec.Command("go", "build", "-o", b.kbench, "./tests/bench/kbench")
+	build.Dir = b.root
+	if o, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("go build kbench: %w\n%s", err, o)
 	}
-	if len(b.software) < 2 || *only != "" {
-		return nil
-	}
-	path := filepath.Join(b.root, "docs", "reference", "benchmarks.md")
-	page, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, []byte(updated(string(page), measured)), 0o644)
-}
-
-// wanted reports whether -only selects a measurement.
-func wanted(name string) bool {
-	if *only == "" {
-		return true
-	}
-	for _, n := range strings.Split(*only, ",") {
-		if n = strings.TrimSpace(n); name == n || strings.HasPrefix(name, n) && !slices.ContainsFunc(measurements(), func(m measurement) bool { return m.name == n }) {
-			return true
+	for name := range strings.SplitSeq(*which, ",") {
+		sw := node.Gregor(b.gregor)
+		switch {
+		case name == kafka:
+			b.home, err = apache.FetchRelease(filepath.Join(b.root, ".cache"), apache.Followed)
+			sw = b.home.Software("1G")
+		case name != gregor:
+			err = fmt.Errorf("-servers: %q is neither apache nor gregor", name)
+		case *profileDir != "":
+			sw, err = withHTTP(sw), os.MkdirAll(*profileDir, 0o755)
 		}
+		if err != nil {
+			return err
+		}
+		b.software = append(b.software, sw)
 	}
-	return false
+	return nil
 }

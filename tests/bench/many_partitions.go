@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,25 +17,54 @@ import (
 	"github.com/gregorbroker/gregor/tests/node"
 )
 
-// manyTopics is the beginning of the names of the 1,500 topics that fill has created.
+// manyTopics is the beginning of the names of the topics that fill has created.
 const manyTopics = "many"
 
-// fill creates 15,000 partitions with three replicas, and writes a record to each.
+const defaultFilledTopics = 1500
+
+var filledTopics = flag.Int("topics", defaultFilledTopics, "topics of 10 partitions for idle-15k and kill-15k; with another number the page is not written")
+
+// onFilledCluster returns a measurement on the stage's three nodes with 15,000 partitions.
+func onFilledCluster(measure func(*cluster) (figures, error)) func(*bench, node.Software) (figures, error) {
+	return func(b *bench, sw node.Software) (figures, error) {
+		c, err := b.sharedCluster(sw, nil)
+		if err == nil && !c.filled {
+			c.filled = true
+			err = c.fill()
+		}
+		if err != nil {
+			return nil, err
+		}
+		return measure(c)
+	}
+}
+
+// fill creates the partitions with three replicas, and writes a record to each. Then it lets the small producer run, so
+// that the work which the first writes have left is done before a measurement.
 func (c *cluster) fill() error {
-	if _, err := c.kb("topics", "-t", manyTopics, "-n", "1500", "-partitions", "10"); err != nil {
+	if _, err := c.kb("topics", "-t", manyTopics, "-n", fmt.Sprint(*filledTopics), "-partitions", "10"); err != nil {
 		return err
 	}
 	if _, err := c.kb("touch", "-t", manyTopics); err != nil {
 		return err
 	}
-	return c.rest()
+	if err := c.rest(); err != nil {
+		return err
+	}
+	_, err := c.writeSlowly("5s")
+	return err
+}
+
+// writeSlowly writes 100 records/s to 6 of the partitions.
+func (c *cluster) writeSlowly(duration string) (figures, error) {
+	return c.kb("steady", "-t", manyTopics, "-n", "6", "-rate", "100", "-size", "200", "-d", duration)
 }
 
 // rest waits until all partitions have three replicas in sync and their preferred leader, and the disk has their files.
 func (c *cluster) rest() error {
 	ctx, cancel := context.WithTimeout(context.Background(), clusterLimit)
 	defer cancel()
-	for ; ; time.Sleep(time.Second) {
+	for ; ; time.Sleep(300 * time.Millisecond) {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.cl)
 		if ctx.Err() != nil {
 			return fmt.Errorf("not all partitions are in sync under their preferred leader: %w", errors.Join(err, ctx.Err()))
@@ -57,45 +87,41 @@ func (c *cluster) rest() error {
 	}
 }
 
-// idleWithManyPartitions measures the CPU time of nodes whose only work is 100 records/s to 6 of their partitions.
-func idleWithManyPartitions(c *cluster) (figures, error) {
-	if err := c.fill(); err != nil {
-		return nil, err
-	}
-	args := []string{"-t", manyTopics, "-n", "6", "-rate", "100", "-size", "200"}
-	if _, err := c.kb("steady", append(args, "-d", "5s")...); err != nil { // the work that the first writes have left ends meanwhile
-		return nil, err
-	}
-	return c.kb("steady", append(args, "-d", "10s")...)
-}
+func idleWithManyPartitions(c *cluster) (figures, error) { return c.writeSlowly("10s") }
 
 // killWithManyPartitions kills a node that is not the active controller, and then the active controller.
 func killWithManyPartitions(c *cluster) (figures, error) {
-	if err := c.fill(); err != nil {
-		return nil, err
-	}
-	gone, broker, err := c.killLeader(false)
-	if err != nil || c.name() == "apache" { // Apache Kafka needs minutes to recover 15,000 logs
+	broker, err := c.killLeader(false)
+	if err != nil || c.name() == kafka { // Apache Kafka needs long to recover 15,000 logs
 		return figures{"broker_ms": broker}, err
 	}
-	if err := gone.Start(); err != nil {
-		return nil, err
+	active, err := c.killLeader(true)
+	return figures{"broker_ms": broker, "controller_ms": active}, err
+}
+
+// restart starts the node that was killed before, if there is one, and waits until it leads its partitions again.
+func (c *cluster) restart() error {
+	for _, s := range c.nodes {
+		if !s.Alive() {
+			if err := s.Start(); err != nil {
+				return err
+			}
+		}
 	}
-	if err := c.rest(); err != nil {
-		return nil, err
-	}
-	_, controller, err := c.killLeader(true)
-	return figures{"broker_ms": broker, "controller_ms": controller}, err
+	return c.rest()
 }
 
 // killLeader kills a node while producers write to 30 partitions that it leads, and returns their longest pause in ms.
 // The parameter active says whether this node is the active controller.
-func (c *cluster) killLeader(active bool) (gone *node.Server, pause float64, err error) {
+func (c *cluster) killLeader(active bool) (float64, error) {
+	if err := c.restart(); err != nil {
+		return 0, err
+	}
 	leads, err := settled(context.Background(), c.nodes)
 	if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
-	gone = c.nodes[slices.IndexFunc(c.nodes, func(s *node.Server) bool { return (s == leads) == active })]
+	gone := c.nodes[slices.IndexFunc(c.nodes, func(s *node.Server) bool { return (s == leads) == active })]
 	rest := &cluster{bench: c.bench, nodes: slices.DeleteFunc(slices.Clone(c.nodes), func(s *node.Server) bool { return s == gone })}
 	ready, killed := filepath.Join(gone.Dir(), "ready"), make(chan error, 1)
 	go func() {
@@ -108,8 +134,8 @@ func (c *cluster) killLeader(active bool) (gone *node.Server, pause float64, err
 	}()
 	f, err := rest.kb("steady", "-t", manyTopics, "-leader", fmt.Sprint(gone.ID()), "-n", "30", "-rate", "600", "-size", "200", "-d", "2m", "-ready", ready)
 	if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
 	fmt.Printf("%-8s node %d killed, active controller: %v, %v\n", c.name(), gone.ID(), active, f)
-	return gone, f["longest_pause_ms"], <-killed
+	return f["longest_pause_ms"], <-killed
 }

@@ -35,9 +35,8 @@ const heapOfMillion = "6G"
 
 // million writes a snapshot of a million partitions with three replicas each, and loads this snapshot.
 // Both happen in this process. Then it starts a controller with the snapshot.
-func million(b *bench, like *node.Server) (figures, error) {
-	sw := like.Software()
-	if sw.Name == "apache" {
+func million(b *bench, sw node.Software) (figures, error) {
+	if sw.Name == kafka {
 		sw = b.home.Software(heapOfMillion)
 	}
 	s, err := node.NewAt(sw, node.Place{Roles: "controller"}, nil)
@@ -59,11 +58,10 @@ func million(b *bench, like *node.Server) (figures, error) {
 		return nil, err
 	}
 	start := figures{"start_s": time.Since(begin).Seconds(), "rss_mib": rss(s.PID())}
-	if sw.Name == "apache" {
+	if sw.Name == kafka {
 		f = figures{} // drop the figures of the snapshot: this process runs gregor's code, not Kafka's
 	}
 	maps.Copy(f, start)
-	fmt.Printf("%-8s million %v\n", s.Name(), f)
 	return f, nil
 }
 

@@ -183,12 +183,7 @@ func moveFloor(b *bench) (figures, error) {
 		_, acks, err := b.floorTurn(dir, cold, moving, "-rate", moveRate, "-copy", copied, "-mbps", fmt.Sprint(moveMBps), "-d", d.String())
 		return acks, err
 	}
-	out, err := b.aroundMove(func() ([]float64, error) { return turn(false, quietTime) }, func() ([]float64, error) { return turn(true, moveTime()) })
-	if err != nil {
-		return nil, err
-	}
-	fmt.Printf("%-8s move %v\n", "floor", out)
-	return figures{"move_ratio": out["ratio"], "move_quiet_p99_ms": out["quiet_p99_ms"], "move_busy_p99_ms": out["busy_p99_ms"]}, nil
+	return b.aroundMove(func() ([]float64, error) { return turn(false, quietTime) }, func() ([]float64, error) { return turn(true, moveTime()) })
 }
 
 // writeRandom writes a file that the host of a virtual machine cannot store as a hole.

@@ -29,25 +29,8 @@ const (
 	writtenTo        = 3000 // partitions that get records
 )
 
-func partitionMeasurements() []measurement {
-	return []measurement{{"partitions-100k", true, func(b *bench, like *node.Server) (figures, error) {
-		if like.Name() == "apache" {
-			return nil, nil // Apache Kafka opens a file for each partition, which exceeds the limit of open files
-		}
-		return partitionsRun(like.Software(), 100_000)
-	}}}
-}
-
-// partitionRows are the rows of the report for a node with many partitions.
-func partitionRows() []row {
-	atMost := func(limit float64) func(_, g, _ float64) bool {
-		return func(_, g, _ float64) bool { return g <= limit }
-	}
-	return []row{
-		{"partitions-100k", "ready_s", "100,000 partitions, records in 3,000, after kill -9: ready", "s", 2, "", "≤ 1", atMost(1)},
-		{"partitions-100k", "kib", "… an idle one, in memory", "KiB", 2, "", "≤ 1", atMost(1)},
-		{"partitions-100k", "rss_mib", "… memory", "MiB", 0, "", "", nil},
-	}
+func hundredThousandPartitions(_ *bench, sw node.Software) (figures, error) {
+	return partitionsRun(sw, 100_000)
 }
 
 // partitionsRun kills and restarts a node with the given number of partitions, and returns the

@@ -12,17 +12,26 @@ import (
 	"github.com/gregorbroker/gregor/tests/node"
 )
 
-// replicatedMeasurements returns the measurements of three nodes on this machine. Every partition has
-// three replicas.
-func replicatedMeasurements() []measurement {
-	return []measurement{
-		{"replicated-produce", false, onCluster(replicatedProduce)},
-		{"replicated-latency", false, onCluster(replicatedLatency)},
-		{"replicated-topics", true, onCluster(replicatedTopics)},
-		{"replicated-kill", true, onCluster(killedNodes)},
-		{"replicated-stop", true, onCluster(stoppedNodes)},
-		{"replicated-move", false, onCluster(movedPartition)},
+// largeBatchFlags describes one producer of batches of 1 MB.
+func largeBatchFlags() []string {
+	return []string{"-batch", "1000000", "-per-request", "2", "-warm", "500ms", "-d", "5s", "-bytes", payload()}
+}
+
+func replicatedProduce(c *cluster) (figures, error) {
+	topic, err := c.topic()
+	if err != nil {
+		return nil, err
 	}
+	return c.kb("flood", append(largeBatchFlags(), "-t", topic)...)
+}
+
+// replicatedFlush measures a topic whose replicas sync each batch before it counts as written.
+func replicatedFlush(c *cluster) (figures, error) {
+	topic, err := c.topic("-partitions", "24", "-config", "flush.messages=1")
+	if err != nil {
+		return nil, err
+	}
+	return c.kb("flood", "-t", topic, "-clients", "20", "-batch", "4096", "-size", "190", "-per-request", "8", "-warm", "0s", "-d", "3s", "-bytes", payload())
 }
 
 // produce writes to a new topic.
@@ -34,42 +43,30 @@ func (c *cluster) produce(bytes int64) error {
 	return err
 }
 
-func replicatedLatency(c *cluster) (f figures, err error) {
-	for _, duration := range []string{"5s", "10s"} { // the first is a warm-up
+func replicatedLatency(rate int) func(*cluster) (figures, error) {
+	return func(c *cluster) (figures, error) {
 		topic, err := c.topic()
 		if err != nil {
 			return nil, err
 		}
-		if f, err = c.kb("e2e", "-t", topic, "-rate", "1000", "-d", duration); err != nil {
-			return nil, err
-		}
+		return checkQueue(c.kb("e2e", "-t", topic, "-rate", fmt.Sprint(rate), "-d", "5s"))
 	}
-	return f, nil
 }
 
 func replicatedTopics(c *cluster) (figures, error) {
 	c.run++
-	return c.kb("topics", "-t", fmt.Sprint("bench-", c.run), "-n", "500", "-partitions", "10")
+	return c.kb("topics", "-t", fmt.Sprint(roundTopics, c.run), "-n", "500", "-partitions", "10")
 }
 
 // killedNodes kills a node that is not the active controller, and then the active controller. It
 // returns the longest time for which a partition acknowledged nothing.
 func killedNodes(c *cluster) (figures, error) {
-	out, kills := figures{}, 3
-	if c.name() == "apache" {
-		kills = 1 // a kill takes longer with Apache Kafka: other nodes take over only after broker.session.timeout.ms
+	broker, err := c.outage(false, (*node.Server).Kill)
+	if err != nil {
+		return nil, err
 	}
-	for range kills {
-		for _, active := range []bool{false, true} {
-			f, err := c.outage(active, (*node.Server).Kill)
-			if err != nil {
-				return nil, err
-			}
-			name := map[bool]string{false: "broker_ms", true: "controller_ms"}[active]
-			out[name] = max(out[name], f["longest_gap_ms"])
-		}
-	}
-	return out, nil
+	active, err := c.outage(true, (*node.Server).Kill)
+	return figures{"broker_ms": broker["longest_gap_ms"], "controller_ms": active["longest_gap_ms"]}, err
 }
 
 // stoppedNodes first writes -bytes bytes, which the kernel still has to write to the disk. Then it
@@ -136,28 +133,5 @@ func awaitGap(ready string) error {
 		if _, err := os.Stat(ready); err == nil || time.Now().After(limit) {
 			return err
 		}
-	}
-}
-
-// replicatedRows are the rows of the report for the measurements of three nodes.
-func replicatedRows() []row {
-	atMost := func(limit float64) func(_, g, _ float64) bool {
-		return func(_, g, _ float64) bool { return g <= limit }
-	}
-	return []row{
-		{"replicated-produce", "cpu_s_per_gib", "three nodes, 3 replicas: produce 1 KiB, acks=all: CPU of all", "s/GiB", 2, "", "≤ 1/5 of Kafka", func(k, g, _ float64) bool { return g <= k/5 }},
-		{"replicated-produce", "cpu_s_per_gib", "… against three processes", "s/GiB", 2, "floor_cpu_s_per_gib", "≤ 1.3 × floor", func(_, g, fl float64) bool { return g <= 1.3*fl }},
-		{"replicated-produce", "MBps", "… rate with 3 replicas", "MB/s", 0, "", "≥ 3 × Kafka", func(k, g, _ float64) bool { return g >= 3*k }},
-		{"replicated-latency", "ack_p50_ms", "3 replicas, 1,000 rec/s: acknowledged, p50", "ms", 2, "", "≤ 1", atMost(1)},
-		{"replicated-latency", "ack_p99_ms", "… p99 with 3 replicas", "ms", 2, "", "≤ 10", atMost(10)},
-		{"replicated-topics", "ready_s", "3 replicas: 500 topics × 10 partitions with leaders", "s", 2, "", "≤ 0.5", atMost(.5)},
-		{"replicated-kill", "broker_ms", "kill -9 of a broker: longest pause of acknowledgements (of 3; Kafka: of 1)", "ms", 0, "", "≤ 500", atMost(500)},
-		{"replicated-kill", "controller_ms", "… of the active controller and broker in one", "ms", 0, "", "≤ 1500", atMost(1500)},
-		{"replicated-stop", "slowest_ms", "clean stop after much was written: slowest acknowledgement", "ms", 0, "", "≤ 100", atMost(100)},
-		{"replicated-move", "ratio", fmt.Sprintf("a partition of %g GB moves at %d MB/s: p99 of acknowledgements ÷ p99 without", float64(*moveMB)/1000, moveMBps), "×", 2, "move_ratio", "≤ 1.1 × floor", func(_, g, fl float64) bool { return g <= 1.1*fl }},
-		{"replicated-move", "busy_p99_ms", "… p99 while it moves", "ms", 2, "move_busy_p99_ms", "", nil},
-		{"replicated-move", "quiet_p99_ms", "… p99 before and after", "ms", 2, "move_quiet_p99_ms", "", nil},
-		{"replicated-move", "beside_copy_p99_ms", "… p99 without a move, while another process copies as much", "ms", 2, "", "", nil},
-		{"replicated-move", "move_s", "… the move is complete within", "s", 0, "", "", nil},
 	}
 }

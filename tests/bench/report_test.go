@@ -1,58 +1,183 @@
 package main
 
 import (
+	"encoding/xml"
 	"errors"
-	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/gregorbroker/gregor/tests/node"
 )
 
-// If a measurement failed, the first of its rows in the report has the error. The report still has the
-// figures of all other measurements.
-func TestFailedMeasurementsAreReported(t *testing.T) {
-	rs := map[string]*result{}
-	b := &bench{root: t.TempDir()}
-	b.note(rs, "commits", "apache", figures{"kcommits_per_core_s": 17, "krate": 15}, nil)
-	b.note(rs, "commits", "gregor", nil, errors.New("kbench | commits: exit status 1\nmore of it"))
-	b.note(rs, "offsets", "apache", nil, fmt.Errorf("lost %s", strings.Repeat("x", 500)))
-	b.note(rs, "offsets", "gregor", figures{"load_s": .3}, nil)
-	b.note(rs, "topics", "gregor", figures{"ready_s": .05, "cpu_s": .02}, nil)
-	text := report(blocks(b, rs))
-	for _, want := range []string{
-		"(k) | 17.0 | failed: kbench / commits: exit status 1 |",
-		"… in the run (k/s) | 15.0 | failed |",
-		"| 1 M committed offsets are loaded (s) | failed: lost xxx",
-		"… | 0.30 |  |  | ≤ 1 | reached |",
-		"| 500 topics × 10 partitions with leaders (s) |  | 0.05 |",
-	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q is not in\n%s", want, text)
-		}
+func (rs *results) with(name, column, figure string, values ...float64) *results {
+	for _, v := range values {
+		rs.series(name, column).add(figures{figure: v})
 	}
-	if got := fmt.Sprint(failures(rs)); got != "[commits on gregor offsets on apache]" {
-		t.Errorf("failed: %s", got)
+	return rs
+}
+
+func wantParts(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q is not in\n%s", part, text)
+		}
 	}
 }
 
-// Every figure has a row in the report, and every row belongs to a measurement.
-func TestEveryMeasurementHasARow(t *testing.T) {
-	lines := map[string]bool{}
-	for _, r := range rows() {
-		lines[r.work] = true
+func TestTableHasMediansSpreadsAndVerdicts(t *testing.T) {
+	const cpu = "cpu_s_per_gib"
+	rs := new(results).with("small-batches", kafka, cpu, 30, 12, 18).with("small-batches", gregor, cpu, 2, 4, 3).with("small-batches", floor, cpu, 2, 2, 2)
+	rs.with("topics", kafka, "ready_s", 1234.5).with("topics", gregor, "ready_s", .05).with("codecs-lz4", gregor, cpu, 1).with("tiered-s3", gregor, "download_MBps", 900)
+	rs.series("e2e", kafka).add(figures{"ack_p50_ms": 113, overloaded: 93})
+	rs.series("commits", gregor).fail(errors.New("kbench | commits: exit status 1\nmore of it"))
+	wantParts(t, table(rs, measurements()),
+		"| 18.0 (12.0–30.0) | 3.00 (2.00–4.00) | 0.17 | 2.00 | ≤ 1.3 × floor: **missed**; ≤ 1/6 of Kafka: reached | `small-batches` |",
+		"| 1234 (one round) | 0.0500 (one round) |",
+		"| ≤ 1/4 of Kafka: not compared | `codecs-lz4` |",
+		"from S3 (MB/s) |  |  |  | 900 (one round) |",
+		"p50 (ms) | overloaded |",
+		"| failed: kbench / commits: exit status 1 |")
+	if got := rs.failures(); !slices.Equal(got, []string{"commits on gregor"}) {
+		t.Errorf("failed: %q", got)
 	}
-	names := map[string]bool{"start": true} // this measurement uses no running server
-	for _, w := range measurements() {
-		if names[w.name] {
-			t.Errorf("two measurements are named %s", w.name)
+}
+
+func TestMissingAndOutdatedCausesAreReported(t *testing.T) {
+	rs := new(results).with("idle", gregor, "kib_per_connection", 21).with("topics", gregor, "ready_s", .1).with("start", gregor, "ready_ms", 31)
+	causes := parseCauses("# name: comment\ntopics: outdated\nstart: Slow: very.\nconsume: not measured\n")
+	want := "| name | figure | cause |\n|---|---|---|\n| `start` | 31.0 ms instead of ≤ 30 | Slow: very. |\n| `idle` | 21.0 KiB instead of ≤ 20 | The cause is not known. |\n"
+	if diff := cmp.Diff(want, missedGoals(rs, causes)); diff != "" {
+		t.Error(diff)
+	}
+	if got := remarks(rs, causes); len(got) != 2 || !strings.HasPrefix(got[0], "idle has 21.0 KiB") || !strings.HasPrefix(got[1], "topics has missed no goal") {
+		t.Errorf("remarks: %q", got)
+	}
+}
+
+func TestOnlySelects(t *testing.T) {
+	for only, want := range map[string]string{
+		"consume":           "`consume`",
+		"tiered":            "`tiered-s3`, `tiered-start`",
+		"million, codecs-l": "`codecs-lz4`, `million`",
+	} {
+		stages, err := selected(only)
+		var all []measurement
+		for _, s := range stages {
+			all = append(all, s.measurements...)
 		}
-		if names[w.name] = true; !lines[w.name] {
-			t.Errorf("%s has no line", w.name)
+		if got := names(all); got != want || err != nil {
+			t.Errorf("-only %s: %s, %v; want %s", only, got, err, want)
 		}
 	}
-	for name := range lines {
-		if !names[name] {
-			t.Errorf("a row is about %s, which is not a measurement", name)
+	if _, err := selected("produce,absent"); err == nil {
+		t.Error("an unknown name is accepted")
+	}
+}
+
+func TestResumeMakesOnlyMissingRounds(t *testing.T) {
+	var calls []string
+	m := measurement{name: "m", kafka: afterWarmUp, run: func(_ *bench, sw node.Software) (figures, error) {
+		if calls = append(calls, sw.Name); len(calls) == 5 {
+			return nil, errors.New("lost")
 		}
+		return figures{"call": float64(len(calls))}, nil
+	}}
+	both, file := []node.Software{{Name: kafka}, {Name: gregor}}, filepath.Join(t.TempDir(), "results")
+	if err := new(bench).measure(m, both, &results{file: file}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := resumed(file, setup{Program: "another"}); err == nil {
+		t.Error("a run is resumed with another program")
+	}
+	rs, err := resumed(file, setup{})
+	if err == nil {
+		err = new(bench).measure(m, both, rs)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Call 1 is Kafka's warm-up, and call 5 has failed.
+	got := [][]float64{rs.series("m", kafka).values("call"), rs.series("m", gregor).values("call")}
+	if diff := cmp.Diff([][]float64{{2, 4, 6}, {3, 7, 8}}, got); diff != "" || rs.failures() != nil {
+		t.Error(diff, rs.failures())
+	}
+}
+
+// completeRun returns the files of a run in which each figure is 1, 2 and 3.
+func completeRun(t *testing.T) map[string]string {
+	t.Helper()
+	rs := &results{}
+	for _, m := range slices.DeleteFunc(measurements(), func(m measurement) bool { return m.byName }) {
+		for _, r := range m.rows {
+			rs.with(m.name, kafka, r.figure, 1, 2, 3).with(m.name, gregor, r.figure, 1, 2, 3)
+		}
+	}
+	files, err := rendered(rs, nil, "# Title\n\n## Figures\nold\n\n## Next\ntext\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func TestPageHasEveryMeasurement(t *testing.T) {
+	files, seen := completeRun(t), map[string]bool{}
+	for _, m := range measurements() {
+		if seen[m.name] {
+			t.Errorf("two measurements are named %s", m.name)
+		}
+		seen[m.name] = true
+		part := "`" + m.name + "`"
+		if !m.byName {
+			part = m.rows[0].what + " (" + m.rows[0].unit + ") | 2.00 (1.00–3.00) |"
+		}
+		if !strings.Contains(files[pageFile], part) {
+			t.Errorf("the page lacks %s", part)
+		}
+	}
+	for name := range parseCauses(causesText) {
+		if !seen[name] {
+			t.Errorf("causes.txt has %s, which is no measurement", name)
+		}
+	}
+	if readme := files["README.md"]; strings.Count(readme, "| 2.00 | 2.00 |\n") != 3 || strings.Contains(readme, "\nold\n") || !strings.HasSuffix(readme, ".svg)\n\n## Next\ntext\n") {
+		t.Errorf("README.md is\n%s", readme)
+	}
+	for _, c := range charts() {
+		var svg struct {
+			Bars []struct{} `xml:"rect"`
+		}
+		if err := xml.Unmarshal([]byte(files["docs/reference/"+c.file()]), &svg); err != nil || len(svg.Bars) != 1+2*len(c.groups) {
+			t.Errorf("%s has %d rectangles: %v", c.file(), len(svg.Bars), err)
+		}
+	}
+}
+
+// The checks of the manual see the page only after a run. This one sees an edit of page.md at once.
+func TestNextPageKeepsLinkedAnchors(t *testing.T) {
+	headings := strings.ReplaceAll(strings.ToLower(pageText), " ", "-")
+	docs, link, found := os.DirFS("../../docs"), regexp.MustCompile(`benchmarks\.md#([\w-]+)`), 0
+	err := fs.WalkDir(docs, ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(name, ".md") {
+			return err
+		}
+		text, err := fs.ReadFile(docs, name)
+		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
+			if found++; !strings.Contains(headings, "##-"+m[1]+"\n") {
+				t.Errorf("%s links to #%s, which page.md does not have", name, m[1])
+			}
+		}
+		return err
+	})
+	if err != nil || found == 0 {
+		t.Errorf("%d links, %v", found, err)
 	}
 }
 
@@ -60,25 +185,5 @@ func TestFiguresOfAGoBenchmark(t *testing.T) {
 	f := benchmarkFigures("goos: linux\ncpu: x\nBenchmarkCrowd-2   \t       1\t60500000000 ns/op\t        17.90 %-core-steady\t 19990 heartbeats/s\nPASS\nok  \tx\t61.1s\n")
 	if len(f) != 3 || f["%-core-steady"] != 17.9 || f["heartbeats/s"] != 19990 {
 		t.Errorf("%v", f)
-	}
-}
-
-// A measurement replaces its own rows in the page. The text and the rows of other measurements are kept.
-func TestUpdatedReport(t *testing.T) {
-	const (
-		start = "# Benchmarks\n\n" + tableHead + "| 2,000 rec/s (ms) | 9 | `e2e`, 3 rounds |\n| … p99 (ms) | 9 |  |\n"
-		rest  = "| idle | 7 | `idle` |\n\nSee `topics`.\n\n| other | table |\n|---|---|\n| a | `topics` |\n"
-	)
-	page := start + "| topics (s) | 9 | `topics -bytes 1`, 5 rounds |\n| … CPU (s) | 9 |  |\n| … outdated (s) | 9 |  |\n" + rest
-	want := start + "| 500 topics × 10 partitions with leaders (s) |  | 0.05 |  |  | ≤ 0.5 | reached | `topics`, 1 round, " + machine() + " |\n" +
-		"| … CPU (s) |  | 0.02 |  |  |  |  |  |\n" + rest + "\n" + tableHead +
-		"| 3 replicas: 500 topics × 10 partitions with leaders (s) |  | 0.50 |  |  | ≤ 0.5 | reached | `replicated-topics`, 1 round, " + machine() + " |\n"
-	b, rs := &bench{}, map[string]*result{}
-	b.note(rs, "topics", "gregor", figures{"ready_s": .05, "cpu_s": .02}, nil)
-	b.note(rs, "replicated-topics", "gregor", figures{"ready_s": .5}, nil)
-	for range 2 { // the second time nothing changes
-		if page = updated(page, blocks(b, rs)); page != want {
-			t.Fatalf("got\n%s\nwant\n%s", page, want)
-		}
 	}
 }

@@ -7,22 +7,15 @@ import (
 	"github.com/gregorbroker/gregor/tests/node"
 )
 
-// shareMeasurements returns the measurements of share groups.
-func shareMeasurements() []measurement {
-	consumers := func(n int) func(b *bench, s *node.Server) (figures, error) {
-		return func(b *bench, s *node.Server) (figures, error) {
-			const size = 256 << 20 // a million records in all partitions
-			return b.shareGroup(s, size, "share", "-clients", fmt.Sprint(n), "-bytes", fmt.Sprint(size), "-size", "256")
-		}
+func shareConsumers(n int) func(*bench, *node.Server) (figures, error) {
+	return func(b *bench, s *node.Server) (figures, error) {
+		const size = 256 << 20 // a million records in all partitions
+		return b.shareGroup(s, size, "share", "-clients", fmt.Sprint(n), "-bytes", fmt.Sprint(size), "-size", "256")
 	}
-	return []measurement{
-		{"share", false, consumers(1)},
-		{"share-4", false, consumers(4)},
-		{"share-1000", false, consumers(1000)},
-		{"share-ack", false, func(b *bench, s *node.Server) (figures, error) {
-			return b.shareGroup(s, 256<<20, "share-ack", "-d", "5s")
-		}},
-	}
+}
+
+func shareAcknowledgements(b *bench, s *node.Server) (figures, error) {
+	return b.shareGroup(s, 256<<20, "share-ack", "-d", "5s")
 }
 
 // shareGroup runs a mode of kbench with a new group and a new topic. The topic has size bytes.
@@ -38,18 +31,4 @@ func (b *bench) shareGroup(s *node.Server, size int, mode string, args ...string
 		return nil, err
 	}
 	return b.kb(s, mode, append([]string{"-t", topic, "-group", topic}, args...)...)
-}
-
-// shareRows are the rows of the report for the measurements of share groups.
-func shareRows() []row {
-	twice := func(k, g, _ float64) bool { return g >= 2*k }
-	third := func(k, g, _ float64) bool { return g <= k/3 }
-	return []row{
-		{"share", "krec_s", "share group, 1 consumer", "krec/s", 0, "", "≥ 2 × Kafka", twice},
-		{"share", "cpu_us", "… CPU of a record", "µs", 2, "", "≤ 1/3 of Kafka", third},
-		{"share-4", "krec_s", "share group, 4 consumers", "krec/s", 0, "", "≥ 2 × Kafka", twice},
-		{"share-4", "cpu_us", "… CPU of a record", "µs", 2, "", "≤ 1/3 of Kafka", third},
-		{"share-1000", "krec_s", "share group, 1,000 consumers", "krec/s", 0, "", "", nil},
-		{"share-ack", "p99_ms", "an acknowledgement is stored, p99", "ms", 2, "", "≤ 2", func(_, g, _ float64) bool { return g <= 2 }},
-	}
 }

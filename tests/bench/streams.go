@@ -28,26 +28,9 @@ const (
 	streamsHeartbeat = 5 * time.Second
 )
 
-// streamsMeasurements returns the measurements of streams groups. Each adds a second instance to a
-// Kafka Streams application.
-func streamsMeasurements() []measurement {
-	return []measurement{
-		{"streams-stateless", false, func(b *bench, like *node.Server) (figures, error) { return b.addInstance(like, "stateless", 0) }},
-		{"streams-200mb", false, func(b *bench, like *node.Server) (figures, error) { return b.addInstance(like, "store", stateRecords) }},
-	}
-}
-
-func streamsRows() []row {
-	ofKafka := func(divisor float64) func(k, g, _ float64) bool {
-		return func(k, g, _ float64) bool { return g <= k/divisor }
-	}
-	return []row{
-		{"streams-stateless", "first_s", "an added instance processes its first stateless task", "s", 2, "", "≤ 1/5 of Kafka", ofKafka(5)},
-		{"streams-stateless", "pause_s", "… longest pause of a moved task", "s", 2, "", "", nil},
-		{"streams-stateless", "client_cpu_pct", "… the first instance before that, of one core", "%", 1, "", "", nil},
-		{"streams-200mb", "pause_s", "200 MB of state: longest pause of a moved task", "s", 2, "", "≤ 1/10 of Kafka", ofKafka(10)},
-		{"streams-200mb", "all_s", "… the added instance processes both of its tasks", "s", 2, "", "", nil},
-	}
+// addInstance returns a measurement that adds a second instance to a Kafka Streams application.
+func addInstance(topology string, records int) func(*bench, node.Software) (figures, error) {
+	return func(b *bench, sw node.Software) (figures, error) { return b.addInstance(sw, topology, records) }
 }
 
 // streamsRun is one application on its own server. Each instance has its own JVM, and one thread.
@@ -59,8 +42,8 @@ type streamsRun struct {
 }
 
 // addInstance runs an application on a new server, lets it store some records, and adds an instance.
-// Server and client are those of apache.Followed, the first release that can report warm-ups.
-func (b *bench) addInstance(like *node.Server, topology string, records int) (figures, error) {
+// The client is that of apache.Followed, the first release that can report warm-ups.
+func (b *bench) addInstance(sw node.Software, topology string, records int) (figures, error) {
 	cache := filepath.Join(b.root, ".cache")
 	home, err := apache.FetchRelease(cache, apache.Followed)
 	if err != nil {
@@ -69,10 +52,6 @@ func (b *bench) addInstance(like *node.Server, topology string, records int) (fi
 	r := &streamsRun{topology: topology, jvms: map[string]*streamsapp.JVM{}}
 	if r.program, err = streamsapp.Compile(cache, home); err != nil {
 		return nil, err
-	}
-	sw := like.Software()
-	if sw.Name == "apache" {
-		sw = home.Software("1G")
 	}
 	if r.srv, err = node.Run(sw, nil); err != nil {
 		return nil, err
@@ -90,9 +69,7 @@ func (b *bench) addInstance(like *node.Server, topology string, records int) (fi
 		return nil, err
 	}
 	go writeSteadily(ctx, cl)
-	f, err := r.measure(ctx, records/streamsTasks)
-	fmt.Printf("%-8s streams %s %v\n", sw.Name, topology, f)
-	return f, err
+	return r.measure(ctx, records/streamsTasks)
 }
 
 func (r *streamsRun) close() {

@@ -30,37 +30,6 @@ const (
 	latestOffset, earliestLocalOffset, latestTieredOffset = -1, -4, -5
 )
 
-func tieredMeasurements() []measurement {
-	return []measurement{
-		{"tiered-s3", false, withS3(copyAndRead)},
-		{"tiered-replica", false, withS3(newTieredReplica)},
-		{"tiered-start", false, withS3(startWithRemoteSegments)},
-		{"tiered-folder", false, readFromFolder},
-	}
-}
-
-func tieredRows() []row {
-	atMost := func(limit float64) func(_, g, _ float64) bool {
-		return func(_, g, _ float64) bool { return g <= limit }
-	}
-	nearFloor := func(_, g, fl float64) bool { return g >= .8*fl }
-	return []row{
-		{"tiered-s3", "cold_MBps", "one consumer reads from S3", "MB/s", 0, "download_MBps", "≥ 0.8 × floor", nearFloor},
-		{"tiered-s3", "local_MBps", "… the same consumer from local segments", "MB/s", 0, "", "", nil},
-		{"tiered-s3", "discard_MBps", "… from S3, a consumer that decodes no records", "MB/s", 0, "download_MBps", "≥ 0.8 × floor", nearFloor},
-		{"tiered-s3", "cold_cpu", "… CPU of reading from S3", "s/GiB", 3, "download_cpu", "", nil},
-		{"tiered-s3", "copy_cpu", "… CPU of copying to S3", "s/GiB", 3, "upload_cpu", "≤ 1.3 × floor", func(_, g, fl float64) bool { return g <= 1.3*fl }},
-		{"tiered-replica", "sync_s", "a new replica of a tiered partition is in sync", "s", 2, "", "≤ 5", atMost(5)},
-		{"tiered-replica", "payload_gb", "… payload of the partition", "GB", 1, "", "", nil},
-		{"tiered-replica", "local_mb", "… local segments of its leader", "MB", 0, "", "", nil},
-		{"tiered-start", "clean_s", "100,000 remote segments: start until a remote record is read", "s", 2, "", "≤ 1", atMost(1)},
-		{"tiered-start", "killed_s", "… after kill -9", "s", 2, "", "≤ 1", atMost(1)},
-		{"tiered-start", "replay_s", "… without the snapshot of their metadata", "s", 2, "", "", nil},
-		{"tiered-folder", "cpu_s_per_gib", "one consumer reads from LocalTieredStorage: CPU", "s/GiB", 3, "", "≤ 1/2 of Kafka", func(k, g, _ float64) bool { return g <= k/2 }},
-		{"tiered-folder", "MBps", "… rate from the folder", "MB/s", 0, "", "", nil},
-	}
-}
-
 // tieredSettings shortens the pauses of background tasks, so that a measurement's preparation ends sooner.
 func tieredSettings(store map[string]string) map[string]string {
 	settings := map[string]string{"remote.log.manager.task.interval.ms": "500", "log.retention.check.interval.ms": "500",
@@ -72,11 +41,8 @@ func tieredSettings(store map[string]string) map[string]string {
 const storeURL = "gregor.remote.storage.url"
 
 // withS3 returns a measurement that has an S3 server in another process. Apache Kafka has no client of S3.
-func withS3(measure func(b *bench, like *node.Server, settings map[string]string) (figures, error)) func(*bench, *node.Server) (figures, error) {
-	return func(b *bench, like *node.Server) (figures, error) {
-		if like.Name() == "apache" {
-			return nil, nil
-		}
+func withS3(measure func(b *bench, sw node.Software, settings map[string]string) (figures, error)) func(*bench, node.Software) (figures, error) {
+	return func(b *bench, sw node.Software) (figures, error) {
 		cmd := exec.Command(b.kbench, "s3", "-d", storeDelay.String())
 		stdout, err := cmd.StdoutPipe()
 		if err == nil {
@@ -90,10 +56,8 @@ func withS3(measure func(b *bench, like *node.Server, settings map[string]string
 		if !lines.Scan() {
 			return nil, errors.New("kbench s3 has printed no URL")
 		}
-		f, err := measure(b, like, tieredSettings(map[string]string{storeURL: lines.Text(),
+		return measure(b, sw, tieredSettings(map[string]string{storeURL: lines.Text(),
 			"rsm.config.storage.aws.access.key.id": objectstest.AccessKeyID, "rsm.config.storage.aws.secret.access.key": objectstest.SecretAccessKey}))
-		fmt.Printf("%-8s with S3 %v\n", like.Name(), f)
-		return f, err
 	}
 }
 
@@ -122,7 +86,7 @@ func (l *lab) fillUntiered(topic string) error {
 	if err := l.topic(topic, map[string]string{"segment.bytes": fmt.Sprint(*mib << 20 / 8)}); err != nil {
 		return err
 	}
-	if _, err := l.kb(l.Server, "produce", "-t", topic, "-bytes", fmt.Sprint(*mib<<20)); err != nil {
+	if _, err := l.kb(l.Server, "produce", "-t", topic, "-bytes", payload()); err != nil {
 		return err
 	}
 	return exec.Command("sync").Run()
@@ -142,13 +106,13 @@ func (l *lab) moveToStore(topic string) error {
 }
 
 func (l *lab) consume(topic string) (figures, error) {
-	return l.kb(l.Server, "consume", "-t", topic, "-bytes", fmt.Sprint(*mib<<20))
+	return l.kb(l.Server, "consume", "-t", topic, "-bytes", payload())
 }
 
 // copyAndRead copies a topic to the store and reads it from there. The floors move the same bytes without a broker.
-func copyAndRead(b *bench, like *node.Server, settings map[string]string) (figures, error) {
+func copyAndRead(b *bench, sw node.Software, settings map[string]string) (figures, error) {
 	const topic = "tiered"
-	l, err := b.lab(like, settings)
+	l, err := b.lab(sw, settings)
 	if err != nil {
 		return nil, err
 	}
@@ -189,11 +153,11 @@ func copyAndRead(b *bench, like *node.Server, settings map[string]string) (figur
 }
 
 // newTieredReplica adds a replica to a partition that has five times the payload, and 100 MB of it on the disk.
-func newTieredReplica(b *bench, like *node.Server, settings map[string]string) (figures, error) {
+func newTieredReplica(b *bench, sw node.Software, settings map[string]string) (figures, error) {
 	const topic, localBytes, segmentBytes = "tiered", 100_000_000, 25_000_000
 	c := &cluster{bench: b, settings: settings}
 	defer c.close()
-	if err := c.start(like.Software()); err != nil {
+	if err := c.start(sw); err != nil {
 		return nil, err
 	}
 	leader, payload := &lab{b, c.nodes[0], c.cl}, *mib<<20*5
@@ -238,7 +202,7 @@ func logMB(l *lab, topic string) (mb float64) {
 
 // readFromFolder reads two topics from LocalTieredStorage. The first one is not measured, because a JVM is slow until it
 // has compiled its code.
-func readFromFolder(b *bench, like *node.Server) (f figures, err error) {
+func readFromFolder(b *bench, sw node.Software) (f figures, err error) {
 	folder, err := os.MkdirTemp("", "gregor-bench-")
 	if err != nil {
 		return nil, err
@@ -252,11 +216,7 @@ func readFromFolder(b *bench, like *node.Server) (f figures, err error) {
 	if err != nil {
 		return nil, err
 	}
-	sw := like.Software()
-	if sw.Name == "apache" {
-		sw = home.Software("1G")
-	}
-	l, err := b.labOf(sw, tieredSettings(settings))
+	l, err := b.lab(sw, tieredSettings(settings))
 	if err != nil {
 		return nil, err
 	}

@@ -25,9 +25,9 @@ const remoteSegments = 100_000
 
 // startWithRemoteSegments restarts a node, and reads the last record of a partition from the store. Each of the
 // partition's first offsets has the metadata of a remote segment, but no objects. The node itself copies the rest.
-func startWithRemoteSegments(b *bench, like *node.Server, settings map[string]string) (figures, error) {
+func startWithRemoteSegments(b *bench, sw node.Software, settings map[string]string) (figures, error) {
 	const topic, records, recordBytes = "tiered", remoteSegments + 50_000, 100
-	l, err := b.lab(like, settings)
+	l, err := b.lab(sw, settings)
 	if err != nil {
 		return nil, err
 	}

@@ -114,7 +114,8 @@ func TestMetricsExist(t *testing.T) {
 
 // TestHeadlineFigures checks that each row of figures in README.md is a row of the benchmarks.
 func TestHeadlineFigures(t *testing.T) {
-	benchmarks := readPage(t, "docs/reference/benchmarks.md").prose
+	spread := regexp.MustCompile(`(\| [\d.]+) \([^)]*\)`) // README.md has only the medians
+	benchmarks := spread.ReplaceAllString(readPage(t, "docs/reference/benchmarks.md").prose, "$1")
 	rows := regexp.MustCompile(`(?m)^\| (.*) (\(\S+\) \| [\d.]+ \| [\d.]+ \|)$`).FindAllStringSubmatch(readPage(t, "README.md").prose, -1)
 	for _, m := range rows {
 		if missingLine("| "+m[1]+"…"+m[2]+"…", benchmarks) != "" {

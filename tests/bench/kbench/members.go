@@ -157,7 +157,7 @@ func (c *crowd) launch(i int) {
 // interval. It returns the time from the start of the measured phase to the last change. If settle has
 // waited longer than limit, it returns -1. The first parameter is the start of the measured phase.
 func (c *crowd) settle(from time.Duration, members int, limit time.Duration) time.Duration {
-	const quiet = 8 * time.Second
+	const quiet = 6 * time.Second
 	for {
 		time.Sleep(50 * time.Millisecond)
 		last, now := time.Duration(c.change.Load()), time.Since(c.begin)

@@ -14,12 +14,18 @@ const recordsPerTransaction = 10
 // transactions is a mode of kbench: for the time -d it commits one transaction after another. The
 // first fifth of the time is not counted.
 func transactions(ctx context.Context, o options) error {
-	cl, err := o.client(kgo.DefaultProduceTopic(o.topic), kgo.TransactionalID(o.topic), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	// Apache Kafka answers EndTxn before it has written the markers, so the next transaction may get
+	// CONCURRENT_TRANSACTIONS. By default franz-go then waits up to 5 s for new metadata, which is not the server's time.
+	cl, err := o.client(kgo.DefaultProduceTopic(o.topic), kgo.TransactionalID(o.topic), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ConcurrentTransactionsBackoff(time.Millisecond), kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return time.Millisecond }))
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
 	vs := values(o.size)
+	if err := transaction(ctx, cl, vs); err != nil { // the first one may wait until the coordinator's topic exists
+		return err
+	}
 	var all latencies
 	start := time.Now()
 	warm, end := start.Add(o.duration/5), start.Add(o.duration)

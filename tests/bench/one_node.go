@@ -1,0 +1,140 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"time"
+
+	"github.com/gregorbroker/gregor/tests/node"
+)
+
+func payload() string { return fmt.Sprint(*mib << 20) }
+
+// produce writes with franz-go. The payload is divided by the first parameter.
+func produce(divisor int64, args ...string) func(*bench, *node.Server) (figures, error) {
+	return func(b *bench, s *node.Server) (figures, error) {
+		return b.onTopic(s, "produce", append(args, "-bytes", fmt.Sprint(*mib<<20/divisor))...)
+	}
+}
+
+// transferFloor is the floor of produce and of consume.
+func transferFloor(b *bench) (figures, error) {
+	touchMemoryForPayload(1)
+	return b.exec("floor", "-bytes", payload())
+}
+
+// consume reads a topic that is in the page cache and on the disk.
+func consume(b *bench, s *node.Server) (figures, error) {
+	topic, err := b.newTopic(s)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := b.kb(s, "produce", "-t", topic, "-bytes", payload()); err != nil {
+		return nil, err
+	}
+	if err := exec.Command("sync").Run(); err != nil {
+		return nil, err
+	}
+	return b.kb(s, "fetch", "-t", topic, "-n", "3")
+}
+
+func consumeWithMinBytes(b *bench, s *node.Server) (figures, error) {
+	size := fmt.Sprint(*mib << 20 / 4)
+	topic, err := b.newTopic(s, "-partitions", "1")
+	if err != nil {
+		return nil, err
+	}
+	if _, err := b.kb(s, "produce", "-t", topic, "-bytes", size); err != nil {
+		return nil, err
+	}
+	return b.kb(s, "consume", "-t", topic, "-bytes", size, "-fetch-min-bytes", "1048576", "-partition-bytes", "1048576")
+}
+
+// smallBatchFlags describes many producers of small batches.
+func smallBatchFlags() []string {
+	return []string{"-partitions", "2000", "-clients", "50", "-batch", "4096", "-size", "190", "-per-request", "16", "-warm", "0s", "-d", "4s", "-bytes", payload()}
+}
+
+// smallBatches uses one topic in all rounds, because Apache Kafka needs long to create and to delete it.
+func smallBatches(b *bench, s *node.Server) (figures, error) {
+	args := append(smallBatchFlags(), "-t", "small")
+	if _, err := os.Stat(s.LogDir() + "/small-0"); err != nil {
+		if _, err := b.kb(s, "create", args...); err != nil {
+			return nil, err
+		}
+	}
+	return b.kb(s, "flood", args...)
+}
+
+// floodFloor returns the floor for the flags of kbench's mode flood.
+func floodFloor(replicas int64, flags []string) func(*bench) (figures, error) {
+	return func(b *bench) (figures, error) {
+		touchMemoryForPayload(replicas)
+		return b.exec("flood-floor", slices.Concat(flags, []string{"-rf", fmt.Sprint(replicas)})...)
+	}
+}
+
+// compressed measures batches of 64 KiB before compression, which is about a Java producer's batch.size afterwards.
+func compressed(codec string) func(*bench, *node.Server) (figures, error) {
+	return func(b *bench, s *node.Server) (figures, error) {
+		return b.onTopic(s, "flood", "-compression", codec, "-size", "200", "-batch", "65536", "-clients", "4", "-per-request", "6",
+			"-warm", "200ms", "-d", "1500ms", "-bytes", payload())
+	}
+}
+
+func endToEnd(b *bench, s *node.Server) (figures, error) {
+	return checkQueue(b.onTopic(s, "e2e", "-rate", "2000", "-d", "5s"))
+}
+
+// checkQueue marks the figures of a fixed rate as overloaded if most records have waited in a queue.
+func checkQueue(f figures, err error) (figures, error) {
+	const queuedMs = 20
+	if err == nil {
+		f[overloaded] = max(0, f["ack_p50_ms"]-queuedMs)
+	}
+	return f, err
+}
+
+func fanOut(b *bench, s *node.Server) (figures, error) {
+	topic, err := b.newTopic(s, "-partitions", "1")
+	if err != nil {
+		return nil, err
+	}
+	f, err := b.kb(s, "fan-out", "-t", topic, "-n", "2000", "-rate", "5", "-size", "200", "-warm", "1s", "-d", "7s")
+	if err == nil { // a server that is late delivers several records at once
+		f[overloaded] = max(0, f["records_per_delivery"]-1.25)
+	}
+	return f, err
+}
+
+func createTopics(b *bench, s *node.Server) (figures, error) {
+	return b.kb(s, "topics", "-t", "new", "-n", "500", "-partitions", "10")
+}
+
+func idleConnections(b *bench, s *node.Server) (figures, error) {
+	return b.kb(s, "idle", "-n", "10000", "-d", "1s")
+}
+
+// start measures a new node: the time to format its folder, the time from exec to the first answer, and its memory
+// some seconds later.
+func start(b *bench, sw node.Software) (figures, error) {
+	begin := time.Now()
+	s, err := node.New(sw, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	formatted := time.Now()
+	if err := s.Start(); err != nil {
+		return nil, err
+	}
+	f := figures{"format_ms": formatted.Sub(begin).Seconds() * 1e3, "ready_ms": time.Since(formatted).Seconds() * 1e3}
+	time.Sleep(2 * time.Second)
+	f["idle_mib"], f["program_mb"] = rss(s.PID()), folderMB(b.gregor)
+	if sw.Name == kafka {
+		f["program_mb"] = folderMB(b.home.Libs())
+	}
+	return f, nil
+}

@@ -1,0 +1,180 @@
+package main
+
+import (
+	_ "embed"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// pageText is the page without the figures of a run. Each line that begins with @ is replaced: see pageLine.
+//
+//go:embed page.md
+var pageText string
+
+//go:embed causes.txt
+var causesText string
+
+const pageFile = "docs/reference/benchmarks.md"
+
+// publish writes the page, its charts and the figures of README.md, and prints what needs a person's attention.
+func publish(root string, rs *results) error {
+	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
+	if err != nil {
+		return err
+	}
+	causes := parseCauses(causesText)
+	files, err := rendered(rs, causes, string(readme))
+	if err != nil {
+		return err
+	}
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(root, name), []byte(text), 0o644); err != nil {
+			return err
+		}
+	}
+	for _, line := range remarks(rs, causes) {
+		fmt.Fprintln(os.Stderr, "bench:", line)
+	}
+	return nil
+}
+
+// rendered returns the text of each file, by its path from the root.
+func rendered(rs *results, causes map[string]string, readme string) (map[string]string, error) {
+	files := map[string]string{}
+	for line := range strings.Lines(pageText) {
+		text, err := pageLine(rs, causes, line)
+		if err != nil {
+			return nil, err
+		}
+		files[pageFile] += text
+	}
+	for _, c := range charts() {
+		files["docs/reference/"+c.file()] = c.svg(rs)
+	}
+	const heading = "\n## Figures\n"
+	before, rest, found := strings.Cut(readme, heading)
+	_, after, ends := strings.Cut(rest, "\n## ")
+	if !found || !ends {
+		return nil, fmt.Errorf("README.md has no section %q with another one after it", strings.TrimSpace(heading))
+	}
+	files["README.md"] = before + heading + headlines(rs) + "\n## " + after
+	return files, nil
+}
+
+func pageLine(rs *results, causes map[string]string, line string) (string, error) {
+	if !strings.HasPrefix(line, "@") {
+		return line, nil
+	}
+	word, argument, _ := strings.Cut(strings.TrimSpace(line), " ")
+	switch word {
+	case "@setup":
+		s := rs.Setup
+		return fmt.Sprintf("| machine | %s, %s |\n| servers | gregor, built with Go %s; Apache Kafka %s on %s, with a heap of 1 GiB |\n| rounds | %d, with a payload of at most %d MiB each |\n",
+			s.Cores, s.System, s.Go, s.Kafka, s.Java, s.Rounds, s.MiB), nil
+	case "@table":
+		return table(rs, slices.DeleteFunc(measurements(), func(m measurement) bool { return m.subject != argument })), nil
+	case "@missed":
+		return missedGoals(rs, causes), nil
+	case "@absent":
+		if absent := slices.DeleteFunc(measurements(), func(m measurement) bool { return m.byName || rs.has(m.name) }); len(absent) > 0 {
+			return "The run was ended before " + names(absent) + ".\n", nil
+		}
+		return "", nil
+	case "@chart":
+		for _, c := range charts() {
+			if c.name == argument {
+				return fmt.Sprintf("![%s](%s)\n", c.title, c.file()), nil
+			}
+		}
+	}
+	return "", fmt.Errorf("page.md: unknown line %q", line)
+}
+
+// parseCauses reads lines of the form "measurement: cause". A line that begins with # is a comment.
+func parseCauses(text string) map[string]string {
+	causes := map[string]string{}
+	for line := range strings.Lines(text) {
+		if name, cause, ok := strings.Cut(line, ":"); ok && !strings.HasPrefix(line, "#") {
+			causes[name] = strings.TrimSpace(cause)
+		}
+	}
+	return causes
+}
+
+// missedBy returns the goals that a measurement has missed, each with what was measured.
+func missedBy(rs *results, m measurement) (out []string) {
+	for _, r := range m.rows {
+		medians := rs.medians(m, r)
+		for _, g := range r.goals {
+			if g.verdict(medians) != missed {
+				continue
+			}
+			got := number(medians[gregor], 3) + " " + r.unit
+			if g.of != "" {
+				got = number(medians[gregor]/medians[g.of], 3) + " ×"
+			}
+			out = append(out, got+" instead of "+g.text)
+		}
+	}
+	return out
+}
+
+func missedGoals(rs *results, causes map[string]string) (text string) {
+	for _, m := range measurements() {
+		if goals := missedBy(rs, m); len(goals) > 0 {
+			cause := causes[m.name]
+			if cause == "" {
+				cause = "The cause is not known."
+			}
+			text += fmt.Sprintf("| `%s` | %s | %s |\n", m.name, strings.Join(goals, "; "), cause)
+		}
+	}
+	if text == "" {
+		return "This run has missed no goal.\n"
+	}
+	return "| name | figure | cause |\n|---|---|---|\n" + text
+}
+
+// remarks returns the causes that are missing or outdated, and the loads that were too high for Kafka.
+func remarks(rs *results, causes map[string]string) (out []string) {
+	for _, m := range measurements() {
+		switch goals := missedBy(rs, m); {
+		case len(goals) > 0 && causes[m.name] == "":
+			out = append(out, fmt.Sprintf("%s has %s, and no cause: add it to tests/bench/causes.txt, and run with -render", m.name, goals[0]))
+		case len(goals) == 0 && causes[m.name] != "" && len(rs.series(m.name, gregor).Rounds) > 0:
+			out = append(out, m.name+" has missed no goal: remove its cause from tests/bench/causes.txt")
+		}
+		if rs.kafkaOverloaded(m) {
+			out = append(out, m.name+" overloads Apache Kafka: lower its rate")
+		}
+	}
+	return out
+}
+
+// figureRef names a row: a measurement and one of its figures.
+type figureRef struct{ name, figure string }
+
+// find panics if there is no such row. The references are constants, and a test resolves all of them.
+func (ref figureRef) find() (measurement, row) {
+	all := measurements()
+	m := all[slices.IndexFunc(all, func(m measurement) bool { return m.name == ref.name })]
+	return m, m.rows[slices.IndexFunc(m.rows, func(r row) bool { return r.figure == ref.figure })]
+}
+
+// headlines returns the text of README's section with figures.
+func headlines(rs *results) string {
+	text := fmt.Sprintf("On %s; [Benchmarks](%s) has the method, the spread and the missed goals.\n\n| work | Apache Kafka %s | gregor |\n|---|---:|---:|\n",
+		rs.Setup.Cores, pageFile, rs.Setup.Kafka)
+	for _, ref := range []figureRef{{"start", "ready_ms"}, {"replicated-produce", "cpu_s_per_gib"}, {"replicated-kill", "broker_ms"}} {
+		m, r := ref.find()
+		if v := rs.medians(m, r); !math.IsNaN(v[kafka] + v[gregor]) {
+			text += fmt.Sprintf("| %s (%s) | %s | %s |\n", r.what, r.unit, number(v[kafka], 3), number(v[gregor], 3))
+		}
+	}
+	c := charts()[0]
+	return text + fmt.Sprintf("\n![%s](docs/reference/%s)\n", c.title, c.file())
+}

@@ -1,0 +1,150 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gregorbroker/gregor/tests/node"
+)
+
+// The columns of results. The first two are names of a node.Software.
+const kafka, gregor, floor = "apache", "gregor", "floor"
+
+// measurement is one kind of work, with the rows of its figures.
+type measurement struct {
+	name, subject string
+	run           func(*bench, node.Software) (figures, error)
+	floor         func(*bench) (figures, error)
+	kafka         kafkaRounds
+	// byName keeps the measurement out of a complete run, which it would make too long.
+	byName bool
+	rows   []row
+}
+
+type figures map[string]float64
+
+// kafkaRounds says how often Apache Kafka makes a measurement.
+type kafkaRounds int
+
+const (
+	everyRound  kafkaRounds = iota
+	afterWarmUp             // every round, after one that is not counted: a JVM is slow until it has compiled the code for a load
+	oneRound                // it takes too long for more
+	noRound                 // it cannot do the work
+)
+
+// stage is a list of measurements that share their servers.
+type stage struct {
+	measurements []measurement
+	// apart lets one software make all rounds before the other starts, because its idle servers would disturb the other.
+	apart bool
+}
+
+// selected returns the stages with the measurements that a value of -only names, or with those of a complete run.
+func selected(only string) ([]stage, error) {
+	wanted := map[string]bool{}
+	for name := range strings.SplitSeq(only, ",") {
+		name, all := strings.TrimSpace(name), measurements()
+		if slices.ContainsFunc(all, func(m measurement) bool { return m.name == name }) {
+			wanted[name] = true
+			continue
+		}
+		all = slices.DeleteFunc(all, func(m measurement) bool { return m.byName || !strings.HasPrefix(m.name, name) })
+		if len(all) == 0 {
+			return nil, fmt.Errorf("-only: %q is none of %s", name, names(measurements()))
+		}
+		for _, m := range all {
+			wanted[m.name] = true
+		}
+	}
+	all := stages()
+	for i := range all {
+		all[i].measurements = slices.DeleteFunc(all[i].measurements, func(m measurement) bool { return !wanted[m.name] })
+	}
+	return all, nil
+}
+
+func names(of []measurement) string {
+	var all []string
+	for _, m := range of {
+		all = append(all, "`"+m.name+"`")
+	}
+	return strings.Join(all, ", ")
+}
+
+// measureAll makes the rounds that the results do not have yet. It fails only if it cannot save the results.
+func (b *bench) measureAll(stages []stage, rs *results) error {
+	defer b.shared.stop()
+	for _, s := range stages {
+		turns := [][]node.Software{b.software}
+		if s.apart {
+			turns = slices.Collect(slices.Chunk(b.software, 1))
+		}
+		for _, software := range turns {
+			for _, m := range s.measurements {
+				if err := b.measure(m, software, rs); err != nil {
+					return err
+				}
+			}
+			b.shared.stop()
+		}
+	}
+	return nil
+}
+
+// measure lets the servers and the floor take turns. After a failure, a server makes no more rounds.
+func (b *bench) measure(m measurement, software []node.Software, rs *results) error {
+	b.current = m.name
+	warm := m.kafka != afterWarmUp
+	for round := range *rounds {
+		for _, sw := range software {
+			if sw.Name == kafka && (m.kafka == noRound || m.kafka == oneRound && round > 0) {
+				continue
+			}
+			err := rs.makeRound(m.name, sw.Name, round, func() (f figures, err error) {
+				if sw.Name == kafka && !warm {
+					warm = true
+					_, err = m.run(b, sw)
+				}
+				if err == nil {
+					f, err = m.run(b, sw)
+				}
+				if err != nil {
+					b.shared.stopOf(sw) // the next measurement gets new servers
+				}
+				return f, err
+			})
+			if err != nil {
+				return err
+			}
+		}
+		if m.floor != nil {
+			if err := rs.makeRound(m.name, floor, round, func() (figures, error) { return m.floor(b) }); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// makeRound records the figures or the error of a round, unless it was made before, and saves the results.
+func (rs *results) makeRound(name, column string, round int, run func() (figures, error)) error {
+	s := rs.series(name, column)
+	if len(s.Rounds) > round || s.Failure != "" {
+		return nil
+	}
+	began := time.Now()
+	f, err := run()
+	s.Seconds += time.Since(began).Seconds()
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "bench: %s on %s failed: %v\n", name, column, err)
+		s.fail(err)
+	} else {
+		fmt.Printf("== %s, round %d on %s, in %.0f s: %v\n", name, round+1, column, time.Since(began).Seconds(), f)
+		s.add(f)
+	}
+	return rs.save()
+}
