@@ -27,6 +27,7 @@ type cluster struct {
 	cl       *kgo.Client
 	settings map[string]string // additional properties of the nodes
 	filled   bool              // it has, or is getting, the topics of fill
+	written  time.Time         // when fill had written to them
 }
 
 // onNewCluster returns a measurement on a cluster that has done nothing before.

@@ -39,8 +39,7 @@ func onFilledCluster(measure func(*cluster) (figures, error)) func(*bench, node.
 	}
 }
 
-// fill creates the partitions with three replicas, and writes a record to each. Then it lets the small producer run, so
-// that the work which the first writes have left is done before a measurement.
+// fill creates the partitions with three replicas, and writes a record to each.
 func (c *cluster) fill() error {
 	if _, err := c.kb("topics", "-t", manyTopics, "-n", fmt.Sprint(*filledTopics), "-partitions", "10"); err != nil {
 		return err
@@ -48,11 +47,8 @@ func (c *cluster) fill() error {
 	if _, err := c.kb("touch", "-t", manyTopics); err != nil {
 		return err
 	}
-	if err := c.rest(); err != nil {
-		return err
-	}
-	_, err := c.writeSlowly("5s")
-	return err
+	c.written = time.Now()
+	return c.rest()
 }
 
 // writeSlowly writes 100 records/s to 6 of the partitions.
@@ -87,7 +83,26 @@ func (c *cluster) rest() error {
 	}
 }
 
-func idleWithManyPartitions(c *cluster) (figures, error) { return c.writeSlowly("10s") }
+// idleWithManyPartitions first waits for the work that the first writes have left: gregor saves and closes a log when it
+// has been idle for half a minute, and a JVM compiles.
+func idleWithManyPartitions(c *cluster) (figures, error) {
+	limit := time.Minute
+	if c.name() == kafka {
+		limit = 20 * time.Second
+	}
+	for time.Since(c.written) < limit && slices.ContainsFunc(c.nodes, hasOpenLogs) {
+		if _, err := c.writeSlowly("3s"); err != nil {
+			return nil, err
+		}
+	}
+	return c.writeSlowly("10s")
+}
+
+func hasOpenLogs(s *node.Server) bool {
+	const withoutLogs = 100 // more than a node's sockets and other files
+	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", s.PID()))
+	return err != nil || len(files) > withoutLogs
+}
 
 // killWithManyPartitions kills a node that is not the active controller, and then the active controller.
 func killWithManyPartitions(c *cluster) (figures, error) {

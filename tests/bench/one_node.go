@@ -98,13 +98,14 @@ func checkQueue(f figures, err error) (figures, error) {
 }
 
 func fanOut(b *bench, s *node.Server) (figures, error) {
+	const rate = 4 // records per second
 	topic, err := b.newTopic(s, "-partitions", "1")
 	if err != nil {
 		return nil, err
 	}
-	f, err := b.kb(s, "fan-out", "-t", topic, "-n", "2000", "-rate", "5", "-size", "200", "-warm", "1s", "-d", "7s")
-	if err == nil { // a server that is late delivers several records at once
-		f[overloaded] = max(0, f["records_per_delivery"]-1.25)
+	f, err := b.kb(s, "fan-out", "-t", topic, "-n", "2000", "-rate", fmt.Sprint(rate), "-size", "200", "-warm", "1s", "-d", "8s")
+	if err == nil { // a server that is late delivers several records at once, or acknowledges a record after the next is sent
+		f[overloaded] = max(0, f["records_per_delivery"]-1.25, f["ack_p50_ms"]-1000/rate)
 	}
 	return f, err
 }
