@@ -104,7 +104,7 @@ func requestsOfOneNode() []measurement {
 		{name: "classic-1k", subject: groups, run: onNode(members("classic", 1000, 10, "1s")), rows: []row{
 			shows("after_last_join_s", "1,000 classic members: rebalance after the last join", "s", atMost(1)),
 		}},
-		{name: "commits", subject: groups, run: onNode(commits(32, 8)), kafka: afterWarmUp, rows: []row{
+		{name: "commits", subject: groups, run: onNode(commits(32, 8)), kafka: afterWarmUps, rows: []row{
 			shows("kcommits_per_core_s", "offset commits, 8 at a time on each of 32 connections: per second of CPU", "k", atLeast(100)),
 			shows("krate", "… rate", "k/s"),
 		}},
@@ -115,7 +115,7 @@ func requestsOfOneNode() []measurement {
 			shows("kcommits_per_core_s", "metadata commits: per second of CPU", "k", atLeast(10)),
 			shows("kcommits_s", "… rate", "k/s"),
 		}},
-		{name: "txn", subject: txns, run: onNode(transactions), kafka: afterWarmUp, rows: []row{
+		{name: "txn", subject: txns, run: onNode(transactions), kafka: afterWarmUps, rows: []row{
 			shows("rate", "transactions of 10 records, one after another", "1/s", atLeast(1500)),
 			shows("p50_ms", "… each, p50", "ms", atMost(.7)),
 			shows("cpu_us", "… CPU of a transaction", "µs", partOfKafka(10)),
@@ -141,7 +141,7 @@ func ofThreeNodes() []measurement {
 		{name: "replicated-flush", subject: replicated, run: onCluster(replicatedFlush), kafka: afterWarmUp, rows: []row{
 			shows("MBps", "flush.messages=1, 4 KiB batches, 24 partitions, 20 clients", "MB/s", atLeast(15).times(kafka)),
 		}},
-		{name: "txn-replicated", subject: txns, run: onCluster(replicatedTransactions), kafka: afterWarmUp, rows: []row{
+		{name: "txn-replicated", subject: txns, run: onCluster(replicatedTransactions), kafka: afterWarmUps, rows: []row{
 			shows("rate", "three replicas: transactions of 10 records, one after another", "1/s", atLeast(300)),
 			shows("cpu_us", "… CPU of a transaction on all nodes", "µs"),
 		}},

@@ -30,10 +30,11 @@ type figures map[string]float64
 type kafkaRounds int
 
 const (
-	everyRound  kafkaRounds = iota
-	afterWarmUp             // every round, after one that is not counted: a JVM is slow until it has compiled the code for a load
-	oneRound                // it takes too long for more
-	noRound                 // it cannot do the work
+	everyRound   kafkaRounds = iota
+	afterWarmUp              // every round, after one that is not counted: a JVM is slow until it has compiled the code for a load
+	afterWarmUps             // every round, after three that are not counted: a round has few requests
+	oneRound                 // it takes too long for more
+	noRound                  // it cannot do the work
 )
 
 // stage is a list of measurements that share their servers.
@@ -98,15 +99,14 @@ func (b *bench) measureAll(stages []stage, rs *results) error {
 // measure lets the servers and the floor take turns. After a failure, a server makes no more rounds.
 func (b *bench) measure(m measurement, software []node.Software, rs *results) error {
 	b.current = m.name
-	warm := m.kafka != afterWarmUp
+	warmUps := map[kafkaRounds]int{afterWarmUp: 1, afterWarmUps: 3}[m.kafka]
 	for round := range *rounds {
 		for _, sw := range software {
 			if sw.Name == kafka && (m.kafka == noRound || m.kafka == oneRound && round > 0) {
 				continue
 			}
 			err := rs.makeRound(m.name, sw.Name, round, func() (f figures, err error) {
-				if sw.Name == kafka && !warm {
-					warm = true
+				for ; sw.Name == kafka && warmUps > 0 && err == nil; warmUps-- {
 					_, err = m.run(b, sw)
 				}
 				if err == nil {
