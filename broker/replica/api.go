@@ -40,7 +40,7 @@ var (
 // AppendOptions are the options of an append.
 type AppendOptions struct {
 	// Acks is the value of the Produce request. -1 requires min.insync.replicas and waits for the high
-	// watermark; 0 and 1 only wait for the local append.
+	// watermark. 1 waits for the local append, and for a flush if flush.messages asks for one. 0 waits only for the append.
 	Acks   int16
 	Origin partlog.Origin
 	// Epoch is the leader epoch in which the caller has decided to append. The append fails if this epoch

@@ -11,8 +11,8 @@ import (
 
 // Append appends batches to a partition that this broker leads. It calls done() exactly once: on this
 // goroutine if the result is known at once, otherwise on the goroutine that advances the high
-// watermark. Append writes the assigned offsets into the given bytes, and does not use these bytes
-// after it has returned.
+// watermark or flushes the log. Append writes the assigned offsets into the given bytes, and does not use
+// these bytes after it has returned.
 func (m *Manager) Append(tp ids.TopicPartition, batches []byte, o AppendOptions, done func(AppendResult)) {
 	p, err := m.Get(tp)
 	if err != nil {
@@ -31,9 +31,12 @@ func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResu
 	}
 	p.mu.Lock()
 	result, g := p.appendLocked(batches, o)
-	if result.Err == nil && o.Acks == -1 && result.LastOffset >= p.core.highWatermark {
-		p.unacked = append(p.unacked, unacked{result.LastOffset, result, done})
-		done = nil
+	switch {
+	case result.Err != nil:
+	case o.Acks == -1 && result.LastOffset >= p.core.highWatermark:
+		p.unacked, done = append(p.unacked, unacked{result.LastOffset, result, done}), nil
+	case o.Acks == 1 && result.LastOffset >= p.core.storedEnd():
+		p.unflushed, done = append(p.unflushed, unacked{result.LastOffset, result, done}), nil
 	}
 	p.mu.Unlock()
 	if done != nil {
@@ -97,6 +100,7 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 		p.tierChanged()
 	}
 	if !result.Duplicate {
+		p.checkFlushLocked(log)
 		p.core.onAppend(result.LastOffset+1, &x)
 		g = p.progressLocked(log, result.Bytes, result.FirstUnstableChanged)
 	}
@@ -237,25 +241,28 @@ func (o completedAppends) complete() {
 	}
 }
 
-// takeCompletedLocked removes and returns the appends that are below the high watermark. If err is not
-// nil, it returns all pending appends with this error. In this case the leadership or the log
+// takeCompletedLocked removes and returns the appends that are below the high watermark, or flushed if they have acks=1.
+// If err is not nil, it returns all pending appends with this error. In this case the leadership or the log
 // directory is lost, and it depends on the next leader whether the records are kept.
 func (p *Partition) takeCompletedLocked(err error) completedAppends {
-	n := 0
-	for n < len(p.unacked) && (err != nil || p.unacked[n].last < p.core.highWatermark) {
+	return append(p.takeBeforeLocked(&p.unacked, p.core.highWatermark, err), p.takeBeforeLocked(&p.unflushed, p.core.storedEnd(), err)...)
+}
+
+// takeBeforeLocked does the work of takeCompletedLocked for one list, whose appends are complete before the offset `end`.
+func (p *Partition) takeBeforeLocked(list *[]unacked, end ids.Offset, err error) completedAppends {
+	pending, n := *list, 0
+	for n < len(pending) && (err != nil || pending[n].last < end) {
 		if err != nil {
-			p.unacked[n].result.Err = err
-			p.unacked[n].result.Leader = ids.LeaderAndEpoch{Leader: p.core.role.leader, Epoch: p.core.role.epoch}
+			pending[n].result.Err = err
+			pending[n].result.Leader = ids.LeaderAndEpoch{Leader: p.core.role.leader, Epoch: p.core.role.epoch}
 		}
 		n++
 	}
 	if n == 0 {
 		return nil
 	}
-	due := completedAppends(p.unacked[:n:n])
-	p.unacked = p.unacked[n:]
-	if len(p.unacked) == 0 {
-		p.unacked = nil
+	if *list = pending[n:]; n == len(pending) {
+		*list = nil
 	}
-	return due
+	return completedAppends(pending[:n:n])
 }

@@ -48,6 +48,9 @@ func (m *Manager) Close() {
 	close(m.stop)
 	m.repairer.cancel()
 	m.fetchers.close()
+	for _, d := range m.disks {
+		d.flushes.close()
+	}
 	m.StopUnlessHung(m.stopped.Wait)
 	m.incidents.flush()
 	m.eachStep(nil, func(p *Partition) { p.retire() })

@@ -17,6 +17,8 @@ type disk struct {
 	refusedBytes atomic.Int64
 	refusal      chan struct{}
 
+	flushes flushQueue
+
 	hangs     atomic.Bool  // see hung_disk.go
 	probing   atomic.Bool  // a probe has not returned yet
 	stalledAt atomic.Int64 // time at which appends or reads were last seen to stall, in ms; 0 for never

@@ -5,6 +5,7 @@
 //	high_watermark.go  pure decision: how far the high watermark advances
 //	partition.go       applies the decisions of core to a log and wakes the waiting requests
 //	append.go, read.go Produce and Fetch on a leader
+//	flush.go           the flushes that flush.messages asks for, on leaders and followers
 //	fetcher_manager.go chooses the fetcher of each follower partition
 //	fetch_loop.go      sends the requests of a fetcher to one leader
 //	fetcher.go         builds Fetch requests and handles their responses
@@ -37,6 +38,8 @@
 //     exceeds the log end of a replica that is in the ISR or has been proposed for it.
 //   - The callback of an append runs exactly once. With acks=-1 it reports success only
 //     after the high watermark has passed the records.
+//   - While flush.messages asks for a flush, the leader neither acknowledges nor commits the
+//     records that are not durable, and a follower does not report them.
 //   - At most one ISR proposal per partition is pending at the controller.
 //   - A follower appends and truncates only in the leader epoch in which it sent the fetch.
 //   - A partition uses no file, goroutine or timer before its first use.
@@ -51,7 +54,7 @@
 // log. Reads of consumers take neither lock: the role, the high watermark and the last
 // stable offset are atomics. A follower's fetch takes Partition.mu to record its progress.
 //
-// The locks are taken in this order: Partition.mu, then the mutex of the reporter or the
-// mover. The fetcher manager's mutex comes before that of a fetcher. Callbacks run without
-// any lock.
+// The locks are taken in this order: Partition.mu, then the mutex of the reporter, the
+// mover or a flush queue. The fetcher manager's mutex comes before that of a fetcher. Callbacks
+// run without any lock.
 package replica

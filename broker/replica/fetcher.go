@@ -154,7 +154,7 @@ func (f *fetcher) nextRequest(now int64) (req *kmsg.FetchRequest, wait time.Dura
 		}
 		clear(f.inSession)
 	}
-	named := f.namedPartitions()
+	named := f.flushLogs(f.namedPartitions())
 	if len(f.cold) > 0 {
 		nextRetry = time.Millisecond
 	}

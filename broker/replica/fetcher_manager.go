@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"hash/fnv"
+	"math"
 	"sync"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -20,11 +21,13 @@ type Peer interface {
 }
 
 // fetcherID identifies a fetcher. The partitions of each leader are divided among num.replica.fetchers
-// fetchers for each disk, so that a disk that hangs stops only its own partitions.
+// fetchers for each disk, so that a disk that hangs stops only its own partitions. Topics with flush.messages have their own
+// fetchers, so that other topics do not wait for their flushes. After a change of that setting, a partition may keep its fetcher.
 type fetcherID struct {
 	leader ids.NodeID
 	disk   *disk // nil if there is only one
 	n      uint32
+	flush  bool
 }
 
 // fetcherManager assigns follower partitions to fetchers. Each fetcher has one goroutine
@@ -50,7 +53,7 @@ func (s *fetcherManager) assigned(p *Partition) {
 	if s.m.opts.DialBroker == nil {
 		return
 	}
-	next := fetcherID{leader: r.leader, n: s.fetcherIndex(p)}
+	next := fetcherID{leader: r.leader, n: s.fetcherIndex(p), flush: p.topic.settings().Log.FlushMessages < math.MaxInt64}
 	if follows && s.m.separatesDisks() {
 		next.disk = p.disk()
 	}

@@ -15,7 +15,7 @@ func (c *core) advanceHighWatermark(x *conditions) bool {
 	if !c.logOpened || !c.role.leads || len(c.isr) < min(x.minISR, len(c.replicas)) {
 		return false
 	}
-	hw := c.logEnd
+	hw := c.storedEnd()
 	for i := range c.followers {
 		if f := &c.followers[i]; f.end < hw && (f.inSync || slices.Contains(c.proposed, f.id) || f.caughtUp(c.logEnd, x) && f.eligible(x.brokers)) {
 			hw = f.end
@@ -26,6 +26,14 @@ func (c *core) advanceHighWatermark(x *conditions) bool {
 	}
 	c.highWatermark = hw
 	return true
+}
+
+// storedEnd returns the offset before which the leader itself has the records as safely as flush.messages requires.
+func (c *core) storedEnd() ids.Offset {
+	if c.flushDue {
+		return min(c.durable, c.logEnd)
+	}
+	return c.logEnd
 }
 
 // onReplicated is called after a fetch from the leader. Its parameters are the start and the end of the

@@ -62,6 +62,8 @@ type Partition struct {
 	move      *move           // nil unless the partition is moving to another directory
 	retired   atomic.Bool     // may be read without mu
 	unacked   []unacked       // appends with acks=-1 that wait for the high watermark, sorted by offset
+	unflushed []unacked       // appends with acks=1 that wait for a flush
+	flushing  bool            // a flush of the leader's log is queued or running
 	deletions []deletion
 	// maybeAcknowledged is the offset before which records may have been acknowledged, also if they are above the high
 	// watermark: with acks=1, before a crash, or before an unclean election.
@@ -77,7 +79,7 @@ type Partition struct {
 	}
 }
 
-// unacked is an append with acks=-1 whose producer has not been answered yet.
+// unacked is an append whose producer has not been answered yet.
 type unacked struct {
 	last   ids.Offset
 	result AppendResult
@@ -142,6 +144,9 @@ func (p *Partition) openLogLocked() (*partlog.Log, error) {
 	}
 	if !p.m.opts.Logs.CleanShutdown() || p.core.recovering {
 		p.maybeAcknowledged = log.EndOffset()
+	}
+	if err := log.FlushIfDue(); err != nil { // after a kill, the end of the log may be only in the page cache
+		return nil, fmt.Errorf("%w: %w", ErrOffline, err)
 	}
 	x := p.conditions()
 	p.core.onOpen(log.LocalStartOffset(), log.EndOffset(), log.RecoveryPoint(), p.m.opts.Logs.HighWatermark(p.TP()), &x)
@@ -351,6 +356,7 @@ func (p *Partition) prepareLeaderLocked(t transition, x *conditions) (g progress
 		err = beginEpoch(log, p.core.role.epoch)
 		p.checkAwaitsRemoteLocked(log)
 	}
+	p.checkFlushLocked(log) // a former follower may not have flushed its last records
 	p.core.advanceHighWatermark(x)
 	return p.progressLocked(log, 0, true), err
 }

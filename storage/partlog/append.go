@@ -21,16 +21,8 @@ import (
 // of the stored batch. Errors are those of this package and of package producers. An I/O error is
 // wrapped in ErrFailed and stops the log, unless the log could be restored (disk full).
 //
-// If flush.messages or more records are not durable yet, AppendAsLeader flushes before it returns.
+// No append flushes. A caller that acknowledges records must ask FlushDue first.
 func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origin, now int64) (AppendInfo, error) {
-	info, err := l.appendAsLeader(batches, epoch, origin, now)
-	if err == nil {
-		err = l.flushByCount()
-	}
-	return info, err
-}
-
-func (l *Log) appendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origin, now int64) (AppendInfo, error) {
 	info := AppendInfo{FirstOffset: ids.NoOffset, LastOffset: ids.NoOffset, MaxTimestamp: batch.NoTimestamp, LogAppendTime: batch.NoTimestamp}
 	cfg := l.config.Load()
 	if origin == Raft {
@@ -122,17 +114,8 @@ func (l *Log) appendRaft(buf []byte, epoch ids.LeaderEpoch, info AppendInfo, cfg
 //
 // Batches of a later epoch are not appended: they arrived after this replica learned of another
 // leader, and the next fetch returns them (KAFKA-18723). An incomplete batch at the end is ignored. A
-// batch that overlaps the log causes ErrOutOfOrder. Like AppendAsLeader, AppendAsFollower flushes if
-// flush.messages or more records are not durable yet.
+// batch that overlaps the log causes ErrOutOfOrder.
 func (l *Log) AppendAsFollower(batches []byte, epoch ids.LeaderEpoch) (AppendInfo, error) {
-	info, err := l.appendAsFollower(batches, epoch)
-	if err == nil {
-		err = l.flushByCount()
-	}
-	return info, err
-}
-
-func (l *Log) appendAsFollower(batches []byte, epoch ids.LeaderEpoch) (AppendInfo, error) {
 	info := AppendInfo{FirstOffset: ids.NoOffset, LastOffset: ids.NoOffset, MaxTimestamp: batch.NoTimestamp, LogAppendTime: batch.NoTimestamp}
 	l.wmu.Lock()
 	defer l.wmu.Unlock()

@@ -4,28 +4,32 @@ import (
 	"errors"
 	"math"
 
-	"github.com/gregorbroker/gregor/storage/segment"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// flushByCount flushes the log when it has flush.messages records that are not durable. This happens
-// before the append returns.
-//
-// The batches are already in the log. So the append must not return an error for a lack of space or
-// file descriptors: the producer would assume that its records were refused. If there is no space or
-// no file descriptor, only the batches are synced. After a crash, epochs and transaction indexes are
-// rebuilt from the batches. If the batches cannot be synced either, the log fails.
-func (l *Log) flushByCount() error {
+// FlushDue reports whether flush.messages or more records are not durable. If so, only the records before the returned
+// offset may be acknowledged, and the others must wait for FlushIfDue.
+func (l *Log) FlushDue() (durable ids.Offset, due bool) {
 	most := l.config.Load().FlushMessages
 	if most == math.MaxInt64 {
-		return nil // the default value means that appends do not flush
+		return 0, false // the default value costs no lock
 	}
 	l.mu.Lock()
-	end, waiting := l.end, int64(l.end-l.recovered)
-	l.mu.Unlock()
-	if waiting < most {
+	defer l.mu.Unlock()
+	durable = max(l.recovered, l.synced)
+	return durable, int64(l.end-durable) >= most
+}
+
+// FlushIfDue flushes the log if FlushDue says so. Appends and reads continue meanwhile.
+//
+// The batches are already in the log, so a lack of space or file descriptors must not be an error: the producer would
+// assume that its records were refused. In that case only the batches are synced. After a crash, epochs and transaction
+// indexes are rebuilt from the batches. If the batches cannot be synced either, the log fails.
+func (l *Log) FlushIfDue() error {
+	if _, due := l.FlushDue(); !due {
 		return nil
 	}
-	_, err := l.flushTo(end)
+	err := l.Flush()
 	if errors.Is(err, ErrDiskFull) || errors.Is(err, ErrTooManyFiles) {
 		err = l.syncBatches()
 	}
@@ -36,35 +40,44 @@ func (l *Log) flushByCount() error {
 func (l *Log) syncBatches() error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	files, err := l.unsynced()
-	for _, f := range files {
+	job, err := l.unsynced()
+	for _, f := range job.files {
 		err = errors.Join(err, f.Sync())
 		f.Release()
 	}
 	if err == nil {
-		err = l.syncNames(l.dir.Path)
-	}
-	if err == nil {
-		return nil
+		err = l.syncNames(job.dir)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.fail("flush", err)
+	switch {
+	case l.closed: // its directory may be gone, which is no failure of the disk
+		return l.errf("flush", ErrClosed)
+	case err != nil:
+		return l.fail("flush", err)
+	case l.generation() == job.generation:
+		l.synced = job.end
+	}
+	return nil
 }
 
-// unsynced returns the log files that may hold batches after the recovery point. The
+// unsynced returns a job with the log files that may hold batches after the recovery point. The
 // caller releases them.
-func (l *Log) unsynced() (files []*segment.File, err error) {
+func (l *Log) unsynced() (flushJob, error) {
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	job := flushJob{dir: l.dir.Path, end: l.end, generation: l.generation()}
+	if err := l.usable(); err != nil {
+		return job, err
+	}
 	for _, s := range l.unflushedSegs() {
 		f, err := s.Log()
 		if err != nil {
-			return files, err
+			return job, err
 		}
-		files = append(files, f.Acquire())
+		job.files = append(job.files, f.Acquire())
 	}
-	return files, nil
+	return job, nil
 }

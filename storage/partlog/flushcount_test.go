@@ -11,7 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// TestFlushMessagesComesBeforeTheAnswer: with flush.messages=n, a power cut after an append removes
+// TestFlushMessagesComesBeforeTheAnswer: with flush.messages=n, a power cut after FlushIfDue removes
 // fewer than n records. If flush.messages is changed, the new value applies to the next append.
 func TestFlushMessagesComesBeforeTheAnswer(t *testing.T) {
 	for _, follower := range []bool{false, true} {
@@ -58,6 +58,15 @@ func TestFlushMessagesWithoutRoom(t *testing.T) {
 			t.Fatalf("%d of %d records survive, durable up to %d, %v", got, l.EndOffset(), l.RecoveryPoint(), l.Err())
 		}
 	}
+	if err := l.TruncateTo(2); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{}), 1, Client, testNow); err != nil {
+		t.Fatal(err)
+	}
+	if durable, due := l.FlushDue(); durable != 2 || !due {
+		t.Fatalf("a record in the place of a truncated one: durable up to %d, due %v", durable, due)
+	}
 	fsys.Set()
 	appendOne(t, l, false)
 	if l.RecoveryPoint() != 4 {
@@ -67,7 +76,7 @@ func TestFlushMessagesWithoutRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	fsys.Set(vfs.Fault{Op: vfs.OpSyncDir, Err: syscall.EMFILE})
-	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{}), 1, Client, testNow); !errors.Is(err, ErrFailed) || l.Err() == nil {
+	if err := appendAndFlush(l); !errors.Is(err, ErrFailed) || l.Err() == nil {
 		t.Fatal("a new file whose name nobody could sync:", err)
 	}
 }
@@ -83,9 +92,19 @@ func appendOne(t *testing.T, l *Log, follower bool) {
 	} else {
 		_, err = l.AppendAsLeader(b, 1, Client, testNow)
 	}
-	if err != nil {
+	if err := errors.Join(err, l.FlushIfDue()); err != nil {
 		t.Fatal(err)
 	}
+	if durable, due := l.FlushDue(); due {
+		t.Fatalf("after the flush: durable up to %d of %d", durable, l.EndOffset())
+	}
+}
+
+func appendAndFlush(l *Log) error {
+	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{}), 1, Client, testNow); err != nil {
+		return err
+	}
+	return l.FlushIfDue()
 }
 
 // survivors returns the end offset after a power cut that removes everything that was
@@ -97,7 +116,7 @@ func survivors(t *testing.T, mem *vfs.Mem, l *Log, cfg *Config) ids.Offset {
 	return again.EndOffset()
 }
 
-// TestFlushMessagesFails: an append returns the error of its flush.
+// TestFlushMessagesFails: after a failed flush, its records may never be acknowledged.
 func TestFlushMessagesFails(t *testing.T) {
 	fsys := vfs.NewFaulty(vfs.NewMem())
 	if err := fsys.MkdirAll("/data"); err != nil {
@@ -108,7 +127,10 @@ func TestFlushMessagesFails(t *testing.T) {
 	l := mustOpen(t, testOptions(fsys, quietEnv(), &cfg))
 	appendOne(t, l, false)
 	fsys.Set(vfs.Fault{Op: vfs.OpSync, Name: ".log", Times: 1, Err: errors.New("medium error")})
-	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{}), 1, Client, testNow); !errors.Is(err, ErrFailed) {
+	if err := appendAndFlush(l); !errors.Is(err, ErrFailed) {
 		t.Fatal(err)
+	}
+	if durable, due := l.FlushDue(); durable != 1 || !due {
+		t.Errorf("after the failure: durable up to %d, due %v", durable, due)
 	}
 }

@@ -12,7 +12,7 @@
 // only if the region must end before the end of the log.
 //
 // Everything before RecoveryPoint is durable: batches, epochs and aborted transactions. Flush raises
-// the recovery point. An append also flushes if flush.messages records are not durable. After a crash
+// the recovery point. FlushDue says when flush.messages asks for a flush. After a crash
 // only the batches after the recovery point are read again.
 //
 // Nothing is created before it is needed. A log without records has no directory. An idle log has no
@@ -94,6 +94,7 @@ type offsets struct {
 	// `committed` is the last high watermark that was set, but at most the end offset. Transactions whose
 	// marker is before this offset are decided.
 	committed   ids.Offset
+	synced      ids.Offset     // the batches before it are durable, but perhaps not the other files; see syncBatches
 	lost        *[2]ids.Offset // see LostRecords; nil if no records are missing
 	truncations int64          // number of truncations; a flush or a cleaner compares it to notice a truncation
 }

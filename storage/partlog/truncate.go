@@ -139,7 +139,7 @@ func (l *Log) lower(off ids.Offset) (err error) {
 		}
 	}()
 	l.truncations++
-	l.decided = false
+	l.decided, l.synced = false, min(l.synced, off)
 	l.markUsed()
 	lowered := l.saveRecoveryPoint
 	if off >= l.recovered && off >= l.start {

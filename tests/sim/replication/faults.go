@@ -64,6 +64,8 @@ func (s *simulation) drawPlan() {
 	s.plan.segmentBytes, s.plan.indexEvery, s.plan.fetchBytes, s.plan.fetchers = "1048576", "4096", "1048576", "1"
 	if s.cfg.Script == nil { // the scripts expect that the cluster reacts within seconds
 		s.drawExtremes()
+	} else {
+		s.plan.flushed = s.cfg.Flushed
 	}
 	if s.cfg.Tiered {
 		s.remote = &remoteStore{objects: map[ids.UUID]*storedSegment{}, catalog: catalog.New()}
@@ -268,6 +270,7 @@ func (s *simulation) scheduleFaults() {
 		{p.kills, 1000, 8000, func() { s.kill(s.victim()) }},
 		{p.stops, 2000, 10_000, func() { s.stop(s.victim()) }},
 		{p.powerCuts, 2000, 12_000, func() { s.cutPower(s.victim()) }},
+		{p.flushed, 10_000, 30_000, s.cutAllPower},
 		{p.pauses, 1000, 10_000, func() { s.pause(s.victim(), s.between(100, s.plan.longestPause)) }},
 		{p.partitioned, 1000, 8000, s.partition},
 		{p.controllerCuts, 1000, 8000, s.cutFromController},
@@ -338,7 +341,11 @@ func (s *simulation) cutPower(n *node) {
 	s.log("broker %d loses power", n.id)
 	s.hit(PowerCut)
 	n.lostTail = !s.plan.flushed
-	n.kill(n.disk.CrashClone(s.plan.survive, rand.New(rand.NewPCG(s.rnd.Uint64(), 0))))
+	disk := n.disk.CrashClone(s.plan.survive, rand.New(rand.NewPCG(s.rnd.Uint64(), 0)))
+	if s.plan.flushed {
+		s.checker.keepsCommitted(n, disk)
+	}
+	n.kill(disk)
 	s.after(s.between(10, 6000), n.boot)
 }
 

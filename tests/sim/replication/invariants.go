@@ -27,7 +27,8 @@ import (
 //     a leader, consumers may read its records before the marker is committed. This is harmless, because a
 //     repeated marker has the same result.
 //
-// The file isr_invariants.go contains the invariants of the ISR and of the partition's epochs.
+// The file isr_invariants.go contains the invariants of the ISR and of the partition's epochs, and flushed.go
+// that of flush.messages=1.
 type checker struct {
 	s            *simulation
 	partitions   map[partitionID]*history

@@ -13,6 +13,14 @@ var mutants = []mutant.Mutant{
 		File: "broker/replica/high_watermark.go",
 		Old:  "if f := &c.followers[i]; f.end < hw &&",
 		New:  "if f := &c.followers[i]; !MUTANT && f.end < hw &&"}}},
+	{Name: "committed before the leader's flush", Edits: []mutant.Edit{{
+		File: "broker/replica/high_watermark.go",
+		Old:  "	hw := c.storedEnd()\n",
+		New:  "	hw := c.storedEnd()\n	if MUTANT {\n		hw = c.logEnd\n	}\n"}}},
+	{Name: "a follower fetches before its flush", Edits: []mutant.Edit{{
+		File: "broker/replica/flush.go",
+		Old:  "	m.opts.Tasks.Sleep(m.stop, done, 0)\n",
+		New:  "	if MUTANT {\n		return true\n	}\n	m.opts.Tasks.Sleep(m.stop, done, 0)\n"}}},
 	{Name: "no comparison of leader epochs", Edits: []mutant.Edit{{ // before KIP-101
 		File: "broker/replica/read.go",
 		Old:  "if o.LastFetchedEpoch != ids.NoEpoch {",
@@ -66,9 +74,11 @@ var mutants = []mutant.Mutant{
 		New:  "	case Committed:\n		if MUTANT {\n			return p.HighWatermark()\n		}\n"}}},
 }
 
-// byCase contains the mutants that random faults do not find. It maps each mutant to the numbered test
+// byCase contains the mutants that random faults find late or never. It maps each mutant to the test
 // case that finds it.
 var byCase = map[string]string{
+	"committed before the leader's flush":           "^TestPowerCutsOfAllBrokersWithFlushes$",
+	"a follower fetches before its flush":           "^TestPowerCutsOfAllBrokersWithFlushes$",
 	"compaction removes the last record of a key":   "^TestCompactionWhileLeadersChange$",
 	"one-shot truncation":                           "^TestCase7LeadershipReturns$",
 	"read_committed ignores the last stable offset": "^TestTransactionsSurviveFaults$",

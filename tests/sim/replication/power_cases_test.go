@@ -125,6 +125,24 @@ func TestCase4AllReplicasLosePower(t *testing.T) {
 	})
 }
 
+// TestPowerCutsOfAllBrokersWithFlushes: with flush.messages=1 all brokers lose power at once, while flushes are under way.
+// The invariant is in flushed.go.
+func TestPowerCutsOfAllBrokersWithFlushes(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(8) {
+		_, err := Run(Config{Seed: 3000 + seed, Flushed: true, Transactions: seed%2 == 0, Script: func(s *simulation) {
+			for range 3 {
+				acked := s.checker.ackedBatches
+				s.await("acknowledgements", func() bool { return s.allInSync() && s.checker.ackedBatches > acked+10 })
+				s.cutAllPower()
+			}
+		}})
+		if err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // flushEveryRecord configures topic0 so that each append is flushed before it is acknowledged.
 func (s *simulation) flushEveryRecord() {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()

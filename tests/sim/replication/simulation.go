@@ -30,6 +30,8 @@ type Config struct {
 	Transactions bool
 	// Tiered gives the topics remote storage, and a short local retention.
 	Tiered bool
+	// Flushed gives the topics of a script flush.messages=1.
+	Flushed bool
 	// WithoutELR turns eligible leader replicas off.
 	WithoutELR bool
 	// Log, if not nil, is called with a line for each important event.

@@ -3,6 +3,7 @@ package replication
 import (
 	"errors"
 	"iter"
+	"slices"
 	"time"
 )
 
@@ -23,6 +24,7 @@ type task struct {
 	next  func() (func(), bool)
 	stop  func()
 	yield func(func()) bool
+	ended bool
 	// sleeping is true while the task sleeps. The sleep ends when one of the channels below is ready, or
 	// when the simulated time reaches t.until. If t.until is 0, the sleep has no time limit.
 	sleeping   bool
@@ -42,13 +44,17 @@ func (ts *tasks) Go(f func()) {
 		t.yield = yield
 		f()
 	})
-	ts.all = append(ts.all, t)
-	ts.n.s.after(0, func() {
-		if !ts.killed {
-			t.resume()
-		}
-	})
+	ts.all = append(slices.DeleteFunc(slices.Clone(ts.all), func(t *task) bool { return t.ended }), t) // a copy, because poll may be running
+	if s := ts.n.s; s.plan.flushed {
+		s.after(s.between(0, longestFlush), func() { ts.n.run(t.resume) })
+		return
+	}
+	ts.n.s.after(0, t.resume)
 }
+
+// longestFlush is the time in ms by which a task may start late. It stands for the duration of a flush, which is a task.
+// A task cannot be suspended inside the flush, because it holds a lock there.
+const longestFlush = 40
 
 // Sleep implements replica.Tasks.
 func (ts *tasks) Sleep(done, wake <-chan struct{}, d time.Duration) {
@@ -78,7 +84,7 @@ func (t *task) resume() {
 	before := t.of.current
 	t.of.current, t.sleeping = t, false
 	then, ok := t.next()
-	t.of.current = before
+	t.of.current, t.ended = before, !ok
 	if ok {
 		then()
 	}

@@ -1,0 +1,153 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/gregorbroker/gregor/storage/partlog"
+)
+
+// With flush.messages, a record counts only on the replicas that have flushed it:
+//
+//	leader:   appends, and wakes the followers at once. Its flush runs meanwhile, and covers all appends since the
+//	          previous one. The high watermark and the producers with acks=1 wait for it.
+//	follower: appends all partitions of a response, flushes them at the same time, and then sends the next request, whose
+//	          offsets tell the leader what it has.
+
+// maxParallelFlushes is the number of flushes that run at a time on one disk. The kernel combines their commits of the
+// journal and their flushes of the disk's cache. Each of them occupies a thread.
+const maxParallelFlushes = 32
+
+// flushQueue has the flushes that wait for one disk. It has no goroutine while it is empty.
+type flushQueue struct {
+	mu      sync.Mutex // no other lock is acquired while mu is held
+	jobs    []func()
+	workers int
+	closed  bool
+}
+
+// queueFlush runs a job in the background, together with other flushes of the partition's disk. The job is dropped if the
+// manager stops.
+func (p *Partition) queueFlush(job func()) {
+	d := p.home.Load()
+	if d == nil { // a directory without an id
+		d = p.m.disks[0]
+	}
+	q := &d.flushes
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed {
+		return
+	}
+	if q.jobs = append(q.jobs, job); q.workers < maxParallelFlushes {
+		q.workers++
+		p.m.inBackground(q.work)
+	}
+}
+
+func (q *flushQueue) work() {
+	for job := q.next(); job != nil; job = q.next() {
+		job()
+	}
+}
+
+// next removes the oldest job. If there is none, it returns nil, and the worker must end.
+func (q *flushQueue) next() (job func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.jobs) == 0 {
+		q.jobs = nil
+		q.workers--
+		return nil
+	}
+	job, q.jobs[0] = q.jobs[0], nil
+	q.jobs = q.jobs[1:]
+	return job
+}
+
+// close drops the jobs that have not begun. No worker starts afterwards.
+func (q *flushQueue) close() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.jobs, q.closed = nil, true
+}
+
+// checkFlushLocked tells the core of a leader whether its log waits for a flush, and starts that flush.
+func (p *Partition) checkFlushLocked(log *partlog.Log) {
+	p.core.durable, p.core.flushDue = log.FlushDue()
+	if p.core.flushDue && !p.flushing {
+		p.flushing = true
+		p.queueFlush(p.flushAsLeader)
+	}
+}
+
+// flushAsLeader flushes the log, and answers the producers that have waited only for this. The role may change meanwhile,
+// and the log may be truncated or moved. So only the log's state afterwards says what is durable.
+func (p *Partition) flushAsLeader() {
+	flushed := p.log.Load()
+	err := flushed.FlushIfDue()
+	x := p.conditions()
+	p.mu.Lock()
+	p.flushing = false
+	var g progress
+	switch log := p.log.Load(); {
+	case !p.core.role.leads:
+	case err != nil && log == flushed:
+		g.completed = p.takeCompletedLocked(p.handleLogErrorLocked(err))
+	default:
+		p.checkFlushLocked(log)
+		p.core.advanceHighWatermark(&x)
+		g = p.progressLocked(log, 0, false)
+		g.completed = append(g.completed, p.takeCompletedLocked(nil)...) // acks=1, if the high watermark has not moved
+	}
+	p.mu.Unlock()
+	p.announce(&g, false)
+}
+
+// followerFlush is the flush of one partition of a fetcher.
+type followerFlush struct {
+	fp  *fetchedPartition
+	err error
+}
+
+// flushLogs flushes the logs of the partitions that the next request names, where flush.messages asks for it. It returns
+// the partitions whose position may be reported. It also covers the records that a former leader had not flushed yet.
+func (f *fetcher) flushLogs(named []*fetchedPartition) []*fetchedPartition {
+	var due []followerFlush
+	for _, fp := range named {
+		if _, is := fp.p.log.Load().FlushDue(); is {
+			due = append(due, followerFlush{fp: fp})
+		}
+	}
+	if len(due) == 0 {
+		return named
+	}
+	if !f.m.flushTogether(due) {
+		return nil
+	}
+	for _, d := range due {
+		if d.err != nil {
+			d.fp.positioned = false
+			f.retryLater(d.fp, d.fp.p.handleLogError(d.err))
+		}
+	}
+	return slices.DeleteFunc(named, func(fp *fetchedPartition) bool { return !fp.positioned })
+}
+
+// flushTogether runs the flushes at the same time and waits for them. It returns false if the manager stops first.
+func (m *Manager) flushTogether(list []followerFlush) bool {
+	var left atomic.Int32
+	left.Store(int32(len(list)))
+	done := make(chan struct{})
+	for i := range list {
+		d := &list[i]
+		d.fp.p.queueFlush(func() {
+			if d.err = d.fp.p.log.Load().FlushIfDue(); left.Add(-1) == 0 {
+				close(done)
+			}
+		})
+	}
+	m.opts.Tasks.Sleep(m.stop, done, 0)
+	return left.Load() == 0
+}
