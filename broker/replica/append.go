@@ -99,7 +99,9 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 	if result.Rolled {
 		p.tierChanged()
 	}
-	if !result.Duplicate {
+	if result.Duplicate {
+		p.startFlushLocked() // the first copy may have had acks=all
+	} else {
 		p.checkFlushLocked(log)
 		p.core.onAppend(result.LastOffset+1, &x)
 		g = p.progressLocked(log, result.Bytes, result.FirstUnstableChanged)

@@ -76,7 +76,15 @@ func (q *flushQueue) close() {
 // checkFlushLocked tells the core of a leader whether its log waits for a flush, and starts that flush.
 func (p *Partition) checkFlushLocked(log *partlog.Log) {
 	p.core.durable, p.core.flushDue = log.FlushDue()
-	if p.core.flushDue && !p.flushing {
+	p.startFlushLocked()
+}
+
+// startFlushLocked starts a flush of the leader's log that is due. While the followers lack records of the previous flush,
+// another one would commit nothing, so it waits for them, unless there are records without acks=all. Under load the leader
+// therefore flushes once for each request of its followers.
+func (p *Partition) startFlushLocked() {
+	c := &p.core
+	if c.flushDue && c.role.leads && !p.flushing && (c.highWatermark >= c.durable || p.maybeAcknowledged > c.durable) {
 		p.flushing = true
 		p.queueFlush(p.flushAsLeader)
 	}

@@ -115,9 +115,9 @@ func (w *world) fetchAs2(from ids.Offset) ids.Offset {
 }
 
 // The appends during a flush share the next one, which syncs one file. The follower gets them meanwhile, but producers
-// and consumers wait.
+// and consumers wait. With acks=all, a flush begins only when the follower has the records of the previous one.
 func TestAppendsShareAFlush(t *testing.T) {
-	for _, acks := range []int16{1, -1} {
+	for acks, answered := range map[int16][]int32{1: {1, 2, 51}, -1: {1, 51}} { // after 0, 1 and 2 flushes
 		synctest.Test(t, func(t *testing.T) {
 			w, g := flushedTopic(t, 1, 1, 2)
 			var got answers
@@ -128,9 +128,10 @@ func TestAppendsShareAFlush(t *testing.T) {
 				got.send(w, 0, acks)
 			}
 			if end := w.fetchAs2(w.fetchAs2(0)); end != 51 {
-				t.Errorf("during the flush, the follower gets %d records", end)
+				t.Errorf("before the flush has ended, the follower gets %d records", end)
 			}
-			for flushes, want := range []int32{1, 2, 51} {
+			synctest.Wait()
+			for flushes, want := range answered {
 				if flushes > 0 {
 					g.end(nil)
 				}
@@ -138,7 +139,7 @@ func TestAppendsShareAFlush(t *testing.T) {
 					t.Errorf("acks=%d, after %d flushes: %d answers and high watermark %d, want %d", acks, flushes, ok, hw, want)
 				}
 			}
-			if n := g.syncs.Load(); n != 2 {
+			if n := g.syncs.Load(); int(n) != len(answered)-1 {
 				t.Errorf("acks=%d: %d syncs for 50 appends", acks, n)
 			}
 		})
