@@ -119,7 +119,10 @@ func TestCase4AllReplicasLosePower(t *testing.T) {
 				n.boot()
 			}
 		}
-		s.mustNotReach("a leader that may lack records", 3000, func() bool { return s.firstPartition().HasLeader() })
+		s.mustNotReach("a leader that may lack records", 3000, func() bool {
+			p := s.firstPartition()
+			return p.HasLeader() && p.Leader != last // a stalled heartbeat of its former process may unfence the last leader
+		})
 		s.node(last).boot()
 		s.await("a leader", func() bool { return s.firstPartition().HasLeader() })
 	})
