@@ -12,7 +12,7 @@
 // A waiting request uses no goroutine, only a timer. The fire function must not block. Normally, each
 // fire function runs on a new goroutine. If the caller of Wake allows it, one fire function runs on
 // the caller's goroutine. This saves a goroutine switch between an append and the response to the
-// reader.
+// reader. If many waiters fire at once, they share a few goroutines.
 //
 // Invariants:
 //   - A waiter fires at most once, and not before Start: until then, another goroutine still
@@ -196,13 +196,17 @@ func (l *List) keep(f func(entry) bool) {
 // bytes; this number may be too high, but not too low. Wake fires the waiters that wait for one of
 // these positions and now have enough bytes. If `inline` is set, one of the waiters fires on this
 // goroutine. The others fire on goroutines of their own, so that the readers of one partition do not
-// wait for each other.
+// wait for each other. Many waiters share a few goroutines, and none of them fires on this one (see crowd).
 func (l *List) Wake(bytes int64, moved Position, inline bool) {
 	if l.size.Load() == 0 {
 		return
 	}
 	var buf [4]*Waiter
 	due := l.take(buf[:0], bytes, moved)
+	if len(due) >= crowdMin {
+		fireCrowd(slices.Clone(due)) // a copy, so that buf stays on the stack
+		return
+	}
 	for i, w := range due { // the list is not locked here, because fire() may use it
 		if inline && i == len(due)-1 {
 			w.Fire(Enough)
