@@ -56,6 +56,9 @@ func New(o Options) *Server {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+		for _, c := range contentionProfiles {
+			mux.Handle("GET /debug/pprof/"+c.name, c)
+		}
 	}
 	return &Server{http: http.Server{Handler: mux, ReadHeaderTimeout: headerTimeout, ErrorLog: zap.NewStdLog(o.Logger)}}
 }
