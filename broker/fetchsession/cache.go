@@ -56,7 +56,9 @@ type Cache struct {
 	slots int
 	clock func() int64
 
-	mu       sync.Mutex // guards the fields below and all sessions
+	// mu guards the fields below and all sessions. A request that changes only the content of one session needs only the read
+	// lock, and then the session's mutex.
+	mu       sync.RWMutex
 	sessions map[int32]*session
 	// partitions is the number of partitions in all sessions, at most partitionLimit.
 	partitions, partitionLimit int
@@ -93,8 +95,33 @@ func (c *Cache) Open(r *Request) (*Fetch, error) {
 	if r.Epoch == initialEpoch || r.Epoch == finalEpoch {
 		return c.openFull(r), nil
 	}
+	c.mu.RLock()
+	if s := c.sessions[r.ID]; s != nil {
+		if s.mu.Lock(); s.keepsSize(r) {
+			defer c.unlock(s)
+			return c.openIncremental(r)
+		}
+		s.mu.Unlock()
+	}
+	c.mu.RUnlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.openIncremental(r)
+}
+
+// lock locks one session for a change that keeps its size. The requests of other sessions continue.
+func (c *Cache) lock(s *session) {
+	c.mu.RLock()
+	s.mu.Lock()
+}
+
+func (c *Cache) unlock(s *session) {
+	s.mu.Unlock()
+	c.mu.RUnlock()
+}
+
+// openIncremental changes the fields of the cache only if the size of the session changes.
+func (c *Cache) openIncremental(r *Request) (*Fetch, error) {
 	s := c.sessions[r.ID]
 	switch {
 	case s == nil:
@@ -106,7 +133,9 @@ func (c *Cache) Open(r *Request) (*Fetch, error) {
 	}
 	was := len(s.order)
 	s.update(r)
-	c.partitions += len(s.order) - was
+	if len(s.order) != was {
+		c.partitions += len(s.order) - was
+	}
 	switch {
 	case len(s.order) == 0:
 		c.remove(s)

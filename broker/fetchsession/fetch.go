@@ -72,8 +72,8 @@ func (f *Fetch) Watches() bool { return f.s != nil && f.s.watch != nil }
 // Refresh must be called before the partitions are read again. It updates f.Partitions, which then
 // contains only the partitions that have changed.
 func (f *Fetch) Refresh() {
-	f.cache.mu.Lock()
-	defer f.cache.mu.Unlock()
+	f.cache.lock(f.s)
+	defer f.cache.unlock(f.s)
 	f.setChanged()
 }
 
@@ -94,8 +94,8 @@ func (f *Fetch) Reply(results []Result, include []bool) (id int32, err error) {
 	c := f.cache
 	switch {
 	case f.s != nil:
-		c.mu.Lock()
-		defer c.mu.Unlock()
+		c.lock(f.s)
+		defer c.unlock(f.s)
 		return f.s.id, f.replyIncremental(results, include)
 	case f.full:
 		c.mu.Lock()
@@ -114,8 +114,8 @@ func (f *Fetch) ReplyNothing() (id int32, err error) {
 	if f.s == nil {
 		return 0, nil
 	}
-	f.cache.mu.Lock()
-	defer f.cache.mu.Unlock()
+	f.cache.lock(f.s)
+	defer f.cache.unlock(f.s)
 	if f.s.epoch != f.epoch {
 		return f.s.id, ErrEpoch
 	}

@@ -1,6 +1,8 @@
 package fetchsession
 
 import (
+	"sync"
+
 	"github.com/gregorbroker/gregor/broker/wait"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -36,8 +38,9 @@ type entry struct {
 	watched                         *wait.Key // only set in a follower's session
 }
 
-// session is one fetch session. Its fields are guarded by Cache.mu.
+// session is one fetch session. Cache.mu says how its fields are guarded.
 type session struct {
+	mu         sync.Mutex
 	id         int32
 	usesIDs    bool
 	privileged bool // the client is a follower
@@ -54,6 +57,16 @@ type session struct {
 // again, even if they have not changed. This is necessary because retention advances log start offsets
 // without waking the session.
 const readAllAfter = 30_000
+
+// keepsSize reports whether the session is not empty, and a request neither adds nor removes partitions.
+func (s *session) keepsSize(r *Request) bool {
+	for i := range r.Partitions {
+		if s.byKey[r.Partitions[i].Key] == nil {
+			return false
+		}
+	}
+	return len(r.Forgotten) == 0 && len(s.order) > 0
+}
 
 // update applies the partitions of an incremental request to the session.
 func (s *session) update(r *Request) {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
+	"github.com/gregorbroker/gregor/internal/semaphore"
 )
 
 // budget limits the memory for the requests of all connections together, in bytes. A nil
@@ -26,7 +26,7 @@ func newBudget(limit int64) *budget {
 	if limit <= 0 {
 		return nil
 	}
-	return &budget{sem: semaphore.NewWeighted(limit), limit: limit, overdraft: make(chan struct{}, 1)}
+	return &budget{sem: semaphore.New(limit), limit: limit, overdraft: make(chan struct{}, 1)}
 }
 
 // acquire takes n bytes, or the whole budget if n is larger. It returns the number of bytes that the

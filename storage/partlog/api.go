@@ -5,9 +5,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/gregorbroker/gregor/internal/semaphore"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
-	"golang.org/x/sync/semaphore"
 )
 
 // Origin is the source of an append. It determines which checks are made.

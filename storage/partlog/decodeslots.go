@@ -4,14 +4,14 @@ import (
 	"context"
 	"runtime"
 
-	"golang.org/x/sync/semaphore"
+	"github.com/gregorbroker/gregor/internal/semaphore"
 )
 
 // takeSlot waits until the batch may be decompressed or compressed. A codec needs up to several MiB, and
 // the scheduler interrupts it. Without a limit, each connection could therefore hold such memory at the same time.
 func (vd *validator) takeSlot() {
 	e := vd.env
-	e.makeSlots.Do(func() { e.codecSlots = semaphore.NewWeighted(2 * int64(runtime.GOMAXPROCS(0))) })
+	e.makeSlots.Do(func() { e.codecSlots = semaphore.New(2 * int64(runtime.GOMAXPROCS(0))) })
 	vd.hasSlot = e.codecSlots.Acquire(context.Background(), 1) == nil
 }
 

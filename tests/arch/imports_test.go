@@ -17,6 +17,7 @@ var allowed = []struct {
 }{
 	{"internal/backoff", nil, "every package may import it"},
 	{"internal/tokens", nil, "every package may import it"},
+	{"internal/semaphore", nil, "every package may import it"},
 	{"internal/textfile", nil, "every package may import it"},
 	{"internal/balance", nil, "the commands and the controller plan alike"},
 	{"protocol/ids", nil, "identifiers have no logic and import nothing"},
@@ -44,7 +45,7 @@ var allowed = []struct {
 }
 
 // leaves are packages that import nothing of the project. A package may import them, unless it may import nothing.
-var leaves = []string{"internal/backoff", "internal/balance", "internal/tokens", "internal/textfile"}
+var leaves = []string{"internal/backoff", "internal/balance", "internal/tokens", "internal/semaphore", "internal/textfile"}
 
 func TestImportsFollowTheArrows(t *testing.T) {
 	for _, s := range load(t) {
