@@ -1,11 +1,13 @@
 package logdir
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"sort"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -41,25 +43,25 @@ type Offsets map[ids.TopicPartition]ids.Offset
 
 // EncodeOffsets returns the contents of a checkpoint file, sorted by partition.
 func EncodeOffsets(o Offsets) []byte {
-	keys := make([]ids.TopicPartition, 0, len(o))
-	for k := range o {
-		keys = append(keys, k)
-	}
-	sort.Slice(keys, func(i, j int) bool {
-		if keys[i].Topic != keys[j].Topic {
-			return keys[i].Topic < keys[j].Topic
-		}
-		return keys[i].Partition < keys[j].Partition
-	})
-	b := make([]byte, 0, 16+32*len(o))
-	b = append(b, "0\n"...)
-	b = append(strconv.AppendInt(b, int64(len(o)), 10), '\n')
-	for _, k := range keys {
-		b = append(append(b, k.Topic...), ' ')
-		b = append(strconv.AppendInt(b, int64(k.Partition), 10), ' ')
-		b = append(strconv.AppendInt(b, int64(o[k]), 10), '\n')
+	b := appendHeader(make([]byte, 0, 16+32*len(o)), len(o))
+	for _, tp := range slices.SortedFunc(maps.Keys(o), comparePartitions) {
+		b = appendOffset(b, tp, o[tp])
 	}
 	return b
+}
+
+func comparePartitions(a, b ids.TopicPartition) int {
+	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+func appendHeader(b []byte, entries int) []byte {
+	return append(strconv.AppendInt(append(b, "0\n"...), int64(entries), 10), '\n')
+}
+
+func appendOffset(b []byte, tp ids.TopicPartition, off ids.Offset) []byte {
+	b = append(append(b, tp.Topic...), ' ')
+	b = append(strconv.AppendInt(b, int64(tp.Partition), 10), ' ')
+	return append(strconv.AppendInt(b, int64(off), 10), '\n')
 }
 
 // ParseOffsets parses the contents of a checkpoint file.

@@ -130,7 +130,7 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 	s.mu.Unlock()
 	if !lies && old != nil && old.Err() == nil {
 		err := s.unlessStalled(old, func() error {
-			if err := s.checkpointWatermarks(old, s.snapshot(), nil); err != nil {
+			if err := s.checkpointWatermarks(old, nil); err != nil {
 				return s.openError(tp, old, err)
 			}
 			return nil

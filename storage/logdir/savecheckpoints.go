@@ -1,10 +1,13 @@
 package logdir
 
 import (
+	"cmp"
 	"errors"
 	"maps"
+	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
 // SaveCheckpoints writes the recovery-point, log-start and replication checkpoints of
@@ -49,14 +52,13 @@ func (s *Set) checkpoint(dirs []*Dir, all bool, hw HighWatermarks) error {
 		return nil
 	}
 	var errs []error
-	entries := s.snapshot()
 	for _, d := range dirs {
 		var err error
 		if all {
 			err = s.checkpointRecovery(d)
 		}
 		if err == nil {
-			err = s.checkpointWatermarks(d, entries, hw)
+			err = s.checkpointWatermarks(d, hw)
 		}
 		if err != nil && ioFailure(err) {
 			s.FailDir(d, err)
@@ -108,40 +110,42 @@ func (s *Set) checkpointRecovery(d *Dir) error {
 	return WriteOffsets(d.fs, d.Path, StartFile, starts)
 }
 
+// watermarkLine is a partition in the checkpoint of high watermarks.
+type watermarkLine struct {
+	tp      ids.TopicPartition
+	log     *partlog.Log // nil if it is not open
+	offset  ids.Offset
+	rank    int32 // of the topic's name, see sortLines
+	unsaved bool  // Set.watermark has another offset, or none
+}
+
 // checkpointWatermarks saves the high watermarks. If hw is nil, it saves the values of the last
-// checkpoint again.
-func (s *Set) checkpointWatermarks(d *Dir, entries map[ids.TopicPartition]*entry, hw HighWatermarks) error {
+// checkpoint again. One busy partition makes it run every few seconds, so it builds no map of the partitions.
+func (s *Set) checkpointWatermarks(d *Dir, hw HighWatermarks) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
-	out := Offsets{}
-	s.mu.Lock()
-	deleted := maps.Clone(s.deleted)
-	for tp, in := range s.found {
-		if off, ok := s.watermark[tp]; ok && in == d {
-			out[tp] = off
+	lines, deleted := s.watermarkLines(d)
+	lines = slices.DeleteFunc(lines, func(l watermarkLine) bool { return l.log != nil && !l.log.HasDirectory() })
+	sortLines(lines)
+	b := appendHeader(make([]byte, 0, 16+32*len(lines)), len(lines))
+	for i := range lines {
+		l := &lines[i]
+		if l.log != nil && hw != nil {
+			if off, ok := hw(l.tp); ok && off != l.offset {
+				l.offset, l.unsaved = off, true
+			}
 		}
+		b = appendOffset(b, l.tp, l.offset)
 	}
-	s.mu.Unlock()
-	for tp, e := range entries {
-		if e.dir != d || !e.log.HasDirectory() {
-			continue
-		}
-		off, ok := ids.Offset(0), false
-		if hw != nil {
-			off, ok = hw(tp)
-		}
-		if !ok {
-			off = s.HighWatermark(tp)
-		}
-		out[tp] = off
-	}
-	if err := WriteOffsets(d.fs, d.Path, ReplicationFile, out); err != nil {
+	if err := partlog.ReplaceFile(d.fs, d.Path+"/"+ReplicationFile, b); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for tp, off := range out {
-		s.watermark[tp] = off
+	for _, l := range lines {
+		if l.unsaved {
+			s.watermark[l.tp] = l.offset
+		}
 	}
 	for tp, in := range deleted {
 		if in == d {
@@ -149,4 +153,43 @@ func (s *Set) checkpointWatermarks(d *Dir, entries map[ids.TopicPartition]*entry
 		}
 	}
 	return nil
+}
+
+// watermarkLines returns the partitions of d with their saved high watermarks, and a copy of s.deleted from the same moment.
+func (s *Set) watermarkLines(d *Dir) (lines []watermarkLine, deleted map[ids.TopicPartition]*Dir) {
+	lines = make([]watermarkLine, 0, max(d.partitions.Load(), 0))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for tp, e := range s.logs {
+		if e.dir == d {
+			off, saved := s.watermark[tp]
+			lines = append(lines, watermarkLine{tp: tp, log: e.log, offset: off, unsaved: !saved})
+		}
+	}
+	for tp, in := range s.found {
+		if off, saved := s.watermark[tp]; saved && in == d {
+			lines = append(lines, watermarkLine{tp: tp, offset: off})
+		}
+	}
+	return lines, maps.Clone(s.deleted)
+}
+
+// sortLines sorts by topic and partition. It compares the names of topics only among themselves, not for each partition.
+func sortLines(lines []watermarkLine) {
+	ranks := map[string]int32{}
+	for i := range lines {
+		ranks[lines[i].tp.Topic] = 0
+	}
+	for i, topic := range slices.Sorted(maps.Keys(ranks)) {
+		ranks[topic] = int32(i)
+	}
+	for i := range lines {
+		lines[i].rank = ranks[lines[i].tp.Topic]
+	}
+	slices.SortFunc(lines, func(a, b watermarkLine) int {
+		if a.rank != b.rank {
+			return cmp.Compare(a.rank, b.rank)
+		}
+		return cmp.Compare(a.tp.Partition, b.tp.Partition)
+	})
 }
