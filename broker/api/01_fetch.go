@@ -138,7 +138,7 @@ func (h *fetch) handle(c *conn.Call, req *kmsg.FetchRequest) {
 	f.max = int(min(req.MaxBytes, h.config.MaxBytes))
 	f.prepareReads()
 	f.deadline = c.Received.Add(time.Duration(req.MaxWaitMillis) * time.Millisecond)
-	if req.MaxWaitMillis <= 0 {
+	if req.MaxWaitMillis <= 0 || f.session.ReadsAll {
 		f.last.Store(true)
 	}
 	if isBroker {

@@ -152,7 +152,7 @@ func (c *Cache) openIncremental(r *Request) (*Fetch, error) {
 		return f, nil
 	}
 	if s.lastUsed-s.allRead > readAllAfter {
-		s.allRead = s.lastUsed
+		s.allRead, f.ReadsAll = s.lastUsed, true
 		for _, p := range s.order {
 			p.watched.Mark()
 		}

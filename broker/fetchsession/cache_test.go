@@ -291,13 +291,16 @@ func TestDuplicatesAndWrap(t *testing.T) {
 // partitions was more than readAllAfter ms ago, the fetch reads all partitions.
 func TestFollowersReadWhatChanged(t *testing.T) {
 	cl, now := newClient(t, 10)
-	lists := make([]wait.List, 3)
+	lists, began := make([]wait.List, 3), *now
 	looked := func(req Request) (out []int32) {
 		t.Helper()
 		req.ID, req.Epoch, req.Privileged = cl.id, cl.epoch, true
 		f, err := cl.c.Open(&req)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if due := *now-began > readAllAfter; f.ReadsAll != due {
+			t.Errorf("ReadsAll is %v after %d ms", f.ReadsAll, *now-began)
 		}
 		for i, p := range f.Partitions {
 			out = append(out, p.Partition)

@@ -34,6 +34,9 @@ type Fetch struct {
 	// Partitions are the partitions to read, in order. A partition that has returned records moves to the
 	// end. So every partition gets its turn when the size of a response is limited.
 	Partitions []Partition
+	// ReadsAll is true if Partitions has all partitions of a follower's session, because readAllAfter has passed. The
+	// request should not wait, because it would read them all again after each wait.
+	ReadsAll bool
 }
 
 // nextEpoch returns the epoch after e. It skips the special epochs on overflow.
