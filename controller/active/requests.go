@@ -155,12 +155,10 @@ func (c *core) execute(d *decide.Decision, now int64) error {
 	return nil
 }
 
-// Limits of the size of one batch. A larger decision is split into several batches, unless the
-// decision is atomic.
-const (
-	batchRecords = decide.MaxRecords
-	batchBytes   = 1 << 20
-)
+// batchBytes limits the size of one batch. A larger decision is split into several batches, unless the decision is atomic.
+// The number of records has no limit of its own, because a split delays a failover: the last record fences the broker, and
+// until then the leaders wait for it and ask for its return to the ISRs.
+const batchBytes = 1 << 20
 
 // append appends the records of a decision. If the decision is atomic, they are appended as one batch.
 func (c *core) append(d *decide.Decision, now int64) error {
@@ -216,9 +214,9 @@ func (c *core) prepare(recs []records.Versioned, all bool) (encoded [][]byte, de
 // stops when the batch has reached its size limit.
 func encode(recs []records.Versioned, all bool) [][]byte {
 	var buf []byte
-	ends := make([]int, 0, min(len(recs), batchRecords))
+	ends := make([]int, 0, min(len(recs), decide.MaxRecords))
 	for i, r := range recs {
-		if !all && i > 0 && (i >= batchRecords || len(buf) >= batchBytes) {
+		if !all && i > 0 && len(buf) >= batchBytes {
 			break
 		}
 		buf = r.Append(buf)
