@@ -45,6 +45,13 @@ func (l *fetchLoop) wakeUp() {
 	}
 }
 
+// connected reports whether the loop has a connection to the leader.
+func (l *fetchLoop) connected() bool {
+	l.peerMu.Lock()
+	defer l.peerMu.Unlock()
+	return l.peer != nil
+}
+
 // run sends fetch requests until the loop is cancelled. It starts when this process is registered with
 // the controller. Until then another process may be registered with the same broker id, and the leader
 // would mistake the progress of this process for that of the other process.
@@ -56,13 +63,20 @@ func (l *fetchLoop) run() {
 	inARow, failures := 0, outage{}
 	defer failures.end(l.m)
 	for l.ctx.Err() == nil {
-		req, wait := l.nextRequest(l.m.opts.Monotonic())
-		if l.saveStarts(l.wakeUp); req == nil {
-			l.sleep(wait)
-			continue
-		}
+		var err error
 		sent := l.m.opts.Monotonic()
-		err := l.exchange(req)
+		if inARow > 0 {
+			err = l.reconnect()
+		}
+		if err == nil {
+			req, wait := l.nextRequest(l.m.opts.Monotonic())
+			if l.saveStarts(l.wakeUp); req == nil {
+				l.sleep(wait)
+				continue
+			}
+			sent = l.m.opts.Monotonic()
+			err = l.exchange(req)
+		}
 		if err == nil {
 			inARow = 0
 			failures.end(l.m)
@@ -108,10 +122,22 @@ func (l *fetchLoop) connect(ctx context.Context) (Peer, error) {
 	return peer, nil
 }
 
+// reconnect connects to the leader after a failure, before the next request is built. That request names all partitions,
+// and building it for each attempt to reach a dead leader would take the CPU that the failover needs.
+func (l *fetchLoop) reconnect() error {
+	ctx, cancel := l.withTimeout()
+	defer cancel()
+	_, err := l.connect(ctx)
+	return err
+}
+
+func (l *fetchLoop) withTimeout() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(l.ctx, time.Duration(l.m.broker.Load().Int(prop.ReplicaSocketTimeoutMs))*time.Millisecond)
+}
+
 // exchange sends a fetch request and handles the response.
 func (l *fetchLoop) exchange(req *kmsg.FetchRequest) error {
-	timeout := l.m.broker.Load().Int(prop.ReplicaSocketTimeoutMs)
-	ctx, cancel := context.WithTimeout(l.ctx, time.Duration(timeout)*time.Millisecond)
+	ctx, cancel := l.withTimeout()
 	defer cancel()
 	peer, err := l.connect(ctx)
 	if err != nil {

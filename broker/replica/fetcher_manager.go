@@ -65,7 +65,7 @@ func (s *fetcherManager) assigned(p *Partition) {
 		if l := s.loops[id]; l.remove(p) {
 			delete(s.loops, id)
 			l.cancel()
-		} else {
+		} else if l.connected() { // otherwise each partition of a dead leader would cause an attempt to reach it
 			l.wakeUp()
 		}
 	}
