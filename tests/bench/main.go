@@ -23,8 +23,10 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/gregorbroker/gregor/tests/apache"
 	"github.com/gregorbroker/gregor/tests/node"
@@ -43,8 +45,12 @@ var (
 // pageRounds is the least number of rounds that gives a median and a spread.
 const pageRounds = 3
 
+// interrupted has a signal after Ctrl-C.
+var interrupted = make(chan os.Signal, 1)
+
 func main() {
 	flag.Parse()
+	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM)
 	node.CloseOnInterrupt()
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)

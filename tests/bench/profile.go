@@ -13,7 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/node"
 )
 
-var profileDir = flag.String("profile", "", "save the CPU, allocation, mutex and block profiles of gregor's nodes in this folder")
+var profileDir = flag.String("profile", "", "save the CPU, allocation, mutex and block profiles of gregor's nodes in this folder; recording them slows the nodes")
 
 // httpPorts has the HTTP address of each node that is profiled, by the path of its configuration.
 var httpPorts sync.Map

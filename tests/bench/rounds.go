@@ -138,6 +138,9 @@ func (rs *results) makeRound(name, column string, round int, run func() (figures
 	}
 	began := time.Now()
 	f, err := run()
+	if len(interrupted) > 0 {
+		select {} // the interrupt has ended the servers, so the round does not count; node.CloseOnInterrupt ends the program
+	}
 	s.Seconds += time.Since(began).Seconds()
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "bench: %s on %s failed: %v\n", name, column, err)

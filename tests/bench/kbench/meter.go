@@ -33,6 +33,7 @@ func (o options) measure(part func() error) (u usage, err error) {
 		}
 	}
 	each(func(p *profile) error { return p.saveCounters(".before") })
+	each((*profile).startWaits)
 	each((*profile).startCPU)
 	if err != nil {
 		return u, err
@@ -42,6 +43,7 @@ func (o options) measure(part func() error) (u usage, err error) {
 	u = usage{time.Since(start), cpu(o.pid) - used}
 	// The node ends a CPU profile early when the request's side of the connection is closed, and still sends it.
 	each(func(p *profile) error { return p.cpu.CloseWrite() })
+	each((*profile).stopWaits)
 	each((*profile).saveCPU)
 	each(func(p *profile) error { return p.saveCounters(".after") })
 	each((*profile).subtractCounters)
@@ -52,18 +54,43 @@ func (o options) measure(part func() error) (u usage, err error) {
 type profile struct {
 	addr, prefix string
 	cpu          *net.TCPConn
+	waits        []net.Conn
 }
 
 // counters are the profiles that count from the start of the process.
 var counters = []string{"allocs", "mutex", "block"}
 
-func (p *profile) startCPU() error {
+// record requests a profile for longer than any measurement, and does not wait for the response.
+func (p *profile) record(name string) (*net.TCPConn, error) {
 	c, err := net.Dial("tcp", p.addr)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	p.cpu = c.(*net.TCPConn)
-	_, err = fmt.Fprintf(c, "GET /debug/pprof/profile?seconds=3600 HTTP/1.1\r\nHost: %s\r\n\r\n", p.addr)
+	_, err = fmt.Fprintf(c, "GET /debug/pprof/%s?seconds=3600 HTTP/1.1\r\nHost: %s\r\n\r\n", name, p.addr)
+	return c.(*net.TCPConn), err
+}
+
+func (p *profile) startCPU() (err error) {
+	p.cpu, err = p.record("profile")
+	return err
+}
+
+// startWaits makes the node count waits for locks and channels, which it does only while such a request is open.
+func (p *profile) startWaits() error {
+	for _, name := range []string{"mutex", "block"} {
+		c, err := p.record(name)
+		if err != nil {
+			return err
+		}
+		p.waits = append(p.waits, c)
+	}
+	return nil
+}
+
+func (p *profile) stopWaits() (err error) {
+	for _, c := range p.waits {
+		err = errors.Join(err, c.Close())
+	}
 	return err
 }
 
