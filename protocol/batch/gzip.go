@@ -37,15 +37,6 @@ func compressGzip(dst []byte, level int, src []byte) ([]byte, error) {
 }
 
 func decompressGzip(dst, src []byte, limit int64) ([]byte, error) {
-	dst, ok := inflateMember(dst, src, limit)
-	if ok {
-		return dst, nil
-	}
-	return readGzipMembers(dst, src, limit)
-}
-
-// readGzipMembers decompresses with the library, which reads every form of gzip.
-func readGzipMembers(dst, src []byte, limit int64) ([]byte, error) {
 	r := gzipReaders.Get().(*sourced[*gzip.Reader])
 	defer gzipReaders.Put(r)
 	r.in.Reset(src)

@@ -98,14 +98,9 @@ func snappyBlock(dst, block []byte, limit int64) ([]byte, error) {
 	case int64(size) > limit:
 		return dst, tooLarge(Snappy, limit)
 	}
-	_, header := binary.Uvarint(block)
-	elements := block[header:]
-	need := size + len(elements) + 2*snappySlack
-	out := slices.Grow(dst, need)
-	buf := out[len(dst):][:need]
-	copy(buf[size+snappySlack:], elements)
-	if !decodeSnappy(buf, size) {
-		return dst, corrupt(Snappy, s2.ErrCorrupt)
+	out := slices.Grow(dst, size)[:len(dst)+size]
+	if _, err := s2.Decode(out[len(dst):], block); err != nil {
+		return dst, corrupt(Snappy, err)
 	}
-	return out[:len(dst)+size], nil
+	return out, nil
 }
