@@ -145,8 +145,8 @@ func ofThreeNodes() []measurement {
 			shows("rate", "three replicas: transactions of 10 records, one after another", "1/s", atLeast(300)),
 			shows("cpu_us", "… CPU of a transaction on all nodes", "µs"),
 		}},
-		{name: "replicated-latency", subject: latency, run: onCluster(replicatedLatency(200)), kafka: afterWarmUp, rows: []row{
-			shows("ack_p50_ms", "three replicas, 200 records/s: acknowledged, p50", "ms"),
+		{name: "replicated-latency", subject: latency, run: onCluster(replicatedLatency(100)), kafka: afterWarmUps, rows: []row{
+			shows("ack_p50_ms", "three replicas, 100 records/s: acknowledged, p50", "ms"),
 			shows("ack_p99_ms", "… p99", "ms"),
 		}},
 		{name: "replicated-latency-1000", subject: latency, run: onCluster(replicatedLatency(1000)), kafka: noRound, rows: []row{
