@@ -101,7 +101,7 @@ func (j *Job) unreached(v *Survey) error {
 // The defaults of --throttle and --moves-per-broker.
 const (
 	DefaultRate      Rate = 50e6
-	DefaultPerBroker      = 5
+	DefaultPerBroker int  = 5
 )
 
 // Flags are the flags of the commands that plan.

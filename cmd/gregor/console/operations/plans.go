@@ -34,7 +34,10 @@ func drainForm(r *web.Request) (web.View, error) {
 		return view, web.Explained(r, "cluster brokers", err)
 	}
 	if id, err := brokerOf(r); err == nil { // a broker that is not registered may still have replicas
-		view.Title, registry.Racks[id] = "Drain broker "+web.ID(id), registry.Racks[id]
+		view.Title = "Drain broker " + web.ID(id)
+		if _, registered := registry.Racks[id]; !registered {
+			registry.Racks[id] = ""
+		}
 	}
 	options := []web.Option{{Text: "Choose a broker"}}
 	for _, id := range slices.Sorted(maps.Keys(registry.Racks)) {
