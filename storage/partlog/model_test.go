@@ -208,6 +208,9 @@ func (w *walk) append() {
 		w.m.end = info.LastOffset + 1
 	}
 	w.m.epochs.Assign(w.m.epoch, was)
+	if w.r.IntN(2) == 0 { // a replica flushes in the background
+		w.must(w.l.FlushIfDue())
+	}
 	if w.l.EndOffset() != w.m.end {
 		w.failf("end %d, want %d", w.l.EndOffset(), w.m.end)
 	}

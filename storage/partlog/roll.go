@@ -96,6 +96,7 @@ func (l *Log) sealActive(old *segment.Segment, base ids.Offset) error {
 // The directory entry must be durable. Otherwise a crash might remove the sealed segment and keep the next segment.
 // A compacted log has gaps between segments, so a recovery could not notice that the end of a segment is lost. So its
 // batches must be durable too. Tick keeps the unsynced part small (flushAhead).
+// No flush syncs a segment that ends at the recovery point, although a truncation may have removed its end without a sync.
 func (l *Log) saveBeforeRoll(s *segment.Segment) error {
 	if err := s.Save(false, true); err != nil {
 		return err
@@ -109,13 +110,14 @@ func (l *Log) saveBeforeRoll(s *segment.Segment) error {
 		return err
 	}
 	compact, names, files := l.config.Load().Compact, l.namesDirty(), l.fileCount
+	endsAtRecoveryPoint := l.recovered >= l.end
 	var indexes []string
 	if compact {
 		indexes = s.UnsyncedIndexes()
 	}
 	defer f.Acquire().Release()
 	l.mu.Unlock()
-	if trimmed || compact {
+	if trimmed || compact || endsAtRecoveryPoint {
 		err = f.Sync()
 	}
 	if err == nil {

@@ -171,3 +171,27 @@ func TestFlushAfterTruncation(t *testing.T) {
 		}
 	}
 }
+
+// A truncation to the recovery point does not sync. If the log rolls there, later flushes begin with the next segment.
+func TestTruncationBeforeARollSurvivesAPowerCut(t *testing.T) {
+	cfg, mem := DefaultConfig(), vfs.NewMem()
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(mem.MkdirAll("/data"), mem.SyncDir("/"))
+	l := mustOpen(t, testOptions(mem, quietEnv(), &cfg))
+	write := func(id int64) error {
+		_, err := l.AppendAsLeader(makeBatch(1, testNow, 100, id, batch.Options{}), 1, Client, testNow)
+		return err
+	}
+	first := l.Dir() + "/" + segment.FileName(0, segment.LogSuffix)
+	must(write(1), l.Flush(), write(2), vfs.SyncFile(mem, first), l.TruncateTo(1), l.Roll(), write(3), l.Flush())
+	want, err := vfs.ReadFile(mem, first, 1<<20)
+	got, otherErr := vfs.ReadFile(mem.CrashClone(0, rand.New(rand.NewPCG(1, 1))), first, 1<<20)
+	if must(err, otherErr); len(got) != len(want) {
+		t.Fatalf("the sealed segment has %d bytes after a power cut, and had %d", len(got), len(want))
+	}
+}
