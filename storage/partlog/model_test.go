@@ -208,7 +208,7 @@ func (w *walk) append() {
 		w.m.end = info.LastOffset + 1
 	}
 	w.m.epochs.Assign(w.m.epoch, was)
-	if w.r.IntN(2) == 0 { // a replica flushes in the background
+	if w.id%2 == 0 { // a replica flushes in the background
 		w.must(w.l.FlushIfDue())
 	}
 	if w.l.EndOffset() != w.m.end {

@@ -195,3 +195,27 @@ func TestTruncationBeforeARollSurvivesAPowerCut(t *testing.T) {
 		t.Fatalf("the sealed segment has %d bytes after a power cut, and had %d", len(got), len(want))
 	}
 }
+
+// After a kill, the time index of a log that was closed before has an entry only for the largest new timestamp.
+func TestLookupByTimeAfterARecoveryAndATruncation(t *testing.T) {
+	w := newWalk(t, 1)
+	w.cfg = DefaultConfig()
+	w.cfg.IndexIntervalBytes = 1
+	write := func(times ...int64) {
+		for _, ts := range times {
+			_, err := w.l.AppendAsLeader(makeBatch(1, testNow+ts, 10, ts, batch.Options{}), 1, Client, testNow)
+			w.must(err)
+		}
+	}
+	write(300)
+	w.must(w.l.Close(true))
+	w.open(true)
+	write(800, 400, 400, 900)
+	w.must(w.l.Close(false))
+	w.open(false)
+	w.must(w.l.TruncateTo(4))
+	write(200, 850)
+	if found, ok, err := w.l.OffsetForTimestamp(testNow + 500); err != nil || !ok || found.Offset != 1 {
+		t.Errorf("found %+v, %v, %v; want offset 1", found, ok, err)
+	}
+}

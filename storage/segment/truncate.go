@@ -60,7 +60,15 @@ func (s *Segment) TruncateTo(off ids.Offset, interval int32, sync bool) (ids.Off
 		h.last, below = e.Position, e.Offset+1
 	}
 	h.times.truncate(TimeIndex(h.times.buf).valid(s.Base, below))
-	s.max, _ = TimeIndex(h.times.buf).Last(s.Base)
+	if s.max.Offset >= below {
+		s.max, _ = TimeIndex(h.times.buf).Last(s.Base)
+		// indexTail adds only the largest timestamp of the whole tail. So batches before the last offset entry may be
+		// newer than the last time entry.
+		from, _ := OffsetIndex(h.index.buf).ByOffset(s.Base, s.max.Offset)
+		if _, err := s.rescan(from.Position, h.last); nilIf(err, ErrCorrupt) != nil {
+			return 0, err
+		}
+	}
 	next, err := s.rescan(h.last, pos)
 	if err != nil {
 		return 0, err
