@@ -5,6 +5,9 @@ go 1.26.8
 // Java accepts certificates with a negative serial number.
 godebug x509negativeserial=1
 
+// A package that `make browser` installs has Go files.
+ignore ./tests/browser/node_modules
+
 require (
 	github.com/Azure/azure-sdk-for-go/sdk/azcore v1.23.3
 	github.com/Azure/azure-sdk-for-go/sdk/azidentity v1.15.0
