@@ -21,6 +21,8 @@ var errNoHistory = fmt.Errorf("%w: the log has no leader epochs", replica.ErrRem
 
 var errStaleStart = fmt.Errorf("%w: the leader has deleted the segment, and this follower lacks the new log start", replica.ErrRemoteNotReady)
 
+var errDeleted = fmt.Errorf("%w: the segment was deleted during the read", replica.ErrRemoteNotReady)
+
 var errLoading = fmt.Errorf("%w: %s is not read to its end", replica.ErrRemoteNotReady, ids.RemoteMetadataTopic)
 
 // viewOf must be called with mu, for a task that is readable.
@@ -83,19 +85,55 @@ func (m *Manager) Read(p *replica.Partition, o remote.ReadOptions) (remote.Batch
 func (m *Manager) readDone(t *task, bytes int, err error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	missing, isMissing := errors.AsType[*remote.MissingError](err)
+	if isMissing && !t.keeps(missing.Segment) {
+		return errDeleted
+	}
 	m.fetchQuota.charge(bytes)
 	m.countLocked(t.id.Topic, func(c *Counters) {
 		if c.FetchRequests, c.FetchBytes = c.FetchRequests+1, c.FetchBytes+int64(bytes); err != nil {
 			c.FetchErrors++
 		}
 	})
-	if !t.refresh.ended && m.ctx.Err() == nil && !errors.Is(err, context.Canceled) {
-		m.report(&t.reads, err)
+	if isMissing {
+		m.reportIfKept(t, missing.Segment, err)
+	} else {
+		m.reportRead(t, err)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", replica.ErrRemoteFailed, err)
 	}
 	return nil
+}
+
+// keeps reports whether the store should have a segment, as far as this broker has read the metadata. The caller holds mu.
+func (t *task) keeps(segment ids.UUID) bool {
+	return t.shard.catalog.Log(t.id.Key()).State(segment) == catalog.CopyFinished
+}
+
+// reportRead must be called with mu.
+func (m *Manager) reportRead(t *task, err error) {
+	if !t.refresh.ended && m.ctx.Err() == nil && !errors.Is(err, context.Canceled) {
+		m.report(&t.reads, err)
+	}
+}
+
+// reportIfKept reports a missing object after the metadata is read to its end, because another broker may just have deleted
+// the segment. The caller holds mu.
+func (m *Manager) reportIfKept(t *task, segment ids.UUID, err error) {
+	if t.checksMissing {
+		return
+	}
+	t.checksMissing = true
+	s := t.shard
+	m.spawn(func() {
+		current := m.catchUp(m.ctx, s) == nil // the shard reports its own failures
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if t.checksMissing = false; current && t.keeps(segment) {
+			m.reportRead(t, err)
+		}
+	})
 }
 
 // whenReadable waits for the catalog of a replica, and then calls f with mu.

@@ -34,6 +34,8 @@ type task struct {
 	view     *catalog.View
 	reads    outcome
 
+	checksMissing bool // see reportIfKept
+
 	// refresh never waits for the store or another broker, so that a failing store delays no follower.
 	refresh, copy, expire, sweep job
 	failed                       map[ids.UUID]bool // copies that this broker has given up, until they are deleted

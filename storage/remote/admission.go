@@ -2,7 +2,10 @@ package remote
 
 import (
 	"context"
+	"errors"
 	"slices"
+
+	"github.com/gregorbroker/gregor/storage/objects"
 )
 
 // need describes an entry that a reader wants.
@@ -115,6 +118,9 @@ func (s *Storage) load(e *entry, n need) {
 	size, err := n.load(s.ctx, e)
 	if download {
 		<-s.slots
+		if errors.Is(err, objects.ErrNotFound) {
+			err = &MissingError{e.key.segment, err}
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -46,6 +46,15 @@ type Batches struct {
 	Release func()
 }
 
+// MissingError says that the store lacks an object of a segment. It wraps objects.ErrNotFound.
+type MissingError struct {
+	Segment ids.UUID
+	cause   error
+}
+
+func (e *MissingError) Error() string { return e.cause.Error() }
+func (e *MissingError) Unwrap() error { return e.cause }
+
 // Stored describes the objects of one copy of a segment, as a listing of the store shows them.
 type Stored struct {
 	ID       ids.UUID

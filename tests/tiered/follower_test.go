@@ -11,7 +11,6 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/internal/cluster"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 )
 
@@ -125,35 +124,15 @@ func TestMoveToAnotherLogDirectoryKeepsTheRemoteRecords(t *testing.T) {
 // The follower reads the deletion of a segment from a third broker, while it cannot get the new log start from its leader.
 func TestFollowerWithAStaleLogStartSkipsNoRecords(t *testing.T) {
 	t.Parallel()
-	c := startWith(t, cluster.Options{Nodes: 3, Controllers: 1})
-	c.create("t", []int32{1, 2})
-	c.produce("t", 3*segmentRecords+1)
-	c.awaitOffset("t", localStart, 12)
-	c.startMove(ids.RemoteMetadataTopic, 3)
-	c.awaitInSync(ids.RemoteMetadataTopic, 3)
-	c.until("the follower has deleted its copied segments", func() bool {
-		stats, bytes := c.replica(2, "t")
-		return stats.Segments == 3 && bytes > 0 && bytes < 2*recordBytes
-	})
-	topics, err := c.admin.ListTopics(c.ctx, "t")
-	c.must(err)
-	fetchFirst := func() (bytes int, _ error) {
-		req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		p.PartitionMaxBytes, req.MinBytes, req.MaxWaitMillis = 1<<20, 1, 30_000
-		req.Topics = []kmsg.FetchRequestTopic{{TopicID: topics["t"].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-		resp, err := req.RequestWith(c.ctx, c.client.Broker(2))
-		c.must(err)
-		got := resp.Topics[0].Partitions[0]
-		return len(got.RecordBatches), kerr.ErrorForCode(got.ErrorCode)
-	}
-	c.until("the follower serves the first record", func() bool { bytes, _ := fetchFirst(); return bytes > 0 })
+	c := startWithFollower(t)
+	c.until("the follower serves the first record", func() bool { bytes, _ := c.fetchFirst(2, "t"); return bytes > 0 })
 
 	c.must(c.Cut(1, 2))
 	c.must(c.alter("t", "retention.bytes", "9000"))
 	c.awaitStats(2, "t", "the follower knows the deletion", func(s tier.PartitionStats) bool { return s.Segments == 2 })
-	if bytes, err := fetchFirst(); bytes > 0 || !kerr.IsRetriable(err) {
+	if bytes, err := c.fetchFirst(2, "t"); bytes > 0 || !kerr.IsRetriable(err) {
 		t.Errorf("the fetch of a deleted offset gets %d bytes and %v", bytes, err)
 	}
 	c.must(c.Heal())
-	c.until("the offset is out of range", func() bool { _, err := fetchFirst(); return errors.Is(err, kerr.OffsetOutOfRange) })
+	c.until("the offset is out of range", func() bool { _, err := c.fetchFirst(2, "t"); return errors.Is(err, kerr.OffsetOutOfRange) })
 }
