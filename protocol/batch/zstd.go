@@ -15,6 +15,9 @@ const (
 	// zstdFirstGuess is the initial size of the output buffer, as a multiple of the input size. It is used
 	// if the size of the output is not known.
 	zstdFirstGuess = 8
+	// zstdSlack is unused capacity after the output, in bytes. The library copies in whole words only if the largest possible
+	// block leaves such room.
+	zstdSlack = 64
 )
 
 // zstdEncoders has a pool for each of the four speeds of the library.
@@ -60,11 +63,11 @@ func decompressZstd(dst, src []byte, limit int64) ([]byte, error) {
 	}
 	d := zstdDecoders.Get().(*zstd.Decoder)
 	defer zstdDecoders.Put(d)
-	room := int64(cap(dst) - len(dst))
-	size := max(zstdFirstGuess*int64(len(src)), 4096, room)
+	room := int64(cap(dst) - len(dst) - zstdSlack)
+	size := max(zstdFirstGuess*int64(len(src)), zstdMaxBlock, room)
 	for ; ; size *= 2 {
 		size = min(size, limit, most)
-		out, err := d.DecodeAll(src, withCapacity(dst, int(size)))
+		out, err := d.DecodeAll(src, withCapacity(dst, int(size)+zstdSlack))
 		switch {
 		case err == nil && int64(len(out)-len(dst)) <= limit:
 			return out, nil
