@@ -25,7 +25,10 @@ const (
 	snappyMaxRatio = 22
 )
 
-var errSnappy = errors.New("bad framing")
+var (
+	errSnappy = errors.New("bad framing")
+	errS2     = errors.New("the block is compressed with S2, which snappy's decoders cannot read")
+)
 
 func compressSnappy(dst, src []byte) []byte {
 	dst = append(dst, xerialHeader...)
@@ -102,5 +105,38 @@ func snappyBlock(dst, block []byte, limit int64) ([]byte, error) {
 	if _, err := s2.Decode(out[len(dst):], block); err != nil {
 		return dst, corrupt(Snappy, err)
 	}
+	if repeatsOffset(block) {
+		return dst, corrupt(Snappy, errS2)
+	}
 	return out, nil
+}
+
+// snappyElementSize has the encoded size of an element for each first byte. It is 0 for a literal whose length follows.
+var snappyElementSize = func() (sizes [256]uint8) {
+	for tag := range sizes {
+		if sizes[tag] = [4]uint8{0, 2, 3, 5}[tag&3]; tag&3 == 0 && tag>>2 < 60 {
+			sizes[tag] = uint8(2 + tag>>2)
+		}
+	}
+	return sizes
+}()
+
+// repeatsOffset reports whether a block that S2 has decoded has a copy with offset 0. The library takes it for the previous
+// offset, but the consumers' decoders stop there.
+func repeatsOffset(block []byte) bool {
+	_, at := binary.Uvarint(block)
+	for at+1 < len(block) {
+		tag := block[at]
+		if (tag&0xe3^1)|block[at+1] == 0 {
+			return true
+		}
+		if size := snappyElementSize[tag]; size > 0 {
+			at += int(size)
+			continue
+		}
+		var length [4]byte
+		at += 1 + copy(length[:tag>>2-59], block[at+1:])
+		at += 1 + int(binary.LittleEndian.Uint32(length[:]))
+	}
+	return false
 }

@@ -2,11 +2,13 @@ package clients
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/klauspost/compress/s2"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,7 +37,7 @@ func produceBatch(ctx context.Context, t *testing.T, cl *kgo.Client, topic strin
 }
 
 // TestCompressedBatches: a topic with default settings accepts a document of 21 MB that compresses to
-// less than max.message.bytes. It refuses an LZ4 frame that no Java consumer could read.
+// less than max.message.bytes. It refuses an LZ4 frame and a snappy block that no Java consumer could read.
 func TestCompressedBatches(t *testing.T) {
 	t.Parallel()
 	srv := start(t, nil)
@@ -62,6 +64,25 @@ func TestCompressedBatches(t *testing.T) {
 	if err := produceBatch(ctx, t, cl, "compressed", linkedBlocks(t)); !errors.Is(err, kerr.UnknownServerError) { // as Apache Kafka answers
 		t.Errorf("linked blocks: %v", err)
 	}
+	if err := produceBatch(ctx, t, cl, "compressed", s2AsSnappy(t, doc[:100_000])); !errors.Is(err, kerr.UnknownServerError) {
+		t.Errorf("S2: %v", err)
+	}
+}
+
+// s2AsSnappy is a batch of a Go producer that calls s2.Encode instead of s2.EncodeSnappy.
+func s2AsSnappy(t *testing.T, value []byte) []byte {
+	b := batch.NewBuilder(batch.Options{})
+	b.Append(1000, nil, value, nil)
+	v, err := b.Bytes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const lengthAt, codecAt = 8, 22
+	v = append(v[:batch.HeaderSize], s2.Encode(nil, v.Payload())...)
+	binary.BigEndian.PutUint32(v[lengthAt:], uint32(len(v)-lengthAt-4))
+	v[codecAt] |= byte(batch.Snappy)
+	v.SetTimestamps(batch.CreateTime, 1001) // also updates the batch's checksum
+	return v
 }
 
 // linkedBlocks is a batch of one record in an LZ4 frame as Python's lz4.frame
