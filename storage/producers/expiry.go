@@ -10,8 +10,11 @@ import (
 // time, in ms. It returns the number of removed producers. Its cost does not depend on the number of other producers.
 func (s *State) Expire(now, expiration int64) int {
 	n := 0
-	for len(s.byAge) > 0 && now-s.byAge[0].lastWrite() >= expiration {
-		if p := heap.Pop(&s.byAge).(*producer); s.producers[p.id] == p { // a snapshot may name a producer twice
+	for len(s.byAge) > 0 && now-s.byAge[0].sortedAt >= expiration {
+		p := s.byAge[0]
+		if p.sortedAt = p.lastWrite(); now-p.sortedAt < expiration {
+			heap.Fix(&s.byAge, 0)
+		} else if heap.Pop(&s.byAge); s.producers[p.id] == p { // a snapshot may name a producer twice
 			delete(s.producers, p.id)
 			n++
 		}
@@ -23,23 +26,26 @@ func (s *State) Expire(now, expiration int64) int {
 // enough, because a producer may write records that are years old.
 func (p *producer) lastWrite() int64 { return max(p.lastTimestamp, p.lastAppend) }
 
-// ageHeap holds the producers without an open transaction. The first one expires next.
+// ageHeap holds the producers without an open transaction. It is ordered by sortedAt, which Expire raises to
+// lastWrite. So an append need not touch other producers, which are seldom in the CPU's cache.
 type ageHeap []*producer
 
 // update must be called after a producer has changed.
 func (h *ageHeap) update(p *producer) {
 	switch open := p.txnFirst != ids.NoOffset; {
 	case p.place == 0 && !open:
+		p.sortedAt = p.lastWrite()
 		heap.Push(h, p)
-	case p.place != 0 && !open:
+	case !open && p.lastWrite() < p.sortedAt:
+		p.sortedAt = p.lastWrite()
 		heap.Fix(h, int(p.place-1))
-	case p.place != 0:
+	case open && p.place != 0:
 		heap.Remove(h, int(p.place-1))
 	}
 }
 
 func (h ageHeap) Len() int           { return len(h) }
-func (h ageHeap) Less(i, j int) bool { return h[i].lastWrite() < h[j].lastWrite() }
+func (h ageHeap) Less(i, j int) bool { return h[i].sortedAt < h[j].sortedAt }
 
 func (h ageHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]

@@ -78,6 +78,7 @@ type producer struct {
 	coordinatorEpoch int32
 	lastTimestamp    int64
 	lastAppend       int64      // AppendedAt of the last batch
+	sortedAt         int64      // at most lastWrite; see ageHeap
 	txnFirst         ids.Offset // NoOffset without an open transaction
 	markers          uint32     // number of markers since the state was created, see Guard
 	ring             [window]written
