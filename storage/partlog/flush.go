@@ -243,10 +243,11 @@ func (l *Log) Tick(now int64) error {
 	if l.producers != nil {
 		l.producers.Expire(now, l.env.producerExpirationMs())
 	}
-	if l.used {
+	busy := l.used
+	if busy {
 		l.used, l.lastUse = false, now
 	}
-	return errors.Join(trashErr, l.saveActiveIndexes(), l.unloadSealed())
+	return errors.Join(trashErr, l.saveActiveIndexes(busy), l.unloadSealed())
 }
 
 // TickBacklog returns the number of segments whose files Tick may have to sync or remove.
@@ -344,12 +345,25 @@ func (l *Log) unloadSealed() error {
 	return nil
 }
 
+// indexTicks is the number of ticks between two writes of the offset and time indexes of a log that is used in each tick. A
+// write opens two files, which costs as much as several small appends.
+const indexTicks = 10
+
 // saveActiveIndexes writes the index entries of the active segment for tools that read the files. Callers hold mu.
-func (l *Log) saveActiveIndexes() error {
-	if s := l.active(); s != nil && s.Active {
-		if err := s.Save(false, false); err != nil && !FilesRanOut(err) {
-			return l.failUnlessTemporary("save an index", err)
-		}
+func (l *Log) saveActiveIndexes(busy bool) (err error) {
+	s := l.active()
+	if s == nil || !s.Active {
+		return nil
+	}
+	if busy && l.skipSaves > 0 {
+		l.skipSaves--
+		err = s.SaveTxns()
+	} else {
+		l.skipSaves = indexTicks - 1
+		err = s.Save(false, false)
+	}
+	if err != nil && !FilesRanOut(err) {
+		return l.failUnlessTemporary("save an index", err)
 	}
 	return nil
 }

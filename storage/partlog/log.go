@@ -105,6 +105,7 @@ type lifecycle struct {
 	lastUse   int64       // ms
 	inUse     atomic.Bool // the log holds files or memory, or has work for Tick
 	used      bool        // used since the last Tick
+	skipSaves uint8       // see indexTicks
 	untouched bool        // not written since a clean shutdown or a Saving, so closing writes nothing
 	closed    bool
 	// decided: the producer state had no undecided transaction when it was released. A new leader needs to know

@@ -126,7 +126,9 @@ func (l *Log) Read(from ids.Offset, maxBytes int, limit ids.Offset, minOneBatch 
 		}
 		if r.endOffset >= 0 {
 			l.mu.Lock()
-			if l.truncations == r.cuts { // otherwise another batch may begin there now
+			// After a truncation another batch may begin there. Copies of one hint would displace the hint at which
+			// the next of many readers begins.
+			if _, known := l.hint(r.endOffset, r.seg); !known && l.truncations == r.cuts {
 				l.remember(r.endOffset, r.seg, r.end)
 			}
 			l.mu.Unlock()
