@@ -32,7 +32,7 @@ func stages() []stage {
 		{measurements: ofThreeNodes()},
 		{measurements: ofNewNodes()},
 		{apart: true, measurements: []measurement{
-			{name: "idle-15k", subject: replicated, run: onFilledCluster(idleWithManyPartitions), rows: []row{
+			{name: "idle-15k", subject: replicated, run: onFilledCluster(idleWithManyPartitions), floor: writeSlowlyFloor, rows: []row{
 				shows("cpu_pct", "15,000 partitions and 100 records/s: CPU of all nodes, of one core", "%", atMost(5)),
 				shows("rss_mib", "… memory of all nodes", "MiB"),
 			}},
@@ -54,7 +54,7 @@ func measurements() (all []measurement) {
 
 func throughputOfOneNode() []measurement {
 	codec := func(name string, g goal) measurement {
-		return measurement{name: "codecs-" + name, subject: throughput, run: onNode(compressed(name)), kafka: afterWarmUp, rows: []row{
+		return measurement{name: "codecs-" + name, subject: throughput, run: onNode(compressed(name)), floor: floodFloor(1, codecFlags(name)), kafka: afterWarmUp, rows: []row{
 			shows("cpu_s_per_gib", "200 bytes of JSON, "+name+": CPU", "s/GiB", g),
 		}}
 	}
@@ -92,7 +92,7 @@ func requestsOfOneNode() []measurement {
 			shows("e2e_p99_ms", "… consumed, p99", "ms"),
 			shows("cpu_pct", "… CPU, of one core", "%", atMost(10)),
 		}},
-		{name: "fan-out", subject: latency, run: onNode(fanOut), rows: []row{
+		{name: "fan-out", subject: latency, run: onNode(fanOut), floor: fanOutFloor, rows: []row{
 			shows("delivery_us", "2,000 consumers at the end of a partition: CPU of a delivery", "µs", atMost(25)),
 			shows("ack_p50_ms", "… the producer's acknowledgement, p50", "ms"),
 			shows("ack_p99_ms", "… p99", "ms", atMost(10)),
@@ -138,7 +138,7 @@ func ofThreeNodes() []measurement {
 			shows("cpu_s_per_gib", "three replicas, acks=all, large batches: CPU of all nodes", "s/GiB", partOfKafka(5), atMost(1.3).times(floor)),
 			shows("MBps", "… rate", "MB/s", atLeast(3).times(kafka)),
 		}},
-		{name: "replicated-flush", subject: replicated, run: onCluster(replicatedFlush), kafka: afterWarmUp, rows: []row{
+		{name: "replicated-flush", subject: replicated, run: onCluster(replicatedFlush), floor: floodFloor(3, flushFlags()), kafka: afterWarmUp, rows: []row{
 			shows("MBps", "flush.messages=1, 4 KiB batches, 24 partitions, 20 clients", "MB/s", atLeast(15).times(kafka)),
 		}},
 		{name: "txn-replicated", subject: txns, run: onCluster(replicatedTransactions), kafka: afterWarmUps, rows: []row{

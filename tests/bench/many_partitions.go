@@ -56,6 +56,11 @@ func (c *cluster) writeSlowly(duration string) (figures, error) {
 	return c.kb("steady", "-t", manyTopics, "-n", "6", "-rate", "100", "-size", "200", "-d", duration)
 }
 
+// writeSlowlyFloor has only the 6 partitions that get records.
+func writeSlowlyFloor(b *bench) (figures, error) {
+	return b.exec("steady-floor", "-rf", "3", "-partitions", "6", "-rate", "100", "-size", "200", "-d", "5s")
+}
+
 // rest waits until all partitions have three replicas in sync and their preferred leader, and the disk has their files.
 func (c *cluster) rest() error {
 	ctx, cancel := context.WithTimeout(context.Background(), clusterLimit)

@@ -76,12 +76,13 @@ func floodFloor(replicas int64, flags []string) func(*bench) (figures, error) {
 	}
 }
 
-// compressed measures batches of 64 KiB before compression, which is about a Java producer's batch.size afterwards.
+// codecFlags describes batches of 64 KiB before compression, which is about a Java producer's batch.size afterwards.
+func codecFlags(codec string) []string {
+	return []string{"-compression", codec, "-size", "200", "-batch", "65536", "-clients", "4", "-per-request", "6", "-warm", "200ms", "-d", "1500ms", "-bytes", payload()}
+}
+
 func compressed(codec string) func(*bench, *node.Server) (figures, error) {
-	return func(b *bench, s *node.Server) (figures, error) {
-		return b.onTopic(s, "flood", "-compression", codec, "-size", "200", "-batch", "65536", "-clients", "4", "-per-request", "6",
-			"-warm", "200ms", "-d", "1500ms", "-bytes", payload())
-	}
+	return func(b *bench, s *node.Server) (figures, error) { return b.onTopic(s, "flood", codecFlags(codec)...) }
 }
 
 func endToEnd(b *bench, s *node.Server) (figures, error) {
@@ -97,15 +98,22 @@ func checkQueue(f figures, err error) (figures, error) {
 	return f, err
 }
 
+const fanOutRate = 4 // records per second
+
+func fanOutFlags() []string {
+	return []string{"-n", "2000", "-rate", fmt.Sprint(fanOutRate), "-size", "200", "-warm", "1s", "-d", "8s"}
+}
+
+func fanOutFloor(b *bench) (figures, error) { return b.exec("fan-out-floor", fanOutFlags()...) }
+
 func fanOut(b *bench, s *node.Server) (figures, error) {
-	const rate = 4 // records per second
 	topic, err := b.newTopic(s, "-partitions", "1")
 	if err != nil {
 		return nil, err
 	}
-	f, err := b.kb(s, "fan-out", "-t", topic, "-n", "2000", "-rate", fmt.Sprint(rate), "-size", "200", "-warm", "1s", "-d", "8s")
+	f, err := b.kb(s, "fan-out", append(fanOutFlags(), "-t", topic)...)
 	if err == nil { // a server that is late delivers several records at once, or acknowledges a record after the next is sent
-		f[overloaded] = max(0, f["records_per_delivery"]-1.25, f["ack_p50_ms"]-1000/rate)
+		f[overloaded] = max(0, f["records_per_delivery"]-1.25, f["ack_p50_ms"]-1000/fanOutRate)
 	}
 	return f, err
 }

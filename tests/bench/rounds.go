@@ -121,7 +121,7 @@ func (b *bench) measure(m measurement, software []node.Software, rs *results) er
 				return err
 			}
 		}
-		if m.floor != nil {
+		if m.floor != nil && software[len(software)-1].Name == b.software[len(b.software)-1].Name { // in a stage's last turn
 			if err := rs.makeRound(m.name, floor, round, func() (figures, error) { return m.floor(b) }); err != nil {
 				return err
 			}

@@ -10,15 +10,18 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/batch"
 )
 
 // The floor of flood is -rf processes. Each receives the same requests as a broker, checksums each batch, and appends it
 // to the file of its partition. With several processes, it sends the batches on to the others with sendfile, which do
-// the same, and waits for their answers before it answers. It has no index, and does not look at records.
+// the same, and waits for their answers before it answers. It decompresses batches, but has no index, and does not look
+// at records. With -config flush.messages=1 it also syncs; see sync_floor.go.
 //
 // A request is its size, one byte that is 1 from a client, and for each batch the partition, the size and the bytes.
 // The answer is one byte.
@@ -30,6 +33,31 @@ const (
 )
 
 func floodFloor(ctx context.Context, o options) error {
+	return o.withFloorLogs(func(o options, all []led) error { return o.flood(ctx, all, dialFloor) })
+}
+
+// steadyFloor is the floor of steady: each partition has a producer that waits for each answer.
+func steadyFloor(ctx context.Context, o options) error {
+	return o.withFloorLogs(func(o options, all []led) error {
+		record, every := [][]byte{batchOf(nil, values(o.size)[0])}, time.Second*time.Duration(len(all))/time.Duration(o.rate)
+		u, err := o.measure(func() error {
+			return together(len(all), func(i int) error {
+				s, err := dialFloor(all[i].addr)
+				time.Sleep(every * time.Duration(i) / time.Duration(len(all)))
+				for tick, n := time.Tick(every), o.duration/every; err == nil && n > 0; n-- {
+					err = errors.Join(s.send(all[i:], record), s.acknowledged(), ctx.Err())
+					<-tick
+				}
+				return err
+			})
+		})
+		fmt.Printf("mode=steady-floor cpu_pct=%.2f\n", 100*u.cpu/u.took.Seconds())
+		return err
+	})
+}
+
+// withFloorLogs starts the processes, and calls f with their ids in the options, and with their partitions.
+func (o options) withFloorLogs(f func(options, []led) error) error {
 	dir, err := os.MkdirTemp("", "kbench-floor-")
 	if err != nil {
 		return err
@@ -39,19 +67,12 @@ func floodFloor(ctx context.Context, o options) error {
 	var inputs []io.Writer
 	o.pid = nil
 	for i := range o.rf {
-		cmd := exec.Command(os.Args[0], floorLogMode, "-dir", filepath.Join(dir, fmt.Sprint(i)), "-partitions", fmt.Sprint(o.partitions))
-		cmd.Stderr = os.Stderr
-		in, errIn := cmd.StdinPipe()
-		out, errOut := cmd.StdoutPipe()
-		if err := errors.Join(errIn, errOut, cmd.Start()); err != nil {
-			return err
-		}
-		defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
-		addr, err := bufio.NewReader(out).ReadString('\n')
+		p, err := startFloor(floorLogMode, "-dir", filepath.Join(dir, fmt.Sprint(i)), "-partitions", fmt.Sprint(o.partitions), "-config", o.config)
 		if err != nil {
 			return err
 		}
-		addrs, inputs, o.pid = append(addrs, strings.TrimSpace(addr)), append(inputs, in), append(o.pid, cmd.Process.Pid)
+		defer p.stop()
+		addrs, inputs, o.pid = append(addrs, p.addr), append(inputs, p.input), append(o.pid, p.cmd.Process.Pid)
 	}
 	for _, in := range inputs {
 		if _, err := fmt.Fprintln(in, strings.Join(addrs, " ")); err != nil {
@@ -62,19 +83,25 @@ func floodFloor(ctx context.Context, o options) error {
 	for i := range all {
 		all[i] = led{partition: int32(i), addr: addrs[i%o.rf]}
 	}
-	return o.flood(ctx, all, func(addr string) (sink, error) {
-		c, err := net.Dial("tcp", addr)
-		return &floorSink{conn: c}, err
-	})
+	return f(o, all)
+}
+
+func dialFloor(addr string) (sink, error) {
+	c, err := net.Dial("tcp", addr)
+	return &floorSink{conn: c}, err
 }
 
 type floorSink struct {
-	conn net.Conn
-	buf  []byte
+	conn       net.Conn
+	buf        []byte
+	fromLeader bool
 }
 
 func (s *floorSink) send(partitions []led, batches [][]byte) error {
 	b := append(s.buf[:0], 0, 0, 0, 0, 1)
+	if s.fromLeader {
+		b[requestHead-1] = 0
+	}
 	for i, v := range batches {
 		b = binary.BigEndian.AppendUint32(b, uint32(partitions[i].partition))
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(v))), v...)
@@ -118,24 +145,15 @@ func floorLog(_ context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	go func() { // ends this process if its parent dies
-		_, _ = io.Copy(io.Discard, os.Stdin)
-		l.Close()
-	}()
+	go closeWithParent(l)
 	peers := strings.Fields(strings.Replace(" "+strings.TrimSpace(line)+" ", " "+l.Addr().String()+" ", " ", 1))
-	for {
-		c, err := l.Accept()
-		if err != nil {
-			return err
-		}
-		go func() {
-			defer c.Close()
-			s := floorSession{files: files, peers: peers, readers: map[uint32]*os.File{}}
-			if err := s.serve(c); !errors.Is(err, io.EOF) {
-				fmt.Fprintln(os.Stderr, "kbench:", err)
-			}
-		}()
+	if o.config == "flush.messages=1" {
+		return serveSynced(l, files, peers)
 	}
+	return serveEach(l, func(c net.Conn) error {
+		s := floorSession{files: files, peers: peers, readers: map[uint32]*os.File{}}
+		return s.serve(c)
+	})
 }
 
 // floorSession serves one connection.
@@ -145,9 +163,23 @@ type floorSession struct {
 	followers []net.Conn
 	readers   map[uint32]*os.File // by partition, with a position of their own for sendfile
 	checksum  uint32
+	records   []byte
 }
 
 func (s *floorSession) serve(c net.Conn) error {
+	return eachRequest(c, func(batches []byte, fromClient bool) error {
+		if err := s.store(batches, fromClient && len(s.peers) > 0); err != nil {
+			return err
+		}
+		_, err := c.Write(floorAnswer)
+		return err
+	})
+}
+
+var floorAnswer = []byte{0}
+
+// eachRequest returns the first error of the connection or of f, which must not keep the batches.
+func eachRequest(c net.Conn, f func(batches []byte, fromClient bool) error) error {
 	var head [requestHead]byte
 	var buf []byte
 	for {
@@ -161,16 +193,13 @@ func (s *floorSession) serve(c net.Conn) error {
 		if _, err := io.ReadFull(c, buf[:size]); err != nil {
 			return err
 		}
-		if err := s.store(buf[:size], head[4] == 1 && len(s.peers) > 0); err != nil {
-			return err
-		}
-		if _, err := c.Write(head[:1]); err != nil {
+		if err := f(buf[:size], head[4] == 1); err != nil {
 			return err
 		}
 	}
 }
 
-func (s *floorSession) store(request []byte, replicate bool) error {
+func (s *floorSession) store(request []byte, replicate bool) (err error) {
 	for replicate && len(s.followers) < len(s.peers) {
 		c, err := net.Dial("tcp", s.peers[len(s.followers)])
 		if err != nil {
@@ -184,6 +213,11 @@ func (s *floorSession) store(request []byte, replicate bool) error {
 		partition, size := binary.BigEndian.Uint32(request), int64(binary.BigEndian.Uint32(request[4:]))
 		f, v := &s.files[partition], request[batchHead:batchHead+size]
 		s.checksum ^= crc32.Checksum(v, castagnoli)
+		if b := batch.View(v); b.Codec() != batch.None {
+			if s.records, err = batch.Decompress(s.records[:0], b.Codec(), b.Payload(), 1<<30); err != nil {
+				return err
+			}
+		}
 		at := f.end.Add(size) - size
 		if _, err := f.WriteAt(v, at); err != nil {
 			return err

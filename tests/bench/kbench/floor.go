@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -10,8 +9,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
-	"strings"
 	"time"
 )
 
@@ -28,26 +25,17 @@ const (
 )
 
 func floor(_ context.Context, o options) error {
-	cmd := exec.Command(os.Args[0], floorServerMode)
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
+	p, err := startFloor(floorServerMode)
 	if err != nil {
 		return err
 	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
-	addr, err := bufio.NewReader(out).ReadString('\n')
-	if err != nil {
-		return err
-	}
-	c, err := net.Dial("tcp", strings.TrimSpace(addr))
+	defer p.stop()
+	c, err := net.Dial("tcp", p.addr)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	pid, frames := processes{cmd.Process.Pid}, o.bytes/floorFrame
+	pid, frames := processes{p.cmd.Process.Pid}, o.bytes/floorFrame
 	used, start := cpu(pid), time.Now()
 	if err := sendFrames(c, frames); err != nil {
 		return err

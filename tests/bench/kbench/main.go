@@ -13,8 +13,10 @@
 //	flood-floor  the same with -rf processes that only checksum, append and replicate; baseline of flood
 //	fetch     reads a topic -n times, without decoding its records
 //	fan-out   -n consumers wait at the end of a partition that gets -rate records/s [CPU time of a delivery]
+//	fan-out-floor  the same with a process that only reads requests and writes responses
 //	touch     writes a record to each partition of the topics that the mode topics has created
 //	steady    -n producers write -rate records/s to some of these partitions [CPU time; longest pause]
+//	steady-floor  the same with the processes of flood-floor
 //	e2e       sends -rate records/s for the time -d [latency of acknowledgements, and from producer to consumer]
 //	pace      sends -rate records/s for the time -d, with a client that needs little CPU [latency of acknowledgements]
 //	load      writes -mbps MB/s in batches of keyed records of -size bytes, until interrupted
@@ -120,6 +122,7 @@ func main() {
 		"create": create, "topics": topics, "produce": produce, "consume": consume, "e2e": endToEnd, "pace": paceLean, "load": loadLean, "drain": drainLean, "discard": discard, "awake": awake, "floor-ack": floorAck, "gap": gap, "idle": idle,
 		"members": members, "classic": classic, "commits": commits, "fill-offsets": fillOffsets, "loaded": awaitLoaded, "changes": changes, "txn": transactions, "share": share, "share-ack": shareAcknowledgements, "share-txn": shareTransactions, "s3": serveS3, "upload": upload, "download": download, "floor": floor, floorServerMode: floorServer,
 		"flood": flood, "flood-floor": floodFloor, floorLogMode: floorLog, "fetch": fetchAll, "fan-out": fanOut, "touch": touch, "steady": steady,
+		"steady-floor": steadyFloor, "fan-out-floor": fanOutFloor, floorFanMode: floorFan,
 	}
 	if len(os.Args) < 2 || modes[os.Args[1]] == nil {
 		fmt.Fprintln(os.Stderr, "usage: kbench", strings.Join(slices.Sorted(maps.Keys(modes)), "|"), "[flags]")
