@@ -354,3 +354,16 @@ func TestLargeResetFitsIntoArguments(t *testing.T) {
 		t.Errorf("%d lists give %d offsets: %v", len(all.Lists()), len(parsed), err)
 	}
 }
+
+func TestGroupIsNotCaughtUpWhereItsLagIsUnknown(t *testing.T) {
+	t.Parallel()
+	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders", Partitions: 2, Configs: keptForever}}})
+	c.write(c.cl, "orders", 0, "read", 1)
+	c.write(c.cl, "orders", 1, "never committed", 1)
+	c.commit("ahead", "orders", 1, 50)
+	c.commit("stuck", "orders", 1)
+	c.must(c.client(kgo.ConsumerGroup("stuck"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit()).PollFetches(c.ctx).Err())
+	b := open(t, c.Cluster, "")
+	b.await(groupPath("/group", "stuck"), "orders 0 1 1 0", "orders 1 – 1").has("0 in 1 of 2 partitions", "Records may wait in 1 partition").lacks("Caught up")
+	b.await("/groups?q=ahead", "ahead offsets only Empty 0 0 0 s").has("After the end").lacks("Caught up")
+}

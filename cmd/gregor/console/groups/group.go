@@ -111,7 +111,16 @@ func (g describedGroup) lagNote() string {
 	if g.Lag < 0 && g.problem == nil {
 		return "No offset is committed for a topic that you may see"
 	}
-	return "in " + web.Count(len(g.Partitions), "partition", "partitions")
+	all, committed := web.Count(len(g.Partitions), "partition", "partitions"), 0
+	for _, p := range g.Partitions {
+		if p.Committed >= 0 {
+			committed++
+		}
+	}
+	if g.Lag >= 0 && committed < len(g.Partitions) {
+		return "in " + web.Number(committed) + " of " + all + "; the rest has no committed offset"
+	}
+	return "in " + all
 }
 
 func showMembers(r *web.Request, g describedGroup) templ.Component {

@@ -23,6 +23,9 @@ type lag struct {
 	age      age
 	times    recordTimes // of the unread positions
 	samples  []sample    // the last is the present
+
+	uncommitted int  // partitions that have a member and were written to, but have no committed offset
+	afterEnd    bool // a committed offset is after the end of its log
 }
 
 // age is the age of the oldest unread record.
@@ -44,6 +47,10 @@ func groupLag(name, topic string, progress group.Progress) *lag {
 		if p.Lag > 0 {
 			l.unread = append(l.unread, position(p.Topic, p.Partition, p.Committed))
 		}
+		if p.Committed < 0 && p.End > 0 {
+			l.uncommitted++
+		}
+		l.afterEnd = l.afterEnd || p.End >= 0 && p.Committed > p.End
 	}
 	return l
 }
