@@ -17,6 +17,7 @@ func TestFormats(t *testing.T) {
 		{web.Duration(59999 * time.Millisecond), "59.9 s"}, {web.Duration(200 * time.Minute), "3 h 20 min"}, {web.Duration(7 * 24 * time.Hour), "7 d"},
 		{web.Rounded(0), "0"}, {web.Rounded(1.0 / 60), "0.017"}, {web.Rounded(999.6), "1 k"}, {web.Rounded(1_234_567), "1.23 M"},
 		{web.Text("a\u202eb\x00\xff"), `a\u202eb\x00\xff`},
+		{web.Text("\ufeff{}\u200b"), `\ufeff{}\u200b`}, {web.Text("👩\u200d👧"), "👩\u200d👧"},
 	} {
 		if c[0] != c[1] {
 			t.Errorf("got %s, want %s", c[0], c[1])

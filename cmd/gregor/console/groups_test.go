@@ -367,3 +367,16 @@ func TestGroupIsNotCaughtUpWhereItsLagIsUnknown(t *testing.T) {
 	b.await(groupPath("/group", "stuck"), "orders 0 1 1 0", "orders 1 – 1").has("0 in 1 of 2 partitions", "Records may wait in 1 partition").lacks("Caught up")
 	b.await("/groups?q=ahead", "ahead offsets only Empty 0 0 0 s").has("After the end").lacks("Caught up")
 }
+
+// A blank after group.id in a properties file makes another group.
+func TestGroupsWithSimilarNamesLookDifferent(t *testing.T) {
+	t.Parallel()
+	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders", Partitions: 1}}})
+	for _, name := range []string{"billing", "billing ", "billing\u200b", " "} {
+		c.commit(name, "orders", 0)
+	}
+	list := open(t, c.Cluster, "").await("/groups", "billing offsets only").has(`billing\u200b`)
+	list.click(`" "`).click("Delete").has("Type (no name)")
+	list.click(`"billing "`).click("Delete").has(`Delete the group "billing "`).confirm("confirm", "billing")
+	c.wantCommitted("billing", "orders", 0)
+}

@@ -2,7 +2,6 @@
 package access
 
 import (
-	"strings"
 	"time"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
@@ -41,11 +40,3 @@ func ownPrincipal(r *web.Request) string {
 }
 
 func principalOf(user string) string { return "User:" + user }
-
-// visible puts a name in quotes if it has blanks that a browser would hide. Such a name differs from the one without them.
-func visible(name string) string {
-	if strings.Join(strings.Fields(name), " ") != name {
-		return `"` + strings.ReplaceAll(web.Text(name), " ", "\u00a0") + `"`
-	}
-	return web.Text(name)
-}

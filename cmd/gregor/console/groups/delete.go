@@ -1,8 +1,10 @@
 package groups
 
 import (
+	"cmp"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"strings"
 )
 
 func groupDeletionForm(r *web.Request) (web.View, error) {
@@ -37,7 +39,8 @@ func planGroupDeletion(r *web.Request) (web.Plan, error) {
 	for _, p := range g.Partitions {
 		totals.add(p.Topic, p.Lag)
 	}
-	return web.Plan{Preview: groupDeletionPreview(totals, own, doubtful), Commands: commands, Button: "Delete group", Destroys: label(g.Group), Next: web.Groups.URL}, nil
+	return web.Plan{Preview: groupDeletionPreview(totals, own, doubtful), Commands: commands, Button: "Delete group",
+		Destroys: cmp.Or(strings.TrimSpace(g.Group), label("")), Next: web.Groups.URL}, nil
 }
 
 func internalTopics(r *web.Request, name string) (own, doubtful []string, _ error) {
@@ -80,7 +83,7 @@ func queueDeletionForm(r *web.Request) (web.View, error) {
 	if err != nil {
 		return web.View{}, err
 	}
-	return web.View{Title: "Delete the queue " + q.Group, Parents: q.parents()}, nil
+	return web.View{Title: "Delete the queue " + label(q.Group), Parents: q.parents()}, nil
 }
 
 func planQueueDeletion(r *web.Request) (web.Plan, error) {

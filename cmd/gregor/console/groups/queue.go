@@ -107,12 +107,12 @@ func queuePage(tab func(*web.Request, describedQueue) templ.Component) func(*web
 		}
 		tabs := []web.Link{{Text: "Backlog", URL: address("/queue", q.Group)}, {Text: "Members", URL: address("/queue/members", q.Group)},
 			{Text: "Settings", URL: address("/queue/settings", q.Group)}}
-		return web.View{Title: q.Group, Parents: []web.Link{web.Queues}, Body: templ.Join(web.Tabs(r, tabs), tab(r, q))}, nil
+		return web.View{Title: label(q.Group), Parents: []web.Link{web.Queues}, Body: templ.Join(web.Tabs(r, tabs), tab(r, q))}, nil
 	}
 }
 
 func (q describedQueue) parents() []web.Link {
-	return []web.Link{web.Queues, {Text: q.Group, URL: address("/queue", q.Group)}}
+	return []web.Link{web.Queues, {Text: label(q.Group), URL: address("/queue", q.Group)}}
 }
 
 func showBacklog(r *web.Request, q describedQueue) templ.Component {

@@ -14,7 +14,7 @@ func redriveForm(r *web.Request) (web.View, error) {
 	if err != nil {
 		return web.View{}, err
 	}
-	return web.View{Title: "Redrive the dead letters of " + q.Group, Parents: q.parents(), Body: redriveFields(r, queueTopics(q.Report))}, nil
+	return web.View{Title: "Redrive the dead letters of " + label(q.Group), Parents: q.parents(), Body: redriveFields(r, queueTopics(q.Report))}, nil
 }
 
 // redriveCommand returns "share redrive" with the input of the form. Its times are absolute, so it sends no letter

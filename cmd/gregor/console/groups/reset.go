@@ -222,7 +222,7 @@ func queueResetForm(r *web.Request) (web.View, error) {
 	if err != nil {
 		return web.View{}, err
 	}
-	view := web.View{Title: "Reset the queue " + q.Group, Parents: q.parents()}
+	view := web.View{Title: "Reset the queue " + label(q.Group), Parents: q.parents()}
 	if len(q.Members) == 0 {
 		view.Body = resetFields(r, queueTopics(q.Report), false)
 	}

@@ -44,5 +44,5 @@ func label(name string) string {
 	if name == "" {
 		return "(no name)"
 	}
-	return name
+	return web.Name(name)
 }

@@ -14,22 +14,35 @@ import (
 const Unknown = "–"
 
 // Text returns a name from the cluster with escapes for the characters that a browser would hide or obey: control
-// characters, invalid bytes and changes of direction. templ escapes the markup.
+// characters, invalid bytes, changes of direction and characters without a width. templ escapes the markup.
 func Text(s string) string {
 	s = command.Text(s)
-	changesDirection := func(r rune) bool { return unicode.Is(unicode.Bidi_Control, r) }
-	if !strings.ContainsFunc(s, changesDirection) {
+	if !strings.ContainsFunc(s, isInvisible) {
 		return s
 	}
 	var out strings.Builder
 	for _, r := range s {
-		if changesDirection(r) {
+		if isInvisible(r) {
 			fmt.Fprintf(&out, `\u%04x`, r)
 		} else {
 			out.WriteRune(r)
 		}
 	}
 	return out.String()
+}
+
+// isInvisible leaves out the joiners U+200C and U+200D, which emoji and some scripts need.
+func isInvisible(r rune) bool {
+	const softHyphen, zeroWidthSpace, wordJoiner, byteOrderMark = '\u00ad', '\u200b', '\u2060', '\ufeff'
+	return r == softHyphen || r == zeroWidthSpace || r == wordJoiner || r == byteOrderMark || unicode.Is(unicode.Bidi_Control, r)
+}
+
+// Name is like Text, but puts a name in quotes if it has blanks that a browser would hide. Such a name differs from the one without them.
+func Name(name string) string {
+	if strings.Join(strings.Fields(name), " ") != name {
+		return `"` + strings.ReplaceAll(Text(name), " ", "\u00a0") + `"`
+	}
+	return Text(name)
 }
 
 // Number returns an exact count with commas, or Unknown if it is negative. Offsets and ids have no commas: see [ID].
