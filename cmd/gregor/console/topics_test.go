@@ -53,6 +53,7 @@ func TestTopicsAreCreatedChangedAndDeleted(t *testing.T) {
 	b.await("/topics/-orders/config", "3600000 1 h Set for this topic")
 	change.submit("unset", "on").has("Afterwards not reported in advance From the brokers").confirm()
 	b.await("/topics/-orders/config", "172800000 2 d From the brokers").lacks("Set for this topic")
+	change.submit("value", "-1").has("Now 172800000 2 d From the brokers")
 
 	outdated := topic.click("Delete topic").has("Partitions 4 Records 0", "Type -orders")
 	outdated.submit("confirm", "orders").is(http.StatusBadRequest).has("Nothing was changed")
@@ -67,6 +68,15 @@ func TestTopicsAreCreatedChangedAndDeleted(t *testing.T) {
 	for _, path := range []string{"", "/config", "/delete", "/add-partitions", "/config/change?key=retention.ms"} {
 		b.get("/topics/" + url.PathEscape(markup) + path).is(http.StatusNotFound)
 	}
+}
+
+func TestDeletionOfATieredTopicNamesTheStore(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, gregor.ClusterOptions{Properties: map[string]string{"gregor.remote.storage.url": "file://" + t.TempDir()},
+		Topics: []gregor.Topic{{Name: "local"}, {Name: "tiered", Configs: map[string]string{"remote.storage.enable": "true"}}}})
+	b := open(t, c, "")
+	b.await("/topics/tiered", "In tiered storage").click("Delete topic").has("In tiered storage", "deleted too")
+	b.await("/topics/local/delete", "On disk").lacks("In tiered storage")
 }
 
 func TestTopicListIsFilteredSortedAndPaged(t *testing.T) {

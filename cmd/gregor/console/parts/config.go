@@ -44,9 +44,8 @@ func Origin(source string) string {
 	return source
 }
 
-// Configuration returns the list of a topic's or broker's configurations; those that were set come first.
-// changeURL returns the address of the action for a key. It may be nil.
-func Configuration(r *web.Request, of config.Resource, changeURL func(key string) string) (templ.Component, error) {
+// Entries returns all configurations of a topic or broker, with the source FromBrokers where that applies.
+func Entries(r *web.Request, of config.Resource) ([]config.Entry, error) {
 	all, err := config.Describe(r.Context(), r.Client, of, true)
 	if err != nil {
 		return nil, web.Explained(r, "config show", err)
@@ -57,6 +56,16 @@ func Configuration(r *web.Request, of config.Resource, changeURL func(key string
 			e.Value != nil && def.Default != nil && *e.Value != *def.Default {
 			all[i].Source = FromBrokers
 		}
+	}
+	return all, nil
+}
+
+// Configuration returns the list of a topic's or broker's configurations; those that were set come first.
+// changeURL returns the address of the action for a key. It may be nil.
+func Configuration(r *web.Request, of config.Resource, changeURL func(key string) string) (templ.Component, error) {
+	all, err := Entries(r, of)
+	if err != nil {
+		return nil, err
 	}
 	slices.SortStableFunc(all, func(a, b config.Entry) int { return cmp.Compare(originRank(a.Source), originRank(b.Source)) })
 	rows, paging := web.List(r, all, func(e config.Entry) string { return e.Key }, nil)

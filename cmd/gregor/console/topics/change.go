@@ -59,9 +59,9 @@ func planGrow(r *web.Request) (web.Plan, error) {
 
 // entryOf returns the configuration that the parameter key names.
 func entryOf(r *web.Request) (config.Entry, error) {
-	all, err := config.Describe(r.Context(), r.Client, resourceOf(r), true)
+	all, err := parts.Entries(r, resourceOf(r))
 	if err != nil {
-		return config.Entry{}, web.Explained(r, "config show", err)
+		return config.Entry{}, err
 	}
 	i := slices.IndexFunc(all, func(e config.Entry) bool { return e.Key == r.Param("key") })
 	if i < 0 {

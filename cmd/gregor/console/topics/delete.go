@@ -27,6 +27,6 @@ func planDelete(r *web.Request) (web.Plan, error) {
 		}
 		return err
 	}
-	return web.Plan{Preview: deletePreview(name, d.Internal, len(d.Partitions), d.records, d.bytes), Commands: []web.Command{web.Gregor("topic delete", name)},
+	return web.Plan{Preview: deletePreview(name, d.Internal, len(d.Partitions), d.records, d.bytes, d.remoteSize()), Commands: []web.Command{web.Gregor("topic delete", name)},
 		Button: "Delete topic", Destroys: name, Check: isSame, Next: web.Topics.URL}, nil
 }

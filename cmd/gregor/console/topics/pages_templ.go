@@ -461,8 +461,8 @@ func topicDetails(r *web.Request, d details, rows []topic.Partition, paging web.
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
 				}
-				if d.Partitions[0].Tiers != nil {
-					templ_7745c5c3_Err = web.Stat("In tiered storage", web.Bytes(d.remoteBytes()), "").Render(ctx, templ_7745c5c3_Buffer)
+				if size := d.remoteSize(); size != "" {
+					templ_7745c5c3_Err = web.Stat("In tiered storage", size, "").Render(ctx, templ_7745c5c3_Buffer)
 					if templ_7745c5c3_Err != nil {
 						return templ_7745c5c3_Err
 					}

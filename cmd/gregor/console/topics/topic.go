@@ -41,6 +41,14 @@ func (d details) remoteBytes() (n int64) {
 	return n
 }
 
+// remoteSize returns the text for remoteBytes, or "" if the topic is not tiered.
+func (d details) remoteSize() string {
+	if !slices.ContainsFunc(d.Partitions, func(p topic.Partition) bool { return p.Tiers != nil }) {
+		return ""
+	}
+	return web.Bytes(d.remoteBytes())
+}
+
 // describe explains an error with the permissions of a command.
 func describe(r *web.Request, commandName string) (details, error) {
 	var dirs []logdir.Dir
