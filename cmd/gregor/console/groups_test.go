@@ -380,3 +380,13 @@ func TestGroupsWithSimilarNamesLookDifferent(t *testing.T) {
 	list.click(`"billing "`).click("Delete").has(`Delete the group "billing "`).confirm("confirm", "billing")
 	c.wantCommitted("billing", "orders", 0)
 }
+
+func TestFormsReadNumbersAsDecimal(t *testing.T) {
+	t.Parallel()
+	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders", Partitions: 11}}})
+	c.commit("billing", "orders", make([]int64, 11)...)
+	b := open(t, c.Cluster, "")
+	b.await("/topics/orders", "Records 0")
+	b.post(groupPath("/group/reset", "billing"), "topic", "orders", "partition", "010", "to", "latest").has("--offsets orders:10=0")
+	b.post("/queues/create", "queue", "q", "topics", "orders", "delivery-limit", "010").has("share.delivery.count.limit 10")
+}

@@ -22,7 +22,7 @@ func creationForm(r *web.Request) (web.View, error) {
 func creationCommand(r *web.Request) (web.Command, error) {
 	topics := strings.FieldsFunc(r.Field("topics"), func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
 	c := web.Gregor("share create", append([]string{r.Field("queue")}, topics...)...).Switch("exactly-once", r.Field("exactly-once") != "")
-	for _, flag := range []string{"from", "order", "lock-duration", "retry-delay", "delivery-limit", "dead-letter-topic"} {
+	for _, flag := range []string{"from", "order", "lock-duration", "retry-delay", "dead-letter-topic"} {
 		c = c.Flag(flag, r.Field(flag))
 	}
 	for _, flag := range []string{"lock-duration", "retry-delay"} {
@@ -30,7 +30,9 @@ func creationCommand(r *web.Request) (web.Command, error) {
 			return c, web.Invalid("%s is no duration. Write a number with its unit, such as 30s or 5m.", r.Field(flag))
 		}
 	}
-	if _, err := strconv.ParseUint(r.Field("delivery-limit"), 10, 31); err != nil && r.Field("delivery-limit") != "" {
+	if limit, err := strconv.ParseUint(r.Field("delivery-limit"), 10, 31); err == nil {
+		c = c.Flag("delivery-limit", strconv.FormatUint(limit, 10)) // the command would read 010 as octal
+	} else if r.Field("delivery-limit") != "" {
 		return c, web.Invalid("Write the delivery limit as a whole number.")
 	}
 	if r.Field("queue") == "" || len(topics) == 0 {

@@ -108,11 +108,13 @@ func topicChoices(topics []string) []web.Option {
 func resetCommand(r *web.Request, name string, withShift bool) (web.Command, error) {
 	c, partition := web.Gregor(name, r.Param("name")), r.Field("partition")
 	if topic := r.Field("topic"); topic != "" {
-		c = web.Gregor(name, r.Param("name"), topic).Flag("partition", partition)
+		c = web.Gregor(name, r.Param("name"), topic)
 	} else if partition != "" {
 		return c, web.Invalid("Choose the topic of partition %s.", partition)
 	}
-	if _, err := strconv.ParseUint(partition, 10, 31); partition != "" && err != nil {
+	if id, err := strconv.ParseUint(partition, 10, 31); err == nil {
+		c = c.Flag("partition", strconv.FormatUint(id, 10)) // the command would read 010 as octal
+	} else if partition != "" {
 		return c, web.Invalid("Write the partition as a number from 0, or leave it empty for all.")
 	}
 	to, value := r.Field("to"), r.Field("value")
