@@ -29,10 +29,19 @@ var flagBounds = []struct {
 const defaultMaxRetryDelayMs = "900000"
 
 // explainLimit names the flag and its limit, if the coordinator has refused the settings because of a limit. Its own
-// message names only keys.
+// message names only keys. It also names the cure for a setting that the brokers do not have.
 func explainLimit(ctx context.Context, g *group, settings map[string]string, refusal error) error {
 	if !errors.Is(refusal, kerr.InvalidConfig) {
 		return refusal
+	}
+	if _, key, unknown := strings.Cut(refusal.Error(), "Unknown group config name: "); unknown {
+		switch {
+		case strings.HasPrefix(key, "gregor."):
+			return fmt.Errorf("only gregor has order, retry delays and transactions for queues; leave them out for this cluster: %w", refusal)
+		case strings.HasPrefix(key, "errors.deadletterqueue."):
+			return fmt.Errorf("these brokers have no dead-letter topics; leave that setting out, or upgrade them: %w", refusal)
+		}
+		return fmt.Errorf("these brokers lack a setting; leave it out, or upgrade them: %w", refusal)
 	}
 	first, most := settings[settingFlags["retry-delay"]], cmp.Or(settings[settingFlags["max-retry-delay"]], defaultMaxRetryDelayMs)
 	if isLess(most, first) && strings.Contains(refusal.Error(), "greater than") {

@@ -47,9 +47,6 @@ func planCreation(r *web.Request) (web.Plan, error) {
 		return web.Plan{}, err
 	}
 	results, err := web.Ask[share.Created](r, c.Switch("dry-run", true))
-	if err != nil && strings.Contains(err.Error(), "Unknown group config name: gregor.") {
-		return web.Plan{}, web.Invalid("Only gregor has order, retry delays and transactions for queues. Leave them out for this cluster.")
-	}
 	if err != nil || len(results) != 1 {
 		return web.Plan{}, refusal(err)
 	}
