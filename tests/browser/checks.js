@@ -34,6 +34,8 @@ export async function inspect(page, name) {
   await page.setViewportSize(narrow);
   assert.deepEqual(await violations({ runOnly: ["color-contrast", "scrollable-region-focusable"] }), [], `${name}, dark and narrow`);
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is wider than a narrow window`);
+  const outside = await page.locator(".sidebar nav a, tr.record td").evaluateAll((all) => all.filter((e) => e.getBoundingClientRect().right > innerWidth).map((e) => e.textContent));
+  assert.deepEqual(outside, [], `${name} has sections or parts of records outside a narrow window`);
   await page.screenshot({ path: `${screenshots}${name}-narrow-dark.png` });
   await page.emulateMedia({ colorScheme: "light" });
   await page.setViewportSize(wide);
