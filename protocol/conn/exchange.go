@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/frame"
@@ -24,10 +25,12 @@ type Exchange struct {
 	clientID string
 	buf      []byte // buffer for responses; only the goroutine that calls Do uses it
 
-	mu      sync.Mutex // guards the fields below and the writing of frames
-	out     []byte
-	next    int32
-	waiting bool // Do waits for a response, and Hurry has not been called yet
+	// held is the correlation id of the request for which Do waits. It is 0 if there is none, or if Hurry was called.
+	held atomic.Int32
+
+	mu   sync.Mutex // guards the fields below and the writing of frames
+	out  []byte
+	next int32
 }
 
 // NewExchange returns an Exchange that uses an open connection.
@@ -51,7 +54,9 @@ func (x *Exchange) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 
 // do sends req and waits for the response. Hurry has an effect only if mayHurry is set.
 func (x *Exchange) do(req kmsg.Request, mayHurry bool) (kmsg.Response, error) {
-	correlation, err := x.send(req, mayHurry)
+	x.mu.Lock()
+	correlation, err := x.sendLocked(req, mayHurry)
+	x.mu.Unlock()
 	if err != nil {
 		return nil, fmt.Errorf("write %s request: %w", kmsg.NameForKey(req.Key()), err)
 	}
@@ -62,9 +67,7 @@ func (x *Exchange) do(req kmsg.Request, mayHurry bool) (kmsg.Response, error) {
 		}
 		switch got := int32(binary.BigEndian.Uint32(raw)); {
 		case got == correlation:
-			x.mu.Lock()
-			x.waiting = false
-			x.mu.Unlock()
+			x.held.Store(0)
 			return frame.DecodeResponse(req, raw)
 		case got > correlation:
 			return nil, fmt.Errorf("response to request %d is out of order", got)
@@ -76,23 +79,27 @@ func (x *Exchange) do(req kmsg.Request, mayHurry bool) (kmsg.Response, error) {
 // For this, Hurry sends an ApiVersions request, because gregor answers a held request when another
 // request arrives on the same connection. Do skips the response to the ApiVersions request. If the
 // peer is Apache Kafka, Hurry has no effect: Kafka answers when the wait time of the held request is
-// over.
+// over. Hurry returns at once, also if the peer accepts no bytes.
 func (x *Exchange) Hurry() {
-	x.mu.Lock()
-	waiting := x.waiting
-	x.waiting = false
-	x.mu.Unlock()
-	if waiting {
-		_, _ = x.send(kmsg.NewPtrApiVersionsRequest(), false) // the error can be ignored, because Do returns it too
+	held := x.held.Swap(0)
+	if held == 0 {
+		return
 	}
+	go func() {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		if x.next == held { // a later request may be part of a login, which allows no other request
+			_, _ = x.sendLocked(kmsg.NewPtrApiVersionsRequest(), false) // Do returns the error too
+		}
+	}()
 }
 
-func (x *Exchange) send(req kmsg.Request, waits bool) (correlation int32, err error) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (x *Exchange) sendLocked(req kmsg.Request, mayHurry bool) (correlation int32, err error) {
 	x.next++
 	x.out = frame.AppendRequest(x.out[:0], req, x.next, x.clientID)
-	x.waiting = waits
+	if mayHurry {
+		x.held.Store(x.next)
+	}
 	_, err = x.nc.Write(x.out)
 	return x.next, err
 }

@@ -32,7 +32,8 @@ func (c *testCluster) fetchFirst(node int, topic string) (bytes int, _ error) {
 // startWithFollower starts a cluster in which broker 1 leads the topic t, broker 2 follows, and broker 3 has the remote
 // metadata. Three segments are only in the store.
 func startWithFollower(t *testing.T) *testCluster {
-	c := startWith(t, cluster.Options{Nodes: 3, Controllers: 1})
+	c := startWith(t, cluster.Options{Nodes: 3, Controllers: 1,
+		Properties: map[string]string{"replica.socket.timeout.ms": "600000"}}) // a fetch that waits for a cut link fails the test
 	c.create("t", []int32{1, 2})
 	c.produce("t", 3*segmentRecords+1)
 	c.awaitOffset("t", localStart, 12)

@@ -2,9 +2,10 @@ package groups
 
 import (
 	"cmp"
+	"strings"
+
 	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
-	"strings"
 )
 
 func groupDeletionForm(r *web.Request) (web.View, error) {
