@@ -245,3 +245,26 @@ func TestFlushesDoNotWaitForAnotherDisk(t *testing.T) {
 		}
 	})
 }
+
+// A roll syncs the file that a flush is syncing. Linux reports a failed write to only one of the two calls.
+func TestNothingIsAcknowledgedIfARollGetsTheErrorOfAFlush(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, g := flushedTopic(t, 1, 1)
+		var got answers
+		got.send(w, 0, -1)
+		g.held.Store(true)
+		got.send(w, 0, -1)
+		w.apply(&records.ConfigRecord{ResourceType: int8(kmsg.ConfigResourceTypeTopic), ResourceName: "t", Name: "cleanup.policy", Value: kmsg.StringPtr("compact")})
+		p, rolled := mustGet(t, w.m), make(chan error, 1)
+		go func() { rolled <- p.log.Load().Roll() }()
+		synctest.Wait()
+		g.results <- nil // to the flush, which has waited longer
+		g.end(syscall.EIO)
+		if err := <-rolled; !errors.Is(err, syscall.EIO) {
+			t.Fatal("the roll returns", err)
+		}
+		if point := p.log.Load().RecoveryPoint(); got.ok.Load() != 1 || got.failed.Load() != 1 || p.HighWatermark() != 1 || point != 1 {
+			t.Errorf("%d acknowledged, %d refused, high watermark %d, recovery point %d; want 1 each", got.ok.Load(), got.failed.Load(), p.HighWatermark(), point)
+		}
+	})
+}

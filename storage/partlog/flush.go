@@ -53,6 +53,11 @@ func (l *Log) endFlush(job *flushJob, err error) error {
 	for _, f := range job.files {
 		f.Release()
 	}
+	if err == nil {
+		if failed := l.awaitOtherSyncs(); failed != nil {
+			return failed
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
@@ -78,6 +83,15 @@ func (l *Log) endFlush(job *flushJob, err error) error {
 	}
 	l.lastFlush = l.env.Clock()
 	return nil
+}
+
+// awaitOtherSyncs returns the error that has stopped the log, if any. A flush calls it before it trusts its own syncs. A roll
+// may have synced the same file meanwhile, and Linux reports a failed write to only one of the calls. The roll holds wmu
+// until it has recorded its error.
+func (l *Log) awaitOtherSyncs() error {
+	l.wmu.Lock()
+	defer l.wmu.Unlock()
+	return l.Err()
 }
 
 type flushJob struct {

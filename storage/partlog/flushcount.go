@@ -48,6 +48,9 @@ func (l *Log) syncBatches() error {
 	if err == nil {
 		err = l.syncNames(job.dir)
 	}
+	if err == nil {
+		err = l.awaitOtherSyncs()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
