@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
@@ -18,6 +20,9 @@ import (
 // maxParallelFlushes is the number of flushes that run at a time on one disk. The kernel combines their commits of the
 // journal and their flushes of the disk's cache. Each of them occupies a thread.
 const maxParallelFlushes = 32
+
+// flushRetryDelay is the pause after a flush that has lacked a file descriptor.
+const flushRetryDelay = 100 * time.Millisecond
 
 // flushQueue has the flushes that wait for one disk. It has no goroutine while it is empty.
 type flushQueue struct {
@@ -95,6 +100,13 @@ func (p *Partition) startFlushLocked() {
 func (p *Partition) flushAsLeader() {
 	flushed := p.log.Load()
 	err := flushed.FlushIfDue()
+	if errors.Is(err, partlog.ErrTooManyFiles) && flushed.Err() == nil { // the records are in the log, so their producers wait
+		p.m.inBackground(func() {
+			p.m.opts.Tasks.Sleep(p.m.stop, nil, flushRetryDelay)
+			p.queueFlush(p.flushAsLeader)
+		})
+		return
+	}
 	x := p.conditions()
 	p.mu.Lock()
 	p.flushing = false

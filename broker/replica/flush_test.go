@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -21,6 +22,7 @@ type syncGate struct {
 	vfs.FS
 	dir            string
 	held           atomic.Bool
+	noDescriptors  atomic.Bool // directories cannot be opened for a sync
 	results        chan error
 	syncs, waiting atomic.Int32
 }
@@ -39,6 +41,9 @@ func (g *syncGate) OpenFile(name string, flag int) (vfs.File, error) {
 }
 
 func (g *syncGate) SyncDir(name string) error {
+	if g.noDescriptors.Load() {
+		return syscall.EMFILE
+	}
 	g.syncs.Add(1)
 	return g.FS.SyncDir(name)
 }
@@ -265,6 +270,22 @@ func TestNothingIsAcknowledgedIfARollGetsTheErrorOfAFlush(t *testing.T) {
 		}
 		if point := p.log.Load().RecoveryPoint(); got.ok.Load() != 1 || got.failed.Load() != 1 || p.HighWatermark() != 1 || point != 1 {
 			t.Errorf("%d acknowledged, %d refused, high watermark %d, recovery point %d; want 1 each", got.ok.Load(), got.failed.Load(), p.HighWatermark(), point)
+		}
+	})
+}
+
+func TestFlushWaitsForADescriptor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, g := flushedTopic(t, 1, 1)
+		var got answers
+		g.noDescriptors.Store(true)
+		got.send(w, 0, -1)
+		for want := range int32(2) {
+			time.Sleep(5 * flushRetryDelay)
+			if got.ok.Load() != want || got.failed.Load() != 0 {
+				t.Fatalf("%d acknowledged and %d refused, want %d and 0", got.ok.Load(), got.failed.Load(), want)
+			}
+			g.noDescriptors.Store(false)
 		}
 	})
 }

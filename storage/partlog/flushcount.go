@@ -24,7 +24,8 @@ func (l *Log) FlushDue() (durable ids.Offset, due bool) {
 //
 // The batches are already in the log, so a lack of space or file descriptors must not be an error: the producer would
 // assume that its records were refused. In that case only the batches are synced. After a crash, epochs and transaction
-// indexes are rebuilt from the batches. If the batches cannot be synced either, the log fails.
+// indexes are rebuilt from the batches. If even that lacks a descriptor, the error is ErrTooManyFiles, and the caller must
+// try again. After any other error the log fails.
 func (l *Log) FlushIfDue() error {
 	if _, due := l.FlushDue(); !due {
 		return nil
@@ -42,7 +43,9 @@ func (l *Log) syncBatches() error {
 	defer l.flushMu.Unlock()
 	job, err := l.unsynced()
 	for _, f := range job.files {
-		err = errors.Join(err, f.Sync())
+		if err == nil {
+			err = f.Sync()
+		}
 		f.Release()
 	}
 	if err == nil {
@@ -56,6 +59,8 @@ func (l *Log) syncBatches() error {
 	switch {
 	case l.closed: // its directory may be gone, which is no failure of the disk
 		return l.errf("flush", ErrClosed)
+	case FilesRanOut(err) && l.failed == nil:
+		return l.failUnlessTemporary("flush", err)
 	case err != nil:
 		return l.fail("flush", err)
 	case l.generation() == job.generation:

@@ -41,7 +41,7 @@ func TestFlushMessagesComesBeforeTheAnswer(t *testing.T) {
 
 // TestFlushMessagesWithoutRoom: the disk has space for the batches, but not for the other files that a
 // flush writes. The batches are still durable and the append succeeds. If the directory cannot be
-// synced, the log fails.
+// opened, the flush can be repeated.
 func TestFlushMessagesWithoutRoom(t *testing.T) {
 	mem := vfs.NewMem()
 	fsys := vfs.NewFaulty(mem)
@@ -76,8 +76,15 @@ func TestFlushMessagesWithoutRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	fsys.Set(vfs.Fault{Op: vfs.OpSyncDir, Err: syscall.EMFILE})
-	if err := appendAndFlush(l); !errors.Is(err, ErrFailed) || l.Err() == nil {
+	if err := appendAndFlush(l); !errors.Is(err, ErrTooManyFiles) || l.Err() != nil {
 		t.Fatal("a new file whose name nobody could sync:", err)
+	}
+	if durable, due := l.FlushDue(); durable != 4 || !due {
+		t.Fatalf("without descriptors: durable up to %d, due %v", durable, due)
+	}
+	fsys.Set()
+	if err := l.FlushIfDue(); err != nil || survivors(t, mem, l, &cfg) != 5 {
+		t.Fatal("with descriptors again:", err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"errors"
 	"io"
 	"strings"
 	"sync"
@@ -112,7 +113,9 @@ func (f *Faulty) Remove(name string) error {
 
 // SyncDir implements FS.
 func (f *Faulty) SyncDir(name string) error {
-	if err := f.fail(OpSyncDir, "sync", name); err != nil {
+	if err := f.fail(OpSyncDir, "sync", name); RanOut(err) {
+		return pathErr("open", name, errors.Unwrap(err)) // only opening the directory needs a descriptor
+	} else if err != nil {
 		return err
 	}
 	return f.FS.SyncDir(name)
