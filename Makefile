@@ -16,13 +16,14 @@ FOR_TESTS := ^(storage/vfs/|protocol/schema/|controller/raftio/simulated_replica
 
 export CGO_ENABLED = 0
 
-.PHONY: help build run image deploy-test test race docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults sim faults-mutants scale lint-python lint-deploy packages bench fuzz soak clean
+.PHONY: help build run image deploy-test test race docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults sim faults-mutants scale lint-python lint-deploy packages bench pgo fuzz soak clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 13
 
+# The profile is not named default.pgo, because `go test` would then compile all packages a second time.
 build: ## bin/gregor, one static binary
-	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/gregor ./cmd/gregor
+	$(GO) build -trimpath -pgo=cmd/gregor/cpu.pgo -ldflags '$(LDFLAGS)' -o bin/gregor ./cmd/gregor
 
 run: build ## a development node on localhost:9092, data in ./gregor-data
 	./bin/gregor
@@ -138,6 +139,11 @@ scale: build ## three nodes with 15,000 partitions through restarts and kills, t
 
 bench: build ## Apache Kafka and gregor in turn; writes docs/reference/benchmarks.md (BENCH=-resume continues a run)
 	$(GO) run ./tests/bench $(BENCH)
+
+pgo: build ## at a release: record cmd/gregor/cpu.pgo again, the profile with which the compiler optimizes the program
+	rm -rf .cache/pgo
+	$(GO) run ./tests/bench -servers gregor -rounds 1 -profile .cache/pgo -only produce,codecs,fan-out,small-batches,replicated-produce,replicated-flush
+	$(GO) tool pprof -proto -output cmd/gregor/cpu.pgo .cache/pgo/*-cpu.pprof
 
 fuzz: ## every fuzz target for FUZZTIME (30s) each
 	@$(GO) list ./... | while read -r p; do \
