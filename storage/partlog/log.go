@@ -64,6 +64,7 @@ type Log struct {
 	offsets
 	epochs    *epochs.History
 	producers *producers.State // nil until needed
+	truncated *producers.State // the state before a truncation, until producers is loaded again
 	snapshots []ids.Offset     // end offsets of the .snapshot files, ascending
 	trash     []deletion       // *.deleted files that are removed later
 	detached  *detached        // nil unless retention is renaming files

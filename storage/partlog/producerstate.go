@@ -174,6 +174,10 @@ func (l *Log) loadProducers() error {
 		l.producers = nil
 		return err
 	}
+	if l.truncated != nil {
+		l.producers.AddOlderBatches(l.truncated)
+		l.truncated = nil
+	}
 	l.producers.AdvanceHighWatermark(l.committed)
 	return nil
 }

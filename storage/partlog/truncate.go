@@ -119,6 +119,9 @@ func (l *Log) truncate(off ids.Offset, durable bool) error {
 	if err := l.dropSnapshots(func(o ids.Offset) bool { return o > l.end }); err != nil {
 		return err
 	}
+	if l.producers != nil {
+		l.truncated = l.producers
+	}
 	l.producers, l.decided = nil, false // loaded again when needed
 	l.epochs.TruncateEnd(l.end)
 	if !durable {
@@ -203,7 +206,7 @@ func (l *Log) restart(r RemotePart) error {
 		}
 	}
 	old := l.segs
-	l.segs, l.hints, l.producers, l.untouched = nil, nil, nil, false
+	l.segs, l.hints, l.producers, l.truncated, l.untouched = nil, nil, nil, nil, false
 	for i := len(old) - 1; i >= 0; i-- {
 		if err := l.discard(old[i], 0); err != nil {
 			return l.fail("truncate", err)

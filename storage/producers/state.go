@@ -151,6 +151,23 @@ func (s *State) ExceedsSnapshot(expiration int64) bool {
 	return false
 }
 
+// AddOlderBatches completes a state that was loaded after a truncation, from the state before it. A snapshot has only the
+// newest batch of each producer, so the retry of an older one would be refused as out of order.
+func (s *State) AddOlderBatches(before *State) {
+	for id, p := range s.producers {
+		old := before.producers[id]
+		if old == nil || old.epoch != p.epoch || p.n == 0 {
+			continue
+		}
+		for i := old.n - 1; i >= 0 && p.n < window; i-- {
+			if w := old.ring[(old.head+i)%window]; w.last < p.ring[p.head].last {
+				p.head, p.n = (p.head+window-1)%window, p.n+1
+				p.ring[p.head] = w
+			}
+		}
+	}
+}
+
 // Empty reports whether the state has no producers and no undecided transactions.
 func (s *State) Empty() bool { return len(s.producers) == 0 && len(s.undecidedTxns) == 0 }
 
