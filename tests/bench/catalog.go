@@ -32,8 +32,11 @@ func stages() []stage {
 		{measurements: ofThreeNodes()},
 		{measurements: ofNewNodes()},
 		{apart: true, measurements: []measurement{
-			{name: "idle-15k", subject: replicated, run: onFilledCluster(idleWithManyPartitions), floor: writeSlowlyFloor, rows: []row{
+			{name: "idle-15k", subject: replicated, run: onFilledCluster(idleWithManyPartitions(100)), floor: writeSlowlyFloor, rate: 100, rows: []row{
 				shows("cpu_pct", "15,000 partitions and 100 records/s: CPU of all nodes, of one core", "%", atMost(5)),
+			}},
+			{name: "idle-15k-slow", subject: replicated, run: onFilledCluster(idleWithManyPartitions(3)), rate: 3, rows: []row{
+				shows("cpu_pct", "15,000 partitions and 3 records/s: CPU of all nodes, of one core", "%"),
 				shows("rss_mib", "… memory of all nodes", "MiB"),
 			}},
 			{name: "kill-15k", subject: failures, run: onFilledCluster(killWithManyPartitions), kafka: oneRound, rows: []row{

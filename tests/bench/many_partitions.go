@@ -51,9 +51,9 @@ func (c *cluster) fill() error {
 	return c.rest()
 }
 
-// writeSlowly writes 100 records/s to 6 of the partitions.
-func (c *cluster) writeSlowly(duration string) (figures, error) {
-	return c.kb("steady", "-t", manyTopics, "-n", "6", "-rate", "100", "-size", "200", "-d", duration)
+// writeSlowly writes some records per second to 6 of the partitions.
+func (c *cluster) writeSlowly(rate int, duration string) (figures, error) {
+	return c.kb("steady", "-t", manyTopics, "-n", "6", "-rate", fmt.Sprint(rate), "-size", "200", "-d", duration)
 }
 
 // writeSlowlyFloor has only the 6 partitions that get records.
@@ -90,17 +90,19 @@ func (c *cluster) rest() error {
 
 // idleWithManyPartitions first waits for the work that the first writes have left: gregor saves and closes a log when it
 // has been idle for half a minute, and a JVM compiles.
-func idleWithManyPartitions(c *cluster) (figures, error) {
-	limit := time.Minute
-	if c.name() == kafka {
-		limit = 20 * time.Second
-	}
-	for time.Since(c.written) < limit && slices.ContainsFunc(c.nodes, hasOpenLogs) {
-		if _, err := c.writeSlowly("3s"); err != nil {
-			return nil, err
+func idleWithManyPartitions(rate int) func(*cluster) (figures, error) {
+	return func(c *cluster) (figures, error) {
+		limit := time.Minute
+		if c.name() == kafka {
+			limit = 20 * time.Second
 		}
+		for time.Since(c.written) < limit && slices.ContainsFunc(c.nodes, hasOpenLogs) {
+			if _, err := c.writeSlowly(100, "3s"); err != nil {
+				return nil, err
+			}
+		}
+		return c.writeSlowly(rate, "10s")
 	}
-	return c.writeSlowly("10s")
 }
 
 func hasOpenLogs(s *node.Server) bool {

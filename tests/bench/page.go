@@ -149,7 +149,7 @@ func remarks(rs *results, causes map[string]string) (out []string) {
 			out = append(out, m.name+" has missed no goal: remove its cause from tests/bench/causes.txt")
 		}
 		if rs.kafkaOverloaded(m) {
-			out = append(out, m.name+" overloads Apache Kafka: lower its rate")
+			out = append(out, m.name+" overloads Apache Kafka: the page needs a row with a lower rate")
 		}
 	}
 	return out

@@ -19,6 +19,7 @@ type measurement struct {
 	run           func(*bench, node.Software) (figures, error)
 	floor         func(*bench) (figures, error)
 	kafka         kafkaRounds
+	rate          float64 // records per second that the producers try to send, if each waits for its acknowledgement
 	// byName keeps the measurement out of a complete run, which it would make too long.
 	byName bool
 	rows   []row

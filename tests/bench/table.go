@@ -67,7 +67,8 @@ const overloaded = "overloaded"
 
 // kafkaOverloaded reports whether Kafka's figures mainly show the length of a queue. They are then not compared.
 func (rs *results) kafkaOverloaded(m measurement) bool {
-	return middle(rs.series(m.name, kafka).values(overloaded)) > 0
+	s := rs.series(m.name, kafka)
+	return middle(s.values(overloaded)) > 0 || middle(s.values("rate")) < .8*m.rate
 }
 
 // values returns the figures of a cell, one for each round.
