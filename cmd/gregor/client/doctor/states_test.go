@@ -443,8 +443,9 @@ func storeFails(p *examined) {
 	}
 	p.has(`fails for 1 tiered partition \(t\): .*store.* 1.34 KB of 1 tiered partition \(t\) wait`, StoreFailing, CopyBehind)
 	p.run(config.Command, "set topic t remote.copy.lag.ms=7200000")
-	p.has("", StoreFailing)
+	p.has("") // no copy is due, so none fails or is late
 	p.run(config.Command, "unset topic t remote.copy.lag.ms")
+	p.has("", StoreFailing, CopyBehind)
 	p.must(os.Remove(store))
 	p.must(os.MkdirAll(store, 0o700))
 	p.has("")
