@@ -365,6 +365,11 @@ func TestGroupIsNotCaughtUpWhereItsLagIsUnknown(t *testing.T) {
 	c.must(c.client(kgo.ConsumerGroup("stuck"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit()).PollFetches(c.ctx).Err())
 	b := open(t, c.Cluster, "")
 	b.await(groupPath("/group", "stuck"), "orders 0 1 1 0", "orders 1 – 1").has("0 in 1 of 2 partitions", "Records may wait in 1 partition").lacks("Caught up")
+	for _, list := range []string{"/groups?q=stuck", "/groups?q=stuck&sort=lag", "/topics/orders/groups?q=stuck"} {
+		b.await(list, "stuck", "Stable 1 0 0 s").lacks("Caught up")
+	}
+	c.commit("unused", "orders", 1, 1)
+	b.await("/groups?q=unused", "Caught up")
 	b.await("/groups?q=ahead", "ahead offsets only Empty 0 0 0 s").has("After the end").lacks("Caught up")
 }
 

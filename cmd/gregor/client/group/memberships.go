@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Membership says how many members a group has, and which topics they read.
+// Membership says how many members a group has, and what they read.
 type Membership struct {
 	Members int
-	Topics  map[string]bool
+	Topics  map[string][]int32 // with the assigned partitions
 }
 
 // memberQuery names the groups that one request describes.
@@ -66,9 +66,9 @@ type memberAnswer struct {
 	errs   []error
 }
 
-// add returns the set for the topics of a group. A group that was deleted after it was listed is no error.
-func (a *memberAnswer) add(name string, code int16, members int) (topics map[string]bool) {
-	topics = map[string]bool{}
+// add returns the map for the topics of a group. A group that was deleted after it was listed is no error.
+func (a *memberAnswer) add(name string, code int16, members int) (topics map[string][]int32) {
+	topics = map[string][]int32{}
 	if code == 0 {
 		a.groups[name] = Membership{members, topics}
 	} else if code != kerr.GroupIDNotFound.Code {
@@ -92,30 +92,40 @@ func (a *memberAnswer) ask(ctx context.Context, at *kgo.Broker, kind string, nam
 			topics := a.add(g.Group, g.ErrorCode, len(g.Members))
 			for _, m := range g.Members {
 				for _, t := range m.Assignment.TopicPartitions {
-					topics[t.Topic] = true
+					topics[t.Topic] = append(topics[t.Topic], t.Partitions...)
 				}
 			}
 		}
 	case *kmsg.StreamsGroupDescribeResponse:
 		for _, g := range resp.Groups {
-			topics := a.add(g.Group, g.ErrorCode, len(g.Members))
-			for _, inputs := range (&StreamsGroup{StreamsGroupDescribeResponseGroup: &g}).Inputs() {
-				for _, topic := range inputs {
-					topics[topic] = true
-				}
-			}
+			addInputs(a.add(g.Group, g.ErrorCode, len(g.Members)), &StreamsGroup{StreamsGroupDescribeResponseGroup: &g})
 		}
 	case *kmsg.DescribeGroupsResponse:
 		for _, g := range resp.Groups {
 			topics := a.add(g.Group, g.ErrorCode, len(g.Members))
 			for _, m := range g.Members {
 				for _, t := range assignedTopics(g.ProtocolType, m.MemberAssignment) {
-					topics[t.Topic] = true
+					topics[t.Topic] = append(topics[t.Topic], t.Partitions...)
 				}
 			}
 		}
 	}
 	return err
+}
+
+// addInputs adds the topics that a streams group reads, with the partitions of its active tasks.
+func addInputs(topics map[string][]int32, g *StreamsGroup) {
+	active := map[string][]int32{}
+	for _, m := range g.Members {
+		for _, tasks := range m.Assignment.ActiveTasks {
+			active[tasks.SubtopologyID] = append(active[tasks.SubtopologyID], tasks.Partitions...)
+		}
+	}
+	for subtopology, inputs := range g.Inputs() {
+		for _, topic := range inputs {
+			topics[topic] = append(topics[topic], active[subtopology]...)
+		}
+	}
 }
 
 // assignedTopics decodes the assignment of a classic group's member. Only the protocol of consumers has topics.

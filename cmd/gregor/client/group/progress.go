@@ -53,3 +53,39 @@ func ReadProgress(ctx context.Context, cl *kgo.Client, names []string, topic str
 	}
 	return out, errors.Join(all...)
 }
+
+// CountUncommitted returns, for each group, the number of assigned partitions that were written to and have no committed
+// offset. Progress.Lag does not include their records. It counts only one topic, unless that is "".
+func CountUncommitted(ctx context.Context, cl *kgo.Client, members map[string]Membership, progress map[string]Progress, topic string) (map[string]int, error) {
+	readers := map[ids.TopicPartition][]string{}
+	for name, m := range members {
+		committed := map[ids.TopicPartition]bool{}
+		for _, p := range progress[name].Partitions {
+			committed[ids.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = true
+		}
+		for read, assigned := range m.Topics {
+			for _, id := range assigned {
+				if tp := (ids.TopicPartition{Topic: read, Partition: id}); !committed[tp] && (topic == "" || read == topic) {
+					readers[tp] = append(readers[tp], name)
+				}
+			}
+		}
+	}
+	if len(readers) == 0 {
+		return nil, nil
+	}
+	partitions := slices.SortedFunc(maps.Keys(readers), ids.TopicPartition.Compare)
+	topics, err := offsets.DescribeOf(ctx, cl, partitions)
+	if err != nil {
+		return nil, err
+	}
+	counts := map[string]int{}
+	for tp, end := range topics.List(ctx, cl, partitions, offsets.End) {
+		if end.Offset > 0 {
+			for _, name := range readers[tp] {
+				counts[name]++
+			}
+		}
+	}
+	return counts, nil
+}

@@ -78,32 +78,34 @@ func addLags(r *web.Request, rows []*row, topic string) (map[string]group.Progre
 	return progress, err
 }
 
-// addMembers sets the number of members of groups. It returns which topics they read.
-func addMembers(r *web.Request, rows []*row) (map[string]group.Membership, error) {
+// addMembers sets the number of members of groups, and completes the lags of addLags. It returns which topics they read.
+func addMembers(r *web.Request, rows []*row, progress map[string]group.Progress, topic string) (map[string]group.Membership, error) {
 	var listed []group.Listed
 	for _, g := range rows {
 		listed = append(listed, g.Listed)
 	}
 	found, err := group.Memberships(r.Context(), r.Client, listed)
+	uncommitted, uncounted := group.CountUncommitted(r.Context(), r.Client, found, progress, topic)
 	for _, g := range rows {
 		if m, ok := found[g.Group]; ok {
-			g.members = m.Members
+			g.members, g.lag.uncommitted = m.Members, uncommitted[g.Group]
 		}
 	}
-	return found, err
+	return found, errors.Join(err, uncounted)
 }
 
 func listGroups(r *web.Request) (web.View, error) {
 	all, _, unlisted := listAll(r)
+	var progress map[string]group.Progress
 	var unread error
 	if sortsByLag(r) {
-		_, unread = addLags(r, all, "")
+		progress, unread = addLags(r, all, "")
 	}
 	rows, paging := web.List(r, all, (*row).searchText, rowOrders)
 	if !sortsByLag(r) {
-		_, unread = addLags(r, rows, "")
+		progress, unread = addLags(r, rows, "")
 	}
-	_, undescribed := addMembers(r, rows)
+	_, undescribed := addMembers(r, rows, progress, "")
 	measure(r, lagsOf(rows)...)
 	err := web.Explained(r, "group list", errors.Join(unlisted, unread, undescribed))
 	return web.View{Title: "Groups", Body: groupList(r, rows, paging, err)}, nil
@@ -120,8 +122,11 @@ func listReaders(r *web.Request) (web.View, error) {
 	}
 	groups, queues, unlisted := listAll(r)
 	progress, unread := addLags(r, groups, topic)
-	members, undescribed := addMembers(r, groups)
-	groups = slices.DeleteFunc(groups, func(g *row) bool { return len(progress[g.Group].Partitions) == 0 && !members[g.Group].Topics[topic] })
+	members, undescribed := addMembers(r, groups, progress, topic)
+	groups = slices.DeleteFunc(groups, func(g *row) bool {
+		_, reads := members[g.Group].Topics[topic]
+		return !reads && len(progress[g.Group].Partitions) == 0
+	})
 
 	reports, unsummarized := share.Summarize(r.Context(), r.Client, namesOf(queues))
 	byName := addQueueLags(queues, reports, topic)
