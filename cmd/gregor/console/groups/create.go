@@ -3,7 +3,6 @@ package groups
 import (
 	"context"
 	"errors"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -30,9 +29,8 @@ func creationCommand(r *web.Request) (web.Command, error) {
 			return c, web.Invalid("%s is no duration. Write a number with its unit, such as 30s or 5m.", r.Field(flag))
 		}
 	}
-	if limit, err := strconv.ParseUint(r.Field("delivery-limit"), 10, 31); err == nil {
-		c = c.Flag("delivery-limit", strconv.FormatUint(limit, 10)) // the command would read 010 as octal
-	} else if r.Field("delivery-limit") != "" {
+	c, ok := c.Number("delivery-limit", r.Field("delivery-limit"))
+	if !ok {
 		return c, web.Invalid("Write the delivery limit as a whole number.")
 	}
 	if r.Field("queue") == "" || len(topics) == 0 {

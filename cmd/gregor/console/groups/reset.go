@@ -112,9 +112,8 @@ func resetCommand(r *web.Request, name string, withShift bool) (web.Command, err
 	} else if partition != "" {
 		return c, web.Invalid("Choose the topic of partition %s.", partition)
 	}
-	if id, err := strconv.ParseUint(partition, 10, 31); err == nil {
-		c = c.Flag("partition", strconv.FormatUint(id, 10)) // the command would read 010 as octal
-	} else if partition != "" {
+	c, ok := c.Number("partition", partition)
+	if !ok {
 		return c, web.Invalid("Write the partition as a number from 0, or leave it empty for all.")
 	}
 	to, value := r.Field("to"), r.Field("value")

@@ -9,6 +9,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
@@ -34,6 +35,16 @@ func (c Command) Flag(name string, values ...string) Command {
 		}
 	}
 	return c
+}
+
+// Number adds --name with a decimal number from 0, unless the value is "". It returns false for any other value. Leading
+// zeros are removed, because the command would read 010 as octal.
+func (c Command) Number(name, value string) (Command, bool) {
+	n, err := strconv.ParseUint(value, 10, 31)
+	if err != nil {
+		return c, value == ""
+	}
+	return c.Flag(name, strconv.FormatUint(n, 10)), true
 }
 
 // Switch adds --name if `on` is true.
