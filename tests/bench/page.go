@@ -148,8 +148,8 @@ func remarks(rs *results, causes map[string]string) (out []string) {
 		case len(goals) == 0 && causes[m.name] != "" && len(rs.series(m.name, gregor).Rounds) > 0:
 			out = append(out, m.name+" has missed no goal: remove its cause from tests/bench/causes.txt")
 		}
-		if rs.kafkaOverloaded(m) {
-			out = append(out, m.name+" overloads Apache Kafka: the page needs a row with a lower rate")
+		if slower := m.name + "-slow"; rs.kafkaOverloaded(m) && len(rs.series(slower, kafka).Rounds) == 0 {
+			out = append(out, m.name+" overloads Apache Kafka: the page needs a row "+slower+" with a lower rate")
 		}
 	}
 	return out
