@@ -121,13 +121,17 @@ var snappyElementSize = func() (sizes [256]uint8) {
 	return sizes
 }()
 
-// repeatsOffset reports whether a block that S2 has decoded has a copy with offset 0. The library takes it for the previous
-// offset, but the consumers' decoders stop there.
+// repeatsOffset reports whether a valid S2 block has a copy with offset 0. In S2 this means "the previous offset". Snappy has
+// no such copy, so consumers could not read the block.
 func repeatsOffset(block []byte) bool {
+	const (
+		lengthBits = 0b000_111_00 // of a short copy's tag; the bits above them and the next byte are the offset
+		shortCopy  = 0b01
+	)
 	_, at := binary.Uvarint(block)
 	for at+1 < len(block) {
 		tag := block[at]
-		if (tag&0xe3^1)|block[at+1] == 0 {
+		if (tag&^lengthBits^shortCopy)|block[at+1] == 0 { // one comparison, because the CPU cannot predict the kind of a tag
 			return true
 		}
 		if size := snappyElementSize[tag]; size > 0 {

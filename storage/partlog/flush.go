@@ -85,9 +85,9 @@ func (l *Log) endFlush(job *flushJob, err error) error {
 	return nil
 }
 
-// awaitOtherSyncs returns the error that has stopped the log, if any. A flush calls it before it trusts its own syncs. A roll
-// may have synced the same file meanwhile, and Linux reports a failed write to only one of the calls. The roll holds wmu
-// until it has recorded its error.
+// awaitOtherSyncs returns the error that has stopped the log, if any. A flush calls it after its syncs have succeeded.
+// A roll may have synced the same file meanwhile, and Linux reports a failed write to only one of the calls. The roll holds
+// wmu until it has recorded its error.
 func (l *Log) awaitOtherSyncs() error {
 	l.wmu.Lock()
 	defer l.wmu.Unlock()

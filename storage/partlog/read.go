@@ -126,8 +126,8 @@ func (l *Log) Read(from ids.Offset, maxBytes int, limit ids.Offset, minOneBatch 
 		}
 		if r.endOffset >= 0 {
 			l.mu.Lock()
-			// After a truncation another batch may begin there. Copies of one hint would displace the hint at which
-			// the next of many readers begins.
+			// A hint is stored once, or many readers at one offset would push all other hints out. After a truncation
+			// it may be wrong.
 			if _, known := l.hint(r.endOffset, r.seg); !known && l.truncations == r.cuts {
 				l.remember(r.endOffset, r.seg, r.end)
 			}

@@ -14,7 +14,10 @@ func (s *State) Expire(now, expiration int64) int {
 		p := s.byAge[0]
 		if p.sortedAt = p.lastWrite(); now-p.sortedAt < expiration {
 			heap.Fix(&s.byAge, 0)
-		} else if heap.Pop(&s.byAge); s.producers[p.id] == p { // a snapshot may name a producer twice
+			continue
+		}
+		heap.Pop(&s.byAge)
+		if s.producers[p.id] == p { // a snapshot may name a producer twice
 			delete(s.producers, p.id)
 			n++
 		}
