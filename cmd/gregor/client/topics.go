@@ -54,6 +54,27 @@ func FindTopics(ctx context.Context, cl *kgo.Client, names ...string) (map[strin
 	return found, nil
 }
 
+// AwaitTopic waits until the brokers know a new topic, because the controller confirms it before they do. It gives up on a
+// broker that fails or is slow: the topic exists nevertheless.
+func AwaitTopic(ctx context.Context, cl *kgo.Client, name string) {
+	const limit, pause = 3 * time.Second, 20 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	lacksTopic := func(b *kgo.Broker) bool {
+		resp, err := askMetadata(ctx, b, []string{name})
+		return err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code
+	}
+	var asking sync.WaitGroup
+	for _, b := range cl.DiscoveredBrokers() {
+		asking.Go(func() {
+			for ctx.Err() == nil && lacksTopic(b) {
+				time.Sleep(pause)
+			}
+		})
+	}
+	asking.Wait()
+}
+
 func askMetadata(ctx context.Context, to kmsg.Requestor, names []string) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {

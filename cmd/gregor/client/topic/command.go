@@ -61,7 +61,7 @@ func newCreateCommand(o *client.Options, named cobra.PositionalArgs) *cobra.Comm
 	var replicas int16
 	var configs []string
 	cmd := &cobra.Command{
-		Use: "create TOPIC...", Short: "Create topics", Args: named,
+		Use: "create TOPIC...", Short: "Create topics, and wait up to 3 s until all brokers know them", Args: named,
 		Example: "  gregor topic create orders --partitions 12 --replicas 3 --config cleanup.policy=compact -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("partitions") && partitions < 1 && partitions != -1 || cmd.Flags().Changed("replicas") && replicas < 1 && replicas != -1 {
@@ -71,7 +71,7 @@ func newCreateCommand(o *client.Options, named cobra.PositionalArgs) *cobra.Comm
 			if err != nil {
 				return command.Usage("--config %v", err)
 			}
-			return eachTopic(cmd, o, args, "created", func(ctx context.Context, adm *kadm.Client, name string) error {
+			return eachTopic(cmd, o, args, created, func(ctx context.Context, adm *kadm.Client, name string) error {
 				r, err := adm.CreateTopic(ctx, cmp.Or(partitions, -1), cmp.Or(replicas, -1), set, name) // -1 = the default
 				return Failed(err, r.ErrMessage)
 			})
@@ -121,7 +121,7 @@ func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobr
 	return cmd
 }
 
-const deleted = "deleted"
+const created, deleted = "created", "deleted"
 
 // eachTopic changes topics one after another, and prints a line for each. It goes on after an error.
 func eachTopic(cmd *cobra.Command, o *client.Options, names []string, done string, change func(context.Context, *kadm.Client, string) error) error {
@@ -131,16 +131,21 @@ func eachTopic(cmd *cobra.Command, o *client.Options, names []string, done strin
 				return err
 			}
 		}
+		var last string
 		_, err := client.Each(names, func(ctx context.Context, cl *kgo.Client, name string) (_ any, err error) {
 			if err := change(ctx, kadm.NewClient(cl), name); err != nil {
 				return nil, fmt.Errorf("topic %s: %w", name, err)
 			}
+			last = name
 			if o.JSON() {
 				return nil, command.JSON(cmd.OutOrStdout(), []map[string]string{{"topic": name, "result": done}})
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, done)
 			return nil, err
 		})(cmd.Context(), cl)
+		if done == created && last != "" {
+			client.AwaitTopic(cmd.Context(), cl, last) // brokers learn of topics in the order of their creation
+		}
 		return err
 	})
 }
