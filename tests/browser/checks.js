@@ -13,7 +13,9 @@ export async function openPage(browser, baseURL) {
   const page = await (await browser.newContext({ baseURL, viewport: wide })).newPage();
   const faults = [];
   page.setDefaultTimeout(60_000);
-  page.on("console", (m) => ["error", "warning"].includes(m.type()) && faults.push(`${page.url()}: ${m.text()}`));
+  // The audit log is not found until its first entry has created its topic. Its test reloads the page.
+  const isEarly = (m) => m.text().includes("status of 404") && m.location().url.endsWith("/audit");
+  page.on("console", (m) => ["error", "warning"].includes(m.type()) && !isEarly(m) && faults.push(`${page.url()}: ${m.text()}`));
   page.on("pageerror", (e) => faults.push(`${page.url()}: ${e}`));
   page.on("dialog", (d) => faults.push(`${page.url()}: a script has opened a dialog`) && d.dismiss());
   page.on("request", (r) => r.url().startsWith(baseURL) || faults.push(`${page.url()} loads ${r.url()}`));
@@ -23,6 +25,7 @@ export async function openPage(browser, baseURL) {
 // inspect checks the accessibility of a page in both themes and on a narrow window, and saves screenshots.
 export async function inspect(page, name) {
   mkdirSync(screenshots, { recursive: true });
+  await page.waitForLoadState(); // a click returns before the next page is parsed
   await page.locator("[aria-busy=true]").first().waitFor({ state: "detached" });
   await page.evaluate(axe.source);
   const violations = (options) => page.evaluate(async (o) =>

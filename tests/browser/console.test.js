@@ -39,6 +39,14 @@ const link = (page, name) => page.getByRole("link", { name, exact: true }).first
 const button = (page, name) => page.getByRole("button", { name, exact: true }).first().click();
 const see = (page, text) => page.getByRole("main").getByText(text).first().waitFor();
 
+// done waits for the result of an action. One that takes more than 2 s ends on the page of its job.
+async function done(page) {
+  const onward = page.getByRole("link", { name: "Continue", exact: true });
+  await page.getByRole("main").getByText("Done.").or(onward).first().waitFor();
+  if (await onward.count()) await onward.click();
+  await page.waitForLoadState();
+}
+
 // reloadUntil waits for something that a broker learns a moment after an action.
 async function reloadUntil(page, text) {
   for (const deadline = Date.now() + 60_000; !(await page.getByRole("main").getByText(text).count()); await page.reload()) {
@@ -62,7 +70,7 @@ job("find a topic with the keyboard", async (page) => {
   await page.keyboard.press("Tab");
   assert.equal(await page.locator(":focus").textContent(), "Skip to the content");
   await page.keyboard.press("/");
-  await page.keyboard.type("ord");
+  await page.keyboard.insertText("ord"); // a pause between two keys would apply a shorter filter
   await page.getByRole("link", { name: "payments" }).waitFor({ state: "detached" });
   assert.ok(page.url().endsWith("/topics?q=ord"), page.url());
   while ((await page.locator(":focus").textContent()) !== "orders") await page.keyboard.press("Tab");
@@ -87,13 +95,13 @@ job("create and delete a topic", async (page) => {
   await button(page, "Preview");
   await see(page, "gregor topic create returns --partitions 4");
   await button(page, "Create topic");
-  await see(page, "Done.");
+  await done(page);
   await reloadUntil(page, "Delete topic");
   await link(page, "Delete topic");
   await inspect(page, "delete-topic");
   await page.getByLabel("This cannot be undone").fill("returns");
   await button(page, "Delete topic");
-  await see(page, "Done.");
+  await done(page);
 });
 
 job("a list updates by itself, and keeps the theme", async (page) => {
@@ -132,7 +140,7 @@ job("follow a topic, and produce a record", async (page) => {
   await other.getByLabel("Value", { exact: true }).fill(`two lines\n${markup}`);
   await button(other, "Preview");
   await other.locator("form.preview button.primary").click();
-  await see(other, "Done.");
+  await done(other);
   await other.close();
   await see(page, `two lines\\n${markup}`);
   await button(page, "Pause");
@@ -165,7 +173,7 @@ job("find the lag of a group, and reset its offsets", async (page) => {
   await button(page, "Preview");
   await inspect(page, "reset-offsets");
   await button(page, "Reset offsets");
-  await see(page, "Done.");
+  await done(page);
   assert.equal(JSON.parse(shop.gregor(["group", "describe", "shipping", "-o", "json"])).lag, 0);
 });
 
@@ -184,14 +192,14 @@ job("create a user, and allow it to read", async (page) => {
   await button(page, "Preview");
   assert.ok(!(await page.content()).includes("reports-secret"));
   await button(page, "Create user");
-  await see(page, "Done.");
+  await done(page);
   await page.goto("/acls/allow?principal=User:reports");
   await page.getByLabel("Name", { exact: true }).fill("payments");
   await page.getByLabel("read", { exact: true }).check();
   await inspect(page, "allow");
   await button(page, "Preview");
   await button(page, "Allow");
-  await see(page, "Done.");
+  await done(page);
   await reloadUntil(page, "payments");
   await inspect(page, "acls");
 });

@@ -44,6 +44,7 @@ func TestOffsetsAreListedAcrossBothTiers(t *testing.T) {
 		c.must(c.client.ProduceSync(c.ctx, r).FirstErr())
 	}
 	c.awaitOffset("t", localStart, 12)
+	c.awaitOffset("t", firstUncopied, 12)
 	c.deleteBefore("t", 2)
 	for which, want := range map[int64]int64{logStart: 2, lastCopied: 11, firstUncopied: 12, newestRecord: 10, at(0): 2, at(5) + 1: 6, at(12): 10} {
 		if got := c.offset("t", which); got != want {
@@ -105,6 +106,13 @@ func TestShareGroupReadsRemoteRecords(t *testing.T) {
 		resp, err := req.RequestWith(c.ctx, c.client)
 		c.must(err)
 		c.must(kerr.ErrorForCode(resp.Resources[0].ErrorCode))
+		c.until("the broker has the group's settings", func() bool { // otherwise the group begins at the end of the log
+			described, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, ConfigNames: []string{"share.auto.offset.reset"}}}}).RequestWith(c.ctx, c.client)
+			return err == nil && slices.ContainsFunc(described.Resources[0].Configs, func(is kmsg.DescribeConfigsResponseResourceConfig) bool {
+				return is.Value != nil && *is.Value == "earliest"
+			})
+		})
 		got := c.readValues("t", valueAt(12), kgo.ShareGroup(group))
 		if slices.Sort(got); len(slices.Compact(got)) != 13 {
 			t.Fatalf("%s: %d records", group, len(got))

@@ -151,7 +151,7 @@ func TestGroupsShowTheSameLagToAllWhoMayKnowIt(t *testing.T) {
 
 	watcher := open(t, c.Cluster, "watcher")
 	watcher.await("/groups", "before-start offsets only Empty 0 4 –", "done offsets only Empty 0 0 0 s", "It needs the permission to read the topic")
-	watcher.get(groupPath("/group", markup)).has("Lag in time – It needs the permission to read the topic")
+	watcher.await(groupPath("/group", markup), "Lag in time – It needs the permission to read the topic")
 	watcher.get(groupPath("/group/reset", "done")).submit("to", "earliest").finish().has("Failed", "GROUP_AUTHORIZATION_FAILED")
 	watcher.get(groupPath("/group/delete", "done")).finish("confirm", "done").has("Failed", "GROUP_AUTHORIZATION_FAILED")
 	c.wantCommitted("done", "orders", 4, 50)

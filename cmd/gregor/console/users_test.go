@@ -102,12 +102,12 @@ func TestAccess(t *testing.T) {
 }
 
 func testUserPages(t *testing.T, c *gregor.Cluster) {
-	const first, second = ` hush "a" 'ü' 密 `, "\tHUSH $x\\ "
+	const first, second = ` hush0 "a" 'ü' 密 `, "\tHUSH0 $x\\ "
 	b, name := open(t, c, "root"), "-"+markup+", b"
 	secretFree := func(p *page) *page {
 		t.Helper()
 		var source strings.Builder
-		if err := html.Render(&source, p.root); err != nil || strings.Contains(strings.ToLower(source.String()+p.url), "hush") {
+		if err := html.Render(&source, p.root); err != nil || strings.Contains(strings.ToLower(source.String()+p.url), "hush0") { // the random id of a job has no 0
 			t.Fatalf("%s shows the password (%v):\n%s", p.url, err, &source)
 		}
 		return p
@@ -120,7 +120,7 @@ func testUserPages(t *testing.T, c *gregor.Cluster) {
 		"The user alice exists":  {"name", "alice"},
 		"Iterations: write":      {"iterations", "12"},
 		"at least one mechanism": {"SCRAM-SHA-512", ""},
-		"end with a line break":  {"password", "hush\n", "repeat", "hush\n"},
+		"end with a line break":  {"password", "hush0\n", "repeat", "hush0\n"},
 	} {
 		secretFree(form.submit(append(fields, "name", "bob", "password", first, "repeat", first, "SCRAM-SHA-512", "on")...)).is(http.StatusBadRequest).has(want)
 	}
