@@ -8,12 +8,15 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/gregorbroker/gregor/internal/racetest"
 )
 
 var (
@@ -56,6 +59,8 @@ func TestFaults(t *testing.T) {
 		runMany(t, *jobsFlag, requested(t))
 	case *sizesFlag+*workloadsFlag+*faultsFlag != "":
 		runHere(t, forced(1))
+	case racetest.Enabled: // a cluster then needs a whole core
+		runMany(t, runtime.GOMAXPROCS(0), slices.Values(small))
 	default:
 		runMany(t, len(small), slices.Values(small))
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/racetest"
 	"github.com/gregorbroker/gregor/tests/load"
 )
 
@@ -23,6 +24,9 @@ type pace struct {
 // start measures the machine, and goes on watching it until ctx ends.
 func (p *pace) start(ctx context.Context, s sizes) {
 	slow := min(max(max(slowness(), loadPerCore())/3, 1), 8)
+	if racetest.Enabled { // it slows the nodes, which neither measure shows. Logins would time out, and their retries would fill the CPU
+		slow = max(slow, 3)
+	}
 	work := time.Second + time.Duration(s[partitions]+s[clients]+s[recordBytes]/4000)*time.Millisecond
 	p.timeout = time.Duration(float64(work) * slow).Round(time.Millisecond)
 	p.stretch.Store(math.Float64bits(slow))
