@@ -182,7 +182,7 @@ func TestScaleOnlyDiskHangs(t *testing.T) {
 func TestBrokerWithoutNewMetadataIsNotReady(t *testing.T) {
 	t.Parallel()
 	sick := t.TempDir()
-	w := newWard(t, map[string]string{"broker.heartbeat.interval.ms": "100"}, map[string]string{"metadata.log.dir": sick, "broker.session.timeout.ms": "1000"})
+	w := newWard(t, map[string]string{"broker.heartbeat.interval.ms": "100"}, map[string]string{"metadata.log.dir": sick, "broker.session.timeout.ms": "4000"})
 	awaitAnswer(t, w.brokers[1], "/readyz", "200 ok")
 	repair := w.hang(sick)
 	awaitAnswer(t, w.brokers[1], "/readyz", "503 the broker no longer applies metadata")

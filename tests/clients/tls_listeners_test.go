@@ -46,6 +46,7 @@ func startTLSListeners(t *testing.T, kafkaOpts string, common map[string]string,
 	if err := srv.Start("listeners=PLAINTEXT://" + srv.Addr() + ",CONTROLLER://" + srv.Controller() + endpoints); err != nil {
 		t.Fatal(err)
 	}
+	await(t, "all listeners", func() bool { return strings.Contains(srv.Output(), "Kafka Server started") })
 	return tlsListeners{srv, addresses}
 }
 

@@ -33,6 +33,7 @@ type embedded struct {
 	log     server.Log
 	mute    func()
 	stop    context.CancelFunc
+	started chan struct{} // closed when the start has succeeded or failed
 	hangup  chan struct{}
 	killed  atomic.Bool
 	code    chan int
@@ -40,7 +41,7 @@ type embedded struct {
 
 func (s *Server) launchInProcess(overrides []string) *embedded {
 	ctx, stop := context.WithCancel(context.Background())
-	e := &embedded{network: faultnet.New(), stop: stop, hangup: make(chan struct{}, 1), code: make(chan int, 1)}
+	e := &embedded{network: faultnet.New(), stop: stop, started: make(chan struct{}), hangup: make(chan struct{}, 1), code: make(chan int, 1)}
 	e.host = e.network.NewHost(s.ID())
 	e.log, e.mute = textLog(s.out).Open()
 	o, disks, err := s.load(overrides)
@@ -105,6 +106,7 @@ func (s *Server) Disk(dir string) *faultdisk.Disk {
 // serve runs the node until it fails or ctx ends.
 func (e *embedded) serve(ctx context.Context, o server.Options) error {
 	n, err := server.Start(ctx, o)
+	close(e.started)
 	if ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
 		return nil
 	}

@@ -252,7 +252,14 @@ func (s *Server) Start(overrides ...string) error {
 		s.mu.Unlock()
 		close(done)
 	}()
-	return s.await(done)
+	err = s.await(done)
+	if e, ok := proc.(*embedded); ok && err == nil && s.place.broker() {
+		select { // the first listener answers before the others are open
+		case <-e.started:
+		case <-done:
+		}
+	}
+	return err
 }
 
 func (s *Server) await(done <-chan struct{}) error {
