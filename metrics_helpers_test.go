@@ -106,4 +106,7 @@ func commitOffsets(t *testing.T, cl *kgo.Client, group string, offsets ...int64)
 }
 
 // patientProducer are the options of a client that waits for new topics and chooses its partitions.
-var patientProducer = []kgo.Opt{kgo.UnknownTopicRetries(-1), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression())}
+func patientProducer() []kgo.Opt {
+	// Clients must not share these options, because NewClient writes to the list of codecs.
+	return []kgo.Opt{kgo.UnknownTopicRetries(-1), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression())}
+}

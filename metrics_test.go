@@ -42,7 +42,7 @@ func TestThroughputIsWhatClientsHaveSent(t *testing.T) {
 	t.Parallel()
 	c := startMonitored(t, gregor.ClusterOptions{Nodes: 2, Properties: map[string]string{"group.share.min.heartbeat.interval.ms": "100", "group.share.heartbeat.interval.ms": "100"}})
 	var sent sentBatches
-	cl := connect(t, c.Addrs(), append(patientProducer, kgo.WithHooks(&sent), kgo.DisableIdempotentWrite())...)
+	cl := connect(t, c.Addrs(), append(patientProducer(), kgo.WithHooks(&sent), kgo.DisableIdempotentWrite())...)
 	admin, ctx := kadm.NewClient(cl), within(t, patience)
 	createOn(t, cl, "orders", map[string]string{"max.message.bytes": "1000", "cleanup.policy": "compact", "min.insync.replicas": "2"}, []int32{1, 2})
 	send := func(key []byte, size int) error {
@@ -109,7 +109,7 @@ func TestMetricsOfAMove(t *testing.T) {
 	t.Parallel()
 	c := startMonitored(t, gregor.ClusterOptions{Nodes: 2, Controllers: 1, Properties: map[string]string{"replica.fetch.max.bytes": "1"}})
 	var sent sentBatches
-	cl := connect(t, c.Addrs(), append(patientProducer, kgo.WithHooks(&sent))...)
+	cl := connect(t, c.Addrs(), append(patientProducer(), kgo.WithHooks(&sent))...)
 	admin, ctx := kadm.NewClient(cl), within(t, patience)
 	throttle := func(op kadm.IncrementalOp) {
 		eventually(t, func() error {
@@ -191,14 +191,14 @@ func TestLagInSeconds(t *testing.T) {
 	c := startMonitored(t, gregor.ClusterOptions{Nodes: 2, Controllers: 1, Properties: map[string]string{"offsets.topic.replication.factor": "1",
 		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1"}, ACLs: []gregor.ACL{
 		{User: "*", Operation: "All", Resource: "Topic", Name: "*"}, {User: "*", Operation: "All", Resource: "Group", Name: "*"}, {User: "*", Operation: "All", Resource: "TransactionalId", Name: "*"}}})
-	cl, ctx := connect(t, c.Addrs(), patientProducer...), within(t, patience)
+	cl, ctx := connect(t, c.Addrs(), patientProducer()...), within(t, patience)
 	createOn(t, cl, "orders", nil, []int32{1}, []int32{2}, []int32{2}, []int32{1})
 	hoursAgo := func(n time.Duration) time.Time { return time.Now().Add(-n * time.Hour) }
 	stamps, none := []time.Time{hoursAgo(3), hoursAgo(2), hoursAgo(1)}, time.Time{}
 	for _, stamp := range stamps {
 		must(t, cl.ProduceSync(ctx, &kgo.Record{Partition: 0, Timestamp: stamp}, &kgo.Record{Partition: 1, Timestamp: stamp}).FirstErr())
 	}
-	txn := connect(t, c.Addrs(), append(patientProducer, kgo.TransactionalID("x"))...)
+	txn := connect(t, c.Addrs(), append(patientProducer(), kgo.TransactionalID("x"))...)
 	must(t, txn.BeginTransaction())
 	must(t, txn.ProduceSync(ctx, &kgo.Record{Partition: 2}).FirstErr())
 	must(t, txn.EndTransaction(ctx, kgo.TryCommit))
@@ -271,7 +271,7 @@ func TestMetricsOfDisks(t *testing.T) {
 	t.Parallel()
 	c := startMonitored(t, gregor.ClusterOptions{LogDirs: 2, Properties: map[string]string{"log.dir.failure.timeout.ms": "600000"}, Topics: []gregor.Topic{{Name: "orders", Partitions: 2}}})
 	var sent sentBatches
-	cl, ctx := connect(t, c.Addrs(), append(patientProducer, kgo.WithHooks(&sent))...), within(t, patience)
+	cl, ctx := connect(t, c.Addrs(), append(patientProducer(), kgo.WithHooks(&sent))...), within(t, patience)
 	both := func() []*kgo.Record { return []*kgo.Record{{Partition: 0}, {Partition: 1}} }
 	must(t, cl.ProduceSync(ctx, both()...).FirstErr())
 	size := sent.await(t, 2) / 2
@@ -294,7 +294,7 @@ func TestMetricsOfDisks(t *testing.T) {
 		"kafka_topic_partition_oldest_offset" + labels: 0, "kafka_log_log_logendoffset" + labels: absent}, 1) // only an open log has an end offset
 
 	// The appends and the new topic wait for the disks, and hold the locks of their logs.
-	cl = connect(t, c.Addrs(), patientProducer...)
+	cl = connect(t, c.Addrs(), patientProducer()...)
 	must(t, cl.ProduceSync(ctx, both()...).FirstErr())
 	commitOffsets(t, cl, "g", 0, 0)
 	must(t, c.HangDisk(gregor.Disk{Node: 1}))
@@ -328,7 +328,7 @@ func TestMetricsOfDisks(t *testing.T) {
 func TestSumsByTopicReplaceSeriesOfPartitions(t *testing.T) {
 	t.Parallel()
 	c := startMonitored(t, gregor.ClusterOptions{Properties: map[string]string{"gregor.metrics.partitions.max": "3"}, Topics: []gregor.Topic{{Name: "orders", Partitions: 2}}})
-	cl, ctx := connect(t, c.Addrs(), patientProducer...), within(t, patience)
+	cl, ctx := connect(t, c.Addrs(), patientProducer()...), within(t, patience)
 	for partition, age := range []time.Duration{time.Hour, 5 * time.Hour} {
 		must(t, cl.ProduceSync(ctx, &kgo.Record{Partition: int32(partition), Timestamp: time.Now().Add(-age)}).FirstErr())
 	}
@@ -370,7 +370,7 @@ func TestScaleScrapeOfManyPartitions(t *testing.T) {
 	var costs []float64
 	for _, n := range []int{1500, 15_000} {
 		c := startMonitored(t, gregor.ClusterOptions{})
-		cl := connect(t, c.Addrs(), patientProducer...)
+		cl := connect(t, c.Addrs(), patientProducer()...)
 		replicas, records := make([][]int32, n/2), make([]*kgo.Record, n)
 		for i := range replicas {
 			replicas[i] = []int32{1}
