@@ -23,13 +23,13 @@ func (b *Broker) dialBroker(ctx context.Context, id ids.NodeID) (replica.Peer, e
 	if err != nil {
 		return nil, err
 	}
-	return conn.NewExchange(nc, fmt.Sprintf("broker-%d-fetcher", b.o.ID)), nil
+	return conn.NewNodeExchange(ctx, nc, fmt.Sprintf("broker-%d-fetcher", b.o.ID))
 }
 
 // dialCoordinator returns a function that connects to another broker for the requests of one kind of coordinator.
 func (b *Broker) dialCoordinator(kind string) coord.DialPeer {
 	return func(ctx context.Context, id ids.NodeID) (coord.Peer, error) {
-		return conn.Dial(ctx, func(ctx context.Context) (net.Conn, error) { return b.connect(ctx, id, 0) }, fmt.Sprintf("broker-%d-%s", b.o.ID, kind))
+		return conn.DialNode(ctx, func(ctx context.Context) (net.Conn, error) { return b.connect(ctx, id, 0) }, fmt.Sprintf("broker-%d-%s", b.o.ID, kind))
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/forward"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
@@ -24,13 +23,9 @@ func (n *Node) askBroker(ctx context.Context, b *image.Broker, req kmsg.Request)
 		return nil, fmt.Errorf("controller %d cannot connect to it; in the controller's file set gregor.balance.auto.enable, "+
 			"and inter.broker.listener.name with that listener's security, as on the brokers", n.cfg.ID)
 	}
-	c, err := conn.Dial(ctx, func(ctx context.Context) (net.Conn, error) {
+	peer, err := conn.DialNode(ctx, func(ctx context.Context) (net.Conn, error) {
 		return n.dialer(n.cfg.InterBroker, dialTimeout).Dial(ctx, net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port))))
 	}, "gregor-balancer")
-	if err != nil {
-		return nil, err
-	}
-	peer, err := forward.Negotiate(ctx, c)
 	if err != nil {
 		return nil, err
 	}

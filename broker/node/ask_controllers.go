@@ -59,7 +59,7 @@ func AskControllers(ctx context.Context, o Options, clusterID string, addresses 
 func (n *Node) askController(ctx context.Context, clusterID, address string) QuorumView {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	c, err := conn.Dial(ctx, func(ctx context.Context) (net.Conn, error) {
+	c, err := conn.DialNode(ctx, func(ctx context.Context) (net.Conn, error) {
 		return n.dialer(n.cfg.ControllerNames[0], askTimeout).Dial(ctx, address)
 	}, "gregor-format")
 	if err != nil {

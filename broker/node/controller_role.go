@@ -73,11 +73,7 @@ func (n *Node) dialController(ctx context.Context, id ids.NodeID) (forward.Peer,
 	} else {
 		return nil, fmt.Errorf("the address of controller %d is not known", id)
 	}
-	c, err := conn.Dial(ctx, dial, "gregor-broker-"+strconv.Itoa(int(n.cfg.ID)))
-	if err != nil {
-		return nil, err
-	}
-	return forward.Negotiate(ctx, c)
+	return conn.DialNode(ctx, dial, "gregor-broker-"+strconv.Itoa(int(n.cfg.ID)))
 }
 
 // controllerServer serves the controller listeners. It also serves in-memory connections from a broker

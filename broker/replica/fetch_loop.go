@@ -235,6 +235,12 @@ func (l *fetchLoop) listOffsets(ctx context.Context, peer Peer, list []*fetchedP
 		req.Topics = append(req.Topics, t)
 	}
 	resp, err := peer.Do(ctx, req)
+	if errors.Is(err, kerr.UnsupportedVersion) { // the other partitions of this leader go on
+		for key := range out {
+			out[key] = leaderOffset{err: err}
+		}
+		return out, nil
+	}
 	if err != nil {
 		return nil, err
 	}

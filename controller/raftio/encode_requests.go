@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/controller/raft"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -12,7 +13,7 @@ import (
 
 // encodeRequest encodes a request in a version that the peer supports. If the peer supports no
 // suitable version, the second result is a reply with UNSUPPORTED_VERSION, and nothing is sent.
-func encodeRequest(b raft.Body, o *Options, peer *peerVersions) (kmsg.Request, raft.Body) {
+func encodeRequest(b raft.Body, o *Options, peer *conn.Versions) (kmsg.Request, raft.Body) {
 	cluster := &o.ClusterID
 	switch r := b.(type) {
 	case raft.VoteRequest:
@@ -27,7 +28,7 @@ func encodeRequest(b raft.Body, o *Options, peer *peerVersions) (kmsg.Request, r
 		return encodeFetchSnapshot(r, cluster, peer), nil
 	}
 	req := encodeVoterChange(b, o)
-	v, ok := peer.version(req, 0)
+	v, ok := peer.Highest(req)
 	if !ok {
 		return nil, raft.VoterReply{LeaderInfo: raft.LeaderInfo{Err: raft.UnsupportedVersion, Leader: ids.NoNode}}
 	}
@@ -35,9 +36,9 @@ func encodeRequest(b raft.Body, o *Options, peer *peerVersions) (kmsg.Request, r
 	return req, nil
 }
 
-func encodeVote(r raft.VoteRequest, cluster *string, peer *peerVersions) (kmsg.Request, raft.Body) {
+func encodeVote(r raft.VoteRequest, cluster *string, peer *conn.Versions) (kmsg.Request, raft.Body) {
 	req := kmsg.NewPtrVoteRequest()
-	req.Version, _ = peer.version(req, 0)
+	req.Version, _ = peer.Highest(req)
 	if r.PreVote && req.Version < 2 {
 		return nil, raft.VoteReply{LeaderInfo: raft.LeaderInfo{Err: raft.UnsupportedVersion, Leader: ids.NoNode}}
 	}
@@ -50,9 +51,9 @@ func encodeVote(r raft.VoteRequest, cluster *string, peer *peerVersions) (kmsg.R
 	return req, nil
 }
 
-func encodeBegin(r raft.BeginEpochRequest, cluster *string, peer *peerVersions) kmsg.Request {
+func encodeBegin(r raft.BeginEpochRequest, cluster *string, peer *conn.Versions) kmsg.Request {
 	req := kmsg.NewPtrBeginQuorumEpochRequest()
-	req.Version, _ = peer.version(req, 0)
+	req.Version, _ = peer.Highest(req)
 	req.ClusterID, req.VoterID = cluster, int32(r.Voter.ID)
 	p := kmsg.NewBeginQuorumEpochRequestTopicPartition()
 	p.LeaderID, p.LeaderEpoch, p.VoterDirectoryID = int32(r.Leader), int32(r.Epoch), r.Voter.Directory
@@ -63,9 +64,9 @@ func encodeBegin(r raft.BeginEpochRequest, cluster *string, peer *peerVersions) 
 	return req
 }
 
-func encodeEnd(r raft.EndEpochRequest, cluster *string, peer *peerVersions) kmsg.Request {
+func encodeEnd(r raft.EndEpochRequest, cluster *string, peer *conn.Versions) kmsg.Request {
 	req := kmsg.NewPtrEndQuorumEpochRequest()
-	req.Version, _ = peer.version(req, 0)
+	req.Version, _ = peer.Highest(req)
 	req.ClusterID = cluster
 	p := kmsg.NewEndQuorumEpochRequestTopicPartition()
 	p.LeaderID, p.LeaderEpoch = int32(r.Leader), int32(r.Epoch)
@@ -80,9 +81,9 @@ func encodeEnd(r raft.EndEpochRequest, cluster *string, peer *peerVersions) kmsg
 	return req
 }
 
-func encodeFetch(r raft.FetchRequest, cluster *string, peer *peerVersions) kmsg.Request {
+func encodeFetch(r raft.FetchRequest, cluster *string, peer *conn.Versions) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, _ = peer.version(req, 0)
+	req.Version, _ = peer.Highest(req)
 	req.ClusterID, req.ReplicaID, req.ReplicaState.ID = cluster, int32(r.Replica.ID), int32(r.Replica.ID)
 	req.MaxWaitMillis, req.MaxBytes, req.SessionEpoch = int32(r.MaxWait), r.MaxBytes, -1
 	p := kmsg.NewFetchRequestTopicPartition()
@@ -96,9 +97,9 @@ func encodeFetch(r raft.FetchRequest, cluster *string, peer *peerVersions) kmsg.
 	return req
 }
 
-func encodeFetchSnapshot(r raft.SnapshotRequest, cluster *string, peer *peerVersions) kmsg.Request {
+func encodeFetchSnapshot(r raft.SnapshotRequest, cluster *string, peer *conn.Versions) kmsg.Request {
 	req := kmsg.NewPtrFetchSnapshotRequest()
-	req.Version, _ = peer.version(req, 0)
+	req.Version, _ = peer.Highest(req)
 	req.ClusterID, req.ReplicaID, req.MaxBytes = cluster, int32(r.Replica.ID), r.MaxBytes
 	p := kmsg.NewFetchSnapshotRequestTopicPartition()
 	p.CurrentLeaderEpoch, p.Position = int32(r.Epoch), r.Position

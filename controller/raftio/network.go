@@ -44,7 +44,6 @@ type line struct {
 	mu     sync.Mutex
 	addr   string
 	client *conn.Client
-	peer   *peerVersions // immutable
 }
 
 func newNetwork(n *Node) *network {
@@ -80,15 +79,15 @@ func (w *network) exchange(m raft.Message) (raft.Body, error) {
 	_, fetches := m.Body.(raft.FetchRequest)
 	l := w.lineTo(lineKey{m.To.ID, fetches})
 	addr := w.node.o.address(m.To.Endpoints)
-	client, peer, err := l.open(ctx, w.node, addr)
+	client, err := l.open(ctx, w.node, addr)
 	w.logSecurity(addr, err)
 	if err != nil {
 		return nil, err
 	}
 	if _, ok := m.Body.(raft.VersionsRequest); ok {
-		return peer.reply(), nil
+		return versionsReply(client.Versions()), nil
 	}
-	req, refused := encodeRequest(m.Body, &w.node.o, peer)
+	req, refused := encodeRequest(m.Body, &w.node.o, client.Versions())
 	if refused != nil {
 		return refused, nil
 	}
@@ -177,7 +176,7 @@ func (w *network) lineTo(k lineKey) *line {
 }
 
 // open returns an open connection to addr.
-func (l *line) open(ctx context.Context, n *Node, addr string) (*conn.Client, *peerVersions, error) {
+func (l *line) open(ctx context.Context, n *Node, addr string) (*conn.Client, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.client != nil && (l.addr != addr || l.client.Err() != nil) {
@@ -185,20 +184,15 @@ func (l *line) open(ctx context.Context, n *Node, addr string) (*conn.Client, *p
 		l.client = nil
 	}
 	if l.client != nil {
-		return l.client, l.peer, nil
+		return l.client, nil
 	}
-	c, err := conn.Dial(ctx, func(ctx context.Context) (net.Conn, error) { return n.dial(ctx, addr) }, clientID(n.o.NodeID))
+	c, err := conn.DialNode(ctx, func(ctx context.Context) (net.Conn, error) { return n.dial(ctx, addr) }, clientID(n.o.NodeID))
 	if err != nil {
-		return nil, nil, fmt.Errorf("dial %s: %w", addr, err)
+		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
 	c.CountIn(&n.net.traffic)
-	peer, err := askVersions(ctx, c)
-	if err != nil {
-		c.Close()
-		return nil, nil, fmt.Errorf("ApiVersions of %s: %w", addr, err)
-	}
-	l.addr, l.client, l.peer = addr, c, peer
-	return c, peer, nil
+	l.addr, l.client = addr, c
+	return c, nil
 }
 
 func (l *line) drop(c *conn.Client) {
@@ -260,57 +254,12 @@ func parseAddress(addr string) (raft.Endpoint, error) {
 	return raft.Endpoint{Host: host, Port: uint16(p)}, nil
 }
 
-// peerVersions are the API versions that a node supports, from its ApiVersions response.
-type peerVersions struct {
-	max      map[int16]int16
-	known    bool // the node supports the feature kraft.version
-	min, top int16
-}
-
-func (p *peerVersions) reply() raft.Body {
-	return raft.VersionsReply{Known: p.known, MinKRaft: p.min, MaxKRaft: p.top}
-}
-
-// version returns the highest version of req that both nodes support. The result `ok` is false if this
-// version is less than min.
-func (p *peerVersions) version(req kmsg.Request, min int16) (v int16, ok bool) {
-	v, ok = p.max[req.Key()]
-	if v > req.MaxVersion() {
-		v = req.MaxVersion()
-	}
-	return v, ok && v >= min
-}
-
-// askVersions requests a node's supported versions. It needs version 4 of ApiVersions: older responses
-// omit features whose lowest level is 0, such as kraft.version. Kafka before 3.9 does not support
-// version 4 and is asked with version 3.
-func askVersions(ctx context.Context, c *conn.Client) (*peerVersions, error) {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "gregor", "1"
-	resp, err := c.Do(ctx, req)
-	if r, ok := resp.(*kmsg.ApiVersionsResponse); err == nil && ok && r.ErrorCode == int16(raft.UnsupportedVersion) {
-		req.Version = 3
-		resp, err = c.Do(ctx, req)
-	}
-	if err != nil {
-		return nil, err
-	}
-	r, ok := resp.(*kmsg.ApiVersionsResponse)
-	if !ok || r.ErrorCode != 0 {
-		return nil, fmt.Errorf("refused: %T", resp)
-	}
-	return newPeerVersions(r), nil
-}
-
-func newPeerVersions(r *kmsg.ApiVersionsResponse) *peerVersions {
-	p := &peerVersions{max: map[int16]int16{}}
-	for _, k := range r.ApiKeys {
-		p.max[k.ApiKey] = k.MaxVersion
-	}
-	for _, f := range r.SupportedFeatures {
+// versionsReply returns the levels of kraft.version that a node supports.
+func versionsReply(v *conn.Versions) raft.Body {
+	for _, f := range v.Features {
 		if f.Name == "kraft.version" {
-			p.known, p.min, p.top = true, f.MinVersion, f.MaxVersion
+			return raft.VersionsReply{Known: true, MinKRaft: f.MinVersion, MaxKRaft: f.MaxVersion}
 		}
 	}
-	return p
+	return raft.VersionsReply{}
 }

@@ -31,7 +31,8 @@ type Client struct {
 	nc       net.Conn
 	clientID string
 	done     chan struct{}
-	traffic  *Traffic // nil = not counted
+	traffic  *Traffic  // nil = not counted
+	versions *Versions // nil = requests keep their version
 
 	// writing is a channel that is used as a lock. A goroutine holds the lock while it appends a request
 	// to c.pending and writes the request to the socket. The requests in c.pending therefore have the
@@ -70,10 +71,30 @@ func Dial(ctx context.Context, dial DialFunc, clientID string) (*Client, error) 
 	return c, nil
 }
 
+// DialNode is like Dial, and also asks the node for its versions. The version of each request is then an upper limit: Do
+// lowers it to what the node supports, or returns UNSUPPORTED_VERSION and keeps the connection.
+func DialNode(ctx context.Context, dial DialFunc, clientID string) (*Client, error) {
+	c, err := Dial(ctx, dial, clientID)
+	if err != nil {
+		return nil, err
+	}
+	if c.versions, err = askVersions(ctx, c.Do); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// Versions returns what the node has answered to DialNode.
+func (c *Client) Versions() *Versions { return c.versions }
+
 // Do sends req, whose version the caller has set, and waits for its response. If ctx ends while Do
 // waits, the response is ignored when it arrives. If ctx ends while Do writes the request, the
 // connection is closed.
 func (c *Client) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if err := c.versions.lower(req); err != nil {
+		return nil, err
+	}
 	return c.do(ctx, req, c.send)
 }
 

@@ -23,7 +23,8 @@ const exchangeKeeps = 16 << 20
 type Exchange struct {
 	nc       net.Conn
 	clientID string
-	buf      []byte // buffer for responses; only the goroutine that calls Do uses it
+	versions *Versions // nil = requests keep their version
+	buf      []byte    // buffer for responses; only the goroutine that calls Do uses it
 
 	// held is the correlation id of the request for which Do waits. It is 0 if there is none, or if Hurry was called.
 	held atomic.Int32
@@ -38,10 +39,23 @@ func NewExchange(nc net.Conn, clientID string) *Exchange {
 	return &Exchange{nc: nc, clientID: clientID}
 }
 
+// NewNodeExchange is like NewExchange, and also negotiates versions as DialNode does. If that fails, it closes nc.
+func NewNodeExchange(ctx context.Context, nc net.Conn, clientID string) (x *Exchange, err error) {
+	x = NewExchange(nc, clientID)
+	if x.versions, err = askVersions(ctx, x.Do); err != nil {
+		nc.Close()
+		return nil, err
+	}
+	return x, nil
+}
+
 // Do sends req, whose version the caller has set, and waits for its response.
-// Byte slices of the response are valid until the next call. After an error the
+// Byte slices of the response are valid until the next call. After an error other than UNSUPPORTED_VERSION the
 // connection must be closed.
 func (x *Exchange) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if err := x.versions.lower(req); err != nil {
+		return nil, err
+	}
 	stop := context.AfterFunc(ctx, func() { x.nc.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	if s := sessionOf(x.nc); s.isDue() {

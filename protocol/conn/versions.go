@@ -1,0 +1,99 @@
+package conn
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// MarkerFenceTag is the number of gregor's tagged fields that fence late transaction markers. In an ApiVersions request it asks
+// whether the broker checks these fields, and a broker that does so has it in its response.
+const MarkerFenceTag = 1_000_005
+
+// Versions describes what another node supports. That node may be an older gregor or Apache Kafka. Versions is immutable.
+type Versions struct {
+	Features      []kmsg.ApiVersionsResponseSupportedFeature
+	FencesMarkers bool // see MarkerFenceTag
+	keys          map[int16]kmsg.ApiVersionsResponseApiKey
+}
+
+// askVersions sends ApiVersions. Versions before 4 omit features whose lowest level is 0, such as kraft.version, so
+// only Kafka before 3.9 is asked with version 3.
+func askVersions(ctx context.Context, do func(context.Context, kmsg.Request) (kmsg.Response, error)) (*Versions, error) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "gregor", "1"
+	req.UnknownTags.Set(MarkerFenceTag, nil)
+	resp, err := do(ctx, req)
+	if err == nil && resp.(*kmsg.ApiVersionsResponse).ErrorCode == kerr.UnsupportedVersion.Code {
+		req.Version = 3
+		resp, err = do(ctx, req)
+	}
+	r, _ := resp.(*kmsg.ApiVersionsResponse)
+	if err == nil {
+		err = kerr.ErrorForCode(r.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("ApiVersions: %w", err)
+	}
+	v := &Versions{Features: r.SupportedFeatures, keys: make(map[int16]kmsg.ApiVersionsResponseApiKey, len(r.ApiKeys))}
+	for _, k := range r.ApiKeys {
+		v.keys[k.ApiKey] = k
+	}
+	_, v.FencesMarkers = TagValue(&r.UnknownTags, MarkerFenceTag)
+	return v, nil
+}
+
+// TagValue returns the value of a tagged field that kmsg does not know.
+func TagValue(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
+	tags.Each(func(t uint32, v []byte) {
+		if t == tag {
+			value, found = v, true
+		}
+	})
+	return value, found
+}
+
+// Highest returns the highest version of a request that kmsg and the node support. It returns false if the node lacks the key.
+func (v *Versions) Highest(req kmsg.Request) (int16, bool) {
+	k, ok := v.keys[req.Key()]
+	return min(k.MaxVersion, req.MaxVersion()), ok
+}
+
+// lower changes the version of a request to one that the node supports, or returns UNSUPPORTED_VERSION. It does nothing if v is nil.
+func (v *Versions) lower(req kmsg.Request) error {
+	if v == nil {
+		return nil
+	}
+	k, ok := v.keys[req.Key()]
+	version := min(req.GetVersion(), k.MaxVersion)
+	if !ok || version < k.MinVersion || version < req.GetVersion() && version < lowestEquivalent(req) {
+		return fmt.Errorf("the other node does not support %s v%d: %w", kmsg.NameForKey(req.Key()), req.GetVersion(), kerr.UnsupportedVersion)
+	}
+	req.SetVersion(version)
+	return nil
+}
+
+// timestampVersions has the first version of ListOffsets for the newer special timestamps. Older versions search for them as times.
+var timestampVersions = map[int64]int16{-3: 7, -4: 8, -5: 9, -6: 11}
+
+// lowestEquivalent returns the lowest version in which a request keeps its meaning.
+func lowestEquivalent(req kmsg.Request) (version int16) {
+	switch r := req.(type) {
+	case *kmsg.FetchRequest:
+		if r.Version >= 15 && r.ReplicaState.ID >= 0 {
+			return 15 // a follower would be treated as a consumer
+		}
+		return min(r.Version, 13) // topic ids
+	case *kmsg.AddPartitionsToTxnRequest:
+		return 4 // older versions are for producers
+	case *kmsg.ListOffsetsRequest:
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				version = max(version, timestampVersions[p.Timestamp])
+			}
+		}
+	}
+	return version
+}
