@@ -44,13 +44,13 @@ func (p *Partition) moveTo(dir *logdir.Dir) error {
 	if p.offline.Load() {
 		return fmt.Errorf("%w: %v", ErrOffline, p.TP())
 	}
+	if _, err := p.openLogLocked(); err != nil { // before a copy is deleted, which may be all that is left
+		return err
+	}
 	if p.move != nil && p.move.dir != dir {
 		if err := p.cancelMoveLocked(true); err != nil {
 			return err
 		}
-	}
-	if _, err := p.openLogLocked(); err != nil {
-		return err
 	}
 	if p.move != nil && p.move.halted { // the cause may have been removed
 		p.move.halted = false

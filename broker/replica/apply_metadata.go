@@ -16,11 +16,12 @@ import (
 // image.Publisher. It leaves all work on files to other goroutines, because the next change may be a failover.
 func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	retiered := m.recordTieredTopics(d, img)
+	m.collectEvidence(d)
 	m.image.Store(img)
 	defer m.lease.metadataApplied(img)
 	if t := d.Topics(); t != nil {
 		local := t.Local(m.opts.Node)
-		m.deletePartitions(local.Deleted)
+		m.deletePartitions(d, local.Deleted)
 		m.dropCounters(t.Deleted)
 		if len(local.Deleted) > 0 {
 			m.inBackground(m.finishRemovals)
@@ -243,24 +244,25 @@ func (m *Manager) getOrCreate(reg *image.Topic, index int32) *Partition {
 	return p
 }
 
-func (m *Manager) deletePartitions(deleted []image.LocalPartition) {
-	m.markLeaving(deleted)
+func (m *Manager) deletePartitions(d *image.Delta, deleted []image.LocalPartition) {
+	m.markLeaving(d, deleted)
 	steps := make([]step, len(deleted))
 	for i, l := range deleted {
-		steps[i] = step{key: stepKey{l.Topic.ID, l.Index}, do: func() { m.deletePartition(l.Topic, l.Index) }}
+		how := m.departureOf(d, l)
+		steps[i] = step{key: stepKey{l.Topic.ID, l.Index}, do: func() { m.deletePartition(l.Topic, l.Index, how) }}
 	}
 	m.runSteps(steps)
 }
 
-// deletePartition removes a partition from this broker. finishRemovals deletes its log.
-func (m *Manager) deletePartition(reg *image.Topic, index int32) {
+// deletePartition removes a partition from this broker. finishRemovals deletes its log, or sets it aside.
+func (m *Manager) deletePartition(reg *image.Topic, index int32, how departure) {
 	p := m.detach(reg.ID, index)
 	if p == nil {
 		return
 	}
 	m.notifyLeadership(p, p.retire())
 	m.fetchers.assigned(p)
-	m.releaseLog(p)
+	m.releaseLog(p, how)
 }
 
 // detach removes a partition from the maps and returns it, nil if it was not there.
@@ -319,22 +321,18 @@ func (m *Manager) updateTopicConfig(name string) {
 	m.runSteps(steps)
 }
 
-// MarkStrays renames the directories of partitions that the metadata does not assign to this broker.
+// MarkStrays renames the directories of partitions that the metadata does not assign to this broker. Those whose
+// removal the broker has replayed are deleted, and the others become stray.
 // It must be called once, when a starting broker has caught up with the metadata. It compares topic
 // names only: a directory of an older topic with the same name is detected when the log is opened.
 func (m *Manager) MarkStrays() {
 	defer close(m.caughtUp)
+	m.straysSought.Store(true)
 	img := m.Image()
 	m.deleteOutdatedLogs(img)
-	strays := slices.DeleteFunc(m.opts.Logs.Unopened(), func(tp ids.TopicPartition) bool { return img.Topics.Partition(tp).Has(m.opts.Node) })
-	if len(strays) == 0 {
-		return
-	}
-	for _, tp := range strays {
-		m.incidents.add(strayLog, tp, 0)
-	}
-	m.incidents.write(strayLog)
-	if err := m.opts.Logs.MarkStray(strays...); err != nil {
+	strays := slices.DeleteFunc(append(m.opts.Logs.Unopened(), m.opts.Logs.Futures()...), func(tp ids.TopicPartition) bool { return img.Topics.Partition(tp).Has(m.opts.Node) })
+	defer m.incidents.write(strayLog)
+	if err := m.opts.Logs.RemoveNow(strays...); err != nil {
 		m.log.Error("Cannot rename the directory of a stray partition", zap.Error(err))
 	}
 }

@@ -82,9 +82,9 @@ func (m *Manager) saveStartsOfLeaders(led []image.LocalPartition) {
 	}
 }
 
-// deletion is a DeleteRecords request. It waits until all replicas have deleted the records below the
+// pendingDeletion is a DeleteRecords request. It waits until all replicas have deleted the records below the
 // offset upTo.
-type deletion struct {
+type pendingDeletion struct {
 	upTo ids.Offset
 	done func(error)
 }
@@ -100,7 +100,7 @@ func (p *Partition) WhenDeleted(upTo ids.Offset, done func(error)) {
 	p.mu.Lock()
 	wait := p.core.role.leads && p.core.lowWatermark(upTo, &x) < upTo
 	if wait {
-		p.deletions = append(p.deletions, deletion{upTo, done})
+		p.deletions = append(p.deletions, pendingDeletion{upTo, done})
 	}
 	p.mu.Unlock()
 	if !wait {
@@ -110,7 +110,7 @@ func (p *Partition) WhenDeleted(upTo ids.Offset, done func(error)) {
 
 // takeDeletionsLocked removes and returns the deletions that all replicas have completed. If `all` is
 // true, it removes and returns all deletions.
-func (p *Partition) takeDeletionsLocked(x *conditions, all bool) (done []deletion) {
+func (p *Partition) takeDeletionsLocked(x *conditions, all bool) (done []pendingDeletion) {
 	rest := p.deletions[:0]
 	for _, d := range p.deletions {
 		if all || p.core.lowWatermark(d.upTo, x) >= d.upTo {

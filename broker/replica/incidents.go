@@ -41,7 +41,7 @@ var incidentLines = [incidentKinds]struct {
 	logRestarted:          {zap.WarnLevel, "All records of a follower are removed, and it restarts at the leader's log start: retention or a deletion has passed it"},
 	logReplaced:           {zap.WarnLevel, "The log directory of a replica no longer exists; the replica begins with an empty log in another directory"},
 	topicIDLost:           {zap.WarnLevel, "The topic id of a log was lost in a crash; the log is kept as a stray, and its records are copied from the leader"},
-	strayLog:              {zap.WarnLevel, "The metadata does not assign a partition to this broker; its log is kept as a stray"},
+	strayLog:              {zap.WarnLevel, "The metadata does not assign a log to this broker, and has no record of its deletion; it is kept as a stray: delete its folder if the topic lacks no records"},
 	followerRemoved:       {zap.WarnLevel, "The ISR shrinks, because a follower lags or its disk has failed or is full"},
 	isrShrank:             {zap.InfoLevel, "The ISR shrinks, because the controller has removed a broker that stops or is fenced"},
 	copyFailed:            {zap.WarnLevel, "Cannot copy a partition from its leader; retrying"},
@@ -131,7 +131,7 @@ type Losses struct {
 func (m *Manager) Losses() Losses {
 	in := &m.incidents
 	l := Losses{Committed: in.records[committedRemoved].Load(), Acknowledged: in.records[acknowledgedRemoved].Load(), Unacknowledged: in.records[unacknowledgedRemoved].Load()}
-	for _, kind := range []incident{logRestarted, logReplaced, topicIDLost, strayLog} {
+	for _, kind := range []incident{logRestarted, logReplaced, strayLog} {
 		l.Logs += in.partitions[kind].Load()
 	}
 	return l

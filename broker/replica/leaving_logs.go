@@ -16,7 +16,7 @@ type leavingLogs struct {
 }
 
 // markLeaving records partitions before the steps that delete them.
-func (m *Manager) markLeaving(deleted []image.LocalPartition) {
+func (m *Manager) markLeaving(d *image.Delta, deleted []image.LocalPartition) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	all := &m.leaving
@@ -27,6 +27,7 @@ func (m *Manager) markLeaving(deleted []image.LocalPartition) {
 		if p == nil || p.released || slices.Contains(all.byName[p.TP()], p) {
 			continue
 		}
+		p.departure = m.departureOf(d, l)
 		if all.byName == nil {
 			all.byName = map[ids.TopicPartition][]*Partition{}
 		}
@@ -35,9 +36,10 @@ func (m *Manager) markLeaving(deleted []image.LocalPartition) {
 }
 
 // releaseLog queues the log of a deleted partition for removal, once.
-func (m *Manager) releaseLog(p *Partition) {
+func (m *Manager) releaseLog(p *Partition, how departure) {
 	m.leaving.mu.Lock()
 	defer m.leaving.mu.Unlock()
+	p.departure = how // a late step may have created the partition after markLeaving
 	m.releaseLogLocked(p)
 }
 
@@ -49,7 +51,7 @@ func (m *Manager) releaseLogLocked(p *Partition) {
 	all, tp := &m.leaving, p.TP()
 	list := all.byName[tp]
 	if len(list) == 0 || list[0] == p { // otherwise the log of this name is that of an older partition
-		m.opts.Logs.DeletePartition(tp)
+		m.removeLog(p)
 	}
 	if list = slices.DeleteFunc(list, func(other *Partition) bool { return other == p }); len(list) > 0 {
 		all.byName[tp] = list

@@ -99,6 +99,11 @@ func (v *mover) takeQueue() (out []*Partition) {
 // run is the loop of the mover's goroutine. It copies queued partitions until the manager stops.
 func (v *mover) run() {
 	defer v.m.stopped.Done()
+	for v.m.replays() { // old metadata may have an earlier topic of the same name, for which the log would become stray
+		if !v.sleep(movePause / 10) {
+			return
+		}
+	}
 	for {
 		select {
 		case <-v.m.stop:

@@ -81,6 +81,8 @@ type Manager struct {
 	// registered is true when Apply has received an image with the registration of this process. Earlier
 	// images may be old, because a node begins with its latest snapshot.
 	registered atomic.Bool
+	// straysSought is set before MarkStrays reads the image.
+	straysSought atomic.Bool
 	// tieredLogged has the names of the tiered topics that were logged. Only Apply uses it.
 	tieredLogged map[string]bool
 
@@ -119,6 +121,7 @@ func New(o Options) *Manager {
 		m.log = zap.NewNop()
 	}
 	m.incidents.log = m.log
+	o.Logs.OnRemoval(m.logRemovals)
 	if o.Tasks == nil {
 		m.opts.Tasks, m.supervised = goroutines{}, true
 	}
@@ -238,7 +241,7 @@ func (m *Manager) openLog(p *Partition) (*partlog.Log, ids.DirectoryID, error) {
 		id, _ = reg.DirectoryOf(m.opts.Node)
 		if reg.HasLeader() && !slices.Contains(reg.ISR, m.opts.Node) && m.opts.Logs.LacksTopicID(p.TP()) {
 			m.incidents.add(topicIDLost, p.TP(), 0)
-			if err := m.opts.Logs.MarkStray(p.TP()); err != nil {
+			if err := m.opts.Logs.RemoveNow(p.TP()); err != nil {
 				return nil, id, fmt.Errorf("%w: %w", ErrOffline, err)
 			}
 		}

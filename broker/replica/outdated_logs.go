@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/logdir"
 	"go.uber.org/zap"
 )
 
@@ -11,7 +13,7 @@ import (
 // been moved away and back while the broker was down. The other replicas have then dropped tombstones that the old log lacks.
 //
 // It must be called when a starting broker has caught up with the metadata: the broker is still fenced and has not fetched, so
-// these replicas cannot join the ISR meanwhile.
+// these replicas cannot join the ISR meanwhile. The leader has a complete copy, unless the log is newer than the metadata.
 func (m *Manager) deleteOutdatedLogs(img *image.Image) {
 	deleted := 0
 	for _, tp := range m.opts.Logs.Unopened() {
@@ -20,7 +22,7 @@ func (m *Manager) deleteOutdatedLogs(img *image.Image) {
 			continue
 		}
 		if p, err := m.Get(tp); err == nil && p.topic.settings().Log.Compact {
-			m.opts.Logs.DeletePartition(tp)
+			m.opts.Logs.RemovePartition(tp, logdir.Evidence{Why: deletion.Copied, Topic: p.topic.id, Before: reg.LeaderEpoch + 1})
 			deleted++
 		}
 	}

@@ -38,6 +38,7 @@ type Partition struct {
 	holdsBack atomic.Bool
 	blocked   atomic.Int32 // number of callers of lockUnlessStalled that have given up, until the lock is free
 	released  bool         // the log was given up for deletion; guarded by leavingLogs.mu
+	departure departure    // guarded by leavingLogs.mu
 	proposing atomic.Bool  // the controller may have a larger ISR than the metadata, see core.proposed
 
 	// readAt is the time of the last read by a consumer from this follower, in ms since 1970.
@@ -64,7 +65,7 @@ type Partition struct {
 	unacked   []unacked       // appends with acks=-1 that wait for the high watermark, sorted by offset
 	unflushed []unacked       // appends with acks=1 that wait for a flush
 	flushing  bool            // a flush of the leader's log is queued or running
-	deletions []deletion
+	deletions []pendingDeletion
 	// maybeAcknowledged is the offset before which records may have been acknowledged, also if they are above the high
 	// watermark: with acks=1, before a crash, or before an unclean election.
 	maybeAcknowledged ids.Offset

@@ -113,7 +113,7 @@ func (p *Partition) recordFetch(log *partlog.Log, o *ReadOptions) error {
 	}
 	g := p.progressLocked(log, 0, false)
 	change := p.core.wantsISRChange(&x)
-	var deleted []deletion
+	var deleted []pendingDeletion
 	if len(p.deletions) > 0 {
 		deleted = p.takeDeletionsLocked(&x, false)
 	}

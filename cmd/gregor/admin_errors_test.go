@@ -112,6 +112,7 @@ func TestStrayFoldersAndFreeSpaceAreShown(t *testing.T) {
 	p.awaitSeries(1, `gregor_log_directory_stray_bytes\{directory=".+"\} 500$`)
 	p.awaitSeries(1, `gregor_log_directory_free_bytes\{directory=".+"\} [1-9]`)
 	p.settles("logdir list", 0, `online\nbroker 1: .* also has 500 B in 1 stray folder; delete .*/\*-stray `, `^$`)
+	p.settles("doctor", 1, `has set 500 B aside .*\[data-set-aside\]`, ``)
 	p.proxy.Inject(faultproxy.Fault{Key: kmsg.DescribeLogDirs, Change: func(_ kmsg.Request, resp kmsg.Response) {
 		resp.(*kmsg.DescribeLogDirsResponse).Dirs[0].UsableBytes = 0
 	}})

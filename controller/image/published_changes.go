@@ -66,6 +66,21 @@ type FeatureChange struct {
 // Topics returns the changed topics, or nil.
 func (d *Delta) Topics() *TopicsDelta { return d.topics }
 
+// Removal describes a record that deletes a topic, or that takes one partition from a broker.
+type Removal struct {
+	Name       string
+	ID         ids.TopicID
+	Partitions int32 // of a deleted topic
+
+	Broker ids.NodeID // NoNode if the topic is deleted
+	Index  int32
+	Epoch  ids.LeaderEpoch // of the partition after the record
+}
+
+// Removals returns the removals in the order of their records. Unlike Topics, it includes what the same delta has
+// created, and nothing that is only missing from a snapshot.
+func (d *Delta) Removals() []Removal { return d.topicsEdit.removals }
+
 // Cluster returns the changed registrations, or nil.
 func (d *Delta) Cluster() *ClusterDelta { return d.cluster }
 

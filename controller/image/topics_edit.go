@@ -20,6 +20,7 @@ type topicsEdit struct {
 	byID      map[ids.TopicID]*topicEdit
 	byName    map[string]*topicEdit // the topics of byID that are not deleted
 	deleted   map[ids.TopicID]*Topic
+	removals  []Removal
 	allocator *allocator // allocates partitions; set only by a Loader
 }
 
@@ -161,6 +162,13 @@ func (t *topicsEdit) change(r *records.PartitionChangeRecord) error {
 	if err != nil {
 		return replayErrorf("%s-%d: %v", e.name, i, err)
 	}
+	if r.Replicas != nil {
+		for _, id := range e.next[i].Replicas {
+			if !p.Has(id) {
+				t.removals = append(t.removals, Removal{Name: e.name, ID: e.id, Broker: id, Index: r.PartitionID, Epoch: p.LeaderEpoch})
+			}
+		}
+	}
 	e.copyPartitions()
 	e.put(i, p)
 	return nil
@@ -171,6 +179,7 @@ func (t *topicsEdit) remove(id ids.TopicID) (name string, err error) {
 	if e == nil {
 		return "", replayErrorf("removal of the unknown topic %v", id)
 	}
+	t.removals = append(t.removals, Removal{Name: e.name, ID: id, Partitions: int32(len(e.next)), Broker: ids.NoNode})
 	delete(t.byID, id)
 	delete(t.byName, e.name)
 	if e.old != nil {

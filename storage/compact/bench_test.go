@@ -1,6 +1,7 @@
 package compact
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -101,7 +102,7 @@ func BenchmarkClean(b *testing.B) {
 				if err != nil || st.Records > st.RecordsRead/5 {
 					b.Fatal(st, err)
 				}
-				if err := l.Delete(); err != nil {
+				if err := errors.Join(l.Close(false), l.CleanedDir().FS.RemoveAll(l.Dir())); err != nil {
 					b.Fatal(err)
 				}
 				b.StartTimer()

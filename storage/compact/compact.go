@@ -28,6 +28,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/throttle"
@@ -281,7 +282,7 @@ func (c *cleaner) rewrite(sealed partlog.Sealed, segs []partlog.SealedSegment) e
 		err = errors.Join(out.Save(true, true), out.SyncTxns())
 	}
 	if err != nil {
-		return errors.Join(c.unlessRenamed(dir, err), segment.Remove(dir, base, ""))
+		return errors.Join(c.unlessRenamed(dir, err), segment.Remove(dir, base, "", deletion.Unfinished))
 	}
 	return c.l.Replace(sealed, base, old)
 }

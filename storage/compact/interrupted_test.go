@@ -43,7 +43,7 @@ func TestTopicIsDeletedDuringACleaning(t *testing.T) {
 		c := Cleaner{Set: set, Stable: func(ids.TopicPartition) (ids.Offset, bool) { return 30, true }, Stopped: func() bool {
 			if batches++; batches == at+1 {
 				deleted = true
-				set.DeletePartition(tp)
+				set.RemovePartition(tp)
 				if err := set.FinishRemovals(); err != nil {
 					t.Error(err)
 				}

@@ -24,7 +24,7 @@ const (
 
 	// Another complete copy is known.
 
-	Reassigned // the metadata gives the partition, with the same topic id, to other replicas
+	Reassigned // the metadata has a record that gives the partition to other replicas
 	Copied     // another log directory, remote storage, a snapshot or a file that was set aside has the data
 	Diverged   // a follower or a copy takes over the log of its leader or its original
 
@@ -67,6 +67,12 @@ func Remove(fsys vfs.FS, name string, why Reason) error {
 func RemoveAll(fsys vfs.FS, name string, why Reason) error {
 	why.mustBeSet()
 	return fsys.RemoveAll(name)
+}
+
+// Mark gives a file or a directory a name under which it is removed later, with the reason Marked.
+func Mark(fsys vfs.FS, name, marked string, why Reason) error {
+	why.mustBeSet()
+	return fsys.Rename(name, marked)
 }
 
 // Truncate sets the size of a file, in bytes.

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -130,7 +131,7 @@ func takeClean(fsys vfs.FS, dir string) (clean bool, brokerEpoch int64, err erro
 	if json.Unmarshal(b, &c) == nil && c.BrokerEpoch != nil { // before Kafka 3.7 the file was empty
 		brokerEpoch = *c.BrokerEpoch
 	}
-	if err := fsys.Remove(dir + "/" + CleanFile); err != nil {
+	if err := deletion.Remove(fsys, dir+"/"+CleanFile, deletion.NoRecords); err != nil {
 		return false, -1, err
 	}
 	return true, brokerEpoch, fsys.SyncDir(dir)

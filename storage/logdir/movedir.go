@@ -3,8 +3,11 @@ package logdir
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
@@ -28,14 +31,22 @@ type future struct {
 }
 
 // foundFuture registers a copy that an earlier process left. A partition has at most one copy. A
-// second copy can exist if a directory was offline during an older move. The second copy is deleted.
+// second copy can exist if a directory was offline during an older move. The second copy becomes stray,
+// because it may be the longer one, and the original may be lost.
 func (s *Set) foundFuture(tp ids.TopicPartition, f *future) {
+	f.dir.partitions.Add(1)
 	if s.futures[tp] != nil {
-		s.trash = append(s.trash, trash{dir: f.dir, path: f.path})
+		s.queueRemoval(f.dir, removal{tp: tp, path: f.path})
 		return
 	}
 	s.futures[tp] = f
-	f.dir.partitions.Add(1)
+}
+
+// Futures returns the partitions that have a copy, in no particular order.
+func (s *Set) Futures() []ids.TopicPartition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.futures))
 }
 
 // FutureDir returns the directory of the partition's copy, or nil if the partition is
@@ -50,7 +61,7 @@ func (s *Set) FutureDir(tp ids.TopicPartition) *Dir {
 }
 
 // OpenFuture opens the partition's copy or creates it in dir, which must not be the
-// partition's own directory. A copy of an earlier topic with the same name is deleted
+// partition's own directory. A copy of an earlier topic with the same name is removed
 // first.
 func (s *Set) OpenFuture(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *partlog.Config) (*partlog.Log, *Dir, error) {
 	s.mu.Lock()
@@ -97,10 +108,14 @@ func (s *Set) openError(tp ids.TopicPartition, d *Dir, err error) error {
 	return fmt.Errorf("partition %s: %w", tp, err)
 }
 
-// DropFuture cancels a move and deletes the copy. It does nothing if there is no copy.
+// DropFuture cancels a move. It deletes the copy if the original is open or the topic was deleted, and otherwise the copy
+// becomes stray. It does nothing if there is no copy.
 func (s *Set) DropFuture(tp ids.TopicPartition) error {
 	s.mu.Lock()
-	f := s.futures[tp]
+	f, evidence := s.futures[tp], slices.Clone(s.evidence[tp])
+	if e := s.logs[tp]; e != nil {
+		evidence = append(evidence, Evidence{deletion.Copied, e.log.TopicID(), AnyEpoch})
+	}
 	delete(s.futures, tp)
 	s.mu.Unlock()
 	if f == nil {
@@ -110,7 +125,7 @@ func (s *Set) DropFuture(tp ids.TopicPartition) error {
 	if f.dir.Err() != nil {
 		return nil // the copy remains in the offline directory
 	}
-	return s.discard(f.dir, tp, f.path, f.log)
+	return s.discard(f.dir, tp, f.path, f.log, evidence...)
 }
 
 // Promote replaces the partition's log by its copy and returns the copy. The caller must prevent
@@ -141,7 +156,7 @@ func (s *Set) Promote(tp ids.TopicPartition) (*partlog.Log, *Dir, error) {
 	s.mu.Unlock()
 	e.dir.partitions.Add(-1)
 	if e.log.HasDirectory() {
-		_ = s.discard(e.dir, tp, "", e.log)
+		_ = s.discard(e.dir, tp, "", e.log, Evidence{deletion.Copied, e.log.TopicID(), AnyEpoch})
 	}
 	_ = s.SaveLogStarts([]ids.TopicPartition{tp}) // an error has taken the directory offline
 	// Producers wait for Promote, so the recovery points are left to the next SaveChangedCheckpoints.

@@ -208,7 +208,7 @@ func TestSecondDirectoryOfADeletedTopic(t *testing.T) {
 		}
 	}
 	n.s = n.open("/a", "/b")
-	n.must(n.s.MarkStray(tp0))
+	n.must(n.s.RemoveNow(tp0))
 	if l, _, err := n.s.OpenPartition(tp0, ids.TopicID{2}, n.dir("/b"), &n.cfg); err != nil || l.EndOffset() != 0 {
 		t.Error(err)
 	}

@@ -36,8 +36,10 @@ type Set struct {
 	// of the same name.
 	deleted map[ids.TopicPartition]*Dir
 	// removing holds the directories in which a removal of the partition is queued.
-	removing map[ids.TopicPartition][]*Dir
-	opened   bool // set at the end of Open: from then on failures are reported
+	removing  map[ids.TopicPartition][]*Dir
+	evidence  map[ids.TopicPartition][]Evidence // see AddEvidence
+	onRemoval func([]Removed)                   // may be nil
+	opened    bool                              // set at the end of Open: from then on failures are reported
 
 	keptClosed sync.Map // the names of the topics that were passed to KeepClosed
 
@@ -144,6 +146,7 @@ func Open(o Options) (*Set, error) {
 		o: o, logs: map[ids.TopicPartition]*entry{}, found: map[ids.TopicPartition]*Dir{}, secondDirs: map[ids.TopicPartition]*Dir{},
 		futures: map[ids.TopicPartition]*future{}, preferred: map[ids.TopicPartition]*Dir{}, watermark: Offsets{}, deleted: map[ids.TopicPartition]*Dir{},
 		descriptors: vfs.NewDescriptors(o.MaxOpenLogs), removing: map[ids.TopicPartition][]*Dir{}, saved: o.Env.Clock(),
+		evidence: map[ids.TopicPartition][]Evidence{},
 	}
 	for _, p := range o.Dirs {
 		watched := vfs.Watch(o.FS)

@@ -29,7 +29,7 @@ func (s *Set) Unopened() []ids.TopicPartition {
 
 // OpenPartition opens a partition, or creates it in memory if no directory has it. If the partition is
 // already open, it returns the open log. If the partition's directory belongs to another topic id,
-// this directory becomes stray.
+// this directory becomes stray, unless that topic is known to be deleted.
 //
 // dir is the directory that the metadata names, or nil. If an interrupted move has left the partition
 // in two directories, dir is used. A new partition is created in the directory that SetPreferredDir
@@ -74,6 +74,7 @@ func (s *Set) OpenPartition(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *
 		in.partitions.Add(1)
 	}
 	delete(s.found, tp)
+	delete(s.evidence, tp)
 	return log, in, nil
 }
 
@@ -91,7 +92,7 @@ func (s *Set) locate(tp ids.TopicPartition, id ids.TopicID, named *Dir) (lies *D
 		return nil, has, s.openError(tp, lies, err)
 	}
 	if !has.IsZero() && !id.IsZero() && has != id {
-		s.forget(tp, straySuffix)
+		s.RemovePartition(tp)
 		return nil, ids.TopicID{}, s.freeName(tp)
 	}
 	return lies, has, nil
@@ -139,7 +140,7 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 			return nil, err
 		}
 	}
-	l, err := partlog.Open(o)
+	l, err := d.openLog(o)
 	if err != nil {
 		return nil, s.openError(tp, d, err)
 	}
@@ -157,6 +158,22 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 		}
 	}
 	return l, nil
+}
+
+// openLog opens a log, and adds what its recovery sets aside to the strays.
+func (d *Dir) openLog(o partlog.Options) (*partlog.Log, error) {
+	aside := ""
+	o.SetAside = func() string {
+		aside = d.Path + "/" + renamed(o.TP, straySuffix)
+		return aside
+	}
+	l, err := partlog.Open(o)
+	if aside != "" {
+		if _, err := d.fs.Stat(aside); err == nil {
+			d.strays.add(aside)
+		}
+	}
+	return l, err
 }
 
 // FoundDir returns the directory of a partition that is not open yet, or nil.

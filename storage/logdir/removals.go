@@ -11,28 +11,26 @@ import (
 
 // A partition is removed in three steps:
 //
-//  1. DeletePartition forgets it in memory. This needs neither the disk nor a lock of the log.
+//  1. RemovePartition forgets it in memory. This needs neither the disk nor a lock of the log.
 //  2. FinishRemovals closes the logs, renames their directories and syncs each log directory once.
 //  3. Tick removes the files after file.delete.delay.ms.
 //
 // A new partition of the same name is opened only after step 2. After a crash before step 2, the next process
-// finds a directory with a topic id that the metadata does not have, and it becomes stray.
+// finds a directory with a topic id that the metadata does not have. It deletes the directory if the metadata log still
+// has the record of the deletion (evidence.go).
 
 // removal is a partition's directory that must be renamed.
 type removal struct {
-	tp     ids.TopicPartition
-	path   string
-	log    *partlog.Log // nil if the log is not open
-	suffix string
+	tp       ids.TopicPartition
+	path     string
+	log      *partlog.Log // nil if the log is not open
+	evidence []Evidence   // without a match, the directory becomes stray
 }
 
-// DeletePartition removes a partition and its copy from the set. It does no I/O: the caller must call FinishRemovals soon.
-func (s *Set) DeletePartition(tp ids.TopicPartition) { s.forget(tp, deleteSuffix) }
-
-// MarkStray closes partitions and renames their directories. The operator may remove the directories.
-func (s *Set) MarkStray(partitions ...ids.TopicPartition) error {
+// RemoveNow is RemovePartition without new evidence, and renames the directories before it returns.
+func (s *Set) RemoveNow(partitions ...ids.TopicPartition) error {
 	for _, tp := range partitions {
-		s.forget(tp, straySuffix)
+		s.RemovePartition(tp)
 	}
 	for _, tp := range partitions {
 		if err := s.finishRemovalOf(tp, s.finishRemovalsIn); err != nil {
@@ -42,10 +40,13 @@ func (s *Set) MarkStray(partitions ...ids.TopicPartition) error {
 	return nil
 }
 
-// forget removes a partition from the maps and queues its directories for FinishRemovals.
-func (s *Set) forget(tp ids.TopicPartition, suffix string) {
+// RemovePartition removes a partition and its copy from the set. Their directories are deleted if the given or earlier
+// evidence matches them, and become stray otherwise. It does no I/O: the caller must call FinishRemovals soon.
+func (s *Set) RemovePartition(tp ids.TopicPartition, evidence ...Evidence) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	evidence = slices.Concat(evidence, s.evidence[tp])
+	delete(s.evidence, tp)
 	d, log := s.found[tp], (*partlog.Log)(nil)
 	if e := s.logs[tp]; e != nil {
 		d, log = e.dir, e.log
@@ -54,10 +55,10 @@ func (s *Set) forget(tp ids.TopicPartition, suffix string) {
 		if _, saved := s.watermark[tp]; saved {
 			s.deleted[tp] = d
 		}
-		s.queueRemoval(d, removal{tp, d.Path + "/" + tp.String(), log, suffix})
+		s.queueRemoval(d, removal{tp, d.Path + "/" + tp.String(), log, evidence})
 	}
 	if f := s.futures[tp]; f != nil {
-		s.queueRemoval(f.dir, removal{tp, f.path, f.log, deleteSuffix})
+		s.queueRemoval(f.dir, removal{tp, f.path, f.log, evidence})
 	}
 	delete(s.logs, tp)
 	delete(s.found, tp)
@@ -121,6 +122,9 @@ func (s *Set) finishRemovalsIn(d *Dir) error {
 	for i, r := range list {
 		names[i] = r.tp
 		if r.log != nil {
+			if len(r.evidence) == 0 {
+				_ = r.log.Flush() // the operator may bring the directory back; it is kept also without the flush
+			}
 			_ = r.log.Close(false) // it writes nothing, so it cannot fail
 			s.inUse.remove(r.log)
 		}
@@ -149,9 +153,13 @@ func (s *Set) finishRemovalsIn(d *Dir) error {
 // Tick later removes those with deleteSuffix.
 func (s *Set) renameAll(d *Dir, list []removal) (done int, err error) {
 	var removed []trash
-	changed := false
+	var renames []Removed
 	for _, r := range list {
-		to, delay, exists := d.Path+"/"+renamed(r.tp, r.suffix), int64(60000), true
+		why, suffix := r.reason(d.fs), deleteSuffix
+		if why == 0 {
+			suffix = straySuffix
+		}
+		to, delay, exists := d.Path+"/"+renamed(r.tp, suffix), int64(60000), true
 		if r.log == nil {
 			err = d.fs.Rename(r.path, to)
 		} else if exists = r.log.HasDirectory(); exists {
@@ -162,14 +170,19 @@ func (s *Set) renameAll(d *Dir, list []removal) (done int, err error) {
 		if err != nil {
 			break
 		}
-		if exists && r.suffix == deleteSuffix {
-			removed = append(removed, trash{d, to, s.o.Env.Clock() + delay, r.log})
-		} else if exists {
-			d.strays.add(to)
+		if done++; !exists {
+			continue
 		}
-		done, changed = done+1, changed || exists
+		if renames = append(renames, Removed{r.tp, to, why}); why == 0 {
+			d.strays.add(to)
+		} else {
+			removed = append(removed, trash{d, to, s.o.Env.Clock() + delay, r.log})
+		}
 	}
-	if changed {
+	if len(renames) > 0 {
+		if s.onRemoval != nil {
+			s.onRemoval(renames)
+		}
 		if e := d.fs.SyncDir(d.Path); !partlog.FilesRanOut(e) { // otherwise the next checkpoint makes the names durable
 			err = errors.Join(err, e)
 		}
@@ -181,8 +194,8 @@ func (s *Set) renameAll(d *Dir, list []removal) (done int, err error) {
 }
 
 // discard renames the directory of a log that a move no longer needs. The parameter `log` is the open log, or nil.
-func (s *Set) discard(d *Dir, tp ids.TopicPartition, path string, log *partlog.Log) error {
-	if _, err := s.renameAll(d, []removal{{tp, path, log, deleteSuffix}}); err != nil {
+func (s *Set) discard(d *Dir, tp ids.TopicPartition, path string, log *partlog.Log, evidence ...Evidence) error {
+	if _, err := s.renameAll(d, []removal{{tp, path, log, evidence}}); err != nil {
 		return s.openError(tp, d, err)
 	}
 	return nil

@@ -7,12 +7,16 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
+// deleted is the evidence that the topics of the tests were deleted.
+var deleted = []Evidence{{deletion.TopicDeleted, id1, AnyEpoch}, {deletion.TopicDeleted, ids.TopicID{2}, AnyEpoch}}
+
 func (n *node) delete(tp ids.TopicPartition) {
 	n.t.Helper()
-	n.s.DeletePartition(tp)
+	n.s.RemovePartition(tp, deleted...)
 	n.must(n.s.FinishRemovals())
 }
 
@@ -48,10 +52,10 @@ func TestManyPartitionsAreDeletedWithFewSyncs(t *testing.T) {
 	}
 	syncs, renames := disk.syncs.Load(), disk.renames.Load()
 	for i := range logs {
-		n.s.DeletePartition(numbered(i))
+		n.s.RemovePartition(numbered(i), deleted...)
 	}
 	if disk.syncs.Load() != syncs || disk.renames.Load() != renames {
-		t.Error("DeletePartition has used the disk")
+		t.Error("RemovePartition has used the disk")
 	}
 	n.must(n.s.FinishRemovals())
 	if got := disk.syncs.Load() - syncs; got > 3 || strings.Count(n.names("/d"), deleteSuffix) != logs {
@@ -70,7 +74,7 @@ func TestCreatedAgainBeforeTheRemoval(t *testing.T) {
 		}
 		n.must(n.log(tp0, id1).Flush())
 		n.must(n.s.SaveCheckpoints(n.hw))
-		n.s.DeletePartition(tp0)
+		n.s.RemovePartition(tp0, deleted...)
 		want := ids.Offset(seed % 2)
 		if want == 1 {
 			l := n.log(tp0, ids.TopicID{2})
@@ -91,7 +95,7 @@ func TestRemovalIsRepeated(t *testing.T) {
 	n := newNode(t, faulty, "/d")
 	n.must(n.append(n.log(tp0, id1)))
 	faulty.Set(vfs.Fault{Op: vfs.OpRename, Name: tp0.String(), Err: vfs.ErrNoSpace})
-	n.s.DeletePartition(tp0)
+	n.s.RemovePartition(tp0, deleted...)
 	if _, _, err := n.s.OpenPartition(tp0, ids.TopicID{2}, nil, &n.cfg); err == nil {
 		t.Fatal("the new partition was opened in the directory of the deleted one")
 	}

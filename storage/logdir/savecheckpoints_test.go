@@ -24,8 +24,8 @@ func TestWatermarksFollowThePartitions(t *testing.T) {
 		{"two logs and one without a folder", func() { write(c); write(b); n.log(a, id1) }, Offsets{b: 1, c: 1}},
 		{"an append", func() { write(b) }, Offsets{b: 2, c: 1}},
 		{"a first append", func() { write(a) }, Offsets{a: 1, b: 2, c: 1}},
-		{"a deletion", func() { n.s.DeletePartition(b) }, Offsets{a: 1, c: 1}},
-		{"a log in the place of another", func() { n.s.DeletePartition(c); write(b) }, Offsets{a: 1, b: 1}},
+		{"a deletion", func() { n.s.RemovePartition(b, deleted...) }, Offsets{a: 1, c: 1}},
+		{"a log in the place of another", func() { n.s.RemovePartition(c, deleted...); write(b) }, Offsets{a: 1, b: 1}},
 		{"a restart", func() { n.s.CloseUnclean(); n.s = n.open("/d") }, Offsets{a: 1, b: 1}},
 		{"an open log beside an unopened one", func() { write(a) }, Offsets{a: 2, b: 1}},
 	} {

@@ -45,7 +45,7 @@ func TestStraysAreMeasuredUntilTheyAreDeleted(t *testing.T) {
 		}
 	}
 	measure(Strays{1, 100})
-	n.must(s.MarkStray(tp0))
+	n.must(s.RemoveNow(tp0))
 	measure(Strays{2, 123})
 	n.must(mem.RemoveAll(old))
 	measure(Strays{1, 23})

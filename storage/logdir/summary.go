@@ -12,7 +12,7 @@ import (
 // error takes the directory offline.
 func (s *Set) Summarize(tp ids.TopicPartition, c *partlog.Config) (g partlog.Summary, in *Dir, ok bool) {
 	s.mu.Lock()
-	d := s.found[tp]
+	d, doubted := s.found[tp], len(s.evidence[tp]) > 0
 	s.mu.Unlock()
 	if d == nil || d.Err() != nil || s.checkMayOpen(tp) != nil {
 		return g, nil, false
@@ -31,5 +31,6 @@ func (s *Set) Summarize(tp ids.TopicPartition, c *partlog.Config) (g partlog.Sum
 		}
 		return g, nil, false
 	}
+	g.HasWork = g.HasWork || doubted // opening removes the directory of a deleted topic of this name
 	return g, d, true
 }

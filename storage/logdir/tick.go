@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
@@ -163,7 +164,7 @@ func (s *Set) emptyTrash(d *Dir, now int64) {
 		if t.dir.Err() != nil {
 			continue
 		}
-		if err := t.dir.fs.RemoveAll(t.path); err != nil && ioFailure(err) {
+		if err := deletion.RemoveAll(t.dir.fs, t.path, deletion.Marked); err != nil && ioFailure(err) {
 			s.FailDir(t.dir, err)
 		} else if err != nil { // no file could be opened; the next Tick tries again
 			s.mu.Lock()

@@ -74,6 +74,10 @@ type Options struct {
 	RecoveryPoint ids.Offset // from the checkpoint, or 0: all records before this offset were flushed
 	CleanShutdown bool       // the directory was closed cleanly, so no recovery is needed
 
+	// SetAside returns the path for a new directory, which gets the data that the recovery takes out of the log. If it
+	// is nil, that data is removed: the owner has made sure that none of it was committed.
+	SetAside func() string
+
 	// Space limits appends by the free space of the disk; may be nil.
 	Space *DiskSpace
 	// OnUse is called when the log comes into use: it then has open files, keeps state in memory, or has

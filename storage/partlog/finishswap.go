@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -22,16 +23,18 @@ import (
 //  4. The new files are renamed again, without .swap. The .log file is renamed last.
 //
 // A crash before the end of step 2 leaves .cleaned files. The next start removes these files. A later
-// crash leaves a .log.swap file. The next start then removes the old segments and completes step 4.
+// crash leaves a .log.swap file. If all old segments are still there, the next start keeps them, because nothing
+// shows that the new file has its end. Otherwise it removes them, or sets them aside if the new file is damaged, and
+// completes step 4.
 
 // finishSwaps completes or undoes a replacement of segments that a crash interrupted. It returns the
 // remaining directory entries.
-func (l *Log) finishSwaps(names []vfs.Entry) ([]vfs.Entry, error) {
+func (l *Log) finishSwaps(names []vfs.Entry, aside *strayDir) ([]vfs.Entry, error) {
 	swaps := map[ids.Offset]bool{}
 	dirty := false
 	for _, e := range names {
 		if strings.HasSuffix(e.Name, segment.CleanedSuffix) {
-			if err := l.dir.FS.Remove(l.dir.Path + "/" + e.Name); err != nil {
+			if err := deletion.Remove(l.dir.FS, l.dir.Path+"/"+e.Name, deletion.Unfinished); err != nil {
 				return nil, err
 			}
 			dirty = true
@@ -45,7 +48,7 @@ func (l *Log) finishSwaps(names []vfs.Entry) ([]vfs.Entry, error) {
 		return names, nil
 	}
 	for _, base := range sortedKeys(swaps) {
-		if err := l.finishSwap(base, swaps[base], names); err != nil {
+		if err := l.finishSwap(base, swaps[base], names, aside); err != nil {
 			return nil, err
 		}
 	}
@@ -67,7 +70,7 @@ func sortedKeys(m map[ids.Offset]bool) []ids.Offset {
 // finishSwap installs the .swap segment with the given base offset if its .log.swap file exists. If
 // only index files have the suffix .swap, a crash interrupted the renaming of the segment's files.
 // These index files are removed, because indexes can be rebuilt.
-func (l *Log) finishSwap(base ids.Offset, hasLog bool, names []vfs.Entry) error {
+func (l *Log) finishSwap(base ids.Offset, hasLog bool, names []vfs.Entry, aside *strayDir) error {
 	if !hasLog {
 		return l.removeSuffixed(base, segment.SwapSuffix)
 	}
@@ -77,18 +80,47 @@ func (l *Log) finishSwap(base ids.Offset, hasLog bool, names []vfs.Entry) error 
 	}
 	next, err := lastOffset(f)
 	f.Close()
-	if err != nil {
+	damaged := errors.Is(err, segment.ErrCorrupt)
+	if err != nil && !damaged {
 		return err
 	}
+	if hasOldSegments(base, names) {
+		return l.removeSuffixed(base, segment.SwapSuffix)
+	}
 	for _, e := range names {
-		b, suffix, ok := splitName(e.Name)
-		if ok && suffix == segment.LogSuffix && b >= base && (b < next || b == base) {
-			if err := segment.Remove(&l.dir, b, ""); err != nil {
-				return err
-			}
+		name, marked := strings.CutSuffix(e.Name, segment.DeletedSuffix)
+		b, suffix, ok := splitName(name)
+		if !ok || suffix != segment.LogSuffix || b < base {
+			continue
+		}
+		var err error
+		if replaced := b < next || b == base; damaged && (marked || replaced) {
+			err = aside.take(b, e.Name[len(name):], deletion.Compacted)
+		} else if replaced && !marked {
+			err = segment.Remove(&l.dir, b, "", deletion.Compacted)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return InstallSwap(&l.dir, base)
+}
+
+// hasOldSegments reports whether step 3 has not begun for the only .log.swap file. Apache Kafka leaves several of them
+// when it splits a segment.
+func hasOldSegments(base ids.Offset, names []vfs.Entry) (has bool) {
+	first := segment.FileName(base, segment.LogSuffix)
+	for _, e := range names {
+		name, marked := strings.CutSuffix(e.Name, segment.DeletedSuffix)
+		if b, _, ok := splitName(name); ok && marked && b >= base {
+			return false
+		}
+		if name != first+segment.SwapSuffix && strings.HasSuffix(name, segment.LogSuffix+segment.SwapSuffix) {
+			return false
+		}
+		has = has || name == first
+	}
+	return has
 }
 
 // InstallSwap renames the files of a .swap segment to their final names, durably. The .log file is renamed
@@ -113,7 +145,7 @@ func renameSwap(dir *segment.Dir, base ids.Offset) error {
 
 func (l *Log) removeSuffixed(base ids.Offset, suffix string) error {
 	for _, s := range segment.Suffixes {
-		err := l.dir.FS.Remove(l.dir.Path + "/" + segment.FileName(base, s+suffix))
+		err := deletion.Remove(l.dir.FS, l.dir.Path+"/"+segment.FileName(base, s+suffix), deletion.Unfinished)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -121,7 +153,8 @@ func (l *Log) removeSuffixed(base ids.Offset, suffix string) error {
 	return nil
 }
 
-// lastOffset returns the offset after the last batch of a log file, 0 if it is empty.
+// lastOffset returns the offset after the last batch of a log file, 0 if it is empty. With segment.ErrCorrupt it
+// returns the offset up to which the headers can be read.
 func lastOffset(f vfs.File) (ids.Offset, error) {
 	size, err := f.Size()
 	if err != nil {
@@ -134,7 +167,7 @@ func lastOffset(f vfs.File) (ids.Offset, error) {
 		h, _, err := sc.Next()
 		if err != nil {
 			if err == io.EOF {
-				return next, nil
+				return next, segment.VerifyBatches(f, 0, size)
 			}
 			return next, err
 		}

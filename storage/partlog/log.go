@@ -66,7 +66,7 @@ type Log struct {
 	producers *producers.State // nil until needed
 	truncated *producers.State // the state before a truncation, until producers is loaded again
 	snapshots []ids.Offset     // end offsets of the .snapshot files, ascending
-	trash     []deletion       // *.deleted files that are removed later
+	trash     []trashed        // *.deleted files that are removed later
 	detached  *detached        // nil unless retention is renaming files
 	hints     *hints           // nil when idle
 	jitter    int64            // ms by which the active segment is rolled earlier

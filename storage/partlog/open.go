@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -20,7 +21,8 @@ import (
 //
 // After a clean shutdown only the last batches are read. Otherwise everything after the
 // recovery point is checked, and the log is cut at the first batch that is not whole. If
-// records before the recovery point are missing, LostRecords returns their offsets.
+// records before the recovery point are missing, LostRecords returns their offsets. Only an unfinished write
+// is dropped; all other bytes that leave the log are kept, see Options.SetAside.
 //
 // Damaged batches before the recovery point are reported and not served. They stay in the log,
 // with all batches after them.
@@ -39,7 +41,9 @@ func Open(o Options) (*Log, error) {
 	}
 	if err == nil {
 		l.dirExists = true
-		err = l.load(names, o)
+		aside := &strayDir{l: l, newPath: o.SetAside, durableEnd: o.RecoveryPoint}
+		err = l.load(names, o, aside)
+		aside.report()
 	}
 	if err != nil {
 		l.unloadAll()
@@ -49,7 +53,11 @@ func Open(o Options) (*Log, error) {
 	return l, nil
 }
 
-func (l *Log) load(names []vfs.Entry, o Options) error {
+func (l *Log) load(names []vfs.Entry, o Options, aside *strayDir) error {
+	names, err := l.finishSwaps(names, aside)
+	if err != nil {
+		return err
+	}
 	logs, err := l.sortNames(names, o.OnDisk)
 	if err != nil {
 		return err
@@ -74,17 +82,17 @@ func (l *Log) load(names []vfs.Entry, o Options) error {
 			l.logStart = l.start
 		}
 		if o.CleanShutdown {
-			err = l.findEnd(o.RecoveryPoint)
+			err = l.findEnd(o.RecoveryPoint, aside)
 		} else {
-			err = l.recover(o.RecoveryPoint)
+			err = l.recover(o.RecoveryPoint, aside)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	if l.end < o.LogStartOffset {
-		// After the crash the log ends before its start offset, so no valid record is left.
-		if err := l.dropSegmentsFrom(0, o.LogStartOffset, o.LogStartOffset); err != nil {
+		// The log ends before its start offset. A crash has removed its end, or the checkpoint belongs to other files.
+		if err := l.dropSegmentsFrom(0, o.LogStartOffset, o.LogStartOffset, aside); err != nil {
 			return err
 		}
 	}
@@ -137,9 +145,6 @@ func (l *Log) LostRecords() (from, to ids.Offset) {
 // is the topic id in partition.metadata if the caller has read it.
 func (l *Log) sortNames(names []vfs.Entry, onDisk ids.TopicID) (logs []ids.Offset, err error) {
 	have := map[string]bool{}
-	if names, err = l.finishSwaps(names); err != nil {
-		return nil, err
-	}
 	for _, e := range names {
 		base, suffix, ok := splitName(e.Name)
 		switch {
@@ -168,7 +173,11 @@ func (l *Log) sortNames(names []vfs.Entry, onDisk ids.TopicID) (logs []ids.Offse
 		base, suffix, ok := splitName(e.Name)
 		orphan := ok && suffix != segment.LogSuffix && suffix != segment.SnapshotSuffix && !have[segment.FileName(base, segment.LogSuffix)]
 		if orphan || strings.HasSuffix(e.Name, segment.DeletedSuffix) {
-			if err := l.dir.FS.Remove(l.dir.Path + "/" + e.Name); err != nil {
+			why := deletion.Marked
+			if orphan {
+				why = deletion.NoRecords
+			}
+			if err := deletion.Remove(l.dir.FS, l.dir.Path+"/"+e.Name, why); err != nil {
 				return nil, err
 			}
 		}
@@ -182,7 +191,7 @@ func (l *Log) sortNames(names []vfs.Entry, onDisk ids.TopicID) (logs []ids.Offse
 // dropBeforeSnapshot must run first.
 func (l *Log) dropBeforeSnapshot(logs []ids.Offset, covered ids.Offset) ([]ids.Offset, error) {
 	for len(logs) > 1 && logs[1] <= covered {
-		if err := segment.Remove(&l.dir, logs[0], ""); err != nil {
+		if err := segment.Remove(&l.dir, logs[0], "", deletion.Copied); err != nil {
 			return logs, err
 		}
 		logs = logs[1:]
@@ -227,7 +236,7 @@ func (l *Log) loadEpochs() (valid bool, err error) {
 // findEnd finds the end of a log after a clean shutdown. If the end differs from the recovery point,
 // the files were replaced after the shutdown, for example by an older copy. In this case the last
 // segment is recovered as after a crash.
-func (l *Log) findEnd(checkpoint ids.Offset) error {
+func (l *Log) findEnd(checkpoint ids.Offset, aside *strayDir) error {
 	last := l.active()
 	end, err := last.FindEnd(l.Config().IndexIntervalBytes)
 	if err != nil && !errors.Is(err, segment.ErrCorrupt) {
@@ -235,18 +244,18 @@ func (l *Log) findEnd(checkpoint ids.Offset) error {
 	}
 	if err != nil { // all batches were flushed, so a batch that fails is damaged, and the batches after it are kept
 		l.assumeUnsynced()
-		return l.recover(max(last.Base, checkpoint))
+		return l.recover(max(last.Base, checkpoint), aside)
 	}
 	if checkpoint > last.Base && end != checkpoint {
 		l.assumeUnsynced()
-		return l.recover(last.Base)
+		return l.recover(last.Base, aside)
 	}
 	l.end, l.recovered, l.untouched = end, end, true
 	return nil
 }
 
 // recover checks everything after the recovery point.
-func (l *Log) recover(point ids.Offset) error {
+func (l *Log) recover(point ids.Offset, aside *strayDir) error {
 	first := 0
 	for i := range l.segs {
 		if l.segs[i].Base <= point {
@@ -273,8 +282,8 @@ func (l *Log) recover(point ids.Offset) error {
 	for i := first; i < len(l.segs); i++ {
 		s := l.segs[i]
 		if i > first && (s.Base < end || s.Base > end && !l.Config().Compact) {
-			l.warn("segments after a gap were removed", &segment.CorruptError{Path: s.Path(), Reason: "the log ends at offset " + strconv.FormatInt(int64(end), 10)})
-			return l.dropSegmentsFrom(i, end, point)
+			l.warn("segments after a gap were taken out of the log", &segment.CorruptError{Path: s.Path(), Reason: "the log ends at offset " + strconv.FormatInt(int64(end), 10)})
+			return l.dropSegmentsFrom(i, end, point, aside)
 		}
 		next := ids.Offset(0)
 		if i+1 < len(l.segs) {
@@ -282,6 +291,7 @@ func (l *Log) recover(point ids.Offset) error {
 		}
 		r, err := s.Recover(segment.RecoverOptions{
 			Interval: l.Config().IndexIntervalBytes, FlushedEnd: point, Last: i+1 == len(l.segs), NextBase: next, Epoch: l.epochBefore(s.Base), Epochs: known,
+			Keep: aside.tailKeeper(s.Base), DurableEnd: aside.durableEnd,
 			OnBatch: func(h *segment.Header, _ batch.View) error {
 				if _, ok := known.ForOffset(h.Last); !ok || h.Next() > point {
 					l.recoveredEpoch(h)
@@ -300,11 +310,11 @@ func (l *Log) recover(point ids.Offset) error {
 		if r.Cause != nil {
 			l.warn("the end of the log is not whole and was removed", r.Cause)
 			s.Unload()
-			return l.dropSegmentsFrom(i+1, end, point)
+			return l.dropSegmentsFrom(i+1, end, point, aside)
 		}
 		s.Unload() // a node may open thousands of logs when it starts, but use only a few of them
 	}
-	return l.dropSegmentsFrom(len(l.segs), end, point)
+	return l.dropSegmentsFrom(len(l.segs), end, point, aside)
 }
 
 func (l *Log) epochBefore(off ids.Offset) ids.LeaderEpoch {
@@ -323,12 +333,12 @@ func (l *Log) recoveredEpoch(h *segment.Header) {
 	}
 }
 
-// dropSegmentsFrom removes the segments from index i on and sets the end offset. The batches that
+// dropSegmentsFrom sets the segments from index i on aside, and sets the end offset. The batches that
 // recovery has read may be in the page cache only, so the recovery point is not raised.
-func (l *Log) dropSegmentsFrom(i int, end, point ids.Offset) error {
+func (l *Log) dropSegmentsFrom(i int, end, point ids.Offset, aside *strayDir) error {
 	for _, s := range l.segs[i:] {
 		s.Unload()
-		if err := segment.Remove(&l.dir, s.Base, ""); err != nil {
+		if err := aside.take(s.Base, "", deletion.Unfinished); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -256,7 +257,7 @@ func (l *Log) dropSnapshots(match func(ids.Offset) bool) error {
 		if !match(off) {
 			return false
 		}
-		err := l.dir.FS.Remove(l.snapshotName(off))
+		err := deletion.Remove(l.dir.FS, l.snapshotName(off), deletion.NoRecords)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
@@ -169,7 +170,7 @@ func (l *Log) renameCleaned(base ids.Offset) error {
 func (l *Log) swap(first int, base ids.Offset, n int) error {
 	now, files := l.env.Clock(), l.fileCount
 	for _, s := range l.segs[first : first+n] {
-		if err := l.discard(s, now+l.config.Load().FileDeleteDelayMs); err != nil {
+		if err := l.discard(s, now+l.config.Load().FileDeleteDelayMs, deletion.Compacted); err != nil {
 			return err
 		}
 	}

@@ -145,26 +145,6 @@ func (l *Log) newest(s *segment.Segment, cfg *Config) (int64, error) {
 	return max(m.Timestamp, written), err
 }
 
-// Delete closes the log and removes its directory.
-func (l *Log) Delete() error {
-	if err := l.Close(false); err != nil {
-		return err
-	}
-	l.wmu.Lock()
-	defer l.wmu.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.segs, l.producers, l.trash = nil, nil, nil
-	if !l.dirExists {
-		return nil
-	}
-	l.dirExists = false
-	if err := removeAllFiles(&l.dir); err != nil {
-		return l.errf("delete", err)
-	}
-	return nil
-}
-
 // MoveTo is like Rename, but makes the new name durable.
 func (l *Log) MoveTo(dir string) error {
 	if err := l.Rename(dir); err != nil || !l.HasDirectory() {

@@ -1,11 +1,8 @@
 package partlog
 
 import (
-	"errors"
-	"os"
-	"strings"
-
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -78,7 +75,7 @@ func (l *Log) sealActive(old *segment.Segment, base ids.Offset) error {
 		old.Unload()
 		l.segs = l.segs[: len(l.segs)-1 : len(l.segs)-1]
 		l.hints = nil
-		if err := segment.Remove(&l.dir, old.Base, ""); err != nil {
+		if err := segment.Remove(&l.dir, old.Base, "", deletion.NoRecords); err != nil {
 			return l.failUnlessTemporary("roll", err)
 		}
 		return nil
@@ -164,24 +161,4 @@ func (l *Log) roll(now int64) error {
 	}
 	_, err = l.rollTo(l.end, cfg, now)
 	return err
-}
-
-// removeAllFiles deletes the directory. partition.metadata is deleted last.
-func removeAllFiles(d *segment.Dir) error {
-	names, err := d.FS.ReadDir(d.Path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for _, e := range names {
-		if strings.HasPrefix(e.Name, MetadataFile) {
-			continue
-		}
-		if err := d.FS.Remove(d.Path + "/" + e.Name); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-	}
-	return d.FS.RemoveAll(d.Path)
 }

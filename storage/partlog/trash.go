@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// deletion is a segment whose files were renamed to .deleted. Tick removes them at a time in ms.
-type deletion struct {
+// trashed is a segment whose files were renamed to .deleted. Tick removes them at a time in ms.
+type trashed struct {
 	base ids.Offset
 	at   int64
 }
@@ -21,6 +22,7 @@ type deletion struct {
 type detached struct {
 	dir       segment.Dir
 	bases     []ids.Offset
+	why       deletion.Reason
 	snapshots []ids.Offset
 	// kept names the snapshot at the new local start, which must be durable first. It alone knows the producers
 	// of the removed records, and no flush syncs it if the roll was at the recovery point.
@@ -34,7 +36,7 @@ type detached struct {
 
 // detachFront removes the first n segments from the log. Callers hold wmu and mu.
 func (l *Log) detachFront(n int) *detached {
-	d := &detached{dir: l.dir, renamed: make(chan struct{})}
+	d := &detached{dir: l.dir, why: deletion.Retention, renamed: make(chan struct{})}
 	for _, s := range l.segs[:n] {
 		s.Unload()
 		d.bases = append(d.bases, s.Base)
@@ -46,6 +48,9 @@ func (l *Log) detachFront(n int) *detached {
 	}
 	if first > l.start {
 		l.moveStart(first)
+	}
+	if l.logStart < first { // remote storage has the records
+		d.why = deletion.Copied
 	}
 	d.unflushed = l.recovered < first
 	if slices.Contains(l.snapshots, first) {
@@ -82,12 +87,12 @@ func (d *detached) rename() error {
 		}
 	}
 	for _, off := range d.snapshots {
-		if err := d.dir.FS.Remove(d.dir.Path + "/" + segment.FileName(off, segment.SnapshotSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := deletion.Remove(d.dir.FS, d.dir.Path+"/"+segment.FileName(off, segment.SnapshotSuffix), deletion.NoRecords); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
 	for _, base := range d.bases {
-		if err := segment.MarkDeleted(&d.dir, base); err != nil {
+		if err := segment.MarkDeleted(&d.dir, base, d.why); err != nil {
 			return err
 		}
 	}
@@ -103,17 +108,17 @@ func (l *Log) awaitDetached() {
 
 // discard renames the files of a segment to .deleted, because removing a large file takes long. Tick removes them at the
 // given time. The caller removes the segment from l.segs and syncs the directory. Callers hold wmu and mu.
-func (l *Log) discard(s *segment.Segment, at int64) error {
+func (l *Log) discard(s *segment.Segment, at int64, why deletion.Reason) error {
 	s.Unload()
 	l.hints = nil
 	l.addTrash(at, s.Base)
-	return segment.MarkDeleted(&l.dir, s.Base)
+	return segment.MarkDeleted(&l.dir, s.Base, why)
 }
 
 // addTrash records segments whose .deleted files must be removed. Callers hold mu.
 func (l *Log) addTrash(at int64, bases ...ids.Offset) {
 	for _, base := range bases {
-		l.trash = append(l.trash, deletion{base, at})
+		l.trash = append(l.trash, trashed{base, at})
 	}
 	if !l.closed {
 		l.markInUse()
@@ -125,7 +130,7 @@ func (l *Log) addTrash(at int64, bases ...ids.Offset) {
 func (l *Log) emptyTrash(now int64) error {
 	l.mu.Lock()
 	var due []ids.Offset
-	l.trash = slices.DeleteFunc(l.trash, func(d deletion) bool {
+	l.trash = slices.DeleteFunc(l.trash, func(d trashed) bool {
 		if d.at <= now {
 			due = append(due, d.base)
 		}
@@ -138,7 +143,7 @@ func (l *Log) emptyTrash(now int64) error {
 	l.mu.Unlock()
 	var errs []error
 	for _, base := range due {
-		errs = append(errs, segment.Remove(&dir, base, segment.DeletedSuffix))
+		errs = append(errs, segment.Remove(&dir, base, segment.DeletedSuffix, deletion.Marked))
 	}
 	return errors.Join(errs...)
 }

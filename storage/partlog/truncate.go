@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
@@ -104,7 +105,7 @@ func (l *Log) truncate(off ids.Offset, durable bool) error {
 	cfg := l.config.Load()
 	i := l.floor(off)
 	for n := len(l.segs) - 1; n > i; n-- {
-		if err := l.discard(l.segs[n], 0); err != nil {
+		if err := l.discard(l.segs[n], 0, deletion.Diverged); err != nil {
 			return err
 		}
 		l.segs = l.segs[:n:n]
@@ -201,14 +202,14 @@ func (l *Log) restart(r RemotePart) error {
 	hasSnapshot := len(r.Producers) > 0
 	if hasSnapshot {
 		if err := writeFile(l.dir.FS, l.snapshotName(off), r.Producers, true); err != nil {
-			_ = l.dir.FS.Remove(l.snapshotName(off)) // an incomplete snapshot is never used
+			_ = deletion.Remove(l.dir.FS, l.snapshotName(off), deletion.Unfinished) // an incomplete snapshot is never used
 			return l.failUnlessTemporary("truncate", err)
 		}
 	}
 	old := l.segs
 	l.segs, l.hints, l.producers, l.truncated, l.untouched = nil, nil, nil, nil, false
 	for i := len(old) - 1; i >= 0; i-- {
-		if err := l.discard(old[i], 0); err != nil {
+		if err := l.discard(old[i], 0, deletion.Diverged); err != nil {
 			return l.fail("truncate", err)
 		}
 	}
@@ -256,7 +257,7 @@ func (l *Log) saveEpochs() error {
 		return nil
 	}
 	// The log restarts at another offset, where the last epoch of the old file does not apply.
-	if err := l.dir.FS.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+	if err := deletion.Remove(l.dir.FS, name, deletion.NoRecords); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

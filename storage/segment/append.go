@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -48,7 +49,7 @@ func (s *Segment) Append(buf []byte) error {
 		if vfs.RanOut(err) {
 			return &AppendError{err} // the file could not be opened, so nothing was written
 		}
-		if terr := f.Truncate(s.size); terr != nil {
+		if terr := deletion.Truncate(f, s.size, deletion.Unfinished); terr != nil {
 			return errors.Join(err, terr)
 		}
 		return &AppendError{err}

@@ -9,6 +9,7 @@ import (
 	"sort"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -60,7 +61,7 @@ func (e *entries) save(fsys vfs.FS, name string, sync bool, kept *uint32) error 
 	if size, err := f.Size(); err != nil {
 		return err
 	} else if size != int64(len(e.buf)) {
-		if err := f.Truncate(int64(len(e.buf))); err != nil {
+		if err := deletion.Truncate(f, int64(len(e.buf)), deletion.NoRecords); err != nil {
 			return err
 		}
 	}

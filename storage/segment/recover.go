@@ -8,8 +8,12 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/epochs"
 )
+
+// CutSuffix ends the name of a file with bytes that a recovery has cut off a segment.
+const CutSuffix = ".cut"
 
 // RecoverOptions holds what the caller of Recover already knows about the log.
 type RecoverOptions struct {
@@ -29,6 +33,11 @@ type RecoverOptions struct {
 	// OnBatch is called for every batch in order. The parameter v is valid only during the call. It is nil
 	// for a batch whose records are damaged.
 	OnBatch func(h *Header, v batch.View) error
+	// Keep is called before the bytes [from, to) are cut off, unless they are only an unfinished write. It must copy them
+	// durably. May be nil.
+	Keep func(f Source, from, to int64) error
+	// DurableEnd is the offset before which batches were durable, if that is known for more than their index entries.
+	DurableEnd ids.Offset
 }
 
 // Recovered is the result of a recovery.
@@ -191,7 +200,7 @@ func (r *recovery) checkGap(rd *Reader, h *Header, pos int64) error {
 // batch follows in the segment, it returns false. In the last segment the damaged batch at pos is then
 // cut off.
 func (r *recovery) searchNext(rd *Reader, pos, end int64, cause error) (more bool, err error) {
-	next, err := r.wholeBatchAfter(pos, max(rd.pos, pos+1), end)
+	next, err := r.wholeBatchAfter(pos, max(rd.pos, pos+1), end, r.out.Next)
 	if err != nil {
 		return false, err
 	}
@@ -213,31 +222,34 @@ func (r *recovery) searchNext(rd *Reader, pos, end int64, cause error) (more boo
 	return true, nil
 }
 
-// wholeBatchAfter returns the position of the first whole batch with a later offset in [from, end), or
+// wholeBatchAfter returns the position of the first whole batch from the offset `first` on in [from, end), or
 // -1. It first tries the length in the damaged header at pos, because a search could find bytes inside
 // a record that look like a batch.
-func (r *recovery) wholeBatchAfter(pos, from, end int64) (int64, error) {
+func (r *recovery) wholeBatchAfter(pos, from, end int64, first ids.Offset) (int64, error) {
 	if b := make([]byte, batch.LogOverhead); end-pos > batch.HeaderSize {
 		if _, err := r.f.ReadAt(b, pos); err != nil {
 			return -1, err
 		}
 		next := pos + batch.LogOverhead + int64(binary.BigEndian.Uint32(b[8:]))
-		if whole, err := r.wholeAt(next, end); next >= from && (whole || err != nil) {
+		if whole, err := r.wholeAt(next, end, first); next >= from && (whole || err != nil) {
 			return next, err
 		}
 	}
-	buf := make([]byte, readChunk)
+	buf := make([]byte, min(readChunk, end-pos))
 	for pos = from; end-pos >= batch.HeaderSize; {
 		b := buf[:min(int64(len(buf)), end-pos)]
 		if _, err := r.f.ReadAt(b, pos); err != nil {
 			return -1, err
+		}
+		if r.o.Last && r.out.Next >= r.o.FlushedEnd && allZero(b) {
+			break // preallocated space, which may have a gigabyte
 		}
 		last := len(b) - batch.HeaderSize
 		for i := 0; i <= last; i++ {
 			if b[i+16] != 2 || b[i] != 0 {
 				continue
 			}
-			if whole, err := r.wholeAt(pos+int64(i), end); whole || err != nil {
+			if whole, err := r.wholeAt(pos+int64(i), end, first); whole || err != nil {
 				return pos + int64(i), err
 			}
 		}
@@ -246,15 +258,15 @@ func (r *recovery) wholeBatchAfter(pos, from, end int64) (int64, error) {
 	return -1, nil
 }
 
-// wholeAt reports whether an undamaged batch with a later offset begins at pos.
-func (r *recovery) wholeAt(pos, end int64) (bool, error) {
+// wholeAt reports whether an undamaged batch from the offset `first` on begins at pos.
+func (r *recovery) wholeAt(pos, end int64, first ids.Offset) (bool, error) {
 	if end-pos < batch.HeaderSize {
 		return false, nil
 	}
 	rd := NewReader(r.f, pos, end, nil)
 	rd.ReadAhead = batch.HeaderSize
 	h, err := rd.Peek()
-	if err == nil && h.Base >= r.out.Next && h.Last-r.s.Base <= 1<<31-1 && pos+int64(h.Size) <= end {
+	if err == nil && h.Base >= first && h.Last-r.s.Base <= 1<<31-1 && pos+int64(h.Size) <= end {
 		_, _, _, err = rd.Next()
 		return err == nil, nilIf(err, ErrCorrupt)
 	}
@@ -388,7 +400,7 @@ func (s *Segment) laterTimeEntries() (TimeIndex, error) {
 func (s *Segment) finishRecovery(r *recovery, end int64) error {
 	good, next, damaged := r.pos, r.out.Next, len(r.out.Damaged) > 0
 	if good < end {
-		if err := s.loaded.log.Truncate(good); err != nil {
+		if err := r.cut(end); err != nil {
 			return err
 		}
 	}
@@ -410,6 +422,29 @@ func (s *Segment) finishRecovery(r *recovery, end int64) error {
 		return nil
 	}
 	return s.Save(true, false)
+}
+
+// cut removes the bytes after the last good batch. Bytes that were durable are copied first. So are bytes with a whole
+// batch among them, because the recovery point may be old, or its checkpoint may be lost.
+func (r *recovery) cut(end int64) error {
+	why := deletion.Unfinished
+	if r.o.Keep != nil {
+		keep := r.out.Next < max(r.o.FlushedEnd, r.o.DurableEnd)
+		if !keep {
+			next, err := r.wholeBatchAfter(r.pos, r.pos, end, r.s.Base)
+			if err != nil {
+				return err
+			}
+			keep = next >= 0
+		}
+		if keep {
+			if err := r.o.Keep(r.f, r.pos, end); err != nil {
+				return err
+			}
+			why = deletion.Copied
+		}
+	}
+	return deletion.Truncate(r.f, r.pos, why)
 }
 
 // begins returns true if the given entries start with the contents of the index file.

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -143,7 +144,7 @@ func Create(dir *Dir, base ids.Offset, now, preallocate int64) (*Segment, error)
 	if preallocate > 0 {
 		if err := f.Allocate(preallocate); err != nil {
 			f.Close()
-			return nil, errors.Join(err, dir.FS.Remove(dir.name(base, LogSuffix)))
+			return nil, errors.Join(err, deletion.Remove(dir.FS, dir.name(base, LogSuffix), deletion.NoRecords))
 		}
 	}
 	s := &Segment{Base: base, dir: dir, facts: facts{0, TimestampOffset{-1, base}, -1}, Usage: Usage{Created: now}, loaded: &loaded{log: f, hasTxn: true}}
@@ -233,7 +234,7 @@ func (s *Segment) Trim() (bool, error) {
 	if size, err := f.Size(); err != nil || size == s.size {
 		return false, err
 	}
-	return true, f.Truncate(s.size)
+	return true, deletion.Truncate(f, s.size, deletion.NoRecords)
 }
 
 // UnsyncedIndexes returns the names of the index files that may have entries which are not durable.

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 )
 
 // Position finds the first batch whose last offset is not before the given offset. `ok` is false if
@@ -73,7 +74,7 @@ func (s *Segment) TruncateTo(off ids.Offset, interval int32, sync bool) (ids.Off
 	if err != nil {
 		return 0, err
 	}
-	if err := h.log.Truncate(pos); err != nil {
+	if err := deletion.Truncate(h.log, pos, deletion.Diverged); err != nil {
 		return 0, err
 	}
 	s.verified.from = min(s.VerifiedFrom(), pos)
@@ -180,10 +181,10 @@ func (s *Segment) lastIndexEntry(size int64) (OffsetPosition, error) {
 
 // MarkDeleted renames the files of the segment with the given base offset to *.deleted. The segment must be unloaded.
 // Readers that hold the log file can continue.
-func MarkDeleted(dir *Dir, base ids.Offset) error {
+func MarkDeleted(dir *Dir, base ids.Offset, why deletion.Reason) error {
 	for _, suf := range Suffixes {
 		name := dir.name(base, suf)
-		if err := dir.FS.Rename(name, name+DeletedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := deletion.Mark(dir.FS, name, name+DeletedSuffix, why); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -192,12 +193,12 @@ func MarkDeleted(dir *Dir, base ids.Offset) error {
 
 // Remove deletes the files of the segment with the given base offset. With suffix ".deleted" it
 // deletes the files that MarkDeleted has renamed. Missing files are no error.
-func Remove(dir *Dir, base ids.Offset, suffix string) error {
+func Remove(dir *Dir, base ids.Offset, suffix string, why deletion.Reason) error {
 	for _, suf := range append(Suffixes[:], SnapshotSuffix) {
 		if suffix == "" && suf == SnapshotSuffix {
 			continue
 		}
-		if err := dir.FS.Remove(dir.name(base, suf) + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := deletion.Remove(dir.FS, dir.name(base, suf)+suffix, why); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

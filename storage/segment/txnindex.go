@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -105,7 +106,7 @@ func (s *Segment) SetTxns(txns []AbortedTxn) error {
 	if _, err := f.WriteAt(b, 0); err != nil {
 		return err
 	}
-	if err := f.Truncate(int64(len(b))); err != nil {
+	if err := deletion.Truncate(f, int64(len(b)), deletion.NoRecords); err != nil {
 		return err
 	}
 	h.txns, h.hasTxn, h.txnSaved, s.hasMarkers = txns, true, len(txns), false
@@ -185,7 +186,7 @@ func (s *Segment) cutTxns(next ids.Offset) error {
 		return err
 	}
 	defer f.Close()
-	if err := f.Truncate(end); err != nil {
+	if err := deletion.Truncate(f, end, deletion.NoRecords); err != nil {
 		return err
 	}
 	return f.Sync()

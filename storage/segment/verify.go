@@ -288,3 +288,15 @@ func (v *verifier) epochOf(r *Reader, h *Header, at int64) error {
 	}
 	return err
 }
+
+// VerifyBatches checks the size and the CRC of the batches in [from, to) of a file. The error for the first damaged one is a
+// CorruptError.
+func VerifyBatches(f Source, from, to int64) error {
+	buf := readBufs.Get().(*[]byte)
+	defer readBufs.Put(buf)
+	for r := NewReader(f, from, to, *buf); ; {
+		if _, _, _, err := r.Next(); err != nil {
+			return nilIf(err, io.EOF)
+		}
+	}
+}

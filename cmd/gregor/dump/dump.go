@@ -180,6 +180,7 @@ var readersByName = map[string]reader{
 // bySuffix maps suffixes to readers, for files whose name begins with an offset.
 var bySuffix = map[string]reader{
 	segment.LogSuffix:      (*dumper).batches,
+	segment.CutSuffix:      (*dumper).batches,
 	segment.IndexSuffix:    (*dumper).offsetIndex,
 	segment.TimeSuffix:     (*dumper).timeIndex,
 	segment.TxnSuffix:      (*dumper).txnIndex,

@@ -19,7 +19,7 @@ const (
 	lowSpaceBytes   = 20e9
 )
 
-// disks is a check that reports the failed and the full log directories of one broker.
+// disks is a check that reports the failed and the full log directories of one broker, and their strays.
 func (r *Report) disks(ctx context.Context, v *visit) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would ask for all partitions
@@ -38,6 +38,8 @@ func (r *Report) disks(ctx context.Context, v *visit) {
 		free := fmt.Sprintf("%s of %s are free", command.Bytes(d.UsableBytes), command.Bytes(d.TotalBytes))
 		if s := logdircommand.StraysOf(&d); s != nil && s.Folders > 0 {
 			free += fmt.Sprintf(", and the unused folders *-stray have %s", command.Bytes(s.Bytes))
+			r.add(DataSetAside, where, fmt.Sprintf("it has set %s aside in %s/*-stray, which may be the last copy of records", command.Bytes(s.Bytes), d.Dir),
+				"The broker's log says why. If the topics in the folders' names lack no records, delete the folders; otherwise see 'Stray folders' on the troubleshooting page")
 		}
 		switch {
 		case d.ErrorCode == kerr.KafkaStorageError.Code:

@@ -36,6 +36,7 @@ const (
 	DiskNearlyFull     State = "disk-nearly-full"
 	DiskFull           State = "disk-full"
 	DiskFailed         State = "disk-failed"
+	DataSetAside       State = "data-set-aside"
 	NoOffsetsTopic     State = "no-offsets-topic"
 	TransactionStuck   State = "transaction-stuck"
 	TransactionHanging State = "transaction-hanging"
