@@ -182,6 +182,7 @@ const magicAt = 16
 func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.ProduceRequestTopicPartition, out *kmsg.ProduceResponseTopicPartition) {
 	part, v, err := p.check(t, in)
 	if err != nil {
+		p.recordRefusal(ids.TopicPartition{Topic: t.Topic, Partition: in.Partition}, t.TopicID, in.Records, err)
 		p.finishPartition(n, out, replica.AppendResult{Err: err, AppendInfo: partlog.AppendInfo{LogStartOffset: p.logStart(part, err)}})
 		return
 	}
@@ -205,6 +206,9 @@ func (p *produceCall) appendBatch(b unconfirmed) {
 			p.unconfirmed = append(p.unconfirmed, b)
 			return
 		}
+		if r.Err != nil && r.Bytes == 0 && !r.Duplicate { // after an append, the request's memory may have been released
+			p.recordRefusal(part.TP(), part.TopicID(), b.batch, r.Err)
+		}
 		if r.Duplicate {
 			r.LogAppendTime = stamp // as in Kafka, the response to a duplicate contains a log append time, even if the topic uses create times
 		}
@@ -213,6 +217,13 @@ func (p *produceCall) appendBatch(b unconfirmed) {
 		}
 		p.finishPartition(n, out, r)
 	})
+}
+
+// recordRefusal keeps later batches from overtaking one that the client will send again.
+func (p *produceCall) recordRefusal(tp ids.TopicPartition, topic ids.TopicID, records []byte, err error) {
+	if kerr.IsRetriable(kerr.ErrorForCode(Code(err))) && !errors.Is(err, replica.ErrMayOvertake) {
+		p.h.replicas.RecordRefusal(tp, topic, records)
+	}
 }
 
 // logStart returns the log start offset for an error response. It returns NoOffset for errors that
@@ -314,7 +325,7 @@ func (p *produceCall) setError(out *kmsg.ProduceResponseTopicPartition, r replic
 	case errors.As(r.Err, &m):
 		out.ErrorMessage = kmsg.StringPtr(m.text)
 		out.LogStartOffset = -1
-	case len(r.RecordErrors) > 0:
+	case len(r.RecordErrors) > 0 || errors.Is(r.Err, replica.ErrMayOvertake):
 		out.ErrorMessage = kmsg.StringPtr(r.Err.Error())
 	}
 }

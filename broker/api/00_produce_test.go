@@ -74,7 +74,7 @@ func TestProduceErrors(t *testing.T) {
 		{"count lies", 9, 1, "t", 0, setCRC(tamper(57, 0, 0, 0, 9)), kerr.InvalidRecord},
 		{"too large", 9, 1, "t", 0, testBatch(1, 1<<20+100, batch.Options{}), kerr.MessageTooLarge},
 		{"transactional without id", 9, 1, "t", 0, setCRC(tamper(21, 0, 0x10)), kerr.TransactionalIDAuthorizationFailed},
-		{"empty log, later sequence", 9, 1, "t", 0, testBatch(1, 1, batch.Options{Producer: &batch.Producer{ID: 77, Sequence: 5}}), kerr.OutOfOrderSequenceNumber},
+		{"empty log, later sequence", 9, 1, "t", 0, testBatch(1, 1, batch.Options{Producer: &batch.Producer{ID: 77, Sequence: 5}}), kerr.NotEnoughReplicas},
 		{"empty log, sequence 0", 9, 1, "t", 0, testBatch(1, 1, batch.Options{Producer: &batch.Producer{ID: 76}}), nil},
 		{"first sequence", 9, 1, "t", 0, testBatch(1, 1, batch.Options{Producer: &batch.Producer{ID: 77, Epoch: 0, Sequence: 5}}), nil},
 		{"gap in sequence", 9, 1, "t", 0, testBatch(1, 1, batch.Options{Producer: &batch.Producer{ID: 77, Epoch: 0, Sequence: 9}}), kerr.OutOfOrderSequenceNumber},
@@ -100,28 +100,27 @@ func TestProduceErrors(t *testing.T) {
 	}
 }
 
-// The broker remembers the last five batches of a producer. If the producer repeats one of them, the
-// response contains the offset of the first append. An older batch is refused as out of order.
+// If a producer repeats a batch, the response contains the offset of the first append.
 func TestDuplicatesAreAnsweredAtTheirFirstOffset(t *testing.T) {
 	n := newDataNode(t)
 	n.topic("t", 1)
 	c := n.dial()
+	sent := map[int32][]byte{}
 	send := func(seq int32) kmsg.ProduceResponseTopicPartition {
-		b := testBatch(10, 5, batch.Options{Producer: &batch.Producer{ID: 5, Sequence: seq}})
-		return n.produceOne(c, 9, -1, "t", 0, b)
+		if sent[seq] == nil {
+			sent[seq] = testBatch(10, 5, batch.Options{Producer: &batch.Producer{ID: 5, Sequence: seq}})
+		}
+		return n.produceOne(c, 9, -1, "t", 0, sent[seq])
 	}
 	for i := range int32(7) {
 		if p := send(10 * i); p.ErrorCode != 0 || p.BaseOffset != int64(10*i) {
 			t.Fatalf("%+v", p)
 		}
 	}
-	for i := int32(2); i < 7; i++ {
+	for i := range int32(7) {
 		if p := send(10 * i); p.ErrorCode != 0 || p.BaseOffset != int64(10*i) || p.LogStartOffset != 0 {
 			t.Fatalf("repeated %d: %+v", i, p)
 		}
-	}
-	if p := send(0); p.ErrorCode != kerr.OutOfOrderSequenceNumber.Code && p.ErrorCode != kerr.DuplicateSequenceNumber.Code {
-		t.Fatalf("forgotten batch: %+v", p)
 	}
 	list := do[*kmsg.ListOffsetsResponse](t, c, listRequest(9, "t", -1))
 	if o := list.Topics[0].Partitions[0].Offset; o != 70 {
@@ -216,4 +215,28 @@ func TestMisdirectedProduceWaitsOnce(t *testing.T) {
 			t.Fatalf("%+v", p)
 		}
 	}
+}
+
+// The first batch arrives before the broker knows the topic, and the second one after another producer has written.
+func TestRefusedFirstBatchIsNotOvertaken(t *testing.T) {
+	n := newDataNode(t)
+	c := n.dial()
+	send := func(producer int64, sequence int32, want error) {
+		t.Helper()
+		b := testBatch(1, 5, batch.Options{Producer: &batch.Producer{ID: producer, Sequence: sequence}})
+		if got := kerr.ErrorForCode(n.produceOne(c, 9, -1, "t", 0, b).ErrorCode); got != want {
+			t.Fatalf("producer %d, sequence %d: %v, want %v", producer, sequence, got, want)
+		}
+	}
+	send(1, 0, kerr.UnknownTopicOrPartition)
+	n.topic("t", 1)
+	send(2, 40, kerr.NotEnoughReplicas) // this producer has written to a former topic with the name
+	send(2, 41, kerr.NotEnoughReplicas)
+	send(2, 41, kerr.NotEnoughReplicas)
+	send(2, 40, nil)
+	send(2, 41, nil)
+	send(1, 1, kerr.NotEnoughReplicas)
+	send(1, 1, kerr.NotEnoughReplicas)
+	send(1, 0, nil)
+	send(1, 1, nil)
 }

@@ -28,6 +28,7 @@ var codes = []struct {
 	{replica.ErrUnknownEpoch, kerr.UnknownLeaderEpoch},
 	{replica.ErrNotEnoughReplicas, kerr.NotEnoughReplicas},
 	{replica.ErrUnconfirmed, kerr.InvalidTxnState},
+	{replica.ErrMayOvertake, kerr.NotEnoughReplicas}, // all clients retry it, and know that nothing was stored
 	{replica.ErrOffline, kerr.KafkaStorageError},
 	{replica.ErrOffsetNotAvailable, kerr.OffsetNotAvailable},
 	{replica.ErrRemoteNotReady, kerr.ReplicaNotAvailable},

@@ -79,6 +79,9 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 			result.LogStartOffset = log.StartOffset()
 		}
 	}
+	if err == nil && o.Origin == partlog.Client {
+		err = p.checkFirstBatchLocked(log, batches)
+	}
 	if err == nil {
 		result.AppendInfo, err = log.AppendAsLeader(batches, p.core.role.epoch, o.Origin, p.m.opts.Clock()) // not x.now, which ignores changes of the system time
 		p.noteFullDisk(err, o.Origin, len(batches))

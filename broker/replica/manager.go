@@ -62,6 +62,7 @@ type Manager struct {
 	quotas    replicationQuotas
 	counts    ReplicationCounts
 	incidents incidents
+	refused   refusedBatches
 	stop      chan struct{}
 	stopped   sync.WaitGroup
 	leaving   leavingLogs

@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -84,6 +85,7 @@ func (p *partition) file(e vfs.Entry) {
 	case e.IsDir:
 		p.find(full, -1, "a stray folder in that of a partition")
 	case name == partlog.MetadataFile || name == epochs.FileName || e.Name == partlog.EpochsFlushFile:
+	case name == producers.RecentFile: // it may be incomplete or outdated, and a server then ignores it
 	case p.raft && name == markFile:
 		p.mark(full)
 	case p.raft && name == quorumState:

@@ -17,7 +17,7 @@ import (
 // The bytes of the argument are changed: AppendAsLeader sets the offset, the leader epoch and, if the
 // topic uses LogAppendTime, the timestamps. A batch that must be recompressed is stored as a copy.
 //
-// A duplicate of one of the producer's last five batches is not an error: AppendInfo has the offsets
+// A producer's retry of a stored batch is not an error: AppendInfo has the offsets
 // of the stored batch. Errors are those of this package and of package producers. An I/O error is
 // wrapped in ErrFailed and stops the log, unless the log could be restored (disk full).
 //
@@ -31,6 +31,9 @@ func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 	vd := validator{env: l.env, cfg: cfg, origin: origin, now: now}
 	v, err := vd.check(batches)
 	if err != nil {
+		if origin == Client && l.storedBeforeRefusal(batches, err, &info) {
+			return info, nil
+		}
 		info.RecordErrors, info.LogStartOffset = vd.errs, l.StartOffset()
 		return info, l.errf("append", err)
 	}
@@ -47,7 +50,7 @@ func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 	var pb producers.Batch
 	if h.ProducerID >= 0 {
 		pb = producerBatch(&h, v, end)
-		if dup, err := l.checkProducer(&pb, origin, &info); dup || err != nil {
+		if dup, err := l.checkProducer(&pb, v, origin, &info); dup || err != nil {
 			return info, err
 		}
 	}

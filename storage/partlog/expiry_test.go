@@ -45,7 +45,7 @@ func TestProducerOfOldRecords(t *testing.T) {
 		}
 	}
 	now += 86_400_000
-	if _, err := l.ApplyRetention(now, l.EndOffset()); err != nil { // releases the state of an unused log
+	if err := l.Tick(now); err != nil {
 		t.Fatal(err)
 	}
 	if got := known(t, l); len(got) != 0 {

@@ -49,20 +49,20 @@ func readMarker(v batch.View, b *producers.Batch) bool {
 }
 
 // checkProducer checks a batch against the producer state. Callers hold wmu.
-func (l *Log) checkProducer(b *producers.Batch, origin Origin, info *AppendInfo) (duplicate bool, err error) {
+func (l *Log) checkProducer(b *producers.Batch, v batch.View, origin Origin, info *AppendInfo) (duplicate bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.loadProducers(); err != nil {
 		return false, l.failUnlessTemporary("load the producer state", err)
 	}
 	if origin == Client {
-		if first, last, ts, ok := l.producers.Duplicate(b); ok {
-			info.FirstOffset, info.LastOffset, info.MaxTimestamp, info.Duplicate = first, last, ts, true
-			info.LogStartOffset = l.logStart
+		if stored, err := l.findRetried(b, v, info); err != nil {
+			return false, l.failUnlessTemporary("search a retried batch", err)
+		} else if stored {
 			return true, nil
 		}
 	}
-	err = l.producers.Check(b, producers.Rules{Sequences: origin == Client, StrictMarker: origin == MarkerTV2, NewLog: l.end == 0})
+	err = l.producers.Check(b, producers.Rules{Sequences: origin == Client, StrictMarker: origin == MarkerTV2})
 	if err != nil {
 		return false, l.errf("append", err)
 	}
@@ -119,6 +119,16 @@ func (l *Log) TransactionGuard(producerID int64, epoch int16) (producers.Guard, 
 	return l.producers.Guard(producerID, epoch), nil
 }
 
+// KnowsProducer reports whether the log has the producer's state. If not, it accepts any sequence number.
+func (l *Log) KnowsProducer(producerID int64) (bool, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.loadProducers(); err != nil {
+		return false, l.failUnlessTemporary("load the producer state", err)
+	}
+	return l.producers.Knows(producerID), nil
+}
+
 // OldestTransaction returns the open transaction that keeps the last stable offset from rising. It
 // does not load the producer state.
 func (l *Log) OldestTransaction() (producers.OpenTransaction, bool) {
@@ -153,13 +163,10 @@ func (l *Log) loadProducers() error {
 		if l.beforeLog(off) {
 			break
 		}
-		b, err := vfs.ReadFile(l.dir.FS, l.snapshotName(off), 1<<30)
+		loaded, err := l.readSnapshot(off)
 		if err == nil {
-			var loaded *producers.State
-			if loaded, err = producers.Parse(b, off); err == nil {
-				st = loaded
-				break
-			}
+			st = loaded
+			break
 		}
 		if !unusable(err) {
 			return err
@@ -182,6 +189,30 @@ func (l *Log) loadProducers() error {
 	l.producers.AdvanceHighWatermark(l.committed)
 	return nil
 }
+
+// readSnapshot returns the state in a snapshot, completed by the file of recent batches. That file is never synced,
+// and Kafka does not write it. Without it, retries are searched in the log.
+func (l *Log) readSnapshot(off ids.Offset) (*producers.State, error) {
+	snapshot, err := vfs.ReadFile(l.dir.FS, l.snapshotName(off), 1<<30)
+	if err != nil {
+		return nil, err
+	}
+	st, err := producers.Parse(snapshot, off)
+	if err != nil || st.Len() == 0 {
+		return st, err
+	}
+	if recent, err := vfs.ReadFile(l.dir.FS, l.recentName(), 1<<30); err == nil && st.AddRecent(recent, snapshot) {
+		return st, nil
+	}
+	file, err := l.dir.FS.Stat(l.snapshotName(off))
+	if err != nil {
+		return nil, err
+	}
+	st.AssumeAppendedAt(min(file.ModTime.UnixMilli(), l.env.Clock()))
+	return st, nil
+}
+
+func (l *Log) recentName() string { return l.dir.Path + "/" + producers.RecentFile }
 
 // loadProducersToAppend loads the producer state before a follower writes batches. If a damaged batch
 // makes this impossible, the follower writes nothing until the damaged batch is replaced.
@@ -224,7 +255,15 @@ func (l *Log) replayProducers(from ids.Offset) error {
 }
 
 func (l *Log) replaySegment(s *segment.Segment, from ids.Offset) error {
-	return l.eachProducerBatch(s, from, func(b *producers.Batch) error { return l.applyBatch(s, b) })
+	err := l.eachProducerBatch(s, from, func(b *producers.Batch) error { return l.applyBatch(s, b) })
+	if err != nil || l.producers.Len() == 0 {
+		return err
+	}
+	modified, err := s.ModTime()
+	if err == nil {
+		l.producers.AssumeAppendedAt(min(modified, l.env.Clock()))
+	}
+	return err
 }
 
 func (l *Log) snapshotName(off ids.Offset) string {
@@ -240,7 +279,13 @@ func (l *Log) takeSnapshot(off ids.Offset) error {
 	if err := l.loadProducers(); err != nil {
 		return l.failUnlessTemporary("load the producer state", err)
 	}
-	if err := writeFile(l.dir.FS, l.snapshotName(off), l.producers.Encode(), false); err != nil {
+	snapshot := l.producers.Encode()
+	if l.producers.Len() > 0 {
+		if err := writeFile(l.dir.FS, l.recentName(), l.producers.EncodeRecent(snapshot), false); err != nil {
+			return l.failUnlessTemporary("write the recent batches", err)
+		}
+	}
+	if err := writeFile(l.dir.FS, l.snapshotName(off), snapshot, false); err != nil {
 		return l.failUnlessTemporary("write a producer snapshot", err)
 	}
 	l.snapshots = append(l.snapshots, off)

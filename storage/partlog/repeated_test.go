@@ -1,11 +1,9 @@
 package partlog
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
-	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -34,11 +32,5 @@ func TestIdleLogKnowsRepeatedBatches(t *testing.T) {
 		if info, err := send(seq); err != nil || !info.Duplicate || int32(info.FirstOffset) != seq {
 			t.Fatal("batch", seq, info, err)
 		}
-	}
-	if _, err := l.ApplyRetention(testNow+repeatMs+1, 5); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := send(0); !errors.Is(err, producers.ErrOutOfOrderSequence) {
-		t.Fatal("the producer state was not released:", err)
 	}
 }

@@ -34,7 +34,7 @@ func (l *Log) examineSegments(now int64, hw ids.Offset) (bool, error) {
 	if err := l.usable(); err != nil {
 		return false, err
 	}
-	if !l.inUse.Load() && now-l.lastUse > repeatMs {
+	if !l.inUse.Load() { // CloseIdle has kept the state if a transaction was undecided
 		l.dropProducers()
 	}
 	n, roll, err := l.expired(now, hw, func(s *segment.Segment) bool {

@@ -1,10 +1,14 @@
 package partlog
 
 import (
+	"errors"
+	"math"
 	"testing"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -34,4 +38,88 @@ func TestRetriesAreRecognizedAfterATruncation(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A producer sends 40 batches with very old timestamps again. They lie in three segments, and their sequence numbers wrap.
+func TestRetriesAreRecognized(t *testing.T) {
+	const count = 40
+	for _, event := range []string{"nothing", "stop", "stop of Kafka", "kill", "idle", "truncation", "deletion", "time limit", "size limit"} {
+		t.Run(event, func(t *testing.T) {
+			mem, cfg := vfs.NewMemWithClock(func() time.Time { return time.UnixMilli(testNow) }), DefaultConfig()
+			o := testOptions(mem, &Env{Clock: func() int64 { return testNow }, ProducerExpirationMs: 86_400_000}, &cfg)
+			l := mustOpen(t, o)
+			send := func(n int32, duplicate bool) {
+				b := makeBatch(3, 1000, 10, 1, batch.Options{Producer: &batch.Producer{ID: 1, Sequence: batch.AddSequence(math.MaxInt32-30, 3*n)}})
+				if info, err := l.AppendAsLeader(b, 0, Client, testNow); err != nil || info.FirstOffset != ids.Offset(3*n) || info.Duplicate != duplicate {
+					t.Fatalf("batch %d: %+v, %v", n, info, err)
+				}
+			}
+			must := func(errs ...error) {
+				if err := errors.Join(errs...); err != nil {
+					t.Fatal(err)
+				}
+			}
+			restart := func(clean bool) {
+				must(l.Close(clean))
+				o.CleanShutdown, o.RecoveryPoint = clean, l.RecoveryPoint()
+				l = mustOpen(t, o)
+			}
+			for n := range int32(count) {
+				if send(n, false); n%19 == 18 {
+					must(l.Roll())
+				}
+			}
+			first := int32(0)
+			switch event {
+			case "stop", "kill":
+				restart(event == "stop")
+			case "stop of Kafka":
+				must(l.Close(true), mem.Remove(l.recentName()))
+				restart(true)
+			case "idle":
+				must(l.Tick(testNow))
+				_, err := l.CloseIdle(testNow+30_000, 30_000)
+				must(err)
+			case "truncation":
+				send(count, false)
+				must(l.TruncateTo(3 * count))
+			case "deletion":
+				if n, err := l.ApplyRetention(testNow, 3*count); n != 3 || err != nil {
+					t.Fatal("deleted segments:", n, err)
+				}
+				restart(true)
+				first = count - 5
+			case "time limit":
+				cfg.TimestampBeforeMaxMs = 1000
+			case "size limit":
+				cfg.MaxMessageBytes = 10
+			}
+			for n := first; n < count; n++ {
+				send(n, true)
+				must(l.Tick(testNow))
+			}
+		})
+	}
+}
+
+// An old sequence number is acknowledged only for the records that were stored with it.
+func TestOtherRecordsAreNoRetry(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.LogAppendTime = true // so a retry has another checksum than the stored batch
+	l, now := mustOpen(t, testOptions(vfs.NewMem(), testEnv(t), &cfg)), int64(testNow)
+	send := func(sequence int32, records, size int, want error) {
+		t.Helper()
+		now++
+		b := makeBatch(records, testNow, size, 1, batch.Options{Producer: &batch.Producer{ID: 1, Sequence: sequence}})
+		if info, err := l.AppendAsLeader(b, 0, Client, now); !errors.Is(err, want) || err == nil && info.FirstOffset != ids.Offset(sequence-2) {
+			t.Fatalf("%+v, %v; want %v", info, err, want)
+		}
+	}
+	for n := range int32(9) {
+		send(2+2*n, 2, 10, nil)
+	}
+	send(2, 2, 10, nil)
+	send(2, 2, 11, producers.ErrOutOfOrderSequence)
+	send(2, 3, 10, producers.ErrOutOfOrderSequence)
+	send(0, 2, 10, producers.ErrOutOfOrderSequence)
 }

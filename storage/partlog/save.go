@@ -160,15 +160,11 @@ func (l *Log) Unsaved() bool {
 	return l.usable() == nil && l.dirExists && !l.complete()
 }
 
-// repeatMs is the time, in ms, for which an unused log can still recognize every batch that a producer
-// sends again. Java's clients stop retrying a batch after 2 minutes, librdkafka after 5 minutes.
-const repeatMs = 15 * 60_000
-
 // CloseIdle closes a log that was not used for the given time, in ms: it saves the log, and releases files and memory.
 // It reports whether it closed the log. The next use loads everything again.
 //
 // The producer state is kept while a transaction is undecided, that is, until the high watermark has passed the
-// transaction's marker. If the snapshot does not contain the whole producer state, it is kept for repeatMs.
+// transaction's marker.
 func (l *Log) CloseIdle(now, idle int64) (bool, error) {
 	if !l.Idle(now, idle) {
 		return false, nil
@@ -185,9 +181,7 @@ func (l *Log) CloseIdle(now, idle int64) (bool, error) {
 	if l.closed || l.failed != nil || l.used || l.dirExists && !l.complete() && !(damaged && l.recovered == l.end) {
 		return false, nil
 	}
-	if l.producers != nil && !l.producers.ExceedsSnapshot(l.env.producerExpirationMs()) {
-		l.dropProducers()
-	}
+	l.dropProducers()
 	l.unloadAll()
 	l.inUse.Store(len(l.trash) > 0)
 	return true, nil

@@ -44,8 +44,8 @@ func (l *Log) matchTxnIndex(txns []segment.AbortedTxn) error {
 		if err == nil {
 			first, ok, err = l.batchAt(a.First)
 		}
-		if err == nil && ok && first.Base <= a.First && first.ProducerID != a.ProducerID {
-			return fmt.Errorf("%w: offset %d is not of producer %d", segment.ErrTxnIndex, a.First, a.ProducerID)
+		if err == nil && ok && (first.Base < a.First || first.Base == a.First && first.ProducerID != a.ProducerID) {
+			return fmt.Errorf("%w: offset %d begins no batch of producer %d", segment.ErrTxnIndex, a.First, a.ProducerID)
 		}
 		if err != nil && !indexMayBeWrong(err) {
 			return err

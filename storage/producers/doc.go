@@ -22,6 +22,10 @@
 //	count × { producer id: int64 | epoch: int16 | last sequence: int32 | last offset: int64 | offset delta: int32 |
 //	          timestamp: int64 | coordinator epoch: int32 | first offset of the open transaction or −1: int64 }
 //
-// A snapshot has only the newest of the five batches. If a producer repeats an older batch after a
-// restart, the batch is refused as out of order, as in Kafka.
+// A snapshot has only the newest of the five batches, and not the time of its append. RecentFile adds both, with
+// the batches of each producer from the newest to the oldest:
+//
+//	version=0: int16 | crc32c of what follows: uint32 | crc32c in the snapshot: uint32 |
+//	n × { producer id: int64 | time of the producer's last append: int64 | last sequence: int32 | last offset: int64 |
+//	      offset delta: int32 | timestamp: int64 }
 package producers

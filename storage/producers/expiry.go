@@ -25,6 +25,16 @@ func (s *State) Expire(now, expiration int64) int {
 	return n
 }
 
+// AssumeAppendedAt sets the time of the last append, in ms, if that time is unknown. Callers pass the
+// modification time of the file that they have read, so that old timestamps do not expire an active producer.
+func (s *State) AssumeAppendedAt(ms int64) {
+	for _, p := range s.producers {
+		if p.lastAppend == 0 && p.n > 0 {
+			p.lastAppend = ms
+		}
+	}
+}
+
 // lastWrite returns the time, in ms, from which the expiration is counted. The timestamps of the last batch are not
 // enough, because a producer may write records that are years old.
 func (p *producer) lastWrite() int64 { return max(p.lastTimestamp, p.lastAppend) }

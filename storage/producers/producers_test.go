@@ -250,7 +250,16 @@ func FuzzSnapshot(f *testing.F) {
 	f.Add(b)
 	f.Add((&State{}).Encode())
 	f.Add(b[:20])
+	known, err := Parse(b, 10)
+	if err != nil {
+		f.Fatal(err)
+	}
+	snapshot := known.Encode()
+	f.Add(known.EncodeRecent(snapshot))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		if known.AddRecent(b, snapshot); string(known.Encode()) != string(snapshot) {
+			t.Fatal("the recent batches have changed the newest ones")
+		}
 		s, err := Parse(b, 10)
 		if err != nil {
 			if !errors.Is(err, ErrSnapshot) {

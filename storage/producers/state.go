@@ -51,7 +51,6 @@ type Rules struct {
 	// StrictMarker: the marker's epoch must be larger than the producer's (transaction
 	// version 2).
 	StrictMarker bool
-	NewLog       bool // the log has never had a record, so no producer state can have been lost
 }
 
 type written struct {
@@ -139,34 +138,8 @@ func (s *State) SetEnd(off ids.Offset) { s.end = off }
 // Len returns the number of producers.
 func (s *State) Len() int { return len(s.producers) }
 
-// ExceedsSnapshot reports whether the state has information that Encode leaves out. A snapshot has only
-// the newest batch of each producer. It also does not tell that a batch with an old timestamp was
-// appended recently. The parameter is that of Expire.
-func (s *State) ExceedsSnapshot(expiration int64) bool {
-	for _, p := range s.producers {
-		if p.n > 1 || p.lastAppend-p.lastTimestamp > expiration/2 {
-			return true
-		}
-	}
-	return false
-}
-
-// AddOlderBatches completes a state that was loaded after a truncation, from the state before it. A snapshot has only the
-// newest batch of each producer, so the retry of an older one would be refused as out of order.
-func (s *State) AddOlderBatches(before *State) {
-	for id, p := range s.producers {
-		old := before.producers[id]
-		if old == nil || old.epoch != p.epoch || p.n == 0 {
-			continue
-		}
-		for i := old.n - 1; i >= 0 && p.n < window; i-- {
-			if w := old.ring[(old.head+i)%window]; w.last < p.ring[p.head].last {
-				p.head, p.n = (p.head+window-1)%window, p.n+1
-				p.ring[p.head] = w
-			}
-		}
-	}
-}
+// Knows reports whether the state has an entry for the producer.
+func (s *State) Knows(producerID int64) bool { return s.producers[producerID] != nil }
 
 // Empty reports whether the state has no producers and no undecided transactions.
 func (s *State) Empty() bool { return len(s.producers) == 0 && len(s.undecidedTxns) == 0 }
@@ -187,15 +160,24 @@ func (s *State) Duplicate(b *Batch) (first, last ids.Offset, timestamp int64, ok
 	return 0, 0, 0, false
 }
 
+// Older reports whether b's sequences precede the batches that Duplicate knows. If b is stored, then before the
+// returned offset.
+func (s *State) Older(b *Batch) (before ids.Offset, ok bool) {
+	p := s.producers[b.ProducerID]
+	if p == nil || p.epoch != b.Epoch || p.n == 0 {
+		return 0, false
+	}
+	w := &p.ring[p.head]
+	return w.last - ids.Offset(w.delta), Precedes(b.LastSeq, w.firstSeq())
+}
+
+// Precedes reports whether the sequence number a comes before b. The numbers wrap, so half of all numbers do.
+func Precedes(a, b int32) bool { return (b-a)<<1 > 0 }
+
 // Check checks a batch before it is appended. It does not change the state.
 func (s *State) Check(b *Batch, r Rules) error {
 	p := s.producers[b.ProducerID]
 	if p == nil {
-		if r.Sequences && r.NewLog && b.FirstSeq > 0 {
-			// This batch has overtaken the producer's first one. If it were appended, the first one would be
-			// refused indefinitely (KAFKA-15591).
-			return fmt.Errorf("%w: producer %d begins an empty log with %d instead of 0", ErrOutOfOrderSequence, b.ProducerID, b.FirstSeq)
-		}
 		return nil // the state was lost by retention or expiry: any sequence is accepted
 	}
 	if b.Marker {

@@ -25,7 +25,7 @@ func TestSecondBatchCannotBeginALog(t *testing.T) {
 		producer int64
 		sequence int32
 		want     error
-	}{{7, 1, kerr.OutOfOrderSequenceNumber}, {7, 0, nil}, {7, 1, nil}, {8, 5, nil}} {
+	}{{7, 1, kerr.NotEnoughReplicas}, {7, 0, nil}, {7, 1, nil}, {8, 5, nil}} {
 		b := batch.NewBuilder(batch.Options{Producer: &batch.Producer{ID: c.producer, Sequence: c.sequence}})
 		b.Append(time.Now().UnixMilli(), nil, []byte("v"), nil)
 		records, err := b.Bytes()
@@ -36,6 +36,38 @@ func TestSecondBatchCannotBeginALog(t *testing.T) {
 			t.Fatalf("batch %d: %v, want %v", i, err, c.want)
 		}
 	}
+}
+
+// The producer has got no answers, and sends its batches again. Their timestamps are years old.
+func TestRetriesAfterARestart(t *testing.T) {
+	t.Parallel()
+	srv := start(t, map[string]string{"log.retention.ms": "-1"})
+	ctx := testContext(t)
+	if err := topicCreated(kadm.NewClient(client(t, srv)).CreateTopic(ctx, 1, 1, nil, "t")); err != nil {
+		t.Fatal(err)
+	}
+	send := func(count int32) {
+		t.Helper()
+		cl := client(t, srv)
+		for sequence := range count {
+			b := batch.NewBuilder(batch.Options{Producer: &batch.Producer{ID: 7, Sequence: sequence}})
+			b.Append(1000, nil, []byte("v"), nil)
+			records, err := b.Bytes()
+			if err := errors.Join(err, produceBatch(ctx, t, cl, "t", records)); err != nil {
+				t.Fatalf("batch %d: %v", sequence, err)
+			}
+		}
+		if end := endOffset(ctx, t, kadm.NewClient(cl), "t"); end != int64(count) {
+			t.Fatalf("the log ends at %d, want %d", end, count)
+		}
+	}
+	send(8)
+	restartWith(t, srv, "t", func(string) error { return nil })
+	send(10)
+	if err := errors.Join(srv.Kill(), srv.Start()); err != nil {
+		t.Fatal(err)
+	}
+	send(10)
 }
 
 // An operator moves a partition's folder to another disk and leaves a symbolic link.

@@ -25,6 +25,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -168,6 +169,7 @@ var readersByName = map[string]reader{
 	quorumState:                    (*dumper).json,
 	"high-watermark":               (*dumper).mark,
 	partlog.MetadataFile:           (*dumper).partitionMetadata,
+	producers.RecentFile:           (*dumper).recentBatches,
 	epochs.FileName:                (*dumper).checkpoint,
 	logdir.RecoveryFile:            (*dumper).checkpoint,
 	logdir.StartFile:               (*dumper).checkpoint,

@@ -124,6 +124,23 @@ func (d *dumper) producers(f vfs.File, size int64) error {
 	})
 }
 
+// recentBatches prints the last batches of each producer. The file is never synced, so an incomplete one is no damage.
+func (d *dumper) recentBatches(f vfs.File, size int64) error {
+	b := make([]byte, min(size, 1<<30))
+	if err := readAt(f, b, 0); err != nil {
+		return err
+	}
+	batches, err := producers.ParseRecent(b)
+	if err != nil {
+		d.out.line("ignored", text("problem", err.Error()))
+	}
+	for _, r := range batches {
+		d.out.line("recent", num("producerId", r.ProducerID), num("lastSequence", r.LastSequence), num("lastOffset", r.LastOffset),
+			num("offsetDelta", r.OffsetDelta), num("timestamp", r.Timestamp), num("appendedAt", r.AppendedAt))
+	}
+	return d.out.err
+}
+
 // producerEntries passes the header and each producer of a snapshot to the functions, and then verifies the checksum.
 func producerEntries(f vfs.File, size int64, header func(version int16, count int32), show func(producers.Info) error) error {
 	head := make([]byte, producers.SnapshotHeaderSize)

@@ -125,12 +125,6 @@ func (p *producer) send(data []byte, first int) {
 		if err == nil {
 			err = r.Err
 		}
-		if errors.Is(err, producers.ErrOutOfOrderSequence) && p.acked > 0 && p.ackedAt.topic != topic {
-			// The topic was created again, and its empty log accepts only sequence 0. A client then begins a new epoch.
-			p.open, p.sequence, p.epoch = false, 0, p.epoch+1
-			p.s.after(p.s.between(20, 200), p.produce)
-			return
-		}
 		if errors.Is(err, producers.ErrOutOfOrderSequence) && p.acks == -1 {
 			fail("producer %d of %v: %v, but all earlier batches were acknowledged", p.id, p.tp, err)
 		}

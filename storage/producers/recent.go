@@ -1,0 +1,110 @@
+package producers
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// RecentFile is the name of the file that completes the newest snapshot of a partition. Kafka ignores it.
+const RecentFile = "recent-batches"
+
+const (
+	recentHeaderSize = 2 + 4 + 4
+	recentEntrySize  = 8 + 8 + 4 + 8 + 4 + 8
+)
+
+// RecentBatch is one of the last five batches of a producer.
+type RecentBatch struct {
+	ProducerID   int64
+	AppendedAt   int64 // of the producer's last batch, in ms
+	LastSequence int32
+	LastOffset   ids.Offset
+	OffsetDelta  int32
+	Timestamp    int64
+}
+
+// EncodeRecent returns the contents of RecentFile. The argument is the result of Encode.
+func (s *State) EncodeRecent(snapshot []byte) []byte {
+	b := append(make([]byte, 6, recentHeaderSize+len(s.producers)*recentEntrySize), snapshot[2:6]...)
+	for _, id := range slices.Sorted(maps.Keys(s.producers)) {
+		p := s.producers[id]
+		for i := p.n - 1; i >= 0; i-- {
+			w := &p.ring[(p.head+i)%window]
+			b = binary.BigEndian.AppendUint64(b, uint64(id))
+			b = binary.BigEndian.AppendUint64(b, uint64(p.lastAppend))
+			b = binary.BigEndian.AppendUint32(b, uint32(w.lastSeq))
+			b = binary.BigEndian.AppendUint64(b, uint64(w.last))
+			b = binary.BigEndian.AppendUint32(b, uint32(w.delta))
+			b = binary.BigEndian.AppendUint64(b, uint64(w.timestamp))
+		}
+	}
+	binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[6:], castagnoli))
+	return b
+}
+
+// ParseRecent parses the contents of RecentFile. Its errors wrap ErrSnapshot.
+func ParseRecent(b []byte) ([]RecentBatch, error) {
+	switch {
+	case len(b) < recentHeaderSize || (len(b)-recentHeaderSize)%recentEntrySize != 0:
+		return nil, fmt.Errorf("%w: %d bytes", ErrSnapshot, len(b))
+	case binary.BigEndian.Uint16(b) != 0:
+		return nil, fmt.Errorf("%w: version %d", ErrSnapshot, binary.BigEndian.Uint16(b))
+	case crc32.Checksum(b[6:], castagnoli) != binary.BigEndian.Uint32(b[2:]):
+		return nil, fmt.Errorf("%w: checksum does not match", ErrSnapshot)
+	}
+	out := make([]RecentBatch, 0, len(b)/recentEntrySize)
+	for e := range slices.Chunk(b[recentHeaderSize:], recentEntrySize) {
+		out = append(out, RecentBatch{
+			ProducerID:   int64(binary.BigEndian.Uint64(e)),
+			AppendedAt:   int64(binary.BigEndian.Uint64(e[8:])),
+			LastSequence: int32(binary.BigEndian.Uint32(e[16:])),
+			LastOffset:   ids.Offset(binary.BigEndian.Uint64(e[20:])),
+			OffsetDelta:  int32(binary.BigEndian.Uint32(e[28:])),
+			Timestamp:    int64(binary.BigEndian.Uint64(e[32:])),
+		})
+	}
+	return out, nil
+}
+
+// AddRecent completes a state that was parsed from the snapshot. It returns false if the contents of
+// RecentFile are invalid, or were written for another snapshot.
+func (s *State) AddRecent(recent, snapshot []byte) bool {
+	batches, err := ParseRecent(recent)
+	if err != nil || !bytes.Equal(recent[6:recentHeaderSize], snapshot[2:6]) {
+		return false
+	}
+	for _, b := range batches {
+		if p := s.producers[b.ProducerID]; p != nil {
+			p.lastAppend = b.AppendedAt
+			p.addOlder(written{lastSeq: b.LastSequence, delta: b.OffsetDelta, last: b.LastOffset, timestamp: b.Timestamp})
+		}
+	}
+	return true
+}
+
+// AddOlderBatches completes a state that was loaded after a truncation, from the state before it.
+func (s *State) AddOlderBatches(before *State) {
+	for id, p := range s.producers {
+		old := before.producers[id]
+		if old == nil || old.epoch != p.epoch {
+			continue
+		}
+		for i := old.n - 1; i >= 0; i-- {
+			p.addOlder(old.ring[(old.head+i)%window])
+		}
+	}
+}
+
+// addOlder adds a batch if it is older than the known ones, and the ring has space.
+func (p *producer) addOlder(w written) {
+	if p.n > 0 && p.n < window && w.last < p.ring[p.head].last {
+		p.head, p.n = (p.head+window-1)%window, p.n+1
+		p.ring[p.head] = w
+	}
+}
