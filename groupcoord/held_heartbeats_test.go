@@ -127,9 +127,9 @@ func TestAJoinToALargeGroupTakesFewAppends(t *testing.T) {
 		synctest.Wait()
 		h.clock.Advance(1_100)
 		synctest.Wait()
-		all[0].heartbeat(func(r *kmsg.ConsumerGroupHeartbeatRequest) { // the member revokes the partitions that are no longer assigned to it
-			r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		})
+		for range 3 { // the member revokes the partitions that are no longer assigned to it
+			all[0].heartbeat(nil)
+		}
 		for range 8 {
 			for i, m := range all {
 				if m.last != nil {

@@ -59,3 +59,50 @@ func TestFencingIsRetriedAfterAFailedAppend(t *testing.T) {
 		t.Fatalf("a is waited for\n%s", picture(s.gs))
 	}
 }
+
+// A member acknowledges its empty first assignment while it starts the second one. The heartbeat is held until
+// another member joins.
+func TestHeldReportRevokesNothing(t *testing.T) {
+	s := newSearcher(t)
+	s.change(func(w *testImage) {
+		t0 := w.topics["t0"]
+		t0.Partitions = 2
+		w.topics["t0"] = t0
+	})
+	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	r.Version, r.Group, r.MemberID, r.MemberEpoch, r.RebalanceTimeoutMillis = 1, "g", "a", s.beats("a", modern.EpochJoin).Epoch, -1
+	r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	b := s.beats("b", modern.EpochJoin)
+	s.after(200)
+	g := s.gs.Get("g")
+	_, d, _ := s.gs.Heartbeat(g, &HeartbeatRequest{Req: r, ClientID: "c", Host: "h", WasHeld: true}, nil, s.at)
+	s.write(d)
+	if s.beats("b", b.Epoch); g.Member("a").Status != MemberUnrevoked || len(g.Member("b").Assigned) > 0 {
+		t.Fatal(picture(s.gs))
+	}
+}
+
+// The member's outdated report equals its next assignment, which is empty.
+func TestRevocationWaitsForOneHeartbeat(t *testing.T) {
+	s := newSearcher(t)
+	s.change(func(w *testImage) {
+		t0 := w.topics["t0"]
+		t0.Partitions = 1
+		w.topics["t0"] = t0
+	})
+	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	r.Version, r.Group, r.MemberID, r.MemberEpoch, r.RebalanceTimeoutMillis = 1, "g", "b", s.beats("b", modern.EpochJoin).Epoch, -1
+	r.Topics, r.ServerAssignor = []kmsg.ConsumerGroupHeartbeatRequestTopic{}, new("range") // it prefers the lower member id
+	g := s.gs.Get("g")
+	for i, want := range []struct{ assigned, revoking int }{{1, 0}, {1, 0}, {0, 1}, {0, 0}} {
+		reply, d, _ := s.gs.Heartbeat(g, &HeartbeatRequest{Req: r, ClientID: "c", Host: "h"}, nil, s.at)
+		s.write(d)
+		if m := g.Member("b"); m.Assigned.count() != want.assigned || m.Revoking.count() != want.revoking || reply.Idle {
+			t.Fatalf("heartbeat %d: %+v\n%s", i, reply, picture(s.gs))
+		}
+		if r.MemberEpoch = reply.Epoch; i == 0 {
+			s.beats("a", modern.EpochJoin)
+			s.after(200)
+		}
+	}
+}

@@ -22,7 +22,7 @@ type HeartbeatRequest struct {
 	NewID string
 	// WasHeld is true if the answer to the heartbeat was delayed, and the heartbeat is now handled for the
 	// second time. The member's session is not restarted this time, because the session timeout began when
-	// the heartbeat arrived.
+	// the heartbeat arrived. The partitions that it reports may be outdated.
 	WasHeld bool
 	// Describes reports whether the client may describe a topic; nil = all topics.
 	Describes func(topic string) bool
@@ -79,6 +79,7 @@ func (gs *Groups) Heartbeat(g *Group, b *HeartbeatRequest, before []runtime.Reco
 		if !b.WasHeld {
 			m.RestartSession(ctx.Now)
 		}
+		m.recordReport(b)
 		g.setDescribes(m.regex(), b, ctx.Now)
 		return g.nothingNew(m, ctx.Now), Decision{}, nil
 	}
@@ -102,6 +103,23 @@ func (gs *Groups) Heartbeat(g *Group, b *HeartbeatRequest, before []runtime.Reco
 	return c.reply(d, &was, r), out, nil
 }
 
+// reported returns the partitions that the member reports now.
+func (b *HeartbeatRequest) reported() ReportedPartitions {
+	if b.WasHeld {
+		return nil
+	}
+	return b.Req.Topics
+}
+
+// recordReport updates m.started.
+func (m *Member) recordReport(b *HeartbeatRequest) {
+	if b.Req.MemberEpoch == modern.EpochJoin {
+		m.started = false
+	} else if !m.started {
+		m.started = b.reported().covers(m.Assigned) && b.reported().covers(m.Revoking)
+	}
+}
+
 // draft is a copy of a member with the changes of the current decision.
 type draft struct {
 	ID string
@@ -109,6 +127,8 @@ type draft struct {
 	MemberState
 	old      *Member // nil: the member is new
 	replaces *Member // the static member that this member replaces
+	starting bool    // see step.starting
+	remind   bool    // the reply repeats the assignment
 }
 
 // change collects the records, reasons and log event of one decision about a group.
@@ -238,7 +258,11 @@ func (c *change) heartbeat(b *HeartbeatRequest, d *draft) *modern.Refusal {
 	}
 	epoch := c.advance(func() *modern.Set { return c.g.namesWith(d, &before) }, names || pattern == regexResolved)
 	goal := c.retarget(d, &before, epoch)
-	return c.reconcile(d, goal, names || pattern != regexUnchanged, r.Topics)
+	if d.old != nil {
+		d.old.recordReport(b)
+		d.starting = !d.old.started && r.MemberEpoch != modern.EpochJoin
+	}
+	return c.reconcile(d, goal, names || pattern != regexUnchanged, b.reported())
 }
 
 // subscribe writes the member's metadata if it has changed. It reports whether the subscribed topic
@@ -277,13 +301,20 @@ func (c *change) reconcile(d *draft, to goal, changed bool, reported ReportedPar
 	}
 	s := step{
 		group: c.g, from: d.MemberState, subscribed: c.topicIDs(d.Topics, d.regex()),
-		epoch: to.epoch, target: to.assignment, changed: changed, reported: reported,
+		epoch: to.epoch, target: to.assignment, changed: changed, reported: reported, starting: d.starting, image: c.ctx.Image,
 	}
 	next, bad := s.take()
 	if bad != nil {
 		return bad
 	}
 	if !next.equal(&d.MemberState) {
+		if m := d.old; m != nil {
+			d.remind = d.starting && !m.reminded && !changed && d.Status != MemberUnrevoked && next.Status == MemberUnrevoked && s.acknowledges(&next)
+			if m.reminded = d.remind; d.remind {
+				return nil
+			}
+			m.started = m.started && d.Assigned.contains(next.Assigned)
+		}
 		d.MemberState = next
 		c.put(currentAssignmentRecord(c.g.ID, d.ID, &d.MemberState))
 		return nil
@@ -325,7 +356,7 @@ func (g *Group) nothingNew(m *Member, now int64) Reply {
 func (c *change) reply(d *draft, was *MemberState, r *kmsg.ConsumerGroupHeartbeatRequest) Reply {
 	full := r.RebalanceTimeoutMillis != -1 && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil) && r.Topics != nil
 	out := Reply{Reply: modern.Reply{MemberID: d.ID, Epoch: d.Epoch, Interval: c.g.Interval(c.g.State() == Stable, c.ctx.Now)}}
-	if r.MemberEpoch == modern.EpochJoin || full || !d.Assigned.equal(was.Assigned) {
+	if r.MemberEpoch == modern.EpochJoin || full || d.remind || !d.Assigned.equal(was.Assigned) {
 		out.Assigned, out.Assignment = d.Assigned, true
 	}
 	out.Idle = len(c.out) == 0 && !out.Assignment && d.Status != MemberUnrevoked

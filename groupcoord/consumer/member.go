@@ -87,6 +87,9 @@ type Member struct {
 	// settled says that the member waits for partitions that other members own, and that its situation has
 	// not changed since its last heartbeat.
 	settled bool
+	// started says that the member has reported all its partitions since it last received one. reminded says that
+	// its next revocation was already delayed by one heartbeat. See "Outdated reports" in the package's comment.
+	started, reminded bool
 }
 
 // reconciledTo reports whether the member has reached the epoch and its target assignment.
@@ -136,6 +139,13 @@ func (o Ownership) epoch(topic ids.TopicID, partition int32) (int32, bool) {
 func (o Ownership) has(topic ids.TopicID, partition int32) bool {
 	_, ok := o.epoch(topic, partition)
 	return ok
+}
+
+// contains reports whether o has all partitions of p.
+func (o Ownership) contains(p Ownership) bool {
+	all := true
+	p.each(func(tp ids.TopicIDPartition) { all = all && o.has(tp.Topic, tp.Partition) })
+	return all
 }
 
 // each calls f with every partition.

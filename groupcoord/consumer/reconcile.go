@@ -52,6 +52,19 @@ func (c ReportedPartitions) subsetOf(o Ownership) bool {
 	return true
 }
 
+// covers reports whether there is a report, and it has all partitions of o.
+func (c ReportedPartitions) covers(o Ownership) bool {
+	n := 0
+	for i := range c {
+		for _, p := range c[i].Partitions {
+			if o.has(c[i].TopicID, p) {
+				n++
+			}
+		}
+	}
+	return c != nil && n >= o.count()
+}
+
 // step is one step of a member towards its target assignment.
 type step struct {
 	group      *Group
@@ -61,6 +74,25 @@ type step struct {
 	target     assignor.Assignment
 	changed    bool // the subscription has changed
 	reported   ReportedPartitions
+	starting   bool // the member may be starting partitions that its report lacks
+	image      modern.Image
+}
+
+// mayOwn reports whether the member may own one of the partitions that this step takes from it.
+func (s *step) mayOwn(o Ownership) bool {
+	return s.reported.intersects(o) || s.starting && slices.ContainsFunc(o, func(w OwnedTopic) bool {
+		_, exists := s.image.TopicByID(w.Topic)
+		return exists
+	})
+}
+
+// acknowledges reports whether the member's report shows the revocation that the state asks for.
+func (s *step) acknowledges(state *MemberState) bool {
+	if s.reported.intersects(state.Revoking) {
+		return false
+	}
+	// A client cannot start the partitions of a topic that was deleted, or that it no longer subscribes to.
+	return !s.starting || s.reported.covers(slices.DeleteFunc(slices.Clone(state.Assigned), func(w OwnedTopic) bool { return !s.subscribes(w.Topic) }))
 }
 
 // take returns the member's state after the step, or its former state if nothing changes.
@@ -75,7 +107,7 @@ func (s *step) take() (MemberState, *modern.Refusal) {
 		}
 	case MemberUnrevoked:
 		switch {
-		case !s.reported.intersects(s.from.Revoking):
+		case s.acknowledges(&s.from):
 			return s.next(s.from.Epoch), nil
 		case s.changed:
 			return s.unsubscribe(), nil
@@ -114,7 +146,7 @@ func (s *step) unsubscribe() MemberState {
 	}
 	to := s.from
 	to.Previous, to.Assigned = s.from.Epoch, keep
-	if revoking := s.from.Revoking.merge(lost); s.reported.intersects(revoking) {
+	if revoking := s.from.Revoking.merge(lost); s.mayOwn(revoking) {
 		to.Status, to.Revoking = MemberUnrevoked, revoking
 	}
 	return to
@@ -153,7 +185,7 @@ func (s *step) next(epoch int32) MemberState {
 		}
 	})
 	to := MemberState{Epoch: epoch, Previous: s.from.Epoch, Status: MemberUnrevoked, Assigned: assigned, Revoking: revoking}
-	if len(revoking) > 0 && s.reported.intersects(revoking) {
+	if len(revoking) > 0 && s.mayOwn(revoking) {
 		return to
 	}
 	to.Epoch, to.Revoking, to.Status = s.epoch, nil, MemberStable

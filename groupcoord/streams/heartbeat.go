@@ -110,7 +110,7 @@ func (c *change) heartbeat(b *HeartbeatRequest) (Reply, *modern.Refusal) {
 	}
 	c.delayed = g.delayTimer.IsSet() || g.IsEmpty() && g.ownSettings().InitialDelay > 0
 	c.advance()
-	if bad := c.reconcile(reported); bad != nil {
+	if bad := c.reconcile(b, reported); bad != nil {
 		return Reply{}, bad
 	}
 	c.recordRebalance()

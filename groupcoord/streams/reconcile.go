@@ -12,8 +12,11 @@ import (
 //	         goal is new                      everything revoked
 //	stable ──────────────▶ unrevoked (old epoch) ──────────────▶ unreleased (new epoch) ──▶ stable
 //	   └─────────────nothing to revoke───────────────────────────────▲   others released their tasks
-func (c *change) reconcile(reported *reportedTasks) *modern.Refusal {
+func (c *change) reconcile(b *HeartbeatRequest, reported *reportedTasks) *modern.Refusal {
 	g, d := c.g, c.draft
+	joins := b.Req.MemberEpoch == modern.EpochJoin
+	d.started = !joins && (d.started || reported.runsAll(d.assigned) && reported.runsAll(d.revoking))
+	starting := !joins && !d.started
 	revokingEpoch := d.epoch
 	switch d.status {
 	case stable, unreleased:
@@ -21,7 +24,7 @@ func (c *change) reconcile(reported *reportedTasks) *modern.Refusal {
 			return nil
 		}
 	case unrevoked:
-		if reported.mayHold(d.revoking) {
+		if reported.mayHold(d.revoking) || starting && !reported.runsAll(d.assigned) {
 			return nil
 		}
 		revokingEpoch = min(d.epoch+1, c.assignmentEpoch)
@@ -30,7 +33,16 @@ func (c *change) reconcile(reported *reportedTasks) *modern.Refusal {
 			return modern.Refuse(kerr.FencedMemberEpoch, "The streams group member is in a unknown state. The member must abandon all its tasks and rejoin.")
 		}
 	}
-	next, blocked := c.step(c.goal(), reported, revokingEpoch)
+	next, blocked := c.step(c.goal(), reported, starting, revokingEpoch)
+	// The Java client reports only changes, so it might never acknowledge an assignment that equals its last report.
+	// It gets one more heartbeat to report its current tasks, which it cannot do while a heartbeat is held.
+	mayRepeat := b.WasHeld && b.Paced || reported != nil && !reported.differsFrom(next.assigned)
+	if d.reminded = starting && mayRepeat && !d.reminded && next.revoking.count(active) > 0; d.reminded {
+		return nil
+	}
+	if slices.ContainsFunc(next.assigned, func(h holding) bool { return h.role == active && !d.assigned.has(h.task, active) }) {
+		d.started = false
+	}
 	for _, t := range blocked {
 		g.await(t, d.ID)
 	}
@@ -65,8 +77,8 @@ func (c *change) goal() holdings {
 
 // step returns the sender's next state, and the tasks that it must wait for. A member keeps a replica
 // until the task becomes active on it, and gets the standby of a task that it revokes at once: the
-// client then keeps the stores open.
-func (c *change) step(goal holdings, reported *reportedTasks, revokingEpoch int32) (to memberState, blocked []task) {
+// client then keeps the stores open. If the sender is starting, it may run tasks that its report lacks.
+func (c *change) step(goal holdings, reported *reportedTasks, starting bool, revokingEpoch int32) (to memberState, blocked []task) {
 	from := &c.draft.memberState
 	var kept, revoking, gained holdings
 	for _, has := range from.assigned {
@@ -82,7 +94,7 @@ func (c *change) step(goal holdings, reported *reportedTasks, revokingEpoch int3
 			revoking = append(revoking, has)
 		}
 	}
-	if len(revoking) > 0 && reported.mayHold(revoking) {
+	if len(revoking) > 0 && reported.mayHold(revoking) || starting && revoking.count(active) > 0 {
 		return memberState{epoch: revokingEpoch, previous: from.epoch, status: unrevoked, assigned: kept, revoking: revoking}, nil
 	}
 	to = memberState{epoch: c.assignmentEpoch, previous: from.epoch, status: stable}

@@ -139,6 +139,20 @@ func (r *reportedTasks) mayHold(revoking holdings) bool {
 	})
 }
 
+// runsAll reports whether there is a report, and it has all active tasks of the list.
+func (r *reportedTasks) runsAll(l holdings) bool {
+	if r == nil {
+		return false
+	}
+	missing := l.count(active)
+	return missing == 0 || r.contains(func(t task, as role) bool {
+		if as == active && l.has(t, active) {
+			missing--
+		}
+		return missing == 0
+	})
+}
+
 // subsetOf reports whether all reported tasks are assigned in the reported role.
 func (r *reportedTasks) subsetOf(assigned holdings) bool {
 	return r != nil && !r.contains(func(t task, as role) bool { return !assigned.has(t, as) })
