@@ -172,7 +172,13 @@ func (c *client) fetch(topic string, partition int32, offset int64, isolation in
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
 	req := kmsg.NewPtrFetchRequest()
 	req.IsolationLevel, req.Topics = isolation, []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	return ask(c, req, func(r *kmsg.FetchResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }).Topics[0].Partitions[0]
+	return ask(c, req, func(r *kmsg.FetchResponse) int16 {
+		got := r.Topics[0].Partitions[0]
+		if got.ErrorCode == 0 && len(got.RecordBatches) == 0 && offset < got.LastStableOffset {
+			return kerr.OffsetNotAvailable.Code // the broker still reads from remote storage
+		}
+		return got.ErrorCode
+	}).Topics[0].Partitions[0]
 }
 
 // read returns the records of a partition that a consumer with the isolation level (1 = read_committed) gets.

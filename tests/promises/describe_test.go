@@ -36,6 +36,9 @@ func (c *client) describe(k contents, logins string) []string {
 	if k.Token != nil {
 		d.permissions(logins)
 	}
+	if k.Later != nil {
+		d.laterKinds(k.Later)
+	}
 	slices.Sort(d.lines)
 	return d.lines
 }
@@ -47,7 +50,7 @@ func (d *description) topics() {
 	for _, t := range m.Topics {
 		d.add("topic %s id=%s partitions=%d", t.Topic, t.ID, len(t.Partitions))
 		d.configs(kmsg.ConfigResourceTypeTopic, t.Topic, kmsg.ConfigSourceDynamicTopicConfig)
-		if !t.IsInternal {
+		if !strings.HasPrefix(t.Topic, "__") { // __remote_log_metadata is not marked as internal
 			for _, p := range t.Partitions {
 				d.partition(t.Topic, p.Partition)
 			}

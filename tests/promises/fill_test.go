@@ -20,7 +20,8 @@ type contents struct {
 	Committed, Open   *producer `json:",omitempty"`
 	Share             *member   `json:",omitempty"`
 	// Token is a delegation token of alice. A release with tokens also has ACLs and the audit log.
-	Token *token `json:",omitempty"`
+	Token *token      `json:",omitempty"`
+	Later *laterKinds `json:",omitempty"`
 }
 
 type token struct {

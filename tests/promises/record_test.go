@@ -128,6 +128,9 @@ func record(t *testing.T, name string, kill bool) {
 		}
 		overrides = append(overrides, "gregor.audit.log.max.bytes=6000") // the chain has several files
 	}
+	for key, value := range laterProperties(s.Dir()) {
+		overrides = append(overrides, key+"="+value)
+	}
 	stop := func() {
 		if code, err := s.Term(time.Minute); code != 0 || err != nil {
 			t.Fatalf("exit code %d, %v\n%s", code, err, s.Output())
@@ -137,6 +140,7 @@ func record(t *testing.T, name string, kill bool) {
 	check(t, s.Start(overrides...))
 	c = connect(t, s.Addr())
 	r := recording{Clients: c.fill(logins)}
+	r.Clients.Later = c.fillLaterKinds()
 	r.Answers = c.describe(r.Clients, logins)
 	if kill {
 		check(t, s.Kill())
@@ -190,7 +194,7 @@ func recordings(t *testing.T) []string {
 	return names
 }
 
-// unpack returns a temporary folder with the folders of a recording: data, and perhaps audit.
+// unpack returns a temporary folder with the folders of a recording: data, and perhaps audit and store.
 func unpack(t *testing.T, name string) string {
 	archive, err := zip.OpenReader(name + ".zip")
 	check(t, err)

@@ -86,6 +86,9 @@ func (n *copied) start() (c *client, stop func()) {
 	p := singleNodeProperties(n.plain, n.logins, n.controller, filepath.Join(n.dir, "audit", "audit.log"))
 	maps.Copy(p, map[string]string{"process.roles": "broker,controller", "node.id": "1", "log.dirs": filepath.Join(n.dir, "data"),
 		"controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": n.controller})
+	if n.Clients.Later != nil {
+		maps.Copy(p, laterProperties(n.dir))
+	}
 	cfg, err := config.Load(p)
 	check(n.t, err)
 	core, logged := observer.New(zapcore.ErrorLevel)
@@ -141,6 +144,7 @@ func (n *copied) resume(c *client) {
 	n.expect("the new record of segments", values(c.read("segments", 0, 20, 0)), "[resumed]")
 	c.createTopic("resumed", 1)
 	n.expect("the offset of a duplicate", c.send(k.Idempotent, "idempotent", 2, k.Written, "sequence 2"), "2")
+	n.expect("the offset of an older duplicate", c.send(k.Idempotent, "idempotent", 0, k.Written, "sequence 0"), "0")
 	n.expect("the offset of the next sequence number", c.send(k.Idempotent, "idempotent", 3, n.now(), "resumed"), "3")
 	fresh := c.newProducer(nil)
 	if i := slices.IndexFunc(n.Answers, func(line string) bool { return strings.Contains(line, fmt.Sprintf(" producer=%d/", fresh.ID)) }); i >= 0 {
@@ -159,6 +163,9 @@ func (n *copied) resume(c *client) {
 		// Offset 2 was released. The locks of 5 to 7 are not stored, and neither are their first deliveries.
 		n.expect("the delivery counts of the share group", c.acquire(*k.Share, "queue"), "map[2:2 5:1 6:1 7:1]")
 		c.acknowledge(*k.Share, "queue", 5, accept, accept, accept)
+	}
+	if k.Later != nil {
+		n.resumeLaterKinds(c, *k.Later)
 	}
 	n.logIn(c, k.Token)
 }
