@@ -32,7 +32,10 @@ const copyDependencies = dependencyPlugin + ":copy-dependencies"
 const Followed = "4.4.0"
 
 //go:embed pom.xml
-var pom []byte
+var fullPom []byte
+
+//go:embed server-pom.xml
+var serverPom []byte
 
 // Home is a folder with bin/, config/ and libs/ of Apache Kafka.
 type Home string
@@ -52,14 +55,22 @@ func Fetch(cache string) (Home, error) { return FetchRelease(cache, Version) }
 
 // FetchRelease does the same as Fetch, for any release.
 func FetchRelease(cache, release string) (Home, error) {
-	h := Home(filepath.Join(cache, "apache-kafka-"+release))
-	if err := h.fetchJars(release); err != nil {
+	return install(Home(filepath.Join(cache, "apache-kafka-"+release)), release, fullPom)
+}
+
+// FetchServer installs only what formats and runs a server, of any release since 3.9.
+func FetchServer(cache, release string) (Home, error) {
+	return install(Home(filepath.Join(cache, "apache-server-"+release)), release, serverPom)
+}
+
+func install(h Home, release string, pom []byte) (Home, error) {
+	if err := h.fetchJars(release, pom); err != nil {
 		return "", err
 	}
 	return h, h.writeScripts()
 }
 
-func (h Home) fetchJars(release string) error {
+func (h Home) fetchJars(release string, pom []byte) error {
 	mark, p := filepath.Join(h.Libs(), ".complete"), filepath.Join(string(h), "pom.xml")
 	if _, err := os.Stat(mark); err == nil {
 		if old, _ := os.ReadFile(p); bytes.Equal(old, pom) {

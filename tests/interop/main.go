@@ -143,6 +143,7 @@ func (s *suite) all() {
 	s.logs()
 	s.quorum()
 	s.replication()
+	s.rolls()
 	s.networks()
 	s.login()
 	s.dirs()

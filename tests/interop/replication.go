@@ -29,7 +29,6 @@ func (s *suite) replication() {
 		{"replication/reassign-tool", reassignTool},
 		{"replication/replica-verification-and-log-dirs-tools", verificationTools},
 		{"replication/leaders-and-followers-of-both-kinds", mixedReplicas},
-		{"replication/three-nodes-change-hands-under-load", nodesChangeHands},
 	}
 	if s.home == "" {
 		s.skip("replication/", "Apache Kafka could not be fetched", len(cases))
@@ -268,24 +267,4 @@ func mixedReplicas(t *c) {
 	}
 	k.wantRecords("both", total)
 	k.sameLogs("both", 3)
-}
-
-// nodesChangeHands replaces Apache Kafka by gregor on one node after another, and then gregor by
-// Apache Kafka in the same way. Meanwhile clients write, read and create topics.
-func nodesChangeHands(t *c) {
-	k := t.cluster()
-	defer k.end()
-	k.three(t.home.Light(), t.home.Light(), t.home.Light())
-	w := k.work(3)
-	for _, next := range []node.Software{k.ours, k.home.Light()} {
-		for _, s := range k.servers {
-			k.inSync("work")
-			k.stop(s)
-			s.Become(next)
-			k.check(s.Start())
-		}
-	}
-	k.inSync("work")
-	w.end()
-	k.sameLogs("work", 2)
 }
