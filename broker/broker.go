@@ -73,6 +73,7 @@ type Options struct {
 	Connect  conn.ConnectFunc
 
 	KRaftVersion func() int16       // the finalized level of kraft.version
+	OtherHistory func() error       // see api.Cluster
 	Requests     func() int64       // the number of requests that the broker's listeners have received
 	Authorizer   *api.Authorizer    // nil = clients may do everything
 	Auditor      api.RequestAuditor // may be nil
@@ -182,7 +183,7 @@ func (b *Broker) newHandler(topics *forward.TopicCreator, producerIDs *forward.P
 		Fetch: api.FetchConfig{MaxBytes: v.Int(prop.FetchMaxBytes), Rack: v.String(prop.BrokerRack),
 			RackAware: v.String(prop.ReplicaSelectorClass) == rackAwareSelector},
 		ProducerIDs: producerIDs, Transactions: b.txns,
-		Cluster: &api.Cluster{ID: o.ClusterID, Image: b.Image, AsServed: b.replicas.AsServed, KRaftVersion: o.KRaftVersion},
+		Cluster: &api.Cluster{ID: o.ClusterID, Image: b.Image, AsServed: b.replicas.AsServed, KRaftVersion: o.KRaftVersion, OtherHistory: o.OtherHistory},
 		Config:  b.config, CheckConfig: o.CheckConfig, Forward: o.Links.Requests,
 		Topics: topics, InternalTopics: forward.NewInternalTopics(o.Links.Topics, o.Logger.Named(GroupsLogger)),
 		Groups: b.groups, ShareStates: b.shares, Quotas: b.quotas, Telemetry: b.telemetry,

@@ -245,6 +245,9 @@ func (c *Controller) Image() *image.Image { return c.active.Image() }
 // LeaderAddress returns the address at which this node reaches the leader, or "" if it is unknown.
 func (c *Controller) LeaderAddress() string { return c.node.LeaderAddress() }
 
+// OtherHistory returns an error while this node has no leader because the controllers have another history of the metadata.
+func (c *Controller) OtherHistory() error { return c.node.OtherHistory() }
+
 // Metrics returns the controller's metrics. Publishers must not call it.
 func (c *Controller) Metrics() active.Metrics { return c.active.Metrics() }
 

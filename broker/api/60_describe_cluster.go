@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,6 +43,11 @@ func describeCluster(cluster *Cluster, listener string, r *kmsg.DescribeClusterR
 	}
 	if r.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = a.clusterOperations()
+	}
+	if _, asked := records.ConflictsIn(&r.UnknownTags); asked && cluster.OtherHistory != nil {
+		if err := cluster.OtherHistory(); err != nil && a.cluster(opDescribe) {
+			resp.UnknownTags.Set(records.ConflictsTag, []byte(err.Error()))
+		}
 	}
 	img := cluster.Image()
 	v := cluster.view(img, listener)

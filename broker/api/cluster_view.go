@@ -19,6 +19,8 @@ type Cluster struct {
 	// KRaftVersion returns the finalized kraft.version, which images do not contain. If KRaftVersion is
 	// nil, the level is 0.
 	KRaftVersion func() int16
+	// OtherHistory returns an error while this node refuses the metadata of the controllers. It may be nil.
+	OtherHistory func() error
 	// AsServed returns a topic as this broker's clients must see it; nil = as in the image.
 	AsServed func(*image.Topic) *image.Topic
 

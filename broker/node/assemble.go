@@ -169,6 +169,7 @@ func (n *Node) assembleBroker(incarnation ids.UUID) (err error) {
 		FS: n.o.FS, Logs: n.folders.logs, Now: n.o.Now, Store: n.o.Store,
 		Links: n.links, InterBroker: n.cfg.InterBroker, Security: n.security[n.cfg.InterBroker], Connect: n.o.Dial,
 		KRaftVersion: func() int16 { return n.controller.KRaftVersion() },
+		OtherHistory: func() error { return n.controller.OtherHistory() },
 		Requests:     func() int64 { return n.listeners.server.Counters().Requests.Load() },
 		Authorizer:   n.authorizer, Auditor: auditor, Logger: n.log.Named(brokerLogger), Loggers: n.o.Log.levels,
 	})

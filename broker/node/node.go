@@ -165,6 +165,9 @@ func (n *Node) join(ctx context.Context) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
+	if err := n.otherHistory(); err != nil {
+		return fmt.Errorf("the broker cannot join its cluster: %w", err)
+	}
 	cluster := n.folders.meta.ClusterID
 	cure := fmt.Sprintf("correct controller.quorum.bootstrap.servers, or use a folder of that cluster (this one's is %s)", cluster)
 	if errors.Is(err, lifecycle.ErrRegistrationTimeout) {

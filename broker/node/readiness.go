@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/controller/records"
 )
 
 // probeTime limits each wait of a readiness check. Kubernetes gives a probe one second by default.
@@ -35,9 +36,20 @@ func (n *Node) hasAllMetadata(ctx context.Context) error {
 	}
 }
 
+// otherHistory returns an error with the cure while this node refuses the metadata of the controllers.
+func (n *Node) otherHistory() error {
+	if err := n.controller.OtherHistory(); err != nil {
+		return fmt.Errorf("%w. %s", err, records.ConflictsCure)
+	}
+	return nil
+}
+
 // Ready returns the reason why the node should get no clients, or nil. A node with only the controller role is ready when it
 // knows the leader of the quorum.
 func (n *Node) Ready(ctx context.Context) error {
+	if err := n.otherHistory(); err != nil {
+		return err
+	}
 	if !n.serving.Load() {
 		return errors.New("starting or stopping: no clients are served")
 	}

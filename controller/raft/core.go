@@ -48,7 +48,8 @@ type Core struct {
 	// node.
 	logIsLonger bool
 	// stopping is true while the node shuts down. It then neither campaigns nor leads.
-	stopping bool
+	stopping  bool
+	conflicts conflicts
 }
 
 // New recovers a core from its state on disk. If the node was the leader of its epoch, it starts as
@@ -103,6 +104,9 @@ func (c *Core) foundsQuorum() bool {
 
 // Step handles a message. The parameter `now` is the current time.
 func (c *Core) Step(m Message, now int64) {
+	if c.refusesRequest(m, now) {
+		return
+	}
 	switch b := m.Body.(type) {
 	case VoteRequest:
 		c.reply(m.Call, c.stepVote(b, now))
@@ -121,7 +125,7 @@ func (c *Core) Step(m Message, now int64) {
 	case UpdateVoterRequest:
 		c.reply(m.Call, c.stepUpdateVoter(b, now))
 	default:
-		if c.expected(m, now) {
+		if c.expected(m, now) && !c.refusesReply(m, now) {
 			c.stepReply(m, now)
 		}
 	}

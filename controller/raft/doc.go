@@ -89,6 +89,7 @@
 //   - A majority of the latest voter set has all records before the high watermark on disk. The high
 //     watermark moves only past the start of the leader's own epoch (Raft §5.4.2).
 //   - A follower never truncates records before its high watermark.
+//   - A message from a node with other committed records has no effect (history.go, conflicts.go).
 //   - The voter set changes by one voter at a time: a change begins only when the previous change is
 //     committed and the leader has committed a record of its own epoch.
 package raft

@@ -100,7 +100,7 @@ func (c *Core) stepVote(r VoteRequest, now int64) VoteReply {
 		return no(InvalidVoterKey)
 	}
 	upToDate := !r.Last.Less(c.log.last())
-	granted := c.role.grants(c, r, upToDate)
+	granted := c.role.grants(c, r, upToDate) && !c.wouldBeginAgain(r.Last.Offset)
 	invariant.CountState(!upToDate, "raft: a vote for a shorter log is refused")
 	invariant.CountState(!granted && r.PreVote && c.role.role() == Follower, "raft: a pre-vote is refused by who hears from the leader")
 	invariant.CountState(!granted && !r.PreVote && c.hard.Voted.ID >= 0, "raft: a second vote in an epoch is refused")
@@ -170,7 +170,8 @@ func (c *Core) stepVoteReply(from ids.NodeID, r VoteReply, now int64) {
 		return
 	}
 	if c.commonReply(r.LeaderInfo, now) {
-		if r.Err == InvalidVoterKey || r.Err == BrokerNotAvailable {
+		// A voter that has lost its disk may be named as the leader. Without a pause it would ask again at once.
+		if r.Err == InvalidVoterKey || r.Err == BrokerNotAvailable || !c.consistent(r.Leader, r.Epoch) {
 			c.pauseRequests(from, now)
 		}
 		return
@@ -179,6 +180,7 @@ func (c *Core) stepVoteReply(from ids.NodeID, r VoteReply, now int64) {
 		c.pauseRequests(from, now)
 		return
 	}
+	r.Granted = r.Granted && !c.wouldBeginAgain(c.log.End)
 	switch s := c.role.(type) {
 	case *prospective:
 		s.votes.record(from, r.Granted)

@@ -158,6 +158,7 @@ const fetchTimeoutMin, suspectTurn, suspectSpread = 10, 40, 20
 func (s *follower) leaderAnswered(c *Core, now int64) {
 	s.fetched, s.suspected, c.defeats, c.logIsLonger = true, false, 0, false
 	s.fetchDeadline = now + c.cfg.FetchTimeout
+	c.conflicts.stranded, c.conflicts.outdatedSince = "", 0
 }
 
 // stepFetchReply appends the fetched records, truncates the log, or begins to download a snapshot.
@@ -209,10 +210,10 @@ func (c *Core) truncate(leader ids.OffsetAndEpoch) bool {
 		return false
 	}
 	at := c.log.truncationPoint(leader)
-	if at < c.hw || at < c.log.Start {
+	if at < c.Committed().End || at < c.log.Start {
 		// The leader asks to remove committed records, so it must have lost these records itself. If the
 		// followers truncated their logs, the records would be lost on all nodes.
-		c.note("the leader asks to truncate to %d, below the high watermark %d: refused", at, c.hw)
+		c.note("the leader asks to truncate to %d, below the high watermark %d: refused", at, c.Committed().End)
 		return false
 	}
 	if at < c.log.End {

@@ -12,6 +12,7 @@ import (
 type Entry struct {
 	Base, Last ids.Offset
 	Epoch      ids.LeaderEpoch
+	Time       int64    // timestamp of a fetched batch
 	Data       []byte   // the encoded batch; nil if the driver must encode Control
 	Control    *Control // nil for batches of metadata records
 }
@@ -77,6 +78,10 @@ type LogState struct {
 	// position in the log. For its voter set and level, Offset is NoOffset.
 	Voters []VotersAt
 	KRaft  []KRaftAt
+	// Origins are the epochs of the log's History. Unlike Epochs, they are kept when their records are removed.
+	Origins []EpochOrigin
+	// Committed is the offset up to which the log was known to be committed when it was opened.
+	Committed ids.Offset
 }
 
 // VotersAt is a voter set with the offset of its VotersRecord.
@@ -174,6 +179,7 @@ func (l *raftLog) append(e Entry) {
 	invariant.Check(e.Epoch >= l.lastEpoch(), "entry of epoch %d after epoch %d", e.Epoch, l.lastEpoch())
 	if e.Epoch > l.lastEpoch() || len(l.Epochs) == 0 {
 		l.Epochs = append(l.Epochs, EpochStart{e.Epoch, e.Base})
+		l.Origins = append(l.Origins, EpochOrigin{e.Epoch, e.Base, e.Time})
 	}
 	if c := e.Control; c != nil {
 		if c.KRaftVersion != nil {
@@ -188,6 +194,7 @@ func (l *raftLog) append(e Entry) {
 
 func (l *raftLog) truncateTo(off ids.Offset) {
 	l.End = min(l.End, off)
+	l.Origins = l.History().Before(off).Epochs
 	for n := len(l.Epochs); n > 0 && l.Epochs[n-1].Start >= off && (n > 1 || l.Start == 0); n-- {
 		l.Epochs = l.Epochs[:n-1]
 	}
@@ -205,7 +212,7 @@ func (l *raftLog) install(s SnapshotState) {
 	l.Start, l.End = s.ID.Offset, s.ID.Offset
 	l.Epochs = []EpochStart{{s.ID.Epoch, s.ID.Offset}}
 	l.Snapshots = []ids.OffsetAndEpoch{s.ID}
-	l.Voters, l.KRaft = nil, nil
+	l.Voters, l.KRaft, l.Origins = nil, nil, s.Origins
 	if s.HasVoters {
 		l.Voters = []VotersAt{{s.ID.Offset - 1, s.Voters}}
 	}
@@ -282,4 +289,5 @@ type SnapshotState struct {
 	KRaftVersion int16
 	HasVoters    bool
 	Voters       VoterSet
+	Origins      []EpochOrigin
 }

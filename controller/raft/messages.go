@@ -41,6 +41,8 @@ type Message struct {
 	To   Target
 	From ids.NodeID
 	Body Body
+	// History is what the sender knows to be committed. It is nil if the sender does not say so, as Apache Kafka.
+	History *History
 }
 
 // Body is the content of a Message. Each kind of message has its own type.
@@ -183,6 +185,10 @@ type VersionsReply struct {
 // no process listens on the port: the peer's process has ended, but its host still runs.
 type Unreachable struct{ Refused bool }
 
+// OtherHistory answers any request from a node that has another history of the metadata.
+type OtherHistory struct{}
+
+func (OtherHistory) body()       {}
 func (VoteRequest) body()        {}
 func (VoteReply) body()          {}
 func (BeginEpochRequest) body()  {}

@@ -12,6 +12,7 @@ import (
 type peer struct {
 	call         uint64 // number of the outstanding request; 0 = none
 	sentAt       int64
+	logEnd       ids.OffsetAndEpoch // of this node, when the request was sent
 	backoffUntil int64
 	failures     int // number of failed requests in a row
 }
@@ -49,8 +50,8 @@ func (c *Core) trySend(t Target, body Body, now int64) (sent bool, next int64) {
 		return false, p.backoffUntil
 	}
 	c.calls++
-	p.call, p.sentAt = c.calls, now
-	m := Message{Call: c.calls, To: t, Body: body}
+	p.call, p.sentAt, p.logEnd = c.calls, now, c.log.last()
+	m := Message{Call: c.calls, To: t, Body: body, History: c.historyFor(body)}
 	if v, ok := body.(VoteRequest); ok && v.PreVote {
 		c.out.now = append(c.out.now, m) // unlike a vote, a pre-vote need not wait for the flush
 	} else {

@@ -76,6 +76,13 @@ func (c *Core) HasReady() bool {
 func (c *Core) Ready() Ready {
 	o := c.out
 	c.out = output{}
+	for _, list := range [][]Message{o.now, o.synced} {
+		for i := range list {
+			if m := &list[i]; m.History == nil { // a reply
+				m.History = c.historyFor(m.Body)
+			}
+		}
+	}
 	r := Ready{Log: o.ops, Chunk: o.chunk, Send: o.now, SendSynced: o.synced, Notes: o.notes, KRaft: c.log.kraftVersion()}
 	if o.hardDirty {
 		h := c.hard

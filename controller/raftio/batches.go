@@ -143,7 +143,7 @@ func parseEntries(data []byte) ([]raft.Entry, error) {
 		if err != nil {
 			return out, err
 		}
-		e := raft.Entry{Base: v.BaseOffset(), Last: v.LastOffset(), Epoch: v.LeaderEpoch(), Data: v}
+		e := raft.Entry{Base: v.BaseOffset(), Last: v.LastOffset(), Epoch: v.LeaderEpoch(), Time: v.MaxTimestamp(), Data: v}
 		if v.IsControl() {
 			c, err := parseControl(v)
 			if err != nil {

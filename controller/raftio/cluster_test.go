@@ -42,6 +42,8 @@ type testMember struct {
 	node    *Node
 	server  *conn.Server
 	onReply func(kmsg.Response) // called before each reply is sent; may be nil
+	// onRequest is called before each request is handled; may be nil.
+	onRequest func(kmsg.Request)
 }
 
 func (m *testMember) endpoint() raft.Endpoint {
@@ -73,6 +75,9 @@ func (m *testMember) start(t *testing.T, w *wires, static []raft.Voter, change .
 }
 
 func (m *testMember) request(req kmsg.Request, reply func(kmsg.Response)) {
+	if m.onRequest != nil {
+		m.onRequest(req)
+	}
 	m.node.Handle(req, "", func(r kmsg.Response) {
 		if m.onReply != nil {
 			m.onReply(r)

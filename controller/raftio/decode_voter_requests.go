@@ -124,6 +124,7 @@ func (n *Node) describe(r *kmsg.DescribeQuorumRequest, reply func(kmsg.Response)
 	n.mu.Lock()
 	if n.started && !n.done {
 		p = n.quorum(n.driver.core, n.now(), resp)
+		n.describeConflicts(r, resp)
 	}
 	n.mu.Unlock()
 	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: metadataPartition.Topic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}}}

@@ -23,6 +23,7 @@
 //	  <offset>.log .index .timeindex               partlog's segments
 //	  leader-epoch-checkpoint, partition.metadata
 //	  high-watermark                               offset up to which the log is committed and on this disk
+//	  last-committed                               offset up to which the log is committed; not flushed
 //	  <offset>-<epoch>.checkpoint                  a snapshot of all records before offset
 //	  <offset>-<epoch>.checkpoint.part             a snapshot that is being written or downloaded
 //

@@ -154,6 +154,7 @@ func (d *driver) fill(m raft.Message) (raft.Message, error) {
 func (d *driver) turn(now, wall int64) error {
 	for i := 0; d.core.HasReady(); i++ {
 		invariant.Check(i < 1000, "the core does not come to rest")
+		d.core.Stamp(wall)
 		rd := d.core.Ready()
 		voters, _ := d.core.Voters()
 		if err := d.persist(&rd, voters, wall); err != nil {
@@ -184,11 +185,16 @@ type view struct {
 	hasSnap    bool
 	voters     raft.VoterSet
 	kraft      int16
+	committed  raft.History
+	stranded   string // see raft.Core.Stranded
 }
 
 func viewOf(c *raft.Core) view {
 	v := view{role: c.Role(), leader: c.LeaderAndEpoch(), endpoints: c.LeaderEndpoints(), epochStart: c.EpochStart(),
-		start: c.Start(), end: c.End(), hw: c.HighWatermark()}
+		start: c.Start(), end: c.End(), hw: c.HighWatermark(), committed: c.Committed(), stranded: c.Stranded()}
+	if v.stranded != "" { // the broker must send neither heartbeats nor changes to the controller of another history
+		v.leader.Leader, v.endpoints = ids.NoNode, nil
+	}
 	if snaps := c.Snapshots(); len(snaps) > 0 {
 		v.snapshot, v.hasSnap = snaps[len(snaps)-1], true
 	}

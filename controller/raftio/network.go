@@ -56,12 +56,11 @@ func (w *network) send(m raft.Message) {
 	w.wait.Add(1)
 	go func() {
 		defer w.wait.Done()
-		reply := raft.Message{Call: m.Call, From: m.To.ID}
-		body, err := w.exchange(m)
+		reply, err := w.exchange(m)
 		if err != nil {
-			body = raft.Unreachable{Refused: peerRefused(err)}
+			reply = raft.Message{Body: raft.Unreachable{Refused: peerRefused(err)}}
 		}
-		reply.Body = body
+		reply.Call, reply.From = m.Call, m.To.ID
 		w.node.receive(reply)
 	}()
 }
@@ -73,7 +72,7 @@ func peerRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) && !errors.As(err, &login)
 }
 
-func (w *network) exchange(m raft.Message) (raft.Body, error) {
+func (w *network) exchange(m raft.Message) (reply raft.Message, err error) {
 	ctx, cancel := context.WithTimeout(w.node.ctx, w.node.o.Config.RequestTimeout)
 	defer cancel()
 	_, fetches := m.Body.(raft.FetchRequest)
@@ -82,28 +81,34 @@ func (w *network) exchange(m raft.Message) (raft.Body, error) {
 	client, err := l.open(ctx, w.node, addr)
 	w.logSecurity(addr, err)
 	if err != nil {
-		return nil, err
+		return reply, err
 	}
 	if _, ok := m.Body.(raft.VersionsRequest); ok {
-		return versionsReply(client.Versions()), nil
+		return raft.Message{Body: versionsReply(client.Versions())}, nil
 	}
 	req, refused := encodeRequest(m.Body, &w.node.o, client.Versions())
 	if refused != nil {
-		return refused, nil
+		return raft.Message{Body: refused}, nil
 	}
+	attachHistory(req, m)
 	resp, err := client.Do(ctx, req)
 	if err != nil {
 		l.drop(client)
 		if again := w.reconnect(ctx, addr, err); again != nil {
-			return nil, again
+			return reply, again
 		}
-		return nil, err
+		return reply, err
 	}
 	if refusal(resp) == raft.InconsistentCluster && w.firstWarning(addr) {
 		w.node.o.Logger.Warn("A node of another cluster answers: either this node was formatted with a wrong cluster id or has another's folder, or controller.quorum.bootstrap.servers or controller.quorum.voters names another's controller",
 			zap.String("address", addr), zap.String("cluster of this node", w.node.o.ClusterID))
 	}
-	return decodeResponse(resp)
+	history, other := historyIn(resp)
+	if other {
+		return raft.Message{Body: raft.OtherHistory{}, History: history}, nil
+	}
+	body, err := decodeResponse(resp)
+	return raft.Message{Body: body, History: history}, err
 }
 
 // logSecurity logs the error of a TLS handshake or a login, unless the last error logged for this

@@ -24,8 +24,9 @@ type Node struct {
 	net             *network
 	start           time.Time
 	view            atomic.Pointer[view]
-	lastMaintenance int64      // time of the last call of maintain(), in ms
-	logEnd          ids.Offset // end offset of the log on disk; only the loop uses it
+	lastMaintenance int64                // time of the last call of maintain(), in ms
+	logEnd          ids.Offset           // end offset of the log on disk; only the loop uses it
+	conflictLogged  map[ids.NodeID]int64 // time of the last line about each node; only the loop uses it
 	closing         atomic.Bool
 
 	// mu guards the core and the fields below. Append must know the offsets that the core will assign, so
@@ -36,7 +37,7 @@ type Node struct {
 	pending []proposal // appends that the core does not have yet, in order
 	asked   []func(c *raft.Core, now int64)
 	next    ids.Offset // offset of the next append
-	replies map[uint64]func(raft.Body)
+	replies map[uint64]func(raft.Message)
 	calls   uint64
 	meters  meters
 	started bool
@@ -70,9 +71,12 @@ func New(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{o: o, start: time.Now(), logEnd: s.log.EndOffset(), replies: map[uint64]func(raft.Body){}, wake: make(chan struct{}, 1), applied: make(chan struct{}, 1)}
+	// A controller appends metadata only after the first record of its epoch is committed. This protects folders without
+	// committedFile, such as those of Apache Kafka.
+	state.Committed = max(state.Committed, s.activated)
+	n := &Node{o: o, start: time.Now(), logEnd: s.log.EndOffset(), replies: map[uint64]func(raft.Message){}, wake: make(chan struct{}, 1), applied: make(chan struct{}, 1)}
 	n.ctx, n.stop = context.WithCancel(context.Background())
-	n.net = newNetwork(n)
+	n.net, n.conflictLogged = newNetwork(n), map[ids.NodeID]int64{}
 	n.driver = driver{store: s, out: n, note: func(s string) { o.Logger.Info(s) }, awaitFiles: n.awaitFiles}
 	n.driver.core = raft.New(cfg, hard, state, n.now())
 	n.publish()
@@ -120,7 +124,10 @@ func (n *Node) loop() {
 		n.mu.Lock()
 		wait := n.driver.core.Deadline() - n.now()
 		n.meters.asleep = time.Since(n.start)
+		conflicts := n.driver.core.Conflicts(n.now())
 		n.mu.Unlock()
+		n.keepCommitted()
+		n.logConflicts(conflicts)
 		timer.Reset(time.Duration(max(0, min(wait, maintenance))) * time.Millisecond)
 	}
 }
@@ -172,6 +179,9 @@ func (n *Node) keepMark() error {
 	return n.driver.store.keepMark(hw)
 }
 
+// keepCommitted saves how far the log is committed. After an error the file is only outdated, and the next call tries again.
+func (n *Node) keepCommitted() { _ = n.driver.store.keepCommitted(n.view.Load().committed) }
+
 // turn runs one iteration of the loop. It passes the queued appends, messages and functions to the
 // core, and then does the work that the core returns.
 func (n *Node) turn() error {
@@ -183,11 +193,14 @@ func (n *Node) turn() error {
 	n.feed()
 	core := n.driver.core
 	for core.HasReady() {
+		wall := n.wall()
+		core.Stamp(wall)
 		rd := core.Ready()
 		voters, _ := core.Voters()
 		n.publishCommitted(&rd)
 		n.mu.Unlock() // meanwhile appends and requests are queued, and the core does not change
-		err := n.driver.persist(&rd, voters, n.wall())
+		err := n.driver.persist(&rd, voters, wall)
+		n.keepCommitted()
 		var st *raft.SnapshotState
 		last := rd.Chunk != nil && rd.Chunk.Last
 		if err == nil && last {
@@ -335,10 +348,10 @@ func (n *Node) finish() {
 	n.mu.Lock()
 	n.done = true
 	waiting := n.replies
-	n.replies = map[uint64]func(raft.Body){}
+	n.replies = map[uint64]func(raft.Message){}
 	n.mu.Unlock()
 	for _, reply := range waiting {
-		reply(nil)
+		reply(raft.Message{})
 	}
 	n.net.close()
 }
@@ -491,20 +504,27 @@ func (n *Node) Handle(req kmsg.Request, listener string, reply func(kmsg.Respons
 		reply(refused)
 		return
 	}
-	n.step(body, func(b raft.Body) { reply(respond(b)) })
+	history, _ := historyIn(req)
+	n.step(raft.Message{Body: body, History: history}, func(m raft.Message) {
+		resp := respond(m.Body)
+		if history != nil {
+			attachHistory(resp, m)
+		}
+		reply(resp)
+	})
 }
 
 // step adds a request to the queue of the core.
-func (n *Node) step(body raft.Body, reply func(raft.Body)) {
+func (n *Node) step(m raft.Message, reply func(raft.Message)) {
 	n.mu.Lock()
 	if n.done {
 		n.mu.Unlock()
-		reply(nil)
+		reply(raft.Message{})
 		return
 	}
 	n.calls++
-	n.replies[n.calls] = reply
-	n.inbox = append(n.inbox, raft.Message{Call: n.calls, Body: body})
+	m.Call, n.replies[n.calls] = n.calls, reply
+	n.inbox = append(n.inbox, m)
 	n.mu.Unlock()
 	poke(n.wake)
 }
@@ -529,6 +549,6 @@ func (n *Node) send(m raft.Message) {
 	delete(n.replies, m.Call)
 	n.mu.Unlock()
 	if reply != nil {
-		reply(m.Body)
+		reply(m)
 	}
 }

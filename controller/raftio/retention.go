@@ -21,10 +21,11 @@ func (n *Node) WriteSnapshot(at ids.OffsetAndEpoch, appendTime int64, recs iter.
 	var latest ids.OffsetAndEpoch
 	var voters raft.VoterSet
 	var kraft int16
+	var history raft.History
 	exists, allowed := false, false
 	if !n.do(func(c *raft.Core, _ int64) {
 		v := viewOf(c)
-		latest = v.snapshot
+		latest, history = v.snapshot, c.Committed().Before(at.Offset)
 		exists = v.hasSnap && at.Offset <= latest.Offset
 		allowed = at.Offset <= v.hw && at.Offset > v.start && c.EpochAt(at.Offset) == at.Epoch
 		voters, kraft, _ = c.VotersAt(at.Offset - 1)
@@ -39,7 +40,7 @@ func (n *Node) WriteSnapshot(at ids.OffsetAndEpoch, appendTime int64, recs iter.
 	}
 	err := WriteSnapshotFile(SnapshotOptions{
 		FS: n.o.FS, Path: n.driver.store.snapshotPath(at), AppendTime: appendTime, Now: n.wall(), Epoch: at.Epoch,
-		KRaftVersion: kraft, Voters: voters,
+		KRaftVersion: kraft, Voters: voters, History: history,
 	}, recs)
 	if err != nil {
 		return err

@@ -93,7 +93,12 @@ func (r *Replica) turn(now int64) error {
 }
 
 // Keep saves the high watermark, as Node does periodically.
-func (r *Replica) Keep() error { return r.d.store.keepMark(r.d.core.Durable()) }
+func (r *Replica) Keep() error {
+	if err := r.d.store.keepCommitted(r.d.core.Committed()); err != nil {
+		return err
+	}
+	return r.d.store.keepMark(r.d.core.Durable())
+}
 
 // Applied is the offset up to which records were delivered to the Listener.
 func (r *Replica) Applied() ids.Offset { return r.applier.next }
@@ -109,6 +114,7 @@ func (r *Replica) WriteSnapshot(recs iter.Seq[[]byte], now int64) error {
 	voters, kraft, _ := c.VotersAt(at.Offset - 1)
 	err := WriteSnapshotFile(SnapshotOptions{
 		FS: r.o.FS, Path: r.d.store.snapshotPath(at), AppendTime: now, Now: now, Epoch: at.Epoch, KRaftVersion: kraft, Voters: voters,
+		History: c.Committed().Before(at.Offset),
 	}, recs)
 	if err != nil {
 		return err

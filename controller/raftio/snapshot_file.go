@@ -197,7 +197,23 @@ func (r *SnapshotReader) check() error {
 }
 
 func (r *SnapshotReader) state() raft.SnapshotState {
-	return raft.SnapshotState{ID: r.id, KRaftVersion: r.KRaftVersion(), HasVoters: r.header.Voters != nil, Voters: r.Voters()}
+	return raft.SnapshotState{ID: r.id, KRaftVersion: r.KRaftVersion(), HasVoters: r.header.Voters != nil, Voters: r.Voters(), Origins: r.origins()}
+}
+
+// origins returns the epochs of the records that the snapshot replaces.
+func (r *SnapshotReader) origins() []raft.EpochOrigin {
+	if h := decodeHistory(r.header.header.History); h != nil && h.End == r.id.Offset && len(h.Epochs) > 0 {
+		return h.Epochs
+	}
+	return originsInName(r.id)
+}
+
+// originsInName returns what the name of a snapshot says: the epoch of its last record.
+func originsInName(id ids.OffsetAndEpoch) []raft.EpochOrigin {
+	if id.Offset == 0 {
+		return nil
+	}
+	return []raft.EpochOrigin{{Epoch: id.Epoch, Start: id.Offset - 1}}
 }
 
 // Close closes the file.
@@ -214,6 +230,7 @@ type SnapshotOptions struct {
 	// later has no voters.
 	KRaftVersion int16
 	Voters       raft.VoterSet
+	History      raft.History // of the records that the snapshot replaces
 }
 
 // recordsPerBatch and bytesPerBatch limit a data batch of a snapshot.
@@ -258,7 +275,11 @@ type snapshotWriter struct {
 
 func (w *snapshotWriter) write(recs iter.Seq[[]byte]) error {
 	b := w.builder(true)
-	b.AppendControl(w.o.Now, batch.ControlSnapshotHeader, (&batch.SnapshotHeader{LastContainedLogTimestamp: w.o.AppendTime}).AppendTo(nil, 0))
+	header := batch.SnapshotHeader{LastContainedLogTimestamp: w.o.AppendTime}
+	if len(w.o.History.Epochs) > 0 {
+		header.History = encodeHistory(w.o.History.Latest(raft.MaxHistory))
+	}
+	b.AppendControl(w.o.Now, batch.ControlSnapshotHeader, header.AppendTo(nil, 0))
 	if w.o.KRaftVersion > 0 {
 		c := raft.Control{KRaftVersion: &w.o.KRaftVersion}
 		if w.o.Voters.Len() > 0 {

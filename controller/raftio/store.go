@@ -31,6 +31,11 @@ type store struct {
 	mark ids.Offset // content of highWatermarkFile
 	// maxWrite is the largest write to the log. It must fit into a segment.
 	maxWrite int
+
+	committed    vfs.File   // committedFile; nil before the first write
+	committedEnd ids.Offset // offset that was last written to it
+	// activated is the offset after the first record of the latest epoch that had metadata records when the log was opened.
+	activated ids.Offset
 }
 
 // openStore recovers the folder. The returned states are already on disk.
@@ -84,6 +89,7 @@ func (s *store) open(o *Options) (raft.HardState, raft.LogState, error) {
 	if err = s.scan(&state); err != nil {
 		return hard, state, err
 	}
+	state.Committed = min(max(s.mark, s.loadCommitted(state.History())), state.End)
 	if s.log.EndOffset() > s.log.StartOffset() {
 		// A process may have been killed after it wrote the log and before the flush. The records that were
 		// just read may then exist only in the page cache.
@@ -178,11 +184,13 @@ func (s *store) align(state *raft.LogState) error {
 // scan reads the voters in the latest snapshot, and the epochs and control records in the log.
 func (s *store) scan(state *raft.LogState) error {
 	state.Start, state.End = s.log.StartOffset(), s.log.EndOffset()
+	var inSnapshot []raft.EpochOrigin
 	if n := len(state.Snapshots); n > 0 {
 		st, err := s.snapshotState(state.Snapshots[n-1])
 		if err != nil {
 			return err
 		}
+		inSnapshot = st.Origins
 		if st.HasVoters {
 			state.Voters = append(state.Voters, raft.VotersAt{Offset: st.ID.Offset - 1, Set: st.Voters})
 		}
@@ -191,6 +199,7 @@ func (s *store) scan(state *raft.LogState) error {
 		}
 		if state.Start > 0 {
 			state.Epochs = []raft.EpochStart{{Epoch: state.Snapshots[0].Epoch, Start: state.Start}}
+			state.Origins = originsInName(state.Snapshots[0])
 		}
 	}
 	for at := state.Start; at < state.End; {
@@ -198,7 +207,7 @@ func (s *store) scan(state *raft.LogState) error {
 		if err != nil {
 			return err
 		}
-		next, err := scanEntries(state, at, data)
+		next, err := s.scanEntries(state, at, data)
 		if err != nil {
 			return err
 		}
@@ -207,13 +216,14 @@ func (s *store) scan(state *raft.LogState) error {
 		}
 		at = next
 	}
+	state.Origins = joinOrigins(inSnapshot, state.Origins)
 	return nil
 }
 
 // scanEntries reads the encoded batches in `data`, and adds their epochs and control records to the
 // log's state. It leaves out voter sets that the latest snapshot contains. It returns an error if the
 // first batch does not contain the offset `at`, or if there is a gap between two batches.
-func scanEntries(state *raft.LogState, at ids.Offset, data []byte) (next ids.Offset, err error) {
+func (s *store) scanEntries(state *raft.LogState, at ids.Offset, data []byte) (next ids.Offset, err error) {
 	covered := ids.NoOffset
 	if n := len(state.Voters); n > 0 {
 		covered = state.Voters[n-1].Offset
@@ -229,8 +239,10 @@ func scanEntries(state *raft.LogState, at ids.Offset, data []byte) (next ids.Off
 		data, next, at = rest, v.NextOffset(), v.NextOffset()
 		if n := len(state.Epochs); n == 0 || v.LeaderEpoch() > state.Epochs[n-1].Epoch {
 			state.Epochs = append(state.Epochs, raft.EpochStart{Epoch: v.LeaderEpoch(), Start: v.BaseOffset()})
+			state.Origins = append(state.Origins, raft.EpochOrigin{Epoch: v.LeaderEpoch(), Start: v.BaseOffset(), Time: v.MaxTimestamp()})
 		}
 		if !v.IsControl() {
+			s.activated = state.Origins[len(state.Origins)-1].Start + 1
 			continue
 		}
 		c, err := parseControl(v)
@@ -491,5 +503,9 @@ func (s *store) dropPrefix(start ids.Offset, now int64, hw ids.Offset, gone []id
 
 func (s *store) close(clean bool) error {
 	s.dropPart()
+	if s.committed != nil {
+		s.committed.Close() // an error does not matter, because the file may be outdated anyway
+		s.committed = nil
+	}
 	return s.log.Close(clean)
 }

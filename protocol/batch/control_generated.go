@@ -94,12 +94,26 @@ type SnapshotHeader struct {
 	Version int16
 	// The time in ms when the last record that the snapshot replaces was appended.
 	LastContainedLogTimestamp int64
+	// Only gregor writes this field. It identifies the records that the snapshot replaces.
+	History []byte // tag 10000
 }
 
-func (v *SnapshotHeader) appendTo(dst []byte, _ int16) []byte {
+func (v *SnapshotHeader) appendTo(dst []byte, version int16) []byte {
 	dst = wire.AppendInt16(dst, v.Version)
 	dst = wire.AppendInt64(dst, v.LastContainedLogTimestamp)
-	dst = append(dst, 0) // no tagged fields
+	dst = v.appendTags(dst, version)
+	return dst
+}
+
+func (v *SnapshotHeader) appendTags(dst []byte, _ int16) []byte {
+	count := len(dst) // position of the tag count, which is one byte because there are fewer than 128 tags
+	dst = append(dst, 0)
+	if len(v.History) > 0 {
+		dst[count]++
+		dst = wire.AppendTag(dst, 10000, func(dst []byte) []byte {
+			return wire.AppendCompactBytes(dst, v.History)
+		})
+	}
 	return dst
 }
 
@@ -107,7 +121,15 @@ func (v *SnapshotHeader) read(r *wire.Reader, _ int16) {
 	*v = SnapshotHeader{}
 	v.Version = r.Int16()
 	v.LastContainedLogTimestamp = r.Int64()
-	r.Tags(nil)
+	r.Tags(func(tag uint32, r *wire.Reader) bool {
+		switch {
+		case tag == 10000:
+			v.History = r.Bytes(true)
+		default:
+			return false
+		}
+		return true
+	})
 }
 
 // Versions returns the lowest and the highest version of the record.

@@ -86,6 +86,9 @@ func decodeAsKafka(d Decoder, r *batch.Record) (key, value string) {
 // controlJSON returns a control message as Kafka's JSON converters write it.
 func controlJSON(m batch.ControlMessage) string {
 	text := encode(reflect.ValueOf(m))
+	if known, _, found := strings.Cut(text, `,"history":`); found { // Kafka does not know this field of SnapshotHeader
+		return known + "}"
+	}
 	if change, ok := m.(*batch.LeaderChange); ok && change.Version == 0 { // the only field that not all versions have
 		return strings.ReplaceAll(text, `,"voterDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA"`, "")
 	}

@@ -215,7 +215,7 @@ func (w *world) change() {
 	}
 	w.tell("n%d is asked for %T of n%d", n.id, body, o.id)
 	w.hit(VoterChange)
-	n.ask(body, caller{})
+	n.ask(raft.Message{Body: body}, caller{})
 }
 
 // wipe replaces a voter's disk by an empty one, once per run. The quorum must not count the new

@@ -145,6 +145,9 @@ func (n *node) send(m raft.Message) {
 		return // the power failed during this event
 	}
 	w.checker.sent(n, &m)
+	if found := n.rep.Core().Conflicts(0); len(found) > 0 {
+		fail("a quorum has one history, but %s", found[0].Text)
+	}
 	if w.cfg.Log != nil && w.cfg.Messages {
 		w.cfg.Log(fmt.Sprintf("%6d      n%d sends %T %+v", w.now, n.id, m.Body, m))
 	}
@@ -165,16 +168,16 @@ func (n *node) send(m raft.Message) {
 		return // the connection broke, and the sender of the request was informed then
 	}
 	back := w.link(n, c.from)
-	w.carry(back, func() { c.answer(m.Body) })
+	w.carry(back, func() { c.answer(m) })
 }
 
 // answer delivers a reply to the sender of the request.
-func (c caller) answer(b raft.Body) {
+func (c caller) answer(m raft.Message) {
 	c.link.close(c.call)
 	if c.from.life == c.life && c.from.up() {
 		c.from.run("reply", func(now int64) error {
-			c.from.w.checker.answered(c.from, b)
-			return c.from.rep.Step(raft.Message{Call: c.call, From: c.as, Body: b}, now)
+			c.from.w.checker.answered(c.from, m.Body)
+			return c.from.rep.Step(raft.Message{Call: c.call, From: c.as, Body: m.Body, History: m.History}, now)
 		})
 	}
 }
@@ -196,7 +199,7 @@ func (n *node) request(m raft.Message) {
 	l := w.link(n, to)
 	c := caller{from: n, life: n.life, call: m.Call, as: m.To.ID, link: l, gen: l.gen}
 	lost := func(refused bool) {
-		w.after(w.between(0, 5), func() { c.answer(raft.Unreachable{Refused: refused}) })
+		w.after(w.between(0, 5), func() { c.answer(raft.Message{Body: raft.Unreachable{Refused: refused}}) })
 	}
 	switch {
 	case !to.up():
@@ -214,21 +217,21 @@ func (n *node) request(m raft.Message) {
 	l.open = append(l.open, openCall{m.Call, func() { lost(!to.up() && !to.off) }})
 	w.carry(l, func() {
 		if _, ok := m.Body.(raft.VersionsRequest); ok {
-			w.carry(w.link(to, n), func() { c.answer(raft.VersionsReply{Known: true, MaxKRaft: 1}) })
+			w.carry(w.link(to, n), func() { c.answer(raft.Message{Body: raft.VersionsReply{Known: true, MaxKRaft: 1}}) })
 			return
 		}
-		to.ask(m.Body, c)
+		to.ask(m, c)
 	})
 }
 
 // ask hands a request to the replica.
-func (n *node) ask(b raft.Body, c caller) {
-	n.run(fmt.Sprintf("%T", b), func(now int64) error {
+func (n *node) ask(m raft.Message, c caller) {
+	n.run(fmt.Sprintf("%T", m.Body), func(now int64) error {
 		n.w.calls++
 		call := n.w.calls
 		n.asked[call] = c
-		n.w.checker.heard(n, b)
-		return n.rep.Step(raft.Message{Call: call, Body: b}, now)
+		n.w.checker.heard(n, m.Body)
+		return n.rep.Step(raft.Message{Call: call, Body: m.Body, History: m.History}, now)
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 const (
@@ -32,12 +31,8 @@ func (r *Report) quorum(ctx context.Context, d *conn.Dialer, first *visit) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
 	v := &visit{exchange: conn.NewExchange(nc, clientID), versions: first.versions}
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	topic := kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic, topic.Partitions = ids.MetadataTopic, []kmsg.DescribeQuorumRequestTopicPartition{{}}
-	req.Topics = append(req.Topics, topic)
 	began := time.Now()
-	resp, err := ask[*kmsg.DescribeQuorumResponse](ctx, v, req)
+	resp, err := ask[*kmsg.DescribeQuorumResponse](ctx, v, describeQuorum())
 	if errors.Is(err, kerr.UnsupportedVersion) {
 		return // the cluster is older than KRaft
 	}
@@ -48,6 +43,7 @@ func (r *Report) quorum(ctx context.Context, d *conn.Dialer, first *visit) {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		r.answered("controllers", err)
 	case err == nil && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1:
+		r.conflicts("controllers", &resp.UnknownTags)
 		r.controllers(&resp.Topics[0].Partitions[0], began, time.Now())
 	default:
 		r.noController(err)

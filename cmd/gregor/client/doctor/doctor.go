@@ -27,6 +27,7 @@ const (
 	ClocksDiffer       State = "clocks-differ"
 	NoController       State = "no-controller"
 	ControllerBehind   State = "controller-behind"
+	HistoriesDiffer    State = "histories-differ"
 	BrokerFenced       State = "broker-fenced"
 	NoLeader           State = "no-leader"
 	UnderReplicated    State = "under-replicated"

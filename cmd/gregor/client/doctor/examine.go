@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -37,6 +39,9 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 		case err != nil:
 			problem, cure := client.Explain(ctx, d, address, err)
 			r.add(NoConnection, address, problem, cure)
+			if errors.Is(err, kerr.UnsupportedVersion) { // a controller does not serve Metadata
+				r.controllerHistory(ctx, d, address)
+			}
 		case first == nil:
 			first = v
 			defer v.nc.Close()
@@ -55,6 +60,10 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 		defer v.nc.Close()
 		r.certificate(v, now)
 		r.disks(ctx, v)
+		r.brokerHistory(ctx, fmt.Sprintf("broker %d", v.broker), v)
+	}
+	if len(answering) == 0 {
+		r.brokerHistory(ctx, first.address, first)
 	}
 	r.deadLetters(ctx, answering)
 	r.streamsGroups(ctx, answering)

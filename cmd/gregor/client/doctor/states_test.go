@@ -39,6 +39,7 @@ var scenarios = map[string]struct {
 	"busy":         {busyCluster, nil},
 	"brokers":      {brokersStop, []State{BrokerFenced, NoLeader, UnderReplicated, UnderMinISR, MoveStuck, ThrottleForgotten}},
 	"controllers":  {controllersStop, []State{ClocksDiffer, ControllerBehind, NoController}},
+	"histories":    {oldControllerReturns, []State{HistoriesDiffer, NoController, NoConnection}},
 	"disks":        {disksFail, []State{DiskFull, DiskFailed, NoLeader}},
 	"certificates": {certificatesEnd, []State{CertificateExpires, AdvertisedAddress, NoConnection}},
 	"offsets":      {tooFewBrokers, []State{NoOffsetsTopic}},
@@ -104,7 +105,7 @@ type examined struct {
 
 func (p *examined) start(o gregor.ClusterOptions) {
 	var err error
-	o.InMemory = true
+	o.InMemory = o.Dir == ""
 	p.c, err = gregor.StartCluster(p.ctx, o)
 	p.must(err)
 	p.Cleanup(func() { _ = p.c.Close() })

@@ -1,0 +1,50 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// conflicts reports the nodes with another history of the metadata that a response names.
+func (r *Report) conflicts(where string, tags *kmsg.Tags) {
+	lines, _ := records.ConflictsIn(tags)
+	for _, line := range lines {
+		r.add(HistoriesDiffer, where, line, records.ConflictsCure)
+	}
+}
+
+// brokerHistory asks a broker whether it refuses the metadata of the controllers.
+func (r *Report) brokerHistory(ctx context.Context, where string, v *visit) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(records.ConflictsTag, nil)
+	if resp, err := ask[*kmsg.DescribeClusterResponse](ctx, v, req); r.answered("history of the metadata", err) {
+		r.conflicts(where, &resp.UnknownTags)
+	}
+}
+
+// controllerHistory asks an address that accepts connections but is no broker's. A broker that starts with another history
+// opens no port for clients, so the controllers may be the only nodes that can be asked.
+func (r *Report) controllerHistory(ctx context.Context, d *conn.Dialer, address string) {
+	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
+	defer cancel()
+	nc, err := d.Dial(ctx, address)
+	if err != nil {
+		return // the address has a finding already
+	}
+	defer nc.Close()
+	if resp, err := conn.NewExchange(nc, clientID).Do(ctx, describeQuorum()); err == nil {
+		r.conflicts(address, &resp.(*kmsg.DescribeQuorumResponse).UnknownTags)
+	}
+}
+
+func describeQuorum() *kmsg.DescribeQuorumRequest {
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: ids.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
+	req.UnknownTags.Set(records.ConflictsTag, nil)
+	return req
+}
