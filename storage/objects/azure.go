@@ -3,6 +3,7 @@ package objects
 import (
 	"context"
 	"crypto/hmac"
+	"crypto/md5"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -36,7 +37,7 @@ type azure struct {
 	key                []byte
 	sas                url.Values
 	token              *renewal[string]
-	// noCRC is set once the server has refused the checksum's header, as Azurite does.
+	// noCRC is set once the server has refused the checksum's header, as Azurite does. It then gets an MD5.
 	noCRC atomic.Bool
 }
 
@@ -50,8 +51,13 @@ func (a *azure) prepare(ctx context.Context, r request, out *http.Request) error
 	maps.Copy(query, r.query)
 	u.RawPath, u.RawQuery = s3utils.EncodePath(u.Path), encodeQuery(query)
 	out.URL = &u
-	if a.noCRC.Load() {
+	if a.noCRC.Load() && out.Header.Get(azureCRCHeader) != "" {
+		sum, err := digestInBase64(md5.New(), r.body)
+		if err != nil {
+			return permanent{err}
+		}
 		out.Header.Del(azureCRCHeader)
+		out.Header.Set(md5Header, sum)
 	}
 	out.Header.Set("X-Ms-Version", azureVersion)
 	out.Header.Set("X-Ms-Date", time.Now().UTC().Format(http.TimeFormat))
@@ -72,7 +78,7 @@ func (a *azure) sign(r *http.Request, query url.Values) string {
 		length = strconv.FormatInt(r.ContentLength, 10)
 	}
 	// The empty lines are the standard headers that no request of this package has.
-	lines := []string{r.Method, "", "", length, "", r.Header.Get("Content-Type"), "", "", "", "", "", r.Header.Get("Range")}
+	lines := []string{r.Method, "", "", length, r.Header.Get(md5Header), r.Header.Get("Content-Type"), "", "", "", "", "", r.Header.Get("Range")}
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
 		if strings.HasPrefix(name, "X-Ms-") {
 			lines = append(lines, strings.ToLower(name)+":"+r.Header.Get(name))
@@ -99,7 +105,7 @@ func (a *azure) explain(r *refusal, response *http.Response, body []byte) *refus
 		r.is = ErrNotFound
 	case "ContainerNotFound":
 		r.cure = "create the container, or correct its name"
-	case "Crc64Mismatch":
+	case "Crc64Mismatch", "Md5Mismatch":
 		r.retriable = true
 	case "FeatureNotSupported":
 		if r.retriable = response.Request.Header.Get(azureCRCHeader) != ""; r.retriable {
@@ -186,6 +192,9 @@ func (a *azure) put(ctx context.Context, key string, query url.Values, header ht
 func azureConfirm(response *http.Response) error {
 	if response.StatusCode != http.StatusCreated {
 		return errors.New("the store did not confirm the upload: check the endpoint")
+	}
+	if sent := response.Request.Header; differs(sent, response.Header, azureCRCHeader) || differs(sent, response.Header, md5Header) {
+		return errOtherChecksum
 	}
 	return nil
 }

@@ -149,7 +149,7 @@ func gcsConfirm(response *http.Response, crc string) error {
 	case object.Name == "":
 		return errors.New("the store did not confirm the upload")
 	case object.CRC32C != "" && object.CRC32C != crc:
-		return errors.New("the stored object has another checksum than the bytes that were sent")
+		return errOtherChecksum
 	}
 	return nil
 }

@@ -206,7 +206,7 @@ func (s *s3) deleteBatch(ctx context.Context, keys []string) (left []string, err
 		return nil, err
 	}
 	sum, _ := digestInBase64(md5.New(), r.body) // the body is in memory
-	r.header.Set("Content-Md5", sum)
+	r.header.Set(md5Header, sum)
 	result, err := s3Call[struct {
 		XMLName xml.Name `xml:"DeleteResult"`
 		Error   []s3Error

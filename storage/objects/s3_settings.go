@@ -22,7 +22,7 @@ func openS3(set *settings) *bucket {
 	s.region.Store(&region)
 	s.regionFixed = set.text("s3.region") != ""
 	s.readEndpoint(set)
-	// Compatible servers differ in their support for checksums, so by default only Amazon gets them.
+	// Compatible servers differ in their support for CRCs, so by default they get the slower MD5.
 	s.sendCRC = set.boolean("aws.checksum.check.enabled", s.endpoint == nil)
 	if set.boolean("s3.legacy.md5.plugin.enabled", false) {
 		s.sendCRC = false

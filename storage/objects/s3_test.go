@@ -2,7 +2,9 @@ package objects_test
 
 import (
 	"bytes"
+	"crypto/md5"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -165,6 +167,28 @@ func TestS3UploadsWithoutATimeCountFromWhenTheyWereFirstListed(t *testing.T) {
 		time.Sleep(time.Millisecond) // lets a coarse clock advance
 		if n, err := store.AbortUploads(t.Context(), "p/", time.Now()); n != want || err != nil {
 			t.Errorf("AbortUploads = %d, %v, want %d", n, err, want)
+		}
+	}
+}
+
+func TestS3UploadThatChangesOnItsWayFails(t *testing.T) {
+	data := make([]byte, 200<<10) // smaller bodies are signed
+	for _, partBytes := range []int64{100 << 10, 1 << 20} {
+		server, store := startS3(t)
+		objects.SetParts(store, partBytes, 10)
+		for want, ignoresChecksums := range map[string]bool{"BadDigest": false, "another checksum": true} {
+			server.Intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+				body, err := io.ReadAll(r.Body)
+				if err == nil && r.Method == http.MethodPut {
+					if body[0]++; ignoresChecksums {
+						w.Header().Set("ETag", fmt.Sprintf(`"%x"`, md5.Sum(body)))
+						return
+					}
+				}
+				r.Body = io.NopCloser(bytes.NewReader(body))
+				next.ServeHTTP(w, r)
+			})
+			wantError(t, put(t, store, "key", data), want)
 		}
 	}
 }

@@ -2,27 +2,60 @@ package objects
 
 import (
 	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/hex"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 )
 
-const s3CRCHeader = "X-Amz-Checksum-Crc32c"
+const (
+	s3CRCHeader = "X-Amz-Checksum-Crc32c"
+	md5Header   = "Content-Md5"
+)
 
-// withData returns a PUT of an object or of a part.
+var errOtherChecksum = errors.New("the stored object has another checksum than the bytes that were sent")
+
+// withData returns a PUT of an object or of a part, with a checksum. Servers that know no CRC verify an MD5.
 func (s *s3) withData(key string, query url.Values, body *io.SectionReader) (request, error) {
 	r, err := s.withBody(http.MethodPut, key, query, body)
-	if err == nil && s.sendCRC {
-		var sum string
-		sum, err = digestInBase64(newCRC32C(), body)
-		r.header.Set(s3CRCHeader, sum)
+	if err != nil {
+		return r, err
 	}
+	name, h := md5Header, md5.New()
+	if s.sendCRC {
+		name, h = s3CRCHeader, newCRC32C()
+	}
+	sum, err := digestInBase64(h, body)
+	r.header.Set(name, sum)
 	return r, err
+}
+
+// s3Confirm compares the checksum that was sent with the one in the response, because a server may ignore the first. An ETag
+// is the MD5 only if it looks like one, and the server does not encrypt the object.
+func s3Confirm(sent, got http.Header) error {
+	if differs(sent, got, s3CRCHeader) {
+		return errOtherChecksum
+	}
+	etag, err := hex.DecodeString(strings.Trim(got.Get("Etag"), `"`))
+	if err != nil || len(etag) != md5.Size || sent.Get(md5Header) == "" || got.Get("X-Amz-Server-Side-Encryption") != "" ||
+		sent.Get(md5Header) == base64.StdEncoding.EncodeToString(etag) {
+		return nil
+	}
+	return fmt.Errorf("%w: if the server's ETags are no MD5 sums, set rsm.config.storage.aws.checksum.check.enabled=true", errOtherChecksum)
+}
+
+// differs reports whether a request and its response both have a header, with different values.
+func differs(sent, got http.Header, name string) bool {
+	return sent.Get(name) != "" && got.Get(name) != "" && sent.Get(name) != got.Get(name)
 }
 
 func (s *s3) describeObject(header http.Header) {
@@ -39,7 +72,7 @@ func (s *s3) put(ctx context.Context, r request) (etag string, err error) {
 		if etag = response.Header.Get("Etag"); etag == "" {
 			return errors.New("the response has no ETag: check the endpoint")
 		}
-		return nil
+		return s3Confirm(r.header, response.Header)
 	})
 	return etag, err
 }
