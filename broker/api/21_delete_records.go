@@ -139,6 +139,8 @@ func (h deleteRecords) delete(tp ids.TopicPartition, before ids.Offset) (*replic
 	switch {
 	case err == nil && image.IsInternalTopic(tp.Topic):
 		return nil, ids.NoOffset, kerr.InvalidTopicException
+	case err == nil && tp.Topic == ids.RemoteMetadataTopic && h.replicas.Image().Configs.HasTieredTopic():
+		return nil, ids.NoOffset, kerr.PolicyViolation
 	case err != nil:
 		return nil, ids.NoOffset, err
 	}

@@ -37,6 +37,9 @@ func (p *Partition) DeleteRecords(before ids.Offset) (ids.Offset, error) {
 	if err != nil {
 		return ids.NoOffset, err
 	}
+	if p.waitsForRemote() {
+		return ids.NoOffset, errAwaitsRemote
+	}
 	if c := log.Config(); c.Compact && !c.Delete {
 		return ids.NoOffset, fmt.Errorf("%w: %v", ErrPolicy, p.TP())
 	}

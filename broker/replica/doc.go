@@ -13,7 +13,7 @@
 //	fetcher_cold.go    limits the work on files between two of these requests
 //	fetcher_quota.go   keeps throttled partitions out of these requests
 //	follower_log.go    appends to, truncates and restarts the log of a follower
-//	remote.go, remote_read.go, fetcher_remote.go
+//	remote.go, remote_read.go, remote_resume.go, fetcher_remote.go
 //	                   tiered topics: what remote storage needs, reads from it, followers that skip it
 //	controller_reports.go, alter_partition.go
 //	                   ask the controller to change the ISR and report log directories

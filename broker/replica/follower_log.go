@@ -96,6 +96,7 @@ func (p *Partition) replicate(epoch ids.LeaderEpoch, records []byte, highWaterma
 			log.StartWriteback(info.Bytes)
 		}
 		p.core.onReplicated(log.LocalStartOffset(), log.EndOffset(), highWatermark)
+		p.complete = log.EndOffset() >= highWatermark
 		p.countReplicated(info.Bytes)
 		p.lag.Store(max(int64(highWatermark-log.EndOffset()), 0))
 		g = p.progressLocked(log, info.Bytes, info.FirstUnstableChanged)

@@ -50,9 +50,11 @@ type Partition struct {
 	unopened atomic.Pointer[partlog.Extent]
 
 	// These fields are used only for tiered topics.
-	awaitsRemote atomic.Bool                // see checkAwaitsRemoteLocked
-	downloads    atomic.Uint32              // grows when a pending read can go on
-	copied       atomic.Pointer[ids.Offset] // see SetCopied; nil until its first call
+	doubt     atomic.Uint32              // a Doubt
+	downloads atomic.Uint32              // grows when a pending read can go on
+	copied    atomic.Pointer[ids.Offset] // see SetCopied; nil until its first call
+	// complete: this process has seen that the log has all committed records. Both fields are guarded by mu.
+	complete, electedUnclean bool
 
 	// Waiters are the fetch requests that wait for records of this partition.
 	Waiters wait.List
@@ -328,8 +330,8 @@ func (p *Partition) assign(reg *image.Partition) (transition, error) {
 	}
 	p.proposing.Store(p.core.proposed != nil)
 	p.epochStart.Store(int64(p.core.epochStart))
+	p.noteElectionLocked(t)
 	p.role.Store(&r)
-	p.awaitsRemote.Store(p.awaitsRemote.Load() && r.leads)
 	g, err := p.prepareLeaderLocked(t, &x)
 	if t.ended { // if this broker remains the leader in a new epoch, the waiting appends continue
 		g.completed = append(g.completed, p.takeCompletedLocked(ErrNotLeader)...)
@@ -356,7 +358,6 @@ func (p *Partition) prepareLeaderLocked(t transition, x *conditions) (g progress
 	}
 	if t.newEpoch || t.began {
 		err = beginEpoch(log, p.core.role.epoch)
-		p.checkAwaitsRemoteLocked(log)
 	}
 	p.checkFlushLocked(log) // a former follower may not have flushed its last records
 	p.core.advanceHighWatermark(x)

@@ -38,7 +38,7 @@ var (
 	// ErrMovedToRemote: a follower has asked for records that the leader has only in remote storage.
 	ErrMovedToRemote = errors.New("the offset has moved to remote storage")
 
-	errAwaitsRemote = fmt.Errorf("%w: its log is empty, and may continue one in remote storage", ErrNotLeader)
+	errAwaitsRemote = fmt.Errorf("%w: its log may end before its segments in remote storage", ErrNotLeader)
 )
 
 // SetRemote makes the manager serve tiered topics. It must be called before the first Apply.
@@ -87,8 +87,8 @@ type TierState struct {
 	// Epochs begin after LogStart if the file with the history was lost.
 	Epochs   []epochs.Entry
 	Segments []partlog.SegmentInfo // the active one is the last
-	// AwaitsRemote says that the leader serves nobody until ContinueRemote is called.
-	AwaitsRemote bool
+	// A leader with a Doubt serves nobody until ContinueRemote is called.
+	Doubt Doubt
 
 	log         *partlog.Log
 	truncations int64
@@ -107,7 +107,7 @@ func (p *Partition) TierState() (s TierState, err error) {
 	}
 	r := p.role.Load()
 	s.Leads, s.Epoch, s.truncations, s.LastStable = r.leads, r.epoch, s.log.TruncationCount(), p.LastStable()
-	s.LogStart, s.LocalStart, s.AwaitsRemote = s.log.StartOffset(), s.log.LocalStartOffset(), p.awaitsRemote.Load()
+	s.Doubt, s.LogStart, s.LocalStart = Doubt(p.doubt.Load()), s.log.StartOffset(), s.log.LocalStartOffset()
 	if s.Segments, err = s.log.SegmentInfos(); err != nil {
 		return s, p.handleLogError(err)
 	}
@@ -129,6 +129,21 @@ func (p *Partition) OpenSealed(base ids.Offset) (partlog.SealedFiles, error) {
 		return f, p.handleLogError(err)
 	}
 	return f, nil
+}
+
+// FindDamage verifies a sealed segment again. If it is damaged, reads of these batches fail from now on, and their repair begins.
+func (p *Partition) FindDamage(base ids.Offset) (found bool, err error) {
+	log, err := p.opened()
+	if err != nil {
+		return false, err
+	}
+	if found, err = log.ScrubSegment(base); err != nil {
+		return false, p.handleLogError(err)
+	}
+	if found {
+		p.m.repairer.enqueue(p)
+	}
+	return found, nil
 }
 
 // SetCopied records that remote storage has the records before `end` of the log that s describes. Only
@@ -165,43 +180,4 @@ func (p *Partition) withLeaderLog(epoch ids.LeaderEpoch, f func(*partlog.Log) er
 		return err
 	}
 	return f(log)
-}
-
-// checkAwaitsRemoteLocked is called when a leader epoch begins. A log that has never had a record may
-// belong to a restored topic, or to a replica that has lost its disk. Appends would then use offsets
-// that remote storage has. A partition in its first epoch is new.
-func (p *Partition) checkAwaitsRemoteLocked(log *partlog.Log) {
-	r := p.core.role
-	p.awaitsRemote.Store(r.leads && r.epoch > 0 && p.Tiered() && log.EndOffset() == 0)
-}
-
-// waitsForRemote reports whether the leader must not serve requests until ContinueRemote is called.
-func (p *Partition) waitsForRemote() bool { return p.awaitsRemote.Load() && p.Tiered() }
-
-// ContinueRemote makes a leader with TierState.AwaitsRemote serve requests. Its log then continues after
-// the records in [start, end), which remote storage has in the given epochs.
-func (p *Partition) ContinueRemote(epoch ids.LeaderEpoch, start, end ids.Offset, history []epochs.Entry) error {
-	defer p.Waiters.WakeAll()
-	return p.withLeaderLog(epoch, func(log *partlog.Log) error {
-		if !p.awaitsRemote.Load() || end == 0 {
-			p.awaitsRemote.Store(false)
-			return nil
-		}
-		if n := len(history); n > 0 && history[n-1].Epoch > epoch {
-			return fmt.Errorf("remote storage has records of leader epoch %d, but the partition is in epoch %d", history[n-1].Epoch, epoch)
-		}
-		err := log.RestartAfter(partlog.RemotePart{Start: start, End: end, Epochs: history})
-		if err == nil {
-			err = beginEpoch(log, epoch)
-		}
-		if err != nil {
-			return p.handleLogErrorLocked(err)
-		}
-		x := p.conditions()
-		p.core.onOpen(start, end, end, end, &x)
-		p.epochStart.Store(int64(p.core.epochStart))
-		p.publishLocked(log, true)
-		p.awaitsRemote.Store(false)
-		return nil
-	})
 }

@@ -10,7 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
@@ -30,7 +31,7 @@ const (
 // copyNext copies one segment, so that all partitions take turns. Its last record schedules the refresh, which schedules the next copy.
 func (m *Manager) copyNext(s *situation) error {
 	if s.awaitsRemote {
-		return m.continueRemote(s)
+		return nil
 	}
 	backlog := s.Backlog(s.copied, s.policy, m.nowMs())
 	if !backlog.Due {
@@ -48,10 +49,17 @@ func (m *Manager) copyNext(s *situation) error {
 	if paused {
 		return errLater
 	}
-	err := m.copySegment(s, backlog.Oldest)
+	damaged, err := m.checkDamage(s, backlog.Oldest.Base)
+	if err == nil {
+		err = m.checkOwner(s.role, s.shard, s.id)
+	}
+	if err == nil {
+		err = m.copySegment(s, backlog.Oldest, damaged)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s.progressAt = 0
+	s.sawDamage = errors.Is(err, remote.ErrLocalDamage) || errors.Is(err, partlog.ErrCorrupt) && errors.Is(err, errLocal)
 	m.countLocked(s.id.Topic, func(c *Counters) {
 		if c.CopyRequests++; err == nil {
 			c.CopyBytes += backlog.Oldest.Size
@@ -62,7 +70,23 @@ func (m *Manager) copyNext(s *situation) error {
 	return err
 }
 
-func (m *Manager) copySegment(s *situation, local catalog.Local) error {
+// checkDamage starts the repair after a copy has met an invalid batch, and fails until the repair has ended. Without another
+// replica it returns true: the segment is then copied as it is, because it would keep all later ones on the disk.
+func (m *Manager) checkDamage(s *situation, base ids.Offset) (beyondRepair bool, err error) {
+	if !s.sawDamage {
+		return false, nil
+	}
+	found, err := s.replica.FindDamage(base)
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", errLocal, err)
+	}
+	if p := m.o.Image().Topics.Partition(s.id.TopicPartition); found && (p == nil || len(p.Replicas) > 1) {
+		return false, fmt.Errorf("%w: segment %d waits for its repair from another replica", remote.ErrLocalDamage, base)
+	}
+	return found, nil
+}
+
+func (m *Manager) copySegment(s *situation, local catalog.Local, damaged bool) error {
 	files, err := s.replica.OpenSealed(local.Base)
 	if err != nil {
 		if now, _ := m.observe(s.task); now == nil || now.LocalStart > local.Base {
@@ -83,8 +107,11 @@ func (m *Manager) copySegment(s *situation, local catalog.Local) error {
 		return err
 	}
 	custom, err := m.o.Storage.Upload(s.role, seg, remote.Files{Log: files.Log, OffsetIndex: files.OffsetIndex, TimeIndex: files.TimeIndex,
-		TxnIndex: files.TxnIndex, Producers: files.Producers, Epochs: files.Epochs},
+		TxnIndex: files.TxnIndex, Producers: files.Producers, Epochs: files.Epochs, Damaged: damaged},
 		func(ctx context.Context, bytes int) error { return m.pace(ctx, s.task, bytes) })
+	if err == nil {
+		err = m.checkStore(s.role, false) // a mount may have gone during the upload
+	}
 	if err == nil {
 		// A follower truncates its log. If the replica has led all the time, the uploaded bytes are those that the record describes.
 		err = errors.Join(s.replica.CheckLeader(s.Epoch), s.role.Err())
@@ -103,6 +130,9 @@ func (m *Manager) copySegment(s *situation, local catalog.Local) error {
 	m.mu.Unlock()
 	if state != catalog.CopyFinished { // its deletion has begun meanwhile, and may have missed objects
 		m.deleteAbandoned(seg)
+	} else if damaged {
+		m.o.Logger.Error("A damaged segment was copied to remote storage as it is, because it has no other replica. Consumers stop at the damage: "+
+			"find it with gregor check --store --deep", zap.Stringer("partition", s.id.TopicPartition), zap.Int64("segment", int64(seg.Start)))
 	}
 	return nil
 }
@@ -134,35 +164,9 @@ func (m *Manager) giveUp(s *situation, seg *catalog.Segment) {
 func (m *Manager) deleteAbandoned(seg *catalog.Segment) {
 	ctx, cancel := context.WithTimeout(m.ctx, abandonTimeout)
 	defer cancel()
-	if err := m.o.Storage.Delete(ctx, seg); err != nil {
+	if err := m.o.Storage.Delete(ctx, seg, deletion.Unfinished); err != nil {
 		m.o.Logger.Debug("An abandoned copy is left to the leader", zap.Stringer("partition", seg.Partition.TopicPartition), zap.Error(err))
+		return
 	}
-}
-
-// continueRemote gives a leader without a log the lineage of the newest remote segment.
-func (m *Manager) continueRemote(s *situation) error {
-	m.mu.Lock()
-	newest := s.log().Newest()
-	m.mu.Unlock()
-	if newest == nil {
-		return errLater
-	}
-	_, checkpoint, err := m.o.Storage.StateAfter(s.role, newest)
-	if err != nil {
-		return err
-	}
-	stored, err := epochs.Parse(checkpoint)
-	if err != nil {
-		return fmt.Errorf("the leader epochs of the remote segment %v: %w", newest.ID, err)
-	}
-	m.mu.Lock()
-	start, history := s.log().Lineage(newest, stored.Entries())
-	m.mu.Unlock()
-	if err := s.replica.ContinueRemote(s.Epoch, start, newest.Last+1, history); err != nil {
-		return fmt.Errorf("%w: %w", errLocal, err)
-	}
-	m.o.Logger.Info("An empty partition continues after its segments in remote storage", zap.Stringer("partition", s.id.TopicPartition),
-		zap.Int64("log start", int64(start)), zap.Int64("log end", int64(newest.Last+1)))
-	m.Changed(s.replica)
-	return nil
+	m.logDeleted([]*catalog.Segment{seg}, deletion.Unfinished)
 }

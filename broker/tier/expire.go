@@ -7,7 +7,10 @@ import (
 	"maps"
 	"slices"
 
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
@@ -35,6 +38,11 @@ func (m *Manager) expire(s *situation) error {
 	m.mu.Lock()
 	seg, garbage := s.unwitnessed(), s.garbage()
 	m.mu.Unlock()
+	if seg != nil && seg.Broker == ids.NoNode { // takes a restored topic over
+		if err := m.checkOwner(s.role, s.shard, s.id); err != nil {
+			return err
+		}
+	}
 	if seg != nil { // the repeated record changes nothing, but lets any broker finish a later deletion of the topic
 		if err := m.write(s.role, s.shard, catalog.Updated(seg, catalog.CopyFinished, m.o.Node, m.nowMs())); err != nil {
 			return err
@@ -62,10 +70,30 @@ func (m *Manager) expire(s *situation) error {
 	garbage = s.garbage()
 	m.mu.Unlock()
 	garbage = garbage[:min(len(garbage), deleteBatch)]
+	if err := m.checkOwner(s.role, s.shard, s.id); err != nil {
+		return err
+	}
 	if err := m.markDeleted(s.role, s.shard, garbage); err != nil {
 		return err
 	}
-	return m.deleteMarked(s.role, s.shard, garbage)
+	return m.deleteMarked(s.role, s.shard, garbage, s.reasonFor)
+}
+
+// reasonFor returns why a segment is garbage.
+func (s *situation) reasonFor(e catalog.Entry) deletion.Reason {
+	switch {
+	case e.Last < s.LogStart:
+		return deletion.Retention
+	case e.State == catalog.CopyStarted:
+		return deletion.Unfinished
+	}
+	return deletion.Marked
+}
+
+// logDeleted takes segments of one partition, in the order of their starts.
+func (m *Manager) logDeleted(segments []*catalog.Segment, why deletion.Reason) {
+	m.o.Logger.Info("Segments were deleted from remote storage", zap.Stringer("partition", segments[0].Partition.TopicPartition), zap.Stringer("reason", why),
+		zap.Int("segments", len(segments)), zap.Int64("first offset", int64(segments[0].Start)), zap.Int64("last offset", int64(segments[len(segments)-1].Last)))
 }
 
 // markDeleted begins the deletion of segments.
@@ -89,7 +117,13 @@ func (m *Manager) markDeleted(ctx context.Context, s *shard, segments []catalog.
 const maxDeleteErrors = 2
 
 // deleteMarked deletes the objects of up to deleteBatch segments whose deletion has begun, and finishes it.
-func (m *Manager) deleteMarked(ctx context.Context, s *shard, segments []catalog.Entry) (failure error) {
+func (m *Manager) deleteMarked(ctx context.Context, s *shard, segments []catalog.Entry, why func(catalog.Entry) deletion.Reason) (failure error) {
+	deleted := map[deletion.Reason][]*catalog.Segment{}
+	defer func() {
+		for reason, list := range deleted {
+			m.logDeleted(list, reason)
+		}
+	}()
 	var records []catalog.Record
 	inRow := 0
 	for _, e := range segments {
@@ -99,7 +133,7 @@ func (m *Manager) deleteMarked(ctx context.Context, s *shard, segments []catalog
 		if state != catalog.DeleteStarted {
 			continue
 		}
-		err := m.o.Storage.Delete(ctx, e.Segment)
+		err := m.o.Storage.Delete(ctx, e.Segment, why(e))
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -109,6 +143,7 @@ func (m *Manager) deleteMarked(ctx context.Context, s *shard, segments []catalog
 			}
 		})
 		if err == nil {
+			deleted[why(e)] = append(deleted[why(e)], e.Segment)
 			inRow, records = 0, append(records, catalog.Updated(e.Segment, catalog.DeleteFinished, m.o.Node, m.nowMs()))
 		} else if inRow, failure = inRow+1, cmp.Or(failure, err); inRow == maxDeleteErrors {
 			break

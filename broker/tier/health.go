@@ -31,7 +31,7 @@ type outcome struct {
 	err       error
 }
 
-type health struct{ copy, delete, sweep, read, metadata activity }
+type health struct{ copy, delete, sweep, read, metadata, resume, store activity }
 
 func newHealth() health {
 	return health{
@@ -39,6 +39,8 @@ func newHealth() health {
 		delete:   activity{name: "Deleting from remote storage", effect: "Expired segments stay in the store"},
 		sweep:    activity{name: "Cleaning remote storage", effect: "The remains of failed uploads stay in the store"},
 		read:     activity{name: "Reading from remote storage", effect: "Consumers of old records wait", pause: time.Minute},
+		resume:   activity{name: "Comparing a new leader's log with remote storage", effect: "Partitions that may have lost records are not served"},
+		store:    activity{name: "Recognizing the remote store", effect: "Nothing is copied or deleted"},
 		metadata: activity{name: "Reading " + ids.RemoteMetadataTopic, effect: "Remote segments are not copied or deleted, and some cannot be read"},
 	}
 }
@@ -54,6 +56,12 @@ func cureOf(err error) string {
 	switch {
 	case errors.Is(err, errMetadata):
 		return "check that the topic " + ids.RemoteMetadataTopic + " has leaders and enough replicas in sync, and that the brokers may read and write it"
+	case errors.Is(err, errWrongStore):
+		return "mount the folder, or correct the bucket and the prefix; to go on without the old store, create that object as an empty file"
+	case errors.Is(err, errTakenOver):
+		return "delete the topic here, which keeps its objects; if the other cluster has ended, delete that object instead"
+	case errors.Is(err, errAhead):
+		return "the nodes are from a backup; run gregor restore in a new cluster, or move the later objects out of the store"
 	case errors.Is(err, errController):
 		return "check that most controllers run"
 	case errors.Is(err, errLocal), errors.Is(err, remote.ErrLocalDamage):
@@ -76,7 +84,11 @@ func (m *Manager) report(o *outcome, err error) {
 	switch {
 	case err != nil && !a.logged && time.Since(a.since) >= a.pause:
 		a.logged, a.since = true, time.Now()
-		m.o.Logger.Error(a.name+" fails, and is tried again. "+a.effect+": "+cureOf(err), zap.Stringer("first partition", o.partition), zap.Error(err))
+		first := zap.Stringer("first partition", o.partition)
+		if o.partition.Topic == "" {
+			first = zap.Skip()
+		}
+		m.o.Logger.Error(a.name+" fails, and is tried again. "+a.effect+": "+cureOf(err), first, zap.Error(err))
 	case a.failed == 0 && a.logged:
 		if a.logged = false; m.ctx.Err() == nil {
 			m.o.Logger.Info(a.name+" no longer fails", zap.Duration("after", time.Since(a.since).Round(time.Second)))

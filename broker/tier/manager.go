@@ -55,6 +55,8 @@ type Manager struct {
 	review                    bool  // the next scan also looks for segments to purge
 	metadata                  metadata
 	followers, copies, expiry pool
+	resumes                   pool // of its own, because producers wait for it
+	store                     ownership
 	health                    health
 	counters                  map[string]*Counters // by topic; "" for the broker
 	copyQuota, fetchQuota     quota
@@ -66,12 +68,14 @@ func New(o Options) *Manager {
 		tasks: map[*replica.Partition]*task{}, purges: map[ids.TopicIDPartition]*purge{}, counters: map[string]*Counters{"": {}},
 		metadata:   metadata{readers: map[ids.NodeID]*reader{}},
 		followers:  pool{size: prop.RemoteLogManagerFollowerThreadPoolSize},
+		resumes:    pool{size: prop.RemoteLogReaderThreads},
 		copies:     pool{size: prop.RemoteLogManagerCopierThreadPoolSize},
 		expiry:     pool{size: prop.RemoteLogManagerExpirationThreadPoolSize},
 		copyQuota:  quota{key: prop.RemoteLogManagerCopyMaxBytesPerSecond},
 		fetchQuota: quota{key: prop.RemoteLogManagerFetchMaxBytesPerSecond},
 		health:     newHealth(),
 	}
+	m.store.activity = &m.health.store
 	m.ctx, m.stop = context.WithCancel(context.Background())
 	return m
 }
@@ -83,6 +87,7 @@ func (m *Manager) Start() {
 	m.started.Store(true)
 	m.review = true
 	m.spawn(m.run)
+	m.spawn(m.renewMarks)
 }
 
 // spawn starts a goroutine for which Close waits. The caller holds mu.
@@ -145,6 +150,7 @@ const (
 
 func (m *Manager) run() {
 	m.loadSnapshot()
+	m.loadStoreFile()
 	tick := time.NewTicker(m.interval())
 	defer tick.Stop()
 	for periodic := false; ; {

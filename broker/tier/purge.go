@@ -1,7 +1,7 @@
 package tier
 
 import (
-	"math"
+	"errors"
 	"time"
 
 	"go.uber.org/zap"
@@ -9,6 +9,8 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
@@ -138,15 +140,33 @@ func (m *Manager) purge(p *purge) error {
 		m.endPurge(p, sawDeletion)
 		return nil
 	}
-	if deleted && len(marked) <= deleteBatch { // before the last record, which ends all knowledge of the partition
-		m.sweepDeleted(s, p.id)
-	}
-	err = m.deleteMarked(m.ctx, s, marked[:min(len(marked), deleteBatch)])
+	err = m.purgeMarked(s, p.id, marked, deleted)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p.sawDeletion = p.sawDeletion && !sawDeletion // the records are the proof now
 	m.schedule(&p.job)
 	return err
+}
+
+// purgeMarked deletes the first deleteBatch of the segments. If another cluster has taken them over, it only ends their records.
+func (m *Manager) purgeMarked(s *shard, p catalog.Partition, marked []catalog.Entry, topicDeleted bool) error {
+	some, why := marked[:min(len(marked), deleteBatch)], deletion.Requested
+	if err := m.checkOwner(m.ctx, s, p); errors.Is(err, errTakenOver) {
+		var records []catalog.Record
+		for _, e := range some {
+			records = append(records, catalog.Updated(e.Segment, catalog.DeleteFinished, m.o.Node, m.nowMs()))
+		}
+		m.o.Logger.Info("Segments stay in remote storage", zap.Stringer("partition", p.TopicPartition), zap.Error(err))
+		return m.write(m.ctx, s, records...)
+	} else if err != nil {
+		return err
+	}
+	if topicDeleted {
+		if why = deletion.TopicDeleted; len(some) == len(marked) { // before the last record, which ends all knowledge of the partition
+			m.sweepDeleted(s, p)
+		}
+	}
+	return m.deleteMarked(m.ctx, s, some, func(catalog.Entry) deletion.Reason { return why })
 }
 
 // decidePurge sets p.doomed, and reports whether the topic was deleted. It takes the segments before the image, so the image is
@@ -183,9 +203,11 @@ func (m *Manager) decidePurge(p *purge, s *shard, sawDeletion bool) (deleted boo
 // sweepDeleted removes the orphans of a deleted topic. A failure does not keep the segments, because the broker may lack the
 // permission to list objects.
 func (m *Manager) sweepDeleted(s *shard, p catalog.Partition) {
-	unknown, err := m.unknownObjects(m.ctx, s, p)
+	unknown, err := m.objectsIn(m.ctx, s, p, catalog.DeleteFinished)
 	if err == nil {
-		err = m.removeOrphans(m.ctx, s, p, unknown, math.MaxInt64, m.o.Now())
+		err = m.removeOrphans(m.ctx, p, unknown, m.o.Now(), func(o remote.Stored) (deletion.Reason, bool) {
+			return deletion.TopicDeleted, !o.Uploaded || s.catalog.Recorded(o.Modified.UnixMilli())
+		})
 	}
 	if err != nil {
 		m.o.Logger.Debug("The remains of failed copies of a deleted topic may stay in remote storage", zap.Stringer("partition", p.TopicPartition), zap.Error(err))

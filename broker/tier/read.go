@@ -19,7 +19,8 @@ const maxWakes = 100
 
 var errNoHistory = fmt.Errorf("%w: the log has no leader epochs", replica.ErrRemoteNotReady)
 
-var errStaleStart = fmt.Errorf("%w: the leader has deleted the segment, and this follower lacks the new log start", replica.ErrRemoteNotReady)
+// errGap is also the answer of a replica that lacks the log start after a deletion. The leader's refresh reports a real gap.
+var errGap = fmt.Errorf("%w: no known segment has the offset", replica.ErrRemoteNotReady)
 
 var errDeleted = fmt.Errorf("%w: the segment was deleted during the read", replica.ErrRemoteNotReady)
 
@@ -63,10 +64,10 @@ func (m *Manager) Read(p *replica.Partition, o remote.ReadOptions) (remote.Batch
 		}
 		return remote.Batches{Pending: true}, nil
 	}
-	view, pause, leads := t.viewOf(history), m.pauseFor(&m.fetchQuota, m.fetchQuota.charged), t.leads
+	view, pause := t.viewOf(history), m.pauseFor(&m.fetchQuota, m.fetchQuota.charged)
 	m.mu.Unlock()
-	if !leads && (len(view.Pieces) == 0 || o.From < view.Pieces[0].From) { // the reader would skip records without an error
-		return remote.Batches{}, errStaleStart
+	if !view.Has(o.From) { // the reader would skip records without an error
+		return remote.Batches{}, errGap
 	}
 	if pause > 0 {
 		if o.Wake != nil {
@@ -161,7 +162,7 @@ func (m *Manager) whenReadable(ctx context.Context, p *replica.Partition, f func
 	return t, nil
 }
 
-func (m *Manager) lookUp(ctx context.Context, p *replica.Partition, to ids.Offset, find func([]catalog.Piece) (partlog.TimestampOffset, bool, error)) (partlog.TimestampOffset, bool, error) {
+func (m *Manager) lookUp(ctx context.Context, p *replica.Partition, from, to ids.Offset, find func([]catalog.Piece) (partlog.TimestampOffset, bool, error)) (partlog.TimestampOffset, bool, error) {
 	var view *catalog.View
 	history := p.EpochHistory()
 	if len(history) == 0 {
@@ -172,6 +173,12 @@ func (m *Manager) lookUp(ctx context.Context, p *replica.Partition, to ids.Offse
 		return partlog.TimestampOffset{}, false, err
 	}
 	at, found, err := find(view.Before(to))
+	if found {
+		to = at.Offset
+	}
+	if err == nil && to > from && !view.Has(to-1) { // the wanted record may be in the gap
+		return partlog.TimestampOffset{}, false, errGap
+	}
 	if err == nil && !found { // the store was not asked
 		return at, false, nil
 	}
@@ -180,14 +187,14 @@ func (m *Manager) lookUp(ctx context.Context, p *replica.Partition, to ids.Offse
 
 // OffsetForTimestamp implements replica.Remote.
 func (m *Manager) OffsetForTimestamp(ctx context.Context, p *replica.Partition, ts int64, from, to ids.Offset) (partlog.TimestampOffset, bool, error) {
-	return m.lookUp(ctx, p, to, func(pieces []catalog.Piece) (partlog.TimestampOffset, bool, error) {
+	return m.lookUp(ctx, p, from, to, func(pieces []catalog.Piece) (partlog.TimestampOffset, bool, error) {
 		return m.o.Storage.OffsetForTimestamp(ctx, pieces, ts, from)
 	})
 }
 
 // MaxTimestampOffset implements replica.Remote.
 func (m *Manager) MaxTimestampOffset(ctx context.Context, p *replica.Partition, from, to ids.Offset) (partlog.TimestampOffset, bool, error) {
-	return m.lookUp(ctx, p, to, func(pieces []catalog.Piece) (partlog.TimestampOffset, bool, error) {
+	return m.lookUp(ctx, p, from, to, func(pieces []catalog.Piece) (partlog.TimestampOffset, bool, error) {
 		return m.o.Storage.MaxTimestampOffset(ctx, pieces, from)
 	})
 }

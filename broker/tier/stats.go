@@ -28,6 +28,8 @@ type PartitionStats struct {
 	DeleteLagSegments int    `json:"deleteLagSegments"`
 	MissingOffsets    int64  `json:"missingOffsets"`  // offsets of the log that neither tier has; on the leader
 	Error             string `json:"error,omitempty"` // of the last attempt to copy, delete, read or clean, with its cure
+	// HiddenSegments counts the segments without a record whose offsets the log uses for other records; on the leader.
+	HiddenSegments int `json:"hiddenSegments,omitempty"`
 
 	oldestUncopied int64 // timestamp
 }
@@ -82,7 +84,7 @@ func (m *Manager) Stats() Stats {
 	defer m.mu.Unlock()
 	for _, t := range m.tasks {
 		if img.Topics.ByID(t.id.TopicID) != nil {
-			out.Partitions[t.id.TopicPartition] = t.statsAt(now)
+			out.Partitions[t.id.TopicPartition] = t.statsAt(now, m.store.err)
 		}
 	}
 	for topic, c := range m.counters {
@@ -90,16 +92,16 @@ func (m *Manager) Stats() Stats {
 	}
 	h := &m.health
 	out.Store = m.o.Storage.String()
-	out.Failing = map[string]int{"copy": h.copy.failed, "delete": h.delete.failed, "clean": h.sweep.failed, "read": h.read.failed, "metadata": h.metadata.failed}
+	out.Failing = map[string]int{"copy": h.copy.failed, "delete": h.delete.failed, "clean": h.sweep.failed, "read": h.read.failed + h.resume.failed, "metadata": h.metadata.failed}
 	return out
 }
 
-func (t *task) statsAt(nowMs int64) PartitionStats {
+func (t *task) statsAt(nowMs int64, wrongStore error) PartitionStats {
 	s := t.stats
 	if s.CopyLagSegments > 0 {
 		s.CopyLagMs = max(0, nowMs-s.oldestUncopied)
 	}
-	err := cmp.Or(t.copy.err, t.reads.err, t.expire.err, t.sweep.err)
+	err := cmp.Or(wrongStore, t.resume.err, t.copy.err, t.reads.err, t.expire.err, t.sweep.err)
 	if t.shard != nil {
 		err = cmp.Or(t.shard.outcome.err, err)
 	}

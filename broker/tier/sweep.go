@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
@@ -18,15 +19,18 @@ func (m *Manager) orphanAge() time.Duration {
 	return m.o.Config().Time(prop.GregorRemoteStorageOrphanAgeMs, time.Millisecond)
 }
 
-// sweep lists the objects of a partition, and removes old ones that no record names.
-//
-// It also moves the log start over offsets that no segment has. A later record for these offsets would then be deleted, so
-// the listing must show that the store has no such segment either.
+// sweep lists the objects of a partition. It reports segments that no record names, and removes the old remains of failed copies.
 func (m *Manager) sweep(s *situation) error {
 	if s.awaitsRemote {
 		return nil
 	}
-	unknown, err := m.unknownObjects(s.role, s.shard, s.id)
+	if err := m.checkStore(s.role, false); err != nil {
+		return err
+	}
+	unknown, err := m.objectsIn(s.role, s.shard, s.id, catalog.DeleteFinished)
+	if err == nil && len(unknown) > 0 {
+		err = m.checkOwner(s.role, s.shard, s.id)
+	}
 	if err != nil {
 		return err
 	}
@@ -44,80 +48,120 @@ func (m *Manager) sweep(s *situation) error {
 	if err != nil {
 		return errLater
 	}
-	s.LogStart = state.LogStart
-	if lost := slices.IndexFunc(unknown, s.fillsGap); lost >= 0 {
-		// A segment whose deletion ended during the listing is unknown too, but the next listing lacks it.
-		again, err := m.unknownObjects(s.role, s.shard, s.id)
-		if err != nil {
-			return err
-		}
-		if !slices.ContainsFunc(again, func(o remote.Stored) bool { return o.Complete && o.ID == unknown[lost].ID }) {
-			return errLater
-		}
-		m.o.Logger.Error("Remote storage has segments of a partition that "+ids.RemoteMetadataTopic+" does not name, so consumers skip their records: "+
-			"recover them with gregor restore", zap.Stringer("partition", s.id.TopicPartition), zap.Strings("objects of one", unknown[lost].Keys))
+	s.LogStart, s.End = state.LogStart, state.End
+	ends, err := m.reportUnknown(s, unknown)
+	if err == nil && first > s.LogStart {
+		err = m.correctLogStart(s, first, unknown)
 	}
-	switch {
-	case first <= s.LogStart:
-	case slices.ContainsFunc(unknown, func(o remote.Stored) bool { return o.Complete && o.Start < first }):
-		m.mu.Lock()
-		s.gapChecked = true
-		m.mu.Unlock()
-	default:
-		if err := s.replica.AdvanceRemoteStart(s.Epoch, first); err != nil {
-			return fmt.Errorf("%w: %w", errLocal, err)
-		}
-		m.Changed(s.replica)
+	if err != nil {
+		return err
 	}
-	if err := m.removeOrphans(s.role, s.shard, s.id, unknown, s.LogStart, m.o.Now().Add(-m.orphanAge())); err != nil {
+	err = m.removeOrphans(s.role, s.id, unknown, m.o.Now().Add(-m.orphanAge()), func(o remote.Stored) (deletion.Reason, bool) {
+		why := deletion.Copied
+		if o.Start < s.LogStart {
+			why = deletion.Retention
+		}
+		object := catalog.Object{ID: o.ID, Start: o.Start, Next: ends[o.ID], Modified: o.Modified.UnixMilli(), Uploaded: o.Uploaded}
+		return why, s.shard.catalog.Orphan(s.id.Key(), object, &s.Replica, s.view)
+	})
+	if err != nil {
 		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s.sweepAt = m.nowMs() + m.orphanAge().Milliseconds()/2
+	s.sweepAt, s.uncompared = m.nowMs()+m.orphanAge().Milliseconds()/2, false
+	if first > s.LogStart {
+		m.schedule(&s.refresh)
+	}
 	return nil
 }
 
-// fillsGap reports whether objects without a record have offsets that the log lacks.
-func (s *situation) fillsGap(o remote.Stored) bool {
-	next := s.view.From(o.Start)
-	return o.Complete && o.Start >= s.LogStart && o.Start < s.LocalStart && (len(next) == 0 || next[0].From > o.Start)
+// reportUnknown logs uploaded segments that the log lacks. It returns the offset after each uploaded segment that is readable.
+func (m *Manager) reportUnknown(s *situation, unknown []remote.Stored) (ends map[ids.UUID]ids.Offset, _ error) {
+	uploaded := slices.DeleteFunc(slices.Clone(unknown), func(o remote.Stored) bool { return !o.Uploaded })
+	segments, errs := m.o.Storage.Describe(s.role, s.id, uploaded)
+	var hidden, lost []remote.Stored
+	ends = map[ids.UUID]ids.Offset{}
+	for i, seg := range segments {
+		if isDamage(errs[i]) { // or its deletion has ended during the listing
+			continue
+		} else if errs[i] != nil {
+			return nil, errs[i]
+		}
+		if ends[seg.ID] = seg.Last + 1; s.Hides(seg) {
+			hidden = append(hidden, uploaded[i])
+		} else if s.view.Missing(max(seg.Start, s.LogStart), min(seg.Last+1, s.LocalStart)) > 0 {
+			lost = append(lost, uploaded[i])
+		}
+	}
+	const found = "Remote storage has segments of a partition that " + ids.RemoteMetadataTopic + " does not name, "
+	if len(lost) > 0 {
+		m.o.Logger.Error(found+"so consumers stop there: recover them with gregor restore",
+			zap.Stringer("partition", s.id.TopicPartition), zap.Strings("objects of one", lost[0].Keys))
+	}
+	if len(hidden) > 0 {
+		m.o.Logger.Error(found+"and the log uses their offsets again: list them with gregor check --store, and move them to another store",
+			zap.Stringer("partition", s.id.TopicPartition), zap.Strings("objects of one", hidden[0].Keys))
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s.hidden, s.stats.HiddenSegments = len(hidden), len(hidden)
+	return ends, nil
 }
 
-// unknownObjects returns the segments in the store that the catalog lacks. A record precedes each upload, so the catalog is
-// read to its end after the listing.
-func (m *Manager) unknownObjects(ctx context.Context, s *shard, p catalog.Partition) (unknown []remote.Stored, err error) {
-	known := func(o remote.Stored) bool {
+// correctLogStart moves the log start to `first` if an earlier leader has deleted the segments before it. A later record for these
+// offsets would then be deleted. So the catalog must have lost nothing, and the store must have no such segment either.
+func (m *Manager) correctLogStart(s *situation, first ids.Offset, unknown []remote.Stored) error {
+	m.mu.Lock()
+	c := s.shard.catalog
+	gap := c.Incomplete || c.Next == 0 || slices.ContainsFunc(unknown, func(o remote.Stored) bool {
+		return o.Start < first && (o.Uploaded || !c.Recorded(o.Modified.UnixMilli()))
+	})
+	s.gapChecked = s.gapChecked || gap
+	m.mu.Unlock()
+	if !gap {
+		if err := s.replica.AdvanceRemoteStart(s.Epoch, first); err != nil {
+			return fmt.Errorf("%w: %w", errLocal, err)
+		}
+	}
+	return nil
+}
+
+// objectsIn returns the segments in the store that have one of the given states; DeleteFinished stands for no record. A record
+// precedes each upload, so the catalog is read to its end after the listing.
+func (m *Manager) objectsIn(ctx context.Context, s *shard, p catalog.Partition, states ...catalog.State) (found []remote.Stored, err error) {
+	other := func(o remote.Stored) bool {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		return s.catalog.Log(p.Key()).State(o.ID) != catalog.DeleteFinished
+		return !slices.Contains(states, s.catalog.Log(p.Key()).State(o.ID))
 	}
 	err = m.o.Storage.Stored(ctx, p, func(o remote.Stored) error {
-		if !known(o) {
-			unknown = append(unknown, o)
+		if !other(o) {
+			found = append(found, o)
 		}
 		return nil
 	})
-	if err == nil && len(unknown) > 0 {
+	if err == nil && len(found) > 0 {
 		err = m.catchUp(ctx, s)
 	}
-	return slices.DeleteFunc(unknown, known), err
+	return slices.DeleteFunc(found, other), err
 }
 
-// removeOrphans removes unfinished uploads and objects without a record, if they are older than `before`.
-func (m *Manager) removeOrphans(ctx context.Context, s *shard, p catalog.Partition, unknown []remote.Stored, logStart ids.Offset, before time.Time) error {
+// removeOrphans removes unfinished uploads, and the objects for which `reason` returns true, if they are older than `before`. It
+// calls that function with mu.
+func (m *Manager) removeOrphans(ctx context.Context, p catalog.Partition, unknown []remote.Stored, before time.Time, reason func(remote.Stored) (deletion.Reason, bool)) error {
 	for _, o := range unknown {
 		m.mu.Lock()
-		orphan := o.Modified.Before(before) && s.catalog.Orphan(p.Key(), catalog.Object{ID: o.ID, Start: o.Start, Modified: o.Modified.UnixMilli(), Complete: o.Complete}, logStart)
+		why, orphan := reason(o)
 		m.mu.Unlock()
-		if !orphan {
+		if !orphan || !o.Modified.Before(before) {
 			continue
 		}
-		if err := m.o.Storage.Remove(ctx, o); err != nil {
+		if err := m.o.Storage.Remove(ctx, o, why); err != nil {
 			return err
 		}
 		m.count(p.Topic, func(c *Counters) { c.Orphans++ })
-		m.o.Logger.Info("The remains of a failed copy were removed from remote storage", zap.Strings("objects", o.Keys), zap.Int64("bytes", o.Bytes))
+		m.o.Logger.Info("The remains of a failed copy were removed from remote storage", zap.Stringer("reason", why), zap.Strings("objects", o.Keys), zap.Int64("bytes", o.Bytes))
 	}
 	return m.o.Storage.AbortUploads(ctx, p, before)
 }

@@ -36,14 +36,25 @@ type task struct {
 
 	checksMissing bool // see reportIfKept
 
+	// See resume.go.
+	waitsIn     ids.LeaderEpoch
+	waitsSince  time.Time
+	short       bool       // the store was seen to end after the log
+	uncompared  bool       // the leader serves, but the store may have segments that it lacks; the next sweep is due
+	setAsideEnd ids.Offset // keeps a repeated job from copying the log again
+	adopted     bool       // this broker has written records that the catalog had lost
+
 	// refresh never waits for the store or another broker, so that a failing store delays no follower.
-	refresh, copy, expire, sweep job
-	failed                       map[ids.UUID]bool // copies that this broker has given up, until they are deleted
-	lastCopy                     time.Time         // when the last one began
-	progressAt                   int64             // of the present copy, in ms; 0 if there is none
-	sweepAt                      int64             // ms
-	gapChecked                   bool              // see sweep
-	stats                        PartitionStats
+	refresh, resume, copy, expire, sweep job
+
+	failed     map[ids.UUID]bool // copies that this broker has given up, until they are deleted
+	lastCopy   time.Time         // when the last one began
+	progressAt int64             // of the present copy, in ms; 0 if there is none
+	sweepAt    int64             // ms
+	gapChecked bool              // see sweep
+	sawDamage  bool              // in the last copy; only that job uses it
+	hidden     int               // see PartitionStats.HiddenSegments
+	stats      PartitionStats
 }
 
 // taskOf returns the task of a replica, which it creates if necessary. The caller holds mu.
@@ -54,6 +65,7 @@ func (m *Manager) taskOf(p *replica.Partition) *task {
 	t := &task{replica: p, id: p.RemoteID(), createdIn: m.scans, epoch: ids.NoEpoch}
 	t.reads = outcome{activity: &m.health.read, partition: t.id.TopicPartition}
 	t.refresh = newJob(&m.followers, &m.health.copy, t.id, func() error { return m.refresh(t) })
+	t.resume = newJob(&m.resumes, &m.health.resume, t.id, m.asLeader(t, m.resume))
 	t.copy = newJob(&m.copies, &m.health.copy, t.id, m.asLeader(t, m.copyNext))
 	t.expire = newJob(&m.expiry, &m.health.delete, t.id, m.asLeader(t, m.expire))
 	t.sweep = newJob(&m.expiry, &m.health.sweep, t.id, m.asLeader(t, m.sweep))
@@ -64,7 +76,7 @@ func (m *Manager) taskOf(p *replica.Partition) *task {
 	return t
 }
 
-func (t *task) jobs() []*job { return []*job{&t.refresh, &t.copy, &t.expire, &t.sweep} }
+func (t *task) jobs() []*job { return []*job{&t.refresh, &t.resume, &t.copy, &t.expire, &t.sweep} }
 
 func (m *Manager) endTask(t *task) {
 	t.endRole()
@@ -91,7 +103,7 @@ func (m *Manager) beginRole(t *task, epoch ids.LeaderEpoch, leads bool) {
 	t.endRole()
 	t.ctx, t.cancel = context.WithCancel(m.ctx)
 	t.epoch, t.leads, t.barrier = epoch, leads, m.askBarrier(t.shard)
-	t.stats, t.gapChecked = PartitionStats{}, false
+	t.stats, t.gapChecked, t.short = PartitionStats{}, false, false
 	t.sweepAt = m.nowMs() + m.orphanAge().Milliseconds()/24
 	for _, j := range t.jobs() {
 		m.reset(j)
@@ -130,7 +142,7 @@ func (m *Manager) observe(t *task) (*situation, error) {
 		return nil, nil
 	}
 	v := m.topicConfig(img, topic.Name)
-	s := &situation{task: t, state: state, Replica: replicaOf(&state), leader: state.Leads, awaitsRemote: state.AwaitsRemote, policy: policyOf(v)}
+	s := &situation{task: t, state: state, Replica: replicaOf(&state), leader: state.Leads, awaitsRemote: state.Doubt != replica.NoDoubt, policy: policyOf(v)}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -207,13 +219,13 @@ func (m *Manager) asLeader(t *task, do func(*situation) error) func() error {
 // refresh tells a replica what is copied, and schedules the jobs that a leader has to do.
 func (m *Manager) refresh(t *task) error {
 	s, err := m.observe(t)
-	if s == nil {
+	if err != nil {
 		return err
 	}
-	if s.awaitsRemote {
-		return m.refreshEmpty(s)
+	if s == nil || s.awaitsRemote {
+		return m.refreshWaiting(t, s)
 	}
-	t.replica.SetCopied(&s.state, s.copied)
+	t.replica.SetCopied(&s.state, m.deletableEnd(s))
 	now, stats := m.nowMs(), PartitionStats{Loaded: true, Leader: s.leader, CopiedEnd: int64(s.copied)}
 	stats.Segments, stats.Bytes = s.view.Size(s.LogStart)
 	if !s.leader {
@@ -221,6 +233,9 @@ func (m *Manager) refresh(t *task) error {
 		defer m.mu.Unlock()
 		t.stats = stats
 		return nil
+	}
+	if ms := m.topicConfig(m.o.Image(), ids.RemoteMetadataTopic).Long(prop.RetentionMs); ms >= 0 && (s.policy.RetentionMs < 0 || ms < s.policy.RetentionMs) {
+		stats.Error = "the records of " + ids.RemoteMetadataTopic + " expire before the segments that they name: set its retention.ms to -1"
 	}
 	backlog, expires := s.Backlog(s.copied, s.policy, now), s.view.Retain(&s.Replica, s.policy, now) > s.LogStart
 	stats.CopyLagSegments, stats.CopyLagBytes, stats.oldestUncopied = backlog.Segments, backlog.Bytes, backlog.Oldest.Timestamp
@@ -230,7 +245,7 @@ func (m *Manager) refresh(t *task) error {
 	for _, e := range s.garbage() {
 		stats.DeleteLagSegments, stats.DeleteLagBytes = stats.DeleteLagSegments+1, stats.DeleteLagBytes+e.Size
 	}
-	stats.Records = s.log().Len()
+	stats.Records, stats.HiddenSegments = s.log().Len(), t.hidden
 	first := s.log().FirstKept(&s.Replica)
 	if stats.MissingOffsets = s.view.Missing(first, s.LocalStart); t.gapChecked { // otherwise the log start may only be stale
 		stats.MissingOffsets += int64(first - s.LogStart)
@@ -242,26 +257,18 @@ func (m *Manager) refresh(t *task) error {
 	if expires || stats.DeleteLagSegments > 0 || s.unwitnessed() != nil {
 		m.schedule(&t.expire)
 	}
-	if now >= t.sweepAt || !t.gapChecked && first > s.LogStart {
+	if now >= t.sweepAt || t.uncompared && t.resume.err == nil && !t.resume.running || !t.gapChecked && first > s.LogStart {
 		m.schedule(&t.sweep)
 	}
 	return nil
 }
 
-// refreshEmpty lets a leader without a log begin. It needs the store only if there are remote segments.
-func (m *Manager) refreshEmpty(s *situation) error {
+// deletableEnd returns the offset before which local segments may be deleted. A store that is wrong may be one that was emptied.
+func (m *Manager) deletableEnd(s *situation) ids.Offset {
 	m.mu.Lock()
-	remote := s.log().Newest() != nil
-	if remote {
-		m.schedule(&s.copy)
+	defer m.mu.Unlock()
+	if m.store.err != nil {
+		return min(s.copied, s.LocalStart)
 	}
-	m.mu.Unlock()
-	if remote {
-		return nil
-	}
-	if s.replica.ContinueRemote(s.Epoch, 0, 0, nil) != nil {
-		return errLater
-	}
-	m.Changed(s.replica)
-	return nil
+	return s.copied
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/balance"
 	"github.com/gregorbroker/gregor/internal/faultproxy"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
 // tieredSample unpacks the data folder and the bucket that Apache Kafka 4.4.0 wrote with Aiven's plugin.
@@ -126,6 +127,34 @@ func (c tieredCluster) object(topic string, start int, suffix string) string {
 		c.t.Fatalf("segment %d of %s: %v", start, topic, found)
 	}
 	return found[0]
+}
+
+// forget makes the metadata lose the segments of a topic's partition 0.
+func (c tieredCluster) forget(topic string) {
+	cl := c.direct(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	found, err := offsets.Describe(c.t.Context(), cl, []string{topic})
+	c.must(err)
+	r := catalog.Record{Kind: catalog.PartitionDeleteRecord, State: 2}
+	r.Partition.TopicID, r.Partition.Topic = found[topic].TopicID, topic
+	c.must(cl.ProduceSync(c.t.Context(), &kgo.Record{Topic: ids.RemoteMetadataTopic, Partition: catalog.MetadataPartition(r.Partition.Key(), 2), Value: r.AppendTo(nil)}).FirstErr())
+}
+
+func TestRestoreFromAClusterThatRunsNeedsAFlag(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	old := startTiered(t, store, library.ClusterOptions{Topics: []library.Topic{{Name: "orders", Partitions: 1,
+		Configs: map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "1024", "local.retention.bytes": "1"}}}})
+	old.produce(0, 0, 3)
+	old.await("topic describe orders", `1.34 KB\n`)
+	c := startTiered(t, store, library.ClusterOptions{})
+	c.awaitTopic(ids.RemoteMetadataTopic)
+	c.run("restore STORE --execute").want(1, `failed`, `runs and uses this store.*--take-over`)
+	c.run("restore STORE --execute --take-over --config internal.segment.bytes=1024").want(0, `restored`, ``)
+	c.produce(0, 2, 4)
+	c.await("topic describe orders", `2.01 KB\n`)
+	old.run("topic delete orders").want(0, `deleted`, ``)
+	old.await("check STORE", `the store has 3 segments`)
+	c.run("check STORE").want(0, `^nothing is wrong; 1 partitions, 3 remote segments`, ``)
 }
 
 func TestRestoreInThreeNodes(t *testing.T) {
@@ -270,7 +299,9 @@ func TestRestoreAndCheckWithFaults(t *testing.T) {
 	c.run("check STORE --topic plain").want(0, `^nothing is wrong`, `^$`)
 	c.await("consume plain --from 500 -n 1", `^000500 `)
 
-	c.run("topic delete "+ids.RemoteMetadataTopic).want(0, `deleted`, ``)
+	c.run("topic delete "+ids.RemoteMetadataTopic).want(1, ``, `first delete these topics`)
+	c.forget("plain")
+	c.forget("txn")
 	c.await("restore plain txn STORE", `(?s)possible.*possible`)
 	c.run("restore plain txn STORE --execute").want(0, `(?s)restored.*restored`, ``)
 	c.await("consume plain -n 1", `^000000 `)

@@ -288,6 +288,9 @@ func (e *Env) checkSetting(res image.Resource, s setting, current map[string]str
 	if s.value != nil && len(*s.value) > maxConfigValue {
 		return errConfigTooLong()
 	}
+	if err := e.checkRemoteMetadataSetting(res, s); err != nil {
+		return err
+	}
 	return e.checkQueueSetting(res, s)
 }
 

@@ -23,7 +23,10 @@ func DeleteTopics(e *Env, req *kmsg.DeleteTopicsRequest) (Decision, error) {
 	chosen := w.resolve(names, topicIDs)
 	d := Decision{Atomic: true, Reply: w.resp}
 	for _, t := range chosen {
-		err := e.charge(len(t.Partitions))
+		err := e.checkRemoteMetadataDeletion(t.Name)
+		if err == nil {
+			err = e.charge(len(t.Partitions))
+		}
 		if err == nil {
 			d.add(&records.RemoveTopicRecord{TopicID: t.ID}, 0)
 		}

@@ -19,6 +19,7 @@ const (
 	bootstrapFile = "bootstrap.checkpoint"
 	quorumState   = "quorum-state"
 	remoteFile    = "gregor-remote-segments" // a broker's snapshot of __remote_log_metadata
+	storeFile     = "gregor-remote-store"    // the broker has used a remote store
 	// firstUnreservedID is the first directory id that may be assigned. Smaller ids are
 	// reserved: some mean "unassigned" and "lost".
 	firstUnreservedID = 100
@@ -128,7 +129,7 @@ func lineOf(b []byte, err error) int64 {
 func (o *ownFiles) mayHaveFile(name string) bool {
 	name = strings.TrimSuffix(name, ".tmp")
 	switch name {
-	case logdir.MetaFile, logdir.CleanFile, logdir.LockFile, bootstrapFile, remoteFile:
+	case logdir.MetaFile, logdir.CleanFile, logdir.LockFile, bootstrapFile, remoteFile, storeFile:
 		return true
 	}
 	return slices.Contains(checkpointFiles[:], name)

@@ -176,6 +176,16 @@ func (d *Dir) openLog(o partlog.Options) (*partlog.Log, error) {
 	return l, err
 }
 
+// CopyAside is partlog.Log.CopyAside to a new stray, whose path it returns.
+func (d *Dir) CopyAside(l *partlog.Log, from ids.Offset) (string, error) {
+	aside := d.Path + "/" + renamed(l.TP(), straySuffix)
+	err := l.CopyAside(from, aside)
+	if _, missing := d.fs.Stat(aside); missing == nil {
+		d.strays.add(aside)
+	}
+	return aside, err
+}
+
 // FoundDir returns the directory of a partition that is not open yet, or nil.
 func (s *Set) FoundDir(tp ids.TopicPartition) *Dir {
 	s.mu.Lock()

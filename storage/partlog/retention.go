@@ -119,6 +119,9 @@ func (l *Log) expired(now int64, hw ids.Offset, proceed func(*segment.Segment) b
 		goes := next <= l.start || rule.bytes >= 0 && total-rule.bytes >= size
 		if !goes && rule.ms >= 0 {
 			newest, err := l.newest(s, cfg)
+			if err == nil && cfg.Tiered && newest > now { // one wrong clock would keep all later segments on the disk
+				newest, err = s.ModTime()
+			}
 			if err != nil {
 				return n, false, l.errf("retention", err)
 			}

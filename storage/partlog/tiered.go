@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"slices"
 	"sort"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // A tiered log (KIP-405) begins before its first segment. The older records are in remote storage, of
@@ -164,6 +167,18 @@ func (l *Log) OpenSealed(base ids.Offset) (SealedFiles, error) {
 	return f, nil
 }
 
+// ScrubSegment is Scrub for the whole sealed segment with this base offset. It reports whether the segment is damaged.
+func (l *Log) ScrubSegment(base ids.Offset) (damaged bool, err error) {
+	for at, more := (ScrubPoint{base: base}), true; more && at.base == base; {
+		if at, _, more, err = l.Scrub(at, math.MaxInt32); err != nil {
+			return false, err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.damages, func(d damage) bool { return d.base == base }), nil
+}
+
 // sealed returns the sealed segment with this base offset. Callers hold mu.
 func (l *Log) sealed(base ids.Offset) (*segment.Segment, error) {
 	if l.closed {
@@ -243,6 +258,29 @@ func (l *Log) RemotePart() (r RemotePart, err error) {
 		}
 	}
 	return r, nil
+}
+
+// CopyAside copies the log files with offsets at or after `from` to a new directory, durably. Nothing may append meanwhile.
+func (l *Log) CopyAside(from ids.Offset, dir string) error {
+	infos, err := l.SegmentInfos()
+	aside := &strayDir{l: l, newPath: func() string { return dir }}
+	for _, info := range infos {
+		if err != nil || info.Next <= from || info.Size == 0 {
+			continue
+		}
+		name := "/" + segment.FileName(info.Base, segment.LogSuffix)
+		l.mu.Lock()
+		source := l.dir.Path + name
+		l.mu.Unlock()
+		var f vfs.File
+		if f, err = l.dir.FS.OpenFile(source, os.O_RDONLY); err == nil {
+			err = errors.Join(aside.copy(f, 0, info.Size, name), f.Close())
+		}
+	}
+	if err != nil {
+		_ = deletion.RemoveAll(l.dir.FS, dir, deletion.Unfinished) // each attempt would leave a part
+	}
+	return err
 }
 
 // RestartAfter empties the log. It then continues after records that are in remote storage.

@@ -32,6 +32,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func (l *aivenLayout) root() string { return l.prefix }
 
+func (l *aivenLayout) marks() string { return l.prefix }
+
 func (l *aivenLayout) folder(p catalog.Partition) string {
 	return fmt.Sprintf("%s%s-%s/%d/", l.prefix, p.Topic, p.TopicID, p.Partition)
 }

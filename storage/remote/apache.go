@@ -42,6 +42,9 @@ func openApache(o Options, store *countedStore) (layout, error) {
 
 func (l *apacheLayout) root() string { return l.prefix }
 
+// marks is outside the root, which has only folders of partitions.
+func (l *apacheLayout) marks() string { return "" }
+
 func (l *apacheLayout) folder(p catalog.Partition) string {
 	return fmt.Sprintf("%s%s-%d-%s/", l.prefix, p.Topic, p.Partition, p.TopicID)
 }

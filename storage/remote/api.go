@@ -16,6 +16,7 @@ type Files struct {
 	TxnIndex    []byte // nil if the segment has none
 	Producers   []byte // the producer snapshot at the segment's end
 	Epochs      []byte // the leader epoch checkpoint, up to the segment's end
+	Damaged     bool   // the log is copied although it has invalid batches
 }
 
 // ReadOptions say which batches Read returns.
@@ -63,4 +64,7 @@ type Stored struct {
 	Bytes    int64     // of all objects
 	Modified time.Time // of the newest object
 	Complete bool      // no required object is missing
+	Uploaded bool      // the records exist, and so does the object that an upload writes last
+
+	logBytes int64
 }

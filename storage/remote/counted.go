@@ -79,6 +79,7 @@ func (c *countedStore) Put(ctx context.Context, key string, body io.ReaderAt, si
 	err := c.Store.Put(ctx, key, body, size)
 	if err == nil {
 		c.uploaded.Add(size)
+		err = c.checkStored(ctx, key, size)
 	}
 	return c.count(err)
 }
@@ -87,8 +88,27 @@ func (c *countedStore) PutStream(ctx context.Context, key string, body io.Reader
 	size, err := c.Store.PutStream(ctx, key, body)
 	if err == nil {
 		c.uploaded.Add(size)
+		err = c.checkStored(ctx, key, size)
 	}
 	return size, c.count(err)
+}
+
+// checkStored asks for an object that the store has confirmed. The checksums of its parts do not show that all were joined.
+func (c *countedStore) checkStored(ctx context.Context, key string, sent int64) error {
+	size, err := c.uncountedSize(ctx, key)
+	if err == nil && size != sent {
+		err = fmt.Errorf("%s: the store has kept %d of the %d bytes that it has confirmed", key, size, sent)
+	}
+	if errors.Is(err, objects.ErrNotFound) {
+		err = fmt.Errorf("%s: the store lacks the object that it has confirmed", key)
+	}
+	return err
+}
+
+func (c *countedStore) uncountedSize(ctx context.Context, key string) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.deadline)
+	defer cancel()
+	return c.Store.Size(ctx, key)
 }
 
 func (c *countedStore) List(ctx context.Context, prefix string, each func(objects.Object) error) error {

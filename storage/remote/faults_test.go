@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/objects"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -61,7 +62,7 @@ func TestHangingRequestsEndAtTheirDeadline(t *testing.T) {
 			t.Error("another segment had to wait")
 		}
 		_, err := read(s, l.pieces, l.options(0, 1))
-		for i, err := range []error{err, s.Delete(background, seg), s.Verify(background, seg, false)} {
+		for i, err := range []error{err, s.Delete(background, seg, deletion.Retention), s.Verify(background, seg, false)} {
 			if !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("call %d: %v", i, err)
 			}

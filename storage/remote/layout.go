@@ -17,6 +17,8 @@ type layout interface {
 	folder(p catalog.Partition) string
 	// root returns the start of all keys. A topic's name follows it.
 	root() string
+	// marks returns the start of the keys of owners.go.
+	marks() string
 	// parseFolder is the inverse of folder, for a name without the root and the last slash.
 	parseFolder(name string) (catalog.Partition, bool)
 	stem(seg *catalog.Segment) (string, error)

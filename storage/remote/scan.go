@@ -30,12 +30,7 @@ func (s *Storage) Scan(ctx context.Context, topic string, each func(*catalog.Seg
 	copies = slices.DeleteFunc(copies, func(c *storedCopy) bool { return !c.Complete || topic != "" && c.partition.Topic != topic })
 	var damage []error
 	for group := range slices.Chunk(copies, cap(s.slots)) {
-		segments, errs := make([]*catalog.Segment, len(group)), make([]error, len(group))
-		var wg sync.WaitGroup
-		for i, c := range group {
-			wg.Go(func() { segments[i], errs[i] = s.describe(ctx, c) })
-		}
-		wg.Wait()
+		segments, errs := s.describeAll(ctx, group)
 		for i, err := range errs {
 			if isCorrupt(err) {
 				damage = append(damage, err)
@@ -50,6 +45,29 @@ func (s *Storage) Scan(ctx context.Context, topic string, each func(*catalog.Seg
 		}
 	}
 	return errors.Join(damage...)
+}
+
+// Describe returns a segment or an error for each of some copies that Stored has listed.
+func (s *Storage) Describe(ctx context.Context, p catalog.Partition, stored []Stored) (segments []*catalog.Segment, errs []error) {
+	for some := range slices.Chunk(stored, cap(s.slots)) {
+		var group []*storedCopy
+		for _, o := range some {
+			group = append(group, &storedCopy{Stored: o, partition: p})
+		}
+		described, failures := s.describeAll(ctx, group)
+		segments, errs = append(segments, described...), append(errs, failures...)
+	}
+	return segments, errs
+}
+
+func (s *Storage) describeAll(ctx context.Context, group []*storedCopy) ([]*catalog.Segment, []error) {
+	segments, errs := make([]*catalog.Segment, len(group)), make([]error, len(group))
+	var wg sync.WaitGroup
+	for i, c := range group {
+		wg.Go(func() { segments[i], errs[i] = s.describe(ctx, c) })
+	}
+	wg.Wait()
+	return segments, errs
 }
 
 func (s *Storage) describe(ctx context.Context, c *storedCopy) (*catalog.Segment, error) {

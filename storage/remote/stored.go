@@ -8,12 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/objects"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
 // Delete deletes the objects of a segment. Missing objects are no error.
-func (s *Storage) Delete(ctx context.Context, seg *catalog.Segment) error {
+func (s *Storage) Delete(ctx context.Context, seg *catalog.Segment, why deletion.Reason) error {
 	stem, err := s.layout.stem(seg)
 	if err != nil {
 		return err
@@ -23,20 +24,20 @@ func (s *Storage) Delete(ctx context.Context, seg *catalog.Segment) error {
 	for _, suffix := range suffixes {
 		keys = append(keys, stem+suffix)
 	}
-	return s.Remove(ctx, Stored{Keys: keys})
+	return s.Remove(ctx, Stored{Keys: keys}, why)
 }
 
 // Remove deletes objects that Stored has listed. If it is interrupted, the rest does not look like a complete segment.
-func (s *Storage) Remove(ctx context.Context, stored Stored) error {
+func (s *Storage) Remove(ctx context.Context, stored Stored, why deletion.Reason) error {
 	suffixes, _ := s.layout.suffixes()
 	keys := stored.Keys
 	if i := slices.IndexFunc(keys, func(key string) bool { return strings.HasSuffix(key, suffixes[0]) }); i >= 0 {
-		if err := s.store.Delete(ctx, keys[i]); err != nil {
+		if err := deletion.Objects(ctx, s.store, why, keys[i]); err != nil {
 			return err
 		}
 		keys = slices.Delete(slices.Clone(keys), i, i+1)
 	}
-	return s.store.Delete(ctx, keys...)
+	return deletion.Objects(ctx, s.store, why, keys...)
 }
 
 // AbortUploads discards the partition's unfinished uploads that are older than the given time.
@@ -63,7 +64,6 @@ func (s *Storage) Stored(ctx context.Context, p catalog.Partition, each func(Sto
 type storedCopy struct {
 	Stored
 	partition catalog.Partition
-	logBytes  int64
 	required  int // how many of the required objects exist
 }
 
@@ -89,6 +89,7 @@ func (s *Storage) list(ctx context.Context, prefix string) (copies []*storedCopy
 		if !slices.Contains(c.Keys, o.Key) {
 			c.add(o, suffix, which < required)
 			c.Complete = c.required == required
+			c.Uploaded = slices.Contains(c.Keys, stem+suffixes[0]) && slices.Contains(c.Keys, stem+logSuffix)
 		}
 		return nil
 	})

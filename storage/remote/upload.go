@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -29,7 +30,7 @@ func (s *Storage) Upload(ctx context.Context, seg *catalog.Segment, f Files, pac
 	if _, err := parseTxnIndex(seg, f.TxnIndex); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrLocalDamage, err)
 	}
-	log := &checkedLog{ctx: ctx, seg: seg, file: f.Log, index: f.OffsetIndex, pace: pace, checkers: map[int64]*logChecker{}}
+	log := &checkedLog{ctx: ctx, seg: seg, file: f.Log, index: f.OffsetIndex, pace: pace, unchecked: f.Damaged, checkers: map[int64]*logChecker{}}
 	custom, err = s.layout.upload(ctx, seg, f, log)
 	if damage := log.damage(); damage != nil {
 		return nil, damage
@@ -46,6 +47,8 @@ type checkedLog struct {
 	index   segment.OffsetIndex
 	pace    func(context.Context, int) error
 	limiter *rateLimiter
+	// unchecked is Files.Damaged.
+	unchecked bool
 
 	mu         sync.Mutex
 	checkers   map[int64]*logChecker // by the position at which they continue
@@ -57,7 +60,7 @@ type checkedLog struct {
 func (l *checkedLog) matchesEpochs() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.otherEpoch && len(l.seg.Epochs) > 0
+	return !l.unchecked && !l.otherEpoch && len(l.seg.Epochs) > 0
 }
 
 func (l *checkedLog) damage() error {
@@ -82,6 +85,10 @@ func (l *checkedLog) ReadAt(p []byte, pos int64) (n int, err error) {
 	}
 	if err := l.wait(block{pos, pos + int64(len(p))}); err != nil {
 		return 0, err
+	}
+	if l.unchecked {
+		n, failure := l.file.ReadAt(p, pos)
+		return n, cmp.Or(failure, err)
 	}
 	c, failure := l.checkerAt(pos)
 	if failure == nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/objects"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -71,7 +72,7 @@ func TestRoundTripOfEveryLayout(t *testing.T) {
 			}
 			for _, p := range l.pieces {
 				check(t, s.Verify(background, p.Segment, true))
-				check(t, s.Delete(background, p.Segment))
+				check(t, s.Delete(background, p.Segment, deletion.Retention))
 			}
 			if keys := store.memory.Keys(); len(keys) > 0 {
 				t.Errorf("%q remain", keys)
@@ -124,7 +125,7 @@ func TestSegmentsRemainReadableAfterSettingsChange(t *testing.T) {
 	if _, err := read(store.open(t, Options{}), l.pieces, l.options(0, 1)); err == nil || !strings.Contains(err.Error(), `key pair "first"`) {
 		t.Errorf("without the key: %v", err)
 	}
-	check(t, s.Delete(background, l.pieces[0].Segment))
+	check(t, s.Delete(background, l.pieces[0].Segment, deletion.Retention))
 	if keys := store.memory.Keys(); len(keys) != 3 || !strings.HasPrefix(keys[2], "new/") {
 		t.Errorf("the keys are %q", keys)
 	}
@@ -209,7 +210,7 @@ func TestObjectsOfFailedUploadsAndDeletionsAreFoundAndRemoved(t *testing.T) {
 		s := store.open(t, Options{Class: class})
 		l.segments(t, s, 2, 1, 10)
 		store.Set(objectstest.Fault{Op: objectstest.Delete, Skip: 1, Err: objectstest.ErrInjected})
-		failures := []error{s.Delete(background, l.pieces[1].Segment)}
+		failures := []error{s.Delete(background, l.pieces[1].Segment, deletion.Retention)}
 		for skip := 1; skip < puts; skip++ {
 			store.Set(objectstest.Fault{Op: objectstest.Put, Skip: skip, Err: objectstest.ErrInjected})
 			seg, f := l.seal(1)
@@ -230,7 +231,7 @@ func TestObjectsOfFailedUploadsAndDeletionsAreFoundAndRemoved(t *testing.T) {
 				return nil
 			}
 			orphans++
-			return s.Remove(background, c)
+			return s.Remove(background, c, deletion.Retention)
 		}))
 		check(t, s.AbortUploads(background, l.partition, time.Now()))
 		if keys := store.memory.Keys(); orphans != puts || len(keys) != puts+1 || store.Count(objectstest.Abort, s.layout.folder(l.partition)) != 1 {

@@ -38,6 +38,9 @@ func startWithRemoteSegments(b *bench, sw node.Software, settings map[string]str
 	if _, err := b.exec("produce", "-b", l.Addr(), "-t", topic, "-bytes", fmt.Sprint(records*recordBytes), "-size", fmt.Sprint(recordBytes)); err != nil {
 		return nil, err
 	}
+	if err := l.markStore(); err != nil {
+		return nil, err
+	}
 	id, err := l.describeSegments(topic)
 	if err != nil {
 		return nil, err
@@ -71,6 +74,16 @@ func startWithRemoteSegments(b *bench, sw node.Software, settings map[string]str
 		out[start.figure] = time.Since(began).Seconds()
 	}
 	return out, l.checkSegmentCount()
+}
+
+// markStore makes the node copy one segment. It would refuse an unmarked store that lacks the described segments.
+func (l *lab) markStore() error {
+	ctx, cancel := context.WithTimeout(context.Background(), clusterLimit)
+	defer cancel()
+	if err := errors.Join(l.topic("first", nil), l.cl.ProduceSync(ctx, &kgo.Record{Topic: "first"}).FirstErr()); err != nil {
+		return err
+	}
+	return l.moveToStore("first")
 }
 
 // describeSegments writes the records with which a broker starts and finishes the copies of remoteSegments segments.

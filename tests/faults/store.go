@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -69,12 +70,17 @@ func (r *run) checkStore(starts kadm.ListedOffsets) error {
 			s.State = max(s.State, change.State) // a deposed leader may finish a copy whose deletion has begun
 			segments[change.ID.String()] = s
 		})
-		wrong := compareStore(r.store.Objects.Keys(), segments, starts)
+		wrong := compareStore(r.segmentKeys(), segments, starts)
 		if n := r.store.Uploads(); n > 0 {
 			wrong = append(wrong, fmt.Errorf("unfinished-upload: the store has %d", n))
 		}
 		return len(wrong), errors.Join(wrong[:min(len(wrong), 5)]...)
 	})
+}
+
+// segmentKeys returns the keys in the store, except for the cluster's mark.
+func (r *run) segmentKeys() []string {
+	return slices.DeleteFunc(r.store.Objects.Keys(), func(key string) bool { return strings.Contains(key, "/gregor-owners/") })
 }
 
 func compareStore(keys []string, segments map[string]catalog.Record, starts kadm.ListedOffsets) (wrong []error) {
@@ -106,7 +112,7 @@ func (r *run) awaitEmptyStore() error {
 		return nil
 	}
 	return r.await("the objects of deleted topics to be deleted", func(context.Context) (int, error) {
-		if keys := r.store.Objects.Keys(); len(keys) > 0 {
+		if keys := r.segmentKeys(); len(keys) > 0 {
 			return len(keys), fmt.Errorf("%d remain, such as %s", len(keys), keys[0])
 		}
 		return 0, nil

@@ -61,7 +61,7 @@ func startWith(t *testing.T, o cluster.Options, clientOptions ...kgo.Opt) *testC
 		"remote.log.manager.task.retry.backoff.ms": "10", "remote.log.manager.task.retry.backoff.max.ms": "50",
 	}
 	maps.Copy(properties, o.Properties)
-	o.Properties, o.InMemory, o.Store, o.Log = properties, true, c.store, inprocess.Output{Core: core, Level: zap.InfoLevel}
+	o.Properties, o.InMemory, o.Store, o.Log = properties, o.Dir == "", c.store, inprocess.Output{Core: core, Level: zap.InfoLevel}
 	var err error
 	c.Cluster, err = cluster.Start(ctx, o)
 	c.must(err)

@@ -170,11 +170,12 @@ func TestLossOfPowerLosesNoCopiedSegment(t *testing.T) {
 
 func TestStartReadsOnlyTheRecordsAfterItsSnapshot(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1)
+	c := start(t, 1, "rlmm.config.remote.log.metadata.topic.retention.ms", "3600000")
 	c.create("t", []int32{1})
 	c.produce("t", 2*segmentRecords+1)
 	c.awaitOffset("t", localStart, 8)
-	c.deleteBefore(ids.RemoteMetadataTopic, 4) // from now on, only the snapshot has these two segments
+	c.must(c.AdvanceClock(2 * time.Hour))
+	c.awaitOffset(ids.RemoteMetadataTopic, logStart, 4) // from now on, only the snapshot has these two segments
 	c.must(c.Stop([]int{1}))
 	c.must(c.Restart([]int{1}))
 	c.expectRecords("t", 0)
@@ -182,14 +183,19 @@ func TestStartReadsOnlyTheRecordsAfterItsSnapshot(t *testing.T) {
 
 func TestLossOfTheMetadataTopicKeepsTheObjects(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1)
+	c := start(t, 1, "rlmm.config.remote.log.metadata.topic.retention.ms", "3600000")
 	c.create("t", []int32{1})
 	c.produce("t", 2*segmentRecords+1)
 	c.awaitOffset("t", localStart, 8)
-	c.deleteTopic(ids.RemoteMetadataTopic)
-	c.until("the cure is logged", func() bool { return c.logged("Their objects are kept: recover them with gregor restore") > 0 })
+	c.must(c.AdvanceClock(2 * time.Hour))
+	c.awaitOffset(ids.RemoteMetadataTopic, logStart, 4)
+	c.must(c.Kill([]int{1})) // without a snapshot
+	c.must(c.Restart([]int{1}))
 	c.awaitStats(1, "t", "the gap is counted", func(s tier.PartitionStats) bool { return s.MissingOffsets == 8 })
-	c.until("the loss is logged", func() bool { return c.logged("does not name, so consumers skip") > 0 })
+	c.until("the loss is logged", func() bool { return c.logged("does not name, so consumers stop") > 0 })
+	if bytes, err := c.fetchFirst(1, "t"); bytes > 0 || !kerr.IsRetriable(err) {
+		t.Errorf("the fetch in the gap gets %d bytes and %v", bytes, err)
+	}
 	c.produce("t", segmentRecords)
 	c.awaitOffset("t", localStart, 12)
 	c.awaitOffset("t", logStart, 0)
@@ -212,7 +218,7 @@ func TestQuotasAndCopyLag(t *testing.T) {
 	c.produce("slow", segmentRecords+1)
 	c.awaitStats(1, "slow", "the copy has begun", func(s tier.PartitionStats) bool { return s.Records == 1 })
 	c.awaitStats(1, "late", "the segment waits", func(s tier.PartitionStats) bool { return s.CopyLagSegments == 1 })
-	if keys := c.bucket.Keys(); len(keys) > 0 {
+	if keys := append(c.objects("slow"), c.objects("late")...); len(keys) > 0 {
 		t.Errorf("the store has %v", keys)
 	}
 	setQuota(copyQuota, kadm.DeleteConfig)

@@ -66,7 +66,7 @@ func TestFollowerThatWaitsForTheStoreCopiesOtherPartitions(t *testing.T) {
 	c.create("other", []int32{1, 2})
 	c.produce("t", 2*segmentRecords+1)
 	c.awaitOffset("t", localStart, 2*segmentRecords)
-	c.store.Set(objectstest.Fault{Op: objectstest.Get, Hang: true})
+	c.store.Set(objectstest.Fault{Op: objectstest.Get, Key: "/0/", Hang: true})
 	c.startMove("t", 1, 2)
 	c.until("the follower asks the store", func() bool { return c.store.Hanging() > 0 })
 	c.produce("other", 3)

@@ -52,7 +52,7 @@ func TestSegmentThatExpiresDuringAReadIsNoDamage(t *testing.T) {
 	c.create("t", []int32{1})
 	c.produce("t", 3*segmentRecords+1)
 	c.awaitOffset("t", localStart, 12)
-	c.store.Set(objectstest.Fault{Op: objectstest.Get, Hang: true})
+	c.store.Set(objectstest.Fault{Op: objectstest.Get, Key: "/0/", Hang: true})
 	found, searcher := make(chan int64), *c
 	searcher.client = c.newClient() // the search delays all later requests of its connection
 	defer searcher.client.Close()

@@ -148,7 +148,7 @@ func TestFetchWaitsForItsDownloadAndDelaysNoOtherPartition(t *testing.T) {
 		}
 		return got
 	}
-	c.store.Set(objectstest.Fault{Op: objectstest.Get, Hang: true})
+	c.store.Set(objectstest.Fault{Op: objectstest.Get, Key: "/0/", Hang: true})
 	if got := fmt.Sprint(fetch("cold", "warm")); got != "[warm]" {
 		t.Fatal(got)
 	}

@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"slices"
+
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 )
@@ -137,8 +139,8 @@ func (l *Log) FirstKept(r *Replica) ids.Offset {
 	return max(first, r.LogStart)
 }
 
-// Garbage returns the segments that the leader must delete: those below the log start, those of epochs before the log, those whose
-// deletion has begun, and unfinished copies.
+// Garbage returns the segments that the leader must delete: those below the log start, those whose deletion has begun, and
+// unfinished copies. A segment of another lineage may be the only copy of its records, so it stays until the log start passes it.
 //
 // An earlier leader may still finish its copy, and replicas then delete their local segments. So an unfinished copy is garbage only if
 // finished segments have its offsets, or if `failed` says that this broker has given it up without trying to finish it.
@@ -146,10 +148,9 @@ func (l *Log) Garbage(v *View, r *Replica, failed func(ids.UUID) bool) (out []En
 	copied := v.Copied(r)
 	for _, e := range l.entries() {
 		garbage := e.State == DeleteStarted || e.State == CopyStarted && failed(e.ID)
-		if !garbage && e.lastEpoch() <= r.Epoch { // otherwise a later leader has written it, and this replica's log says nothing about it
+		if !garbage && e.LastEpoch() <= r.Epoch { // otherwise a later leader has written it, and this replica's log says nothing about it
 			garbage = e.Last < r.LogStart ||
-				len(r.Epochs) > 0 && r.Epochs[0].Start <= r.LogStart && e.lastEpoch() < r.Epochs[0].Epoch ||
-				e.State == CopyStarted && e.Last < copied && v.covers(max(e.Start, r.LogStart), e.Last+1)
+				e.State == CopyStarted && e.Last < copied && v.CoveredUntil(max(e.Start, r.LogStart)) > e.Last
 		}
 		if garbage {
 			out = append(out, *e)
@@ -158,29 +159,58 @@ func (l *Log) Garbage(v *View, r *Replica, failed func(ids.UUID) bool) (out []En
 	return out
 }
 
-func (v *View) covers(from, to ids.Offset) bool {
+// CoveredUntil returns the first offset at or after `from` that no piece has.
+func (v *View) CoveredUntil(from ids.Offset) ids.Offset {
 	for _, p := range v.From(from) {
-		if p.From > from || from >= to {
+		if p.From > from {
 			break
 		}
 		from = p.To
 	}
-	return from >= to
+	return from
+}
+
+// EndsBefore reports whether a leader must continue after the newest remote segment, which may be nil. A log with records of
+// a later epoch has replaced that segment's lineage, and is kept.
+func (r *Replica) EndsBefore(newest *Segment) bool {
+	if newest == nil || newest.Last < r.End {
+		return false
+	}
+	return !slices.ContainsFunc(r.Epochs, func(e epochs.Entry) bool { return e.Start < r.End && e.Epoch > newest.LastEpoch() })
+}
+
+// Hides reports whether the log has other records than a segment at its offsets, or will get them.
+func (r *Replica) Hides(s *Segment) bool {
+	if s.Last < r.LogStart || len(s.Epochs) == 0 {
+		return false
+	}
+	leftOut := r.Epoch-s.LastEpoch() >= RestoreEpochMargin // by a restore, on purpose
+	return !leftOut && (s.Last >= r.End || s.commonEnd(r.Epochs) <= s.Last)
 }
 
 // Object describes the objects of a segment that a listing of the store has found.
 type Object struct {
 	ID       ids.UUID
 	Start    ids.Offset
-	Modified int64 // ms
-	Complete bool
+	Next     ids.Offset // the offset after the segment; 0 if that is unknown
+	Modified int64      // ms
+	Uploaded bool       // the upload has ended, though objects may have been lost since
 }
 
-// Orphan reports whether the objects of a partition may be removed, if they are old. A complete segment may be the only copy of its
-// records. It is removed only if it is below the log start, and if this catalog must have had its records.
-func (c *Catalog) Orphan(p ids.TopicIDPartition, o Object, logStart ids.Offset) bool {
-	if c.Log(p).State(o.ID) != DeleteFinished {
+// Recorded reports whether this catalog must have had the records of objects that were written at the given time.
+func (c *Catalog) Recorded(modifiedMs int64) bool {
+	return !c.Incomplete && c.Next > 0 && modifiedMs > c.Since
+}
+
+// Orphan reports whether old objects without a record may be removed. An uploaded segment must end below the log start. Other
+// objects may be a segment that has lost its manifest. Their end is unknown, so the log must have all offsets from their start on.
+func (c *Catalog) Orphan(p ids.TopicIDPartition, o Object, r *Replica, v *View) bool {
+	switch {
+	case c.Log(p).State(o.ID) != DeleteFinished || !c.Recorded(o.Modified):
 		return false
+	case o.Uploaded:
+		return o.Next > 0 && o.Next <= r.LogStart
 	}
-	return !o.Complete || !c.Incomplete && c.Next > 0 && o.Modified > c.Since && o.Start < logStart
+	covered := v.CoveredUntil(max(o.Start, r.LogStart))
+	return covered > o.Start && covered >= r.LocalStart
 }

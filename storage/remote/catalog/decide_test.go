@@ -144,14 +144,30 @@ func TestCompleteOrphansAreKeptInDoubt(t *testing.T) {
 	c, known := New(), segment(0, 10, 0)
 	finish(c, known)
 	c.Next, c.Since = 2, 100
-	orphan := func(o Object) bool { return c.Orphan(orders.Key(), o, 10) }
+	r := replica(5, 10, 30)
+	orphan := func(o Object) bool { return c.Orphan(orders.Key(), o, r, c.Log(orders.Key()).View(r.Epochs, nil)) }
 	expect(t, "known", orphan(Object{ID: known.ID, Modified: 101}), false)
-	expect(t, "incomplete", orphan(Object{Start: 20}), true)
-	expect(t, "expired", orphan(Object{Modified: 101, Complete: true}), true)
-	expect(t, "within the log", orphan(Object{Start: 10, Modified: 101, Complete: true}), false)
-	expect(t, "older than the metadata topic", orphan(Object{Modified: 99, Complete: true}), false)
+	expect(t, "incomplete and replaced", orphan(Object{Start: 7, Modified: 101}), true)
+	expect(t, "incomplete and not replaced", orphan(Object{Start: 10, Modified: 101}), false)
+	expect(t, "incomplete and older than the metadata topic", orphan(Object{Start: 7, Modified: 99}), false)
+	expect(t, "expired", orphan(Object{Next: 5, Modified: 101, Uploaded: true}), true)
+	expect(t, "partly expired", orphan(Object{Next: 6, Modified: 101, Uploaded: true}), false)
+	expect(t, "with an unknown end", orphan(Object{Modified: 101, Uploaded: true}), false)
+	expect(t, "older than the metadata topic", orphan(Object{Next: 5, Modified: 99, Uploaded: true}), false)
+	r.LocalStart = 20
+	expect(t, "incomplete before a gap", orphan(Object{Start: 7, Modified: 101}), false)
 	c.Incomplete = true
-	expect(t, "after the loss of records", orphan(Object{Modified: 101, Complete: true}), false)
+	expect(t, "after the loss of records", orphan(Object{Next: 5, Modified: 101, Uploaded: true}), false)
+}
+
+func TestShortLeaderDeletesNoSegment(t *testing.T) {
+	l, r := finish(New(), segment(0, 10, 1), segment(10, 20, 1)), replica(5, 5, 5)
+	r.Epochs = []epochs.Entry{{Epoch: 9, Start: 5}}
+	expect(t, "garbage", garbage(l, r), "")
+	expect(t, "continues after the store", r.EndsBefore(l.Newest()), true)
+	r.End = 6
+	expect(t, "continues although it has later records", r.EndsBefore(l.Newest()), false)
+	expect(t, "hides the segment", r.Hides(l.Newest()), true)
 }
 
 func TestLineageOfAnEmptyLeader(t *testing.T) {

@@ -116,7 +116,8 @@ func (l *Log) Witnessed() ids.Offset {
 	return l.witnessed
 }
 
-func (s *Segment) lastEpoch() ids.LeaderEpoch { return s.Epochs[len(s.Epochs)-1].Epoch }
+// LastEpoch returns the leader epoch of the last record.
+func (s *Segment) LastEpoch() ids.LeaderEpoch { return s.Epochs[len(s.Epochs)-1].Epoch }
 
 // epochEnd returns the offset after those of s.Epochs[i].
 func (s *Segment) epochEnd(i int) ids.Offset {
@@ -139,7 +140,7 @@ func (l *Log) Find(offset ids.Offset, epoch ids.LeaderEpoch) (best *Segment) {
 		if e.Last == offset {
 			return e.Segment
 		}
-		if best == nil || cmp.Or(cmp.Compare(e.lastEpoch(), best.lastEpoch()), cmp.Compare(best.Last, e.Last)) > 0 {
+		if best == nil || cmp.Or(cmp.Compare(e.LastEpoch(), best.LastEpoch()), cmp.Compare(best.Last, e.Last)) > 0 {
 			best = e.Segment
 		}
 	}
@@ -158,9 +159,41 @@ func (s *Segment) has(offset ids.Offset, epoch ids.LeaderEpoch) bool {
 // Newest returns the finished segment that ends the lineage of the latest leader, or nil.
 func (l *Log) Newest() (best *Segment) {
 	for _, e := range l.entries() {
-		if e.State == CopyFinished && (best == nil || cmp.Or(cmp.Compare(e.lastEpoch(), best.lastEpoch()), cmp.Compare(e.Last, best.Last)) > 0) {
+		if e.State == CopyFinished && e.newerThan(best) {
 			best = e.Segment
 		}
 	}
 	return best
+}
+
+// Newest is Log.Newest for a list, which may contain nil.
+func Newest(segments []*Segment) (best *Segment) {
+	for _, s := range segments {
+		if s != nil && s.newerThan(best) {
+			best = s
+		}
+	}
+	return best
+}
+
+func (s *Segment) newerThan(other *Segment) bool {
+	return other == nil || cmp.Or(cmp.Compare(s.LastEpoch(), other.LastEpoch()), cmp.Compare(s.Last, other.Last)) > 0
+}
+
+// LastFinished returns up to n finished segments, those with the highest starts first.
+func (l *Log) LastFinished(n int) (out []*Segment) {
+	for _, e := range slices.Backward(l.entries()) {
+		if e.State == CopyFinished {
+			if out = append(out, e.Segment); len(out) == n {
+				break
+			}
+		}
+	}
+	return out
+}
+
+// JustRestored reports whether gregor restore has written the records, and no broker has added one since.
+func (l *Log) JustRestored() bool {
+	last := l.LastFinished(1)
+	return len(last) > 0 && last[0].Broker == ids.NoNode && l.witnessed == ids.NoOffset
 }

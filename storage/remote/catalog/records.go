@@ -55,6 +55,19 @@ type Record struct {
 // Started returns the record that is written before a segment is uploaded.
 func Started(s *Segment) Record { return Record{Kind: SegmentRecord, State: CopyStarted, Segment: *s} }
 
+// RestoreEpochMargin keeps the leader epochs of a restored topic above those that the old cluster has reached after its last segment.
+const RestoreEpochMargin = 1000
+
+// Recovered returns the records of a segment that was found in the store. Unless its producer ids are this cluster's own, they
+// name no broker. That keeps replicas from loading the segment's producers, whose ids the cluster gives to others.
+func Recovered(s *Segment, ownProducers bool, nowMs int64) []Record {
+	started := Started(s)
+	if started.Broker = ids.NoNode; ownProducers {
+		started.Broker = max(s.Broker, 0) // LocalTieredStorage does not store the broker
+	}
+	return []Record{started, Updated(s, CopyFinished, ids.NoNode, nowMs)}
+}
+
 // Updated returns the record with which a broker changes the state of a segment at the time nowMs.
 func Updated(s *Segment, to State, broker ids.NodeID, nowMs int64) Record {
 	return Record{Kind: UpdateRecord, State: to, Segment: Segment{Partition: s.Partition, ID: s.ID, Broker: broker, EventTime: nowMs, Custom: s.Custom}}

@@ -70,7 +70,7 @@ func (s *Segment) commonEnd(history []epochs.Entry) ids.Offset {
 			return to
 		}
 	}
-	if len(history) > 0 && s.Start < history[0].Start && s.lastEpoch() <= history[0].Epoch {
+	if len(history) > 0 && s.Start < history[0].Start && s.LastEpoch() <= history[0].Epoch {
 		return min(s.Last+1, history[0].Start)
 	}
 	return 0
@@ -79,6 +79,12 @@ func (s *Segment) commonEnd(history []epochs.Entry) ids.Offset {
 // From returns the pieces that have offsets at or after the given one.
 func (v *View) From(offset ids.Offset) []Piece {
 	return v.Pieces[sort.Search(len(v.Pieces), func(i int) bool { return v.Pieces[i].To > offset }):]
+}
+
+// Has reports whether a piece has an offset.
+func (v *View) Has(offset ids.Offset) bool {
+	next := v.From(offset)
+	return len(next) > 0 && next[0].From <= offset
 }
 
 // Before returns the pieces, cut at an offset.

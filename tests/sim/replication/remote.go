@@ -114,13 +114,13 @@ func (t *tier) refresh(p *replica.Partition, state *replica.TierState) {
 		t.roles[id] = state.Epoch
 	}
 	l := t.catalog.Log(id.Key())
-	if state.AwaitsRemote {
-		if l.Newest() == nil { // otherwise the checker reports a leader without the committed batches
-			_ = p.ContinueRemote(state.Epoch, 0, 0, nil)
+	r := catalog.Replica{Epoch: state.Epoch, LogStart: state.LogStart, LocalStart: state.LocalStart, LastStable: state.LastStable, End: state.End, Epochs: state.Epochs}
+	if state.Doubt != replica.NoDoubt {
+		if !r.EndsBefore(l.Newest()) { // otherwise the checker reports a leader without the committed batches
+			_, _ = p.ContinueRemote(state.Epoch, partlog.RemotePart{})
 		}
 		return
 	}
-	r := catalog.Replica{Epoch: state.Epoch, LogStart: state.LogStart, LocalStart: state.LocalStart, LastStable: state.LastStable, End: state.End, Epochs: state.Epochs}
 	for _, s := range state.Segments {
 		r.Segments = append(r.Segments, catalog.Local{Base: s.Base, Next: s.Next, Size: s.Size, Timestamp: s.MaxTimestamp})
 	}

@@ -103,7 +103,7 @@ func (r *Report) tieredReplicas(ctx context.Context, v *visit, own []ids.TopicPa
 	replicas, err := tiered.Replicas(own, func(req *kmsg.DescribeLogDirsRequest) (*kmsg.DescribeLogDirsResponse, error) {
 		return ask[*kmsg.DescribeLogDirsResponse](ctx, v, req)
 	})
-	var failing, behind, gaps []ids.TopicPartition
+	var failing, behind, gaps, hidden []ids.TopicPartition
 	var cause string
 	var bytes, missing int64
 	for _, tp := range own {
@@ -114,6 +114,9 @@ func (r *Report) tieredReplicas(ctx context.Context, v *visit, own []ids.TopicPa
 		if s != nil && s.MissingOffsets > 0 {
 			gaps, missing = append(gaps, tp), missing+s.MissingOffsets
 		}
+		if s != nil && s.HiddenSegments > 0 {
+			hidden = append(hidden, tp)
+		}
 		if s != nil && s.CopyLagSegments >= behindAtLeast && isLate(s.CopyLagMs, configs[tp.Topic]) {
 			behind, bytes = append(behind, tp), bytes+s.CopyLagBytes
 		}
@@ -123,8 +126,12 @@ func (r *Report) tieredReplicas(ctx context.Context, v *visit, own []ids.TopicPa
 			"The broker tries again; until then its disk fills up, and consumers of old records wait")
 	}
 	if gaps != nil {
-		r.add(RemoteGap, where, fmt.Sprintf("consumers skip %d offsets of %s, which neither the disk nor a known remote segment has", missing, partitionsText(gaps)),
+		r.add(RemoteGap, where, fmt.Sprintf("consumers stop before %d offsets of %s, which neither the disk nor a known remote segment has", missing, partitionsText(gaps)),
 			"Find them with gregor check --store, and recover them with gregor restore")
+	}
+	if hidden != nil {
+		r.add(RemoteGap, where, "the store has records that nobody can read, because their offsets are used again in "+partitionsText(hidden),
+			"List the segments with gregor check --store, move them to another store, and restore them in another cluster")
 	}
 	if behind != nil {
 		r.add(CopyBehind, where, fmt.Sprintf("%s of %s wait for their copy to remote storage, and stay on the disk", command.Bytes(bytes), partitionsText(behind)),

@@ -29,6 +29,8 @@ import (
 	"github.com/gregorbroker/gregor/internal/faultproxy"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
 // scenarios produce each state in a cluster. A scenario fails unless doctor has found all of its states.
@@ -483,8 +485,11 @@ func storesDiffer(p *examined) {
 		}
 		return nil
 	})
-	p.has("", StoresDiffer)
-	_, err := admin.DeleteTopic(p.ctx, "__remote_log_metadata")
+	topics, err := admin.ListTopics(p.ctx, "t")
 	p.must(err)
-	p.has(`consumers skip 2 offsets of 1 tiered partition \(t\)`, StoresDiffer, RemoteGap)
+	forget := catalog.Record{Kind: catalog.PartitionDeleteRecord, State: 2}
+	forget.Partition.TopicID, forget.Partition.Topic = ids.TopicID(topics["t"].ID), "t"
+	p.has("", StoresDiffer)
+	p.must(cl.ProduceSync(p.ctx, &kgo.Record{Topic: ids.RemoteMetadataTopic, Value: forget.AppendTo(nil)}).FirstErr())
+	p.has(`consumers stop before 2 offsets of 1 tiered partition \(t\)`, StoresDiffer, RemoteGap)
 }

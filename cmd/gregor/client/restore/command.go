@@ -3,6 +3,7 @@
 //	plan   → scans the store, and chooses the segments of each partition
 //	run    → writes their records to __remote_log_metadata, and creates the topics with their old ids
 //	refill → finds the segments that close gaps in topics that exist
+//	owners → refuses the store of a cluster that runs
 //	print  → the table, and the warnings
 package restore
 
@@ -27,11 +28,11 @@ import (
 
 type flags struct {
 	client.Options
-	store        string
-	ids, configs []string
-	partitions   int32
-	replicas     int16
-	execute      bool
+	store             string
+	ids, configs      []string
+	partitions        int32
+	replicas          int16
+	execute, takeOver bool
 }
 
 // Command returns gregor restore.
@@ -57,6 +58,7 @@ After an interruption, run the command again. A damaged segment is left out, wit
 	fl.Int16Var(&f.replicas, "replicas", 0, "`number` of replicas of each partition (default: the broker's default.replication.factor)")
 	fl.StringArrayVar(&f.configs, "config", nil, "`key=value` to set for the topics; may be given several times")
 	fl.BoolVar(&f.execute, "execute", false, "restore the topics")
+	fl.BoolVar(&f.takeOver, "take-over", false, "restore although another cluster is seen to use the store")
 	return cmd
 }
 
@@ -101,7 +103,7 @@ func (f *flags) run(cmd *cobra.Command, names []string) error {
 		return err
 	}
 	errs, r := []error{err}, &restorer{topics: list, replicas: f.replicas, configs: configs}
-	if err := f.restore(cmd, r); err != nil {
+	if err := f.restore(cmd, r, store); err != nil {
 		errs = append(errs, err)
 		for _, t := range r.with(Possible) {
 			t.Result = Failed
@@ -111,6 +113,9 @@ func (f *flags) run(cmd *cobra.Command, names []string) error {
 		if i == 0 || t.Topic != list[i-1].Topic { // topics of one name have the same error
 			errs = append(errs, t.err)
 		}
+	}
+	for _, t := range r.with(Restored) {
+		errs = append(errs, t.checkGaps())
 	}
 	if f.JSON() {
 		err = command.JSON(cmd.OutOrStdout(), list)
@@ -135,7 +140,7 @@ func (f *flags) plan(ctx context.Context, store *remote.Storage, names []string)
 }
 
 // restore returns an error that concerns all topics. Those of single topics are in the topics.
-func (f *flags) restore(cmd *cobra.Command, r *restorer) (err error) {
+func (f *flags) restore(cmd *cobra.Command, r *restorer, store *remote.Storage) (err error) {
 	if r.cl, err = f.Open(tiered.WriterOptions()...); err != nil {
 		return err
 	}
@@ -143,6 +148,11 @@ func (f *flags) restore(cmd *cobra.Command, r *restorer) (err error) {
 	ctx := cmd.Context()
 	if err = r.prepare(ctx); err == nil {
 		err = r.planRefills(ctx)
+	}
+	if err == nil && f.execute && !f.takeOver {
+		if err := r.checkOwners(ctx, store, cmd.ErrOrStderr()); err != nil {
+			return err
+		}
 	}
 	if err == nil && f.execute {
 		if err = f.NameCluster(ctx, cmd, r.cl); err == nil {

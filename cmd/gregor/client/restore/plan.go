@@ -159,7 +159,7 @@ func chooseAll(ctx context.Context, list []*Topic, read stateReader) error {
 func (p *Partition) choose(ctx context.Context, read stateReader) (damage, _ error) {
 	stored, c := len(p.segments), catalog.New()
 	for _, s := range p.segments {
-		for _, r := range copyRecords(s, 0) {
+		for _, r := range catalog.Recovered(s, false, 0) {
 			c.Apply(&r, ids.NoOffset)
 		}
 	}
@@ -203,14 +203,6 @@ func (p *Partition) takeLineage(log *catalog.Log, last *catalog.Segment, snapsho
 	return nil
 }
 
-// copyRecords returns the records of a finished copy. They name no broker. That keeps replicas from loading the
-// segment's producers, whose ids the new cluster gives to others.
-func copyRecords(s *catalog.Segment, nowMs int64) []catalog.Record {
-	started := catalog.Started(s)
-	started.Broker = ids.NoNode
-	return []catalog.Record{started, catalog.Updated(s, catalog.CopyFinished, ids.NoNode, nowMs)}
-}
-
 var errDeleting = errors.New("the cluster has deleted a topic with this id, and is deleting its segments")
 
 // records returns the records after which the metadata has exactly the chosen segments. `known` is what an interrupted
@@ -230,7 +222,7 @@ func (p *Partition) records(known *catalog.Log, nowMs int64) (out []catalog.Reco
 	}
 	for _, s := range p.segments {
 		if known.State(s.ID) != catalog.CopyFinished {
-			out = append(out, copyRecords(s, nowMs)...)
+			out = append(out, catalog.Recovered(s, false, nowMs)...)
 		}
 	}
 	return out, nil

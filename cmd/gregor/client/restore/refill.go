@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
+
+var errHidden = errors.New("the log has gone on without some segments of the store, and uses their offsets again; copy them to another store, and restore them in another cluster")
 
 // planRefills finds the segments that close gaps in topics that exist, as after the loss of __remote_log_metadata.
 func (r *restorer) planRefills(ctx context.Context) error {
@@ -24,6 +27,11 @@ func (r *restorer) planRefills(ctx context.Context) error {
 		all = append(all, found.Partitions(t.Topic)...)
 	}
 	starts, localStarts := found.List(ctx, r.cl, all, offsets.Start), found.List(ctx, r.cl, all, offsets.LocalStart)
+	hidden, err := tiered.HiddenSegments(ctx, r.cl, found, all)
+	if err != nil {
+		return err
+	}
+	ends := found.List(ctx, r.cl, all, offsets.End)
 	if r.metadata == nil {
 		if r.metadata, err = tiered.ReadMetadata(ctx, r.cl); err != nil {
 			return err
@@ -37,6 +45,9 @@ func (r *restorer) planRefills(ctx context.Context) error {
 			tp := p.id.TopicPartition
 			if t.fail(offsets.Failed(tp, cmp.Or(found.CheckLeader(tp), starts[tp].Err, localStarts[tp].Err))); t.Result == Failed {
 				break
+			}
+			if hidden[tp] > 0 || ends[tp].Err == nil && ends[tp].Offset < p.End {
+				t.fail(offsets.Failed(tp, errHidden))
 			}
 			known, epoch := r.metadata.Log(p.id), ids.LeaderEpoch(found[t.Topic].Partitions[p.Partition].LeaderEpoch)
 			gaps := tiered.Gaps(known.Entries(), ids.Offset(starts[tp].Offset), ids.Offset(localStarts[tp].Offset))
@@ -55,11 +66,8 @@ func (p *Partition) refill(known *catalog.Log, gaps [][2]ids.Offset, epoch ids.L
 		if known.State(s.ID) == catalog.DeleteStarted || !slices.ContainsFunc(gaps, func(g [2]ids.Offset) bool { return s.Start < g[1] && g[0] <= s.Last }) {
 			continue
 		}
-		records := copyRecords(s, time.Now().UnixMilli())
-		if epoch-s.Epochs[len(s.Epochs)-1].Epoch < epochMargin { // not from before a restore, so its producers are this cluster's
-			records[0].Broker = max(s.Broker, 0) // LocalTieredStorage does not store the broker
-		}
-		out = append(out, records...)
+		own := epoch-s.LastEpoch() < catalog.RestoreEpochMargin // not from before a restore
+		out = append(out, catalog.Recovered(s, own, time.Now().UnixMilli())...)
 	}
 	return out
 }

@@ -25,8 +25,6 @@ import (
 )
 
 const (
-	// epochMargin keeps the new leader epochs above those that the old cluster has reached after its last readable segment.
-	epochMargin = 1000
 	// recordsPerRequest is half of what a controller writes for one request.
 	recordsPerRequest = 5000
 	// serveTimeout limits the wait for the leaders of the new topics.
@@ -206,7 +204,7 @@ func (r *restorer) specification(t *Topic) kmsg.CreateTopicsRequestTopic {
 	for _, key := range slices.Sorted(maps.Keys(r.configs)) {
 		out.Configs = append(out.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(r.configs[key])})
 	}
-	out.UnknownTags.Set(decide.RestoreTag, decide.Identity{ID: t.id, Epoch: t.epoch + epochMargin}.Bytes())
+	out.UnknownTags.Set(decide.RestoreTag, decide.Identity{ID: t.id, Epoch: t.epoch + catalog.RestoreEpochMargin}.Bytes())
 	return out
 }
 
@@ -253,6 +251,16 @@ func (t *Topic) checkEnds(ends map[ids.TopicPartition]offsets.Found) error {
 			return offsets.Failed(p.id.TopicPartition, end.Err)
 		} else if end.Offset < p.End {
 			return offsets.Failed(p.id.TopicPartition, fmt.Errorf("the log ends at offset %d instead of %d", end.Offset, p.End))
+		}
+	}
+	return nil
+}
+
+// checkGaps returns an error if consumers cannot read a new topic to its end.
+func (t *Topic) checkGaps() error {
+	for _, p := range t.Partitions {
+		if len(p.Gaps) > 0 && !t.exists {
+			return offsets.Failed(p.id.TopicPartition, fmt.Errorf("consumers stop at the gap %v; recover its objects and run the command again, or move the consumers past it", p.Gaps[0]))
 		}
 	}
 	return nil

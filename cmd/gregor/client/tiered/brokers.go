@@ -107,6 +107,32 @@ func Replicas(partitions []ids.TopicPartition, ask func(*kmsg.DescribeLogDirsReq
 	return out, nil
 }
 
+// HiddenSegments asks the leaders of some partitions, which are ordered by topic, for tier.PartitionStats.HiddenSegments. It
+// finds none for a user who may not describe the cluster.
+func HiddenSegments(ctx context.Context, cl *kgo.Client, topics offsets.Topics, partitions []ids.TopicPartition) (map[ids.TopicPartition]int, error) {
+	out, byLeader := map[ids.TopicPartition]int{}, map[int32][]ids.TopicPartition{}
+	for _, tp := range partitions {
+		if topics.CheckLeader(tp) == nil {
+			leader := topics[tp.Topic].Partitions[tp.Partition].Leader
+			byLeader[leader] = append(byLeader[leader], tp)
+		}
+	}
+	for leader, led := range byLeader {
+		replicas, err := Replicas(led, func(req *kmsg.DescribeLogDirsRequest) (*kmsg.DescribeLogDirsResponse, error) {
+			return req.RequestWith(ctx, cl.Broker(int(leader)))
+		})
+		if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			return out, fmt.Errorf("broker %d: %w", leader, err)
+		}
+		for tp, r := range replicas {
+			if r.Remote != nil {
+				out[tp] = r.Remote.HiddenSegments
+			}
+		}
+	}
+	return out, nil
+}
+
 func addReplicas(out map[ids.TopicPartition]Replica, resp *kmsg.DescribeLogDirsResponse) error {
 	err := kerr.ErrorForCode(resp.ErrorCode)
 	for _, d := range resp.Dirs {

@@ -25,6 +25,7 @@ const (
 	Missing = "missing" // an object of a finished segment does not exist
 	Damaged = "damaged" // it is too short, too long or invalid
 	Gap     = "gap"     // neither the leader's disk nor a finished segment has some offsets of a log
+	Hidden  = "hidden"  // the log uses the offsets of some orphans for other records
 	Orphan  = "orphan"  // the metadata does not know some objects
 )
 
@@ -70,6 +71,7 @@ type Checker struct {
 type checked struct {
 	catalog.Partition
 	exists            bool
+	hidden            int // see HiddenSegments
 	start, localStart offsets.Found
 	before            []catalog.Entry // its segments before the store was asked
 	stored            []remote.Stored
@@ -102,8 +104,11 @@ func (c *Checker) Check(ctx context.Context, cl *kgo.Client) error {
 		return err
 	}
 	starts := topics.List(ctx, cl, existing, offsets.Start)
+	hidden, err := HiddenSegments(ctx, cl, topics, existing)
+	c.failed = append(c.failed, err)
 	for _, p := range list {
 		p.start, p.localStart = starts[p.TopicPartition], localStarts[p.TopicPartition]
+		p.hidden = hidden[p.TopicPartition]
 		c.judge(p, c.metadata.Log(p.Partition))
 	}
 	for i, known := range c.metadata.catalogs {
@@ -214,6 +219,9 @@ func (c *Checker) judge(p *checked, now *catalog.Log) {
 		c.add(p, Orphan, orphans[0].Start, "the store has %s (%s) of the topic id %s, of which the cluster has no such tiered partition; 'gregor restore' can use them",
 			client.Count(len(orphans), "segment", "segments"), command.Bytes(bytes), p.TopicID)
 		return
+	}
+	if len(orphans) > 0 && p.exists && p.hidden > 0 {
+		c.add(p, Hidden, orphans[0].Start, "the log uses the offsets of %s for other records", client.Count(p.hidden, "unknown segment", "unknown segments"))
 	}
 	for _, s := range orphans {
 		what := map[bool]string{true: "segment", false: "incomplete segment"}[s.Complete]

@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
@@ -112,6 +113,9 @@ func (m *Metadata) fetch(ctx context.Context, of *kmsg.MetadataResponseTopicPart
 	}
 	return nil
 }
+
+// Owner returns the name of the cluster in its store.
+func (m *Metadata) Owner() string { return remote.OwnerName(m.cluster, m.topic) }
 
 // Log returns the segments of a partition, or nil.
 func (m *Metadata) Log(p catalog.Partition) *catalog.Log {

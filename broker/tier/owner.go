@@ -1,0 +1,217 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/objects"
+	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/remote"
+	"github.com/gregorbroker/gregor/storage/remote/catalog"
+	"github.com/gregorbroker/gregor/storage/vfs"
+)
+
+// An empty mount point or a mistyped prefix accepts uploads and deletions like the right store. So a broker first looks for its
+// cluster's remote.Mark. A store without one gets it if it has segments that the catalog names, or if the cluster has never used another.
+
+// storeFile, in a log directory, has the remote.OwnerName with which this broker has seen segments in a marked store.
+const storeFile = "gregor-remote-store"
+
+const (
+	minMarkPeriod, maxMarkPeriod = time.Second, 10 * time.Second
+	// maxProbes is the number of segments that are looked for in a store without a mark.
+	maxProbes = 16
+)
+
+var (
+	errWrongStore = errors.New("this is not the store that the cluster has used")
+	errTakenOver  = errors.New("another cluster has restored the topic")
+)
+
+// ownership is what this broker knows about its store.
+type ownership struct {
+	outcome        // has errWrongStore, or no error
+	saved   string // the content of storeFile
+}
+
+// owner returns the cluster's remote.OwnerName, or "" while there is no metadata topic.
+func (m *Manager) owner() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.metadata.topic == nil {
+		return ""
+	}
+	return remote.OwnerName(m.o.ClusterID, m.metadata.topic.ID)
+}
+
+// checkOwner must succeed before objects of a partition are written or deleted.
+func (m *Manager) checkOwner(ctx context.Context, s *shard, p catalog.Partition) error {
+	if err := m.checkStore(ctx, true); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	restored := s.catalog.Log(p.Key()).JustRestored()
+	m.mu.Unlock()
+	switch owner, err := m.o.Storage.TopicOwner(ctx, p.TopicID); {
+	case err != nil || owner == m.owner():
+		return err
+	case restored:
+		return m.o.Storage.TakeTopic(ctx, p.TopicID, m.owner())
+	case owner != "":
+		return fmt.Errorf("%w: the object %s names %q", errTakenOver, m.o.Storage.TopicOwnerKey(p.TopicID), owner)
+	}
+	return nil
+}
+
+// checkStore returns errWrongStore if the cluster's segments are elsewhere. With `claim`, it marks the right store if necessary.
+func (m *Manager) checkStore(ctx context.Context, claim bool) error {
+	owner := m.owner()
+	if owner == "" {
+		return errDropped
+	}
+	err := m.o.Storage.FindMark(ctx, owner)
+	if errors.Is(err, objects.ErrNotFound) {
+		if err = m.checkUnmarked(ctx, owner, claim); err == nil && claim {
+			err = m.o.Storage.WriteMark(ctx, owner, m.newMark())
+		} else if errors.Is(err, errWrongStore) {
+			if m.o.Storage.FindMark(ctx, owner) == nil { // the first copy was made meanwhile
+				err = nil
+			}
+		}
+	}
+	if err == nil || errors.Is(err, errWrongStore) {
+		m.mu.Lock()
+		m.report(&m.store.outcome, err)
+		m.mu.Unlock()
+	}
+	return err
+}
+
+// checkUnmarked judges a store by its segments. With `thorough`, it reads all shards if those of this broker have no segment.
+func (m *Manager) checkUnmarked(ctx context.Context, owner string, thorough bool) error {
+	probes := m.probes()
+	if len(probes) == 0 && thorough {
+		if err := m.readAllShards(ctx); err != nil {
+			return err
+		}
+		probes = m.probes()
+	}
+	for _, seg := range probes {
+		if has, err := m.o.Storage.Has(ctx, seg); has || err != nil {
+			return err
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(probes) == 0 && m.store.saved != owner {
+		return nil
+	}
+	return fmt.Errorf("%w: %s has neither its segments nor the object %s", errWrongStore, m.o.Storage, m.o.Storage.MarkKey(owner))
+}
+
+// probes returns some finished segments that the right store has.
+func (m *Manager) probes() (out []*catalog.Segment) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.metadata.shards {
+		if s == nil || s.reached == 0 {
+			continue
+		}
+		for _, l := range s.catalog.Logs() {
+			if l.Witnessed() == ids.NoOffset && m.o.Image().Topics.ByID(l.Partition.TopicID) == nil { // of a restore that has not ended
+				continue
+			}
+			if out = append(out, l.LastFinished(2)...); len(out) >= maxProbes {
+				return out
+			}
+		}
+	}
+	return out
+}
+
+func (m *Manager) readAllShards(ctx context.Context) error {
+	barriers := map[*shard]int64{}
+	m.mu.Lock()
+	for i := range m.metadata.shards {
+		s := m.shardAt(int32(i))
+		barriers[s] = m.askBarrier(s)
+	}
+	m.mu.Unlock()
+	for s, barrier := range barriers {
+		if err := m.await(ctx, s, func() bool { return s.reached >= barrier }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Manager) markPeriod() time.Duration {
+	return min(max(m.interval(), minMarkPeriod), maxMarkPeriod)
+}
+
+func (m *Manager) newMark() remote.Mark {
+	return remote.Mark{Broker: m.o.Node, TimeMs: m.nowMs(), PeriodMs: m.markPeriod().Milliseconds()}
+}
+
+// renewMarks shows gregor restore that the cluster runs. A broker writes only if no other one has since its last look, so
+// usually one of them does. Failures are left to the jobs that need the store.
+func (m *Manager) renewMarks() {
+	var seen remote.Mark
+	for pause := minMarkPeriod; sleep(m.ctx, pause); {
+		owner := m.owner()
+		if owner == "" || len(m.probes()) == 0 {
+			continue
+		}
+		pause = m.markPeriod()
+		if m.checkStore(m.ctx, true) != nil {
+			continue
+		}
+		mark, err := m.o.Storage.ReadMark(m.ctx, owner)
+		if err == nil && (mark == seen || mark.Broker == m.o.Node || seen == remote.Mark{}) {
+			mark = m.newMark()
+			_ = m.o.Storage.WriteMark(m.ctx, owner, mark)
+		}
+		seen = mark
+		m.saveStoreFile(owner)
+	}
+	if owner := m.owner(); m.o.Image().Cluster.Brokers() == 1 && len(m.probes()) > 0 { // a restore then need not wait
+		ctx, cancel := context.WithTimeout(context.Background(), minMarkPeriod)
+		defer cancel()
+		if m.o.Storage.FindMark(ctx, owner) == nil {
+			_ = m.o.Storage.WriteMark(ctx, owner, remote.Mark{Broker: m.o.Node, TimeMs: m.nowMs()})
+		}
+	}
+}
+
+func (m *Manager) loadStoreFile() {
+	for _, dir := range m.o.Dirs() {
+		if text, err := vfs.ReadFile(m.o.FS, filepath.Join(dir, storeFile), 4<<10); err == nil {
+			m.mu.Lock()
+			m.store.saved = string(text)
+			m.mu.Unlock()
+			return
+		}
+	}
+}
+
+// saveStoreFile lets a later process recognize a wrong store although all segments have expired, or their records are lost.
+func (m *Manager) saveStoreFile(owner string) {
+	dirs := m.o.Dirs()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.store.saved == owner || len(dirs) == 0 {
+		return
+	}
+	m.store.saved = owner
+	m.spawn(func() { // the marks must not wait for a disk
+		if err := partlog.ReplaceFile(m.o.FS, filepath.Join(dirs[0], storeFile), []byte(owner)); err != nil {
+			m.o.Logger.Warn("The next start recognizes the remote store only by its segments", zap.Error(err))
+		}
+	})
+}

@@ -1,0 +1,230 @@
+package tier
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/objects"
+	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/remote"
+	"github.com/gregorbroker/gregor/storage/remote/catalog"
+)
+
+// restartWait limits the wait of a leader whose log is probably complete. Producers must go on while the store is away.
+const restartWait = 3 * time.Second
+
+var errAhead = errors.New("remote storage has later records than the log")
+
+// refreshWaiting is the refresh of a leader with a replica.Doubt, and of any replica whose catalog is not read. Then `s` is nil.
+func (m *Manager) refreshWaiting(t *task, s *situation) error {
+	if s != nil {
+		m.mu.Lock()
+		m.schedule(&t.resume)
+		m.mu.Unlock()
+		return m.limitWait(t, &s.state, s)
+	}
+	if !m.started.Load() {
+		return nil
+	}
+	state, err := t.replica.TierState()
+	if err != nil || state.Doubt == replica.NoDoubt {
+		return nil
+	}
+	return m.limitWait(t, &state, nil)
+}
+
+// limitWait lets a leader with a replica.Doubt serve after restartWait, unless its log is empty or known to be short. After an
+// unclean election it needs the catalog, but not the store.
+func (m *Manager) limitWait(t *task, state *replica.TierState, s *situation) error {
+	if state.Doubt == replica.Empty || state.Doubt == replica.Unclean && s == nil {
+		return nil
+	}
+	m.mu.Lock()
+	if t.waitsSince.IsZero() || t.waitsIn != state.Epoch {
+		t.waitsSince, t.waitsIn = time.Now(), state.Epoch
+		time.AfterFunc(restartWait, func() {
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			m.schedule(&t.refresh)
+		})
+	}
+	waits := time.Since(t.waitsSince) < restartWait || t.short || s != nil && s.EndsBefore(s.log().Newest())
+	t.uncompared = !waits
+	m.mu.Unlock()
+	if waits {
+		return nil
+	}
+	return m.keepLog(t, state.Epoch)
+}
+
+// keepLog lets a leader serve the log that it has.
+func (m *Manager) keepLog(t *task, epoch ids.LeaderEpoch) error {
+	if _, err := t.replica.ContinueRemote(epoch, partlog.RemotePart{}); err != nil {
+		return errLater
+	}
+	m.Changed(t.replica)
+	return nil
+}
+
+// resume ends the replica.Doubt of a leader. It also lists the store, because the disks that have lost the log may have had
+// the metadata topic too.
+func (m *Manager) resume(s *situation) error {
+	if !s.awaitsRemote { // the wait has ended first. The job goes on until the store answers, and the sweep then compares
+		return m.checkStore(s.role, false)
+	}
+	if s.replica.CheckLease() != nil { // the role may be from before the broker's start
+		return errLater
+	}
+	if err := m.checkStore(s.role, false); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	newest, restored := s.log().Newest(), s.log().JustRestored()
+	m.mu.Unlock()
+	var lost []*catalog.Segment
+	if !restored { // otherwise the command has chosen the segments
+		var err error
+		if lost, err = m.lostSegments(s); err != nil {
+			return err
+		}
+	}
+	last, unknown := catalog.Newest(append(lost, newest)), lost != nil
+	// If the catalog has a more recent copy, the partition has gone on without the lost segments. The sweep reports them.
+	if last == newest || !s.EndsBefore(last) || newest != nil && newest.EventTime > last.EventTime {
+		last, lost = newest, nil
+	}
+	short := s.EndsBefore(last)
+	m.mu.Lock()
+	s.short, s.adopted = short, s.adopted || lost != nil
+	s.uncompared = s.uncompared || unknown && lost == nil
+	m.mu.Unlock()
+	switch {
+	case !short:
+		return m.keepLog(s.task, s.Epoch)
+	case last.LastEpoch() > s.Epoch:
+		return fmt.Errorf("%w, which ends at offset %d in leader epoch %d: they end at offset %d in epoch %d", errAhead, s.End, s.Epoch, last.Last+1, last.LastEpoch())
+	}
+	if err := m.adopt(s, lost); err != nil {
+		return err
+	}
+	return m.continueAfter(s, last.ID)
+}
+
+// lostSegments returns the uploaded segments that reach past the log start and have no finished record, in the order of their starts.
+func (m *Manager) lostSegments(s *situation) (lost []*catalog.Segment, err error) {
+	found, err := m.objectsIn(s.role, s.shard, s.id, catalog.DeleteFinished, catalog.CopyStarted)
+	if err != nil {
+		return nil, err
+	}
+	found = slices.DeleteFunc(found, func(o remote.Stored) bool { return !o.Uploaded })
+	m.mu.Lock()
+	for len(found) > 0 && s.log().State(found[len(found)-1].ID) == catalog.CopyStarted { // its broker may still abandon it
+		found = found[:len(found)-1]
+	}
+	s.short = s.short || len(found) > 0 && found[len(found)-1].Start >= s.End // reading all manifests may take longer than restartWait
+	m.mu.Unlock()
+	segments, errs := m.o.Storage.Describe(s.role, s.id, found)
+	for i, err := range errs {
+		switch {
+		case err == nil && segments[i].Last >= s.LogStart && len(segments[i].Epochs) > 0:
+			lost = append(lost, segments[i])
+		case err == nil:
+		case !isDamage(err):
+			return nil, err
+		case i == len(found)-1 && found[i].Start >= s.End: // an earlier one only leaves a gap
+			return nil, fmt.Errorf("the end of the last segment is unknown, so repair its objects or move them out of the store: %w", err)
+		}
+	}
+	return lost, nil
+}
+
+func isDamage(err error) bool {
+	return errors.Is(err, partlog.ErrCorrupt) || errors.Is(err, objects.ErrNotFound)
+}
+
+// adopt writes the records of segments that the catalog has lost.
+func (m *Manager) adopt(s *situation, lost []*catalog.Segment) error {
+	for some := range slices.Chunk(lost, deleteBatch) {
+		var records []catalog.Record
+		for _, seg := range some {
+			// Controllers that are from a backup, like this log, give out the segment's producer ids again.
+			own := s.state.Doubt != replica.Restarted && s.Epoch-seg.LastEpoch() < catalog.RestoreEpochMargin
+			records = append(records, catalog.Recovered(seg, own, m.nowMs())...)
+		}
+		if err := m.write(s.role, s.shard, records...); err != nil {
+			return err
+		}
+	}
+	if len(lost) > 0 {
+		m.o.Logger.Warn("Segments that "+ids.RemoteMetadataTopic+" had lost were found in remote storage, and are served again",
+			zap.Stringer("partition", s.id.TopicPartition), zap.Int("segments", len(lost)))
+	}
+	return nil
+}
+
+// continueAfter gives a leader the lineage of the newest remote segment.
+func (m *Manager) continueAfter(s *situation, id ids.UUID) error {
+	m.mu.Lock()
+	newest := s.log().Newest()
+	m.mu.Unlock()
+	if newest == nil || newest.ID != id {
+		return errLater
+	}
+	after := partlog.RemotePart{End: newest.Last + 1}
+	snapshot, checkpoint, err := m.o.Storage.StateAfter(s.role, newest)
+	if err != nil && !isDamage(err) {
+		return err
+	}
+	if err != nil { // the records of the segments have their epochs too
+		m.o.Logger.Error("The producers of the last remote segment are unknown, so its open transactions count as committed: run gregor check --store",
+			zap.Stringer("partition", s.id.TopicPartition), zap.Error(err))
+	} else if stored, err := epochs.Parse(checkpoint); err == nil {
+		after.Epochs = stored.Entries()
+	}
+	if err := s.setAside(after.Epochs); err != nil {
+		return fmt.Errorf("%w: %w", errLocal, err)
+	}
+	if newest.Broker != ids.NoNode {
+		after.Producers = snapshot
+	}
+	m.mu.Lock()
+	after.Start, after.Epochs = s.log().Lineage(newest, after.Epochs)
+	m.mu.Unlock()
+	after.Start = max(after.Start, s.LogStart)
+	replaced, err := s.replica.ContinueRemote(s.Epoch, after)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errLocal, err)
+	}
+	if replaced {
+		m.o.Logger.Info("A partition continues after its segments in remote storage", zap.Stringer("partition", s.id.TopicPartition),
+			zap.Int64("log start", int64(after.Start)), zap.Int64("log end", int64(after.End)), zap.Int64("former log end", int64(s.End)))
+	}
+	m.Changed(s.replica)
+	return nil
+}
+
+// setAside keeps the local records that the store is not known to have. `stored` begins at the log start of the last copy.
+func (s *situation) setAside(stored []epochs.Entry) error {
+	from := s.LocalStart
+	if len(stored) > 0 {
+		from = max(from, stored[0].Start)
+	}
+	if !s.adopted { // after a return to a backup, equal epochs do not prove equal records
+		from = s.view.CoveredUntil(from)
+	}
+	if from >= s.End || s.setAsideEnd == s.End {
+		return nil
+	}
+	err := s.replica.SetAside(from)
+	if err == nil {
+		s.setAsideEnd = s.End
+	}
+	return err
+}

@@ -1,0 +1,256 @@
+package tiered
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/internal/cluster"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/objects/objectstest"
+)
+
+// electUnclean stops the leader of t, and makes a stopped replica its successor.
+func (c *testCluster) electUnclean(leader, successor int) {
+	c.t.Helper()
+	c.must(c.alter("t", "unclean.leader.election.enable", "true"))
+	c.must(c.Stop([]int{leader}))
+	c.must(c.Restart([]int{successor}))
+	c.awaitInSync("t", int32(successor))
+}
+
+func TestShortLeaderContinuesAfterTheStore(t *testing.T) {
+	t.Parallel()
+	c := startWithFollower(t)
+	c.deleteBefore("t", 1)
+	c.must(c.alter("t", "min.insync.replicas", "1"))
+	c.must(c.Stop([]int{2}))
+	c.produce("t", 2*segmentRecords)
+	c.awaitOffset("t", localStart, 20)
+	c.electUnclean(1, 2)
+	c.next["t"] = 20 // the active segment is lost
+	c.produce("t", 1)
+	c.expectRecords("t", 1)
+	c.must(c.Restart([]int{1}))
+	c.awaitInSync("t", 1, 2)
+	c.awaitSegments("t", 5)
+}
+
+func TestShortLeaderKeepsTheRecordsThatTheStoreLacks(t *testing.T) {
+	t.Parallel()
+	c := startWithFollower(t)
+	c.must(c.alter("t", "min.insync.replicas", "1"))
+	c.must(c.Stop([]int{2}))
+	c.produce("t", 1) // only broker 1 has it
+	c.electUnclean(1, 2)
+	c.next["t"]--
+	c.client = c.newClient() // the leader lacks the producer's last batch
+	defer c.client.Close()
+	c.produce("t", segmentRecords)
+	c.awaitOffset("t", localStart, 16)
+	c.electUnclean(2, 1)
+	c.awaitOffset("t", localStart, 16)
+	if n := c.logged("were set aside"); n != 1 {
+		t.Errorf("records were set aside %d times", n)
+	}
+}
+
+// wipe gives the only broker an empty disk. The controller keeps its metadata.
+func (c *testCluster) wipe() {
+	c.t.Helper()
+	c.must(c.Stop([]int{1}))
+	c.must(c.WipeDisk(cluster.Disk{Node: 1}))
+	c.must(c.Restart([]int{1}))
+}
+
+func TestWipedBrokerFindsItsSegmentsInTheStore(t *testing.T) {
+	t.Parallel()
+	c := startWith(t, cluster.Options{Nodes: 1, Controllers: 1})
+	for _, topic := range []string{"t", "damaged"} {
+		c.create(topic, []int32{1})
+		c.produce(topic, 2*segmentRecords+1)
+		c.awaitOffset(topic, localStart, 8)
+		c.next[topic] = 8
+	}
+	c.must(c.bucket.Delete(c.ctx, slices.Sorted(slices.Values(c.objects("damaged")))[3])) // the indexes of the last segment
+	c.store.Set(objectstest.Fault{Op: objectstest.List, Err: objectstest.ErrInjected})
+	c.wipe()
+	c.until("the wait is reported", func() bool {
+		s, _ := c.replica(1, "t")
+		return strings.Contains(s.Error, objectstest.ErrInjected.Error())
+	})
+	c.store.Set()
+	c.produce("t", 1)
+	c.produce("damaged", 1)
+	c.expectRecords("t", 0)
+}
+
+func TestTransactionWhoseMarkerIsLostIsAborted(t *testing.T) {
+	t.Parallel()
+	c := startWith(t, cluster.Options{Nodes: 1, Controllers: 1})
+	c.create("t", []int32{1})
+	writer := *c
+	writer.client = c.newClient(kgo.TransactionalID("x"))
+	defer writer.client.Close()
+	c.must(writer.client.BeginTransaction())
+	writer.produce("t", segmentRecords+1)
+	c.must(writer.client.EndTransaction(c.ctx, kgo.TryAbort))
+	c.awaitOffset("t", localStart, segmentRecords)
+	c.wipe()
+	c.produce("t", 1) // the new marker has the offset of the lost record
+	reader := c.newClient(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	defer reader.Close()
+	if got := reader.PollFetches(c.ctx).Records(); len(got) != 1 || got[0].Offset != segmentRecords+1 {
+		t.Errorf("%d records are committed, want only the last one", len(got))
+	}
+}
+
+func TestRestartedLeaderServesWhileTheStoreHangs(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1)
+	c.create("t", []int32{1})
+	c.produce("t", segmentRecords+1)
+	c.awaitOffset("t", localStart, 4)
+	c.must(c.Stop([]int{1}))
+	c.store.Set(objectstest.Fault{Hang: true})
+	c.must(c.Restart([]int{1}))
+	c.produce("t", 1)
+	c.store.Set()
+	c.expectRecords("t", 0)
+}
+
+// unmount empties the bucket. The result puts the segments back, without the marks, as an earlier release has left them.
+func (c *testCluster) unmount() (mount func()) {
+	kept := map[string][]byte{}
+	for _, key := range c.objects("t") {
+		data, err := c.bucket.GetAll(c.ctx, key, 1<<20)
+		c.must(err)
+		kept[key] = data
+	}
+	c.must(c.bucket.Delete(c.ctx, c.bucket.Keys()...))
+	return func() {
+		for key, data := range kept {
+			c.must(c.bucket.Put(c.ctx, key, bytes.NewReader(data), int64(len(data))))
+		}
+	}
+}
+
+func TestWrongStoreGetsNoCopyAndNoDeletion(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1, "rlmm.config.remote.log.metadata.topic.num.partitions", "3")
+	c.create("t", []int32{1})
+	c.produce("t", 2*segmentRecords+1)
+	c.awaitOffset("t", localStart, 8)
+	c.must(c.Stop([]int{1}))
+	mount := c.unmount()
+	c.must(c.Restart([]int{1}))
+	c.create("new", []int32{1})
+	c.produce("new", segmentRecords+1)
+	c.produce("t", segmentRecords)
+	c.deleteBefore("t", 4)
+	c.until("both fail", func() bool {
+		return c.logged("Copying to remote storage fails") > 0 && c.logged("Deleting from remote storage fails") > 0
+	})
+	c.awaitStats(1, "new", "the cause is shown", func(s tier.PartitionStats) bool { return strings.Contains(s.Error, "not the store") })
+	if keys := c.bucket.Keys(); len(keys) > 0 || c.store.Count(objectstest.Delete, "") > 0 {
+		t.Fatalf("the wrong store was used, and has %v", keys)
+	}
+	c.store.Set(objectstest.Fault{Hang: true}) // until all objects are back
+	mount()
+	c.store.Set()
+	c.awaitOffset("new", localStart, 4)
+	c.awaitOffset("t", localStart, 12)
+	c.awaitSegments("t", 2)
+	c.expectRecords("t", 4)
+}
+
+// A broker with neither its disk nor its store cannot know that the partition has had records.
+func TestSegmentsWhoseOffsetsAreUsedAgainAreReported(t *testing.T) {
+	t.Parallel()
+	c := startWith(t, cluster.Options{Nodes: 1, Controllers: 1, Properties: map[string]string{"gregor.remote.storage.orphan.age.ms": "1000"}})
+	c.create("t", []int32{1})
+	c.produce("t", 2*segmentRecords+1)
+	c.awaitOffset("t", localStart, 8)
+	mount := c.unmount()
+	c.wipe()
+	c.next["t"] = 0
+	c.produce("t", 1)
+	mount()
+	c.awaitStats(1, "t", "both are counted", func(s tier.PartitionStats) bool { return s.HiddenSegments == 2 })
+}
+
+func TestMetadataTopicIsProtectedWhileTieredTopicsExist(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1)
+	c.create("t", []int32{1})
+	c.produce("t", segmentRecords+1)
+	c.awaitOffset("t", localStart, 4)
+	if _, err := c.admin.DeleteTopic(c.ctx, ids.RemoteMetadataTopic); !errors.Is(err, kerr.PolicyViolation) {
+		t.Errorf("DeleteTopics: %v", err)
+	}
+	var before kadm.Offsets
+	before.AddOffset(ids.RemoteMetadataTopic, 0, 1, -1)
+	if resp, err := c.admin.DeleteRecords(c.ctx, before); !errors.Is(errors.Join(err, resp.Error()), kerr.PolicyViolation) {
+		t.Errorf("DeleteRecords: %v, %v", resp, err)
+	}
+	for key, value := range map[string]string{"retention.ms": "1000", "retention.bytes": "1000", "cleanup.policy": "compact"} {
+		if err := c.alter(ids.RemoteMetadataTopic, key, value); !errors.Is(err, kerr.InvalidConfig) {
+			t.Errorf("%s: %v", key, err)
+		}
+	}
+	c.deleteTopic("t")
+	c.until("the reason is logged", func() bool {
+		return c.logs.FilterMessageSnippet("from remote storage").FilterField(zap.Stringer("reason", deletion.TopicDeleted)).Len() > 0
+	})
+	c.must(c.alter(ids.RemoteMetadataTopic, "retention.ms", "3600000"))
+	c.create("later", []int32{1})
+	c.awaitStats(1, "later", "the retention is reported", func(s tier.PartitionStats) bool { return strings.Contains(s.Error, "expire before") })
+	c.deleteTopic("later")
+	c.deleteTopic(ids.RemoteMetadataTopic)
+}
+
+func TestFutureTimestampKeepsNoSegmentOnTheDisk(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1)
+	c.create("t", []int32{1}, "local.retention.bytes", "-2", "local.retention.ms", "1")
+	c.must(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Value: []byte(valueAt(0)), Timestamp: time.Now().Add(50 * time.Minute)}).FirstErr())
+	c.next["t"]++
+	c.produce("t", segmentRecords)
+	c.awaitOffset("t", localStart, segmentRecords+1)
+	c.expectRecords("t", 0)
+}
+
+func TestDamagedBatchKeepsNoSegmentOnTheDisk(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := startWith(t, cluster.Options{Nodes: 2, Dir: dir})
+	for topic, replicas := range map[string][]int32{"replicated": {1, 2}, "single": {1}} {
+		c.create(topic, replicas)
+		c.produce(topic, 2)
+		found, _ := filepath.Glob(filepath.Join(dir, "*1", "*", topic+"-0", "*.log"))
+		f, err := os.OpenFile(strings.Join(found, ","), os.O_WRONLY, 0)
+		c.must(err)
+		_, err = f.WriteAt([]byte("x"), recordBytes/2)
+		c.must(errors.Join(err, f.Close()))
+		c.produce(topic, 2*segmentRecords)
+		c.awaitOffset(topic, localStart, 8)
+	}
+	c.expectRecords("replicated", 0)
+	if bytes, err := c.fetchFirst(1, "single"); bytes > 0 || err == nil || c.logged("A damaged segment was copied") != 1 {
+		t.Errorf("the fetch of the damaged batch gets %d bytes and %v", bytes, err)
+	}
+	c.deleteBefore("single", segmentRecords)
+	c.expectRecords("single", segmentRecords)
+}
