@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
@@ -108,8 +109,12 @@ func (c *cluster) provokeMetrics(t *testing.T) {
 	pusher, err := kgo.NewClient(kgo.SeedBrokers(c.broker.Addr()))
 	check(t, err)
 	t.Cleanup(pusher.Close)
-	eventually(t, func() error { // the client pushes only what it has measured since it got the subscription
-		check(t, pusher.ProduceSync(admin.ctx, &kgo.Record{Topic: "recreated"}).FirstErr())
+	go func() { // the client pushes only what it has measured since its last push
+		for pusher.ProduceSync(t.Context(), &kgo.Record{Topic: "recreated"}).FirstErr() == nil {
+			time.Sleep(50 * time.Millisecond)
+		}
+	}()
+	eventually(t, func() error {
 		if c.scrape(t)[ofClients] == nil {
 			return errors.New("no metric of a client has arrived")
 		}
