@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"io"
 	"math"
@@ -45,6 +46,9 @@ func (p *sharePart) filter(most int) {
 		h, v, _, err := log.Next()
 		if err == io.EOF {
 			p.filtered = b.filtered
+			p.release()
+		} else if errors.Is(err, segment.ErrCorrupt) { // the records are delivered when their locks have expired
+			p.acquired, p.err = nil, p.replica.ReportDamage(err)
 			p.release()
 		}
 		if err != nil {

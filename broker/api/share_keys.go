@@ -63,7 +63,7 @@ func (p *sharePart) ReadKeys(from, to ids.Offset) (r sharegroup.LogKeys, err err
 			break
 		}
 		if err != nil {
-			return r, err
+			return r, p.replica.ReportDamage(err)
 		}
 		if aborted.Contain(&h) || h.Control() {
 			r.End = h.Next()

@@ -213,7 +213,7 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 			break
 		}
 		if err != nil {
-			return r, err
+			return r, p.replica.ReportDamage(err)
 		}
 		b := window.Batch{First: h.Base, Last: h.Last, Aborted: aborted.Contain(&h)}
 		if b.Aborted {

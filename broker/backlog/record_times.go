@@ -114,11 +114,14 @@ func readTimestamp(p *replica.Partition, key timeKey, end ids.Offset, reads *int
 			res.Slice.Release()
 			return NoRecord
 		}
-		_, err = res.Slice.ReadAt(header, 0)
+		_, err = res.Slice.ReadAt(header[:min(len(header), res.Slice.Len)], 0)
 		res.Slice.Release()
 		switch {
 		case err != nil:
 			return Unknown
+		case batch.IsLegacy(header):
+			m, _ := batch.ParseLegacy(header) // the read has checked it
+			return max(m.Timestamp, Unknown)
 		case header.IsControl() || header.Count() == 0:
 			if o.From = header.NextOffset(); o.From >= end {
 				return NoRecord

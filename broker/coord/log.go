@@ -58,7 +58,7 @@ func (l *log) Read(partition int32, from ids.Offset, maxBytes int) ([]byte, erro
 		return nil, kafkaError(err)
 	}
 	res, err := l.replicas.Read(l.tp(partition), replica.ReadOptions{
-		From: max(from, start), MaxBytes: maxBytes, Isolation: replica.LogEnd, MinOneBatch: true,
+		From: max(from, start), MaxBytes: maxBytes, Isolation: replica.LogEnd, MinOneBatch: true, Verify: true,
 		CurrentEpoch: ids.NoEpoch, LastFetchedEpoch: ids.NoEpoch, Remote: true, // dead letters may be copied from remote storage
 	})
 	if res.Pending {
@@ -78,7 +78,7 @@ func (l *log) Read(partition int32, from ids.Offset, maxBytes int) ([]byte, erro
 		}
 		return nil, fmt.Errorf("read %v from offset %d: %w: %w", l.tp(partition), from, kerr.KafkaStorageError, err)
 	}
-	return completeBatches(buf), nil
+	return upgraded(buf)
 }
 
 // Bounds implements groupcoord.Log.
@@ -123,14 +123,23 @@ func kafkaError(err error) error {
 	return fmt.Errorf("%w: %w", code, err)
 }
 
-// completeBatches removes the incomplete batch at the end of buf.
-func completeBatches(buf []byte) []byte {
-	n := 0
-	for rest := buf; ; {
-		size, err := batch.Size(rest)
-		if err != nil || size > len(rest) {
-			return buf[:n]
+// upgraded returns the batches of buf in format 2. Kafka before 0.11 has written messages of older formats.
+func upgraded(buf []byte) (out []byte, err error) {
+	var u batch.Upgrader
+	for rest := buf; len(rest) > 0; {
+		if out == nil && batch.IsLegacy(rest) {
+			out = append([]byte{}, buf[:len(buf)-len(rest)]...)
 		}
-		n, rest = n+size, rest[size:]
+		var v batch.View
+		if v, rest, err = u.Next(rest); err != nil {
+			return nil, kafkaError(err)
+		}
+		if out != nil {
+			out = append(out, v...)
+		}
 	}
+	if out == nil {
+		return buf, nil
+	}
+	return out, nil
 }

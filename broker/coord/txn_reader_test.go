@@ -53,7 +53,7 @@ func (r *simReader) poll() (n int, err error) {
 	}
 	aborted := res.Aborted
 	slices.SortFunc(aborted, func(a, b partlog.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	for data = completeBatches(data); len(data) > 0; n++ {
+	for ; len(data) > 0; n++ {
 		var v batch.View
 		if v, data, err = batch.Next(data); err != nil {
 			return n, err

@@ -124,6 +124,8 @@ type ReadOptions struct {
 	AnyReplica bool
 	// Remote allows a read from remote storage. Without it, the error for such offsets is partlog.ErrRemote.
 	Remote bool
+	// Verify checks the CRCs also of batches that this process has written or verified before.
+	Verify bool
 }
 
 // ReadResult is the result of a read. The caller must call Slice.Release once.

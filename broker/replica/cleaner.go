@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"math"
 	"sync/atomic"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/compact"
+	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/throttle"
 	"go.uber.org/zap"
 )
@@ -133,6 +135,10 @@ func (m *Manager) replicaBehind(tp ids.TopicPartition) bool {
 
 // logCleanerFailure logs that a log can no longer be compacted.
 func (m *Manager) logCleanerFailure(tp ids.TopicPartition, err error) {
+	if errors.Is(err, partlog.ErrCorrupt) {
+		m.log.Error("The log is not compacted until its damaged batch is repaired", zap.Stringer("partition", tp), zap.Error(err))
+		return
+	}
 	m.log.Error("The log cannot be compacted and grows until the broker is restarted; all other logs are compacted as before",
 		zap.Stringer("partition", tp), zap.Error(err))
 }

@@ -19,6 +19,7 @@ type follower struct {
 	// follower has sent a fetch request in the current leader epoch.
 	end, start ids.Offset
 	fetched    bool
+	repeats    uint8 // see suspiciousRepeats
 	// brokerEpoch is the epoch of the broker process that fetches. Before version 15, a fetch request does
 	// not contain the epoch, and brokerEpoch is -1.
 	brokerEpoch int64

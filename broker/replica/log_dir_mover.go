@@ -241,6 +241,9 @@ func (v *mover) read(log *partlog.Log, from, to ids.Offset, most int) ([]byte, e
 	if err != nil || s.Len == 0 {
 		return nil, err
 	}
+	if err := log.Verify(s); err != nil { // the copy would refuse the batch too, but not start its repair
+		return nil, err
+	}
 	if cap(v.buf) < s.Len {
 		v.buf = make([]byte, s.Len)
 	}
@@ -374,6 +377,7 @@ func (p *Partition) promoteLocked(mv *move) error {
 	p.publishLocked(log, true)
 	p.log.Store(log)
 	p.refreshConfig(log)
+	log.SetRepairer(p)
 	p.m.log.Info("Moved a partition to another log directory", zap.Stringer("partition", p.TP()), zap.String("dir", dir.Path))
 	p.m.reporter.opened(p, p.dir)
 	return nil

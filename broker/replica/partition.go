@@ -160,9 +160,7 @@ func (p *Partition) openLogLocked() (*partlog.Log, error) {
 	p.log.Store(log)
 	p.refreshConfig(log)
 	p.m.reporter.opened(p, dir)
-	if log.DamageCount() > 0 {
-		p.m.repairer.enqueue(p)
-	}
+	log.SetRepairer(p)
 	return log, nil
 }
 

@@ -72,20 +72,23 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	}
 	res.More = max(o.From, res.Slice.End) < res.Limit
 	if o.Follower != nil && o.Follower.FirstRead {
-		if err := p.recordFetch(log, &o); err != nil {
+		if err := p.recordFetch(log, &o, res.Slice.Len > 0); err != nil {
 			res.release()
 			return res, err
 		}
 		res.HighWatermark = p.HighWatermark()
 	}
-	if o.Isolation == Committed && res.Slice.Len > 0 {
+	if o.Verify {
+		err = log.Verify(res.Slice)
+	}
+	if err == nil && o.Isolation == Committed && res.Slice.Len > 0 {
 		// Return only the aborted transactions in the range that was read: the rest of the log may contain a
 		// million aborted transactions.
 		res.Aborted, err = log.AbortedTxns(nil, o.From, res.Slice.End)
-		if err != nil {
-			res.release()
-			return res, p.handleLogError(err)
-		}
+	}
+	if err != nil {
+		res.release()
+		return res, p.handleLogError(err)
 	}
 	return res, nil
 }
@@ -97,12 +100,13 @@ func (r *ReadResult) release() {
 
 // recordFetch stores the progress of a follower: the follower has all records before the offset
 // o.From. If more records are committed as a result, their producers are answered at once. Waiting
-// fetches that must be woken are added to the list o.Wakes.
-func (p *Partition) recordFetch(log *partlog.Log, o *ReadOptions) error {
+// fetches that must be woken are added to the list o.Wakes. It sets o.Verify if the follower does not advance.
+func (p *Partition) recordFetch(log *partlog.Log, o *ReadOptions, hasRecords bool) error {
 	x := p.conditions()
 	if !p.lockUnlessStalled() {
 		return errDiskHangs
 	}
+	o.Verify = p.countRepeatLocked(o, hasRecords)
 	_, ok := p.core.onFetch(o.Follower, o.From, &x)
 	if !ok {
 		p.mu.Unlock()

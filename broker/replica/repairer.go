@@ -8,17 +8,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 )
 
 // repairer replaces damaged batches by the copies of other replicas. The ISR does not change: the log
-// keeps its length, and only the damaged bytes are written. A partition is queued when a read, the
-// scrubber or the recovery after a crash has found damage.
+// keeps its length, and only the damaged bytes are written. A partition is queued whenever its log
+// learns of a damaged batch.
 type repairer struct {
 	m      *Manager
 	wake   chan struct{}   // capacity 1
@@ -58,6 +58,35 @@ func (r *repairer) enqueue(p *Partition) {
 	case r.wake <- struct{}{}:
 	default: // a wake-up is pending already
 	}
+}
+
+// Damaged implements partlog.Repairer.
+func (p *Partition) Damaged() { p.m.repairer.enqueue(p) }
+
+// ReportDamage takes the error of a reader of a slice. If it names a damaged batch, that batch is no longer served, its repair
+// begins, and the result wraps partlog.ErrCorrupt.
+func (p *Partition) ReportDamage(err error) error {
+	if log := p.log.Load(); log != nil {
+		return log.ReportDamage(err)
+	}
+	return err
+}
+
+// suspiciousRepeats is the number of fetches in a row at one offset after which the leader verifies the records. A follower
+// cannot tell the leader that it has found a wrong CRC; it only asks again.
+const suspiciousRepeats = 3
+
+// countRepeatLocked must be called before the core learns of a fetch. It reports whether the records must be verified.
+func (p *Partition) countRepeatLocked(o *ReadOptions, hasRecords bool) bool {
+	for i := range p.core.followers {
+		if f := &p.core.followers[i]; f.id == o.Follower.ID {
+			if f.repeats++; f.end != o.From || !hasRecords {
+				f.repeats = 0
+			}
+			return f.repeats >= suspiciousRepeats
+		}
+	}
+	return false
 }
 
 // run repairs the queued partitions until the manager stops.
@@ -147,11 +176,12 @@ func (p *Partition) copyBatch(ctx context.Context, log *partlog.Log, from ids.No
 	if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
 		return fmt.Errorf("broker %d: %w", from, err)
 	}
-	v, _, err := batch.Next(got.RecordBatches)
+	h, _, err := new(segment.Decoder).Next(got.RecordBatches)
 	if err != nil {
 		return fmt.Errorf("broker %d: %w", from, err)
 	}
-	if base < start && v.BaseOffset() > base {
+	v := got.RecordBatches[:h.Size]
+	if base < start && h.Base > base {
 		return log.ReplaceDeleted(base, v)
 	}
 	return log.ReplaceDamaged(v)

@@ -1,5 +1,5 @@
 // Package batch reads, checks and builds Kafka's record batches of format 2. It also has the control
-// records and the four compression codecs.
+// records and the four compression codecs, and reads the older formats (legacy.go).
 //
 //	offset size field                          changed by
 //	     0    8 base offset                    the leader, in place

@@ -69,13 +69,17 @@ const maxRecycled = 1 << 20
 
 // Append adds a record. A nil key or value is null. The timestamp is in ms, or NoTimestamp.
 func (b *Builder) Append(timestamp int64, key, value []byte, headers []Header) {
+	b.appendAt(b.count, timestamp, key, value, headers)
+}
+
+func (b *Builder) appendAt(offsetDelta int32, timestamp int64, key, value []byte, headers []Header) {
 	if b.count == 0 {
 		b.base = timestamp
 	}
 	b.max = max(b.max, timestamp)
 	s := append(b.scratch[:0], 0) // attributes
 	s = binary.AppendVarint(s, timestamp-b.base)
-	s = binary.AppendVarint(s, int64(b.count))
+	s = binary.AppendVarint(s, int64(offsetDelta))
 	s = appendSpan(s, key)
 	s = appendSpan(s, value)
 	s = binary.AppendVarint(s, int64(len(headers)))

@@ -99,6 +99,8 @@ func (p *partition) file(e vfs.Entry) {
 	case ok && ext == segment.SnapshotSuffix:
 		p.snapshots = append(p.snapshots, base)
 	case ok && (ext == segment.IndexSuffix || ext == segment.TimeSuffix || ext == segment.TxnSuffix):
+	case ext == segment.CutSuffix:
+		p.repairable(full, -1, "a recovery has cut these bytes off the log: delete the folder if the topic lacks no records")
 	case leftBehind(name, p.raft):
 	default:
 		p.find(full, -1, "a stray file: no server makes or reads it here")

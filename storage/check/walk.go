@@ -111,8 +111,8 @@ func (w *walk) bad(pos, size int64, err error) (next int64) {
 	}
 	w.replay.lost, w.holes, w.thin = true, true, true
 	head := make([]byte, batch.HeaderSize)
-	if n, _ := w.f.ReadAt(head, pos); n == len(head) {
-		if h, wrong := segment.ParseHeader(head); wrong == "" && pos+int64(h.Size) <= size && h.Base >= w.next {
+	if n, _ := w.f.ReadAt(head, pos); n >= batch.MinLegacySize {
+		if h, wrong := segment.ParseHeader(head[:n]); wrong == "" && pos+int64(h.Size) <= size && h.Base >= w.next {
 			w.find(w.f.Name(), pos, "%s", reason) // the length of the invalid batch is plausible, so the next batches are checked too
 			w.next = h.Next()
 			return pos + int64(h.Size)
@@ -202,7 +202,7 @@ func (w *walk) contradicts(h *segment.Header) (ids.LeaderEpoch, bool) {
 		return ids.NoEpoch, false
 	}
 	e, ok := w.partition.epochs.ForOffset(h.Last)
-	return e, ok && e != h.Epoch
+	return e, ok && h.Contradicts(e)
 }
 
 // epochOf compares the checkpoint with the first batch of each epoch.

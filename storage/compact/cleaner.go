@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/invariant"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/throttle"
 )
 
@@ -29,8 +31,8 @@ type Cleaner struct {
 	Limits Limits
 	// Throttle is shared by all cleanings; may be nil.
 	Throttle *throttle.Throttle
-	// OnFailure is called for a log that cannot be compacted. The cleaner then ignores this log. May be
-	// nil.
+	// OnFailure is called for a log that cannot be compacted. The cleaner then ignores this log; after
+	// partlog.ErrCorrupt only until the damage is repaired. May be nil.
 	OnFailure func(tp ids.TopicPartition, err error)
 	// Stopped is called before every batch. If it returns true, the cleaning ends and
 	// leaves its log unchanged. May be nil.
@@ -40,6 +42,8 @@ type Cleaner struct {
 	// busy holds the logs that are being compacted or have failed. If a topic is created again, its new
 	// log is not in busy, and can be compacted.
 	busy map[ids.TopicPartition]*partlog.Log
+	// damaged has the logs of busy that wait for a repair.
+	damaged []candidate
 }
 
 // Limits bounds the memory of one cleaning; see Options.
@@ -53,12 +57,16 @@ func (c *Cleaner) SetLimits(l Limits) {
 }
 
 type candidate struct {
-	tp    ids.TopicPartition
-	log   *partlog.Log
-	dir   *logdir.Dir
-	first ids.Offset
-	ratio float64
+	tp       ids.TopicPartition
+	log      *partlog.Log
+	dir      *logdir.Dir
+	first    ids.Offset
+	ratio    float64
+	failedAt int64 // ms
 }
+
+// damagePauseMs keeps the cleaner from spinning on damage that returns after each repair.
+const damagePauseMs = 1000
 
 // CleanOne compacts one log: of the logs that exceed min.cleanable.dirty.ratio or
 // max.compaction.lag.ms, it chooses the log with the largest dirty ratio. It returns false if there is
@@ -79,6 +87,12 @@ func (c *Cleaner) CleanOne(now int64, share *throttle.DutyCycle) bool {
 	if brokenDisk(err) {
 		c.Set.FailDir(best.dir, err) // the cleaner then skips all logs of this directory
 		return true
+	}
+	if errors.Is(err, partlog.ErrCorrupt) {
+		c.mu.Lock()
+		best.failedAt = now
+		c.damaged = append(c.damaged, best)
+		c.mu.Unlock()
 	}
 	if c.OnFailure != nil {
 		c.OnFailure(best.tp, err)
@@ -123,6 +137,12 @@ func (c *Cleaner) take(now int64) (best candidate, ok bool) {
 	if c.busy == nil {
 		c.busy = map[ids.TopicPartition]*partlog.Log{}
 	}
+	c.damaged = slices.DeleteFunc(c.damaged, func(d candidate) bool {
+		if c.busy[d.tp] == d.log && now-d.failedAt >= damagePauseMs && d.dir.Err() == nil && !d.dir.Stalled() && d.log.DamageCount() == 0 {
+			delete(c.busy, d.tp)
+		}
+		return c.busy[d.tp] != d.log
+	})
 	c.Set.Each(func(tp ids.TopicPartition, log *partlog.Log, dir *logdir.Dir) {
 		cfg := log.Config()
 		if !cfg.Compact || c.busy[tp] == log || dir.Err() != nil || dir.Stalled() || log.Segments() < 2 {
@@ -143,7 +163,7 @@ func (c *Cleaner) take(now int64) (best candidate, ok bool) {
 		ratio, age := DirtyRatio(sealed, Options{FirstDirty: first, Stable: stable, Now: now}, cfg)
 		overdue := ratio > 0 && age > cfg.MaxCompactionLagMs
 		if ratio > 0 && (ratio > cfg.MinCleanableRatio || overdue) && (!ok || ratio > best.ratio) {
-			best, ok = candidate{tp, log, dir, first, ratio}, true
+			best, ok = candidate{tp: tp, log: log, dir: dir, first: first, ratio: ratio}, true
 		}
 	})
 	if ok {
@@ -171,8 +191,11 @@ func (c *Cleaner) clean(cand candidate, now int64, share *throttle.DutyCycle) er
 	c.mu.Unlock()
 	st, err := Clean(cand.log, Options{FirstDirty: cand.first, Stable: stable, Now: now, KeepDeletions: behind, Stopped: c.Stopped,
 		MaxKeys: limits.MaxKeys, Slots: limits.MaxSlots, Buffer: limits.Buffer, Throttle: c.Throttle, Share: share})
+	if errors.Is(err, segment.ErrCorrupt) && cand.log.TruncationCount() != cuts { // the file has become shorter
+		return partlog.ErrChanged
+	}
 	if err != nil {
-		return err
+		return cand.log.ReportDamage(err)
 	}
 	// A truncation has lowered the offset in the checkpoint, and this cleaning must not increase it again. If
 	// the partition has begun to move to another directory, the copy may have records that this cleaning has

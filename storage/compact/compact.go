@@ -17,7 +17,8 @@
 //   - The last batch of a producer, without records if necessary, because it has the
 //     producer's sequence. The last batch of the cleaned range is kept in the same way.
 //
-// A cleaning allocates nothing per record. A batch that loses no records is copied unchanged.
+// A cleaning allocates nothing per record. A batch that loses no records is copied unchanged. Messages of the formats 0
+// and 1 become batches of format 2, as in Kafka 4 (KIP-724).
 package compact
 
 import (
@@ -25,6 +26,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -331,6 +333,9 @@ func (c *cleaner) flush(out *segment.Segment) error {
 	}
 	if !c.o.Throttle.Wait(len(c.out)) {
 		return ErrStopped
+	}
+	if size, _ := out.Size(); size+int64(len(c.out)) > math.MaxInt32 { // small messages of the old formats grow
+		return fmt.Errorf("partition %s: the cleaned segment %d would exceed 2 GiB: lower segment.bytes, and copy the replica again", c.l.TP(), out.Base)
 	}
 	if err := out.Append(c.out); err != nil {
 		return err

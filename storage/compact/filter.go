@@ -29,7 +29,7 @@ func (c *cleaner) filter(h *segment.Header, v batch.View) ([]byte, error) {
 		}
 		return nil, nil
 	}
-	if h.Base >= c.end {
+	if h.Base >= c.end && !h.Legacy {
 		return v, nil
 	}
 	defer c.it.Release()
@@ -41,7 +41,7 @@ func (c *cleaner) filter(h *segment.Header, v batch.View) ([]byte, error) {
 	switch {
 	case f.count == 0 && !must:
 		return nil, nil
-	case f.count == h.Count && !setHorizon:
+	case f.count == h.Count && !setHorizon && !h.Legacy: // v lacks the codec of an old message
 		return v, nil
 	case setHorizon:
 		horizon = c.o.Now + c.cfg.DeleteRetentionMs
@@ -76,7 +76,7 @@ func (c *cleaner) sift(h *segment.Header, v batch.View, horizon int64) (keptReco
 		if f.count++; f.count == 1 {
 			f.first = r.Timestamp
 		}
-		f.tombstones = f.tombstones || r.Value == nil && !h.Control()
+		f.tombstones = f.tombstones || r.Value == nil && !h.Control() && h.Base < c.end
 		f.newest = max(f.newest, r.Timestamp)
 	}
 	err := c.it.Err()
@@ -127,8 +127,8 @@ func (c *cleaner) pack(h *segment.Header, v batch.View, f keptRecords, horizon i
 	if v.TimestampType() == batch.LogAppendTime {
 		f.newest = h.MaxTimestamp
 	}
-	if v.Codec() != batch.None {
-		packed, err := batch.Compress(c.packed[:0], v.Codec(), batch.DefaultLevel, body)
+	if h.Codec() != batch.None {
+		packed, err := batch.Compress(c.packed[:0], h.Codec(), batch.DefaultLevel, body)
 		if err != nil {
 			return nil, err
 		}

@@ -22,7 +22,7 @@ func (l *Log) AbortedTxns(dst []AbortedTxn, from, to ids.Offset) ([]AbortedTxn, 
 			return out, err
 		}
 		if _, err := l.checkTxnIndex(doubtful); err != nil {
-			return dst, l.readFailed("aborted transactions", err)
+			return dst, l.readFailed("aborted transactions", l.ReportDamage(err))
 		}
 	}
 }
@@ -39,7 +39,7 @@ func (l *Log) abortedTxns(dst []AbortedTxn, from, to ids.Offset) (_ []AbortedTxn
 	for i, s := range l.segs[first:] {
 		txns, err := l.txnsOf(s)
 		if err != nil {
-			return dst, nil, l.errf("aborted transactions", err)
+			return dst, nil, l.errf("aborted transactions", l.ReportDamage(err))
 		}
 		if s.Recovered && s.TxnIndex < segment.TxnIndexComplete && (len(txns) > 0 || !l.producers.Empty()) {
 			return dst, s, nil
@@ -54,7 +54,7 @@ func (l *Log) abortedTxns(dst []AbortedTxn, from, to ids.Offset) (_ []AbortedTxn
 			}
 			ok, err := l.txnIndexOrdered(s, l.segs[first+i+1:])
 			if err != nil {
-				return dst, nil, l.errf("aborted transactions", err)
+				return dst, nil, l.errf("aborted transactions", l.ReportDamage(err))
 			}
 			if !ok {
 				return dst, s, nil
@@ -110,7 +110,7 @@ func (l *Log) AbortedIndex() ([]segment.AbortedTxn, error) {
 			return out, err
 		}
 		if _, err := l.checkTxnIndex(doubtful); err != nil {
-			return nil, l.readFailed("aborted transactions", err)
+			return nil, l.readFailed("aborted transactions", l.ReportDamage(err))
 		}
 	}
 }
@@ -119,12 +119,12 @@ func (l *Log) abortedIndex() (out []segment.AbortedTxn, doubtful *segment.Segmen
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.loadProducers(); err != nil {
-		return nil, nil, l.errf("aborted transactions", err)
+		return nil, nil, l.errf("aborted transactions", l.ReportDamage(err))
 	}
 	for _, s := range l.segs {
 		txns, err := l.txnsOf(s)
 		if err != nil {
-			return nil, nil, l.errf("aborted transactions", err)
+			return nil, nil, l.errf("aborted transactions", l.ReportDamage(err))
 		}
 		if s.TxnIndex < segment.TxnIndexComplete {
 			return nil, s, nil

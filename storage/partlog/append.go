@@ -125,20 +125,14 @@ func (l *Log) AppendAsFollower(batches []byte, epoch ids.LeaderEpoch) (AppendInf
 	next := l.endForWriter()
 	var hs []segment.Header
 	size := 0
-	for rest := batches; len(rest) > 0; {
-		v, tail, err := batch.Next(rest)
+	var decoder segment.Decoder
+	for size < len(batches) {
+		h, _, err := decoder.Next(batches[size:])
 		if errors.Is(err, batch.ErrIncomplete) {
 			break
 		}
-		if err == nil {
-			err = v.VerifyCRC()
-		}
 		if err != nil {
 			return info, l.errf("append", fmt.Errorf("%w: %w", ErrCorrupt, err))
-		}
-		h, reason := segment.ParseHeader(v)
-		if reason != "" {
-			return info, l.errf("append", fmt.Errorf("%w: %s", ErrCorrupt, reason))
 		}
 		if h.Epoch > epoch {
 			break
@@ -150,7 +144,7 @@ func (l *Log) AppendAsFollower(batches []byte, epoch ids.LeaderEpoch) (AppendInf
 				return info, l.errf("append", fmt.Errorf("%w: batch %d-%d, log end %d", ErrOutOfOrder, h.Base, h.Last, next))
 			}
 		}
-		hs, rest, next = append(hs, h), tail, h.Next()
+		hs, next = append(hs, h), h.Next()
 		size += h.Size
 		info.MaxTimestamp = max(info.MaxTimestamp, h.MaxTimestamp)
 	}

@@ -74,7 +74,8 @@ type Log struct {
 	lifecycle
 	unsaved
 	names
-	damages []damage // damaged batches that were already reported
+	damages  []damage // damaged batches that were already reported
+	repairer Repairer // may be nil
 }
 
 // hooks holds the functions of Options.

@@ -61,7 +61,12 @@ func (l *Log) locateDamage(d damage) (*segment.Segment, ids.Offset, error) {
 // ReplaceDamaged overwrites a damaged batch with v, its copy from another replica. Replicas have the
 // same bytes, unless the topic is compacted. If the copy does not fit between the batches before and
 // after it, nothing is written and the error is ErrCorrupt.
-func (l *Log) ReplaceDamaged(v batch.View) error {
+func (l *Log) ReplaceDamaged(v []byte) error {
+	h, _, err := new(segment.Decoder).Next(v)
+	if err != nil {
+		return l.errf("replace a damaged batch", fmt.Errorf("%w: the copy of another replica is damaged too: %w", ErrCorrupt, err))
+	}
+	unfit := fmt.Errorf("%w: no damaged batch begins at %d", ErrOffsetOutOfRange, h.Base)
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	l.mu.Lock()
@@ -71,11 +76,11 @@ func (l *Log) ReplaceDamaged(v batch.View) error {
 	}
 	for _, d := range l.damages {
 		s, base, err := l.locateDamage(d)
-		if err != nil || base != v.BaseOffset() {
+		if err != nil || base > h.Base || h.Base >= l.nextBase(s) {
 			continue
 		}
-		if err := l.fits(s, d.pos, v); err != nil {
-			return l.errf("replace a damaged batch", err)
+		if unfit = l.fits(s, d.pos, base, &h, v); unfit != nil {
+			continue
 		}
 		f, err := s.Log()
 		if err == nil {
@@ -89,29 +94,26 @@ func (l *Log) ReplaceDamaged(v batch.View) error {
 		}
 		// Forget all damage in this segment: all reports may have had one cause, which is now repaired. Damage
 		// that still exists is reported again.
-		l.damages = slices.DeleteFunc(l.damages, func(o damage) bool { return o.base == d.base })
+		l.forgetDamages(s, 0)
 		return nil
 	}
-	return l.errf("replace a damaged batch", fmt.Errorf("%w: no damaged batch begins at %d", ErrOffsetOutOfRange, v.BaseOffset()))
+	return l.errf("replace a damaged batch", unfit)
 }
 
-// fits returns an error unless v is valid and ends where the next batch begins.
-func (l *Log) fits(s *segment.Segment, pos int64, v batch.View) error {
+// fits returns an error unless v ends where the next batch begins. The previous batch ends at the offset `base`.
+func (l *Log) fits(s *segment.Segment, pos int64, base ids.Offset, copied *segment.Header, v []byte) error {
 	wrong := func(reason string) error {
 		return &segment.CorruptError{Path: s.Path(), Pos: pos, Reason: "the copy of another replica " + reason}
 	}
-	if err := v.VerifyCRC(); err != nil {
-		return wrong("is damaged too")
+	f, err := s.Log()
+	if err != nil {
+		return err
 	}
-	if e, ok := l.epochs.ForOffset(v.LastOffset()); ok && e != v.LeaderEpoch() {
+	if e, ok := l.epochs.ForOffset(copied.Last); ok && copied.Contradicts(e) {
 		return wrong("has another leader epoch")
 	}
 	next, end, size := l.nextBase(s), pos+int64(len(v)), l.sizeOf(s)
 	if end < size {
-		f, err := s.Log()
-		if err != nil {
-			return err
-		}
 		sc := segment.NewScanner(f, end, size)
 		defer sc.Close()
 		h, _, err := sc.Next()
@@ -120,8 +122,19 @@ func (l *Log) fits(s *segment.Segment, pos int64, v batch.View) error {
 		}
 		next = h.Base
 	}
-	if end > size || next != v.NextOffset() {
+	if end > size || next < copied.Next() {
 		return wrong("has another size")
+	}
+	if base == copied.Base && next == copied.Next() {
+		return nil
+	}
+	// Compaction has left a gap, in which the other replica may still have other batches. The offset identifies the right one.
+	offset := make([]byte, 8)
+	if _, err := f.ReadAt(offset, pos); err != nil {
+		return err
+	}
+	if !bytes.HasPrefix(v, offset) {
+		return wrong("has other offsets")
 	}
 	return nil
 }
@@ -132,7 +145,7 @@ func (l *Log) fits(s *segment.Segment, pos int64, v batch.View) error {
 //
 // If the damaged batch was a transaction marker, the transaction may seem open after a crash, and must
 // then be ended with kafka-transactions.sh.
-func (l *Log) ReplaceDeleted(base ids.Offset, next batch.View) error {
+func (l *Log) ReplaceDeleted(base ids.Offset, next []byte) error {
 	v, err := l.emptyBatch(base, next)
 	if err != nil {
 		return l.errf("replace a damaged batch", err)
@@ -141,7 +154,7 @@ func (l *Log) ReplaceDeleted(base ids.Offset, next batch.View) error {
 }
 
 // emptyBatch returns a batch without records that fits in the place of a damaged one.
-func (l *Log) emptyBatch(base ids.Offset, next batch.View) (batch.View, error) {
+func (l *Log) emptyBatch(base ids.Offset, next []byte) (batch.View, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
@@ -174,15 +187,19 @@ const maxSearched = 64 << 20
 // findNext returns the position and the header of a batch after a damaged one. If the damaged batch has an
 // intact header, this is the batch that follows it. Otherwise it is the batch at the next index entry, if it
 // does not come after `next`, or else the batch `next`.
-func (l *Log) findNext(s *segment.Segment, damaged int64, next batch.View) (int64, segment.Header, error) {
+func (l *Log) findNext(s *segment.Segment, damaged int64, next []byte) (int64, segment.Header, error) {
 	f, err := s.Log()
 	if err != nil {
 		return 0, segment.Header{}, err
 	}
+	first, _, err := new(segment.Decoder).Next(next)
+	if err != nil {
+		return 0, first, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
 	two := segment.NewScanner(f, damaged, l.sizeOf(s))
 	defer two.Close()
 	if d, _, err := two.Next(); err == nil {
-		if h, pos, err := two.Next(); err == nil && h.Base == d.Next() && h.Base <= next.BaseOffset() {
+		if h, pos, err := two.Next(); err == nil && h.Base == d.Next() && h.Base <= first.Base {
 			return pos, h, nil
 		}
 	}
@@ -195,20 +212,16 @@ func (l *Log) findNext(s *segment.Segment, damaged int64, next batch.View) (int6
 	sc := segment.NewScanner(f, end, size)
 	h, _, err := sc.Next()
 	sc.Close()
-	if err == nil && h.Base <= next.BaseOffset() {
+	if err == nil && h.Base <= first.Base {
 		return end, h, nil
 	}
 	between := make([]byte, min(end-damaged, maxSearched))
 	if _, err := f.ReadAt(between, damaged); err != nil {
 		return 0, segment.Header{}, err
 	}
-	i := bytes.Index(between, next[:batch.HeaderSize])
+	i := bytes.Index(between, next[:min(len(next), batch.HeaderSize)])
 	if i < 0 {
 		return 0, segment.Header{}, fmt.Errorf("%w: the next batch was not found", ErrCorrupt)
 	}
-	h, reason := segment.ParseHeader(next)
-	if reason != "" {
-		return 0, h, fmt.Errorf("%w: %s", ErrCorrupt, reason)
-	}
-	return damaged + int64(i), h, nil
+	return damaged + int64(i), first, nil
 }

@@ -20,7 +20,7 @@ func (l *Log) OffsetForTimestamp(ts int64) (found TimestampOffset, ok bool, err 
 		return ok, err
 	})
 	if err != nil {
-		return found, false, l.readFailed("search by time", err)
+		return found, false, l.searchFailed("search by time", err)
 	}
 	return found, ok, nil
 }
@@ -138,11 +138,11 @@ func searchBatch(f *segment.File, h *segment.Header, at int64, match func(*batch
 
 // eachRecord calls a function for the records of a batch, until the function returns false.
 func eachRecord(f *segment.File, h *segment.Header, at int64, each func(*batch.Record) bool) error {
-	v := make(batch.View, h.Size)
-	if _, err := f.ReadAt(v, at); err != nil {
+	stored := make([]byte, h.Size)
+	if _, err := f.ReadAt(stored, at); err != nil {
 		return err
 	}
-	err := v.VerifyCRC()
+	_, v, err := new(segment.Decoder).Next(stored)
 	var it *batch.Iterator
 	if err == nil {
 		it, err = v.Iterate(maxRecordBytes)
@@ -173,7 +173,7 @@ func (l *Log) MaxTimestampOffset() (found TimestampOffset, ok bool, err error) {
 			found, ok, err = l.recordAtTime(top)
 		}
 		if err != nil {
-			return found, false, l.readFailed("largest timestamp", err)
+			return found, false, l.searchFailed("largest timestamp", err)
 		}
 		if ok || top.Timestamp < 0 || top == last {
 			return found, ok, nil

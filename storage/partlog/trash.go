@@ -39,6 +39,7 @@ func (l *Log) detachFront(n int) *detached {
 	d := &detached{dir: l.dir, why: deletion.Retention, renamed: make(chan struct{})}
 	for _, s := range l.segs[:n] {
 		s.Unload()
+		l.forgetDamages(s, 0)
 		d.bases = append(d.bases, s.Base)
 	}
 	l.segs, l.hints, l.detached = slices.Clone(l.segs[n:]), nil, d
@@ -111,6 +112,7 @@ func (l *Log) awaitDetached() {
 func (l *Log) discard(s *segment.Segment, at int64, why deletion.Reason) error {
 	s.Unload()
 	l.hints = nil
+	l.forgetDamages(s, 0)
 	l.addTrash(at, s.Base)
 	return segment.MarkDeleted(&l.dir, s.Base, why)
 }

@@ -113,6 +113,7 @@ func (l *Log) truncate(off ids.Offset, durable bool) error {
 	if _, err := l.segs[i].TruncateTo(off, cfg.IndexIntervalBytes, durable); err != nil {
 		return err
 	}
+	l.forgetDamages(l.segs[i], l.sizeOf(l.segs[i]))
 	l.segs[i].Active, l.untouched = true, false
 	l.hints = nil
 	l.truncations++ // reads that began while lower() had released mu must not add hints

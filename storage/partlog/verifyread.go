@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
-	"slices"
 	"syscall"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -79,6 +77,7 @@ func (l *Log) verify(r *reading, end int64) error {
 	for pos := r.seek; ; {
 		l.mu.Lock()
 		from, to, ok := r.seg.UnverifiedRange(pos, end)
+		known := len(l.damages)
 		l.mu.Unlock()
 		if !ok {
 			return nil
@@ -98,7 +97,9 @@ func (l *Log) verify(r *reading, end int64) error {
 			return err
 		}
 		l.mu.Lock()
-		r.seg.MarkVerified(from)
+		if len(l.damages) == known { // another reader may have found damage in this chunk meanwhile
+			r.seg.MarkVerified(from)
+		}
 		l.mu.Unlock()
 		pos = to
 	}
@@ -207,15 +208,11 @@ func (l *Log) report(r *reading, err error) *segment.CorruptError {
 // reportDamage returns true if err names a damaged batch of this log. It then also records and reports
 // the damaged batch. Callers hold mu.
 func (l *Log) reportDamage(err error) bool {
-	d := new(segment.CorruptError)
-	if !errors.As(err, &d) {
-		return false
+	s, d := l.damagedSegment(err)
+	if s != nil {
+		l.damaged(s, d)
 	}
-	i := slices.IndexFunc(l.segs, func(s *segment.Segment) bool { return path.Base(d.Path) == segment.FileName(s.Base, segment.LogSuffix) })
-	if i >= 0 {
-		l.damaged(l.segs[i], d)
-	}
-	return i >= 0
+	return s != nil
 }
 
 // damaged adds a batch to the list of damaged batches and logs a warning, once per batch. Callers hold
@@ -231,6 +228,9 @@ func (l *Log) damaged(s *segment.Segment, d *segment.CorruptError) {
 	if len(l.damages) < maxDamages {
 		l.damages = append(l.damages, at)
 		l.warn("a batch is damaged and is not served; it stays in the log", fmt.Errorf("%w (after offset %d)", d, l.offsetBefore(s, d.Pos)))
+		if l.repairer != nil {
+			l.repairer.Damaged()
+		}
 	}
 }
 

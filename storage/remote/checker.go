@@ -65,7 +65,7 @@ type logChecker struct {
 	at     place // of the current batch
 	after  place // of the next batch, once the header is complete
 	header [batch.HeaderSize]byte
-	crc    uint32
+	sum    batch.Checksum
 
 	history    []epochs.Entry
 	otherEpoch bool // a batch has another leader epoch than the history gives it
@@ -111,30 +111,44 @@ func (c *logChecker) checkWhole(p []byte) (n int, err error) {
 
 // checkPart takes bytes of the header or of the records of one batch, and returns their number.
 func (c *logChecker) checkPart(p []byte) (n int, err error) {
-	if seen := c.read - c.at.pos; seen < batch.HeaderSize {
-		if c.seg.Size-c.at.pos < batch.HeaderSize {
-			return 0, c.at.invalid(endsInHeader)
-		}
-		if n = copy(c.header[seen:], p); seen+int64(n) < batch.HeaderSize {
-			c.read += int64(n)
-			return n, nil
-		}
-		h, err := parseHeader(c.seg, c.at, c.header[:])
-		if err != nil {
+	if c.after.pos <= c.at.pos {
+		if n, err = c.takeHeader(p); err != nil {
 			return 0, err
 		}
-		c.otherEpoch = c.otherEpoch || !hasEpochOf(c.header[:], c.history)
-		c.after = place{c.at.pos + int64(h.Size), h.Next()}
-		c.crc = crc32.Checksum(c.header[crcCoverAt:], castagnoli)
 	} else {
 		n = int(min(int64(len(p)), c.after.pos-c.read))
-		c.crc = crc32.Update(c.crc, castagnoli, p[:n])
+		c.sum.Add(p[:n])
 	}
 	if c.read += int64(n); c.read == c.after.pos {
-		if c.crc != batch.View(c.header[:]).CRC() {
+		if !c.sum.Matches() {
 			return 0, c.at.invalid(wrongChecksum)
 		}
 		c.at = c.after
 	}
 	return n, nil
+}
+
+// takeHeader is checkPart for the bytes of a header. The first ones show how long it is.
+func (c *logChecker) takeHeader(p []byte) (n int, err error) {
+	seen := int(c.read - c.at.pos)
+	have := seen + copy(c.header[seen:], p)
+	size := batch.HeaderSize
+	if have < batch.MinLegacySize {
+		size = batch.MinLegacySize
+	} else if batch.IsLegacy(c.header[:]) {
+		size = max(int(min(binary.BigEndian.Uint32(c.header[lengthAt:]), batch.HeaderSize-batch.LogOverhead))+batch.LogOverhead, batch.MinLegacySize)
+	}
+	if c.seg.Size-c.at.pos < int64(size) {
+		return 0, c.at.invalid(endsInHeader)
+	}
+	if have < size {
+		return have - seen, nil
+	}
+	h, err := parseHeader(c.seg, c.at, c.header[:size])
+	if err != nil {
+		return 0, err
+	}
+	c.otherEpoch = c.otherEpoch || h.Legacy || !hasEpochOf(c.header[:], c.history)
+	c.after, c.sum = place{c.at.pos + int64(h.Size), h.Next()}, batch.NewChecksum(c.header[:size])
+	return size - seen, nil
 }

@@ -135,13 +135,13 @@ func (c *cursor) verifyNext(ctx context.Context) (*run, error) {
 		}
 	}
 	for {
-		if c.indexed && len(c.rest) >= batch.HeaderSize {
+		if c.indexed && int64(len(c.rest)) >= min(batch.HeaderSize, c.seg.Size-c.at.pos) {
 			c.examined = batch.HeaderSize
 			h, err := parseHeader(c.seg, c.at, c.rest)
-			if err != nil || h.Last >= c.floor {
+			if err != nil || h.Last >= c.floor && !(h.Legacy && h.Codec() != batch.None) { // Kafka indexed a compressed message by its first offset
 				return nil, fmt.Errorf("%w: %w", corrupt(c.m.stem+logSuffix, "byte %d", c.at.pos), errWrongEntry)
 			}
-			c.at.next = h.Base
+			c.at.next = min(h.Base, c.floor)
 		}
 		r, needed, err := verifyRun(c.seg, c.m.batchEpochs, c.at, c.rest)
 		if r != nil && c.owner == nil { // the copy was invalid only for another description of the segment

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"encoding/binary"
 	"math"
 	"sort"
 
@@ -39,14 +40,14 @@ const markInterval = 16 << 10
 func verifyRun(seg *catalog.Segment, history []epochs.Entry, at place, buf []byte) (r *run, needed int64, err error) {
 	r = &run{from: at.next, end: at, rest: buf}
 	for r.end.pos < seg.Size {
-		var v batch.View
+		var v stored
 		if v, needed, err = verifyBatch(seg, history, r.end, r.rest); v == nil {
 			break
 		}
 		if n := len(r.marks); n == 0 || len(r.bytes)-r.marks[n-1].at >= markInterval {
 			r.marks = append(r.marks, mark{v.BaseOffset(), len(r.bytes)})
 		}
-		r.transactional = r.transactional || v.IsTransactional()
+		r.transactional = r.transactional || !batch.IsLegacy(v) && batch.View(v).IsTransactional()
 		r.bytes, r.rest = buf[:len(r.bytes)+len(v)], r.rest[len(v):]
 		r.end = place{r.end.pos + int64(len(v)), v.NextOffset()}
 	}
@@ -60,13 +61,13 @@ func verifyRun(seg *catalog.Segment, history []epochs.Entry, at place, buf []byt
 }
 
 // verifyBatch is verifyRun for one batch. `needed` is also set with an error: the damage is within so many bytes.
-func verifyBatch(seg *catalog.Segment, history []epochs.Entry, at place, buf []byte) (v batch.View, needed int64, err error) {
+func verifyBatch(seg *catalog.Segment, history []epochs.Entry, at place, buf []byte) (v stored, needed int64, err error) {
 	rest := seg.Size - at.pos
-	if rest < batch.HeaderSize {
+	if rest < batch.MinLegacySize {
 		return nil, rest, at.invalid(endsInHeader)
 	}
-	if len(buf) < batch.HeaderSize {
-		return nil, batch.HeaderSize, nil
+	if header := min(batch.HeaderSize, rest); int64(len(buf)) < header {
+		return nil, header, nil
 	}
 	h, err := parseHeader(seg, at, buf)
 	if err != nil {
@@ -84,7 +85,7 @@ func verifyBatch(seg *catalog.Segment, history []epochs.Entry, at place, buf []b
 	if int64(len(buf)) < needed {
 		return nil, needed, nil
 	}
-	if v = buf[:h.Size]; v.VerifyCRC() != nil {
+	if v = buf[:h.Size]; !batch.NewChecksum(batch.View(v)).Matches() {
 		return nil, needed, at.invalid(wrongChecksum)
 	}
 	if needed > int64(h.Size) && batch.View(buf[h.Size:]).BaseOffset() <= h.Last {
@@ -96,9 +97,25 @@ func verifyBatch(seg *catalog.Segment, history []epochs.Entry, at place, buf []b
 func (r *run) covers(offset ids.Offset) bool { return r.from <= offset && offset < r.end.next }
 
 // batchAt returns the batch at a position of the run, or nil at its end.
-func (r *run) batchAt(at int) batch.View {
-	v, _, _ := batch.Next(r.bytes[at:])
-	return v
+func (r *run) batchAt(at int) stored {
+	if at == len(r.bytes) {
+		return nil
+	}
+	end := at + batch.LogOverhead + int(binary.BigEndian.Uint32(r.bytes[at+lengthAt:]))
+	return r.bytes[at:end:end]
+}
+
+// stored is a verified batch, or a message of format 0 or 1. A compressed message counts as its last record.
+type stored []byte
+
+func (s stored) BaseOffset() ids.Offset { return batch.View(s).BaseOffset() }
+func (s stored) NextOffset() ids.Offset { return s.LastOffset() + 1 }
+
+func (s stored) LastOffset() ids.Offset {
+	if batch.IsLegacy(s) {
+		return s.BaseOffset()
+	}
+	return batch.View(s).LastOffset()
 }
 
 // find returns the position of the first batch whose last offset is at least `offset`.

@@ -113,6 +113,7 @@ func (s *Storage) newestInPiece(ctx context.Context, p catalog.Piece) (partlog.T
 func (s *Storage) eachBatch(ctx context.Context, p catalog.Piece, each func(batch.View) (bool, error)) error {
 	c := cursor{s: s}
 	defer c.close()
+	var upgrader batch.Upgrader
 	for offset := max(p.From, p.Start); offset < p.To && p.Size > 0; {
 		r, err := c.read(ctx, p.Segment, offset)
 		if err != nil {
@@ -120,7 +121,11 @@ func (s *Storage) eachBatch(ctx context.Context, p catalog.Piece, each func(batc
 		}
 		more := true
 		for at := r.find(offset); more && err == nil && r.hasBatch(at, p.To); at += len(r.batchAt(at)) {
-			more, err = each(r.batchAt(at))
+			if v, _, invalid := upgrader.Next(r.batchAt(at)); invalid != nil {
+				err = corrupt(p.Partition.TopicPartition.String(), "the batch at offset %d: %v", r.batchAt(at).BaseOffset(), invalid)
+			} else {
+				more, err = each(v)
+			}
 		}
 		s.release(r.owner)
 		if !more || err != nil {

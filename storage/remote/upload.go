@@ -72,7 +72,8 @@ func (l *checkedLog) damage() error {
 func (l *checkedLog) startsCompressed() bool {
 	header := make(batch.View, batch.HeaderSize)
 	n, _ := l.file.ReadAt(header, 0) // the upload meets the same error
-	return n == len(header) && header.Codec() != batch.None
+	h, invalid := segment.ParseHeader(header[:n])
+	return invalid == "" && h.Codec() != batch.None
 }
 
 // ReadAt withholds bytes that complete an invalid batch, so the store cannot finish the object.

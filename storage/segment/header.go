@@ -33,6 +33,7 @@ type Header struct {
 	Size          int // of the whole batch, in bytes
 	Epoch         ids.LeaderEpoch
 	Attributes    int16
+	Legacy        bool // a message of format 0 or 1; see legacy.go
 	BaseTimestamp int64
 	MaxTimestamp  int64
 	ProducerID    int64
@@ -55,10 +56,17 @@ func (h *Header) Transactional() bool { return h.Attributes&attrTransactional !=
 // Control reports whether the batch holds a control record.
 func (h *Header) Control() bool { return h.Attributes&attrControl != 0 }
 
+// Contradicts reports whether the batch has another leader epoch than e. Messages of the old formats have none, also after
+// the cleaner has made batches of them.
+func (h *Header) Contradicts(e ids.LeaderEpoch) bool { return h.Epoch != e && h.Epoch != ids.NoEpoch }
+
 // ParseHeader decodes the first 61 bytes of b and checks the size, the magic and the offsets. If the
-// header is invalid, ParseHeader also returns the reason. For a valid header the reason is empty.
+// header is invalid, ParseHeader also returns the reason. For a valid header the reason is empty. b may be
+// shorter only at the end of a file.
 func ParseHeader(b []byte) (h Header, reason string) {
-	_ = b[batch.HeaderSize-1]
+	if len(b) < batch.HeaderSize || b[16] != batch.Magic {
+		return parseOtherHeader(b)
+	}
 	h.Base = ids.Offset(binary.BigEndian.Uint64(b))
 	size := int32(binary.BigEndian.Uint32(b[8:]))
 	if size < batch.HeaderSize-batch.LogOverhead {
@@ -66,9 +74,6 @@ func ParseHeader(b []byte) (h Header, reason string) {
 	}
 	h.Size = int(size) + batch.LogOverhead
 	h.Epoch = ids.LeaderEpoch(binary.BigEndian.Uint32(b[12:]))
-	if b[16] != 2 {
-		return h, fmt.Sprintf("magic %d", b[16])
-	}
 	h.Attributes = int16(binary.BigEndian.Uint16(b[21:]))
 	delta := int32(binary.BigEndian.Uint32(b[23:]))
 	if h.Base < 0 || delta < 0 {

@@ -128,6 +128,7 @@ func (s *Segment) rebuild(interval int32) error {
 	}
 	sc := NewScanner(f, 0, size)
 	defer sc.Close()
+	sc.shallow = true // indexes have only last offsets
 	for next := s.Base; ; {
 		hd, pos, err := sc.Next()
 		if err == io.EOF || errors.Is(err, ErrCorrupt) || err == nil && hd.Base < next {

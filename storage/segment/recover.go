@@ -226,7 +226,7 @@ func (r *recovery) searchNext(rd *Reader, pos, end int64, cause error) (more boo
 // -1. It first tries the length in the damaged header at pos, because a search could find bytes inside
 // a record that look like a batch.
 func (r *recovery) wholeBatchAfter(pos, from, end int64, first ids.Offset) (int64, error) {
-	if b := make([]byte, batch.LogOverhead); end-pos > batch.HeaderSize {
+	if b := make([]byte, batch.LogOverhead); end-pos > batch.MinLegacySize {
 		if _, err := r.f.ReadAt(b, pos); err != nil {
 			return -1, err
 		}
@@ -236,7 +236,7 @@ func (r *recovery) wholeBatchAfter(pos, from, end int64, first ids.Offset) (int6
 		}
 	}
 	buf := make([]byte, min(readChunk, end-pos))
-	for pos = from; end-pos >= batch.HeaderSize; {
+	for pos = from; end-pos >= batch.MinLegacySize; {
 		b := buf[:min(int64(len(buf)), end-pos)]
 		if _, err := r.f.ReadAt(b, pos); err != nil {
 			return -1, err
@@ -244,9 +244,9 @@ func (r *recovery) wholeBatchAfter(pos, from, end int64, first ids.Offset) (int6
 		if r.o.Last && r.out.Next >= r.o.FlushedEnd && allZero(b) {
 			break // preallocated space, which may have a gigabyte
 		}
-		last := len(b) - batch.HeaderSize
+		last := len(b) - batch.MinLegacySize
 		for i := 0; i <= last; i++ {
-			if b[i+16] != 2 || b[i] != 0 {
+			if !r.mayBegin(b[i:], first) {
 				continue
 			}
 			if whole, err := r.wholeAt(pos+int64(i), end, first); whole || err != nil {
@@ -258,9 +258,19 @@ func (r *recovery) wholeBatchAfter(pos, from, end int64, first ids.Offset) (int6
 	return -1, nil
 }
 
+// mayBegin is a quick test before wholeAt. b has at least batch.MinLegacySize bytes.
+func (r *recovery) mayBegin(b []byte, first ids.Offset) bool {
+	off, length := ids.Offset(binary.BigEndian.Uint64(b)), int32(binary.BigEndian.Uint32(b[8:]))
+	if b[16] > batch.Magic || off < first || off-r.s.Base > 1<<31-1 || length < batch.MinLegacySize-batch.LogOverhead {
+		return false
+	}
+	_, reason := ParseHeader(b)
+	return reason == "" || len(b) < batch.HeaderSize
+}
+
 // wholeAt reports whether an undamaged batch from the offset `first` on begins at pos.
 func (r *recovery) wholeAt(pos, end int64, first ids.Offset) (bool, error) {
-	if end-pos < batch.HeaderSize {
+	if end-pos < batch.MinLegacySize {
 		return false, nil
 	}
 	rd := NewReader(r.f, pos, end, nil)
@@ -289,7 +299,7 @@ func (r *recovery) advance(h *Header, pos int64) {
 // contradicts reports whether the epoch of a flushed batch differs from the epoch in the history.
 func (r *recovery) contradicts(h *Header) bool {
 	e, ok := r.o.Epochs.ForOffset(h.Last)
-	return ok && e != h.Epoch && h.Next() <= r.o.FlushedEnd
+	return ok && h.Contradicts(e) && h.Next() <= r.o.FlushedEnd
 }
 
 // passOver skips a flushed batch with damaged records, and reports whether it has skipped the batch.

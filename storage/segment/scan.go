@@ -22,6 +22,8 @@ type Scanner struct {
 	buf      *[]byte
 	at       int64 // file position of buf
 	n        int   // valid bytes in buf
+	decoder  Decoder
+	shallow  bool // compressed messages of the old formats keep the header of ParseHeader
 }
 
 // Source is a file with batches. Its name is for errors.
@@ -63,7 +65,10 @@ func (s *Scanner) Next() (Header, int64, error) {
 		return h, pos, &CorruptError{s.f.Name(), pos, reason}
 	}
 	s.pos += int64(h.Size)
-	return h, pos, nil
+	if h.Legacy && h.Codec() != batch.None && !s.shallow {
+		err = s.complete(&h, pos)
+	}
+	return h, pos, err
 }
 
 func (s *Scanner) window(pos int64) ([]byte, error) {
@@ -71,11 +76,8 @@ func (s *Scanner) window(pos int64) ([]byte, error) {
 		return (*s.buf)[off:s.n], nil
 	}
 	want := min(int64(scanChunk), s.end-pos)
-	if want < batch.HeaderSize {
-		return nil, &CorruptError{s.f.Name(), pos, "the log ends within a batch header"}
-	}
 	n, err := s.f.ReadAt((*s.buf)[:want], pos)
-	if n < batch.HeaderSize {
+	if int64(n) < min(want, batch.HeaderSize) {
 		s.n = 0
 		if err == io.EOF || err == nil {
 			return nil, &CorruptError{s.f.Name(), pos, "the file is shorter than the log"}
@@ -95,6 +97,7 @@ type Reader struct {
 	stop     int64  // bytes after this position are not read ahead
 	// ReadAhead is the number of bytes read at once. A larger batch is read whole.
 	ReadAhead int
+	decoder   Decoder
 }
 
 const readChunk = 1 << 20
@@ -118,7 +121,7 @@ func (r *Reader) skip(n int) {
 
 // Peek returns the header of the batch that Next would return.
 func (r *Reader) Peek() (Header, error) {
-	if err := r.fill(batch.HeaderSize); err != nil {
+	if err := r.fill(r.headerSize()); err != nil {
 		return Header{}, err
 	}
 	h, reason := ParseHeader(r.have)
@@ -129,13 +132,13 @@ func (r *Reader) Peek() (Header, error) {
 }
 
 // Next returns the next batch and its position, and io.EOF at the end. The batch is
-// valid until the next call.
+// valid until the next call. It has format 2, also if it is stored in an older one.
 func (r *Reader) Next() (Header, batch.View, int64, error) {
 	pos := r.pos
 	if pos >= r.end {
 		return Header{}, nil, pos, io.EOF
 	}
-	if err := r.fill(batch.HeaderSize); err != nil {
+	if err := r.fill(r.headerSize()); err != nil {
 		return Header{}, nil, pos, err
 	}
 	h, reason := ParseHeader(r.have)
@@ -149,12 +152,23 @@ func (r *Reader) Next() (Header, batch.View, int64, error) {
 		return h, nil, pos, err
 	}
 	v := batch.View(r.have[:h.Size:h.Size])
-	if err := v.VerifyCRC(); err != nil {
+	var err error
+	if h.Legacy {
+		v, err = r.decoder.upgrade(&h, v)
+	} else {
+		err = v.VerifyCRC()
+	}
+	if err != nil {
 		return h, nil, pos, &CorruptError{r.f.Name(), pos, fmt.Sprintf("batch of offsets %d to %d: %v", h.Base, h.Last, err)}
 	}
 	r.have = r.have[h.Size:]
 	r.pos += int64(h.Size)
 	return h, v, pos, nil
+}
+
+// headerSize returns how many bytes ParseHeader needs. The last message of an old format may be shorter than a header.
+func (r *Reader) headerSize() int {
+	return int(max(min(batch.HeaderSize, r.end-r.pos), batch.MinLegacySize))
 }
 
 // fill reads from the file until the buffer has at least n unread bytes.

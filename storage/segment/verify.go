@@ -265,7 +265,7 @@ func (v *verifier) compare(h *Header, at int64) error {
 // different.
 func (x *Extent) contradicts(h *Header) (ids.LeaderEpoch, bool) {
 	e, ok := x.Epochs.ForOffset(h.Last)
-	return e, ok && e != h.Epoch
+	return e, ok && h.Contradicts(e)
 }
 
 // epochOf compares the epoch of the last batch with the epoch history. If only this batch contradicts

@@ -47,17 +47,17 @@ func (d *dumper) batches(f vfs.File, size int64) error {
 
 // batch prints the batch at pos and returns its size, or 0 at the end of the file.
 func (l *log) batch(pos int64) (int64, error) {
-	head := make([]byte, batch.HeaderSize)
-	if l.size-pos < batch.HeaderSize {
+	head := make([]byte, min(batch.HeaderSize, l.size-pos))
+	if err := readAt(l.f, head, pos); err != nil {
+		return 0, err
+	}
+	h, reason := segment.ParseHeader(head)
+	if reason != "" && len(head) < batch.HeaderSize {
 		if l.zero(pos) {
 			return 0, nil
 		}
 		return 0, broken(pos, "the file ends within the header of a batch, %d bytes behind its begin", l.size-pos)
 	}
-	if err := readAt(l.f, head, pos); err != nil {
-		return 0, err
-	}
-	h, reason := segment.ParseHeader(head)
 	if reason != "" {
 		if l.zero(pos) {
 			return 0, nil
@@ -118,21 +118,26 @@ func allZero(b []byte) bool {
 // checksum returns true if the CRC of a batch is correct. It reads the batch in pieces, to limit the
 // memory.
 func (l *log) checksum(head []byte, pos, size int64) (bool, error) {
-	const from = 21 // position of the first byte that the CRC includes
-	sum := uint32(0)
-	for at := int64(from); at < size; {
+	sum := batch.NewChecksum(head[:batch.MinLegacySize])
+	for at := int64(batch.MinLegacySize); at < size; {
 		b := l.buf[:min(int64(len(l.buf)), size-at)]
 		if err := readAt(l.f, b, pos+at); err != nil {
 			return false, err
 		}
-		sum = crc32.Update(sum, castagnoli, b)
+		sum.Add(b)
 		at += int64(len(b))
 	}
-	return sum == batch.View(head).CRC(), nil
+	return sum.Matches(), nil
 }
 
 // header prints the line for a batch. v must contain at least the batch header.
 func (l *log) header(h *segment.Header, v batch.View, pos int64, crc string) {
+	if h.Legacy {
+		m, _ := batch.ParseLegacy(v)
+		l.out.line("message", num("position", pos), num("size", h.Size), num("lastOffset", h.Last), num("magic", int(m.Magic)),
+			text("codec", h.Codec().String()), num("maxTimestamp", h.MaxTimestamp), text("crc", crc))
+		return
+	}
 	stamps := "create"
 	if v.TimestampType() == batch.LogAppendTime {
 		stamps = "append"
@@ -160,6 +165,9 @@ func (l *log) records(pos int64, size int) {
 	}
 	v := make(batch.View, size)
 	err := readAt(l.f, v, pos)
+	if err == nil {
+		v, _, err = new(batch.Upgrader).Next(v)
+	}
 	if err == nil {
 		err = l.each(v)
 	}

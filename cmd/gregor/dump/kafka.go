@@ -137,8 +137,12 @@ func (k *kafkaDumper) snapshot(f vfs.File, size int64, _ ids.Offset) error {
 // headerAt reads the header of the batch at pos. The batch may end after the file.
 func headerAt(f vfs.File, pos int64) (segment.Header, batch.View, error) {
 	head := make([]byte, batch.HeaderSize)
-	if err := readAt(f, head, pos); err != nil {
-		return segment.Header{}, nil, err
+	if n, _ := f.ReadAt(head, pos); batch.IsLegacy(head[:n]) {
+		head = head[:n]
+	} else if n < len(head) {
+		if err := readAt(f, head, pos); err != nil {
+			return segment.Header{}, nil, err
+		}
 	}
 	h, reason := segment.ParseHeader(head)
 	if reason != "" {
@@ -183,7 +187,14 @@ func (k *kafkaDumper) batches(f vfs.File, size int64) error {
 }
 
 func timestampName(v batch.View) string {
-	if v.TimestampType() == batch.LogAppendTime {
+	kind := v.TimestampType()
+	if batch.IsLegacy(v) {
+		m, _ := batch.ParseLegacy(v)
+		if kind = m.TimestampType(); m.Magic == 0 {
+			return "NoTimestampType"
+		}
+	}
+	if kind == batch.LogAppendTime {
 		return "LogAppendTime"
 	}
 	return "CreateTime"
@@ -198,6 +209,11 @@ func optionalLong(n int64, present bool) string {
 }
 
 func (k *kafkaDumper) header(h *segment.Header, v batch.View, pos int64, valid bool) {
+	if h.Legacy {
+		m, _ := batch.ParseLegacy(v)
+		k.printf("offset: %d position: %d %s: %d size: %d magic: %d compresscodec: %v crc: %d isvalid: %t\n", m.Last, pos, timestampName(v), m.Timestamp, m.Size, m.Magic, m.Codec(), m.CRC, valid)
+		return
+	}
 	k.printf("baseOffset: %d lastOffset: %d count: %d baseSequence: %d lastSequence: %d producerId: %d producerEpoch: %d partitionLeaderEpoch: %d isTransactional: %t isControl: %t deleteHorizonMs: %s",
 		h.Base, h.Last, h.Count, h.BaseSequence, h.LastSequence(), h.ProducerID, h.ProducerEpoch, h.Epoch, h.Transactional(), h.Control(), optionalLong(h.BaseTimestamp, v.HasDeleteHorizon()))
 	k.printf(" position: %d %s: %d size: %d magic: 2 compresscodec: %v crc: %d isvalid: %t\n", pos, timestampName(v), h.MaxTimestamp, h.Size, v.Codec(), v.CRC(), valid)
@@ -212,7 +228,11 @@ func (k *kafkaDumper) records(f vfs.File, h *segment.Header, pos int64, last *id
 	if err := readAt(f, v, pos); err != nil {
 		return err
 	}
-	it, err := v.Iterate(unpacked)
+	upgraded, _, err := new(batch.Upgrader).Next(v)
+	if err != nil {
+		return err
+	}
+	it, err := upgraded.Iterate(unpacked)
 	if err != nil {
 		return err
 	}
@@ -242,6 +262,10 @@ func sizeOrNull(b []byte) int {
 }
 
 func (k *kafkaDumper) recordMetadata(h *segment.Header, v batch.View, r *batch.Record) {
+	if h.Legacy {
+		k.printf("| offset: %d %s: %d keySize: %d valueSize: %d", r.Offset, timestampName(v), r.Timestamp, sizeOrNull(r.Key), sizeOrNull(r.Value))
+		return
+	}
 	sequence := h.BaseSequence
 	if sequence >= 0 {
 		sequence = batch.AddSequence(sequence, r.OffsetDelta)

@@ -167,11 +167,12 @@ func (s *timeSearch) read(tp ids.TopicPartition, p *kmsg.FetchResponseTopicParti
 		return
 	}
 	open := s.open[tp]
-	b, rest, err := batch.Next(p.RecordBatches)
+	var stored batch.Upgrader
+	b, rest, err := stored.Next(p.RecordBatches)
 	if err != nil {
 		open.maxBytes = largeBatchBytes
 	}
-	for ; err == nil; b, rest, err = batch.Next(rest) {
+	for ; err == nil; b, rest, err = stored.Next(rest) {
 		open.from = b.NextOffset()
 		for !b.IsControl() && b.Count() > 0 && len(open.offsets) > 0 && open.offsets[0] < open.from {
 			at := group.Position{TopicPartition: tp, Offset: open.offsets[0]}
