@@ -19,6 +19,8 @@
 //	                   ask the controller to change the ISR and report log directories
 //	apply_metadata.go  applies the metadata image to the partitions
 //	lease.go           refuses clients while another broker may have become the leader
+//	deletion_evidence.go
+//	                   decides whether the log of a replica that leaves is deleted or set aside
 //	incidents.go       logs and counts the loss of records and of redundancy
 //	hung_disk.go, steps.go
 //	                   keep a disk that does not answer from stopping the rest
