@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,12 +44,14 @@ type Client struct {
 	// waiting requests use this connection.
 	dialLock chan struct{}
 
-	mu      sync.Mutex // guards the fields below; no other code is called while it is held
-	leader  ids.LeaderAndEpoch
-	changed chan struct{} // closed when leader changes or the client is closed
-	peer    Peer          // nil if there is no connection
-	peerOf  ids.LeaderAndEpoch
-	closed  bool
+	mu                sync.Mutex // guards the fields below; no other code is called while it is held
+	leader            ids.LeaderAndEpoch
+	changed           chan struct{} // closed when leader changes or the client is closed
+	peer              Peer          // nil if there is no connection
+	peerOf            ids.LeaderAndEpoch
+	closed            bool
+	link, connections int64 // see records.Stamp
+	clockAheadMs      int64 // how far the controller's clock is ahead of this node's
 }
 
 // New returns a client that does not know the leader yet.
@@ -58,7 +62,7 @@ func New(o Options) *Client {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	return &Client{o: o, dialLock: make(chan struct{}, 1), changed: make(chan struct{}),
+	return &Client{o: o, dialLock: make(chan struct{}, 1), changed: make(chan struct{}), link: rand.Int64(),
 		leader: ids.LeaderAndEpoch{Leader: ids.NoNode, Epoch: ids.NoEpoch}}
 }
 
@@ -141,8 +145,12 @@ func (c *Client) try(ctx context.Context, req kmsg.Request) (kmsg.Response, <-ch
 	if err != nil {
 		return nil, changed, err
 	}
+	if !c.stamp(req, peer) {
+		return nil, changed, errors.New("the connection to the controller was closed")
+	}
 	resp, err := peer.Do(ctx, req)
 	if err == nil && notController(resp) {
+		c.adjustClock(resp)
 		// The connection stays open. A node also returns NOT_CONTROLLER until it has finished its election,
 		// and closing the connection would interrupt other pending requests.
 		return nil, changed, kerr.NotController
@@ -156,6 +164,23 @@ func (c *Client) try(ctx context.Context, req kmsg.Request) (kmsg.Response, <-ch
 		return nil, changed, err
 	}
 	return resp, changed, nil
+}
+
+// stamp lets the controller recognize this copy of a request if it arrives late. It returns false if peer is no longer in use.
+func (c *Client) stamp(req kmsg.Request, peer Peer) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	records.Stamp{Sent: time.Now().UnixMilli() + c.clockAheadMs, Epoch: c.leader.Epoch, Link: c.link, Connection: c.connections}.Set(req)
+	return c.peer == peer
+}
+
+// adjustClock takes the controller's time from the refusal of a stamp.
+func (c *Client) adjustClock(resp kmsg.Response) {
+	if theirs, ok := records.NumberIn(records.StampedTags(resp), records.ClockTag); ok {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.clockAheadMs = theirs - time.Now().UnixMilli()
+	}
 }
 
 // pause waits for the retry backoff or until the leader changes. It returns false when
@@ -249,6 +274,7 @@ func (c *Client) dial(ctx context.Context, leader ids.LeaderAndEpoch) error {
 	c.mu.Lock()
 	old := c.peer
 	c.peer, c.peerOf = peer, leader
+	c.connections++
 	if c.closed {
 		old, c.peer = peer, nil
 	}

@@ -52,7 +52,9 @@ func (c *Client) Forward(call *conn.Call, fail func(code int16) kmsg.Response) {
 	}
 	data := append(appendHeader(nil, call.Header, req.IsFlexible()), call.Body...)
 	go func() {
-		out, err := c.envelope(context.Background(), data, OriginOf(call))
+		ctx, cancel := whileClientWaits(req)
+		defer cancel()
+		out, err := c.envelope(ctx, data, OriginOf(call))
 		switch {
 		case errors.Is(err, errVersion):
 			// The controller does not support this version. The client must send ApiVersions again, and it does
@@ -69,6 +71,18 @@ func (c *Client) Forward(call *conn.Call, fail func(code int16) kmsg.Response) {
 			call.ReplyRegions(head, nil)
 		}
 	}()
+}
+
+// deletionGrace is added to the timeout of DeleteTopics, so that the controller's own answer comes first.
+const deletionGrace = 2 * time.Second
+
+// whileClientWaits limits the time for which a deletion is repeated. After its timeout the client may delete the topic through another
+// broker and create it again. A copy that waited here for a controller would then delete the new topic.
+func whileClientWaits(req kmsg.Request) (context.Context, context.CancelFunc) {
+	if r, ok := req.(*kmsg.DeleteTopicsRequest); ok && r.TimeoutMillis > 0 {
+		return context.WithTimeout(context.Background(), time.Duration(r.TimeoutMillis)*time.Millisecond+deletionGrace)
+	}
+	return context.WithCancel(context.Background())
 }
 
 // ForwardAs sends a request that this broker has built on behalf of a client, and returns the decoded

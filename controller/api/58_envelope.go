@@ -57,7 +57,7 @@ func (s *Server) unpack(r *request, req *kmsg.EnvelopeRequest) (*request, *decid
 		return nil, unsupported
 	}
 	return &request{
-		header: h, body: body, listener: r.listener, forwarded: true,
+		header: h, body: body, listener: r.listener, forwarded: true, overtaken: r.overtaken,
 		client: authz.Client{Principal: who, Host: host.Unmap()}, image: r.image,
 		reply: func(resp kmsg.Response) {
 			if notLeader(resp) {

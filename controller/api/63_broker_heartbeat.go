@@ -2,6 +2,7 @@ package api
 
 import (
 	"github.com/gregorbroker/gregor/controller/decide"
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -17,6 +18,13 @@ func (s *Server) brokerHeartbeat() handle {
 	return typed(func(r *request, req *kmsg.BrokerHeartbeatRequest) {
 		if r.conn != nil && s.parts.Heartbeats != nil {
 			s.parts.Heartbeats.RecordHeartbeat(r.conn, ids.NodeID(req.BrokerID), req.BrokerEpoch)
+		}
+		if _, stamped := records.StampOf(req); stamped { // the broker's lease depends on this offset
+			reply := r.reply
+			r.reply = func(resp kmsg.Response) {
+				records.SetNumber(records.StampedTags(resp), records.MetadataOffsetTag, int64(r.image().Provenance.Last.Offset))
+				reply(resp)
+			}
 		}
 		decided(r)
 	})

@@ -27,6 +27,9 @@ type Auditor interface {
 // decideAndRecord() calls the function f, which decides a request, and records the resulting change in the
 // audit log. Requests between nodes are not recorded.
 func (r *request) decideAndRecord(e *decide.Env, f func() (decide.Decision, error)) (decide.Decision, error) {
+	if r.overtaken != nil && r.overtaken() { // only here are the requests of all connections in one order
+		return decide.Decision{}, errLate
+	}
 	d, err := f()
 	if err != nil || r.auditor == nil || len(d.Records) == 0 {
 		return d, err

@@ -123,7 +123,9 @@ func (s *Server) dispatch(r *request) {
 			return
 		}
 	}
-	s.handles[r.header.Key](r)
+	if s.admit(r) {
+		s.handles[r.header.Key](r)
+	}
 }
 
 // hostOf returns the IP address of the client. If the connection has no IP address, the client is the

@@ -101,6 +101,8 @@ type request struct {
 	// active controller sets it first, and the goroutine that sends the reply reads it later.
 	recorded bool
 	image    func() *image.Image
+	// overtaken reports whether the sender has given this request up, and a later one was decided. It is nil without a stamp.
+	overtaken func() bool
 	// reply sends the response. For each request, either reply() or refuse() is called, and only once.
 	reply func(kmsg.Response)
 	// refuse closes the connection, or answers the envelope with the error.
@@ -115,9 +117,10 @@ type handle func(*request)
 
 // Server is the conn.Handler of controller listeners.
 type Server struct {
-	parts     Parts
-	handles   []handle // indexed by API key
-	mutations mutations
+	parts                Parts
+	handles              []handle // indexed by API key
+	mutations            mutations
+	links, registrations positions // see admit
 	// configured is a cache for the result of layers().
 	configured atomic.Pointer[nodeConfig]
 }
