@@ -318,3 +318,27 @@ func TestABrokerStartsWithoutADiskThatHangs(t *testing.T) {
 	must(t, c.Restart(1))
 	must(t, answer(t, c.Addr(1), time.Minute))
 }
+
+// A leader whose metadata stands still goes on sending heartbeats. It must give its partitions up, and refuse clients for them.
+func TestLeaderWithoutNewMetadataGivesUp(t *testing.T) {
+	t.Parallel()
+	c := start(t, gregor.ClusterOptions{Nodes: 2, Controllers: 1, InMemory: true, Topics: orders, Properties: map[string]string{
+		"broker.session.timeout.ms": "2000", "broker.heartbeat.interval.ms": "200", "log.dir.failure.timeout.ms": "600000", "min.insync.replicas": "1"}})
+	old := leader(t, c)
+	disk := gregor.Disk{Node: old, LogDir: gregor.MetadataDir}
+	must(t, c.HangDisk(disk))
+	eventually(t, func() error {
+		if leader(t, c) == old {
+			return errors.New("it still leads")
+		}
+		return nil
+	})
+	cl := connect(t, []string{c.Addr(old)})
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}}}
+	resp, err := req.RequestWith(t.Context(), cl.SeedBrokers()[0])
+	must(t, err)
+	wantError(t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode), "NOT_LEADER")
+	must(t, c.RepairDisk(disk))
+	must(t, c.WaitInSync(within(t, patience)))
+}

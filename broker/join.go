@@ -22,7 +22,8 @@ func (b *Broker) newLifecycle() *lifecycle.Manager {
 		RegistrationTimeout: ms(v.Int(prop.InitialBrokerRegistrationTimeoutMs)),
 		DirectoryTimeout:    v.Time(prop.LogDirFailureTimeoutMs, time.Millisecond),
 		Controller:          b.o.Links.Reports, Logs: b.replicas, Answered: b.replicas.HeartbeatAnswered, Logger: b.o.Logger,
-		CordonedDirs: b.cordoned(),
+		MetadataStandsStill: b.replicas.MetadataStandsStill,
+		CordonedDirs:        b.cordoned(),
 	}
 	if rack := v.String(prop.BrokerRack); rack != "" {
 		o.Rack = &rack

@@ -32,6 +32,8 @@ func (b *Broker) Ready(behind func() error) error {
 	switch began := b.progress.began.Load(); {
 	case began != 0 && now-began > limit:
 		return fmt.Errorf("the broker no longer applies metadata: one change has taken %d s so far", (now-began)/1000)
+	case b.replicas.MetadataBehind():
+		return errors.New("the broker no longer applies metadata: it lacks changes that the controller has named")
 	case reg == nil:
 		return errors.New("the broker is not registered: it was unregistered, so restart it")
 	case reg.Epoch != b.epoch():

@@ -59,6 +59,7 @@ type loop struct {
 	fenced           bool // the metadata shows the broker as fenced
 	unfenceRequested bool // a heartbeat has asked to unfence the broker; reset when a heartbeat fails or l.fenced changes
 	unfenceRefused   bool // a heartbeat has asked to unfence the broker, but the response says that the broker is still fenced
+	standsStill      bool // result of Options.MetadataStandsStill
 	leaving          bool // a heartbeat has asked whether the broker may stop
 	released         bool // the controller allows the broker to stop
 	prompts          int  // value of mailbox.prompts when the last heartbeat was sent
@@ -70,6 +71,11 @@ type loop struct {
 // applyMailbox updates the state according to the mailbox, and reports whether a heartbeat must be sent now.
 func (l *loop) applyMailbox() bool {
 	mail := l.read()
+	if still := l.o.MetadataStandsStill != nil && l.o.MetadataStandsStill(); still != l.standsStill {
+		if l.standsStill, l.due = still, true; still {
+			l.o.Logger.Error("The broker no longer applies metadata, so it asks to be fenced until it has caught up: check the disk of the metadata log, and the network to the controllers")
+		}
+	}
 	caughtUp := l.caughtUpIn(&mail)
 	if caughtUp && l.State() == Starting {
 		l.setState(Recovery)
@@ -90,7 +96,7 @@ func (l *loop) applyMailbox() bool {
 		return true
 	}
 	return l.due || len(mail.offline) > mail.offlineReported || caughtUp && !mail.stopping &&
-		(mail.ready && l.fenced && !l.unfenceRequested || mail.cordonedChanged && mail.cordonsSupported || mail.prompts != l.prompts)
+		(mail.ready && l.fenced && !l.unfenceRequested && !l.standsStill || mail.cordonedChanged && mail.cordonsSupported || mail.prompts != l.prompts)
 }
 
 // sendHeartbeat sends a heartbeat and returns the time until the next heartbeat.
@@ -106,7 +112,12 @@ func (l *loop) sendHeartbeat() time.Duration {
 		err = l.receive(resp, &mail)
 	}
 	if err == nil && l.o.Answered != nil {
-		l.o.Answered(time.Since(sent), resp.(*kmsg.BrokerHeartbeatResponse).IsFenced)
+		r := resp.(*kmsg.BrokerHeartbeatResponse)
+		offset, named := records.NumberIn(&r.UnknownTags, records.MetadataOffsetTag)
+		if !named {
+			offset = -1
+		}
+		l.o.Answered(time.Since(sent), r.IsFenced, offset)
 	}
 	if err != nil && l.ctx.Err() == nil && !l.read().stopping { // the caller of Shutdown logs how it has ended
 		l.o.Logger.Warn("heartbeat to the controller failed", zap.Error(err))
@@ -127,7 +138,7 @@ func (l *loop) heartbeat(mail *mailbox) *kmsg.BrokerHeartbeatRequest {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.Version = 2
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = int32(l.o.Node), l.Epoch(), mail.offset
-	req.WantFence = !mail.ready || !l.caughtUpIn(mail)
+	req.WantFence = !mail.ready || !l.caughtUpIn(mail) || l.standsStill
 	req.WantShutdown = mail.stopping
 	req.OfflineLogDirs = rawDirs(mail.offline)
 	if l.State() != Starting && mail.cordonsSupported {

@@ -68,9 +68,12 @@ type Options struct {
 	RegistrationTimeout time.Duration // initial.broker.registration.timeout.ms
 	Controller          Controller
 	Logs                Logs // may be nil
-	// Answered is called for each heartbeat that the controller accepts, with the time since it was sent. It may be nil.
-	Answered func(ago time.Duration, fenced bool)
-	Logger   *zap.Logger
+	// Answered is called for each heartbeat that the controller accepts, with the time since it was sent. The offset is that of
+	// the controller's last metadata record, or -1 if it names none. Answered may be nil.
+	Answered func(ago time.Duration, fenced bool, offset int64)
+	// MetadataStandsStill reports whether the broker must ask to be fenced, because it does not learn of changes. It may be nil.
+	MetadataStandsStill func() bool
+	Logger              *zap.Logger
 }
 
 // Manager drives a broker through its states. Its methods are safe for concurrent use.

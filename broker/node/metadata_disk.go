@@ -16,8 +16,7 @@ const (
 	metadataHangsAfter = 5 * time.Second
 )
 
-// metadataDisk is the file system of the metadata log. While it hangs, the node's view of the quorum stands still, so a
-// controller that was replaced would go on to report itself as the leader.
+// metadataDisk is the file system of the metadata log. While it hangs, the node's view of the quorum stands still.
 type metadataDisk struct {
 	fs             *vfs.Watched
 	dir            string

@@ -32,16 +32,31 @@ type lease struct {
 	until  atomic.Int64 // end of the lease in ms; MaxInt64 before the first heartbeat, when no client is served
 	warned atomic.Bool  // the log says that requests are refused
 
-	mu      sync.Mutex // guards the fields below; no other lock is acquired while mu is held
-	sent    int64      // time at which the last answered heartbeat was sent; 0 for none
-	applied int64      // offset of the last metadata record that Apply has finished
-	// A heartbeat unfences a broker, and the response does not say so. After a gap between heartbeats, the lease therefore
-	// continues only when the metadata is applied up to the offset `needed`, which the controller has named after the gap.
-	// `needed` is unknownOffset until the controller has answered, and 0 if there was no gap.
-	needed int64
-	gaps   int  // number of gaps
-	asking bool // the request for `needed` is pending
+	// behindMs is the time for which the controller has gone on answering heartbeats while the metadata of the oldest
+	// pending one was not applied.
+	behindMs atomic.Int64
+
+	mu        sync.Mutex // guards the fields below; no other lock is acquired while mu is held
+	applied   int64      // offset of the last metadata record that Apply has finished
+	pending   []renewal  // oldest first
+	answered  int64      // number of answered heartbeats
+	asking    bool       // askForMetadataEnd runs
+	mayNotAsk bool       // the controller has refused to name the end of the metadata log
+	end       ids.Offset // latest result of askForMetadataEnd
+	endSince  int64      // time at which this result came first
 }
+
+// renewal is an answered heartbeat. It counts only when the metadata is applied up to the offset that the controller had then,
+// because partitions also move away from a broker that is not fenced.
+type renewal struct {
+	number int64
+	sent   int64
+	needed int64 // unknownOffset until the controller has named it
+	fenced bool
+}
+
+// maxPending limits lease.pending. Further heartbeats replace the newest one.
+const maxPending = 64
 
 const unknownOffset = math.MaxInt64
 
@@ -63,33 +78,61 @@ func newLeaseTimes(v *configs.Values) leaseTimes {
 }
 
 // HeartbeatAnswered must be called for each heartbeat that the controller has accepted. It was sent at the given time
-// before now.
-func (m *Manager) HeartbeatAnswered(ago time.Duration, fenced bool) {
-	l, now := &m.lease, m.opts.Monotonic()
+// before now. The last argument is the metadata offset in the response, or -1 if the controller names none.
+func (m *Manager) HeartbeatAnswered(ago time.Duration, fenced bool, offset int64) {
+	l := &m.lease
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.sent != 0 && (fenced || now >= l.sent+l.length) {
-		l.needed = unknownOffset
-		l.gaps++
-		l.until.Store(0)
-	}
-	if fenced {
+	l.answered++
+	r := renewal{number: l.answered, sent: m.opts.Monotonic() - ago.Milliseconds(), needed: offset, fenced: fenced}
+	switch {
+	case l.until.Load() == math.MaxInt64: // the broker starts, and serves clients only when its metadata shows it unfenced
+		if !fenced {
+			l.until.Store(r.sent + l.length)
+		}
 		return
+	case fenced:
+		l.until.Store(0)
+		for i := range l.pending {
+			l.pending[i].fenced = true
+		}
 	}
-	l.sent = now - ago.Milliseconds()
-	if l.needed == unknownOffset && !l.asking {
-		l.asking = true
-		go m.askForMetadataEnd(l.gaps)
+	if offset < 0 && !(l.mayNotAsk && m.HasLease()) {
+		if r.needed = unknownOffset; !l.asking {
+			l.asking = true
+			go m.askForMetadataEnd(r.number)
+		}
 	}
+	l.pending = append(l.pending[:min(len(l.pending), maxPending-1)], r)
 	l.renewLocked()
 }
 
 func (l *lease) renewLocked() {
-	if l.sent != 0 && (l.needed == 0 || l.applied >= l.needed) {
-		l.needed = 0
-		l.until.Store(l.sent + l.length)
-		l.warned.Store(false)
+	done := 0
+	for i, r := range l.pending {
+		if r.needed > l.applied {
+			continue
+		}
+		if done = i + 1; !r.fenced {
+			l.until.Store(r.sent + l.length)
+			l.warned.Store(false)
+		}
 	}
+	l.pending = slices.Delete(l.pending, 0, done)
+	var behind int64
+	for i := 1; i < len(l.pending) && l.pending[0].needed != unknownOffset; i++ {
+		behind += min(l.pending[i].sent-l.pending[i-1].sent, l.length/2) // a longer gap is an outage of the controller
+	}
+	l.behindMs.Store(behind)
+}
+
+// MetadataStandsStill reports whether this broker has lacked metadata of the controller for the length of a lease. It must then
+// ask to be fenced, so that other replicas lead.
+func (m *Manager) MetadataStandsStill() bool { return m.lease.behindMs.Load() >= m.lease.length }
+
+// MetadataBehind reports whether the lease has ended although the controller answers, because metadata is missing.
+func (m *Manager) MetadataBehind() bool {
+	return !m.HasLease() && m.lease.behindMs.Load() >= m.lease.length/4
 }
 
 // metadataApplied is called at the end of Apply.
@@ -100,18 +143,30 @@ func (l *lease) metadataApplied(img *image.Image) {
 	l.renewLocked()
 }
 
-// askForMetadataEnd sets lease.needed after the gap with the given number. If it fails, the next heartbeat calls it again.
-func (m *Manager) askForMetadataEnd(gap int) {
+// askForMetadataEnd sets renewal.needed of the heartbeats up to the given number. If it fails, the next heartbeat calls it again.
+func (m *Manager) askForMetadataEnd(number int64) {
 	l := &m.lease
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(l.length)*time.Millisecond)
 	defer cancel()
 	end, err := MetadataEnd(ctx, m.opts.Controller)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.asking = false; err == nil && l.gaps == gap {
-		l.needed = max(int64(end)-1, 0)
-		l.renewLocked()
+	if l.asking = false; err != nil {
+		return
 	}
+	l.mayNotAsk = end == 0
+	needed := int64(end) - 1
+	if now := m.opts.Monotonic(); end != l.end {
+		l.end, l.endSince = end, now
+	} else if now-l.endSince >= l.length/4 && m.HasLease() {
+		needed = 0 // the controller writes no NoOp records, so its log may end with a control record, which is never applied
+	}
+	for i := range l.pending {
+		if r := &l.pending[i]; r.number <= number {
+			r.needed = min(r.needed, needed)
+		}
+	}
+	l.renewLocked()
 }
 
 // MetadataEnd asks the active controller for the high watermark of the metadata log. The result is 0 if this node is not
@@ -164,13 +219,15 @@ func (p *Partition) CheckLease() error {
 		return nil
 	}
 	now, reg, c := m.opts.Monotonic(), m.Image().Topics.Partition(p.TP()), p.topic.settings()
-	heard := func(id ids.NodeID) bool { return m.fetches.steady(id, now, m.lease.silence) }
+	// With old metadata, fetches prove nothing: the follower may lead this partition, and fetch others.
+	behind := m.MetadataBehind()
+	heard := func(id ids.NodeID) bool { return !behind && m.fetches.steady(id, now, m.lease.silence) }
 	if reg != nil && !replaceable(reg, m.opts.Node, c.MinISR, c.Unclean || p.proposing.Load(), heard) {
 		return nil
 	}
 	if !m.lease.warned.Swap(true) {
 		m.log.Warn("This broker hears neither the controller nor enough followers, so it refuses clients where another leader may have been elected",
-			zap.Stringer("first partition", p.TP()))
+			zap.Stringer("first partition", p.TP()), zap.Bool("metadata stands still", behind))
 	}
 	return errMayBeReplaced
 }

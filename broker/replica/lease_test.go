@@ -63,7 +63,7 @@ func TestLease(t *testing.T) {
 				w.m.FollowerSeen(2)
 			}
 		}
-		w.m.HeartbeatAnswered(0, false)
+		w.m.HeartbeatAnswered(0, false, -1)
 		fetchFor(2000)
 		serves("with a lease", true)
 		w.late.Add(6000)
@@ -81,15 +81,36 @@ func TestLease(t *testing.T) {
 		serves("after the follower has closed its connection", false)
 
 		w.m.opts.Controller = metadataAt(w.n + 2)
-		w.m.HeartbeatAnswered(0, false)
+		w.m.HeartbeatAnswered(0, false, -1)
 		synctest.Wait()
 		serves("after a heartbeat, with old metadata", false)
 		w.apply()
 		serves("with the controller's metadata", true)
 
 		w.late.Add(9000)
-		w.m.HeartbeatAnswered(9*time.Second, false)
+		w.m.HeartbeatAnswered(9*time.Second, false, -1)
 		synctest.Wait()
 		serves("after the response to an old heartbeat", false)
+
+		for _, named := range []bool{true, false} {
+			for i := range int64(6) {
+				offset := int64(w.n) + i + 1
+				if w.m.opts.Controller = metadataAt(offset + 1); !named {
+					offset = -1
+				}
+				fetchFor(2000)
+				w.m.HeartbeatAnswered(0, false, offset)
+				synctest.Wait()
+			}
+			serves("with heartbeats and fetches, but old metadata", false)
+			before := w.m.MetadataStandsStill()
+			for range 6 {
+				w.apply()
+			}
+			serves("after it has caught up", true)
+			if !before || w.m.MetadataStandsStill() {
+				t.Errorf("asks to be fenced: first %v, then %v", before, w.m.MetadataStandsStill())
+			}
+		}
 	})
 }

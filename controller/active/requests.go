@@ -36,6 +36,11 @@ func (c *core) requestWithin(cmd Command, until int64, reply Reply, now int64) {
 		reply(nil, errTimedOut)
 		return
 	}
+	// If the NoOp record is long overdue, the process was paused and may have been replaced. The reply then waits for
+	// this record, which only a leader can commit.
+	if c.epoch != notLeading && now-c.lastAppend > 2*c.o.MaxIdle.Milliseconds() {
+		c.noOp(now)
+	}
 	from := len(c.pendingReplies)
 	c.request(cmd, reply, now)
 	for i := from; i < len(c.pendingReplies); i++ {

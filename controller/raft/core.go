@@ -352,6 +352,15 @@ func (c *Core) EpochStart() ids.Offset {
 	return ids.NoOffset
 }
 
+// LeadsUntil is the time at which this node resigns unless more voters fetch. If it is not the leader, or is the only voter,
+// this time is never reached.
+func (c *Core) LeadsUntil() int64 {
+	if l, ok := c.role.(*leader); ok && !c.onlyVoter() {
+		return l.checkDeadline
+	}
+	return never
+}
+
 // VoterHistory lists the voter sets in the log from the latest snapshot on.
 func (c *Core) VoterHistory() []VotersAt { return slices.Clone(c.log.Voters) }
 

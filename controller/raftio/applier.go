@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"sync"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -16,8 +17,11 @@ type applier struct {
 	listener Listener
 	self     ids.NodeID
 	next     ids.Offset // offset of the next record to deliver
-	told     ids.LeaderAndEpoch
 	started  bool
+
+	mu    sync.Mutex // guards the fields below, and orders the calls of LeaderChanged
+	told  ids.LeaderAndEpoch
+	ended ids.LeaderEpoch // this node does not lead in this epoch or an earlier one, whatever a view says
 }
 
 // applyBytes is the maximum size of the batches in one delivery.
@@ -93,7 +97,9 @@ func (a *applier) load(id ids.OffsetAndEpoch) (more bool, err error) {
 // report waits until the first record of the epoch was delivered. All earlier records are then
 // committed and were delivered too.
 func (a *applier) reportLeader(v *view) {
-	if v.leader == a.told {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if v.leader == a.told || v.leader.Leader == a.self && v.leader.Epoch <= a.ended {
 		return
 	}
 	if v.leader.Leader == a.self && a.next <= v.epochStart {
@@ -108,4 +114,15 @@ func (a *applier) reportLeader(v *view) {
 	}
 	a.told = v.leader
 	a.listener.LeaderChanged(a.told)
+}
+
+// endLeadership tells the Listener that this node no longer leads in the given epoch or an earlier one. Any goroutine may call it.
+func (a *applier) endLeadership(epoch ids.LeaderEpoch) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.ended = max(a.ended, epoch)
+	if a.told.Leader == a.self && a.told.Epoch <= epoch {
+		a.told.Leader = ids.NoNode
+		a.listener.LeaderChanged(a.told)
+	}
 }

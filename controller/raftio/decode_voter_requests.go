@@ -135,7 +135,7 @@ func (n *Node) describe(r *kmsg.DescribeQuorumRequest, reply func(kmsg.Response)
 // it returns the error NOT_LEADER_OR_FOLLOWER. Callers hold mu.
 func (n *Node) quorum(c *raft.Core, now int64, resp *kmsg.DescribeQuorumResponse) kmsg.DescribeQuorumResponseTopicPartition {
 	voters, observers, leads := c.Describe(now)
-	if !leads {
+	if !leads || n.hasAbandoned() {
 		return quorumError(0, raft.NotLeaderOrFollower)
 	}
 	shift := n.wall() - now // difference between the core's clock and ms since 1970

@@ -178,6 +178,7 @@ type view struct {
 	leader     ids.LeaderAndEpoch
 	endpoints  []raft.Endpoint
 	epochStart ids.Offset
+	leadsUntil int64
 	start      ids.Offset
 	end        ids.OffsetAndEpoch
 	hw         ids.Offset
@@ -190,7 +191,7 @@ type view struct {
 }
 
 func viewOf(c *raft.Core) view {
-	v := view{role: c.Role(), leader: c.LeaderAndEpoch(), endpoints: c.LeaderEndpoints(), epochStart: c.EpochStart(),
+	v := view{role: c.Role(), leader: c.LeaderAndEpoch(), endpoints: c.LeaderEndpoints(), epochStart: c.EpochStart(), leadsUntil: c.LeadsUntil(),
 		start: c.Start(), end: c.End(), hw: c.HighWatermark(), committed: c.Committed(), stranded: c.Stranded()}
 	if v.stranded != "" { // the broker must send neither heartbeats nor changes to the controller of another history
 		v.leader.Leader, v.endpoints = ids.NoNode, nil

@@ -59,7 +59,9 @@ func (n *Node) Metrics() Metrics {
 			m.UnknownVoterConnections++
 		}
 	}
-	if _, observers, leads := c.Describe(n.now()); leads {
+	if n.hasAbandoned() {
+		m.State, m.Leader = "unattached", ids.NoNode
+	} else if _, observers, leads := c.Describe(n.now()); leads {
 		m.Leads, m.Observers, m.UncommittedVoterChange = true, len(observers), c.ChangingVoters()
 	}
 	t := &n.meters

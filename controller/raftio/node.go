@@ -21,6 +21,7 @@ import (
 type Node struct {
 	o               Options
 	driver          driver
+	applier         applier
 	net             *network
 	start           time.Time
 	view            atomic.Pointer[view]
@@ -32,17 +33,18 @@ type Node struct {
 	// mu guards the core and the fields below. Append must know the offsets that the core will assign, so
 	// the core and these fields have the same lock. mu is held only for work in memory, never while the
 	// disk or the network is used.
-	mu      sync.Mutex
-	inbox   []raft.Message
-	pending []proposal // appends that the core does not have yet, in order
-	asked   []func(c *raft.Core, now int64)
-	next    ids.Offset // offset of the next append
-	replies map[uint64]func(raft.Message)
-	calls   uint64
-	meters  meters
-	started bool
-	done    bool // the loop has ended
-	failed  bool // the loop has ended because of a disk error; valid after the loop has ended
+	mu        sync.Mutex
+	inbox     []raft.Message
+	pending   []proposal // appends that the core does not have yet, in order
+	asked     []func(c *raft.Core, now int64)
+	next      ids.Offset // offset of the next append
+	replies   map[uint64]func(raft.Message)
+	calls     uint64
+	meters    meters
+	abandoned ids.LeaderEpoch // see abandonEpoch
+	started   bool
+	done      bool // the loop has ended
+	failed    bool // the loop has ended because of a disk error; valid after the loop has ended
 
 	wake    chan struct{} // holds one token when the loop has work
 	applied chan struct{} // holds one token when the applier has work
@@ -78,6 +80,7 @@ func New(o Options) (*Node, error) {
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	n.net, n.conflictLogged = newNetwork(n), map[ids.NodeID]int64{}
 	n.driver = driver{store: s, out: n, note: func(s string) { o.Logger.Info(s) }, awaitFiles: n.awaitFiles}
+	n.applier = applier{store: s, listener: o.Listener, self: o.NodeID, told: ids.LeaderAndEpoch{Leader: ids.NoNode}}
 	n.driver.core = raft.New(cfg, hard, state, n.now())
 	n.publish()
 	return n, nil
@@ -97,6 +100,10 @@ func (n *Node) Start() error {
 	n.loops.Add(2)
 	go n.loop()
 	go n.apply()
+	if n.o.CanBeVoter {
+		n.loops.Add(1)
+		go n.watchLeadership()
+	}
 	return nil
 }
 
@@ -315,7 +322,6 @@ func poke(c chan struct{}) {
 // apply delivers committed records to the Listener.
 func (n *Node) apply() {
 	defer n.loops.Done()
-	a := &applier{store: n.driver.store, listener: n.o.Listener, self: n.o.NodeID, told: ids.LeaderAndEpoch{Leader: ids.NoNode}}
 	for {
 		select {
 		case <-n.applied:
@@ -324,7 +330,7 @@ func (n *Node) apply() {
 		}
 		for more := true; more && n.ctx.Err() == nil; {
 			var err error
-			if more, err = a.advance(n.view.Load()); err != nil {
+			if more, err = n.applier.advance(n.view.Load()); err != nil {
 				if n.ctx.Err() == nil {
 					n.o.Failed(err)
 				}

@@ -89,8 +89,8 @@ type Config struct {
 	MaxBatchBytes    int           // (8 MiB) limit of one Append
 }
 
-// Listener receives the committed metadata. One goroutine calls its methods in log order. These
-// methods must not call Node methods that block.
+// Listener receives the committed metadata. One goroutine calls its methods in log order. Only the end of
+// this node's leadership may be reported by another one. The methods must not call Node methods that block.
 type Listener interface {
 	// Committed delivers data batches in offset order, each once. Control records are left out.
 	Committed(batches []CommittedBatch)
