@@ -86,6 +86,7 @@ func (p *partition) file(e vfs.Entry) {
 		p.find(full, -1, "a stray folder in that of a partition")
 	case name == partlog.MetadataFile || name == epochs.FileName || e.Name == partlog.EpochsFlushFile:
 	case name == producers.RecentFile: // it may be incomplete or outdated, and a server then ignores it
+	case p.raft && name == "last-committed": // a server ignores it unless it is valid
 	case p.raft && name == markFile:
 		p.mark(full)
 	case p.raft && name == quorumState:
