@@ -20,6 +20,8 @@ type conflicts struct {
 	// stranded is the text of the conflict because of which this node has no leader. It is empty again as soon as a leader
 	// with the same history answers.
 	stranded string
+	// unconfirmed is set while the leader is known only from before the restart. Its address may have another history by now.
+	unconfirmed bool
 	// barred are leaders that send no history, such as Apache Kafka's, and have lacked committed records. When their
 	// logs grow, nothing shows the difference any more. So they are refused until this process ends.
 	barred []Conflict
@@ -37,6 +39,12 @@ const (
 // Stranded returns the text of the conflict because of which this node has no leader, or "".
 func (c *Core) Stranded() string { return c.conflicts.stranded }
 
+// LeaderInDoubt reports whether the known leader has or may have another history.
+func (c *Core) LeaderInDoubt() bool { return c.conflicts.stranded != "" || c.conflicts.unconfirmed }
+
+// resolve is called when this node leads, or a leader with its history has answered.
+func (x *conflicts) resolve() { x.stranded, x.unconfirmed, x.outdatedSince = "", false, 0 }
+
 // Conflicts lists the nodes that have recently shown another history.
 func (c *Core) Conflicts(now int64) []Conflict {
 	return slices.DeleteFunc(slices.Clone(c.conflicts.recent), func(x Conflict) bool { return now-x.seen > conflictMemory })
@@ -47,7 +55,7 @@ func (c *Core) recordConflict(node ids.NodeID, evidence string, now int64) Confl
 	if i := int(-2 - node); i >= 0 && i < len(c.cfg.Bootstrap) {
 		who = fmt.Sprintf("the controller at %s:%d", c.cfg.Bootstrap[i].Host, c.cfg.Bootstrap[i].Port)
 	}
-	x := Conflict{Node: node, Text: fmt.Sprintf("%s has another history of the metadata than node %d, which has committed up to %v: %s", who, c.cfg.Self.ID, c.Committed(), evidence)}
+	x := Conflict{Node: node, Text: fmt.Sprintf("%s has another history of the metadata than node %d, whose log ends at %v: %s", who, c.cfg.Self.ID, c.log.History(), evidence)}
 	c.remember(x, now)
 	return x
 }
@@ -78,7 +86,7 @@ func (c *Core) refusesRequest(m Message, now int64) bool {
 	return differs
 }
 
-func committedOther(h *History) string { return fmt.Sprintf("its own ends at %v", h) }
+func committedOther(h *History) string { return fmt.Sprintf("it has committed up to %v", h) }
 
 func senderOf(b Body) (from ids.NodeID, epoch ids.LeaderEpoch, ok bool) {
 	switch r := b.(type) {

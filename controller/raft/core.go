@@ -78,6 +78,7 @@ func (c *Core) start(now int64) {
 		c.becomeResigned(nil, "led this epoch before the restart", now)
 		invariant.CountState(true, "raft: a former leader restarts")
 	case c.hard.Leader >= 0:
+		c.conflicts.unconfirmed = true
 		if v, ok := c.log.lastVoters().Get(c.hard.Leader); ok && len(v.Endpoints) > 0 {
 			c.becomeFollower(c.hard.Epoch, c.hard.Leader, v.Endpoints, "as before the restart", now)
 			break

@@ -158,7 +158,7 @@ const fetchTimeoutMin, suspectTurn, suspectSpread = 10, 40, 20
 func (s *follower) leaderAnswered(c *Core, now int64) {
 	s.fetched, s.suspected, c.defeats, c.logIsLonger = true, false, 0, false
 	s.fetchDeadline = now + c.cfg.FetchTimeout
-	c.conflicts.stranded, c.conflicts.outdatedSince = "", 0
+	c.conflicts.resolve()
 }
 
 // stepFetchReply appends the fetched records, truncates the log, or begins to download a snapshot.

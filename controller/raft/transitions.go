@@ -143,7 +143,8 @@ func (c *Core) becomeLeader(now int64) {
 	invariant.Check(s.votes.won(), "node %v leads without a majority", c.cfg.Self)
 	c.setElection(c.hard.Epoch, c.cfg.Self.ID, noVote)
 	l := newLeader(c, s.votes.granted, now)
-	c.defeats, c.conflicts.stranded = 0, ""
+	c.defeats = 0
+	c.conflicts.resolve()
 	c.enter(l, "elected")
 	l.openEpoch(c)
 }

@@ -193,7 +193,7 @@ type view struct {
 func viewOf(c *raft.Core) view {
 	v := view{role: c.Role(), leader: c.LeaderAndEpoch(), endpoints: c.LeaderEndpoints(), epochStart: c.EpochStart(), leadsUntil: c.LeadsUntil(),
 		start: c.Start(), end: c.End(), hw: c.HighWatermark(), committed: c.Committed(), stranded: c.Stranded()}
-	if v.stranded != "" { // the broker must send neither heartbeats nor changes to the controller of another history
+	if c.LeaderInDoubt() { // the broker must not register or send heartbeats at the controller of another history
 		v.leader.Leader, v.endpoints = ids.NoNode, nil
 	}
 	if snaps := c.Snapshots(); len(snaps) > 0 {

@@ -85,6 +85,9 @@ func meetOtherHistory(t *testing.T, other otherHistory, does string) {
 			}
 		}
 		broker.start(t, w, voters, asBroker)
+		if l := broker.node.Leader(); l.Leader != ids.NoNode {
+			t.Errorf("it would register at %v before it has compared the histories", l)
+		}
 	}
 
 	time.Sleep(time.Second)
