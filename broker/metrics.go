@@ -13,6 +13,7 @@ import (
 type MetricSources struct {
 	Replicas      *replica.Manager
 	Groups        *coord.Groups
+	Transactions  *coord.Transactions
 	ShareStates   *coord.ShareStates
 	ShareGroups   *sharegroup.Service
 	Telemetry     *telemetry.Service
@@ -22,7 +23,7 @@ type MetricSources struct {
 
 // MetricSources returns the parts that have metrics.
 func (b *Broker) MetricSources() MetricSources {
-	return MetricSources{b.replicas, b.groups, b.shares, b.readers, b.telemetry, b.clientMetrics, b.tier}
+	return MetricSources{b.replicas, b.groups, b.txns, b.shares, b.readers, b.telemetry, b.clientMetrics, b.tier}
 }
 
 // TopicName returns the name of a topic, false if it does not exist.

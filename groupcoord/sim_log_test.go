@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/runtime/runtimetest"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -78,7 +79,7 @@ func (l simPort) Append(p int32, epoch ids.LeaderEpoch, data []byte) (ids.Offset
 }
 
 // AppendMarker implements runtime.Log.
-func (l simPort) AppendMarker(p int32, epoch ids.LeaderEpoch, data []byte, _ int16) (ids.Offset, error) {
+func (l simPort) AppendMarker(p int32, epoch ids.LeaderEpoch, data []byte, _ *runtime.Marker) (ids.Offset, error) {
 	return l.Append(p, epoch, data)
 }
 

@@ -72,6 +72,9 @@ func (a *apiVersions) handle(c *conn.Call, r *kmsg.ApiVersionsRequest) {
 		c.Conn.SetSoftware(r.ClientSoftwareName, r.ClientSoftwareVersion)
 		a.features(resp)
 	}
+	if _, asks := conn.TagValue(&r.UnknownTags, conn.MarkerFenceTag); asks {
+		resp.UnknownTags.Set(conn.MarkerFenceTag, nil)
+	}
 	c.Reply(resp)
 }
 

@@ -43,6 +43,7 @@ func (h addPartitionsToTxn) handle(c *conn.Call, req *kmsg.AddPartitionsToTxnReq
 			c.Reply(refused(req, kerr.TransactionalIDAuthorizationFailed))
 			return
 		}
+		c.Conn.NoteArrival() // for the EndTxn that follows
 		h.handleProducer(&a, req, func(codes []int16) {
 			next := 0
 			resp.Topics = codesByTopic(req.Topics, func() int16 { next++; return codes[next-1] })

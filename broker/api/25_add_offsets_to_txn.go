@@ -11,6 +11,7 @@ import (
 // v2: the error PRODUCER_FENCED. v3: flexible. v4: the error TRANSACTION_ABORTABLE.
 func newAddOffsetsToTxn(t Transactions, g Groups) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.AddOffsetsToTxnRequest) {
+		c.Conn.NoteArrival() // for the EndTxn that follows
 		t.AddOffsets(r, g.PartitionOf(r.Group), func(resp *kmsg.AddOffsetsToTxnResponse) { c.Reply(resp) })
 	})
 }

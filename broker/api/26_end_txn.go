@@ -12,6 +12,6 @@ import (
 // gets a new epoch for its next transaction (KIP-890).
 func newEndTxn(t Transactions) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.EndTxnRequest) {
-		t.EndTxn(r, func(resp *kmsg.EndTxnResponse) { c.Reply(resp) })
+		t.End(c.Conn.NoteArrival(), r, func(resp *kmsg.EndTxnResponse) { c.Reply(resp) })
 	})
 }

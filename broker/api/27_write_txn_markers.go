@@ -20,6 +20,7 @@ import (
 func newWriteTxnMarkers(t Transactions) Handle {
 	return Typed(func(c *conn.Call, req *kmsg.WriteTxnMarkersRequest) {
 		c.Exempt = true
+		arrival := c.Conn.NoteArrival()
 		w := &writingMarkers{c: c, resp: req.ResponseKind().(*kmsg.WriteTxnMarkersResponse), writes: map[ids.TopicPartition][]markerWrite{}, unfinished: 1}
 		for i := range req.Markers {
 			w.addToResponse(&req.Markers[i])
@@ -29,7 +30,7 @@ func newWriteTxnMarkers(t Transactions) Handle {
 		}
 		coord.EachPartition(slices.Collect(maps.Keys(w.writes)), func(tp ids.TopicPartition) {
 			for _, x := range w.writes[tp] {
-				t.WriteMarker(tp, *x.marker, func(err error) { w.finish(x.code, err) })
+				t.WriteMarker(arrival, tp, x.marker, func(err error) { w.finish(x.code, err) })
 			}
 		})
 		w.finish(nil, nil)
@@ -47,7 +48,7 @@ type writingMarkers struct {
 
 // markerWrite is a marker for one partition, and its error code in the response.
 type markerWrite struct {
-	marker *runtime.Marker
+	marker runtime.Marker
 	code   *int16
 }
 
@@ -77,7 +78,8 @@ func (w *writingMarkers) addWrites(m *kmsg.WriteTxnMarkersRequestMarker, out *km
 		for j := range topic.Partitions {
 			p := &topic.Partitions[j]
 			tp := ids.TopicPartition{Topic: topic.Topic, Partition: p.Partition}
-			w.writes[tp] = append(w.writes[tp], markerWrite{&marker, &p.ErrorCode})
+			marker.Attempt = coord.MarkerAttemptOf(&m.Topics[i], j)
+			w.writes[tp] = append(w.writes[tp], markerWrite{marker, &p.ErrorCode})
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // InitializeShareGroupState, version 0: the group coordinator creates the state of partitions for a
 // share group.
-func newInitializeShareGroupState(all sharestate.Persister, access *Authorizer) Handle {
+func newInitializeShareGroupState(all ShareStates, access *Authorizer) Handle {
 	return Typed(func(c *conn.Call, req *kmsg.InitializeShareGroupStateRequest) {
 		resp := req.ResponseKind().(*kmsg.InitializeShareGroupStateResponse)
 		g, states := gatherShareStates(c, resp), shareStatesFor(c, all, access)

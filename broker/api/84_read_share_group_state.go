@@ -10,7 +10,7 @@ import (
 
 // ReadShareGroupState, version 0: the leader of a partition reads the state of a share group, and
 // fences earlier leaders.
-func newReadShareGroupState(all sharestate.Persister, access *Authorizer) Handle {
+func newReadShareGroupState(all ShareStates, access *Authorizer) Handle {
 	return Typed(func(c *conn.Call, req *kmsg.ReadShareGroupStateRequest) {
 		resp := req.ResponseKind().(*kmsg.ReadShareGroupStateResponse)
 		g, states := gatherShareStates(c, resp), shareStatesFor(c, all, access)

@@ -12,7 +12,7 @@ import (
 // group has finished.
 //
 // v1: also the number of finished records, to calculate the lag (KIP-1226).
-func newWriteShareGroupState(all sharestate.Persister, access *Authorizer) Handle {
+func newWriteShareGroupState(all ShareStates, access *Authorizer) Handle {
 	return Typed(func(c *conn.Call, req *kmsg.WriteShareGroupStateRequest) {
 		resp := req.ResponseKind().(*kmsg.WriteShareGroupStateResponse)
 		g, states := gatherShareStates(c, resp), shareStatesFor(c, all, access)

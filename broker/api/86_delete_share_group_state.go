@@ -9,7 +9,7 @@ import (
 
 // DeleteShareGroupState, version 0: the group coordinator deletes the state of partitions for a share
 // group.
-func newDeleteShareGroupState(all sharestate.Persister, access *Authorizer) Handle {
+func newDeleteShareGroupState(all ShareStates, access *Authorizer) Handle {
 	return Typed(func(c *conn.Call, req *kmsg.DeleteShareGroupStateRequest) {
 		resp := req.ResponseKind().(*kmsg.DeleteShareGroupStateResponse)
 		g, states := gatherShareStates(c, resp), shareStatesFor(c, all, access)

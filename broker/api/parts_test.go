@@ -13,7 +13,6 @@ import (
 	"github.com/gregorbroker/gregor/broker/telemetry"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord/claims"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/loglevels"
 	"github.com/gregorbroker/gregor/sharegroup"
@@ -32,7 +31,7 @@ func unusedParts(t testing.TB) Parts {
 		CheckConfig: func(*configs.Values) error { return nil }, Forward: &forward.Client{},
 		Topics: &forward.TopicCreator{}, InternalTopics: &forward.InternalTopics{},
 		Loggers: &loglevels.Levels{}, Groups: struct{ Groups }{}, Transactions: struct{ Transactions }{},
-		Telemetry: telemetry.New(1<<20, func() int64 { return 0 }, nil), ShareStates: struct{ sharestate.Persister }{}, ShareGroups: &sharegroup.Service{},
+		Telemetry: telemetry.New(1<<20, func() int64 { return 0 }, nil), ShareStates: struct{ ShareStates }{}, ShareGroups: &sharegroup.Service{},
 		Claims: func(_ claims.Request, done func(claims.Reply)) { done(claims.Reply{}) },
 	}
 }

@@ -40,12 +40,17 @@ func codeAndMessage(err *kerr.Error) (int16, *string) {
 	return err.Code, &err.Description
 }
 
-// shareStatesFor returns the given persister if the client may act as a broker; no quota applies to
+// ShareStates is the share-state coordinator of this broker.
+type ShareStates interface {
+	For(conn.Arrival) sharestate.Persister
+}
+
+// shareStatesFor returns the coordinator if the client may act as a broker; no quota applies to
 // its request. For other clients it returns a persister that refuses every request.
-func shareStatesFor(c *conn.Call, all sharestate.Persister, access *Authorizer) sharestate.Persister {
+func shareStatesFor(c *conn.Call, all ShareStates, access *Authorizer) sharestate.Persister {
 	if a := access.of(c); a.cluster(opClusterAction) {
 		c.Exempt = true
-		return all
+		return all.For(c.Conn.NoteArrival())
 	}
 	return refusedShareStates{}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/groupcoord/claims"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/loglevels"
@@ -41,15 +40,15 @@ type Parts struct {
 	Topics           *forward.TopicCreator   // creates topics automatically
 	InternalTopics   *forward.InternalTopics // creates the internal topics of streams groups
 	Loggers          *loglevels.Levels
-	Groups           Groups               // the group coordinator
-	Transactions     Transactions         // the transaction coordinator
-	Authorizer       *Authorizer          // nil: clients may do everything
-	Quotas           *quota.Service       // nil: clients have no limits
-	Telemetry        *telemetry.Service   // the metrics of clients
-	ShareStates      sharestate.Persister // the share-state coordinator of this broker
-	ShareGroups      *sharegroup.Service  // the share groups that read from this broker
-	Claims           claims.Send          // handles the requests of other brokers about claims
-	Auditor          RequestAuditor       // records administrative requests; it may be nil
+	Groups           Groups              // the group coordinator
+	Transactions     Transactions        // the transaction coordinator
+	Authorizer       *Authorizer         // nil: clients may do everything
+	Quotas           *quota.Service      // nil: clients have no limits
+	Telemetry        *telemetry.Service  // the metrics of clients
+	ShareStates      ShareStates         // the share-state coordinator
+	ShareGroups      *sharegroup.Service // the share groups that read from this broker
+	Claims           claims.Send         // handles the requests of other brokers about claims
+	Auditor          RequestAuditor      // records administrative requests; it may be nil
 	// CheckConfig returns an error if a changed configuration has listeners, certificates or logins that cannot be used.
 	CheckConfig func(*configs.Values) error
 

@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/txn"
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,16 +20,16 @@ type Transactions interface {
 	AddPartitions(txn.Addition, func(code int16))
 	VerifyPartitions(txn.Addition, func(code int16, has []bool))
 	AddOffsets(*kmsg.AddOffsetsToTxnRequest, int32, func(*kmsg.AddOffsetsToTxnResponse))
-	EndTxn(*kmsg.EndTxnRequest, func(*kmsg.EndTxnResponse))
+	End(conn.Arrival, *kmsg.EndTxnRequest, func(*kmsg.EndTxnResponse))
 	Describe(id string, reply func(kmsg.DescribeTransactionsResponseTransactionState))
 	List(*kmsg.ListTransactionsRequest, func(*kmsg.ListTransactionsResponse))
 	// CommitOffsets may wait for the transaction coordinator.
-	CommitOffsets(*kmsg.TxnOffsetCommitRequest, func(*kmsg.TxnOffsetCommitResponse))
+	CommitOffsets(conn.Arrival, *kmsg.TxnOffsetCommitRequest, func(*kmsg.TxnOffsetCommitResponse))
 	// Admit asks the transaction's coordinator, on this or another broker, whether the producer may write
 	// to the partitions. It waits for the response.
 	Admit(txn.Addition) []int16
 	// WriteMarker appends a marker to a partition that this broker leads.
-	WriteMarker(ids.TopicPartition, runtime.Marker, func(error))
+	WriteMarker(conn.Arrival, ids.TopicPartition, runtime.Marker, func(error))
 }
 
 // unconfirmed is a batch of a Produce request. If the batch begins a transaction in its partition, the

@@ -28,6 +28,7 @@ type leaderWatch struct {
 	seen    *image.Image // of the last check
 	timer   *time.Timer
 	stopped bool
+	pinned  bool // see ignoreElections
 }
 
 // watchLeader returns a context for a request to the leader of partitions. The context ends after the timeout, or when
@@ -60,6 +61,15 @@ func (w *leaderWatch) stop() []ids.TopicPartition {
 	return w.waiting
 }
 
+// ignoreElections makes the request wait for its answer or its timeout, unless the broker restarts. It reports whether
+// none of the n partitions has moved yet.
+func (w *leaderWatch) ignoreElections(n int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pinned = true
+	return len(w.waiting) == n
+}
+
 func (w *leaderWatch) check() {
 	if moved := w.takeMoved(); len(moved) > 0 && w.moved != nil {
 		w.moved(moved)
@@ -79,7 +89,7 @@ func (w *leaderWatch) takeMoved() (moved []ids.TopicPartition) {
 		restarted := brokerEpoch(img, w.node) != w.brokerEpoch
 		w.waiting = slices.DeleteFunc(slices.Clone(w.waiting), func(tp ids.TopicPartition) bool {
 			p := img.Topics.Partition(tp)
-			gone := restarted || p == nil || p.Leader != w.node && p.Leader != ids.NoNode
+			gone := restarted || !w.pinned && (p == nil || p.Leader != w.node && p.Leader != ids.NoNode)
 			if gone {
 				moved = append(moved, tp)
 			}

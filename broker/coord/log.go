@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -27,24 +28,20 @@ func (l *log) tp(partition int32) ids.TopicPartition {
 // Append implements groupcoord.Log. Like acks=all, it requires min.insync.replicas in-sync replicas.
 // Unlike acks=all, it returns as soon as the batch is in the local log.
 func (l *log) Append(partition int32, epoch ids.LeaderEpoch, batch []byte) (ids.Offset, error) {
-	return l.append(partition, epoch, batch, partlog.Coordinator)
+	return l.append(partition, batch, replica.AppendOptions{Acks: -1, Origin: partlog.Coordinator, Epoch: epoch})
 }
 
 // AppendMarker implements groupcoord.Log.
-func (l *log) AppendMarker(partition int32, epoch ids.LeaderEpoch, batch []byte, transactionVersion int16) (ids.Offset, error) {
-	origin := partlog.Coordinator
-	if transactionVersion >= 2 {
-		origin = partlog.MarkerTV2
-	}
-	return l.append(partition, epoch, batch, origin)
+func (l *log) AppendMarker(partition int32, epoch ids.LeaderEpoch, batch []byte, m *runtime.Marker) (ids.Offset, error) {
+	return l.append(partition, batch, markerOptions(m, epoch))
 }
 
-func (l *log) append(partition int32, epoch ids.LeaderEpoch, batch []byte, origin partlog.Origin) (ids.Offset, error) {
+func (l *log) append(partition int32, batch []byte, o replica.AppendOptions) (ids.Offset, error) {
 	p, err := l.replicas.Get(l.tp(partition))
 	if err != nil {
 		return 0, kafkaError(err)
 	}
-	info, err := p.AppendLocal(batch, replica.AppendOptions{Acks: -1, Origin: origin, Epoch: epoch})
+	info, err := p.AppendLocal(batch, o)
 	if err != nil {
 		return 0, kafkaError(err)
 	}

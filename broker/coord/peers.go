@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -16,6 +17,7 @@ import (
 // *conn.Client implements it.
 type Peer interface {
 	Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+	Versions() *conn.Versions
 	Done() <-chan struct{}
 	Close() error
 }
@@ -60,7 +62,12 @@ func newPeers(dial DialPeer) *peers {
 
 // do sends a request to a broker and waits for the response. The version of req must be set. The response may
 // wait for the replicas of the partitions in waitsFor.
-func (p *peers) do(ctx context.Context, node ids.NodeID, req kmsg.Request, waitsFor ...ids.TopicPartition) (_ kmsg.Response, err error) {
+func (p *peers) do(ctx context.Context, node ids.NodeID, req kmsg.Request, waitsFor ...ids.TopicPartition) (kmsg.Response, error) {
+	return p.use(ctx, node, waitsFor, func(peer Peer) (kmsg.Response, error) { return peer.Do(ctx, req) })
+}
+
+// use is like do, for a caller that must see the connection before it sends its request.
+func (p *peers) use(ctx context.Context, node ids.NodeID, waitsFor []ids.TopicPartition, send func(Peer) (kmsg.Response, error)) (_ kmsg.Response, err error) {
 	var h maphash.Hash
 	h.SetSeed(p.seed)
 	for _, tp := range waitsFor {
@@ -83,7 +90,7 @@ func (p *peers) do(ctx context.Context, node ids.NodeID, req kmsg.Request, waits
 	if err != nil {
 		return nil, fmt.Errorf("connect to broker %d: %w", node, err)
 	}
-	resp, err := l.peer.Do(ctx, req)
+	resp, err := send(l.peer)
 	if err != nil {
 		return nil, fmt.Errorf("broker %d: %w", node, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"go.uber.org/zap"
 )
@@ -18,6 +19,8 @@ type ShareStates struct {
 	// Persister sends each request to the coordinator of the request's key, on this or another broker.
 	// Service is the coordinator on this broker.
 	Persister *SharePersister
+
+	lateResets, lateWrites *lateRequests[sharestate.Key]
 }
 
 // ShareOptions are the dependencies of NewShareStates.
@@ -32,7 +35,7 @@ type ShareOptions struct {
 // NewShareStates returns the share-state coordinator and registers it with the replicas. It must be
 // called before the first Apply of the replicas.
 func NewShareStates(o ShareOptions) *ShareStates {
-	s := &ShareStates{}
+	s := &ShareStates{lateResets: newLateRequests[sharestate.Key](o.Replicas), lateWrites: newLateRequests[sharestate.Key](o.Replicas)}
 	s.Service = sharecoord.New(sharecoord.Options{
 		Config: shareConfig(o.Config()),
 		Log:    shareLog{&log{o.Replicas, ids.ShareStateTopic}},
@@ -50,7 +53,7 @@ func NewShareStates(o ShareOptions) *ShareStates {
 		Transactional: o.transactional,
 		LettersWait:   func(keys []sharestate.Key) { s.Persister.remindLeaders(keys) },
 	})
-	s.Persister = newSharePersister(o, s.Service)
+	s.Persister = newSharePersister(o, s.For(conn.Arrival{}))
 	o.Replicas.OnLeadership(ids.ShareStateTopic, func(partition int32, leader bool, epoch ids.LeaderEpoch) {
 		if leader {
 			s.Lead(partition, epoch)

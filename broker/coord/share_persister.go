@@ -297,12 +297,16 @@ func (p *SharePersister) request(r shareRoute, list []*shareOperation) {
 
 // statePartitions returns the partitions of __share_group_state that have the keys of operations.
 func (p *SharePersister) statePartitions(list []*shareOperation) (out []ids.TopicPartition) {
-	count := max(1, topics{p.image}.Partitions(ids.ShareStateTopic))
 	for _, o := range list {
-		out = append(out, ids.TopicPartition{Topic: ids.ShareStateTopic, Partition: groupcoord.PartitionFor(o.key.CoordinatorKey(), count)})
+		out = append(out, p.statePartition(o.key))
 	}
 	slices.SortFunc(out, ids.TopicPartition.Compare)
 	return slices.Compact(out)
+}
+
+func (p *SharePersister) statePartition(k sharestate.Key) ids.TopicPartition {
+	count := max(1, topics{p.image}.Partitions(ids.ShareStateTopic))
+	return ids.TopicPartition{Topic: ids.ShareStateTopic, Partition: groupcoord.PartitionFor(k.CoordinatorKey(), count)}
 }
 
 func (p *SharePersister) close() {

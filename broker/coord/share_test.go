@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -106,8 +107,9 @@ func (p *sharePeer) Do(_ context.Context, req kmsg.Request) (kmsg.Response, erro
 	return resp, nil
 }
 
-func (p *sharePeer) Done() <-chan struct{} { return nil }
-func (p *sharePeer) Close() error          { return nil }
+func (p *sharePeer) Versions() *conn.Versions { return nil }
+func (p *sharePeer) Done() <-chan struct{}    { return nil }
+func (p *sharePeer) Close() error             { return nil }
 
 // TestShareStateOfAnotherBroker checks that operations for another broker are combined into requests,
 // that temporary errors cause a retry, and that other errors are reported.

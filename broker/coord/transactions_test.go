@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -77,7 +78,7 @@ func TestSupersededMarkerCompletesTheTransaction(t *testing.T) {
 			t.Fatal(err)
 		}
 		later := runtime.Marker{ProducerID: p.now.ID, ProducerEpoch: p.now.Epoch + 1}
-		w.txns.WriteMarker(ids.TopicPartition{Topic: "t"}, later, func(err error) {
+		w.txns.WriteMarker(conn.Arrival{}, ids.TopicPartition{Topic: "t"}, later, func(err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -139,7 +140,7 @@ func TestErrorOfAMarkerForGroups(t *testing.T) {
 		w := newWorld(t)
 		w.lead(2)
 		got := error(nil)
-		w.txns.WriteMarker(ids.TopicPartition{Topic: ids.OffsetsTopic, Partition: w.groups.PartitionOf("g")}, runtime.Marker{ProducerID: 9, CoordinatorEpoch: 1}, func(err error) { got = err })
+		w.txns.WriteMarker(conn.Arrival{}, ids.TopicPartition{Topic: ids.OffsetsTopic, Partition: w.groups.PartitionOf("g")}, runtime.Marker{ProducerID: 9, CoordinatorEpoch: 1}, func(err error) { got = err })
 		synctest.Wait()
 		if !errors.Is(got, kerr.NotLeaderForPartition) {
 			t.Error(got)

@@ -7,7 +7,10 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/txn"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 )
 
@@ -22,6 +25,15 @@ type Transactions struct {
 	groups   *Groups
 	peers    *peers
 	markers  *markerWriter
+
+	// Before transaction version 2, a late request would count for the producer's next transaction.
+	lateEnds                 *lateRequests[string]
+	lateOffsets, lateMarkers *lateRequests[producerPartition]
+}
+
+type producerPartition struct {
+	producer int64
+	tp       ids.TopicPartition
 }
 
 // TransactionOptions are the dependencies of NewTransactions.
@@ -36,10 +48,12 @@ type TransactionOptions struct {
 // NewTransactions returns the transaction coordinator and registers it with the replicas. It must be
 // called before the first Apply of the replicas.
 func NewTransactions(o TransactionOptions) *Transactions {
-	t := &Transactions{node: o.Node, replicas: o.Replicas, image: o.Image, broker: o.Config(), groups: o.Groups, peers: newPeers(o.Dial)}
+	t := &Transactions{node: o.Node, replicas: o.Replicas, image: o.Image, broker: o.Config(), groups: o.Groups, peers: newPeers(o.Dial),
+		lateEnds: newLateRequests[string](o.Replicas), lateOffsets: newLateRequests[producerPartition](o.Replicas), lateMarkers: newLateRequests[producerPartition](o.Replicas)}
 	// The markers have connections of their own. A broker answers them when they are replicated, and a producer that
 	// begins another transaction must not wait for this.
 	t.markers = &markerWriter{node: o.Node, replicas: o.Replicas, image: o.Image, now: o.Now, groups: o.Groups, peers: newPeers(o.Dial), logger: o.Logger}
+	t.markers.attempts.Store(o.Now().UnixMicro()) // above those of earlier processes
 	t.Service = txn.New(txn.Options{
 		Config:  transactionConfig(o.Config()),
 		Log:     &log{o.Replicas, ids.TransactionsTopic},
@@ -76,6 +90,16 @@ func transactionConfig(v *configs.Values) txn.Config {
 		CommitTimeout:     int64(v.Int(prop.RequestTimeoutMs)),
 		LoadBufferBytes:   v.Int(prop.TransactionStateLogLoadBufferSize),
 	}
+}
+
+// End handles EndTxn.
+func (t *Transactions) End(a conn.Arrival, req *kmsg.EndTxnRequest, reply func(*kmsg.EndTxnResponse)) {
+	p, _ := t.PartitionOf(req.TransactionalID)
+	if req.Version < txn.EndWithEpoch && !t.lateEnds.admit(a, req.TransactionalID, ids.TopicPartition{Topic: ids.TransactionsTopic, Partition: p}) {
+		reply(&kmsg.EndTxnResponse{Version: req.Version, ErrorCode: kerr.CoordinatorLoadInProgress.Code})
+		return
+	}
+	t.EndTxn(req, reply)
 }
 
 // Close ends the coordinator and its connections.

@@ -145,7 +145,7 @@ func (p *simProducer) commitOffsets(by txnstate.Producer, number int) error {
 		req.Version = implicitOffsets
 	}
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(number), LeaderEpoch: -1}}}}
-	confirmed, code := p.w.txns.confirmOffsets(req)
+	confirmed, code := p.w.txns.confirmOffsets(ids.TopicPartition{Topic: ids.OffsetsTopic, Partition: p.w.groups.PartitionOf(p.id)}, req)
 	if code != 0 {
 		return kerr.ErrorForCode(code)
 	}

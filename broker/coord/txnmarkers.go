@@ -2,9 +2,7 @@ package coord
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/producers"
@@ -40,13 +39,17 @@ type markerWriter struct {
 	groups   *Groups
 	peers    *peers
 	logger   *zap.Logger
+	attempts atomic.Int64              // the last ids.MarkerAttempt.Number
+	tasks    sync.Map                  // the *markerTask in progress, by transactional id
+	warned   atomic.Pointer[time.Time] // see warnIfLate
 }
 
 // WriteMarkers implements txn.MarkerWriter.
 func (w *markerWriter) WriteMarkers(m *txnstate.Markers, epoch ids.LeaderEpoch, active func() bool, done func()) (unmarked func() []ids.TopicPartition) {
-	t := &markerTask{w: w, id: m.TransactionalID, active: active, done: done, left: len(m.Partitions),
+	t := &markerTask{w: w, id: m.TransactionalID, active: active, done: done, left: len(m.Partitions), began: time.Now(),
 		partitions: m.Partitions, marked: make([]bool, len(m.Partitions)),
 		marker: runtime.Marker{ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, CoordinatorEpoch: int32(epoch), Commit: m.Commit, TransactionVersion: m.Version}}
+	w.tasks.Store(t.id, t)
 	t.send(m.Partitions, 1)
 	return t.unmarked
 }
@@ -60,6 +63,8 @@ type markerTask struct {
 	done   func()
 
 	partitions []ids.TopicPartition // sorted
+	began      time.Time
+	failure    atomic.Pointer[error] // of the latest attempt that has failed
 
 	mu     sync.Mutex // guards the fields below
 	marked []bool     // marked[i] is true when partitions[i] has its marker
@@ -69,11 +74,13 @@ type markerTask struct {
 // send writes the marker to the partitions. It does not block, because the coordinator's goroutine calls it. Partitions
 // that fail are tried again after a delay that grows with attempt, which counts from 1.
 func (t *markerTask) send(partitions []ids.TopicPartition, attempt int) {
+	img, m := t.w.image(), t.marker
+	m.Attempt.Number = t.w.attempts.Add(1) // before the check, so that the attempt is older than those of the next coordinator
 	if !t.active() {
+		t.w.tasks.CompareAndDelete(t.id, t)
 		return
 	}
 	byLeader := map[ids.NodeID][]ids.TopicPartition{}
-	img := t.w.image()
 	for _, tp := range partitions {
 		if p := img.Topics.Partition(tp); p != nil {
 			byLeader[p.Leader] = append(byLeader[p.Leader], tp)
@@ -84,25 +91,29 @@ func (t *markerTask) send(partitions []ids.TopicPartition, attempt int) {
 	for node, list := range byLeader {
 		switch node {
 		case ids.NoNode:
+			t.failure.Store(new(errors.New("a partition has no leader")))
 			t.retry(list, attempt)
 		case t.w.node:
-			go t.writeHere(list, attempt)
+			go t.writeHere(img, m, list, attempt)
 		default:
-			go t.sendTo(node, list, attempt)
+			go t.sendTo(node, markerRequest(img, m, list), list, attempt)
 		}
 	}
 }
 
 func (t *markerTask) retry(partitions []ids.TopicPartition, attempt int) {
 	if len(partitions) > 0 {
+		t.warnIfLate()
 		time.AfterFunc(backoff.Delay(firstMarkerRetry, lastMarkerRetry, attempt), func() { t.send(partitions, attempt+1) })
 	}
 }
 
 // writeHere writes the marker into partitions that this broker leads.
-func (t *markerTask) writeHere(list []ids.TopicPartition, attempt int) {
+func (t *markerTask) writeHere(img *image.Image, m runtime.Marker, list []ids.TopicPartition, attempt int) {
 	EachPartition(list, func(tp ids.TopicPartition) {
-		t.w.Write(tp, t.marker, func(err error) {
+		m, topic := m, img.Topics.ByName(tp.Topic)
+		m.Attempt.Topic, m.Attempt.LeaderEpoch = topic.ID, topic.Partitions[tp.Partition].LeaderEpoch
+		t.w.Write(tp, m, func(err error) {
 			if !t.finish(tp, err) {
 				t.retry([]ids.TopicPartition{tp}, attempt)
 			}
@@ -131,10 +142,11 @@ func EachPartition(list []ids.TopicPartition, write func(ids.TopicPartition)) {
 }
 
 // sendTo writes the marker into partitions that another broker leads. If a partition gets another leader before the
-// broker answers, this leader gets the marker at once.
-func (t *markerTask) sendTo(node ids.NodeID, list []ids.TopicPartition, attempt int) {
+// broker answers, this leader gets the marker at once, provided that the first copy can do no harm. The answer to the
+// first copy is then ignored: only the latest attempt may complete a partition (replica.MarkerFence).
+func (t *markerTask) sendTo(node ids.NodeID, req *kmsg.WriteTxnMarkersRequest, list []ids.TopicPartition, attempt int) {
 	ctx, watch := watchLeader(t.w.image, node, list, markerTimeout, func(moved []ids.TopicPartition) { t.send(moved, 1) })
-	outcome, err := t.w.request(ctx, node, t.marker, list)
+	outcome, err := t.w.request(ctx, watch, req, list)
 	var failed []ids.TopicPartition
 	for _, tp := range watch.stop() {
 		code, answered := outcome[tp]
@@ -158,6 +170,7 @@ func (t *markerTask) finish(tp ids.TopicPartition, err error) bool {
 			zap.Bool("again", again), zap.Error(err))
 	}
 	if again {
+		t.failure.Store(new(err))
 		return false
 	}
 	t.mu.Lock()
@@ -168,6 +181,7 @@ func (t *markerTask) finish(tp ids.TopicPartition, err error) bool {
 	over := t.left == 0
 	t.mu.Unlock()
 	if over {
+		t.w.tasks.CompareAndDelete(t.id, t)
 		t.done()
 	}
 	return true
@@ -198,42 +212,6 @@ func superseded(err error) bool {
 	return errors.Is(err, kerr.InvalidProducerEpoch) || errors.Is(err, producers.ErrInvalidEpoch)
 }
 
-// request sends one WriteTxnMarkers to a broker.
-func (w *markerWriter) request(ctx context.Context, node ids.NodeID, m runtime.Marker, list []ids.TopicPartition) (map[ids.TopicPartition]int16, error) {
-	req := kmsg.NewPtrWriteTxnMarkersRequest()
-	req.Version = 2
-	marker := kmsg.NewWriteTxnMarkersRequestMarker()
-	marker.ProducerID, marker.ProducerEpoch, marker.Committed = m.ProducerID, m.ProducerEpoch, m.Commit
-	marker.CoordinatorEpoch, marker.TransactionVersion = m.CoordinatorEpoch, int8(m.TransactionVersion)
-	for _, tp := range list { // normally sorted by topic, so that the request contains each topic once
-		if n := len(marker.Topics); n == 0 || marker.Topics[n-1].Topic != tp.Topic {
-			topic := kmsg.NewWriteTxnMarkersRequestMarkerTopic()
-			topic.Topic = tp.Topic
-			marker.Topics = append(marker.Topics, topic)
-		}
-		topic := &marker.Topics[len(marker.Topics)-1]
-		topic.Partitions = append(topic.Partitions, tp.Partition)
-	}
-	req.Markers = append(req.Markers, marker)
-	r, err := w.peers.do(ctx, node, req, list...)
-	if err != nil {
-		return nil, err
-	}
-	resp, ok := r.(*kmsg.WriteTxnMarkersResponse)
-	if !ok {
-		return nil, fmt.Errorf("broker %d answered with %T", node, r)
-	}
-	out := map[ids.TopicPartition]int16{}
-	for _, m := range resp.Markers {
-		for _, topic := range m.Topics {
-			for _, p := range topic.Partitions {
-				out[ids.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = p.ErrorCode
-			}
-		}
-	}
-	return out, nil
-}
-
 // Write appends a marker to a partition that this broker leads. It calls done() once: when the marker
 // is committed, or when the marker could not be written.
 func (w *markerWriter) Write(tp ids.TopicPartition, m runtime.Marker, done func(error)) {
@@ -246,17 +224,28 @@ func (w *markerWriter) Write(tp ids.TopicPartition, m runtime.Marker, done func(
 		done(err)
 		return
 	}
-	origin := partlog.Coordinator
+	w.replicas.Append(tp, data, markerOptions(&m, ids.NoEpoch), func(r replica.AppendResult) { done(r.Err) })
+}
+
+func markerOptions(m *runtime.Marker, epoch ids.LeaderEpoch) replica.AppendOptions {
+	o := replica.AppendOptions{Acks: -1, Origin: partlog.Coordinator, Epoch: epoch}
 	if m.TransactionVersion >= 2 {
-		origin = partlog.MarkerTV2
+		o.Origin = partlog.MarkerTV2
 	}
-	w.replicas.Append(tp, data, replica.AppendOptions{Acks: -1, Origin: origin, Epoch: ids.NoEpoch}, func(r replica.AppendResult) { done(r.Err) })
+	if m.Attempt.Number != 0 {
+		o.Fence = &replica.MarkerFence{MarkerAttempt: m.Attempt, ProducerID: m.ProducerID, CoordinatorEpoch: m.CoordinatorEpoch}
+	}
+	return o
 }
 
 // WriteMarker appends a marker that another coordinator sent. After an error of a group coordinator, Apache
 // Kafka's coordinator does not repeat the marker. These errors are therefore replaced by
 // NOT_LEADER_OR_FOLLOWER, after which it does.
-func (t *Transactions) WriteMarker(tp ids.TopicPartition, m runtime.Marker, done func(error)) {
+func (t *Transactions) WriteMarker(a conn.Arrival, tp ids.TopicPartition, m runtime.Marker, done func(error)) {
+	if m.Attempt.Number == 0 && m.TransactionVersion < 2 && !t.lateMarkers.admit(a, producerPartition{m.ProducerID, tp}, tp) {
+		done(kerr.NotLeaderForPartition)
+		return
+	}
 	t.markers.Write(tp, m, func(err error) {
 		if errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator) {
 			err = kerr.NotLeaderForPartition

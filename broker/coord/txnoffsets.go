@@ -6,6 +6,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/groupcoord/txn"
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,20 +24,28 @@ const maxConfirmations = 3
 // CommitOffsets handles TxnOffsetCommit, versions 0 to 6. The offsets may begin the producer's
 // transaction in the group's partition. In this case CommitOffsets first asks the transaction's
 // coordinator and waits for the answer.
-func (t *Transactions) CommitOffsets(req *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) {
-	confirmed, code := t.confirmOffsets(req)
+func (t *Transactions) CommitOffsets(a conn.Arrival, req *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) {
+	tp := ids.TopicPartition{Topic: ids.OffsetsTopic, Partition: t.groups.PartitionOf(req.Group)}
+	confirmed, code := t.confirmOffsets(tp, req)
 	if code != 0 {
 		reply(refusedOffsets(req, code))
 		return
 	}
-	t.groups.TxnOffsetCommit(req, confirmed, reply)
+	t.groups.TxnOffsetCommit(req, func() error {
+		switch {
+		case req.Version < implicitOffsets && !t.lateOffsets.admit(a, producerPartition{req.ProducerID, tp}, tp):
+			return kerr.CoordinatorLoadInProgress
+		case confirmed != nil:
+			return confirmed()
+		}
+		return nil
+	}, reply)
 }
 
 // confirmOffsets returns an error code or a function. The group coordinator calls this function just
 // before it appends the offsets. The function fails if the transaction has ended in the meantime: the
 // offsets would then begin a transaction that is never ended.
-func (t *Transactions) confirmOffsets(req *kmsg.TxnOffsetCommitRequest) (confirmed func() error, code int16) {
-	tp := ids.TopicPartition{Topic: ids.OffsetsTopic, Partition: t.groups.PartitionOf(req.Group)}
+func (t *Transactions) confirmOffsets(tp ids.TopicPartition, req *kmsg.TxnOffsetCommitRequest) (confirmed func() error, code int16) {
 	implicit := req.Version >= implicitOffsets
 	part, err := t.replicas.Get(tp)
 	check := t.replicas.NewTransactionCheck(req.ProducerID, req.ProducerEpoch, 0, implicit)

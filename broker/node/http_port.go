@@ -85,7 +85,7 @@ func (n *Node) sources() []monitor.Source {
 	list = append(list, monitor.Requests(n.servers()...), monitor.Connections(n.servers()...), monitor.Idle(n.servers()...), monitor.DiskIO)
 	if b := n.broker; b != nil {
 		of := b.MetricSources()
-		list = append(list, monitor.ClientMetrics(of.Telemetry.Each), monitor.LostClientMetrics(of.ClientMetrics), monitor.Groups(of.Groups.Stats),
+		list = append(list, monitor.ClientMetrics(of.Telemetry.Each), monitor.LostClientMetrics(of.ClientMetrics), monitor.Groups(of.Groups.Stats), monitor.Transactions(of.Transactions.WaitingMarkers),
 			monitor.Throughput(of.Replicas.Throughput), monitor.ShareAcknowledgements(of.ShareGroups.Acknowledged),
 			monitor.LogDirs(of.Replicas.OnlineDirs), monitor.KernelTLS(n.listeners.server.Counters().KernelTLS.Load))
 		if of.Tier != nil {

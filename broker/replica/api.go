@@ -48,6 +48,8 @@ type AppendOptions struct {
 	Epoch ids.LeaderEpoch
 	// Transaction is set if a transactional producer appends, and nil otherwise.
 	Transaction *TransactionCheck
+	// Fence is set for the markers of gregor's coordinators.
+	Fence *MarkerFence
 	// If the field Wakes is not nil, the append does not wake the waiting fetches. It adds the partition
 	// to this list, and the caller calls Wakes.Run after it has answered the producer.
 	Wakes *Wakes

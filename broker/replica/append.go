@@ -82,6 +82,9 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 	if err == nil && o.Origin == partlog.Client {
 		err = p.checkFirstBatchLocked(log, batches)
 	}
+	if err == nil && o.Fence != nil {
+		err = p.checkMarkerLocked(o.Fence)
+	}
 	if err == nil {
 		result.AppendInfo, err = log.AppendAsLeader(batches, p.core.role.epoch, o.Origin, p.m.opts.Clock()) // not x.now, which ignores changes of the system time
 		p.noteFullDisk(err, o.Origin, len(batches))
@@ -95,6 +98,9 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 		result.Err = err
 		result.Leader = ids.LeaderAndEpoch{Leader: p.core.role.leader, Epoch: p.core.role.epoch}
 		return result, g
+	}
+	if o.Fence != nil {
+		p.noteMarkerLocked(log, o.Fence)
 	}
 	if o.Acks != -1 {
 		p.maybeAcknowledged = max(p.maybeAcknowledged, result.LastOffset+1)

@@ -17,6 +17,7 @@ type role struct {
 	// ledUntil is the time at which this process last stopped leading the partition, in ms, measured with
 	// the clock Options.Monotonic. It is 0 if this process never led the partition.
 	ledUntil int64
+	ledSince int64 // since this time, on the same clock, no other broker has led the partition; only set on a leader
 }
 
 // core holds the replication state of one replica, and makes the decisions about it. The state
@@ -101,6 +102,9 @@ func (c *core) assign(p *image.Partition, x *conditions) transition {
 	}
 	if next.ledUntil = c.role.ledUntil; t.ended {
 		next.ledUntil = x.now
+	}
+	if next.ledSince = c.role.ledSince; t.began || t.skippedEpoch {
+		next.ledSince = x.now
 	}
 	c.role = next
 	if t.began || t.newEpoch {

@@ -75,6 +75,7 @@ type Partition struct {
 	// a producer without state in the log. The value is the lowest sequence number of the producer's
 	// refused batches.
 	lowestUnconfirmedSequence map[int64]int32
+	markers                   *appendedMarkers // nil until this leader has appended one
 	// The struct uncommitted describes all appends since the high watermark last reached the log end.
 	uncommitted struct {
 		bytes      int64
@@ -333,7 +334,7 @@ func (p *Partition) assign(reg *image.Partition) (transition, error) {
 	g, err := p.prepareLeaderLocked(t, &x)
 	if t.ended { // if this broker remains the leader in a new epoch, the waiting appends continue
 		g.completed = append(g.completed, p.takeCompletedLocked(ErrNotLeader)...)
-		p.lowestUnconfirmedSequence = nil
+		p.lowestUnconfirmedSequence, p.markers = nil, nil
 	}
 	// A new follower may send its first fetch before this broker has applied the metadata that adds the
 	// follower. Wake that fetch.

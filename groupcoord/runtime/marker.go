@@ -13,6 +13,7 @@ type Marker struct {
 	CoordinatorEpoch   int32
 	Commit             bool // if false, the marker aborts the transaction
 	TransactionVersion int16
+	Attempt            ids.MarkerAttempt
 }
 
 // options returns the batch options of the control batch.
@@ -52,7 +53,7 @@ func (r *Runtime[M]) EndTransaction(partition int32, m Marker, done func(error))
 func (s *shard[M]) appendBatch(data []byte) (end ids.Offset, err error) {
 	epoch, log := s.currentEpoch(), s.rt.opts.Log
 	if m := s.batch.marker; m != nil {
-		return log.AppendMarker(s.partition, epoch, data, m.TransactionVersion)
+		return log.AppendMarker(s.partition, epoch, data, m)
 	}
 	return log.Append(s.partition, epoch, data)
 }

@@ -10,10 +10,9 @@ type Log interface {
 	// fails, and appends nothing, if epoch is not the current leader epoch or if fewer replicas are in
 	// sync than the topic demands. Append does not retain the batch.
 	Append(partition int32, epoch ids.LeaderEpoch, batch []byte) (ids.Offset, error)
-	// AppendMarker is like Append, for the control batch that ends a transaction. transactionVersion is
-	// the transaction.version of the transaction. From version 2 on, the log refuses a marker unless its
-	// producer epoch is greater than the epoch of the producer's records (KIP-890).
-	AppendMarker(partition int32, epoch ids.LeaderEpoch, batch []byte, transactionVersion int16) (ids.Offset, error)
+	// AppendMarker is like Append, for the control batch that ends a transaction. The log refuses
+	// a marker that is fenced or late.
+	AppendMarker(partition int32, epoch ids.LeaderEpoch, batch []byte, m *Marker) (ids.Offset, error)
 	// Read returns whole batches. The first batch contains the given offset. If this offset is before the
 	// start of the log, Read begins at the start of the log. If the given offset is the end of the log,
 	// the result is empty. In all other cases Read returns at least one batch, and not much more than

@@ -118,9 +118,18 @@ func (s *Service) Read(k sharestate.Key, leader ids.LeaderEpoch, done func(share
 
 // Write does the same as sharestate.Persister.Write.
 func (s *Service) Write(k sharestate.Key, u sharestate.State, done func(*kerr.Error)) {
+	s.write(k, u, false, done)
+}
+
+// WriteLate is like Write, for a write that later ones may have overtaken. It never moves the start offset back.
+func (s *Service) WriteLate(k sharestate.Key, u sharestate.State, done func(*kerr.Error)) {
+	s.write(k, u, true, done)
+}
+
+func (s *Service) write(k sharestate.Key, u sharestate.State, late bool, done func(*kerr.Error)) {
 	s.do(k, func(store *sharestate.Store, now int64) sharestate.Decision {
 		// A write that has timed out may arrive after later ones. It must not make finished records available again.
-		if stored := store.ReadSummary(k).State; u.StartOffset < stored.StartOffset && s.o.Transactional != nil && s.o.Transactional(k.Group) {
+		if stored := store.ReadSummary(k).State; u.StartOffset < stored.StartOffset && (late && u.StartOffset != ids.NoOffset || s.o.Transactional != nil && s.o.Transactional(k.Group)) {
 			u.StartOffset, u.DeliveryCompleteCount = stored.StartOffset, stored.DeliveryCompleteCount
 		}
 		return store.Write(k, u, now)

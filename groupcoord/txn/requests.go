@@ -110,8 +110,8 @@ func (s *Service) AddOffsets(req *kmsg.AddOffsetsToTxnRequest, groupPartition in
 	})
 }
 
-// endWithEpoch is the lowest version of EndTxn that raises the producer epoch (KIP-890).
-const endWithEpoch = 5
+// EndWithEpoch is the lowest version of EndTxn that raises the producer epoch (KIP-890).
+const EndWithEpoch = 5
 
 // EndTxn handles versions 0 to 5.
 func (s *Service) EndTxn(req *kmsg.EndTxnRequest, reply func(*kmsg.EndTxnResponse)) {
@@ -129,7 +129,7 @@ func (s *Service) EndTxn(req *kmsg.EndTxnRequest, reply func(*kmsg.EndTxnRespons
 	}
 	p := txnstate.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
 	s.run(req.TransactionalID, func(store *txnstate.Store, x txnstate.Context) txnstate.Decision {
-		if req.Version >= endWithEpoch {
+		if req.Version >= EndWithEpoch {
 			return store.End(req.TransactionalID, p, req.Commit, x)
 		}
 		return store.EndWithoutEpoch(req.TransactionalID, p, req.Commit, x)

@@ -245,6 +245,9 @@ func (c *Client) end(err error) {
 	lost := c.pending
 	c.pending = nil
 	c.mu.Unlock()
+	if len(lost) > 0 {
+		discardUnsent(c.nc)
+	}
 	c.nc.Close()
 	for _, x := range lost {
 		x.err = err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -68,7 +69,7 @@ func (l *Log) Append(p int32, epoch ids.LeaderEpoch, data []byte) (ids.Offset, e
 }
 
 // AppendMarker implements runtime.Log.
-func (l *Log) AppendMarker(p int32, epoch ids.LeaderEpoch, data []byte, _ int16) (ids.Offset, error) {
+func (l *Log) AppendMarker(p int32, epoch ids.LeaderEpoch, data []byte, _ *runtime.Marker) (ids.Offset, error) {
 	return l.Append(p, epoch, data)
 }
 

@@ -46,6 +46,7 @@ var scenarios = map[string]struct {
 	"certificates": {certificatesEnd, []State{CertificateExpires, AdvertisedAddress, NoConnection}},
 	"offsets":      {tooFewBrokers, []State{NoOffsetsTopic}},
 	"transactions": {transactionsBlock, []State{TransactionStuck, TransactionHanging}},
+	"markers":      {markersWait, []State{TransactionStuck}},
 	"letters":      {lettersWait, []State{DeadLettersWait}},
 	"streams":      {streamsGroups, []State{StreamsNotReady, StreamsNoStandbys}},
 	"store":        {storeFails, []State{StoreFailing, CopyBehind, NoStore}},

@@ -39,7 +39,7 @@ func (r *Report) transactions(ctx context.Context, d *conn.Dialer, v *visit, now
 	list, err := txn.List(ctx, cl, now)
 	r.answered("transactions", err)
 	for _, t := range list {
-		held := slices.DeleteFunc(t.Partitions, func(p txn.Partition) bool { return p.Held == 0 })
+		held := slices.DeleteFunc(t.Partitions, func(p txn.Partition) bool { return p.Held == 0 && !t.MarkersWait(now) })
 		var names []string
 		for _, p := range held {
 			names = append(names, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
@@ -49,6 +49,10 @@ func (r *Report) transactions(ctx context.Context, d *conn.Dialer, v *visit, now
 		case t.State == txn.StateHanging:
 			r.add(TransactionHanging, fmt.Sprintf("producer %d", t.ProducerID), "a transaction that its coordinator will never end "+blocks,
 				fmt.Sprintf("Abort it with 'gregor txn abort --hanging %d'", t.ProducerID))
+		case t.MarkersWait(now):
+			r.add(TransactionStuck, where, fmt.Sprintf("the markers of its transaction have waited for %v (%s), which %s",
+				now.Sub(time.UnixMilli(t.MarkersSinceMs)).Round(time.Second), t.MarkersCause, blocks),
+				fmt.Sprintf("Give these partitions a leader that broker %d can reach, and enough replicas in sync; it then ends by itself", t.Coordinator))
 		case len(held) == 0 || open <= maxIdle || now.Sub(time.UnixMilli(t.LastWriteMs)) <= maxIdle:
 		case strings.HasPrefix(t.State, "Prepare"):
 			r.add(TransactionStuck, where, fmt.Sprintf("its transaction is in the state %s after %v, and %s", t.State, open, blocks),

@@ -4,6 +4,7 @@ package txn
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/groupcoord/txn"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -30,6 +33,9 @@ type Transaction struct {
 	StartedMs   int64       `json:"startedMs"`   // ms since 1970, -1 without a transaction; the last write of a hanging one
 	Partitions  []Partition `json:"partitions"`
 	LastWriteMs int64       `json:"-"` // newest timestamp of its batches; 0 if none is known
+	// Only gregor's coordinators say since when, in ms since 1970, and why the markers of an ended transaction wait.
+	MarkersSinceMs int64  `json:"-"`
+	MarkersCause   string `json:"-"`
 }
 
 // Partition is a partition of an open transaction.
@@ -168,6 +174,9 @@ func newTransaction(d *kmsg.DescribeTransactionsResponseTransactionState, coordi
 	if !t.IsOpen() {
 		return t
 	}
+	if wait, _ := conn.TagValue(&d.UnknownTags, txn.MarkerWaitTag); len(wait) > 8 {
+		t.MarkersSinceMs, t.MarkersCause = int64(binary.BigEndian.Uint64(wait)), command.Text(string(wait[8:]))
+	}
 	for _, topic := range d.Topics {
 		for _, p := range topic.Partitions {
 			t.Partitions = append(t.Partitions, Partition{topic.Topic, p, -1})
@@ -282,3 +291,8 @@ func Abort(ctx context.Context, cl *kgo.Client, id string) (aborted bool, _ erro
 
 // abortLimit is the time for which Abort waits for the markers.
 const abortLimit = 30 * time.Second
+
+// MarkersWait reports whether the transaction has ended, and its markers have waited for long.
+func (t *Transaction) MarkersWait(now time.Time) bool {
+	return t.MarkersCause != "" && now.Sub(time.UnixMilli(t.MarkersSinceMs)) > txn.LongMarkerWait
+}

@@ -1,0 +1,56 @@
+package coord
+
+import (
+	"time"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// For returns this broker's coordinator for one request. A late Initialize or Delete would discard what the group has finished
+// since, and a late Write would move its start offset back. The Arrival is zero for calls inside this broker.
+func (s *ShareStates) For(a conn.Arrival) sharestate.Persister {
+	return guardedStates{s.Service, s, a}
+}
+
+type guardedStates struct {
+	sharestate.Persister
+	s       *ShareStates
+	arrival conn.Arrival
+}
+
+func (g guardedStates) admit(l *lateRequests[sharestate.Key], k sharestate.Key) bool {
+	if g.arrival.At.IsZero() {
+		l.note(k, time.Now())
+		return true
+	}
+	return l.admit(g.arrival, k, g.s.Persister.statePartition(k))
+}
+
+func (g guardedStates) Initialize(k sharestate.Key, epoch int32, start ids.Offset, done func(*kerr.Error)) {
+	if g.admit(g.s.lateResets, k) {
+		g.s.Initialize(k, epoch, start, done)
+	} else {
+		done(kerr.CoordinatorLoadInProgress)
+	}
+}
+
+func (g guardedStates) Delete(k sharestate.Key, done func(*kerr.Error)) {
+	if g.admit(g.s.lateResets, k) {
+		g.s.Delete(k, done)
+	} else {
+		done(kerr.CoordinatorLoadInProgress)
+	}
+}
+
+// Write does not refuse suspect writes. They are frequent, because leaders use several connections in turn.
+func (g guardedStates) Write(k sharestate.Key, u sharestate.State, done func(*kerr.Error)) {
+	if g.admit(g.s.lateWrites, k) {
+		g.s.Write(k, u, done)
+	} else {
+		g.s.lateWrites.note(k, g.arrival.At)
+		g.s.WriteLate(k, u, done)
+	}
+}
