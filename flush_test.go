@@ -9,7 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor"
 )
@@ -72,5 +75,54 @@ func TestPowerOffUnderLoad(t *testing.T) {
 			t.Fatalf("%d of %d records are lost: %v", len(missing), len(seen), missing)
 		}
 		reader.PollFetches(limit).EachRecord(func(r *kgo.Record) { delete(missing, place(r)) })
+	}
+}
+
+// A topic that asks for flushes makes the state of its transactions durable too: decisions, offsets and markers.
+func TestPowerOffDuringTransactions(t *testing.T) {
+	t.Parallel()
+	for _, x := range []struct {
+		nodes      int
+		key, value string
+	}{{1, "flush.messages", "1"}, {3, "flush.messages", "1"}, {1, "flush.messages", "1000"}, {1, "flush.ms", "3600000"}} {
+		t.Run(fmt.Sprint(x), func(t *testing.T) {
+			properties := map[string]string{"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
+			maps.Copy(properties, quickTimeouts)
+			c, ctx := start(t, gregor.ClusterOptions{Nodes: x.nodes, InMemory: true, Properties: properties}), within(t, patience)
+			cl := connect(t, c.Addrs(), kgo.TransactionalID("x"))
+			id, epoch, err := cl.ProducerID(ctx) // the coordinator's topic is in use before a topic asks for flushes
+			must(t, err)
+			_, err = kadm.NewClient(cl).CreateTopic(ctx, 1, int16(x.nodes), map[string]*string{x.key: &x.value}, "orders")
+			must(t, err)
+			must(t, cl.BeginTransaction())
+			produce(t, cl, 0, 1)
+			topics, err := kadm.NewClient(cl).ListTopics(ctx, "orders")
+			must(t, err)
+			eventually(t, func() error {
+				resp, err := (&kmsg.TxnOffsetCommitRequest{TransactionalID: "x", Group: "g", ProducerID: id, ProducerEpoch: epoch, Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{
+					{Topic: "orders", TopicID: topics["orders"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 7}}}}}).RequestWith(ctx, cl)
+				if err != nil {
+					return err
+				}
+				return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+			})
+			must(t, cl.EndTransaction(ctx, kgo.TryCommit))
+			must(t, cl.BeginTransaction())
+			produce(t, cl, 100, 101)
+			must(t, c.PowerOff(c.IDs()...))
+			cl.Close()
+			must(t, c.Restart(c.IDs()...))
+			must(t, c.WaitInSync(ctx))
+
+			cl = connect(t, c.Addrs(), kgo.TransactionalID("x"))
+			must(t, cl.BeginTransaction())
+			produce(t, cl, 1, 2)
+			must(t, cl.EndTransaction(ctx, kgo.TryCommit))
+			offsets, err := kadm.NewClient(cl).FetchOffsets(ctx, "g")
+			if must(t, err); offsets["orders"][0].At != 7 {
+				t.Fatalf("the group has the offsets %+v", offsets)
+			}
+			wantRecords(t, c.Addrs(), 2, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		})
 	}
 }

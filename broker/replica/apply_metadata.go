@@ -38,6 +38,11 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 		m.announceLeaderships()
 	}
 	if c := d.Configs(); c != nil {
+		if slices.ContainsFunc(c.Changed, affectsCoordinatorFlushes) {
+			for _, name := range coordinatorTopics {
+				m.updateTopicConfig(name)
+			}
+		}
 		for _, change := range c.Changed {
 			if change.Resource.Type == image.TopicResource {
 				m.updateTopicConfig(change.Resource.Name)
@@ -298,12 +303,15 @@ func (m *Manager) updateTopicConfig(name string) {
 	if t == nil {
 		return
 	}
-	c := m.defaults.Load().config(m.Image().Configs.Topic(name))
+	c := m.topicConfig(name)
 	was := t.config.Swap(c)
 	var steps []step
 	for _, p := range parts {
 		if p == nil {
 			continue
+		}
+		if was != nil && was.flushKind() != c.flushKind() {
+			steps = append(steps, p.step(m.fetchers.assigned))
 		}
 		if p.log.Load() == nil {
 			p.tierChanged()

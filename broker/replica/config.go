@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -63,6 +64,7 @@ func typedConfig(v *configs.Values) *TopicConfig {
 		TimestampBeforeMaxMs: v.Long(prop.MessageTimestampBeforeMaxMs),
 		TimestampAfterMaxMs:  v.Long(prop.MessageTimestampAfterMaxMs),
 	}
+	c.FlushTransactions = c.FlushMessages < math.MaxInt64 || c.FlushMs < math.MaxInt64
 	c.Tiered = v.Bool(prop.RemoteStorageEnable)
 	c.LocalRetentionBytes, c.LocalRetentionMs = localLimit(v.Long(prop.LocalRetentionBytes), c.RetentionBytes), localLimit(v.Long(prop.LocalRetentionMs), c.RetentionMs)
 	if v.IsSet(prop.InternalSegmentBytes) {

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"hash/fnv"
-	"math"
 	"sync"
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -27,7 +26,7 @@ type fetcherID struct {
 	leader ids.NodeID
 	disk   *disk // nil if there is only one
 	n      uint32
-	flush  bool
+	flush  flushKind
 }
 
 // fetcherManager assigns follower partitions to fetchers. Each fetcher has one goroutine
@@ -53,7 +52,7 @@ func (s *fetcherManager) assigned(p *Partition) {
 	if s.m.opts.DialBroker == nil {
 		return
 	}
-	next := fetcherID{leader: r.leader, n: s.fetcherIndex(p), flush: p.topic.settings().Log.FlushMessages < math.MaxInt64}
+	next := fetcherID{leader: r.leader, n: s.fetcherIndex(p), flush: p.topic.settings().flushKind()}
 	if follows && s.m.separatesDisks() {
 		next.disk = p.disk()
 	}

@@ -273,7 +273,7 @@ func (t *topic) settings() *TopicConfig {
 	if c := t.config.Load(); c != nil {
 		return c
 	}
-	c := t.m.defaults.Load().config(t.m.Image().Configs.Topic(t.name))
+	c := t.m.topicConfig(t.name)
 	t.config.CompareAndSwap(nil, c)
 	return t.config.Load()
 }

@@ -246,6 +246,9 @@ func (l *Log) addBatches(s *segment.Segment, buf []byte, hs []segment.Header, in
 		h := &hs[i]
 		l.remember(h.Base, s, l.sizeOf(s))
 		s.AddBatch(h, cfg.IndexIntervalBytes)
+		if l.plainTail += h.Next() - l.end; h.Transactional() {
+			l.plainTail = 0
+		}
 		l.end = h.Next()
 		if h.Epoch >= 0 {
 			if last, ok := l.epochs.Latest(); !ok || h.Epoch != last.Epoch {

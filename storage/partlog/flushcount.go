@@ -7,17 +7,17 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// FlushDue reports whether flush.messages or more records are not durable. If so, only the records before the returned
-// offset may be acknowledged, and the others must wait for FlushIfDue.
+// FlushDue reports whether flush.messages or more records are not durable, or a transactional batch with FlushTransactions.
+// If so, only the records before the returned offset may be acknowledged, and the others must wait for FlushIfDue.
 func (l *Log) FlushDue() (durable ids.Offset, due bool) {
-	most := l.config.Load().FlushMessages
-	if most == math.MaxInt64 {
+	c := l.config.Load()
+	if c.FlushMessages == math.MaxInt64 && !c.FlushTransactions {
 		return 0, false // the default value costs no lock
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	durable = max(l.recovered, l.synced)
-	return durable, int64(l.end-durable) >= most
+	return durable, int64(l.end-durable) >= c.FlushMessages || c.FlushTransactions && l.end-l.plainTail > durable
 }
 
 // FlushIfDue flushes the log if FlushDue says so. Appends and reads continue meanwhile.

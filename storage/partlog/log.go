@@ -96,6 +96,7 @@ type offsets struct {
 	// `committed` is the last high watermark that was set, but at most the end offset. Transactions whose
 	// marker is before this offset are decided.
 	committed   ids.Offset
+	plainTail   ids.Offset     // at least this many offsets at the end of the log belong to no transaction
 	synced      ids.Offset     // the batches before it are durable, but perhaps not the other files; see syncBatches
 	lost        *[2]ids.Offset // see LostRecords; nil if no records are missing
 	truncations int64          // number of truncations; a flush or a cleaner compares it to notice a truncation

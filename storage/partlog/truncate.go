@@ -144,7 +144,7 @@ func (l *Log) lower(off ids.Offset) (err error) {
 		}
 	}()
 	l.truncations++
-	l.decided, l.synced = false, min(l.synced, off)
+	l.decided, l.synced, l.plainTail = false, min(l.synced, off), 0
 	l.markUsed()
 	lowered := l.saveRecoveryPoint
 	if off >= l.recovered && off >= l.start {

@@ -50,6 +50,8 @@ var beyond = []struct {
 	}},
 	{aboutTransactions, []string{
 		"A transaction is aborted as soon as its timeout has passed. Kafka searches for such transactions every transaction.abort.timed.out.transaction.cleanup.interval.ms; if this key is set, gregor also waits that long between two searches.",
+		"Before transaction version 2, an EndTxn, TxnOffsetCommit or marker that [may be late](../internals/late-requests.md) gets a retriable error once. Kafka applies it to the producer's next transaction.",
+		"A topic with flush.messages or flush.ms makes [the state of transactions durable](../guide/groups.md#transactions-and-power-cuts) too.",
 		"If a partition refuses a transaction marker with INVALID_PRODUCER_EPOCH, gregor's coordinator completes the transaction. Kafka's stops sending its markers, and the producer waits until the coordinator moves.",
 		"InitProducerId waits until the broker has a block of producer ids. Kafka answers COORDINATOR_LOAD_IN_PROGRESS until then.",
 	}},
