@@ -116,6 +116,9 @@ func (c *core) onFetch(ff *FollowerFetch, fetchOffset ids.Offset, x *conditions)
 		return false, false
 	}
 	f := &c.followers[i]
+	if f.fetched && ff.BrokerEpoch >= 0 && ff.BrokerEpoch < f.brokerEpoch {
+		return false, true // a delayed request of an earlier process, whose records may be lost
+	}
 	if f.fetched && fetchOffset < f.end && ff.BrokerEpoch >= 0 && ff.BrokerEpoch == f.brokerEpoch {
 		// The follower's log seems to have become shorter, although neither its process nor the leader has
 		// changed. So this is a delayed request from an earlier connection. Ignore its old offset. The leader

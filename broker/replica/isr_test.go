@@ -52,6 +52,7 @@ func TestDelayedFetchOfAFollower(t *testing.T) {
 		t.Errorf("position %d after a delayed fetch", got)
 	}
 	c.onFetch(&FollowerFetch{ID: 2, BrokerEpoch: 50}, 4, x)
+	c.onFetch(fetchOf(2), 10, x) // of the earlier process
 	if got := c.states(x.now)[0].End; got != 4 {
 		t.Errorf("position %d after a restart of the follower", got)
 	}
