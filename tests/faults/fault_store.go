@@ -15,16 +15,20 @@ import (
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 )
 
-// strikeStore passes the store's requests to f. It returns a function that waits until f has got a request for an object
-// with the given method, and one that repairs the store.
+// strikeStore passes the store's requests to f, from the first one for a segment with the given method. An earlier start would
+// stop each copy at its check of the store's mark. The results wait for that request, and repair the store.
 func (r *run) strikeStore(method string, f objectstest.Interceptor) (hit, repair func() error) {
 	r.logs.tolerate(tierLacksStore) // a broker may give up a request long after the repair
 	var seen atomic.Bool
 	r.store.Intercept(func(w http.ResponseWriter, req *http.Request, next http.Handler) {
-		if req.Method == method && strings.Count(req.URL.Path, "/") > 2 {
+		if req.Method == method && strings.Count(req.URL.Path, "/") > 2 && !strings.Contains(req.URL.Path, marksFolder) {
 			seen.Store(true)
 		}
-		f(w, req, next)
+		if seen.Load() {
+			f(w, req, next)
+		} else {
+			next.ServeHTTP(w, req)
+		}
 	})
 	hit = func() error {
 		return r.retry("a request to the store", func(context.Context) error {

@@ -78,9 +78,11 @@ func (r *run) checkStore(starts kadm.ListedOffsets) error {
 	})
 }
 
+const marksFolder = "/gregor-owners/"
+
 // segmentKeys returns the keys in the store, except for the cluster's mark.
 func (r *run) segmentKeys() []string {
-	return slices.DeleteFunc(r.store.Objects.Keys(), func(key string) bool { return strings.Contains(key, "/gregor-owners/") })
+	return slices.DeleteFunc(r.store.Objects.Keys(), func(key string) bool { return strings.Contains(key, marksFolder) })
 }
 
 func compareStore(keys []string, segments map[string]catalog.Record, starts kadm.ListedOffsets) (wrong []error) {
