@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -112,7 +113,7 @@ func (s *store) inspect(snapshot ids.Offset) error {
 
 func (s *store) removeAll(names []string) error {
 	for _, name := range names {
-		if err := s.fs.Remove(s.dir + "/" + name); err != nil {
+		if err := deletion.Remove(s.fs, s.dir+"/"+name, deletion.Copied); err != nil {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -251,7 +252,7 @@ func WriteSnapshotFile(o SnapshotOptions, recs iter.Seq[[]byte]) (err error) {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		_ = o.FS.Remove(part) // if this fails, the next start removes the file
+		_ = deletion.Remove(o.FS, part, deletion.Unfinished) // if this fails, the next start removes the file
 		return fmt.Errorf("write a snapshot: %w", err)
 	}
 	return publish(o.FS, part, o.Path)

@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -127,7 +128,7 @@ func (s *store) removeLeftovers() error {
 	for _, e := range names {
 		_, suffix, ok := parseSnapshotName(e.Name)
 		if ok && suffix != "" || e.Name == quorumStateFile+".tmp" {
-			if err := s.fs.Remove(s.dir + "/" + e.Name); err != nil {
+			if err := deletion.Remove(s.fs, s.dir+"/"+e.Name, deletion.Unfinished); err != nil {
 				return err
 			}
 		}
@@ -477,7 +478,7 @@ func (s *store) install(id ids.OffsetAndEpoch) (*raft.SnapshotState, error) {
 }
 
 func (s *store) removeSnapshot(id ids.OffsetAndEpoch) error {
-	if err := s.fs.Remove(s.snapshotPath(id)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := deletion.Remove(s.fs, s.snapshotPath(id), deletion.Copied); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
