@@ -226,7 +226,9 @@ func (l *Log) loadEpochs() (valid bool, err error) {
 	}
 	h, err := epochs.Parse(b)
 	if err != nil {
-		l.warn("leader-epoch-checkpoint is invalid and is rebuilt from the log", err)
+		if len(b) > 0 { // Kafka leaves an empty file on a follower that has no records
+			l.warn("leader-epoch-checkpoint is invalid and is rebuilt from the log", err)
+		}
 		return false, nil
 	}
 	l.epochs = h
