@@ -88,12 +88,16 @@ func (m *Manager) resume(s *situation) error {
 	m.mu.Lock()
 	newest, restored := s.log().Newest(), s.log().JustRestored()
 	m.mu.Unlock()
-	var lost []*catalog.Segment
+	var found []remote.Stored
 	if !restored { // otherwise the command has chosen the segments
 		var err error
-		if lost, err = m.lostSegments(s); err != nil {
+		if found, err = m.objectsIn(s.role, s.shard, s.id, catalog.DeleteFinished, catalog.CopyStarted); err != nil {
 			return err
 		}
+	}
+	lost, err := m.lostSegments(s, slices.Clone(found))
+	if err != nil {
+		return err
 	}
 	last, unknown := catalog.Newest(append(lost, newest)), lost != nil
 	// If the catalog has a more recent copy, the partition has gone on without the lost segments. The sweep reports them.
@@ -114,15 +118,11 @@ func (m *Manager) resume(s *situation) error {
 	if err := m.adopt(s, lost); err != nil {
 		return err
 	}
-	return m.continueAfter(s, last.ID)
+	return m.continueAfter(s, last.ID, found)
 }
 
-// lostSegments returns the uploaded segments that reach past the log start and have no finished record, in the order of their starts.
-func (m *Manager) lostSegments(s *situation) (lost []*catalog.Segment, err error) {
-	found, err := m.objectsIn(s.role, s.shard, s.id, catalog.DeleteFinished, catalog.CopyStarted)
-	if err != nil {
-		return nil, err
-	}
+// lostSegments describes the uploaded segments among those without a finished record, if they reach past the log start.
+func (m *Manager) lostSegments(s *situation, found []remote.Stored) (lost []*catalog.Segment, _ error) {
 	found = slices.DeleteFunc(found, func(o remote.Stored) bool { return !o.Uploaded })
 	m.mu.Lock()
 	for len(found) > 0 && s.log().State(found[len(found)-1].ID) == catalog.CopyStarted { // its broker may still abandon it
@@ -169,8 +169,8 @@ func (m *Manager) adopt(s *situation, lost []*catalog.Segment) error {
 	return nil
 }
 
-// continueAfter gives a leader the lineage of the newest remote segment.
-func (m *Manager) continueAfter(s *situation, id ids.UUID) error {
+// continueAfter gives a leader the lineage of the newest remote segment. `found` has had no finished records.
+func (m *Manager) continueAfter(s *situation, id ids.UUID, found []remote.Stored) error {
 	m.mu.Lock()
 	newest := s.log().Newest()
 	m.mu.Unlock()
@@ -194,13 +194,26 @@ func (m *Manager) continueAfter(s *situation, id ids.UUID) error {
 	if newest.Broker != ids.NoNode {
 		after.Producers = snapshot
 	}
+	deletedBefore := s.LogStart
+	if len(after.Epochs) > 0 { // the checkpoint begins at the log start of its time
+		deletedBefore = max(deletedBefore, after.Epochs[0].Start)
+	}
 	m.mu.Lock()
 	after.Start, after.Epochs = s.log().Lineage(newest, after.Epochs)
 	m.mu.Unlock()
+	if s.adopted && len(found) > 0 { // a first segment without its manifest must become a gap, which is reported
+		after.Start = min(after.Start, max(found[0].Start, deletedBefore))
+	}
 	after.Start = max(after.Start, s.LogStart)
 	replaced, err := s.replica.ContinueRemote(s.Epoch, after)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errLocal, err)
+	}
+	for _, o := range found {
+		if !o.Uploaded && o.Start >= after.End {
+			m.o.Logger.Warn("The log uses the offsets of an incomplete segment again. Its objects may have the last copy of records: save them",
+				zap.Stringer("partition", s.id.TopicPartition), zap.Strings("objects", o.Keys))
+		}
 	}
 	if replaced {
 		m.o.Logger.Info("A partition continues after its segments in remote storage", zap.Stringer("partition", s.id.TopicPartition),

@@ -70,6 +70,9 @@ func (m *Manager) sweep(s *situation) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s.sweepAt, s.uncompared = m.nowMs()+m.orphanAge().Milliseconds()/2, false
+	if s.hidden > 0 { // the finding must end soon after its cure
+		s.sweepAt = min(s.sweepAt, m.nowMs()+(10*time.Minute).Milliseconds())
+	}
 	if first > s.LogStart {
 		m.schedule(&s.refresh)
 	}

@@ -84,7 +84,7 @@ func TestWipedBrokerFindsItsSegmentsInTheStore(t *testing.T) {
 		c.awaitOffset(topic, localStart, 8)
 		c.next[topic] = 8
 	}
-	c.must(c.bucket.Delete(c.ctx, slices.Sorted(slices.Values(c.objects("damaged")))[3])) // the indexes of the last segment
+	c.must(c.bucket.Delete(c.ctx, slices.Sorted(slices.Values(c.objects("damaged")))[2:4]...)) // the first manifest, and the last indexes
 	c.store.Set(objectstest.Fault{Op: objectstest.List, Err: objectstest.ErrInjected})
 	c.wipe()
 	c.until("the wait is reported", func() bool {
@@ -94,6 +94,7 @@ func TestWipedBrokerFindsItsSegmentsInTheStore(t *testing.T) {
 	c.store.Set()
 	c.produce("t", 1)
 	c.produce("damaged", 1)
+	c.awaitStats(1, "damaged", "the gap is counted", func(s tier.PartitionStats) bool { return s.MissingOffsets == segmentRecords })
 	c.expectRecords("t", 0)
 }
 
