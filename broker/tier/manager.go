@@ -51,6 +51,8 @@ type Manager struct {
 	mu                        sync.Mutex
 	tasks                     map[*replica.Partition]*task
 	purges                    map[ids.TopicIDPartition]*purge
+	deleted                   deletedTopics
+	kept                      map[ids.TopicID]*keptTopic
 	scans                     int64 // begun so far
 	review                    bool  // the next scan also looks for segments to purge
 	metadata                  metadata
@@ -73,6 +75,7 @@ func New(o Options) *Manager {
 		expiry:     pool{size: prop.RemoteLogManagerExpirationThreadPoolSize},
 		copyQuota:  quota{key: prop.RemoteLogManagerCopyMaxBytesPerSecond},
 		fetchQuota: quota{key: prop.RemoteLogManagerFetchMaxBytesPerSecond},
+		kept:       map[ids.TopicID]*keptTopic{},
 		health:     newHealth(),
 	}
 	m.store.activity = &m.health.store
@@ -110,17 +113,20 @@ func (m *Manager) Stop() {
 // Apply must be called after the replicas have applied an image.
 func (m *Manager) Apply(d *image.Delta) {
 	topics := d.Topics()
-	if topics == nil && d.Configs() == nil && d.Cluster() == nil {
+	if topics == nil && d.Configs() == nil && d.Cluster() == nil && len(d.Removals()) == 0 {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.deleted.add(d)
 	if !m.started.Load() { // the deltas are history: a topic that one of them deletes may have been restored since
 		return
 	}
 	if topics != nil {
 		for _, t := range topics.Deleted {
-			m.topicDeleted(t, d.Base())
+			if m.deleted.has(t.ID) {
+				m.topicDeleted(t, d.Base())
+			}
 		}
 	}
 	m.review = m.review || d.Configs() != nil || topics != nil && len(topics.Deleted) > 0

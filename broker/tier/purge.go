@@ -21,7 +21,8 @@ import (
 type purge struct {
 	job
 	id catalog.Partition
-	// sawDeletion says that this broker has applied the deletion of the topic. Otherwise only a catalog.Witness proves it.
+	// sawDeletion says that this broker has applied the deletion of the topic. Otherwise it takes the record in
+	// deletedTopics, and a catalog.Witness to show that no restore has begun since.
 	sawDeletion bool
 	notBefore   time.Time
 	// marking is set from before the decision until the deletion of `doomed` has begun. If remote storage is turned on again
@@ -94,9 +95,13 @@ func (m *Manager) findPurges(img *image.Image) {
 			continue
 		}
 		for _, l := range s.catalog.Logs() {
-			if wasDeleted(img, l.Partition, l.Witnessed()) && s.leader.Leader == m.o.Node {
+			switch {
+			case !isGone(img, l.Partition, l.Witnessed()):
+			case !m.deleted.has(l.Partition.TopicID) && len(onlyMarked(l.Entries())) == 0:
+				m.reportKept(l.Partition)
+			case s.leader.Leader == m.o.Node:
 				m.purgeOf(l.Partition, shardLeaderWaits)
-			} else if wasDeleted(img, l.Partition, l.Witnessed()) {
+			default:
 				m.purgeOf(l.Partition, othersWait)
 			}
 		}
@@ -108,8 +113,8 @@ func (m *Manager) findPurges(img *image.Image) {
 	}
 }
 
-// wasDeleted reports whether the image lacks a topic that has existed at an earlier offset.
-func wasDeleted(img *image.Image, p catalog.Partition, witnessed ids.Offset) bool {
+// isGone reports whether the image lacks a topic that has existed at an earlier offset.
+func isGone(img *image.Image, p catalog.Partition, witnessed ids.Offset) bool {
 	return witnessed != ids.NoOffset && witnessed <= img.Provenance.Last.Offset && img.Topics.ByID(p.TopicID) == nil
 }
 
@@ -161,6 +166,9 @@ func (m *Manager) purgeMarked(s *shard, p catalog.Partition, marked []catalog.En
 	} else if err != nil {
 		return err
 	}
+	if m.o.Image().Topics.ByID(p.TopicID) == nil {
+		why = deletion.Marked
+	}
 	if topicDeleted {
 		if why = deletion.TopicDeleted; len(some) == len(marked) { // before the last record, which ends all knowledge of the partition
 			m.sweepDeleted(s, p)
@@ -189,11 +197,16 @@ func (m *Manager) decidePurge(p *purge, s *shard, sawDeletion bool) (deleted boo
 		return false, err
 	}
 	t := img.Topics.ByID(p.id.TopicID)
-	deleted = t == nil && sawDeletion || wasDeleted(img, p.id, witnessed)
+	gone := isGone(img, p.id, witnessed)
+	m.mu.Lock()
+	deleted = t == nil && sawDeletion || gone && m.deleted.has(p.id.TopicID)
+	m.mu.Unlock()
 	leads := t != nil && t.Partition(p.id.Partition) != nil && t.Partition(p.id.Partition).Leader == m.o.Node
 	switch {
 	case deleted || leads && witnessed <= img.Provenance.Last.Offset && m.disabled(img, t.Name):
 		p.doomed = segments
+	case gone:
+		p.doomed = onlyMarked(segments)
 	case !leads:
 		p.doomed = nil
 	}

@@ -42,7 +42,7 @@ func (c *Catalog) Logs() []*Log {
 }
 
 // Witness is a header that brokers add to their records, and that Apache Kafka ignores. It proves that the topic was created
-// in this cluster at or before an offset of the metadata log. If a later image lacks the topic, the topic was deleted.
+// in this cluster at or before an offset of the metadata log. If a later image lacks the topic, it was deleted or lost.
 // Records without it may have been written for a topic that is yet to be created, or copied from another cluster.
 type Witness struct {
 	Cluster string

@@ -203,7 +203,7 @@ func (p *Partition) takeLineage(log *catalog.Log, last *catalog.Segment, snapsho
 	return nil
 }
 
-var errDeleting = errors.New("the cluster has deleted a topic with this id, and is deleting its segments")
+var errDeleting = errors.New("the cluster has deleted a topic with this id, and is deleting its segments; if its controllers have lost the topic instead, restore it in another cluster")
 
 // records returns the records after which the metadata has exactly the chosen segments. `known` is what an interrupted
 // run has left. Its other segments are removed from the metadata, which deletes no object while the topic does not exist.
