@@ -12,7 +12,7 @@ const ConflictsTag = 1_000_013
 
 // ConflictsCure follows the description of such a conflict.
 const ConflictsCure = "Controllers were formatted again or restored from an old copy: stop them, and start them with their latest folders or with " +
-	"a copy of the newest __cluster_metadata-0 of any node. To give up a node's metadata instead, stop it and move this folder out of its log directory " +
+	"a copy of the newest __cluster_metadata-0 of the other nodes. To give up a node's metadata instead, stop it and move this folder out of its log directory " +
 	`(see "Two histories of the metadata" in the troubleshooting guide)`
 
 // ConflictsIn returns the lines in ConflictsTag, and whether the field is present.
