@@ -377,7 +377,7 @@ func (p *Partition) promoteLocked(mv *move) error {
 	p.publishLocked(log, true)
 	p.log.Store(log)
 	p.refreshConfig(log)
-	log.SetRepairer(p)
+	log.OnDamage(p.requestRepair)
 	p.m.log.Info("Moved a partition to another log directory", zap.Stringer("partition", p.TP()), zap.String("dir", dir.Path))
 	p.m.reporter.opened(p, p.dir)
 	return nil

@@ -161,7 +161,7 @@ func (p *Partition) openLogLocked() (*partlog.Log, error) {
 	p.log.Store(log)
 	p.refreshConfig(log)
 	p.m.reporter.opened(p, dir)
-	log.SetRepairer(p)
+	log.OnDamage(p.requestRepair)
 	return log, nil
 }
 

@@ -60,8 +60,7 @@ func (r *repairer) enqueue(p *Partition) {
 	}
 }
 
-// Damaged implements partlog.Repairer.
-func (p *Partition) Damaged() { p.m.repairer.enqueue(p) }
+func (p *Partition) requestRepair() { p.m.repairer.enqueue(p) }
 
 // ReportDamage takes the error of a reader of a slice. If it names a damaged batch, that batch is no longer served, its repair
 // begins, and the result wraps partlog.ErrCorrupt.

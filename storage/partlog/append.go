@@ -64,8 +64,11 @@ func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 	if err := l.checkSegmentSize(v, cfg); err != nil {
 		return info, err
 	}
-	l.one = append(l.one[:0], h)
-	err = l.store(v, l.one, &info, cfg, now, &pb)
+	if l.one == nil {
+		l.one = new([1]segment.Header)
+	}
+	l.one[0] = h
+	err = l.store(v, l.one[:], &info, cfg, now, &pb)
 	return info, err
 }
 

@@ -54,7 +54,7 @@ type Log struct {
 
 	flushMu sync.Mutex
 	wmu     sync.Mutex
-	one     []segment.Header // buffer for the header of a batch that is appended; guarded by wmu, nil when idle
+	one     *[1]segment.Header // buffer for the header of a batch that is appended; guarded by wmu, nil when idle
 
 	mu  sync.Mutex
 	dir segment.Dir
@@ -75,7 +75,7 @@ type Log struct {
 	unsaved
 	names
 	damages  []damage // damaged batches that were already reported
-	repairer Repairer // may be nil
+	onDamage func()   // may be nil
 }
 
 // hooks holds the functions of Options.

@@ -9,18 +9,13 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// Repairer replaces the damaged batches of a log.
-type Repairer interface {
-	// Damaged is called when a damaged batch is found. It runs under the log's locks and must return at once.
-	Damaged()
-}
-
-// SetRepairer registers r, and calls it if damage is already known.
-func (l *Log) SetRepairer(r Repairer) {
+// OnDamage registers a function that is called when a damaged batch is found, and at once if one is known. It runs under
+// the log's locks and must return at once.
+func (l *Log) OnDamage(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.repairer = r; len(l.damages) > 0 {
-		r.Damaged()
+	if l.onDamage = f; len(l.damages) > 0 {
+		f()
 	}
 }
 
@@ -33,7 +28,7 @@ func (l *Log) Verify(s Slice) error {
 }
 
 // ReportDamage takes the error of code that reads the log's files itself. If it names a damaged batch, that batch is no longer
-// served, the Repairer is called, and the result wraps ErrCorrupt. Other errors are returned unchanged.
+// served, its repair begins, and the result wraps ErrCorrupt. Other errors are returned unchanged.
 func (l *Log) ReportDamage(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -228,8 +228,8 @@ func (l *Log) damaged(s *segment.Segment, d *segment.CorruptError) {
 	if len(l.damages) < maxDamages {
 		l.damages = append(l.damages, at)
 		l.warn("a batch is damaged and is not served; it stays in the log", fmt.Errorf("%w (after offset %d)", d, l.offsetBefore(s, d.Pos)))
-		if l.repairer != nil {
-			l.repairer.Damaged()
+		if l.onDamage != nil {
+			l.onDamage()
 		}
 	}
 }
