@@ -47,6 +47,7 @@ var scenarios = map[string]struct {
 	"offsets":      {tooFewBrokers, []State{NoOffsetsTopic}},
 	"transactions": {transactionsBlock, []State{TransactionStuck, TransactionHanging}},
 	"markers":      {markersWait, []State{TransactionStuck}},
+	"strays":       {unknownFolder, []State{DataSetAside}},
 	"letters":      {lettersWait, []State{DeadLettersWait}},
 	"streams":      {streamsGroups, []State{StreamsNotReady, StreamsNoStandbys}},
 	"store":        {storeFails, []State{StoreFailing, CopyBehind, NoStore}},
