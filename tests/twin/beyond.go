@@ -41,7 +41,8 @@ var beyond = []struct {
 		"A Fetch whose response was cut off by a limit is answered at once, although it has less than MinBytes. Kafka waits if the limits of the partitions add up to less than MinBytes.",
 		"A Produce request that reaches a follower waits up to 100 ms, because the metadata that make the follower the leader may be a few milliseconds behind the client. Kafka answers NOT_LEADER_OR_FOLLOWER at once, and the client waits for its retry backoff.",
 		"A waiting Fetch is answered at once when another request arrives on the same connection. In Kafka that request waits for the Fetch.",
-		"A Fetch of a damaged batch is answered CORRUPT_MESSAGE, and the batches before it are returned. Kafka checks only the headers of batches: it returns damaged records with error code 0, and only clients that verify checksums notice.",
+		"Stored messages from before Kafka 0.11 are [handled as in Kafka 4](../internals/formats.md#messages-of-the-formats-0-and-1).",
+		"A Fetch of a batch that is [known to be damaged](../internals/replication.md#repair-of-damaged-batches) is answered CORRUPT_MESSAGE, and the batches before it are returned. Kafka checks only the headers of batches: it returns damaged records with error code 0, and only clients that verify checksums notice.",
 	}},
 	{aboutLogs, []string{
 		"Index files of active segments contain only their entries. Kafka preallocates segment.index.bytes. Each can open the files of the other.",
