@@ -320,9 +320,12 @@ func TestMetricsOfDisks(t *testing.T) {
 	for _, r := range both() {
 		cl.Produce(waiting, r, nil)
 	}
-	if got := wantSeries(t, c, series{offline: 1}, 1); got["kafka_server_replicamanager_offlinereplicacount"] == 0 {
-		t.Error("no replica is offline")
-	}
+	eventually(t, func() error { // the replicas go offline after their directory
+		if wantSeries(t, c, series{offline: 1}, 1)["kafka_server_replicamanager_offlinereplicacount"] == 0 {
+			return errors.New("no replica is offline")
+		}
+		return nil
+	})
 }
 
 func TestSumsByTopicReplaceSeriesOfPartitions(t *testing.T) {
