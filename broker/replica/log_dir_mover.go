@@ -100,8 +100,11 @@ func (v *mover) takeQueue() (out []*Partition) {
 func (v *mover) run() {
 	defer v.m.stopped.Done()
 	for v.m.replays() { // old metadata may have an earlier topic of the same name, for which the log would become stray
-		if !v.sleep(movePause / 10) {
+		select {
+		case <-v.m.stop:
 			return
+		case <-v.m.caughtUp:
+		case <-time.After(movePause / 10): // the registration comes earlier, and has no signal
 		}
 	}
 	for {
