@@ -52,7 +52,7 @@ func (b *Broker) Ready(behind func() error) error {
 
 // InSync returns nil if each replica of this broker is in the ISR of the image, which may be newer than the broker's.
 func (b *Broker) InSync(img *image.Image) error {
-	if dir := b.replicas.HungDir(); dir != "" { // the ISRs show this only later
+	if dir := b.replicas.Disks().HungDir(); dir != "" { // the ISRs show this only later
 		return fmt.Errorf("the log directory %s does not answer", dir)
 	}
 	if n, first := outOfSync(img, b.o.ID); n > 0 {

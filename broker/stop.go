@@ -57,7 +57,7 @@ func (b *Broker) handOver(ctx context.Context) error {
 }
 
 // UnlessHung runs a part of the node's shutdown. If a log directory hangs, it returns without waiting for the end of that part.
-func (b *Broker) UnlessHung(part func()) { b.replicas.StopUnlessHung(part) }
+func (b *Broker) UnlessHung(part func()) { b.replicas.Disks().StopUnlessHung(part) }
 
 // StopServices ends the coordinators and the heartbeats. The listeners must be closed before. Publish may still be called.
 func (b *Broker) StopServices() {
@@ -91,7 +91,7 @@ func (b *Broker) Close(clean bool) error {
 	}
 	hw := b.watermarks()
 	b.replicas.Close()
-	return b.replicas.CloseLogs(b.epoch(), hw)
+	return b.replicas.Disks().CloseLogs(b.epoch(), hw)
 }
 
 // watermarks reads the high watermarks of all partitions once, and returns a function that looks them

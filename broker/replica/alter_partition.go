@@ -50,7 +50,7 @@ func (p *Partition) proposeISR() *proposal {
 // withdrawISR removes a refused proposal. It does nothing if the partition's registration has changed
 // after the proposal was made.
 func (p *Partition) withdrawISR(refused *proposal) {
-	p.m.runSteps([]step{p.step(func(p *Partition) {
+	p.m.queues.runSteps([]step{p.step(func(p *Partition) {
 		p.updateHighWatermark(func(c *core, x *conditions) bool { return c.partitionEpoch == refused.partitionEpoch && c.withdraw(x) })
 	})})
 }

@@ -62,7 +62,7 @@ func (m *Manager) SetBroker(v *configs.Values) {
 	if was := m.broker.Swap(v); was.Int(prop.NumReplicaFetchers) != v.Int(prop.NumReplicaFetchers) {
 		m.eachStep(nil, m.fetchers.assigned)
 	}
-	close(*m.changed.Swap(new(make(chan struct{}))))
+	close(*m.broker.changed.Swap(new(make(chan struct{}))))
 	m.quotas.configure(v)
 	m.opts.Logs.SetProducerExpiration(int64(v.Int(prop.ProducerIDExpirationMs)))
 	m.defaults.Store(newTopicDefaults(v))
@@ -89,7 +89,7 @@ func (m *Manager) assignPartitions(changed []image.LocalPartition) {
 			}
 		}}
 	}
-	m.runSteps(steps)
+	m.queues.runSteps(steps)
 	withoutLog.create()
 }
 
@@ -108,7 +108,7 @@ func (m *Manager) assignPartition(p *Partition, reg *image.Partition, served boo
 	m.notifyLeadership(p, t)
 	p.tierChanged()
 	removed := m.resolveDirectory(p, reg)
-	needsDisk := m.separatesDisks() && reg.HasLeader() && reg.Leader != m.opts.Node && !p.offline.Load() && p.disk() == nil
+	needsDisk := m.disks.separated() && reg.HasLeader() && reg.Leader != m.opts.Node && !p.offline.Load() && p.disk() == nil
 	if removed || needsDisk {
 		withoutLog.add(p)
 	}
@@ -147,12 +147,12 @@ func (n *newLogs) create() {
 
 // inBackground runs work on files that a change of the metadata has caused. Close waits for it.
 func (m *Manager) inBackground(work func()) {
-	if m.stopping() {
+	if m.workers.stopping() {
 		return
 	}
-	m.stopped.Add(1)
+	m.workers.Add(1)
 	m.opts.Tasks.Go(func() {
-		defer m.stopped.Done()
+		defer m.workers.Done()
 		work()
 	})
 }
@@ -172,12 +172,12 @@ func (m *Manager) createLogs(partitions []*Partition) {
 			if _, err := p.opened(); err != nil && !p.isRetired() {
 				m.log.Error("Cannot create the log of a partition", zap.Stringer("partition", p.TP()), zap.Error(err))
 			}
-			if m.separatesDisks() {
+			if m.disks.separated() {
 				m.fetchers.assigned(p)
 			}
 		})
 	}
-	m.runSteps(steps)
+	m.queues.runSteps(steps)
 }
 
 // resolveDirectory resumes an unfinished move to another log directory. It also handles a partition
@@ -256,7 +256,7 @@ func (m *Manager) deletePartitions(d *image.Delta, deleted []image.LocalPartitio
 		how := m.departureOf(d, l)
 		steps[i] = step{key: stepKey{l.Topic.ID, l.Index}, do: func() { m.deletePartition(l.Topic, l.Index, how) }}
 	}
-	m.runSteps(steps)
+	m.queues.runSteps(steps)
 }
 
 // deletePartition removes a partition from this broker. finishRemovals deletes its log, or sets it aside.
@@ -326,7 +326,7 @@ func (m *Manager) updateTopicConfig(name string) {
 			}
 		}))
 	}
-	m.runSteps(steps)
+	m.queues.runSteps(steps)
 }
 
 // MarkStrays renames the directories of partitions that the metadata does not assign to this broker. Those whose

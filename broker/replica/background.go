@@ -12,20 +12,16 @@ import (
 // time, deletes files and writes checkpoints, for all partitions. Other goroutines run the log cleaner
 // and the scrubber, and open unused logs that need maintenance. Start also calls StartReports.
 func (m *Manager) Start() {
-	m.stopped.Add(4)
-	go m.watchFollowers()
-	go m.maintainLogs()
-	go m.openUnopenedLogs()
-	go m.runScrubber()
+	m.workers.Go(m.watchFollowers)
+	m.workers.Go(m.maintainLogs)
+	m.workers.Go(m.openUnopenedLogs)
+	m.workers.Go(scrubber{m.Each, m.disks, &m.workers}.run)
 	if cleanerEnabled(m.broker.Load()) {
-		m.stopped.Add(1)
-		go m.runCleaner()
+		newCleaner(m).startThread()
 	}
-	m.stopped.Add(1)
-	go m.watchHangs()
-	for _, d := range m.disks {
-		m.stopped.Add(1)
-		go m.watchSpace(d)
+	m.workers.Go(m.disks.watchHangs)
+	for _, d := range m.disks.all {
+		m.workers.Go(func() { m.disks.watchSpace(d) })
 	}
 	m.StartReports()
 }
@@ -34,37 +30,36 @@ func (m *Manager) Start() {
 // replace damaged batches with copies from other brokers.
 func (m *Manager) StartReports() {
 	if m.opts.DialBroker != nil {
-		m.stopped.Add(1)
+		m.workers.Add(1)
 		m.opts.Tasks.Go(m.repairer.run)
 	}
 	if m.opts.Controller != nil {
-		m.stopped.Add(1)
+		m.workers.Add(1)
 		m.opts.Tasks.Go(m.reporter.run)
 	}
 }
 
 // Close stops the background work and ends all leaderships. The logs remain open, see CloseLogs.
 func (m *Manager) Close() {
-	close(m.stop)
+	close(m.workers.stop)
 	m.repairer.cancel()
 	m.fetchers.close()
-	for _, d := range m.disks {
+	for _, d := range m.disks.all {
 		d.flushes.close()
 	}
-	m.StopUnlessHung(m.stopped.Wait)
+	m.disks.StopUnlessHung(m.workers.Wait)
 	m.incidents.flush()
 	m.eachStep(nil, func(p *Partition) { p.retire() })
 }
 
 // maintainLogs runs the periodic work on logs until the manager stops.
 func (m *Manager) maintainLogs() {
-	defer m.stopped.Done()
 	checkpoint := time.NewTicker(max(m.broker.Load().Time(prop.ReplicaHighWatermarkCheckpointIntervalMs, time.Millisecond), time.Millisecond))
 	defer checkpoint.Stop()
 	for {
 		next := time.NewTimer(m.tick())
 		select {
-		case <-m.stop:
+		case <-m.workers.stop:
 			next.Stop()
 			return
 		case <-next.C:
@@ -80,8 +75,7 @@ func (m *Manager) maintainLogs() {
 // watchFollowers calls CheckFollowers until the manager stops. It has its own goroutine, because the periodic work on
 // logs can wait long for a disk.
 func (m *Manager) watchFollowers() {
-	defer m.stopped.Done()
-	for m.pause(max(time.Duration(m.maxLag.Load())*time.Millisecond/2, time.Second)) {
+	for m.workers.pause(max(time.Duration(m.maxLag.Load())*time.Millisecond/2, time.Second)) {
 		m.CheckFollowers()
 	}
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/gregorbroker/gregor/storage/compact"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
-	"github.com/gregorbroker/gregor/storage/throttle"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -118,11 +117,9 @@ func TestCleanerThreads(t *testing.T) {
 		}
 		w.m.SetBroker(v)
 	}
-	c := &cleanerPool{Cleaner: &compact.Cleaner{Set: w.logs, Stable: w.m.stable, Stopped: w.m.stopping, Throttle: &throttle.Throttle{Pause: w.m.pause}}}
+	c := newCleaner(w.m)
 	set("1")
-	c.running.Store(1)
-	w.m.stopped.Add(1)
-	go w.m.cleanerThread(c, 0)
+	c.startThread()
 	for _, n := range []int32{3, 1, 2} {
 		for set(fmt.Sprint(n)); c.running.Load() != n; {
 			runtime.Gosched()
@@ -142,16 +139,14 @@ func TestCleanerSettingsChangeBetweenCleanings(t *testing.T) {
 		}
 	}
 	var limits []int // the limit of keys during each batch
-	c := &cleanerPool{Cleaner: &compact.Cleaner{Set: w.logs, Stable: w.m.stable, Throttle: &throttle.Throttle{Pause: w.m.pause}}}
+	c := newCleaner(w.m)
 	c.Stopped = func() bool {
 		if limits = append(limits, c.Limits.MaxKeys); len(limits) == 1 {
 			w.m.SetBroker(w.m.broker.Load().Overlay(map[string]string{"log.cleaner.dedupe.buffer.size": "2400", "log.cleaner.io.buffer.load.factor": "0.5"}))
 		}
 		return false
 	}
-	c.running.Store(1)
-	w.m.stopped.Add(1)
-	go w.m.cleanerThread(c, 0)
+	c.startThread()
 	for _, name := range []string{"a", "b"} {
 		_, dir, _ := w.logs.Partition(tp(name, 0))
 		for dir.CleanerOffset(tp(name, 0)) == 0 {
@@ -240,7 +235,6 @@ func TestExpiredLogsAreOpened(t *testing.T) {
 		t.Fatal("opened before it has expired")
 	}
 	w.late.Store(30 * 24 * 3600 * 1000)
-	w.m.stopped.Add(1)
 	w.m.openUnopenedLogs() // returns when all logs are open
 	if got := w.logs.Unopened(); len(got) != 0 {
 		t.Fatalf("%v are not open", got)
@@ -337,7 +331,7 @@ func TestScrubAll(t *testing.T) {
 	if _, err := f.WriteAt([]byte{0xff}, 100); err != nil {
 		t.Fatal(err)
 	}
-	w.m.scrubAll(func(time.Duration) bool { return true })
+	scrubber{w.m.Each, w.m.disks, &w.m.workers}.scrubAll(func(time.Duration) bool { return true })
 	for name, want := range map[string]int{"a": 0, "b": 1} {
 		if log, _, _ := w.logs.Partition(tp(name, 0)); log.DamageCount() != want || log.Err() != nil {
 			t.Errorf("%s: %d damaged places, %v", name, log.DamageCount(), log.Err())

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -19,80 +20,84 @@ import (
 // in Kafka.
 const cleanerSlack = 300 * time.Millisecond
 
-// cleanerPool is the state that the threads of the log cleaner share.
-type cleanerPool struct {
-	*compact.Cleaner
+// cleaner runs the threads of the log cleaner. Except for the I/O rate, changed settings apply from the next cleaning on.
+type cleaner struct {
+	compact.Cleaner
 	running atomic.Int32
+
+	broker          *brokerConfig
+	disks           *Disks
+	workers         *workers
+	log             *zap.Logger
+	clock, requests func() int64 // see Options
+	partition       func(ids.TopicPartition) (*Partition, error)
+	image           func() *image.Image
 }
 
-// runCleaner runs the first thread of the log cleaner, which starts the others. Except for the I/O rate,
-// changed settings apply from the next cleaning on.
-func (m *Manager) runCleaner() {
-	c := &cleanerPool{Cleaner: &compact.Cleaner{
-		Set: m.opts.Logs, Stable: m.stable, ReplicaBehind: m.replicaBehind, OnFailure: m.logCleanerFailure, Stopped: m.stopping, Throttle: m.cleanerThrottle(),
-	}}
-	c.running.Store(1)
-	m.cleanerThread(c, 0)
+func newCleaner(m *Manager) *cleaner {
+	c := &cleaner{broker: &m.broker, disks: m.disks, workers: &m.workers, log: m.log, clock: m.opts.Clock, requests: m.opts.Requests, partition: m.Get, image: m.Image}
+	c.Cleaner = compact.Cleaner{Set: m.opts.Logs, Stable: c.stable, ReplicaBehind: c.replicaBehind, OnFailure: c.logFailure, Stopped: c.workers.stopping,
+		Throttle: &throttle.Throttle{Burst: cleanerSlack, Pause: c.pauseForRate}}
+	return c
 }
 
-// cleanerThrottle returns the limit of the log cleaner's I/O rate. A changed rate applies at once, also to
-// a cleaning that is pausing.
-func (m *Manager) cleanerThrottle() *throttle.Throttle {
-	t := &throttle.Throttle{Burst: cleanerSlack}
-	t.Pause = func(d time.Duration) bool {
-		changed := *m.changed.Load() // before the rate is read, so that no change is missed
-		if t.SetRate(cleanerRate(m.broker.Load())) {
-			return true
-		}
-		goesOn := m.pauseUntil(changed, d)
-		t.SetRate(cleanerRate(m.broker.Load()))
-		return goesOn
+// startThread starts another thread. The first thread starts the others.
+func (c *cleaner) startThread() {
+	i := c.running.Add(1) - 1
+	c.workers.Go(func() { c.runThread(i) })
+}
+
+// pauseForRate waits for the limit of the I/O rate. A changed rate ends the pause.
+func (c *cleaner) pauseForRate(d time.Duration) bool {
+	changed := *c.broker.changed.Load() // before the rate is read, so that no change is missed
+	if c.Throttle.SetRate(cleanerRate(c.broker.Load())) {
+		return true
 	}
-	return t
+	goesOn := c.workers.pauseUntil(changed, d)
+	c.Throttle.SetRate(cleanerRate(c.broker.Load()))
+	return goesOn
 }
 
 func cleanerRate(v *configs.Values) float64 { return v.Double(prop.LogCleanerIOMaxBytesPerSecond) }
 
-// cleanerThread compacts logs until no log is dirty enough, and then waits for log.cleaner.backoff.ms,
+// runThread compacts logs until no log is dirty enough, and then waits for log.cleaner.backoff.ms,
 // or until the configuration changes. i is the index of the thread. The thread ends when the manager
 // stops, or when log.cleaner.threads is lowered to i or less.
-func (m *Manager) cleanerThread(c *cleanerPool, i int32) {
-	defer m.stopped.Done()
-	share := m.cleanerShare()
+func (c *cleaner) runThread(i int32) {
+	share := c.cpuShare()
 	for {
-		changed := *m.changed.Load()
-		v := m.broker.Load()
+		changed := *c.broker.changed.Load()
+		v := c.broker.Load()
 		threads := cleanerThreads(v)
 		if i > 0 && i >= threads {
 			c.running.Add(-1) // the thread with the highest index ends first
 			return
 		}
-		for n := c.running.Load(); i == 0 && n < threads; n = c.running.Add(1) {
-			m.stopped.Add(1)
-			go m.cleanerThread(c, n)
+		for i == 0 && c.running.Load() < threads {
+			c.startThread()
 		}
 		c.SetLimits(cleanerLimits(v))
 		c.Throttle.SetRate(cleanerRate(v))
 		used := share
-		cleaned, ok := unlessHangs(m, nil, func() bool { return !m.stopping() && c.CleanOne(m.opts.Clock(), used) })
+		cleaned, ok := unlessHangs(c.disks, nil, func() bool { return !c.workers.stopping() && c.CleanOne(c.clock(), used) })
 		if !ok { // the cleaning may wait for a disk that hangs, and keeps its share
-			share = m.cleanerShare()
+			share = c.cpuShare()
 		}
 		if cleaned || !ok {
 			continue // the next cleaning uses the current settings
 		}
 		share.Done()
-		if !m.pauseUntil(changed, max(v.Time(prop.LogCleanerBackoffMs, time.Millisecond), time.Millisecond)) {
+		if !c.workers.pauseUntil(changed, max(v.Time(prop.LogCleanerBackoffMs, time.Millisecond), time.Millisecond)) {
 			return
 		}
 	}
 }
 
-// cleanerShare returns the limit of a cleaner thread's CPU time. A cleaning without pauses
+// cpuShare returns the limit of a cleaner thread's CPU time. A cleaning without pauses
 // would use one core completely and double the p99 latency of producers
 // (docs/internals/decisions/0006).
-func (m *Manager) cleanerShare() *throttle.DutyCycle {
-	return &throttle.DutyCycle{WorkTime: 300 * time.Microsecond, PauseFactor: 3, HalvePauseAfter: 15 * time.Second, OtherWork: m.opts.Requests, Pause: m.pause}
+func (c *cleaner) cpuShare() *throttle.DutyCycle {
+	return &throttle.DutyCycle{WorkTime: 300 * time.Microsecond, PauseFactor: 3, HalvePauseAfter: 15 * time.Second, OtherWork: c.requests, Pause: c.workers.pause}
 }
 
 func cleanerThreads(v *configs.Values) int32 { return max(v.Int(prop.LogCleanerThreads), 1) }
@@ -118,8 +123,8 @@ func cleanerLimits(v *configs.Values) compact.Limits {
 // stable returns the last stable offset of a partition. Records after it belong to open
 // transactions and must not be compacted. ok is false if the log is not open or is moving
 // to another directory.
-func (m *Manager) stable(tp ids.TopicPartition) (ids.Offset, bool) {
-	p, err := m.Get(tp)
+func (c *cleaner) stable(tp ids.TopicPartition) (ids.Offset, bool) {
+	p, err := c.partition(tp)
 	if err != nil || p.log.Load() == nil || p.isMoving() {
 		return 0, false
 	}
@@ -128,27 +133,17 @@ func (m *Manager) stable(tp ids.TopicPartition) (ids.Offset, bool) {
 
 // replicaBehind reports whether a replica of the partition is outside the ISR. Followers use it too, because they may
 // become the leader from which that replica catches up.
-func (m *Manager) replicaBehind(tp ids.TopicPartition) bool {
-	reg := m.Image().Topics.Partition(tp)
+func (c *cleaner) replicaBehind(tp ids.TopicPartition) bool {
+	reg := c.image().Topics.Partition(tp)
 	return reg == nil || len(reg.ISR) < len(reg.Replicas)
 }
 
-// logCleanerFailure logs that a log can no longer be compacted.
-func (m *Manager) logCleanerFailure(tp ids.TopicPartition, err error) {
+// logFailure logs that a log can no longer be compacted.
+func (c *cleaner) logFailure(tp ids.TopicPartition, err error) {
 	if errors.Is(err, partlog.ErrCorrupt) {
-		m.log.Error("The log is not compacted until its damaged batch is repaired", zap.Stringer("partition", tp), zap.Error(err))
+		c.log.Error("The log is not compacted until its damaged batch is repaired", zap.Stringer("partition", tp), zap.Error(err))
 		return
 	}
-	m.log.Error("The log cannot be compacted and grows until the broker is restarted; all other logs are compacted as before",
+	c.log.Error("The log cannot be compacted and grows until the broker is restarted; all other logs are compacted as before",
 		zap.Stringer("partition", tp), zap.Error(err))
-}
-
-// stopping reports whether Close was called.
-func (m *Manager) stopping() bool {
-	select {
-	case <-m.stop:
-		return true
-	default:
-		return false
-	}
 }

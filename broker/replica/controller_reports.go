@@ -113,16 +113,16 @@ func (r *reporter) moved(p *Partition, reg *image.Partition) (ids.DirectoryID, b
 
 // run sends reports until the manager stops.
 func (r *reporter) run() {
-	defer r.m.stopped.Done()
-	r.m.opts.Tasks.Sleep(r.m.stop, r.m.caughtUp, 0)
-	if r.m.stopping() {
+	defer r.m.workers.Done()
+	r.m.opts.Tasks.Sleep(r.m.workers.stop, r.m.caughtUp, 0)
+	if r.m.workers.stopping() {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
 		select {
-		case <-r.m.stop:
+		case <-r.m.workers.stop:
 			cancel()
 		case <-ctx.Done():
 		}

@@ -32,14 +32,13 @@ type LogDirPartition struct {
 // all partitions are included. LogDirs opens the logs of these partitions.
 func (m *Manager) LogDirs(want func(ids.TopicPartition) bool) []LogDir {
 	byID := map[ids.DirectoryID][]LogDirPartition{}
-	m.Each(func(p *Partition) bool {
+	for p := range m.Each {
 		if want == nil || want(p.TP()) {
 			p.describe(byID)
 		}
-		return true
-	})
+	}
 	var out []LogDir
-	for _, d := range m.disks {
+	for _, d := range m.disks.all {
 		if d.Err() != nil || d.hangs.Load() {
 			out = append(out, LogDir{Path: d.Path, Offline: true, Total: -1, Free: -1})
 			continue
@@ -73,7 +72,7 @@ func (p *Partition) describe(byID map[ids.DirectoryID][]LogDirPartition) {
 // MissingRecords returns the records that the log directories lack although nobody has deleted them, by path.
 func (m *Manager) MissingRecords() map[string][]logdir.Loss {
 	missing, out := m.missingByDir(), map[string][]logdir.Loss{}
-	for _, d := range m.disks {
+	for _, d := range m.disks.all {
 		if d.Err() == nil && !d.hangs.Load() {
 			out[d.Path] = append(missing[d], d.Losses()...)
 		}
@@ -96,9 +95,6 @@ func (m *Manager) describe(d *logdir.Dir, parts []LogDirPartition) LogDir {
 	out.Cordoned = d.Cordoned() && m.Image().Features.MetadataVersion().SupportsCordonedDirs()
 	return out
 }
-
-// OnlineDirs returns the log directories that have not failed. It does no I/O.
-func (m *Manager) OnlineDirs() []*logdir.Dir { return m.opts.Logs.OnlineDirs() }
 
 // LogDirOf returns the path of the log directory that a partition is in. It is empty if this broker has no
 // replica of the partition.

@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"iter"
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"go.uber.org/zap"
 )
 
 // disk is the state that this package keeps about one log directory.
@@ -24,16 +26,39 @@ type disk struct {
 	stalledAt atomic.Int64 // time at which appends or reads were last seen to stall, in ms; 0 for never
 }
 
-func newDisks(logs *logdir.Set) (all []*disk) {
-	for _, d := range logs.AllDirs() {
-		all = append(all, &disk{Dir: d, refusal: make(chan struct{}, 1)})
-	}
-	return all
+// Disks watches the log directories for disks that hang (hung_disk.go) or are full (full_disk.go).
+type Disks struct {
+	all []*disk // in the order of log.dirs
+	// supervised is false in the simulation, which has no disks that hang and must schedule all goroutines itself.
+	supervised bool
+
+	logs       *logdir.Set
+	broker     *brokerConfig
+	workers    *workers
+	log        *zap.Logger
+	monotonic  func() int64
+	partitions iter.Seq[*Partition]
+	report     func(*Partition) // queues a report to the controller
 }
 
-// diskByID returns the disk of a log directory, also of a failed one. It returns nil if this broker has no such directory.
-func (m *Manager) diskByID(id ids.DirectoryID) *disk {
-	for _, d := range m.disks {
+func newDisks(m *Manager, supervised bool) *Disks {
+	ds := &Disks{supervised: supervised, logs: m.opts.Logs, broker: &m.broker, workers: &m.workers, log: m.log,
+		monotonic: m.opts.Monotonic, partitions: m.Each, report: m.reporter.enqueue}
+	for _, d := range ds.logs.AllDirs() {
+		ds.all = append(ds.all, &disk{Dir: d, refusal: make(chan struct{}, 1)})
+	}
+	return ds
+}
+
+// OnlineDirs returns the log directories that have not failed. It does no I/O.
+func (ds *Disks) OnlineDirs() []*logdir.Dir { return ds.logs.OnlineDirs() }
+
+// OfflineDirs returns the number of log directories that have failed.
+func (ds *Disks) OfflineDirs() int { return len(ds.logs.OfflineDirs()) }
+
+// byID returns the disk of a log directory, also of a failed one. It returns nil if this broker has no such directory.
+func (ds *Disks) byID(id ids.DirectoryID) *disk {
+	for _, d := range ds.all {
 		if d.ID() == id && !id.IsZero() {
 			return d
 		}
@@ -48,11 +73,11 @@ func (p *Partition) disk() *disk {
 		return d
 	}
 	if d := p.m.opts.Logs.FoundDir(p.TP()); d != nil {
-		return p.m.diskByID(d.ID())
+		return p.m.disks.byID(d.ID())
 	}
 	if reg := p.m.Image().Topics.Partition(p.TP()); reg != nil {
 		id, _ := reg.DirectoryOf(p.m.opts.Node)
-		return p.m.diskByID(id)
+		return p.m.disks.byID(id)
 	}
 	return nil
 }
@@ -60,6 +85,6 @@ func (p *Partition) disk() *disk {
 // setDirectoryLocked records the directory of the open log.
 func (p *Partition) setDirectoryLocked(id ids.DirectoryID) {
 	p.dir = id
-	p.home.Store(p.m.diskByID(id))
+	p.home.Store(p.m.disks.byID(id))
 	p.holdsBack.Store(false)
 }

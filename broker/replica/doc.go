@@ -22,6 +22,9 @@
 //	deletion_evidence.go
 //	                   decides whether the log of a replica that leaves is deleted or set aside
 //	incidents.go       logs and counts the loss of records and of redundancy
+//	cleaner.go, scrubber.go, log_dir_mover.go
+//	                   background work, each with its own type: compact, verify and move logs
+//	disks.go           Disks, the health of the log directories
 //	hung_disk.go, steps.go
 //	                   keep a disk that does not answer from stopping the rest
 //	full_disk.go       takes the replicas on a full disk out of leadership and ISR

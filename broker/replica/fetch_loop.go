@@ -56,7 +56,7 @@ func (l *fetchLoop) connected() bool {
 // the controller. Until then another process may be registered with the same broker id, and the leader
 // would mistake the progress of this process for that of the other process.
 func (l *fetchLoop) run() {
-	defer l.m.stopped.Done()
+	defer l.m.workers.Done()
 	defer l.cancel()
 	defer l.disconnect()
 	l.m.opts.Tasks.Sleep(l.ctx.Done(), l.m.caughtUp, 0)

@@ -27,7 +27,7 @@ func TestDeadLeaderCostsNoRequests(t *testing.T) {
 		l.add(p, 0)
 		return true
 	})
-	w.m.stopped.Add(1)
+	w.m.workers.Add(1)
 	l.run()
 	if built := (partitions - len(l.cold)) / maxColdPerRequest; built != 1 { // each request opens that many logs
 		t.Errorf("%d requests were built for %d attempts to connect", built, dials)

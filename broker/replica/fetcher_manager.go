@@ -53,7 +53,7 @@ func (s *fetcherManager) assigned(p *Partition) {
 		return
 	}
 	next := fetcherID{leader: r.leader, n: s.fetcherIndex(p), flush: p.topic.settings().flushKind()}
-	if follows && s.m.separatesDisks() {
+	if follows && s.m.disks.separated() {
 		next.disk = p.disk()
 	}
 	s.mu.Lock()
@@ -75,7 +75,7 @@ func (s *fetcherManager) assigned(p *Partition) {
 	if l == nil {
 		l = newFetchLoop(s.m, r.leader)
 		s.loops[next] = l
-		s.m.stopped.Add(1)
+		s.m.workers.Add(1)
 		s.m.opts.Tasks.Go(l.run)
 	}
 	s.assignments[p] = next

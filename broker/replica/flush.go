@@ -37,7 +37,7 @@ type flushQueue struct {
 func (p *Partition) queueFlush(job func()) {
 	d := p.home.Load()
 	if d == nil { // a directory without an id
-		d = p.m.disks[0]
+		d = p.m.disks.all[0]
 	}
 	q := &d.flushes
 	q.mu.Lock()
@@ -102,7 +102,7 @@ func (p *Partition) flushAsLeader() {
 	err := flushed.FlushIfDue()
 	if errors.Is(err, partlog.ErrTooManyFiles) && flushed.Err() == nil { // the records are in the log, so their producers wait
 		p.m.inBackground(func() {
-			p.m.opts.Tasks.Sleep(p.m.stop, nil, flushRetryDelay)
+			p.m.opts.Tasks.Sleep(p.m.workers.stop, nil, flushRetryDelay)
 			p.queueFlush(p.flushAsLeader)
 		})
 		return
@@ -168,6 +168,6 @@ func (m *Manager) flushTogether(list []followerFlush) bool {
 			}
 		})
 	}
-	m.opts.Tasks.Sleep(m.stop, done, 0)
+	m.opts.Tasks.Sleep(m.workers.stop, done, 0)
 	return left.Load() == 0
 }

@@ -51,15 +51,14 @@ func (f *fullness) update(seen partlog.SpaceLevel, room bool, now int64) bool {
 }
 
 // watchSpace follows the free space of a disk until the disk fails or the manager stops.
-func (m *Manager) watchSpace(d *disk) {
-	defer m.stopped.Done()
+func (ds *Disks) watchSpace(d *disk) {
 	var f fullness
 	for d.Err() == nil {
 		seen := max(d.SpaceLevel(), partlog.SpaceLevel(d.refused.Swap(0)))
-		if f.update(seen, f.level != partlog.SpaceForAll && d.hasRoom(), m.opts.Monotonic()) {
-			m.spaceChanged(d, f.level)
+		if f.update(seen, f.level != partlog.SpaceForAll && d.hasRoom(), ds.monotonic()) {
+			ds.spaceChanged(d, f.level)
 		}
-		if !m.pauseUntil(d.refusal, spaceInterval) {
+		if !ds.workers.pauseUntil(d.refusal, spaceInterval) {
 			return
 		}
 	}
@@ -74,22 +73,21 @@ func (d *disk) hasRoom() bool {
 }
 
 // spaceChanged queues a report for the partitions of a disk.
-func (m *Manager) spaceChanged(d *disk, level partlog.SpaceLevel) {
+func (ds *Disks) spaceChanged(d *disk, level partlog.SpaceLevel) {
 	if was := partlog.SpaceLevel(d.level.Swap(int32(level))); was == partlog.SpaceForAll {
-		m.log.Warn("A log directory has no space for records; other replicas lead its partitions where enough of them are in sync: "+
+		ds.log.Warn("A log directory has no space for records; other replicas lead its partitions where enough of them are in sync: "+
 			"delete topics or records, lower retention, or add space", zap.String("dir", d.Path))
 	} else if level == partlog.SpaceForAll {
-		m.log.Info("A log directory has space again; its replicas catch up", zap.String("dir", d.Path))
+		ds.log.Info("A log directory has space again; its replicas catch up", zap.String("dir", d.Path))
 	}
-	m.Each(func(p *Partition) bool {
+	for p := range ds.partitions {
 		if p.disk() == d {
 			if level == partlog.SpaceForAll {
 				p.holdsBack.Store(false)
 			}
-			m.reporter.enqueue(p)
+			ds.report(p)
 		}
-		return true
-	})
+	}
 }
 
 // noteFullDisk reports whether err says that the disk has no space for an append. If so, it informs watchSpace.
@@ -121,7 +119,7 @@ func (p *Partition) stepsAside(reg *image.Partition) bool {
 		return tieredStepsAside(reg, p.m.opts.Node)
 	}
 	d := p.home.Load()
-	if d == nil && p.m.FullDirs() > 0 {
+	if d == nil && p.m.disks.FullDirs() > 0 {
 		d = p.disk()
 	}
 	if d == nil || p.offline.Load() || d.level.Load() == int32(partlog.SpaceForAll) {
@@ -153,8 +151,8 @@ func mustStepAside(reg *image.Partition, self ids.NodeID, minISR int, holdsBack 
 }
 
 // FullDirs returns the number of log directories that have no space for the records of clients.
-func (m *Manager) FullDirs() (n int) {
-	for _, d := range m.disks {
+func (ds *Disks) FullDirs() (n int) {
+	for _, d := range ds.all {
 		if d.level.Load() != int32(partlog.SpaceForAll) {
 			n++
 		}

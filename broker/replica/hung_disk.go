@@ -41,8 +41,8 @@ func HangTimeout(v *configs.Values) time.Duration {
 }
 
 // HungDir returns the path of a log directory that hangs and has not failed yet, or "".
-func (m *Manager) HungDir() string {
-	for _, d := range m.disks {
+func (ds *Disks) HungDir() string {
+	for _, d := range ds.all {
 		if d.hangs.Load() && d.Err() == nil {
 			return d.Path
 		}
@@ -51,25 +51,24 @@ func (m *Manager) HungDir() string {
 }
 
 // watchHangs calls checkDisks until the manager stops.
-func (m *Manager) watchHangs() {
-	defer m.stopped.Done()
-	for m.pause(hangInterval) {
-		m.checkDisks()
+func (ds *Disks) watchHangs() {
+	for ds.workers.pause(hangInterval) {
+		ds.checkDisks()
 	}
 }
 
 // checkDisks finds the disks that hang, and takes them offline after log.dir.failure.timeout.ms. It does no I/O.
-func (m *Manager) checkDisks() {
-	timeout := HangTimeout(m.broker.Load())
+func (ds *Disks) checkDisks() {
+	timeout := HangTimeout(ds.broker.Load())
 	soon := min(hangsAfter, timeout/2)
-	for _, d := range m.disks {
+	for _, d := range ds.all {
 		s := d.Stall()
 		if s.Quick >= hangInterval || s.Slow >= soon {
-			d.stalledAt.Store(m.opts.Monotonic())
+			d.stalledAt.Store(ds.monotonic())
 		}
 		d.hangs.Store(s.Quick >= soon || s.Slow >= timeout)
 		if max(s.Quick, s.Slow) >= timeout {
-			m.opts.Logs.FailDir(d.Dir, fmt.Errorf("the disk has not answered for %v (log.dir.failure.timeout.ms)", timeout))
+			ds.logs.FailDir(d.Dir, fmt.Errorf("the disk has not answered for %v (log.dir.failure.timeout.ms)", timeout))
 		} else if s.Slow >= soon && d.Err() == nil && d.probing.CompareAndSwap(false, true) { // a sync may just have much to write
 			go func() {
 				defer d.probing.Store(false)
@@ -84,12 +83,12 @@ func (d *disk) stalledRecently(now int64) bool {
 	return at != 0 && now-at < stallGraceMs
 }
 
-func (m *Manager) anyStalled() bool {
-	return slices.ContainsFunc(m.disks, func(d *disk) bool { return d.Stalled() })
+func (ds *Disks) anyStalled() bool {
+	return slices.ContainsFunc(ds.all, func(d *disk) bool { return d.Stalled() })
 }
 
-// separatesDisks reports whether there is another disk to protect from one that hangs.
-func (m *Manager) separatesDisks() bool { return m.supervised && len(m.disks) > 1 }
+// separated reports whether there is another disk to protect from one that hangs.
+func (ds *Disks) separated() bool { return ds.supervised && len(ds.all) > 1 }
 
 // Stalled reports whether a call that needs the partition's log could wait for long. A sync in the background
 // counts only when it has lasted as long as checkDisks allows.
@@ -105,7 +104,7 @@ func (p *Partition) refusal() error {
 		return ErrOffline
 	case p.outdated():
 		return ErrNotLeader
-	case !p.m.separatesDisks():
+	case !p.m.disks.separated():
 	case d != nil && d.hangs.Load():
 		return errDiskHangs
 	case d == nil:
@@ -120,7 +119,7 @@ func (p *Partition) refusal() error {
 // stalled disk. The followers are then checked, and the reports repeated, when the lock is free again.
 func (p *Partition) lockUnlessStalled() bool {
 	switch {
-	case !p.m.separatesDisks():
+	case !p.m.disks.separated():
 		p.mu.Lock()
 		return true
 	case p.mu.TryLock():
@@ -140,7 +139,7 @@ func (p *Partition) lockUnlessStalled() bool {
 			p.m.reporter.enqueue(p)
 		}
 	}()
-	if logdir.Await(locked, p.m.anyStalled) {
+	if logdir.Await(locked, p.m.disks.anyStalled) {
 		return true
 	}
 	p.blocked.Add(1)
@@ -151,14 +150,14 @@ func (p *Partition) lockUnlessStalled() bool {
 // openedUnlessStalled is opened() for a fetch, which also reads other disks and cannot be interrupted. It returns an error if
 // the log is being opened, or is locked, while its disk stalls.
 func (p *Partition) openedUnlessStalled() (*partlog.Log, error) {
-	if l := p.log.Load(); !p.m.separatesDisks() || l != nil && !l.Busy() {
+	if l := p.log.Load(); !p.m.disks.separated() || l != nil && !l.Busy() {
 		return p.opened()
 	}
 	stalled := func() bool {
 		if d := p.disk(); d != nil {
 			return d.Stalled()
 		}
-		return slices.ContainsFunc(p.m.disks, func(d *disk) bool { return d.Err() == nil && d.Stalled() })
+		return slices.ContainsFunc(p.m.disks.all, func(d *disk) bool { return d.Err() == nil && d.Stalled() })
 	}
 	err, ok := runUnless(stalled, func() error {
 		l, err := p.opened()
@@ -192,28 +191,28 @@ func runUnless[T any](giveUp func() bool, f func() T) (result T, ok bool) {
 
 // unlessHangs is for background tasks that serve all disks. It calls f and returns its result, or returns false if a disk
 // begins to hang meanwhile. f then continues in the background. If p is not nil and its disk hangs, f is not called.
-func unlessHangs[T any](m *Manager, p *Partition, f func() T) (result T, ok bool) {
-	if !m.separatesDisks() {
+func unlessHangs[T any](ds *Disks, p *Partition, f func() T) (result T, ok bool) {
+	if !ds.separated() {
 		return f(), true
 	}
 	if p != nil && errors.Is(p.refusal(), ErrOffline) {
 		return result, false
 	}
-	working := slices.DeleteFunc(slices.Clone(m.disks), func(d *disk) bool { return d.hangs.Load() })
-	m.stopped.Add(1)
+	working := slices.DeleteFunc(slices.Clone(ds.all), func(d *disk) bool { return d.hangs.Load() })
+	ds.workers.Add(1)
 	return runUnless(func() bool { return slices.ContainsFunc(working, func(d *disk) bool { return d.hangs.Load() }) }, func() T {
-		defer m.stopped.Done()
+		defer ds.workers.Done()
 		return f()
 	})
 }
 
 // giveUpAtStop reports whether one of the disks hangs. It takes such a disk offline, because a shutdown must not last until
 // log.dir.failure.timeout.ms.
-func (m *Manager) giveUpAtStop(disks []*disk) (hangs bool) {
-	m.checkDisks()
+func (ds *Disks) giveUpAtStop(disks []*disk) (hangs bool) {
+	ds.checkDisks()
 	for _, d := range disks {
 		if d.hangs.Load() {
-			m.opts.Logs.FailDir(d.Dir, errors.New("the disk does not answer during the shutdown"))
+			ds.logs.FailDir(d.Dir, errors.New("the disk does not answer during the shutdown"))
 			hangs = true
 		}
 	}
@@ -221,28 +220,28 @@ func (m *Manager) giveUpAtStop(disks []*disk) (hangs bool) {
 }
 
 // StopUnlessHung runs a part of the broker's shutdown. If a disk hangs, it returns without waiting for the end of that part.
-func (m *Manager) StopUnlessHung(part func()) {
-	if !m.supervised {
+func (ds *Disks) StopUnlessHung(part func()) {
+	if !ds.supervised {
 		part()
 		return
 	}
 	began := time.Now()
-	runUnless(func() bool { return m.giveUpAtStop(m.disks) && time.Since(began) >= stopGrace }, func() bool {
+	runUnless(func() bool { return ds.giveUpAtStop(ds.all) && time.Since(began) >= stopGrace }, func() bool {
 		part()
 		return true
 	})
 }
 
 // CloseLogs closes the log directories after Close, except for those that hang.
-func (m *Manager) CloseLogs(brokerEpoch int64, hw func(ids.TopicPartition) (ids.Offset, bool)) error {
+func (ds *Disks) CloseLogs(brokerEpoch int64, hw func(ids.TopicPartition) (ids.Offset, bool)) error {
 	online := func() []*disk {
-		return slices.DeleteFunc(slices.Clone(m.disks), func(d *disk) bool { return d.Err() != nil })
+		return slices.DeleteFunc(slices.Clone(ds.all), func(d *disk) bool { return d.Err() != nil })
 	}
-	if m.separatesDisks() { // an idle disk may hang too, and must not keep the others from being closed
+	if ds.separated() { // an idle disk may hang too, and must not keep the others from being closed
 		var probes sync.WaitGroup
 		for _, d := range online() {
 			probes.Go(func() {
-				runUnless(func() bool { return m.giveUpAtStop([]*disk{d}) }, func() bool {
+				runUnless(func() bool { return ds.giveUpAtStop([]*disk{d}) }, func() bool {
 					d.Probe(false)
 					return true
 				})
@@ -251,7 +250,7 @@ func (m *Manager) CloseLogs(brokerEpoch int64, hw func(ids.TopicPartition) (ids.
 		probes.Wait()
 	}
 	rest := online()
-	err, ok := runUnless(func() bool { return m.giveUpAtStop(rest) }, func() error { return m.opts.Logs.Close(brokerEpoch, hw) })
+	err, ok := runUnless(func() bool { return ds.giveUpAtStop(rest) }, func() error { return ds.logs.Close(brokerEpoch, hw) })
 	if !ok {
 		return errDiskHangs
 	}

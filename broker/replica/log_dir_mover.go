@@ -53,8 +53,15 @@ type move struct {
 // mover copies partitions to other log directories, one chunk of each partition in turn.
 // Its goroutine starts with the first move and sleeps while no partition moves.
 type mover struct {
-	m    *Manager
-	wake chan struct{} // capacity 1
+	logs       *logdir.Set
+	broker     *brokerConfig
+	workers    *workers
+	log        *zap.Logger
+	clock      func() int64
+	saveStarts func([]ids.TopicPartition) error
+	replays    func() bool // the metadata may be old
+	caughtUp   <-chan struct{}
+	wake       chan struct{} // capacity 1
 
 	mu      sync.Mutex // guards list and running; no other lock is acquired while mu is held
 	list    map[*Partition]struct{}
@@ -66,17 +73,17 @@ type mover struct {
 }
 
 func newMover(m *Manager) *mover {
-	return &mover{m: m, wake: make(chan struct{}, 1), list: map[*Partition]struct{}{}}
+	return &mover{logs: m.opts.Logs, broker: &m.broker, workers: &m.workers, log: m.log, clock: m.opts.Clock, saveStarts: m.SaveLogStarts,
+		replays: m.replays, caughtUp: m.caughtUp, wake: make(chan struct{}, 1), list: map[*Partition]struct{}{}}
 }
 
 // enqueue adds the partition p to the queue of the mover.
 func (v *mover) enqueue(p *Partition) {
 	v.mu.Lock()
 	v.list[p] = struct{}{}
-	if !v.running && !v.m.stopping() {
+	if !v.running && !v.workers.stopping() {
 		v.running = true
-		v.m.stopped.Add(1)
-		go v.run()
+		v.workers.Go(v.run)
 	}
 	v.mu.Unlock()
 	select {
@@ -98,22 +105,21 @@ func (v *mover) takeQueue() (out []*Partition) {
 
 // run is the loop of the mover's goroutine. It copies queued partitions until the manager stops.
 func (v *mover) run() {
-	defer v.m.stopped.Done()
-	for v.m.replays() { // old metadata may have an earlier topic of the same name, for which the log would become stray
+	for v.replays() { // old metadata may have an earlier topic of the same name, for which the log would become stray
 		select {
-		case <-v.m.stop:
+		case <-v.workers.stop:
 			return
-		case <-v.m.caughtUp:
+		case <-v.caughtUp:
 		case <-time.After(movePause / 10): // the registration comes earlier, and has no signal
 		}
 	}
 	for {
 		select {
-		case <-v.m.stop:
+		case <-v.workers.stop:
 			return
 		case <-v.wake:
 		}
-		for list := v.takeQueue(); len(list) > 0 && !v.m.stopping(); list = v.takeQueue() {
+		for list := v.takeQueue(); len(list) > 0 && !v.workers.stopping(); list = v.takeQueue() {
 			if !v.stepAll(list) {
 				return
 			}
@@ -134,14 +140,14 @@ func (v *mover) stepAll(list []*Partition) bool {
 		case isShortage(err):
 			v.enqueue(p)
 		case err != nil:
-			v.m.log.Error("Cannot copy a partition to another log directory", zap.Stringer("partition", p.TP()), zap.Error(err))
+			v.log.Error("Cannot copy a partition to another log directory", zap.Stringer("partition", p.TP()), zap.Error(err))
 		default:
 			starved = false
-			if v.m.separatesDisks() { // the partition may be on another disk by now
-				v.m.runSteps([]step{p.step(v.m.fetchers.assigned)})
+			if p.m.disks.separated() { // the partition may be on another disk by now
+				p.m.queues.runSteps([]step{p.step(p.m.fetchers.assigned)})
 			}
 		}
-		v.rate.SetRate(float64(v.m.moveRate()))
+		v.rate.SetRate(float64(v.moveRate()))
 		if !v.sleep(min(v.rate.Add(n, time.Now()), moveWait)) {
 			return false
 		}
@@ -152,14 +158,14 @@ func (v *mover) stepAll(list []*Partition) bool {
 // sleep waits for the duration d. It returns false if the manager stops.
 func (v *mover) sleep(d time.Duration) bool {
 	if d <= 0 {
-		return !v.m.stopping()
+		return !v.workers.stopping()
 	}
-	return v.m.pause(d)
+	return v.workers.pause(d)
 }
 
 // moveRate returns replica.alter.log.dirs.io.max.bytes.per.second.
-func (m *Manager) moveRate() int64 {
-	return max(m.broker.Load().Long(prop.ReplicaAlterLogDirsIOMaxBytesPerSecond), 1)
+func (v *mover) moveRate() int64 {
+	return max(v.broker.Load().Long(prop.ReplicaAlterLogDirsIOMaxBytesPerSecond), 1)
 }
 
 // step continues the move of one partition. It returns the number of bytes copied, and reports whether
@@ -175,7 +181,7 @@ func (v *mover) step(p *Partition) (n int, again bool, err error) {
 		source, err = p.openLogLocked()
 	}
 	if err == nil && mv.log == nil {
-		mv.log, mv.dir, err = v.m.opts.Logs.OpenFuture(p.TP(), p.TopicID(), mv.dir, p.topic.settings().Log)
+		mv.log, mv.dir, err = v.logs.OpenFuture(p.TP(), p.TopicID(), mv.dir, p.topic.settings().Log)
 	}
 	p.mu.Unlock()
 	if err != nil {
@@ -184,7 +190,7 @@ func (v *mover) step(p *Partition) (n int, again bool, err error) {
 	if v.rate.Add(0, time.Now()) > moveWait { // the rate limit does not allow the next chunk yet
 		return 0, true, nil
 	}
-	n, reached, err := v.copy(source, mv.log, int(min(moveChunk, v.m.moveRate())))
+	n, reached, err := v.copy(source, mv.log, int(min(moveChunk, v.moveRate())))
 	if err != nil {
 		return n, false, v.failed(p, mv, err)
 	}
@@ -284,13 +290,13 @@ func (v *mover) alignPrefix(source, dst *partlog.Log) error {
 	}
 	// Save the start offset of `source` first. Otherwise `source` could begin before `dst` after a crash, and
 	// the whole copy would be removed.
-	if err := v.m.SaveLogStarts([]ids.TopicPartition{source.TP()}); err != nil {
+	if err := v.saveStarts([]ids.TopicPartition{source.TP()}); err != nil {
 		return err
 	}
 	if _, err := dst.AdvanceStartOffset(start); err != nil {
 		return err
 	}
-	_, err := dst.ApplyRetention(v.m.opts.Clock(), start)
+	_, err := dst.ApplyRetention(v.clock(), start)
 	return err
 }
 
@@ -318,7 +324,7 @@ func truncateToSource(source, dst *partlog.Log) error {
 // the logs. If too many records remain for one step, finish returns true. Then the mover continues to
 // copy, and calls finish again later.
 func (v *mover) finish(p *Partition, mv *move) (again bool, err error) {
-	named := v.m.metadataNamesDir(p, mv.dir.ID())
+	named := p.metadataNamesDir(mv.dir.ID())
 	if named {
 		if err := mv.log.Flush(); err != nil { // so that the flush under the lock is short
 			return false, v.failed(p, mv, err)
@@ -351,15 +357,15 @@ func (v *mover) finish(p *Partition, mv *move) (again bool, err error) {
 
 // metadataNamesDir reports whether dir is the directory of the partition p in the metadata. It returns
 // true if the metadata does not contain directories.
-func (m *Manager) metadataNamesDir(p *Partition, dir ids.DirectoryID) bool {
-	if m.opts.Controller == nil || !m.Image().Features.MetadataVersion().SupportsDirectories() {
+func (p *Partition) metadataNamesDir(dir ids.DirectoryID) bool {
+	if p.m.opts.Controller == nil || !p.m.Image().Features.MetadataVersion().SupportsDirectories() {
 		return true
 	}
-	t := m.Image().Topics.ByID(p.TopicID())
+	t := p.m.Image().Topics.ByID(p.TopicID())
 	if t == nil || t.Partition(p.index) == nil {
 		return false
 	}
-	noted, here := t.Partition(p.index).DirectoryOf(m.opts.Node)
+	noted, here := t.Partition(p.index).DirectoryOf(p.m.opts.Node)
 	return here && noted == dir
 }
 

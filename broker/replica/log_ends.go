@@ -71,6 +71,6 @@ func (m *Manager) eachReplicated(f func(*Partition, *image.Partition)) {
 				f(p, reg)
 			}
 		}
-		return !m.stopping()
+		return !m.workers.stopping()
 	})
 }

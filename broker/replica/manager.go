@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/controller/image"
@@ -49,14 +48,14 @@ type Manager struct {
 	opts      Options
 	log       *zap.Logger
 	defaults  atomic.Pointer[topicDefaults]
-	broker    atomic.Pointer[configs.Values]
-	changed   atomic.Pointer[chan struct{}] // closed when `broker` is replaced
+	broker    brokerConfig
 	image     atomic.Pointer[image.Image]
 	reporter  *reporter
 	mover     *mover
 	repairer  *repairer
 	fetchers  *fetcherManager
-	disks     []*disk      // in the order of log.dirs
+	disks     *Disks
+	queues    stepQueues
 	maxLag    atomic.Int64 // replica.lag.time.max.ms
 	fetches   fetchTimes
 	lease     lease
@@ -64,17 +63,12 @@ type Manager struct {
 	counts    ReplicationCounts
 	incidents incidents
 	refused   refusedBatches
-	stop      chan struct{}
-	stopped   sync.WaitGroup
+	workers   workers
 	leaving   leavingLogs
 	caughtUp  chan struct{} // closed by MarkStrays, when the metadata has caught up
 
 	remote Remote       // nil without remote storage
 	skips  atomic.Int32 // followers that are continuing after remote storage
-
-	// supervised is false in the simulation, which has no disks that hang and must schedule all goroutines itself.
-	supervised bool
-	queues     stepQueues
 
 	// The maps `leadership` and `watermarks` contain the registered callbacks by topic name. They are
 	// written only before the first Apply.
@@ -96,6 +90,12 @@ type Manager struct {
 	deletedThroughput Throughput                     // sums of the deleted topics; guarded by mu
 }
 
+// brokerConfig is the current configuration of the broker.
+type brokerConfig struct {
+	atomic.Pointer[configs.Values]
+	changed atomic.Pointer[chan struct{}] // closed when the values are replaced
+}
+
 // topic is a topic with at least one partition on this broker.
 type topic struct {
 	m               *Manager
@@ -114,7 +114,7 @@ func New(o Options) *Manager {
 		o.Monotonic = o.Clock
 	}
 	m := &Manager{
-		opts: o, log: o.Logger, stop: make(chan struct{}), caughtUp: make(chan struct{}), disks: newDisks(o.Logs),
+		opts: o, log: o.Logger, workers: workers{stop: make(chan struct{})}, caughtUp: make(chan struct{}),
 		leadership: map[string]func(int32, bool, ids.LeaderEpoch){}, watermarks: map[string]func(int32, ids.Offset){},
 		byName: map[string]*topic{}, byID: map[ids.TopicID]*topic{}, tieredLogged: map[string]bool{},
 		throughput: map[ids.TopicID]*topicCounters{},
@@ -125,19 +125,21 @@ func New(o Options) *Manager {
 	m.incidents.log = m.log
 	o.Logs.OnRemoval(m.logRemovals)
 	if o.Tasks == nil {
-		m.opts.Tasks, m.supervised = goroutines{}, true
+		m.opts.Tasks = goroutines{}
 	}
 	if o.BrokerEpoch == nil {
 		m.opts.BrokerEpoch = func() int64 { return -1 }
 		m.registered.Store(true) // this process never registers
 	}
 	m.broker.Store(o.Broker)
-	m.changed.Store(new(make(chan struct{})))
+	m.broker.changed.Store(new(make(chan struct{})))
 	m.maxLag.Store(o.Broker.Long(prop.ReplicaLagTimeMaxMs))
 	m.lease.leaseTimes = newLeaseTimes(o.Broker)
 	m.lease.until.Store(math.MaxInt64)
 	m.quotas.configure(o.Broker)
 	m.reporter, m.mover, m.fetchers, m.repairer = newReporter(m), newMover(m), newFetcherManager(m), newRepairer(m)
+	m.disks = newDisks(m, o.Tasks == nil)
+	m.queues.disks = m.disks
 	m.defaults.Store(newTopicDefaults(o.Broker))
 	m.image.Store(image.Empty())
 	return m
@@ -157,6 +159,9 @@ func (m *Manager) OnLeadership(topic string, fn func(partition int32, leader boo
 func (m *Manager) OnHighWatermark(topic string, fn func(partition int32, hw ids.Offset)) {
 	m.watermarks[topic] = fn
 }
+
+// Disks returns the state of the log directories.
+func (m *Manager) Disks() *Disks { return m.disks }
 
 // Image returns the latest metadata image that was applied.
 func (m *Manager) Image() *image.Image { return m.image.Load() }

@@ -187,7 +187,7 @@ func (p *Partition) recordLoss(from, to ids.Offset) {
 // missingByDir returns the records that open logs lack before their last segments.
 func (m *Manager) missingByDir() map[*disk][]logdir.Loss {
 	out := map[*disk][]logdir.Loss{}
-	m.Each(func(p *Partition) bool {
+	for p := range m.Each {
 		if log, d := p.log.Load(), p.home.Load(); log != nil && p.lacksSegments.Load() && d != nil && !d.hangs.Load() {
 			for _, r := range log.Missing() {
 				list := out[d]
@@ -198,8 +198,7 @@ func (m *Manager) missingByDir() map[*disk][]logdir.Loss {
 				}
 			}
 		}
-		return true
-	})
+	}
 	return out
 }
 

@@ -46,12 +46,11 @@ func (m *Manager) SetRemote(r Remote) { m.remote = r }
 
 // TieredReplicas returns the leaders and followers of tiered topics, in no particular order.
 func (m *Manager) TieredReplicas() (out []*Partition) {
-	m.Each(func(p *Partition) bool {
+	for p := range m.Each {
 		if p.Tiered() {
 			out = append(out, p)
 		}
-		return true
-	})
+	}
 	return out
 }
 

@@ -91,17 +91,17 @@ func (p *Partition) countRepeatLocked(o *ReadOptions, hasRecords bool) bool {
 
 // run repairs the queued partitions until the manager stops.
 func (r *repairer) run() {
-	defer r.m.stopped.Done()
+	defer r.m.workers.Done()
 	defer r.cancel()
 	var failed []*Partition
-	for rounds := 0; !r.m.stopping(); {
+	for rounds := 0; !r.m.workers.stopping(); {
 		wait := time.Duration(0) // no limit
 		if rounds++; len(failed) > 0 {
 			wait = backoff.Delay(repairPause/4, repairRetry, rounds)
 		} else {
 			rounds = 0
 		}
-		r.m.opts.Tasks.Sleep(r.m.stop, r.wake, wait)
+		r.m.opts.Tasks.Sleep(r.m.workers.stop, r.wake, wait)
 		r.mu.Lock()
 		queue := r.queue
 		r.queue = nil
@@ -112,10 +112,10 @@ func (r *repairer) run() {
 			}
 		}
 		failed = slices.DeleteFunc(queue, func(p *Partition) bool {
-			done, _ := unlessHangs(r.m, p, func() bool { return p.repair(r.ctx) })
+			done, _ := unlessHangs(r.m.disks, p, func() bool { return p.repair(r.ctx) })
 			return done || p.offline.Load()
 		})
-		r.m.opts.Tasks.Sleep(r.m.stop, nil, repairPause)
+		r.m.opts.Tasks.Sleep(r.m.workers.stop, nil, repairPause)
 	}
 }
 
@@ -131,7 +131,7 @@ func (p *Partition) repair(ctx context.Context) (done bool) {
 	for _, base := range log.DamagedBatches() {
 		err := errors.New("there is no other replica")
 		for _, id := range reg.Replicas { // also replicas outside the ISR: a batch of the same leader epoch is the same on all replicas
-			if id == p.m.opts.Node || p.m.stopping() {
+			if id == p.m.opts.Node || p.m.workers.stopping() {
 				continue
 			}
 			if err = p.copyBatch(ctx, log, id, base); err == nil {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"iter"
 	"time"
 
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -26,52 +27,37 @@ const (
 	scrubFirst = time.Hour
 )
 
-// runScrubber reads all sealed segments once a week. Damage is thus found while another
-// replica still has the records.
-func (m *Manager) runScrubber() {
-	defer m.stopped.Done()
-	for wait := scrubFirst; m.pause(wait); {
-		began := time.Now()
-		m.scrubAll(m.pause)
-		wait = max(scrubEvery-time.Since(began), scrubFirst)
-	}
+// scrubber reads all sealed segments once a week. Damage is thus found while another replica still has the records.
+type scrubber struct {
+	partitions iter.Seq[*Partition]
+	disks      *Disks
+	workers    *workers
 }
 
-// pause waits for the duration d. It returns false if the manager stops.
-func (m *Manager) pause(d time.Duration) bool { return m.pauseUntil(nil, d) }
-
-// pauseUntil does the same as pause, but returns earlier if the channel `early` is closed.
-func (m *Manager) pauseUntil(early <-chan struct{}, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-m.stop:
-		return false
-	case <-early:
-		return true
-	case <-t.C:
-		return true
+func (s scrubber) run() {
+	for wait := scrubFirst; s.workers.pause(wait); {
+		began := time.Now()
+		s.scrubAll(s.workers.pause)
+		wait = max(scrubEvery-time.Since(began), scrubFirst)
 	}
 }
 
 // scrubAll reads the sealed segments of all partitions at scrubRate. The logs report the
 // damage that they find.
-func (m *Manager) scrubAll(pause func(time.Duration) bool) {
-	var all []*Partition
-	m.Each(func(p *Partition) bool { all = append(all, p); return true })
+func (s scrubber) scrubAll(pause func(time.Duration) bool) {
 	pace := throttle.Throttle{Burst: time.Second, Pause: pause}
 	pace.SetRate(scrubRate)
-	spend := func(n int64) bool { return !m.stopping() && pace.Wait(int(n)) }
-	for _, p := range all {
+	spend := func(n int64) bool { return !s.workers.stopping() && pace.Wait(int(n)) }
+	for p := range s.partitions {
 		if p.log.Load() == nil && !spend(scrubOpening) {
 			return
 		}
 		for at, more := (partlog.ScrubPoint{}), true; more; {
 			from := at
-			read, ok := unlessHangs(m, p, func() scrubbed { return p.scrub(from) })
+			read, ok := unlessHangs(s.disks, p, func() scrubbed { return p.scrub(from) })
 			at, more = read.next, ok && spend(read.bytes) && read.more
 		}
-		if m.stopping() {
+		if s.workers.stopping() {
 			return
 		}
 	}

@@ -50,9 +50,6 @@ type ReplicationCounts struct {
 // Replication returns the counts of this broker.
 func (m *Manager) Replication() *ReplicationCounts { return &m.counts }
 
-// OfflineDirs returns the number of log directories that have failed.
-func (m *Manager) OfflineDirs() int { return len(m.opts.Logs.OfflineDirs()) }
-
 // UnderReplicated reports whether this broker leads the partition and its ISR is smaller than the replication factor.
 func (s *Stats) UnderReplicated() bool { return s.Leads && s.ISR < s.Replicas }
 
@@ -67,12 +64,11 @@ func (s *Stats) AtMinISR() bool { return s.Leads && s.ISR == s.Min }
 func (m *Manager) Stats(ctx context.Context) []Stats {
 	img := m.Image()
 	var parts []*Partition
-	m.Each(func(p *Partition) bool {
+	for p := range m.Each {
 		if img.Topics.ByID(p.TopicID()) != nil {
 			parts = append(parts, p)
 		}
-		return true
-	})
+	}
 	all, open := make([]Stats, len(parts)), map[*disk][]int{}
 	for i, p := range parts {
 		d := p.disk()
@@ -149,7 +145,7 @@ func (p *Partition) unopenedStats() LogStats {
 	if e := p.unopened.Load(); e != nil { // after a crash, the checkpoint of the high watermark may be too old
 		return LogStats{HasSize: true, Extent: *e, HasHighWatermark: logs.CleanShutdown(), HighWatermark: max(logs.HighWatermark(p.TP()), e.Start)}
 	}
-	if logs.FoundDir(p.TP()) != nil || p.m.OfflineDirs() > 0 {
+	if logs.FoundDir(p.TP()) != nil || p.m.disks.OfflineDirs() > 0 {
 		return LogStats{}
 	}
 	_, _, opened := logs.Partition(p.TP()) // if it was not opened just now, the partition has no files yet

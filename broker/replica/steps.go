@@ -32,7 +32,8 @@ type round struct {
 
 // stepQueues has the steps that have not ended.
 type stepQueues struct {
-	late atomic.Int32 // number of late queues
+	disks *Disks
+	late  atomic.Int32 // number of late queues
 
 	mu    sync.Mutex // guards the map and its queues; no other lock is acquired while mu is held
 	byKey map[stepKey]*stepQueue
@@ -46,43 +47,42 @@ type stepQueue struct {
 
 // runSteps runs steps, those of one partition in order and after its earlier ones. It returns when all have ended, or when
 // the rest waits for a stalled disk. The rest then runs when the disk answers.
-func (m *Manager) runSteps(steps []step) {
-	if !m.supervised {
+func (all *stepQueues) runSteps(steps []step) {
+	if !all.disks.supervised {
 		for _, s := range steps {
 			s.do()
 		}
 		return
 	}
-	r := m.queues.add(steps)
+	r := all.add(steps)
 	if r == nil {
 		return
 	}
 	go func() {
 		for _, s := range steps {
-			m.queues.run(s.key)
+			all.run(s.key)
 		}
 	}()
-	if m.awaitRound(r) {
+	if all.awaitRound(r) {
 		return
 	}
 	for _, s := range steps { // it is not known which of the others would wait too
-		go m.queues.run(s.key)
+		go all.run(s.key)
 	}
-	if !m.awaitRound(r) {
-		m.queues.markLate(steps)
+	if !all.awaitRound(r) {
+		all.markLate(steps)
 	}
 }
 
 // eachStep runs f as a step for each partition that `want` selects.
 func (m *Manager) eachStep(want func(*Partition) bool, f func(*Partition)) {
 	var steps []step
-	m.Each(func(p *Partition) bool {
+	for p := range m.Each {
 		if want == nil || want(p) {
 			steps = append(steps, p.step(f))
 		}
-		return true
-	})
-	m.runSteps(steps)
+	}
+	m.queues.runSteps(steps)
 }
 
 func (p *Partition) step(f func(*Partition)) step {
@@ -90,7 +90,7 @@ func (p *Partition) step(f func(*Partition)) step {
 }
 
 // awaitRound returns true when all steps have ended, and false when they make no progress while a disk is stalled.
-func (m *Manager) awaitRound(r *round) bool {
+func (all *stepQueues) awaitRound(r *round) bool {
 	left := r.left.Load()
 	for look := time.NewTimer(logdir.StallInterval); ; look.Reset(logdir.StallInterval) {
 		select {
@@ -100,7 +100,7 @@ func (m *Manager) awaitRound(r *round) bool {
 		case <-look.C:
 		}
 		was := left
-		if left = r.left.Load(); m.anyStalled() && left == was {
+		if left = r.left.Load(); all.disks.anyStalled() && left == was {
 			return false
 		}
 	}

@@ -1,6 +1,9 @@
 package replica
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
 // Tasks runs the background work of a Manager. The simulation in tests/sim/replication
 // replaces goroutines and timers with its own scheduler.
@@ -28,5 +31,38 @@ func (goroutines) Sleep(done, wake <-chan struct{}, d time.Duration) {
 	case <-done:
 	case <-wake:
 	case <-over:
+	}
+}
+
+// workers are the goroutines of a Manager and its parts. Close closes `stop`, and waits for them.
+type workers struct {
+	sync.WaitGroup
+	stop chan struct{}
+}
+
+// stopping reports whether Close was called.
+func (w *workers) stopping() bool {
+	select {
+	case <-w.stop:
+		return true
+	default:
+		return false
+	}
+}
+
+// pause waits for the duration d. It returns false if the manager stops.
+func (w *workers) pause(d time.Duration) bool { return w.pauseUntil(nil, d) }
+
+// pauseUntil does the same as pause, but returns earlier if the channel `early` is closed.
+func (w *workers) pauseUntil(early <-chan struct{}, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-w.stop:
+		return false
+	case <-early:
+		return true
+	case <-t.C:
+		return true
 	}
 }

@@ -40,9 +40,8 @@ type unopenedLog struct {
 // the configuration of its topic changes. For retention by time, the newest timestamp is checked every
 // log.retention.check.interval.ms, without disk access.
 func (m *Manager) openUnopenedLogs() {
-	defer m.stopped.Done()
 	select {
-	case <-m.stop:
+	case <-m.workers.stop:
 		return
 	case <-m.caughtUp:
 	}
@@ -53,7 +52,7 @@ func (m *Manager) openUnopenedLogs() {
 			rest, wait = slices.Concat(rest[at:], rest[:at]), openInterval // the next round continues where this one ended
 		}
 		rest = slices.DeleteFunc(rest, func(r unopenedLog) bool { return r.p == nil })
-		if len(rest) > 0 && !m.pause(min(wait, interval)) {
+		if len(rest) > 0 && !m.workers.pause(min(wait, interval)) {
 			return
 		}
 	}
@@ -76,7 +75,7 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 	began, now, opened := time.Now(), m.opts.Clock(), 0
 	for i := range rest {
 		r := &rest[i]
-		if m.stopping() || opened == maxOpenedAtOnce {
+		if m.workers.stopping() || opened == maxOpenedAtOnce {
 			return i
 		}
 		if r.p == nil || r.p.log.Load() != nil || r.p.offline.Load() || r.p.isRetired() || m.tiered(r.p.topic.name) {
@@ -88,7 +87,7 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 			if i > 0 && time.Since(began) >= maxSummaryTime {
 				return i
 			}
-			summarized, ok := unlessHangs(m, p, func() unopenedLog { return m.summarize(p, c) })
+			summarized, ok := unlessHangs(m.disks, p, func() unopenedLog { return m.summarize(p, c) })
 			if !ok {
 				continue
 			}
@@ -97,7 +96,7 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 		if c := r.config; r.newest != math.MinInt64 && !(c.Delete && c.RetentionMs >= 0 && r.newest < now-c.RetentionMs) {
 			continue
 		}
-		err, ok := unlessHangs(m, p, func() error {
+		err, ok := unlessHangs(m.disks, p, func() error {
 			_, err := p.opened()
 			return err
 		})

@@ -67,8 +67,8 @@ var knownFaults = []knownFault{
 			Old: "func (p *localPublisher) enqueue(d *image.Delta, img *image.Image) {\n",
 			New: "func (p *localPublisher) enqueue(d *image.Delta, img *image.Image) {\n if MUTANT {\n p.apply(d, img)\n return\n}\n"}, {
 			File: "broker/replica/steps.go",
-			Old:  "	if !m.supervised {\n",
-			New:  "	if !m.supervised || MUTANT {\n"}}},
+			Old:  "	if !all.disks.supervised {\n",
+			New:  "	if !all.disks.supervised || MUTANT {\n"}}},
 	{"a leader with a full disk stays the leader",
 		request{1, plain + "partitions=6,log-dirs=1,tls=0", "records", "full-disk"}, `full-disk: hang: .* for progress: .*(writes to|reads of|producer)`,
 		[]mutant.Edit{{File: "broker/replica/full_disk.go",

@@ -33,9 +33,9 @@ func Replicas(m *replica.Manager) Source {
 			p.Gauge("kafka.cluster", "Partition", "InSyncReplicasCount", flag(s.Leads)*float64(s.ISR), labels...)
 			logMetrics(p, s, labels)
 		}
-		p.Gauge("kafka.log", "LogManager", "OfflineLogDirectoryCount", float64(m.OfflineDirs()))
+		p.Gauge("kafka.log", "LogManager", "OfflineLogDirectoryCount", float64(m.Disks().OfflineDirs()))
 		n.print(p)
-		p.Own("gregor_log_directories_full", "Log directories that have no space for the records of clients.", float64(m.FullDirs()))
+		p.Own("gregor_log_directories_full", "Log directories that have no space for the records of clients.", float64(m.Disks().FullDirs()))
 		losses(p, m.Losses())
 		c := m.Replication()
 		p.Own("gregor_replica_failing_fetchers", "Fetchers of this broker that cannot reach their leader.", float64(c.FailingFetchers.Load()))

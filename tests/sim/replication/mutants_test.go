@@ -19,8 +19,8 @@ var mutants = []mutant.Mutant{
 		New:  "	hw := c.storedEnd()\n	if MUTANT {\n		hw = c.logEnd\n	}\n"}}},
 	{Name: "a follower fetches before its flush", Edits: []mutant.Edit{{
 		File: "broker/replica/flush.go",
-		Old:  "	m.opts.Tasks.Sleep(m.stop, done, 0)\n",
-		New:  "	if MUTANT {\n		return true\n	}\n	m.opts.Tasks.Sleep(m.stop, done, 0)\n"}}},
+		Old:  "	m.opts.Tasks.Sleep(m.workers.stop, done, 0)\n",
+		New:  "	if MUTANT {\n		return true\n	}\n	m.opts.Tasks.Sleep(m.workers.stop, done, 0)\n"}}},
 	{Name: "no comparison of leader epochs", Edits: []mutant.Edit{{ // before KIP-101
 		File: "broker/replica/read.go",
 		Old:  "if o.LastFetchedEpoch != ids.NoEpoch {",
