@@ -108,13 +108,22 @@ func (l *Log) markMissing(sealed []listEntry, o *Options) error {
 	for i, m := range missing {
 		missing[i].Certain = m.Certain || o.CleanShutdown || m.To <= o.RecoveryPoint
 		if at := l.floor(m.Segment); at < 0 || l.segs[at].Base != m.Segment {
-			if err := writeFile(l.dir.FS, l.dir.Path+"/"+segment.FileName(m.Segment, segment.LogSuffix), nil, false); err != nil {
+			if err := createPlaceholder(&l.dir, m.Segment); err != nil {
 				return err
 			}
 			l.segs = slices.Insert(l.segs, at+1, segment.Existing(&l.dir, m.Segment, l.env.Clock()))
 		}
 	}
 	return l.dir.FS.SyncDir(l.dir.Path)
+}
+
+// createPlaceholder creates an empty file for a segment that is gone. It never empties a file that has come back.
+func createPlaceholder(dir *segment.Dir, base ids.Offset) error {
+	f, err := dir.FS.OpenFile(dir.Path+"/"+segment.FileName(base, segment.LogSuffix), os.O_RDWR|os.O_CREATE|os.O_EXCL)
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }
 
 // removedStart returns an entry for the records before the first segment if the list was removed with them. Retention would
@@ -140,8 +149,7 @@ func (o *segmentOwner) SegmentGone(s *segment.Segment) error {
 	if l.usable() != nil || !l.contains(s) || s == l.active() || l.tp.Topic == ids.MetadataTopic {
 		return nil
 	}
-	f, err := l.dir.FS.OpenFile(s.Path(), os.O_RDWR|os.O_CREATE|os.O_EXCL)
-	if err != nil || f.Close() != nil { // the directory may be gone too
+	if createPlaceholder(&l.dir, s.Base) != nil { // the directory may be gone too
 		return nil
 	}
 	list := l.ensureList()

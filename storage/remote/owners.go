@@ -41,15 +41,6 @@ func (s *Storage) FindMark(ctx context.Context, owner string) error {
 	return err
 }
 
-// HasMarkOf reports whether a cluster with this id has a Mark, with any metadata topic.
-func (s *Storage) HasMarkOf(ctx context.Context, cluster string) (has bool, err error) {
-	err = s.store.List(ctx, s.MarkKey(""), func(o objects.Object) error {
-		has = has || strings.HasPrefix(o.Key, s.MarkKey(cluster+"."))
-		return nil
-	})
-	return has, err
-}
-
 // ReadMark returns the Mark of a cluster, or objects.ErrNotFound.
 func (s *Storage) ReadMark(ctx context.Context, owner string) (m Mark, err error) {
 	text, err := s.getMark(ctx, s.MarkKey(owner))
@@ -66,11 +57,24 @@ func (s *Storage) WriteMark(ctx context.Context, owner string, m Mark) error {
 	return s.putMark(ctx, s.MarkKey(owner), text)
 }
 
+// eachOwner calls f with the OwnerName of each cluster that has a Mark.
+func (s *Storage) eachOwner(ctx context.Context, f func(owner string) error) error {
+	return s.store.List(ctx, s.MarkKey(""), func(o objects.Object) error { return f(strings.TrimPrefix(o.Key, s.MarkKey(""))) })
+}
+
+// HasMarkOf reports whether a cluster with this id has a Mark, with any metadata topic. It reads no Mark.
+func (s *Storage) HasMarkOf(ctx context.Context, cluster string) (has bool, err error) {
+	err = s.eachOwner(ctx, func(owner string) error {
+		has = has || strings.HasPrefix(owner, cluster+".")
+		return nil
+	})
+	return has, err
+}
+
 // Marks returns the marks of all clusters, by their OwnerName.
 func (s *Storage) Marks(ctx context.Context) (map[string]Mark, error) {
-	all, prefix := map[string]Mark{}, s.MarkKey("")
-	return all, s.store.List(ctx, prefix, func(o objects.Object) (err error) {
-		owner := strings.TrimPrefix(o.Key, prefix)
+	all := map[string]Mark{}
+	return all, s.eachOwner(ctx, func(owner string) (err error) {
 		all[owner], err = s.ReadMark(ctx, owner)
 		return err
 	})
