@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
@@ -150,7 +151,7 @@ func (m *Manager) answerBarriers(s *shard) {
 	for failures := 0; s.answered < s.asked && !s.dropped && m.ctx.Err() == nil; {
 		barrier, leader := s.asked, s.leader
 		m.mu.Unlock()
-		end, err := m.listOffset(s.tp, leader, latest)
+		end, err := m.listOffset(s.tp, leader, logread.End)
 		if err != nil {
 			failures++
 			sleep(m.ctx, backoff.Delay(firstPause, longestPause, failures))
@@ -185,33 +186,18 @@ func (m *Manager) advanced(s *shard, changed map[ids.TopicIDPartition]bool) {
 }
 
 // The special timestamps of ListOffsets.
-const latest, earliest = -1, -2
 
 // listOffset asks for an end of a partition. A new leader refuses to name the latest offset while that may be below its predecessor's.
 func (m *Manager) listOffset(tp ids.TopicPartition, leader ids.LeaderAndEpoch, which int64) (ids.Offset, error) {
 	if leader.Leader == ids.NoNode {
 		return 0, kerr.LeaderNotAvailable
 	}
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 7, -1
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: tp.Topic,
-		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: tp.Partition, CurrentLeaderEpoch: int32(leader.Epoch), Timestamp: which}}}}
-	resp, err := m.requests.DoWhileLeader(m.ctx, leader.Leader, tp, requestTimeout, req)
-	if err != nil {
-		return 0, err
-	}
-	r, ok := resp.(*kmsg.ListOffsetsResponse)
-	if !ok || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return 0, errNoAnswer
-	}
-	p := &r.Topics[0].Partitions[0]
-	if p.ErrorCode == 0 && p.Offset < 0 {
-		return 0, errNoAnswer
-	}
-	return ids.Offset(p.Offset), kerr.ErrorForCode(p.ErrorCode)
+	r := logread.Reader{Send: func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		return m.requests.DoWhileLeader(ctx, leader.Leader, tp, requestTimeout, req)
+	}}
+	found := r.List(m.ctx, []logread.Position{{Topic: tp.Topic, Partition: tp.Partition, LeaderEpoch: int32(leader.Epoch)}}, which)[0]
+	return ids.Offset(found.Offsets[0]), found.Err
 }
-
-var errNoAnswer = errors.New("the leader did not answer for the partition")
 
 // await waits until a condition holds, which it checks with mu.
 func (m *Manager) await(ctx context.Context, s *shard, holds func() bool) error {
@@ -285,7 +271,7 @@ func (m *Manager) produce(ctx context.Context, s *shard, data []byte) (ids.Offse
 	}
 	r, ok := resp.(*kmsg.ProduceResponse)
 	if !ok || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return 0, errNoAnswer
+		return 0, logread.ErrNoAnswer
 	}
 	p := &r.Topics[0].Partitions[0]
 	return ids.Offset(p.BaseOffset), kerr.ErrorForCode(p.ErrorCode)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
 // reader fetches the shards that one broker leads. It ends when there are none.
@@ -54,7 +55,7 @@ func (m *Manager) fetchOnce(node ids.NodeID, r *reader) (goOn bool) {
 	defer cancel()
 	m.mu.Lock()
 	r.interrupt = cancel
-	req, asked, leads := m.fetchRequest(node)
+	asked, positions, wait, leads := m.dueShards(node)
 	if !leads {
 		delete(m.metadata.readers, node)
 	}
@@ -63,81 +64,59 @@ func (m *Manager) fetchOnce(node ids.NodeID, r *reader) (goOn bool) {
 		return false
 	}
 	if len(asked) == 0 {
-		sleep(ctx, time.Duration(req.MaxWaitMillis)*time.Millisecond)
+		sleep(ctx, wait)
 		return m.ctx.Err() == nil
 	}
-	resp, err := m.fetches.Do(ctx, node, req)
-	if answer, ok := resp.(*kmsg.FetchResponse); ok && err == nil {
-		if err = kerr.ErrorForCode(answer.ErrorCode); err == nil {
-			m.takeAnswers(answer, asked)
-			err = errNoAnswer // for those that are left
-		}
+	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		return m.fetches.Do(ctx, node, req)
 	}
-	if !errors.Is(ctx.Err(), context.Canceled) {
-		m.mu.Lock()
-		for _, p := range asked {
-			if p.current() {
-				p.fail(err)
-			}
+	answers, _ := logread.Reader{Send: send, MaxBytes: 16 * fetchBytes, Wait: wait}.Fetch(ctx, positions...)
+	for i, a := range answers {
+		if a.Err == nil || a.ErrorCode != 0 || !errors.Is(ctx.Err(), context.Canceled) { // an interruption is no failure
+			m.takeAnswer(asked[i], &a)
 		}
-		m.mu.Unlock()
 	}
 	return m.ctx.Err() == nil
 }
 
-// fetchRequest asks for the shards of a leader, except those that pause after a failure. It waits no longer than their pause.
-func (m *Manager) fetchRequest(node ids.NodeID) (req *kmsg.FetchRequest, asked map[int32]position, leads bool) {
-	topic, wait := kmsg.NewFetchRequestTopic(), fetchWait
-	asked = map[int32]position{}
-	for i, s := range m.metadata.shards {
+// dueShards returns the shards of a leader, except those that pause after a failure. `wait` is no longer than their pause.
+func (m *Manager) dueShards(node ids.NodeID) (asked []position, positions []logread.Position, wait time.Duration, leads bool) {
+	wait = fetchWait
+	for _, s := range m.metadata.shards {
 		if s == nil || s.leader.Leader != node {
 			continue
 		}
-		leads, topic.TopicID = true, s.topic
+		leads = true
 		if pause := time.Until(s.retryAt); pause > 0 {
 			wait = min(wait, pause+time.Millisecond)
 			continue
 		}
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.PartitionMaxBytes = int32(i), int32(s.leader.Epoch), fetchBytes
-		p.FetchOffset, p.LastFetchedEpoch = int64(s.catalog.Next), int32(s.catalog.Epoch)
-		topic.Partitions, asked[p.Partition] = append(topic.Partitions, p), position{s, s.leader, s.catalog.Next}
+		asked = append(asked, position{s, s.leader, s.catalog.Next})
+		positions = append(positions, logread.Position{Topic: s.tp.Topic, TopicID: s.topic, Partition: s.tp.Partition, LeaderEpoch: int32(s.leader.Epoch),
+			Offset: int64(s.catalog.Next), MaxBytes: fetchBytes, LastEpoch: new(int32(s.catalog.Epoch))})
 	}
-	req = kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.SessionEpoch, req.Topics = 13, -1, -1, []kmsg.FetchRequestTopic{topic}
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, 16*fetchBytes, int32(wait.Milliseconds())
-	return req, asked, leads
+	return asked, positions, wait, leads
 }
 
-// takeAnswers applies a response, and removes the shards that it answers from `asked`.
-func (m *Manager) takeAnswers(resp *kmsg.FetchResponse, asked map[int32]position) {
-	for _, t := range resp.Topics {
-		for i := range t.Partitions {
-			answer := &t.Partitions[i]
-			p, ok := asked[answer.Partition]
-			if !ok {
-				continue
-			}
-			delete(asked, answer.Partition)
-			next, err := ids.Offset(answer.DivergingEpoch.EndOffset), kerr.ErrorForCode(answer.ErrorCode)
-			if err == kerr.OffsetOutOfRange {
-				next, err = m.listOffset(p.tp, p.of, earliest)
-			}
-			m.mu.Lock()
-			if p.current() {
-				if err == nil && next >= 0 {
-					m.skipTo(p.shard, next)
-				} else if err == nil {
-					err = m.applyBatches(p.shard, answer.RecordBatches)
-				}
-				if err != nil {
-					p.fail(err)
-				} else {
-					p.failures, p.lastErr = 0, nil
-				}
-			}
-			m.mu.Unlock()
-		}
+func (m *Manager) takeAnswer(p position, a *logread.Answer) {
+	next, err := ids.Offset(a.DivergingEpoch.EndOffset), a.Err
+	if err == kerr.OffsetOutOfRange {
+		next, err = m.listOffset(p.tp, p.of, logread.Start)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case !p.current():
+		return
+	case err == nil && next >= 0:
+		m.skipTo(p.shard, next)
+	case err == nil && len(a.RecordBatches) > 0:
+		err = m.applyBatches(p.shard, a)
+	}
+	if err != nil {
+		p.fail(err)
+	} else {
+		p.failures, p.lastErr = 0, nil
 	}
 }
 
@@ -156,31 +135,23 @@ func (m *Manager) skipTo(s *shard, next ids.Offset) {
 	m.advanced(s, nil)
 }
 
-func (m *Manager) applyBatches(s *shard, data []byte) error {
-	if len(data) == 0 {
-		return nil
-	}
+func (m *Manager) applyBatches(s *shard, a *logread.Answer) error {
 	changed, before := map[ids.TopicIDPartition]bool{}, s.catalog.Next
 	defer func() {
 		m.metadata.saved.behind += int64(s.catalog.Next - before)
 		m.advanced(s, changed)
 	}()
-	for len(data) > 0 {
-		v, rest, err := batch.Next(data)
-		if errors.Is(err, batch.ErrIncomplete) && s.catalog.Next > before {
-			break
-		}
-		if err == nil {
-			err = v.VerifyCRC()
-		}
+	for v, err := range a.Batches(0) {
 		if err != nil {
 			return err
 		}
 		complete := !s.catalog.Incomplete
-		if err = s.catalog.ApplyBatch(v, m.o.ClusterID, func(p ids.TopicIDPartition) { changed[p] = true }); complete && s.catalog.Incomplete {
+		if err = s.catalog.ApplyBatch(v.View, m.o.ClusterID, func(p ids.TopicIDPartition) { changed[p] = true }); complete && s.catalog.Incomplete {
 			m.logLoss(s, "A record of "+ids.RemoteMetadataTopic+" is missing or unreadable", zap.Int64("offset", int64(v.BaseOffset())), zap.Error(err))
 		}
-		data = rest
+	}
+	if s.catalog.Next == before {
+		return batch.ErrIncomplete
 	}
 	return nil
 }

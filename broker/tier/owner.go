@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/storage/objects"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/remote"
@@ -250,7 +251,7 @@ func (m *Manager) recordOwner(ctx context.Context) error {
 	resp, err := m.o.Controller.Do(ctx, req)
 	answer, _ := resp.(*kmsg.IncrementalAlterConfigsResponse)
 	if err != nil || answer == nil || len(answer.Resources) != 1 {
-		return fmt.Errorf("%w: %w", errController, cmp.Or(err, errNoAnswer))
+		return fmt.Errorf("%w: %w", errController, cmp.Or(err, logread.ErrNoAnswer))
 	}
 	if err = kerr.ErrorForCode(answer.Resources[0].ErrorCode); kerr.IsRetriable(err) {
 		return fmt.Errorf("%w: %w", errController, err)

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -92,8 +93,9 @@ func legacyField(buf []byte, at int) []byte {
 
 // Upgrader reads stored batches of every format. The zero value is ready, and only one goroutine may use it.
 type Upgrader struct {
-	builder Builder
-	plain   []byte
+	MaxBytes int64 // limits the messages in a compressed one; 0 = maxLegacyBytes
+	builder  Builder
+	plain    []byte
 }
 
 // Next is like the function Next, but also accepts a message of format 0 or 1. It verifies the CRC of such a message, and
@@ -115,7 +117,7 @@ func (u *Upgrader) Next(buf []byte) (v View, rest []byte, err error) {
 		if m.Magic == 0 && m.Codec() == Lz4 {
 			value = withLz4HeaderChecksum(value)
 		}
-		if u.plain, err = Decompress(u.plain[:0], m.Codec(), value, maxLegacyBytes); err != nil {
+		if u.plain, err = Decompress(u.plain[:0], m.Codec(), value, cmp.Or(u.MaxBytes, maxLegacyBytes)); err != nil {
 			return nil, buf, err
 		}
 		messages = u.plain

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
 // newPartitionsInterval is the time after which --follow looks for new topics and partitions.
@@ -79,7 +80,7 @@ func (r *reader) refresh(ctx context.Context) {
 			switch c := r.cursors[partition{name, p.Partition}]; {
 			case c == nil:
 			case c.topicID != t.TopicID:
-				r.fail(c, time.Now(), permanentError{errors.New("the topic was deleted and created again")})
+				r.fail(c, time.Now(), logread.Permanent(errors.New("the topic was deleted and created again")))
 			default:
 				c.leader, c.epoch = p.Leader, p.LeaderEpoch
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
 // followAsMember joins a consumer group, and commits records after it has printed them. It returns nil after a signal.
@@ -108,7 +109,7 @@ func (f *flags) memberErrors(fetches kgo.Fetches) error {
 		if e.Topic != "" {
 			err = fmt.Errorf("%v: %w", partition{e.Topic, e.Partition}, e.Err)
 		}
-		if isRebalance(err) || e.Topic == "" && IsTemporary(err) || errors.As(err, new(*kgo.ErrDataLoss)) {
+		if isRebalance(err) || e.Topic == "" && logread.IsTemporary(err) || errors.As(err, new(*kgo.ErrDataLoss)) {
 			command.Notice("still trying: %v", err)
 		} else {
 			errs = append(errs, err)

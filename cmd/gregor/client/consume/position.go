@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
 // position says where to begin in each partition.
@@ -72,7 +73,7 @@ func (p position) resolve(of partition, log logOffsets) (int64, error) {
 	case p.kind == atEnd, p.kind == atTime && log.atTime < 0:
 		offset = log.end
 	case p.kind == atOffset && p.n > max(log.end, log.highWatermark):
-		return 0, permanentError{fmt.Errorf("--from %d is after its end, which is offset %d; write a smaller offset or end, or choose partitions with --partition", p.n, max(log.end, log.highWatermark))}
+		return 0, logread.Permanent(fmt.Errorf("--from %d is after its end, which is offset %d; write a smaller offset or end, or choose partitions with --partition", p.n, max(log.end, log.highWatermark)))
 	case p.kind == atOffset && p.n < log.start:
 		command.Notice("%v: offsets %d to %d were deleted, so it is read from offset %d on", of, p.n, log.start-1, log.start)
 	case p.kind == atOffset:

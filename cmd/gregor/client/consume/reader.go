@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
 // errEnough stops the reader when it has printed enough records. It is not a failure.
@@ -142,7 +143,7 @@ func (r *reader) ask(ctx context.Context) {
 		for _, c := range cursors {
 			r.cursors[c.partition].asked = true
 		}
-		req := request{broker: r.cl.Broker(int(broker)), cursors: cursors, committed: r.committed}
+		req := request{logread.Reader{Send: r.cl.Broker(int(broker)).Request, Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}, cursors}
 		go func() {
 			limited, cancel := context.WithTimeout(ctx, r.timeout)
 			defer cancel()
@@ -270,7 +271,7 @@ func (r *reader) place(c *cursor, log logOffsets) error {
 		command.Notice("%v: the log was truncated from offset %d to %d", c.partition, c.next, log.end)
 		c.next = log.end
 	case c.next > log.end:
-		return permanentError{fmt.Errorf("the log was truncated to offset %d", log.end)}
+		return logread.Permanent(fmt.Errorf("the log was truncated to offset %d", log.end))
 	default: // listing again is no progress
 		c.listed = true
 		return kerr.OffsetNotAvailable
@@ -308,7 +309,7 @@ func (r *reader) fail(c *cursor, since time.Time, err error) {
 	failing := time.Since(c.failingSince)
 	c.retryAt = time.Now().Add(retryDelay)
 	switch {
-	case !IsTemporary(err) || !r.follow && failing >= r.timeout:
+	case !logread.IsTemporary(err) || !r.follow && failing >= r.timeout:
 		what := "was not read"
 		if c.started {
 			what = fmt.Sprintf("was not read from offset %d on", c.next)
@@ -324,16 +325,4 @@ func (r *reader) fail(c *cursor, since time.Time, err error) {
 		c.told = true
 		command.Notice("still trying: %v: %v", c.partition, err)
 	}
-}
-
-// permanentError is an error without a code of Kafka after which another attempt cannot succeed.
-type permanentError struct{ error }
-
-// IsTemporary reports whether another ListOffsets or Fetch request may succeed after an error.
-func IsTemporary(err error) bool {
-	code, ok := errors.AsType[*kerr.Error](err)
-	if !ok {
-		return !errors.As(err, new(permanentError))
-	}
-	return code.Retriable && code != kerr.CorruptMessage || code == kerr.FencedLeaderEpoch || code == kerr.OffsetOutOfRange
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
@@ -222,7 +223,7 @@ func (t *Topic) checkAnswer(a *kmsg.CreateTopicsResponseTopic, validateOnly bool
 // awaitLeaders waits until each partition continues after its restored records.
 func (r *restorer) awaitLeaders(ctx context.Context) {
 	last := map[*Topic]error{}
-	err := tiered.Retry(ctx, serveTimeout, func() (pending error) {
+	err := logread.Retry(ctx, serveTimeout, func() (pending error) {
 		found, err := offsets.Describe(ctx, r.cl, names(r.with(Possible)))
 		if err != nil {
 			return err

@@ -10,7 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
 const (
@@ -24,10 +26,9 @@ const (
 // logReader reads partitions with single Fetch requests. Unlike a consumer, it knows when it has reached an offset
 // whose record was aborted or removed by compaction.
 type logReader struct {
-	cl           *kgo.Client
-	decompressor kgo.Decompressor
-	topics       map[string]kadm.TopicDetail
-	kept         map[topicPartition]fetched
+	cl     *kgo.Client
+	topics map[string]kadm.TopicDetail
+	kept   map[topicPartition]fetched
 }
 
 // fetched has all records in [from, next) that the reader may see.
@@ -37,23 +38,7 @@ type fetched struct {
 }
 
 func newLogReader(cl *kgo.Client) *logReader {
-	return &logReader{cl: cl, decompressor: kgo.DefaultDecompressor(), topics: map[string]kadm.TopicDetail{}, kept: map[topicPartition]fetched{}}
-}
-
-// retry repeats f while its error may be temporary.
-func retry(ctx context.Context, f func() error) error {
-	for end := time.Now().Add(retryTimeout); ; {
-		err := f()
-		code, isCode := errors.AsType[*kerr.Error](err)
-		if err == nil || isCode && (!code.Retriable || code == kerr.CorruptMessage) || time.Now().After(end) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(200 * time.Millisecond):
-		}
-	}
+	return &logReader{cl: cl, topics: map[string]kadm.TopicDetail{}, kept: map[topicPartition]fetched{}}
 }
 
 // topic returns the metadata of a topic, from memory if possible.
@@ -125,7 +110,7 @@ var errOpenTransaction = errors.New("a transaction is still open; 'gregor txn li
 
 // fetch reads at least one batch. The error wraps kerr.OffsetOutOfRange if the log has no such offset.
 func (l *logReader) fetch(ctx context.Context, tp topicPartition, from int64, committed bool) (got fetched, err error) {
-	err = retry(ctx, func() (err error) {
+	err = logread.Retry(ctx, retryTimeout, func() (err error) {
 		if got, err = l.fetchOnce(ctx, tp, from, committed); err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
 			delete(l.topics, tp.topic) // the leader may have changed
 		}
@@ -146,33 +131,12 @@ func (l *logReader) fetchOnce(ctx context.Context, tp topicPartition, from int64
 	if !ok || leader.Leader < 0 {
 		return fetched{}, kerr.LeaderNotAvailable
 	}
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = tp.partition, from, fetchBytes, leader.LeaderEpoch
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes, req.MinBytes, req.MaxWaitMillis, req.SessionEpoch = fetchBytes, 1, 500, -1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: tp.topic, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	options := kgo.ProcessFetchPartitionOpts{Offset: from, Topic: tp.topic, Partition: tp.partition}
-	if committed {
-		req.IsolationLevel, options.IsolationLevel = 1, kgo.ReadCommitted()
-	}
-	resp, err := req.RequestWith(ctx, l.cl.Broker(int(leader.Leader)))
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
-		return fetched{}, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return fetched{}, errors.New("the broker did not answer for the partition")
-	}
-	part, next := kgo.ProcessFetchPartition(options, &resp.Topics[0].Partitions[0], l.decompressor, nil)
-	switch {
-	case errors.Is(part.Err, kerr.FencedLeaderEpoch):
-		return fetched{}, kerr.NotLeaderForPartition // unlike the original error, it is retriable
-	case part.Err != nil:
-		return fetched{}, part.Err
-	case next > from:
-		return fetched{from, next, part.Records}, nil
+	r := logread.Reader{Send: l.cl.Broker(int(leader.Leader)).Request, Committed: committed, MaxBytes: fetchBytes, Wait: 500 * time.Millisecond}
+	answers, _ := r.Fetch(ctx, logread.Position{Topic: tp.topic, TopicID: t.ID, Partition: tp.partition, LeaderEpoch: leader.LeaderEpoch, Offset: from, MaxBytes: fetchBytes})
+	part := &answers[0]
+	switch records, next, err := client.Records(part); {
+	case err != nil || next > from:
+		return fetched{from, next, records}, err
 	case from < part.LastStableOffset || !committed && from < part.HighWatermark:
 		return fetched{}, kerr.OffsetNotAvailable // the broker is still downloading the records from remote storage
 	case committed:

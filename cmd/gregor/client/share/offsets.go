@@ -18,6 +18,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
 // topicPartition identifies a partition.
@@ -53,7 +54,7 @@ func lookUp(ctx context.Context, cl *kgo.Client, name string) (*group, error) {
 	}
 	g := &group{name: name, coordinator: cl.Broker(int(node)), node: node}
 	var resp *kmsg.ListGroupsResponse
-	refused := retry(ctx, func() error { // the broker may still be loading the groups of other partitions
+	refused := logread.Retry(ctx, retryTimeout, func() error { // the broker may still be loading the groups of other partitions
 		if resp, err = kmsg.NewPtrListGroupsRequest().RequestWith(ctx, g.coordinator); err == nil && resp.ErrorCode == kerr.CoordinatorLoadInProgress.Code {
 			return kerr.CoordinatorLoadInProgress
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
 // blockOffsets is the number of offsets in one block of sentLetters.
@@ -58,7 +59,7 @@ func (s *sentLetters) load(ctx context.Context, logs *logReader, letters []logRa
 		return nil
 	}
 	var all []logRange
-	err := retry(ctx, func() (err error) {
+	err := logread.Retry(ctx, retryTimeout, func() (err error) {
 		all, err = position{}.resolve(ctx, logs.cl, s.topic)
 		return err
 	})

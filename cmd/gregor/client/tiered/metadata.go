@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
@@ -45,7 +45,7 @@ func ReadMetadata(ctx context.Context, cl *kgo.Client) (*Metadata, error) {
 
 // CatchUp reads the records that were committed before the call.
 func (m *Metadata) CatchUp(ctx context.Context) error {
-	err := Retry(ctx, retryTimeout, func() error { return m.read(ctx) })
+	err := logread.Retry(ctx, retryTimeout, func() error { return m.read(ctx) })
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition) && m.catalogs == nil:
 		return fmt.Errorf("the topic %s does not exist. Brokers create it when they have a store, and are as many as "+
@@ -86,27 +86,13 @@ func (m *Metadata) read(ctx context.Context) error {
 
 // fetch applies at least one batch. A consumer would not do, because the catalog takes whole batches.
 func (m *Metadata) fetch(ctx context.Context, of *kmsg.MetadataResponseTopicPartition, c *catalog.Catalog) error {
-	from, p := c.Next, kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = of.Partition, int64(from), fetchBytes
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes, req.MinBytes, req.MaxWaitMillis, req.SessionEpoch = fetchBytes, 1, 500, -1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: ids.RemoteMetadataTopic, TopicID: m.topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	resp, err := req.RequestWith(ctx, m.cl.Broker(int(of.Leader)))
-	if err != nil {
-		return fmt.Errorf("%w: %w", kerr.BrokerNotAvailable, err)
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), offsets.ErrNoAnswer)
-	}
-	answer := &resp.Topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
-		return err
-	}
-	for v, rest, err := batch.Next(answer.RecordBatches); err == nil; v, rest, err = batch.Next(rest) {
-		if err := v.VerifyCRC(); err != nil {
+	from, r := c.Next, logread.Reader{Send: m.cl.Broker(int(of.Leader)).Request, MaxBytes: fetchBytes, Wait: 500 * time.Millisecond}
+	answers, _ := r.Fetch(ctx, logread.Position{Topic: ids.RemoteMetadataTopic, TopicID: m.topic, Partition: of.Partition, LeaderEpoch: of.LeaderEpoch, Offset: int64(from), MaxBytes: fetchBytes})
+	for b, err := range answers[0].Batches(0) {
+		if err != nil {
 			return fmt.Errorf("offset %d: %w", c.Next, err)
 		}
-		_ = c.ApplyBatch(v, m.cluster, nil) // brokers also skip what they cannot decode; it sets Incomplete
+		_ = c.ApplyBatch(b.View, m.cluster, nil) // brokers also skip what they cannot decode; it sets Incomplete
 	}
 	if c.Next == from {
 		return kerr.OffsetNotAvailable
@@ -146,19 +132,4 @@ func (m *Metadata) Write(ctx context.Context, records []catalog.Record) []error 
 		}
 	}
 	return errs
-}
-
-// Retry repeats f while it returns an error code that may be temporary.
-func Retry(ctx context.Context, timeout time.Duration, f func() error) error {
-	for end := time.Now().Add(timeout); ; {
-		err := f()
-		if !kerr.IsRetriable(err) || time.Now().After(end) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
 }

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
 // Limits of the fetches from one leader for one page. A broker returns no part of a batch, so a partition gets room
@@ -105,16 +105,11 @@ func fetchTimes(ctx context.Context, r *web.Request, topics offsets.Topics, lead
 			s.finish(tp, recordTime{problem: notAnswered})
 		}
 	}
-	rest := recordTime{problem: notReached}
 	for n, bytes, began := 0, 0, time.Now(); len(s.open) > 0 && n < maxFetches && bytes < allFetchBytes && (n < minFetches || time.Since(began) < fetchTime); n++ {
-		size, ok := s.fetch(ctx, r.Client.Broker(int(leader)))
-		if bytes += size; !ok {
-			rest.problem = notAnswered
-			break
-		}
+		bytes += s.fetch(ctx, r.Client.Broker(int(leader)))
 	}
 	for tp := range s.open {
-		s.finish(tp, rest)
+		s.finish(tp, recordTime{problem: notReached})
 	}
 	return s.found
 }
@@ -129,56 +124,39 @@ func (s *timeSearch) finish(tp ids.TopicPartition, t recordTime) {
 
 // fetch sends one request, and returns the size of the batches in the response. The order of the partitions varies,
 // and the first one gets a batch of any size.
-func (s *timeSearch) fetch(ctx context.Context, leader *kgo.Broker) (bytes int, ok bool) {
-	req, index, names := kmsg.NewPtrFetchRequest(), map[string]int{}, map[[16]byte]string{}
-	req.MaxBytes, req.SessionEpoch = fetchBytes, -1
+func (s *timeSearch) fetch(ctx context.Context, leader *kgo.Broker) (bytes int) {
+	var positions []logread.Position
 	for tp, open := range s.open {
-		if _, ok := index[tp.Topic]; !ok {
-			id := s.topics[tp.Topic].TopicID
-			index[tp.Topic], names[id] = len(req.Topics), tp.Topic
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: tp.Topic, TopicID: id})
-		}
-		p, t := kmsg.NewFetchRequestTopicPartition(), &req.Topics[index[tp.Topic]]
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = tp.Partition, int64(max(open.from, open.offsets[0])), open.maxBytes
-		t.Partitions = append(t.Partitions, p)
+		t := s.topics[tp.Topic]
+		positions = append(positions, logread.Position{Topic: tp.Topic, TopicID: t.TopicID, Partition: tp.Partition,
+			LeaderEpoch: t.Partitions[tp.Partition].LeaderEpoch, Offset: int64(max(open.from, open.offsets[0])), MaxBytes: open.maxBytes})
 	}
-	resp, err := req.RequestWith(ctx, leader)
-	if err != nil || resp.ErrorCode != 0 {
-		return 0, false
-	}
-	for _, t := range resp.Topics {
-		if t.Topic == "" {
-			t.Topic = names[t.TopicID]
-		}
-		for i := range t.Partitions {
-			if tp := (ids.TopicPartition{Topic: t.Topic, Partition: t.Partitions[i].Partition}); s.open[tp] != nil {
-				s.read(tp, &t.Partitions[i])
-			}
-			bytes += len(t.Partitions[i].RecordBatches)
+	answers, _ := logread.Reader{Send: leader.Request, MaxBytes: fetchBytes}.Fetch(ctx, positions...)
+	for _, a := range answers {
+		if bytes += len(a.RecordBatches); a.Err != logread.ErrThrottled {
+			s.read(ids.TopicPartition{Topic: a.From.Topic, Partition: a.From.Partition}, &a)
 		}
 	}
-	return bytes, true
+	return bytes
 }
 
 // read finds the timestamps of the positions that the response for a partition covers. It skips transaction markers.
-func (s *timeSearch) read(tp ids.TopicPartition, p *kmsg.FetchResponseTopicPartition) {
-	if p.ErrorCode != 0 {
-		s.finish(tp, recordTime{problem: notAnswered})
-		return
-	}
+func (s *timeSearch) read(tp ids.TopicPartition, p *logread.Answer) {
 	open := s.open[tp]
-	var stored batch.Upgrader
-	b, rest, err := stored.Next(p.RecordBatches)
-	if err != nil {
-		open.maxBytes = largeBatchBytes
-	}
-	for ; err == nil; b, rest, err = stored.Next(rest) {
+	for b, err := range p.Batches(0) {
+		if err != nil {
+			s.finish(tp, recordTime{problem: notAnswered})
+			return
+		}
 		open.from = b.NextOffset()
 		for !b.IsControl() && b.Count() > 0 && len(open.offsets) > 0 && open.offsets[0] < open.from {
 			at := group.Position{TopicPartition: tp, Offset: open.offsets[0]}
-			s.found[at], open.offsets = timeOf(b), open.offsets[1:]
+			s.found[at], open.offsets = timeOf(b.View), open.offsets[1:]
 			s.cache.add(keyOf(s.topics, at), s.found[at])
 		}
+	}
+	if int64(open.from) <= p.From.Offset {
+		open.maxBytes = largeBatchBytes
 	}
 	if len(open.offsets) == 0 || int64(max(open.from, open.offsets[0])) >= p.HighWatermark {
 		s.finish(tp, recordTime{ms: group.NoRecord})

@@ -6,13 +6,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
 // The sizes of a batch without compression. Each reader holds one small batch, and a console one large batch.
@@ -25,56 +23,27 @@ const maxHeaders = 100_000
 
 var errTooManyHeaders = fmt.Errorf("a record has more than %s headers; 'gregor consume' reads it", web.Number(maxHeaders))
 
-// abortedTransactions finds the batches of aborted transactions in the response for one partition.
-type abortedTransactions struct {
-	later     []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset
-	producers map[int64]bool                                       // whose present transaction was aborted
-}
-
-// includes must be called for each batch, in order.
-func (a *abortedTransactions) includes(v batch.View) bool {
-	for ; len(a.later) > 0 && a.later[0].FirstOffset <= int64(v.LastOffset()); a.later = a.later[1:] {
-		a.producers[a.later[0].ProducerID] = true
-	}
-	if v.IsControl() {
-		delete(a.producers, v.ProducerID())
-	}
-	return v.IsTransactional() && a.producers[v.ProducerID()]
-}
-
 // readBatches reads the whole batches of a response, until the range of the cursor ends or changes.
-func (rd *reader) readBatches(ctx context.Context, c *cursor, p *kmsg.FetchResponseTopicPartition, s scanner) error {
-	aborted := abortedTransactions{p.AbortedTransactions, map[int64]bool{}}
-	slices.SortFunc(aborted.later, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
-		return cmp.Compare(a.FirstOffset, b.FirstOffset)
-	})
-	for rest := p.RecordBatches; c.active(); {
-		v, after, err := batch.Next(rest)
-		if errors.Is(err, batch.ErrIncomplete) {
-			c.fetchBytes = min(4*c.fetchBytes, responseBytes)
+func (rd *reader) readBatches(ctx context.Context, c *cursor, a *logread.Answer, s scanner) error {
+	for v, err := range a.Batches(smallBatchBytes) {
+		if err != nil {
+			c.failAt(c.next, err, smallBatchBytes)
 			return nil
-		} else if err != nil {
-			c.failAt(c.next, err)
-			return nil
-		}
-		rest = after
-		skip := aborted.includes(v) && rd.committed || v.IsControl()
-		if int64(v.NextOffset()) <= c.next {
-			continue
 		}
 		c.servedIn, c.failingSince = rd.round+1, time.Time{}
 		c.next = max(min(c.next, int64(v.BaseOffset())), c.floor)
-		if skip || int64(v.BaseOffset()) >= c.to {
+		if v.Hidden || int64(v.BaseOffset()) >= c.to {
 			rd.count(c, int64(v.Len()))
-		} else if err := rd.readBatch(ctx, c, v, s); err != nil || c.err != nil {
+		} else if err := rd.readBatch(ctx, c, v.View, s); err != nil || c.err != nil {
 			return err
 		}
 		next := min(int64(v.NextOffset()), c.to)
 		c.next, c.floor = next, next
-		if err := s.advance(c); err != nil || c.next != next {
+		if err := s.advance(c); err != nil || c.next != next || !c.active() {
 			return err
 		}
 	}
+	c.fetchBytes = min(4*c.fetchBytes, responseBytes)
 	return nil
 }
 
@@ -121,16 +90,16 @@ func (rd *reader) readBatch(ctx context.Context, c *cursor, v batch.View, s scan
 		}
 	}
 	if err = cmp.Or(err, it.Err()); err != nil {
-		c.failAt(int64(v.BaseOffset()), err)
+		c.failAt(int64(v.BaseOffset()), err, largeBatchBytes)
 	}
 	return nil
 }
 
-// decompress verifies a batch, and returns it without compression. It appends to `buffer` if there is a codec.
+// decompress returns a batch without compression. It appends to `buffer` if there is a codec.
 func decompress(buffer []byte, v batch.View, limit int64) (batch.View, error) {
 	const codecAt, codecBits = 22, 0b111 // in the attributes
-	if err := v.VerifyCRC(); err != nil || v.Codec() == batch.None {
-		return v, err
+	if v.Codec() == batch.None {
+		return v, nil
 	}
 	buffer = append(buffer, v[:batch.HeaderSize]...)
 	buffer[codecAt] &^= codecBits
@@ -170,14 +139,9 @@ func hasTooManyHeaders(records []byte) bool {
 	return false
 }
 
-// failAt gives a partition up because of a batch.
-func (c *cursor) failAt(offset int64, err error) {
-	switch {
-	case errors.Is(err, batch.ErrTooLarge):
-		c.err = fmt.Errorf("the batch at offset %d has more than %s without compression; 'gregor consume' reads it", offset, web.Bytes(largeBatchBytes))
-	case errors.Is(err, batch.ErrMagic):
-		c.err = fmt.Errorf("the batch at offset %d has a format from before Kafka 0.11; 'gregor consume' reads it", offset)
-	default:
-		c.err = fmt.Errorf("offset %d: %w", offset, err)
+// failAt gives a partition up because of a batch, which was read with a limit in bytes.
+func (c *cursor) failAt(offset int64, err error, limit int64) {
+	if c.err = fmt.Errorf("offset %d: %w", offset, err); errors.Is(err, batch.ErrTooLarge) {
+		c.err = fmt.Errorf("the batch at offset %d has more than %s without compression; 'gregor consume' reads it", offset, web.Bytes(limit))
 	}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/consume"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
 // retryDelay is the time before the leaders are looked up again after an error.
@@ -194,7 +194,7 @@ func (rd *reader) fail(c *cursor, since time.Time, err error) {
 	if c.listed = false; c.failingSince.IsZero() {
 		c.failingSince = since
 	}
-	if !c.done && (!consume.IsTemporary(err) || time.Since(c.failingSince) >= rd.retry) {
+	if !c.done && (!logread.IsTemporary(err) || time.Since(c.failingSince) >= rd.retry) {
 		c.err = err
 	}
 }

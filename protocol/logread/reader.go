@@ -1,0 +1,134 @@
+// Package logread reads partitions from their leader with single Fetch and ListOffsets requests. Unlike a consumer, it
+// shows the error of each partition, and the offsets that have no record. Its callers find the leaders.
+package logread
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// Start and End are the timestamps with which List asks for the ends of a log.
+const Start, End = -2, -1
+
+// Reader asks one broker. Its methods return a result for each position, in the same order.
+type Reader struct {
+	Send      func(context.Context, kmsg.Request) (kmsg.Response, error) // may change the version
+	Committed bool                                                       // read_committed
+	MaxBytes  int32                                                      // of a response; a broker exceeds it only for a single larger batch
+	Wait      time.Duration                                              // for the first record
+}
+
+// Position is a place in a partition. A request may name a partition only once.
+type Position struct {
+	Topic                  string
+	TopicID                [16]byte
+	Partition, LeaderEpoch int32
+	Offset                 int64
+	MaxBytes               int32
+	LastEpoch              *int32 // of the batch before Offset; if it is set, the leader reports a log that diverges
+}
+
+func (r Reader) isolation() int8 {
+	if r.Committed {
+		return 1
+	}
+	return 0
+}
+
+// send returns an empty response with an error.
+func send[R kmsg.Response](ctx context.Context, r Reader, req kmsg.Request) (R, error) {
+	resp, err := r.Send(ctx, req)
+	if typed, ok := resp.(R); ok && err == nil {
+		return typed, nil
+	}
+	if err == nil || errors.Is(cmp.Or(ctx.Err(), err), context.DeadlineExceeded) {
+		err = ErrNoAnswer
+	}
+	return req.ResponseKind().(R), err
+}
+
+// Fetch sends one request. Earlier positions get the room in the response first. throttle is the pause that a quota demands.
+func (r Reader) Fetch(ctx context.Context, positions ...Position) (answers []Answer, throttle time.Duration) {
+	req, topics, names := kmsg.NewPtrFetchRequest(), map[string]int{}, map[[16]byte]string{}
+	req.Version, req.SessionEpoch, req.IsolationLevel = 13, -1, r.isolation()
+	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = int32(min(r.Wait, 1)), r.MaxBytes, int32(r.Wait.Milliseconds())
+	for _, at := range positions {
+		if _, ok := topics[at.Topic]; !ok {
+			topics[at.Topic], names[at.TopicID] = len(req.Topics), at.Topic
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: at.Topic, TopicID: at.TopicID})
+		}
+		p, t := kmsg.NewFetchRequestTopicPartition(), &req.Topics[topics[at.Topic]]
+		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = at.Partition, at.LeaderEpoch, at.Offset, at.MaxBytes
+		p.LastFetchedEpoch = *cmp.Or(at.LastEpoch, &p.LastFetchedEpoch)
+		t.Partitions = append(t.Partitions, p)
+	}
+	resp, err := send[*kmsg.FetchResponse](ctx, r, req)
+	found, missing := map[ids.TopicPartition]Answer{}, ErrNoAnswer
+	if resp.ThrottleMillis > 0 {
+		missing = ErrThrottled
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			found[ids.TopicPartition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Partition: p.Partition}] = Answer{FetchResponseTopicPartition: p}
+		}
+	}
+	for _, at := range positions {
+		a, ok := found[ids.TopicPartition{Topic: at.Topic, Partition: at.Partition}]
+		a.From, a.committed = at, r.Committed
+		if a.Err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode), kerr.ErrorForCode(a.ErrorCode)); !ok && a.Err == nil {
+			a.Err = missing
+		}
+		answers = append(answers, a)
+	}
+	return answers, time.Duration(resp.ThrottleMillis) * time.Millisecond
+}
+
+// Listed has an offset for each timestamp, which is valid unless Err is set. It is -1 if no record is that late.
+type Listed struct {
+	Offsets []int64
+	Err     error
+}
+
+// List sends one request for each timestamp, which is Start, End, or in ms since 1970.
+func (r Reader) List(ctx context.Context, positions []Position, timestamps ...int64) []Listed {
+	out := make([]Listed, len(positions))
+	for n, ms := range timestamps {
+		req, topics, open := kmsg.NewPtrListOffsetsRequest(), map[string]int{}, map[ids.TopicPartition]*Listed{}
+		req.Version, req.IsolationLevel = 7, r.isolation()
+		for i, at := range positions {
+			if out[i].Offsets = append(out[i].Offsets, -1); out[i].Err != nil {
+				continue
+			}
+			if _, ok := topics[at.Topic]; !ok {
+				topics[at.Topic] = len(req.Topics)
+				req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: at.Topic})
+			}
+			p, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[topics[at.Topic]]
+			p.Partition, p.CurrentLeaderEpoch, p.Timestamp = at.Partition, at.LeaderEpoch, ms
+			t.Partitions, open[ids.TopicPartition{Topic: at.Topic, Partition: at.Partition}] = append(t.Partitions, p), &out[i]
+		}
+		if len(open) == 0 {
+			continue
+		}
+		resp, err := send[*kmsg.ListOffsetsResponse](ctx, r, req)
+		for _, l := range open {
+			l.Err = cmp.Or(err, ErrNoAnswer)
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				noEnd := p.ErrorCode == 0 && p.Offset < 0 && (ms == Start || ms == End)
+				if l := open[ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}]; l != nil && !noEnd {
+					l.Offsets[n], l.Err = p.Offset, kerr.ErrorForCode(p.ErrorCode)
+				}
+			}
+		}
+	}
+	return out
+}
