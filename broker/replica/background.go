@@ -41,8 +41,7 @@ func (m *Manager) StartReports() {
 
 // Close stops the background work and ends all leaderships. The logs remain open, see CloseLogs.
 func (m *Manager) Close() {
-	close(m.workers.stop)
-	m.repairer.cancel()
+	m.workers.cancel()
 	m.fetchers.close()
 	for _, d := range m.disks.all {
 		d.flushes.close()

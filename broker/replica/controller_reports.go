@@ -118,16 +118,7 @@ func (r *reporter) run() {
 	if r.m.workers.stopping() {
 		return
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	go func() {
-		select {
-		case <-r.m.workers.stop:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	pause := time.Duration(0)
+	ctx, pause := r.m.workers.ctx, time.Duration(0)
 	for {
 		if err := r.report(ctx); err == nil {
 			pause = 0

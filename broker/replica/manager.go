@@ -113,8 +113,9 @@ func New(o Options) *Manager {
 	if o.Monotonic == nil {
 		o.Monotonic = o.Clock
 	}
+	ctx, cancel := context.WithCancel(context.Background())
 	m := &Manager{
-		opts: o, log: o.Logger, workers: workers{stop: make(chan struct{})}, caughtUp: make(chan struct{}),
+		opts: o, log: o.Logger, workers: workers{ctx: ctx, cancel: cancel, stop: ctx.Done()}, caughtUp: make(chan struct{}),
 		leadership: map[string]func(int32, bool, ids.LeaderEpoch){}, watermarks: map[string]func(int32, ids.Offset){},
 		byName: map[string]*topic{}, byID: map[ids.TopicID]*topic{}, tieredLogged: map[string]bool{},
 		throughput: map[ids.TopicID]*topicCounters{},

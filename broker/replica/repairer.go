@@ -21,10 +21,8 @@ import (
 // keeps its length, and only the damaged bytes are written. A partition is queued whenever its log
 // learns of a damaged batch.
 type repairer struct {
-	m      *Manager
-	wake   chan struct{}   // capacity 1
-	ctx    context.Context // ends when the manager stops
-	cancel context.CancelFunc
+	m    *Manager
+	wake chan struct{} // capacity 1
 
 	mu    sync.Mutex // guards queue; no other lock is acquired while mu is held
 	queue []*Partition
@@ -40,11 +38,7 @@ const (
 	repairRetry = 10 * time.Second
 )
 
-func newRepairer(m *Manager) *repairer {
-	r := &repairer{m: m, wake: make(chan struct{}, 1)}
-	r.ctx, r.cancel = context.WithCancel(context.Background())
-	return r
-}
+func newRepairer(m *Manager) *repairer { return &repairer{m: m, wake: make(chan struct{}, 1)} }
 
 func (r *repairer) enqueue(p *Partition) {
 	if r.m.opts.DialBroker == nil {
@@ -92,7 +86,6 @@ func (p *Partition) countRepeatLocked(o *ReadOptions, hasRecords bool) bool {
 // run repairs the queued partitions until the manager stops.
 func (r *repairer) run() {
 	defer r.m.workers.Done()
-	defer r.cancel()
 	var failed []*Partition
 	for rounds := 0; !r.m.workers.stopping(); {
 		wait := time.Duration(0) // no limit
@@ -112,7 +105,7 @@ func (r *repairer) run() {
 			}
 		}
 		failed = slices.DeleteFunc(queue, func(p *Partition) bool {
-			done, _ := unlessHangs(r.m.disks, p, func() bool { return p.repair(r.ctx) })
+			done, _ := unlessHangs(r.m.disks, p, func() bool { return p.repair(r.m.workers.ctx) })
 			return done || p.offline.Load()
 		})
 		r.m.opts.Tasks.Sleep(r.m.workers.stop, nil, repairPause)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"sync"
 	"time"
 )
@@ -34,21 +35,16 @@ func (goroutines) Sleep(done, wake <-chan struct{}, d time.Duration) {
 	}
 }
 
-// workers are the goroutines of a Manager and its parts. Close closes `stop`, and waits for them.
+// workers are the goroutines of a Manager and its parts. Close cancels ctx, and waits for them.
 type workers struct {
 	sync.WaitGroup
-	stop chan struct{}
+	ctx    context.Context
+	cancel context.CancelFunc
+	stop   <-chan struct{} // ctx.Done()
 }
 
 // stopping reports whether Close was called.
-func (w *workers) stopping() bool {
-	select {
-	case <-w.stop:
-		return true
-	default:
-		return false
-	}
-}
+func (w *workers) stopping() bool { return w.ctx.Err() != nil }
 
 // pause waits for the duration d. It returns false if the manager stops.
 func (w *workers) pause(d time.Duration) bool { return w.pauseUntil(nil, d) }
