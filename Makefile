@@ -66,12 +66,11 @@ race: race-nodes race-packages ## the race detector on whole nodes and on the pa
 race-nodes:
 	@$(NEEDS_CC)
 	$(RACE) ./tests/faults .
-	$(RACE) -run '^Test(Metrics|LagInSeconds|Throughput|SumsByTopic|AgeOfTheSnapshot)' ./tests/cluster
-	$(RACE) -run '^TestFreedMemoryIsNotRead$$' ./cmd/gregor
+	$(RACE) -run '^Test(Metrics|LagInSeconds|Throughput|SumsByTopic|AgeOfTheSnapshot|FreedMemoryIsNotRead)' ./tests/cluster
 
 race-packages:
 	@$(NEEDS_CC)
-	$(RACE) $(if $(ALL),./tests/process/clients $$($(GO) list ./... | grep -v /tests/sim),$(CONCURRENT))
+	$(RACE) $(if $(ALL),$$($(GO) list ./... | grep -v /tests/sim),$(CONCURRENT))
 
 docs: ## write docs/reference/{configuration,metrics,commands}.md, and add what is new to the lists in tests/process/promises/testdata
 	$(GO) test -vet=off -p 1 ./protocol/configs ./cmd/gregor ./cmd/gregor/scripts ./tests/process/promises -run '^TestPromised' -rewrite

@@ -3,43 +3,17 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"net/http/httptest"
-	"net/netip"
-	"os"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	library "github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
 )
-
-// refusingAddress returns an address on loopback that refuses connections until the end of the test.
-func refusingAddress(t *testing.T) string {
-	p := faultproxy.Start(t, "")
-	p.Refuse(1)
-	return p.Addr(1)
-}
-
-func saveText(t *testing.T, path, text string) string {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
 
 // someArguments are tried until a command accepts one of them.
 var someArguments = []string{"", "1", "1 2", "1 --to 1", "1 2 --to 1", "a=1", "topic t", "topic t a=b", "topic t a", "User:a read --topic t"}
@@ -47,7 +21,9 @@ var someArguments = []string{"", "1", "1 2", "1 --to 1", "1 2 --to 1", "a=1", "t
 // Every command that connects says in one line that the port is wrong, and every command refuses what it does not know.
 func TestEveryCommandReportsMistakes(t *testing.T) {
 	t.Parallel()
-	address := refusingAddress(t)
+	proxy := faultproxy.Start(t, "")
+	proxy.Refuse(1)
+	address := proxy.Addr(1)
 	execute := func(words ...string) error {
 		root := newRootCommand()
 		addCobraCommands(root)
@@ -97,101 +73,10 @@ func TestEveryCommandReportsMistakes(t *testing.T) {
 	}
 }
 
-func TestExitCodesOfTheProgram(t *testing.T) {
-	t.Parallel()
-	address := refusingAddress(t)
-	for _, c := range []struct {
-		line           string
-		code           int
-		stdout, stderr string
-	}{
-		{"--version", 0, `^gregor \S+ \(Kafka `, `^$`},
-		{"topics list -b " + address, 2, `^$`, `did you mean topic\?`},
-		{"help topics", 2, `^$`, `did you mean topic\?`},
-		{"help topic create", 0, `Create topics`, `^$`},
-		{"completion bogus", 2, `^$`, `bogus`},
-		{"audit verify", 2, `^$`, `gregor help`},
-		{"produce t -b " + address, 1, `^$`, `^gregor: \S+: nothing listens on port \d+\. Start the broker, or correct the port\n$`},
-		{"kafka-console-consumer.sh --topic t --bootstrap-server " + address, 1, `^$`, `nothing listens on port`},
-		{"kafka-mirror-maker.sh --help", 1, `^$`, `^gregor: kafka-mirror-maker.sh is not one of the scripts`},
-	} {
-		runProgram(t, nil, nil, strings.Fields(c.line)...).want(c.code, c.stdout, c.stderr)
-	}
+func TestNamesOfScripts(t *testing.T) {
 	for name, want := range map[string]bool{"kafka-x": true, "connect-standalone.sh": true, "gregor-1.2": false, "kafka-gregor": false, "broker": false} {
 		if isScriptName(name) != want {
 			t.Errorf("isScriptName(%s) is not %v", name, want)
 		}
 	}
-}
-
-func TestConnectionErrorsNameTheCure(t *testing.T) {
-	t.Parallel()
-	plain := startProxied(t, library.ClusterOptions{Topics: []library.Topic{{Name: "t", Partitions: 1}}})
-	secure := startProxied(t, library.ClusterOptions{TLS: true, Users: []library.User{{Name: "ann", Password: "right"}}})
-	web := httptest.NewServer(nil)
-	defer web.Close()
-	trust := "\nssl.truststore.type=PEM\nssl.truststore.location=" + filepath.ToSlash(secure.CAFile())
-	login := "\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=\"ann\" password=\"wrong\";"
-	for _, c := range []struct{ address, properties, want string }{
-		{plain.ControllerAddr(1), "", `port of a controller`},
-		{web.Listener.Addr().String(), "", `not a Kafka broker`},
-		{plain.Addr(1), "security.protocol=SSL" + trust, `the port is plaintext`},
-		{plain.Addr(1), "security.protocol=SASL_PLAINTEXT" + login, `requires no login`},
-		{secure.Addr(1), "", `the port expects TLS`},
-		{secure.Addr(1), "security.protocol=SSL", `ssl.truststore.location`},
-		{secure.Addr(1), "security.protocol=SSL" + trust, `requires a login.*SCRAM-SHA-256`},
-		{secure.Addr(1), "security.protocol=SASL_SSL" + trust + login, `refuses the user or the password`},
-	} {
-		file := saveText(t, filepath.Join(t.TempDir(), "client.properties"), c.properties)
-		runProgram(t, nil, nil, "produce", "t", "-b", c.address, "--command-config", file).want(1, `^$`, `^gregor: .*`+c.want+`.*\n$`)
-	}
-
-	dead := refusingAddress(t)
-	runProgram(t, nil, nil, "topic", "list", "-b", dead+", PLAINTEXT://"+plain.Addr(1)).want(0, `\nt `, ``)
-
-	for _, c := range []struct{ line, advertised, want string }{
-		{"produce t", dead, "nothing listens"},
-		{"consume t -f", secure.Addr(1), "the port expects TLS"},
-	} {
-		plain.proxy.Reset()
-		plain.proxy.Inject(faultproxy.Fault{Key: kmsg.Metadata, Change: func(_ kmsg.Request, resp kmsg.Response) {
-			resp.(*kmsg.MetadataResponse).Brokers[0].Port = int32(netip.MustParseAddrPort(c.advertised).Port())
-		}})
-		r := plain.startCommand(c.line)
-		fmt.Fprintln(r.stdin, "x")
-		r.await(r.stderr, "a broker advertises "+c.advertised+": "+c.want)
-		_ = r.Process.Kill()
-		_ = r.Wait()
-	}
-}
-
-func TestProfilesAsPeopleSaveThem(t *testing.T) {
-	t.Parallel()
-	c := startProxied(t, library.ClusterOptions{TLS: true, Topics: []library.Topic{{Name: "t", Partitions: 1}}})
-	home := t.TempDir()
-	folder := filepath.Join(home, "gregor")
-	if runtime.GOOS == "darwin" {
-		folder = filepath.Join(home, "Library", "Application Support", "gregor")
-	}
-	authority, err := os.ReadFile(c.CAFile())
-	if err != nil {
-		t.Fatal(err)
-	}
-	saveText(t, filepath.Join(folder, "ca.pem"), string(authority))
-	list := func(profile string, more ...string) outcome {
-		saveText(t, filepath.Join(folder, "prod.properties"), profile)
-		return runProgram(t, nil, []string{"HOME=" + home, "XDG_CONFIG_HOME=" + home}, append([]string{"topic", "list", "-p", "prod"}, more...)...)
-	}
-	const security = "security.protocol=ssl\nssl.truststore.type=PEM\nssl.truststore.location=ca.pem\nlinger.ms=5\n"
-	clean := "bootstrap.servers=SSL://" + c.Addr(1) + "\n" + security
-	list("\ufeff"+clean).want(0, `\nt `, `^$`)
-	list(savedByPowerShell(clean)).want(0, `\nt `, `^$`)
-	list(`export bootstrap.servers="`+c.Addr(1)+"\"\nexport "+security).want(0, `\nt `, `^$`)
-	list(security, "-b", c.Addr(1)).want(0, `\nt `, `^$`)
-	list(clean+"ssl.keystore.pasword=secret\nMIIEsecret==\n").want(0, `\nt `,
-		`^gregor: .*prod.properties: ignoring the unknown key ssl.keystore.pasword \(did you mean ssl.keystore.password\?\), 1 line that is not key=value[^\n]*\\\)\n$`)
-	list("bootstrap.server="+c.Addr(1)).want(2, `^$`, `has no bootstrap.servers.*unknown key bootstrap.server \(did you mean bootstrap.servers\?\)`)
-	list(security).want(2, `^$`, `has no bootstrap.servers`)
-	list("bootstrap.servers=").want(2, `^$`, `the list is empty`)
-	list(clean, "-b", "").want(2, `^$`, `the list is empty`)
 }

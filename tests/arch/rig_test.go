@@ -3,8 +3,11 @@ package arch
 import (
 	"cmp"
 	"go/ast"
+	"go/token"
+	"go/types"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +21,8 @@ var starters = map[string][]string{".": {"Start", "StartCluster"}, "broker/node"
 var mayStartNodes = []string{
 	"tests/rig",
 	"tests/process/promises/stored_test.go", // opens the folders of earlier releases
-	"cmd/gregor",                            // commands open real sockets
+	"cmd/gregor/console",                    // its tests use the inside of the package
+	"cmd/gregor/client/doctor",              // likewise
 	"tests/faults",                          // a seed draws the network and the disks
 	"tests/cluster/tiered_sample_test.go",   // starts from a complete server.properties
 }
@@ -56,13 +60,50 @@ func TestOnlyTheRigStartsNodes(t *testing.T) {
 		covers := func(place string) bool { return under(s.path, place) }
 		for _, call := range startsOf(s.file) {
 			if unused = slices.DeleteFunc(unused, covers); !slices.ContainsFunc(mayStartNodes, covers) {
-				t.Errorf("%s starts nodes by itself: call rig.Start, or use tests/rig/node for real processes", fset.Position(call.Pos()))
+				t.Errorf("%s starts nodes by itself: call rig.Start, rig.StartNode or rig.StartBroker", fset.Position(call.Pos()))
 			}
 		}
 	}
 	for _, place := range unused {
 		t.Errorf("%s starts no node: remove it from mayStartNodes", place)
 	}
+}
+
+// outsideTheRig are calls with which a test of tests/cluster would start or reach a node behind the back of the rig.
+var outsideTheRig = regexp.MustCompile(`^(exec\.Command|os\.Executable|(net|tls)\.(Dial|Listen)|http\.Get|node\.(Run|New|Gregor|Build))`)
+
+func TestClustersNeedNoProcessOrSocket(t *testing.T) {
+	for _, s := range load(t) {
+		if s.pkg != "tests/cluster" {
+			continue
+		}
+		for _, call := range callsIn(s.file, outsideTheRig) {
+			t.Errorf("%s: use tests/rig and tests/rig/loopback, or move the test to tests/process", fset.Position(call))
+		}
+	}
+}
+
+// A function that takes a condition and sleeps is another copy of rig.Await.
+func TestOnlyTheRigWaitsForConditions(t *testing.T) {
+	condition, sleep := regexp.MustCompile(`^func\((context.Context)?\) \(?(bool|error)`), regexp.MustCompile(`^time\.(Sleep|After|Tick|NewTicker)$`)
+	isCondition := func(f *ast.Field) bool { return condition.MatchString(types.ExprString(f.Type)) }
+	for _, s := range load(t) {
+		for _, d := range s.file.Decls {
+			fn, ok := d.(*ast.FuncDecl)
+			if ok && (under(s.pkg, "tests/cluster") || under(s.pkg, "tests/process")) && slices.ContainsFunc(fn.Type.Params.List, isCondition) && callsIn(fn, sleep) != nil {
+				t.Errorf("%s: call rig.Await, rig.Until or rig.Within", fset.Position(fn.Pos()))
+			}
+		}
+	}
+}
+
+func callsIn(root ast.Node, function *regexp.Regexp) (calls []token.Pos) {
+	for n := range ast.Preorder(root) {
+		if call, ok := n.(*ast.CallExpr); ok && function.MatchString(types.ExprString(call.Fun)) {
+			calls = append(calls, call.Pos())
+		}
+	}
+	return calls
 }
 
 func TestFewFoldersOfTests(t *testing.T) {

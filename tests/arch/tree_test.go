@@ -27,9 +27,15 @@ type source struct {
 
 var fset = token.NewFileSet()
 
-// load parses every Go file of the repository.
+// parsed is the result of load. The tests do not run in parallel.
+var parsed []source
+
+// load parses every Go file of the repository, once.
 func load(t *testing.T) []source {
 	t.Helper()
+	if parsed != nil {
+		return parsed
+	}
 	root := filepath.Join("..", "..")
 	var out []source
 	err := filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
@@ -69,6 +75,7 @@ func load(t *testing.T) []source {
 	if len(out) < 5 {
 		t.Fatalf("found only %d Go files below %s: the checks would be empty", len(out), root)
 	}
+	parsed = out
 	return out
 }
 

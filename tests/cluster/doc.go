@@ -3,5 +3,5 @@
 //	go test -tags synctests ./tests/cluster    in virtual time
 //	go test ./tests/cluster                    the same tests in real time
 //
-// A file's name begins with its subject: balancing, compaction, metrics, queues, streams or tiered. The files *_cluster_test.go have the helpers of a subject.
+// A file's name begins with its subject, such as properties, queues or tiered. The files *_cluster_test.go have the helpers of a subject.
 package cluster

@@ -19,16 +19,23 @@ import (
 // NewClient returns a client that is closed with the test. It retries soon, and neither lingers nor compresses.
 func (r *Rig) NewClient(more ...kgo.Opt) *kgo.Client {
 	r.T.Helper()
-	var seeds []string
-	for _, id := range r.brokers() {
-		seeds = append(seeds, r.Addresses(id).Client)
-	}
-	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.Dialer(r.dialBroker), kgo.DisableClientMetrics(),
+	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(r.Addrs()...), kgo.Dialer(r.dialBroker), kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(20 * time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.UnknownTopicRetries(-1),
 		kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression())}, r.ClientOptions, more)...)
 	r.Must(err)
 	r.T.Cleanup(client.Close)
 	return client
+}
+
+// Addr returns the address of a broker.
+func (r *Rig) Addr(id int) string { return r.Addresses(id).Client }
+
+// Addrs returns the addresses of all brokers.
+func (r *Rig) Addrs() (addrs []string) {
+	for _, id := range r.brokers() {
+		addrs = append(addrs, r.Addr(id))
+	}
+	return addrs
 }
 
 func (r *Rig) brokers() []int {

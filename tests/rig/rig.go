@@ -11,6 +11,9 @@
 // With -tags synctests, Run uses virtual time. Without the tag the same tests run in real time, because the clock of a
 // bubble stands still while a goroutine waits for an ordinary lock of franz-go or of a node.
 //
+// Start lays the cluster out by itself. StartNode, StartAt and StartBroker give each node a server.properties of its own.
+// Inside Run these nodes are simulated, and package loopback connects to them. Elsewhere they are child processes.
+//
 // The folders below this one have the other tools of tests.
 package rig
 
@@ -42,19 +45,21 @@ type (
 	Disk    = cluster.Disk
 )
 
-// timeLimit is the time from the start of a cluster until all waits for it fail.
-const timeLimit = 3 * time.Minute
+// clusterLimit is the time from the start of a cluster until all waits for it fail.
+const clusterLimit = 3 * time.Minute
 
 // Run runs a test in parallel with others, and in virtual time if the build allows it. The test must not call t.Run,
-// use a socket, or read zstd with franz-go. Such a test calls Start without Run.
+// use a socket, or read zstd with franz-go. Such a test calls Start or Simulate without Run.
 func Run(t *testing.T, test func(*testing.T)) {
 	t.Parallel()
 	if !bubble.ClockPassesLocks {
+		Simulate(t)
 		test(t)
 		return
 	}
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // goroutines of closed clients may still wait for a timer
+		Simulate(t)
 		test(t)
 	})
 }
@@ -75,7 +80,16 @@ type Rig struct {
 // Start starts a cluster that ends with the test. Its data is in memory unless o.Dir is set. A failed test prints the logs of the nodes.
 func Start(t testing.TB, o Options, clientOptions ...kgo.Opt) *Rig {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), timeLimit)
+	o.InMemoryNetwork = true
+	return start(t, o, clientOptions)
+}
+
+// StartOnSockets is like Start, for a cluster to which other processes connect.
+func StartOnSockets(t testing.TB, o Options) *Rig { t.Helper(); return start(t, o, nil) }
+
+func start(t testing.TB, o Options, clientOptions []kgo.Opt) *Rig {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), clusterLimit)
 	core, logs := observer.New(zap.InfoLevel)
 	r := &Rig{T: t, Ctx: ctx, Logs: logs, ClientOptions: clientOptions}
 	t.Cleanup(func() {
@@ -83,7 +97,7 @@ func Start(t testing.TB, o Options, clientOptions ...kgo.Opt) *Rig {
 			t.Log("the logs of the nodes:\n" + r.LogText())
 		}
 	})
-	o.InMemory, o.InMemoryNetwork, o.Log, o.Version = o.Dir == "", true, inprocess.Output{Core: core, Level: zap.InfoLevel}, inprocess.Version()
+	o.InMemory, o.Log, o.Version = o.Dir == "", inprocess.Output{Core: core, Level: zap.InfoLevel}, inprocess.Version()
 	var err error
 	r.Cluster, err = cluster.Start(ctx, o)
 	r.Must(err)
@@ -110,31 +124,7 @@ func WithDefaults(properties map[string]string, defaults ...string) map[string]s
 // Must ends the test if err is not nil.
 func (r *Rig) Must(err error) {
 	r.T.Helper()
-	if err != nil {
-		r.T.Fatal(err)
-	}
-}
-
-// Await calls check until it returns nil. The pauses grow, because in virtual time only the checks cost CPU.
-func (r *Rig) Await(check func() error) {
-	r.T.Helper()
-	for began := time.Now(); ; time.Sleep(min(5*time.Millisecond+time.Since(began)/8, time.Second)) {
-		if err := check(); err == nil || r.Ctx.Err() != nil {
-			r.Must(err)
-			return
-		}
-	}
-}
-
-// Until waits for a condition.
-func (r *Rig) Until(what string, holds func() bool) {
-	r.T.Helper()
-	r.Await(func() error {
-		if !holds() {
-			return fmt.Errorf("never: %s", what)
-		}
-		return nil
-	})
+	Must(r.T, err)
 }
 
 // Kill crashes nodes.

@@ -1,79 +1,24 @@
 package clients
 
 import (
-	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/tests/rig/node"
-	"github.com/gregorbroker/gregor/tests/rig/racetest"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 func TestMain(m *testing.M) {
-	os.Setenv("JDK_JAVA_OPTIONS", "-Duser.home="+os.DevNull+" -Djava.home="+os.DevNull) // hides the JAAS files of this machine
-	code := m.Run()
-	node.Clean()
-	os.Exit(code)
-}
-
-// withProcesses has the names of the tests that have called asProcesses.
-var withProcesses sync.Map
-
-// asProcesses makes all nodes of a test child processes. It is for tests of the process itself: its signals, exit code,
-// environment and memory, and what the kernel does for it.
-func asProcesses(t *testing.T) {
-	t.Helper()
-	racetest.Skip(t, "it does not see child processes")
-	withProcesses.Store(t.Name(), nil)
-}
-
-// gregor returns the software for the nodes of a test. They run in this process, unless the test has called asProcesses.
-func gregor(t *testing.T) node.Software {
-	t.Helper()
-	bin, err := node.Build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	test, _, _ := strings.Cut(t.Name(), "/")
-	_, children := withProcesses.Load(test)
-	sw := node.Gregor(bin)
-	sw.InProcess = !children
-	return sw
-}
-
-// start starts a new node. The node ends with the test; its folder is kept if the test has
-// failed.
-func start(t *testing.T, extra map[string]string) *node.Server {
-	t.Helper()
-	srv, err := node.Run(gregor(t), extra)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			srv.Keep()
-			t.Logf("kept %s", srv.Dir())
-		}
-		srv.Close()
-	})
-	return srv
-}
-
-// testContext returns a context that ends after two minutes, or with the test. On a busy machine, a
-// test can take many times longer than usual.
-func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	t.Cleanup(cancel)
-	return ctx
+	rig.Main(m)
 }
 
 // onlyInMakeScale skips a test that is too slow for `make test`.
@@ -84,32 +29,14 @@ func onlyInMakeScale(t *testing.T) {
 	}
 }
 
-// await repeats a check until it succeeds.
-func await(t *testing.T, what string, yes func() bool) {
-	t.Helper()
-	if err := until(testContext(t), what, func() (bool, error) { return yes(), nil }); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func client(t *testing.T, srv *node.Server, opts ...kgo.Opt) *kgo.Client {
-	t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(srv.Addr()), kgo.UnknownTopicRetries(-1)}, opts...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
-	return cl
-}
-
 // This is a smaller version of the round trip in tests/interop. It uses only franz-go, so it needs no
 // other language than Go. It also checks the end of the log after a restart.
 func TestRoundTripInEveryCodec(t *testing.T) {
 	t.Parallel()
 	const count = 5000
-	srv := start(t, nil)
-	ctx := testContext(t)
-	adm := kadm.NewClient(client(t, srv))
+	srv := rig.StartNode(t, nil)
+	ctx := rig.Context(t)
+	adm := kadm.NewClient(rig.Client(t, srv))
 	for _, codec := range Codecs {
 		if _, err := adm.CreateTopic(ctx, 3, 1, nil, "clients-franz-go-"+codec); err != nil {
 			t.Fatal(err)
@@ -145,110 +72,11 @@ func TestRoundTripInEveryCodec(t *testing.T) {
 	}
 }
 
-func TestTopicsAreCreatedAndDeletedForGood(t *testing.T) {
-	t.Parallel()
-	srv := start(t, nil)
-	ctx := testContext(t)
-	cl := client(t, srv)
-	adm := kadm.NewClient(cl)
-	for round := range 3 {
-		if _, err := adm.CreateTopic(ctx, 4, 1, nil, "again"); err != nil {
-			t.Fatalf("round %d: %v", round, err)
-		}
-		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "again", Value: fmt.Append(nil, round)}).FirstErr(); err != nil {
-			t.Fatalf("round %d: %v", round, err)
-		}
-		ends, err := adm.ListEndOffsets(ctx, "again")
-		if err != nil {
-			t.Fatal(err)
-		}
-		total := int64(0)
-		ends.Each(func(o kadm.ListedOffset) { total += o.Offset })
-		if total != 1 {
-			t.Fatalf("round %d: %d records in a topic that was made anew", round, total)
-		}
-		if _, err := adm.DeleteTopic(ctx, "again"); err != nil {
-			t.Fatalf("round %d: delete: %v", round, err)
-		}
-		cl.PurgeTopicsFromClient("again")
-	}
-	if err := srv.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	if err := srv.Start(); err != nil {
-		t.Fatal(err)
-	}
-	topics, err := adm.ListTopics(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if topics.Has("again") {
-		t.Error("a deleted topic is back after kill and restart")
-	}
-}
-
-// When one of two consumers leaves the group, the other one gets all partitions.
-func TestGroupMovesPartitions(t *testing.T) {
-	t.Parallel()
-	srv := start(t, nil)
-	ctx := testContext(t)
-	prod := client(t, srv)
-	if _, err := kadm.NewClient(prod).CreateTopic(ctx, 4, 1, nil, "moving"); err != nil {
-		t.Fatal(err)
-	}
-	opts := []kgo.Opt{kgo.ConsumerGroup("movers"), kgo.ConsumeTopics("moving"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.HeartbeatInterval(100 * time.Millisecond)}
-	a, b := client(t, srv, opts...), client(t, srv, opts...)
-	polling, stop := context.WithCancel(ctx)
-	defer stop()
-	for _, cl := range []*kgo.Client{a, b} {
-		go func() {
-			for polling.Err() == nil {
-				cl.PollFetches(polling)
-			}
-		}()
-	}
-	awaitMembers(t, ctx, kadm.NewClient(prod), []int{2, 2})
-	if err := b.LeaveGroupContext(ctx); err != nil {
-		t.Fatal(err)
-	}
-	awaitMembers(t, ctx, kadm.NewClient(prod), []int{4})
-}
-
-// awaitMembers waits until the group is stable with the given number of partitions for
-// each member.
-func awaitMembers(t *testing.T, ctx context.Context, adm *kadm.Client, want []int) {
-	t.Helper()
-	var got []int
-	for ctx.Err() == nil {
-		gs, err := adm.DescribeGroups(ctx, "movers")
-		if err != nil { // the coordinator does not exist yet
-			time.Sleep(20 * time.Millisecond)
-			continue
-		}
-		got = nil
-		for _, m := range gs["movers"].Members {
-			if asg, ok := m.Assigned.AsConsumer(); ok {
-				n := 0
-				for _, tp := range asg.Topics {
-					n += len(tp.Partitions)
-				}
-				got = append(got, n)
-			}
-		}
-		if gs["movers"].State == "Stable" && fmt.Sprint(got) == fmt.Sprint(want) {
-			return
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	t.Fatalf("partitions a member: %v, want %v", got, want)
-}
-
 func TestStopAndStartAgainKeepsEverything(t *testing.T) {
 	t.Parallel()
-	asProcesses(t)
-	srv := start(t, nil)
-	ctx := testContext(t)
-	cl := client(t, srv)
+	srv := rig.StartNode(t, nil)
+	ctx := rig.Context(t)
+	cl := rig.Client(t, srv)
 	adm := kadm.NewClient(cl)
 	retention := "123456"
 	if _, err := adm.CreateTopic(ctx, 2, 1, map[string]*string{"retention.ms": &retention}, "kept"); err != nil {
@@ -289,9 +117,8 @@ func TestStopAndStartAgainKeepsEverything(t *testing.T) {
 // case breaks one thing in a valid configuration.
 func TestMistakesAreNamed(t *testing.T) {
 	t.Parallel()
-	asProcesses(t)
-	sw := gregor(t)
-	running := start(t, nil)
+	sw := rig.Gregor(t)
+	running := rig.StartNode(t, nil)
 	cases := []struct {
 		name   string
 		change func(t *testing.T, s *node.Server) []string // returns the properties that are changed in the valid configuration
@@ -299,7 +126,7 @@ func TestMistakesAreNamed(t *testing.T) {
 	}{
 		{"second node on the same folder", func(*testing.T, *node.Server) []string { return []string{"log.dirs=" + running.LogDir()} }, []string{running.LogDir()}},
 		{"busy client port", func(t *testing.T, s *node.Server) []string {
-			l, err := net.Listen("tcp", s.Addr())
+			l, err := loopback.Listen(t, s.Addr())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -376,28 +203,13 @@ func foreignFolder(t *testing.T, s *node.Server) string {
 // runToEnd runs a command that must exit by itself.
 func runToEnd(t *testing.T, cmd *exec.Cmd) (int, string) {
 	t.Helper()
-	var out strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan struct{})
-	go func() { _ = cmd.Wait(); close(done) }()
-	select {
-	case <-done:
-		return cmd.ProcessState.ExitCode(), out.String()
-	case <-time.After(time.Minute):
-		_ = cmd.Process.Kill()
-		<-done
-		t.Fatalf("it still runs after a minute; it said:\n%s", out.String())
-		return 0, ""
-	}
+	p := rig.LaunchCommand(t, cmd)
+	return p.ExitCode(), p.AwaitAnyExit()
 }
 
 func TestFormatRefusesAFormattedFolder(t *testing.T) {
 	t.Parallel()
-	asProcesses(t)
-	sw := gregor(t)
+	sw := rig.Gregor(t)
 	s, err := node.New(sw, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -411,8 +223,7 @@ func TestFormatRefusesAFormattedFolder(t *testing.T) {
 
 func TestReadyLineComesBeforeThePortAnswers(t *testing.T) {
 	t.Parallel()
-	asProcesses(t)
-	srv := start(t, nil)
+	srv := rig.StartNode(t, nil)
 	if !strings.Contains(srv.Output(), srv.Addr()) {
 		t.Errorf("the start does not say where it listens:\n%s", srv.Output())
 	}

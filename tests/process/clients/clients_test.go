@@ -1,6 +1,8 @@
 package clients
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestSumCoversHeaders(t *testing.T) {
 	k, v, s := Record(7)

@@ -4,27 +4,28 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // The letters of many partitions wait for their topic. Together they are larger than the node's memory.
 func TestWaitingLettersFitIntoLittleMemory(t *testing.T) {
 	const partitions, size = 300, 500_000
 	t.Parallel()
-	asProcesses(t)
-	ctx := testContext(t)
-	srv, err := node.Run(inCgroup(t, gregor(t), 128<<20), map[string]string{"share.coordinator.state.topic.replication.factor": "1",
+	ctx := rig.Context(t)
+	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 128<<20), map[string]string{"share.coordinator.state.topic.replication.factor": "1",
 		"share.coordinator.state.topic.min.isr": "1", "share.coordinator.state.topic.num.partitions": "1"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { end(t, srv) })
-	cl := client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.BrokerMaxWriteBytes(4<<20))
+	t.Cleanup(func() { rig.End(t, srv) })
+	cl := rig.Client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.BrokerMaxWriteBytes(4<<20))
 	adm := kadm.NewClient(cl)
-	if err := topicCreated(adm.CreateTopic(ctx, partitions, 1, nil, "jobs")); err != nil {
+	if err := rig.TopicCreated(adm.CreateTopic(ctx, partitions, 1, nil, "jobs")); err != nil {
 		t.Fatal(err)
 	}
 	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers"}
@@ -46,7 +47,7 @@ func TestWaitingLettersFitIntoLittleMemory(t *testing.T) {
 	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	worker := client(t, srv, kgo.ConsumeTopics("jobs"), kgo.ShareGroup("workers"))
+	worker := rig.Client(t, srv, kgo.ConsumeTopics("jobs"), kgo.ShareGroup("workers"))
 	for rejected := map[int32]bool{}; len(rejected) < partitions; {
 		for _, r := range worker.PollFetches(ctx).Records() {
 			r.Ack(kgo.AckReject)
@@ -56,10 +57,10 @@ func TestWaitingLettersFitIntoLittleMemory(t *testing.T) {
 			t.Fatal(err, ctx.Err())
 		}
 	}
-	if err := topicCreated(adm.CreateTopic(ctx, 20, 1, map[string]*string{"errors.deadletterqueue.group.enable": kadm.StringPtr("true")}, "dlq.jobs")); err != nil {
+	if err := rig.TopicCreated(adm.CreateTopic(ctx, 20, 1, map[string]*string{"errors.deadletterqueue.group.enable": kadm.StringPtr("true")}, "dlq.jobs")); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the letters are stored", func() bool {
+	rig.Until(t, "the letters are stored", func() bool {
 		if !srv.Alive() {
 			t.Fatal("the node was killed")
 		}

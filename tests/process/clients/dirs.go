@@ -8,11 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/batch"
-	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // Dirs is a node with several log directories, and the transcript of what the node does. Apache Kafka
@@ -62,7 +65,7 @@ func (d *Dirs) connect(context.Context) (err error) {
 	if d.cl != nil {
 		d.cl.Close()
 	}
-	d.cl, err = kgo.NewClient(kgo.SeedBrokers(d.srv.Addr()), kgo.RetryTimeout(5*time.Second), kgo.RequestRetries(0), kgo.MetadataMinAge(10*time.Millisecond))
+	d.cl, err = loopback.NewClient(kgo.SeedBrokers(d.srv.Addr()), kgo.RetryTimeout(5*time.Second), kgo.RequestRetries(0), kgo.MetadataMinAge(10*time.Millisecond))
 	return err
 }
 
@@ -125,7 +128,7 @@ func (d *Dirs) produce(ctx context.Context, topic string, partition int32, size 
 // begin sends the first record to a partition. It retries until the leader knows the
 // partition.
 func (d *Dirs) begin(ctx context.Context, topic string, partition int32) error {
-	return until(ctx, "the leader", func() (bool, error) {
+	return rig.Poll(ctx, "the leader", func() (bool, error) {
 		got, err := d.produce(ctx, topic, partition, 10)
 		return got == "ok", err
 	})
@@ -189,19 +192,4 @@ func (d *Dirs) alter(ctx context.Context, topic string, partition int32, path st
 		return "", err
 	}
 	return code(resp.(*kmsg.AlterReplicaLogDirsResponse).Topics[0].Partitions[0].ErrorCode), nil
-}
-
-// until() repeats a check until the check succeeds. The pauses between the checks grow.
-func until(ctx context.Context, what string, yes func() (bool, error)) error {
-	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
-		ok, err := yes()
-		if err != nil || ok {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("waiting for %s: %w", what, ctx.Err())
-		case <-time.After(pause):
-		}
-	}
 }

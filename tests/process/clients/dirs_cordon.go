@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 func (d *Dirs) config(ctx context.Context, broker, name, value string) error {
@@ -28,7 +30,7 @@ func (d *Dirs) cordon(ctx context.Context) error {
 		return err
 	}
 	var resp *kmsg.DescribeLogDirsResponse
-	err := until(ctx, "the cordon", func() (ok bool, err error) {
+	err := rig.Poll(ctx, "the cordon", func() (ok bool, err error) {
 		_, resp, err = d.directories(ctx)
 		return err == nil && resp.Dirs[1].IsCordoned, err
 	})

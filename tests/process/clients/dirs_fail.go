@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // fail replaces directory B by a file. Open files of the directory keep working, but no new files can
@@ -29,7 +31,7 @@ func (d *Dirs) fail(ctx context.Context) error {
 	if err := errors.Join(os.Rename(d.paths[1], d.paths[1]+".gone"), os.WriteFile(d.paths[1], nil, 0o600)); err != nil {
 		return err
 	}
-	err = until(ctx, "the failure", func() (bool, error) {
+	err = rig.Poll(ctx, "the failure", func() (bool, error) {
 		_, _ = d.produce(ctx, "t", d.there, 10)
 		_, resp, err := d.directories(ctx)
 		return err == nil && resp.Dirs[1].ErrorCode != 0, err
@@ -63,7 +65,7 @@ func (d *Dirs) describe(ctx context.Context, topic string, here, there int32) er
 	for _, dir := range resp.Dirs {
 		d.say("%s: %s, space told %v", dir.Dir, code(dir.ErrorCode), dir.TotalBytes > 0)
 	}
-	err = until(ctx, "the controller", func() (bool, error) {
+	err = rig.Poll(ctx, "the controller", func() (bool, error) {
 		m, err := d.metadata(ctx, topic)
 		return err == nil && slices.ContainsFunc(m.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == there && p.Leader < 0 }), err
 	})
@@ -173,7 +175,7 @@ func (d *Dirs) comeBack(ctx context.Context) error {
 	if err := d.connect(ctx); err != nil {
 		return err
 	}
-	err := until(ctx, "leaders", func() (bool, error) {
+	err := rig.Poll(ctx, "leaders", func() (bool, error) {
 		m, err := d.metadata(ctx, "t")
 		return err == nil && !slices.ContainsFunc(m.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }), err
 	})
@@ -195,7 +197,7 @@ func (d *Dirs) failLast(ctx context.Context) error {
 	if err := errors.Join(os.Rename(d.paths[0], d.paths[0]+".gone"), os.WriteFile(d.paths[0], nil, 0o600)); err != nil {
 		return err
 	}
-	err := until(ctx, "the end", func() (bool, error) {
+	err := rig.Poll(ctx, "the end", func() (bool, error) {
 		for i := range int32(4) {
 			if _, err := d.produce(ctx, "t", i, 10); errors.Is(err, io.ErrUnexpectedEOF) {
 				break

@@ -6,6 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
 
 // move moves the partition t-0 to the other directory while records are produced.
@@ -27,7 +30,7 @@ func (d *Dirs) move(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = until(ctx, "the move", func() (bool, error) {
+	err = rig.Poll(ctx, "the move", func() (bool, error) {
 		if got, err := d.produce(ctx, "t", 0, 1000); err != nil || got != "ok" {
 			return false, errors.Join(errors.New("while it moves: "+got), err)
 		}
@@ -47,7 +50,7 @@ func (d *Dirs) move(ctx context.Context) error {
 
 // count returns the number of records in a partition.
 func (d *Dirs) count(ctx context.Context, topic string, partition int32) (n int, err error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(d.srv.Addr()), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
+	cl, err := loopback.NewClient(kgo.SeedBrokers(d.srv.Addr()), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
 	if err != nil {
 		return 0, err
 	}

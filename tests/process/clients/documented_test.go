@@ -13,8 +13,10 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 var codeBlock = regexp.MustCompile("(?s)```(?:sh|properties)\n(.*?)```")
@@ -104,7 +106,6 @@ func (c *documentedCluster) start(n int, properties, commands string) {
 // authorizer. Unlike tests/process/guide, it gives each node its own address, so each certificate fits only one node.
 func TestDocumentedSecureCluster(t *testing.T) {
 	t.Parallel()
-	asProcesses(t)
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip(err)
 	}
@@ -113,7 +114,7 @@ func TestDocumentedSecureCluster(t *testing.T) {
 	} else if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	ports, err := node.FreePorts(2)
+	ports, err := rig.Gregor(t).On().FreePorts(2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +135,7 @@ func TestDocumentedSecureCluster(t *testing.T) {
 		c.start(n, blocks[0], blocks[1])
 	}
 	for n := 1; n <= 3; n++ {
-		if err := until(testContext(t), fmt.Sprint("the start of node ", n), func() (bool, error) {
+		if err := rig.Poll(rig.Context(t), fmt.Sprint("the start of node ", n), func() (bool, error) {
 			log, err := os.ReadFile(filepath.Join(dir, fmt.Sprint("host", n), "log"))
 			return strings.Contains(string(log), "Kafka Server started"), err
 		}); err != nil {
@@ -145,7 +146,7 @@ func TestDocumentedSecureCluster(t *testing.T) {
 	create, _, _ := strings.Cut(blocks[3], "\n")
 	c.run(dir, create)
 	verify := documentedBlocks(t, "Keep an audit log")[1]
-	if err := until(testContext(t), "the audit log in its topic", func() (bool, error) {
+	if err := rig.Poll(rig.Context(t), "the audit log in its topic", func() (bool, error) {
 		out, _ := c.shell(dir, verify).CombinedOutput() // the topic may not exist yet
 		return strings.Contains(string(out), "LAST ENTRY"), nil
 	}); err != nil {

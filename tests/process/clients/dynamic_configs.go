@@ -7,10 +7,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor/protocol/configs"
-	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // dynamicConfigs is a node whose dynamic configuration changes, and the transcript of these changes.
@@ -25,7 +28,7 @@ type dynamicConfigs struct {
 // time, for all brokers. First it sends invalid values, which must change nothing. Then it sets two
 // valid values, and deletes them. The transcript has the answers, and what DescribeConfigs returns.
 func DynamicConfigs(ctx context.Context, srv *node.Server) ([]string, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(srv.Addr()))
+	cl, err := loopback.NewClient(kgo.SeedBrokers(srv.Addr()))
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +109,7 @@ func (d *dynamicConfigs) change(ctx context.Context, name string, forBroker, for
 	} else {
 		d.say("%s=%s: %s; %s for all brokers: %s", name, *forBroker, said["1"], *forAll, said[""])
 	}
-	return until(ctx, name+" to be applied", func() (bool, error) {
+	return rig.Poll(ctx, name+" to be applied", func() (bool, error) {
 		c, err := d.ask(ctx, "1", marker(name))
 		if err != nil || c == nil {
 			return false, err

@@ -2,7 +2,6 @@ package clients
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"maps"
 	"net"
@@ -12,11 +11,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/tests/rig/certs"
-	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/certs"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // dynamicListeners is a broker whose listeners change while it runs, and the transcript of these
@@ -109,7 +111,7 @@ func DynamicListeners(ctx context.Context, srv *node.Server) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.options = map[string][]kgo.Opt{"@2": {kgo.DialTLSConfig(id.Client())}, "@3": {kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism())}}
+	d.options = map[string][]kgo.Opt{"@2": {loopback.WithTLS(id.Client())}, "@3": {kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism())}}
 	for _, c := range listenerChanges(stores, other["ssl.keystore.location"], next) {
 		err := d.change(ctx, c)
 		if err == nil && c.check != nil {
@@ -130,7 +132,7 @@ func DynamicListeners(ctx context.Context, srv *node.Server) ([]string, error) {
 }
 
 func newDynamicListeners(srv *node.Server) (*dynamicListeners, error) {
-	free, err := node.FreePorts(4)
+	free, err := srv.Software().On().FreePorts(4)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +152,7 @@ func (d *dynamicListeners) say(format string, args ...any) {
 
 // change sends one request, and waits until the right addresses are open.
 func (d *dynamicListeners) change(ctx context.Context, c listenerChange) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(d.srv.Addr()))
+	cl, err := loopback.NewClient(kgo.SeedBrokers(d.srv.Addr()))
 	if err != nil {
 		return err
 	}
@@ -174,7 +176,7 @@ func (d *dynamicListeners) change(ctx context.Context, c listenerChange) error {
 // describe waits until the addresses in the argument `want` are open and the others are closed. It adds
 // to the transcript what clients of these addresses see.
 func (d *dynamicListeners) describe(ctx context.Context, want string) error {
-	if err := until(ctx, "the open addresses "+want, func() (bool, error) { return d.open() == want, nil }); err != nil {
+	if err := rig.Poll(ctx, "the open addresses "+want, func() (bool, error) { return d.open() == want, nil }); err != nil {
 		return fmt.Errorf("%w; open are %s", err, d.open())
 	}
 	for _, word := range strings.Fields(want) {
@@ -194,7 +196,7 @@ func (d *dynamicListeners) describe(ctx context.Context, want string) error {
 func (d *dynamicListeners) open() string {
 	var out []string
 	for _, word := range []string{"@P", "@C", "@1", "@2", "@3", "@4"} {
-		if c, err := net.Dial("tcp", d.fromWord.Replace(word)); err == nil {
+		if c, err := loopback.Dial(d.fromWord.Replace(word)); err == nil {
 			c.Close()
 			out = append(out, word)
 		}
@@ -204,7 +206,7 @@ func (d *dynamicListeners) open() string {
 
 // metadata returns the addresses of the brokers in a Metadata response.
 func (d *dynamicListeners) metadata(ctx context.Context, word string) (brokers []string, err error) {
-	cl, err := kgo.NewClient(append(d.options[word], kgo.SeedBrokers(d.fromWord.Replace(word)))...)
+	cl, err := loopback.NewClient(append(d.options[word], kgo.SeedBrokers(d.fromWord.Replace(word)))...)
 	if err != nil {
 		return nil, err
 	}
@@ -223,8 +225,8 @@ func (d *dynamicListeners) metadata(ctx context.Context, word string) (brokers [
 
 // presents waits until a listener presents the certificate of an identity.
 func (d *dynamicListeners) presents(ctx context.Context, word string, id *certs.Identity) error {
-	return until(ctx, "the new certificate", func() (bool, error) {
-		c, err := tls.Dial("tcp", d.fromWord.Replace(word), id.Client())
+	return rig.Poll(ctx, "the new certificate", func() (bool, error) {
+		c, err := loopback.DialTLS(d.fromWord.Replace(word), id.Client())
 		if err != nil {
 			return false, err
 		}
@@ -245,12 +247,12 @@ func (d *dynamicListeners) limited(word string) error {
 		return err == nil
 	}
 	apiVersions := []byte{0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 255, 255}
-	first, err := net.Dial("tcp", d.fromWord.Replace(word))
+	first, err := loopback.Dial(d.fromWord.Replace(word))
 	if err != nil {
 		return err
 	}
 	defer first.Close()
-	second, err := net.Dial("tcp", d.fromWord.Replace(word))
+	second, err := loopback.Dial(d.fromWord.Replace(word))
 	if err != nil {
 		return err
 	}

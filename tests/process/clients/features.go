@@ -10,15 +10,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
-	"github.com/gregorbroker/gregor/protocol/batch"
-	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // FeaturesNode returns a node that was formatted like a node of the oldest supported release: metadata
@@ -75,7 +78,7 @@ func (f *features) connect(context.Context) (err error) {
 	if f.cl != nil {
 		f.cl.Close()
 	}
-	f.cl, err = kgo.NewClient(kgo.SeedBrokers(f.srv.Addr()), kgo.MetadataMinAge(10*time.Millisecond))
+	f.cl, err = loopback.NewClient(kgo.SeedBrokers(f.srv.Addr()), kgo.MetadataMinAge(10*time.Millisecond))
 	f.adm = kadm.NewClient(f.cl)
 	return err
 }
@@ -146,7 +149,7 @@ func (f *features) levels(ctx context.Context, cl *kgo.Client) (string, error) {
 // the transcript. Features at level 0 are not in the list of finalized levels.
 func (f *features) settled(ctx context.Context, want ...change) error {
 	got := ""
-	err := until(ctx, fmt.Sprint("levels ", want), func() (_ bool, err error) {
+	err := rig.Poll(ctx, fmt.Sprint("levels ", want), func() (_ bool, err error) {
 		got, err = f.levels(ctx, f.cl)
 		return !slices.ContainsFunc(want, func(c change) bool {
 			if c.level == 0 {
@@ -294,7 +297,7 @@ func (f *features) raise(ctx context.Context, level int) error {
 // process.
 func (f *features) registered(ctx context.Context) error {
 	var epochs []int64
-	err := until(ctx, "a registration with directories", func() (bool, error) {
+	err := rig.Poll(ctx, "a registration with directories", func() (bool, error) {
 		regs, err := registrations(f.srv)
 		if err != nil || len(regs) == 0 {
 			return false, err
@@ -436,7 +439,7 @@ func (f *features) kraft(ctx context.Context) error {
 	if err := f.try(ctx, up, false, v1); err != nil {
 		return err
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(f.srv.Controller()))
+	cl, err := loopback.NewClient(kgo.SeedBrokers(f.srv.Controller()))
 	if err != nil {
 		return err
 	}
@@ -449,7 +452,7 @@ func (f *features) kraft(ctx context.Context) error {
 // restart waits for a new snapshot, restarts the node cleanly, and checks that its state
 // is the same.
 func (f *features) restart(ctx context.Context) error {
-	err := until(ctx, "a snapshot", func() (bool, error) {
+	err := rig.Poll(ctx, "a snapshot", func() (bool, error) {
 		files, err := filepath.Glob(filepath.Join(f.srv.MetadataDir(), "*.checkpoint"))
 		return slices.ContainsFunc(files, func(p string) bool { return filepath.Base(p) > "00000000000000000001" }), err
 	})
@@ -466,7 +469,7 @@ func (f *features) restart(ctx context.Context) error {
 		return err
 	}
 	before, now := f.topics()+f.kept[strings.Index(f.kept, "\n"):], ""
-	err = until(ctx, "what was there", func() (ok bool, err error) {
+	err = rig.Poll(ctx, "what was there", func() (ok bool, err error) {
 		now, err = f.state(ctx)
 		return err == nil && now == before, nil
 	})

@@ -11,13 +11,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
 
 // tell adds the state to the transcript. It leaves out the first line of the state, which lists the
 // topics.
 func (f *features) tell(ctx context.Context) error {
 	var last error // for example, the broker does not lead a partition yet
-	err := until(ctx, "the topics", func() (bool, error) {
+	err := rig.Poll(ctx, "the topics", func() (bool, error) {
 		f.kept, last = f.state(ctx)
 		return last == nil && strings.HasPrefix(f.kept, f.topics()+"\n"), nil
 	})
@@ -139,7 +142,7 @@ func (f *features) seenCredentials(ctx context.Context) ([]string, error) {
 
 // seenRecords reads the produced records and the committed offset of the group.
 func (f *features) seenRecords(ctx context.Context) ([]string, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(f.srv.Addr()), kgo.ConsumeTopics("kept"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	cl, err := loopback.NewClient(kgo.SeedBrokers(f.srv.Addr()), kgo.ConsumeTopics("kept"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return nil, err
 	}

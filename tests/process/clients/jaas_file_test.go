@@ -6,30 +6,31 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // TestJAASFile: the login modules of nodes and commands are in the JAAS file that KAFKA_OPTS names. A listener's own section
 // and the properties take precedence over the section KafkaServer.
 func TestJAASFile(t *testing.T) {
-	asProcesses(t)
 	file := filepath.Join(t.TempDir(), "jaas.conf")
 	if err := os.WriteFile(file, []byte(`
-		KafkaServer { `+plainModule+`username="node" password="node-secret" user_node="node-secret" user_eve="eve-secret"; };
-		plaintext.KafkaServer { `+plainModule+`username="node" password="node-secret" user_alice="alice-secret"; };
-		KafkaClient { `+plainModule+`username="alice" password="alice-secret"; };`), 0o600); err != nil {
+		KafkaServer { `+rig.PlainModule+`username="node" password="node-secret" user_node="node-secret" user_eve="eve-secret"; };
+		plaintext.KafkaServer { `+rig.PlainModule+`username="node" password="node-secret" user_alice="alice-secret"; };
+		KafkaClient { `+rig.PlainModule+`username="alice" password="alice-secret"; };`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("KAFKA_OPTS", "-Xmx1g -Djava.security.auth.login.config="+file)
 	props := map[string]string{"listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "inter.broker.listener.name": "PLAINTEXT",
 		"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN"}
-	controller := startAt(t, node.Place{ID: 100, Roles: "controller"}, props)
-	broker := startAt(t, node.Place{ID: 1, Roles: "broker", Controller: controller}, props)
-	if err := ping(t, broker, plain.Auth{User: "alice", Pass: "alice-secret"}.AsMechanism()); err != nil {
+	controller := rig.StartAt(t, node.Place{ID: 100, Roles: "controller"}, props)
+	broker := rig.StartAt(t, node.Place{ID: 1, Roles: "broker", Controller: controller}, props)
+	if err := rig.Ping(t, broker, plain.Auth{User: "alice", Pass: "alice-secret"}.AsMechanism()); err != nil {
 		t.Error(err)
 	}
-	if err := ping(t, broker, plain.Auth{User: "eve", Pass: "eve-secret"}.AsMechanism()); err == nil {
+	if err := rig.Ping(t, broker, plain.Auth{User: "eve", Pass: "eve-secret"}.AsMechanism()); err == nil {
 		t.Error("the listener accepts a user of another section")
 	}
 	commandLogsIn(t, broker, "sasl.mechanism=PLAIN")
@@ -48,11 +49,10 @@ func writeFiles(t *testing.T, files map[string]string) string {
 
 // Without the system property for it, a node finds the JAAS file in Java's security properties, or else in the home folder.
 func TestJAASFileIsFoundAsInJava(t *testing.T) {
-	asProcesses(t)
 	dir := writeFiles(t, map[string]string{
-		".java.login.config": `KafkaServer { ` + plainModule + `user_home="secret"; };`,
-		"first":              `KafkaServer { ` + plainModule + `user_first="secret"; };`,
-		"second":             `plaintext.KafkaServer { ` + plainModule + `user_second="secret"; };`,
+		".java.login.config": `KafkaServer { ` + rig.PlainModule + `user_home="secret"; };`,
+		"first":              `KafkaServer { ` + rig.PlainModule + `user_first="secret"; };`,
+		"second":             `plaintext.KafkaServer { ` + rig.PlainModule + `user_second="secret"; };`,
 		"security":           "login.config.url.1=file:${user.home}/first\nlogin.config.url.2=file:${user.home}/second",
 	})
 	props := map[string]string{"listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "inter.broker.listener.name": "PLAINTEXT",
@@ -61,14 +61,14 @@ func TestJAASFileIsFoundAsInJava(t *testing.T) {
 	var srv *node.Server
 	for options, want := range map[string]string{"": "home", security: "second"} {
 		t.Setenv("KAFKA_OPTS", "-Duser.home="+dir+options)
-		srv = start(t, props)
+		srv = rig.StartNode(t, props)
 		for _, user := range []string{"home", "first", "second"} {
-			if err := ping(t, srv, plainUser(user, "secret")); (err == nil) != (user == want) {
+			if err := rig.Ping(t, srv, rig.PlainUser(user, "secret")); (err == nil) != (user == want) {
 				t.Errorf("options %q, user %s: %v", options, user, err)
 			}
 		}
 	}
-	stopCleanly(t, srv)
+	rig.Stop(t, srv)
 	t.Setenv("KAFKA_OPTS", "-Duser.home="+dir+security+" -Djava.security.auth.login.config=${user.home}/.java.login.config")
 	if err := srv.Start(); err == nil || !strings.Contains(err.Error(), "both have the section KafkaServer") {
 		t.Errorf("two files with the same section: %v", err)
@@ -77,7 +77,6 @@ func TestJAASFileIsFoundAsInJava(t *testing.T) {
 
 // A damaged JAAS file does not prevent the start of a node that needs nothing from it.
 func TestJAASFileIsNotNeeded(t *testing.T) {
-	asProcesses(t)
 	t.Setenv("KAFKA_OPTS", "-Duser.home="+writeFiles(t, map[string]string{".java.login.config": "damaged"}))
-	startAt(t, node.Place{Format: loginUsers}, withLogins(nil))
+	rig.StartAt(t, node.Place{Format: rig.LoginUsers}, rig.WithLogins(nil))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jcmturner/gokrb5/v8/keytab"
 
+	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/kdc"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
@@ -33,20 +34,20 @@ func saveKeytab(t *testing.T, path string, keys *keytab.Keytab) {
 func TestKerberosKeyVersions(t *testing.T) {
 	k, props := withKerberos(t, nil)
 	keys := loadKeytab(t, k.NewKey(brokerPrincipal(t)))
-	ctrl := startAt(t, node.Place{ID: 100, Roles: "controller"}, props)
+	ctrl := rig.StartAt(t, node.Place{ID: 100, Roles: "controller"}, props)
 	before := kerberosUser(t, k, "alice")
-	if err := pingController(t, ctrl, before); err != nil {
+	if err := rig.PingController(t, ctrl, before); err != nil {
 		t.Fatal(err)
 	}
 	path := k.NewKey(brokerPrincipal(t))
 	keys.Entries = slices.Concat(keys.Entries, loadKeytab(t, path).Entries)
 	keys.Entries[0].KVNO, keys.Entries[1].KVNO = 100, 101
 	saveKeytab(t, path, keys)
-	broker := startAt(t, node.Place{ID: 1, Roles: "broker", Controller: ctrl}, props) // it starts only after its login
-	if err := ping(t, broker, before); err != nil {
+	broker := rig.StartAt(t, node.Place{ID: 1, Roles: "broker", Controller: ctrl}, props) // it starts only after its login
+	if err := rig.Ping(t, broker, before); err != nil {
 		t.Errorf("a ticket for the old key: %v", err)
 	}
-	if err := ping(t, broker, kerberosUser(t, k, "bob")); err != nil {
+	if err := rig.Ping(t, broker, kerberosUser(t, k, "bob")); err != nil {
 		t.Errorf("a ticket for the new key: %v", err)
 	}
 }
@@ -54,7 +55,7 @@ func TestKerberosKeyVersions(t *testing.T) {
 // A broker does not try a refused key again, not even for another host, because the KDC would lock its account. It tries a new key.
 func TestKerberosAccountIsNotLocked(t *testing.T) {
 	k, props := withKerberos(t, nil)
-	ctrl := startAt(t, node.Place{ID: 100, Roles: "controller"}, props)
+	ctrl := rig.StartAt(t, node.Place{ID: 100, Roles: "controller"}, props)
 	path := kdc.Start(t).NewKey("node") // a key of another KDC
 	props[controllerModuleKey] = kerberosModule("node", path)
 	byName := strings.Replace(ctrl.Controller(), "127.0.0.1", "localhost", 1)

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/kerberos"
 
+	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/kdc"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
@@ -83,18 +84,18 @@ func TestClusterWithKerberos(t *testing.T) {
 		"authorizer.class.name":                  "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"super.users":                            "User:node;User:admin",
 	})
-	ctrl := startAt(t, node.Place{ID: 100, Roles: "controller"}, props)
-	nodes := []*node.Server{startAt(t, node.Place{ID: 1, Roles: "broker", Controller: ctrl}, props), startAt(t, node.Place{ID: 2, Roles: "broker", Controller: ctrl}, props)}
-	ctx := testContext(t)
-	if _, err := kadm.NewClient(clusterClient(t, nodes, kgo.SASL(kerberosUser(t, k, "bob")))).CreateTopic(ctx, 1, 2, nil, "t"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+	ctrl := rig.StartAt(t, node.Place{ID: 100, Roles: "controller"}, props)
+	nodes := []*node.Server{rig.StartAt(t, node.Place{ID: 1, Roles: "broker", Controller: ctrl}, props), rig.StartAt(t, node.Place{ID: 2, Roles: "broker", Controller: ctrl}, props)}
+	ctx := rig.Context(t)
+	if _, err := kadm.NewClient(rig.ClusterClient(t, nodes, kgo.SASL(kerberosUser(t, k, "bob")))).CreateTopic(ctx, 1, 2, nil, "t"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("bob may create topics: %v", err)
 	}
-	if err := ping(t, nodes[0], kerberosUser(t, k, "eve")); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+	if err := rig.Ping(t, nodes[0], kerberosUser(t, k, "eve")); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("a principal to which no rule applies: %v", err)
 	}
 	commandLogsIn(t, nodes[0], "sasl.jaas.config="+kerberosModule("Adam", k.NewKey("Adam")), "sasl.kerberos.service.name=kafka")
 	admin := kerberosUser(t, k, "Admin")
-	cl := clusterClient(t, nodes, kgo.SASL(admin), kgo.DefaultProduceTopic("t"))
+	cl := rig.ClusterClient(t, nodes, kgo.SASL(admin), kgo.DefaultProduceTopic("t"))
 	if _, err := kadm.NewClient(cl).CreateTopic(ctx, 1, 2, map[string]*string{"min.insync.replicas": new("2")}, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +104,7 @@ func TestClusterWithKerberos(t *testing.T) {
 	}
 	old := kversion.Stable()
 	old.SetMaxKeyVersion(17, 0) // the messages of the login have no Kafka request around them
-	if err := client(t, nodes[0], kgo.SASL(admin), kgo.MaxVersions(old)).Ping(ctx); err != nil {
+	if err := rig.Client(t, nodes[0], kgo.SASL(admin), kgo.MaxVersions(old)).Ping(ctx); err != nil {
 		t.Errorf("SaslHandshake version 0: %v", err)
 	}
 }
@@ -111,29 +112,29 @@ func TestClusterWithKerberos(t *testing.T) {
 // The key of the nodes is replaced while they run. Then the KDC stops, and a change of the configuration keeps the tickets.
 func TestKerberosKeyIsReplaced(t *testing.T) {
 	k, props := withKerberos(t, map[string]string{"sasl.kerberos.min.time.before.relogin": "0"})
-	ctrl := startAt(t, node.Place{ID: 100, Roles: "controller"}, props)
-	broker := startAt(t, node.Place{ID: 1, Roles: "broker", Controller: ctrl}, props)
+	ctrl := rig.StartAt(t, node.Place{ID: 100, Roles: "controller"}, props)
+	broker := rig.StartAt(t, node.Place{ID: 1, Roles: "broker", Controller: ctrl}, props)
 	alice := kerberosUser(t, k, "alice")
-	if err := ping(t, broker, alice); err != nil {
+	if err := rig.Ping(t, broker, alice); err != nil {
 		t.Fatal(err)
 	}
 	k.NewKey(brokerPrincipal(t))
-	if err := ping(t, broker, alice); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+	if err := rig.Ping(t, broker, alice); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("a ticket for the old key: %v", err)
 	}
-	adm := kadm.NewClient(client(t, broker, kgo.SASL(kerberosUser(t, k, "bob"))))
+	adm := kadm.NewClient(rig.Client(t, broker, kgo.SASL(kerberosUser(t, k, "bob"))))
 	createAfterRestart := func(topic string) { // the broker must log in to the controller again
 		ctrl.Kill()
 		if err := ctrl.Start(); err != nil {
 			t.Fatal(err)
 		}
-		if err := topicCreated(adm.CreateTopic(testContext(t), 1, 1, nil, topic)); err != nil {
+		if err := rig.TopicCreated(adm.CreateTopic(rig.Context(t), 1, 1, nil, topic)); err != nil {
 			t.Fatalf("%s: %v", topic, err)
 		}
 	}
 	createAfterRestart("with-a-new-ticket")
 	k.Stop()
-	if resp, err := adm.AlterBrokerConfigs(testContext(t), []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("1000000")}}, 1); err != nil || resp[0].Err != nil {
+	if resp, err := adm.AlterBrokerConfigs(rig.Context(t), []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("1000000")}}, 1); err != nil || resp[0].Err != nil {
 		t.Fatal(err, resp)
 	}
 	createAfterRestart("without-the-kdc")
@@ -143,12 +144,12 @@ func TestKerberosKeyIsReplaced(t *testing.T) {
 func TestKerberosWithoutKeytab(t *testing.T) {
 	t.Parallel()
 	k := kdc.Start(t)
-	srv := startAt(t, node.Place{Format: loginUsers}, withLogins(map[string]string{"sasl.enabled.mechanisms": "GSSAPI,SCRAM-SHA-512", "sasl.kerberos.service.name": "kafka"}))
+	srv := rig.StartAt(t, node.Place{Format: rig.LoginUsers}, rig.WithLogins(map[string]string{"sasl.enabled.mechanisms": "GSSAPI,SCRAM-SHA-512", "sasl.kerberos.service.name": "kafka"}))
 	k.NewKey(brokerPrincipal(t))
-	if err := ping(t, srv, kerberosUser(t, k, "alice")); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+	if err := rig.Ping(t, srv, kerberosUser(t, k, "alice")); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("Kerberos: %v", err)
 	}
-	if err := ping(t, srv, scram512("admin", "scram-secret")); err != nil {
+	if err := rig.Ping(t, srv, rig.Scram512("admin", "scram-secret")); err != nil {
 		t.Errorf("SCRAM: %v", err)
 	}
 	if out := srv.Output(); !strings.Contains(out, "it has no keytab") {

@@ -1,13 +1,15 @@
 package clients
 
 import (
-	"net"
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/frame"
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
 
 // A consumer is interrupted while it closes. It sends its leave request although its last heartbeat
@@ -16,16 +18,16 @@ import (
 func TestLeaveAfterAHeldHeartbeat(t *testing.T) {
 	t.Parallel()
 	// The session is longer than the test.
-	srv := start(t, map[string]string{"group.consumer.session.timeout.ms": "600000", "group.consumer.max.session.timeout.ms": "600000"})
-	ctx := testContext(t)
-	cl := client(t, srv)
+	srv := rig.StartNode(t, map[string]string{"group.consumer.session.timeout.ms": "600000", "group.consumer.max.session.timeout.ms": "600000"})
+	ctx := rig.Context(t)
+	cl := rig.Client(t, srv)
 	if _, err := kadm.NewClient(cl).CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	if err := awaitCoordinator(ctx, cl, "g"); err != nil {
+	if err := AwaitCoordinator(ctx, cl, "g"); err != nil {
 		t.Fatal(err)
 	}
-	c, err := net.Dial("tcp", srv.Addr())
+	c, err := loopback.Dial(srv.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}

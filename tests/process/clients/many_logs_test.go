@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // wideTopics is a cluster of three nodes with topics of many partitions.
@@ -30,13 +32,13 @@ func newWideTopics(t *testing.T, topics int, partitions int32) *wideTopics {
 	ctx, cancel := context.WithTimeout(context.Background(), 9*time.Minute)
 	t.Cleanup(cancel)
 	w := &wideTopics{t: t, ctx: ctx, partitions: partitions}
-	w.nodes, w.adm = threeNodes(t, nil)
-	w.producer = clusterClient(t, w.nodes, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(1<<20))
+	w.nodes, w.adm = rig.ThreeNodes(t, nil)
+	w.producer = rig.ClusterClient(t, w.nodes, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(1<<20))
 	for i := range topics {
 		w.names = append(w.names, fmt.Sprint("wide", i))
 	}
 	for _, name := range w.names {
-		if err := topicCreated(w.adm.CreateTopic(w.ctx, w.partitions, 3, nil, name)); err != nil {
+		if err := rig.TopicCreated(w.adm.CreateTopic(w.ctx, w.partitions, 3, nil, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -45,7 +47,7 @@ func newWideTopics(t *testing.T, topics int, partitions int32) *wideTopics {
 
 // step runs f and logs how long it took, and how long a producer of another topic had to wait meanwhile.
 func (w *wideTopics) step(what string, f func()) {
-	other, began, longest := clusterClient(w.t, w.nodes, kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())), time.Now(), time.Duration(0)
+	other, began, longest := rig.ClusterClient(w.t, w.nodes, kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())), time.Now(), time.Duration(0)
 	defer other.Close()
 	ctx, stop := context.WithCancel(w.ctx)
 	var done sync.WaitGroup
@@ -85,7 +87,7 @@ func (w *wideTopics) rejoin(s *node.Server) {
 	if err := s.Start(); err != nil {
 		w.t.Fatal(err)
 	}
-	for adm := adminOf(w.t, s); ; time.Sleep(time.Duration(len(w.names)) * 50 * time.Millisecond) {
+	for adm := rig.AdminOf(w.t, s); ; time.Sleep(time.Duration(len(w.names)) * 50 * time.Millisecond) {
 		topics, err := adm.ListTopics(w.ctx, w.names...)
 		if err != nil {
 			w.t.Fatal(err)
@@ -120,7 +122,7 @@ func (w *wideTopics) run() {
 		if _, err := w.adm.DeleteTopics(w.ctx, w.names...); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "the folders are renamed", func() bool {
+		rig.Until(t, "the folders are renamed", func() bool {
 			list, err := os.ReadDir(s.LogDir())
 			return err == nil && !slices.ContainsFunc(list, func(e os.DirEntry) bool {
 				return strings.HasPrefix(e.Name(), "wide") && !strings.HasSuffix(e.Name(), "-delete")
@@ -139,7 +141,6 @@ func TestManyWrittenPartitions(t *testing.T) {
 }
 
 func TestScaleManyWrittenPartitions(t *testing.T) {
-	asProcesses(t)
 	onlyInMakeScale(t)
 	newWideTopics(t, 15, 1000).run()
 }

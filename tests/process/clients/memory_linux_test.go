@@ -13,10 +13,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // inCgroup returns software whose server runs in a new cgroup with a memory limit, below the cgroup of the test.
@@ -55,16 +57,15 @@ func inCgroup(t *testing.T, sw node.Software, limit int) node.Software {
 func TestNodeWithLittleMemorySlowsProducersDown(t *testing.T) {
 	const producers, records, size = 20, 48, 250_000
 	t.Parallel()
-	asProcesses(t)
-	ctx, cancel := context.WithCancel(testContext(t))
+	ctx, cancel := context.WithCancel(rig.Context(t))
 	defer cancel()
-	srv, err := node.Run(inCgroup(t, gregor(t), 128<<20), nil)
+	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 128<<20), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { end(t, srv) })
-	adm := kadm.NewClient(client(t, srv))
-	if err := topicCreated(adm.CreateTopic(ctx, 12, 1, nil, "t")); err != nil {
+	t.Cleanup(func() { rig.End(t, srv) })
+	adm := kadm.NewClient(rig.Client(t, srv))
+	if err := rig.TopicCreated(adm.CreateTopic(ctx, 12, 1, nil, "t")); err != nil {
 		t.Fatal(err)
 	}
 	value := make([]byte, size)
@@ -72,7 +73,7 @@ func TestNodeWithLittleMemorySlowsProducersDown(t *testing.T) {
 	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.ZstdCompression(), kgo.Lz4Compression(), kgo.SnappyCompression()}
 	var all sync.WaitGroup
 	for i := range producers {
-		cl := client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codecs[i%len(codecs)]), kgo.ManualFlushing())
+		cl := rig.Client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codecs[i%len(codecs)]), kgo.ManualFlushing())
 		all.Go(func() {
 			for n := range int32(records) {
 				cl.Produce(ctx, &kgo.Record{Topic: "t", Partition: n % 12, Value: value}, nil)
@@ -84,7 +85,7 @@ func TestNodeWithLittleMemorySlowsProducersDown(t *testing.T) {
 	}
 	done := make(chan struct{})
 	go func() { all.Wait(); close(done) }()
-	await(t, "the producers end", func() bool {
+	rig.Until(t, "the producers end", func() bool {
 		select {
 		case <-done:
 			return true
@@ -104,22 +105,21 @@ func TestNodeWithLittleMemorySlowsProducersDown(t *testing.T) {
 	if err != nil || stored != producers*records {
 		t.Errorf("%d of %d records are stored: %v", stored, producers*records, err)
 	}
-	loggedOnce(t, srv, fmt.Sprint("socket.request.max.bytes=", 32<<20))
+	rig.LoggedOnce(t, srv, fmt.Sprint("socket.request.max.bytes=", 32<<20))
 }
 
 // Each consumer opens a fetch session for all partitions, and reads only the first byte of its response.
 func TestNodeWithLittleMemoryServesManySlowConsumers(t *testing.T) {
 	const consumers, partitions, size = 300, 600, 9000
 	t.Parallel()
-	asProcesses(t)
-	ctx := testContext(t)
-	srv, err := node.Run(inCgroup(t, gregor(t), 128<<20), nil)
+	ctx := rig.Context(t)
+	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 128<<20), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { end(t, srv) })
-	cl := client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	if err := topicCreated(kadm.NewClient(cl).CreateTopic(ctx, partitions, 1, nil, "t")); err != nil {
+	t.Cleanup(func() { rig.End(t, srv) })
+	cl := rig.Client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err := rig.TopicCreated(kadm.NewClient(cl).CreateTopic(ctx, partitions, 1, nil, "t")); err != nil {
 		t.Fatal(err)
 	}
 	var records []*kgo.Record

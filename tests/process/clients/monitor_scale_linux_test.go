@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // peakMemory returns the largest resident size of a process since the last call, in MiB.
@@ -27,12 +29,11 @@ func peakMemory(t *testing.T, pid int) int {
 
 // A page with a million series needs little memory beside that of the groups themselves.
 func TestScaleMetricsOfManyGroups(t *testing.T) {
-	asProcesses(t)
 	onlyInMakeScale(t)
 	const partitions = 10
-	srv := start(t, map[string]string{"gregor.http.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "50"})
-	adm, groups := adminOf(t, srv), 0
-	if err := topicCreated(adm.CreateTopic(testContext(t), partitions, 1, nil, "t")); err != nil {
+	srv := rig.StartNode(t, map[string]string{"gregor.http.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "50"})
+	adm, groups := rig.AdminOf(t, srv), 0
+	if err := rig.TopicCreated(adm.CreateTopic(rig.Context(t), partitions, 1, nil, "t")); err != nil {
 		t.Fatal(err)
 	}
 	var offsets kadm.Offsets
@@ -50,7 +51,7 @@ func TestScaleMetricsOfManyGroups(t *testing.T) {
 		}
 		peakMemory(t, srv.PID())
 		before := peakMemory(t, srv.PID())
-		resp, err := http.Get(httpAddress(t, srv) + "/metrics")
+		resp, err := http.Get(rig.HTTPAddress(t, srv) + "/metrics")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +63,10 @@ func TestScaleMetricsOfManyGroups(t *testing.T) {
 		}
 		resp.Body.Close()
 		peak := peakMemory(t, srv.PID())
-		cpu := func() float64 { s, _ := strconv.ParseFloat(metric(t, srv, "process_cpu_seconds_total"), 64); return s }
+		cpu := func() float64 {
+			s, _ := strconv.ParseFloat(rig.Metric(t, srv, "process_cpu_seconds_total"), 64)
+			return s
+		}
 		began := cpu()
 		took := cpu() - began
 		t.Logf("%d groups: %.2f s of CPU per scrape; %d MiB before it, at most %d MiB during it", groups, took, before, peak)

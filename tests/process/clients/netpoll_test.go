@@ -7,23 +7,24 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // A node hands off the polling of the network before it writes to a file that has been slow. A write of 32 MiB is slow
 // even in memory. Go's execution trace names the functions that start a goroutine, as each hand-off does.
 func TestSlowWritesHandOffTheNetwork(t *testing.T) {
 	t.Parallel()
-	asProcesses(t)
-	srv := start(t, map[string]string{"gregor.http.listener": "127.0.0.1:0", "message.max.bytes": "40000000"})
-	cl := client(t, srv, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("slow"), kgo.ProducerBatchMaxBytes(40_000_000),
+	srv := rig.StartNode(t, map[string]string{"gregor.http.listener": "127.0.0.1:0", "message.max.bytes": "40000000"})
+	cl := rig.Client(t, srv, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("slow"), kgo.ProducerBatchMaxBytes(40_000_000),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	produce := func(size int) {
-		if err := cl.ProduceSync(testContext(t), &kgo.Record{Value: make([]byte, size)}).FirstErr(); err != nil {
+		if err := cl.ProduceSync(rig.Context(t), &kgo.Record{Value: make([]byte, size)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	produce(32 << 20)
-	trace, err := http.Get(httpAddress(t, srv) + "/debug/pprof/trace?seconds=60") // returns when the trace has begun
+	trace, err := http.Get(rig.HTTPAddress(t, srv) + "/debug/pprof/trace?seconds=60") // returns when the trace has begun
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
@@ -20,7 +21,7 @@ import (
 func TestNodeGetsTokensForAssertions(t *testing.T) {
 	t.Parallel()
 	p, dir := newProvider(t), t.TempDir()
-	_, id := newCA(t)
+	_, id := rig.NewCA(t)
 	stores, err := id.Properties(dir, "PEM")
 	if err != nil {
 		t.Fatal(err)
@@ -49,8 +50,8 @@ func TestNodeGetsTokensForAssertions(t *testing.T) {
 		"sasl.enabled.mechanisms":                               "OAUTHBEARER",
 		"sasl.mechanism.controller.protocol":                    "OAUTHBEARER",
 		"sasl.mechanism.inter.broker.protocol":                  "OAUTHBEARER",
-		"listener.name.controller.oauthbearer.sasl.jaas.config": tokenModule + ";",
-		"listener.name.plaintext.oauthbearer.sasl.jaas.config":  tokenModule + ";",
+		"listener.name.controller.oauthbearer.sasl.jaas.config": rig.TokenModule + ";",
+		"listener.name.plaintext.oauthbearer.sasl.jaas.config":  rig.TokenModule + ";",
 
 		"sasl.oauthbearer.jwks.endpoint.url":                "file://" + filepath.Join(dir, "keys"),
 		"sasl.oauthbearer.expected.issuer":                  "https://id.example",
@@ -69,8 +70,8 @@ func TestNodeGetsTokensForAssertions(t *testing.T) {
 		"sasl.oauthbearer.assertion.claim.nbf.seconds":      "7",
 		"sasl.oauthbearer.assertion.claim.jti.include":      "true",
 	}
-	controller := startAt(t, node.Place{ID: 100, Roles: "controller"}, settings)
-	broker := startAt(t, node.Place{ID: 1, Roles: "broker", Controller: controller}, settings) // it starts only if the controller accepts its login
-	commandLogsIn(t, broker, "sasl.mechanism=OAUTHBEARER", "sasl.jaas.config="+tokenModule+";",
+	controller := rig.StartAt(t, node.Place{ID: 100, Roles: "controller"}, settings)
+	broker := rig.StartAt(t, node.Place{ID: 1, Roles: "broker", Controller: controller}, settings) // it starts only if the controller accepts its login
+	commandLogsIn(t, broker, "sasl.mechanism=OAUTHBEARER", "sasl.jaas.config="+rig.TokenModule+";",
 		"sasl.oauthbearer.token.endpoint.url="+tokens.URL, "sasl.oauthbearer.assertion.file="+filepath.Join(dir, "assertion"))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
+	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
@@ -67,7 +68,7 @@ func (p *failingProvider) properties() map[string]string {
 	}
 	for _, listener := range []string{"plaintext", "controller"} {
 		prefix := "listener.name." + listener + ".oauthbearer."
-		out[prefix+"sasl.jaas.config"] = tokenModule + ";"
+		out[prefix+"sasl.jaas.config"] = rig.TokenModule + ";"
 		out[prefix+"sasl.server.callback.handler.class"] = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
 	}
 	return out
@@ -86,29 +87,29 @@ func (p *failingProvider) login(t *testing.T) oauth.Auth {
 func TestClusterWorksWhileTheProviderIsDown(t *testing.T) {
 	t.Parallel()
 	p := newFailingProvider(t)
-	nodes := startThree(t, node.Place{}, p.properties())
-	await(t, "the tokens of all logins", func() bool { return p.tokens.Load() >= 6 })
+	nodes := rig.StartThree(t, node.Place{}, p.properties())
+	rig.Until(t, "the tokens of all logins", func() bool { return p.tokens.Load() >= 6 })
 	p.down.Store(true)
-	ctx, login := testContext(t), kgo.SASL(p.login(t).AsMechanism())
+	ctx, login := rig.Context(t), kgo.SASL(p.login(t).AsMechanism())
 	change := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "log.retention.ms", Value: kadm.StringPtr("1000000")}}
-	if _, err := kadm.NewClient(client(t, nodes[0], login)).AlterBrokerConfigs(ctx, change); err != nil {
+	if _, err := kadm.NewClient(rig.Client(t, nodes[0], login)).AlterBrokerConfigs(ctx, change); err != nil {
 		t.Fatal(err)
 	}
 	active := -1
-	await(t, "an active controller", func() bool {
+	rig.Until(t, "an active controller", func() bool {
 		active = slices.IndexFunc(nodes, func(s *node.Server) bool {
-			return metric(t, s, "kafka_controller_kafkacontroller_activecontrollercount") == "1"
+			return rig.Metric(t, s, "kafka_controller_kafkacontroller_activecontrollercount") == "1"
 		})
 		return active >= 0
 	})
 	if _, err := nodes[active].Term(time.Minute); err != nil {
 		t.Fatal(err)
 	}
-	cl := client(t, nodes[(active+1)%3], login)
+	cl := rig.Client(t, nodes[(active+1)%3], login)
 	topics := 0
-	await(t, "a new topic", func() bool {
+	rig.Until(t, "a new topic", func() bool {
 		topics++
-		return topicCreated(kadm.NewClient(cl).CreateTopic(ctx, 1, 2, nil, fmt.Sprint("t", topics))) == nil
+		return rig.TopicCreated(kadm.NewClient(cl).CreateTopic(ctx, 1, 2, nil, fmt.Sprint("t", topics))) == nil
 	})
 	if err := cl.ProduceSync(ctx, &kgo.Record{Topic: fmt.Sprint("t", topics)}).FirstErr(); err != nil {
 		t.Error(err)
@@ -134,12 +135,12 @@ func TestKeysOfAProviderThatWasDown(t *testing.T) {
 	set.Keys = append(set.Keys, forEncryption)
 	p.Keys, _ = json.Marshal(set)
 	p.down.Store(true)
-	srv, login := start(t, p.properties()), p.login(t).AsMechanism()
-	if ping(t, srv, login) == nil {
+	srv, login := rig.StartNode(t, p.properties()), p.login(t).AsMechanism()
+	if rig.Ping(t, srv, login) == nil {
 		t.Error("a token is accepted without keys")
 	}
 	p.down.Store(false)
-	await(t, "a login", func() bool { return ping(t, srv, login) == nil })
+	rig.Until(t, "a login", func() bool { return rig.Ping(t, srv, login) == nil })
 	if out := srv.Output(); !strings.Contains(out, "Cannot get the keys") || strings.Count(out, `key \"second\"`) != 1 {
 		t.Errorf("the log lacks the outage or the dropped key:\n%s", out)
 	}
@@ -166,8 +167,8 @@ func TestTokenIsRenewedInTheBackground(t *testing.T) {
 			settings := p.properties()
 			maps.Copy(settings, c.settings)
 			settings["listener.security.protocol.map"] = "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"
-			start(t, settings)
-			await(t, "two requests", func() bool { return len(p.asked) >= 2 })
+			rig.StartNode(t, settings)
+			rig.Until(t, "two requests", func() bool { return len(p.asked) >= 2 })
 			if first, second := <-p.asked, <-p.asked; second.Sub(first) < c.least {
 				t.Errorf("the second request came after %v", second.Sub(first))
 			}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
+
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // The URL of the keys may redirect to another server. The certificate of this server must have its own host name.
@@ -19,10 +21,10 @@ func TestKeysAfterARedirect(t *testing.T) {
 	}))
 	defer first.Close()
 	srv := p.startNode(t, map[string]string{key: first.URL + "?to=" + p.URL, "sasl.oauthbearer.sub.claim.name": "user"})
-	if err := ping(t, srv, oauth.Auth{Token: p.token(t, nil)}.AsMechanism()); err != nil {
+	if err := rig.Ping(t, srv, oauth.Auth{Token: p.token(t, nil)}.AsMechanism()); err != nil {
 		t.Error(err)
 	}
-	stopCleanly(t, srv)
+	rig.Stop(t, srv)
 
 	withoutTLS := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(p.Keys) }))
 	defer withoutTLS.Close()

@@ -12,9 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+
+	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/node"
-	"github.com/twmb/franz-go/pkg/sasl/oauth"
 )
 
 // provider is an identity provider: it publishes its key, and signs tokens. It refuses the second request
@@ -90,14 +92,14 @@ func (p *provider) startNode(t *testing.T, more map[string]string) *node.Server 
 	const prefix = "listener.name.plaintext.oauthbearer."
 	settings := map[string]string{
 		"sasl.enabled.mechanisms":                     "SCRAM-SHA-512,OAUTHBEARER",
-		prefix + "sasl.jaas.config":                   tokenModule + p.trust(t) + ";",
+		prefix + "sasl.jaas.config":                   rig.TokenModule + p.trust(t) + ";",
 		prefix + "sasl.server.callback.handler.class": "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
 		prefix + "sasl.oauthbearer.jwks.endpoint.url": p.URL,
 		"sasl.oauthbearer.expected.issuer":            "https://id.example",
 		"sasl.oauthbearer.expected.audience":          "kafka",
 	}
 	maps.Copy(settings, more)
-	return startAt(t, node.Place{Format: loginUsers}, withLogins(settings))
+	return rig.StartAt(t, node.Place{Format: rig.LoginUsers}, rig.WithLogins(settings))
 }
 
 func TestLoginWithAccessTokens(t *testing.T) {
@@ -125,12 +127,12 @@ func TestLoginWithAccessTokens(t *testing.T) {
 		"foreign key":    {foreign.token(t, nil), false},
 		"not signed":     {"eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSJ9.", false},
 	} {
-		if err := ping(t, srv, oauth.Auth{Token: tt.token}.AsMechanism()); (err == nil) != tt.accepted {
+		if err := rig.Ping(t, srv, oauth.Auth{Token: tt.token}.AsMechanism()); (err == nil) != tt.accepted {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	commandLogsIn(t, srv, "sasl.mechanism=OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url="+p.URL+"/token",
-		"sasl.jaas.config="+tokenModule+`clientId="cli" clientSecret="cli-secret" `+p.trust(t)+";")
+		"sasl.jaas.config="+rig.TokenModule+`clientId="cli" clientSecret="cli-secret" `+p.trust(t)+";")
 	select {
 	case pause := <-p.retry:
 		if pause < 900*time.Millisecond {
@@ -150,7 +152,7 @@ func TestNodeGetsAccessTokens(t *testing.T) {
 		"listener.security.protocol.map":                                                "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
 		"listener.name.controller.sasl.enabled.mechanisms":                              "OAUTHBEARER",
 		"sasl.mechanism.controller.protocol":                                            "OAUTHBEARER",
-		"listener.name.controller.oauthbearer.sasl.jaas.config":                         tokenModule + p.trust(t) + ";",
+		"listener.name.controller.oauthbearer.sasl.jaas.config":                         rig.TokenModule + p.trust(t) + ";",
 		"listener.name.controller.oauthbearer.sasl.server.callback.handler.class":       "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
 		"sasl.oauthbearer.jwks.endpoint.url":                                            p.URL,
 		"listener.name.controller.oauthbearer.sasl.oauthbearer.allow.unverified.issuer": "true",
@@ -162,8 +164,8 @@ func TestNodeGetsAccessTokens(t *testing.T) {
 		"sasl.oauthbearer.client.credentials.client.secret":                             "node-secret",
 		"sasl.oauthbearer.scope":                                                        "brokers",
 	}
-	controller := startAt(t, node.Place{ID: 100, Roles: "controller"}, settings)
-	startAt(t, node.Place{ID: 1, Roles: "broker", Controller: controller}, settings) // it starts only if the controller accepts its login
+	controller := rig.StartAt(t, node.Place{ID: 100, Roles: "controller"}, settings)
+	rig.StartAt(t, node.Place{ID: 1, Roles: "broker", Controller: controller}, settings) // it starts only if the controller accepts its login
 }
 
 // After a failed refresh of the keys, a node waits for the largest backoff that is configured. The default
@@ -181,7 +183,7 @@ func TestLargestBackoffForKeys(t *testing.T) {
 		if pause < 10400*time.Millisecond {
 			t.Errorf("the node asks for the keys again after %v", pause)
 		}
-	case <-testContext(t).Done():
+	case <-rig.Context(t).Done():
 		t.Error("the node never refreshes the keys")
 	}
 }

@@ -14,10 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/frame"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
 
-// awaitCoordinator waits until the group has a coordinator that has loaded its state.
-func awaitCoordinator(ctx context.Context, cl *kgo.Client, group string) error {
+// AwaitCoordinator waits until the group has a coordinator that has loaded its state.
+func AwaitCoordinator(ctx context.Context, cl *kgo.Client, group string) error {
 	for {
 		_, err := kadm.NewClient(cl).FetchOffsets(ctx, group)
 		if err == nil || ctx.Err() != nil {
@@ -33,7 +34,7 @@ func awaitCoordinator(ctx context.Context, cl *kgo.Client, group string) error {
 func PipelinedCommits(addr, name string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
+	cl, err := loopback.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {
 		return "", err
 	}
@@ -41,10 +42,10 @@ func PipelinedCommits(addr, name string) (string, error) {
 	if _, err := kadm.NewClient(cl).CreateTopic(ctx, 2, 1, nil, name); err != nil {
 		return "", err
 	}
-	if err := awaitCoordinator(ctx, cl, name); err != nil {
+	if err := AwaitCoordinator(ctx, cl, name); err != nil {
 		return "", err
 	}
-	c, err := net.Dial("tcp", addr)
+	c, err := loopback.Dial(addr)
 	if err != nil {
 		return "", err
 	}

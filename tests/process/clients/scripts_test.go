@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
@@ -22,8 +23,8 @@ func TestScriptAddsAController(t *testing.T) {
 	if err := os.Symlink(program, script); err != nil {
 		t.Fatal(err)
 	}
-	first := startAt(t, node.Place{ID: 100, Roles: "controller"}, quick)
-	joins := startAt(t, node.Place{ID: 101, Roles: "controller", Controller: first, Joins: true}, quick)
+	first := rig.StartAt(t, node.Place{ID: 100, Roles: "controller"}, rig.QuickElections)
+	joins := rig.StartAt(t, node.Place{ID: 101, Roles: "controller", Controller: first, Joins: true}, rig.QuickElections)
 	said := ""
 	run := func(args ...string) error {
 		out, err := exec.Command(script, append([]string{"--bootstrap-controller", first.Controller()}, args...)...).CombinedOutput()
@@ -33,10 +34,10 @@ func TestScriptAddsAController(t *testing.T) {
 	defer func() { t.Log(said) }()
 	// The quorum refuses the controller until it has the whole log. If a response is lost, the next call
 	// finds that the controller is a voter.
-	await(t, "the new voter", func() bool {
+	rig.Until(t, "the new voter", func() bool {
 		return run("--command-config", joins.Config(), "add-controller") == nil || strings.Contains(said, "is already part of the set of voters")
 	})
-	await(t, "both voters in the status", func() bool {
+	rig.Until(t, "both voters in the status", func() bool {
 		return run("describe", "--status") == nil && strings.Contains(said, `CurrentVoters:          [{"id": 100, `) && strings.Contains(said, `{"id": 101, `)
 	})
 }

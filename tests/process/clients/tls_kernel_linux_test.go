@@ -8,17 +8,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // With gregor.ssl.kernel.enable, the kernel encrypts the records for a consumer. If it cannot, the
 // node warns and encrypts them itself. `make ktls` runs this test on a kernel that can.
 func TestKernelTLS(t *testing.T) {
 	t.Parallel()
-	asProcesses(t)
-	_, id := newCA(t)
-	srv := startAt(t, node.Place{TLS: id.Client()}, secured(t, id, "PEM", map[string]string{"gregor.ssl.kernel.enable": "true", "gregor.http.listener": "127.0.0.1:0"}))
+	_, id := rig.NewCA(t)
+	srv := rig.StartAt(t, node.Place{TLS: id.Client()}, rig.Secured(t, id, "PEM", map[string]string{"gregor.ssl.kernel.enable": "true", "gregor.http.listener": "127.0.0.1:0"}))
 	c, err := tls.Dial("tcp", srv.Addr(), id.Client())
 	if err != nil {
 		t.Fatal(err)
@@ -27,14 +29,14 @@ func TestKernelTLS(t *testing.T) {
 	if c.ConnectionState().CipherSuite == tls.TLS_CHACHA20_POLY1305_SHA256 {
 		t.Skip("this processor has no AES instructions")
 	}
-	cl := client(t, srv, kgo.DialTLSConfig(id.Client()), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("t"))
+	cl := rig.Client(t, srv, loopback.WithTLS(id.Client()), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("t"))
 	for i := range 3 {
 		value := make([]byte, 500_000)
 		rand.Read(value)
-		if err := cl.ProduceSync(testContext(t), &kgo.Record{Topic: "t", Value: value}).FirstErr(); err != nil {
+		if err := cl.ProduceSync(rig.Context(t), &kgo.Record{Topic: "t", Value: value}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		fetched := cl.PollFetches(testContext(t))
+		fetched := cl.PollFetches(rig.Context(t))
 		if got := fetched.Records(); len(got) != 1 || !bytes.Equal(got[0].Value, value) {
 			t.Fatalf("record %d was not read as it was written: %d records, error %v", i, len(got), fetched.Err())
 		}
@@ -42,9 +44,9 @@ func TestKernelTLS(t *testing.T) {
 	want := "1"
 	if _, err := os.Stat("/proc/net/tls_stat"); err != nil {
 		want = "0"
-		await(t, "a warning", func() bool { return strings.Contains(srv.Output(), "The kernel cannot encrypt") })
+		rig.Until(t, "a warning", func() bool { return strings.Contains(srv.Output(), "The kernel cannot encrypt") })
 	}
-	if got := metric(t, srv, "gregor_tls_kernel_connections_total"); got != want {
+	if got := rig.Metric(t, srv, "gregor_tls_kernel_connections_total"); got != want {
 		t.Errorf("the kernel encrypts %s connections, want %s", got, want)
 	}
 }

@@ -14,7 +14,6 @@ import (
 // release has the version that the Makefile sets.
 func TestVersion(t *testing.T) {
 	t.Parallel()
-	asProcesses(t)
 	recorded, err := node.Build()
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
+
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // dirtyMiB returns how much of the first segment of "moved" the kernel has not begun to write to the disk.
@@ -28,13 +30,12 @@ func dirtyMiB(t *testing.T, logDir string) uint64 {
 // A new replica passes its records to the disk while it copies them, so that the flush at its next roll has little to do.
 func TestMovedReplicaIsWrittenEarly(t *testing.T) {
 	t.Parallel()
-	asProcesses(t)
-	nodes, adm := threeNodes(t, nil)
-	ctx := testContext(t)
-	if err := topicCreated(adm.CreateTopic(ctx, 1, 1, nil, "moved")); err != nil {
+	nodes, adm := rig.ThreeNodes(t, nil)
+	ctx := rig.Context(t)
+	if err := rig.TopicCreated(adm.CreateTopic(ctx, 1, 1, nil, "moved")); err != nil {
 		t.Fatal(err)
 	}
-	cl := clusterClient(t, nodes, kgo.DefaultProduceTopic("moved"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := rig.ClusterClient(t, nodes, kgo.DefaultProduceTopic("moved"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 24 {
 		if err := cl.ProduceSync(ctx, &kgo.Record{Value: make([]byte, 900<<10)}).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -50,7 +51,7 @@ func TestMovedReplicaIsWrittenEarly(t *testing.T) {
 	if resp, err := adm.AlterPartitionAssignments(ctx, move); err != nil || resp.Error() != nil {
 		t.Fatal(err, resp.Error())
 	}
-	await(t, "the move is complete", func() bool {
+	rig.Until(t, "the move is complete", func() bool {
 		topics, err := adm.ListTopics(ctx, "moved")
 		return err == nil && topics["moved"].Partitions[0].Leader == to
 	})

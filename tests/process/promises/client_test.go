@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // patience limits each wait. It is long because the machine may be busy.
@@ -53,23 +55,11 @@ func check(t *testing.T, errs ...error) {
 	}
 }
 
-// eventually calls try until it returns nil.
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-		if err := try(); err == nil {
-			return
-		} else if time.Now().After(end) {
-			t.Fatal(err)
-		}
-	}
-}
-
 // ask sends a request to the broker. It sends it again while `code` returns an error that clients retry.
 func ask[R kmsg.Response](c *client, req kmsg.Request, code func(R) int16) (resp R) {
 	c.t.Helper()
 	var err error
-	eventually(c.t, func() error {
+	rig.Await(c.t, func() error {
 		r, failed := c.kgo.SeedBrokers()[0].Request(c.ctx, req)
 		if err = failed; err != nil {
 			return nil
@@ -157,7 +147,7 @@ func (c *client) endTransaction(p *producer, commit bool) {
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = *p.TransactionalID, p.ID, p.Epoch, commit
 	resp := ask(c, req, func(r *kmsg.EndTxnResponse) int16 { return r.ErrorCode })
 	p.ID, p.Epoch = resp.ProducerID, resp.ProducerEpoch
-	eventually(c.t, func() error {
+	rig.Await(c.t, func() error {
 		all, err := c.adm.DescribeTransactions(c.ctx, *p.TransactionalID)
 		if state := all[*p.TransactionalID].State; state != "CompleteCommit" && state != "CompleteAbort" {
 			return fmt.Errorf("transaction %s is %s: %v", *p.TransactionalID, state, err)

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // contents has what the clients of a filled cluster remember. A nil field means that the release could
@@ -94,7 +96,7 @@ func (c *client) fillLogs() {
 	c.produce(&kgo.Record{Topic: "compacted", Key: []byte("key-0")})
 	connect(c.t, c.addr, kgo.ProducerBatchCompression(kgo.NoCompression())).produce(
 		&kgo.Record{Topic: "compacted", Key: []byte("last"), Value: []byte(strings.Repeat("x", 300))})
-	eventually(c.t, func() error {
+	rig.Await(c.t, func() error {
 		if n := len(c.read("compacted", 0, 0, 0)); n != 6 {
 			return fmt.Errorf("the compacted topic has %d records instead of 6", n)
 		}
@@ -189,7 +191,7 @@ func (c *client) fillPermissions(k *contents, logins string) {
 		}
 	}
 	var made kadm.DelegationToken
-	eventually(c.t, func() (err error) { // a broker may learn of alice later than its controller
+	rig.Await(c.t, func() (err error) { // a broker may learn of alice later than its controller
 		alice := connect(c.t, logins, asAlice())
 		made, err = alice.adm.CreateDelegationToken(c.ctx, kadm.CreateDelegationToken{Renewers: []kadm.Principal{{Type: "User", Name: "bob"}}})
 		return err

@@ -31,6 +31,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/user"
 	"github.com/gregorbroker/gregor/controller/audit"
+	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/gregorbroker/gregor/tests/rig/recorded"
 )
@@ -186,7 +187,7 @@ func outcome(t *testing.T, program string, args ...string) (string, int) {
 func printed(t *testing.T, args ...string) []map[string]any {
 	t.Helper()
 	var out string
-	eventually(t, func() error { // the broker may not know yet what the command before has changed
+	rig.Await(t, func() error { // the broker may not know yet what the command before has changed
 		var code int
 		if out, code = outcome(t, program(t), append(args, "-o", "json")...); out == "" {
 			return fmt.Errorf("gregor %s prints nothing, and ends with %d", strings.Join(args, " "), code)
@@ -199,7 +200,7 @@ func printed(t *testing.T, args ...string) []map[string]any {
 func (c *cluster) testJSON(t *testing.T) {
 	f := fields{}
 	known := append([]string{"version", "check", "dump", "server", "console"}, withoutJSON...)
-	eventually(t, func() error { // the broker sends its audit log to the topic in the background
+	rig.Await(t, func() error { // the broker sends its audit log to the topic in the background
 		if out, _ := outcome(t, program(t), "audit", "verify-topic", "audit", "-o", "json", "-b", c.broker.Addr()); out == "" {
 			return errors.New("the audit topic has no entries")
 		}

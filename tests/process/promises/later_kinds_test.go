@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/streamsmember"
 )
 
@@ -49,7 +50,7 @@ func (c *client) fillLaterKinds() *laterKinds {
 	c.claim(k.Claiming, "accept:1")
 	c.produce(numbered("jobs", 5, 7)...) // they have the keys of the offsets 0 and 1
 
-	eventually(c.t, func() error {
+	rig.Await(c.t, func() error {
 		if tasks := c.streamsHeartbeat(&k.Thread).ActiveTasks; len(tasks) != 2 {
 			return fmt.Errorf("the thread has the tasks %v", tasks)
 		}
@@ -62,7 +63,7 @@ func (c *client) fillLaterKinds() *laterKinds {
 // awaitArchived waits until the records before an offset are only in the store.
 func (c *client) awaitArchived(end int64) {
 	const earliestLocal = -4
-	eventually(c.t, func() error {
+	rig.Await(c.t, func() error {
 		if start := c.listOffset("archived", 0, earliestLocal); start != end {
 			return fmt.Errorf("the local log of the tiered topic starts at %d instead of %d", start, end)
 		}
@@ -72,7 +73,7 @@ func (c *client) awaitArchived(end int64) {
 
 // awaitShareStart waits until the jobs before an offset are finished.
 func (c *client) awaitShareStart(offset int64) {
-	eventually(c.t, func() error {
+	rig.Await(c.t, func() error {
 		d := &description{client: c}
 		if d.shareGroup("ordered"); len(withPrefix(d.lines, fmt.Sprintf("share ordered jobs start=%d ", offset))) == 0 {
 			return fmt.Errorf("the queue does not start at %d: %v", offset, d.lines)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // member is a member of a group. The test sends its requests itself, because a client library would leave
@@ -38,7 +40,7 @@ func (c *client) classicHeartbeat(m member) {
 // joinConsumer joins a group of KIP-848 and waits for partitions.
 func (c *client) joinConsumer(group, topic string) member {
 	m := member{Group: group, ID: "consumer-member-000001"}
-	eventually(c.t, func() error {
+	rig.Await(c.t, func() error {
 		if a := c.consumerHeartbeat(&m, topic).Assignment; a == nil || len(a.Topics) == 0 {
 			return fmt.Errorf("the member of %s has no partitions", group)
 		}
@@ -62,7 +64,7 @@ func (c *client) consumerHeartbeat(m *member, topic string) *kmsg.ConsumerGroupH
 // joinShare joins a share group and waits for partitions.
 func (c *client) joinShare(group, topic string) member {
 	m := member{Group: group, ID: "c2hhcmUtbWVtYmVyLTAwMQ"}
-	eventually(c.t, func() error {
+	rig.Await(c.t, func() error {
 		if a := c.shareHeartbeat(&m, topic).Assignment; a == nil || len(a.TopicPartitions) == 0 {
 			return fmt.Errorf("the member of %s has no partitions", group)
 		}
@@ -86,7 +88,7 @@ func (c *client) acquire(m member, topic string) map[int64]int16 {
 	req.GroupID, req.MemberID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.MaxRecords, req.BatchSize = &m.Group, &m.ID, 1000, 1, 1<<20, 100, 100
 	req.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: c.topicID(topic), Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}
 	counts := map[int64]int16{}
-	eventually(c.t, func() error {
+	rig.Await(c.t, func() error {
 		resp := ask(c, req, func(r *kmsg.ShareFetchResponse) int16 { return r.ErrorCode })
 		for _, t := range resp.Topics {
 			for _, r := range t.Partitions[0].AcquiredRecords {

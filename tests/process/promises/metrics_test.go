@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/recorded"
 )
 
@@ -47,7 +48,7 @@ func (c *cluster) testMetrics(t *testing.T) {
 	named := append(inMonitor(t, `"((?:gregor|kafka)_\w+)"`), ofClients)
 	named = slices.DeleteFunc(named, func(name string) bool { return runtime.GOOS != "linux" && strings.HasPrefix(name, ofLinux) })
 	var metrics map[string]*metric
-	eventually(t, func() error {
+	rig.Await(t, func() error {
 		metrics = c.scrape(t)
 		for _, name := range named {
 			if metrics[name] == nil {
@@ -100,7 +101,7 @@ func (c *cluster) provokeMetrics(t *testing.T) {
 	}
 	admin := connect(t, c.broker.Addr())
 	admin.setConfig(kmsg.ConfigResourceTypeClientMetrics, "all", "interval.ms", "100")
-	eventually(t, func() error { // a client that came earlier would get the default interval of minutes
+	rig.Await(t, func() error { // a client that came earlier would get the default interval of minutes
 		if resp, err := kmsg.NewPtrGetTelemetrySubscriptionsRequest().RequestWith(admin.ctx, admin.kgo); err != nil || resp.PushIntervalMillis != 100 {
 			return fmt.Errorf("the broker does not have the subscription: %+v, %v", resp, err)
 		}
@@ -114,7 +115,7 @@ func (c *cluster) provokeMetrics(t *testing.T) {
 			time.Sleep(50 * time.Millisecond)
 		}
 	}()
-	eventually(t, func() error {
+	rig.Await(t, func() error {
 		if c.scrape(t)[ofClients] == nil {
 			return errors.New("no metric of a client has arrived")
 		}

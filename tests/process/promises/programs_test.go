@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
+	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/gregorbroker/gregor/tests/rig/recorded"
@@ -169,7 +170,7 @@ func (c *cluster) testRoutes(t *testing.T) {
 			route = "GET /debug/pprof/"
 		}
 		for role, address := range c.http {
-			eventually(t, func() error {
+			rig.Await(t, func() error {
 				if status, body := get(t, address, strings.TrimPrefix(route, "GET ")); status != http.StatusOK {
 					return fmt.Errorf("%s of the %s: %d %s", route, role, status, body)
 				}

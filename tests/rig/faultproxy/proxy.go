@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/frame"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
 
 // Proxy stands before the brokers of a cluster. They are numbered from 1, in the order of Start's arguments.
@@ -56,7 +56,7 @@ func Start(t testing.TB, brokers ...string) *Proxy {
 
 // Add puts the proxy before one more broker, which gets the next number.
 func (p *Proxy) Add(broker string) {
-	held, err := conn.Reserve("127.0.0.1:0") // keeps other tests from getting the port while it refuses
+	held, err := loopback.Reserve(p.t, "127.0.0.1:0") // keeps other tests from getting the port while it refuses
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -121,11 +121,7 @@ func (p *Proxy) Count(key kmsg.Key) int {
 
 // listen opens a port. The caller holds the lock.
 func (p *Proxy) listen(at *port) {
-	reserved, err := conn.ReservePort(at.address, false)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	listener, err := reserved.Listen(128)
+	listener, err := loopback.Listen(p.t, at.address)
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -165,7 +161,7 @@ func (p *Proxy) serve(at *port, client net.Conn) {
 		defer p.mu.Unlock()
 		delete(at.clients, client)
 	}()
-	broker, err := net.Dial("tcp", at.target)
+	broker, err := loopback.Dial(at.target)
 	if err != nil {
 		return
 	}

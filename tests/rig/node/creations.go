@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
 
 // Creations creates topics one after another while a test makes controllers fail. An attempt may fail,
@@ -34,7 +36,7 @@ const creationLimit = 90 * time.Second
 // Create starts a goroutine that creates topics with two partitions at regular intervals, through a
 // broker. The parameter `pause` is the interval. The method Stop ends the goroutine.
 func Create(broker *Server, prefix string, pause time.Duration) (*Creations, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(broker.Addr()))
+	cl, err := loopback.NewClient(kgo.SeedBrokers(broker.Addr()))
 	if err != nil {
 		return nil, err
 	}

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
 
 // Quorum is the answer of a controller to DescribeQuorum.
@@ -37,7 +39,7 @@ func (s *Server) DescribeQuorumOfBroker(ctx context.Context) (Quorum, error) {
 
 func describeQuorum(ctx context.Context, addr string) (Quorum, error) {
 	var q Quorum
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(time.Minute)) // a broker waits for a leader before it answers
+	cl, err := loopback.NewClient(kgo.SeedBrokers(addr), kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(time.Minute)) // a broker waits for a leader before it answers
 	if err != nil {
 		return q, err
 	}

@@ -6,8 +6,7 @@
 // sends SIGKILL, Term sends SIGTERM; both wait until the process has ended. Close ends the process and
 // removes the folder, unless Keep was called.
 //
-// With Software.InProcess, gregor runs inside the test's process, where the race detector sees it. Kill is
-// then a crash too: nothing more reaches the disks or the network. Server.Disk gives its disks faults.
+// Tests use this package through tests/rig, which can also run the nodes on a simulated Machine.
 //
 // A Network lets a test drop packets between nodes. OwnDisk gives a node a disk that a test can fill.
 package node
@@ -19,7 +18,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,6 +26,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
 
 // ClusterID is the cluster id of every test node.
@@ -43,9 +43,8 @@ type Software struct {
 	Server func(config string, overrides ...string) *exec.Cmd
 	// Ready limits the time from the start to the first answer to ApiVersions.
 	Ready time.Duration
-	// InProcess makes Start run this source tree's gregor inside the calling process, instead of the command of Server.
-	// The node's files are real, but are not synced. PID and Pause panic.
-	InProcess bool
+	// Machine runs the commands; nil stands for the operating system.
+	Machine Machine
 }
 
 // Place is the role of a node in a cluster. The zero value is a single node that is
@@ -80,11 +79,10 @@ type Server struct {
 	mounted    bool // the data folder is on its own disk (see OwnDisk)
 	// out is the file output.log in the folder dir. The processes write to this file themselves. With a
 	// pipe, a line that a process wrote before its response could arrive here after the response.
-	out   *os.File
-	disks sync.Map // directory → *faultdisk.Disk
+	out *os.File
 
 	mu   sync.Mutex
-	proc process
+	proc Process
 	done chan struct{} // closed when proc has ended
 	code int
 }
@@ -118,7 +116,7 @@ func reserve(sw Software, place Place) (*Server, error) {
 	if err := checkSpace(dir); err != nil {
 		return nil, errors.Join(err, os.Remove(dir))
 	}
-	ports, err := FreePorts(2)
+	ports, err := sw.On().FreePorts(2)
 	if err != nil {
 		return nil, err
 	}
@@ -136,8 +134,20 @@ func (s *Server) format(extra map[string]string) error {
 	if err := os.WriteFile(s.Config(), []byte(s.properties(extra)), 0o600); err != nil {
 		return err
 	}
-	if out, err := s.sw.Format(s.Config(), ClusterID, append(s.voters(), s.place.Format...)...).CombinedOutput(); err != nil {
-		return fmt.Errorf("format %s: %w\n%s", s.sw.Name, err, out)
+	return s.Format(append(s.voters(), s.place.Format...)...)
+}
+
+// Format runs the command that formats the node's folders, with additional arguments.
+func (s *Server) Format(args ...string) error {
+	var out strings.Builder
+	cmd := s.sw.Format(s.Config(), ClusterID, args...)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	proc, err := s.sw.On().Start(cmd)
+	if err != nil {
+		return fmt.Errorf("format %s: %w", s.sw.Name, err)
+	}
+	if code := proc.Wait(); code != 0 {
+		return fmt.Errorf("format %s: exit code %d\n%s", s.sw.Name, code, &out)
 	}
 	return nil
 }
@@ -223,7 +233,7 @@ func (s *Server) PID() int {
 	if s.proc == nil {
 		return 0
 	}
-	return s.proc.pid()
+	return s.proc.PID()
 }
 
 // Output returns everything that the processes of this server have printed, also after Close.
@@ -237,7 +247,9 @@ func (s *Server) Output() string {
 
 // Start starts the process and waits until it answers ApiVersions.
 func (s *Server) Start(overrides ...string) error {
-	proc, err := s.launch(overrides)
+	cmd := s.sw.Server(s.Config(), overrides...)
+	cmd.Stdout, cmd.Stderr = s.out, s.out
+	proc, err := s.sw.On().Start(cmd)
 	if err != nil {
 		return err
 	}
@@ -246,20 +258,13 @@ func (s *Server) Start(overrides ...string) error {
 	s.proc, s.done = proc, done
 	s.mu.Unlock()
 	go func() {
-		code := proc.wait()
+		code := proc.Wait()
 		s.mu.Lock()
 		s.code = code
 		s.mu.Unlock()
 		close(done)
 	}()
-	err = s.await(done)
-	if e, ok := proc.(*embedded); ok && err == nil && s.place.broker() {
-		select { // the first listener answers before the others are open
-		case <-e.started:
-		case <-done:
-		}
-	}
-	return err
+	return s.await(done)
 }
 
 func (s *Server) await(done <-chan struct{}) error {
@@ -291,7 +296,9 @@ var apiVersions = []byte{0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff}
 // the server responds. An open connection does not prove that the server is ready: a listener may
 // accept connections long before the server handles requests.
 func answers(addr string, secure *tls.Config) error {
-	c, err := net.DialTimeout("tcp", addr, time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	c, err := loopback.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return err
 	}
@@ -327,7 +334,7 @@ func (s *Server) Signal(sig syscall.Signal) error {
 	if s.proc == nil {
 		return errors.New("the server does not run")
 	}
-	return s.proc.signal(sig)
+	return s.proc.Signal(sig)
 }
 
 func (s *Server) end(sig syscall.Signal, timeout time.Duration) (int, error) {
@@ -337,13 +344,13 @@ func (s *Server) end(sig syscall.Signal, timeout time.Duration) (int, error) {
 	if proc == nil {
 		return 0, errors.New("the server does not run")
 	}
-	if err := proc.signal(sig); err != nil {
+	if err := proc.Signal(sig); err != nil {
 		return 0, err
 	}
 	select {
 	case <-done:
 	case <-time.After(timeout):
-		_ = proc.signal(syscall.SIGKILL)
+		_ = proc.Signal(syscall.SIGKILL)
 		<-done
 		return -1, fmt.Errorf("%s still ran %v after %v", s.sw.Name, timeout, sig)
 	}

@@ -7,36 +7,46 @@ import (
 	"syscall"
 )
 
-// process is one run of a server: a child process, or a node that imitates one inside this process.
-type process interface {
-	// signal has no effect after the end.
-	signal(syscall.Signal) error
-	// wait returns the exit code, or -1 after SIGKILL. It is called once.
-	wait() int
-	pid() int
+// Machine runs the commands of a Software. It is the operating system, or a simulation in virtual time.
+type Machine interface {
+	Start(*exec.Cmd) (Process, error)
+	FreePorts(n int) ([]int, error)
 }
 
-func (s *Server) launch(overrides []string) (process, error) {
-	if s.sw.InProcess {
-		return s.launchInProcess(overrides), nil
-	}
-	cmd := s.sw.Server(s.Config(), overrides...)
-	cmd.Stdout, cmd.Stderr = s.out, s.out
-	return child{cmd}, cmd.Start()
+// Process is a command that a Machine has started.
+type Process interface {
+	// Signal has no effect after the end.
+	Signal(syscall.Signal) error
+	// Wait returns the exit code, or -1 if a signal has ended the process. It is called once.
+	Wait() int
+	PID() int
 }
+
+// On returns the machine of the software.
+func (sw Software) On() Machine {
+	if sw.Machine == nil {
+		return system{}
+	}
+	return sw.Machine
+}
+
+type system struct{}
+
+func (system) Start(cmd *exec.Cmd) (Process, error) { return child{cmd}, cmd.Start() }
+func (system) FreePorts(n int) ([]int, error)       { return FreePorts(n) }
 
 type child struct{ cmd *exec.Cmd }
 
-func (c child) pid() int { return c.cmd.Process.Pid }
+func (c child) PID() int { return c.cmd.Process.Pid }
 
-func (c child) signal(sig syscall.Signal) error {
+func (c child) Signal(sig syscall.Signal) error {
 	if err := c.cmd.Process.Signal(sig); !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
 	return nil
 }
 
-func (c child) wait() int {
+func (c child) Wait() int {
 	_ = c.cmd.Wait() // its error repeats the exit code
 	return c.cmd.ProcessState.ExitCode()
 }

@@ -1,0 +1,79 @@
+package commands
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+)
+
+// awaitCluster waits until `gregor --nodes` is ready, and returns its bootstrap servers.
+func awaitCluster(p *rig.Program) []string {
+	p.T.Helper()
+	line := regexp.MustCompile(`bootstrap.servers=(.*)\n`)
+	p.AwaitIn(&p.Stderr, "bootstrap.servers=")
+	return strings.Split(line.FindStringSubmatch(p.Stderr.String())[1], ",")
+}
+
+func TestDevelopmentClusterKeepsItsData(t *testing.T) {
+	t.Parallel()
+	data := filepath.Join(t.TempDir(), "data")
+	for run := range int64(2) {
+		p := rig.Launch(t, "--nodes", "3", "--data", data, "--listen", "127.0.0.1:0", "--override", "num.partitions=2", "--log-format", "json")
+		addrs := awaitCluster(p)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		cl, err := kgo.NewClient(kgo.SeedBrokers(addrs...), kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(20*time.Millisecond))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer cl.Close()
+		if r, err := cl.ProduceSync(ctx, &kgo.Record{Topic: "orders", Partition: 1}).First(); err != nil || r.Offset != run {
+			t.Fatalf("run %d wrote offset %d: %v", run, r.Offset, err)
+		}
+		if topics, err := kadm.NewClient(cl).ListTopics(ctx, "orders"); err != nil || len(addrs) != 3 || len(topics["orders"].Partitions[1].Replicas) != 3 {
+			t.Errorf("%v have %+v: %v", addrs, topics, err)
+		}
+		resp, err := http.Get(regexp.MustCompile(`http://\S+`).FindString(p.Stderr.String()))
+		if err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
+			t.Errorf("the metrics answer %v: %v", resp, err)
+		}
+		p.Send(syscall.SIGINT)
+		p.AwaitExit(0)
+		for line := range strings.Lines(p.Stdout.String()) {
+			if !json.Valid([]byte(line)) || strings.Count(line, `"node":`) > 1 || strings.Contains(line, `"level":"error"`) {
+				t.Errorf("the log has %s", line)
+			}
+		}
+		if marks, _ := filepath.Glob(filepath.Join(data, "node-*", "log-1", ".kafka_cleanshutdown")); len(marks) != 3 {
+			t.Errorf("only %v have stopped cleanly", marks)
+		}
+	}
+	for _, nodes := range []string{"1", "2"} {
+		if out := rig.Launch(t, "--nodes", nodes, "--data", data, "--listen", "127.0.0.1:0").AwaitExit(1); !strings.Contains(out, "has the data of 3 nodes: run gregor --nodes 3") {
+			t.Errorf("--nodes %s says: %s", nodes, out)
+		}
+	}
+}
+
+func TestDevelopmentClusterRefusesTheFolderOfOneNode(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	p := rig.Launch(t, "--data", data, "--listen", "127.0.0.1:0")
+	p.AwaitOutput("Kafka Server started")
+	p.Send(syscall.SIGINT)
+	p.AwaitExit(0)
+	if out := rig.Launch(t, "--nodes", "3", "--data", data, "--listen", "127.0.0.1:0").AwaitExit(1); !strings.Contains(out, "run gregor without --nodes") {
+		t.Errorf("it says: %s", out)
+	}
+}
