@@ -27,11 +27,11 @@ const (
 	logBudgetMs  = tickMs / 2
 )
 
-// ioFailure reports whether err means that the disk fails. It returns false for damaged data, for a
+// ioFailure reports whether err means that the disk fails. It returns false for damaged or missing data, for a
 // closed log, and for a lack of space or file descriptors.
 func ioFailure(err error) bool {
 	return !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, partlog.ErrClosed) && !errors.Is(err, partlog.ErrDiskFull) &&
-		!errors.Is(err, partlog.ErrTooManyFiles) && !shortage(err)
+		!errors.Is(err, partlog.ErrMissing) && !errors.Is(err, partlog.ErrTooManyFiles) && !shortage(err)
 }
 
 // DiskError reports whether a file system operation failed for another reason than a
