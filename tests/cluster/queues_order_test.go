@@ -309,7 +309,7 @@ func TestOrderWithClaims(t *testing.T) {
 func TestScatteredRecordsArriveWhole(t *testing.T) {
 	t.Parallel() // in real time, because franz-go cannot read zstd in a bubble
 	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.ZstdCompression()} {
-		c := startOrder(t, rig.Options{}, orderSetting, "key")
+		c := startOrder(t, rig.Options{Properties: map[string]string{"log.retention.ms": "-1"}}, orderSetting, "key") // the records are from 2001
 		records, random := orderRecords("ab"+strings.Repeat("a", 20)+"b"), rand.NewChaCha8([32]byte{})
 		for i, r := range records {
 			r.Value, r.Timestamp, r.Headers = make([]byte, 1000), time.UnixMilli(int64(1e12-i)), []kgo.RecordHeader{{Key: "h", Value: []byte{byte(i)}}}
