@@ -16,15 +16,14 @@ FOR_TESTS := ^(storage/vfs/|protocol/schema/|controller/raftio/simulated_replica
 
 export CGO_ENABLED = 0
 
-# Under CI, a test fails if it is skipped for a reason that .ci/skips does not list. The compiler and the
-# linker need less time if they collect garbage less often; the tests themselves keep the default.
-GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off -toolexec 'env GOGC=400'
+# Under CI, a test fails if it is skipped for a reason that .ci/skips does not list.
+GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off -toolexec '"$(CURDIR)/tests/rig/gotest/tool"'
 # The program for tests has the default flags of go, so it shares its compiled packages with them.
 PROGRAM := $(CURDIR)/.cache/gregor
 # ONLY and SKIP are regular expressions that select cases.
 SELECT  = $(if $(ONLY),-run '$(ONLY)') $(if $(SKIP),-skip '$(SKIP)')
 
-.PHONY: help build program run image deploy-test test test-all race race-nodes race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
+.PHONY: help build program run image deploy-test test test-costly test-all race race-nodes race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -42,14 +41,26 @@ run: build ## a development node on localhost:9092, data in ./gregor-data
 image: ## the container image localhost/gregor:dev, with podman or Docker; TAG= and ARCH=amd64|arm64 change it
 	GO='$(GO)' GO_LDFLAGS='$(LDFLAGS)' deploy/image/build
 
+# These tests build another program, repeat many seeds, or have thousands of topics. A share of .ci/shares runs them.
+COSTLY := Test(AProgramInAnotherModule|Version|BrokenDisksAreFound|ARingKeepsItsLeader|Case2And4Blackout|DecisionsOfTheAuthorizer)
+QUICK   = GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -skip '^$(COSTLY)$$' -timeout 40m
+# `go test` would compile the packages without tests too, which `make check` does.
+TESTED  = $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...
+
 # The random tests repeat the same cases; `make soak` tries new ones. The slowest
 # packages begin first, and more packages and tests run than there are cores, because many wait. `make check` runs vet.
 # tests/process has real timeouts, so it runs last, with few tests at a time.
-test: export RAPID_SEED ?= 1
-test: program ## everything that needs nothing but Go
-	GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -p 3 -parallel 8 -timeout 40m ./tests/sim/... ./tests/twin $$($(GO) list ./... | grep -vE '/tests/(cluster|process)')
-	$(GOTEST) -tags synctests ./tests/cluster
-	GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -p 2 -parallel 6 -timeout 40m ./tests/process/...
+test test-costly: export RAPID_SEED ?= 1
+# Several packages are compiled at once, so a compiler with several threads only costs CPU.
+test: export GO19CONCURRENTCOMPILATION = 0
+test: program ## the tests that need nothing but Go
+	$(QUICK) -p 3 -parallel 8 ./tests/sim/... ./tests/twin $$($(TESTED) | grep -vE '/tests/(cluster|process)')
+	$(QUICK) -tags synctests ./tests/cluster
+	$(QUICK) -p 2 -parallel 6 ./tests/process/...
+
+test-costly: program ## the few tests that `make test` leaves out for their CPU time
+	GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -p 2 -timeout 40m -run '^$(COSTLY)$$' \
+	  $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' '^func $(COSTLY)\>' .)))
 
 test-all: ## all steps of .ci/shares, of which .ci/run takes only a part; it needs hours
 	CI='$(CI)' SHARE=all .ci/run

@@ -1,5 +1,5 @@
 // Package clients installs widely used client libraries and runs the same round trip through each of
-// them. Its tests start real gregor nodes, most of them inside the test's process.
+// them. Its tests need nodes that are real processes.
 //
 // The round trip runs once per codec:
 //
