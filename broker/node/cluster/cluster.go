@@ -151,9 +151,21 @@ func (c *Cluster) found() error {
 	if c.layout.Formatted {
 		return nil
 	}
+	if err := c.formatVoters(c.voters()); err != nil {
+		return err
+	}
+	c.layout.Formatted = true
+	return c.save()
+}
+
+func (c *Cluster) voters() []*member {
+	return slices.DeleteFunc(slices.Clone(c.all()), func(m *member) bool { return !m.isController() })
+}
+
+// formatVoters formats the empty directories of some controllers, with all controllers as the first voters.
+func (c *Cluster) formatVoters(controllers []*member) error {
 	var voters []raft.Voter
-	controllers := slices.DeleteFunc(slices.Clone(c.all()), func(m *member) bool { return !m.isController() })
-	for _, m := range controllers {
+	for _, m := range c.voters() {
 		dir, err := ids.ParseUUID(m.FoundingDirectory)
 		if err != nil {
 			return err
@@ -174,11 +186,7 @@ func (c *Cluster) found() error {
 			return format.Empty(mount, cfg, c.layout.ClusterID, voters)
 		})
 	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	c.layout.Formatted = true
-	return c.save()
+	return g.Wait()
 }
 
 // Close ends all nodes and releases everything.

@@ -28,7 +28,8 @@ type member struct {
 	run   atomic.Pointer[run]
 	// outsideQuorum is set for a voter whose metadata disk was replaced, until it is seen to be a voter again.
 	outsideQuorum atomic.Bool
-	formatted     atomic.Bool // every disk was seen to be formatted, and none was wiped since
+	formatted     atomic.Bool                       // every disk was seen to be formatted, and none was wiped since
+	overrides     atomic.Pointer[map[string]string] // properties; the map is never changed
 }
 
 func (m *member) isBroker() bool     { return m.Client != "" }

@@ -90,6 +90,9 @@ func (c *Cluster) properties(m *member, joinsQuorum bool) map[string]string {
 			p[key] = value
 		}
 	}
+	if overrides := m.overrides.Load(); overrides != nil {
+		maps.Copy(p, *overrides)
+	}
 	var roles, listeners, logDirs []string
 	if m.isBroker() {
 		roles, listeners = append(roles, "broker"), append(listeners, "CLIENT://"+m.Client, "INTERNAL://"+m.Internal)

@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/gregorbroker/gregor/broker/node/faultdisk"
+	"github.com/gregorbroker/gregor/storage/vfs"
+)
+
+// This file lets gregor's own tests do what operators do, including the mistakes that the other methods refuse.
+
+// WithFiles calls f with the directory of each disk. Files may be changed only while their node is down.
+func (c *Cluster) WithFiles(d Disk, f func(fsys vfs.FS, dir string) error) error {
+	return c.changeDisks(d, func(_ *member, disks []*faultdisk.Disk) (err error) {
+		mount := faultdisk.NewMount(disks)
+		defer mount.Close()
+		for _, disk := range disks {
+			err = errors.Join(err, f(mount, disk.Dir()))
+		}
+		return err
+	})
+}
+
+// Override changes a property of a node from its next start on.
+func (c *Cluster) Override(id int, key, value string) error {
+	return c.change([]int{id}, func(members []*member) error {
+		next := map[string]string{}
+		if old := members[0].overrides.Load(); old != nil {
+			maps.Copy(next, *old)
+		}
+		next[key] = value
+		members[0].overrides.Store(&next)
+		return nil
+	})
+}
+
+// Launch starts those of the nodes that are down, and does not wait for them.
+func (c *Cluster) Launch(nodes []int) error {
+	return c.change(nodes, func(members []*member) error {
+		for _, m := range members {
+			if m.run.Load().hasEnded() {
+				c.launch(m)
+			}
+		}
+		return nil
+	})
+}
+
+// FormatAgain empties the metadata directory of controllers that are down, and formats it as for a new cluster with the same id.
+func (c *Cluster) FormatAgain(controllers []int) error {
+	return c.change(controllers, func(members []*member) error {
+		for _, m := range members {
+			if !m.isController() || !m.run.Load().hasEnded() {
+				return fmt.Errorf("node %d is running, or is no controller", m.ID)
+			}
+			if err := m.disks[0].Wipe(); err != nil {
+				return err
+			}
+		}
+		return c.formatVoters(members)
+	})
+}
