@@ -38,7 +38,7 @@ type Cleaner struct {
 	// leaves its log unchanged. May be nil.
 	Stopped func() bool
 
-	mu sync.Mutex
+	mu sync.Mutex // is not held during a call of a log, because a disk that hangs would then stop the cleaning of all others
 	// busy holds the logs that are being compacted or have failed. If a topic is created again, its new
 	// log is not in busy, and can be compacted.
 	busy map[ids.TopicPartition]*partlog.Log
@@ -131,21 +131,61 @@ func (c *Cleaner) cleanRecovered(cand candidate, now int64, share *throttle.Duty
 }
 
 // take chooses a log and marks it busy.
-func (c *Cleaner) take(now int64) (best candidate, ok bool) {
+func (c *Cleaner) take(now int64) (candidate, bool) {
+	c.releaseRepaired(now)
+	for {
+		if best, ok := c.dirtiest(now); !ok || c.markBusy(best) {
+			if ok { // another goroutine may have cleaned the log since it was chosen
+				best.first = c.firstDirty(best.tp, best.log, best.dir)
+			}
+			return best, ok
+		}
+	}
+}
+
+// markBusy returns false if another goroutine has taken the log.
+func (c *Cleaner) markBusy(cand candidate) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.busy[cand.tp] == cand.log {
+		return false
+	}
 	if c.busy == nil {
 		c.busy = map[ids.TopicPartition]*partlog.Log{}
 	}
+	c.busy[cand.tp] = cand.log
+	return true
+}
+
+func (c *Cleaner) isBusy(tp ids.TopicPartition, log *partlog.Log) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.busy[tp] == log
+}
+
+// releaseRepaired lets damaged logs be compacted again after their repair.
+func (c *Cleaner) releaseRepaired(now int64) {
+	c.mu.Lock()
+	damaged := slices.Clone(c.damaged)
+	c.mu.Unlock()
+	repaired := slices.DeleteFunc(damaged, func(d candidate) bool {
+		return now-d.failedAt < damagePauseMs || d.dir.Err() != nil || d.dir.Stalled() || d.log.DamageCount() > 0
+	})
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.damaged = slices.DeleteFunc(c.damaged, func(d candidate) bool {
-		if c.busy[d.tp] == d.log && now-d.failedAt >= damagePauseMs && d.dir.Err() == nil && !d.dir.Stalled() && d.log.DamageCount() == 0 {
+		if c.busy[d.tp] == d.log && slices.Contains(repaired, d) {
 			delete(c.busy, d.tp)
 		}
 		return c.busy[d.tp] != d.log
 	})
+}
+
+// dirtiest returns the log that needs compaction most, among those that are not busy.
+func (c *Cleaner) dirtiest(now int64) (best candidate, ok bool) {
 	c.Set.Each(func(tp ids.TopicPartition, log *partlog.Log, dir *logdir.Dir) {
 		cfg := log.Config()
-		if !cfg.Compact || c.busy[tp] == log || dir.Err() != nil || dir.Stalled() || log.Segments() < 2 {
+		if !cfg.Compact || c.isBusy(tp, log) || dir.Err() != nil || dir.Stalled() || log.Segments() < 2 {
 			return
 		}
 		stable, known := c.Stable(tp)
@@ -166,9 +206,6 @@ func (c *Cleaner) take(now int64) (best candidate, ok bool) {
 			best, ok = candidate{tp: tp, log: log, dir: dir, first: first, ratio: ratio}, true
 		}
 	})
-	if ok {
-		c.busy[best.tp] = best.log
-	}
 	return best, ok
 }
 

@@ -145,6 +145,12 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 	if err != nil {
 		return nil, s.openError(tp, d, err)
 	}
+	// A log that has lost its end gets these offsets again, and they are not compacted then. If they counted as clean, the cleaner
+	// would drop their tombstones and keep the deleted values.
+	if err := d.lowerCleaner(tp, l.EndOffset()); err != nil {
+		_ = l.Close(false)
+		return nil, s.openError(tp, d, err)
+	}
 	if l.InUse() {
 		s.inUse.add(l, d)
 	}

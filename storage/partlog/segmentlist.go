@@ -9,9 +9,9 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 
+	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/segment"
@@ -92,7 +92,7 @@ type segmentList struct {
 	missing []Missing
 	lostEnd [2]ids.Offset // see LostRecords
 
-	mu      sync.Mutex // held while the file is written; no other lock is taken meanwhile
+	mu      bubble.Mutex // held while the file is written; no other lock is taken meanwhile
 	dir     segment.Dir
 	entries int          // in the file
 	written atomic.Int64 // the version in the file

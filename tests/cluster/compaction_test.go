@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/broker/node/faultdisk"
+	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -61,5 +63,52 @@ func TestDeletedKeyStaysDeletedWhenItsPartitionMovesBack(t *testing.T) {
 		if hasKey() {
 			t.Error("the deleted key has returned")
 		}
+	})
+}
+
+// compactedAtOnce are the configs of a topic in which each batch has its own segment.
+var compactedAtOnce = map[string]string{"cleanup.policy": "compact", "internal.segment.bytes": "100", "min.cleanable.dirty.ratio": "0"}
+
+// overwrite writes one key n times to a partition of the topic t, and waits until compaction has removed all but the last two values.
+func overwrite(c *rig.Rig, partition int32, n int) {
+	writer, last := c.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner())), &kgo.Record{}
+	for range n {
+		last = &kgo.Record{Topic: "t", Partition: partition, Key: []byte("k"), Value: []byte("v")}
+		c.Must(writer.ProduceSync(c.Ctx, last).FirstErr())
+	}
+	c.Until("the old values are removed", func() bool {
+		reader := c.NewClient(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {partition: kgo.NewOffset().AtStart()}}))
+		defer reader.Close()
+		records := reader.PollFetches(c.Ctx).Records()
+		return len(records) > 0 && records[0].Offset >= last.Offset-1
+	})
+}
+
+func TestOffsetsThatAreWrittenAgainAreCompactedAgain(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := rig.Start(t, rig.Options{Topics: []rig.Topic{{Name: "t", Configs: compactedAtOnce}}})
+		overwrite(c, 0, 10)
+		c.Stop(1)
+		c.Must(c.WithFiles(rig.Disk{Node: 1, LogDir: 1}, func(fsys vfs.FS, dir string) error { return fsys.RemoveAll(dir + "/t-0") }))
+		c.Restart(1)
+		overwrite(c, 0, 10)
+	})
+}
+
+func TestCompactionGoesOnBesideADiskThatHangs(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := rig.Start(t, rig.Options{LogDirs: 2, Properties: map[string]string{"log.cleaner.backoff.ms": "50"},
+			Topics: []rig.Topic{{Name: "t", Partitions: 2, Configs: compactedAtOnce}}})
+		overwrite(c, 0, 3)
+		overwrite(c, 1, 3)
+		sick, disk := int32(0), rig.Disk{Node: 1, LogDir: 1}
+		if c.WithFiles(disk, func(fsys vfs.FS, dir string) error { _, err := fsys.Stat(dir + "/t-0"); return err }) != nil {
+			sick = 1
+		}
+		c.Must(c.SetDiskFault(disk, faultdisk.Fault{Hangs: true}))
+		// The append keeps the log locked, so the cleaner waits when it looks at that log.
+		c.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner())).Produce(c.Ctx, &kgo.Record{Topic: "t", Partition: sick, Key: []byte("k")}, nil)
+		time.Sleep(time.Second)
+		overwrite(c, 1-sick, 3)
 	})
 }
