@@ -72,6 +72,8 @@ type fetchedPartition struct {
 	failures   int        // in a row
 	turn       uint64     // orders partitions by when they last got records; 0 if the order is left to the leader
 
+	removedEpoch ids.LeaderEpoch // the last epoch of which a truncation has removed all records; 0 if none
+
 	// See fetcher_remote.go.
 	leaderStart ids.Offset // the log start offset of the leader
 	skipping    atomic.Bool
@@ -321,7 +323,7 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 		return 0
 	case err != nil:
 	case r.DivergingEpoch.EndOffset >= 0:
-		at, err = fp.p.truncateToLeader(fp.epoch, ids.OffsetAndEpoch{Offset: ids.Offset(r.DivergingEpoch.EndOffset), Epoch: ids.LeaderEpoch(r.DivergingEpoch.Epoch)})
+		at, err = fp.truncate(ids.OffsetAndEpoch{Offset: ids.Offset(r.DivergingEpoch.EndOffset), Epoch: ids.LeaderEpoch(r.DivergingEpoch.Epoch)})
 	case len(r.RecordBatches) > 0 && fp.p.coldForAppend() && f.postpone(fp):
 		return 0 // the records are fetched again
 	default:
@@ -333,6 +335,22 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 	}
 	f.continueAt(fp, at)
 	return f.charge(fp, len(r.RecordBatches), ids.Offset(r.HighWatermark))
+}
+
+var errEpochsGoBack = errors.New("the leader denies records that it has sent, because the epochs in its log go back: " +
+	"delete the records up to the end of its highest epoch, or copy them to a new topic")
+
+// truncate follows a leader that reports a divergence. If the follower has copied a removed epoch again, it refuses: each
+// round would set the same records aside, until the disk is full.
+func (fp *fetchedPartition) truncate(leader ids.OffsetAndEpoch) (fetchPoint, error) {
+	if fp.removedEpoch > 0 && fp.at.lastEpoch == fp.removedEpoch {
+		return fetchPoint{}, errEpochsGoBack
+	}
+	at, err := fp.p.truncateToLeader(fp.epoch, leader)
+	if err == nil && at.lastEpoch < fp.at.lastEpoch {
+		fp.removedEpoch = fp.at.lastEpoch
+	}
+	return at, err
 }
 
 // continueAt sets the position of the next fetch.

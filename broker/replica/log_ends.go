@@ -9,13 +9,14 @@ import (
 )
 
 // IncompleteLogs returns the replicas that the controller regards as complete, but whose logs end before
-// their stored high watermarks or recovery points: files were removed or restored while the broker was stopped.
+// their stored high watermarks or recovery points: files were removed or restored while the broker was stopped. It also returns
+// those whose logs have later epochs than the metadata.
 func (m *Manager) IncompleteLogs() (ends []records.LogEnd) {
 	m.eachReplicated(func(p *Partition, reg *image.Partition) {
 		if !reg.IsEligible(m.opts.Node) || m.opts.Logs.HighWatermark(p.TP()) == 0 && p.lostEnd() == 0 {
 			return
 		}
-		if end, _ := p.logEnd(reg.LeaderEpoch); end.Incomplete {
+		if end, _ := p.logEnd(reg.LeaderEpoch); end.Incomplete || end.End.Epoch > reg.LeaderEpoch {
 			end.LeaderEpoch = ids.NoEpoch // the log may still grow
 			ends = append(ends, end)
 		}

@@ -39,10 +39,12 @@ func BrokerHeartbeat(e *Env, req *kmsg.BrokerHeartbeatRequest) (Decision, error)
 	next := e.nextState(b, now, req, caughtUp)
 	var d Decision
 	ends := logEndsOf(req)
-	// A decision changes a partition only once. So after a disqualification, the rest waits for the next heartbeat.
-	e.disqualifyIncomplete(&d, b.ID, ends)
-	disqualified := len(d.Records) > 0
-	if disqualified {
+	// A decision changes a partition only once. So if the log ends change one, the rest waits for the next heartbeat.
+	if e.raiseLeaderEpochs(&d, b.ID, ends); len(d.Records) == 0 {
+		e.disqualifyIncomplete(&d, b.ID, ends)
+	}
+	postponed := len(d.Records) > 0
+	if postponed {
 		next = now
 	}
 	if next != now {
@@ -59,7 +61,7 @@ func BrokerHeartbeat(e *Env, req *kmsg.BrokerHeartbeatRequest) (Decision, error)
 	d.Session = &SessionUpdate{Broker: b.ID, Epoch: b.Epoch, Heartbeat: true, MetadataOffset: req.CurrentMetadataOffset, OfflineDirs: req.OfflineLogDirs,
 		Fenced: fenced, ShuttingDown: next == stateControlled, Gone: next == stateShutdownNow, LogEnds: ends}
 	d.Orderly = req.WantShutdown
-	if !disqualified {
+	if !postponed {
 		e.updateDirectories(&d, b, req)
 	}
 	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)

@@ -87,7 +87,7 @@ func TestRecoveryElectsTheLongestLog(t *testing.T) {
 	}{
 		"equal logs":           {[3]end{{Epoch: 1, Offset: 9}, {Epoch: 1, Offset: 9}, {Epoch: 1, Offset: 9}}, 2},
 		"a lost tail":          {[3]end{{Epoch: 1, Offset: 5}, {Epoch: 1, Offset: 8}, {Epoch: 1, Offset: 9}}, 4},
-		"a later epoch":        {[3]end{{Epoch: -1}, {Epoch: 2, Offset: 6}, {Epoch: 1, Offset: 9}}, 3},
+		"a later epoch":        {[3]end{{Epoch: -1}, {Epoch: 1, Offset: 6}, {Epoch: 0, Offset: 9}}, 3},
 		"all records expired":  {[3]end{{Epoch: 1, Offset: 5}, {Epoch: -1, Offset: 9}, {Epoch: 1, Offset: 5}}, 3},
 		"no record is written": {[3]end{{Epoch: -1}, {Epoch: -1}, {Epoch: -1}}, 2},
 	} {

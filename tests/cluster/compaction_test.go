@@ -69,8 +69,8 @@ func TestDeletedKeyStaysDeletedWhenItsPartitionMovesBack(t *testing.T) {
 // compactedAtOnce are the configs of a topic in which each batch has its own segment.
 var compactedAtOnce = map[string]string{"cleanup.policy": "compact", "internal.segment.bytes": "100", "min.cleanable.dirty.ratio": "0"}
 
-// overwrite writes one key n times to a partition of the topic t, and waits until compaction has removed all but the last two values.
-func overwrite(c *rig.Rig, partition int32, n int) {
+// overwriteKey writes one key n times to a partition of the topic t, and waits until compaction has removed all but the last two values.
+func overwriteKey(c *rig.Rig, partition int32, n int) {
 	writer, last := c.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner())), &kgo.Record{}
 	for range n {
 		last = &kgo.Record{Topic: "t", Partition: partition, Key: []byte("k"), Value: []byte("v")}
@@ -87,11 +87,11 @@ func overwrite(c *rig.Rig, partition int32, n int) {
 func TestOffsetsThatAreWrittenAgainAreCompactedAgain(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := rig.Start(t, rig.Options{Topics: []rig.Topic{{Name: "t", Configs: compactedAtOnce}}})
-		overwrite(c, 0, 10)
+		overwriteKey(c, 0, 10)
 		c.Stop(1)
 		c.Must(c.WithFiles(rig.Disk{Node: 1, LogDir: 1}, func(fsys vfs.FS, dir string) error { return fsys.RemoveAll(dir + "/t-0") }))
 		c.Restart(1)
-		overwrite(c, 0, 10)
+		overwriteKey(c, 0, 10)
 	})
 }
 
@@ -99,8 +99,8 @@ func TestCompactionGoesOnBesideADiskThatHangs(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := rig.Start(t, rig.Options{LogDirs: 2, Properties: map[string]string{"log.cleaner.backoff.ms": "50"},
 			Topics: []rig.Topic{{Name: "t", Partitions: 2, Configs: compactedAtOnce}}})
-		overwrite(c, 0, 3)
-		overwrite(c, 1, 3)
+		overwriteKey(c, 0, 3)
+		overwriteKey(c, 1, 3)
 		sick, disk := int32(0), rig.Disk{Node: 1, LogDir: 1}
 		if c.WithFiles(disk, func(fsys vfs.FS, dir string) error { _, err := fsys.Stat(dir + "/t-0"); return err }) != nil {
 			sick = 1
@@ -109,6 +109,6 @@ func TestCompactionGoesOnBesideADiskThatHangs(t *testing.T) {
 		// The append keeps the log locked, so the cleaner waits when it looks at that log.
 		c.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner())).Produce(c.Ctx, &kgo.Record{Topic: "t", Partition: sick, Key: []byte("k")}, nil)
 		time.Sleep(time.Second)
-		overwrite(c, 1-sick, 3)
+		overwriteKey(c, 1-sick, 3)
 	})
 }
