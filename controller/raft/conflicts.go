@@ -11,7 +11,7 @@ import (
 type Conflict struct {
 	Node ids.NodeID
 	Text string // names the node and the evidence
-	seen int64
+	Seen int64  // the time of its last message
 }
 
 // conflicts is what a node knows of other histories.
@@ -55,7 +55,7 @@ func (x *conflicts) unbar(leader ids.NodeID) {
 
 // Conflicts lists the nodes that have recently shown another history.
 func (c *Core) Conflicts(now int64) []Conflict {
-	return slices.DeleteFunc(slices.Clone(c.conflicts.recent), func(x Conflict) bool { return now-x.seen > conflictMemory })
+	return slices.DeleteFunc(slices.Clone(c.conflicts.recent), func(x Conflict) bool { return now-x.Seen > conflictMemory })
 }
 
 func (c *Core) recordConflict(node ids.NodeID, evidence string, now int64) Conflict {
@@ -70,7 +70,7 @@ func (c *Core) recordConflict(node ids.NodeID, evidence string, now int64) Confl
 
 func (c *Core) remember(x Conflict, now int64) {
 	others := slices.DeleteFunc(c.Conflicts(now), func(o Conflict) bool { return o.Node == x.Node })
-	x.seen = now
+	x.Seen = now
 	c.conflicts.recent = append(others[max(0, len(others)-maxConflicts):], x)
 }
 

@@ -118,7 +118,7 @@ func (n *Node) logConflicts(conflicts []raft.Conflict) {
 		clear(n.conflictLogged)
 	}
 	for _, x := range conflicts {
-		if at, logged := n.conflictLogged[x.Node]; !logged || n.now()-at >= conflictInterval {
+		if at, logged := n.conflictLogged[x.Node]; !logged || x.Seen-at >= conflictInterval {
 			n.conflictLogged[x.Node] = n.now()
 			n.o.Logger.Error(fmt.Sprintf("This node keeps its data and metadata, and ignores another node: %s. %s", x.Text, records.ConflictsCure))
 		}
