@@ -53,9 +53,9 @@ func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (pr
 		return "there is no route to this address", "Use an address that this machine can reach"
 	case errors.As(err, &dial) && dial.Op == "dial" && dial.Timeout():
 		return fmt.Sprintf("there is no answer within %v", d.Timeout), firewallCure
-	case usesTLS && speaksPlaintext(ctx, address):
+	case usesTLS && speaksPlaintext(ctx, d, address):
 		return "the client uses TLS, but the port is plaintext", "Set security.protocol=PLAINTEXT or SASL_PLAINTEXT in the client's properties"
-	case !usesTLS && speaksTLS(ctx, address):
+	case !usesTLS && speaksTLS(ctx, d, address):
 		return "the port expects TLS, but the client does not use it", "Set security.protocol=SSL or SASL_SSL in the client's properties, and ssl.truststore.location"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return "the broker refuses the user or the password", "Correct username and password in sasl.jaas.config, and create the user if it is new"
@@ -120,9 +120,14 @@ func cause(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; "
 // probeTimeout limits the time of a connection that only tests which protocol a port uses.
 const probeTimeout = 3 * time.Second
 
+// prober returns a dialer on the network of d, without TLS and without a login.
+func prober(d *conn.Dialer) *conn.Dialer {
+	return &conn.Dialer{Timeout: probeTimeout, Connect: d.Connect}
+}
+
 // speaksPlaintext reports whether a port answers a Kafka request without TLS.
-func speaksPlaintext(ctx context.Context, address string) bool {
-	return probe(ctx, &conn.Dialer{Timeout: probeTimeout}, address, kmsg.NewPtrApiVersionsRequest()) != nil
+func speaksPlaintext(ctx context.Context, d *conn.Dialer, address string) bool {
+	return probe(ctx, prober(d), address, kmsg.NewPtrApiVersionsRequest()) != nil
 }
 
 func answersAsController(ctx context.Context, d *conn.Dialer, address string) bool {
@@ -131,13 +136,13 @@ func answersAsController(ctx context.Context, d *conn.Dialer, address string) bo
 }
 
 // speaksTLS reports whether a port answers a TLS handshake.
-func speaksTLS(ctx context.Context, address string) bool {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	answered := false
+func speaksTLS(ctx context.Context, d *conn.Dialer, address string) bool {
+	answered, secure := false, prober(d)
 	// Whether the certificate is valid does not matter, because nothing is sent after the handshake.
-	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error { answered = true; return nil }}}
-	if nc, err := d.DialContext(ctx, "tcp", address); err == nil {
+	secure.Security = &conn.Security{ClientTLS: func(host string) *tls.Config {
+		return &tls.Config{ServerName: host, InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error { answered = true; return nil }}
+	}}
+	if nc, err := secure.Dial(ctx, address); err == nil {
 		nc.Close()
 	}
 	return answered
@@ -146,7 +151,7 @@ func speaksTLS(ctx context.Context, address string) bool {
 // mechanisms returns the SASL mechanisms of a listener. The result is empty if the listener needs no
 // login.
 func mechanisms(ctx context.Context, d *conn.Dialer, address string) []string {
-	without := &conn.Dialer{Timeout: probeTimeout}
+	without := prober(d)
 	if d.Security != nil {
 		if d.Security.Login != nil {
 			return nil // the client already has a login
