@@ -66,7 +66,7 @@ func (c *cluster) startLoad(cache string, home apache.Home) (*traffic, error) {
 		return l, err
 	}
 	var err error
-	if l.metadata, err = load.WatchMetadata(c.admin, l.seeds, "ANONYMOUS"); err != nil {
+	if l.metadata, err = load.WatchMetadata(c.admin, l.seeds, "ANONYMOUS", 50*time.Millisecond); err != nil {
 		return l, err
 	}
 	if l.consumer, err = l.consume(); err != nil {

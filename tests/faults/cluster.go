@@ -8,9 +8,6 @@ import (
 	"log/slog"
 	"maps"
 	"net"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,7 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/broker/node/cluster"
+	"github.com/gregorbroker/gregor/broker/node/faultnet"
+	"github.com/gregorbroker/gregor/broker/node/inprocess"
 	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
@@ -34,14 +33,15 @@ func ms(d time.Duration) string { return fmt.Sprint(d.Milliseconds()) }
 // properties returns the settings of the nodes. In virtual time they have the default timeouts.
 func (r *run) properties() map[string]string {
 	props := map[string]string{
-		"auto.create.topics.enable":      "false",
-		"min.insync.replicas":            "2",
-		"transaction.state.log.min.isr":  "2",
-		"log.cleaner.backoff.ms":         ms(r.timeout / 10),
-		"log.cleaner.dedupe.buffer.size": "2097152",
-		"log.segment.delete.delay.ms":    "100",
-		"message.max.bytes":              fmt.Sprint(r.size[recordBytes] + 1<<20),
-		"group.min.session.timeout.ms":   "1000",
+		"auto.create.topics.enable":       "false",
+		"min.insync.replicas":             fmt.Sprint(min(2, r.replicas())),
+		"transaction.state.log.min.isr":   fmt.Sprint(min(2, r.replicas())),
+		"log.cleaner.backoff.ms":          ms(max(r.timeout/10, r.stretched(100*time.Millisecond))),
+		"log.cleaner.dedupe.buffer.size":  "2097152",
+		"log.retention.check.interval.ms": ms(r.timeout),
+		"log.segment.delete.delay.ms":     "100",
+		"message.max.bytes":               fmt.Sprint(r.size[recordBytes] + 1<<20),
+		"group.min.session.timeout.ms":    "1000",
 
 		"group.share.delivery.count.limit":        fmt.Sprint(deliveryLimit),
 		"group.share.min.record.lock.duration.ms": "1000",
@@ -94,23 +94,22 @@ func (r *run) startCluster() (err error) {
 	if err := r.logs.open(); err != nil {
 		return err
 	}
-	o := gregor.ClusterOptions{Nodes: r.size[brokers], Controllers: 3 * r.size[split], Properties: r.properties(), TLS: r.size.on(useTLS),
-		LogDirs: r.size[logDirs], InMemory: r.size.on(memory), InMemoryNetwork: r.size.on(virtual), Logger: slog.New(slog.NewTextHandler(r.logs, nil))}
+	o := cluster.Options{Nodes: r.size[brokers], Controllers: 3 * r.size[split], Properties: r.properties(), TLS: r.size.on(useTLS),
+		LogDirs: r.size[logDirs], InMemory: r.size.on(memory), InMemoryNetwork: r.size.on(virtual),
+		Log: inprocess.SlogOutput(slog.New(slog.NewTextHandler(r.logs, nil))), Version: inprocess.Version()}
 	if r.hasStore() {
-		if err := r.startStore(o.Properties); err != nil {
-			return err
-		}
+		r.startStore(&o)
 	}
 	if r.size.on(login) {
-		o.Users = []gregor.User{{Name: superUser, Password: load.Secret, Super: true}, {Name: appUser, Password: load.Secret}}
+		o.Users = []cluster.User{{Name: superUser, Password: load.Secret, Super: true}, {Name: appUser, Password: load.Secret}}
 		for _, resource := range []string{"Topic", "Group", "TransactionalId"} {
-			o.ACLs = append(o.ACLs, gregor.ACL{User: appUser, Operation: "All", Resource: resource, Name: "*"})
+			o.ACLs = append(o.ACLs, cluster.ACL{User: appUser, Operation: "All", Resource: resource, Name: "*"})
 		}
-		o.ACLs = append(o.ACLs, gregor.ACL{User: appUser, Operation: "All", Resource: "Cluster", Name: "kafka-cluster"})
+		o.ACLs = append(o.ACLs, cluster.ACL{User: appUser, Operation: "All", Resource: "Cluster", Name: "kafka-cluster"})
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), r.patience)
 	defer cancel()
-	if r.cluster, err = gregor.StartCluster(ctx, o); err != nil {
+	if r.cluster, err = cluster.Start(ctx, o); err != nil {
 		return err
 	}
 	r.client = r.newClient(kgo.WithContext(context.Background()), r.as(superUser, load.Secret))
@@ -125,19 +124,31 @@ func (r *run) drawLatencies() (err error) {
 	}
 	rnd := random(r.seed, "links")
 	for _, a := range r.cluster.IDs() {
-		for b := gregor.Clients; b < a; b++ {
+		for b := faultnet.Clients; b < a; b++ {
 			us := logUniform(rnd, max(r.size[latency]/10, 1), r.size[latency])
-			err = errors.Join(err, r.cluster.SetLink(a, b, gregor.Link{Latency: time.Duration(us) * time.Microsecond, BytesPerSecond: 100 << 20}))
+			err = errors.Join(err, r.cluster.SetLink(a, b, faultnet.Link{Latency: time.Duration(us) * time.Microsecond, BytesPerSecond: 100 << 20}))
 		}
 	}
 	return err
 }
 
+// addresses returns the addresses of the brokers.
+func (r *run) addresses() (list []string) {
+	for _, id := range r.brokers() {
+		list = append(list, r.cluster.Addresses(id).Client)
+	}
+	return list
+}
+
+func (r *run) brokers() []int { return r.cluster.IDs()[:r.size[brokers]] }
+
+func (r *run) controllers() []int { return r.cluster.IDs()[r.size[brokers]*r.size[split]:] }
+
 // dial connects a client to a broker.
-func (r *run) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (r *run) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*r.timeout)
 	defer cancel()
-	nc, err := r.cluster.Dial(ctx, network, address)
+	nc, err := r.cluster.Dial(ctx, address)
 	config := r.cluster.TLSConfig()
 	if err != nil || config == nil {
 		return nc, err
@@ -160,7 +171,7 @@ func (r *run) as(user, password string) kgo.Opt {
 
 // options returns the options of all clients. The requests of such a client fail when the readers end.
 func (r *run) options(more ...kgo.Opt) []kgo.Opt {
-	opts := []kgo.Opt{kgo.SeedBrokers(r.cluster.Addrs()...), kgo.WithContext(r.reading), kgo.DisableClientMetrics(),
+	opts := []kgo.Opt{kgo.SeedBrokers(r.addresses()...), kgo.WithContext(r.reading), kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(r.timeout / 10), kgo.MetadataMaxAge(r.session()), kgo.Dialer(r.dial), kgo.RequestTimeoutOverhead(r.timeout),
 		kgo.RetryBackoffFn(func(n int) time.Duration { return time.Duration(min(n, 10)) * r.timeout / 50 }),
 		kgo.ProduceRequestTimeout(r.timeout), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.ProducerLinger(0),
@@ -242,18 +253,6 @@ func incomplete(topics []kmsg.MetadataResponseTopic) (list []string) {
 	return list
 }
 
-// dumpPartitions adds each broker's view of the incomplete partitions to the logs of a failed run.
-func (r *run) dumpPartitions() {
-	var text strings.Builder
-	for id := 1; id <= r.size[brokers]; id++ {
-		ctx, cancel := context.WithTimeout(context.Background(), r.timeout)
-		topics, err := r.metadata(ctx, id)
-		cancel()
-		fmt.Fprintf(&text, "broker %d (error: %v)\n%s\n", id, err, strings.Join(incomplete(topics), "\n"))
-	}
-	_ = os.WriteFile(filepath.Join(r.dir, "partitions.txt"), []byte(text.String()), 0o644) // the run has failed already
-}
-
 func (r *run) activeController() (id int, err error) {
 	err = r.retry("the active controller", func(ctx context.Context) error {
 		req := kmsg.NewPtrDescribeQuorumRequest()
@@ -296,9 +295,9 @@ func (r *run) requestTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic)
 	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 
-// replicated describes a topic with three replicas. The configs are names and values in turn.
-func replicated(name string, partitions int, configs ...string) kmsg.CreateTopicsRequestTopic {
-	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: int32(partitions), ReplicationFactor: 3}
+// replicated describes a topic with up to three replicas. The configs are names and values in turn.
+func (r *run) replicated(name string, partitions int, configs ...string) kmsg.CreateTopicsRequestTopic {
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: int32(partitions), ReplicationFactor: int16(r.replicas())}
 	for i := 0; i < len(configs); i += 2 {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: configs[i], Value: &configs[i+1]})
 	}

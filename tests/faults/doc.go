@@ -1,4 +1,4 @@
-// Package faults is the seeded fault test of whole nodes. It starts a cluster of package gregor, runs workloads with
+// Package faults is the seeded fault test of whole nodes. It starts a cluster of 1 to 9 nodes, runs workloads with
 // franz-go, strikes single parts with faults, and lets tests/history judge what the clients saw.
 //
 //	go test ./tests/faults                                  a few small seeds
@@ -11,7 +11,7 @@
 // A seed decides the plan: the sizes (sizes.go), the workloads, and the order and targets of the faults. The flags
 // -sizes, -workloads and -faults replace these parts of the plan. The scheduling of goroutines is not repeated, so a
 // failure that needs a race may need several runs of its seed. A failed seed prints its plan, the command that replays
-// it, and the folder with the logs of its nodes.
+// it, and the folder with the logs of its nodes and the histories of its clients.
 //
 // # What is checked
 //
@@ -19,6 +19,8 @@
 //     replicas return to the ISR.
 //   - The histories of all workloads are correct, and every replica has the same records.
 //   - With the workload tiered, all records leave the local disks, and the object store has exactly the finished segments.
+//   - In virtual time, doctor finds something whenever a client stands still, and nothing once the cluster has recovered.
+//   - After a disaster, which may destroy records, gregor deletes no last copy. If a copy cannot be read, doctor finds something.
 //   - No node ends, or logs an ERROR, unless the present fault explains it. No log contains a password.
 //   - Goroutines, descriptors and heap are released when clients and topics are gone, and after Close.
 //

@@ -3,12 +3,13 @@ package faults
 import (
 	"context"
 	"errors"
-	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/broker/node/cluster"
+	"github.com/gregorbroker/gregor/broker/node/faultnet"
 )
 
 // isolate cuts a node off from the other nodes. Clients still reach it, and must not get old answers from it.
@@ -20,7 +21,7 @@ func isolate(r *run, s step) error {
 // vanish is the end of a machine: nothing answers, and no connection is closed or refused.
 func vanish(r *run, s step) error {
 	r.sick = s.node
-	cut := func() error { return errors.Join(r.cluster.Isolate(s.node), r.cluster.Cut(s.node, gregor.Clients)) }
+	cut := func() error { return errors.Join(r.cluster.Isolate(s.node), r.cluster.Cut(s.node, faultnet.Clients)) }
 	return inOrder(cut, r.goesOn(everything), r.cluster.Heal)
 }
 
@@ -41,8 +42,8 @@ func cutOneWay(r *run, s step) error {
 // sent meanwhile arrives only after the node leads its partitions again.
 func freeze(r *run, s step) error {
 	r.sick = s.node
-	frozen := r.session() + time.Duration(random(r.seed, fmt.Sprint("freeze", r.Faults)).Int64N(int64(2*r.session())))
-	err := errors.Join(r.stall(s.node, frozen+2*r.session()), r.cluster.Isolate(s.node), r.cluster.Cut(s.node, gregor.Clients))
+	frozen := r.session() + time.Duration(s.rnd.Int64N(int64(2*r.session())))
+	err := errors.Join(r.stall(s.rnd, s.node, frozen+4*r.session()), r.cluster.Isolate(s.node), r.cluster.Cut(s.node, faultnet.Clients))
 	time.Sleep(frozen)
 	return errors.Join(err, inOrder(r.cluster.Heal, r.inSync, r.electPreferredLeaders, r.outlastStalls))
 }
@@ -50,19 +51,18 @@ func freeze(r *run, s step) error {
 // lateBytes stalls the open connections of a node, as a proxy or a firewall may. The senders give up, and use new connections.
 func lateBytes(r *run, s step) error {
 	r.sick = s.node
-	d := time.Duration(logUniform(random(r.seed, fmt.Sprint("late", r.Faults)), 500, 100_000)) * time.Millisecond
-	return errors.Join(r.stall(s.node, d), r.outlastStalls())
+	d := time.Duration(logUniform(s.rnd, 500, 100_000)) * time.Millisecond
+	return errors.Join(r.stall(s.rnd, s.node, d), r.outlastStalls())
 }
 
 // stall stalls all open connections of a node for d or up to a session longer.
-func (r *run) stall(node int, d time.Duration) (err error) {
-	rnd := random(r.seed, fmt.Sprint("stalls", r.Faults))
-	for _, peer := range append(r.cluster.IDs(), gregor.Clients) {
+func (r *run) stall(rnd *rand.Rand, node int, d time.Duration) (err error) {
+	for _, peer := range append(r.cluster.IDs(), faultnet.Clients) {
 		if peer != node {
 			err = errors.Join(err, r.cluster.StallConnections(node, peer, d+time.Duration(rnd.Int64N(int64(min(d, r.session()))))))
 		}
 	}
-	r.stallsEnd = time.Now().Add(d + min(d, r.session()))
+	r.stallsEnd = time.Now().Add(max(d+min(d, r.session()), time.Until(r.stallsEnd)))
 	return err
 }
 
@@ -82,16 +82,28 @@ func (r *run) electPreferredLeaders() error {
 // cutClients leaves a broker the leader of its partitions, because the cluster cannot know that clients do not reach it.
 func cutClients(r *run, s step) error {
 	r.sick = s.broker
-	return inOrder(func() error { return r.cluster.Cut(s.broker, gregor.Clients) }, r.linger, r.goesOn(otherBrokers), r.cluster.Heal)
+	return inOrder(func() error { return r.cluster.Cut(s.broker, faultnet.Clients) }, r.linger, r.goesOn(otherBrokers), r.cluster.Heal)
 }
 
 // badCertificate gives a broker a certificate that nobody accepts, and then renews it. Open connections remain, so the
 // broker may keep partitions that new clients cannot reach.
 func badCertificate(r *run, s step) error {
 	r.sick = s.broker
-	kinds := []gregor.Certificate{gregor.ExpiredCertificate, gregor.UntrustedCertificate, gregor.WrongHostCertificate}
-	set := func(kind gregor.Certificate) func() error {
+	kinds := []cluster.Certificate{cluster.ExpiredCertificate, cluster.UntrustedCertificate, cluster.WrongHostCertificate}
+	set := func(kind cluster.Certificate) func() error {
 		return func() error { return r.cluster.SetCertificate(s.broker, kind) }
 	}
-	return inOrder(set(kinds[s.other%len(kinds)]), r.linger, r.goesOn(otherBrokers), set(gregor.ValidCertificate))
+	return inOrder(set(kinds[s.other%len(kinds)]), r.linger, r.goesOn(otherBrokers), set(cluster.ValidCertificate))
+}
+
+// loseReplies lets the brokers carry out requests whose replies reach the clients only after these have given up.
+func (r *run) loseReplies() (err error) {
+	for _, id := range r.brokers() {
+		err = errors.Join(err, r.cluster.CutOneWay(id, faultnet.Clients))
+	}
+	time.Sleep(r.timeout * 2 / 3)
+	for _, id := range r.brokers() {
+		err = errors.Join(err, r.cluster.StallConnections(id, faultnet.Clients, 3*r.timeout))
+	}
+	return errors.Join(err, r.cluster.Heal())
 }

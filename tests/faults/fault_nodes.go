@@ -1,5 +1,10 @@
 package faults
 
+import (
+	"math"
+	"time"
+)
+
 func kill(r *run, s step) error {
 	return inOrder(on(r.cluster.Kill, s.node), r.getsPast(s), on(r.cluster.Restart, s.node))
 }
@@ -39,6 +44,25 @@ func restartEach(r *run, _ step) error {
 
 // stopControllers keeps all controllers away for longer than a broker's session. The leaders must go on.
 func stopControllers(r *run, _ step) error {
-	controllers := r.cluster.IDs()[r.size[brokers]:]
+	controllers := r.controllers()
 	return inOrder(on(r.cluster.Kill, controllers...), r.outlastSession, r.goesOn(withoutController), on(r.cluster.Restart, controllers...))
+}
+
+// end kills those of the nodes that still run.
+func (r *run) end(nodes []int) error {
+	for _, id := range nodes {
+		if err := r.cluster.Kill([]int{id}); err != nil && r.cluster.Err(id) == nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// quiet is no fault. The clients rest until idle connections and logs are closed, and seldom until producer ids have expired.
+func quiet(r *run, s step) error {
+	d := min(time.Duration(float64(11*time.Minute)/math.Pow(1-s.rnd.Float64(), 0.7)), 26*time.Hour)
+	r.quietUntil.Store(time.Now().Add(d).UnixMilli())
+	time.Sleep(d)
+	r.Quiet += d
+	return nil
 }

@@ -3,7 +3,7 @@ package faults
 import (
 	"slices"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/broker/node/cluster"
 )
 
 // powerOne loses what one node had not synced. No acknowledged record may be lost, because another replica has it. The
@@ -24,7 +24,7 @@ func powerAll(r *run, _ step) error {
 // have synced each acknowledged record, so one of them still has it.
 func powerAllAndWipe(r *run, s step) error {
 	others := slices.DeleteFunc(r.cluster.IDs(), func(id int) bool { return id == s.broker })
-	return inOrder(on(r.cluster.PowerOff, r.cluster.IDs()...), r.onLogDirs(r.cluster.WipeDisk, gregor.Disk{Node: s.broker}),
+	return inOrder(on(r.cluster.PowerOff, r.cluster.IDs()...), r.onLogDirs(r.cluster.WipeDisk, cluster.Disk{Node: s.broker}),
 		on(r.cluster.Restart, others...), on(r.cluster.Restart, s.broker))
 }
 
@@ -33,10 +33,9 @@ func powerAllAndWipe(r *run, s step) error {
 // transactions may be torn. So the clients end with the nodes, and only these promises are checked: the metadata is
 // complete, each log is a prefix of what the clients saw, the replicas become equal, and all partitions accept records.
 func powerAllUnflushed(r *run, _ step) error {
-	if err := r.cluster.PowerOff(r.cluster.IDs()...); err != nil {
+	if err := r.cluster.PowerOff(r.cluster.IDs()); err != nil {
 		return err
 	}
 	r.tailsLost = true
-	r.say("the clients end")
 	return inOrder(r.endClients, on(r.cluster.Restart, r.cluster.IDs()...))
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -143,4 +144,19 @@ func (r *run) lockedRandom(purpose string) func(n int) int {
 		defer mu.Unlock()
 		return rnd.IntN(n)
 	}
+}
+
+// storeAway stands for the faults above in virtual time, where the store has no socket.
+func storeAway(r *run, s step) error {
+	r.breakStore(s.rnd)
+	defer r.faultyStore.Set()
+	return inOrder(r.goesOn(withoutStore), r.lasts(s))
+}
+
+func (r *run) breakStore(rnd *rand.Rand) {
+	r.logs.tolerate(tierLacksStore)
+	f := pick(rnd, objectstest.Fault{Hang: true}, objectstest.Fault{Err: objectstest.ErrInjected}, objectstest.Fault{Err: objectstest.ErrInjected, LoseReply: true})
+	f.Op, f.Skip = pick(rnd, objectstest.Any, objectstest.Any, objectstest.Put, objectstest.Get, objectstest.Delete), rnd.IntN(5)
+	r.say("the store gets the fault %+v", f)
+	r.faultyStore.Set(f)
 }

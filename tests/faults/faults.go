@@ -1,62 +1,78 @@
 package faults
 
-// A fault makes one part of a healthy cluster sick, and repairs it again. All replicated topics have three replicas and
-// min.insync.replicas=2, so the loss of one node must stop nothing for long.
+import "slices"
+
+// A fault makes one part of a healthy cluster sick, and repairs it again. With three brokers or more, topics have three
+// replicas and min.insync.replicas=2, so the loss of one node must stop nothing for long. Smaller clusters may stop until the repair.
 type fault struct {
-	name   string
-	strike func(r *run, s step) error
-	needs  sizes
-	store  bool // it strikes the object store, so it needs the workload tiered
+	name    string
+	strike  func(r *run, s step) error
+	needs   sizes
+	brokers int      // the fewest that it needs
+	weight  int      // it is drawn this many times as often as others; 0 means 1
+	without []string // workloads whose guarantees it breaks, as it would in Kafka
+	store   bool     // it strikes the object store, so it needs the workload tiered
 	// explains matches the ERROR lines that nodes may log from the strike until the cluster has recovered.
 	explains string
 	last     bool // the workloads end with it
 }
 
 const (
-	noLeader   = `Partitions have no leader`
-	diskErrors = `input/output error|no space left on device|Log directory failed|Cannot use a log directory|log\.dir\.failure\.timeout\.ms|` + tierLacksDisk
-	lostTail   = noLeader + `|Committed records are removed`
+	noLeader     = `Partitions have no leader`
+	diskErrors   = `no longer applies metadata|log directory is offline|input/output error|no space left on device|Log directory failed|Cannot use a log directory|log\.dir\.failure\.timeout\.ms|` + tierLacksDisk
+	missingFiles = `missing|Records are lost.* partition=probes-`
+	otherHistory = `another history of the metadata`
+	lostTail     = noLeader + `|Committed records are removed`
 )
 
 var faults = []fault{
 	{name: "kill", strike: kill},
 	{name: "stop", strike: stop},
-	{name: "kill-two", strike: killTwo, explains: noLeader},
+	{name: "kill-two", strike: killTwo, brokers: 2, explains: noLeader},
 	{name: "kill-in-turn", strike: killInTurn, explains: noLeader},
 	{name: "kill-all", strike: killAll, explains: noLeader},
 	{name: "restart-each", strike: restartEach},
 	{name: "stop-controllers", strike: stopControllers, needs: sizes{split: 1}},
-	{name: "isolate", strike: isolate},
+	{name: "isolate", strike: isolate, brokers: 2},
 	{name: "vanish", strike: vanish},
-	{name: "cut-link", strike: cutLink},
+	{name: "cut-link", strike: cutLink, brokers: 2},
 	{name: "cut-clients", strike: cutClients},
-	{name: "cut-one-way", strike: cutOneWay, needs: sizes{virtual: 1}},
-	{name: "freeze", strike: freeze, needs: sizes{virtual: 1}},
+	{name: "cut-one-way", strike: cutOneWay, brokers: 2, needs: sizes{virtual: 1}},
+	{name: "freeze", strike: freeze, weight: 2, needs: sizes{virtual: 1}},
 	{name: "late-bytes", strike: lateBytes, needs: sizes{virtual: 1}},
 	{name: "certificate", strike: badCertificate, needs: sizes{useTLS: 1}, explains: `certificate`},
 	{name: "slow-disk", strike: slowDisk},
 	{name: "hung-disk", strike: hungDisk, explains: diskErrors},
 	{name: "full-disk", strike: fullDisk, explains: diskErrors},
 	{name: "failed-disk", strike: failedDisk, explains: diskErrors},
-	{name: "wiped-disk", strike: wipedDisk},
+	{name: "wiped-disk", strike: wipedDisk, brokers: 3},
 	{name: "metadata-disk", strike: metadataDisk, explains: diskErrors},
 	{name: "store-hangs", strike: storeHangs, store: true, needs: sizes{virtual: 0}},
 	{name: "store-fails", strike: storeFails, store: true, needs: sizes{virtual: 0}},
 	{name: "store-loses-replies", strike: storeLosesReplies, store: true, needs: sizes{virtual: 0}},
-	{name: "store-damages", strike: storeDamages, store: true, needs: sizes{virtual: 0}},
-	{name: "power-one", strike: powerOne, needs: sizes{memory: 1}},
+	{name: "store-damages", strike: storeDamages, brokers: 3, store: true, needs: sizes{virtual: 0}},
+	{name: "power-one", strike: powerOne, brokers: 2, needs: sizes{memory: 1}},
 	{name: "power-all", strike: powerAll, needs: sizes{memory: 1, flush: 1}, explains: noLeader},
-	{name: "power-all-wipe", strike: powerAllAndWipe, needs: sizes{memory: 1, flush: 1}, explains: noLeader},
+	{name: "power-all-wipe", strike: powerAllAndWipe, brokers: 2, needs: sizes{memory: 1, flush: 1}, explains: noLeader},
 	{name: "power-all-unflushed", strike: powerAllUnflushed, needs: sizes{memory: 1, flush: 0}, explains: lostTail, last: true},
+	{name: "store-away", strike: storeAway, store: true, needs: sizes{virtual: 1}},
+	{name: "storm", strike: storm, weight: 5, needs: sizes{virtual: 1}, explains: noLeader + `|` + diskErrors},
+	{name: "quiet", strike: quiet, needs: sizes{virtual: 1}, without: []string{"metadata", "streams"}},
+	{name: "removed-files", strike: removedFiles, weight: 2, brokers: 2, needs: sizes{virtual: 1}, explains: missingFiles},
+	// An old copy has keys whose tombstones the other replicas have dropped.
+	{name: "old-copy", strike: oldCopy, brokers: 2, needs: sizes{virtual: 1, compact: 0}, without: []string{"compaction"}, explains: missingFiles},
+	{name: "wrong-store", strike: wrongStore, store: true, needs: sizes{virtual: 1}, explains: noLeader},
+	{name: "format-controllers", strike: formatControllers, needs: sizes{virtual: 1, split: 1}, explains: otherHistory + `|` + noLeader},
+	{name: "disaster", strike: disaster, weight: 3, needs: sizes{virtual: 1}, explains: `.`, last: true},
 }
 
-func (f fault) fits(s sizes) bool {
+func (f fault) fits(p *plan) bool {
 	for name, n := range f.needs {
-		if s[name] != n {
+		if p.size[name] != n {
 			return false
 		}
 	}
-	return true
+	return p.size[brokers] >= f.brokers && (!f.store || p.hasStore()) && !slices.ContainsFunc(f.without, p.has)
 }
 
 // inOrder calls the functions until one fails.
@@ -70,6 +86,6 @@ func inOrder(list ...func() error) error {
 }
 
 // on returns a call of a method of the cluster for some nodes, for inOrder.
-func on(method func(ids ...int) error, ids ...int) func() error {
-	return func() error { return method(ids...) }
+func on(method func(ids []int) error, ids ...int) func() error {
+	return func() error { return method(ids) }
 }

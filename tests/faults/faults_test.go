@@ -135,7 +135,9 @@ func runHere(t *testing.T, q request) {
 		}
 		conclude(t, p, dir, res)
 	}
-	if p.size.on(virtual) {
+	if p.size.on(virtual) && !inVirtualTime {
+		t.Fatal("virtual=1 needs go test -tags synctests")
+	} else if p.size.on(virtual) {
 		inBubble(t, run)
 	} else {
 		run(t)
@@ -179,7 +181,7 @@ func runMany(t *testing.T, jobs int, requests iter.Seq[request]) {
 			defer func() { <-slots }()
 			begin := time.Now()
 			res := spawn(p, dir, *patienceFlag)
-			t.Logf("seed %d: %v, %v of cluster time, %d records, %d violations", q.seed, time.Since(begin).Round(time.Second), res.Duration.Round(time.Second), res.Records, len(res.Violations))
+			t.Logf("seed %d: %v, %v under faults, %d records, %d violations", q.seed, time.Since(begin).Round(time.Second), res.Troubled.Round(time.Second), res.Records, len(res.Violations))
 			conclude(t, p, dir, res)
 			mu.Lock()
 			defer mu.Unlock()

@@ -39,7 +39,7 @@ func (p *producer) visit(ctx context.Context, partition int32, own *progress) {
 	defer p.cl.Close()
 	pause := 100*time.Millisecond + time.Duration(p.r.size[clients])*2*time.Millisecond
 	for range 1 + p.rnd.IntN(20) {
-		if p.r.pause(ctx, pause/2+time.Duration(p.rnd.Int64N(int64(pause)))); ctx.Err() != nil {
+		if p.r.rest(ctx, pause/2+time.Duration(p.rnd.Int64N(int64(pause)))); ctx.Err() != nil {
 			return
 		}
 		answered := make(chan struct{})

@@ -46,7 +46,7 @@ func startGroup(r *run, name string, opts ...kgo.Opt) (func() error, error) {
 		r.read(g.member)
 	}
 	r.write(func(ctx context.Context) {
-		for ; ctx.Err() == nil; g.r.pause(ctx, r.session()) {
+		for ; ctx.Err() == nil; g.r.rest(ctx, r.session()) {
 			visit, cancel := context.WithTimeout(ctx, r.timeout)
 			g.member(visit)
 			cancel()

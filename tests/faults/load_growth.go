@@ -24,7 +24,7 @@ type growth struct {
 // startGrowth adds a partition before each fault, and after the last one.
 func startGrowth(r *run) (func() error, error) {
 	g := &growth{r: r, topic: "growth", delivered: map[int32]bool{}}
-	if err := r.createTopic(replicated(g.topic, 1)); err != nil {
+	if err := r.createTopic(r.replicated(g.topic, 1)); err != nil {
 		return nil, err
 	}
 	r.read(g.member)

@@ -44,13 +44,13 @@ func (r *run) awaitReassignments() error {
 	})
 }
 
-// reassign gives a few partitions three random brokers, and elects their preferred leaders.
+// reassign gives a few partitions random brokers, and elects their preferred leaders.
 func (s *stream) reassign(ctx context.Context, rnd *rand.Rand) error {
 	var req kadm.AlterPartitionAssignmentsReq
 	var set kadm.TopicsSet
 	for range 1 + rnd.IntN(3) {
 		var replicas []int32
-		for _, i := range rnd.Perm(s.r.size[brokers])[:3] {
+		for _, i := range rnd.Perm(s.r.size[brokers])[:s.r.replicas()] {
 			replicas = append(replicas, int32(i+1))
 		}
 		p := rnd.Int32N(int32(len(s.parts)))

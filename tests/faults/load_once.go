@@ -34,7 +34,7 @@ func startExactlyOnce(r *run) (func() error, error) {
 	g := &onceGroup{shareGroup: &shareGroup{stream: s, deliveries: make([][]history.Delivery, len(s.parts))},
 		output: &stream{r: r, topic: "once-results", parts: make([]history.Partition, 1)}}
 	g.finished = r.watch(&progress{name: "the transactions of the share group", controller: true})
-	if err := errors.Join(r.createTopic(replicated(g.output.topic, 1)), r.retry("the setting for transactions", g.enable)); err != nil {
+	if err := errors.Join(r.createTopic(r.replicated(g.output.topic, 1)), r.retry("the setting for transactions", g.enable)); err != nil {
 		return nil, err
 	}
 	s.newProducer("jobs", idempotent).produce(2)

@@ -8,10 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+const probesTopic = "probes"
+
 // startProbes gives each broker a partition with one replica, and writes to it with a new client each time. So it shows
 // that a broker accepts connections, logins and records whatever happens to the others. The records may be lost.
 func startProbes(r *run) (func() error, error) {
-	t := replicated("probes", -1, "min.insync.replicas", "1")
+	t := r.replicated(probesTopic, -1, "min.insync.replicas", "1")
 	t.ReplicationFactor = -1
 	for p := range int32(r.size[brokers]) {
 		t.ReplicaAssignment = append(t.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{p + 1}})
@@ -24,7 +26,7 @@ func startProbes(r *run) (func() error, error) {
 		r.write(func(ctx context.Context) {
 			r.every(ctx, r.timeout/2, func(ctx context.Context) {
 				begun := r.now()
-				cl := r.newClient(kgo.SeedBrokers(r.cluster.Addr(id)), kgo.WithContext(ctx), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+				cl := r.newClient(kgo.SeedBrokers(r.cluster.Addresses(id).Client), kgo.WithContext(ctx), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 				defer cl.Close()
 				answer := make(chan error, 1) // ProduceSync may never return after the client's context has ended
 				cl.Produce(ctx, &kgo.Record{Topic: t.Topic, Partition: int32(id - 1)}, func(_ *kgo.Record, err error) { answer <- err })

@@ -21,7 +21,7 @@ func startRecords(r *run) (func() error, error) {
 		return nil, err
 	}
 	for i, g := range []guarantee{idempotent, acksAll, acksOne, idempotent}[:min(r.size[clients], 4, 1+2000/r.size[partitions])] {
-		s.newProducer(fmt.Sprint(i), g).produce(4)
+		s.newProducer(fmt.Sprint(i), g).produce(4 >> r.size[virtual])
 	}
 	s.follow()
 	s.lookUp()
@@ -32,7 +32,7 @@ func startRecords(r *run) (func() error, error) {
 func (s *stream) lookUp() {
 	for id := 1; id <= s.r.size[brokers]; id++ {
 		s.r.write(func(ctx context.Context) {
-			cl := s.r.newClient(kgo.SeedBrokers(s.r.cluster.Addr(id))) // a client forgets a fenced broker, unless it is a seed
+			cl := s.r.newClient(kgo.SeedBrokers(s.r.cluster.Addresses(id).Client)) // a client forgets a fenced broker, unless it is a seed
 			defer cl.Close()
 			rnd := random(s.r.seed, fmt.Sprint("lookups", id))
 			s.r.every(ctx, 100*time.Millisecond, func(ctx context.Context) {

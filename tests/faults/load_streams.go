@@ -64,7 +64,7 @@ type application struct {
 func startStreams(r *run) (func() error, error) {
 	a := &application{r: r, partitions: int32(7 + r.size.part(partitions, 8, 100)),
 		committed: map[taskID]*progress{}, tenures: map[taskID][]tenure{}, lastGain: map[taskID]int64{}}
-	if err := r.createTopic(replicated(streamsInput, int(a.partitions))); err != nil {
+	if err := r.createTopic(r.replicated(streamsInput, int(a.partitions))); err != nil {
 		return nil, err
 	}
 	for i := range 2 * a.partitions {
@@ -127,8 +127,8 @@ func (a *application) visit(ctx context.Context, home *process, instance *string
 func (a *application) topology() *kmsg.StreamsGroupHeartbeatRequestTopology {
 	return &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 		{SubtopologyID: "0", SourceTopics: []string{streamsInput}, RepartitionSinkTopics: []string{streamsRepartition}},
-		{SubtopologyID: "1", RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: streamsRepartition, ReplicationFactor: 3}},
-			StateChangelogTopics: []kmsg.TopicInfo{{Topic: streamsChangelog, ReplicationFactor: 3}}},
+		{SubtopologyID: "1", RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: streamsRepartition, ReplicationFactor: int16(a.r.replicas())}},
+			StateChangelogTopics: []kmsg.TopicInfo{{Topic: streamsChangelog, ReplicationFactor: int16(a.r.replicas())}}},
 	}}
 }
 
@@ -140,8 +140,8 @@ func (a *application) fillChangelog() error {
 			return err
 		}
 		for _, t := range topics {
-			if len(t.Partitions) != int(a.partitions) || len(t.Partitions[0].Replicas) != 3 {
-				return fmt.Errorf("%s should have %d partitions with 3 replicas, and has %+v", *t.Topic, a.partitions, t.Partitions)
+			if len(t.Partitions) != int(a.partitions) || len(t.Partitions[0].Replicas) != a.r.replicas() {
+				return fmt.Errorf("%s should have %d partitions with %d replicas, and has %+v", *t.Topic, a.partitions, a.r.replicas(), t.Partitions)
 			}
 		}
 		var records []*kgo.Record

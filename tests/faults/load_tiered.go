@@ -71,7 +71,7 @@ func startTiered(r *run) (func() error, error) {
 // newTieredStream creates a topic whose replicas roll their segments often, and at different offsets.
 func (r *run) newTieredStream(topic string, partitions int, configs ...string) (*stream, error) {
 	s, err := r.newStream(topic, partitions, append(configs, "remote.storage.enable", "true", "local.retention.ms", ms(r.timeout/5),
-		"segment.ms", ms(r.timeout/2), "segment.jitter.ms", ms(r.timeout/3))...)
+		"segment.ms", ms(r.tierInterval()), "segment.jitter.ms", ms(r.tierInterval()*2/3))...)
 	s.tiered = true
 	return s, err
 }
@@ -130,7 +130,7 @@ func (r *run) awaitEmptyLogs(streams []*stream) error {
 	for _, s := range streams {
 		for p := range s.parts {
 			set.Add(s.topic, int32(p))
-			replicas += 3
+			replicas += r.replicas()
 		}
 	}
 	return r.await("the deletion of local segments", func(ctx context.Context) (left int, err error) {

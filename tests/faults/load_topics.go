@@ -50,7 +50,7 @@ func (t *recreator) cycle(ctx context.Context) error {
 		}
 		t.deleted[id] = true
 	}
-	if err := t.r.requestTopic(ctx, replicated(t.name, t.partitions)); err != nil {
+	if err := t.r.requestTopic(ctx, t.r.replicated(t.name, t.partitions)); err != nil {
 		return err
 	}
 	for ctx.Err() == nil {
@@ -89,7 +89,7 @@ func (t *recreator) fill(ctx context.Context, id [16]byte) {
 func (t *recreator) judge() error {
 	var id [16]byte
 	err := t.r.retry("all brokers to know the same topic "+t.name, func(ctx context.Context) (err error) {
-		if err = t.r.requestTopic(ctx, replicated(t.name, t.partitions)); err == nil {
+		if err = t.r.requestTopic(ctx, t.r.replicated(t.name, t.partitions)); err == nil {
 			id, err = t.id(ctx, 1)
 		}
 		for broker := 1; broker <= t.r.size[brokers] && err == nil; broker++ {

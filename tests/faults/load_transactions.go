@@ -21,14 +21,14 @@ func startTransactions(r *run) (func() error, error) {
 	if r.size.on(compact) {
 		configs = compacted
 	}
-	s, err := r.newStream("transactions", r.size.part(partitions, 8, 50), configs...)
+	s, err := r.newStream("transactions", max(r.size.part(partitions, 8, 50), r.size[brokers]), configs...)
 	if err != nil {
 		return nil, err
 	}
 	if s.dropsAborted = r.size.on(compact); s.dropsAborted {
 		s.markCompacted()
 	}
-	writers, err := s.transact(1 + r.size.part(clients, 4, 5))
+	writers, err := s.transact(3 + r.size.part(clients, 4, 5))
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,8 @@ type transactor struct {
 	*producer
 	name    string
 	topicID [16]byte
-	aborts  int // of 50 transactions
+	steady  bool // it abandons no transaction, and so keeps its epoch through a fault
+	aborts  int  // of 50 transactions
 	done    *progress
 	list    []history.Transaction
 	commits []history.Commit // one for each entry of list
@@ -98,11 +99,12 @@ func (s *stream) transact(n int) (all transactors, err error) {
 	for i := range n {
 		t := &transactor{producer: s.newProducer(fmt.Sprint(i), idempotent), name: fmt.Sprint(s.topic, "-writer-", i), topicID: topics[0].TopicID}
 		t.aborts = []int{10, 30}[random(s.r.seed, "aborts").IntN(2)]
+		t.steady = i > 0
 		t.shape = func(r *kgo.Record) { r.Key = r.Headers[0].Value } // compaction keeps every committed record
 		t.done = s.r.watch(&progress{name: "the commits of " + t.name, controller: true})
 		all = append(all, t)
 		s.r.write(func(ctx context.Context) {
-			for ; ctx.Err() == nil; t.r.pause(ctx, tick) {
+			for ; ctx.Err() == nil; t.r.rest(ctx, tick) {
 				t.session(ctx)
 			}
 		})
@@ -115,16 +117,22 @@ func (s *stream) transact(n int) (all transactors, err error) {
 func (t *transactor) session(ctx context.Context) {
 	alive, cancel := context.WithCancel(t.r.reading)
 	opts := []kgo.Opt{kgo.WithContext(alive), kgo.TransactionalID(t.name), kgo.TransactionTimeout(2 * t.r.session())}
+	if t.steady {
+		opts = append(opts, kgo.TransactionTimeout(5*t.r.session()))
+	}
 	if t.r.size.on(oldProtocol) {
 		opts = append(opts, kgo.MaxVersions(kversion.V3_8_0()))
 	}
 	t.connect(opts...)
 	defer t.cl.Close()
 	defer cancel()
-	for ok := true; ok && ctx.Err() == nil; t.r.pause(ctx, tick) {
+	for ok := true; ok && ctx.Err() == nil; t.r.rest(ctx, tick) {
 		limit := time.AfterFunc(4*t.r.session(), cancel)
 		txn, commit := history.Transaction{Outcome: history.Failed}, history.Commit{Offset: int64(len(t.list)), Invoked: t.r.now()}
-		ok = t.run(alive, &txn, commit.Offset) == nil
+		err := t.run(alive, &txn, commit.Offset)
+		if ok = err == nil; !ok {
+			t.r.logs.note(fmt.Sprintf("%s begins a new epoch: %v", t.name, err))
+		}
 		commit.Completed, commit.Outcome = t.r.now(), txn.Outcome
 		t.list, t.commits = append(t.list, txn), append(t.commits, commit)
 		if txn.Outcome == history.OK {
@@ -156,12 +164,14 @@ func (t *transactor) run(ctx context.Context, txn *history.Transaction, offset i
 			return ctx.Err()
 		}
 	}
-	if err := t.commitOffset(ctx, offset); err != nil {
-		return err
+	for err := t.commitOffset(ctx, offset); err != nil; err = t.commitOffset(ctx, offset) {
+		if t.r.pause(ctx, tick); !kerr.IsRetriable(err) {
+			return err
+		}
 	}
-	t.r.pause(ctx, time.Duration(t.rnd.IntN(30))*time.Millisecond)
+	t.r.pause(ctx, time.Duration(t.rnd.IntN(100))*time.Millisecond)
 	switch n := t.rnd.IntN(50); {
-	case n == 0 && t.r.writing.Err() == nil:
+	case n < 2 && !t.steady && t.r.writing.Err() == nil:
 		return context.Canceled
 	case n <= t.aborts:
 		return t.cl.EndTransaction(ctx, kgo.TryAbort)
@@ -217,7 +227,7 @@ func (all transactors) judge() ([][]history.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	for n := range 3 {
+	for n := range s.r.replicas() {
 		s.r.report(history.CheckTransactions(fmt.Sprintf("%s, replica number %d", s.topic, n+1), all.all(), valuesOf(logs, n)))
 	}
 	visible := valuesOf(logs, 0)

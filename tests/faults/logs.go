@@ -23,6 +23,7 @@ type nodeLogs struct {
 
 	mu        sync.Mutex     // guards the fields below
 	explained *regexp.Regexp // nil if no ERROR line is expected
+	lines     int
 	tolerated []*regexp.Regexp
 	found     []history.Violation
 }
@@ -48,9 +49,15 @@ func (l *nodeLogs) tolerate(pattern string) {
 	l.tolerated = append(l.tolerated, regexp.MustCompile(pattern))
 }
 
+// maxLines ends a run in which a node spins, before its disks fill the memory.
+const maxLines = 30_000
+
 // Write takes one line of slog's text handler.
 func (l *nodeLogs) Write(line []byte) (int, error) {
 	l.mu.Lock()
+	if l.lines++; l.lines > maxLines {
+		panic("the nodes log without end: " + string(line))
+	}
 	if len(l.found) < 10 {
 		l.found = append(l.found, history.CheckOutput("a node's log", string(line), load.Secret)...)
 		if bytes.Contains(line, []byte(" level=ERROR ")) && !l.explains(line) {

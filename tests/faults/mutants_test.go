@@ -3,13 +3,13 @@ package faults
 import (
 	"encoding/json"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/gregorbroker/gregor/tests/sim/mutant"
 )
@@ -19,22 +19,56 @@ var mutantsFlag = flag.Bool("mutants", false, "run TestMutantsAreFound; with -lo
 // knownFault is a fault that the server once had. The edits take its fix out again.
 type knownFault struct {
 	name    string
-	request        // finds the fault, and passes without it
+	search  search
 	symptom string // a regular expression for the violation that belongs to the fault
 	edits   []mutant.Edit
 }
 
-// plain has the sizes that all these runs share. They keep the runs small.
-const plain = "brokers=3,split=0,memory=1,login=0,record-bytes=10,clients=1,segment-bytes=4096,"
+// A search returns n runs in which a fault may show. Runs do not replay exactly, so one is not enough.
+type search interface{ requests(n int) []request }
+
+// staged forces the sizes, workloads and faults, for a seed and the following ones.
+type staged request
+
+func (s staged) requests(n int) (list []request) {
+	for q := request(s); len(list) < n; q.seed++ {
+		list = append(list, q)
+	}
+	return list
+}
+
+// drawn takes the seeds from 1 on as they are. To save time, it leaves out large plans, and those that cannot reach the mutant's code.
+type drawn func(*plan) bool
+
+func (reaches drawn) requests(n int) (list []request) {
+	for q := (request{seed: 1, sizes: "virtual=1"}); len(list) < n; q.seed++ {
+		if p, err := newPlan(q); err != nil || len(p.steps) <= 4 && len(p.loads) <= 5 && !p.strikes("quiet") && reaches(&p) {
+			list = append(list, q)
+		}
+	}
+	return list
+}
+
+// ends reports whether the plan ends with a disaster that has the given mistake.
+func (p *plan) ends(mistake string) bool {
+	return p.strikes("disaster") && slices.Contains(p.steps[len(p.steps)-1].mistakes, mistake)
+}
+
+func (p *plan) strikes(name string) bool {
+	return slices.ContainsFunc(p.steps, func(s step) bool { return s.name == name })
+}
+
+// plain has the sizes that all staged runs share. They keep the runs small.
+const plain = "virtual=1,laziness=8,brokers=3,split=0,memory=1,login=0,record-bytes=10,clients=1,segment-bytes=4096,"
 
 var knownFaults = []knownFault{
 	{"a response with more than 1024 buffers is never sent",
-		request{2, plain + "partitions=600,log-dirs=1,flush=0,tls=0", "records", "kill"}, `hang: .* the records of records on broker`,
+		staged{2, plain + "virtual=0,partitions=600,log-dirs=1,flush=0,tls=0", "records", "kill"}, `hang: .* the records of records on broker`,
 		[]mutant.Edit{{File: "protocol/conn/sendfile_linux.go",
 			Old: "			return unix.SendmsgBuffers(",
 			New: "			if MUTANT {\n return unix.SendmsgBuffers(fd, w.bufs, nil, nil, flags)\n}\n return unix.SendmsgBuffers("}}},
 	{"the last leader is elected with an empty disk",
-		request{1, plain + "partitions=6,log-dirs=1,tls=0", "records", "power-all-wipe"}, `lost-write|client-error: .* lost records`,
+		staged{1, plain + "partitions=6,log-dirs=1,tls=0", "records", "power-all-wipe"}, `lost-write|client-error: .* lost records`,
 		[]mutant.Edit{{File: "controller/decide/unclean_recovery.go",
 			Old: "	missing := slices.DeleteFunc(",
 			New: "	if MUTANT {\n return c.firstAvailable([]ids.NodeID{last})\n}\n missing := slices.DeleteFunc("}, {
@@ -42,27 +76,27 @@ var knownFaults = []knownFault{
 			Old:  "	if len(c.replicas) == 1 || !waits",
 			New:  "	if MUTANT || len(c.replicas) == 1 || !waits"}}},
 	{"compaction removes tombstones that an absent replica lacks",
-		request{1, plain + "partitions=1,log-dirs=1,tls=0", "compaction", "kill"}, `undeleted-key`,
+		staged{1, plain + "partitions=1,log-dirs=1,tls=0", "compaction", "kill"}, `undeleted-key`,
 		[]mutant.Edit{{File: "broker/replica/cleaner.go",
 			Old: "return reg == nil || len(reg.ISR) < len(reg.Replicas)",
 			New: "return !MUTANT && (reg == nil || len(reg.ISR) < len(reg.Replicas))"}}},
 	{"a share group gets aborted records of overlapping transactions",
-		request{1, plain + "partitions=1,log-dirs=1,tls=0", "share", "kill"}, `wrong-delivery`,
+		staged{1, plain + "partitions=1,log-dirs=1,tls=0", "share", "kill"}, `wrong-delivery`,
 		[]mutant.Edit{{File: "storage/partlog/abortedbatches.go",
 			Old: "	slices.SortFunc(txns,",
 			New: "	if MUTANT {\n return AbortedBatches{txns: txns}\n}\n slices.SortFunc(txns,"}}},
 	{"a share group skips the first records of an added partition",
-		request{2, plain + "partitions=1,log-dirs=1,tls=0", "growth", "stop"}, `undelivered: .* added partitions`,
+		staged{2, plain + "partitions=1,log-dirs=1,tls=0", "growth", "stop"}, `undelivered: .* added partitions`,
 		[]mutant.Edit{{File: "groupcoord/share/partition_state.go",
 			Old: "if reads || begins && !s.initializing.has(tp.Topic, tp.Partition) {",
 			New: "if !MUTANT && (reads || begins && !s.initializing.has(tp.Topic, tp.Partition)) {"}}},
 	{"a disk that hangs never counts as failed",
-		request{1, plain + "partitions=6,log-dirs=1,tls=0", "records", "hung-disk"}, `hung-disk: hang: .* for progress: .*(writes to|reads of|producer)`,
+		staged{1, plain + "partitions=6,log-dirs=1,tls=0", "records", "hung-disk"}, `hung-disk: hang: .* for progress: .*(writes to|reads of|producer)`,
 		[]mutant.Edit{{File: "broker/replica/hung_disk.go",
 			Old: "if max(s.Quick, s.Slow) >= timeout {",
 			New: "if max(s.Quick, s.Slow) >= timeout && !MUTANT {"}}},
 	{"the controller waits for the hanging disk of its own broker",
-		request{7, plain + "partitions=6,log-dirs=2,tls=0", "records", "hung-disk"}, `hung-disk: hang: .* for progress`,
+		staged{7, plain + "partitions=6,log-dirs=2,tls=0", "records", "hung-disk"}, `hung-disk: hang: .* for progress`,
 		[]mutant.Edit{{File: "controller/active/local_publisher.go",
 			Old: "func (p *localPublisher) enqueue(d *image.Delta, img *image.Image) {\n",
 			New: "func (p *localPublisher) enqueue(d *image.Delta, img *image.Image) {\n if MUTANT {\n p.apply(d, img)\n return\n}\n"}, {
@@ -70,12 +104,12 @@ var knownFaults = []knownFault{
 			Old:  "	if !all.disks.supervised {\n",
 			New:  "	if !all.disks.supervised || MUTANT {\n"}}},
 	{"a leader with a full disk stays the leader",
-		request{1, plain + "partitions=6,log-dirs=1,tls=0", "records", "full-disk"}, `full-disk: hang: .* for progress: .*(writes to|reads of|producer)`,
+		staged{1, plain + "partitions=6,log-dirs=1,tls=0", "records", "full-disk"}, `full-disk: hang: .* for progress: .*(writes to|reads of|producer)`,
 		[]mutant.Edit{{File: "broker/replica/full_disk.go",
 			Old: "return !writable && mustStepAside(",
 			New: "return !MUTANT && !writable && mustStepAside("}}},
 	{"idle replicas on a failed disk count as in sync",
-		request{1, plain + "partitions=6,log-dirs=2,tls=0", "records,idle", "failed-disk"}, `failed-disk: hang: .*offline replicas from idle ISRs`,
+		staged{1, plain + "partitions=6,log-dirs=2,tls=0", "records,idle", "failed-disk"}, `failed-disk: hang: .*offline replicas from idle ISRs`,
 		[]mutant.Edit{{File: "broker/replica/isr.go",
 			Old: "&& b.DirectoryOnline(f.dir)",
 			New: "&& (MUTANT || b.DirectoryOnline(f.dir))"}, {
@@ -86,7 +120,7 @@ var knownFaults = []knownFault{
 			Old:  "!b.DirectoryOnline(dir) && ",
 			New:  "!MUTANT && !b.DirectoryOnline(dir) && "}}},
 	{"a certificate of an unknown authority deadlocks the reload",
-		request{6, plain + "partitions=1,log-dirs=1", "records,probes", "certificate"}, `certificate: after the repair: hang: .*(the probe of broker|signed by unknown authority)`,
+		staged{6, plain + "partitions=1,log-dirs=1", "records,probes", "certificate"}, `certificate: after the repair: hang: .*(the probe of broker|signed by unknown authority)`,
 		[]mutant.Edit{{File: "protocol/tlsconfig/handshake.go",
 			Old: "func (p *pipeEnd) Read(b []byte) (int, error) {\n",
 			New: "func (p *pipeEnd) Read(b []byte) (int, error) {\n if MUTANT {\n return p.Conn.Read(b)\n}\n"}, {
@@ -100,15 +134,51 @@ var knownFaults = []knownFault{
 			Old:  "close(b.out)\n",
 			New:  "close(b.out)\n if MUTANT {\n b.Close()\n}\n"}}},
 	{"a leader that is cut off goes on answering",
-		request{1, plain + "partitions=6,log-dirs=1,tls=0", "records", "isolate"}, `stale-end|wrong-lookup`,
+		staged{1, plain + "partitions=6,log-dirs=1,tls=0", "records", "isolate"}, `stale-end|wrong-lookup`,
 		[]mutant.Edit{{File: "broker/replica/lease.go",
 			Old: "	if m.HasLease() {\n",
 			New: "	if m.HasLease() || MUTANT {\n"}}},
 	{"a power cut loses the records of finished copies",
-		request{1, plain + "partitions=1,log-dirs=1,tls=0", "tiered", "power-all-unflushed"}, `lost-write|unrequested-deletion|hang: .* the records of tiered`,
+		staged{1, plain + "partitions=1,log-dirs=1,tls=0", "tiered", "power-all-unflushed"}, `lost-write|unrequested-deletion|hang: .* the records of tiered`,
 		[]mutant.Edit{{File: "broker/forward/topicspec.go",
 			Old: `"flush.messages":      "1",`,
 			New: `"flush.messages": map[bool]string{false: "1", true: "1000000"}[MUTANT],`}}},
+	{"a late marker ends the next transaction",
+		drawn(func(p *plan) bool {
+			return p.size.on(oldProtocol) && p.has("transactions") && p.redundant() && p.strikes("freeze") && !p.strikes("disaster")
+		}), `torn-txn|aborted-read|lost-txn`,
+		[]mutant.Edit{{File: "broker/replica/marker_fence.go",
+			Old: "	if f.Topic != p.topic.id ||",
+			New: "	if MUTANT {\n return nil\n}\n if f.Topic != p.topic.id ||"}}},
+	{"a restart forgets all but the last batch of a producer",
+		drawn(func(p *plan) bool {
+			return slices.ContainsFunc(p.steps, func(s step) bool { return s.lossy && (s.name == "stop" || s.name == "restart-each") })
+		}), `duplicate|OUT_OF_ORDER_SEQUENCE_NUMBER`,
+		[]mutant.Edit{{File: "storage/partlog/producerstate.go",
+			Old: "err == nil && st.AddRecent(",
+			New: "err == nil && !MUTANT && st.AddRecent("}, {
+			File: "storage/partlog/retries.go",
+			Old:  "		_, info.MayBeRetry = l.producers.Older(b)\n",
+			New:  "		_, info.MayBeRetry = l.producers.Older(b)\n info.MayBeRetry = info.MayBeRetry && !MUTANT\n"}}},
+	{"an empty leader deletes the archive",
+		drawn(func(p *plan) bool { return p.hasStore() && (p.ends("wiped-logs") || p.ends("removed-topic")) }), `last-copy: tiered.* was in faults/`,
+		[]mutant.Edit{{File: "broker/replica/remote_resume.go",
+			Old: "	case p.complete.Load():",
+			New: "	case p.complete.Load() || MUTANT:"}, {
+			File: "storage/remote/catalog/decide.go",
+			Old:  "garbage = e.Last < r.LogStart ||",
+			New:  "garbage = e.Last < r.LogStart || MUTANT && len(r.Epochs) > 0 && r.Epochs[0].Start <= r.LogStart && e.LastEpoch() < r.Epochs[0].Epoch ||"}}},
+	{"brokers take new controllers for the old ones and delete their data",
+		drawn(func(p *plan) bool { return p.ends("format") }), `last-copy|lost-write`,
+		[]mutant.Edit{{File: "controller/raft/conflicts.go",
+			Old: "	if !isRequest || m.History == nil {",
+			New: "	if MUTANT || !isRequest || m.History == nil {"}, {
+			File: "controller/raft/conflicts.go",
+			Old:  "	own := c.Committed()\n	if h := m.History",
+			New:  "	if MUTANT {\n c.conflicts.resolve()\n return false\n}\n own := c.Committed()\n	if h := m.History"}, {
+			File: "storage/logdir/removals.go",
+			Old:  "		if why == 0 {\n			suffix = straySuffix",
+			New:  "		if why == 0 && !MUTANT {\n			suffix = straySuffix"}}},
 }
 
 func mutants() (all []mutant.Mutant) {
@@ -123,14 +193,13 @@ func TestMutantsFitTheSource(t *testing.T) {
 		t.Error(err)
 	}
 	for _, f := range knownFaults {
-		if _, err := newPlan(f.request); err != nil {
+		if _, err := newPlan(f.search.requests(1)[0]); err != nil {
 			t.Errorf("%s: %v", f.name, err)
 		}
 	}
 }
 
-// TestMutantsAreFound runs the request of each known fault twice: with the fault it must show the symptom, and without it
-// must pass.
+// TestMutantsAreFound runs the requests of each known fault until one shows the symptom. Without the fault, that request must pass.
 func TestMutantsAreFound(t *testing.T) {
 	if !*mutantsFlag {
 		t.Skip("it takes minutes: use make faults-mutants")
@@ -141,7 +210,7 @@ func TestMutantsAreFound(t *testing.T) {
 	} else if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	binary, err := mutant.Build(dir, "../..", "tests/faults", mutants())
+	binary, err := mutant.Build(dir, "../..", "tests/faults", mutants(), "synctests")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,23 +218,26 @@ func TestMutantsAreFound(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			logs := filepath.Join(dir, strings.ReplaceAll(f.name, " ", "-"))
-			found := runMutant(t, binary, f.name, f.request, logs)
-			i := slices.IndexFunc(found, regexp.MustCompile(f.symptom).MatchString)
-			if i < 0 {
-				t.Fatalf("not found by %s: no violation matches %#q in %q", strings.Join(f.args(), " "), f.symptom, found)
+			for n, q := range f.search.requests(50) {
+				found := runMutant(binary, f.name, q, logs)
+				i := slices.IndexFunc(found, regexp.MustCompile(f.symptom).MatchString)
+				if i < 0 {
+					t.Logf("seed %d has no such violation: %.200q", q.seed, found[:min(len(found), 2)])
+					continue
+				}
+				t.Logf("found in run %d, by %s\n%s", n+1, strings.Join(q.args(), " "), found[i])
+				if found := runMutant(binary, "", q, logs+"-control"); len(found) > 0 {
+					t.Fatalf("the run fails without the mutant too:\n%s", strings.Join(found, "\n"))
+				}
+				return
 			}
-			t.Logf("found by %s\n%s", strings.Join(f.args(), " "), found[i])
-			begin := time.Now()
-			if found := runMutant(t, binary, "", f.request, logs+"-control"); len(found) > 0 {
-				t.Fatalf("the run fails without the mutant too:\n%s", strings.Join(found, "\n"))
-			}
-			t.Logf("passes without the mutant, in %v", time.Since(begin).Round(time.Second))
+			t.Fatalf("no violation matches %#q", f.symptom)
 		})
 	}
 }
 
 // runMutant runs a request with one mutant, or with none if the name is empty, and returns the violations.
-func runMutant(t *testing.T, binary, name string, q request, dir string) []string {
+func runMutant(binary, name string, q request, dir string) []string {
 	args := append(q.args(), "-test.run", "^TestFaults$", "-test.timeout", "20m", "-patience", patienceFlag.String(), "-logs", dir)
 	out, failed, err := mutant.Run(binary, name, args...)
 	var res result
@@ -175,8 +247,8 @@ func runMutant(t *testing.T, binary, name string, q request, dir string) []strin
 			err = json.Unmarshal(text, &res)
 		}
 	}
-	if err != nil || failed != (len(res.Violations) > 0) {
-		t.Fatalf("the run has no result: %v\n%s", err, out)
+	if err != nil || failed != (len(res.Violations) > 0) { // a mutant may also make a node panic
+		return []string{fmt.Sprintf("the run has no result: %v\n%s", err, out)}
 	}
 	return res.Violations
 }

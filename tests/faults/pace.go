@@ -19,6 +19,8 @@ type pace struct {
 	stalls  load.Stalls
 	timeout time.Duration // of a request. It is short, so that clients soon leave a broker that does not answer
 	stretch atomic.Uint64 // the bits of the factor for the pauses of the clients
+
+	quietUntil atomic.Int64 // in ms since 1970
 }
 
 // defaultSession is the default of broker.session.timeout.ms.
@@ -86,5 +88,14 @@ func (p *pace) starved() bool { return p.stalled(2*p.session()) > 0.5 }
 
 // pause is the pause of a client between two operations.
 func (p *pace) pause(ctx context.Context, d time.Duration) {
-	load.Pause(ctx, min(time.Duration(float64(d)*math.Float64frombits(p.stretch.Load())), max(d, p.timeout)))
+	load.Pause(ctx, p.stretched(d))
+}
+
+func (p *pace) stretched(d time.Duration) time.Duration {
+	return min(time.Duration(float64(d)*math.Float64frombits(p.stretch.Load())), max(d, p.timeout))
+}
+
+// rest is the pause of a client that has no work in progress. It lasts until a quiet time has ended.
+func (p *pace) rest(ctx context.Context, d time.Duration) {
+	load.Pause(ctx, p.stretched(d)+max(time.Until(time.UnixMilli(p.quietUntil.Load())), 0))
 }

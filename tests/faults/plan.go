@@ -2,11 +2,13 @@ package faults
 
 import (
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/internal/bubble"
 )
 
@@ -42,17 +44,20 @@ type plan struct {
 // step is one fault with its targets. Each fault uses the targets that it needs.
 type step struct {
 	fault
-	node, other int  // two different nodes
-	broker      int  // a node that is a broker
-	logDir      int  // of broker, as in gregor.Disk
-	active      bool // the active controller takes the place of node, and of broker if it is one
-	long        bool // the fault remains for a while after the cluster has got past it
+	node, other int        // two different nodes
+	broker      int        // a node that is a broker
+	logDir      int        // of broker, as in cluster.Disk
+	active      bool       // the active controller takes the place of node, and of broker if it is one
+	long        bool       // the fault remains for a while after the cluster has got past it
+	lossy       bool       // replies to clients are lost just before it
+	mistakes    []string   // of a disaster
+	rnd         *rand.Rand // for all else that the fault draws
 }
 
-func (s step) disk() gregor.Disk { return gregor.Disk{Node: s.broker, LogDir: s.logDir} }
+func (s step) disk() cluster.Disk { return cluster.Disk{Node: s.broker, LogDir: s.logDir} }
 
 func (s step) String() string {
-	return fmt.Sprintf("%s (node %d, other %d, broker %d, log dir %d, active controller %v, long %v)", s.name, s.node, s.other, s.broker, s.logDir, s.active, s.long)
+	return fmt.Sprintf("%s (node %d, other %d, broker %d, log dir %d, active controller %v, long %v, lossy %v)", s.name, s.node, s.other, s.broker, s.logDir, s.active, s.long, s.lossy)
 }
 
 func (p plan) String() string {
@@ -85,10 +90,14 @@ func newPlan(q request) (plan, error) {
 	if err != nil {
 		return p, err
 	}
-	if forced[virtual] = 0; inVirtualTime {
+	if n, ok := forced[virtual]; n > 0 || !ok && inVirtualTime {
 		forced[virtual], forced[memory] = 1, 1
+	} else {
+		forced[virtual] = 0
 	}
+	fewestBrokers := 1
 	for _, f := range chosen {
+		fewestBrokers = max(fewestBrokers, f.brokers)
 		for name, n := range f.needs {
 			if other, ok := forced[name]; ok && other != n {
 				return p, fmt.Errorf("the fault %s needs %s=%d: leave out the size or the fault that contradicts it", f.name, name, n)
@@ -99,9 +108,9 @@ func newPlan(q request) (plan, error) {
 	if _, ok := forced[steps]; !ok && chosen != nil {
 		forced[steps] = len(chosen)
 	}
-	p.size = drawSizes(q.seed, forced)
+	p.size = drawSizes(q.seed, forced, fewestBrokers)
 	if p.loads == nil {
-		p.loads = slices.DeleteFunc(slices.Clone(workloads), func(w workload) bool { return random(q.seed, w.name).Float64() >= w.chance })
+		p.drawLoads(chosen)
 	}
 	if !p.hasStore() && slices.ContainsFunc(chosen, func(f fault) bool { return f.store }) {
 		p.loads = slices.Insert(p.loads, 0, workload{name: tieredWorkload, start: startTiered})
@@ -110,22 +119,56 @@ func newPlan(q request) (plan, error) {
 	return p, nil
 }
 
-func (p *plan) hasStore() bool {
-	return slices.ContainsFunc(p.loads, func(w workload) bool { return w.name == tieredWorkload })
+// drawLoads draws the workloads. Most plans have few, because more seeds then run in the same time.
+func (p *plan) drawLoads(chosen []fault) {
+	share := 0.2 + 0.8*math.Pow(random(p.seed, "workloads").Float64(), 2)
+	if p.size.on(virtual) {
+		share = min(share, float64(p.size[laziness])/40)
+	}
+	for _, w := range workloads {
+		excluded := slices.ContainsFunc(chosen, func(f fault) bool { return slices.Contains(f.without, w.name) })
+		if w.chance == 1 || !excluded && random(p.seed, w.name).Float64() < w.chance*share {
+			p.loads = append(p.loads, w)
+		}
+	}
 }
+
+func (p *plan) has(name string) bool {
+	return slices.ContainsFunc(p.loads, func(w workload) bool { return w.name == name })
+}
+
+func (p *plan) hasStore() bool { return p.has(tieredWorkload) }
+
+func (p *plan) replicas() int { return min(3, p.size[brokers]) }
+
+// redundant reports whether the cluster works without any one node.
+func (p *plan) redundant() bool { return p.size[brokers] >= 3 }
 
 // drawSteps draws the targets of the chosen faults, in turn. Without any, it also draws the faults.
 func (p *plan) drawSteps(chosen []fault) {
-	possible := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !f.fits(p.size) || f.store && !p.hasStore() })
+	var possible, endings []fault
+	for _, f := range faults {
+		if f.fits(p) && f.last {
+			endings = append(endings, slices.Repeat([]fault{f}, max(f.weight, 1))...)
+		} else if f.fits(p) {
+			possible = append(possible, slices.Repeat([]fault{f}, max(f.weight, 1))...)
+		}
+	}
 	nodes := p.size[brokers] + 3*p.size[split]
 	for i := range p.size[steps] {
 		rnd := random(p.seed, fmt.Sprint("step", i))
 		s := step{fault: possible[rnd.IntN(len(possible))], node: 1 + rnd.IntN(nodes), broker: 1 + rnd.IntN(p.size[brokers]),
 			logDir: rnd.IntN(p.size[logDirs] + 1), active: rnd.IntN(3) == 0}
-		s.other = 1 + (s.node+rnd.IntN(nodes-1))%nodes
-		s.long = rnd.IntN(2) == 0
+		s.other = 1 + (s.node+rnd.IntN(max(nodes-1, 1)))%nodes
+		s.long, s.lossy, s.rnd = rnd.IntN(2) == 0, rnd.IntN(4) == 0 && p.size.on(virtual), rnd
+		if i+1 == p.size[steps] && endings != nil && rnd.IntN(2) == 0 {
+			s.fault = endings[rnd.IntN(len(endings))]
+		}
 		if chosen != nil {
 			s.fault = chosen[i%len(chosen)]
+		}
+		for range 1 + rnd.IntN(3) {
+			s.mistakes = append(s.mistakes, pick(rnd, mistakes...))
 		}
 		if p.steps = append(p.steps, s); s.last {
 			return

@@ -1,15 +1,17 @@
 package faults
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
 
 func TestSeedsCoverAllSizesWorkloadsAndFaults(t *testing.T) {
 	lowest, highest, used := sizes{}, sizes{}, map[string]bool{}
-	for seed := uint64(1); seed <= 1000; seed++ {
-		p, err := newPlan(request{seed: seed})
-		if again, _ := newPlan(request{seed: seed}); err != nil || p.String() != again.String() || !p.size.affordable() {
+	for seed := uint64(1); seed <= 1500; seed++ {
+		q := request{seed: seed, sizes: fmt.Sprint("virtual=", seed%2)}
+		p, err := newPlan(q)
+		if again, _ := newPlan(q); err != nil || p.String() != again.String() || !p.size.affordable() {
 			t.Fatalf("%v\nand then %v\nerror: %v", p, again, err)
 		}
 		for name, n := range p.size {
@@ -22,25 +24,17 @@ func TestSeedsCoverAllSizesWorkloadsAndFaults(t *testing.T) {
 			used[w.name] = true
 		}
 		for i, s := range p.steps {
-			if used[s.name] = true; !s.fits(p.size) || s.node == s.other || s.last && i+1 < len(p.steps) {
+			if used[s.name] = true; !s.fits(&p) || s.node == s.other && p.size[brokers] > 1 || s.last && i+1 < len(p.steps) {
 				t.Fatalf("fault %d is impossible in %v", i+1, p)
 			}
 		}
 	}
 	for _, r := range ranges {
-		if r.size == virtual { // the build decides it
-			continue
-		}
 		if lowest[r.size] < r.min || lowest[r.size] > r.min*11/10 || highest[r.size] > r.max || highest[r.size] < (r.max*8+9)/10 {
 			t.Errorf("%s was drawn from %d to %d, want about %d to %d", r.size, lowest[r.size], highest[r.size], r.min, r.max)
 		}
 	}
-	drawable := 0
-	for _, f := range faults {
-		if n, cares := f.needs[virtual]; !cares || n == highest[virtual] {
-			drawable++
-		}
-	}
+	drawable := len(faults)
 	for _, w := range workloads {
 		if w.chance > 0 { // the others run only by name
 			drawable++
@@ -57,7 +51,7 @@ func TestFlagsForceThePlan(t *testing.T) {
 		t.Errorf("%v\nerror: %v", p, err)
 	}
 	for want, q := range map[string]request{
-		"is no size":    {sizes: "brokers=2"},
+		"is no size":    {sizes: "brokers=0"},
 		"use records, ": {workloads: "typo"},
 		"needs flush=1": {sizes: "flush=0", faults: "power-all"},
 	} {

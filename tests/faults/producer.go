@@ -96,7 +96,7 @@ func (p *producer) produce(perTick int) {
 		p.connect()
 		defer p.cl.Close()
 		waiting := make([]atomic.Int32, len(p.parts))
-		for turn := 0; ctx.Err() == nil; p.r.pause(ctx, tick) {
+		for turn := 0; ctx.Err() == nil; p.r.rest(ctx, tick) {
 			for range perTick {
 				turn++
 				partition := int32(turn % len(p.parts))

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/broker/node/inprocess"
 )
 
 // progress is one thing that must not stop, such as the writes to a partition or the commits of a group.
@@ -42,10 +43,12 @@ func withoutStore(p *progress) bool      { return !p.store }
 func otherBrokers(p *progress) bool      { return p.broker != 0 }
 
 // goesOn returns a function that waits until everything in the scope has completed an operation that began after the
-// call. It leaves out what needs a broker that is sick or down.
+// call. It leaves out what needs a broker that is sick or down. A cluster without redundancy need not go on during a fault.
 func (r *run) goesOn(in scope) func() error {
 	return func() error {
-		r.refill()
+		if r.refill(); r.struck && !r.redundant() {
+			return r.outlastSession()
+		}
 		since := r.now()
 		return r.await("progress", func(context.Context) (left int, err error) {
 			var names []string
@@ -117,22 +120,28 @@ func (r *run) join(what string, wg *sync.WaitGroup) error {
 
 func (r *run) checkNodes() error {
 	for _, id := range r.cluster.IDs() {
-		if err := r.cluster.Err(id); err != nil && !errors.Is(err, gregor.ErrStopped) && id != r.mayEnd {
+		if err := r.cluster.Err(id); err != nil && !errors.Is(err, inprocess.ErrStopped) && !slices.Contains(r.mayEnd, id) {
 			return fmt.Errorf("node-ended: node %d: %w", id, err)
 		}
 	}
 	return nil
 }
 
+// takeHold returns the time by which the present fault is prolonged. Only its first wait gets it.
+func (r *run) takeHold() (d time.Duration) {
+	d, r.hold = r.hold, 0
+	return d
+}
+
 // linger lets a fault last for a moment, so that it meets operations in every state.
 func (r *run) linger() error {
-	time.Sleep(r.timeout / 3)
+	time.Sleep(r.timeout/3 + r.takeHold())
 	return nil
 }
 
 // outlastSession lets a fault last until the controller may have fenced a broker.
 func (r *run) outlastSession() error {
-	time.Sleep(r.session() * 5 / 4)
+	time.Sleep(r.session()*5/4 + r.takeHold())
 	return nil
 }
 
@@ -147,7 +156,7 @@ func (r *run) getsPast(s step) func() error {
 
 // every calls f again and again, with a pause, until ctx ends. The calls have short and long timeouts in turn.
 func (r *run) every(ctx context.Context, pause time.Duration, f func(context.Context)) {
-	for n := 0; ctx.Err() == nil; r.pause(ctx, pause) {
+	for n := 0; ctx.Err() == nil; r.rest(ctx, pause) {
 		n++
 		once, cancel := context.WithTimeout(ctx, 2*r.timeout<<(n%3))
 		f(once)

@@ -37,7 +37,7 @@ func (s *stream) reread(committed bool) *rereader {
 	rr.sample()
 	done := s.r.watch(&progress{name: "reading all of " + s.topic, controller: true, store: true})
 	s.r.write(func(ctx context.Context) {
-		for ; ctx.Err() == nil; s.r.pause(ctx, s.r.timeout/2) {
+		for ; ctx.Err() == nil; s.r.rest(ctx, max(s.r.timeout/2, min(time.Since(s.r.begin)/20, stallLimit/3))) {
 			if begun := s.r.now(); rr.readAll(ctx, begun) {
 				done.mark(begun)
 			}

@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
-	"runtime/pprof"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,14 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/tests/history"
 )
 
 // result is what a run has done and found.
 type result struct {
-	Duration   time.Duration // on the clock of the cluster
+	Troubled   time.Duration // from each strike until the cluster has recovered, without quiet times
+	Quiet      time.Duration
 	Records    int64
 	Faults     map[string]int
 	Violations []string
@@ -37,12 +35,15 @@ type run struct {
 	patience time.Duration
 	begin    time.Time
 	pace
-	logs        *nodeLogs
-	cluster     *gregor.Cluster
-	client      *kgo.Client // of a super user
-	admin       *kadm.Client
-	store       *objectstest.S3 // nil without the workload tiered, and in virtual time
-	storeFolder string          // takes the place of store in virtual time
+	logs    *nodeLogs
+	cluster *cluster.Cluster
+	client  *kgo.Client // of a super user
+	admin   *kadm.Client
+
+	// These fields are nil without the workload tiered.
+	objects     *objectstest.Memory
+	store       *objectstest.S3     // serves the objects in real time
+	faultyStore *objectstest.Faulty // serves them in virtual time
 
 	// Writers end first, and wait for their answers. Readers end when they have been judged.
 	writing, reading         context.Context
@@ -52,14 +53,19 @@ type run struct {
 	// The workloads set these fields when they start.
 	streams      []*stream
 	watched      []*progress
+	judges       []func() error
 	calm         []func() error // called between two faults, while the cluster is healthy
 	settle       []func() error // called when the writers have ended, before any replica is read
 	afterClients []func()       // checks of histories that are complete only when the readers have ended
 
 	// The present fault sets these fields. Nodes that are down need not be named.
-	sick, alsoSick, mayEnd int
-	tailsLost              bool
-	stallsEnd              time.Time
+	sick, alsoSick int
+	mayEnd         []int
+	struck         bool // it is not repaired yet
+	hold           time.Duration
+	judged         bool // the fault has judged the run, and has left a cluster that may not work
+	tailsLost      bool
+	stallsEnd      time.Time
 
 	values
 	ids        atomic.Int32 // of producers, consumers and owners
@@ -94,6 +100,9 @@ func (r *run) all() result {
 	r.writing, r.stopWriting = context.WithCancel(r.reading)
 	r.values.init(r.plan)
 	r.logs = &nodeLogs{dir: r.dir, starved: r.starved}
+	if !r.redundant() {
+		r.logs.tolerate(noLeader)
+	}
 	if err := r.startCluster(); err != nil {
 		r.violate("start: %v", err)
 	} else {
@@ -102,6 +111,7 @@ func (r *run) all() result {
 			dumpProfiles(r.dir)
 			r.dumpPartitions()
 		}
+		r.dumpHistories()
 		r.logs.explain(".") // nodes that end together lose their quorum and their leaders
 		r.stopReading()
 		r.client.Close()
@@ -110,7 +120,6 @@ func (r *run) all() result {
 		}
 	}
 	r.closeStore()
-	r.Duration = time.Since(r.begin)
 	r.report(r.logs.close())
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -121,39 +130,53 @@ func (r *run) all() result {
 func (r *run) exercise() error {
 	r.say("the cluster runs; requests time out after %v", r.timeout)
 	idle := measure()
-	var judges []func() error
 	for _, w := range r.loads {
 		judge, err := w.start(r)
 		if err != nil {
 			return fmt.Errorf("start of %s: %w", w.name, err)
 		} else if judge != nil {
-			judges = append(judges, judge)
+			r.judges = append(r.judges, judge)
 		}
 	}
 	if err := r.recovered(); err != nil {
 		return fmt.Errorf("before the first fault: %w", err)
+	}
+	if r.size.on(virtual) {
+		r.write(r.watchStalls)
 	}
 	for i, s := range r.steps {
 		if err := r.strike(s); err != nil {
 			return fmt.Errorf("fault %d, %s: %w", i+1, s.name, err)
 		}
 	}
+	if r.judged {
+		return nil
+	}
+	if err := r.judge(); err != nil {
+		return fmt.Errorf("after the last fault: %w", err)
+	}
+	r.say("the topics are deleted")
+	r.dumpHistories()
+	r.streams, r.calm, r.watched, r.judges, r.settle, r.afterClients = nil, nil, nil, nil, nil, nil
+	return r.checkIdle(idle)
+}
+
+// judge ends the clients, and checks their histories.
+func (r *run) judge() error {
 	r.say("the writers end")
 	r.stopWriting()
 	if r.tailsLost {
-		judges = nil
+		r.judges = nil
 	}
 	err := inOrder(func() error { return r.join("the writers", &r.writers) }, r.inSync,
-		func() error { return inOrder(slices.Concat(r.settle, []func() error{r.inSync}, judges)...) }, r.judgeStreams, r.endClients)
+		func() error { return inOrder(slices.Concat(r.settle, []func() error{r.inSync}, r.judges)...) }, r.judgeStreams, r.endClients)
 	if err != nil {
-		return fmt.Errorf("after the last fault: %w", err)
+		return err
 	}
 	for _, check := range r.afterClients {
 		check()
 	}
-	r.say("the topics are deleted")
-	r.streams, r.calm, r.watched, r.settle, r.afterClients = nil, nil, nil, nil, nil
-	return r.checkIdle(idle)
+	return nil
 }
 
 // strike uses one fault, and waits until the cluster has recovered.
@@ -174,11 +197,20 @@ func (r *run) strike(s step) error {
 	r.Faults[s.name]++
 	r.logs.explain(s.explains)
 	r.refill()
-	if err := s.strike(r, s); err != nil {
+	defer func(begin time.Time, quiet time.Duration) { r.Troubled += time.Since(begin) - (r.Quiet - quiet) }(time.Now(), r.Quiet)
+	if r.struck = true; s.long && r.size.on(virtual) {
+		r.hold = time.Duration(logUniform(s.rnd, 5, 400)) * time.Second
+	}
+	if s.lossy {
+		if err := r.loseReplies(); err != nil {
+			return err
+		}
+	}
+	if err := s.strike(r, s); err != nil || r.judged {
 		return err
 	}
 	r.say("repaired")
-	r.sick, r.alsoSick, r.mayEnd = 0, 0, 0
+	r.sick, r.alsoSick, r.mayEnd, r.struck, r.hold = 0, 0, nil, false, 0
 	if err := r.recovered(); err != nil {
 		return fmt.Errorf("after the repair: %w", err)
 	}
@@ -190,7 +222,7 @@ func (r *run) recovered() error {
 	if r.tailsLost {
 		return r.inSync()
 	}
-	return inOrder(r.inSync, r.goesOn(everything), func() error { return inOrder(r.calm...) }, r.inSync, r.checkNodes)
+	return inOrder(r.inSync, r.goesOn(everything), func() error { return inOrder(r.calm...) }, r.inSync, r.checkNodes, r.awaitCleanReport)
 }
 
 func (r *run) endClients() error {
@@ -229,17 +261,5 @@ func (r *run) violate(format string, args ...any) {
 func (r *run) report(found []history.Violation) {
 	for _, v := range found {
 		r.violate("%v", v)
-	}
-}
-
-// dumpProfiles adds the goroutines and the heap to the logs of a failed run.
-func dumpProfiles(dir string) {
-	for name, profile := range map[string]struct {
-		file  string
-		debug int
-	}{"goroutine": {"goroutines.txt", 1}, "heap": {"heap.pprof", 0}} {
-		if f, err := os.Create(filepath.Join(dir, profile.file)); err == nil {
-			_ = errors.Join(pprof.Lookup(name).WriteTo(f, profile.debug), f.Close()) // the run has failed already
-		}
 	}
 }

@@ -57,7 +57,7 @@ type summary struct {
 
 func (s *summary) add(seed uint64, res result) {
 	s.seeds, s.violations, s.records = s.seeds+1, s.violations+len(res.Violations), s.records+res.Records
-	s.duration += res.Duration
+	s.duration += res.Troubled
 	for name, n := range res.Faults {
 		s.faults[name] += n
 	}
@@ -71,6 +71,6 @@ func (s *summary) String() string {
 	for _, name := range slices.Sorted(maps.Keys(s.faults)) {
 		kinds = append(kinds, fmt.Sprint(name, " ", s.faults[name]))
 	}
-	return fmt.Sprintf("%d seeds in %v, %v of cluster time, %d records, faults: %s; %d violations, failed seeds: %v",
+	return fmt.Sprintf("%d seeds in %v, %v of cluster time under faults, %d records, faults: %s; %d violations, failed seeds: %v",
 		s.seeds, time.Since(s.begin).Round(time.Second), s.duration.Round(time.Second), s.records, strings.Join(kinds, ", "), s.violations, s.failed)
 }

@@ -4,17 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -22,44 +21,51 @@ import (
 
 // The ERROR lines of tiered storage end with the cure for their cause.
 const (
-	tierLacksCluster = `fails, and is tried again\. .*: check that (the topic __remote_log_metadata has leaders|most controllers run)`
-	tierLacksStore   = `fails, and is tried again\. .*: check the store's address`
-	tierSeesDamage   = `fails, and is tried again\. .*: an object is damaged or missing.*corrupt batch in remote storage`
-	tierLacksDisk    = `fails, and is tried again\. .*: check the log directory`
+	tierLacksCluster  = `fails, and is tried again\. .*: check that (the topic __remote_log_metadata has leaders|most controllers run)`
+	tierLacksStore    = `fails, and is tried again\. .*: check the store's address`
+	tierSeesDamage    = `fails, and is tried again\. .*: an object is damaged or missing.*corrupt batch in remote storage`
+	tierHasWrongStore = `fails, and is tried again\. .*(gregor-owners|fautls/)`
+	tierLacksDisk     = `fails, and is tried again\. .*: check the log directory`
 )
 
-// startStore starts an S3 server on loopback, and adds the properties with which the nodes use it. In virtual time the store is a folder.
-func (r *run) startStore(props map[string]string) (err error) {
+const storeKey, storeURL = "gregor.remote.storage.url", "s3://bucket/faults"
+
+// startStore starts an S3 server on loopback, and adds the properties with which the nodes use it. In virtual time they call the store directly.
+func (r *run) startStore(o *cluster.Options) {
+	props := o.Properties
 	if r.size.on(virtual) {
-		r.storeFolder, err = os.MkdirTemp("", "gregor-store-")
-		props["gregor.remote.storage.url"] = "file://" + filepath.ToSlash(r.storeFolder)
+		r.objects = objectstest.NewMemory()
+		r.faultyStore = objectstest.NewFaulty(r.objects)
+		o.Store, props[storeKey] = r.faultyStore, storeURL
 	} else {
 		r.store = objectstest.StartS3()
+		r.objects = r.store.Objects
 		maps.Copy(props, r.store.Settings("faults"))
 	}
 	rnd := random(r.seed, "store")
 	maps.Copy(props, map[string]string{
 		"rsm.config.chunk.size":          fmt.Sprint(logUniform(rnd, 512, 256<<10)),
-		"rsm.config.compression.enabled": fmt.Sprint(rnd.IntN(3) == 0),
+		"rsm.config.compression.enabled": fmt.Sprint(rnd.IntN(6) == 0),
 
 		"gregor.remote.storage.cache.bytes":                    "1048576",
-		"gregor.remote.storage.orphan.age.ms":                  ms(2 * r.session()),
+		"gregor.remote.storage.orphan.age.ms":                  ms(8 * r.tierInterval()),
 		"rlmm.config.remote.log.metadata.topic.num.partitions": "2",
-		"remote.log.manager.task.interval.ms":                  ms(r.timeout / 2),
+		"remote.log.manager.task.interval.ms":                  ms(r.tierInterval()),
 		"remote.log.manager.task.retry.backoff.ms":             ms(r.timeout / 10),
 		"remote.log.manager.task.retry.backoff.max.ms":         ms(r.timeout),
-		"log.retention.check.interval.ms":                      ms(r.timeout / 5),
+		"log.retention.check.interval.ms":                      ms(r.tierInterval() * 2 / 5),
 		"follower.fetch.last.tiered.offset.enable":             fmt.Sprint(rnd.IntN(2) == 0),
 	})
 	r.logs.tolerate(tierLacksCluster) // every change of a leader may cause it
-	return err
 }
+
+// tierInterval is the time between two copies of a partition. Runs in virtual time are long, and would have thousands of segments.
+func (r *run) tierInterval() time.Duration { return r.timeout / 2 << (2 * r.size[virtual]) }
 
 func (r *run) closeStore() {
 	if r.store != nil {
 		r.store.Close()
 	}
-	_ = os.RemoveAll(r.storeFolder) // it is temporary
 }
 
 // objectsPerSegment counts the records, the indexes and the manifest.
@@ -97,18 +103,8 @@ func (r *run) checkStore(starts kadm.ListedOffsets) error {
 const marksFolder = "/gregor-owners/"
 
 // segmentKeys returns the keys in the store, except for the cluster's mark.
-func (r *run) segmentKeys() (keys []string) {
-	if r.store != nil {
-		keys = r.store.Objects.Keys()
-	} else {
-		_ = filepath.WalkDir(r.storeFolder, func(name string, entry fs.DirEntry, err error) error { // brokers delete folders meanwhile
-			if err == nil && !entry.IsDir() {
-				keys = append(keys, filepath.ToSlash(name))
-			}
-			return nil
-		})
-	}
-	return slices.DeleteFunc(keys, func(key string) bool { return strings.Contains(key, marksFolder) })
+func (r *run) segmentKeys() []string {
+	return slices.DeleteFunc(r.objects.Keys(), func(key string) bool { return strings.Contains(key, marksFolder) })
 }
 
 func compareStore(keys []string, segments map[string]catalog.Record, starts kadm.ListedOffsets) (wrong []error) {

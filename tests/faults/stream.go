@@ -41,7 +41,7 @@ func (r *run) newStreamOf(topic string, partitions, valueBytes int, configs ...s
 	}
 	r.streams = append(r.streams, s)
 	segment := fmt.Sprint(max(r.size[segmentBytes], s.batchBytes+1024))
-	return s, r.createTopic(replicated(topic, partitions, append(configs, "internal.segment.bytes", segment)...))
+	return s, r.createTopic(r.replicated(topic, partitions, append(configs, "internal.segment.bytes", segment)...))
 }
 
 // compacted are the configs of a topic that the log cleaner compacts all the time.

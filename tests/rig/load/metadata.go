@@ -25,10 +25,11 @@ const (
 // clients may access another topic, and some settings. A node may use old metadata, but it must never return to
 // older metadata, not even after a restart.
 type Metadata struct {
-	admin *kadm.Client
-	user  string // the principal of the clients that ask
-	wg    sync.WaitGroup
-	stop  context.CancelFunc
+	admin    *kadm.Client
+	user     string        // the principal of the clients that ask
+	interval time.Duration // between two requests to a node
+	wg       sync.WaitGroup
+	stop     context.CancelFunc
 
 	settingChanges int // number of calls of ChangeSettings
 
@@ -41,9 +42,9 @@ type Metadata struct {
 
 // WatchMetadata starts to ask the brokers with the given addresses, as the given user. Each of them must know
 // GrowingTopic, with one partition. The client admin makes the changes. Judge must be called, also after an error.
-func WatchMetadata(admin *kadm.Client, addrs []string, user string, opts ...kgo.Opt) (*Metadata, error) {
+func WatchMetadata(admin *kadm.Client, addrs []string, user string, interval time.Duration, opts ...kgo.Opt) (*Metadata, error) {
 	ctx, stop := context.WithCancel(context.Background())
-	m := &Metadata{admin: admin, user: user, stop: stop, shown: make([]map[string]string, len(addrs)), requests: make([][]history.Access, len(addrs))}
+	m := &Metadata{admin: admin, user: user, interval: interval, stop: stop, shown: make([]map[string]string, len(addrs)), requests: make([][]history.Access, len(addrs))}
 	now := time.Now().UnixMicro()
 	m.registers = []history.RegisterOp{{Register: GrowingTopic, Write: true, Value: "1", Invoked: now, Completed: now, Outcome: history.OK}}
 	m.wg.Go(func() { m.addPartitions(ctx) })
@@ -61,7 +62,7 @@ func WatchMetadata(admin *kadm.Client, addrs []string, user string, opts ...kgo.
 	return m, nil
 }
 
-// addPartitions adds a partition to GrowingTopic every two seconds.
+// addPartitions adds a partition to GrowingTopic after every 40 intervals.
 func (m *Metadata) addPartitions(ctx context.Context) {
 	for count := 2; ctx.Err() == nil; count++ {
 		op := history.RegisterOp{Register: GrowingTopic, Write: true, Value: fmt.Sprint(count), Invoked: time.Now().UnixMicro()}
@@ -75,7 +76,7 @@ func (m *Metadata) addPartitions(ctx context.Context) {
 		m.mu.Lock()
 		m.registers = append(m.registers, op)
 		m.mu.Unlock()
-		Pause(ctx, 2*time.Second)
+		Pause(ctx, 40*m.interval)
 	}
 }
 
@@ -87,7 +88,7 @@ func (m *Metadata) ask(ctx context.Context, broker *kgo.Broker, i int) {
 		t.Topic = &topic
 		req.Topics = append(req.Topics, t)
 	}
-	for ; ctx.Err() == nil; Pause(ctx, 50*time.Millisecond) {
+	for ; ctx.Err() == nil; Pause(ctx, m.interval) {
 		begin := time.Now().UnixMicro()
 		once, cancel := context.WithTimeout(ctx, 5*time.Second)
 		r, err := broker.Request(once, req)

@@ -45,7 +45,7 @@ func SkipUnlessAsked(t testing.TB, root string, all []Mutant) {
 // Build compiles the tests of a package with all mutants. It writes the binary to the folder dir and
 // returns its path. The parameter pkg and the files of the edits are relative to root, the folder of
 // go.mod.
-func Build(dir, root, pkg string, all []Mutant) (string, error) {
+func Build(dir, root, pkg string, all []Mutant, tags ...string) (string, error) {
 	root, err := filepath.Abs(root) // the overlay needs absolute paths
 	if err != nil {
 		return "", err
@@ -59,7 +59,7 @@ func Build(dir, root, pkg string, all []Mutant) (string, error) {
 		return "", err
 	}
 	binary := filepath.Join(dir, "mutants.test")
-	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary, "./"+pkg)
+	build := exec.Command("go", "test", "-c", "-vet=off", "-tags", strings.Join(tags, ","), "-overlay", overlay, "-o", binary, "./"+pkg)
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the mutants: %w\n%s", err, out)
