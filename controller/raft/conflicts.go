@@ -31,7 +31,7 @@ type conflicts struct {
 	barred []Conflict
 	// outdatedSince is the time since which a leader answers in an epoch before the last committed one; 0 = none does.
 	outdatedSince, outdatedLast int64
-	// votersCommitted is the highest offset up to which another controller has committed this node's history.
+	// votersCommitted is the highest offset up to which another controller has committed this node's history, or a recovery that replaces it.
 	votersCommitted ids.Offset
 }
 
@@ -91,6 +91,7 @@ func (c *Core) refusesRequest(m Message, now int64) bool {
 		if from >= 0 { // the sender of a probe names itself in its next fetch
 			c.recordConflict(from, committedOther(m.History), now)
 		}
+		c.yieldToRecovery(m.History)
 		c.reply(m.Call, OtherHistory{})
 	}
 	return differs
@@ -120,6 +121,7 @@ func (c *Core) refusesReply(m Message, now int64) bool {
 	if h := m.History; h != nil {
 		if _, refused := m.Body.(OtherHistory); refused || own.Contradicts(*h) {
 			c.conflicts.probe = nil
+			c.yieldToRecovery(h)
 			c.strand(m.From, c.recordConflict(m.From, committedOther(h), now), now)
 			return true
 		}
