@@ -12,16 +12,16 @@ import (
 // contradicts implements raftio.Options.Contradicts. It replays this node's records again, because after a
 // start the published image lacks them until a leader is accepted.
 func contradicts(own, offered raftio.Batches) (string, error) {
-	earlier, ownErr := replay(own)
-	later, err := replay(offered)
+	earlier, ownErr := Replay(own)
+	later, err := Replay(offered)
 	if err = errors.Join(ownErr, err); err != nil {
 		return "", err
 	}
 	return image.Contradiction(earlier, later), nil
 }
 
-// replay returns the image of the batches. It leaves out a metadata transaction that has not ended.
-func replay(batches raftio.Batches) (*image.Image, error) {
+// Replay returns the image of the batches. It leaves out a metadata transaction that has not ended.
+func Replay(batches raftio.Batches) (*image.Image, error) {
 	delta := image.NewDelta(image.Empty())
 	var before *image.Image // the open transaction
 	for b, err := range batches {

@@ -42,7 +42,7 @@ func (m *Manager) register() bool {
 			m.failed <- errors.Join(ErrRegistrationTimeout, refusal)
 			return false
 		}
-		m.o.Logger.Warn("the controller did not accept the registration; the broker tries again", zap.Error(err))
+		m.o.Logger.Warn("the controller did not accept the registration; the broker tries again. If most controllers are lost for good, see gregor help quorum recover", zap.Error(err))
 		if !m.pause(ctx, backoff.Delay(registerPause, m.o.HeartbeatInterval, attempt)) {
 			return false
 		}

@@ -89,7 +89,7 @@ func (r commandReference) section(cmd *cobra.Command) string {
 		heading = "\n#### "
 	}
 	text := heading + cmd.CommandPath() + "\n"
-	if cmd.HasParent() && cmd.HasSubCommands() { // the subcommands have the flags and the examples
+	if cmd.HasParent() && cmd.HasSubCommands() && cmd.LocalNonPersistentFlags().Lookup("bootstrap-server") == nil { // the subcommands have the flags and the examples
 		return text + markdown(cmp.Or(cmd.Long, cmd.Short+"."))
 	}
 	isClient := cmd.Flag("bootstrap-server") != nil

@@ -12,7 +12,6 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
@@ -80,7 +79,7 @@ to 9094, and their metrics are on the next three ports.`,
 	add("Run a node:", newServerCommand(), newFormatCommand(), newRandomUUIDCommand(), newVersionCommand())
 	add(clientCommands, topic.Command(), produce.Command(), consume.Command(), group.Command(), share.Command(), txn.Command(), config.Command(), acl.Command(),
 		user.Command(), quota.Command(), logdir.Command(), restore.Command(),
-		clustercommand.Command(), quorum.Command(), bench.Command(), doctor.Command(), console.Command())
+		clustercommand.Command(), newQuorumCommand(), bench.Command(), doctor.Command(), console.Command())
 	add("Examine files:", newDumpCommand(), newCheckCommand(), newAuditCommand())
 	root.AddCommand(helpTopics()...)
 	markUsageErrors(root)

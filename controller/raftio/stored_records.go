@@ -1,11 +1,9 @@
 package raftio
 
 import (
-	"os"
 	"path"
-	"strconv"
-	"strings"
 
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -19,22 +17,13 @@ func ReadStored(fsys vfs.FS, dir string, visit func(CommittedBatch)) error {
 		return err
 	}
 	var snapshot string
-	var next ids.Offset // the first offset after the snapshot
-	var segments []string
+	var next ids.Offset         // the first offset after the snapshot
 	for _, e := range entries { // in the order of their offsets
 		if id, suffix, ok := parseSnapshotName(e.Name); ok && suffix == "" {
 			snapshot, next = e.Name, id.Offset
 		}
 	}
-	for _, e := range entries {
-		digits, isSegment := strings.CutSuffix(e.Name, ".log")
-		if base, err := strconv.ParseInt(digits, 10, 64); isSegment && err == nil {
-			if ids.Offset(base) <= next {
-				segments = segments[:0] // the snapshot has the records of the earlier segments
-			}
-			segments = append(segments, e.Name)
-		}
-	}
+	segments := segmentsFrom(entries, next)
 	if snapshot != "" {
 		err = readStoredSnapshot(fsys, path.Join(dir, snapshot), visit)
 	}
@@ -61,28 +50,14 @@ func readStoredSnapshot(fsys vfs.FS, name string, visit func(CommittedBatch)) er
 }
 
 func readStoredSegment(fsys vfs.FS, name string, from ids.Offset, visit func(CommittedBatch)) error {
-	f, err := fsys.OpenFile(name, os.O_RDONLY)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	r := &SnapshotReader{file: f} // a segment is a file of batches too
-	if r.size, err = f.Size(); err != nil {
-		return err
-	}
-	for r.pos < r.size {
-		v, err := r.batchAt(r.pos)
-		if err != nil {
-			return err
-		}
-		if r.pos += int64(v.Len()); v.IsControl() || v.LastOffset() < from {
-			continue
+	return eachStoredBatch(fsys, name, func(v batch.View) error {
+		if v.IsControl() || v.LastOffset() < from {
+			return nil
 		}
 		b, err := parseRecords(v)
-		if err != nil {
-			return err
+		if err == nil {
+			visit(b)
 		}
-		visit(b)
-	}
-	return nil
+		return err
+	})
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // ConflictsCure follows the description of such a conflict.
-const ConflictsCure = "Controllers were formatted again or restored from an old copy: stop them, and start them with their latest folders or with " +
-	"a copy of the newest __cluster_metadata-0 of the other nodes. To give up a node's metadata instead, stop it and move this folder out of its log directory " +
+const ConflictsCure = "Controllers were formatted again or restored from an old copy: stop them, and start them with their latest folders, or run " +
+	"gregor quorum recover with the newest __cluster_metadata-0 of the other nodes. To give up a node's metadata instead, stop it and move this folder out of its log directory " +
 	`(see "Two histories of the metadata" in the troubleshooting guide)`
 
 // ConflictsIn returns the lines in extensions.ConflictsTag, and whether the field is present.

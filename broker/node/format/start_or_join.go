@@ -90,9 +90,9 @@ func (a AtStart) stored() (clusterID string, hasMetadata bool, err error) {
 	}
 	switch {
 	case hasMetadata && a.Alone && len(n.Voters) == 0 && LacksMetadataLog(n.MetadataDir): // the log names the voters, so none would be elected
-		err = fmt.Errorf("%s has lost its metadata log (%s): restore it, or empty all folders", n.MetadataDir, MetadataFolder)
+		err = fmt.Errorf("%s has lost its metadata log (%s): restore it with gregor quorum recover --from, or empty all folders", n.MetadataDir, MetadataFolder)
 	case !hasMetadata && a.Alone && clusterID != "": // a new quorum would not know the topics, and the broker would set them aside
-		err = fmt.Errorf("%s has no metadata log, but other folders of the node have data: restore it, or empty all folders", n.MetadataDir)
+		err = fmt.Errorf("%s has no metadata log, but other folders of the node have data: restore it with gregor quorum recover --from, or empty all folders", n.MetadataDir)
 	}
 	return clusterID, hasMetadata, err
 }
@@ -141,7 +141,7 @@ func reasonToWait(views []QuorumView, self ids.NodeID, static, hasData bool) str
 	seen := hasData || slices.ContainsFunc(views, hasSeenQuorum)
 	if static {
 		if seen && !slices.ContainsFunc(views, func(v QuorumView) bool { return hasSeenQuorum(v) && v.Leader >= 0 && v.Leader != self }) {
-			return "the other voters have no leader, and a vote of this node could elect one that lacks metadata: start the other controllers"
+			return "the other voters have no leader, and a vote of this node could elect one that lacks metadata: start the other controllers; if most are lost, run gregor quorum recover"
 		}
 		return ""
 	}

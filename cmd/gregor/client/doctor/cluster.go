@@ -50,12 +50,14 @@ func (r *Report) quorum(ctx context.Context, d *conn.Dialer, first *visit) {
 	}
 }
 
+const lostQuorumCure = `If most controllers have lost their disks or addresses, run gregor quorum recover (see "When things are lost" in the guide)`
+
 func (r *Report) noController(err error) {
 	problem := "no controller is active: topics cannot be created, and failed leaders are not replaced"
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		problem += fmt.Sprintf(" (%v)", err)
 	}
-	r.add(NoController, "controllers", problem, "Start the majority of the controllers, and read their logs")
+	r.add(NoController, "controllers", problem, "Start the majority of the controllers, and read their logs. "+lostQuorumCure)
 }
 
 // controllers compares the leader's clock with the local clock, and reports voters that do not fetch.

@@ -28,8 +28,8 @@ func (r *Report) brokerHistory(ctx context.Context, where string, v *visit) {
 	}
 }
 
-// controllerHistory asks an address that accepts connections but is no broker's. A broker that starts with another history
-// opens no port for clients, so the controllers may be the only nodes that can be asked.
+// controllerHistory asks an address that accepts connections but is no broker's. A broker that starts without a quorum or with another history
+// opens no port for clients, so the controllers may be the only nodes that can be asked. The last finding must be that of the address.
 func (r *Report) controllerHistory(ctx context.Context, d *conn.Dialer, address string) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
@@ -38,9 +38,15 @@ func (r *Report) controllerHistory(ctx context.Context, d *conn.Dialer, address 
 		return // the address has a finding already
 	}
 	defer nc.Close()
-	if resp, err := conn.NewExchange(nc, clientID).Do(ctx, describeQuorum()); err == nil {
-		r.conflicts(address, &resp.(*kmsg.DescribeQuorumResponse).UnknownTags)
+	resp, err := conn.NewExchange(nc, clientID).Do(ctx, describeQuorum())
+	if err != nil {
+		return
 	}
+	q := resp.(*kmsg.DescribeQuorumResponse)
+	if len(q.Topics) == 1 && len(q.Topics[0].Partitions) == 1 && q.Topics[0].Partitions[0].ErrorCode != 0 { // it does not lead, and perhaps none does
+		r.Findings[len(r.Findings)-1].Cure += ". " + lostQuorumCure
+	}
+	r.conflicts(address, &q.UnknownTags)
 }
 
 func describeQuorum() *kmsg.DescribeQuorumRequest {

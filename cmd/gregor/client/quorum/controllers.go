@@ -43,7 +43,7 @@ func askActive(ctx context.Context, o client.Options, controller kmsg.Requestor)
 	}
 	i := slices.IndexFunc(known.Brokers, func(n kmsg.DescribeClusterResponseBroker) bool { return n.NodeID == known.ControllerID })
 	if i < 0 {
-		return nil, errors.New("this controller knows no active controller: start a majority of the controllers, or try again")
+		return nil, errors.New("this controller knows no active controller: start a majority of the controllers, or try again; if most are lost, run gregor quorum recover")
 	}
 	o.Brokers = []string{net.JoinHostPort(known.Brokers[i].Host, strconv.Itoa(int(known.Brokers[i].Port)))}
 	cl, err := o.Open()
