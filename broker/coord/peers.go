@@ -157,18 +157,25 @@ func (p *peers) connect(ctx context.Context, node ids.NodeID, l *link) {
 	close(l.dialed)
 }
 
-// release is called when a request has ended.
+// release is called when a request has ended. A failure also closes the idle links to that broker: if a firewall has forgotten
+// them too, each would cost another timeout.
 func (p *peers) release(node ids.NodeID, l *link, failed bool) {
 	p.mu.Lock()
 	l.requests--
 	l.failed = l.failed || failed
-	ends := l.failed && l.requests == 0
-	if ends {
-		p.links[node] = slices.DeleteFunc(p.links[node], func(other *link) bool { return other == l })
+	var ended []Peer
+	if l.failed {
+		p.links[node] = slices.DeleteFunc(p.links[node], func(other *link) bool {
+			ends := other.requests == 0 && (failed || other == l)
+			if ends && other.peer != nil {
+				ended = append(ended, other.peer)
+			}
+			return ends
+		})
 	}
 	p.mu.Unlock()
-	if ends && l.peer != nil {
-		_ = l.peer.Close()
+	for _, peer := range ended {
+		_ = peer.Close()
 	}
 }
 

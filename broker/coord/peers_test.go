@@ -1,0 +1,55 @@
+package coord
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// forgettablePeer answers after a millisecond, until a firewall has forgotten its connection.
+type forgettablePeer struct {
+	Peer
+	forgotten, closed bool
+}
+
+func (p *forgettablePeer) Done() <-chan struct{} { return nil }
+func (p *forgettablePeer) Close() error          { p.closed = true; return nil }
+
+func (p *forgettablePeer) Do(context.Context, kmsg.Request) (kmsg.Response, error) {
+	if time.Sleep(time.Millisecond); p.forgotten {
+		return nil, context.DeadlineExceeded
+	}
+	return nil, nil
+}
+
+func TestForgottenConnectionsCostOneTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dialed := make(chan *forgettablePeer, 4)
+		p := newPeers(func(context.Context, ids.NodeID) (Peer, error) {
+			peer := &forgettablePeer{}
+			dialed <- peer
+			return peer, nil
+		})
+		var requests sync.WaitGroup
+		for i := range int32(3) {
+			requests.Go(func() { _, _ = p.do(t.Context(), 1, nil, ids.TopicPartition{Partition: i}) })
+		}
+		requests.Wait()
+		old := []*forgettablePeer{<-dialed, <-dialed, <-dialed}
+		for _, peer := range old {
+			peer.forgotten = true
+		}
+		_, first := p.do(t.Context(), 1, nil)
+		_, second := p.do(t.Context(), 1, nil)
+		if !errors.Is(first, context.DeadlineExceeded) || second != nil || !old[0].closed || !old[1].closed || !old[2].closed {
+			t.Errorf("the requests end with %v and %v; the old connections are %v, %v and %v", first, second, old[0], old[1], old[2])
+		}
+	})
+}
