@@ -188,6 +188,8 @@ func TestRestoredVotersElectTheLastOne(t *testing.T) {
 		}
 		for i, m := range slices.Backward(ms) {
 			m.fs = copies[i]
+			// Restored voters that hear from each other first cannot know what they lack.
+			m.onReply = func(kmsg.Response) { time.Sleep(time.Duration(21-10*i) * time.Millisecond) }
 			m.start(t, w, static, func(o *Options) { o.Config.ElectionTimeout = time.Duration(1+2*i) * time.Second })
 		}
 		for _, m := range ms {
