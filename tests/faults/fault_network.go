@@ -39,9 +39,17 @@ func cutOneWay(r *run, s step) error {
 }
 
 // freeze is a machine that stands still for longer than its session. TCP waits longer before each retransmission, so what was
-// sent meanwhile arrives only after the node leads its partitions again.
+// sent meanwhile arrives only after the node leads its partitions again. In a long step it happens three times.
 func freeze(r *run, s step) error {
 	r.sick = s.node
+	once := func() error { return r.freezeOnce(s) }
+	if s.long {
+		return inOrder(once, r.goesOn(withoutStore), once, r.goesOn(withoutStore), once)
+	}
+	return once()
+}
+
+func (r *run) freezeOnce(s step) error {
 	frozen := r.session() + time.Duration(s.rnd.Int64N(int64(2*r.session())))
 	err := errors.Join(r.stall(s.rnd, s.node, frozen+4*r.session()), r.cluster.Isolate(s.node), r.cluster.Cut(s.node, faultnet.Clients))
 	time.Sleep(frozen)

@@ -34,7 +34,7 @@ var (
 	logsFlag      = flag.String("logs", "", "folder for the logs of -seed, which is then kept")
 )
 
-// small are the runs of a plain `go test`. Together they have every workload that a seed may draw, and the faults that need no long timeout.
+// small are the runs of a plain `go test` and of `make race`, in real time. Together they have every workload that a seed may draw, and the faults that need no long timeout.
 var small = []request{
 	{1, "partitions=12,record-bytes=2000,clients=4,segment-bytes=16384,brokers=3,split=0,memory=1,tls=1,login=1", "records,probes,crowd,classic,metadata,once,growth", "kill,full-disk"},
 	{2, "partitions=12,record-bytes=200,clients=2,segment-bytes=4096,brokers=3,split=0,tls=0,login=0,compact=1", "records,compaction,transactions,consumer", "power-all-wipe,isolate"},
@@ -43,11 +43,18 @@ var small = []request{
 	{6, "partitions=1,record-bytes=10,clients=1,segment-bytes=4096,brokers=3,log-dirs=1,split=0,memory=1,tls=0,login=0", "tiered", "store-hangs"},
 }
 
-// smallVirtual are the runs of `make virtual`.
+// smallVirtual are the runs of `make test`. They have every workload too, and the faults that need virtual time.
 var smallVirtual = []request{
-	{1, "partitions=6,record-bytes=200,clients=2,brokers=4,split=0,tls=0,login=0,old-protocol=1", "records,transactions", "freeze,late-bytes"},
-	{2, "partitions=6,record-bytes=200,clients=2,brokers=3,split=1,tls=1,login=1,old-protocol=0", "transactions,consumer,share", "cut-one-way,hung-disk,freeze"},
+	{1, few + "brokers=3,split=0,tls=1,login=1", "records,probes,crowd,classic,metadata,once,growth", "kill,full-disk"},
+	{2, few + "brokers=3,split=0,compact=1", "records,compaction,transactions,consumer", "power-all-wipe,isolate,removed-files"},
+	{3, few + "brokers=4,split=0,log-dirs=2", "records,share,deletions,topics,moves,idle", "failed-disk,power-all-unflushed"},
+	{4, few + "brokers=1,split=0", "streams,order,delay", "restart-each,storm"},
+	{5, few + "brokers=4,split=0,old-protocol=1", "transactions", "freeze,late-bytes,old-copy"},
+	{6, few + "brokers=2,split=0", "tiered", "store-away,wrong-store,disaster"},
+	{7, few + "brokers=3,split=1,old-protocol=0", "transactions,consumer", "cut-one-way,hung-disk,format-controllers,lost-quorum"},
 }
+
+const few = "partitions=6,record-bytes=200,clients=2,segment-bytes=16384,tls=0,login=0,laziness=60,hold=15,"
 
 var total *summary // nil unless many seeds were run
 
@@ -69,7 +76,7 @@ func TestFaults(t *testing.T) {
 	case *sizesFlag+*workloadsFlag+*faultsFlag != "":
 		runHere(t, forced(1))
 	case inVirtualTime:
-		runMany(t, len(smallVirtual), slices.Values(smallVirtual))
+		runMany(t, runtime.GOMAXPROCS(0), slices.Values(smallVirtual))
 	case racetest.Enabled: // a cluster then needs a whole core
 		runMany(t, runtime.GOMAXPROCS(0), slices.Values(small))
 	default:

@@ -2,6 +2,7 @@ package faults
 
 import (
 	"errors"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -30,13 +31,23 @@ func walk(fsys vfs.FS, dir string) (files []string, err error) {
 type diskCopy map[string][]byte
 
 // copyDisks copies the files of nodes that are down.
-func (r *run) copyDisks(nodes ...int) (c diskCopy, err error) {
+func (r *run) copyDisks(nodes ...int) (diskCopy, error) { return r.copyFiles(nodes, 0) }
+
+// copyMetadata copies the metadata directories of nodes that are down, or have no controller to fetch from.
+func (r *run) copyMetadata(nodes []int) (diskCopy, error) {
+	return r.copyFiles(nodes, cluster.MetadataDir)
+}
+
+func (r *run) copyFiles(nodes []int, logDir int) (c diskCopy, err error) {
 	c = diskCopy{}
 	for _, id := range nodes {
-		err = errors.Join(err, r.cluster.WithFiles(cluster.Disk{Node: id}, func(fsys vfs.FS, dir string) error {
+		err = errors.Join(err, r.cluster.WithFiles(cluster.Disk{Node: id, LogDir: logDir}, func(fsys vfs.FS, dir string) error {
 			files, err := walk(fsys, dir)
 			for i := 0; i < len(files) && err == nil; i++ {
-				c[files[i]], err = vfs.ReadFile(fsys, files[i], 1<<30)
+				if c[files[i]], err = vfs.ReadFile(fsys, files[i], 1<<30); errors.Is(err, fs.ErrNotExist) { // a running node has renamed it
+					delete(c, files[i])
+					err = nil
+				}
 			}
 			return err
 		}))

@@ -42,7 +42,7 @@ type drawn func(*plan) bool
 
 func (reaches drawn) requests(n int) (list []request) {
 	for q := (request{seed: 1, sizes: "virtual=1"}); len(list) < n; q.seed++ {
-		if p, err := newPlan(q); err != nil || len(p.steps) <= 4 && len(p.loads) <= 5 && !p.strikes("quiet") && reaches(&p) {
+		if p, err := newPlan(q); err != nil || len(p.steps) <= 5 && len(p.loads) <= 5 && !p.strikes("quiet") && reaches(&p) {
 			list = append(list, q)
 		}
 	}
@@ -59,7 +59,7 @@ func (p *plan) strikes(name string) bool {
 }
 
 // plain has the sizes that all staged runs share. They keep the runs small.
-const plain = "virtual=1,laziness=8,brokers=3,split=0,memory=1,login=0,record-bytes=10,clients=1,segment-bytes=4096,"
+const plain = "virtual=1,laziness=12,brokers=3,split=0,memory=1,login=0,record-bytes=10,clients=1,segment-bytes=4096,"
 
 var knownFaults = []knownFault{
 	{"a response with more than 1024 buffers is never sent",
@@ -145,7 +145,8 @@ var knownFaults = []knownFault{
 			New: `"flush.messages": map[bool]string{false: "1", true: "1000000"}[MUTANT],`}}},
 	{"a late marker ends the next transaction",
 		drawn(func(p *plan) bool {
-			return p.size.on(oldProtocol) && p.has("transactions") && p.redundant() && p.strikes("freeze") && !p.strikes("disaster")
+			return p.size.on(oldProtocol) && p.has("transactions") && p.redundant() && !p.strikes("disaster") &&
+				slices.ContainsFunc(p.steps, func(s step) bool { return s.name == "freeze" && s.long && s.node <= p.size[brokers] })
 		}), `torn-txn|aborted-read|lost-txn`,
 		[]mutant.Edit{{File: "broker/replica/marker_fence.go",
 			Old: "	if f.Topic != p.topic.id ||",

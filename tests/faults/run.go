@@ -199,7 +199,7 @@ func (r *run) strike(s step) error {
 	r.refill()
 	defer func(begin time.Time, quiet time.Duration) { r.Troubled += time.Since(begin) - (r.Quiet - quiet) }(time.Now(), r.Quiet)
 	if r.struck = true; s.long && r.size.on(virtual) {
-		r.hold = time.Duration(logUniform(s.rnd, 5, 400)) * time.Second
+		r.hold = time.Duration(1+s.rnd.IntN(r.size[hold])) * time.Second
 	}
 	if s.lossy {
 		if err := r.loseReplies(); err != nil {

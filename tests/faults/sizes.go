@@ -30,6 +30,7 @@ const (
 	virtual  size = "virtual"
 	latency  size = "latency-us" // the most between two nodes, or a node and the clients
 	laziness size = "laziness"   // the factor for the pauses of the clients
+	hold     size = "hold"       // the most seconds by which a long step is prolonged
 )
 
 // ranges has the lowest and the highest value of each size. A draw is log-uniform, except for switches, brokers and steps.
@@ -39,7 +40,7 @@ var ranges = []struct {
 }{
 	{partitions, 1, 5000}, {recordBytes, 1, 20_000_000}, {clients, 1, 1000}, {segmentBytes, 2048, 64 << 20},
 	{brokers, 1, 6}, {logDirs, 1, 3}, {split, 0, 1}, {memory, 0, 1}, {flush, 0, 1}, {compact, 0, 1}, {useTLS, 0, 1}, {login, 0, 1},
-	{steps, 2, 12}, {oldProtocol, 0, 1}, {virtual, 0, 1}, {latency, 50, 40_000}, {laziness, 12, 150},
+	{steps, 2, 12}, {oldProtocol, 0, 1}, {virtual, 0, 1}, {latency, 50, 40_000}, {laziness, 12, 150}, {hold, 15, 500},
 }
 
 type sizes map[size]int

@@ -48,17 +48,28 @@ func (c *Cluster) Launch(nodes []int) error {
 	})
 }
 
-// FormatAgain empties the metadata directory of controllers that are down, and formats it as for a new cluster with the same id.
+// LoseVoters empties the metadata directory of controllers that are down, also of a majority. They start as new voters.
+func (c *Cluster) LoseVoters(controllers []int) error { return c.change(controllers, wipeMetadata) }
+
+// FormatAgain is like LoseVoters, but formats the directories as for a new cluster with the same id.
 func (c *Cluster) FormatAgain(controllers []int) error {
 	return c.change(controllers, func(members []*member) error {
-		for _, m := range members {
-			if !m.isController() || !m.run.Load().hasEnded() {
-				return fmt.Errorf("node %d is running, or is no controller", m.ID)
-			}
-			if err := m.disks[0].Wipe(); err != nil {
-				return err
-			}
+		if err := wipeMetadata(members); err != nil {
+			return err
 		}
 		return c.formatVoters(members)
 	})
+}
+
+func wipeMetadata(controllers []*member) error {
+	for _, m := range controllers {
+		if !m.isController() || !m.run.Load().hasEnded() {
+			return fmt.Errorf("node %d is running, or is no controller", m.ID)
+		}
+		m.formatted.Store(false)
+		if err := m.disks[0].Wipe(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
