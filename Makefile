@@ -12,7 +12,7 @@ APIDIFF     := golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 # Packages and functions that exist for tests: the file system in memory with its faults, the
 # generator's primitives, one replica without a node around it. Everything else that only a test
 # calls is a function that the server lost, or never had.
-FOR_TESTS := ^(storage/vfs/|protocol/schema/|controller/raftio/simulated_replica.go)|func: (HandlerFunc.Handle|Reached|driver.turn|EndTxnMarker.(Type|AppendTo))$$
+FOR_TESTS := ^(storage/vfs/|protocol/schema/|controller/raftio/simulated_replica.go|broker/node/cluster/operator.go)|func: (HandlerFunc.Handle|Reached|driver.turn|EndTxnMarker.(Type|AppendTo))$$
 
 export CGO_ENABLED = 0
 
@@ -54,8 +54,8 @@ test test-costly: export RAPID_SEED ?= 1
 # Several packages are compiled at once, so a compiler with several threads only costs CPU.
 test: export GO19CONCURRENTCOMPILATION = 0
 test: program ## the tests that need nothing but Go
-	$(QUICK) -p 3 -parallel 8 ./tests/sim/... ./tests/twin $$($(TESTED) | grep -vE '/tests/(cluster|process)')
-	$(QUICK) -tags synctests ./tests/cluster
+	$(QUICK) -p 3 -parallel 8 ./tests/sim/... ./tests/twin $$($(TESTED) | grep -vE '/tests/(cluster|faults|process)')
+	$(QUICK) -tags synctests ./tests/cluster ./tests/faults
 	$(QUICK) -p 2 -parallel 6 ./tests/process/...
 
 test-costly: program ## the few tests that `make test` leaves out for their CPU time
@@ -162,18 +162,18 @@ upstream: ## what another release of Apache Kafka changes that gregor does not h
 chaos: build ## three nodes under load while faults strike them, for DURATION (5m); SERVER=apache strikes Apache Kafka
 	$(GO) run ./tests/chaos $(if $(SERVER),-against $(SERVER)) $(if $(DURATION),-duration $(DURATION)) $(if $(SEED),-seed $(SEED))
 
-faults: ## new seeds of the fault test for DURATION (5m), or SEEDS=1-100; JOBS run at a time; VIRTUAL=1 uses virtual time
-	@mkdir -p .cache && $(GO) test $(if $(VIRTUAL),-tags synctests) -c -o .cache/faults.test ./tests/faults
-	@.cache/faults.test -test.run '^TestFaults$$' -test.v $(if $(SEEDS),-seeds $(SEEDS)) $(if $(DURATION)$(SEEDS),$(if $(DURATION),-duration $(DURATION)),-duration 5m) $(if $(JOBS),-jobs $(JOBS))
+faults: ## new seeds of the fault test for DURATION (5m), or SEEDS=1-100; JOBS run at a time; VIRTUAL=0 uses real time, sockets and disks
+	@mkdir -p .cache && $(GO) test $(if $(filter 0,$(VIRTUAL)),,-tags synctests) -c -o .cache/faults.test ./tests/faults
+	@GOGC=400 .cache/faults.test -test.run '^TestFaults$$' -test.v $(if $(SEEDS),-seeds $(SEEDS)) $(if $(DURATION)$(SEEDS),$(if $(DURATION),-duration $(DURATION)),-duration 5m) $(if $(JOBS),-jobs $(JOBS))
 
-virtual: ## whole clusters in virtual time: the tests of the Go library, and a few seeds of the fault test
-	$(GOTEST) -tags synctests -run '^Test(Virtual|Faults$$)' . ./tests/faults
+virtual: ## the Go library's tests of virtual time
+	$(GOTEST) -tags synctests -run '^TestVirtual' .
 
 sim: ## the simulations with ten times the seeds of `make test`, and with known bugs that they must find
 	GREGOR_TEST_MUTANTS=1 $(GO) test -vet=off -v ./tests/sim/quorum ./tests/sim/replication -run '^Test(MutantsAreFound|(Quorum|Replication)SurvivesFaults)$$' -seeds 0
 
 faults-mutants: ## put known faults back into the server, and show which check of the fault test finds each; JOBS run at a time
-	$(GO) test -vet=off -v -timeout 2h -parallel $(or $(JOBS),2) ./tests/faults -run '^TestMutantsAreFound$$' -mutants -patience 20s
+	GOGC=400 $(GO) test -vet=off -tags synctests -v -timeout 2h -parallel $(or $(JOBS),2) ./tests/faults -run '^TestMutantsAreFound$$' -mutants -patience 20s
 
 scale: scale-nodes scale-tests ## three nodes with 15,000 PARTITIONS through restarts and kills, then the slow tests of sizes
 
