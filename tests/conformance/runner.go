@@ -31,7 +31,7 @@ func (r *runner) build() error {
 		return nil
 	}
 	err := apache.Download(func() *exec.Cmd {
-		cmd := exec.Command("mvn", "-q", "-B", "-U", "-Dstyle.color=never", "compile")
+		cmd := apache.Maven("compile")
 		cmd.Dir = r.dir
 		return cmd
 	})

@@ -17,7 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
-var logMiB = flag.Int64("log-mib", 1024, "MiB of payload in the folders that change hands")
+var logMiB = flag.Int64("log-mib", 256, "MiB of payload in the folders that change hands")
 
 // logs runs gregor and Apache Kafka on the same folder. Each must serve, check, dump
 // and clean what the other wrote.
@@ -39,10 +39,10 @@ func (t *c) mix(bytes int64, segment int) *mix {
 // Kafka. Each server writes to the folder. At first the servers are stopped with SIGTERM, later with
 // SIGKILL.
 func theirFolder(t *c) {
-	m := t.mix(*logMiB<<20*3/4, 32<<20) // the number of bytes of the first write, and the segment size; later writes are smaller
+	m := t.mix(*logMiB<<20*3/4, 8<<20) // the number of bytes of the first write, and the segment size; later writes are smaller
 	defer m.end()
 	m.log = append(m.log, fmt.Sprintf("seed %d", m.seed))
-	apache := m.home.Software("512m")
+	apache := m.home.Light()
 	n := m.single(apache)
 	m.topics()
 	m.wave(true)
@@ -65,10 +65,10 @@ func theirFolder(t *c) {
 // ourFolder runs gregor and Apache Kafka in turn on one folder, like theirFolder. But here gregor
 // formats and fills the folder first.
 func ourFolder(t *c) {
-	m := t.mix(*logMiB<<20/4, 16<<20)
+	m := t.mix(*logMiB<<20/4, 4<<20)
 	defer m.end()
 	m.log = append(m.log, fmt.Sprintf("seed %d", m.seed))
-	apache := m.home.Software("512m")
+	apache := m.home.Light()
 	n := m.single(m.ours)
 	m.topics()
 	m.wave(false)

@@ -43,7 +43,7 @@ func (m *mix) observe() state {
 	m.check(err)
 	m.check(stable.Error())
 	s.enter("last stable offset", stable)
-	few := []string{txn, open, appended} // the other topics have a gigabyte of records, which were already read above
+	few := []string{txn, open, appended} // the other topics have most of the records, which were already read above
 	maps.DeleteFunc(stable, func(topic string, _ map[int32]kadm.ListedOffset) bool { return !slices.Contains(few, topic) })
 	m.hashes(ctx, s, "read_committed", kgo.ReadCommitted(), stable, few)
 	return s

@@ -65,6 +65,8 @@ func main() {
 		fmt.Printf("missing: %s, so nothing of Apache Kafka can run: all but kcat and the non-Java clients is skipped\n", m)
 	} else if s.home, err = apache.Fetch(s.cache); err != nil {
 		fatal(err)
+	} else if err = s.home.ArchiveClasses(); err != nil {
+		fatal(err)
 	}
 	if *record {
 		for name, f := range map[string]func() error{"answers": s.recordKafka, "cluster": s.recordCluster, "guests": s.recordAccess("guests", twin.AskAsGuests), "logins": s.recordAccess("logins", twin.AskLogins), "tokens": s.recordAccess("tokens", twin.AskTokens), "delegation": s.recordAccess("delegation", twin.AskDelegationTokens), "streams": s.recordStreams, "folder": s.goldenFolder, "assignors": s.recordAssignors} {

@@ -28,7 +28,7 @@ func (s *suite) twin() {
 	}
 	var kafka twin.Answers
 	s.run("twin/ask-kafka", func(t *c) {
-		kafka, _ = t.ask(s.home.Software("1G"))
+		kafka, _ = t.ask(s.home.Light())
 	})
 	if kafka == nil {
 		return
@@ -38,7 +38,7 @@ func (s *suite) twin() {
 		t.check(err)
 		d := twin.Compare(recorded, kafka)
 		if len(d) > 0 {
-			again, _ := t.ask(s.home.Software("1G"))
+			again, _ := t.ask(s.home.Light())
 			d = twin.Confirmed(d, twin.Compare(recorded, again))
 		}
 		if len(d) > 0 {
@@ -58,7 +58,7 @@ func (s *suite) compareTwins(kafka twin.Answers) {
 	unexplained, _ := twin.Judge(diffs)
 	if len(unexplained) > 0 {
 		s.run("twin/ask-both-again", func(t *c) {
-			kafka, _ := t.ask(s.home.Software("1G"))
+			kafka, _ := t.ask(s.home.Light())
 			ours, _ := t.ask(t.srv.Software())
 			unexplained = twin.Confirmed(unexplained, twin.Compare(kafka, ours))
 		})

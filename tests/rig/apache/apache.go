@@ -25,8 +25,7 @@ const Version = "4.3.1"
 
 const dependencyPlugin = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
 
-// copyDependencies is the goal that copies the jars. The option -U must be with it: without this option,
-// Maven does not try again to download a file that it could not download.
+// copyDependencies is the goal that copies the jars.
 const copyDependencies = dependencyPlugin + ":copy-dependencies"
 
 // Followed is the release whose protocol, disk format and configuration gregor has.
@@ -88,7 +87,7 @@ func (h Home) fetchJars(release string, pom []byte) error {
 		return err
 	}
 	err := Download(func() *exec.Cmd {
-		return exec.Command("mvn", "-q", "-B", "-U", "-f", p, copyDependencies, "-DoutputDirectory="+h.Libs(), "-DincludeScope=runtime", "-Dkafka.version="+release)
+		return Maven("-f", p, copyDependencies, "-DoutputDirectory="+h.Libs(), "-DincludeScope=runtime", "-Dkafka.version="+release)
 	})
 	if err != nil {
 		return err
@@ -115,9 +114,7 @@ func (h Home) Software(heap string) node.Software {
 
 // Light returns an Apache Kafka server that starts quickly and needs little memory. It
 // is too slow for measurements.
-func (h Home) Light() node.Software {
-	return h.software("-Xmx256m -Xshare:auto -XX:+UseSerialGC -XX:TieredStopAtLevel=1")
-}
+func (h Home) Light() node.Software { return h.software("") }
 
 func (h Home) software(java string) node.Software {
 	return node.Software{

@@ -2,9 +2,18 @@ package apache
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"time"
 )
+
+// Maven returns a command of Maven. Without the option -U, Maven does not try again to download a file that it could
+// not download.
+func Maven(args ...string) *exec.Cmd {
+	cmd := exec.Command("mvn", append([]string{"-q", "-B", "-U", "-Dstyle.color=never"}, args...)...)
+	cmd.Env = append(os.Environ(), "MAVEN_OPTS=-XX:TieredStopAtLevel=1 "+os.Getenv("MAVEN_OPTS"))
+	return cmd
+}
 
 // Download runs a command that downloads files. If the command fails, Download runs it again after a
 // pause, because a registry may fail for a moment. The error contains the output of the last run, which

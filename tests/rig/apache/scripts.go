@@ -49,10 +49,14 @@ var tools = map[string]string{
 func Class(script string) string { return tools[script] }
 
 // runClass is the script that starts a class. The default options halve the time that a
-// tool needs to start. KAFKA_HEAP_OPTS replaces them for a server.
+// tool needs to start. KAFKA_HEAP_OPTS replaces them for a server that is measured.
 const runClass = `#!/bin/sh
 h=$(cd "$(dirname "$0")/.." && pwd)
-exec java ${KAFKA_HEAP_OPTS:--Xmx256M -Xshare:auto -XX:+UseSerialGC -XX:TieredStopAtLevel=1} ${KAFKA_OPTS:-} \
+archive=$h/` + classArchive + `
+if [ -z "${KAFKA_HEAP_OPTS:-}" ] && [ -f "$archive" ]; then
+  set -- -XX:SharedArchiveFile="$archive" -Xlog:disable "$@" # Java ignores an outdated archive, but would print a warning
+fi
+exec java ${KAFKA_HEAP_OPTS:--Xms256M -Xmx1G -XX:+UseSerialGC -XX:TieredStopAtLevel=1} ${KAFKA_OPTS:-} \
   -Dlog4j2.configurationFile="${KAFKA_LOG4J:-$h/config/tools-log4j2.xml}" -cp "$h/libs/*" "$@"
 `
 
@@ -70,6 +74,9 @@ func (h Home) writeScripts() error {
 	}
 	for name, text := range files {
 		p := filepath.Join(string(h), name)
+		if old, _ := os.ReadFile(p); string(old) == text {
+			continue // another process may be running the script
+		}
 		if err := os.MkdirAll(filepath.Dir(p), 0o755); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ func (h Home) LocalTieredStorage(folder string) (map[string]string, error) {
 	mark := filepath.Join(plugins, ".complete")
 	if _, err := os.Stat(mark); err != nil {
 		err := Download(func() *exec.Cmd {
-			cmd := exec.Command("mvn", "-q", "-B", "-U", dependencyPlugin+":copy", "-DoutputDirectory="+plugins,
+			cmd := Maven(dependencyPlugin+":copy", "-DoutputDirectory="+plugins,
 				"-Dartifact=org.apache.kafka:kafka-storage:"+Followed+":jar:test-fixtures")
 			cmd.Dir = string(h)
 			return cmd
