@@ -87,6 +87,7 @@ func (k *cluster) checkOutputs() any {
 				timedOut.MatchString(line) ||
 				strings.Contains(line, "Exceptionally slow controller event") || // the machine is busy
 				strings.Contains(line, "to exist, but it was missing. Creating...") || // a replica that a reassignment added
+				strings.Contains(line, "because the partition is not online or is no longer the leader") || // a coordinator moved while it was loading
 				strings.Contains(line, "no space left on device") || // the case filled the disk
 				strings.Contains(lines[i+1], "OutOfOrderSequenceException") // the second batch of a transaction arrived first: the client sends it again
 			if bad.MatchString(line) && !expected {

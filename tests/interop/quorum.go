@@ -117,11 +117,11 @@ func underTheirs(t *c) {
 	theirs := k.add(light, node.Place{ID: 2, Roles: "broker", Controller: ctrls[0]})
 	k.brokerAtWork(ctrls, ours, theirs)
 
-	leads, _ := k.leader(ctrls...)
 	k.stop(ours)
 	k.srv = theirs
 	k.soon(func() {
-		k.wants(leads.Output(), `The request from broker 1 to shut down has been granted`)
+		// A busy machine may cause an election at any time, so each controller may have answered.
+		k.wants(ctrls[0].Output()+ctrls[1].Output()+ctrls[2].Output(), `The request from broker 1 to shut down has been granted`)
 		k.wants(k.admin("kafka-topics.sh", "--describe", "--topic", "placed"), `Partition: 0\s+Leader: none`, `Partition: 1\s+Leader: 2`)
 	})
 	k.check(ours.Start())
