@@ -127,11 +127,12 @@ lint-deploy: ## shellcheck, helm, promtool, systemd-analyze and goreleaser check
 packages: ## deb, rpm and archives in .cache/dist, with goreleaser; TARGETS=linux_amd64 builds for one system
 	deploy/packages/build
 
-cross: export GOGC = 400
+# Nothing runs the result, so the compiler need not optimize it.
+cross: COMPILE = GOGC=400 $(GO) build -gcflags='all=-N -l -dwarf=false' ./...
 cross: ## compile for macOS, Windows and Linux on ARM; run it after a change of code for one system
-	GOOS=darwin GOARCH=arm64 $(GO) build ./...
-	GOOS=windows GOARCH=amd64 $(GO) build ./...
-	GOOS=linux GOARCH=arm64 $(GO) build ./...
+	GOOS=darwin GOARCH=arm64 $(COMPILE)
+	GOOS=windows GOARCH=amd64 $(COMPILE)
+	GOOS=linux GOARCH=arm64 $(COMPILE)
 
 tools: ## download the Go modules and the tools of `make check`
 	$(GO) mod download
@@ -192,11 +193,17 @@ pgo: build ## at a release: record cmd/gregor/cpu.pgo again, the profile with wh
 	$(GO) run ./tests/bench -servers gregor -rounds 1 -profile .cache/pgo -only produce,codecs,fan-out,small-batches,replicated-produce,replicated-flush
 	$(GO) tool pprof -proto -output cmd/gregor/cpu.pgo .cache/pgo/*-cpu.pprof
 
-fuzz: ## every fuzz target for FUZZTIME (30s) each
-	@$(GO) list ./... | while read -r p; do \
-	  for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
-	    echo "== $$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) $$p || exit 1; \
-	  done; done
+# A target's name is its folder and its function. Each package is linked once for all of its targets.
+fuzz: ## every fuzz target for FUZZTIME (30s, or 1000x) each; ONLY=^storage/segment/FuzzReader runs some, SKIP= leaves some out
+	@targets=$$(grep -ro --include='*_test.go' --exclude-dir='.?*' '^func Fuzz[[:alnum:]_]*' . | sed 's|^\./||; s|[^/]*:func ||' | LC_ALL=C sort | \
+	  grep -E '$(or $(ONLY),.)' | grep -vE '$(or $(SKIP),^$$)') || { echo 'ONLY and SKIP select no fuzz target'; exit 1; }; \
+	  linked=; for target in $$targets; do \
+	    echo "== $$target"; folder=./$$(dirname $$target); \
+	    [ $$folder = "$$linked" ] || GOGC=400 $(GO) test -vet=off -c -fuzz . -ldflags=-w -o .cache/fuzz.test $$folder || exit 1; \
+	    linked=$$folder; \
+	    (cd $$folder && '$(CURDIR)/.cache/fuzz.test' -test.run '^$$' -test.fuzz "^$${target##*/}\$$" -test.fuzztime $(FUZZTIME) \
+	      -test.fuzzminimizetime 100x -test.fuzzcachedir '$(CURDIR)'/.cache/fuzz/$$folder) || { tail -n +1 $$folder/testdata/fuzz/$${target##*/}/*; exit 1; }; \
+	  done
 
 soak: ## the simulation over new seeds, for DURATION (10m) or SEEDS, after the seed in tests/sim/soak/last_seed.txt; then 1,500 seeds of replication, 40,000 recoveries of a log, and new cases of the random tests
 	$(GO) run ./tests/sim/soak $(if $(SEEDS),-seeds $(SEEDS)) $(if $(DURATION),-duration $(DURATION),$(if $(SEEDS),,-duration 10m))
