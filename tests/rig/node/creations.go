@@ -34,7 +34,8 @@ type Creations struct {
 const creationLimit = 90 * time.Second
 
 // Create starts a goroutine that creates topics with two partitions at regular intervals, through a
-// broker. The parameter `pause` is the interval. The method Stop ends the goroutine.
+// broker. The parameter `pause` is the interval. It grows by as much every minute, because a slow run
+// would otherwise have more topics, which make it slower still. The method Stop ends the goroutine.
 func Create(broker *Server, prefix string, pause time.Duration) (*Creations, error) {
 	cl, err := loopback.NewClient(kgo.SeedBrokers(broker.Addr()))
 	if err != nil {
@@ -48,10 +49,10 @@ func Create(broker *Server, prefix string, pause time.Duration) (*Creations, err
 
 func (c *Creations) run(ctx context.Context, pause time.Duration) {
 	defer close(c.done)
-	tick := time.NewTicker(pause)
-	defer tick.Stop()
+	began := time.Now()
 	adm := kadm.NewClient(c.cl)
 	for n := 0; ctx.Err() == nil; n++ {
+		next := time.After(pause * (1 + time.Since(began)/time.Minute))
 		name := fmt.Sprintf("%s-%06d", c.prefix, n)
 		err := c.create(ctx, adm, name)
 		c.mu.Lock()
@@ -68,7 +69,7 @@ func (c *Creations) run(ctx context.Context, pause time.Duration) {
 		c.mu.Unlock()
 		select {
 		case <-ctx.Done():
-		case <-tick.C:
+		case <-next:
 		}
 	}
 }
