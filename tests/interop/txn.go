@@ -2,7 +2,10 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -91,7 +94,16 @@ func (t *c) committed(topic string) (records []*kgo.Record) {
 		}
 	})
 	for len(left) > 0 {
-		fs := cl.PollFetches(ctx)
+		poll, stop := context.WithTimeout(ctx, time.Second)
+		fs := cl.PollFetches(poll)
+		stop()
+		if errors.Is(fs.Err0(), context.DeadlineExceeded) {
+			// The last record may never arrive: Kafka Streams deletes what it has processed from its repartition topics.
+			starts, err := kadm.NewClient(cl).ListStartOffsets(ctx, topic)
+			t.check(errors.Join(err, ctx.Err()))
+			maps.DeleteFunc(left, func(p int32, end int64) bool { return starts[topic][p].Offset >= end })
+			continue
+		}
 		t.check(fs.Err())
 		fs.EachRecord(func(r *kgo.Record) {
 			if !r.Attrs.IsControl() {
