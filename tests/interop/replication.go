@@ -150,6 +150,7 @@ func unavailablePartitions(t *c) {
 func electionTool(t *c) {
 	k := t.cluster()
 	defer k.end()
+	k.more = map[string]string{"auto.leader.rebalance.enable": "false"} // or the controller may elect before the tool does
 	k.three(t.ours, t.ours, t.ours)
 	k.spread("elected")
 	k.stop(k.servers[1])
