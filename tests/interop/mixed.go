@@ -103,7 +103,7 @@ var bad = regexp.MustCompile(`^\S+ (\S+ )?(ERROR|FATAL) |Encountered .* fault|^p
 
 // timedOut matches error messages of Apache Kafka about another node that did not answer in time. If the
 // node never answers, other checks fail.
-var timedOut = regexp.MustCompile(`(?i)timed out|Graceful shutdown of RaftClient failed`)
+var timedOut = regexp.MustCompile(`(?i)timed out|Unexpected error REQUEST_TIMED_OUT in|Graceful shutdown of RaftClient failed`)
 
 // closedWhileReading is an error message of Apache Kafka's metadata loader. It occurs if the metadata
 // log is closed during the shutdown while the loader still reads this log. The process then exits with
