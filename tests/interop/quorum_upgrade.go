@@ -47,9 +47,11 @@ func (t *c) upgradeVoters(sw node.Software) string {
 		}
 		return err == nil
 	})
-	out, err := upgrade()
-	k.check(err)
-	say(out)
+	k.soon(func() { // after an election, the voters must first tell the new leader their versions
+		out, err := upgrade()
+		k.check(err)
+		say(out)
+	})
 	say(k.status(ctrls))
 	leads, _ := k.leader(ctrls...)
 	say(k.members(leads, 4))
