@@ -3,8 +3,6 @@ package image
 import (
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -23,26 +21,26 @@ type ACL struct {
 
 // ACLs holds all access control entries. The zero value is empty.
 type ACLs struct {
-	byID btree.Map[string, *ACL]
+	byID sortedMap[string, *ACL]
 	// byResource and byPrincipal have the same entries, with the keys of resourceKey and principalKey.
-	byResource, byPrincipal btree.Map[string, *ACL]
+	byResource, byPrincipal sortedMap[string, *ACL]
 }
 
 // Get returns the entry with the given id, or nil.
 func (a *ACLs) Get(id ids.UUID) *ACL {
-	e, _ := a.byID.Get(string(id[:]))
+	e, _ := readable(a.byID).Get(string(id[:]))
 	return e
 }
 
 // Each calls f for all entries, sorted by id, until f returns false.
 func (a *ACLs) Each(f func(*ACL) bool) {
-	a.byID.Scan(func(_ string, e *ACL) bool { return f(e) })
+	readable(a.byID).Scan(func(_ string, e *ACL) bool { return f(e) })
 }
 
 // EachWith calls f for the entries with the given resource name, principal and host, until f returns false.
 // A nil argument selects all values. It may call f for other entries too.
 func (a *ACLs) EachWith(name, principal, host *string, f func(*ACL) bool) {
-	tree, prefix := &a.byResource, ""
+	tree, prefix := a.byResource, ""
 	switch {
 	case name != nil && principal != nil && host != nil:
 		prefix = joinKey(*name, *principal, *host)
@@ -51,11 +49,11 @@ func (a *ACLs) EachWith(name, principal, host *string, f func(*ACL) bool) {
 	case name != nil:
 		prefix = joinKey(*name)
 	case principal != nil:
-		tree, prefix = &a.byPrincipal, joinKey(*principal)
+		tree, prefix = a.byPrincipal, joinKey(*principal)
 	default:
-		tree = &a.byID
+		tree = a.byID
 	}
-	tree.Ascend(prefix, func(k string, e *ACL) bool { return strings.HasPrefix(k, prefix) && f(e) })
+	readable(tree).Ascend(prefix, func(k string, e *ACL) bool { return strings.HasPrefix(k, prefix) && f(e) })
 }
 
 func joinKey(parts ...string) string { return strings.Join(parts, "\x00") + "\x00" }
@@ -68,23 +66,23 @@ func (a *ACL) principalKey() string { return joinKey(a.Principal, string(a.ID[:]
 
 // applyACLs returns the entries after the delta.
 func (d *Delta) applyACLs() *ACLs {
-	next := &ACLs{byResource: *d.base.ACLs.byResource.Copy(), byPrincipal: *d.base.ACLs.byPrincipal.Copy()}
-	next.byID, d.other.acls = d.acls.apply(sameIf[*ACL](d.snapshot))
+	next := &ACLs{byResource: copyOf(d.base.ACLs.byResource), byPrincipal: copyOf(d.base.ACLs.byPrincipal)}
+	next.byID, d.other.acls = applyEdit(d.acls, sameIf[*ACL](d.snapshot))
 	for _, c := range d.other.acls {
 		if c.Old != nil {
-			next.byResource.Delete(c.Old.resourceKey())
-			next.byPrincipal.Delete(c.Old.principalKey())
+			writable(next.byResource).Delete(c.Old.resourceKey())
+			writable(next.byPrincipal).Delete(c.Old.principalKey())
 		}
 		if c.New != nil {
-			next.byResource.Set(c.New.resourceKey(), c.New)
-			next.byPrincipal.Set(c.New.principalKey(), c.New)
+			writable(next.byResource).Set(c.New.resourceKey(), c.New)
+			writable(next.byPrincipal).Set(c.New.principalKey(), c.New)
 		}
 	}
 	return next
 }
 
 // Len returns the number of entries.
-func (a *ACLs) Len() int { return a.byID.Len() }
+func (a *ACLs) Len() int { return readable(a.byID).Len() }
 
 func (d *Delta) replayACL(r *records.AccessControlEntryRecord) error {
 	d.acls.set(string(r.ID[:]), &ACL{

@@ -4,8 +4,6 @@ import (
 	"maps"
 	"sort"
 
-	"github.com/tidwall/btree"
-
 	"github.com/gregorbroker/gregor/controller/records"
 )
 
@@ -28,12 +26,12 @@ type Quota struct {
 
 // ClientQuotas holds all client quotas. The zero value is empty.
 type ClientQuotas struct {
-	byEntity btree.Map[string, *Quota]
+	byEntity sortedMap[string, *Quota]
 }
 
 // Of returns the quotas that are set for exactly this entity, or nil.
 func (c *ClientQuotas) Of(e QuotaEntity) map[string]float64 {
-	if q, ok := c.byEntity.Get(e.key()); ok {
+	if q, ok := readable(c.byEntity).Get(e.key()); ok {
 		return q.Values
 	}
 	return nil
@@ -41,11 +39,11 @@ func (c *ClientQuotas) Of(e QuotaEntity) map[string]float64 {
 
 // Each calls f for all entities until f returns false.
 func (c *ClientQuotas) Each(f func(*Quota) bool) {
-	c.byEntity.Scan(func(_ string, q *Quota) bool { return f(q) })
+	readable(c.byEntity).Scan(func(_ string, q *Quota) bool { return f(q) })
 }
 
 // Len returns the number of entities with at least one quota.
-func (c *ClientQuotas) Len() int { return c.byEntity.Len() }
+func (c *ClientQuotas) Len() int { return readable(c.byEntity).Len() }
 
 // key returns a string that is different for different entities. Each text is preceded by its
 // length, and a 0 stands for the default entity.

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/tidwall/btree"
-
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -93,38 +91,38 @@ type Controller struct {
 
 // Cluster holds the registered nodes. The zero value is empty.
 type Cluster struct {
-	brokers     btree.Map[ids.NodeID, *Broker]
-	controllers btree.Map[ids.NodeID, *Controller]
+	brokers     sortedMap[ids.NodeID, *Broker]
+	controllers sortedMap[ids.NodeID, *Controller]
 }
 
 // Broker returns the registration of a broker, or nil.
 func (c *Cluster) Broker(id ids.NodeID) *Broker {
-	b, _ := c.brokers.Get(id)
+	b, _ := readable(c.brokers).Get(id)
 	return b
 }
 
 // Controller returns the registration of a controller, or nil.
 func (c *Cluster) Controller(id ids.NodeID) *Controller {
-	b, _ := c.controllers.Get(id)
+	b, _ := readable(c.controllers).Get(id)
 	return b
 }
 
 // EachBroker calls f for all registered brokers, including fenced ones, sorted by id, until f
 // returns false.
 func (c *Cluster) EachBroker(f func(*Broker) bool) {
-	c.brokers.Scan(func(_ ids.NodeID, b *Broker) bool { return f(b) })
+	readable(c.brokers).Scan(func(_ ids.NodeID, b *Broker) bool { return f(b) })
 }
 
 // EachController calls f for all registered controllers, sorted by id, until f returns false.
 func (c *Cluster) EachController(f func(*Controller) bool) {
-	c.controllers.Scan(func(_ ids.NodeID, b *Controller) bool { return f(b) })
+	readable(c.controllers).Scan(func(_ ids.NodeID, b *Controller) bool { return f(b) })
 }
 
 // Brokers returns the number of registered brokers.
-func (c *Cluster) Brokers() int { return c.brokers.Len() }
+func (c *Cluster) Brokers() int { return readable(c.brokers).Len() }
 
 // Controllers returns the number of registered controllers.
-func (c *Cluster) Controllers() int { return c.controllers.Len() }
+func (c *Cluster) Controllers() int { return readable(c.controllers).Len() }
 
 // IsEmpty reports whether no node is registered.
 func (c *Cluster) IsEmpty() bool { return c.Brokers() == 0 && c.Controllers() == 0 }

@@ -3,8 +3,6 @@ package image
 import (
 	"maps"
 
-	"github.com/tidwall/btree"
-
 	"github.com/gregorbroker/gregor/controller/records"
 )
 
@@ -30,12 +28,12 @@ func resourceOf(key string) Resource { return Resource{Type: int8(key[0]), Name:
 
 // Configs holds the dynamic configurations of all resources. The zero value is empty.
 type Configs struct {
-	byResource btree.Map[string, map[string]string]
+	byResource sortedMap[string, map[string]string]
 }
 
 // Of returns the dynamic configuration of a resource, or nil. The map is read-only.
 func (c *Configs) Of(r Resource) map[string]string {
-	m, _ := c.byResource.Get(r.key())
+	m, _ := readable(c.byResource).Get(r.key())
 	return m
 }
 
@@ -47,12 +45,12 @@ func (c *Configs) Topic(name string) map[string]string {
 // Each calls f for all resources that have a configuration, sorted by type and name, until f
 // returns false.
 func (c *Configs) Each(f func(Resource, map[string]string) bool) {
-	c.byResource.Scan(func(k string, m map[string]string) bool { return f(resourceOf(k), m) })
+	readable(c.byResource).Scan(func(k string, m map[string]string) bool { return f(resourceOf(k), m) })
 }
 
 // EachOf calls f for all resources of a type that have a configuration, sorted by name.
 func (c *Configs) EachOf(typ int8, f func(name string, values map[string]string)) {
-	c.byResource.Ascend(Resource{Type: typ}.key(), func(k string, m map[string]string) bool {
+	readable(c.byResource).Ascend(Resource{Type: typ}.key(), func(k string, m map[string]string) bool {
 		r := resourceOf(k)
 		if r.Type != typ {
 			return false
@@ -63,7 +61,7 @@ func (c *Configs) EachOf(typ int8, f func(name string, values map[string]string)
 }
 
 // Len returns the number of resources that have a configuration.
-func (c *Configs) Len() int { return c.byResource.Len() }
+func (c *Configs) Len() int { return readable(c.byResource).Len() }
 
 // replayConfig sets or removes one value. It accepts unknown keys, because another version of gregor
 // or Kafka may have written them.
@@ -72,7 +70,7 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) error {
 	m, ours := d.values.edited(k)
 	if !ours {
 		m = map[string]string{}
-		if old, ok := d.base.Configs.byResource.Get(k); ok && !d.snapshot && !d.values.touched(k) {
+		if old, ok := readable(d.base.Configs.byResource).Get(k); ok && !d.snapshot && !d.values.touched(k) {
 			m = maps.Clone(old)
 		}
 		d.values.set(k, m)

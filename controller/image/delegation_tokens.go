@@ -3,8 +3,6 @@ package image
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/gregorbroker/gregor/controller/records"
 )
 
@@ -25,22 +23,22 @@ func (t *Token) MayRenew(who string) bool { return who == t.Owner || slices.Cont
 
 // Tokens holds all delegation tokens. The zero value is empty.
 type Tokens struct {
-	byID btree.Map[string, *Token]
+	byID sortedMap[string, *Token]
 }
 
 // Get returns a token, or nil.
 func (t *Tokens) Get(id string) *Token {
-	x, _ := t.byID.Get(id)
+	x, _ := readable(t.byID).Get(id)
 	return x
 }
 
 // Each calls f for all tokens, sorted by id, until f returns false.
 func (t *Tokens) Each(f func(*Token) bool) {
-	t.byID.Scan(func(_ string, x *Token) bool { return f(x) })
+	readable(t.byID).Scan(func(_ string, x *Token) bool { return f(x) })
 }
 
 // Len returns the number of tokens.
-func (t *Tokens) Len() int { return t.byID.Len() }
+func (t *Tokens) Len() int { return readable(t.byID).Len() }
 
 func (d *Delta) replayToken(r *records.DelegationTokenRecord) error {
 	d.tokens.set(r.TokenID, &Token{

@@ -58,14 +58,14 @@ func NewDelta(base *Image) *Delta {
 	return &Delta{
 		base:        base,
 		topicsEdit:  newTopicsEdit(base.Topics, false),
-		brokers:     newMapEdit(&base.Cluster.brokers),
-		controllers: newMapEdit(&base.Cluster.controllers),
-		values:      newMapEdit(&base.Configs.byResource),
-		levels:      newMapEdit(&base.Features.levels),
-		quotas:      newMapEdit(&base.ClientQuotas.byEntity),
-		acls:        newMapEdit(&base.ACLs.byID),
-		scram:       newMapEdit(&base.Scram.byUser),
-		tokens:      newMapEdit(&base.Tokens.byID),
+		brokers:     newMapEdit(base.Cluster.brokers),
+		controllers: newMapEdit(base.Cluster.controllers),
+		values:      newMapEdit(base.Configs.byResource),
+		levels:      newMapEdit(base.Features.levels),
+		quotas:      newMapEdit(base.ClientQuotas.byEntity),
+		acls:        newMapEdit(base.ACLs.byID),
+		scram:       newMapEdit(base.Scram.byUser),
+		tokens:      newMapEdit(base.Tokens.byID),
 		producerIDs: base.ProducerIDs,
 	}
 }
@@ -112,18 +112,18 @@ func (d *Delta) Apply(p Provenance) *Image {
 	d.applyConfigs(&next)
 	if len(d.quotas.to) > 0 {
 		next.ClientQuotas = &ClientQuotas{}
-		next.ClientQuotas.byEntity, d.other.quotas = d.quotas.apply(sameIf[*Quota](d.snapshot))
+		next.ClientQuotas.byEntity, d.other.quotas = applyEdit(d.quotas, sameIf[*Quota](d.snapshot))
 	}
 	if len(d.acls.to) > 0 {
 		next.ACLs = d.applyACLs()
 	}
 	if len(d.scram.to) > 0 {
 		next.Scram = &Scram{}
-		next.Scram.byUser, d.other.scram = d.scram.apply(sameIf[*ScramCredential](d.snapshot))
+		next.Scram.byUser, d.other.scram = applyEdit(d.scram, sameIf[*ScramCredential](d.snapshot))
 	}
 	if len(d.tokens.to) > 0 {
 		next.Tokens = &Tokens{}
-		next.Tokens.byID, d.other.tokens = d.tokens.apply(sameIf[*Token](d.snapshot))
+		next.Tokens.byID, d.other.tokens = applyEdit(d.tokens, sameIf[*Token](d.snapshot))
 	}
 	return &next
 }
@@ -143,8 +143,8 @@ func (d *Delta) applyCluster(next *Image) {
 		return
 	}
 	cluster, delta := &Cluster{}, &ClusterDelta{}
-	cluster.brokers, delta.Brokers = d.brokers.apply(sameIf[*Broker](d.snapshot))
-	cluster.controllers, delta.Controllers = d.controllers.apply(sameIf[*Controller](d.snapshot))
+	cluster.brokers, delta.Brokers = applyEdit(d.brokers, sameIf[*Broker](d.snapshot))
+	cluster.controllers, delta.Controllers = applyEdit(d.controllers, sameIf[*Controller](d.snapshot))
 	next.Cluster = cluster
 	if len(delta.Brokers)+len(delta.Controllers) > 0 {
 		d.cluster = delta
@@ -163,10 +163,10 @@ func (d *Delta) applyConfigs(next *Image) {
 		if d.snapshot {
 			same = maps.Equal[map[string]string, map[string]string]
 		}
-		configs.byResource, _ = d.values.apply(same)
+		configs.byResource, _ = applyEdit(d.values, same)
 		for _, k := range sortedKeys(d.values.to) {
-			old, _ := d.base.Configs.byResource.Get(k)
-			now, _ := configs.byResource.Get(k)
+			old, _ := readable(d.base.Configs.byResource).Get(k)
+			now, _ := readable(configs.byResource).Get(k)
 			if old == nil && now == nil || d.snapshot && maps.Equal(old, now) {
 				continue
 			}
@@ -179,7 +179,7 @@ func (d *Delta) applyConfigs(next *Image) {
 	}
 	if len(d.levels.to) > 0 {
 		features, delta := &Features{Changed: next.Provenance.Last.Offset}, &FeaturesDelta{}
-		features.levels, _ = d.levels.apply(nil)
+		features.levels, _ = applyEdit(d.levels, nil)
 		for _, k := range sortedKeys(d.levels.to) {
 			if old, now := d.base.Features.Level(k), features.Level(k); old != now {
 				delta.Changed = append(delta.Changed, FeatureChange{k, old, now})

@@ -3,22 +3,26 @@ package image
 import (
 	"cmp"
 	"slices"
-
-	"github.com/tidwall/btree"
 )
 
 // Change holds a value before and after a delta. If the value did not exist before, Old is the zero
 // value (nil, or level 0). If the delta removed the value, New is the zero value.
 type Change[V any] struct{ Old, New V }
 
-// key is the constraint for keys of btree.Map.
+// key is the constraint for keys of sortedMap.
 type key interface{ ~int32 | ~string }
 
 // mapEdit collects changes to one map of the image. It never changes a value in place, because other
 // goroutines may be reading the same value in the base image.
 type mapEdit[K key, V any] struct {
-	base *btree.Map[K, V]
+	base sortedMap[K, V]
+	old  mapReader[K, V] // the tree of base
 	to   map[K]slot[V]
+}
+
+type mapReader[K key, V any] interface {
+	Get(K) (V, bool)
+	Scan(func(K, V) bool)
 }
 
 type slot[V any] struct {
@@ -26,15 +30,15 @@ type slot[V any] struct {
 	present bool
 }
 
-func newMapEdit[K key, V any](base *btree.Map[K, V]) *mapEdit[K, V] {
-	return &mapEdit[K, V]{base: base, to: map[K]slot[V]{}}
+func newMapEdit[K key, V any](base sortedMap[K, V]) *mapEdit[K, V] {
+	return &mapEdit[K, V]{base: base, old: readable(base), to: map[K]slot[V]{}}
 }
 
 func (e *mapEdit[K, V]) get(k K) (V, bool) {
 	if s, ok := e.to[k]; ok {
 		return s.v, s.present
 	}
-	return e.base.Get(k)
+	return e.old.Get(k)
 }
 
 // edited returns the value of the key k if this delta has set the value. No image shares this value
@@ -56,7 +60,7 @@ func (e *mapEdit[K, V]) remove(k K) { e.to[k] = slot[V]{} }
 
 // removeUnseen removes the entries that the replayed snapshot does not contain.
 func (e *mapEdit[K, V]) removeUnseen() {
-	e.base.Scan(func(k K, _ V) bool {
+	e.old.Scan(func(k K, _ V) bool {
 		if _, seen := e.to[k]; !seen {
 			e.remove(k)
 		}
@@ -64,22 +68,22 @@ func (e *mapEdit[K, V]) removeUnseen() {
 	})
 }
 
-// apply returns the next map and the changes, sorted by key. The parameter `same` is a function that
-// compares the old and the new value of a change. If it returns true, apply omits the change. If
-// `same` is nil, apply returns all changes.
-func (e *mapEdit[K, V]) apply(same func(a, b V) bool) (btree.Map[K, V], []Change[V]) {
-	next := *e.base.Copy()
+// applyEdit returns the next map and the changes, sorted by key. The parameter `same` is a function that
+// compares the old and the new value of a change. If it returns true, it omits the change. If
+// `same` is nil, it returns all changes.
+func applyEdit[K key, V any](e *mapEdit[K, V], same func(a, b V) bool) (sortedMap[K, V], []Change[V]) {
+	next := copyOf(e.base)
 	var changes []Change[V]
 	for _, k := range sortedKeys(e.to) {
-		old, had := e.base.Get(k)
+		old, had := e.old.Get(k)
 		s := e.to[k]
 		switch {
 		case !s.present && !had, s.present && had && same != nil && same(old, s.v):
 			continue
 		case !s.present:
-			next.Delete(k)
+			writable(next).Delete(k)
 		default:
-			next.Set(k, s.v)
+			writable(next).Set(k, s.v)
 		}
 		changes = append(changes, Change[V]{old, s.v})
 	}

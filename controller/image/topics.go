@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -76,14 +74,14 @@ func IsInternalTopic(name string) bool {
 
 // Topics holds all topics. The zero value is empty.
 type Topics struct {
-	byName btree.Map[string, *Topic]
+	byName sortedMap[string, *Topic]
 	// byID has a 64-bit hash of the topic id as its key, because a hash is faster to compare than 16
 	// bytes. The value is a slice, because several topics can have the same hash. Nearly always, this
 	// slice has only one topic.
-	byID btree.Map[uint64, []*Topic]
+	byID sortedMap[uint64, []*Topic]
 	// folded finds topics by their name in metrics, where '.' is replaced by '_'. Several topics can have
 	// the same name in metrics; see Colliding.
-	folded     btree.Map[string, []string]
+	folded     sortedMap[string, []string]
 	partitions int
 }
 
@@ -93,13 +91,13 @@ func foldID(id ids.TopicID) uint64 {
 
 // ByName returns the topic with the given name, or nil.
 func (t *Topics) ByName(name string) *Topic {
-	topic, _ := t.byName.Get(name)
+	topic, _ := readable(t.byName).Get(name)
 	return topic
 }
 
 // ByID returns the topic with the given id, or nil.
 func (t *Topics) ByID(id ids.TopicID) *Topic {
-	bucket, _ := t.byID.Get(foldID(id))
+	bucket, _ := readable(t.byID).Get(foldID(id))
 	for _, topic := range bucket {
 		if topic.ID == id {
 			return topic
@@ -118,16 +116,16 @@ func (t *Topics) Partition(tp ids.TopicPartition) *Partition {
 
 // Each calls f for all topics, sorted by name, until f returns false.
 func (t *Topics) Each(f func(*Topic) bool) {
-	t.byName.Scan(func(_ string, topic *Topic) bool { return f(topic) })
+	readable(t.byName).Scan(func(_ string, topic *Topic) bool { return f(topic) })
 }
 
 // EachFrom is like Each, but begins at a given name: it skips the topics that sort before this name.
 func (t *Topics) EachFrom(from string, f func(*Topic) bool) {
-	t.byName.Ascend(from, func(_ string, topic *Topic) bool { return f(topic) })
+	readable(t.byName).Ascend(from, func(_ string, topic *Topic) bool { return f(topic) })
 }
 
 // Len returns the number of topics.
-func (t *Topics) Len() int { return t.byName.Len() }
+func (t *Topics) Len() int { return readable(t.byName).Len() }
 
 // PartitionCount returns the number of partitions of all topics.
 func (t *Topics) PartitionCount() int { return t.partitions }
@@ -135,11 +133,11 @@ func (t *Topics) PartitionCount() int { return t.partitions }
 // copy returns a copy in constant time: both copies share the nodes of the trees. A shared node is
 // copied only when one of the two trees changes it.
 func (t *Topics) copy() *Topics {
-	return &Topics{byName: *t.byName.Copy(), byID: *t.byID.Copy(), folded: *t.folded.Copy(), partitions: t.partitions}
+	return &Topics{byName: copyOf(t.byName), byID: copyOf(t.byID), folded: copyOf(t.folded), partitions: t.partitions}
 }
 
 func (t *Topics) set(topic *Topic) {
-	old, replaced := t.byName.Set(topic.Name, topic)
+	old, replaced := writable(t.byName).Set(topic.Name, topic)
 	t.partitions += len(topic.Partitions)
 	switch {
 	case replaced && old.ID == topic.ID:
@@ -149,27 +147,27 @@ func (t *Topics) set(topic *Topic) {
 		t.dropID(old)
 	case nameMayCollide(topic.Name):
 		k := foldName(topic.Name)
-		names, _ := t.folded.Get(k)
-		t.folded.Set(k, append(names[:len(names):len(names)], topic.Name))
+		names, _ := readable(t.folded).Get(k)
+		writable(t.folded).Set(k, append(names[:len(names):len(names)], topic.Name))
 	}
 	key := foldID(topic.ID)
-	bucket, _ := t.byID.Get(key)
-	t.byID.Set(key, append(bucket[:len(bucket):len(bucket)], topic))
+	bucket, _ := readable(t.byID).Get(key)
+	writable(t.byID).Set(key, append(bucket[:len(bucket):len(bucket)], topic))
 }
 
 // replaceID replaces a topic in byID by its new state.
 func (t *Topics) replaceID(old, topic *Topic) {
 	t.partitions -= len(old.Partitions)
 	key := foldID(topic.ID)
-	bucket, _ := t.byID.Get(key)
+	bucket, _ := readable(t.byID).Get(key)
 	bucket = slices.Clone(bucket)
 	bucket[slices.Index(bucket, old)] = topic
-	t.byID.Set(key, bucket)
+	writable(t.byID).Set(key, bucket)
 }
 
 func (t *Topics) remove(topic *Topic) {
-	if cur, ok := t.byName.Get(topic.Name); ok && cur.ID == topic.ID {
-		t.byName.Delete(topic.Name)
+	if cur, ok := readable(t.byName).Get(topic.Name); ok && cur.ID == topic.ID {
+		writable(t.byName).Delete(topic.Name)
 		t.dropID(cur)
 		t.dropFolded(topic.Name)
 	}
@@ -177,7 +175,7 @@ func (t *Topics) remove(topic *Topic) {
 
 func (t *Topics) dropID(topic *Topic) {
 	key := foldID(topic.ID)
-	bucket, _ := t.byID.Get(key)
+	bucket, _ := readable(t.byID).Get(key)
 	var rest []*Topic
 	for _, other := range bucket {
 		if other.ID != topic.ID {
@@ -185,9 +183,9 @@ func (t *Topics) dropID(topic *Topic) {
 		}
 	}
 	if len(rest) == 0 {
-		t.byID.Delete(key)
+		writable(t.byID).Delete(key)
 	} else {
-		t.byID.Set(key, rest)
+		writable(t.byID).Set(key, rest)
 	}
 	t.partitions -= len(topic.Partitions)
 }
@@ -203,7 +201,7 @@ func (t *Topics) Colliding(name string) (string, bool) {
 	if !nameMayCollide(name) {
 		return "", false
 	}
-	names, _ := t.folded.Get(foldName(name))
+	names, _ := readable(t.folded).Get(foldName(name))
 	if len(names) == 0 {
 		return "", false
 	}
@@ -215,11 +213,11 @@ func (t *Topics) dropFolded(name string) {
 		return
 	}
 	k := foldName(name)
-	names, _ := t.folded.Get(k)
+	names, _ := readable(t.folded).Get(k)
 	rest := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == name })
 	if len(rest) == 0 {
-		t.folded.Delete(k)
+		writable(t.folded).Delete(k)
 	} else {
-		t.folded.Set(k, rest)
+		writable(t.folded).Set(k, rest)
 	}
 }
