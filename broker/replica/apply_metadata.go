@@ -21,6 +21,7 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	defer m.lease.metadataApplied(img)
 	if t := d.Topics(); t != nil {
 		local := t.Local(m.opts.Node)
+		local.Deleted = append(local.Deleted, m.outdatedReplicas(d, local.Followers)...)
 		m.deletePartitions(d, local.Deleted)
 		m.dropCounters(t.Deleted)
 		if len(local.Deleted) > 0 {

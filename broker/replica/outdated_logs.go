@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"go.uber.org/zap"
@@ -17,8 +18,8 @@ import (
 func (m *Manager) deleteOutdatedLogs(img *image.Image) {
 	deleted := 0
 	for _, tp := range m.opts.Logs.Unopened() {
-		reg, self := img.Topics.Partition(tp), m.opts.Node
-		if reg == nil || !reg.HasLeader() || !slices.Contains(reg.Adding, self) || slices.Contains(slices.Concat(reg.ISR, reg.ELR, reg.LastKnownELR), self) {
+		reg := img.Topics.Partition(tp)
+		if !isBeingAdded(reg, m.opts.Node) {
 			continue
 		}
 		if p, err := m.Get(tp); err == nil && p.topic.settings().Log.Compact {
@@ -30,4 +31,29 @@ func (m *Manager) deleteOutdatedLogs(img *image.Image) {
 		m.log.Info("Compacted partitions that are being moved to this broker are copied from their beginning", zap.Int("count", deleted))
 		m.finishRemovals()
 	}
+}
+
+// outdatedReplicas returns the compacted replicas that may have left this broker and returned within one delta. That happens to a
+// running broker that was cut off. They must be removed before they are assigned again, as if there had been two deltas.
+func (m *Manager) outdatedReplicas(d *image.Delta, followers []image.LocalPartition) (outdated []image.LocalPartition) {
+	if m.replays() {
+		return nil
+	}
+	left := map[stepKey]bool{}
+	for _, r := range d.Removals() {
+		if r.Broker == m.opts.Node {
+			left[stepKey{r.ID, r.Index}] = true
+		}
+	}
+	for _, l := range followers {
+		if l.Old != nil && (d.IsSnapshot() || left[stepKey{l.Topic.ID, l.Index}]) && isBeingAdded(l.New, m.opts.Node) && m.topicConfig(l.Topic.Name).Log.Compact {
+			outdated = append(outdated, l)
+		}
+	}
+	return outdated
+}
+
+// isBeingAdded reports whether a reassignment adds a replica that no election relies on, and whether a leader has its records.
+func isBeingAdded(reg *image.Partition, id ids.NodeID) bool {
+	return reg != nil && reg.HasLeader() && slices.Contains(reg.Adding, id) && !slices.Contains(slices.Concat(reg.ISR, reg.ELR, reg.LastKnownELR), id)
 }

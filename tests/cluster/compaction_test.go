@@ -14,8 +14,20 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
-// A compacted partition is moved away from a broker that is down, and back. The broker's old log must not bring a deleted key back.
+// A compacted partition is moved away from a broker that is absent, and back. The broker's old log must not bring a deleted key back.
 func TestDeletedKeyStaysDeletedWhenItsPartitionMovesBack(t *testing.T) {
+	t.Run("stopped", func(t *testing.T) {
+		moveAwayAndBack(t, func(c *rig.Rig) { c.Stop(3) }, func(c *rig.Rig) { c.Restart(3) })
+	})
+	t.Run("cut off", func(t *testing.T) {
+		moveAwayAndBack(t, func(c *rig.Rig) {
+			c.Must(errors.Join(c.Isolate(3), c.Cut(3, 0)))
+			c.Until("broker 3 is fenced", func() bool { return c.Logged("Fencing a broker") > 0 })
+		}, func(c *rig.Rig) { c.Must(c.Heal()) })
+	})
+}
+
+func moveAwayAndBack(t *testing.T, leave, comeBack func(*rig.Rig)) {
 	rig.Run(t, func(t *testing.T) {
 		c := rig.Start(t, rig.Options{Nodes: 4, Controllers: 1, Properties: map[string]string{"log.cleaner.backoff.ms": "50"},
 			Topics: []rig.Topic{{Name: "t", Partitions: 1, Configs: map[string]string{
@@ -36,11 +48,13 @@ func TestDeletedKeyStaysDeletedWhenItsPartitionMovesBack(t *testing.T) {
 				c.Must(err)
 				return len(moves) == 0
 			})
-			c.Must(c.WaitInSync(c.Ctx))
+			if slices.Contains(replicas, 3) {
+				c.Must(c.WaitInSync(c.Ctx))
+			}
 		}
 		nothing := func() {}
 		hasKey := func() bool {
-			reader := c.NewClient(kgo.ConsumeTopics("t"))
+			reader := c.NewClient(kgo.ConsumeTopics("t"), kgo.SeedBrokers(c.Addresses(1).Client))
 			defer reader.Close()
 			for {
 				fetches := reader.PollFetches(c.Ctx)
@@ -52,13 +66,13 @@ func TestDeletedKeyStaysDeletedWhenItsPartitionMovesBack(t *testing.T) {
 
 		move(nothing, 1, 2, 3)
 		put("deleted", []byte("v"))
-		c.Stop(3)
+		leave(c)
 		move(nothing, 1, 2, 4)
 		put("deleted", nil)
 		for ; hasKey(); time.Sleep(110 * time.Millisecond) {
 			put("other", []byte("v")) // the cleaner works only on rolled segments
 		}
-		move(func() { c.Restart(3) }, 1, 2, 3)
+		move(func() { comeBack(c) }, 1, 2, 3)
 		move(nothing, 3)
 		if hasKey() {
 			t.Error("the deleted key has returned")
