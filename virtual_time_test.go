@@ -3,6 +3,7 @@ package gregor_test
 import (
 	"errors"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -89,4 +90,20 @@ func TestNetworkInMemory(t *testing.T) {
 	wantError(t, c.SetLink(1, gregor.Clients, gregor.Link{Latency: -1}), "negative")
 	wantError(t, c.StallConnections(1, 1, time.Second), "name two nodes")
 	wantError(t, start(t, gregor.ClusterOptions{InMemory: true}).CutOneWay(1, gregor.Clients), "set InMemoryNetwork")
+}
+
+func TestBubbleRefusesAClusterOnSockets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if _, err := gregor.StartCluster(t.Context(), gregor.ClusterOptions{InMemory: true}); err == nil || !strings.Contains(err.Error(), "set InMemoryNetwork") {
+			t.Errorf("the error is %v", err)
+		}
+	})
+}
+
+func TestClustersInMemoryHaveDifferentAddresses(t *testing.T) {
+	o := gregor.ClusterOptions{InMemory: true, InMemoryNetwork: true}
+	a, b := start(t, o), start(t, o)
+	if nc, err := a.Dial(t.Context(), "tcp", b.Addr(1)); err == nil {
+		t.Errorf("%s reaches the other cluster: %v", b.Addr(1), nc.Close())
+	}
 }

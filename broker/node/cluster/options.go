@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/broker/node/inprocess"
+	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/storage/objects"
 )
 
@@ -66,6 +67,9 @@ func (o Options) normalized() (Options, error) {
 		}
 	}
 	o.Nodes, o.LogDirs = max(o.Nodes, 1), max(o.LogDirs, 1)
+	if bubble.Inside() && !o.InMemoryNetwork {
+		errs = append(errs, errors.New("a socket would stop the clock of the synctest bubble: set InMemoryNetwork"))
+	}
 	if o.InMemory && o.Dir != "" {
 		errs = append(errs, errors.New("InMemory keeps nothing in Dir: set only one of them"))
 	}

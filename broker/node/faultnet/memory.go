@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -14,10 +15,13 @@ import (
 // firstFreePort is the lowest port that a network in memory chooses.
 const firstFreePort = 32768
 
+// networks gives each network other ports, so that the address of one cluster does not reach a node of another.
+var networks atomic.Uint32
+
 // NewInMemory returns a network that uses no socket. It is like one machine: only the port of an address counts. It must be closed.
 func NewInMemory() *Network {
 	n := New()
-	n.inMemory, n.lastPort = true, firstFreePort-1
+	n.inMemory, n.lastPort = true, firstFreePort-1+int(networks.Add(1)%128)*128
 	return n
 }
 
