@@ -91,7 +91,7 @@ func (p *producer) produce(perTick int) {
 	}
 	who := fmt.Sprintf("producer %d of %s", p.last.Producer, p.topic)
 	own, written := p.r.watch(&progress{name: who}), p.written
-	perTick = max(perTick, len(p.parts)/100)
+	perTick = max(perTick, len(p.parts)/100, len(p.parts)*int(p.r.stretched(tick).Milliseconds())/15_000) // a turn must not look like a stall
 	p.r.write(func(ctx context.Context) {
 		p.connect()
 		defer p.cl.Close()
