@@ -84,6 +84,7 @@ func (p *plan) brokers() (all, foreign []string) {
 
 func (p *plan) printResult(out io.Writer, kept string) {
 	fmt.Fprintf(out, "\nNode %d is the only voter now. Start it, then the other nodes, and add the other controllers as voters.\n", p.Config.ID)
+	fmt.Fprintln(out, "Do not recover another controller: each would lead a quorum of its own.")
 	if kept != "" {
 		fmt.Fprintf(out, "Its former metadata log is kept in %s: delete it when the cluster works.\n", kept)
 	}
