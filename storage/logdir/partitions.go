@@ -147,7 +147,10 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 	}
 	// A log that has lost its end gets these offsets again, and they are not compacted then. If they counted as clean, the cleaner
 	// would drop their tombstones and keep the deleted values.
-	if err := d.lowerCleaner(tp, l.EndOffset()); err != nil {
+	if l.Config().Compact {
+		err = d.lowerCleaner(tp, l.EndOffset())
+	}
+	if err != nil {
 		_ = l.Close(false)
 		return nil, s.openError(tp, d, err)
 	}
