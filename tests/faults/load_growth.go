@@ -64,7 +64,7 @@ func (g *growth) grow() error {
 func (g *growth) write(ctx context.Context) error {
 	cl := g.r.newClient(kgo.WithContext(ctx), kgo.DisableIdempotentWrite())
 	defer cl.Close()
-	return cl.ProduceSync(ctx, &kgo.Record{Topic: g.topic, Partition: g.added}).FirstErr()
+	return produceAndWait(ctx, cl, &kgo.Record{Topic: g.topic, Partition: g.added})
 }
 
 // missing returns the partitions from which the group has got no record.

@@ -157,7 +157,7 @@ func (w *onceWorker) transact(ctx context.Context, jobs []*kgo.Record, mayFail b
 	if err := w.producer.BeginTransaction(); err != nil {
 		return 0, err
 	}
-	if err := w.producer.ProduceSync(ctx, results...).FirstErr(); err != nil {
+	if err := produceAndWait(ctx, w.producer, results...); err != nil {
 		return 0, err
 	}
 	err = w.claim(ctx, jobs)

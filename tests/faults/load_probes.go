@@ -28,14 +28,9 @@ func startProbes(r *run) (func() error, error) {
 				begun := r.now()
 				cl := r.newClient(kgo.SeedBrokers(r.cluster.Addresses(id).Client), kgo.WithContext(ctx), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 				defer cl.Close()
-				answer := make(chan error, 1) // ProduceSync may never return after the client's context has ended
-				cl.Produce(ctx, &kgo.Record{Topic: t.Topic, Partition: int32(id - 1)}, func(_ *kgo.Record, err error) { answer <- err })
-				select {
-				case err := <-answer:
-					if r.unexpected(probe.name, err); err == nil {
-						probe.mark(begun)
-					}
-				case <-ctx.Done():
+				err := produceAndWait(ctx, cl, &kgo.Record{Topic: t.Topic, Partition: int32(id - 1)})
+				if r.unexpected(probe.name, err); err == nil {
+					probe.mark(begun)
 				}
 			})
 		})

@@ -118,3 +118,22 @@ func (p *producer) produce(perTick int) {
 		_ = p.cl.Flush(p.r.reading) // it fails only if the run gives up its clients
 	})
 }
+
+// produceAndWait replaces ProduceSync, which may never return after the client's context has ended.
+func produceAndWait(ctx context.Context, cl *kgo.Client, records ...*kgo.Record) error {
+	answers := make(chan error, len(records))
+	for _, record := range records {
+		cl.Produce(ctx, record, func(_ *kgo.Record, err error) { answers <- err })
+	}
+	for range records {
+		select {
+		case err := <-answers:
+			if err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
