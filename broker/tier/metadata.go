@@ -185,8 +185,6 @@ func (m *Manager) advanced(s *shard, changed map[ids.TopicIDPartition]bool) {
 	s.notify()
 }
 
-// The special timestamps of ListOffsets.
-
 // listOffset asks for an end of a partition. A new leader refuses to name the latest offset while that may be below its predecessor's.
 func (m *Manager) listOffset(tp ids.TopicPartition, leader ids.LeaderAndEpoch, which int64) (ids.Offset, error) {
 	if leader.Leader == ids.NoNode {

@@ -11,6 +11,9 @@ import (
 // producerIDBlock is the number of producer ids in one allocation.
 const producerIDBlock = 1000
 
+// ProducerIDFloor returns a producer id above those in use at a time, in ms since 1970. It grows faster than a cluster uses ids.
+func ProducerIDFloor(wallMs int64) int64 { return wallMs / 10 * producerIDBlock }
+
 // AllocateProducerIDs gives a broker a block of producer ids that were never allocated before.
 func AllocateProducerIDs(e *Env, req *kmsg.AllocateProducerIDsRequest) (Decision, error) {
 	b, refusal := e.checkEpoch(req.BrokerID, req.BrokerEpoch)
@@ -18,6 +21,11 @@ func AllocateProducerIDs(e *Env, req *kmsg.AllocateProducerIDsRequest) (Decision
 		return Decision{}, refusal
 	}
 	first := e.Image.ProducerIDs.Next
+	// Metadata that this controller has not written may be an old copy, which lacks later blocks. A producer whose id is used
+	// again would get its records acknowledged as retries, and never stored.
+	if e.Sessions.inherited {
+		first = max(first, ProducerIDFloor(e.Wall))
+	}
 	if first > math.MaxInt64-producerIDBlock {
 		return Decision{}, &Error{Code: kerr.UnknownServerError.Code}
 	}

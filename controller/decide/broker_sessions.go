@@ -16,6 +16,8 @@ import (
 type Sessions struct {
 	sessionMs int64
 	brokers   map[ids.NodeID]*session
+	// inherited is set if brokers had registered before this controller became active.
+	inherited bool
 }
 
 type session struct {
@@ -82,7 +84,7 @@ type SessionUpdate struct {
 // NewSessions returns the sessions of the brokers in the given image. The sessions of unfenced brokers
 // start at the current time, which is the parameter `now` (ms).
 func NewSessions(img *image.Image, sessionMs, now int64) *Sessions {
-	l := &Sessions{sessionMs: sessionMs, brokers: map[ids.NodeID]*session{}}
+	l := &Sessions{sessionMs: sessionMs, brokers: map[ids.NodeID]*session{}, inherited: img.Cluster.Brokers() > 0}
 	img.Cluster.EachBroker(func(b *image.Broker) bool {
 		s := newSession()
 		s.epoch, s.registered = b.Epoch, ids.Offset(b.Epoch)

@@ -27,7 +27,7 @@ func (e *Env) raiseLeaderEpochs(d *Decision, id ids.NodeID, ends []records.LogEn
 		if d.add(r, e.mv().PartitionVersion()); raised == nil {
 			raised = map[partitionKey]bool{}
 			d.Warning = fmt.Sprintf("Leader epochs are raised, because broker %d has logs that are newer than the metadata, such as %s-%d. "+
-				"If the metadata is from a backup, producer ids are used again too: see \"What is unsafe\" in the guide to backups", id, t.Name, key.index)
+				"If the metadata is from a backup, see \"What is unsafe\" in the guide to backups", id, t.Name, key.index)
 		}
 		raised[key] = true
 	}

@@ -32,7 +32,7 @@ func TestTopicsAreCreatedAndDeletedForGood(t *testing.T) {
 			total := int64(0)
 			ends.Each(func(o kadm.ListedOffset) { total += o.Offset })
 			if total != 1 {
-				t.Fatalf("round %d: %d records in a topic that was made anew", round, total)
+				t.Fatalf("round %d: %d records in a topic that was created again", round, total)
 			}
 			if _, err := adm.DeleteTopic(ctx, "again"); err != nil {
 				t.Fatalf("round %d: delete: %v", round, err)

@@ -20,7 +20,7 @@ func returnToOldMetadata(t *testing.T, replicas ...int32) *rig.Rig {
 	c := rig.Start(t, rig.Options{Nodes: 3})
 	c.CreateTopic("t", map[string]string{"internal.segment.bytes": "100"}, replicas)
 	write := func() {
-		writer := c.NewClient(kgo.DisableIdempotentWrite())
+		writer := c.NewClient()
 		for range 5 {
 			c.Must(writer.ProduceSync(c.Ctx, &kgo.Record{Topic: "t"}).FirstErr())
 		}
@@ -64,6 +64,16 @@ func moveTopicT(c *rig.Rig, replicas ...int32) {
 	req.Assign("t", 0, replicas)
 	resp, err := c.Admin.AlterPartitionAssignments(c.Ctx, req)
 	c.Must(errors.Join(err, resp.Error()))
+}
+
+func TestRecordsAreNotDroppedAsRetriesAfterTheMetadataWentBack(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := returnToOldMetadata(t, 1, 2, 3)
+		ends, err := c.Admin.ListEndOffsets(c.Ctx, "t")
+		if c.Must(errors.Join(err, ends.Error())); ends["t"][0].Offset != 10 {
+			t.Errorf("the log has %d of 10 acknowledged records", ends["t"][0].Offset)
+		}
+	})
 }
 
 func TestLeaderEpochsPassThoseOfLogsThatAreNewerThanTheMetadata(t *testing.T) {

@@ -75,7 +75,7 @@ func TestEveryControllerListsAllControllers(t *testing.T) {
 					return slices.Equal(members, []int{100, 101, 102}) && active == leads.ID(), nil
 				})
 				if err != nil {
-					t.Fatalf("%d tells of %v, active is %d: %v", s.ID(), members, active, err)
+					t.Fatalf("%d reports %v, active is %d: %v", s.ID(), members, active, err)
 				}
 			}
 			expectListed(q, false, 1)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -24,7 +25,6 @@ const (
 	clockOrigin         = 1767225600 // 2026-01-01, in seconds since 1970
 	secondsPerEpoch     = 2
 	offsetsPerEpoch     = 20_000
-	producerIDsPerEpoch = 200_000
 	maxEpochOfClock     = 1 << 29 // a wrong clock must leave enough epochs
 	maxEpochOfARecovery = math.MaxInt32 - 1_000_000
 )
@@ -32,7 +32,7 @@ const (
 // nextCounters returns numbers after all that the copies, or their lost ends, may have used.
 func nextCounters(copies []*logCopy, now time.Time) (counters, error) {
 	epoch := min(max(now.Unix()-clockOrigin, 0)/secondsPerEpoch, maxEpochOfClock)
-	offset, producerID := ids.Offset(epoch*offsetsPerEpoch), epoch*producerIDsPerEpoch
+	offset, producerID := ids.Offset(epoch*offsetsPerEpoch), decide.ProducerIDFloor(now.UnixMilli())
 	for _, c := range copies {
 		if epoch, offset = max(epoch, int64(c.Epoch)), max(offset, c.History.End); c.image == nil {
 			continue
