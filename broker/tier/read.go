@@ -115,10 +115,27 @@ func (t *task) keeps(segment ids.UUID) bool {
 	return t.shard.catalog.Log(t.id.Key()).State(segment) == catalog.CopyFinished
 }
 
+// readFailureAge is how long a failed read is reported. A consumer that still waits repeats its read sooner. If it has left, or
+// follows another leader, no later read would end the report. Damage stays reported, because it does not end by itself.
+const readFailureAge = 2 * time.Minute
+
 // reportRead must be called with mu.
 func (m *Manager) reportRead(t *task, err error) {
-	if !t.refresh.ended && m.ctx.Err() == nil && !errors.Is(err, context.Canceled) {
-		m.report(&t.reads, err)
+	if t.refresh.ended || m.ctx.Err() != nil || errors.Is(err, context.Canceled) {
+		return
+	}
+	switch m.report(&t.reads, err); {
+	case err == nil:
+	case t.forgetRead != nil:
+		t.forgetRead.Reset(readFailureAge)
+	default:
+		t.forgetRead = time.AfterFunc(readFailureAge, func() {
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			if !remote.IsDamage(t.reads.err) {
+				m.report(&t.reads, nil)
+			}
+		})
 	}
 }
 

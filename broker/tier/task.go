@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
@@ -34,6 +35,8 @@ type task struct {
 	wakes    []func()      // of reads that wait for readable
 	view     *catalog.View
 	reads    outcome
+	// forgetRead ends the failure in `reads`; nil before the first one.
+	forgetRead *time.Timer
 
 	checksMissing bool // see reportIfKept
 
@@ -95,7 +98,9 @@ func (m *Manager) endTask(t *task) {
 	if t.shard != nil {
 		delete(t.shard.tasks, t)
 	}
-	m.report(&t.reads, nil)
+	if m.report(&t.reads, nil); t.forgetRead != nil {
+		t.forgetRead.Stop()
+	}
 	m.wakeReads(t)
 	delete(m.tasks, t.replica)
 }
@@ -230,10 +235,14 @@ func (m *Manager) asLeader(t *task, do func(*situation) error) func() error {
 		if s == nil || !s.leader {
 			return err
 		}
-		if err := do(s); err != nil && s.role.Err() == nil && t.replica.CheckLeader(s.Epoch) == nil {
+		switch err := do(s); {
+		case err == nil || s.role.Err() != nil || t.replica.CheckLeader(s.Epoch) != nil:
+			return nil
+		case errors.Is(err, errLocal) && errors.Is(err, replica.ErrNotLeader): // the broker is cut off, and has logged that
+			return errLater
+		default:
 			return err
 		}
-		return nil
 	}
 }
 

@@ -283,3 +283,20 @@ func TestSeparateControllersAndAnAuthorizer(t *testing.T) {
 		}
 	})
 }
+
+func TestFailedReadIsNotReportedLongAfterItsConsumerHasLeft(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTiered(t, 1)
+		c.create("t", []int32{1})
+		c.produce("t", 2*segmentRecords+1)
+		c.awaitOffset("t", localStart, 2*segmentRecords)
+		c.store.Set(objectstest.Fault{Op: objectstest.Get, Key: "/0/", Err: objectstest.ErrInjected})
+		reader := c.NewClient(kgo.ConsumeTopics("t"))
+		c.awaitStats(1, "t", "the error is shown", func(s tier.PartitionStats) bool { return s.Error != "" })
+		reader.Close()
+		c.store.Set()
+		if !rig.Within(3*time.Minute, func() bool { return c.Logged("Reading from remote storage no longer fails") > 0 }) {
+			t.Error("the failure is still reported")
+		}
+	})
+}

@@ -79,6 +79,7 @@ type transactor struct {
 	topicID [16]byte
 	steady  bool // it abandons no transaction, and so keeps its epoch through a fault
 	aborts  int  // of 50 transactions
+	inARow  int  // aborts since the last commit
 	done    *progress
 	list    []history.Transaction
 	commits []history.Commit // one for each entry of list
@@ -173,10 +174,11 @@ func (t *transactor) run(ctx context.Context, txn *history.Transaction, offset i
 	switch n := t.rnd.IntN(50); {
 	case n < 2 && !t.steady && t.r.writing.Err() == nil:
 		return context.Canceled
-	case n <= t.aborts:
+	case n <= t.aborts && t.inARow < 4: // more would look like a client that stands still
+		t.inARow++
 		return t.cl.EndTransaction(ctx, kgo.TryAbort)
 	}
-	txn.Outcome = history.Unknown
+	txn.Outcome, t.inARow = history.Unknown, 0
 	err := t.cl.EndTransaction(ctx, kgo.TryCommit)
 	if err == nil {
 		txn.Outcome = history.OK
