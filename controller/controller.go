@@ -249,6 +249,12 @@ func (c *Controller) LeaderAddress() string { return c.node.LeaderAddress() }
 // OtherHistory returns an error while this node has no leader because the controllers have another history of the metadata.
 func (c *Controller) OtherHistory() error { return c.node.OtherHistory() }
 
+// Leader returns the leader of the quorum, as far as this node knows.
+func (c *Controller) Leader() ids.LeaderAndEpoch { return c.active.Leader() }
+
+// SetRivals lets DescribeQuorum report the leaders of other quorums of this cluster, one in each line.
+func (c *Controller) SetRivals(lines []string) { c.node.SetRivals(lines) }
+
 // Metrics returns the controller's metrics. Publishers must not call it.
 func (c *Controller) Metrics() active.Metrics { return c.active.Metrics() }
 

@@ -50,24 +50,28 @@ func AskControllers(ctx context.Context, o Options, clusterID string, addresses 
 // askController sends a Fetch with epoch 0. No leader has this epoch, so each controller refuses it and names its own.
 // DescribeQuorum would not do: without a leader, its answer is the same for an old quorum as for none.
 func (n *Node) askController(ctx context.Context, clusterID, address string) format.QuorumView {
+	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	partition.CurrentLeaderEpoch, partition.LastFetchedEpoch = 0, 0
+	req.Version, req.ClusterID, req.ReplicaID = 12, &clusterID, -1
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: ids.MetadataTopic, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	resp, err := n.sendToController(ctx, address, req)
+	if err != nil {
+		return format.QuorumView{Address: address, Err: err}
+	}
+	return quorumView(address, resp.(*kmsg.FetchResponse))
+}
+
+func (n *Node) sendToController(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	c, err := conn.DialNode(ctx, func(ctx context.Context) (net.Conn, error) {
 		return n.dialer(n.cfg.ControllerNames[0], askTimeout).Dial(ctx, address)
 	}, "gregor-format")
 	if err != nil {
-		return format.QuorumView{Address: address, Err: err}
+		return nil, err
 	}
 	defer c.Close()
-	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	partition.CurrentLeaderEpoch, partition.LastFetchedEpoch = 0, 0
-	req.Version, req.ClusterID, req.ReplicaID = 12, &clusterID, -1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: ids.MetadataTopic, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-	resp, err := c.Do(ctx, req)
-	if err != nil {
-		return format.QuorumView{Address: address, Err: err}
-	}
-	return quorumView(address, resp.(*kmsg.FetchResponse))
+	return c.Do(ctx, req)
 }
 
 func quorumView(address string, resp *kmsg.FetchResponse) format.QuorumView {

@@ -53,6 +53,9 @@ func (n *Node) assemble() error {
 	if err := n.assembleSecurity(stores, users); err != nil {
 		return err
 	}
+	if err := n.refuseSecondRecovery(); err != nil {
+		return err
+	}
 	if err := n.openAuditLog(); err != nil {
 		return err
 	}
@@ -63,6 +66,7 @@ func (n *Node) assemble() error {
 		if err := n.controllers.open(n.cfg, n.security, n.ports.controller, n.controller.Handler()); err != nil {
 			return err
 		}
+		n.background(n.watchRivals)
 	}
 	n.background(certs.watch) // a broker with a wrong certificate cannot join until it gets a new one
 	n.background(func(ctx context.Context) { n.folders.disk.watch(ctx, n.fail) })

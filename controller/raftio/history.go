@@ -125,10 +125,16 @@ func (n *Node) logConflicts(conflicts []raft.Conflict) {
 	}
 }
 
+// SetRivals adds the leaders of other quorums to the conflicts. The core does not know them, because they send it no message.
+func (n *Node) SetRivals(lines []string) { n.rivals.Store(&lines) }
+
 // describeConflicts adds the conflicts to a response, if the request asks for them. Callers hold mu.
 func (n *Node) describeConflicts(req *kmsg.DescribeQuorumRequest, resp *kmsg.DescribeQuorumResponse) {
 	if _, asked := records.ConflictsIn(&req.UnknownTags); asked {
 		var lines []string
+		if rivals := n.rivals.Load(); rivals != nil {
+			lines = slices.Clone(*rivals)
+		}
 		for _, x := range n.driver.core.Conflicts(n.now()) {
 			lines = append(lines, x.Text)
 		}

@@ -29,6 +29,7 @@ type Node struct {
 	logEnd          ids.Offset           // end offset of the log on disk; only the loop uses it
 	conflictLogged  map[ids.NodeID]int64 // time of the last line about each node; only the loop uses it
 	closing         atomic.Bool
+	rivals          atomic.Pointer[[]string] // see SetRivals
 
 	// mu guards the core and the fields below. Append must know the offsets that the core will assign, so
 	// the core and these fields have the same lock. mu is held only for work in memory, never while the

@@ -12,6 +12,13 @@ const ConflictsCure = "Controllers were formatted again or restored from an old 
 	"gregor quorum recover with the newest __cluster_metadata-0 of the other nodes. To give up a node's metadata instead, stop it and move this folder out of its log directory " +
 	`(see "Two histories of the metadata" in the troubleshooting guide)`
 
+// SecondQuorum is part of the description of a conflict between two leaders, which has its own cure.
+const (
+	SecondQuorum     = "leads a second quorum of this cluster"
+	SecondQuorumCure = "Several controllers were recovered, or old ones have returned: keep the recovered quorum that most brokers follow. Stop the nodes of the other, " +
+		`move their __cluster_metadata-0 out of their log directories, and let them join (see "When things are lost" in the guide)`
+)
+
 // ConflictsIn returns the lines in extensions.ConflictsTag, and whether the field is present.
 func ConflictsIn(tags *kmsg.Tags) (lines []string, present bool) {
 	tags.Each(func(tag uint32, value []byte) {

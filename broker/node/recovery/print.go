@@ -59,7 +59,7 @@ func (p *plan) printPlan(out io.Writer) {
 	fmt.Fprintf(out, "  Epochs continue at %d, the metadata log at offset %d, and producer ids at %d.\n", p.next.epoch, p.next.offset, p.next.producerID)
 	brokers, foreign := p.brokers()
 	list("Each partition waits for all its replicas, and then elects the longest log. Start or unregister each broker", brokers)
-	list("Apache Kafka cannot compare logs, so run this version of gregor on these brokers", foreign)
+	list("Apache Kafka cannot compare logs, so --execute needs --brokers-upgraded, and this version of gregor on these brokers", foreign)
 	list("These moves end, and keep both the old and the new replicas", p.moving)
 	list("These topics get unclean.leader.election.enable=false; undo that when they have leaders", p.unclean)
 	list("These topics adopt replicas; new topics keep all records until you set their retention", p.adopted)
@@ -70,11 +70,20 @@ func (p *plan) printPlan(out io.Writer) {
 	list("These topics cannot be adopted, because their topic ids differ or are missing", p.ambiguous)
 }
 
-// brokers returns the ids of all brokers, and of those that last ran Apache Kafka or an earlier gregor.
+// brokers returns the ids of all brokers, and of those that last ran Apache Kafka or an earlier gregor and have logs to compare.
 func (p *plan) brokers() (all, foreign []string) {
+	compares := map[ids.NodeID]bool{}
+	p.image.Topics.Each(func(t *image.Topic) bool {
+		for _, part := range t.Partitions {
+			for _, id := range part.Replicas {
+				compares[id] = compares[id] || len(part.Replicas) > 1
+			}
+		}
+		return true
+	})
 	p.image.Cluster.EachBroker(func(b *image.Broker) bool {
 		id := strconv.Itoa(int(b.ID))
-		if all = append(all, id); b.Incarnation != (ids.UUID{}) && !b.Incarnation.KeepsQueueSettings() {
+		if all = append(all, id); compares[b.ID] && b.Incarnation != (ids.UUID{}) && !b.Incarnation.KeepsQueueSettings() {
 			foreign = append(foreign, id)
 		}
 		return true

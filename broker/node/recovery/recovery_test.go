@@ -32,14 +32,14 @@ func must(t *testing.T, err error) {
 }
 
 // logOf returns a segment that creates topics. Logs with different times have different histories.
-func logOf(t *testing.T, began int64, topics int) (segment []byte) {
+func logOf(t *testing.T, began int64, topics int, more ...records.Record) (segment []byte) {
 	recs := []records.Record{&records.FeatureLevelRecord{Name: image.MetadataVersionFeature, FeatureLevel: 21}}
 	for i := range topics {
 		id := ids.TopicID{1, byte(i)}
 		recs = append(recs, &records.TopicRecord{Name: fmt.Sprint("t", i), TopicID: id},
 			&records.PartitionRecord{TopicID: id, Replicas: []ids.NodeID{1, 2}, ISR: []ids.NodeID{1}, Leader: 1, LeaderEpoch: 7})
 	}
-	for i, r := range recs {
+	for i, r := range append(recs, more...) {
 		b := batch.NewBuilder(batch.Options{BaseOffset: ids.Offset(i), LeaderEpoch: 1})
 		b.Append(began, nil, records.Append(nil, r, 0), nil)
 		v, err := b.Bytes()
@@ -205,4 +205,15 @@ func TestAdoptionFillsGapsAndLeavesOtherTopicIDs(t *testing.T) {
 		img.Configs.Topic("new")["retention.ms"] != "-1" || !strings.Contains(out.String(), "differ or are missing: t0") {
 		t.Errorf("%d partitions after:\n%s", img.Topics.PartitionCount(), out)
 	}
+}
+
+func TestRecoveryIsRefusedForBrokersThatCannotCompareLogs(t *testing.T) {
+	o := options(t)
+	putNode(t, o.FS, "/own", "c", 1, logOf(t, 1, 1, &records.RegisterBrokerRecord{BrokerID: 2, IncarnationID: ids.UUID{4}},
+		&records.RegisterBrokerRecord{BrokerID: 3, IncarnationID: ids.UUID{5}})) // broker 3 has no replica
+	if err := Run(o, io.Discard); !strings.Contains(fmt.Sprint(err), "Apache Kafka or an earlier gregor: 2. ") || ownCopy(o).Voters.Len() != 0 {
+		t.Fatal(err)
+	}
+	o.BrokersUpgraded = true
+	must(t, Run(o, io.Discard))
 }
