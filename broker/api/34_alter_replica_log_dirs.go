@@ -59,9 +59,9 @@ func (h alterReplicaLogDirs) alter(tp ids.TopicPartition, dir string) int16 {
 	if err == nil {
 		return 0
 	}
-	h.log.Warn("cannot move a replica to another log directory", zap.Stringer("partition", tp), zap.String("dir", dir), zap.Error(err))
 	if errors.Is(err, replica.ErrNotLeader) {
 		return kerr.ReplicaNotAvailable.Code // Kafka uses this code here, and not NOT_LEADER_OR_FOLLOWER
 	}
+	h.log.Warn("cannot move a replica to another log directory", zap.Stringer("partition", tp), zap.String("dir", dir), zap.Error(err))
 	return Code(err)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/internal/balance"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -21,7 +22,7 @@ import (
 // the new copy is marked as future. A failed directory has the error KAFKA_STORAGE_ERROR. The lag of a
 // replica is the distance from its log end to the high watermark. The lag of a future copy is the
 // distance from its log end to the log end of the current copy. A request with extensions.StraysTag also gets the stray folders and missing records,
-// and one with extensions.TierStatsTag the remote logs.
+// one with extensions.VolumeTag the file systems, and one with extensions.TierStatsTag the remote logs.
 //
 // Versions: 2 flexible, 3 error code, 4 space (KIP-827), 5 cordoned (KIP-1066).
 
@@ -56,6 +57,10 @@ func (h describeLogDirs) handle(c *conn.Call, req *kmsg.DescribeLogDirsRequest) 
 		} else if withStrays {
 			text, _ := json.Marshal(d.Strays) // two numbers cannot fail
 			out.UnknownTags.Set(extensions.StraysTag, text)
+		}
+		if _, asked := conn.TagValue(&req.UnknownTags, extensions.VolumeTag); asked {
+			text, _ := json.Marshal(balance.VolumeInfo{ID: d.Volume, Freeing: d.Freeing}) // a text and a number cannot fail
+			out.UnknownTags.Set(extensions.VolumeTag, text)
 		}
 		if list := missing[d.Path]; len(list) > 0 {
 			text, _ := json.Marshal(list) // numbers and texts cannot fail

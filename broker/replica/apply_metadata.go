@@ -16,6 +16,7 @@ import (
 // image.Publisher. It leaves all work on files to other goroutines, because the next change may be a failover.
 func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	retiered := m.recordTieredTopics(d, img)
+	m.lastCopies.add(d, img, m.opts.Node)
 	m.collectEvidence(d)
 	m.image.Store(img)
 	defer m.lease.metadataApplied(img)
@@ -23,6 +24,7 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 		local := t.Local(m.opts.Node)
 		local.Deleted = append(local.Deleted, m.outdatedReplicas(d, local.Followers)...)
 		m.deletePartitions(d, local.Deleted)
+		m.lastCopies.drop(m.opts.Node, m.replays(), local.Leaders, local.Followers, local.Deleted)
 		m.dropCounters(t.Deleted)
 		if len(local.Deleted) > 0 {
 			m.inBackground(m.finishRemovals)

@@ -19,6 +19,9 @@ func (m *Manager) Start() {
 	if cleanerEnabled(m.broker.Load()) {
 		newCleaner(m).startThread()
 	}
+	if m.opts.DialBroker != nil {
+		m.workers.Go(strayRemover{m}.run)
+	}
 	m.workers.Go(m.disks.watchHangs)
 	for _, d := range m.disks.all {
 		m.workers.Go(func() { m.disks.watchSpace(d) })

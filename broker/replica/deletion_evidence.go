@@ -30,6 +30,8 @@ func (m *Manager) departureOf(d *image.Delta, l image.LocalPartition) departure 
 		return departure{}
 	case l.New == nil:
 		return departure{why: deletion.TopicDeleted}
+	case m.lastCopies.has(l.Topic.ID, l.Index):
+		return departure{}
 	}
 	return departure{why: deletion.Reassigned}
 }
@@ -50,8 +52,12 @@ func (m *Manager) collectEvidence(d *image.Delta) {
 		return
 	}
 	for _, r := range d.Removals() {
-		if r.Broker == m.opts.Node {
-			m.opts.Logs.AddEvidence(ids.TopicPartition{Topic: r.Name, Partition: r.Index}, logdir.Evidence{Why: deletion.Reassigned, Topic: r.ID, Before: r.Epoch})
+		if r.Broker == m.opts.Node && !d.IsSnapshot() && !m.lastCopies.has(r.ID, r.Index) {
+			if tp := (ids.TopicPartition{Topic: r.Name, Partition: r.Index}); r.InSync {
+				m.opts.Logs.AddEvidence(tp, logdir.Evidence{Why: deletion.Reassigned, Topic: r.ID, Before: r.Epoch})
+			} else if committed := m.opts.Logs.HighWatermark(tp); committed > 0 {
+				m.opts.Logs.AddEvidence(tp, logdir.Evidence{Topic: r.ID, Before: r.Epoch, Committed: committed})
+			}
 		}
 		for i := range r.Partitions {
 			m.opts.Logs.AddEvidence(ids.TopicPartition{Topic: r.Name, Partition: i}, logdir.Evidence{Why: deletion.TopicDeleted, Topic: r.ID, Before: logdir.AnyEpoch})

@@ -10,6 +10,8 @@ import (
 // LogDir describes a log directory.
 type LogDir struct {
 	Path        string
+	Volume      string // see logdir.Dir.VolumeID
+	Freeing     int64  // see logdir.Set.Freeing
 	Offline     bool
 	Cordoned    bool
 	Total, Free int64 // bytes, -1 when unknown
@@ -88,7 +90,7 @@ type copyStatus struct {
 }
 
 func (m *Manager) describe(d *logdir.Dir, parts []LogDirPartition) LogDir {
-	out := LogDir{Path: d.Path, Total: -1, Free: -1, Strays: d.Strays(), Partitions: parts}
+	out := LogDir{Path: d.Path, Volume: d.VolumeID(), Freeing: m.opts.Logs.Freeing(d), Total: -1, Free: -1, Strays: d.Strays(), Partitions: parts}
 	if free, total, err := d.Space(); err == nil && total > 0 {
 		out.Free, out.Total = free, total
 	}

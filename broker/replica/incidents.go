@@ -48,7 +48,7 @@ var incidentLines = [incidentKinds]struct {
 	logRestarted:          {zap.WarnLevel, "All records of a follower are removed, and it restarts at the leader's log start: retention or a deletion has passed it"},
 	logReplaced:           {zap.WarnLevel, "The log directory of a replica no longer exists; the replica begins with an empty log in another directory"},
 	topicIDLost:           {zap.WarnLevel, "The topic id of a log was lost in a crash; the log is kept as a stray, and its records are copied from the leader"},
-	strayLog:              {zap.WarnLevel, "The metadata does not assign a log to this broker, and has no record of its deletion; it is kept as a stray: delete its folder if the topic lacks no records"},
+	strayLog:              {zap.WarnLevel, "The metadata does not assign a log to this broker, and no other complete copy is known; it is kept as a stray: if its folder stays although the topic lacks no records, delete it"},
 	followerRemoved:       {zap.WarnLevel, "The ISR shrinks, because a follower lags or its disk has failed or is full"},
 	isrShrank:             {zap.InfoLevel, "The ISR shrinks, because the controller has removed a broker that stops or is fenced"},
 	copyFailed:            {zap.WarnLevel, "Cannot copy a partition from its leader; retrying"},

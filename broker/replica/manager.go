@@ -79,6 +79,7 @@ type Manager struct {
 	registered atomic.Bool
 	// straysSought is set before MarkStrays reads the image.
 	straysSought atomic.Bool
+	lastCopies   lastCopies
 	// tieredLogged has the names of the tiered topics that were logged. Only Apply uses it.
 	tieredLogged map[string]bool
 

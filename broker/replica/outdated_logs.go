@@ -23,7 +23,11 @@ func (m *Manager) deleteOutdatedLogs(img *image.Image) {
 			continue
 		}
 		if p, err := m.Get(tp); err == nil && p.topic.settings().Log.Compact {
-			m.opts.Logs.RemovePartition(tp, logdir.Evidence{Why: deletion.Copied, Topic: p.topic.id, Before: reg.LeaderEpoch + 1})
+			var evidence []logdir.Evidence
+			if !m.lastCopies.has(p.topic.id, p.index) {
+				evidence = []logdir.Evidence{{Why: deletion.Copied, Topic: p.topic.id, Before: reg.LeaderEpoch + 1}}
+			}
+			m.opts.Logs.RemovePartition(tp, evidence...)
 			deleted++
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -172,11 +173,20 @@ func (p *Partition) copyBatch(ctx context.Context, log *partlog.Log, from ids.No
 // fetchAsConsumer returns committed batches of another replica; the first one also if it is larger than maxBytes. Both leaders and
 // followers serve consumers.
 func (p *Partition) fetchAsConsumer(ctx context.Context, peer Peer, id ids.NodeID, offset ids.Offset, maxBytes int32) ([]byte, error) {
+	got, err := consume(ctx, peer, p.m.Image(), p.topic.id, p.TP(), offset, maxBytes)
+	if err != nil {
+		return nil, fmt.Errorf("broker %d: %w", id, err)
+	}
+	return got.RecordBatches, nil
+}
+
+// consume sends the Fetch of a consumer, which does not wait for records.
+func consume(ctx context.Context, peer Peer, img *image.Image, topic ids.TopicID, tp ids.TopicPartition, offset ids.Offset, maxBytes int32) (*kmsg.FetchResponseTopicPartition, error) {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.SessionEpoch, req.MaxBytes = fetchVersion(p.m.Image().Features.MetadataVersion()), -1, -1, max(maxBytes, 1<<20)
+	req.Version, req.ReplicaID, req.SessionEpoch, req.MaxBytes = fetchVersion(img.Features.MetadataVersion()), -1, -1, max(maxBytes, 1<<20)
 	t, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.index, int64(offset), maxBytes
-	t.Topic, t.TopicID, t.Partitions = p.topic.name, p.topic.id, append(t.Partitions, part)
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = tp.Partition, int64(offset), maxBytes
+	t.Topic, t.TopicID, t.Partitions = tp.Topic, topic, append(t.Partitions, part)
 	req.Topics = append(req.Topics, t)
 	resp, err := peer.Do(ctx, req)
 	if err != nil {
@@ -184,11 +194,8 @@ func (p *Partition) fetchAsConsumer(ctx context.Context, peer Peer, id ids.NodeI
 	}
 	r, ok := resp.(*kmsg.FetchResponse)
 	if !ok || r.ErrorCode != 0 || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return nil, fmt.Errorf("broker %d does not return the batch", id)
+		return nil, errors.New("it does not return the batch")
 	}
 	got := &r.Topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
-		return nil, fmt.Errorf("broker %d: %w", id, err)
-	}
-	return got.RecordBatches, nil
+	return got, kerr.ErrorForCode(got.ErrorCode)
 }

@@ -2,7 +2,7 @@
 // neither a plan nor a slow broker delays the controller's loop. It stores nothing: its moves are ordinary reassignments, and the next
 // controller knows them by their throttles.
 //
-// core.go and plan.go decide; this file has the goroutine, the clock and the requests.
+// core.go, plan.go, disks.go and gaps.go decide; this file has the goroutine, the clock and the requests.
 package balancer
 
 import (
@@ -130,19 +130,27 @@ func (b *Balancer) turn(ctx context.Context) (s settings, busy bool) {
 		b.term, b.core = term, newCore(b.o.Logger)
 	}
 	defer func(c *core) {
-		b.metrics.Store(&Metrics{Waiting: len(c.waiting), Running: c.running, Obstacles: c.obstacles, Paused: c.pause != "" || c.unread != ""})
+		b.metrics.Store(&Metrics{Waiting: len(c.waiting), Running: c.running + len(c.disks.moves), Obstacles: c.obstacles, Paused: c.pause != "" || c.unread != ""})
 	}(b.core)
 	if term.Leader != b.o.Self {
 		return s, false
 	}
 	step, plan := b.core.turn(img, s, b.now())
 	if step != nil {
+		var places []balance.DiskMove
+		for _, m := range step.Start {
+			places = append(places, m.Places...)
+		}
+		b.alterDirs(ctx, img, places) // a broker that refuses chooses by free space
 		b.core.started(b.take(ctx, *step), b.now())
 	}
-	if plan {
+	if plan || b.core.mustLook(b.now()) {
 		if dirs, err := b.measure(ctx, img); err == nil {
-			b.core.plan(img, dirs, s, b.now())
-		} else if ctx.Err() == nil {
+			b.alterDirs(ctx, img, b.core.watchDisks(dirs, s, b.now()))
+			if b.core.watchGaps(img, dirs, s, b.now()); plan {
+				b.alterDirs(ctx, img, b.core.plan(img, dirs, s, b.now()))
+			}
+		} else if plan && ctx.Err() == nil {
 			b.core.failedToPlan(err, s, b.now())
 		}
 	}
@@ -170,6 +178,22 @@ func (b *Balancer) take(ctx context.Context, step decide.BalancerStep) []balance
 	return nil
 }
 
+// alterDirs sends brokers the log directories for some replicas. The next plan shows what has become of them.
+func (b *Balancer) alterDirs(parent context.Context, img *image.Image, moves []balance.DiskMove) {
+	ctx, cancel := context.WithTimeout(parent, timeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	for id, req := range balance.AlterRequests(moves) {
+		asking.Go(func() {
+			if err := balance.AlterError(b.o.Ask(ctx, img.Cluster.Broker(ids.NodeID(id)), req)); err != nil && parent.Err() == nil {
+				b.o.Logger.Warn("A broker has not taken the disks that the balancer has chosen; with ACLs, the controller's user needs ALTER on the cluster",
+					zap.Int32("broker", id), zap.Error(err))
+			}
+		})
+	}
+	asking.Wait()
+}
+
 // measure asks all running brokers for their log directories.
 func (b *Balancer) measure(ctx context.Context, img *image.Image) (logDirs, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -184,9 +208,7 @@ func (b *Balancer) measure(ctx context.Context, img *image.Image) (logDirs, erro
 		if broker.Active() {
 			asked++
 			go func() {
-				req := kmsg.NewPtrDescribeLogDirsRequest()
-				req.Version = req.MaxVersion()
-				resp, err := b.o.Ask(ctx, broker, req)
+				resp, err := b.o.Ask(ctx, broker, balance.DescribeRequest())
 				var dirs balance.LogDirs
 				if err == nil {
 					dirs, err = balance.ReadLogDirs(resp.(*kmsg.DescribeLogDirsResponse))

@@ -49,6 +49,9 @@ type core struct {
 	pause     string   // why no move starts; "" = moves start
 	unread    string   // why the last plan was not made
 	running   int
+	gaps      map[copyKey]gap
+	lookDue   int64 // when the sizes are read again while moves run
+	disks     diskWork
 }
 
 func newCore(log *zap.Logger) *core {
@@ -62,7 +65,7 @@ func (c *core) turn(img *image.Image, s settings, now int64) (step *decide.Balan
 		c.waiting = nil
 	}
 	if !s.enabled {
-		c.pause, c.unread, c.obstacles = "", "", 0
+		c.pause, c.unread, c.obstacles, c.disks = "", "", 0, diskWork{}
 		clear(c.absent) // nobody watches the brokers meanwhile
 	}
 	due := s.enabled && len(c.waiting) == 0 && now >= c.planDue

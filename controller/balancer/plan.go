@@ -16,15 +16,15 @@ import (
 // logDirs are the answers of the running brokers.
 type logDirs map[int32]balance.LogDirs
 
-// plan makes the next plan. While somebody else moves replicas, it only replaces those of dead brokers.
-func (c *core) plan(img *image.Image, dirs logDirs, s settings, now int64) {
+// plan makes the next plan, and returns the moves between disks that start now. While somebody else moves replicas, it only replaces those of dead brokers.
+func (c *core) plan(img *image.Image, dirs logDirs, s settings, now int64) []balance.DiskMove {
 	cluster := c.cluster(img, dirs)
 	c.full, c.unread, c.planDue = map[ids.NodeID]bool{}, "", now+s.interval
 	for _, b := range cluster.Brokers {
-		c.full[ids.NodeID(b.ID)] = b.Full(b.Capacity - b.Free)
+		c.full[ids.NodeID(b.ID)] = b.LogDirs.HasFullDisk()
 	}
 	if c.lackingReplica() != "" {
-		return
+		return nil
 	}
 	moving := 0
 	for _, p := range cluster.Partitions {
@@ -58,6 +58,7 @@ func (c *core) plan(img *image.Image, dirs logDirs, s settings, now int64) {
 		}
 	}
 	c.advice = advice
+	return c.startDiskMoves(plan.DiskMoves, dirs, now)
 }
 
 // failedToPlan postpones the plan, because nothing is guessed.
@@ -70,7 +71,7 @@ func (c *core) failedToPlan(err error, s settings, now int64) {
 
 func (c *core) cluster(img *image.Image, dirs logDirs) (cluster balance.Cluster) {
 	for _, id := range slices.Sorted(maps.Keys(c.states)) {
-		b := balance.Broker{ID: int32(id), State: c.states[id]}
+		b := balance.Broker{ID: int32(id), State: c.states[id], LogDirs: dirs[int32(id)]}
 		if registered := img.Cluster.Broker(id); registered != nil && registered.Rack != nil {
 			b.Rack = *registered.Rack
 		}

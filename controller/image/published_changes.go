@@ -75,11 +75,22 @@ type Removal struct {
 	Broker ids.NodeID // NoNode if the topic is deleted
 	Index  int32
 	Epoch  ids.LeaderEpoch // of the partition after the record
+	InSync bool            // the replica was in the ISR before the record
 }
 
 // Removals returns the removals in the order of their records. Unlike Topics, it includes what the same delta has
 // created, and nothing that is only missing from a snapshot.
 func (d *Delta) Removals() []Removal { return d.topicsEdit.removals }
+
+// UncleanElection describes a record that elects a leader which may lack committed records.
+type UncleanElection struct {
+	ID       ids.TopicID
+	Index    int32
+	Replicas []ids.NodeID // before the record
+}
+
+// UncleanElections also returns the elections that later records of the delta have replaced.
+func (d *Delta) UncleanElections() []UncleanElection { return d.topicsEdit.elections }
 
 // Cluster returns the changed registrations, or nil.
 func (d *Delta) Cluster() *ClusterDelta { return d.cluster }

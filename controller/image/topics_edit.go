@@ -21,6 +21,7 @@ type topicsEdit struct {
 	byName    map[string]*topicEdit // the topics of byID that are not deleted
 	deleted   map[ids.TopicID]*Topic
 	removals  []Removal
+	elections []UncleanElection
 	allocator *allocator // allocates partitions; set only by a Loader
 }
 
@@ -162,10 +163,14 @@ func (t *topicsEdit) change(r *records.PartitionChangeRecord) error {
 	if err != nil {
 		return replayErrorf("%s-%d: %v", e.name, i, err)
 	}
+	if old := e.next[i]; p.HasLeader() && p.Leader != old.Leader && (p.Recovering || old.Recovering || !old.HasLeader() && !old.IsEligible(p.Leader)) {
+		t.elections = append(t.elections, UncleanElection{e.id, r.PartitionID, old.Replicas})
+	}
 	if r.Replicas != nil {
 		for _, id := range e.next[i].Replicas {
 			if !p.Has(id) {
-				t.removals = append(t.removals, Removal{Name: e.name, ID: e.id, Broker: id, Index: r.PartitionID, Epoch: p.LeaderEpoch})
+				t.removals = append(t.removals, Removal{Name: e.name, ID: e.id, Broker: id, Index: r.PartitionID, Epoch: p.LeaderEpoch,
+					InSync: slices.Contains(e.next[i].ISR, id)})
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-// Package balance plans moves of replicas between brokers. The commands and the active controller use the same planner.
+// Package balance plans moves of replicas between brokers, and between the disks of a broker. The commands and the active controller use the same planner.
 // It is pure: the same cluster gives the same plan.
 package balance
 
@@ -23,6 +23,8 @@ type Broker struct {
 	State State
 	// Capacity and Free are the bytes of all its disks, and their free part. A Capacity of 0 means not known.
 	Capacity, Free int64
+	// LogDirs lets the plan choose among its disks. It may be empty.
+	LogDirs LogDirs
 }
 
 // Partition is a partition as it is now.
@@ -58,6 +60,17 @@ type Move struct {
 	From, To  []int32
 	Bytes     int64  // to copy, for all new replicas together
 	Reason    string // such as "broker 3 is drained"
+	// Places has the directories for the new replicas on brokers with several disks. The brokers must know them before the move starts.
+	Places []DiskMove
+}
+
+// DiskMove puts a replica into a log directory of its broker (KIP-113).
+type DiskMove struct {
+	Key
+	Broker   int32
+	From, To string // From is "" for a replica that does not exist yet
+	Bytes    int64
+	Reason   string
 }
 
 // Obstacle is a partition that needs a move and cannot get it.
@@ -70,6 +83,7 @@ type Obstacle struct {
 // Plan has at most one move for each partition, the most urgent first.
 type Plan struct {
 	Moves     []Move
+	DiskMoves []DiskMove // of replicas that stay on their brokers
 	Obstacles []Obstacle
 	// Warnings say what an operator should know, although the plan is complete.
 	Warnings []string

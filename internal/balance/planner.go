@@ -42,9 +42,11 @@ type broker struct {
 	Broker
 	index    int
 	rack     int
-	used     int64          // bytes on its disks after the plan
-	incoming int64          // bytes that the plan copies to it
-	load     [classes]int64 // the number of small replicas, and the bytes of large ones
+	used     int64                   // bytes on its disks after the plan
+	incoming int64                   // bytes that the plan copies to it
+	load     [classes]int64          // the number of small replicas, and the bytes of large ones
+	disks    []*disk                 // nil unless it has several
+	replicas map[*partition]*replica // the large ones and those that move, if it has several disks
 }
 
 type partition struct {
@@ -78,9 +80,10 @@ func (pl *planner) make(g Goals) Plan {
 		pl.plan.Obstacles = nil
 		changed = pl.placeRequired(bySize)
 		if g.Even {
+			changed = pl.relieveSingleDisks(bySize) || changed
 			racks, disks := pl.repairRacks(bySize), pl.relieveDisks(bySize)
 			bytes, count := pl.evenReplicas(large), pl.evenReplicas(small)
-			changed = changed || racks || disks || bytes || count
+			changed = pl.evenDisks(bySize) || changed || racks || disks || bytes || count
 		}
 	}
 	if g.Even {
@@ -88,10 +91,13 @@ func (pl *planner) make(g Goals) Plan {
 			for pl.evenLeaders(class) {
 			}
 		}
+		pl.rescueSmallReplicas()
 		pl.warnOfFullDisks()
+		pl.warnOfSingleDisks()
 	}
 	pl.warnOfLostRacks()
 	pl.collectMoves()
+	pl.collectDiskMoves(bySize)
 	slices.SortFunc(pl.plan.Obstacles, func(a, b Obstacle) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
@@ -143,6 +149,7 @@ func newPlanner(c Cluster) *planner {
 		}
 	}
 	pl.countTopics()
+	pl.findDisks()
 	return pl
 }
 
@@ -170,6 +177,7 @@ func (pl *planner) countTopics() {
 func (p *partition) account(b *broker, sign int64) {
 	b.load[p.class] += sign * p.weight
 	b.used += sign * p.Size
+	b.accountOnDisk(p, sign)
 	if !p.wasOn(b) {
 		b.incoming += sign * p.Size
 	}
@@ -233,7 +241,7 @@ func (pl *planner) hasRoom(b *broker, p *partition, percent int64) bool {
 		pl.postponed = true
 		return false
 	}
-	return true
+	return b.hasDiskFor(p, percent)
 }
 
 func (pl *planner) collectMoves() {
@@ -249,6 +257,9 @@ func (pl *planner) collectMoves() {
 		for i, b := range p.on {
 			if m.To[i] = b.ID; !p.wasOn(b) {
 				m.Bytes += p.Size
+				if r := b.replicas[p]; r != nil {
+					m.Places = append(m.Places, r.diskMove(b, p))
+				}
 			}
 		}
 		pl.plan.Moves = append(pl.plan.Moves, m)

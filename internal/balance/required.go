@@ -108,7 +108,7 @@ func (pl *planner) bestTarget(p *partition, from *broker, percent int64, allowed
 		if p.isOn(to) || !allowed(to) {
 			continue
 		}
-		tight := to.Capacity > 0 && to.used+p.Size > to.percent(roomyPercent)
+		tight := to.Capacity > 0 && (to.used+p.Size > to.percent(roomyPercent) || !to.hasDiskFor(p, roomyPercent))
 		rank := [...]int64{int64(p.rackMates(to, from)), one(tight), to.load[p.class]}
 		if (best == nil || slices.Compare(rank[:], lowest[:]) < 0) && pl.hasRoom(to, p, percent) {
 			best, lowest = to, rank
@@ -125,7 +125,7 @@ func (pl *planner) whyNoTarget(p *partition, want int, from *broker) string {
 	case pl.mustKeepRack(p, from) && !slices.ContainsFunc(others, func(b *broker) bool { return p.rackMates(b, from) == 0 }):
 		return fmt.Sprintf("it would be in fewer racks; add or start a broker in rack %q", from.Rack)
 	}
-	return fmt.Sprintf("no broker that may take it has room for it below %d %% of its disks; add a broker or a disk, or shorten the retention", ceilingPercent)
+	return fmt.Sprintf("no broker that may take it has room for it below %d %% of a disk; add a broker or a disk, or shorten the retention", ceilingPercent)
 }
 
 // warnOfLostRacks names the racks that lose their last broker, if that leaves a partition in fewer racks.

@@ -49,6 +49,8 @@ const (
 	StraysTag = 1_000_030
 	// LossesTag of a directory in the response to StraysTag has []logdir.Loss as JSON, if the directory lacks records.
 	LossesTag = 1_000_031
+	// VolumeTag in DescribeLogDirs asks for balance.VolumeInfo as JSON in each directory.
+	VolumeTag = 1_000_037
 	// TierStatsTag in DescribeLogDirs asks a broker with a store for tier.StoreStats in each directory, and for
 	// tier.PartitionStats in each partition of a tiered topic, as JSON.
 	TierStatsTag = 1_000_040

@@ -20,6 +20,8 @@ type Evidence struct {
 	// Before limits the evidence to a log whose leader epochs are all lower. A log with a later epoch was written after
 	// the partition had come back. AnyEpoch sets no limit.
 	Before ids.LeaderEpoch
+	// Committed is set instead of Why if the directory must be compared first. It becomes StrayReplica.Committed.
+	Committed ids.Offset
 }
 
 // AnyEpoch is the value of Evidence.Before for a decision that is newer than the log.
@@ -57,8 +59,20 @@ func (r *removal) reason(fsys vfs.FS) deletion.Reason {
 		return 0
 	}
 	for _, e := range r.evidence {
-		if e.Topic == id && (e.Before == AnyEpoch || r.lastEpoch(fsys) < e.Before) {
+		if e.Why != 0 && e.Topic == id && (e.Before == AnyEpoch || r.lastEpoch(fsys) < e.Before) {
 			return e.Why
+		}
+	}
+	return 0
+}
+
+// committed returns Evidence.Committed of the evidence that matches the directory, or 0.
+func (r *removal) committed(fsys vfs.FS) ids.Offset {
+	for _, e := range r.evidence {
+		if e.Committed > 0 && r.lastEpoch(fsys) < e.Before {
+			if id, _ := partlog.ReadMetadata(fsys, r.path); id == e.Topic {
+				return e.Committed
+			}
 		}
 	}
 	return 0

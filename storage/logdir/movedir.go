@@ -114,7 +114,7 @@ func (s *Set) DropFuture(tp ids.TopicPartition) error {
 	s.mu.Lock()
 	f, evidence := s.futures[tp], slices.Clone(s.evidence[tp])
 	if e := s.logs[tp]; e != nil {
-		evidence = append(evidence, Evidence{deletion.Copied, e.log.TopicID(), AnyEpoch})
+		evidence = append(evidence, Evidence{Why: deletion.Copied, Topic: e.log.TopicID(), Before: AnyEpoch})
 	}
 	delete(s.futures, tp)
 	s.mu.Unlock()
@@ -156,7 +156,7 @@ func (s *Set) Promote(tp ids.TopicPartition) (*partlog.Log, *Dir, error) {
 	s.mu.Unlock()
 	e.dir.partitions.Add(-1)
 	if e.log.HasDirectory() {
-		_ = s.discard(e.dir, tp, "", e.log, Evidence{deletion.Copied, e.log.TopicID(), AnyEpoch})
+		_ = s.discard(e.dir, tp, "", e.log, Evidence{Why: deletion.Copied, Topic: e.log.TopicID(), Before: AnyEpoch})
 	}
 	_ = s.SaveLogStarts([]ids.TopicPartition{tp}) // an error has taken the directory offline
 	// Producers wait for Promote, so the recovery points are left to the next SaveChangedCheckpoints.

@@ -2,6 +2,7 @@ package logdir
 
 import (
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 
@@ -37,14 +38,14 @@ func (s *Set) Cordon(paths []string) {
 // Cordoned reports whether the directory takes no new partitions.
 func (d *Dir) Cordoned() bool { return d.cordoned.Load() }
 
-// DirWithFewestPartitions returns the directory for a new partition, as Kafka chooses it, or nil if
+// roomiestDir returns the directory for a new partition, or nil if
 // all are offline. It skips cordoned directories. If all are cordoned, it returns the first directory:
 // the controller placed the partition on this broker before it knew that all directories are cordoned.
-func (s *Set) DirWithFewestPartitions() *Dir {
+func (s *Set) roomiestDir() *Dir {
 	var best *Dir
 	dirs := s.OnlineDirs()
 	for _, d := range dirs {
-		if !d.Cordoned() && (best == nil || d.betterThan(best)) {
+		if !d.Cordoned() && (best == nil || d.betterThan(best, dirs)) {
 			best = d
 		}
 	}
@@ -56,11 +57,50 @@ func (s *Set) DirWithFewestPartitions() *Dir {
 
 // betterThan reports whether a new partition should be in d rather than in the other directory. One that is full or
 // stalled is the last choice.
-func (d *Dir) betterThan(other *Dir) bool {
+func (d *Dir) betterThan(other *Dir, all []*Dir) bool {
 	if takes := d.takesRecords(); takes != other.takesRecords() {
 		return takes
 	}
+	if mine, theirs := d.room(all), other.room(all); mine.known && theirs.known && !d.sharesVolume(other) {
+		if mine.tight != theirs.tight {
+			return theirs.tight
+		}
+		if mine.perPartition != theirs.perPartition {
+			return mine.perPartition > theirs.perPartition
+		}
+	}
 	return d.partitions.Load() < other.partitions.Load()
+}
+
+// VolumeID identifies the directory's file system. It is empty if that is not known.
+func (d *Dir) VolumeID() string { return d.fs.VolumeID() }
+
+func (d *Dir) sharesVolume(other *Dir) bool {
+	return d == other || d.VolumeID() != "" && d.VolumeID() == other.VolumeID()
+}
+
+// room ranks a disk for a new partition, whose later size is not known.
+type room struct {
+	known bool
+	tight bool // less than about a quarter is free
+	// perPartition is divided by the number of partitions, or all partitions of a new topic would go to the same disk.
+	perPartition float64
+}
+
+func (d *Dir) room(all []*Dir) room {
+	free, total := d.LastSpace()
+	if total <= 0 {
+		return room{}
+	}
+	partitions := int64(1)
+	for _, other := range all {
+		if d.sharesVolume(other) {
+			partitions += other.partitions.Load()
+		}
+	}
+	// Steps of 5 % let similar disks take turns, as in Kafka. The square lets an emptier disk catch up.
+	share := math.Round(20*float64(free)/float64(total)) / 20
+	return room{true, share < 0.25, share * share * float64(total) / float64(partitions)}
 }
 
 func (d *Dir) takesRecords() bool {
@@ -79,7 +119,7 @@ func (s *Set) SetPreferredDir(tp ids.TopicPartition, d *Dir) {
 }
 
 // chooseDir returns the directory for a new partition: the preferred directory, the directory that the
-// metadata names, or the directory with the fewest partitions.
+// metadata names, or the directory with the most room.
 func (s *Set) chooseDir(tp ids.TopicPartition, named *Dir) *Dir {
 	s.mu.Lock()
 	wish := s.preferred[tp]
@@ -91,5 +131,5 @@ func (s *Set) chooseDir(tp ids.TopicPartition, named *Dir) *Dir {
 	case named != nil:
 		return named
 	}
-	return s.DirWithFewestPartitions()
+	return s.roomiestDir()
 }

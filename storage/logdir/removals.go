@@ -174,6 +174,8 @@ func (s *Set) renameAll(d *Dir, list []removal) (done int, err error) {
 			continue
 		}
 		if renames = append(renames, Removed{r.tp, to, why}); why == 0 {
+			r.path = to
+			d.strays.committed.Store(to, r.committed(d.fs))
 			d.strays.add(to)
 		} else {
 			removed = append(removed, trash{d, to, s.o.Env.Clock() + delay, r.log})

@@ -12,7 +12,7 @@ import (
 )
 
 // deleted is the evidence that the topics of the tests were deleted.
-var deleted = []Evidence{{deletion.TopicDeleted, id1, AnyEpoch}, {deletion.TopicDeleted, ids.TopicID{2}, AnyEpoch}}
+var deleted = []Evidence{{Why: deletion.TopicDeleted, Topic: id1, Before: AnyEpoch}, {Why: deletion.TopicDeleted, Topic: ids.TopicID{2}, Before: AnyEpoch}}
 
 func (n *node) delete(tp ids.TopicPartition) {
 	n.t.Helper()

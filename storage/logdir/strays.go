@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync"
 
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -17,7 +18,7 @@ const (
 	strayBudgetMs = 100
 )
 
-// Strays counts the stray directories in a log directory. No log uses them, and only the operator deletes them.
+// Strays counts the stray directories in a log directory. No log uses them.
 type Strays struct {
 	Folders int   `json:"folders"`
 	Bytes   int64 `json:"bytes"`
@@ -28,6 +29,9 @@ type strayList struct {
 	mu         bubble.Mutex
 	unmeasured []string // paths
 	sum        Strays
+	replicas   []StrayReplica // measured, and not yet taken
+
+	committed sync.Map // StrayReplica.Committed by path, until the directory is measured
 
 	// Only the periodic work of the log directory uses these.
 	measured []stray
@@ -71,6 +75,7 @@ func (s *Set) measureStraysIn(d *Dir, now int64) {
 	done := 0
 	for until := s.o.Env.Clock() + strayBudgetMs; done < len(queued) && s.o.Env.Clock() <= until; done++ {
 		l.measured = append(l.measured, stray{queued[done], d.sizeOf(queued[done])})
+		d.noteStrayReplica(queued[done])
 	}
 	if max(now-l.checked, l.checked-now) >= strayCheckMs { // it is also due if the clock was set back
 		l.checked = now
@@ -87,7 +92,7 @@ func (s *Set) measureStraysIn(d *Dir, now int64) {
 	l.unmeasured, l.sum = l.unmeasured[done:], sum
 	l.mu.Unlock()
 	if done > 0 && done == len(queued) && sum.Folders > 0 && s.o.Env.Warn != nil {
-		s.o.Env.Warn(ids.TopicPartition{}, "a log directory has stray folders, which use space and are never read: "+
+		s.o.Env.Warn(ids.TopicPartition{}, "a log directory has stray folders, which use space and are not served: "+
 			"if no records are missing in their topics, delete the folders that end in -stray; the broker may keep running",
 			fmt.Errorf("%s: folders: %d, bytes: %d", d.Path, sum.Folders, sum.Bytes))
 	}

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -319,6 +320,7 @@ func (v memVolume) Sync() error {
 	return nil
 }
 
+func (v memVolume) ID() string         { return fmt.Sprintf("%p", v.m) }
 func (memVolume) Contains(string) bool { return true }
 func (memVolume) Close() error         { return nil }
 

@@ -305,3 +305,11 @@ func (f *PooledFile) StartWriteback(off, n int64) {
 		return nil
 	})
 }
+
+// VolumeID returns Volume.ID, or "" if the file system has no volumes.
+func (p *Pool) VolumeID() string {
+	if p.volume == nil {
+		return ""
+	}
+	return p.volume.ID()
+}

@@ -53,6 +53,8 @@ type Volume interface {
 	Sync() error
 	// Contains reports whether a file or directory is on this file system.
 	Contains(name string) bool
+	// ID differs for volumes that share no space, also on other machines. It is empty if that is not known. It does no I/O.
+	ID() string
 	io.Closer
 }
 

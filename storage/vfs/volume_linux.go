@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -13,6 +14,7 @@ import (
 type osVolume struct {
 	dir    *os.File
 	device uint64
+	id     string
 }
 
 // OpenVolume supports only the file systems whose syncfs writes everything and reports failed writes. It does so from
@@ -33,8 +35,15 @@ func (osFS) OpenVolume(dir string) (Volume, error) {
 	if err != nil {
 		return nil, err
 	}
-	return osVolume{f, uint64(st.Dev)}, nil
+	v := osVolume{dir: f, device: uint64(st.Dev)}
+	// The subvolumes of Btrfs have different devices, but share their space.
+	if boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil && uint32(kind.Type) != unix.BTRFS_SUPER_MAGIC {
+		v.id = fmt.Sprintf("%08x-%x", crc32.ChecksumIEEE(boot), v.device)
+	}
+	return v, nil
 }
+
+func (v osVolume) ID() string { return v.id }
 
 func syncfsReportsErrors(release string) bool {
 	var major, minor int

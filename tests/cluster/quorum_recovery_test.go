@@ -311,3 +311,32 @@ func TestRecoveryEndsTheQuorumOfReturningControllers(t *testing.T) {
 		c.Until("all are voters", func() bool { return c.votersOf(2) == 3 })
 	})
 }
+
+func TestRecoveryOfTwoControllersIsRefusedOrReported(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startLostQuorum(t, 1, 3)
+		c.CreateTopic("t", nil, []int32{1})
+		c.write("t")
+		c.Kill(1, 2, 3, 4)
+		c.recoverOn(2, c.metadataOf(1))
+		time.Sleep(5 * time.Second)
+		c.recoverOn(3, c.metadataOf(1))
+		c.launch(1, 2)
+		c.verify()
+		expectOutput(c.Rig, 1, "doctor", "only 1 voter, and lacks "+c.Addresses(3).Controller+", "+c.Addresses(4).Controller)
+		c.launch(3)
+		c.Until("the start is refused", func() bool { return strings.Contains(fmt.Sprint(c.Err(3)), "leads a recovered quorum already") })
+		c.Must(c.Isolate(3))
+		c.launch(3)
+		time.Sleep(5 * time.Second)
+		c.Must(c.Heal())
+		c.Until("both report it", func() bool { return c.Logged("leads a second quorum") == 2 })
+		expectOutput(c.Rig, 1, "doctor", "controller 3 at .* leads a second quorum.*Several controllers were recovered")
+		c.Kill(3)
+		c.dropMetadata(3, 4)
+		c.Must(errors.Join(c.Override(3, "controller.quorum.auto.join.enable", "true"), c.Override(4, "controller.quorum.auto.join.enable", "true")))
+		c.launch(3, 4)
+		c.Await(func() error { return matchOutput(c.Rig, 1, "doctor", "Nothing is wrong") })
+		c.verify()
+	})
+}

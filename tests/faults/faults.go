@@ -44,6 +44,7 @@ var faults = []fault{
 	{name: "slow-disk", strike: slowDisk},
 	{name: "hung-disk", strike: hungDisk, explains: diskErrors},
 	{name: "full-disk", strike: fullDisk, explains: diskErrors},
+	{name: "one-full-disk", strike: oneFullDisk, needs: sizes{virtual: 1, memory: 1, logDirs: 2}, without: []string{"moves"}, explains: diskErrors + `|` + noLeader},
 	{name: "failed-disk", strike: failedDisk, explains: diskErrors},
 	{name: "wiped-disk", strike: wipedDisk, brokers: 3},
 	{name: "metadata-disk", strike: metadataDisk, explains: diskErrors},

@@ -39,14 +39,22 @@ func Binary(t testing.TB) string {
 
 // Command runs a client command inside the test's process, and returns its output.
 func Command(t testing.TB, cmd *cobra.Command, broker string, args ...string) (string, error) {
+	return commandOver(t, cmd, broker, args, func(ctx context.Context, address string) (net.Conn, error) {
+		return loopback.DialContext(ctx, "tcp", address)
+	})
+}
+
+// CommandAt is Command for a broker of the cluster.
+func (r *Rig) CommandAt(broker int, cmd *cobra.Command, args ...string) (string, error) {
+	return commandOver(r.T, cmd, r.Addresses(broker).Client, args, r.Dial)
+}
+
+func commandOver(t testing.TB, cmd *cobra.Command, broker string, args []string, dial func(context.Context, string) (net.Conn, error)) (string, error) {
 	var out Output
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.SetArgs(append([]string{}, args...)) // with nil, cobra would read the arguments of the test
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
-	dial := func(ctx context.Context, address string) (net.Conn, error) {
-		return loopback.DialContext(ctx, "tcp", address)
-	}
 	err := cmd.ExecuteContext(client.WithConnection(Context(t), client.Connection{Brokers: []string{broker}, Dialer: &conn.Dialer{Timeout: timeLimit, Connect: dial}}))
 	return out.String(), err
 }

@@ -23,6 +23,16 @@ func (c *Cluster) WithFiles(d Disk, f func(fsys vfs.FS, dir string) error) error
 	})
 }
 
+// ResizeDisk gives disks in memory a size in bytes; 0 means no limit.
+func (c *Cluster) ResizeDisk(d Disk, bytes int64) error {
+	return c.changeDisks(d, func(_ *member, disks []*faultdisk.Disk) error {
+		for _, disk := range disks {
+			disk.SetCapacity(bytes)
+		}
+		return nil
+	})
+}
+
 // Override changes a property of a node from its next start on.
 func (c *Cluster) Override(id int, key, value string) error {
 	return c.change([]int{id}, func(members []*member) error {

@@ -81,6 +81,13 @@ func (d *Disk) SetFault(f Fault) {
 	}
 }
 
+// SetCapacity gives the disk a size in bytes; 0 means no limit. It has no effect unless the disk is in memory.
+func (d *Disk) SetCapacity(bytes int64) {
+	if m, ok := d.fs.(*vfs.Mem); ok {
+		m.SetCapacity(bytes)
+	}
+}
+
 // LosePower drops everything that was not synced. It has no effect unless the disk is in memory.
 func (d *Disk) LosePower() {
 	if m, ok := d.fs.(*vfs.Mem); ok {

@@ -52,6 +52,7 @@ type volume struct {
 }
 
 func (v *volume) Sync() error               { return v.sync(v.disk.dir, v.v.Sync) }
+func (v *volume) ID() string                { return v.v.ID() }
 func (v *volume) Contains(name string) bool { return v.v.Contains(name) }
 
 type file struct {

@@ -19,8 +19,8 @@ func newBalanceCommand(o *client.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "balance", Short: "Spread replicas and leaders evenly over the brokers", Args: command.NoArgs,
 		Long: `Print the moves that empty cordoned brokers, repair racks, relieve full disks,
-and even out replicas and leaders. With --execute, run them. A broker that is
-down keeps its replicas, and gets none.`,
+and even out replicas, leaders and the disks of each broker. With --execute, run
+them. A broker that is down keeps its replicas, and gets none.`,
 		Example: `  gregor cluster balance -b broker:9092
   gregor cluster balance --execute --throttle 200MB -b broker:9092`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return flags.Run(cmd, o, moves.Job{}) },

@@ -105,12 +105,22 @@ func (c *movesCommand) run(ctx context.Context, cl *kgo.Client) ([]Move, error) 
 	} else {
 		progress, err = s.ReadProgress(ctx, state)
 	}
+	var behind map[moves.Key]moves.Progress
+	if !c.throttle && !c.clear {
+		behind = moves.FallingBehind(ctx, progress, func() map[moves.Key]moves.Progress {
+			now, _ := s.ReadProgress(ctx, state) // the first look has reported the errors
+			return now
+		})
+	}
 	var list []Move
 	automatic := 0
 	for _, m := range running {
 		out := Move{Topic: m.Topic, Partition: m.Partition, From: m.From, To: m.To, Copied: -1, Total: -1, Problem: state.Hindrance(m.Key()), Cancelled: c.cancel}
 		if p, known := progress[m.Key()]; known {
 			out.Copied, out.Total = p.Copied, p.Total
+		}
+		if _, falls := behind[m.Key()]; falls && out.Problem == "" {
+			out.Problem = "it falls behind its producers. If the throttle is the limit: " + m.HowToSpeedUp()
 		}
 		if list = append(list, out); m.ByBalancer {
 			automatic++

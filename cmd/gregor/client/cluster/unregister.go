@@ -89,7 +89,10 @@ func checkRemovable(ctx context.Context, cl *kgo.Client, id int32) error {
 		if err != nil {
 			return fmt.Errorf("its replicas are not known, and --force would remove it nevertheless: %w", err)
 		}
-		if has := replicasOn(state, id); has.all > 0 {
+		if has := replicasOn(state, id); has.leaderless > 0 && !state.IsLive(id) {
+			refusal = fmt.Errorf("it has %v. %s no leader, and this broker may have records that the others lack. Start it; if it is lost, add --force, so that no election waits for it",
+				has, client.Count(has.leaderless, "partition has", "partitions have"))
+		} else if has.all > 0 {
 			stop := ""
 			if state.IsLive(id) {
 				stop = " and stop it"
@@ -103,8 +106,8 @@ func checkRemovable(ctx context.Context, cl *kgo.Client, id int32) error {
 	return errors.Join(refusal, err)
 }
 
-// replicaCount counts all replicas of a broker, and those of partitions that have no other replica in sync.
-type replicaCount struct{ all, only int }
+// replicaCount counts all replicas of a broker, those that are known to be the only complete ones, and those without a leader.
+type replicaCount struct{ all, only, leaderless int }
 
 func (n replicaCount) String() string {
 	text := client.Count(n.all, "replica", "replicas")
@@ -117,8 +120,11 @@ func (n replicaCount) String() string {
 func replicasOn(state *moves.State, id int32) (n replicaCount) {
 	for _, p := range state.Partitions {
 		if slices.Contains(p.Replicas, id) {
-			if n.all++; len(moves.Without(p.InSync, []int32{id})) == 0 {
+			if n.all++; len(p.Replicas) == 1 || slices.Equal(p.InSync, []int32{id}) {
 				n.only++
+			}
+			if p.Leader < 0 {
+				n.leaderless++
 			}
 		}
 	}

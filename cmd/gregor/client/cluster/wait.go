@@ -37,6 +37,8 @@ type InSync struct {
 	Controllers int `json:"controllers"`
 	Partitions  int `json:"partitions"`
 	Single      int `json:"singleReplicaPartitions"` // these are unavailable while their broker is down
+	// Warnings name the nodes whose stop would block writes.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func newWaitCommand(o *client.Options) *cobra.Command {
@@ -45,7 +47,8 @@ func newWaitCommand(o *client.Options) *cobra.Command {
 		Use: "wait", Short: "Wait until it is safe to stop the next node", Args: command.NoArgs,
 		Long: `Wait until every registered broker answers, every replica is in sync, and every
 controller has caught up. Replicas that a move is adding do not count. The exit
-code is 1 if the time runs out.`,
+code is 1 if the time runs out. Warnings name the nodes whose stop would block
+writes nevertheless.`,
 		Example: "  gregor cluster wait --timeout 30m -b broker1:9092,broker2:9092",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if _, err := command.WantsJSON(o.Output); err != nil {
@@ -65,8 +68,9 @@ code is 1 if the time runs out.`,
 				return o.Error(err)
 			case o.JSON():
 				return command.JSON(cmd.OutOrStdout(), []InSync{found})
-			case found.Single > 0:
-				fmt.Fprintf(w.log, "warning: %s only one replica, and will be unavailable while its broker is down\n", client.Count(found.Single, "partition has", "partitions have"))
+			}
+			for _, line := range found.Warnings {
+				fmt.Fprintln(w.log, "warning:", command.Text(line))
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "In sync: %s, %s and %s.\n", client.Count(found.Brokers, "broker", "brokers"),
 				client.Count(found.Controllers, "controller", "controllers"), client.Count(found.Partitions, "partition", "partitions"))
@@ -143,7 +147,7 @@ func (w *waiter) look(ctx context.Context) (found InSync, err error) {
 		return found, hanging
 	}
 	w.silent = errors.New("the brokers answer, but the active controller does not")
-	found, err = checkBrokers(ctx, s)
+	found, state, err := checkBrokers(ctx, s)
 	if err = errors.Join(err, failed); err != nil {
 		return found, err
 	}
@@ -156,6 +160,9 @@ func (w *waiter) look(ctx context.Context) (found InSync, err error) {
 	}
 	if found.Controllers, err = checkVoters(w.since, now); err == nil && w.isNew {
 		err = errors.New("the cluster has just come into sync") // a broker may not yet have shown that a node has stopped
+	}
+	if err == nil {
+		found.Warnings, err = blockingStops(ctx, s, state, now)
 	}
 	return found, err
 }
@@ -203,14 +210,14 @@ func probeBrokers(ctx context.Context, s *moves.Session) (hanging, failed error)
 	return hanging, failed
 }
 
-func checkBrokers(ctx context.Context, s *moves.Session) (found InSync, err error) {
+func checkBrokers(ctx context.Context, s *moves.Session) (found InSync, _ *moves.State, err error) {
 	registry, err := moves.ReadRegistry(ctx, s)
 	if err != nil {
-		return found, err
+		return found, nil, err
 	}
 	state, err := moves.ReadAll(ctx, s)
 	if err != nil {
-		return found, err
+		return found, nil, err
 	}
 	errs := []error{state.Err()}
 	for _, id := range moves.Without(slices.Sorted(maps.Keys(registry.Racks)), state.Live) {
@@ -230,7 +237,7 @@ func checkBrokers(ctx context.Context, s *moves.Session) (found InSync, err erro
 		errs = append(errs, fmt.Errorf("%s replicas that are not in sync, such as %v", client.Count(len(lacking), "partition has", "partitions have"), slices.MinFunc(lacking, moves.Key.Compare)))
 	}
 	found.Brokers, found.Partitions = len(state.Live), len(state.Partitions)
-	return found, errors.Join(errs...)
+	return found, state, errors.Join(errs...)
 }
 
 // checkVoters returns the number of voters, and an error unless each has fetched all that was committed at `since`.

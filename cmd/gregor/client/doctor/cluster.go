@@ -1,14 +1,22 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/controller/raft"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
@@ -21,7 +29,7 @@ const (
 
 // quorum asks the cluster for the state of the metadata quorum. The response contains the time of the
 // active controller's clock.
-func (r *Report) quorum(ctx context.Context, d *conn.Dialer, first *visit) {
+func (r *Report) quorum(ctx context.Context, d *conn.Dialer, first *visit, brokers []*visit) {
 	// Without a controller the broker does not answer for long, and the other checks could not use the connection.
 	nc, err := d.Dial(ctx, first.address)
 	if !r.answered("controllers", err) {
@@ -45,6 +53,7 @@ func (r *Report) quorum(ctx context.Context, d *conn.Dialer, first *visit) {
 	case err == nil && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1:
 		r.conflicts("controllers", &resp.UnknownTags)
 		r.controllers(&resp.Topics[0].Partitions[0], began, time.Now())
+		r.missingVoters(ctx, brokers, resp)
 	default:
 		r.noController(err)
 	}
@@ -89,6 +98,31 @@ func (r *Report) controllers(p *kmsg.DescribeQuorumResponseTopicPartition, began
 	}
 }
 
+// missingVoters reports the controllers that have not joined again after a recovery. The metadata no longer has them, but the
+// brokers' files do.
+func (r *Report) missingVoters(ctx context.Context, brokers []*visit, resp *kmsg.DescribeQuorumResponse) {
+	p := &resp.Topics[0].Partitions[0]
+	if p.ErrorCode != 0 || p.LeaderEpoch < int32(raft.RecoveryEpochGap) || len(brokers) == 0 {
+		return
+	}
+	servers, fixed := prop.ControllerQuorumBootstrapServers.Name(), prop.ControllerQuorumVoters.Name()
+	values := r.brokerConfigs(ctx, brokers[0], "controllers", servers, fixed)
+	named := strings.Fields(strings.ReplaceAll(cmp.Or(values[servers], values[fixed]), ",", " "))
+	if len(named) <= len(p.CurrentVoters) {
+		return
+	}
+	for _, node := range resp.Nodes {
+		for _, l := range node.Listeners {
+			address := net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
+			named = slices.DeleteFunc(named, func(name string) bool { return strings.HasSuffix("@"+name, "@"+address) })
+		}
+	}
+	if len(named) > 0 {
+		r.add(ControllerBehind, "controllers", fmt.Sprintf("the recovered quorum has only %s, and lacks %s", client.Count(len(p.CurrentVoters), "voter", "voters"), strings.Join(named, ", ")),
+			"Start these controllers with controller.quorum.auto.join.enable=true, or remove them from "+servers+" of all nodes")
+	}
+}
+
 // fenced is a check that reports the fenced brokers. These brokers are registered, but get no
 // partitions.
 func (r *Report) fenced(ctx context.Context, v *visit) {
@@ -102,6 +136,9 @@ func (r *Report) fenced(ctx context.Context, v *visit) {
 		return
 	}
 	for _, b := range resp.Brokers {
+		if resp.Version >= 2 {
+			v.registered = append(v.registered, b.NodeID)
+		}
 		if b.IsFenced {
 			r.add(BrokerFenced, fmt.Sprintf("broker %d", b.NodeID), "it is fenced: it leads no partition, because it sends no heartbeats", "Start it, or read its log; unregister it if it is gone for good")
 		}

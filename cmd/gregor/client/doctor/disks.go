@@ -54,10 +54,10 @@ func (r *Report) disks(ctx context.Context, v *visit) {
 		case !r.answered("disks", kerr.ErrorForCode(d.ErrorCode)), d.TotalBytes <= 0, d.UsableBytes < 0:
 		case d.UsableBytes <= reserve+reserve/4:
 			r.add(DiskFull, where, fmt.Sprintf("the disk of its log directory %s is full (%s), so the replicas in it take no records", d.Dir, free),
-				"Delete topics or records, lower retention, or add space")
+				"Delete topics or records, lower retention, or add space; if other disks have room, run 'gregor cluster balance'")
 		case d.UsableBytes < max(min(d.TotalBytes/100*lowSpacePercent, lowSpaceBytes), 2*reserve):
 			r.add(DiskNearlyFull, where, fmt.Sprintf("the disk of its log directory %s is nearly full (%s)", d.Dir, free),
-				"Lower retention, move replicas, or add space; 'gregor logdir list --replicas' shows the sizes")
+				"Lower retention, move replicas with 'gregor cluster balance', or add space; 'gregor logdir list --replicas' shows the sizes")
 		}
 	}
 }

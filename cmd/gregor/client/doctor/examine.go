@@ -67,12 +67,13 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 	}
 	r.deadLetters(ctx, answering)
 	r.streamsGroups(ctx, answering)
-	r.quorum(ctx, d, first)
+	r.quorum(ctx, d, first, answering)
 	r.fenced(ctx, first)
 	moving := r.partitionsAndMoves(ctx, first)
 	if len(answering) > 0 {
 		r.offsetsTopic(ctx, answering)
 		r.remoteStorage(ctx, answering)
+		r.slowMoves(ctx, answering, moving)
 		r.throttles(ctx, answering, moving)
 		r.transactions(ctx, d, answering[0], now)
 	}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,7 +16,11 @@ import (
 func (r *Report) conflicts(where string, tags *kmsg.Tags) {
 	lines, _ := records.ConflictsIn(tags)
 	for _, line := range lines {
-		r.add(HistoriesDiffer, where, line, records.ConflictsCure)
+		cure := records.ConflictsCure
+		if strings.Contains(line, records.SecondQuorum) {
+			cure = records.SecondQuorumCure
+		}
+		r.add(HistoriesDiffer, where, line, cure)
 	}
 }
 

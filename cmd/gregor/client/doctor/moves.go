@@ -14,7 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	mover "github.com/gregorbroker/gregor/cmd/gregor/client/moves"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/internal/balance"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -36,6 +38,44 @@ func (r *Report) moves(ctx context.Context, v *visit) moves {
 		}
 	}
 	return out
+}
+
+// slowMoves is a check that reports moves whose partitions grow faster than they are copied.
+func (r *Report) slowMoves(ctx context.Context, brokers []*visit, moving moves) {
+	state := mover.State{Partitions: map[mover.Key]mover.Partition{}, Moving: map[mover.Key]mover.Reassignment{}}
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	for _, t := range brokers[0].metadata.Topics {
+		var asked []int32
+		for _, p := range t.Partitions {
+			k := mover.Key{Topic: *t.Topic, Partition: p.Partition}
+			if added := moving[ids.TopicPartition(k)]; len(added) > 0 {
+				state.Partitions[k], state.Moving[k] = mover.Partition{Leader: p.Leader, InSync: p.ISR}, mover.Reassignment{Adding: added}
+				asked = append(asked, p.Partition)
+			}
+		}
+		if asked != nil {
+			req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: *t.Topic, Partitions: asked})
+		}
+	}
+	if req.Topics == nil {
+		return
+	}
+	look := func() map[mover.Key]mover.Progress {
+		disks := map[int32]balance.LogDirs{}
+		for _, v := range brokers {
+			if resp, err := ask[*kmsg.DescribeLogDirsResponse](ctx, v, req); err == nil { // the check of the disks reports errors
+				if dirs, err := balance.ReadLogDirs(resp); err == nil {
+					disks[v.broker] = dirs
+				}
+			}
+		}
+		return state.Progress(disks)
+	}
+	var slow affected
+	for k := range mover.FallingBehind(ctx, look(), look) {
+		slow.add(k.Topic, state.Moving[k].Adding)
+	}
+	slow.report(r, MoveStuck, "the move of %s falls behind its producers", "Raise its throttle as 'gregor cluster moves' says, or check the disks and the network of these brokers")
 }
 
 // throttleKeys are the keys of a broker's rate and of the replicas of a topic to which it applies (KIP-73).

@@ -59,7 +59,7 @@ func without(all, some []int32) []int32 {
 // partitions is a check that reports partitions without a leader, replicas that are not in sync, and moves to
 // replicas that are offline. A replica that a move adds is not expected to be in sync.
 func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
-	var leaderless, behind, stuck, refusing affected
+	var leaderless, behind, removed, stuck, refusing affected
 	var running []int32
 	for _, b := range v.metadata.Brokers {
 		running = append(running, b.NodeID)
@@ -68,10 +68,17 @@ func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
 		for _, p := range t.Partitions {
 			r.Partitions++
 			added := adding[ids.TopicPartition{Topic: *t.Topic, Partition: p.Partition}]
+			replicas, gone := without(p.Replicas, added), []int32(nil)
+			if v.registered != nil {
+				gone = without(replicas, slices.Concat(v.registered, running))
+			}
 			if p.Leader < 0 {
-				leaderless.add(*t.Topic, without(p.Replicas, added))
-			} else if len(p.ISR) < len(p.Replicas)-len(added) {
-				behind.add(*t.Topic, without(without(p.Replicas, added), p.ISR))
+				leaderless.add(*t.Topic, awaited(replicas, gone, without(running, p.OfflineReplicas)))
+			} else if late := without(without(replicas, gone), p.ISR); len(late) > 0 && len(p.ISR) < len(replicas) {
+				behind.add(*t.Topic, late)
+			}
+			if p.Leader >= 0 && len(gone) > 0 {
+				removed.add(*t.Topic, gone)
 			}
 			if offline := without(added, without(running, p.OfflineReplicas)); len(offline) > 0 {
 				stuck.add(*t.Topic, offline)
@@ -86,10 +93,24 @@ func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
 			}
 		}
 	}
-	leaderless.report(r, NoLeader, "no broker leads %s, so clients can neither write nor read there", "Start or repair the brokers that have the replicas")
+	leaderless.report(r, NoLeader, "no broker leads %s, so clients can neither write nor read there",
+		"'gregor cluster unregister ID --force' ends the wait for a broker that is lost. Start or repair the brokers that have the replicas")
 	behind.report(r, UnderReplicated, "not all replicas are in sync in %s", "Start these brokers, or wait until they have caught up")
+	removed.report(r, UnderReplicated, "replicas of %s are on brokers that are not registered", "Replace them with 'gregor cluster drain ID --execute', or start new brokers with these ids")
 	refusing.report(r, UnderMinISR, "producers with acks=all get NOT_ENOUGH_REPLICAS from %s", "Lower min.insync.replicas only if records may be lost. Start these brokers, or let them catch up")
 	stuck.report(r, MoveStuck, "the move of %s cannot end, because a new replica is offline", "Cancel it with 'gregor cluster moves TOPIC --cancel', or start or repair these brokers")
+}
+
+// awaited returns the replicas that can give a partition a leader again. No election waits for a broker that is unregistered,
+// and one that is online needs no repair; they are named only if there are no others.
+func awaited(replicas, unregistered, online []int32) []int32 {
+	registered := without(replicas, unregistered)
+	for _, some := range [][]int32{without(registered, online), registered} {
+		if len(some) > 0 {
+			return some
+		}
+	}
+	return replicas
 }
 
 // minInSync returns min.insync.replicas of the topics in which a replica is not in sync.

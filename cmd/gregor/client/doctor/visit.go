@@ -23,8 +23,9 @@ const askTimeout = 30 * time.Second
 type visit struct {
 	nc           net.Conn
 	address      string
-	broker       int32 // only of an advertised address
-	cordoned     bool  // all its log directories are
+	broker       int32   // only of an advertised address
+	cordoned     bool    // all its log directories are
+	registered   []int32 // all brokers, also fenced ones; nil = not known
 	certificates []*x509.Certificate
 	exchange     *conn.Exchange
 	versions     *kmsg.ApiVersionsResponse

@@ -100,3 +100,15 @@ func changeConfigs(ctx context.Context, r kmsg.Requestor, kind kmsg.ConfigResour
 	}
 	return errors.Join(errs...)
 }
+
+// ReadMinInSync returns min.insync.replicas of topics.
+func ReadMinInSync(ctx context.Context, r kmsg.Requestor, topics []string) (map[string]int, error) {
+	const key = "min.insync.replicas"
+	found, err := readConfigs(ctx, r, kmsg.ConfigResourceTypeTopic, topics, key)
+	least := map[string]int{}
+	for _, topic := range topics {
+		n, _ := strconv.Atoi(found[topic][key]) // the default is left out
+		least[topic] = max(n, 1)
+	}
+	return least, err
+}

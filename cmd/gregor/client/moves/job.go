@@ -152,13 +152,13 @@ func (f *Flags) Run(cmd *cobra.Command, o *client.Options, job Job) error {
 		obstacles, hidden := job.lastingObstacles(p), job.hiddenErr(v)
 		switch {
 		case !f.execute:
-			if len(p.Moves)+len(p.cancel) > 0 && len(obstacles) == 0 && hidden == nil {
+			if p.changes() > 0 && len(obstacles) == 0 && hidden == nil {
 				out.hint("Nothing was changed. Add --execute to run the plan.")
 			} else if len(p.Moves) > 0 {
 				out.hint("Nothing was changed. Remove the obstacles, or add --execute --partial to run only these moves.")
 			}
 			return errors.Join(v.Err(), hidden, obstacleError(p.Obstacles))
-		case len(obstacles) > 0 && (!f.partial || len(p.Moves)+len(p.cancel) == 0):
+		case len(obstacles) > 0 && (!f.partial || p.changes() == 0):
 			out.Say(Entry{Kind: "stopped", Message: "Nothing was changed."})
 			return errors.Join(v.Err(), hidden, refusal(p, obstacles))
 		case hidden != nil && !f.partial:
@@ -182,7 +182,7 @@ func (r *run) execute(ctx context.Context, p proposal) error {
 	if ctx.Err() != nil {
 		err = errors.New("interrupted; repeat the command to go on")
 	}
-	if err = errors.Join(err, r.cancelRunning(), r.throttler.Clear(r.cleanUp)); err != nil {
+	if err = errors.Join(err, r.cancelRunning(), r.cancelDiskMoves(), r.throttler.Clear(r.cleanUp)); err != nil {
 		r.out.result("stopped", r.finished, r.copied, "")
 		return err
 	}
@@ -192,19 +192,21 @@ func (r *run) execute(ctx context.Context, p proposal) error {
 
 // rounds plans again after each plan, until no move is left. It returns the last survey, or an error.
 func (r *run) rounds(ctx context.Context, p proposal) (*Survey, error) {
-	first := p.survey
-	if err := r.cordon(ctx, first); err != nil {
+	if err := r.cordon(ctx, p.survey); err != nil {
 		return nil, err
 	}
 	for round := 1; ; round++ {
 		r.adopt(p.survey)
-		if round > 1 && len(p.Moves)+len(p.cancel)+len(r.running) == 0 {
+		if round > 1 && p.changes()+len(r.running) == 0 {
 			return p.survey, errors.Join(p.survey.Err(), obstacleError(p.Obstacles), r.job.unreached(p.survey))
 		}
 		if round > maxRounds {
 			return nil, fmt.Errorf("moves are still needed after %d plans: sizes change quickly, or another tool moves partitions", maxRounds)
 		}
 		if err := r.cancelFirst(ctx, p.cancel); err != nil {
+			return nil, err
+		}
+		if err := r.runDiskMoves(ctx, p.DiskMoves); err != nil {
 			return nil, err
 		}
 		if err := r.runPlan(ctx, p.survey, p.Moves); err != nil {
@@ -215,10 +217,12 @@ func (r *run) rounds(ctx context.Context, p proposal) (*Survey, error) {
 			return nil, err
 		}
 		if r.job.isBalance() {
-			v.expectFreeSpace(first)
+			for id, disks := range v.Disks {
+				disks.ExpectFreeSpace(p.survey.Disks[id])
+			}
 		}
 		next := r.job.propose(v)
-		if len(next.Moves)+len(next.cancel) > 0 || !slices.Equal(next.Obstacles, p.Obstacles) {
+		if next.changes() > 0 || !slices.Equal(next.Obstacles, p.Obstacles) {
 			r.out.hint("\nThe next plan:")
 			r.out.plan(next, r.all)
 		}

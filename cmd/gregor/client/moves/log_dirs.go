@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,7 +20,7 @@ func (s *Session) ReadDisks(ctx context.Context, brokers []int32, keys []Key) (m
 		topics = append(topics, kmsg.DescribeLogDirsRequestTopic{Topic: topic, Partitions: partitions})
 	}
 	return EachBroker(s, brokers, func(_ int32, broker kmsg.Requestor) (balance.LogDirs, error) {
-		req := kmsg.NewPtrDescribeLogDirsRequest()
+		req := balance.DescribeRequest()
 		req.Topics = topics
 		resp, err := req.RequestWith(ctx, broker)
 		if err != nil {
@@ -46,9 +47,14 @@ func (s *Session) ReadProgress(ctx context.Context, state *State) (map[Key]Progr
 	}
 	maps.DeleteFunc(involved, func(id int32, _ bool) bool { return !state.IsLive(id) })
 	disks, err := s.ReadDisks(ctx, slices.Sorted(maps.Keys(involved)), SortedKeys(state.Moving))
+	return state.Progress(disks), err
+}
+
+// Progress returns the progress of the reassignments whose sizes are in the answers of the brokers.
+func (s *State) Progress(disks map[int32]balance.LogDirs) map[Key]Progress {
 	out := map[Key]Progress{}
-	for k, r := range state.Moving {
-		size, known := sizeOf(k, state.Partitions[k], disks)
+	for k, r := range s.Moving {
+		size, known := sizeOf(k, s.Partitions[k], disks)
 		p := Progress{Total: size * int64(len(r.Adding))}
 		for _, id := range r.Adding {
 			d, answered := disks[id]
@@ -59,7 +65,28 @@ func (s *Session) ReadProgress(ctx context.Context, state *State) (map[Key]Progr
 			out[k] = p
 		}
 	}
-	return out, err
+	return out
+}
+
+const (
+	// behindLooks is the number of seconds for which a move must lose ground. A throttle evens out its rate over 11 s.
+	behindLooks = 12
+	// behindBytes is what one fetch makes up for.
+	behindBytes = 1 << 20
+)
+
+// FallingBehind returns the moves that have more left to copy at each look than at the first. It looks once per second while there are such moves.
+func FallingBehind(ctx context.Context, first map[Key]Progress, look func() map[Key]Progress) map[Key]Progress {
+	behind := maps.Clone(first)
+	maps.DeleteFunc(behind, func(_ Key, p Progress) bool { return p.Total-p.Copied <= behindBytes })
+	for i := 0; i < behindLooks && len(behind) > 0; i++ {
+		if Pause(ctx, time.Second) != nil {
+			return nil
+		}
+		now := look()
+		maps.DeleteFunc(behind, func(k Key, was Progress) bool { return now[k].Total-now[k].Copied <= was.Total-was.Copied })
+	}
+	return behind
 }
 
 // Hindrance returns why a reassignment cannot go on, with the cure; "" if the state shows no reason.

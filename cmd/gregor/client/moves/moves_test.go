@@ -25,14 +25,16 @@ func TestFilesThatAwaitDeletionCountAsFree(t *testing.T) {
 	const gb = 1 << 30
 	survey := func(logs, otherFree int64) *Survey {
 		return &Survey{State: &State{Live: []int32{1, 2}}, Registry: Registry{Racks: map[int32]string{1: "", 2: ""}}, Disks: map[int32]balance.LogDirs{
-			1: {Dirs: []balance.Dir{{Disk: balance.Disk{Capacity: 100 * gb, Free: 10 * gb}, Bytes: logs * gb}}},
+			1: {Dirs: []balance.Dir{{Path: "d", Disk: balance.Disk{Capacity: 100 * gb, Free: 10 * gb}, Bytes: logs * gb}}, Logs: map[balance.Key]balance.Log{}},
 			2: {Dirs: []balance.Dir{{Disk: balance.Disk{Capacity: 100 * gb, Free: otherFree * gb}}}}}}
 	}
-	for otherFree, want := range map[int64]int64{50: 30, 10: 10} { // with the same space, the brokers share a volume
-		later := survey(70, otherFree)
-		later.expectFreeSpace(survey(90, otherFree))
-		if free := later.Cluster(nil).Brokers[0].Free / gb; free != want {
-			t.Errorf("%d GiB are free, want %d", free, want)
+	for otherFree, want := range map[int64]string{50: "", 10: "share a volume that is 90 % full"} {
+		earlier, later := survey(90, otherFree), survey(70, otherFree)
+		earlier.Disks[1].Logs[balance.Key{Topic: "t"}] = balance.Log{Dir: "d", Size: 20 * gb}
+		later.Disks[1].ExpectFreeSpace(earlier.Disks[1])
+		_, plan := new(Job).plan(later)
+		if got := strings.Join(plan.Warnings, ""); later.Disks[1].Dirs[0].Freeing != 20*gb || !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%+v gives the warnings %q, want %q", later.Disks[1], got, want)
 		}
 	}
 }

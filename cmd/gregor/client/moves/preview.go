@@ -11,7 +11,7 @@ import (
 
 // Preview is what a job would do first.
 type Preview struct {
-	balance.Plan // its Warnings are all those of the command
+	balance.Plan // its Warnings are all those of the command, and its Moves include the DiskMoves
 	Brokers      []BrokerChange
 	Cancels      int  // running moves that are cancelled first
 	Elections    int  // partitions that do not move, but get their preferred leader back
@@ -41,6 +41,9 @@ func (j *Job) Preview(ctx context.Context, s *Session) (*Preview, error) {
 	p.warn(warn)
 	out := &Preview{Plan: p.Plan, Brokers: p.brokers(), Cancels: len(p.cancel), Err: errors.Join(v.Err(), hidden)}
 	out.Warnings, out.NeedsPartial = warnings, hidden != nil || len(j.lastingObstacles(p)) > 0
+	for _, m := range p.DiskMoves {
+		out.Moves = append(out.Moves, asMove(m))
+	}
 	for _, id := range j.Drain {
 		out.Cordons = out.Cordons || v.Disks[id].CanCordon && !v.Disks[id].AllCordoned()
 	}

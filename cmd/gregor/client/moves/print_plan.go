@@ -17,7 +17,10 @@ const maxRows = 30
 func (r *Report) plan(p proposal, all bool) {
 	v, plan := p.survey, p.Plan
 	var moves, obstacles []Entry
-	total := Entry{Kind: "plan", Moves: len(plan.Moves), Message: "No move is needed."}
+	total := Entry{Kind: "plan", Moves: len(plan.Moves) + len(plan.DiskMoves), Message: "No move is needed."}
+	for _, m := range plan.DiskMoves {
+		moves, total.Bytes = append(moves, diskEntry("disk-move", m, asMove(m).Reason)), total.Bytes+m.Bytes
+	}
 	for _, m := range plan.Moves {
 		moves, total.Bytes = append(moves, MoveEntry("move", m, m.Reason)), total.Bytes+m.Bytes
 	}

@@ -28,6 +28,8 @@ func (j *Job) propose(v *Survey) (p proposal) {
 	return p
 }
 
+func (p proposal) changes() int { return len(p.Moves) + len(p.DiskMoves) + len(p.cancel) }
+
 // warn reports what an operator should know of a proposal.
 func (p proposal) warn(warn func(format string, args ...any)) {
 	for _, w := range p.Warnings {
@@ -35,6 +37,14 @@ func (p proposal) warn(warn func(format string, args ...any)) {
 	}
 	if len(p.cancel) > 0 {
 		warn("the plan first cancels %s for a broker that is drained or down, such as that of %v", client.Count(len(p.cancel), "move that waits", "moves that wait"), p.cancel[0].Key())
+	}
+	for _, id := range p.survey.Live {
+		for _, log := range p.survey.Disks[id].Logs {
+			if log.FutureDir != "" {
+				warn("the plan assumes that the moves between the disks of broker %d end; 'gregor logdir list --replicas' shows them", id)
+				break
+			}
+		}
 	}
 	if moving := len(p.survey.Moving); moving > 0 {
 		warn("the plan omits %s; 'gregor cluster moves' shows them", client.Count(moving, "partition that is moving", "partitions that are moving"))

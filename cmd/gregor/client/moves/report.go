@@ -16,12 +16,14 @@ import (
 
 // Entry is a line of a plan or of its execution. Its JSON names must not change, because scripts use them.
 type Entry struct {
-	// Kind is move, obstacle or plan for the plan. Then follow cordoned, progress, moved, skipped and cancelled, and at last done or stopped.
+	// Kind is move, disk-move, obstacle or plan for the plan. Then follow cordoned, progress, moved, disk-moved, skipped and cancelled, and at last done or stopped.
 	Kind      string  `json:"kind"`
 	Topic     string  `json:"topic,omitempty"`
 	Partition *int32  `json:"partition,omitempty"`
 	From      []int32 `json:"from,omitempty"`
 	To        []int32 `json:"to,omitempty"`
+	FromDir   string  `json:"fromDir,omitempty"` // of a move between disks; From and To then have only its broker
+	ToDir     string  `json:"toDir,omitempty"`
 	Moves     int     `json:"moves"` // 1 for a single move
 	Bytes     int64   `json:"bytes"`
 	Message   string  `json:"message"` // for a move or an obstacle, its reason

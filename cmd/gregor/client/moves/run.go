@@ -32,6 +32,7 @@ type run struct {
 
 	waiting   []balance.Move
 	running   []*active
+	copying   []*diskCopy
 	throttled map[Key]bool
 	checked   time.Time // when the throttles were last set
 	measured  time.Time // when the sizes were last read
@@ -95,6 +96,7 @@ func (r *run) startNext(ctx context.Context, v *Survey) error {
 		return err
 	}
 	targets, disks := map[Key][]int32{}, r.readTargets(ctx, start, keys, now)
+	var places []balance.DiskMove
 	for _, m := range start {
 		k := keyOf(m)
 		if reason := whyOutdated(m, v.Partitions[k].TopicID, now, disks); reason != "" {
@@ -102,8 +104,11 @@ func (r *run) startNext(ctx context.Context, v *Survey) error {
 			continue
 		}
 		a := newActive(Running{Move: m, Ordered: true, ByCommand: true}, v.Partitions[k].TopicID)
-		targets[k] = m.To
+		targets[k], places = m.To, append(places, m.Places...)
 		r.running = append(r.running, a) // before the request, which may have an effect although it fails
+	}
+	if err := r.s.alterDirs(ctx, places, BriefRetry); err != nil && ctx.Err() == nil {
+		r.out.Warn("a broker chooses the disks for its new replicas by itself: %v", err)
 	}
 	var refused map[Key]error
 	if err := r.s.Retry(ctx, longRetry, func() (err error) {

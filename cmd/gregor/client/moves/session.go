@@ -6,6 +6,7 @@
 //	proposal.go   finds the moves that are in the way of a plan, and the obstacles that last
 //	preview.go    describes a proposal without running it
 //	run.go        starts the moves of a plan, and watches them
+//	disk_moves.go does the same for moves between the disks of a broker
 //	throttles.go  sets and removes throttles, and recognizes those of an earlier run
 package moves
 

@@ -17,10 +17,9 @@ type Survey struct {
 	*State
 	Registry
 	Disks    map[int32]balance.LogDirs
-	running  []Running       // describes State.Moving
-	disksErr error           // of the live brokers that are not in Disks
-	earlier  *Survey         // the look before this one, if that was not consistent
-	minFree  map[int32]int64 // see expectFreeSpace
+	running  []Running // describes State.Moving
+	disksErr error     // of the live brokers that are not in Disks
+	earlier  *Survey   // the look before this one, if that was not consistent
 }
 
 // Survey reads the cluster. It retries errors of the controller for the time `limit`.
@@ -105,23 +104,6 @@ func (v *Survey) Err() error {
 	return errors.Join(v.State.Err(), fmt.Errorf("sizes cannot be read, so these brokers get no replicas:\n%w", v.disksErr))
 }
 
-// expectFreeSpace counts the logs that have left a broker since an earlier survey as free space. A broker deletes their
-// files a minute later. Until then its disk looks as full as before, and the next plan would relieve it again.
-func (v *Survey) expectFreeSpace(earlier *Survey) {
-	var disks []balance.Disk
-	v.minFree = map[int32]int64{}
-	for _, id := range slices.Sorted(maps.Keys(v.Disks)) {
-		now := v.Disks[id]
-		v.minFree[id] = earlier.Disks[id].Space().Free + earlier.Disks[id].LogBytes() - now.LogBytes()
-		if !now.AllCordoned() {
-			disks = append(disks, now.Space())
-		}
-	}
-	if balance.OneVolume(disks) { // with different corrections, the planner would see several volumes
-		v.minFree = nil
-	}
-}
-
 // Cluster returns the input of the planner, in which the brokers `drain` give up their replicas. The planner leaves
 // partitions of unknown size alone.
 func (v *Survey) Cluster(drain []int32) (c balance.Cluster) {
@@ -139,9 +121,9 @@ func (v *Survey) Cluster(drain []int32) (c balance.Cluster) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
-		b := balance.Broker{ID: id, Rack: brokers[id], State: v.stateOf(id, slices.Contains(drain, id))}
+		b := balance.Broker{ID: id, Rack: brokers[id], State: v.stateOf(id, slices.Contains(drain, id)), LogDirs: v.Disks[id]}
 		space := v.Disks[id].Space()
-		b.Capacity, b.Free = space.Capacity, min(max(space.Free, v.minFree[id]), space.Capacity)
+		b.Capacity, b.Free = space.Capacity, space.Free
 		c.Brokers = append(c.Brokers, b)
 	}
 	return c

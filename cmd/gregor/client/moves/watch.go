@@ -101,10 +101,6 @@ func (r *run) measure(ctx context.Context, now *State) {
 	limited, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	progress, err := r.s.ReadProgress(limited, now)
-	warnAfter := slowAfter
-	if r.giveUpAfter > 0 {
-		warnAfter = min(warnAfter, r.giveUpAfter/3)
-	}
 	for _, a := range r.running {
 		k := keyOf(a.Move)
 		p, known := progress[k]
@@ -117,7 +113,7 @@ func (r *run) measure(ctx context.Context, now *State) {
 		switch reason := now.Hindrance(k); {
 		case reason != "":
 			r.out.Warn("%v makes no progress: %s", k, reason)
-		case time.Since(a.advanced) < warnAfter || ctx.Err() != nil:
+		case time.Since(a.advanced) < r.warnAfter() || ctx.Err() != nil:
 		case !known && err != nil:
 			r.out.Warn("the progress of %v is not known: %v", k, err)
 		default:
@@ -126,19 +122,32 @@ func (r *run) measure(ctx context.Context, now *State) {
 	}
 }
 
+// warnAfter returns the time without progress after which a move is reported.
+func (r *run) warnAfter() time.Duration {
+	if r.giveUpAfter > 0 {
+		return min(slowAfter, r.giveUpAfter/3)
+	}
+	return slowAfter
+}
+
 // whySlow returns the likely cause of a move without progress, with the cure.
 func (a *active) whySlow(now Progress) string {
 	cause := "the throttle may be so low that it pauses long after each fetch"
 	if now.Total > a.total {
 		cause = "its producers may write faster than the throttle copies"
 	}
+	return cause + "; " + a.HowToSpeedUp()
+}
+
+// HowToSpeedUp returns the cure for a throttle that is too low.
+func (m Running) HowToSpeedUp() string {
 	switch {
-	case a.ByCommand:
-		return cause + "; raise it with 'gregor cluster moves --throttle RATE'"
-	case a.ByBalancer:
-		return cause + "; the move is the automatic balancer's, so raise gregor.balance.auto.rate"
+	case m.ByCommand:
+		return "raise it with 'gregor cluster moves --throttle RATE'"
+	case m.ByBalancer:
+		return "the move is the automatic balancer's, so raise gregor.balance.auto.rate"
 	}
-	return cause + "; another tool has started the move, so raise it there"
+	return "another tool has started the move, so raise it there"
 }
 
 func (r *run) showProgress() {

@@ -1,0 +1,96 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/segment"
+)
+
+// StrayReplica is a stray directory that was a whole replica. It may be deleted when others are known to have its records.
+type StrayReplica struct {
+	Dir       *Dir
+	Path      string
+	Topic     ids.TopicID
+	Partition int32
+	// Committed is its stored high watermark if this process has read the record of its move, and no unclean election before it. Otherwise it is 0.
+	Committed ids.Offset
+}
+
+// noteStrayReplica ignores the parts of logs that were set aside, which have no topic id.
+func (d *Dir) noteStrayReplica(folder string) {
+	noted, _ := d.strays.committed.LoadAndDelete(folder)
+	committed, _ := noted.(ids.Offset)
+	tp, _, named := parseName(path.Base(folder))
+	if id, err := partlog.ReadMetadata(d.fs, folder); named && err == nil && !id.IsZero() {
+		d.strays.mu.Lock()
+		defer d.strays.mu.Unlock()
+		d.strays.replicas = append(d.strays.replicas, StrayReplica{d, folder, id, tp.Partition, committed})
+	}
+}
+
+// TakeStrayReplicas returns those that MeasureStrays has found since the last call. It does no I/O.
+func (d *Dir) TakeStrayReplicas() (found []StrayReplica) {
+	d.strays.mu.Lock()
+	defer d.strays.mu.Unlock()
+	found, d.strays.replicas = d.strays.replicas, nil
+	return found
+}
+
+// Segments returns the paths of the files with records, the newest first.
+func (r StrayReplica) Segments() (paths []string, err error) {
+	entries, err := r.Dir.fs.ReadDir(r.Path)
+	for _, e := range slices.Backward(entries) {
+		if e.IsDir {
+			return nil, fmt.Errorf("it contains the folder %s", e.Name)
+		}
+		if strings.HasSuffix(e.Name, ".log") || strings.HasSuffix(e.Name, ".log.swap") {
+			paths = append(paths, r.Path+"/"+e.Name)
+		}
+	}
+	return paths, err
+}
+
+// EachBatch calls visit for the batches of one of the Segments, until it returns an error.
+func (r StrayReplica) EachBatch(name string, visit func(segment.Header, *io.SectionReader) error) error {
+	f, err := r.Dir.fs.OpenFile(name, os.O_RDONLY)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	scanner := segment.NewScanner(f, 0, size)
+	defer scanner.Close()
+	for {
+		h, at, err := scanner.Next()
+		if err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := visit(h, io.NewSectionReader(f, at, int64(h.Size))); err != nil {
+			return err
+		}
+	}
+}
+
+// Delete removes the directory. It renames it first, so that the next start ends an interrupted removal.
+func (r StrayReplica) Delete() error {
+	tp, _, _ := parseName(path.Base(r.Path))
+	to := r.Dir.Path + "/" + renamed(tp, deleteSuffix)
+	if err := r.Dir.fs.Rename(r.Path, to); err != nil {
+		return err
+	}
+	return errors.Join(r.Dir.fs.SyncDir(r.Dir.Path), deletion.RemoveAll(r.Dir.fs, to, deletion.Copied))
+}
