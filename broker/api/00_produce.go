@@ -11,6 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -181,6 +182,10 @@ const magicAt = 16
 // append starts writing the records of one partition to the log. n is the index of the partition in
 // the request. The result may arrive after append() has returned.
 func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.ProduceRequestTopicPartition, out *kmsg.ProduceResponseTopicPartition) {
+	if batches, restores := conn.TagValue(&in.UnknownTags, extensions.RestoredBatchesTag); restores {
+		p.appendRestored(n, t, batches, out)
+		return
+	}
 	part, v, err := p.check(t, in)
 	if err != nil {
 		p.recordRefusal(ids.TopicPartition{Topic: t.Topic, Partition: in.Partition}, t.TopicID, in.Records, err)

@@ -76,6 +76,9 @@ func (a *apiVersions) handle(c *conn.Call, r *kmsg.ApiVersionsRequest) {
 	if _, asks := conn.TagValue(&r.UnknownTags, extensions.MarkerFenceTag); asks {
 		resp.UnknownTags.Set(extensions.MarkerFenceTag, nil)
 	}
+	if _, asks := conn.TagValue(&r.UnknownTags, extensions.RestoredBatchesTag); asks {
+		resp.UnknownTags.Set(extensions.RestoredBatchesTag, nil)
+	}
 	c.Reply(resp)
 }
 

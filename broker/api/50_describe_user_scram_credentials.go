@@ -11,7 +11,7 @@ import (
 )
 
 // DescribeUserScramCredentials, version 0: the SCRAM mechanisms and iteration counts
-// of users (KIP-554). It never returns credentials.
+// of users (KIP-554). Only a backup gets the keys (backups.go).
 func describeUserScramCredentialsHandler(cluster *Cluster) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.DescribeUserSCRAMCredentialsRequest) {
 		resp := r.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
@@ -34,6 +34,9 @@ func describeUserScramCredentialsHandler(cluster *Cluster) Handle {
 		}
 		for _, user := range users {
 			resp.Results = append(resp.Results, scramResult(user, known[user], count[user] > 1))
+		}
+		if asksForKeys(r) {
+			addKeys(resp, known)
 		}
 		c.Reply(resp)
 	})

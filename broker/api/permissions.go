@@ -98,7 +98,7 @@ var permissions = map[apikey.Key]permission{
 	apikey.OffsetDelete:                 allOf(requireOperation(opDelete, groupType, func(r *kmsg.OffsetDeleteRequest) string { return r.Group }), offsetDeletePermission),
 	apikey.DescribeClientQuotas:         onCluster(opDescribeConfigs),
 	apikey.AlterClientQuotas:            byController,
-	apikey.DescribeUserScramCredentials: onCluster(opDescribe),
+	apikey.DescribeUserScramCredentials: describeScramPermission,
 	apikey.AlterUserScramCredentials:    byController,
 	apikey.DescribeQuorum:               byController,
 	apikey.UpdateFeatures:               byController,

@@ -98,6 +98,11 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 	if errors.Is(err, partlog.ErrCorrupt) { // a damaged batch may hide the state of the producers
 		p.m.repairer.enqueue(p)
 	}
+	if err != nil && o.Origin == partlog.Backup && result.Bytes > 0 { // the first batches are stored, and a repetition skips them
+		p.checkFlushLocked(log)
+		p.core.onAppend(log.EndOffset(), &x)
+		g = p.progressLocked(log, result.Bytes, false)
+	}
 	if err != nil {
 		result.Err = err
 		result.Leader = ids.LeaderAndEpoch{Leader: p.core.role.leader, Epoch: p.core.role.epoch}

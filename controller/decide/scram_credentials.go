@@ -1,8 +1,13 @@
 package decide
 
 import (
+	"crypto/sha256"
+	"crypto/sha512"
+	"slices"
+
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -73,6 +78,7 @@ func (e *Env) checkScram(a *scramAlteration) *Error {
 		return errorf(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
 	case a.up == nil && e.Image.Scram.Get(a.mech, a.user) == nil:
 		return errorf(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
+	case a.restored() != nil:
 	case a.up != nil && a.up.Iterations < sasl.MinIterations:
 		return errorf(kerr.UnacceptableCredential, "Too few iterations")
 	case a.up != nil && a.up.Iterations > sasl.MaxIterations:
@@ -87,10 +93,32 @@ func (a *scramAlteration) record() records.Record {
 	if a.up == nil {
 		return &records.RemoveUserScramCredentialRecord{Name: a.user, Mechanism: a.mech}
 	}
+	if r := a.restored(); r != nil {
+		return r
+	}
 	h := sasl.Hashes[sasl.ScramSHA256]
 	if a.mech == image.ScramSHA512 {
 		h = sasl.Hashes[sasl.ScramSHA512]
 	}
 	c := h.Credential(a.up.SaltedPassword, a.up.Salt, int(a.up.Iterations))
 	return &records.UserScramCredentialRecord{Name: a.user, Mechanism: a.mech, Salt: c.Salt, Iterations: a.up.Iterations, StoredKey: c.StoredKey, ServerKey: c.ServerKey}
+}
+
+// restored returns the credential in extensions.CredentialTag, or nil if there is no valid one. It needs no further right,
+// because the client could set any password.
+func (a *scramAlteration) restored() (r *records.UserScramCredentialRecord) {
+	if a.up == nil || -a.up.Iterations < sasl.MinIterations || -a.up.Iterations > sasl.MaxIterations {
+		return nil
+	}
+	n := sha256.Size
+	if a.mech == image.ScramSHA512 {
+		n = sha512.Size
+	}
+	a.up.UnknownTags.Each(func(tag uint32, b []byte) {
+		if tag == extensions.CredentialTag && len(b) >= 2*n {
+			b = slices.Clone(b)
+			r = &records.UserScramCredentialRecord{Name: a.user, Mechanism: a.mech, Iterations: -a.up.Iterations, StoredKey: b[:n], ServerKey: b[n : 2*n], Salt: b[2*n:]}
+		}
+	})
+	return r
 }

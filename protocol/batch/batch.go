@@ -259,6 +259,15 @@ func (v View) SetTimestamps(t TimestampType, maxTimestamp int64) {
 	v.setCRC()
 }
 
+// ClearProducer makes the batch one without a producer id and outside any transaction, and updates the CRC.
+func (v View) ClearProducer() {
+	binary.BigEndian.PutUint16(v[atAttributes:], v.Attributes()&^txnBit)
+	for i := atProducerID; i < atCount; i++ {
+		v[i] = 0xff // the id, the epoch and the sequence are -1
+	}
+	v.setCRC()
+}
+
 func (v View) setCRC() { binary.BigEndian.PutUint32(v[atCRC:], v.checksum()) }
 
 func (v View) checksum() uint32 { return crc32.Checksum(v[atAttributes:], castagnoli) }

@@ -45,6 +45,13 @@ const (
 	// RecordTimesTag of ListOffsets has []backlog.Position as JSON, and the result of backlog.RecordTimes.Find in the response.
 	RecordTimesTag = 1_000_021
 
+	// RestoredBatchesTag of a partition in Produce has batches of a backup, which keep their offsets. The partition has no other records,
+	// so Apache Kafka refuses it. In ApiVersions it asks whether the broker knows this field.
+	RestoredBatchesTag = 1_000_025
+	// CredentialTag in DescribeUserScramCredentials asks for the stored key, the server key and the salt of each credential. An upsertion of
+	// AlterUserScramCredentials has the same bytes, and negated iterations, so Apache Kafka refuses it.
+	CredentialTag = 1_000_026
+
 	// StraysTag in DescribeLogDirs asks for logdir.Strays as JSON in each directory.
 	StraysTag = 1_000_030
 	// LossesTag of a directory in the response to StraysTag has []logdir.Loss as JSON, if the directory lacks records.

@@ -11,7 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// AppendAsLeader appends one batch. If origin is Raft, it appends one or more batches. The last
+// AppendAsLeader appends one batch. If origin is Raft or Backup, it appends one or more batches. The last
 // argument is the current time in ms.
 //
 // The bytes of the argument are changed: AppendAsLeader sets the offset, the leader epoch and, if the
@@ -27,6 +27,9 @@ func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 	cfg := l.config.Load()
 	if origin == Raft {
 		return l.appendRaft(batches, epoch, info, cfg)
+	}
+	if origin == Backup {
+		return l.appendRestored(batches, epoch, info, cfg)
 	}
 	vd := validator{env: l.env, cfg: cfg, origin: origin, now: now}
 	v, err := vd.check(batches)
@@ -191,7 +194,7 @@ func (l *Log) storeFetched(buf []byte, hs []segment.Header, info *AppendInfo) er
 	}
 	for len(hs) > 0 {
 		n, size := 1, hs[0].Size
-		for n < len(hs) && size+hs[n].Size <= int(cfg.SegmentBytes) {
+		for n < len(hs) && size+hs[n].Size <= int(cfg.SegmentBytes) && hs[n].Last-hs[0].Base < 1<<31 {
 			size += hs[n].Size
 			n++
 		}

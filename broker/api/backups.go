@@ -1,0 +1,62 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog"
+)
+
+// This file has what gregor backup and gregor restore need beyond Kafka's protocol. All of it requires both ALTER and
+// CLUSTER_ACTION on the cluster.
+
+// appendRestored is produceCall.append for the batches in extensions.RestoredBatchesTag.
+func (p *produceCall) appendRestored(n int, t *kmsg.ProduceRequestTopic, batches []byte, out *kmsg.ProduceResponseTopicPartition) {
+	part, err := p.partition(t, out.Partition)
+	switch {
+	case !p.access.cluster(opAlter) || !p.access.cluster(opClusterAction):
+		err = kerr.ClusterAuthorizationFailed
+	case err != nil:
+	case !p.mayWrite(t):
+		err = kerr.TopicAuthorizationFailed
+	case p.req.Acks != -1:
+		err = kerr.InvalidRequiredAcks
+	case image.IsInternalTopic(part.TP().Topic):
+		err = kerr.InvalidTopicException
+	}
+	if err != nil {
+		p.finishPartition(n, out, replica.AppendResult{Err: err, AppendInfo: partlog.AppendInfo{LogStartOffset: ids.NoOffset}})
+		return
+	}
+	o := replica.AppendOptions{Acks: -1, Origin: partlog.Backup, Epoch: ids.NoEpoch, Wakes: &p.wakes}
+	part.Append(batches, o, func(r replica.AppendResult) { p.finishPartition(n, out, r) })
+}
+
+func asksForKeys(r *kmsg.DescribeUserSCRAMCredentialsRequest) bool {
+	_, asks := conn.TagValue(&r.UnknownTags, extensions.CredentialTag)
+	return asks
+}
+
+func describeScramPermission(a *authorization) kmsg.Response {
+	if asksForKeys(a.req.(*kmsg.DescribeUserSCRAMCredentialsRequest)) {
+		return allOf(onCluster(opAlter), onCluster(opClusterAction))(a)
+	}
+	return onCluster(opDescribe)(a)
+}
+
+// addKeys adds extensions.CredentialTag to the credentials of a response.
+func addKeys(resp *kmsg.DescribeUserSCRAMCredentialsResponse, known map[string][]*image.ScramCredential) {
+	for _, r := range resp.Results {
+		for i := range r.CredentialInfos {
+			c := known[r.User][i]
+			r.CredentialInfos[i].UnknownTags.Set(extensions.CredentialTag, slices.Concat(c.StoredKey, c.ServerKey, c.Salt))
+		}
+	}
+}
