@@ -65,6 +65,5 @@ type Stored struct {
 	Modified time.Time // of the newest object
 	Complete bool      // no required object is missing
 	Uploaded bool      // the records exist, and so does the object that an upload writes last
-
-	logBytes int64
+	LogBytes int64     // of the object with the records
 }

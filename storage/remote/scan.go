@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -29,8 +30,15 @@ func (s *Storage) Scan(ctx context.Context, topic string, each func(*catalog.Seg
 	if err != nil {
 		return err
 	}
-	copies = slices.DeleteFunc(copies, func(c *storedCopy) bool { return !c.Uploaded || topic != "" && c.partition.Topic != topic })
+	copies = slices.DeleteFunc(copies, func(c *storedCopy) bool { return topic != "" && c.partition.Topic != topic })
 	var damage []error
+	for _, c := range copies {
+		// The manifest is uploaded last and deleted first, so no interruption leaves it without the records.
+		if i := slices.IndexFunc(c.Keys, func(key string) bool { return strings.HasSuffix(key, manifestSuffix) }); i >= 0 && !c.Uploaded {
+			damage = append(damage, corrupt(c.Keys[i], "the object with the segment's records is missing"))
+		}
+	}
+	copies = slices.DeleteFunc(copies, func(c *storedCopy) bool { return !c.Uploaded })
 	for group := range slices.Chunk(copies, cap(s.slots)) {
 		segments, errs := s.describeAll(ctx, group)
 		for i, err := range errs {
@@ -76,7 +84,7 @@ func (s *Storage) describeAll(ctx context.Context, group []*storedCopy) ([]*cata
 }
 
 func (s *Storage) describe(ctx context.Context, c *storedCopy) (*catalog.Segment, error) {
-	seg := &catalog.Segment{Partition: c.partition, ID: c.ID, Start: c.Start, Size: c.logBytes, Broker: -1, EventTime: c.Modified.UnixMilli()}
+	seg := &catalog.Segment{Partition: c.partition, ID: c.ID, Start: c.Start, Size: c.LogBytes, Broker: -1, EventTime: c.Modified.UnixMilli()}
 	return seg, s.retryDamaged(seg, func() error {
 		described, err := s.layout.describe(ctx, seg)
 		if described || err != nil {
@@ -117,7 +125,7 @@ func (s *Storage) describeFromFiles(ctx context.Context, seg *catalog.Segment) e
 		}
 		seg.NoAborts = err == nil && !slices.ContainsFunc(state.All(), func(p producers.Info) bool { return p.CoordinatorEpoch >= 0 })
 	}
-	err = s.eachBatch(ctx, catalog.Piece{Segment: &open, From: tail.Offset, To: open.Last + 1}, func(v batch.View) (bool, error) {
+	err = s.EachBatch(ctx, catalog.Piece{Segment: &open, From: tail.Offset, To: open.Last + 1}, func(v batch.View) (bool, error) {
 		seg.Last, seg.MaxTimestamp = v.LastOffset(), max(seg.MaxTimestamp, v.MaxTimestamp())
 		return true, nil
 	})

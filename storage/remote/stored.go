@@ -107,7 +107,7 @@ func (c *storedCopy) add(o objects.Object, suffix string, required bool) {
 		c.Modified = o.Modified
 	}
 	if suffix == logSuffix {
-		c.logBytes = o.Size
+		c.LogBytes = o.Size
 	}
 	if required {
 		c.required++

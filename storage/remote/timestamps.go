@@ -2,9 +2,11 @@ package remote
 
 import (
 	"context"
+	"errors"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/objects"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 	"github.com/gregorbroker/gregor/storage/segment"
@@ -34,7 +36,7 @@ func (s *Storage) searchPiece(ctx context.Context, p catalog.Piece, ts int64) (f
 			times, err = loadIndex[segment.TimeIndex](ctx, s, p.Segment, timeIndex, offsetIndex)
 			return err
 		})
-		if err != nil {
+		if err != nil && !errors.Is(err, objects.ErrNotFound) { // without the index, the search begins at the first batch
 			return found, false, err
 		}
 		// All records up to the offset of this entry are older than ts.
@@ -42,7 +44,7 @@ func (s *Storage) searchPiece(ctx context.Context, p catalog.Piece, ts int64) (f
 			p.From = max(p.From, e.Offset)
 		}
 	}
-	err = s.eachBatch(ctx, p, func(v batch.View) (bool, error) {
+	err = s.EachBatch(ctx, p, func(v batch.View) (bool, error) {
 		if v.MaxTimestamp() < ts {
 			return true, nil
 		}
@@ -95,7 +97,7 @@ func (s *Storage) newestInPiece(ctx context.Context, p catalog.Piece) (partlog.T
 		return best, err
 	}
 	best.Timestamp = batch.NoTimestamp
-	err = s.eachBatch(ctx, p, func(v batch.View) (bool, error) {
+	err = s.EachBatch(ctx, p, func(v batch.View) (bool, error) {
 		if v.MaxTimestamp() <= best.Timestamp {
 			return true, nil
 		}
@@ -109,8 +111,9 @@ func (s *Storage) newestInPiece(ctx context.Context, p catalog.Piece) (partlog.T
 	return best, err
 }
 
-// eachBatch calls a function for the batches that overlap a piece, until it returns false or an error.
-func (s *Storage) eachBatch(ctx context.Context, p catalog.Piece, each func(batch.View) (bool, error)) error {
+// EachBatch calls a function for the batches that overlap a piece, until it returns false or an error. The function must
+// neither change nor keep a batch.
+func (s *Storage) EachBatch(ctx context.Context, p catalog.Piece, each func(batch.View) (bool, error)) error {
 	c := cursor{s: s}
 	defer c.close()
 	var upgrader batch.Upgrader

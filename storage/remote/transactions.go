@@ -85,7 +85,7 @@ func (s *Storage) snapshotOf(ctx context.Context, seg *catalog.Segment) (state *
 
 // replay applies the batches of a piece to a state, and returns the transactions that they abort.
 func (s *Storage) replay(ctx context.Context, state *producers.State, p catalog.Piece) (aborted []segment.AbortedTxn, err error) {
-	err = s.eachBatch(ctx, p, func(v batch.View) (bool, error) {
+	err = s.EachBatch(ctx, p, func(v batch.View) (bool, error) {
 		if b, ok := partlog.ProducerBatch(v); ok {
 			if t, ended := state.Apply(&b); ended && t.Aborted {
 				aborted = append(aborted, segment.AbortedTxn{ProducerID: t.ProducerID, First: t.First, Last: t.Last, LastStable: t.LastStable})
