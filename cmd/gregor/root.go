@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/bench"
 	clustercommand "github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
@@ -78,7 +79,7 @@ to 9094, and their metrics are on the next three ports.`,
 	}
 	add("Run a node:", newServerCommand(), newFormatCommand(), newRandomUUIDCommand(), newVersionCommand())
 	add(clientCommands, topic.Command(), produce.Command(), consume.Command(), group.Command(), share.Command(), txn.Command(), config.Command(), acl.Command(),
-		user.Command(), quota.Command(), logdir.Command(), restore.Command(),
+		user.Command(), quota.Command(), logdir.Command(), backup.Command(), restore.Command(),
 		clustercommand.Command(), newQuorumCommand(), bench.Command(), doctor.Command(), console.Command())
 	add("Examine files:", newDumpCommand(), newCheckCommand(), newAuditCommand())
 	root.AddCommand(helpTopics()...)

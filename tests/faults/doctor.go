@@ -16,8 +16,8 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
-// examine returns the lines with which gregor doctor would fail, except for findings with the given states.
-func (r *run) examine(except ...doctor.State) (lines []string) {
+// dialer connects commands as a super user.
+func (r *run) dialer() *conn.Dialer {
 	security := &conn.Security{}
 	if r.size.on(useTLS) {
 		security.ClientTLS = func(host string) *tls.Config {
@@ -31,9 +31,14 @@ func (r *run) examine(except ...doctor.State) (lines []string) {
 			return sasl.NewScramClient(sasl.ScramSHA256, superUser, load.Secret, false, rand.Reader), nil
 		}}).LogIn
 	}
-	report := doctor.Examine(context.Background(), &conn.Dialer{Security: security, Timeout: client.DialTimeout, Connect: r.cluster.Dial}, r.addresses(), func(int) {})
+	return &conn.Dialer{Security: security, Timeout: client.DialTimeout, Connect: r.cluster.Dial}
+}
+
+// examine returns the lines with which gregor doctor would fail, except for findings with the given states.
+func (r *run) examine(except ...doctor.State) (lines []string) {
+	report := doctor.Examine(context.Background(), r.dialer(), r.addresses(), func(int) {})
 	for _, f := range report.Findings {
-		if !slices.Contains(except, f.State) {
+		if !slices.Contains(except, f.State) && f.State != doctor.RestoreUnfinished { // the workload backup interrupts restores
 			lines = append(lines, f.String())
 		}
 	}

@@ -30,4 +30,5 @@ var workloads = []workload{
 	{"once", 0.4, startExactlyOnce},
 	{"idle", 0.5, startIdle},
 	{"growth", 0.3, startGrowth},
+	{"backup", 0.3, startBackup},
 }

@@ -20,6 +20,7 @@ var (
 var needs = map[string]permissions{
 	"acl":                  toAlterCluster,
 	"acl list":             toDescribe,
+	"backup":               {topic: "read describe-configs", group: "describe describe-configs", cluster: "alter describe-configs cluster-action"},
 	"bench":                {topic: "create write read delete"},
 	"check":                {topic: "read describe-configs"},
 	"cluster":              toAlterCluster,
@@ -44,7 +45,7 @@ var needs = map[string]permissions{
 	"quorum":               toDescribe,
 	"quota":                toAlterConfigs,
 	"quota list":           {cluster: "describe-configs"},
-	"restore":              {topic: "create read write describe-configs", cluster: "alter describe-configs"},
+	"restore":              {topic: "create read write delete alter-configs", group: "read alter-configs", cluster: "create alter alter-configs cluster-action"},
 	"share":                toDescribe,
 	"share create":         {topic: "read create alter-configs", group: "read alter-configs", cluster: "describe-configs"},
 	"share delete":         {group: "delete alter-configs"},

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/bench"
 	clustercommand "github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
@@ -94,6 +95,7 @@ var jsonCommands = []struct {
 
 // jsonTypes are what the commands print that need a cluster of several nodes, or remote storage. The tests of cmd/gregor run them.
 var jsonTypes = map[string]any{
+	"backup": backup.Result{}, "restore --from": restore.Copied{},
 	"restore": restore.Topic{}, "check --store": tiered.Finding{}, "check --store, totals": tiered.Totals{},
 	"cluster drain": moves.Entry{}, "cluster moves": clustercommand.Move{},
 	"cluster unregister": clustercommand.Unregistered{}, "cluster unregister-controller": clustercommand.Unregistered{},

@@ -51,6 +51,7 @@ const (
 	StoresDiffer       State = "stores-differ"
 	RemoteGap          State = "remote-gap"
 	RemoteKept         State = "remote-kept"
+	RestoreUnfinished  State = "restore-unfinished"
 )
 
 // Finding is a problem that was found. Its JSON names must not change, because scripts use them.

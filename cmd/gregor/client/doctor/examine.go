@@ -74,6 +74,7 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 		r.offsetsTopic(ctx, answering)
 		r.remoteStorage(ctx, answering)
 		r.slowMoves(ctx, answering, moving)
+		r.restores(ctx, answering[0])
 		r.throttles(ctx, answering, moving)
 		r.transactions(ctx, d, answering[0], now)
 	}

@@ -23,11 +23,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
+	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -55,6 +58,7 @@ var scenarios = map[string]struct {
 	"store":        {storeFails, []State{StoreFailing, CopyBehind, NoStore}},
 	"two stores":   {storesDiffer, []State{StoresDiffer, RemoteGap}},
 	"lost topic":   {topicIsLost, []State{RemoteKept}},
+	"restore":      {restoreEnds, []State{RestoreUnfinished}},
 	"answers":      {changedAnswers, []State{DiskNearlyFull, OldBroker}},
 }
 
@@ -470,6 +474,19 @@ func storeFails(p *examined) {
 		return nil
 	})
 	p.found[NoStore] = true
+}
+
+func restoreEnds(p *examined) {
+	p.start(gregor.ClusterOptions{})
+	req, t := kmsg.NewPtrCreateTopicsRequest(), kmsg.CreateTopicsRequestTopic{Topic: "half", NumPartitions: 1, ReplicationFactor: 1}
+	t.UnknownTags.Set(extensions.RestoreTag, decide.Identity{ID: ids.TopicID{1}, Epoch: catalog.RestoreEpochMargin}.Bytes())
+	for key, value := range backup.Restoring {
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+	}
+	req.Topics = append(req.Topics, t)
+	_, err := req.RequestWith(p.ctx, p.cl)
+	p.must(err)
+	p.has(`topic half.*refuses producers`, RestoreUnfinished)
 }
 
 func topicIsLost(p *examined) {

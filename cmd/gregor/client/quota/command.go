@@ -97,7 +97,7 @@ func set(cmd *cobra.Command, o *client.Options, e Entity, pairs []string) error 
 		quotas = append(quotas, q)
 	}
 	return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]Quota, error) {
-		if err := alter(ctx, cl, e, quotas, nil); err != nil {
+		if err := Alter(ctx, cl, e, quotas, nil); err != nil {
 			return nil, err
 		}
 		return quotas, nil
@@ -116,7 +116,7 @@ func unset(cmd *cobra.Command, o *client.Options, e Entity, keys []string) error
 	return client.Show(cmd, o, client.Destructive(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]Quota, error) {
 		before, err := Describe(ctx, cl, e, true)
 		if err == nil {
-			err = alter(ctx, cl, e, nil, keys)
+			err = Alter(ctx, cl, e, nil, keys)
 		}
 		if err != nil {
 			return nil, err

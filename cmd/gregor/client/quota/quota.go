@@ -85,8 +85,8 @@ func Describe(ctx context.Context, cl *kgo.Client, e Entity, exact bool) (out []
 	return out, nil
 }
 
-// alter sets and removes quotas of an entity, all or none of them.
-func alter(ctx context.Context, cl *kgo.Client, e Entity, set []Quota, remove []string) error {
+// Alter sets and removes quotas of an entity, all or none of them.
+func Alter(ctx context.Context, cl *kgo.Client, e Entity, set []Quota, remove []string) error {
 	var entry kmsg.AlterClientQuotasRequestEntry
 	for _, kind := range slices.Sorted(maps.Keys(e)) {
 		entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: e[kind]})

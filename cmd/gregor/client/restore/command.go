@@ -1,9 +1,11 @@
-// Package restore implements gregor restore, which rebuilds tiered topics from their objects. It copies no record.
+// Package restore implements gregor restore. With --from it copies a backup into the cluster (from_backup*.go). With --store it
+// rebuilds tiered topics from their objects, and copies no record:
 //
-//	plan   → scans the store, and chooses the segments of each partition
+//	plan   → scans the store, and chooses the segments of each partition; histories.go separates two logs of one partition
 //	run    → writes their records to __remote_log_metadata, and creates the topics with their old ids
 //	refill → finds the segments that close gaps in topics that exist
 //	owners → refuses the store of a cluster that runs
+//	verify → checks the objects, and rebuilds missing indexes
 //	print  → the table, and the warnings
 package restore
 
@@ -33,20 +35,32 @@ type flags struct {
 	partitions        int32
 	replicas          int16
 	execute, takeOver bool
+	history           string
+	deep              bool
+
+	from, runName, as     string
+	noGroups, skipDamaged bool
 }
 
 // Command returns gregor restore.
 func Command() *cobra.Command {
 	var f flags
 	cmd := &cobra.Command{
-		Use: "restore [TOPIC...] --store URL|FILE", Short: "Rebuild tiered topics from their store",
-		Long: `Prints the topics that a store has, and creates them in the cluster if --execute is given. They
+		Use: "restore [TOPIC...] --from FOLDER|URL | --store URL|FILE", Short: "Bring back a backup, or tiered topics from their store",
+		Long: `With --from, prints what a backup has, and copies it into the cluster if --execute is given: the
+named topics with their settings, records and groups, or else all topics, users, ACLs and quotas.
+Records keep their offsets. Nothing that the cluster has is replaced, and the backup is only read.
+A topic refuses producers until it is complete. After an interruption, run the command again.
+
+With --store, prints the tiered topics that a store has, and creates them if --execute is given. They
 keep their ids and offsets, and no record is copied. The brokers must use this store, and the old
 cluster must have ended. The store has no configurations, no offsets of groups, and no records
 that were only on the brokers' disks. A restored topic keeps its records until you set its retention.
 A topic that exists gets the segments that its metadata has lost.
 After an interruption, run the command again. A damaged segment is left out, with exit code 1.`,
-		Example: `  gregor restore --store s3://bucket/prefix -b broker:9092
+		Example: `  gregor restore --from /mnt/backup/kafka --execute
+  gregor restore orders --from s3://bucket/prefix --run 12 --as orders-monday --execute
+  gregor restore --store s3://bucket/prefix -b broker:9092
   gregor restore orders --store server.properties --partitions 12 --replicas 3 --execute`,
 		RunE: f.run,
 	}
@@ -55,18 +69,35 @@ After an interruption, run the command again. A damaged segment is left out, wit
 	fl.StringVar(&f.store, "store", "", tiered.StoreHelp)
 	fl.StringSliceVar(&f.ids, "id", nil, "topic `ids` to choose where the store has several topics of one name, comma separated")
 	fl.Int32Var(&f.partitions, "partitions", 0, "`number` of partitions that each topic had (default: up to the last one with a segment)")
-	fl.Int16Var(&f.replicas, "replicas", 0, "`number` of replicas of each partition (default: the broker's default.replication.factor)")
+	fl.Int16Var(&f.replicas, "replicas", 0, "`number` of replicas of each partition (default: as in the backup, or the broker's default.replication.factor)")
 	fl.StringArrayVar(&f.configs, "config", nil, "`key=value` to set for the topics; may be given several times")
 	fl.BoolVar(&f.execute, "execute", false, "restore the topics")
 	fl.BoolVar(&f.takeOver, "take-over", false, "restore although another cluster is seen to use the store")
+	fl.StringVar(&f.history, "history", "", "`older` or newer: the log to restore where the store has two of a partition")
+	fl.BoolVar(&f.deep, "deep", false, "verify every batch, and not only the sizes of the objects")
+	fl.StringVar(&f.from, "from", "", "`folder` or URL that gregor backup has written")
+	fl.StringVar(&f.runName, "run", "", "`number` or name of the backup's run (default: the newest that has the named topics)")
+	fl.StringVar(&f.as, "as", "", "another `name` for one topic of a backup; groups get no offsets in it")
+	fl.BoolVar(&f.noGroups, "no-groups", false, "leave out the backup's offsets and settings of groups and queues")
+	fl.BoolVar(&f.skipDamaged, "skip-damaged", false, "leave out the records of the backup's damaged objects; the exit code is then 1")
 	return cmd
 }
 
 // check returns the configuration of the topics, or a usage error.
 func (f *flags) check(cmd *cobra.Command, names []string) (map[string]string, error) {
-	switch {
-	case f.store == "":
-		return nil, command.Usage("name the store: --store s3://bucket/prefix, or --store server.properties")
+	other, itsFlags := "--from", []string{"run", "as", "no-groups", "skip-damaged"}
+	if f.from != "" {
+		other, itsFlags = "--store", []string{"id", "partitions", "take-over", "history"}
+	}
+	switch misplaced := slices.IndexFunc(itsFlags, cmd.Flags().Changed); {
+	case (f.store == "") == (f.from == ""):
+		return nil, command.Usage("either name the backup with --from FOLDER|URL, or name the store of tiered topics with --store URL|FILE")
+	case misplaced >= 0:
+		return nil, command.Usage("--%s works only with %s", itsFlags[misplaced], other)
+	case cmd.Flags().Changed("as") && (f.as == "" || len(names) != 1):
+		return nil, command.Usage("--as needs a new name, and exactly one topic")
+	case f.history != "" && f.history != older && f.history != newer:
+		return nil, command.Usage("--history must be older or newer")
 	case slices.Contains(names, ""):
 		return nil, command.Usage("the name of a topic is empty")
 	case cmd.Flags().Changed("partitions") && (f.partitions < 1 || f.partitions > maxPartitions):
@@ -80,7 +111,7 @@ func (f *flags) check(cmd *cobra.Command, names []string) (map[string]string, er
 		if configs[key] = value; !ok {
 			return nil, command.Usage("--config %s: write key=value", c)
 		}
-		if key == prop.RemoteStorageEnable.Name() && !tiered.IsTiered(configs) {
+		if f.store != "" && key == prop.RemoteStorageEnable.Name() && !tiered.IsTiered(configs) {
 			return nil, command.Usage("--config %s: the records of a restored topic stay in remote storage", c)
 		}
 	}
@@ -92,6 +123,9 @@ func (f *flags) run(cmd *cobra.Command, names []string) error {
 	configs, err := f.check(cmd, names)
 	if err != nil {
 		return err
+	}
+	if f.from != "" {
+		return f.restoreBackup(cmd, names, configs)
 	}
 	store, err := tiered.OpenStore(f.store)
 	if err != nil {
@@ -114,7 +148,8 @@ func (f *flags) run(cmd *cobra.Command, names []string) error {
 			errs = append(errs, t.err)
 		}
 	}
-	for _, t := range r.with(Restored) {
+	errs = append(errs, f.verify(cmd.Context(), store, slices.Concat(r.with(Possible), r.with(Restored), r.with(Exists)), cmd.ErrOrStderr()))
+	for _, t := range slices.Concat(r.with(Restored), r.with(Exists)) {
 		errs = append(errs, t.checkGaps())
 	}
 	if f.JSON() {
@@ -133,10 +168,10 @@ func (f *flags) plan(ctx context.Context, store *remote.Storage, names []string)
 	case damage != nil && !errors.Is(damage, partlog.ErrCorrupt):
 		return nil, fmt.Errorf("%s: %w", store, damage)
 	case damage == nil && len(list)+len(names) == 0:
-		return nil, fmt.Errorf("%s has no segments; check the bucket and the prefix", store)
+		return nil, fmt.Errorf("%s has no segments; check the bucket and the prefix, or use --from for what gregor backup has written", store)
 	}
 	list, unknown := f.selectTopics(list, names)
-	return list, errors.Join(damage, unknown, chooseAll(ctx, list, store))
+	return list, errors.Join(damage, unknown, chooseAll(ctx, list, store, f.history))
 }
 
 // restore returns an error that concerns all topics. Those of single topics are in the topics.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/producers"
@@ -49,10 +50,15 @@ type Partition struct {
 	Unused    int     `json:"unused"` // other segments: duplicates, deleted records, and records that an unclean election has dropped
 	Gaps      []Range `json:"gaps"`
 	// OpenTransactions has the first offset of each transaction whose end is not in the store.
-	OpenTransactions []int64 `json:"openTransactions"`
+	OpenTransactions []int64   `json:"openTransactions"`
+	Histories        []History `json:"histories,omitempty"`
 
-	id       catalog.Partition
-	segments []*catalog.Segment // all that the store has; after choose, those to restore
+	id            catalog.Partition
+	segments      []*catalog.Segment // all that the store has; after choose, those to restore
+	pieces        []catalog.Piece    // of the chosen segments
+	epochs        []epochs.Entry     // of the chosen log
+	unreadable    []Range            // the gaps that the cluster has after the restore
+	deletedBefore ids.Offset         // the log start of a partition that exists
 }
 
 // Range is the offsets in [Start, End).
@@ -138,17 +144,18 @@ func (f *flags) selectTopics(list []*Topic, names []string) ([]*Topic, error) {
 type stateReader interface {
 	StateAfter(context.Context, *catalog.Segment) (snapshot, checkpoint []byte, err error)
 	OpenTransactions(context.Context, []catalog.Piece) ([]producers.Info, error)
+	EachBatch(context.Context, catalog.Piece, func(batch.View) (bool, error)) error
 }
 
 // chooseAll chooses the segments of all partitions, and returns the errors of damaged ones.
-func chooseAll(ctx context.Context, list []*Topic, read stateReader) error {
+func chooseAll(ctx context.Context, list []*Topic, read stateReader, history string) error {
 	var all []*Partition
 	var owners []*Topic
 	for _, t := range list {
 		all, owners = append(all, t.Partitions...), append(owners, slices.Repeat([]*Topic{t}, len(t.Partitions))...)
 	}
 	damage, failures := make([]error, len(all)), make([]error, len(all))
-	tiered.InParallel(len(all), func(i int) { damage[i], failures[i] = all[i].choose(ctx, read) })
+	tiered.InParallel(len(all), func(i int) { damage[i], failures[i] = all[i].chooseHistory(ctx, read, history) })
 	for i, err := range failures {
 		owners[i].fail(offsets.Failed(all[i].id.TopicPartition, err))
 	}
@@ -158,19 +165,21 @@ func chooseAll(ctx context.Context, list []*Topic, read stateReader) error {
 // choose keeps the segments of the log that the latest leader had. The new leader decides in the same way, and aborts
 // the transactions that are open after the last segment. So a last segment is left out if they cannot be found.
 func (p *Partition) choose(ctx context.Context, read stateReader) (damage, _ error) {
-	stored, c := len(p.segments), catalog.New()
+	stored, c := p.segments, catalog.New()
 	for _, s := range p.segments {
 		for _, r := range catalog.Recovered(s, false, 0) {
 			c.Apply(&r, ids.NoOffset)
 		}
 	}
 	p.segments = nil
-	defer func() { p.Segments, p.Unused = len(p.segments), stored-len(p.segments) }()
+	if err := compareOverlaps(ctx, read, stored); err != nil {
+		return nil, err
+	}
 	log := c.Log(p.id.Key())
 	for last := log.Newest(); last != nil; last = log.Newest() {
 		lost, err := p.takeLineage(ctx, read, log, last)
 		if err == nil && lost != nil {
-			lost = fmt.Errorf("the segment with offsets %d to %d is restored without its indexes: %w", last.Start, last.Last, lost)
+			lost = fmt.Errorf("the segment with offsets %d to %d has lost its indexes, so records that were deleted or dropped before it may return: %w", last.Start, last.Last, lost)
 			return errors.Join(damage, offsets.Failed(p.id.TopicPartition, lost)), nil
 		}
 		if !remote.IsDamage(err) {
@@ -181,8 +190,6 @@ func (p *Partition) choose(ctx context.Context, read stateReader) (damage, _ err
 	}
 	return damage, nil
 }
-
-var errTwoHistories = errors.New("the store has two histories, as after a return to a backup; move the objects of one to another store. These differ")
 
 // takeLineage chooses the log that ends with a segment. `lost` says why that segment's indexes are unreadable.
 func (p *Partition) takeLineage(ctx context.Context, read stateReader, log *catalog.Log, last *catalog.Segment) (lost, _ error) {
@@ -200,16 +207,17 @@ func (p *Partition) takeLineage(ctx context.Context, read stateReader, log *cata
 	}
 	start, history := log.Lineage(last, stored)
 	if a, b := log.Conflict(last, history); a != nil {
-		return nil, fmt.Errorf("%w: the segment at offset %d that was copied at %s, and the one at offset %d that was copied at %s", errTwoHistories,
-			a.Start, time.UnixMilli(a.EventTime).UTC().Format(time.RFC3339), b.Start, time.UnixMilli(b.EventTime).UTC().Format(time.RFC3339))
+		return nil, conflict{a, b}
 	}
 	p.Start, p.End = int64(start), int64(start)
-	for _, piece := range log.View(history, nil).From(start) {
+	p.pieces, p.epochs = log.View(history, nil).From(start), history
+	for _, piece := range p.pieces {
 		if from := int64(piece.From); from > p.End {
 			p.Gaps = append(p.Gaps, Range{p.End, from})
 		}
 		p.segments, p.End, p.Bytes = append(p.segments, piece.Segment), int64(piece.To), p.Bytes+piece.Size
 	}
+	p.unreadable = p.Gaps
 	for _, s := range open {
 		p.OpenTransactions = append(p.OpenTransactions, int64(s.TxnFirst))
 	}

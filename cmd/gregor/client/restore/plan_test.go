@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -38,7 +39,7 @@ func planOf(t *testing.T, segments ...stored) (_ *Topic, damage error) {
 		list = addSegment(list, &catalog.Segment{Partition: catalog.Partition{TopicID: ids.TopicID{1}, TopicPartition: ids.TopicPartition{Topic: "t"}},
 			ID: ids.UUID{byte(i)}, Start: s.start, Last: s.end - 1, Broker: 1, Epochs: catalog.EpochsOf(s.epochs().Entries(), s.start, s.end)})
 	}
-	return list[0], chooseAll(t.Context(), list, fakeStore(segments))
+	return list[0], chooseAll(t.Context(), list, fakeStore(segments), "")
 }
 
 type fakeStore []stored
@@ -53,6 +54,10 @@ func (f fakeStore) OpenTransactions(_ context.Context, pieces []catalog.Piece) (
 		open = []producers.Info{{ProducerID: 1, TxnFirst: s.open}}
 	}
 	return open, s.err
+}
+
+func (fakeStore) EachBatch(context.Context, catalog.Piece, func(batch.View) (bool, error)) error {
+	return nil
 }
 
 func TestChoosesOneLineage(t *testing.T) {
@@ -88,7 +93,7 @@ func TestRefusesToGuessBetweenTwoHistories(t *testing.T) {
 		store := fakeStore{{history: []int{0, 0, 2, 10}}, {history: []int{0, 0, 2, 10}}}
 		later.ID, later.Start, later.Last, later.EventTime = ids.UUID{1}, 10, 19, 2
 		list := addSegment(addSegment(nil, &catalog.Segment{Start: 10, Last: 19, EventTime: 1, Epochs: []epochs.Entry{{Epoch: 2, Start: 10}}}), &later)
-		if _ = chooseAll(t.Context(), list, store); !errors.Is(list[0].err, errTwoHistories) {
+		if _ = chooseAll(t.Context(), list, store, ""); !errors.Is(list[0].err, errTwoHistories) {
 			t.Errorf("%s: %v", name, list[0].err)
 		}
 	}

@@ -21,6 +21,17 @@ func printTopics(w io.Writer, list []*Topic) {
 		for _, p := range t.Partitions {
 			fmt.Fprintf(w, "%d\t%d\t%d\t%d\t%s\t%d\t%s\n", p.Partition, p.Start, p.End, p.Segments, command.Bytes(p.Bytes), p.Unused, command.OrDash(command.Join(p.Gaps, ",")))
 		}
+		printHistories(w, t)
+	}
+}
+
+func printHistories(w io.Writer, t *Topic) {
+	header := "\nPARTITION\tHISTORY\tOWN OFFSETS\tFIRST COPY\tLAST COPY\tCHOSEN\n"
+	for _, p := range t.Partitions {
+		for _, h := range p.Histories {
+			fmt.Fprintf(w, "%s%d\t%s\t%v\t%s\t%s\t%t\n", header, p.Partition, h.History, Range{h.Start, h.End}, h.FirstCopy.Format(time.RFC3339), h.LastCopy.Format(time.RFC3339), h.Chosen)
+			header = ""
+		}
 	}
 }
 

@@ -51,6 +51,12 @@ func (r *restorer) planRefills(ctx context.Context) error {
 			}
 			known, epoch := r.metadata.Log(p.id), ids.LeaderEpoch(found[t.Topic].Partitions[p.Partition].LeaderEpoch)
 			gaps := tiered.Gaps(known.Entries(), ids.Offset(starts[tp].Offset), ids.Offset(localStarts[tp].Offset))
+			p.deletedBefore, p.unreadable = ids.Offset(starts[tp].Offset), nil
+			for _, g := range gaps {
+				if view := (catalog.View{Pieces: p.pieces}); view.Missing(g[0], g[1]) > 0 {
+					p.unreadable = append(p.unreadable, Range{int64(g[0]), int64(g[1])})
+				}
+			}
 			records = append(records, p.refill(known, gaps, epoch)...)
 		}
 		if t.Result == Exists && len(records) > 0 {

@@ -186,7 +186,7 @@ func (r *restorer) create(ctx context.Context, validateOnly bool) {
 			if size += 2 + len(r.configs) + len(rest[0].Partitions); size > recordsPerRequest && len(waiting) > 0 {
 				break
 			}
-			req.Topics, waiting[rest[0].Topic] = append(req.Topics, r.specification(rest[0])), rest[0]
+			req.Topics, waiting[rest[0].Topic] = append(req.Topics, rest[0].specification(r.replicas, r.configs)), rest[0]
 		}
 		resp, err := req.RequestWith(ctx, r.cl)
 		for i := 0; err == nil && i < len(resp.Topics); i++ {
@@ -201,10 +201,10 @@ func (r *restorer) create(ctx context.Context, validateOnly bool) {
 	}
 }
 
-func (r *restorer) specification(t *Topic) kmsg.CreateTopicsRequestTopic {
-	out := kmsg.CreateTopicsRequestTopic{Topic: t.Topic, NumPartitions: int32(len(t.Partitions)), ReplicationFactor: cmp.Or(r.replicas, -1)}
-	for _, key := range slices.Sorted(maps.Keys(r.configs)) {
-		out.Configs = append(out.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(r.configs[key])})
+func (t *Topic) specification(replicas int16, configs map[string]string) kmsg.CreateTopicsRequestTopic {
+	out := kmsg.CreateTopicsRequestTopic{Topic: t.Topic, NumPartitions: int32(len(t.Partitions)), ReplicationFactor: cmp.Or(replicas, -1)}
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		out.Configs = append(out.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(configs[key])})
 	}
 	out.UnknownTags.Set(extensions.RestoreTag, decide.Identity{ID: t.id, Epoch: t.epoch + catalog.RestoreEpochMargin}.Bytes())
 	return out
@@ -258,11 +258,11 @@ func (t *Topic) checkEnds(ends map[ids.TopicPartition]offsets.Found) error {
 	return nil
 }
 
-// checkGaps returns an error if consumers cannot read a new topic to its end.
+// checkGaps returns an error if consumers cannot read a topic to its end.
 func (t *Topic) checkGaps() error {
 	for _, p := range t.Partitions {
-		if len(p.Gaps) > 0 && !t.exists {
-			return offsets.Failed(p.id.TopicPartition, fmt.Errorf("consumers stop at the gap %v; recover its objects and run the command again, or move the consumers past it", p.Gaps[0]))
+		if len(p.unreadable) > 0 {
+			return offsets.Failed(p.id.TopicPartition, fmt.Errorf("consumers stop at the gap %v; recover its objects and run the command again, or move the consumers past it", p.unreadable[0]))
 		}
 	}
 	return nil

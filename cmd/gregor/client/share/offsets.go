@@ -135,6 +135,18 @@ func (g *group) starts(ctx context.Context) (map[topicPartition]int64, error) {
 
 var errHasMembers = errors.New("it has members; stop them first ('gregor share describe' shows them)")
 
+// SetStarts sets the start offsets of a group without members. The starts must be sorted by topic.
+func SetStarts(ctx context.Context, cl *kgo.Client, name string, starts []Start) error {
+	g, err := lookUp(ctx, cl, name)
+	if err != nil {
+		return err
+	}
+	if g.hasMembers {
+		return logread.Permanent(errHasMembers)
+	}
+	return g.setStarts(ctx, starts)
+}
+
 // setStarts sets start offsets, and creates the group if necessary. If some partitions fail, the others are changed.
 func (g *group) setStarts(ctx context.Context, starts []Start) error {
 	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()

@@ -1,0 +1,327 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/logread"
+)
+
+// inheritedKeys decide which records a topic keeps and accepts. They are saved even if the topic has them from the brokers,
+// because those of another cluster may have other values.
+var inheritedKeys = []string{prop.CleanupPolicy.Name(), prop.RetentionMs.Name(), prop.RetentionBytes.Name(), prop.DeleteRetentionMs.Name(),
+	prop.MinCompactionLagMs.Name(), prop.MaxMessageBytes.Name(), prop.MessageTimestampType.Name()}
+
+// describe reads everything but the records. The order matters: the offsets of groups must belong to the topics' ids, and must
+// not be later than the records.
+func (j *job) describe(ctx context.Context, names []string) error {
+	if err := logread.Retry(ctx, j.wait, func() error { return j.listTopics(ctx, names) }); err != nil {
+		return err
+	}
+	if !j.noSecrets {
+		if err := logread.Retry(ctx, j.wait, func() error { return j.readUsers(ctx) }); err != nil {
+			return fmt.Errorf("%w\n  the users' credentials cannot be read; --no-secrets leaves them out", err)
+		}
+	}
+	j.read(ctx, "the ACLs", func() (err error) {
+		if j.run.ACLs, err = ACLs(ctx, j.cl); errors.Is(err, kerr.SecurityDisabled) {
+			return nil
+		}
+		return err
+	})
+	j.read(ctx, "the quotas", func() (err error) {
+		j.run.Quotas, err = quota.Describe(ctx, j.cl, nil, false)
+		return err
+	})
+	tiered.InParallel(len(j.run.Topics), func(i int) {
+		j.read(ctx, "the topic "+j.run.Topics[i].Name, func() error { return j.readSettings(ctx, j.run.Topics[i]) })
+	})
+	j.run.Topics = slices.DeleteFunc(j.run.Topics, func(t *Topic) bool { return t.Configs == nil })
+	others := len(j.run.Lacks)
+	j.readGroups(ctx)
+	j.run.Lacks, j.run.GroupLacks = j.run.Lacks[:others], j.run.Lacks[others:]
+	for i, t := range j.run.Topics {
+		j.results[t.Name] = &Result{Topic: t.Name, Partitions: len(t.Partitions), Result: possible}
+		if len(names) == 0 || slices.Contains(names, t.Name) {
+			t.Time = j.run.Time
+			continue
+		}
+		j.results[t.Name].Result = skipped
+		if old := j.last.Topic(t.Name); old != nil && old.ID == t.ID && !old.Time.IsZero() {
+			j.run.Topics[i] = old // with the offsets that belong to its records
+		}
+	}
+	return ctx.Err()
+}
+
+// read repeats f. If it keeps failing, the run goes on without that part, because the rest is still worth a backup.
+func (j *job) read(ctx context.Context, what string, f func() error) {
+	if err := logread.Retry(ctx, max(j.wait-time.Since(j.run.Time), j.wait/20), f); err != nil {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.run.Lacks = append(j.run.Lacks, fmt.Sprintf("%s: %v", command.Text(what), err))
+	}
+}
+
+func (j *job) listTopics(ctx context.Context, names []string) error {
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, j.cl)
+	if err != nil {
+		return err
+	}
+	j.run.Cluster, j.run.Topics = *cmp.Or(resp.ClusterID, new("")), nil
+	if other := j.last.Cluster; other != "" && other != j.run.Cluster {
+		return logread.Permanent(fmt.Errorf("%s has a backup of the cluster %s, and this is %s; choose another place", j.store, other, j.run.Cluster))
+	}
+	for _, m := range resp.Topics {
+		if m.Topic == nil || m.IsInternal || *m.Topic == ids.RemoteMetadataTopic {
+			continue
+		}
+		if err := client.TopicError(m); err != nil {
+			return err
+		}
+		t := &Topic{Name: *m.Topic, ID: m.TopicID, Replicas: math.MaxInt16, Partitions: make([]Partition, len(m.Partitions))}
+		for _, p := range m.Partitions {
+			t.Replicas, t.Epoch = min(t.Replicas, int16(len(p.Replicas))), max(t.Epoch, p.LeaderEpoch) // a partition that moves has more replicas
+		}
+		j.run.Topics = append(j.run.Topics, t)
+	}
+	slices.SortFunc(j.run.Topics, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
+	for _, name := range names {
+		if j.run.Topic(name) == nil {
+			return logread.Permanent(fmt.Errorf("the topic %q does not exist, or is internal; 'gregor topic list' shows the topics", name))
+		}
+	}
+	return nil
+}
+
+// readSettings leaves Topic.Configs nil if the topic was deleted.
+func (j *job) readSettings(ctx context.Context, t *Topic) error {
+	entries, err := config.Describe(ctx, j.cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: t.Name}, true)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		if found, failed := client.FindTopics(ctx, j.cl, t.Name); failed == nil && found[t.Name].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			j.notice("%s: %v.", t.Name, errDeleted)
+			return nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	own, inherited := map[string]string{}, map[string]string{}
+	for _, e := range entries {
+		switch {
+		case e.Value == nil:
+		case e.Source == kmsg.ConfigSourceDynamicTopicConfig.String():
+			own[e.Key] = *e.Value
+		case slices.Contains(inheritedKeys, e.Key):
+			inherited[e.Key] = *e.Value
+		}
+	}
+	if IsRestoring(own) { // a later restore would take this part for the whole
+		return logread.Permanent(errors.New("its restore is not finished"))
+	}
+	t.Configs, t.Inherited = own, inherited
+	return nil
+}
+
+// Restoring has the settings of a topic while gregor restore fills it. The topic refuses producers, and loses no record.
+var Restoring = map[string]string{prop.MaxMessageBytes.Name(): "0", prop.CleanupPolicy.Name(): "delete", prop.RetentionMs.Name(): "-1", prop.RetentionBytes.Name(): "-1"}
+
+// IsRestoring reports whether a topic has the settings Restoring.
+func IsRestoring(configs map[string]string) bool {
+	for key, value := range Restoring {
+		if configs[key] != value {
+			return false
+		}
+	}
+	return true
+}
+
+// readUsers asks the brokers in turn, because those of Apache Kafka return no keys.
+func (j *job) readUsers(ctx context.Context) (err error) {
+	cluster, err := kadm.NewClient(j.cl).BrokerMetadata(ctx)
+	err = cmp.Or(err, offsets.ErrNoAnswer)
+	for i := 0; i < len(cluster.Brokers) && err != nil; i++ {
+		j.run.Users, err = Credentials(ctx, j.cl.Broker(int(cluster.Brokers[i].NodeID)))
+	}
+	return err
+}
+
+// ACLs returns all access control entries. Unlike acl.List, it keeps operations for which kmsg has no name.
+func ACLs(ctx context.Context, cl kmsg.Requestor) (out []ACL, _ error) {
+	f := acl.AnyEntry()
+	req := &kmsg.DescribeACLsRequest{ResourceType: f.ResourceType, ResourcePatternType: f.ResourcePatternType, Operation: f.Operation, PermissionType: f.PermissionType}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.Resources {
+		for _, a := range r.ACLs {
+			out = append(out, ACL{int8(r.ResourceType), r.ResourceName, int8(r.ResourcePatternType), a.Principal, a.Host, int8(a.Operation), int8(a.PermissionType)})
+		}
+	}
+	return out, config.NewError(resp.ErrorCode, resp.ErrorMessage)
+}
+
+// Credentials returns the credentials of all users.
+func Credentials(ctx context.Context, broker kmsg.Requestor) (out []Credential, _ error) {
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	req.UnknownTags.Set(extensions.CredentialTag, nil)
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.Results {
+		err = cmp.Or(err, kerr.ErrorForCode(r.ErrorCode))
+		for _, c := range r.CredentialInfos {
+			keys, ok := conn.TagValue(&c.UnknownTags, extensions.CredentialTag)
+			if !ok {
+				return nil, logread.Permanent(errors.New("the brokers run Apache Kafka or an earlier gregor, which return no credentials"))
+			}
+			out = append(out, Credential{r.User, c.Mechanism, c.Iterations, keys})
+		}
+	}
+	return out, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), err)
+}
+
+func (j *job) readGroups(ctx context.Context) {
+	var list []group.Listed
+	j.read(ctx, "some groups", func() (err error) {
+		list, err = group.List(ctx, j.cl)
+		return err
+	})
+	for _, g := range list {
+		j.run.Groups[g.Group] = nil
+	}
+	tiered.InParallel(len(list), func(i int) {
+		readOffsets := j.readCommitted
+		if list[i].IsShare() {
+			readOffsets = j.readStarts
+		}
+		j.read(ctx, "the offsets of the group "+list[i].Group, func() error {
+			if err := readOffsets(ctx, list[i].Group); !errors.Is(err, kerr.GroupIDNotFound) {
+				return err
+			}
+			return nil
+		})
+	})
+	var names []string
+	j.read(ctx, "the settings of groups", func() (err error) {
+		names, err = j.groupsWithSettings(ctx)
+		return err
+	})
+	tiered.InParallel(len(names), func(i int) {
+		j.read(ctx, "the settings of the group "+names[i], func() error {
+			own, err := OwnSettings(ctx, j.cl, kmsg.ConfigResourceTypeGroupConfig, names[i])
+			j.mu.Lock()
+			defer j.mu.Unlock()
+			j.run.Groups[names[i]] = own
+			return err
+		})
+	})
+}
+
+// groupsWithSettings also finds groups that have never had a member. Brokers before Kafka 4.1 cannot list them.
+func (j *job) groupsWithSettings(ctx context.Context) (names []string, _ error) {
+	req := kmsg.NewPtrListConfigResourcesRequest()
+	req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}
+	resp, err := req.RequestWith(ctx, j.cl)
+	if err != nil || resp.Version == 0 {
+		return nil, err
+	}
+	for _, r := range resp.ConfigResources {
+		names = append(names, r.Name)
+	}
+	return names, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// OwnSettings returns the values that were set for a topic or a group.
+func OwnSettings(ctx context.Context, cl kmsg.Requestor, kind kmsg.ConfigResourceType, name string) (map[string]string, error) {
+	entries, err := config.Describe(ctx, cl, config.Resource{Kind: kind, Name: name}, false)
+	own := map[string]string{}
+	for _, e := range entries {
+		if e.Value != nil {
+			own[e.Key] = *e.Value
+		}
+	}
+	return own, err
+}
+
+func (j *job) readCommitted(ctx context.Context, name string) error {
+	fetched, ok := kadm.NewClient(j.cl).FetchManyOffsets(ctx, name)[name]
+	if !ok {
+		return offsets.ErrNoAnswer
+	}
+	found := groupOffsets{err: fetched.Err}
+	fetched.Fetched.Each(func(o kadm.OffsetResponse) {
+		found.add(j.run.Topic(o.Topic), Offset{Group: name, Partition: o.Partition, Offset: o.At, Metadata: o.Metadata}, o.Err)
+	})
+	return j.keep(found)
+}
+
+func (j *job) readStarts(ctx context.Context, name string) error {
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: name}}
+	resp, err := req.RequestWith(ctx, j.cl)
+	if err != nil {
+		return err
+	}
+	g, err := client.Only(resp.Groups)
+	if err != nil {
+		return err
+	}
+	found := groupOffsets{err: kerr.ErrorForCode(g.ErrorCode)}
+	for _, t := range g.Topics {
+		for _, p := range t.Partitions {
+			found.add(j.run.Topic(t.Topic), Offset{Group: name, Queue: true, Partition: p.Partition, Offset: p.StartOffset}, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	return j.keep(found)
+}
+
+// groupOffsets collects the answer for one group, which is kept only if it is complete.
+type groupOffsets struct {
+	topics []*Topic
+	list   []Offset
+	err    error
+}
+
+func (g *groupOffsets) add(t *Topic, o Offset, err error) {
+	switch {
+	case t == nil || int(o.Partition) >= len(t.Partitions): // deleted, or newer than the run
+	case err != nil:
+		g.err = err
+	case o.Offset >= 0:
+		g.topics, g.list = append(g.topics, t), append(g.list, o)
+	}
+}
+
+func (j *job) keep(found groupOffsets) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for i := 0; i < len(found.list) && found.err == nil; i++ {
+		found.topics[i].Offsets = append(found.topics[i].Offsets, found.list[i])
+	}
+	return found.err
+}

@@ -1,0 +1,109 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/storage/remote"
+)
+
+// requestBytes is the size from which batches are sent.
+const requestBytes = 1 << 20
+
+func (r *fromBackup) checkObjects(ctx context.Context, t *Copied, partition int) error {
+	if r.skipDamaged && r.execute {
+		return nil
+	}
+	return r.place.Check(ctx, t.source.Key(partition), t.source.Partitions[partition].Segments, r.deep)
+}
+
+// copyPartition sends the batches after the partition's high watermark.
+func (r *fromBackup) copyPartition(ctx context.Context, t *Copied, partition int) (err error) {
+	p, w := &t.source.Partitions[partition], &logWriter{leaders: t.leaders, partition: int32(partition)}
+	if _, w.next, err = t.leaders.Range(ctx, w.partition, backup.Patience); err != nil {
+		return err
+	}
+	for _, s := range p.Segments {
+		if s.End <= w.next {
+			continue
+		}
+		err := r.place.EachBatch(ctx, t.source.Key(partition), s, func(v batch.View) error {
+			if int64(v.NextOffset()) <= max(w.next, p.Start) {
+				return nil
+			}
+			return w.add(ctx, v)
+		})
+		if remote.IsDamage(err) && r.skipDamaged {
+			r.mu.Lock()
+			t.err = errors.Join(t.err, fmt.Errorf("%s-%d: the offsets %v are left out: %w", t.Topic, partition, Range{max(w.next, s.Start), s.End}, err))
+			r.mu.Unlock()
+		} else if err != nil {
+			return err
+		}
+	}
+	w.batches = backup.AppendEmpty(w.batches, w.next, p.End)
+	if err := w.flush(ctx); err != nil || p.Start == 0 {
+		return err
+	}
+	return w.deleteBefore(ctx, p.Start)
+}
+
+// logWriter sends consecutive batches to a partition. The leader ignores those that it has, so any request may be repeated.
+type logWriter struct {
+	leaders   *backup.Leaders
+	partition int32
+	batches   []byte
+	next      int64 // after the batches
+}
+
+func (w *logWriter) add(ctx context.Context, v batch.View) error {
+	w.batches, w.next = append(backup.AppendEmpty(w.batches, w.next, int64(v.BaseOffset())), v...), int64(v.NextOffset())
+	if v.HasProducerID() { // the cluster may give the id to a new producer, whose batches would look like retries
+		batch.View(w.batches[len(w.batches)-len(v):]).ClearProducer()
+	}
+	if len(w.batches) < requestBytes {
+		return nil
+	}
+	return w.flush(ctx)
+}
+
+func (w *logWriter) flush(ctx context.Context) error {
+	if len(w.batches) == 0 {
+		return nil
+	}
+	defer func() { w.batches = w.batches[:0] }()
+	return w.leaders.Do(ctx, w.partition, backup.Patience, func(leader *kgo.Broker, at logread.Position) error {
+		req, p := kmsg.NewPtrProduceRequest(), kmsg.ProduceRequestTopicPartition{Partition: w.partition, Records: []byte{}}
+		p.UnknownTags.Set(extensions.RestoredBatchesTag, w.batches)
+		req.Acks, req.Topics = -1, []kmsg.ProduceRequestTopic{{Topic: at.Topic, TopicID: at.TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{p}}}
+		resp, err := req.RequestWith(ctx, leader)
+		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return cmp.Or(err, offsets.ErrNoAnswer)
+		}
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+}
+
+// deleteBefore removes the empty batches before the log start.
+func (w *logWriter) deleteBefore(ctx context.Context, start int64) error {
+	return w.leaders.Do(ctx, w.partition, backup.Patience, func(leader *kgo.Broker, at logread.Position) error {
+		req := kmsg.NewPtrDeleteRecordsRequest()
+		req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: at.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: w.partition, Offset: start}}}}
+		resp, err := req.RequestWith(ctx, leader)
+		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return cmp.Or(err, offsets.ErrNoAnswer)
+		}
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+}

@@ -1,0 +1,173 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/logread"
+)
+
+// setOffsets gives groups and queues their offsets. These are moved into the log, because a consumer whose offset is out of range
+// may go to the log's end.
+func (r *fromBackup) setOffsets(ctx context.Context, t *Copied) error {
+	for _, name := range t.Groups {
+		var commits kadm.Offsets
+		var starts []share.Start
+		for _, o := range t.source.Offsets {
+			if o.Group != name || o.Partition < 0 || int(o.Partition) >= len(t.Partitions) {
+				continue
+			}
+			p := t.Partitions[o.Partition]
+			if at := min(max(o.Offset, p.Start), p.End); o.Queue {
+				starts = append(starts, share.Start{Topic: t.Topic, Partition: o.Partition, Start: at})
+			} else {
+				commits.Add(kadm.Offset{Topic: t.Topic, Partition: o.Partition, At: at, LeaderEpoch: -1, Metadata: o.Metadata})
+			}
+		}
+		_, err := client.Coordinator(ctx, r.cl, name)
+		if err == nil && starts != nil {
+			err = share.SetStarts(ctx, r.cl, name, starts)
+		} else if err == nil {
+			var resp kadm.OffsetResponses
+			resp, err = kadm.NewClient(r.cl).CommitOffsets(ctx, name, commits)
+			err = cmp.Or(err, resp.Error())
+		}
+		if errors.Is(err, kerr.UnknownMemberID) {
+			err = logread.Permanent(errors.New("it has members; stop them first"))
+		}
+		if err != nil {
+			return fmt.Errorf("group %s: %w; or add --no-groups", command.Text(name), err)
+		}
+	}
+	return nil
+}
+
+// add runs a step that adds what the cluster lacks, and replaces nothing.
+func (r *fromBackup) add(ctx context.Context, what string, saved int, step func(context.Context) (missing int, err error)) error {
+	if saved == 0 {
+		return nil
+	}
+	var missing int
+	if err := retry(ctx, func() (err error) { missing, err = step(ctx); return err }); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	if r.execute {
+		r.note("%s: %d added, %d left as the cluster has them.", what, missing, saved-missing)
+	} else {
+		r.note("%s: %d to add, %d stay as the cluster has them.", what, missing, saved-missing)
+	}
+	return nil
+}
+
+func (r *fromBackup) restoreGroupSettings(ctx context.Context) error {
+	maps.DeleteFunc(r.saved.Groups, func(name string, settings map[string]string) bool {
+		return len(settings) == 0 || r.noGroups || !r.whole && !slices.ContainsFunc(r.topics, func(t *Copied) bool { return slices.Contains(t.Groups, name) })
+	})
+	return r.add(ctx, "Settings of groups", len(r.saved.Groups), r.addGroupSettings)
+}
+
+func (r *fromBackup) addGroupSettings(ctx context.Context) (missing int, failed error) {
+	for name, settings := range r.saved.Groups {
+		own, err := backup.OwnSettings(ctx, r.cl, kmsg.ConfigResourceTypeGroupConfig, name)
+		if err == nil && len(own) == 0 {
+			if missing++; r.execute {
+				err = config.Change(ctx, r.cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: name}, settings, nil)
+			}
+		}
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", command.Text(name), err))
+		}
+	}
+	return missing, failed
+}
+
+// addUsers leaves out a user who has got another password, which an old one must not bypass with a second mechanism.
+func (r *fromBackup) addUsers(ctx context.Context) (missing int, _ error) {
+	present, err := backup.Credentials(ctx, r.cl)
+	if err != nil {
+		return 0, err
+	}
+	inBackup, inCluster, changed := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for _, c := range r.saved.Users {
+		inBackup[c.User+string(c.Keys)] = true
+	}
+	for _, c := range present {
+		inCluster[c.User+string(c.Keys)], changed[c.User] = true, changed[c.User] || !inBackup[c.User+string(c.Keys)]
+	}
+	for _, c := range r.saved.Users {
+		if changed[c.User] || inCluster[c.User+string(c.Keys)] {
+			continue
+		}
+		if missing++; !r.execute {
+			continue
+		}
+		req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
+		req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: c.User, Mechanism: c.Mechanism, Iterations: -c.Iterations}}
+		req.Upsertions[0].UnknownTags.Set(extensions.CredentialTag, c.Keys)
+		resp, err := req.RequestWith(ctx, r.cl)
+		if err != nil || len(resp.Results) != 1 {
+			return 0, cmp.Or(err, offsets.ErrNoAnswer)
+		}
+		if err := kerr.ErrorForCode(resp.Results[0].ErrorCode); errors.Is(err, kerr.UnacceptableCredential) {
+			return 0, logread.Permanent(errors.New("the active controller cannot store a saved credential; all controllers must run this release of gregor"))
+		} else if err != nil {
+			return 0, err
+		}
+	}
+	return missing, nil
+}
+
+func (r *fromBackup) addQuotas(ctx context.Context) (missing int, _ error) {
+	for _, q := range r.saved.Quotas {
+		present, err := quota.Describe(ctx, r.cl, q.Entity, true)
+		if err == nil && !slices.ContainsFunc(present, func(p quota.Quota) bool { return p.Key == q.Key }) {
+			if missing++; r.execute {
+				err = quota.Alter(ctx, r.cl, q.Entity, []quota.Quota{q}, nil)
+			}
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	return missing, nil
+}
+
+func (r *fromBackup) addACLs(ctx context.Context) (int, error) {
+	present, err := backup.ACLs(ctx, r.cl)
+	has := map[backup.ACL]bool{}
+	for _, a := range present {
+		has[a] = true
+	}
+	var missing []kmsg.CreateACLsRequestCreation
+	for _, a := range r.saved.ACLs {
+		if !has[a] {
+			missing = append(missing, kmsg.CreateACLsRequestCreation{ResourceType: kmsg.ACLResourceType(a.Resource), ResourceName: a.Name, Principal: a.Principal, Host: a.Host,
+				ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern), Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission)})
+		}
+	}
+	// DENY is first, so that an interruption grants nobody too much.
+	slices.SortStableFunc(missing, func(a, b kmsg.CreateACLsRequestCreation) int { return cmp.Compare(a.PermissionType, b.PermissionType) })
+	for some := range slices.Chunk(missing, recordsPerRequest) {
+		if err == nil && r.execute {
+			err = acl.Add(ctx, r.cl, some)
+		}
+	}
+	return len(missing), err
+}

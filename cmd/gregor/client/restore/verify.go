@@ -1,0 +1,44 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
+	"github.com/gregorbroker/gregor/storage/remote"
+	"github.com/gregorbroker/gregor/storage/remote/catalog"
+)
+
+// verify checks the objects of the chosen segments, and rebuilds missing indexes. It returns an error for each segment that cannot be read.
+func (f *flags) verify(ctx context.Context, store *remote.Storage, list []*Topic, notices io.Writer) error {
+	var all []error
+	for _, t := range list {
+		for _, p := range t.Partitions {
+			errs := make([]error, len(p.pieces))
+			tiered.InParallel(len(errs), func(i int) { errs[i] = store.Verify(ctx, p.pieces[i].Segment, f.deep) })
+			for i, err := range errs {
+				s := p.pieces[i].Segment
+				if err != nil && store.LacksIndexes(ctx, s) {
+					if !f.execute {
+						err = fmt.Errorf("%w; --execute rebuilds the indexes", err)
+					} else if err = p.rebuild(ctx, store, s); err == nil {
+						fmt.Fprintf(notices, "%v: the indexes of the offsets %d to %d were rebuilt.\n", p.id.TopicPartition, s.Start, s.Last)
+					}
+				}
+				if err != nil && s.Last >= p.deletedBefore {
+					all = append(all, offsets.Failed(p.id.TopicPartition, fmt.Errorf("offsets %d to %d: %w", s.Start, s.Last, err)))
+				}
+			}
+		}
+	}
+	return errors.Join(all...)
+}
+
+func (p *Partition) rebuild(ctx context.Context, store *remote.Storage, s *catalog.Segment) error {
+	before := (&catalog.View{Pieces: p.pieces}).Before(s.Start)
+	return store.RebuildIndexes(ctx, append(slices.Clip(before), catalog.Piece{Segment: s, From: s.Start, To: s.Last + 1}), p.epochs)
+}
