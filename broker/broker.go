@@ -213,7 +213,7 @@ func (b *Broker) Publish(d *image.Delta, img *image.Image) {
 	b.lifecycle.Publish(d, img)
 	b.applied.Store(img)
 	if b.tier != nil {
-		b.tier.Apply(d)
+		b.tier.Apply(d, img)
 	}
 }
 

@@ -11,10 +11,14 @@ func (s *Service) TopicsDeleted(topics []DeletedTopic) {
 	for _, p := range s.rt.Partitions() {
 		s.rt.Do(p, "", func(sh *shard, _ int64) runtime.Outcome {
 			var out []runtime.Record
-			deleted := make([]ids.TopicID, len(topics))
-			for i, t := range topics {
-				out = append(out, sh.offsets.TopicDeleted(t.Name, t.ID)...)
-				deleted[i] = t.ID
+			var deleted []ids.TopicID
+			for _, t := range topics {
+				if !t.Purged { // by then, another topic may have the name
+					out = append(out, sh.offsets.TopicDeleted(t.Name, t.ID)...)
+				}
+				if !t.CanReturn {
+					deleted = append(deleted, t.ID)
+				}
 			}
 			out = append(out, sh.share.TopicsDeleted(deleted)...)
 			return runtime.Outcome{Records: out, Split: true}

@@ -48,4 +48,6 @@ type Caller struct {
 type DeletedTopic struct {
 	Name string
 	ID   ids.TopicID
+	// CanReturn keeps the states of share groups. Purged is set when the topic is reported again, because it can no longer return.
+	CanReturn, Purged bool
 }

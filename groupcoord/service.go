@@ -75,6 +75,8 @@ type ShareOptions struct {
 	Transactional func(group string) bool
 	// Leaders sends requests about claims to the leaders of partitions.
 	Leaders claims.Send
+	// Partitions returns the number of partitions of a topic that exists or can return, and otherwise 0. It may be nil.
+	Partitions func(ids.TopicID) int32
 }
 
 // StreamsOptions are the parameters for streams groups.

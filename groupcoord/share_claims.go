@@ -127,6 +127,19 @@ func (sh *shard) hasShareState(k sharestate.Key) bool {
 	return exists && g != nil && g.HasState(ids.TopicIDPartition{Topic: k.TopicID, Partition: k.Partition})
 }
 
+// keepsShareState is hasShareState, but also holds while the topic is deleted and can return.
+func (sh *shard) keepsShareState(k sharestate.Key) bool {
+	g := sh.share.Get(k.Group)
+	return sh.hasShareState(k) || sh.keptPartitions(k.TopicID) > 0 && g != nil && g.HasState(ids.TopicIDPartition{Topic: k.TopicID, Partition: k.Partition})
+}
+
+func (sh *shard) keptPartitions(id ids.TopicID) int32 {
+	if sh.s.share.Partitions == nil {
+		return 0
+	}
+	return sh.s.share.Partitions(id)
+}
+
 // ListClaims answers a leader's request of the kind claims.List.
 func (s *Service) ListClaims(k sharestate.Key, done func(claims.Reply)) {
 	readGroup(s, k.Group,

@@ -98,7 +98,7 @@ func (sh *shard) settle(x settlement) {
 			switch {
 			case current != sh || !e.Committed(): // a new shard settles its own claims
 				return runtime.Outcome{}
-			case a.Status != claims.Done && sh.hasShareState(e.Key):
+			case a.Status != claims.Done && sh.keepsShareState(e.Key):
 				sh.settleLater(x, now)
 				return runtime.Outcome{}
 			}

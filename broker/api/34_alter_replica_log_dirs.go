@@ -1,10 +1,12 @@
 package api
 
 import (
+	"encoding/json"
 	"errors"
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,6 +39,11 @@ func newAlterReplicaLogDirs(p Parts) Handle {
 
 func (h alterReplicaLogDirs) handle(c *conn.Call, req *kmsg.AlterReplicaLogDirsRequest) {
 	resp := req.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
+	req.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == extensions.DeletedMarkerTag {
+			resp.UnknownTags.Set(tag, []byte(h.writeMarker(value)))
+		}
+	})
 	var dirs lastPerPartition[string]
 	for _, d := range req.Dirs {
 		for _, t := range d.Topics {
@@ -64,4 +71,16 @@ func (h alterReplicaLogDirs) alter(tp ids.TopicPartition, dir string) int16 {
 	}
 	h.log.Warn("cannot move a replica to another log directory", zap.Stringer("partition", tp), zap.String("dir", dir), zap.Error(err))
 	return Code(err)
+}
+
+// writeMarker ends a transaction in a log of a deleted topic. It returns the text of an error, or "".
+func (h alterReplicaLogDirs) writeMarker(field []byte) string {
+	var marker replica.DeletedMarker
+	if json.Unmarshal(field, &marker) != nil {
+		return "the marker is invalid"
+	}
+	if err := h.replicas.Deleted.WriteMarker(marker); err != nil {
+		return err.Error()
+	}
+	return ""
 }

@@ -22,7 +22,7 @@ import (
 // the new copy is marked as future. A failed directory has the error KAFKA_STORAGE_ERROR. The lag of a
 // replica is the distance from its log end to the high watermark. The lag of a future copy is the
 // distance from its log end to the log end of the current copy. A request with extensions.StraysTag also gets the stray folders and missing records,
-// one with extensions.VolumeTag the file systems, and one with extensions.TierStatsTag the remote logs.
+// one with extensions.VolumeTag the file systems, and one with extensions.TierStatsTag the remote logs. extensions.DeletedTopicsTag asks for the deleted topics.
 //
 // Versions: 2 flexible, 3 error code, 4 space (KIP-827), 5 cordoned (KIP-1066).
 
@@ -39,8 +39,14 @@ func (h describeLogDirs) handle(c *conn.Call, req *kmsg.DescribeLogDirsRequest) 
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
 	withStrays := false
 	var remote tier.Stats
-	req.UnknownTags.Each(func(tag uint32, _ []byte) {
+	req.UnknownTags.Each(func(tag uint32, value []byte) {
 		withStrays = withStrays || tag == extensions.StraysTag
+		if tag == extensions.DeletedTopicsTag {
+			var id ids.TopicID
+			copy(id[:], value)
+			text, _ := json.Marshal(h.replicas.Deleted.Describe(id)) // numbers and texts cannot fail
+			resp.UnknownTags.Set(tag, text)
+		}
 		if tag == extensions.TierStatsTag && h.tier != nil {
 			remote = h.tier.Stats()
 		}

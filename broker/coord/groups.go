@@ -66,6 +66,7 @@ func NewGroups(o GroupOptions) *Groups {
 			return configured && o.Image().Features.Level(image.GroupVersionFeature) >= 1
 		},
 		Share: groupcoord.ShareOptions{
+			Partitions:    topics{o.Image}.keptPartitions,
 			Enabled:       func() bool { return o.Image().Features.Level(image.ShareVersionFeature) >= 1 },
 			Settings:      settings{o.Config, o.Image, shareSettings}.of,
 			States:        o.States,
@@ -112,25 +113,25 @@ func consumerProtocolConfigured(broker *configs.Values) bool {
 }
 
 // Apply implements image.Publisher. Call it after the replicas' Apply.
-func (g *Groups) Apply(d *image.Delta, _ *image.Image) {
+func (g *Groups) Apply(d *image.Delta, img *image.Image) {
 	if settingsChanged(d.Configs()) {
 		g.SettingsChanged()
 	}
-	changed := d.Topics()
-	if changed == nil {
-		return
+	var gone []groupcoord.DeletedTopic
+	for _, t := range d.Purged(img) {
+		gone = append(gone, groupcoord.DeletedTopic{Name: t.Name, ID: t.ID, Purged: true})
 	}
-	if names, created := topicsChanged(changed); len(names) > 0 {
-		g.TopicsChanged(names, created)
+	if changed := d.Topics(); changed != nil {
+		if names, created := topicsChanged(changed); len(names) > 0 {
+			g.TopicsChanged(names, created)
+		}
+		for _, t := range changed.Deleted {
+			gone = append(gone, groupcoord.DeletedTopic{Name: t.Name, ID: t.ID, CanReturn: img.Deleted(t.ID) != nil || img.Returned(t.ID) != nil})
+		}
 	}
-	if len(changed.Deleted) == 0 {
-		return
+	if len(gone) > 0 {
+		g.TopicsDeleted(gone)
 	}
-	gone := make([]groupcoord.DeletedTopic, 0, len(changed.Deleted))
-	for _, t := range changed.Deleted {
-		gone = append(gone, groupcoord.DeletedTopic{Name: t.Name, ID: t.ID})
-	}
-	g.TopicsDeleted(gone)
 }
 
 // GroupConfig returns the group coordinator's part of the broker configuration.

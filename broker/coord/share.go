@@ -44,14 +44,9 @@ func NewShareStates(o ShareOptions) *ShareStates {
 		StatePartitions: func() int32 {
 			return topics{o.Image}.Partitions(ids.ShareStateTopic)
 		},
-		TopicPartitions: func(id ids.TopicID) int32 {
-			if t := o.Image().Topics.ByID(id); t != nil {
-				return int32(len(t.Partitions))
-			}
-			return 0
-		},
-		Transactional: o.transactional,
-		LettersWait:   func(keys []sharestate.Key) { s.Persister.remindLeaders(keys) },
+		TopicPartitions: topics{o.Image}.keptPartitions,
+		Transactional:   o.transactional,
+		LettersWait:     func(keys []sharestate.Key) { s.Persister.remindLeaders(keys) },
 	})
 	s.Persister = newSharePersister(o, s.For(conn.Arrival{}))
 	o.Replicas.OnLeadership(ids.ShareStateTopic, func(partition int32, leader bool, epoch ids.LeaderEpoch) {
@@ -66,8 +61,8 @@ func NewShareStates(o ShareOptions) *ShareStates {
 }
 
 // Apply implements image.Publisher. Call it after the replicas' Apply.
-func (s *ShareStates) Apply(d *image.Delta, _ *image.Image) {
-	if t := d.Topics(); t != nil && len(t.Deleted) > 0 {
+func (s *ShareStates) Apply(d *image.Delta, img *image.Image) {
+	if t := d.Topics(); t != nil && len(t.Deleted) > 0 || len(d.Purged(img)) > 0 {
 		s.TopicsDeleted()
 	}
 }
@@ -99,4 +94,16 @@ func (l shareLog) DeleteRecords(partition int32, before ids.Offset) error {
 		_, err = p.DeleteRecords(before)
 	}
 	return kafkaError(err)
+}
+
+// keptPartitions returns the number of partitions of a topic that exists or can return. Share groups keep their states for both.
+func (x topics) keptPartitions(id ids.TopicID) int32 {
+	img := x.image()
+	if t := img.Topics.ByID(id); t != nil {
+		return int32(len(t.Partitions))
+	}
+	if t := img.Deleted(id); t != nil {
+		return int32(t.Partitions)
+	}
+	return 0
 }

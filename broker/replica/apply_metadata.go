@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"sync"
 
@@ -41,6 +42,7 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 		m.announceLeaderships()
 	}
 	if c := d.Configs(); c != nil {
+		m.opts.Logs.Waiting.MetadataChanged()
 		if slices.ContainsFunc(c.Changed, affectsCoordinatorFlushes) {
 			for _, name := range coordinatorTopics {
 				m.updateTopicConfig(name)
@@ -87,7 +89,7 @@ func (m *Manager) assignPartitions(changed []image.LocalPartition) {
 	for i, l := range changed {
 		served := m.serves(l.Topic.Name)
 		steps[i] = step{key: stepKey{l.Topic.ID, l.Index}, do: func() {
-			if m.Image().Topics.ByID(l.Topic.ID) != nil { // a late step must not bring back a topic whose name another one has
+			if t := m.Image().Topics.ByID(l.Topic.ID); t != nil && t.Name == l.Topic.Name { // a late step must not bring back a topic whose name another one has
 				m.assignPartition(m.getOrCreate(l.Topic, l.Index), l.New, served, &withoutLog)
 			}
 		}}
@@ -172,7 +174,7 @@ func (m *Manager) createLogs(partitions []*Partition) {
 	steps := make([]step, len(partitions))
 	for i, p := range partitions {
 		steps[i] = p.step(func(p *Partition) {
-			if _, err := p.opened(); err != nil && !p.isRetired() {
+			if _, err := p.opened(); err != nil && !p.isRetired() && !errors.Is(err, errWaits) {
 				m.log.Error("Cannot create the log of a partition", zap.Stringer("partition", p.TP()), zap.Error(err))
 			}
 			if m.disks.separated() {
@@ -235,10 +237,10 @@ func (m *Manager) getOrCreate(reg *image.Topic, index int32) *Partition {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t := m.byID[reg.ID]
-	if t == nil {
+	if t == nil || t.name != reg.Name { // a topic may return under another name while late steps still delete it
 		t = &topic{m: m, name: reg.Name, id: reg.ID, counters: m.countersLocked(reg.ID), onLeadership: m.leadership[reg.Name], onHighWatermark: m.watermarks[reg.Name]}
-		m.byID[t.id], m.byName[t.name] = t, t
 	}
+	m.byID[t.id], m.byName[t.name] = t, t
 	if p := t.part(index); p != nil {
 		return p
 	}
@@ -257,14 +259,17 @@ func (m *Manager) deletePartitions(d *image.Delta, deleted []image.LocalPartitio
 	steps := make([]step, len(deleted))
 	for i, l := range deleted {
 		how := m.departureOf(d, l)
-		steps[i] = step{key: stepKey{l.Topic.ID, l.Index}, do: func() { m.deletePartition(l.Topic, l.Index, how) }}
+		m.mu.RLock()
+		t := m.byID[l.Topic.ID]
+		m.mu.RUnlock()
+		steps[i] = step{key: stepKey{l.Topic.ID, l.Index}, do: func() { m.deletePartition(t, l.Topic, l.Index, how) }}
 	}
 	m.queues.runSteps(steps)
 }
 
 // deletePartition removes a partition from this broker. finishRemovals deletes its log, or sets it aside.
-func (m *Manager) deletePartition(reg *image.Topic, index int32, how departure) {
-	p := m.detach(reg.ID, index)
+func (m *Manager) deletePartition(t *topic, reg *image.Topic, index int32, how departure) {
+	p := m.detach(t, reg, index)
 	if p == nil {
 		return
 	}
@@ -273,11 +278,13 @@ func (m *Manager) deletePartition(reg *image.Topic, index int32, how departure) 
 	m.releaseLog(p, how)
 }
 
-// detach removes a partition from the maps and returns it, nil if it was not there.
-func (m *Manager) detach(id ids.TopicID, index int32) *Partition {
+// detach removes a partition from the maps and returns it, nil if it was not there. `t` had the id when the step was queued.
+func (m *Manager) detach(t *topic, reg *image.Topic, index int32) *Partition {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t := m.byID[id]
+	if now := m.byID[reg.ID]; now != nil && now.name == reg.Name && now.part(index) != nil {
+		t = now
+	}
 	p := t.part(index)
 	if p == nil {
 		return nil
@@ -286,7 +293,9 @@ func (m *Manager) detach(id ids.TopicID, index int32) *Partition {
 	present := func(p *Partition) bool { return p != nil }
 	// The later partitions are searched first, because a topic's partitions are deleted in ascending order.
 	if !slices.ContainsFunc(t.parts[index:], present) && !slices.ContainsFunc(t.parts[:index], present) {
-		delete(m.byID, id)
+		if m.byID[t.id] == t {
+			delete(m.byID, t.id)
+		}
 		if m.byName[t.name] == t {
 			delete(m.byName, t.name)
 		}
@@ -347,4 +356,5 @@ func (m *Manager) MarkStrays() {
 	if err := m.opts.Logs.RemoveNow(strays...); err != nil {
 		m.log.Error("Cannot rename the directory of a stray partition", zap.Error(err))
 	}
+	m.Deleted.findShadowed(img)
 }

@@ -55,6 +55,7 @@ var effects = map[string]effect{
 	"segment.ms":                          {value: "28", show: func(c *partlog.Config) any { return c.SegmentMs }, want: int64(28)},
 	"unclean.leader.election.enable":      {elsewhere: true, why: "the controller elects and obeys it"},
 	"errors.deadletterqueue.group.enable": {elsewhere: true, why: "share groups obey it"},
+	"gregor.deletion.protection":          {elsewhere: true, why: "the controller refuses the deletion"},
 
 	"remote.copy.lag.bytes":        {elsewhere: true, why: usedByTier},
 	"remote.copy.lag.ms":           {elsewhere: true, why: usedByTier},

@@ -60,7 +60,7 @@ func (m *Manager) collectEvidence(d *image.Delta) {
 			}
 		}
 		for i := range r.Partitions {
-			m.opts.Logs.AddEvidence(ids.TopicPartition{Topic: r.Name, Partition: i}, logdir.Evidence{Why: deletion.TopicDeleted, Topic: r.ID, Before: logdir.AnyEpoch})
+			m.opts.Logs.AddEvidence(ids.TopicPartition{Topic: r.Name, Partition: i}, logdir.Evidence{Why: deletion.TopicDeleted, Topic: r.ID, Before: r.Epoch})
 		}
 	}
 }
@@ -75,7 +75,8 @@ func (m *Manager) logRemovals(list []logdir.Removed) {
 		}
 		partitions = append(partitions, r.Partition.Partition)
 		if i+1 == len(list) || list[i+1].Partition.Topic != r.Partition.Topic || list[i+1].Why != r.Why {
-			m.log.Info("Replicas are deleted", zap.String("topic", r.Partition.Topic), zap.Int32s("partitions", partitions), zap.Stringer("reason", r.Why))
+			m.log.Info("Replicas are deleted", zap.String("topic", r.Partition.Topic), zap.Int32s("partitions", partitions), zap.Stringer("reason", r.Why),
+				zap.Bool("keptForUndelete", r.Waits))
 			partitions = nil
 		}
 	}

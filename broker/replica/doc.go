@@ -23,6 +23,7 @@
 //	                   decides whether the log of a replica that leaves is deleted or set aside
 //	last_copies.go, stray_remover.go
 //	                   keep a replaced replica until the others are known to have its records
+//	deleted_logs.go    the logs of deleted topics that can return
 //	incidents.go       logs and counts the loss of records and of redundancy
 //	cleaner.go, scrubber.go, log_dir_mover.go
 //	                   background work, each with its own type: compact, verify and move logs

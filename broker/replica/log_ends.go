@@ -58,11 +58,12 @@ func (p *Partition) logEnd(epoch ids.LeaderEpoch) (records.LogEnd, bool) {
 	return records.LogEnd{Topic: p.TopicID(), Partition: p.index, LeaderEpoch: epoch, End: end, Incomplete: end.Offset < max(hw, p.lostEnd())}, final
 }
 
-// eachReplicated calls f for the partitions of this broker that have other replicas too, sorted by topic.
+// eachReplicated calls f for the partitions of this broker that have other replicas too, or are being undeleted, sorted by topic.
 func (m *Manager) eachReplicated(f func(*Partition, *image.Partition)) {
 	m.Image().Topics.Each(func(t *image.Topic) bool {
 		for i, reg := range t.Partitions {
-			if len(reg.Replicas) < 2 || !slices.Contains(reg.Replicas, m.opts.Node) {
+			returns := len(reg.ISR) == 0 && m.Image().Returned(t.ID) != nil
+			if len(reg.Replicas) < 2 && !returns || !slices.Contains(reg.Replicas, m.opts.Node) {
 				continue
 			}
 			m.mu.RLock()

@@ -45,6 +45,8 @@ type Options struct {
 // Manager holds the partitions of this broker. Apply must be called from one goroutine; all
 // other methods are safe for concurrent use.
 type Manager struct {
+	Deleted DeletedLogs
+
 	opts      Options
 	log       *zap.Logger
 	defaults  atomic.Pointer[topicDefaults]
@@ -126,6 +128,8 @@ func New(o Options) *Manager {
 	}
 	m.incidents.log = m.log
 	o.Logs.OnRemoval(m.logRemovals)
+	m.Deleted = DeletedLogs{m}
+	o.Logs.Waiting.SetFate(m.Deleted.fate)
 	if o.Tasks == nil {
 		m.opts.Tasks = goroutines{}
 	}
@@ -243,6 +247,9 @@ func (m *Manager) Each(f func(*Partition) bool) {
 func (m *Manager) openLog(p *Partition) (*partlog.Log, ids.DirectoryID, error) {
 	if !m.nameIsFree(p) {
 		return nil, ids.UnassignedDir, errDiskHangs
+	}
+	if m.replays() && m.opts.Logs.Waiting.Has(ids.TopicIDPartition{Topic: p.topic.id, Partition: p.index}) {
+		return nil, ids.UnassignedDir, errWaits
 	}
 	var dir *logdir.Dir
 	id := ids.UnassignedDir

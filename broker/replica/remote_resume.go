@@ -143,17 +143,11 @@ func (p *Partition) abortOpenLocked(log *partlog.Log, before ids.Offset) (g prog
 		if s.CurrentTxnStartOffset == ids.NoOffset || s.CurrentTxnStartOffset >= before {
 			continue
 		}
-		now := p.m.opts.Clock()
-		b := batch.NewBuilder(batch.Options{Producer: &batch.Producer{ID: s.ProducerID, Epoch: int16(s.ProducerEpoch), Sequence: -1}, Transactional: true, Control: true})
-		b.AppendControl(now, batch.ControlAbort, batch.EndTxnMarker{CoordinatorEpoch: max(s.CoordinatorEpoch, 0)}.AppendTo(nil))
-		var marker []byte
-		if marker, err = b.Bytes(); err == nil {
-			_, err = log.AppendAsLeader(marker, p.core.role.epoch, partlog.Coordinator, now)
-		}
-		if err != nil {
+		var n int
+		if n, err = appendMarker(log, s, batch.ControlAbort, p.core.role.epoch, p.m.opts.Clock()); err != nil {
 			break
 		}
-		bytes += len(marker)
+		bytes += n
 		p.m.log.Warn("A transaction was aborted, because neither remote storage nor the leader's disk has its end", zap.Stringer("partition", p.TP()),
 			zap.Int64("producer", s.ProducerID), zap.Int64("first offset", int64(s.CurrentTxnStartOffset)))
 	}
@@ -164,4 +158,15 @@ func (p *Partition) abortOpenLocked(log *partlog.Log, before ids.Offset) (g prog
 		g = p.progressLocked(log, bytes, true)
 	}
 	return g, err
+}
+
+// appendMarker ends a producer's transaction without its coordinator, and returns the size of the marker.
+func appendMarker(log *partlog.Log, s partlog.ProducerState, kind batch.ControlType, epoch ids.LeaderEpoch, now int64) (int, error) {
+	b := batch.NewBuilder(batch.Options{Producer: &batch.Producer{ID: s.ProducerID, Epoch: int16(s.ProducerEpoch), Sequence: -1}, Transactional: true, Control: true})
+	b.AppendControl(now, kind, batch.EndTxnMarker{CoordinatorEpoch: max(s.CoordinatorEpoch, 0)}.AppendTo(nil))
+	marker, err := b.Bytes()
+	if err == nil {
+		_, err = log.AppendAsLeader(marker, epoch, partlog.Coordinator, now)
+	}
+	return len(marker), err
 }

@@ -18,21 +18,40 @@ import (
 const maxDeletions = 50_000
 
 // deletedTopics has the topics whose deletion this process has read, also in the metadata from before its start.
-type deletedTopics struct{ recent, older map[ids.TopicID]bool }
+// The value is a leader epoch from which segments were written after the topic had returned, so that the deletion does not cover them.
+type deletedTopics struct {
+	recent, older map[ids.TopicID]ids.LeaderEpoch
+}
 
-func (t *deletedTopics) add(d *image.Delta) {
+func (t *deletedTopics) add(d *image.Delta, img *image.Image) {
 	for _, r := range d.Removals() {
-		if r.Broker != ids.NoNode {
-			continue
+		if r.Broker == ids.NoNode {
+			t.set(r.ID, r.Epoch)
 		}
-		if t.recent == nil || len(t.recent) == maxDeletions {
-			t.recent, t.older = map[ids.TopicID]bool{}, t.recent
+	}
+	for _, purged := range d.Purged(img) {
+		t.set(purged.ID, purged.LeaderEpoch)
+	}
+	if topics := d.Topics(); topics != nil {
+		for _, c := range topics.Changed { // it may have returned
+			delete(t.recent, c.New.ID)
+			delete(t.older, c.New.ID)
 		}
-		t.recent[r.ID] = true
 	}
 }
 
-func (t *deletedTopics) has(id ids.TopicID) bool { return t.recent[id] || t.older[id] }
+func (t *deletedTopics) set(id ids.TopicID, before ids.LeaderEpoch) {
+	if t.recent == nil || len(t.recent) == maxDeletions {
+		t.recent, t.older = map[ids.TopicID]ids.LeaderEpoch{}, t.recent
+	}
+	t.recent[id] = before
+}
+
+// has reports whether a topic was deleted after the given segments were written.
+func (t *deletedTopics) has(id ids.TopicID, segments ...*catalog.Segment) bool {
+	before := max(t.recent[id], t.older[id])
+	return before > 0 && !slices.ContainsFunc(segments, func(s *catalog.Segment) bool { return len(s.Epochs) > 0 && s.LastEpoch() >= before })
+}
 
 // onlyMarked returns the segments whose deletion has begun.
 func onlyMarked(segments []catalog.Entry) []catalog.Entry {
@@ -79,7 +98,7 @@ func (m *Manager) forgetKept() {
 // checkKept sets keptTopic.stored, and logs one line for the topic.
 func (m *Manager) checkKept(id ids.TopicID, k *keptTopic) error {
 	img, err := m.currentImage(m.ctx)
-	if err != nil || img.Topics.ByID(id) != nil {
+	if err != nil || img.Topics.ByID(id) != nil || img.Deleted(id) != nil {
 		return err
 	}
 	if err := m.checkStore(m.ctx, false); err != nil {
@@ -95,7 +114,7 @@ func (m *Manager) checkKept(id ids.TopicID, k *keptTopic) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err != nil || m.deleted.has(id) {
+	if err != nil || m.deleted.has(id, segments...) {
 		return err
 	}
 	if stored && !k.stored {

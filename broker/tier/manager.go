@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -112,23 +113,27 @@ func (m *Manager) Stop() {
 }
 
 // Apply must be called after the replicas have applied an image.
-func (m *Manager) Apply(d *image.Delta) {
+func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	topics := d.Topics()
 	if topics == nil && d.Configs() == nil && d.Cluster() == nil && len(d.Removals()) == 0 {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.deleted.add(d)
+	m.deleted.add(d, img)
 	if !m.started.Load() { // the deltas are history: a topic that one of them deletes may have been restored since
 		return
 	}
 	if topics != nil {
 		for _, t := range topics.Deleted {
-			if m.deleted.has(t.ID) {
-				m.topicDeleted(t, d.Base())
+			if m.deleted.has(t.ID) && img.Deleted(t.ID) == nil {
+				m.deleted.set(t.ID, math.MaxInt32) // the request is newer than all segments
+				m.topicDeleted(t.ID, t.Name, d.Base().Configs.Topic(t.Name), len(t.Partitions), func(i int) ids.NodeID { return t.Partitions[i].Leader })
 			}
 		}
+	}
+	for _, t := range d.Purged(img) {
+		m.topicDeleted(t.ID, t.Name, t.Settings(), t.Partitions, func(i int) ids.NodeID { return t.Partition(i).Leader })
 	}
 	m.review = m.review || d.Configs() != nil || topics != nil && len(topics.Deleted) > 0
 	m.requestScan()

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
@@ -47,14 +48,14 @@ func (m *Manager) purgeOf(id catalog.Partition, intervals int) *purge {
 	return p
 }
 
-// topicDeleted begins to purge the partitions that this broker has led. `before` is the last image with the topic.
-func (m *Manager) topicDeleted(t *image.Topic, before *image.Image) {
-	if v := m.topicConfig(before, t.Name); !v.Bool(prop.RemoteStorageEnable) && !v.Bool(prop.RemoteLogDeleteOnDisable) {
+// topicDeleted begins to purge the partitions that this broker has led. The topic can no longer return.
+func (m *Manager) topicDeleted(id ids.TopicID, name string, settings map[string]string, partitions int, leader func(int) ids.NodeID) {
+	if v := configs.ResolveDefaults(configs.Topic, m.o.Config()).Overlay(settings); !v.Bool(prop.RemoteStorageEnable) && !v.Bool(prop.RemoteLogDeleteOnDisable) {
 		return
 	}
-	for i, p := range t.Partitions {
-		if p.Leader == m.o.Node {
-			m.purgeOf(catalog.Partition{TopicID: t.ID, TopicPartition: ids.TopicPartition{Topic: t.Name, Partition: int32(i)}}, 0).sawDeletion = true
+	for i := range partitions {
+		if leader(i) == m.o.Node {
+			m.purgeOf(catalog.Partition{TopicID: id, TopicPartition: ids.TopicPartition{Topic: name, Partition: int32(i)}}, 0).sawDeletion = true
 		}
 	}
 }
@@ -96,8 +97,8 @@ func (m *Manager) findPurges(img *image.Image) {
 		}
 		for _, l := range s.catalog.Logs() {
 			switch {
-			case img.Topics.ByID(l.Partition.TopicID) != nil || l.JustRestored():
-			case !isGone(img, l.Partition, l.Witnessed()) || !m.deleted.has(l.Partition.TopicID) && len(onlyMarked(l.Entries())) == 0:
+			case img.Topics.ByID(l.Partition.TopicID) != nil || img.Deleted(l.Partition.TopicID) != nil || l.JustRestored():
+			case !isGone(img, l.Partition, l.Witnessed()) || !m.deleted.has(l.Partition.TopicID, l.LastFinished(1)...) && len(onlyMarked(l.Entries())) == 0:
 				m.noteKept(l)
 			case s.leader.Leader == m.o.Node:
 				m.purgeOf(l.Partition, shardLeaderWaits)
@@ -116,7 +117,7 @@ func (m *Manager) findPurges(img *image.Image) {
 
 // isGone reports whether the image lacks a topic that has existed at an earlier offset.
 func isGone(img *image.Image, p catalog.Partition, witnessed ids.Offset) bool {
-	return witnessed != ids.NoOffset && witnessed <= img.Provenance.Last.Offset && img.Topics.ByID(p.TopicID) == nil
+	return witnessed != ids.NoOffset && witnessed <= img.Provenance.Last.Offset && img.Topics.ByID(p.TopicID) == nil && img.Deleted(p.TopicID) == nil
 }
 
 func (m *Manager) purge(p *purge) error {
@@ -186,7 +187,7 @@ func (m *Manager) decidePurge(p *purge, s *shard, sawDeletion bool) (deleted boo
 	}
 	m.mu.Lock()
 	l := s.catalog.Log(p.id.Key())
-	segments, witnessed := l.Entries(), l.Witnessed()
+	segments, witnessed, last := l.Entries(), l.Witnessed(), l.LastFinished(1)
 	p.marking = true
 	m.mu.Unlock()
 	if len(segments) == 0 {
@@ -200,7 +201,7 @@ func (m *Manager) decidePurge(p *purge, s *shard, sawDeletion bool) (deleted boo
 	t := img.Topics.ByID(p.id.TopicID)
 	gone := isGone(img, p.id, witnessed)
 	m.mu.Lock()
-	deleted = t == nil && sawDeletion || gone && m.deleted.has(p.id.TopicID)
+	deleted = (t == nil && sawDeletion && img.Deleted(p.id.TopicID) == nil || gone) && m.deleted.has(p.id.TopicID, last...)
 	m.mu.Unlock()
 	leads := t != nil && t.Partition(p.id.Partition) != nil && t.Partition(p.id.Partition).Leader == m.o.Node
 	switch {

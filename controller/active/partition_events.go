@@ -99,6 +99,9 @@ func firstOf(brokers []ids.NodeID, f func(ids.NodeID) bool) ids.NodeID {
 
 // isUncleanElection reports whether a change elects a leader that may lack committed records.
 func isUncleanElection(was, is *image.Partition) bool {
+	if len(was.ISR)+len(was.ELR)+len(was.LastKnownELR) == 0 && !is.Recovering { // the first leader of an undeleted topic
+		return false
+	}
 	wasComplete := was.IsEligible(is.Leader) || was.HasLeader() && slices.Contains(was.ISR, is.Leader)
 	return is.HasLeader() && is.Leader != was.Leader && is.Recovering && !wasComplete
 }

@@ -61,7 +61,7 @@ type periodicTask struct {
 }
 
 // periodicTasks holds the periodic tasks of the active controller.
-type periodicTasks struct{ balance, elect, expireTokens periodicTask }
+type periodicTasks struct{ balance, elect, expireTokens, purge periodicTask }
 
 // scheduleTasks schedules the periodic tasks of a new active controller. The election for
 // partitions without a leader runs at once, because the previous controller may have failed
@@ -73,6 +73,21 @@ func (c *core) scheduleTasks(now int64) {
 	c.tasks.elect = periodicTask{name: "elect-leaders", every: c.o.ElectionInterval.Milliseconds(), decide: c.electLeaderless, due: now}
 	c.tasks.expireTokens = periodicTask{name: "expire-tokens", every: c.o.TokenCheckInterval.Milliseconds(), decide: decide.RemoveExpiredTokens}
 	c.tasks.expireTokens.schedule(now)
+	c.tasks.purge = periodicTask{name: "purge-deleted-topics", decide: c.purgeDeletedTopics, due: noDeadline}
+	if len(c.pending.DeletedIDs()) > 0 {
+		c.tasks.purge.due = now
+	}
+}
+
+// The time in ms between two looks at the deleted topics. The upper limit is for a system clock that jumps.
+const minPurgeInterval, maxPurgeInterval = 1000, 60_000
+
+func (c *core) purgeDeletedTopics(e *decide.Env) (decide.Decision, bool) {
+	d, wait := decide.PurgeDeletedTopics(e)
+	if c.tasks.purge.every = 0; wait > 0 || len(d.Records) > 0 {
+		c.tasks.purge.every = min(max(wait, minPurgeInterval), maxPurgeInterval)
+	}
+	return d, false
 }
 
 // balanceDelay is the time in ms after which a preferred replica that has joined the ISR becomes the
@@ -114,7 +129,7 @@ func (x *periodicTask) schedule(now int64) {
 // runTasks runs the tasks that are due and returns the time of the next run. If a task has not
 // finished its work, it is due again at once. Waiting requests are handled before the task continues.
 func (c *core) runTasks(now int64) (next int64) {
-	for _, x := range []*periodicTask{&c.tasks.balance, &c.tasks.elect, &c.tasks.expireTokens} {
+	for _, x := range []*periodicTask{&c.tasks.balance, &c.tasks.elect, &c.tasks.expireTokens, &c.tasks.purge} {
 		if x.due > now {
 			continue
 		}
@@ -131,7 +146,7 @@ func (c *core) runTasks(now int64) (next int64) {
 	if c.waiting.Partitions > 0 {
 		c.tasks.elect.due = min(c.tasks.elect.due, now+recoveryInterval)
 	}
-	return min(c.tasks.balance.due, c.tasks.elect.due, c.tasks.expireTokens.due)
+	return min(c.tasks.balance.due, c.tasks.elect.due, c.tasks.expireTokens.due, c.tasks.purge.due)
 }
 
 // noOp appends a NoOp record when nothing was appended for some time (KIP-835). From this record,

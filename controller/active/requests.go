@@ -156,6 +156,9 @@ func (c *core) execute(d *decide.Decision, now int64) error {
 	if decide.MayAllowElections(d.Records) || c.sessions.HasNewLogEnds(d.Session) {
 		c.tasks.elect.due = now
 	}
+	if decide.KeepsDeletedTopic(d.Records) {
+		c.tasks.purge.due = min(c.tasks.purge.due, now+minPurgeInterval)
+	}
 	c.sessions.Apply(d.Session, first-1, c.appendOffset-1)
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/decide"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,7 +36,8 @@ func removeDenied[T any, N comparable](list *[]T, name func(*T) N, refuse func(*
 func createTopicsPermission(r *request) *decide.Error {
 	req := r.body.(*kmsg.CreateTopicsRequest)
 	for i := range req.Topics {
-		if _, restores := decide.RestoreField(&req.Topics[i]); restores { // a chosen id gives access to the records of a former topic
+		_, undeletes := decide.Field(&req.Topics[i].UnknownTags, extensions.UndeleteTag)
+		if _, restores := decide.Field(&req.Topics[i].UnknownTags, extensions.RestoreTag); restores || undeletes { // a chosen id gives access to the records of a former topic
 			if err := onCluster(kmsg.ACLOperationAlter)(r); err != nil {
 				return err
 			}

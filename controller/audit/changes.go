@@ -7,6 +7,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -29,11 +30,26 @@ const hidden = "[hidden]"
 func Changes(before *image.Image, recs []records.Versioned) []Change {
 	out := make([]Change, 0, len(recs))
 	for _, r := range recs {
+		if x, ok := r.Record.(*records.ConfigRecord); ok && x.ResourceType == extensions.DeletedTopicResource {
+			out = append(out, describeDeleted(before, x)...)
+			continue
+		}
 		c := Change{Record: reflect.TypeOf(r.Record).Elem().Name(), New: r.Record}
 		describe(&c, before, r.Record)
 		out = append(out, c)
 	}
 	return out
+}
+
+// describeDeleted returns one change for a deleted topic that no longer waits. It has returned if a TopicRecord with its id precedes
+// the change, and was purged otherwise. The other records of its description are left out.
+func describeDeleted(img *image.Image, r *records.ConfigRecord) []Change {
+	id, _ := ids.ParseUUID(r.ResourceName)
+	t := img.Deleted(ids.TopicID(id))
+	if t == nil || r.Name != image.DeletedKey {
+		return nil
+	}
+	return []Change{{Record: "DeletedTopic", Old: map[string]any{"topic": t.Name, "id": r.ResourceName, "partitions": t.Partitions}, changed: resource(kmsg.ACLResourceTypeTopic, t.Name)}}
 }
 
 // describe sets the old value in c, and replaces secrets in the old and the new value.

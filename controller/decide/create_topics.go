@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -102,6 +103,9 @@ func (e *Env) createTopic(d *Decision, t *kmsg.CreateTopicsRequestTopic, restore
 	if err := e.checkNewName(t.Topic); err != nil {
 		return err
 	}
+	if field, ok := Field(&t.UnknownTags, extensions.UndeleteTag); ok {
+		return e.deleted().undeleteTopic(d, field, restored, result)
+	}
 	identity, err := e.requestedIdentity(t, restored)
 	if err != nil {
 		return err
@@ -160,6 +164,9 @@ func (e *Env) creationConfigs(t *kmsg.CreateTopicsRequestTopic) (map[string]stri
 		}
 		if len(*c.Value) > maxConfigValue {
 			return nil, errConfigTooLong()
+		}
+		if err := e.deleted().checkProtectionSetting(c.Name, c.Value); err != nil {
+			return nil, err
 		}
 		out[c.Name] = *c.Value
 	}

@@ -1,9 +1,12 @@
 package decide
 
 import (
+	"cmp"
+
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,22 +23,42 @@ func DeleteTopics(e *Env, req *kmsg.DeleteTopicsRequest) (Decision, error) {
 	}
 	w := deletion{env: e, resp: req.ResponseKind().(*kmsg.DeleteTopicsResponse)}
 	names, topicIDs := w.read(req)
-	chosen := w.resolve(names, topicIDs)
-	d := Decision{Atomic: true, Reply: w.resp}
-	for _, t := range chosen {
-		err := e.checkRemoteMetadataDeletion(t.Name)
+	d, deleted := Decision{Reply: w.resp}, 0
+	_, purge := Field(&req.UnknownTags, extensions.PurgeTag)
+	if purge {
+		for _, id := range topicIDs {
+			w.purge(&d, id)
+		}
+		topicIDs = nil // a late request must not delete a topic that has returned
+	}
+	for _, t := range w.resolve(names, topicIDs) {
+		err := cmp.Or(e.deleted().checkProtection(t.Name), e.checkRemoteMetadataDeletion(t.Name))
 		if err == nil {
 			err = e.charge(len(t.Partitions))
 		}
 		if err == nil {
+			deleted++
+			e.deleted().keepDeleted(&d, t, purge)
 			d.add(&records.RemoveTopicRecord{TopicID: t.ID}, 0)
 		}
 		w.answer(&t.Name, t.ID, err)
 	}
-	if len(d.Records) > MaxRecords {
+	if deleted > MaxRecords {
 		return Decision{}, errTooManyRecords()
 	}
+	d.Atomic = len(d.Records) <= max(deleted, MaxRecords/10) // many descriptions may not fit into one batch
 	return d, nil
+}
+
+// purge gives up a deleted topic. One that the client may not delete is unknown to it.
+func (w *deletion) purge(d *Decision, id ids.TopicID) {
+	t := w.env.Image.Deleted(id)
+	if t == nil || w.env.MayDelete != nil && !w.env.MayDelete(t.Name) {
+		w.answer(nil, id, errorf(kerr.UnknownTopicID, "No deleted topic that the client may delete has this id."))
+		return
+	}
+	w.env.deleted().setDeleted(d, id, nil)
+	w.answer(&t.Name, id, nil)
 }
 
 type deletion struct {

@@ -104,6 +104,9 @@ func (c *change) elect() (leader ids.NodeID, lossy bool) {
 	}
 	leader = ids.NoNode
 	if c.needsRecovery() {
+		if s := c.source(); len(s.Brokers) > 0 {
+			return c.returnedLeader(s)
+		}
 		leader = c.recoveryLeader()
 	}
 	if leader == ids.NoNode && c.election == unclean {

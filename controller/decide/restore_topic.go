@@ -21,20 +21,10 @@ type Identity struct {
 // Bytes returns the value of the field extensions.RestoreTag.
 func (i Identity) Bytes() []byte { return binary.BigEndian.AppendUint32(i.ID[:], uint32(i.Epoch)) }
 
-// RestoreField returns the value of a topic's field extensions.RestoreTag, and reports whether the topic has the field.
-func RestoreField(t *kmsg.CreateTopicsRequestTopic) (value []byte, ok bool) {
-	t.UnknownTags.Each(func(tag uint32, b []byte) {
-		if tag == extensions.RestoreTag {
-			value, ok = b, true
-		}
-	})
-	return value, ok
-}
-
 // requestedIdentity returns the zero value for a topic without extensions.RestoreTag. `taken` has the ids of the request's
 // earlier topics.
 func (e *Env) requestedIdentity(t *kmsg.CreateTopicsRequestTopic, taken map[ids.TopicID]bool) (Identity, *Error) {
-	b, ok := RestoreField(t)
+	b, ok := Field(&t.UnknownTags, extensions.RestoreTag)
 	if !ok {
 		return Identity{}, nil
 	}
@@ -49,6 +39,8 @@ func (e *Env) requestedIdentity(t *kmsg.CreateTopicsRequestTopic, taken map[ids.
 		return i, errorf(kerr.InvalidRequest, "The leader epoch of a restored topic must be from 1 to %d, not %d.", maxFirstEpoch, i.Epoch)
 	case other != nil:
 		return i, errorf(kerr.TopicAlreadyExists, "Topic '%s' already has the id %s.", other.Name, i.ID)
+	case e.Image.Deleted(i.ID) != nil:
+		return i, errorf(kerr.PolicyViolation, "The brokers still keep the deleted topic with the id %s: bring it back with 'gregor topic undelete'.", i.ID)
 	case taken[i.ID]:
 		return i, errorf(kerr.InvalidRequest, "Duplicate topic id %s.", i.ID)
 	}

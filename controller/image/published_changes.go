@@ -7,7 +7,7 @@ type TopicsDelta struct {
 	// Changed are the created and changed topics, sorted by name.
 	Changed []TopicChange
 	// Deleted are the deleted topics in their last state, sorted by name. A topic that was deleted and
-	// created again is in both Changed and Deleted, with different ids. Publishers must process the
+	// created again is in both Changed and Deleted, with the same id if it has returned. Publishers must process the
 	// deleted topics first.
 	Deleted []*Topic
 }
@@ -74,7 +74,7 @@ type Removal struct {
 
 	Broker ids.NodeID // NoNode if the topic is deleted
 	Index  int32
-	Epoch  ids.LeaderEpoch // of the partition after the record
+	Epoch  ids.LeaderEpoch // of the partition after the record; for a deleted topic, its ReturnEpoch
 	InSync bool            // the replica was in the ISR before the record
 }
 

@@ -80,15 +80,17 @@ func (t *topicsEdit) nameTaken(name string) bool {
 
 func (t *topicsEdit) create(r *records.TopicRecord) error {
 	id := r.TopicID
-	if t.find(id) != nil || t.deleted[id] != nil {
-		return replayErrorf("topic id %v of %q exists or existed", id, r.Name)
+	if t.find(id) != nil {
+		return replayErrorf("topic id %v of %q exists", id, r.Name)
 	}
 	if t.nameTaken(r.Name) {
 		return replayErrorf("topic %q exists", r.Name)
 	}
 	e := &topicEdit{name: r.Name, id: id, owned: true}
 	if t.snapshot {
-		e.old = t.base.ByID(id)
+		if old := t.base.ByID(id); old != nil && old.Name == r.Name { // under another name, it was deleted and has returned
+			e.old = old
+		}
 	}
 	t.add(e)
 	return nil
@@ -184,7 +186,7 @@ func (t *topicsEdit) remove(id ids.TopicID) (name string, err error) {
 	if e == nil {
 		return "", replayErrorf("removal of the unknown topic %v", id)
 	}
-	t.removals = append(t.removals, Removal{Name: e.name, ID: id, Partitions: int32(len(e.next)), Broker: ids.NoNode})
+	t.removals = append(t.removals, Removal{Name: e.name, ID: id, Partitions: int32(len(e.next)), Broker: ids.NoNode, Epoch: ReturnEpoch(e.next)})
 	delete(t.byID, id)
 	delete(t.byName, e.name)
 	if e.old != nil {
@@ -259,7 +261,7 @@ func (t *topicsEdit) partitionsOf(id ids.TopicID) []*Partition {
 
 func (t *topicsEdit) finishSnapshot() error {
 	t.base.Each(func(topic *Topic) bool {
-		if t.byID[topic.ID] == nil {
+		if e := t.byID[topic.ID]; e == nil || e.old == nil {
 			if t.deleted == nil {
 				t.deleted = map[ids.TopicID]*Topic{}
 			}

@@ -127,8 +127,8 @@ func (gs *Groups) StatesDeleted(group string, topics []ids.TopicID) Decision {
 
 // DeleteStates begins the deletion of an empty group. It returns the partitions whose state has to be
 // deleted before the group can be deleted. Topics that no longer exist are left out, because the share
-// coordinator has deleted their state.
-func (gs *Groups) DeleteStates(g *Group, img modern.Image) ([]ids.TopicIDPartition, []runtime.Record) {
+// coordinator has deleted their state. The exception is a topic that can return, for which `kept` returns the number of partitions.
+func (gs *Groups) DeleteStates(g *Group, img modern.Image, kept func(ids.TopicID) int32) ([]ids.TopicIDPartition, []runtime.Record) {
 	states := g.states.clone()
 	for _, id := range sortedTopics(states.initializing) {
 		states.initialized.add(id, states.initializing[id].name, states.initializing[id].partitions)
@@ -142,6 +142,8 @@ func (gs *Groups) DeleteStates(g *Group, img modern.Image) ([]ids.TopicIDPartiti
 	for _, id := range sortedTopics(candidates) {
 		if t, exists := img.TopicByID(id); exists {
 			out = append(out, states.delete(t)...)
+		} else if n := kept(id); n > 0 {
+			out = append(out, states.delete(modern.Topic{ID: id, Name: candidates[id], Partitions: n})...)
 		}
 	}
 	if len(out) == 0 {

@@ -52,7 +52,7 @@ type Options struct {
 	// StatePartitions returns the number of partitions of __share_group_state, or 0 if this topic does not
 	// exist yet.
 	StatePartitions func() int32
-	// TopicPartitions returns the number of partitions of a topic, or 0 if the topic does not exist.
+	// TopicPartitions returns the number of partitions of a topic, or 0 if the topic does not exist and cannot return.
 	TopicPartitions func(ids.TopicID) int32
 	// Transactional reports whether a group accepts records in transactions. It may be nil.
 	Transactional func(group string) bool

@@ -97,7 +97,7 @@ type index struct {
 var tables = [...]index{
 	Broker: newIndex(Broker, nodeKeys, networkKeys, logKeys, coordinatorsKeys, serviceKeys, securityKeys, remoteKeys,
 		dynamicOnlyKeys, ownKeys, kafka44BrokerKeys),
-	Topic:         newIndex(Topic, topicKeys, kafka44TopicKeys),
+	Topic:         newIndex(Topic, topicKeys, kafka44TopicKeys, ownTopicKeys),
 	Group:         newIndex(Group, groupKeys, kafka44GroupKeys, ownGroupKeys),
 	ClientMetrics: newIndex(ClientMetrics, clientMetricsKeys),
 }

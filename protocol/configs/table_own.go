@@ -45,6 +45,8 @@ var ownKeys = []row{
 		"If false, the HTTP port does not serve /debug/pprof."},
 	{"gregor.unclean.recovery.timeout.ms", Long, "300000", atLeast(0), Low, ReadOnly, acts | internal,
 		"Time, in ms, for which the controller waits for the log ends of absent replicas when the last leader of a partition has returned from a crash and shows no loss."},
+	{"gregor.topic.undelete.ms", Long, "3600000", atLeast(0), Medium, ClusterWide, acts | internal,
+		"Time, in ms, for which gregor topic undelete can bring a deleted topic back, unless a disk needs the space; 0 keeps no data. The controller reads it at the deletion."},
 	{"gregor.fast.fencing.enable", Boolean, "true", nil, Low, ReadOnly, acts | internal,
 		"If true, the controller fences a broker as soon as its heartbeat connection is closed and its ports refuse connections; otherwise when its session expires."},
 	{"gregor.balance.auto.enable", Boolean, "false", nil, Low, ClusterWide, acts | internal,
@@ -69,4 +71,10 @@ var ownKeys = []row{
 		"If true, the console refuses all changes."},
 	{"gregor.console.hide.records", Boolean, "false", nil, Low, ReadOnly, acts | internal,
 		"If true, the console shows no keys, values or headers of records."},
+}
+
+// ownTopicKeys are the settings of topics that Apache Kafka does not have.
+var ownTopicKeys = []row{
+	{"gregor.deletion.protection", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
+		"If true, no client can delete the topic."},
 }

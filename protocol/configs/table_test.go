@@ -53,7 +53,7 @@ func TestTableEqualsKafka(t *testing.T) {
 		}
 	}
 	count[Broker] += len(dynamicOnlyKeys) + len(ownKeys) + len(kafka44BrokerKeys)
-	count[Topic] += len(kafka44TopicKeys)
+	count[Topic] += len(kafka44TopicKeys) + len(ownTopicKeys)
 	count[Group] += len(kafka44GroupKeys) + len(ownGroupKeys)
 	for kind, n := range count {
 		if len(All(kind)) != n {

@@ -64,6 +64,15 @@ const (
 	// RestoreTag of a topic in CreateTopics has the decide.Identity of a topic that continues records in remote storage.
 	// Apache Kafka answers with another topic id.
 	RestoreTag = 1_000_050
+
+	// UndeleteTag of a topic in CreateTopics has a decide.Undeletion as JSON. The topic has 0 partitions, so Apache Kafka refuses it.
+	UndeleteTag = 1_000_060
+	// PurgeTag is empty. In DeleteTopics it asks to keep no data. Ids then name topics that are deleted already.
+	PurgeTag = 1_000_061
+	// DeletedTopicsTag in DescribeLogDirs asks for replica.DeletedReport as JSON. It has the id of the topic whose logs are examined, or zeros for a list.
+	DeletedTopicsTag = 1_000_062
+	// DeletedMarkerTag in AlterReplicaLogDirs has replica.DeletedMarker as JSON. In the response it has the text of an error, or is empty.
+	DeletedMarkerTag = 1_000_063
 )
 
 // Marks in Kafka's settings for replication throttles, by which the balancer and the commands find their own throttles.
@@ -78,8 +87,14 @@ const (
 // IncarnationPrefix begins the incarnation id of a gregor that keeps the gregor.share.* settings of groups. Its last
 // byte makes the id a UUID of version 8 (RFC 9562). Apache Kafka and earlier versions of gregor choose ids of version 4.
 // Every controller stores the id in the broker's registration and only compares it, whereas Kafka's controller would warn
-// about an unknown feature. 70 bits remain random.
+// about an unknown feature.
 const IncarnationPrefix = "gregor\x81"
+
+// UndeletePrefix begins the incarnation id of a gregor that also keeps deleted topics. 56 bits remain random.
+const UndeletePrefix = IncarnationPrefix + "u\x80"
+
+// DeletedTopicResource is the resource type of the ConfigRecords that describe deleted topics. It is Kafka's type UNKNOWN.
+const DeletedTopicResource = 0
 
 // FullDirectory has the 16 bytes of ids.FullDir.
 const FullDirectory = "gregor:disk-full"

@@ -179,7 +179,7 @@ func (c *checker) entry(dir string, e vfs.Entry, own *ownFiles) error {
 		c.find(full, -1, "a stray folder: its name is not that of a partition")
 		return nil
 	case state == logdir.Deleted:
-		return nil // the next start removes this directory
+		return nil // the broker removes this directory, or recovers it for gregor topic undelete
 	case state == logdir.Future || state == logdir.Stray:
 		return c.unusedDir(full, tp, state == logdir.Stray)
 	}

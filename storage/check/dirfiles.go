@@ -140,7 +140,7 @@ func lineOf(b []byte, err error) int64 {
 func (o *ownFiles) mayHaveFile(name string) bool {
 	name = strings.TrimSuffix(name, ".tmp")
 	switch name {
-	case logdir.MetaFile, logdir.CleanFile, logdir.LockFile, logdir.LossFile, bootstrapFile, remoteFile, storeFile, comparedFile:
+	case logdir.MetaFile, logdir.CleanFile, logdir.LockFile, logdir.LossFile, logdir.WaitingFile, bootstrapFile, remoteFile, storeFile, comparedFile:
 		return true
 	}
 	return slices.Contains(checkpointFiles[:], name)

@@ -32,6 +32,7 @@ type Removed struct {
 	Partition ids.TopicPartition
 	Path      string          // the new name
 	Why       deletion.Reason // 0 if the directory has become stray
+	Waits     bool            // for gregor topic undelete
 }
 
 // OnRemoval registers a function that learns of deleted and stray directories. Register it before the first removal.
@@ -52,10 +53,8 @@ func (r *removal) reason(fsys vfs.FS) deletion.Reason {
 	if len(r.evidence) == 0 {
 		return 0
 	}
-	var id ids.TopicID
-	if r.log != nil {
-		id = r.log.TopicID()
-	} else if id, _ = partlog.ReadMetadata(fsys, r.path); id.IsZero() {
+	id := r.topicID(fsys)
+	if r.log == nil && id.IsZero() {
 		return 0
 	}
 	for _, e := range r.evidence {
@@ -76,6 +75,18 @@ func (r *removal) committed(fsys vfs.FS) ids.Offset {
 		}
 	}
 	return 0
+}
+
+// topicID returns the zero id if the directory's topic is unknown.
+func (r *removal) topicID(fsys vfs.FS) ids.TopicID {
+	switch {
+	case r.log != nil:
+		return r.log.TopicID()
+	case r.path == "":
+		return r.evidence[0].Topic
+	}
+	id, _ := partlog.ReadMetadata(fsys, r.path)
+	return id
 }
 
 // lastEpoch returns the newest leader epoch of the log, or AnyEpoch if it is unknown.

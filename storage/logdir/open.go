@@ -19,6 +19,8 @@ import (
 
 // Set holds the data directories of a broker.
 type Set struct {
+	Waiting Waiting
+
 	o    Options
 	dirs []*Dir
 
@@ -84,6 +86,7 @@ type Dir struct {
 	space         partlog.DiskSpace
 	lastSpace     atomic.Pointer[spaceSample]
 	strays        strayList
+	waiting       waitingDir
 	cordoned      atomic.Bool
 	partitions    atomic.Int64 // number of partitions, including copies
 
@@ -153,10 +156,16 @@ func Open(o Options) (*Set, error) {
 		descriptors: vfs.NewDescriptors(o.MaxOpenLogs), removing: map[ids.TopicPartition][]*Dir{}, saved: o.Env.Clock(),
 		evidence: map[ids.TopicPartition][]Evidence{}, vanished: map[ids.TopicPartition][2]ids.Offset{},
 	}
+	s.Waiting.s, s.Waiting.logs = s, map[ids.TopicIDPartition]*waitingLog{}
 	for _, p := range o.Dirs {
 		watched := vfs.Watch(o.FS)
 		d := &Dir{Path: path.Clean(p), watched: watched, retained: o.Env.Clock()}
 		d.hooks = s.hooksOf(d)
+		d.space.Reclaim = func(bytes int) {
+			if s.Waiting.reclaim(d, bytes) {
+				s.watchSpace(d)
+			}
+		}
 		s.dirs = append(s.dirs, d)
 		err := d.awaitAnswer(o.HangTimeout)
 		if err == nil {
@@ -178,6 +187,7 @@ func Open(o Options) (*Set, error) {
 		return nil, fmt.Errorf("%w: %w", ErrOffline, s.firstFailure())
 	}
 	for _, d := range s.OnlineDirs() {
+		s.Waiting.reclaim(d, 0)
 		s.watchSpace(d)
 	}
 	s.findVanished()
@@ -250,7 +260,7 @@ func (s *Set) openDir(d *Dir) error {
 			s.deleted[tp] = d
 		}
 	}
-	return nil
+	return s.Waiting.load(d)
 }
 
 func (s *Set) checkOwner(d *Dir) error {

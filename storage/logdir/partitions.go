@@ -46,6 +46,9 @@ func (s *Set) OpenPartition(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *
 		return nil, nil, fmt.Errorf("partition %s: %w", tp, err)
 	}
 	lies, has, err := s.locate(tp, id, dir)
+	if err == nil && lies == nil {
+		lies, err = s.Waiting.takeBack(tp, id)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
@@ -13,7 +14,7 @@ import (
 //
 //  1. RemovePartition forgets it in memory. This needs neither the disk nor a lock of the log.
 //  2. FinishRemovals closes the logs, renames their directories and syncs each log directory once.
-//  3. Tick removes the files after file.delete.delay.ms.
+//  3. Tick removes the files after file.delete.delay.ms, unless the topic can return (waiting.go).
 //
 // A new partition of the same name is opened only after step 2. After a crash before step 2, the next process
 // finds a directory with a topic id that the metadata does not have. It deletes the directory if the metadata log still
@@ -21,10 +22,12 @@ import (
 
 // removal is a partition's directory that must be renamed.
 type removal struct {
-	tp       ids.TopicPartition
-	path     string
-	log      *partlog.Log // nil if the log is not open
-	evidence []Evidence   // without a match, the directory becomes stray
+	tp        ids.TopicPartition
+	path      string       // may be "" if the log is open, or if the partition has no directory
+	log       *partlog.Log // nil if the log is not open
+	evidence  []Evidence   // without a match, the directory becomes stray
+	original  bool         // it is not the copy of a move
+	watermark ids.Offset
 }
 
 // RemoveNow is RemovePartition without new evidence, and renames the directories before it returns.
@@ -55,10 +58,13 @@ func (s *Set) RemovePartition(tp ids.TopicPartition, evidence ...Evidence) {
 		if _, saved := s.watermark[tp]; saved {
 			s.deleted[tp] = d
 		}
-		s.queueRemoval(d, removal{tp, d.Path + "/" + tp.String(), log, evidence})
+		s.queueRemoval(d, removal{tp, d.Path + "/" + tp.String(), log, evidence, true, s.watermark[tp]})
+	} else if s.Waiting.isEmpty(tp, evidence) {
+		s.dirs[0].partitions.Add(1)
+		s.queueRemoval(s.dirs[0], removal{tp: tp, evidence: evidence[:1], original: true})
 	}
 	if f := s.futures[tp]; f != nil {
-		s.queueRemoval(f.dir, removal{tp, f.path, f.log, evidence})
+		s.queueRemoval(f.dir, removal{tp: tp, path: f.path, log: f.log, evidence: evidence})
 	}
 	delete(s.logs, tp)
 	delete(s.found, tp)
@@ -154,14 +160,32 @@ func (s *Set) finishRemovalsIn(d *Dir) error {
 func (s *Set) renameAll(d *Dir, list []removal) (done int, err error) {
 	var removed []trash
 	var renames []Removed
-	for _, r := range list {
-		why, suffix := r.reason(d.fs), deleteSuffix
+	reasons, kept := make([]deletion.Reason, len(list)), make([]*waitingLog, len(list))
+	var lines []*waitingLog
+	for i := range list {
+		reasons[i] = list[i].reason(d.fs)
+		if kept[i] = s.Waiting.keep(d, &list[i], reasons[i]); kept[i] != nil {
+			reasons[i], lines = deletion.TopicDeleted, append(lines, kept[i])
+		}
+	}
+	if len(lines) > 0 {
+		if err := s.Waiting.save(d, lines); err != nil {
+			return 0, err
+		}
+	}
+	for i, r := range list {
+		why, suffix, waits := reasons[i], deleteSuffix, kept[i] != nil
 		if why == 0 {
 			suffix = straySuffix
 		}
 		to, delay, exists := d.Path+"/"+renamed(r.tp, suffix), int64(60000), true
+		if waits {
+			to = kept[i].path
+		}
 		if r.log == nil {
-			err = d.fs.Rename(r.path, to)
+			if exists = r.path != ""; exists {
+				err = d.fs.Rename(r.path, to)
+			}
 		} else if exists = r.log.HasDirectory(); exists {
 			delay, err = r.log.Config().FileDeleteDelayMs, r.log.Rename(to)
 		} else {
@@ -170,14 +194,17 @@ func (s *Set) renameAll(d *Dir, list []removal) (done int, err error) {
 		if err != nil {
 			break
 		}
+		if waits {
+			s.Waiting.add(kept[i])
+		}
 		if done++; !exists {
 			continue
 		}
-		if renames = append(renames, Removed{r.tp, to, why}); why == 0 {
+		if renames = append(renames, Removed{r.tp, to, why, waits}); why == 0 {
 			r.path = to
 			d.strays.committed.Store(to, r.committed(d.fs))
 			d.strays.add(to)
-		} else {
+		} else if !waits {
 			removed = append(removed, trash{d, to, s.o.Env.Clock() + delay, r.log})
 		}
 	}
@@ -200,7 +227,7 @@ func (s *Set) renameAll(d *Dir, list []removal) (done int, err error) {
 
 // discard renames the directory of a log that a move no longer needs. The parameter `log` is the open log, or nil.
 func (s *Set) discard(d *Dir, tp ids.TopicPartition, path string, log *partlog.Log, evidence ...Evidence) error {
-	if _, err := s.renameAll(d, []removal{{tp, path, log, evidence}}); err != nil {
+	if _, err := s.renameAll(d, []removal{{tp: tp, path: path, log: log, evidence: evidence}}); err != nil {
 		return s.openError(tp, d, err)
 	}
 	return nil

@@ -88,6 +88,9 @@ func (s *Set) checkpointRecovery(d *Dir) error {
 			keep(tp)
 		}
 	}
+	for _, r := range d.removals { // a replica that will wait takes its entries along
+		keep(r.tp)
+	}
 	for tp := range s.vanished {
 		if s.logs[tp] == nil {
 			keep(tp)

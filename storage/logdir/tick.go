@@ -55,6 +55,7 @@ func shortage(err error) bool {
 func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
 	var adjusted atomic.Bool
 	s.eachWorking(s.OnlineDirs(), func(d *Dir) {
+		s.Waiting.reclaim(d, 0)
 		if s.watchSpace(d); !adjusted.Swap(true) {
 			s.descriptors.Adjust(d.watched, d.Path+"/"+MetaFile)
 		}
@@ -64,6 +65,7 @@ func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
 		s.applyRetention(d, now, hw)
 		if d.Err() == nil {
 			_ = s.finishRemovalsIn(d) // repeats those that lacked space; the first attempt has reported the error
+			s.Waiting.tick(d)
 		}
 		s.emptyTrash(d, now)
 	})

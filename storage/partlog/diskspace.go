@@ -23,6 +23,8 @@ type DiskSpace struct {
 	// writers. Both limits are valid only if the field `known` is set.
 	known             atomic.Bool
 	clients, internal atomic.Int64
+	// Reclaim is called under a log's locks before an append of this size is refused. It may delete files and set new limits. May be nil.
+	Reclaim func(bytes int)
 }
 
 // SpaceLevel says who may append.
@@ -58,7 +60,11 @@ func (r *DiskSpace) refuses(o Origin, bytes int) bool {
 	if o == Client {
 		limit, left = SpaceForInternal, &r.clients
 	}
-	if r.Level() >= limit || r.known.Load() && left.Load() < int64(bytes) {
+	full := func() bool { return r.Level() >= limit || r.known.Load() && left.Load() < int64(bytes) }
+	if full() && r.Reclaim != nil {
+		r.Reclaim(bytes)
+	}
+	if full() {
 		return true
 	}
 	r.clients.Add(-int64(bytes))

@@ -33,7 +33,7 @@ func sharedSettings() map[string]string {
 	return map[string]string{
 		"group.share.max.size": "1000", // for share-1000
 		// The files of a deleted topic are removed before the next round begins.
-		"log.segment.delete.delay.ms": "300", "log.initial.task.delay.ms": "1000",
+		"log.segment.delete.delay.ms": "300", "log.initial.task.delay.ms": "1000", "gregor.topic.undelete.ms": "0",
 		// With the default, most of Kafka's transactions wait 20 ms for the end of the previous one.
 		"add.partitions.to.txn.retry.backoff.ms": "1",
 	}

@@ -77,7 +77,7 @@ func TestRetriesAfterARestart(t *testing.T) {
 // An operator moves a partition's folder to another disk and leaves a symbolic link.
 func TestPartitionFolderIsALink(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		srv := rig.StartNode(t, map[string]string{"log.segment.delete.delay.ms": "0"})
+		srv := rig.StartNode(t, map[string]string{"gregor.topic.undelete.ms": "1000"})
 		ctx, cl := rig.Context(t), rig.Client(t, srv)
 		adm, target := kadm.NewClient(cl), filepath.Join(t.TempDir(), "elsewhere")
 		if err := rig.TopicCreated(adm.CreateTopic(ctx, 1, 1, nil, "linked")); err != nil {

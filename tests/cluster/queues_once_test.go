@@ -170,8 +170,8 @@ func TestClaimAndAdministration(t *testing.T) {
 			c.wantRefused("5")
 		},
 		"topic deleted": func(c *onceCluster, commit func()) {
-			_, err := c.Admin.DeleteTopic(c.Ctx, "jobs")
-			c.Must(err)
+			topicCommand(c.Rig, "delete jobs", true, "")
+			topicCommand(c.Rig, "delete jobs --purge", true, "")
 			commit()
 			c.wantRefused("5")
 		},

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
@@ -13,10 +14,9 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
-func (c *tieredCluster) deleteTopic(topic string) {
+func (c *tieredCluster) deleteTopic(name string) {
 	c.T.Helper()
-	_, err := c.Admin.DeleteTopic(c.Ctx, topic)
-	c.Must(err)
+	c.Must(topic.Purge(c.Ctx, c.Client, name))
 }
 
 func TestDeletionOfATopicIsFinishedAfterACrash(t *testing.T) {

@@ -39,6 +39,7 @@ func (r *run) properties() map[string]string {
 		"log.cleaner.backoff.ms":          ms(max(r.timeout/10, r.stretched(100*time.Millisecond))),
 		"log.cleaner.dedupe.buffer.size":  "2097152",
 		"log.retention.check.interval.ms": ms(r.timeout),
+		"gregor.topic.undelete.ms":        ms(10 * r.session()),
 		"log.segment.delete.delay.ms":     "100",
 		"message.max.bytes":               fmt.Sprint(r.size[recordBytes] + 1<<20),
 		"group.min.session.timeout.ms":    "1000",

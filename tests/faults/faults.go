@@ -66,6 +66,7 @@ var faults = []fault{
 	{name: "format-controllers", strike: formatControllers, needs: sizes{virtual: 1, split: 1}, explains: otherHistory + `|` + noLeader},
 	// The last changes of the metadata may be lost.
 	{name: "lost-quorum", strike: lostQuorum, brokers: 2, needs: sizes{virtual: 1}, without: []string{"metadata", "topics"}, explains: noLeader},
+	{name: "undelete", strike: undeleteTopic, needs: sizes{virtual: 1}, explains: noLeader},
 	{name: "disaster", strike: disaster, weight: 3, needs: sizes{virtual: 1}, explains: `.`, last: true},
 }
 

@@ -11,6 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/history"
 	"github.com/gregorbroker/gregor/tests/rig/load"
 )
@@ -54,7 +57,12 @@ func (r *run) checkIdle(fresh history.Usage) error {
 		if err != nil || names == nil {
 			return err
 		}
-		_, err = r.admin.DeleteTopics(ctx, names...)
+		req := kmsg.NewPtrDeleteTopicsRequest()
+		for _, name := range names {
+			req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
+		}
+		req.UnknownTags.Set(extensions.PurgeTag, nil)
+		_, err = req.RequestWith(ctx, r.client)
 		return errors.Join(err, fmt.Errorf("%d topics still exist", len(names)))
 	})
 	if err == nil {

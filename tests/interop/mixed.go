@@ -20,13 +20,14 @@ import (
 // continues with a folder of the other software. Each case has its own cluster.
 func (s *suite) mixed() {
 	if s.home == "" {
-		s.skip("mixed/", "Apache Kafka could not be fetched", 4)
+		s.skip("mixed/", "Apache Kafka could not be fetched", 5)
 		return
 	}
 	s.run("mixed/our-broker-under-their-controller", ourBroker)
 	s.run("mixed/static-voters-and-the-controller-changes-hands", staticVoters)
 	s.run("mixed/their-brokers-under-our-controller", theirBrokers)
 	s.run("mixed/a-combined-nodes-folder-changes-hands", folder)
+	s.run("mixed/deleted-topics-wait", deletedTopics)
 }
 
 // session makes the sessions of the brokers long, because a busy machine may delay the heartbeats of a
@@ -88,6 +89,7 @@ func (k *cluster) checkOutputs() any {
 				strings.Contains(line, "Exceptionally slow controller event") || // the machine is busy
 				strings.Contains(line, "to exist, but it was missing. Creating...") || // a replica that a reassignment added
 				strings.Contains(line, "because the partition is not online or is no longer the leader") || // a coordinator moved while it was loading
+				strings.Contains(line, "Could not find offset index file") && strings.Contains(line, "-delete/") || // a deleted log is not saved
 				strings.Contains(line, "no space left on device") || // the case filled the disk
 				strings.Contains(lines[i+1], "OutOfOrderSequenceException") // the second batch of a transaction arrived first: the client sends it again
 			if bad.MatchString(line) && !expected {

@@ -50,6 +50,7 @@ func (t *c) tiers(settings map[string]string, bucket objects.Store) *tiers {
 	r.more = maps.Clone(session)
 	delete(r.more, "metadata.log.max.record.bytes.between.snapshots")
 	maps.Copy(r.more, map[string]string{
+		"gregor.topic.undelete.ms":            "1000",
 		"remote.log.manager.task.interval.ms": "300", "log.retention.check.interval.ms": "300", "log.initial.task.delay.ms": "300",
 		"log.cleaner.dedupe.buffer.size": "2097152",
 	})

@@ -57,17 +57,25 @@ func FindTopics(ctx context.Context, cl *kgo.Client, names ...string) (map[strin
 // AwaitTopic waits until the brokers know a new topic, because the controller confirms it before they do. It gives up on a
 // broker that fails or is slow: the topic exists nevertheless.
 func AwaitTopic(ctx context.Context, cl *kgo.Client, name string) {
+	awaitChange(ctx, cl, name, kerr.UnknownTopicOrPartition.Code)
+}
+
+// AwaitDeletion is AwaitTopic for a topic that was deleted.
+func AwaitDeletion(ctx context.Context, cl *kgo.Client, name string) { awaitChange(ctx, cl, name, 0) }
+
+// awaitChange waits while a broker describes a topic with the error code `before`.
+func awaitChange(ctx context.Context, cl *kgo.Client, name string, before int16) {
 	const limit, pause = 3 * time.Second, 20 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	lacksTopic := func(b *kgo.Broker) bool {
+	lags := func(b *kgo.Broker) bool {
 		resp, err := askMetadata(ctx, b, []string{name})
-		return err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code
+		return err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == before
 	}
 	var asking sync.WaitGroup
 	for _, b := range cl.DiscoveredBrokers() {
 		asking.Go(func() {
-			for ctx.Err() == nil && lacksTopic(b) {
+			for ctx.Err() == nil && lags(b) {
 				time.Sleep(pause)
 			}
 		})

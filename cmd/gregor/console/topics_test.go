@@ -70,6 +70,15 @@ func TestTopicsAreCreatedChangedAndDeleted(t *testing.T) {
 	}
 }
 
+func TestDeletedTopicReturns(t *testing.T) {
+	t.Parallel()
+	b := open(t, startCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders"}}}), "")
+	b.get("/topics").click("Recently deleted").has("No deleted topic can return")
+	b.await("/topics/orders/delete", "On disk").confirm("confirm", "orders")
+	b.await("/deleted-topics", "orders").click("Undelete").submit("as", "again").has("returns as again").confirm()
+	b.await("/topics", "again")
+}
+
 func TestDeletionOfATieredTopicNamesTheStore(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, gregor.ClusterOptions{Properties: map[string]string{"gregor.remote.storage.url": "file://" + t.TempDir()},

@@ -90,6 +90,7 @@ var (
 	GregorConsoleHideRecords                             = Bool{"gregor.console.hide.records"}                                // broker
 	GregorConsoleListener                                = String{"gregor.console.listener"}                                  // broker
 	GregorConsoleReadOnly                                = Bool{"gregor.console.read.only"}                                   // broker
+	GregorDeletionProtection                             = Bool{"gregor.deletion.protection"}                                 // topic
 	GregorFastFencingEnable                              = Bool{"gregor.fast.fencing.enable"}                                 // broker
 	GregorGroupHeartbeatHoldMaxMs                        = Long{"gregor.group.heartbeat.hold.max.ms"}                         // broker
 	GregorGroupRebalanceHeartbeatIntervalMs              = Int{"gregor.group.rebalance.heartbeat.interval.ms"}                // broker
@@ -110,6 +111,7 @@ var (
 	GregorSlowConnectionsMax                             = Int{"gregor.slow.connections.max"}                                 // broker
 	GregorSlowConnectionsMaxBytes                        = Long{"gregor.slow.connections.max.bytes"}                          // broker
 	GregorSSLKernelEnable                                = Bool{"gregor.ssl.kernel.enable"}                                   // broker
+	GregorTopicUndeleteMs                                = Long{"gregor.topic.undelete.ms"}                                   // broker
 	GregorUncleanRecoveryTimeoutMs                       = Long{"gregor.unclean.recovery.timeout.ms"}                         // broker
 	GroupConsumerAssignmentIntervalMs                    = Int{"group.consumer.assignment.interval.ms"}                       // broker
 	GroupConsumerAssignorOffloadEnable                   = Bool{"group.consumer.assignor.offload.enable"}                     // broker

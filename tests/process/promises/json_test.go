@@ -82,6 +82,7 @@ var jsonCommands = []struct {
 	{"topic create", "new", nil},
 	{"topic add-partitions", "trimmed --to 2", nil},
 	{"topic delete", "codecs", nil},
+	{"topic undelete", "codecs --accept-loss", topic.Undeletion{}},
 	{"topic describe", "segments", topic.Topic{}},
 	{"topic list", "", topic.Topic{}},
 	{"txn describe", "open", txn.Transaction{}},
@@ -97,7 +98,8 @@ var jsonCommands = []struct {
 var jsonTypes = map[string]any{
 	"backup": backup.Result{}, "restore --from": restore.Copied{},
 	"restore": restore.Topic{}, "check --store": tiered.Finding{}, "check --store, totals": tiered.Totals{},
-	"cluster drain": moves.Entry{}, "cluster moves": clustercommand.Move{},
+	"topic list --deleted": topic.Deleted{},
+	"cluster drain":        moves.Entry{}, "cluster moves": clustercommand.Move{},
 	"cluster unregister": clustercommand.Unregistered{}, "cluster unregister-controller": clustercommand.Unregistered{},
 }
 

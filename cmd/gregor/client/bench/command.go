@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	clientproduce "github.com/gregorbroker/gregor/cmd/gregor/client/produce"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
@@ -100,7 +101,7 @@ func (f *flags) measure(ctx context.Context, cl *kgo.Client) (_ []Result, err er
 		return nil, fmt.Errorf("create the topic %s: %w", topicName, err)
 	}
 	defer func() {
-		if _, e := adm.DeleteTopic(context.WithoutCancel(ctx), topicName); e != nil {
+		if e := topic.Purge(context.WithoutCancel(ctx), cl, topicName); e != nil {
 			err = errors.Join(err, fmt.Errorf("delete the topic %s: %w", topicName, e))
 		}
 	}()

@@ -28,7 +28,7 @@ func (g *StreamsGroup) Problems(counts PartitionCounts) []Problem {
 		return []Problem{}
 	}
 	if missing := counts.missing(slices.Sorted(maps.Keys(g.SourceTopics()))); len(missing) > 0 {
-		return []Problem{{topicsAre(missing, "source") + " missing", "Run 'gregor topic create " + shortList(missing, " ") + "', or correct the application"}}
+		return []Problem{{topicsAre(missing, "source") + " missing", "Run 'gregor topic create " + shortList(missing, " ") + "', or correct the application; 'gregor topic undelete' brings back a deleted topic"}}
 	}
 	if wrong := g.wrongCounts(counts); len(wrong) > 0 {
 		return []Problem{{fmt.Sprintf("%s the wrong number of partitions: %s", client.Count(len(wrong), "internal topic has", "internal topics have"), shortList(wrong, ", ")),

@@ -26,11 +26,7 @@ func Command() *cobra.Command {
 		`  gregor topic list -b broker:9092
   gregor topic create orders --partitions 12 --replicas 3 --config retention.ms=86400000
   gregor topic describe orders -o json | jq .partitions`,
-		&cobra.Command{
-			Use: "list", Short: "List the topics of a cluster", Args: command.NoArgs,
-			Example: "  gregor topic list -b broker:9092 -o json",
-			RunE:    func(cmd *cobra.Command, _ []string) error { return client.Show(cmd, &o, List, printList) },
-		},
+		newListCommand(&o),
 		&cobra.Command{
 			Use: "describe TOPIC...", Short: "Show configurations, and leader, replicas and offsets of each partition", Args: named("describe"),
 			Example: "  gregor topic describe orders -b broker:9092", ValidArgsFunction: complete,
@@ -42,16 +38,8 @@ func Command() *cobra.Command {
 		newCreateCommand(&o, named("create")),
 		newGrowCommand(&o, named("add-partitions"), complete),
 		newSetReplicasCommand(&o, complete),
-		&cobra.Command{
-			Use: "delete TOPIC...", Short: "Delete topics with their records", Args: named("delete"),
-			Example: "  gregor topic delete orders -b broker:9092", ValidArgsFunction: complete,
-			RunE: func(cmd *cobra.Command, args []string) error {
-				return eachTopic(cmd, &o, args, deleted, func(ctx context.Context, adm *kadm.Client, name string) error {
-					r, err := adm.DeleteTopic(ctx, name)
-					return Failed(err, r.ErrMessage)
-				})
-			},
-		})
+		newDeleteCommand(&o, named("delete"), complete),
+		newUndeleteCommand(&o))
 	o.Register(cmd)
 	return cmd
 }
@@ -71,8 +59,8 @@ func newCreateCommand(o *client.Options, named cobra.PositionalArgs) *cobra.Comm
 			if err != nil {
 				return command.Usage("--config %v", err)
 			}
-			return eachTopic(cmd, o, args, created, func(ctx context.Context, adm *kadm.Client, name string) error {
-				r, err := adm.CreateTopic(ctx, cmp.Or(partitions, -1), cmp.Or(replicas, -1), set, name) // -1 = the default
+			return eachTopic(cmd, o, args, created, func(ctx context.Context, cl *kgo.Client, name string) error {
+				r, err := kadm.NewClient(cl).CreateTopic(ctx, cmp.Or(partitions, -1), cmp.Or(replicas, -1), set, name) // -1 = the default
 				return Failed(err, r.ErrMessage)
 			})
 		},
@@ -105,8 +93,8 @@ func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobr
 			if to < 1 {
 				return command.Usage("say with --to how many partitions the topic is to have")
 			}
-			return eachTopic(cmd, o, args, fmt.Sprintf("has %d partitions", to), func(ctx context.Context, adm *kadm.Client, name string) error {
-				r, err := adm.UpdatePartitions(ctx, to, name)
+			return eachTopic(cmd, o, args, fmt.Sprintf("has %d partitions", to), func(ctx context.Context, cl *kgo.Client, name string) error {
+				r, err := kadm.NewClient(cl).UpdatePartitions(ctx, to, name)
 				if err != nil {
 					return err
 				}
@@ -124,7 +112,7 @@ func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobr
 const created, deleted = "created", "deleted"
 
 // eachTopic changes topics one after another, and prints a line for each. It goes on after an error.
-func eachTopic(cmd *cobra.Command, o *client.Options, names []string, done string, change func(context.Context, *kadm.Client, string) error) error {
+func eachTopic(cmd *cobra.Command, o *client.Options, names []string, done string, change func(context.Context, *kgo.Client, string) error) error {
 	return o.Run(func(cl *kgo.Client) error {
 		if done == deleted {
 			if err := o.NameCluster(cmd.Context(), cmd, cl); err != nil {
@@ -133,7 +121,7 @@ func eachTopic(cmd *cobra.Command, o *client.Options, names []string, done strin
 		}
 		var last string
 		_, err := client.Each(names, func(ctx context.Context, cl *kgo.Client, name string) (_ any, err error) {
-			if err := change(ctx, kadm.NewClient(cl), name); err != nil {
+			if err := change(ctx, cl, name); err != nil {
 				return nil, fmt.Errorf("topic %s: %w", name, err)
 			}
 			last = name
@@ -145,6 +133,8 @@ func eachTopic(cmd *cobra.Command, o *client.Options, names []string, done strin
 		})(cmd.Context(), cl)
 		if done == created && last != "" {
 			client.AwaitTopic(cmd.Context(), cl, last) // brokers learn of topics in the order of their creation
+		} else if done == deleted && last != "" && !cmd.Flags().Changed("purge") {
+			client.AwaitDeletion(cmd.Context(), cl, last) // so that the next command finds it among the deleted topics
 		}
 		return err
 	})

@@ -17,6 +17,8 @@ func Add(s *web.Site) {
 	s.Page("/topics/{topic}", topicPage)
 	s.Page("/topics/{topic}/config", configPage)
 	s.Fragment("/topics/{topic}/throughput", func(r *web.Request) templ.Component { return parts.Throughput(r, []string{nameOf(r)}) })
+	s.Page(deletedPath, deletedPage)
+	s.Action(undeletePath, web.Action{Form: undeleteForm, Plan: planUndelete})
 	s.Action(createPath, web.Action{Form: createForm, Plan: planCreate})
 	s.Action("/topics/{topic}/add-partitions", web.Action{Form: growForm, Plan: planGrow})
 	s.Action("/topics/{topic}/config/change", web.Action{Form: changeForm, Plan: planChange})

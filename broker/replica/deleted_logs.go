@@ -1,0 +1,153 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/partlog"
+)
+
+// errWaits keeps a starting broker from opening a waiting log for old metadata, in which its topic is not deleted yet.
+var errWaits = fmt.Errorf("%w: the log belongs to a deleted topic", ErrNotLeader)
+
+// DeletedLogs connects the metadata of deleted topics with their logs in logdir.Waiting.
+type DeletedLogs struct{ m *Manager }
+
+// DeletedReport is the answer to extensions.DeletedTopicsTag.
+type DeletedReport struct {
+	Offset ids.Offset // of the metadata
+	Topics []DeletedTopic
+	// WithoutUndelete is a registered broker that keeps no deleted topics, or NoNode.
+	WithoutUndelete ids.NodeID
+	// These fields describe the one topic that was asked for.
+	Partitions []image.DeletedPartition
+	Copies     []*logdir.Copy
+}
+
+// DeletedTopic is a topic that waits, or that has returned under the name ReturnedAs.
+type DeletedTopic struct {
+	ID ids.TopicID
+	image.DeletedTopic
+	ReturnedAs string
+}
+
+// DeletedMarker ends the transaction that begins at the offset First of a waiting log.
+type DeletedMarker struct {
+	ID            ids.TopicID
+	LeaderEpoch   ids.LeaderEpoch // of the image.DeletedTopic
+	Partition     int32
+	First         ids.Offset
+	ProducerEpoch int16
+	Commit        bool
+}
+
+func (x DeletedLogs) fate(key ids.TopicIDPartition) logdir.Fate {
+	img := x.m.Image()
+	if t := img.Deleted(key.Topic); t != nil {
+		return logdir.Fate{State: logdir.Waits, Before: t.LeaderEpoch, DeletedAt: t.At}
+	}
+	if t, now := img.Returned(key.Topic), img.Topics.ByID(key.Topic); t != nil && x.needs(now.Partition(key.Partition)) {
+		return logdir.Fate{State: logdir.Returned, Name: now.Name, Before: t.LeaderEpoch, DeletedAt: t.At}
+	}
+	return logdir.Fate{}
+}
+
+// needs is false for a replica that has left this broker since the topic's return, also if it is coming back.
+func (x DeletedLogs) needs(reg *image.Partition) bool {
+	return reg.Has(x.m.opts.Node) && !isBeingAdded(reg, x.m.opts.Node)
+}
+
+// findShadowed is for a starting broker. The folder of a deleted topic may have the name of a new partition, whose log is
+// opened here, so that the folder begins to wait.
+func (x DeletedLogs) findShadowed(img *image.Image) {
+	names := map[string]bool{}
+	for _, id := range img.DeletedIDs() {
+		if t := img.Deleted(id); t != nil {
+			names[t.Name] = true
+		} else if t := img.Returned(id); t != nil && t.Name != img.Topics.ByID(id).Name {
+			names[t.Name] = true
+		}
+	}
+	var list []*Partition
+	for p := range x.m.Each {
+		if names[p.topic.name] && x.m.opts.Logs.FoundDir(p.TP()) != nil {
+			list = append(list, p)
+		}
+	}
+	x.m.createLogs(list)
+}
+
+// review gives up the logs of purged topics, and opens those of topics that have returned.
+func (x DeletedLogs) review() {
+	if !x.m.hasCaughtUp() {
+		return
+	}
+	var steps []step
+	for _, key := range x.m.opts.Logs.Waiting.Review() {
+		if p, err := x.m.GetByID(key.Topic, key.Partition); err == nil && !errors.Is(p.refusal(), ErrOffline) {
+			steps = append(steps, p.step(func(p *Partition) {
+				if _, err := p.opened(); err == nil { // the next review tries again
+					x.m.fetchers.assigned(p)
+				}
+			}))
+		}
+	}
+	x.m.queues.runSteps(steps)
+}
+
+// Describe lists all deleted topics if the id is zero. Otherwise it examines the logs of that topic.
+func (x DeletedLogs) Describe(id ids.TopicID) DeletedReport {
+	img, list := x.m.Image(), []ids.TopicID{id}
+	r := DeletedReport{Offset: img.Provenance.Last.Offset, WithoutUndelete: img.Cluster.WithoutUndelete()}
+	if id.IsZero() {
+		list = img.DeletedIDs()
+	}
+	for _, id := range list {
+		if t := img.Deleted(id); t != nil {
+			r.Topics = append(r.Topics, DeletedTopic{id, *t, ""})
+		} else if t := img.Returned(id); t != nil {
+			r.Topics = append(r.Topics, DeletedTopic{id, *t, img.Topics.ByID(id).Name})
+		}
+	}
+	if t := img.Deleted(id); t != nil {
+		for i := range t.Partitions {
+			r.Partitions = append(r.Partitions, t.Partition(i))
+		}
+		r.Copies, _ = unlessHangs(x.m.disks, nil, func() []*logdir.Copy { return x.m.opts.Logs.Waiting.Examine(id, t.Partitions) })
+	}
+	return r
+}
+
+// WriteMarker appends a marker to a waiting log, unless the transaction has ended. Each replica uses a leader epoch of its own.
+// So it truncates the marker like any follower if the topic returns from another replica.
+func (x DeletedLogs) WriteMarker(m DeletedMarker) error {
+	t := x.m.Image().Deleted(m.ID)
+	if t == nil || t.LeaderEpoch != m.LeaderEpoch {
+		return errors.New("the topic no longer waits")
+	}
+	rank := slices.Index(t.Partition(int(m.Partition)).Replicas, x.m.opts.Node)
+	if rank < 0 {
+		return ErrUnknownPartition
+	}
+	return x.m.opts.Logs.Waiting.Change(ids.TopicIDPartition{Topic: t.ID, Partition: m.Partition}, func(log *partlog.Log) error {
+		all, err := log.ActiveProducers()
+		i := slices.IndexFunc(all, func(s partlog.ProducerState) bool { return s.CurrentTxnStartOffset == m.First })
+		if i < 0 || m.First < 0 {
+			return err
+		}
+		s, kind := all[i], batch.ControlAbort
+		if s.ProducerEpoch = max(s.ProducerEpoch, int32(m.ProducerEpoch)); m.Commit {
+			kind = batch.ControlCommit
+		}
+		x.m.log.Info("Ending a transaction that was open when its topic was deleted", zap.Stringer("partition", log.TP()), zap.Int64("producer", s.ProducerID), zap.Bool("commit", m.Commit))
+		_, err = appendMarker(log, s, kind, t.LeaderEpoch-1-ids.LeaderEpoch(rank), x.m.opts.Clock())
+		return err
+	})
+}

@@ -1,0 +1,193 @@
+package topic
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/controller/decide"
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir"
+)
+
+// Undeletion is the plan for the return of a topic, and its result. Its JSON names must not change.
+type Undeletion struct {
+	Deleted
+	As     string `json:"as"`
+	Result string `json:"result"` // planned or undeleted
+	// Logs and Transactions are empty if the topic had returned already.
+	Logs         []ReturningLog    `json:"logs"`
+	Transactions []OpenTransaction `json:"transactions"`
+	Losses       []string          `json:"losses"` // what needs --accept-loss
+
+	topic replica.DeletedTopic
+}
+
+// ReturningLog is the log with which a partition returns.
+type ReturningLog struct {
+	Partition int32        `json:"partition"`
+	Brokers   []ids.NodeID `json:"brokers"` // those that have it; none if it is lost
+	Start     ids.Offset   `json:"start"`
+	End       ids.Offset   `json:"end"`
+	Bytes     int64        `json:"bytes"` // on one broker
+}
+
+// settleTime is the time that brokers get to apply a deletion that has just happened.
+const settleTime, askAgainAfter = 3 * time.Second, 200 * time.Millisecond
+
+// PlanUndelete compares the logs of a deleted topic. `id` chooses among several of one name, and `as` is a new name; both may be "".
+func PlanUndelete(ctx context.Context, cl *kgo.Client, name, id, as string) (*Undeletion, error) {
+	t, err := findDeleted(ctx, cl, name, id, cmp.Or(as, name))
+	if err != nil {
+		return nil, err
+	}
+	u := &Undeletion{Deleted: deletedOf(t), As: cmp.Or(as, name), Result: "planned", topic: t}
+	if u.reset(); t.ReturnedAs != "" {
+		u.Result = undeleted
+		return u, nil
+	}
+	if err := u.create(ctx, cl, true); err != nil {
+		return nil, err
+	}
+	for until := time.Now().Add(settleTime); ; time.Sleep(askAgainAfter) {
+		all, err := askDeleted(ctx, cl, t.ID)
+		if err != nil {
+			return nil, err
+		}
+		if len(all.newest.Partitions) != t.Partitions || len(all.newest.Topics) != 1 || all.newest.Topics[0].At != t.At {
+			return nil, errors.New("it has just returned or was given up: repeat the command")
+		}
+		if settled := u.chooseLogs(all); settled || time.Now().After(until) {
+			return u, u.findOutcomes(ctx, cl)
+		}
+	}
+}
+
+func (u *Undeletion) reset() {
+	u.Logs, u.Transactions, u.Losses = []ReturningLog{}, []OpenTransaction{}, []string{}
+}
+
+// findDeleted returns the topic that waits, or that has returned under the name `as`.
+func findDeleted(ctx context.Context, cl *kgo.Client, name, id, as string) (none replica.DeletedTopic, _ error) {
+	all, err := askDeleted(ctx, cl, ids.TopicID{})
+	if err != nil {
+		return none, err
+	}
+	var waiting []replica.DeletedTopic
+	var choices []string
+	err = errors.New("no such deleted topic is kept; it may be purged, or older than gregor.topic.undelete.ms: see 'gregor topic list --deleted', or restore a backup")
+	if b := all.newest.WithoutUndelete; b != ids.NoNode {
+		err = fmt.Errorf("no such deleted topic is kept; broker %d is Apache Kafka or an older gregor, so topics with a replica there are deleted at once", b)
+	}
+	for _, t := range all.newest.Topics {
+		switch {
+		case t.Name != name || id != "" && id != t.ID.String():
+		case t.ReturnedAs == as:
+			return t, nil
+		case t.ReturnedAs != "":
+			err = fmt.Errorf("it has returned as %s", t.ReturnedAs)
+		default:
+			waiting = append(waiting, t)
+			choices = append(choices, fmt.Sprintf("--id %s (deleted %s)", t.ID, deletedOf(t).DeletedAt.Format(time.RFC3339)))
+		}
+	}
+	switch len(waiting) {
+	case 0:
+		return none, err
+	case 1:
+		return waiting[0], nil
+	}
+	return none, fmt.Errorf("%d deleted topics had this name; choose one from 'gregor topic list --deleted', such as %s", len(waiting), strings.Join(choices[:2], " or "))
+}
+
+// chooseLogs fills the plan. It returns false if a running broker may still find a log that was in sync.
+func (u *Undeletion) chooseLogs(all reports) (settled bool) {
+	copies := map[int32]map[ids.NodeID]*logdir.Copy{}
+	for broker, r := range all.byBroker {
+		for _, c := range r.Copies {
+			c.Certain = c.Certain && c.DeletedAt == u.topic.At
+			if copies[c.Partition] == nil {
+				copies[c.Partition] = map[ids.NodeID]*logdir.Copy{}
+			}
+			copies[c.Partition][broker] = c
+		}
+	}
+	u.reset()
+	settled = true
+	for i, p := range all.newest.Partitions {
+		log, found := ReturningLog{Partition: int32(i), Brokers: []ids.NodeID{}}, copies[int32(i)]
+		settled = settled && !slices.ContainsFunc(p.InSync, func(id ids.NodeID) bool { return found[id] == nil && all.byBroker[id] != nil })
+		brokers, complete := chooseLog(p, found)
+		if !complete {
+			u.Losses = append(u.Losses, fmt.Sprintf("partition %d may lack records: %s", i, explainLoss(p, found, all)))
+		}
+		if len(brokers) > 0 {
+			c := found[brokers[0]]
+			log.Brokers, log.Start, log.End, log.Bytes = brokers, c.Start, c.End.Offset, c.Bytes
+			for _, open := range c.Open {
+				log.Brokers = brokers[:1] // only this one gets the markers
+				u.Transactions = append(u.Transactions, OpenTransaction{Partition: log.Partition, ProducerID: open.ProducerID, First: open.CurrentTxnStartOffset,
+					epoch: int16(open.ProducerEpoch), closedAt: c.ClosedAt})
+			}
+		}
+		u.Logs = append(u.Logs, log)
+	}
+	return settled
+}
+
+// witnesses returns the replicas of which one has had all committed records.
+func witnesses(p image.DeletedPartition) []ids.NodeID {
+	if len(p.InSync) == 0 {
+		return p.Replicas
+	}
+	return p.InSync
+}
+
+// chooseLog returns the brokers with the longest log that was in sync. It is complete if one such log is known to have lost nothing.
+// After crashes, all of them must be compared. If it is not complete, the result is the longest log of any replica.
+func chooseLog(p image.DeletedPartition, copies map[ids.NodeID]*logdir.Copy) (brokers []ids.NodeID, complete bool) {
+	whole := slices.DeleteFunc(slices.Clone(witnesses(p)), func(id ids.NodeID) bool { return copies[id] == nil || copies[id].Damaged })
+	certain := len(p.InSync) > 0 && slices.ContainsFunc(whole, func(id ids.NodeID) bool { return copies[id].Certain })
+	if brokers = longest(whole, copies); len(brokers) > 0 && (certain || len(whole) == len(witnesses(p))) && copies[brokers[0]].End.Offset >= p.End {
+		return brokers, true
+	}
+	return longest(p.Replicas, copies), false
+}
+
+func longest(among []ids.NodeID, copies map[ids.NodeID]*logdir.Copy) (brokers []ids.NodeID) {
+	for _, id := range among {
+		switch c := copies[id]; {
+		case c == nil:
+		case brokers == nil || decide.Longer(c.End, copies[brokers[0]].End):
+			brokers = []ids.NodeID{id}
+		case c.End == copies[brokers[0]].End:
+			brokers = append(brokers, id)
+		}
+	}
+	return brokers
+}
+
+func explainLoss(p image.DeletedPartition, copies map[ids.NodeID]*logdir.Copy, all reports) string {
+	var causes []string
+	for _, id := range witnesses(p) {
+		switch c := copies[id]; {
+		case all.byBroker[id] == nil:
+			causes = append(causes, fmt.Sprintf("broker %d does not answer", id))
+		case c == nil:
+			causes = append(causes, fmt.Sprintf("broker %d has no log (its disk was full or lost, or the partition was empty)", id))
+		case c.Damaged || c.End.Offset < p.End:
+			causes = append(causes, fmt.Sprintf("broker %d has lost a part of its log", id))
+		default:
+			causes = append(causes, fmt.Sprintf("broker %d has crashed", id))
+		}
+	}
+	return "of the replicas that were in sync, " + strings.Join(causes, ", ")
+}

@@ -1,0 +1,143 @@
+package decide
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// Beyond these numbers, the oldest deleted topics are given up early. They bound the metadata and the brokers' lists.
+const maxDeletedTopics, maxDeletedPartitions = 5000, 50_000
+
+// deletedTopics has the decisions that protect topics, keep deleted ones and bring them back.
+type deletedTopics struct{ *Env }
+
+func (e *Env) deleted() deletedTopics { return deletedTopics{e} }
+
+// keepDeleted adds the records that let a topic return. They precede its RemoveTopicRecord. The coordinators' topics
+// are not kept, because brokers create them again at once.
+func (e deletedTopics) keepDeleted(d *Decision, t *image.Topic, purge bool) {
+	keepMs := min(e.undeleteMs(), math.MaxInt64/2)
+	keeps := keepMs > 0 && !purge && !image.IsInternalTopic(t.Name) && t.Name != ids.RemoteMetadataTopic
+	kept := image.DeletedTopic{Name: t.Name, At: e.Wall, Until: e.Wall + keepMs, Partitions: len(t.Partitions), LeaderEpoch: image.ReturnEpoch(t.Partitions)}
+	partitions, earlier := make([]image.DeletedPartition, len(t.Partitions)), e.Image.Returned(t.ID)
+	if earlier != nil {
+		kept.At = max(kept.At, earlier.At+1) // brokers order the deletions of a topic by it
+	}
+	for i, p := range t.Partitions {
+		x := &partitions[i]
+		x.Leader, kept.PartitionEpoch = p.Leader, max(kept.PartitionEpoch, p.PartitionEpoch+1)
+		for _, id := range p.Replicas {
+			b, inSync := e.Image.Cluster.Broker(id), p.IsEligible(id) || p.HasLeader() && slices.Contains(p.ISR, id)
+			if keeps = keeps && (b == nil || b.Incarnation.KeepsDeletedTopics()); inSync {
+				x.InSync = append(x.InSync, id)
+			}
+			if inSync || !p.HasLeader() || !slices.Contains(p.Adding, id) { // an unfinished move is cancelled
+				x.Replicas = append(x.Replicas, id)
+			}
+		}
+		if earlier != nil && p.LeaderEpoch == earlier.LeaderEpoch { // it has had no leader since its return
+			x.End = earlier.Partition(i).End
+		}
+	}
+	var values map[string]string
+	if keeps {
+		values = kept.Values(image.DeletedKey, e.Image.Configs.Topic(t.Name), partitions)
+	}
+	e.setDeleted(d, t.ID, values)
+}
+
+// undeleteMs returns gregor.topic.undelete.ms.
+func (e deletedTopics) undeleteMs() int64 {
+	for _, node := range []string{strconv.Itoa(int(e.ID)), ""} {
+		text := e.Image.Configs.Of(image.Resource{Type: image.BrokerResource, Name: node})[prop.GregorTopicUndeleteMs.Name()]
+		if ms, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64); err == nil {
+			return ms
+		}
+	}
+	return e.Config.Long(prop.GregorTopicUndeleteMs)
+}
+
+// setDeleted replaces the description of a deleted topic. image.DeletedKey sorts first, so a decision that is split
+// leaves no topic that waits with a part of its description.
+func (e deletedTopics) setDeleted(d *Decision, id ids.TopicID, values map[string]string) {
+	res := image.DeletedResource(id)
+	for _, name := range sortedNames(e.Image.Configs.Of(res)) {
+		if _, stays := values[name]; !stays {
+			d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: name}, 0)
+		}
+	}
+	for _, name := range sortedNames(values) {
+		d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: name, Value: new(values[name])}, 0)
+	}
+}
+
+// PurgeDeletedTopics gives up the deleted topics whose time has passed, and the oldest of too many. It returns the time in ms
+// after which it has work again, or 0 if no topic waits.
+func PurgeDeletedTopics(e *Env) (d Decision, waitMs int64) {
+	var waiting []*image.DeletedTopic
+	for _, id := range e.Image.DeletedIDs() {
+		if t := e.Image.Deleted(id); t != nil && t.Until > e.Wall {
+			waiting = append(waiting, t)
+		} else if e.Image.Returned(id) == nil {
+			e.deleted().setDeleted(&d, id, nil)
+		}
+	}
+	slices.SortStableFunc(waiting, func(a, b *image.DeletedTopic) int { return cmp.Compare(b.At, a.At) })
+	partitions := 0
+	for i, t := range waiting {
+		if partitions += t.Partitions; i >= maxDeletedTopics || partitions > maxDeletedPartitions {
+			e.deleted().setDeleted(&d, t.ID, nil)
+		} else if waitMs == 0 || t.Until-e.Wall < waitMs {
+			waitMs = t.Until - e.Wall
+		}
+	}
+	return d, waitMs
+}
+
+// KeepsDeletedTopic reports whether the records make work for PurgeDeletedTopics.
+func KeepsDeletedTopic(recs []records.Versioned) bool {
+	return slices.ContainsFunc(recs, func(v records.Versioned) bool {
+		r, ok := v.Record.(*records.ConfigRecord)
+		return ok && r.ResourceType == extensions.DeletedTopicResource && r.Value != nil
+	})
+}
+
+// checkProtection refuses the deletion of a topic with gregor.deletion.protection.
+func (e deletedTopics) checkProtection(name string) *Error {
+	if key := prop.GregorDeletionProtection.Name(); strings.EqualFold(e.topicConfig(name, key), "true") {
+		return errorf(kerr.PolicyViolation, "The topic is protected from deletion: first run 'gregor config set topic %s %s=false'.", name, key)
+	}
+	return nil
+}
+
+// checkProtectionSetting refuses a protection that would end when another voter becomes the active controller.
+func (e deletedTopics) checkProtectionSetting(name string, value *string) *Error {
+	if name != prop.GregorDeletionProtection.Name() || value == nil || !strings.EqualFold(strings.TrimSpace(*value), "true") {
+		return nil
+	}
+	if id := e.voterWithoutUndelete(); id != ids.NoNode {
+		return errorf(kerr.InvalidConfig, "%s cannot be set, because controller %d is Apache Kafka or an older gregor and would ignore it: restart it with this version of gregor.", name, id)
+	}
+	return nil
+}
+
+// voterWithoutUndelete returns a voter that is registered as Apache Kafka or an older gregor, or NoNode.
+func (e deletedTopics) voterWithoutUndelete() ids.NodeID {
+	for _, id := range e.Voters {
+		if c := e.Image.Cluster.Controller(id); id != e.ID && c != nil && !c.Incarnation.KeepsDeletedTopics() {
+			return id
+		}
+	}
+	return ids.NoNode
+}

@@ -1,0 +1,163 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog"
+)
+
+// Copy describes a waiting replica after its recovery.
+type Copy struct {
+	Partition int32
+	Start     ids.Offset
+	End       ids.OffsetAndEpoch
+	Bytes     int64
+	DeletedAt int64 // ms; tells the deletions of one topic apart
+	ClosedAt  int64 // ms; no record was appended later
+	// Damaged is set if the log has lost records. If it is not Damaged and Certain, it has all that it has acknowledged.
+	Damaged, Certain bool
+	Open             []partlog.ProducerState // the producers with an open transaction
+}
+
+// Examine recovers and flushes the waiting replicas among the first partitions of a topic. It leaves out those that it cannot read.
+func (w *Waiting) Examine(id ids.TopicID, partitions int) []*Copy {
+	list := make([]*Copy, partitions)
+	parallel(w.s.o.Parallel, partitions, func(i int) {
+		if l := w.get(ids.TopicIDPartition{Topic: id, Partition: int32(i)}); l != nil {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			if w.examine(l, nil) == nil {
+				list[i] = l.examined
+			}
+		}
+	})
+	return slices.DeleteFunc(list, func(c *Copy) bool { return c == nil })
+}
+
+// Change opens a waiting replica for f, and then flushes it.
+func (w *Waiting) Change(key ids.TopicIDPartition, f func(*partlog.Log) error) error {
+	l := w.get(key)
+	if l == nil {
+		return ErrUnknownPartition
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return w.examine(l, f)
+}
+
+// examine sets l.examined, after a change that may be nil. The caller holds l.mu.
+func (w *Waiting) examine(l *waitingLog, change func(*partlog.Log) error) error {
+	if l.gone {
+		return ErrUnknownPartition
+	}
+	if err := l.dir.Err(); err != nil || l.examined != nil && change == nil {
+		return err
+	}
+	c := &Copy{Partition: l.key.Partition, End: ids.OffsetAndEpoch{Epoch: ids.NoEpoch}, DeletedAt: l.deletedAt, ClosedAt: l.closedAt, Certain: l.certain}
+	if l.path == "" {
+		l.examined = c
+		return nil
+	}
+	l.examined = nil
+	tp, _, _ := parseName(l.path[len(l.dir.Path)+1:])
+	cfg := partlog.DefaultConfig()
+	cfg.Compact, cfg.Tiered = true, true // as in recoverUnopened
+	log, err := l.dir.openLog(partlog.Options{FS: l.dir.fs, Dir: l.path, TP: tp, TopicID: l.key.Topic, Config: &cfg, Env: w.s.o.Env,
+		LogStartOffset: l.start, RecoveryPoint: l.flushed, HighWatermark: l.watermark})
+	if err == nil && !log.HasDirectory() { // somebody has removed the folder
+		w.forget(l)
+		return ErrUnknownPartition
+	}
+	if err == nil {
+		if c.Damaged = log.EndOffset() < l.end || len(log.Missing()) > 0; change != nil {
+			err = change(log)
+		}
+		err = errors.Join(err, c.describe(log), log.Flush(), log.Close(true))
+	}
+	if err == nil {
+		l.examined = c
+	} else if w.s.o.Env.Warn != nil {
+		w.s.o.Env.Warn(tp, "cannot use the log of a deleted topic", err)
+	}
+	return err
+}
+
+func (c *Copy) describe(log *partlog.Log) error {
+	c.Start, c.End.Offset, c.Bytes = log.StartOffset(), log.EndOffset(), log.Size()
+	if last, ok := log.EpochForOffset(c.End.Offset - 1); ok && c.End.Offset > c.Start {
+		c.End.Epoch = last
+	}
+	all, err := log.ActiveProducers()
+	c.Open = slices.DeleteFunc(all, func(p partlog.ProducerState) bool { return p.CurrentTxnStartOffset == ids.NoOffset })
+	return err
+}
+
+// takeBack gives a waiting replica the name tp if its topic has returned. It returns the directory, or nil if there is no folder.
+func (w *Waiting) takeBack(tp ids.TopicPartition, id ids.TopicID) (*Dir, error) {
+	l := w.get(ids.TopicIDPartition{Topic: id, Partition: tp.Partition})
+	if l == nil || w.fate == nil || l.dir.Err() != nil {
+		return nil, nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if w.fate(l.key).State == Unneeded && !l.newer { // gregor restore has used the id again
+		return nil, nil
+	}
+	err := w.examine(l, nil)
+	if l.gone || l.path == "" {
+		w.forget(l)
+		return nil, nil
+	}
+	if err == nil {
+		err = w.rename(l, tp)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("partition %s: %w", tp, err)
+	}
+	return l.dir, nil
+}
+
+// rename makes an examined replica a partition that is not open yet. The checkpoints come first, because they may have the offsets of
+// another topic of this name.
+func (w *Waiting) rename(l *waitingLog, tp ids.TopicPartition) (err error) {
+	s, d, c := w.s, l.dir, l.examined
+	s.mu.Lock()
+	old := s.deleted[tp]
+	s.mu.Unlock()
+	if old != nil && old.Err() == nil {
+		if err := s.unlessStalled(old, func() error { return s.checkpointWatermarks(old, nil) }); err != nil {
+			return err
+		}
+	}
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
+	if _, noted := d.recovery[tp]; noted {
+		recovery := maps.Clone(d.recovery)
+		delete(recovery, tp)
+		err = WriteOffsets(d.fs, d.Path, RecoveryFile, recovery)
+	}
+	if err == nil && d.starts[tp] != c.Start {
+		starts := maps.Clone(d.starts)
+		starts[tp] = c.Start
+		if err = WriteOffsets(d.fs, d.Path, StartFile, starts); err == nil {
+			d.starts = starts
+		}
+	}
+	if err == nil {
+		err = d.fs.Rename(l.path, d.Path+"/"+tp.String())
+	}
+	if err != nil {
+		return err
+	}
+	defer w.forget(l) // after the sync: without its line, a folder with the old name would be removed
+	d.recovery[tp] = c.End.Offset
+	d.partitions.Add(1)
+	s.mu.Lock()
+	s.found[tp], s.watermark[tp], s.saved, d.unsaved = d, min(l.watermark, c.End.Offset), 0, true
+	s.mu.Unlock()
+	return d.fs.SyncDir(d.Path)
+}

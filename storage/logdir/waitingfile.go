@@ -1,0 +1,97 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/vfs"
+)
+
+// WaitingFile has one line for each replica that waits in a log directory. It is durable before the folder gets its new name,
+// and replaces the partition's entries in the checkpoints, which pass to the next topic of the same name.
+const WaitingFile = "gregor-deleted-replicas"
+
+// noFolder is the token of a replica that never had a record.
+const noFolder = "-"
+
+// waitingLine is a line of WaitingFile.
+type waitingLine struct {
+	key                            ids.TopicIDPartition
+	token                          string // the 32 hex digits in the folder's name
+	deletedAt, closedAt            int64  // ms
+	start, flushed, watermark, end ids.Offset
+	// certain is set if `end` covers all that the replica has acknowledged. After a crash it is only a lower bound.
+	certain bool
+	// newer is set if the log has records from after the deletion that the metadata shows. It is never deleted.
+	newer bool
+}
+
+// waitingDir is the part of Waiting that belongs to one log directory.
+type waitingDir struct {
+	unsaved    atomic.Bool   // WaitingFile is out of date
+	hasFolders atomic.Bool   // at the latest save
+	replaced   []*waitingLog // given up, and not yet in the trash; guarded by Waiting.mu
+	reclaimMu  bubble.Mutex
+}
+
+// tokenOf returns the token in a name that ends in deleteSuffix.
+func tokenOf(name string) string {
+	end := len(name) - len(deleteSuffix)
+	return name[end-32 : end]
+}
+
+// save writes WaitingFile, with replicas that are about to be added. The caller holds d.removalMu. A full disk is no error,
+// because deletions must remain possible there; the next Tick tries again.
+func (w *Waiting) save(d *Dir, more []*waitingLog) error {
+	d.waiting.unsaved.Store(false)
+	var b []byte
+	list := append(w.in(d), more...)
+	for _, l := range list {
+		b = fmt.Appendln(b, l.key.Topic, l.key.Partition, l.token, l.deletedAt, l.closedAt, int64(l.start), int64(l.flushed), int64(l.watermark), int64(l.end), l.certain, l.newer)
+	}
+	d.waiting.hasFolders.Store(slices.ContainsFunc(list, func(l *waitingLog) bool { return l.path != "" }))
+	err := partlog.ReplaceFile(d.fs, d.Path+"/"+WaitingFile, b)
+	if shortage(err) {
+		d.waiting.unsaved.Store(true)
+		return nil
+	}
+	return err
+}
+
+// load takes the folders that WaitingFile names out of the trash of a set that is being opened. It ignores invalid lines.
+func (w *Waiting) load(d *Dir) error {
+	b, err := vfs.ReadFile(d.fs, d.Path+"/"+WaitingFile, 1<<30)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	byToken := map[string]*waitingLog{}
+	for line := range strings.Lines(string(b)) {
+		l, text := &waitingLog{dir: d}, ""
+		_, short := fmt.Sscan(line, &text, &l.key.Partition, &l.token, &l.deletedAt, &l.closedAt, &l.start, &l.flushed, &l.watermark, &l.end, &l.certain, &l.newer)
+		id, invalid := ids.ParseUUID(text)
+		if l.key.Topic = ids.TopicID(id); short != nil || invalid != nil {
+			continue
+		}
+		if byToken[l.token] = l; l.token == noFolder {
+			w.add(l)
+		}
+	}
+	w.s.trash = slices.DeleteFunc(w.s.trash, func(t trash) bool {
+		l := byToken[tokenOf(t.path)]
+		if t.dir != d || l == nil {
+			return false
+		}
+		l.path = t.path
+		w.add(l)
+		d.waiting.hasFolders.Store(true)
+		return true
+	})
+	return err
+}
