@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,7 @@ const (
 )
 
 // startBackup backs topics up again and again, and restores some runs beside the original. Time limits interrupt both commands.
-// It also copies topics of the workloads before it.
+// It also copies topics of other workloads.
 func startBackup(r *run) (func() error, error) {
 	own, err := r.newStream(backupTopic, 2)
 	if err != nil {
@@ -34,14 +35,9 @@ func startBackup(r *run) (func() error, error) {
 	}
 	own.newProducer("", idempotent).produce(2)
 	b := &backups{r: r, folder: filepath.Join(r.dir, "backup")}
-	for _, s := range r.streams {
-		if s.tiered || slices.Contains([]string{backupTopic, "transactions", "compaction", "deletions"}, s.topic) {
-			b.streams = append(b.streams, s)
-		}
-	}
 	var copies []*restoredCopy
 	rnd := random(r.seed, "backups")
-	r.write(func(ctx context.Context) {
+	repeat := func(ctx context.Context) {
 		r.every(ctx, r.session(), func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, 50*time.Millisecond<<rnd.IntN(12))
 			defer cancel()
@@ -51,7 +47,16 @@ func startBackup(r *run) (func() error, error) {
 				copies = append(copies, &restoredCopy{of: own, name: fmt.Sprint("copy-", n), began: began})
 			}
 		})
-	})
+	}
+	r.calm = append(r.calm, sync.OnceValue(func() error { // all workloads have their topics by then
+		for _, s := range r.streams {
+			if s.tiered || slices.Contains([]string{backupTopic, "transactions", "compaction", "deletions"}, s.topic) {
+				b.streams = append(b.streams, s)
+			}
+		}
+		r.write(repeat)
+		return nil
+	}))
 	return func() error { return b.judge(copies) }, os.RemoveAll(b.folder)
 }
 

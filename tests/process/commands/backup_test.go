@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -50,6 +51,19 @@ func TestBackupOfATieredTopicAndOtherServers(t *testing.T) {
 	c.proxy.Reset()
 	c.run(line).want(0, `restored`, `no tiered storage`)
 	c.run("consume orders").want(0, `^0+\n0+1\n0+2\n$`, ``)
+}
+
+func TestBackupToABucket(t *testing.T) {
+	t.Parallel()
+	bucket := objectstest.StartS3()
+	defer bucket.Close()
+	env := []string{"AWS_ACCESS_KEY_ID=" + objectstest.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + objectstest.SecretAccessKey, "AWS_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true"}
+	c := startProxied(t, rig.Options{Topics: []rig.Topic{{Name: "orders", Partitions: 1}}})
+	c.runWithInput("apples\n", "produce orders").want(0, ``, ``)
+	runProgram(t, nil, env, c.words("backup --execute --to "+bucket.URL("pre"))...).want(0, `saved`, ``)
+	runProgram(t, nil, env, c.words("restore --from "+bucket.URL("other"))...).want(1, `^$`, `no finished run`)
+	runProgram(t, nil, env, c.words("restore orders --as again --execute --from "+bucket.URL("pre"))...).want(0, `restored`, ``)
+	c.run("consume again").want(0, `^apples\n$`, ``)
 }
 
 // storeSegment uploads a segment of orders-0 in leader epoch 0, with one record for each letter.
