@@ -229,6 +229,22 @@ func TestUndeleteNeverFromAShorterReplica(t *testing.T) {
 	})
 }
 
+func TestUndeleteWaitsForASlowRecovery(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startUndelete(t, rig.Options{})
+		c.CreateTopic("t", nil, []int32{1})
+		c.write("t", "a")
+		c.run("delete t", "")
+		c.awaitFolders(1, "-delete", 1)
+		c.Must(c.SetDiskFault(rig.Disk{Node: 1, LogDir: 1}, faultdisk.Fault{Delay: 2 * time.Second}))
+		began := time.Now()
+		if c.run("undelete t", `0 +1 +0 +1 `); time.Since(began) < 20*time.Second {
+			t.Errorf("the recovery took only %v, so no request has timed out", time.Since(began))
+		}
+		c.Must(c.SetDiskFault(rig.Disk{Node: 1, LogDir: 1}, faultdisk.Fault{}))
+	})
+}
+
 func TestUndeleteNoticesAPowerCut(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startUndelete(t, rig.Options{})

@@ -33,6 +33,9 @@ func undeleteTopic(r *run, s step) error {
 	if err := errors.Join(r.createTopic(r.replicated(u.name, undeletedPartitions)), r.createTopic(r.replicated(u.witness, 1))); err != nil {
 		return err
 	}
+	if s.lossy { // a late copy of the creation would take the name of the deleted topic
+		time.Sleep(3 * r.timeout)
+	}
 	stop, err := u.startLoad()
 	defer stop()
 	if err != nil {
@@ -91,6 +94,7 @@ func (u *undeletion) startLoad() (stop func(), _ error) {
 		}
 	})
 	clients.Go(func() {
+		_ = transactional.Ping(ctx) // a client that knows no broker yet begins with transaction version 1, whose outcome may be unknown
 		for n := int32(0); ctx.Err() == nil && transactional.BeginTransaction() == nil; n++ {
 			value := fmt.Append(nil, "transaction-", n)
 			sent := produceUntil(ctx, transactional, &kgo.Record{Topic: u.witness, Value: value}) &&
@@ -138,6 +142,7 @@ func (u *undeletion) delete() error {
 
 // undelete repeats the command, which the time limit of each attempt may interrupt anywhere.
 func (u *undeletion) undelete() error {
+	last := ""
 	return u.r.retry("the return of "+u.name, func(ctx context.Context) error {
 		plan, err := topic.PlanUndelete(ctx, u.r.client, u.name, "", "")
 		if err == nil {
@@ -145,6 +150,9 @@ func (u *undeletion) undelete() error {
 		}
 		if err == nil {
 			u.r.say("%s has returned; open transactions: %d", u.name, len(plan.Transactions))
+		} else if err.Error() != last { // the final error may only say that the topic has expired
+			last = err.Error()
+			u.r.say("undelete: %s", last)
 		}
 		return err
 	})

@@ -26,7 +26,7 @@ func deletedTopics(t *c) {
 	}{{t.home.Light(), "brokers are Apache Kafka"}, {t.ours, "no such deleted topic|has no log"}} {
 		k.stop(s)
 		s.Become(run.software)
-		t.check(s.Start("log.segment.delete.delay.ms=0", "log.initial.task.delay.ms=0"))
+		t.check(s.Start("log.segment.delete.delay.ms=0", "log.initial.task.delay.ms=5000"))
 		k.wantRecords("returned", 10)
 		k.await("the folder of the deleted topic to be removed", func() bool {
 			left, _ := filepath.Glob(filepath.Join(s.LogDir(), "waits-*"))

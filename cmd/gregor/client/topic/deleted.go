@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -44,6 +45,7 @@ const listTimeout = 3 * time.Second
 type reports struct {
 	newest   *replica.DeletedReport
 	byBroker map[ids.NodeID]*replica.DeletedReport
+	slow     bool // a broker has not answered in time
 }
 
 // askDeleted asks all running brokers about one deleted topic, or about all if the id is zero. One answer is enough.
@@ -61,6 +63,7 @@ func askDeleted(ctx context.Context, cl *kgo.Client, id ids.TopicID) (reports, e
 	asking.Wait()
 	for i, r := range answers {
 		if errs[i] != nil {
+			all.slow = all.slow || errors.Is(errs[i], os.ErrDeadlineExceeded)
 			continue
 		}
 		if all.byBroker[ids.NodeID(cluster.Brokers[i].NodeID)] = r; all.newest == nil || r.Offset > all.newest.Offset {

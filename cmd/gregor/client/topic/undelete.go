@@ -25,7 +25,7 @@ import (
 
 const undeleted = "undeleted"
 
-// returnTimeout limits the wait for open transactions to end, and that for leaders.
+// returnTimeout limits each of the waits: for the recovery of logs, for open transactions to end, and for leaders.
 const returnTimeout = 2 * time.Minute
 
 func newUndeleteCommand(o *client.Options) *cobra.Command {

@@ -57,15 +57,18 @@ func PlanUndelete(ctx context.Context, cl *kgo.Client, name, id, as string) (*Un
 	if err := u.create(ctx, cl, true); err != nil {
 		return nil, err
 	}
-	for until := time.Now().Add(settleTime); ; time.Sleep(askAgainAfter) {
+	for began := time.Now(); ; time.Sleep(askAgainAfter) {
 		all, err := askDeleted(ctx, cl, t.ID)
-		if err != nil {
+		waits := all.slow && ctx.Err() == nil && time.Since(began) < returnTimeout // the recovery of large logs goes on after a request has ended
+		if err != nil && waits {
+			continue
+		} else if err != nil {
 			return nil, err
 		}
 		if len(all.newest.Partitions) != t.Partitions || len(all.newest.Topics) != 1 || all.newest.Topics[0].At != t.At {
 			return nil, errors.New("it has just returned or was given up: repeat the command")
 		}
-		if settled := u.chooseLogs(all); settled || time.Now().After(until) {
+		if settled := u.chooseLogs(all); (settled || time.Since(began) > settleTime) && (len(u.Losses) == 0 || !waits) {
 			return u, u.findOutcomes(ctx, cl)
 		}
 	}
