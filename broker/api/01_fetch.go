@@ -52,16 +52,17 @@ type FetchConfig struct {
 const defaultFetchMaxBytes = 55 << 20
 
 type fetch struct {
-	replicas *replica.Manager
-	sessions *fetchsession.Cache
-	leaders  leaderHints
-	config   FetchConfig
-	access   *Authorizer
-	quotas   *quota.Service
+	replicas  *replica.Manager
+	sessions  *fetchsession.Cache
+	leaders   leaderHints
+	config    FetchConfig
+	access    *Authorizer
+	quotas    *quota.Service
+	followers followerConns
 }
 
 func newFetch(p Parts) Handle {
-	h := &fetch{p.Replicas, p.Sessions, leaderHints{p.Replicas}, p.Fetch, p.Authorizer, p.Quotas}
+	h := &fetch{p.Replicas, p.Sessions, leaderHints{p.Replicas}, p.Fetch, p.Authorizer, p.Quotas, followerConns{replicas: p.Replicas}}
 	if h.config.MaxBytes == 0 {
 		h.config.MaxBytes = defaultFetchMaxBytes
 	}
@@ -146,7 +147,7 @@ func (h *fetch) handle(c *conn.Call, req *kmsg.FetchRequest) {
 		if req.Version >= 15 {
 			f.follower.BrokerEpoch = req.ReplicaState.Epoch
 		}
-		h.replicas.FollowerSeen(f.follower.ID)
+		h.followers.seen(f.follower.ID, c.Conn)
 		f.deadline = c.Received.Add(h.replicas.FollowerWait(f.deadline.Sub(c.Received)))
 		c.Exempt = true
 	} else {
@@ -486,9 +487,6 @@ func (f *fetchCall) wake(why wait.Reason) {
 func (f *fetchCall) answerNow(ev conn.Event) {
 	f.last.Store(true)
 	w := f.waiter.Load()
-	if ev == conn.Closed && f.follower != nil {
-		f.h.replicas.FollowerLeft(f.follower.ID)
-	}
 	switch {
 	case ev != conn.Closed:
 		w.Fire(wait.Enough)

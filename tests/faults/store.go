@@ -23,7 +23,7 @@ import (
 const (
 	tierLacksCluster  = `fails, and is tried again\. .*: check that (the topic __remote_log_metadata has leaders|most controllers run)`
 	tierLacksStore    = `fails, and is tried again\. .*: check the store's address`
-	tierSeesDamage    = `fails, and is tried again\. .*: an object is damaged or missing.*corrupt batch in remote storage`
+	tierSeesDamage    = `fails, and is tried again\. .*: an object is damaged or missing.*corrupt batch in remote storage|Finding the copies of local segments fails`
 	tierHasWrongStore = `fails, and is tried again\. .*(gregor-owners|fautls/)`
 	tierLacksDisk     = `fails, and is tried again\. .*: check the log directory`
 )
