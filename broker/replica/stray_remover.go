@@ -28,7 +28,10 @@ const (
 	strayFetchPause = 20 * time.Millisecond // limits a comparison to 50 MiB/s
 )
 
-var errLeaderLacks = errors.New("the leader lacks a batch, or has compacted it")
+var (
+	errLeaderLacks = errors.New("the leader lacks a batch, or has compacted it")
+	errLeaderEnds  = errors.New("the leader has no committed record")
+)
 
 // strayRemover deletes the replicas that were replaced while this broker was away. It compares every batch with the leader's,
 // because neither the ISR nor leader epochs prove a copy after an unclean election, a recovery of the quorum, or old metadata.
@@ -75,14 +78,20 @@ func (r strayRemover) settle(s *strayCandidate) bool {
 	if _, now := r.inSync(s); now == nil || now.LeaderEpoch != p.LeaderEpoch || r.m.workers.stopping() {
 		return false
 	}
+	var kept string
+	if err == nil && len(c.tails) > 0 {
+		kept, err = s.SaveTails(c.tails)
+	}
 	if err == nil {
 		err = s.Delete()
 	}
 	switch folder := zap.String("folder", s.Path); {
+	case err == nil && kept != "":
+		r.m.log.Warn("A stray replica is deleted, except for its last batches, which the leader lacks: unless the metadata went back, they were never committed or are compacted, and you may delete them", folder, zap.String("kept", kept))
 	case err == nil:
 		r.m.log.Info("A stray replica is deleted, because the replicas in sync have all its records", folder)
 	case errors.Is(err, fs.ErrNotExist): // the operator has deleted it
-	case errors.Is(err, errLeaderLacks), errors.Is(err, segment.ErrCorrupt):
+	case errors.Is(err, errLeaderLacks), errors.Is(err, segment.ErrCorrupt), errors.Is(err, logdir.ErrLongTails):
 		r.m.log.Warn("A stray replica stays, because it may have the last copy of records: 'gregor dump FOLDER --records' prints them", folder, zap.Error(err))
 	default:
 		s.failures++
@@ -99,18 +108,20 @@ type comparison struct {
 	topic *image.Topic
 	stray logdir.StrayReplica
 
-	peer         Peer
-	start        ids.Offset // of the leader's log
-	fetched, own []byte
-	decoder      segment.Decoder
-	next         ids.Offset // after the last batch that was read from the stray
-	compacted    bool
-	matched      bool  // a batch is the same in both logs
-	expired      int64 // the topic's retention keeps no earlier timestamp
-	unexplained  bool  // a batch is before the leader's start, but has not expired
+	peer          Peer
+	start         ids.Offset // of the leader's log
+	fetched, own  []byte
+	decoder       segment.Decoder
+	base          ids.Offset           // of the last batch that was read from the stray
+	read, settled int64                // the bytes of the current segment that were read, and those that need not be kept
+	tails         []logdir.SegmentTail // what must be kept
+	compacted     bool
+	matched       bool  // a batch is the same in both logs
+	expired       int64 // the topic's retention keeps no earlier timestamp
+	unexplained   bool  // a batch is before the leader's start, but has not expired
 }
 
-// run returns nil if the stray has no record that the partition should have and lacks.
+// run returns nil if the stray has no record that the partition should have and lacks, except in its tails.
 func (c *comparison) run(leader ids.NodeID) error {
 	segments, err := c.stray.Segments()
 	if err != nil {
@@ -127,9 +138,7 @@ func (c *comparison) run(leader ids.NodeID) error {
 		c.expired = c.m.opts.Clock() - config.RetentionMs
 	}
 	for _, name := range segments {
-		c.fetched, c.next = nil, 0
-		err := c.stray.EachBatch(name, c.compare)
-		if torn := c.movedCleanly() && c.next >= c.stray.Committed && errors.Is(err, segment.ErrCorrupt); err != nil && !torn {
+		if err := c.compareSegment(name); err != nil {
 			return err
 		}
 	}
@@ -140,8 +149,22 @@ func (c *comparison) run(leader ids.NodeID) error {
 	return nil
 }
 
+// compareSegment adds a tail for what the leader may rightly lack. If the metadata went back, acknowledged records look the same: the stored
+// high watermark lags, and a gap of the cleaner is known to be in the same history only if a later batch is in both logs.
+func (c *comparison) compareSegment(name string) error {
+	laterMatch := c.matched
+	c.fetched, c.read, c.settled = nil, 0, 0
+	err := c.stray.EachBatch(name, c.compare)
+	uncommitted := c.base >= c.stray.Committed && (errors.Is(err, errLeaderLacks) || errors.Is(err, errLeaderEnds))
+	if err == nil && c.settled < c.read && !laterMatch || c.movedCleanly() && (uncommitted || errors.Is(err, segment.ErrCorrupt)) {
+		c.tails = append(c.tails, logdir.SegmentTail{Path: name, Position: c.settled})
+		return nil
+	}
+	return err
+}
+
 // movedCleanly reports whether the metadata says that the leader has all committed records. The comparison then only guards
-// against metadata that went back, and allows for what a follower would give up too.
+// against metadata that went back.
 func (c *comparison) movedCleanly() bool { return c.stray.Committed > 0 }
 
 // mayBeCompacted reports whether the cleaner explains that the leader has another batch in the place of the stray's.
@@ -151,9 +174,7 @@ func (c *comparison) mayBeCompacted(own, theirs segment.Header) bool {
 }
 
 func (c *comparison) compare(h segment.Header, stored *io.SectionReader) error {
-	if c.next = h.Last + 1; c.movedCleanly() && h.Base >= c.stray.Committed {
-		return nil
-	}
+	c.base, c.read = h.Base, c.read+int64(h.Size)
 	for h.Last >= c.start {
 		theirs, _, err := c.decoder.Next(c.fetched)
 		if err != nil { // a response may end within a batch
@@ -176,9 +197,10 @@ func (c *comparison) compare(h segment.Header, stored *io.SectionReader) error {
 		if !bytes.Equal(c.own, next) { // the bytes include the length
 			return fmt.Errorf("%w: offset %d", errLeaderLacks, h.Base)
 		}
-		c.matched = true
+		c.matched, c.settled = true, c.read
 		return nil
 	}
+	c.settled = c.read
 	c.unexplained = c.unexplained || h.MaxTimestamp < 0 || h.MaxTimestamp >= c.expired
 	return nil
 }
@@ -191,7 +213,7 @@ func (c *comparison) fetch(offset ids.Offset) error {
 		got, err := consume(ctx, c.peer, c.m.Image(), c.topic.ID, ids.TopicPartition{Topic: c.topic.Name, Partition: c.stray.Partition}, offset, strayFetchBytes)
 		if errors.Is(err, kerr.OffsetOutOfRange) || err == nil && got.HighWatermark <= int64(offset) {
 			if err = c.readStart(ctx); err == nil && c.start <= offset {
-				err = fmt.Errorf("the leader has no committed record at offset %d", offset)
+				err = fmt.Errorf("%w at offset %d", errLeaderEnds, offset)
 			}
 			return err
 		} else if err != nil {

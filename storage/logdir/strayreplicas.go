@@ -85,6 +85,59 @@ func (r StrayReplica) EachBatch(name string, visit func(segment.Header, *io.Sect
 	}
 }
 
+// SegmentTail is the end of one of the Segments.
+type SegmentTail struct {
+	Path     string
+	Position int64
+}
+
+// maxTailBytes bounds the memory and the space that SaveTails needs.
+const maxTailBytes = 16 << 20
+
+// ErrLongTails is returned by SaveTails if the whole directory must stay instead.
+var ErrLongTails = errors.New("too many of its last batches are not found on the leader")
+
+// SaveTails copies the tails durably to a new stray directory without a topic id, and returns its path.
+func (r StrayReplica) SaveTails(tails []SegmentTail) (folder string, err error) {
+	contents, room := make([][]byte, len(tails)), int64(maxTailBytes)
+	for i, t := range tails {
+		if contents[i], err = r.readTail(t, room); err != nil {
+			return "", err
+		}
+		room -= int64(len(contents[i]))
+	}
+	tp, _, _ := parseName(path.Base(r.Path))
+	draft := r.Dir.Path + "/" + renamed(tp, deleteSuffix) // the next start removes an incomplete copy
+	folder, err = r.Dir.Path+"/"+renamed(tp, straySuffix), r.Dir.fs.MkdirAll(draft)
+	for i := 0; i < len(tails) && err == nil; i++ {
+		err = partlog.ReplaceFile(r.Dir.fs, draft+"/"+path.Base(tails[i].Path), contents[i])
+	}
+	if err == nil {
+		err = r.Dir.fs.Rename(draft, folder)
+	}
+	if err != nil {
+		return "", errors.Join(err, deletion.RemoveAll(r.Dir.fs, draft, deletion.Copied))
+	}
+	r.Dir.strays.add(folder)
+	return folder, r.Dir.fs.SyncDir(r.Dir.Path)
+}
+
+func (r StrayReplica) readTail(t SegmentTail, limit int64) ([]byte, error) {
+	f, err := r.Dir.fs.OpenFile(t.Path, os.O_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	if size-t.Position > limit {
+		return nil, ErrLongTails
+	}
+	return io.ReadAll(io.NewSectionReader(f, t.Position, size-t.Position))
+}
+
 // Delete removes the directory. It renames it first, so that the next start ends an interrupted removal.
 func (r StrayReplica) Delete() error {
 	tp, _, _ := parseName(path.Base(r.Path))

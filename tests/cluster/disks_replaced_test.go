@@ -101,6 +101,87 @@ func TestReplacedReplicasAreRemoved(t *testing.T) {
 	}
 }
 
+// goBackTo gives the controller an old copy of its metadata, and starts all nodes but broker 1.
+func (c *lostQuorum) goBackTo(old savedDisk) {
+	c.Kill(3, 4)
+	c.dropMetadata(c.IDs()...)
+	c.Must(c.WithFiles(rig.Disk{Node: 4, LogDir: -1}, func(fsys vfs.FS, dir string) (err error) {
+		for name, b := range old {
+			name = filepath.Join(dir, name)
+			err = errors.Join(err, fsys.MkdirAll(filepath.Dir(name)), partlog.ReplaceFile(fsys, name, b))
+		}
+		return err
+	}))
+	c.Restart(4, 2, 3)
+	for range 4 { // the leader epoch passes that of broker 1
+		c.LeaderOf("t", 0)
+		c.Restart(2)
+	}
+	c.LeaderOf("t", 0)
+}
+
+// keepsInStray reports whether a stray folder of broker 1 has the text.
+func (c *lostQuorum) keepsInStray(text string) bool {
+	for name, b := range c.save(1, 1) {
+		if strings.Contains(name, "-stray/") && strings.Contains(string(b), text) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *lostQuorum) awaitCompactionOf(offset int64) {
+	c.Until("the record is compacted", func() bool {
+		reader := c.NewClient(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(offset)}}))
+		defer reader.Close()
+		got := reader.PollFetches(c.Ctx).Records()
+		return len(got) > 0 && got[0].Offset > offset
+	})
+}
+
+// The old metadata has broker 2 as the last leader, so its election and the move look clean.
+func TestReplacedReplicaKeepsWhatOldMetadataHides(t *testing.T) {
+	for _, leader := range []string{"shorter", "other", "compacted"} {
+		t.Run(leader, func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				c, config := startLostQuorum(t, 3, 1), map[string]string{"min.insync.replicas": "1"}
+				if leader == "compacted" {
+					config["cleanup.policy"], config["internal.segment.bytes"] = "compact", "100"
+				}
+				c.CreateTopic("t", config, []int32{1, 2})
+				writer := c.NewClient(kgo.DisableIdempotentWrite())
+				write := func(keys ...string) {
+					for _, key := range keys {
+						c.Must(writer.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte("v")}).FirstErr())
+					}
+				}
+				write("on both")
+				c.Stop(1)
+				old := c.metadataOf(4)[0]
+				c.Restart(1)
+				c.Must(c.WaitInSync(c.Ctx))
+				c.Stop(2)
+				if write("last copy"); leader == "compacted" {
+					time.Sleep(6 * time.Second) // the high watermark is stored
+				}
+				c.Kill(1)
+				if c.goBackTo(old); leader != "shorter" {
+					write("k", "k", "k")
+				}
+				if leader == "compacted" {
+					c.awaitCompactionOf(1)
+				}
+				expectOutput(c.Rig, 2, "drain 1 --execute", "Broker 1 is empty")
+				c.Restart(1)
+				c.Until("it is compared", func() bool { return c.Logged("A stray replica is deleted") > 0 })
+				if last, copied := c.keepsInStray("last copy"), c.keepsInStray("on both"); !last || copied {
+					t.Errorf("the last copy is kept: %v; the record that the leader has is kept: %v", last, copied)
+				}
+			})
+		})
+	}
+}
+
 // The old metadata has broker 2 as the last leader, although broker 1 has later records.
 func TestReplacedReplicasAreComparedAfterTheMetadataWentBack(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
@@ -114,20 +195,7 @@ func TestReplacedReplicasAreComparedAfterTheMetadataWentBack(t *testing.T) {
 		c.Stop(2)
 		c.write("t")
 		c.Stop(1)
-		c.Kill(3, 4)
-		c.dropMetadata(c.IDs()...)
-		c.Must(c.WithFiles(rig.Disk{Node: 4, LogDir: -1}, func(fsys vfs.FS, dir string) (err error) {
-			for name, b := range old {
-				name = filepath.Join(dir, name)
-				err = errors.Join(err, fsys.MkdirAll(filepath.Dir(name)), partlog.ReplaceFile(fsys, name, b))
-			}
-			return err
-		}))
-		c.Restart(4, 2, 3)
-		for range 4 { // the leader epoch passes that of broker 1
-			c.LeaderOf("t", 0)
-			c.Restart(2)
-		}
+		c.goBackTo(old)
 		c.write("t")
 		expectOutput(c.Rig, 2, "drain 1 --execute", "Broker 1 is empty")
 		c.Restart(1)
@@ -135,32 +203,30 @@ func TestReplacedReplicasAreComparedAfterTheMetadataWentBack(t *testing.T) {
 	})
 }
 
-// The leader was cut off with a record that nobody copied, and the others have compacted the rest since.
-func TestReplacedLeaderIsRemovedDespiteItsTailAndCompaction(t *testing.T) {
+// The leader was cut off with a record that nobody copied, and the others have compacted an earlier one since.
+func TestReplacedLeaderKeepsOnlyItsTailDespiteCompaction(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startLostQuorum(t, 3, 1)
 		c.CreateTopic("t", map[string]string{"min.insync.replicas": "1", "cleanup.policy": "compact", "internal.segment.bytes": "100"}, []int32{1, 2})
 		writer := c.NewClient(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
-		write := func() {
-			c.Must(writer.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte("v")}).FirstErr())
+		write := func(key string) {
+			c.Must(writer.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte("v")}).FirstErr())
 		}
-		write()
+		write("compacted")
+		write("on both")
 		time.Sleep(6 * time.Second) // the high watermark is stored
 		c.Must(c.Cut(1, 2))
-		write()
+		write("the tail")
 		c.Kill(1)
 		for range 3 {
-			write()
+			write("compacted")
 		}
-		c.Until("the first record is compacted", func() bool {
-			reader := c.NewClient(kgo.ConsumeTopics("t"))
-			defer reader.Close()
-			got := reader.PollFetches(c.Ctx).Records()
-			return len(got) > 0 && got[0].Offset > 0
-		})
+		c.awaitCompactionOf(0)
 		c.Must(c.Heal())
 		expectOutput(c.Rig, 2, "drain 1 --execute", "Broker 1 is empty")
 		c.Restart(1)
-		c.Until("it is deleted", func() bool { return c.Logged("A stray replica is deleted") > 0 && len(c.foldersOf(1)) == 0 })
+		c.Until("it is deleted", func() bool {
+			return c.Logged("A stray replica is deleted") > 0 && !c.keepsInStray("compacted") && !c.keepsInStray("on both") && c.keepsInStray("the tail")
+		})
 	})
 }
