@@ -23,15 +23,24 @@ func (m *Manager) AlterLogDir(tp ids.TopicPartition, path string) error {
 	if err != nil {
 		return err
 	}
-	if dir.Cordoned() {
+	p, err := m.Get(tp)
+	// A cancellation adds no replica to the directory. Without it, a copy could fill its new disk.
+	if dir.Cordoned() && (err != nil || !p.isLeaving(dir)) {
 		return fmt.Errorf("%w: %s", logdir.ErrCordoned, path)
 	}
-	p, err := m.Get(tp)
 	if err != nil {
 		m.opts.Logs.SetPreferredDir(tp, dir)
 		return err
 	}
 	return p.moveTo(dir)
+}
+
+func (p *Partition) isLeaving(dir *logdir.Dir) bool {
+	if !p.lockUnlessStalled() {
+		return false
+	}
+	defer p.mu.Unlock()
+	return p.move != nil && p.dir == dir.ID()
 }
 
 // moveTo implements AlterLogDir for a partition of this broker.

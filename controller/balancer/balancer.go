@@ -147,35 +147,48 @@ func (b *Balancer) turn(ctx context.Context) (s settings, busy bool) {
 	if plan || b.core.mustLook(b.now()) {
 		if dirs, err := b.measure(ctx, img); err == nil {
 			b.alterDirs(ctx, img, b.core.watchDisks(dirs, s, b.now()))
+			var start []balance.DiskMove
 			if b.core.watchGaps(img, dirs, s, b.now()); plan {
-				b.alterDirs(ctx, img, b.core.plan(img, dirs, s, b.now()))
+				start = b.core.plan(img, dirs, s, b.now())
+			}
+			brokers := b.core.disks.needRate(dirs)
+			if b.core.disks.busy() && b.commit(ctx, func(e *decide.Env) decide.Decision { return decide.ThrottleDisks(e, brokers, s.rate) }) {
+				b.alterDirs(ctx, img, start)
 			}
 		} else if plan && ctx.Err() == nil {
 			b.core.failedToPlan(err, s, b.now())
 		}
 	}
-	return s, s.enabled || step != nil
+	return s, s.enabled || step != nil || b.core.disks.busy()
 }
 
 // take runs a step on the controller's loop, and returns the moves that have started. The next plan has the others again.
 func (b *Balancer) take(ctx context.Context, step decide.BalancerStep) []balance.Move {
 	var started []balance.Move
-	done := make(chan error, 1)
-	b.active.Do(func(e *decide.Env) (d decide.Decision, _ error) {
+	if b.commit(ctx, func(e *decide.Env) (d decide.Decision) {
 		d, started = decide.AutomaticMoves(e, step)
-		return d, nil
-	}, timeout, func(_ kmsg.Response, err error) { done <- err })
+		return d
+	}) {
+		return started
+	}
+	return nil
+}
+
+// commit makes a decision on the controller's loop, and reports whether it is committed.
+func (b *Balancer) commit(ctx context.Context, decision func(*decide.Env) decide.Decision) bool {
+	done := make(chan error, 1)
+	b.active.Do(func(e *decide.Env) (decide.Decision, error) { return decision(e), nil }, timeout, func(_ kmsg.Response, err error) { done <- err })
 	select {
 	case <-ctx.Done():
 	case err := <-done:
 		if err == nil {
-			return started
+			return true
 		}
 		if !errors.Is(err, active.ErrNotController) {
 			b.o.Logger.Warn("The controller has not taken the balancer's step", zap.Error(err))
 		}
 	}
-	return nil
+	return false
 }
 
 // alterDirs sends brokers the log directories for some replicas. The next plan shows what has become of them.

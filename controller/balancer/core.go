@@ -61,11 +61,12 @@ func newCore(log *zap.Logger) *core {
 // turn returns the next step, and whether a plan is due. The step is nil if there is nothing to do.
 func (c *core) turn(img *image.Image, s settings, now int64) (step *decide.BalancerStep, plan bool) {
 	throttled, found := decide.BalancerThrottles(img)
+	c.disks.throttled = decide.ThrottledDisks(img)
 	if c.watchBrokers(img, s, now); !s.enabled || now > c.plannedAt+planLifetime*s.interval {
 		c.waiting = nil
 	}
 	if !s.enabled {
-		c.pause, c.unread, c.obstacles, c.disks = "", "", 0, diskWork{}
+		c.pause, c.unread, c.obstacles, c.disks.previous = "", "", 0, nil
 		clear(c.absent) // nobody watches the brokers meanwhile
 	}
 	due := s.enabled && len(c.waiting) == 0 && now >= c.planDue

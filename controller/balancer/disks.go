@@ -18,12 +18,35 @@ const (
 
 // diskWork is what the core keeps of the brokers' disks from one plan to the next.
 type diskWork struct {
-	previous logDirs
-	left     map[int32]int64 // when a log last left a directory of the broker
-	moves    []*diskMove
+	previous  logDirs
+	left      map[int32]int64 // when a log last left a directory of the broker
+	moves     []*diskMove
+	throttled []int32 // the brokers that have the balancer's rate for their disks
 }
 
-// diskMove is a running move that this core has started.
+func (w *diskWork) busy() bool { return len(w.moves)+len(w.throttled) > 0 }
+
+// adopt finds the moves of an earlier controller by the rates of their brokers.
+func (w *diskWork) adopt(dirs logDirs, now int64) {
+	for _, id := range w.throttled {
+		for _, m := range dirs[id].Moves(id) {
+			if !slices.ContainsFunc(w.moves, func(o *diskMove) bool { return o.Broker == id && o.Key == m.Key && o.To == m.To }) {
+				w.moves = append(w.moves, &diskMove{m, m.Bytes, now})
+			}
+		}
+	}
+}
+
+// needRate returns the brokers that must have the balancer's rate. One that is down keeps it, because it resumes its moves.
+func (w *diskWork) needRate(dirs logDirs) []int32 {
+	brokers := slices.DeleteFunc(slices.Clone(w.throttled), func(id int32) bool { return len(dirs[id].Dirs) > 0 })
+	for _, m := range w.moves {
+		brokers = append(brokers, m.Broker)
+	}
+	return brokers
+}
+
+// diskMove is a running move of the balancer.
 type diskMove struct {
 	balance.DiskMove
 	nearest, advanced int64 // the fewest bytes that were ever left to copy, and when
@@ -45,10 +68,11 @@ func (c *core) watchDisks(dirs logDirs, s settings, now int64) (cancel []balance
 		}
 	}
 	c.disks.previous, c.disks.left = dirs, left
+	c.disks.adopt(dirs, now)
 	c.disks.moves = slices.DeleteFunc(c.disks.moves, func(m *diskMove) bool {
 		d, answered := dirs[m.Broker]
 		switch log := d.Logs[m.Key]; {
-		case log.FutureDir != m.To:
+		case log.FutureDir != m.To || log.Dir == "":
 			return answered || c.states[ids.NodeID(m.Broker)] != balance.Away
 		case d.HasNoRoom(m.To):
 			c.log.Warn("Cancelling a move, because its new disk is full", m.fields()...)

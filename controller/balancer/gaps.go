@@ -26,7 +26,7 @@ type gap struct {
 
 // mustLook reports whether the sizes of the running moves must be read, although no plan is due.
 func (c *core) mustLook(now int64) bool {
-	if c.running+len(c.disks.moves) == 0 || now < c.lookDue {
+	if c.running == 0 && !c.disks.busy() || now < c.lookDue {
 		return false
 	}
 	c.lookDue = now + gapIntervalMs

@@ -16,6 +16,7 @@ import (
 var (
 	leadersKey, followersKey = prop.LeaderReplicationThrottledReplicas.Name(), prop.FollowerReplicationThrottledReplicas.Name()
 	rateKeys                 = []string{prop.LeaderReplicationThrottledRate.Name(), prop.FollowerReplicationThrottledRate.Name()}
+	diskRateKey              = prop.ReplicaAlterLogDirsIOMaxBytesPerSecond.Name()
 )
 
 // BalancerStep is what the automatic balancer asks for at one time.
@@ -96,11 +97,38 @@ func (e *Env) setRates(d *Decision, brokers []int32, s BalancerStep) {
 	}
 }
 
+// ThrottleDisks gives the brokers the balancer's rate for moves between disks, unless they have one of somebody else. It takes that rate from all others.
+func ThrottleDisks(e *Env, brokers []int32, rate int64) (d Decision) {
+	defaults := e.Image.Configs.Of(image.Resource{Type: image.BrokerResource})
+	e.Image.Cluster.EachBroker(func(b *image.Broker) bool {
+		res := image.Resource{Type: image.BrokerResource, Name: strconv.Itoa(int(b.ID))}
+		now := e.Image.Configs.Of(res)[diskRateKey]
+		if own := balance.Controller.OwnsRate(now); slices.Contains(brokers, int32(b.ID)) && (own || now == "" && defaults[diskRateKey] == "") {
+			e.setConfig(&d, res, diskRateKey, balance.Controller.Rate(rate))
+		} else if own {
+			e.setConfig(&d, res, diskRateKey, "")
+		}
+		return true
+	})
+	return d
+}
+
+// ThrottledDisks returns the brokers that have the rate of ThrottleDisks.
+func ThrottledDisks(img *image.Image) (brokers []int32) {
+	img.Cluster.EachBroker(func(b *image.Broker) bool {
+		if balance.Controller.OwnsRate(img.Configs.Of(image.Resource{Type: image.BrokerResource, Name: strconv.Itoa(int(b.ID))})[diskRateKey]) {
+			brokers = append(brokers, int32(b.ID))
+		}
+		return true
+	})
+	return brokers
+}
+
 // removeMarkedRates removes the rates that the commands or the balancer have given a broker. A command cannot do that while the broker
 // is down, and they would limit a later broker with the same id.
 func (e *Env) removeMarkedRates(d *Decision, id ids.NodeID) {
 	res := image.Resource{Type: image.BrokerResource, Name: strconv.Itoa(int(id))}
-	for _, key := range rateKeys {
+	for _, key := range append([]string{diskRateKey}, rateKeys...) {
 		if now := e.Image.Configs.Of(res)[key]; balance.Commands.OwnsRate(now) || balance.Controller.OwnsRate(now) {
 			e.setConfig(d, res, key, "")
 		}

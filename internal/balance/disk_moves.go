@@ -1,19 +1,34 @@
 package balance
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // SlowDiskMoveCure follows the report of a move between disks that makes no progress.
-const SlowDiskMoveCure = "if its producers write faster than it copies, raise replica.alter.log.dirs.io.max.bytes.per.second; otherwise read the broker's log"
+const SlowDiskMoveCure = "if its producers write faster than it copies, raise replica.alter.log.dirs.io.max.bytes.per.second, or the throttle that has set it; otherwise read the broker's log"
 
 // Reversed returns the move that cancels m while it runs.
 func (m DiskMove) Reversed() DiskMove {
 	m.From, m.To = m.To, m.From
 	return m
+}
+
+// Moves returns the running moves between the disks of the broker, without those whose old disk has failed.
+func (d LogDirs) Moves(broker int32) (moves []DiskMove) {
+	for k, log := range d.Logs {
+		if log.FutureDir != "" && log.Dir != "" {
+			moves = append(moves, DiskMove{k, broker, log.Dir, log.FutureDir, log.Size, "it was under way"})
+		}
+	}
+	slices.SortFunc(moves, func(a, b DiskMove) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return moves
 }
 
 // AlterRequests returns the request for each broker that starts its moves.
@@ -64,7 +79,7 @@ func NextDiskMoves(waiting []DiskMove, brokers map[int32]LogDirs, perBroker int)
 	running := map[int32]int{}
 	for id, dirs := range brokers {
 		for _, log := range dirs.Logs {
-			running[id] += cost(log.Size) * int(one(log.FutureDir != ""))
+			running[id] += cost(log.Size) * int(one(log.FutureDir != "" && log.Dir != ""))
 		}
 	}
 	for _, m := range waiting {

@@ -23,6 +23,7 @@ const (
 	enable   = "gregor.balance.auto.enable"
 	deadTime = "gregor.balance.auto.dead.broker.timeout.ms"
 	rate     = "gregor.balance.auto.rate"
+	diskRate = "replica.alter.log.dirs.io.max.bytes.per.second"
 	// At this rate a move of a filled partition does not end.
 	crawl, fast = "1000", "1000000000"
 )
@@ -115,7 +116,7 @@ func (c *balancedCluster) awaitThrottles(topic string, brokers []int32, want fun
 		var set []string
 		for _, r := range append(ofTopic, ofBrokers...) {
 			for _, x := range r.Configs {
-				if strings.Contains(x.Key, "throttled") && x.Source != kmsg.ConfigSourceDefaultConfig {
+				if (strings.Contains(x.Key, "throttled") || x.Key == diskRate) && x.Source != kmsg.ConfigSourceDefaultConfig {
 					set = append(set, r.Name+" "+x.Key+"="+x.MaybeValue())
 				}
 			}

@@ -18,8 +18,6 @@ import (
 	"github.com/gregorbroker/gregor/internal/balance"
 )
 
-const logDirRate = "replica.alter.log.dirs.io.max.bytes.per.second"
-
 func (r *reassigner) execute(ctx context.Context) error {
 	if err := r.plan.check(); err != nil {
 		return err
@@ -129,7 +127,7 @@ func (r *reassigner) setThrottles(ctx context.Context, state *moves.State) error
 		fmt.Fprintf(r.out, "The inter-broker throttle limit was set to %d B/s\n", between)
 	}
 	if within >= 0 {
-		if err := r.session.ChangeBrokers(ctx, brokersOfDirs(r.plan.dirs), moves.Settings{logDirRate: fmt.Sprint(within)}); err != nil {
+		if err := r.session.ChangeBrokers(ctx, brokersOfDirs(r.plan.dirs), moves.Settings{moves.DiskRate: fmt.Sprint(within)}); err != nil {
 			return err
 		}
 		fmt.Fprintf(r.out, "The replica-alter-dir throttle limit was set to %d B/s\n", within)

@@ -124,7 +124,7 @@ func (r *reassigner) clearThrottles(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintf(r.out, "Clearing broker-level throttles on broker%s %s\n", pluralS(len(state.Live)), command.Join(state.Live, ","))
-	err = r.session.ChangeBrokers(ctx, state.Live, moves.Settings{moves.LeaderRate: "", moves.FollowerRate: "", logDirRate: ""})
+	err = r.session.ChangeBrokers(ctx, state.Live, moves.Settings{moves.LeaderRate: "", moves.FollowerRate: "", moves.DiskRate: ""})
 	for _, id := range moves.Without(brokersOf(r.plan.replicas), state.Live) {
 		err = errors.Join(err, fmt.Errorf("Broker %d is down, and keeps its throttles", id))
 	}

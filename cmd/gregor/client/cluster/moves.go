@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
-// Move is a running reassignment. Its JSON names must not change, because scripts use them.
+// Move is a running reassignment, or a move between the disks of a broker. Its JSON names must not change, because scripts use them.
 type Move struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
@@ -27,6 +28,8 @@ type Move struct {
 	Total     int64   `json:"totalBytes"`
 	Problem   string  `json:"problem,omitempty"` // why it cannot go on
 	Cancelled bool    `json:"cancelled"`
+	FromDir   string  `json:"fromDir,omitempty"`
+	ToDir     string  `json:"toDir,omitempty"`
 }
 
 // movesCommand is one call of gregor cluster moves.
@@ -130,19 +133,44 @@ func (c *movesCommand) run(ctx context.Context, cl *kgo.Client) ([]Move, error) 
 		c.out.Warn("the automatic balancer has started %s, and will plan again; to prevent that, run 'gregor config set broker gregor.balance.auto.enable=false'",
 			client.Count(automatic, "cancelled move", "cancelled moves"))
 	}
-	return list, errors.Join(append(errs, err, c.changeThrottles(ctx, s, state, automatic > 0))...)
+	onDisks, disksErr := c.diskMoves(ctx, s, state)
+	list = append(list, onDisks...)
+	return list, errors.Join(append(errs, cmp.Or(err, disksErr), c.changeThrottles(ctx, s, state, len(state.Moving)+len(onDisks), automatic > 0))...)
+}
+
+// diskMoves lists or cancels the moves between disks, which only their brokers know.
+func (c *movesCommand) diskMoves(ctx context.Context, s *moves.Session, state *moves.State) (list []Move, _ error) {
+	disks, err := s.ReadDisks(ctx, state.Live, nil)
+	for _, id := range state.Live {
+		for _, m := range disks[id].Moves(id) {
+			if len(c.topics) > 0 && !slices.Contains(c.topics, m.Topic) {
+				continue
+			}
+			out := Move{Topic: m.Topic, Partition: m.Partition, From: []int32{id}, To: []int32{id}, FromDir: m.From, ToDir: m.To,
+				Copied: min(m.Bytes, disks[id].Logs[m.Key].FutureSize), Total: m.Bytes}
+			if disks[id].HasNoRoom(m.To) {
+				out.Problem = "its new disk is nearly full: add --cancel"
+			}
+			if c.cancel {
+				refusal := s.CancelDiskMove(ctx, m)
+				out.Cancelled, err = refusal == nil, cmp.Or(err, refusal)
+			}
+			list = append(list, out)
+		}
+	}
+	return list, err
 }
 
 // changeThrottles does what the flags ask for. `automatic` is set if the automatic balancer has started moves.
-func (c *movesCommand) changeThrottles(ctx context.Context, s *moves.Session, state *moves.State, automatic bool) error {
+func (c *movesCommand) changeThrottles(ctx context.Context, s *moves.Session, state *moves.State, running int, automatic bool) error {
 	t := moves.NewThrottler(s, c.out.Warn)
 	if c.cancel || c.clear {
 		return t.Clear(ctx)
 	}
-	if !c.throttle && len(state.Moving)+len(c.topics) > 0 {
+	if !c.throttle && running+len(c.topics) > 0 {
 		return nil
 	}
-	brokers, err := t.Brokers(ctx, state.Live)
+	brokers, err := t.Brokers(ctx, state.Live, moves.LeaderRate, moves.FollowerRate, moves.DiskRate)
 	ownRate := fmt.Sprintf("the automatic balancer's moves have its own rate; change that with 'gregor config set broker gregor.balance.auto.rate=%d'", c.rate)
 	switch {
 	case !c.throttle:
@@ -155,12 +183,14 @@ func (c *movesCommand) changeThrottles(ctx context.Context, s *moves.Session, st
 		return err
 	case len(brokers) == 0 && err == nil && automatic:
 		return errors.New(ownRate)
+	case len(brokers) == 0 && err == nil && running > len(state.Moving):
+		return errors.New("no broker has a throttle of gregor's commands; for the moves between disks, set gregor.balance.auto.rate if they are automatic, or else " + moves.DiskRate)
 	case len(brokers) == 0 && err == nil:
 		return errors.New("no broker has a throttle of gregor's commands; change others with 'gregor config set broker ID " + moves.LeaderRate + "=… " + moves.FollowerRate + "=…'")
 	case automatic:
 		c.out.Warn("%s", ownRate)
 	}
-	return errors.Join(err, t.SetRates(ctx, brokers, c.rate))
+	return errors.Join(err, t.ChangeRates(ctx, brokers, c.rate))
 }
 
 func printMoves(t io.Writer, list []Move) {
@@ -179,6 +209,10 @@ func printMoves(t io.Writer, list []Move) {
 		} else if m.Problem != "" {
 			state = m.Problem
 		}
-		fmt.Fprintf(t, "%s-%d\t%s\t%s\t%s\t%s\n", command.Text(m.Topic), m.Partition, command.Join(m.From, ","), command.Join(m.To, ","), copied, state)
+		from, to := command.Join(m.From, ","), command.Join(m.To, ",")
+		if m.ToDir != "" {
+			from, to = from+":"+command.Text(m.FromDir), to+":"+command.Text(m.ToDir)
+		}
+		fmt.Fprintf(t, "%s-%d\t%s\t%s\t%s\t%s\n", command.Text(m.Topic), m.Partition, from, to, copied, state)
 	}
 }

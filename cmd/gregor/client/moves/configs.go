@@ -22,6 +22,9 @@ const (
 	FollowerRate     = "follower.replication.throttled.rate"
 )
 
+// DiskRate limits all moves between the disks of a broker.
+const DiskRate = "replica.alter.log.dirs.io.max.bytes.per.second"
+
 // Settings are values of configurations by key. In a change, "" removes a key.
 type Settings map[string]string
 

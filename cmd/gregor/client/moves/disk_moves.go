@@ -42,13 +42,60 @@ func (s *Session) alterDirs(ctx context.Context, moves []balance.DiskMove, retry
 	})
 }
 
+// CancelDiskMove cancels a running move between disks.
+func (s *Session) CancelDiskMove(ctx context.Context, m balance.DiskMove) error {
+	return s.alterDirs(ctx, []balance.DiskMove{m.Reversed()}, 0)
+}
+
+// adoptDiskMoves lets a balance watch the moves of a command that was killed. Their brokers still have its rate.
+func (r *run) adoptDiskMoves(ctx context.Context, v *Survey) error {
+	moving := slices.DeleteFunc(slices.Clone(v.Live), func(id int32) bool { return !r.job.isBalance() || len(v.Disks[id].Moves(id)) == 0 })
+	marked, err := r.throttler.Brokers(ctx, moving, DiskRate)
+	for _, id := range marked {
+		for _, m := range v.Disks[id].Moves(id) {
+			r.copying = append(r.copying, &diskCopy{m, m.Bytes, time.Now()})
+		}
+	}
+	return err
+}
+
+// throttleDisks gives the command's rate to the brokers of the running moves, and of those in `start`.
+func (r *run) throttleDisks(ctx context.Context, start []balance.DiskMove) error {
+	brokers := map[int32]bool{}
+	for _, m := range start {
+		brokers[m.Broker] = true
+	}
+	for _, c := range r.copying {
+		brokers[c.Broker] = true
+	}
+	if err := r.s.Retry(ctx, longRetry, func() error {
+		return r.throttler.setRates(r.cleanUp, slices.Sorted(maps.Keys(brokers)), r.rate, DiskRate)
+	}); err != nil {
+		return fmt.Errorf("set the throttles: %w", err)
+	}
+	r.checked = time.Now()
+	return nil
+}
+
 // runDiskMoves runs moves until all have ended. They come before those between brokers, which a full disk may hold up.
-func (r *run) runDiskMoves(ctx context.Context, waiting []balance.DiskMove) error {
+func (r *run) runDiskMoves(ctx context.Context, v *Survey, waiting []balance.DiskMove) error {
 	defer r.out.endProgress()
-	var disks map[int32]balance.LogDirs
+	if err := r.adoptDiskMoves(ctx, v); err != nil {
+		return err
+	}
+	disks := map[int32]balance.LogDirs{}
+	for _, c := range r.copying {
+		disks[c.Broker] = v.Disks[c.Broker]
+	}
+	r.advanced, r.checked = time.Now(), time.Time{}
 	for delay := minPoll; len(waiting)+len(r.copying) > 0; delay = min(2*delay, maxPoll) {
 		var start []balance.DiskMove
 		start, waiting = balance.NextDiskMoves(waiting, disks, r.perBroker)
+		if len(start) > 0 || time.Since(r.checked) > throttleCheck {
+			if err := r.throttleDisks(ctx, start); err != nil {
+				return err
+			}
+		}
 		for _, m := range start {
 			r.copying, r.advanced, delay = append(r.copying, &diskCopy{m, m.Bytes, time.Now()}), time.Now(), minPoll
 		}
@@ -94,6 +141,9 @@ func (r *run) watchDiskMoves(ctx context.Context, retry time.Duration) (disks ma
 		case log.Dir == c.To:
 			r.finished, r.copied, r.advanced = r.finished+1, r.copied+c.Bytes, time.Now()
 			r.out.moved(diskEntry("disk-moved", c.DiskMove, fmt.Sprintf("%v is now in %s of broker %d", k, c.To, c.Broker)))
+		case d.Failed && (log.Dir == "" || log.FutureDir == ""):
+			err = fmt.Errorf("%v cannot move, because a disk of broker %d has failed; run 'gregor doctor'", k, c.Broker)
+			return true
 		case log.FutureDir != c.To:
 			r.out.Say(diskEntry("skipped", c.DiskMove, fmt.Sprintf("%v is skipped: broker %d does not copy it to %s", k, c.Broker, c.To)))
 		case d.HasNoRoom(c.To):
@@ -116,7 +166,7 @@ func (r *run) cancelDiskMoves() error {
 		back = append(back, c.Reversed())
 	}
 	if err := r.s.alterDirs(r.cleanUp, back, BriefRetry); err != nil {
-		return fmt.Errorf("moves between disks may go on; 'gregor logdir list --replicas' shows them: %w", err)
+		return fmt.Errorf("moves between disks may go on; 'gregor cluster moves' shows them: %w", err)
 	}
 	for _, c := range r.copying {
 		r.out.Say(diskEntry("cancelled", c.DiskMove, fmt.Sprintf("%v: the move is cancelled", Key(c.Key))))

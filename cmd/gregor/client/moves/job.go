@@ -118,7 +118,7 @@ func (f *Flags) Register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.execute, "execute", false, "run the plan; Ctrl-C cancels the moves that have not finished")
 	cmd.Flags().BoolVar(&f.partial, "partial", false, "with --execute, run the possible moves although other partitions cannot be moved")
 	cmd.Flags().BoolVar(&f.all, "all", false, "print every move of a long plan")
-	cmd.Flags().Var(&f.rate, "throttle", "most bytes per second that each broker sends, and receives, for the moves: a `rate` such as 200MB or 1GiB, or none")
+	cmd.Flags().Var(&f.rate, "throttle", "most bytes per second that each broker sends, receives, and copies between its disks: a `rate` such as 200MB or 1GiB, or none")
 	cmd.Flags().IntVar(&f.perBroker, "moves-per-broker", DefaultPerBroker, "most partitions that a broker sends, and receives, at the same time; 25 small ones count as one")
 	cmd.Flags().DurationVar(&f.giveUpAfter, "give-up-after", 15*time.Minute, "cancel the moves if none has made progress for this `time`; 0 waits indefinitely")
 }
@@ -206,7 +206,7 @@ func (r *run) rounds(ctx context.Context, p proposal) (*Survey, error) {
 		if err := r.cancelFirst(ctx, p.cancel); err != nil {
 			return nil, err
 		}
-		if err := r.runDiskMoves(ctx, p.DiskMoves); err != nil {
+		if err := r.runDiskMoves(ctx, p.survey, p.DiskMoves); err != nil {
 			return nil, err
 		}
 		if err := r.runPlan(ctx, p.survey, p.Moves); err != nil {

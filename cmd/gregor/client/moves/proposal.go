@@ -41,7 +41,7 @@ func (p proposal) warn(warn func(format string, args ...any)) {
 	for _, id := range p.survey.Live {
 		for _, log := range p.survey.Disks[id].Logs {
 			if log.FutureDir != "" {
-				warn("the plan assumes that the moves between the disks of broker %d end; 'gregor logdir list --replicas' shows them", id)
+				warn("the plan assumes that the moves between the disks of broker %d end; 'gregor cluster moves' shows them", id)
 				break
 			}
 		}

@@ -2,6 +2,7 @@ package moves
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -41,12 +42,12 @@ type Throttler struct {
 	warn func(format string, args ...any)
 	// written and rated are what this process has set. A broker may answer DescribeConfigs before it knows these changes.
 	written map[string]Settings
-	rated   map[int32]bool
+	rated   map[int32][]string // the keys
 }
 
 // NewThrottler returns a Throttler that reports with warn() what it leaves unchanged.
 func NewThrottler(s *Session, warn func(format string, args ...any)) *Throttler {
-	return &Throttler{s: s, warn: warn, written: map[string]Settings{}, rated: map[int32]bool{}}
+	return &Throttler{s: s, warn: warn, written: map[string]Settings{}, rated: map[int32][]string{}}
 }
 
 // set throttles the replicas of some moves, and no longer those of earlier calls whose moves have ended.
@@ -57,7 +58,7 @@ func (t *Throttler) set(ctx context.Context, moves []balance.Move, rate Rate) er
 		return err
 	}
 	live := slices.DeleteFunc(slices.Clone(want.Brokers), func(id int32) bool { return !state.IsLive(id) })
-	if err := t.SetRates(ctx, live, rate); err != nil {
+	if err := t.setRates(ctx, live, rate, LeaderRate, FollowerRate); err != nil {
 		return err
 	}
 	topics := slices.Concat(slices.Collect(maps.Keys(want.Leaders)), slices.Collect(maps.Keys(want.Followers)), slices.Collect(maps.Keys(t.written)))
@@ -121,14 +122,14 @@ func distinct(entries []string) []string {
 func (s *Session) ReadRates(ctx context.Context, brokers []int32) (map[int32]Settings, error) {
 	return EachBroker(s, brokers, func(id int32, broker kmsg.Requestor) (Settings, error) {
 		name := strconv.Itoa(int(id))
-		found, err := readConfigs(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{name}, LeaderRate, FollowerRate)
+		found, err := readConfigs(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{name}, LeaderRate, FollowerRate, DiskRate)
 		return found[name], err
 	})
 }
 
-// SetRates sets the rates of brokers that have none. It replaces a marked rate only in the first call for a broker,
+// setRates sets the rates of brokers that have none. It replaces a marked rate only in the first call for a broker,
 // because gregor cluster moves --throttle may change it later.
-func (t *Throttler) SetRates(ctx context.Context, brokers []int32, rate Rate) error {
+func (t *Throttler) setRates(ctx context.Context, brokers []int32, rate Rate, keys ...string) error {
 	current, err := t.s.ReadRates(ctx, brokers)
 	if err != nil {
 		return err
@@ -136,13 +137,13 @@ func (t *Throttler) SetRates(ctx context.Context, brokers []int32, rate Rate) er
 	changes := map[int32]Settings{}
 	for _, id := range brokers {
 		changes[id] = Settings{}
-		for _, key := range []string{LeaderRate, FollowerRate} {
+		for _, key := range keys {
 			switch value := current[id][key]; {
 			case balance.Controller.OwnsRate(value):
 				t.warn("broker %d keeps the rate of the automatic balancer while that moves replicas", id)
 			case value != "" && !owner.OwnsRate(value):
 				t.warn("broker %d keeps its own %s=%s, which --throttle does not change", id, key, value)
-			case value == "" && rate > 0, value != "" && !t.rated[id]:
+			case value == "" && rate > 0, value != "" && !slices.Contains(t.rated[id], key):
 				changes[id][key] = markedRate(rate)
 			}
 		}
@@ -151,16 +152,25 @@ func (t *Throttler) SetRates(ctx context.Context, brokers []int32, rate Rate) er
 		return nil, changeBroker(ctx, broker, id, changes[id])
 	})
 	for id := range changed {
-		t.rated[id] = true
+		t.rated[id] = distinct(append(t.rated[id], keys...))
 	}
 	return err
 }
 
-// Brokers returns the brokers among `live` that have a marked rate.
-func (t *Throttler) Brokers(ctx context.Context, live []int32) (marked []int32, err error) {
+// ChangeRates replaces the marked rates of brokers.
+func (t *Throttler) ChangeRates(ctx context.Context, brokers []int32, rate Rate) (err error) {
+	for _, keys := range [][]string{{LeaderRate, FollowerRate}, {DiskRate}} {
+		marked, unread := t.Brokers(ctx, brokers, keys...)
+		err = errors.Join(err, unread, t.setRates(ctx, marked, rate, keys...))
+	}
+	return err
+}
+
+// Brokers returns the brokers among `live` that have a marked rate for one of the keys.
+func (t *Throttler) Brokers(ctx context.Context, live []int32, keys ...string) (marked []int32, err error) {
 	current, err := t.s.ReadRates(ctx, live)
 	for _, id := range live {
-		if owner.OwnsRate(current[id][LeaderRate]) || owner.OwnsRate(current[id][FollowerRate]) {
+		if slices.ContainsFunc(keys, func(key string) bool { return owner.OwnsRate(current[id][key]) }) {
 			marked = append(marked, id)
 		}
 	}
@@ -176,6 +186,7 @@ func (t *Throttler) Clear(ctx context.Context) error {
 }
 
 func (t *Throttler) clear(ctx context.Context) error {
+	const stillThrottled = "moves still run, and keep their throttles; 'gregor cluster moves' shows them"
 	state, err := ReadTopics(ctx, t.s, nil)
 	if err != nil {
 		return err
@@ -186,7 +197,7 @@ func (t *Throttler) clear(ctx context.Context) error {
 		return err
 	}
 	if inUse {
-		t.warn("moves still run, and keep their throttles; 'gregor cluster moves' shows them")
+		t.warn(stillThrottled)
 		return nil
 	}
 	for id := range t.rated {
@@ -198,10 +209,19 @@ func (t *Throttler) clear(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = EachBroker(t.s, state.Live, func(id int32, broker kmsg.Requestor) (any, error) {
+	marked := slices.DeleteFunc(slices.Clone(state.Live), func(id int32) bool { return !owner.OwnsRate(current[id][DiskRate]) })
+	disks, err := t.s.ReadDisks(ctx, marked, nil)
+	if err != nil {
+		return err
+	}
+	idle := slices.DeleteFunc(slices.Clone(state.Live), func(id int32) bool { return len(disks[id].Moves(id)) > 0 })
+	if len(idle) < len(state.Live) {
+		t.warn(stillThrottled)
+	}
+	_, err = EachBroker(t.s, idle, func(id int32, broker kmsg.Requestor) (any, error) {
 		change := Settings{}
-		for _, key := range []string{LeaderRate, FollowerRate} {
-			if value := current[id][key]; owner.OwnsRate(value) || value == "" && t.rated[id] {
+		for _, key := range []string{LeaderRate, FollowerRate, DiskRate} {
+			if value := current[id][key]; owner.OwnsRate(value) || value == "" && slices.Contains(t.rated[id], key) {
 				change[key] = ""
 			}
 		}
