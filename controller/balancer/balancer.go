@@ -135,6 +135,8 @@ func (b *Balancer) turn(ctx context.Context) (s settings, busy bool) {
 	if term.Leader != b.o.Self {
 		return s, false
 	}
+	b.alterDirs(ctx, img, b.core.disks.starting)
+	b.core.disks.starting = nil
 	step, plan := b.core.turn(img, s, b.now())
 	if step != nil {
 		var places []balance.DiskMove
@@ -153,7 +155,7 @@ func (b *Balancer) turn(ctx context.Context) (s settings, busy bool) {
 			}
 			brokers := b.core.disks.needRate(dirs)
 			if b.core.disks.busy() && b.commit(ctx, func(e *decide.Env) decide.Decision { return decide.ThrottleDisks(e, brokers, s.rate) }) {
-				b.alterDirs(ctx, img, start)
+				b.core.disks.starting = start
 			}
 		} else if plan && ctx.Err() == nil {
 			b.core.failedToPlan(err, s, b.now())
@@ -197,6 +199,9 @@ func (b *Balancer) alterDirs(parent context.Context, img *image.Image, moves []b
 	defer cancel()
 	var asking sync.WaitGroup
 	for id, req := range balance.AlterRequests(moves) {
+		if img.Cluster.Broker(ids.NodeID(id)) == nil { // it was unregistered since the plan
+			continue
+		}
 		asking.Go(func() {
 			if err := balance.AlterError(b.o.Ask(ctx, img.Cluster.Broker(ids.NodeID(id)), req)); err != nil && parent.Err() == nil {
 				b.o.Logger.Warn("A broker has not taken the disks that the balancer has chosen; with ACLs, the controller's user needs ALTER on the cluster",

@@ -21,7 +21,8 @@ type diskWork struct {
 	previous  logDirs
 	left      map[int32]int64 // when a log last left a directory of the broker
 	moves     []*diskMove
-	throttled []int32 // the brokers that have the balancer's rate for their disks
+	starting  []balance.DiskMove // they wait one turn, so that their brokers read the rate first
+	throttled []int32            // the brokers that have the balancer's rate for their disks
 }
 
 func (w *diskWork) busy() bool { return len(w.moves)+len(w.throttled) > 0 }

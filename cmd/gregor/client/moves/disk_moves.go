@@ -68,8 +68,17 @@ func (r *run) throttleDisks(ctx context.Context, start []balance.DiskMove) error
 	for _, c := range r.copying {
 		brokers[c.Broker] = true
 	}
+	ids := slices.Sorted(maps.Keys(brokers))
 	if err := r.s.Retry(ctx, longRetry, func() error {
-		return r.throttler.setRates(r.cleanUp, slices.Sorted(maps.Keys(brokers)), r.rate, DiskRate)
+		if err := r.throttler.setRates(r.cleanUp, ids, r.rate, DiskRate); err != nil || r.rate == 0 {
+			return err
+		}
+		// Unlike a reassignment, the request for a move can overtake the metadata.
+		rates, err := r.s.ReadRates(ctx, ids)
+		if err == nil && slices.ContainsFunc(ids, func(id int32) bool { return rates[id][DiskRate] == "" }) {
+			err = errors.New("a broker does not apply its rate; run 'gregor doctor'")
+		}
+		return err
 	}); err != nil {
 		return fmt.Errorf("set the throttles: %w", err)
 	}
