@@ -126,7 +126,7 @@ func (s *Set) chooseDir(tp ids.TopicPartition, named *Dir) *Dir {
 	delete(s.preferred, tp)
 	s.mu.Unlock()
 	switch {
-	case wish != nil && wish.Err() == nil && !wish.Cordoned() && wish.takesRecords(): // it may be from a plan that was given up long ago
+	case wish != nil && wish.Err() == nil && wish.takesRecords(): // it may be from a plan that was given up long ago
 		return wish
 	case named != nil:
 		return named

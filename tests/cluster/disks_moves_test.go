@@ -110,12 +110,12 @@ func TestBalancerThrottlesAndCancelsMovesBetweenDisks(t *testing.T) {
 	})
 }
 
-func TestDiskOfAnOldPlanIsNotUsedAfterItsCordon(t *testing.T) {
+func TestDiskOfAnOldPlanIsNotUsedIfItIsFull(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startWithTwoDisks(t, 1, 1)
 		c.moveToSecondDisk("new", 0)
-		c.set("cordoned.log.dirs", c.dirs()[1].Dir, 1)
-		c.Until("the disk is cordoned", func() bool { return c.dirs()[1].IsCordoned })
+		c.Must(c.SetDiskFault(rig.Disk{Node: 1, LogDir: 2}, faultdisk.Fault{Full: true}))
+		c.awaitLine("a log directory is full")
 		c.create("new", 1, 1)
 		c.fill("new", 1)
 		c.Must(c.hasOnDisks("new", 1, 0))
