@@ -56,7 +56,12 @@ func (c *Claims) Send(r claims.Request, done func(claims.Reply)) {
 	case p == nil || p.Leader == ids.NoNode:
 		done(claims.Reply{})
 	case p.Leader == c.Node:
-		go c.Receive(r, done) // the caller may be a coordinator, which must not wait for the lock of a partition
+		watch := watchLocal(c.Image, c.Node, tp, func() { done(claims.Reply{}) })
+		go c.Receive(r, func(reply claims.Reply) { // the caller may be a coordinator, which must not wait for the lock of a partition
+			if watch.stop() {
+				done(reply)
+			}
+		})
 	default:
 		go func() { done(c.exchange(links, p.Leader, tp, r)) }()
 	}

@@ -159,7 +159,12 @@ func (p *SharePersister) start(o *shareOperation) {
 	case !ok:
 		p.retry(o, kerr.CoordinatorNotAvailable)
 	case node == p.node:
-		o.sendTo(p.local, func(s sharestate.State, err *kerr.Error) { p.finish(o, s, err) })
+		watch := watchLocal(p.image, node, p.statePartition(o.key), func() { p.start(o) })
+		o.sendTo(p.local, func(s sharestate.State, err *kerr.Error) {
+			if watch.stop() {
+				p.finish(o, s, err)
+			}
+		})
 	default:
 		p.send(shareRoute{node, o.kind, o.key.Group}, o)
 	}

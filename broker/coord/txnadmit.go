@@ -34,18 +34,27 @@ func (t *Transactions) Admit(a txn.Addition) []int16 {
 	case reg == nil || reg.Leader == ids.NoNode:
 		return all(kerr.CoordinatorNotAvailable.Code)
 	case reg.Leader == t.node:
-		return t.admitHere(a, all)
+		return t.admitHere(state, a, all)
 	}
 	return t.admitThere(reg.Leader, state, a, all)
 }
 
-func (t *Transactions) admitHere(a txn.Addition, all func(int16) []int16) []int16 {
+func (t *Transactions) admitHere(state ids.TopicPartition, a txn.Addition, all func(int16) []int16) []int16 {
 	answer := make(chan []int16, 1)
+	watch := watchLocal(t.image, t.node, state, func() { answer <- all(kerr.NotCoordinator.Code) })
 	if a.Version >= 2 {
-		t.AddPartitions(a, func(code int16) { answer <- all(code) })
+		t.AddPartitions(a, func(code int16) {
+			if watch.stop() {
+				answer <- all(code)
+			}
+		})
 		return <-answer
 	}
-	t.VerifyPartitions(a, func(code int16, has []bool) { answer <- VerifiedCodes(code, has, all(code)) })
+	t.VerifyPartitions(a, func(code int16, has []bool) {
+		if watch.stop() {
+			answer <- VerifiedCodes(code, has, all(code))
+		}
+	})
 	return <-answer
 }
 

@@ -113,11 +113,15 @@ func (t *markerTask) retry(partitions []ids.TopicPartition, attempt int) {
 
 // writeHere writes the marker into partitions that this broker leads.
 func (t *markerTask) writeHere(img *image.Image, m runtime.Marker, list []ids.TopicPartition, attempt int) {
+	watches := make(map[ids.TopicPartition]*localWatch, len(list)) // all begin now, because a hung disk may block every writer
+	for _, tp := range list {
+		watches[tp] = watchLocal(t.w.image, t.w.node, tp, func() { t.send([]ids.TopicPartition{tp}, 1) })
+	}
 	EachPartition(list, func(tp ids.TopicPartition) {
 		m, topic := m, img.Topics.ByName(tp.Topic)
 		m.Attempt.Topic, m.Attempt.LeaderEpoch = topic.ID, topic.Partitions[tp.Partition].LeaderEpoch
 		t.w.Write(tp, m, func(err error) {
-			if !t.finish(tp, err) {
+			if watches[tp].stop() && !t.finish(tp, err) {
 				t.retry([]ids.TopicPartition{tp}, attempt)
 			}
 		})

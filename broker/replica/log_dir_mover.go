@@ -67,14 +67,15 @@ type mover struct {
 	list    map[*Partition]struct{}
 	running bool
 
-	// Only the mover's goroutine uses the fields below.
-	buf  []byte
-	rate throttle.Throttle
+	stepping sync.Map          // of the *Partition whose step has not ended
+	buffers  sync.Pool         // of *[]byte
+	rate     throttle.Throttle // only the mover's goroutine uses it
 }
 
 func newMover(m *Manager) *mover {
 	return &mover{logs: m.opts.Logs, broker: &m.broker, workers: &m.workers, log: m.log, clock: m.opts.Clock, saveStarts: m.SaveLogStarts,
-		replays: m.replays, caughtUp: m.caughtUp, wake: make(chan struct{}, 1), list: map[*Partition]struct{}{}}
+		replays: m.replays, caughtUp: m.caughtUp, wake: make(chan struct{}, 1), list: map[*Partition]struct{}{},
+		buffers: sync.Pool{New: func() any { return new([]byte) }}}
 }
 
 // enqueue adds the partition p to the queue of the mover.
@@ -132,16 +133,14 @@ func (v *mover) run() {
 func (v *mover) stepAll(list []*Partition) bool {
 	starved := len(list) > 0
 	for _, p := range list {
-		n, again, err := v.step(p)
+		n, again, err := v.stepUnlessStalled(p)
 		switch {
 		case err == nil && again:
 			v.enqueue(p)
 			starved = false
 		case isShortage(err):
 			v.enqueue(p)
-		case err != nil:
-			v.log.Error("Cannot copy a partition to another log directory", zap.Stringer("partition", p.TP()), zap.Error(err))
-		default:
+		case err == nil:
 			starved = false
 			if p.m.disks.separated() { // the partition may be on another disk by now
 				p.m.queues.runSteps([]step{p.step(p.m.fetchers.assigned)})
@@ -168,9 +167,39 @@ func (v *mover) moveRate() int64 {
 	return max(v.broker.Load().Long(prop.ReplicaAlterLogDirsIOMaxBytesPerSecond), 1)
 }
 
+// stepUnlessStalled is like step. While a disk hangs, a slow step continues in the background, so that it stops no other move.
+func (v *mover) stepUnlessStalled(p *Partition) (int, bool, error) {
+	if _, running := v.stepping.LoadOrStore(p, nil); running {
+		return 0, false, nil
+	}
+	var (
+		n     int
+		again bool
+		err   error
+	)
+	throttled := v.rate.Add(0, time.Now()) > moveWait
+	done, gaveUp := make(chan struct{}), make(chan struct{})
+	v.workers.Go(func() {
+		if n, again, err = v.step(p, throttled); err != nil && !isShortage(err) {
+			v.log.Error("Cannot copy a partition to another log directory", zap.Stringer("partition", p.TP()), zap.Error(err))
+		}
+		v.stepping.Delete(p)
+		select {
+		case done <- struct{}{}:
+		case <-gaveUp:
+			v.enqueue(p)
+		}
+	})
+	if logdir.Await(done, p.m.disks.anyStalled) {
+		return n, again, err
+	}
+	close(gaveUp)
+	return 0, false, nil
+}
+
 // step continues the move of one partition. It returns the number of bytes copied, and reports whether
 // the next step can follow at once.
-func (v *mover) step(p *Partition) (n int, again bool, err error) {
+func (v *mover) step(p *Partition, throttled bool) (n int, again bool, err error) {
 	p.mu.Lock()
 	mv, source := p.move, p.log.Load()
 	if mv == nil || mv.halted || p.retired.Load() || p.offline.Load() {
@@ -187,7 +216,7 @@ func (v *mover) step(p *Partition) (n int, again bool, err error) {
 	if err != nil {
 		return 0, false, v.failed(p, mv, err)
 	}
-	if v.rate.Add(0, time.Now()) > moveWait { // the rate limit does not allow the next chunk yet
+	if throttled {
 		return 0, true, nil
 	}
 	n, reached, err := v.copy(source, mv.log, int(min(moveChunk, v.moveRate())))
@@ -231,7 +260,9 @@ func (v *mover) copy(source, dst *partlog.Log, most int) (n int, reached bool, e
 		return 0, false, err
 	}
 	end := source.EndOffset()
-	b, err := v.read(source, dst.EndOffset(), end, most)
+	buf := v.buffers.Get().(*[]byte)
+	defer v.buffers.Put(buf)
+	b, err := readChunk(buf, source, dst.EndOffset(), end, most)
 	switch {
 	case source.TruncationCount() != truncations || errors.Is(err, partlog.ErrOffsetOutOfRange):
 		return 0, false, nil // records were removed from `source` in the meantime; the next step aligns the logs again
@@ -242,9 +273,9 @@ func (v *mover) copy(source, dst *partlog.Log, most int) (n int, reached bool, e
 	return len(b), dst.EndOffset() >= end, err
 }
 
-// read returns the batches of a log between two offsets, at most `most` bytes or one batch. The result
-// is valid until the next call.
-func (v *mover) read(log *partlog.Log, from, to ids.Offset, most int) ([]byte, error) {
+// readChunk returns the batches of a log between two offsets, at most `most` bytes or one batch. The result
+// uses the buffer.
+func readChunk(buf *[]byte, log *partlog.Log, from, to ids.Offset, most int) ([]byte, error) {
 	s, err := log.Read(from, most, to, true)
 	defer s.Release()
 	if err != nil || s.Len == 0 {
@@ -253,12 +284,12 @@ func (v *mover) read(log *partlog.Log, from, to ids.Offset, most int) ([]byte, e
 	if err := log.Verify(s); err != nil { // the copy would refuse the batch too, but not start its repair
 		return nil, err
 	}
-	if cap(v.buf) < s.Len {
-		v.buf = make([]byte, s.Len)
+	if cap(*buf) < s.Len {
+		*buf = make([]byte, s.Len)
 	}
-	b := v.buf[:s.Len]
+	b := (*buf)[:s.Len]
 	if len(b) > 4*moveChunk {
-		v.buf = nil // do not keep the buffer of one huge batch
+		*buf = nil // do not keep the buffer of one huge batch
 	}
 	if _, err := s.ReadAt(b, 0); err != nil {
 		return nil, fmt.Errorf("copy %v: %w", log.TP(), err)
