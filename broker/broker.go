@@ -163,7 +163,7 @@ func (b *Broker) newCoordinators(topics *forward.TopicCreator, producerIDs *forw
 	letterTopics := b.newTopicCreator(map[string]string{"errors.deadletterqueue.group.enable": "true", "message.timestamp.type": "CreateTime"})
 	letters := coord.NewDeadLetters(coord.DeadLetterOptions{Broker: self, States: b.shares,
 		CreateTopic: func(topic string) { letterTopics.Create([]string{topic}, nil) }, Logger: log.Named(SharesLogger)})
-	b.readers = coord.NewShareGroups(self, b.shares.Persister, b.claims.Send, letters, monotonicMs)
+	b.readers = coord.NewShareGroups(self, b.shares.Persister, b.claims, letters, monotonicMs)
 	b.claims.Connect(b.groups, b.readers)
 }
 

@@ -70,7 +70,7 @@ func (r *claimRequest) open(sh *shard, replies []claims.Reply) runtime.Outcome {
 	}
 	err := r.checkTransaction()
 	for i, a := range replies {
-		if a.Status == claims.Refused {
+		if a.Status == claims.Refused || !r.entries[i].Follows(a.Claims) {
 			err = errClaimRefused
 		} else if err == nil && (a.Status != claims.Done || !r.entries[i].Reserved()) {
 			err = errClaimUndecided

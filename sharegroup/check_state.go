@@ -28,6 +28,9 @@ func (p *Partition) Admit(member string, added bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c, now := &p.check, p.service.Clock()
+	if added { // clients drop the acknowledgements of their earlier sessions
+		delete(p.unanswered, member)
+	}
 	unchecked := added || now-c.usedAt > uncheckedAfterMs
 	if c.usedAt = now; !unchecked || p.err != nil {
 		return

@@ -3,6 +3,7 @@ package sharegroup
 import (
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -56,6 +57,7 @@ func (p *Partition) handleClaim(r claims.Request, done func(claims.Reply)) {
 	p.mu.Lock()
 	var changes []sharestate.Batch
 	var status claims.Status
+	var before []claims.Claim
 	outdated := false
 	switch {
 	case p.err == errLoading:
@@ -64,7 +66,7 @@ func (p *Partition) handleClaim(r claims.Request, done func(claims.Reply)) {
 		return
 	case p.err != nil:
 	case r.Op == claims.Hold:
-		changes, status = p.hold(r.Claim)
+		changes, before, status = p.hold(r.Claim, &s)
 	case r.Op == claims.Abort:
 		p.abort(claimName(r.Claim), &s)
 		status = claims.Done
@@ -80,7 +82,7 @@ func (p *Partition) handleClaim(r claims.Request, done func(claims.Reply)) {
 			if err != nil {
 				done(claims.Reply{})
 			} else {
-				done(claims.Reply{Status: claims.Done, StateEpoch: epoch})
+				done(claims.Reply{Status: claims.Done, StateEpoch: epoch, Claims: before})
 			}
 		})
 	}
@@ -99,15 +101,24 @@ func (p *Partition) handleClaim(r claims.Request, done func(claims.Reply)) {
 // hold claims records in the window. It returns either the answer, or changes that must be stored before the
 // answer Done. That write fails if another leader has read the state, and may thus have finished the records.
 // It also tells the next leader that they were handed out. The caller holds p.mu.
-func (p *Partition) hold(c claims.Claim) ([]sharestate.Batch, claims.Status) {
-	switch err := p.window.Claim(claimName(c), claimRanges(c)); {
+func (p *Partition) hold(c claims.Claim, s *window.Settings) (_ []sharestate.Batch, before []claims.Claim, _ claims.Status) {
+	name, ranges := claimName(c), claimRanges(c)
+	preceding, err := p.window.Preceding(name, ranges, s)
+	if err == nil {
+		err = p.window.Claim(name, ranges)
+	}
+	switch {
 	case errors.Is(err, window.ErrClaimed):
-		return nil, claims.Unavailable // the coordinator allows no overlap, so the other claim has ended
+		return nil, nil, claims.Unavailable // the coordinator allows no overlap, so the other claim has ended
 	case err != nil:
-		return nil, claims.Refused
+		return nil, nil, claims.Refused
+	}
+	for _, other := range preceding {
+		id, _ := strconv.ParseInt(other.ID, 36, 64) // it is a result of claimName
+		before = append(before, claims.Claim{ID: id, Ranges: claims.Ranges{claims.Range(other.Ranges[0])}})
 	}
 	p.watchClaims()
-	return claimBatches(c, sharestate.Available, 1), claims.Unavailable
+	return claimBatches(c, sharestate.Available, 1), before, claims.Unavailable
 }
 
 // commit finishes the records of a claim. It returns the same changes each time, because an earlier write may have failed.
@@ -127,7 +138,10 @@ func (p *Partition) abort(name string, s *window.Settings) {
 // loadClaims continues a load after the state was read. In this order it finds every claim that an earlier
 // leader has confirmed, because that leader can confirm no more.
 func (p *Partition) loadClaims(state *sharestate.State, failures int) {
-	if !p.service.Settings(p.key.Group).Transactions {
+	// A claim stays valid when the setting is turned off or removed. Its records are stored as available.
+	s := p.service.Settings(p.key.Group)
+	handedOut := slices.ContainsFunc(state.Batches, func(b sharestate.Batch) bool { return b.DeliveryState == sharestate.Available })
+	if !s.Transactions && (!handedOut || p.service.Coordinators == nil) {
 		p.open(state, nil)
 		return
 	}
@@ -140,6 +154,8 @@ func (p *Partition) loadClaims(state *sharestate.State, failures int) {
 			p.open(state, a.Claims)
 		case loading && failures < maxListFailures:
 			time.AfterFunc(backoff.Delay(firstListRetry, lastListRetry, failures+1), func() { p.loadClaims(state, failures+1) })
+		case !s.NamesTransactions: // as in Kafka, such a group works without its coordinator
+			p.open(state, nil)
 		default:
 			p.service.drop(p, kerr.CoordinatorNotAvailable)
 		}

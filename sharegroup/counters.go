@@ -19,13 +19,14 @@ type counters struct {
 	redeliveries    atomic.Int64 // records that were acquired again
 	deadLetters     atomic.Int64 // records that were written to the dead-letter topic
 	lostDeadLetters atomic.Int64 // records that could not be written to the dead-letter topic
+	deleted         atomic.Int64 // offsets that were deleted from the log before they were finished
 
 	expiry *time.Timer // nil while a Partition uses the counters; Service.mu guards it
 }
 
 func (c *counters) stats(k sharestate.Key) Stats {
 	return Stats{Group: k.Group, TopicID: k.TopicID, Partition: k.Partition,
-		Redeliveries: c.redeliveries.Load(), DeadLetters: c.deadLetters.Load(), LostDeadLetters: c.lostDeadLetters.Load()}
+		Redeliveries: c.redeliveries.Load(), DeadLetters: c.deadLetters.Load(), LostDeadLetters: c.lostDeadLetters.Load(), Deleted: c.deleted.Load()}
 }
 
 func (c *counters) stopExpiry() {
@@ -49,7 +50,7 @@ func (s *Service) countersOf(k sharestate.Key) *counters {
 // releaseCounters is called when the Partition of a key is removed. The caller holds s.mu.
 func (s *Service) releaseCounters(k sharestate.Key) {
 	c := s.counters[k]
-	if c == nil || c.redeliveries.Load()+c.deadLetters.Load()+c.lostDeadLetters.Load() == 0 {
+	if c == nil || c.redeliveries.Load()+c.deadLetters.Load()+c.lostDeadLetters.Load()+c.deleted.Load() == 0 {
 		delete(s.counters, k)
 		return
 	}

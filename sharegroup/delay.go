@@ -10,8 +10,8 @@ const unusedCheckMs = 10_000
 
 // retryDelays is a partition's state for gregor.share.retry.backoff.ms.
 type retryDelays struct {
-	firstMs, maxMs int32 // the settings for which the timer was set
-	checkAt        int64 // time of the next check of the stored state, in ms; 0 if none is planned
+	settings window.Settings // for which the timer was set
+	checkAt  int64           // time of the next check of the stored state, in ms; 0 if none is planned
 }
 
 // watchDelays is called when delays may have begun. It sets the timer to the end of the shortest possible one. The
@@ -24,8 +24,8 @@ func (p *Partition) watchDelays(s *window.Settings) {
 
 // noteDelays applies changed settings to the records that already wait. The caller holds p.mu.
 func (p *Partition) noteDelays(s *window.Settings) {
-	if d := &p.delays; d.firstMs != s.BackoffMs || d.maxMs != s.MaxBackoffMs {
-		d.firstMs, d.maxMs = s.BackoffMs, s.MaxBackoffMs
+	if d := &p.delays; d.settings != *s && (s.HasOptions() || d.settings.HasOptions()) {
+		d.settings = *s
 		p.setTimer(p.service.Clock())
 	}
 }
@@ -46,15 +46,17 @@ func (p *Partition) forgetDeleted(read func(from, to ids.Offset) (LogPart, error
 	part, err := read(start, start)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err == nil && p.err == nil && p.window.Truncate(part.LogStart) {
+	if err == nil && p.err == nil && p.truncate(part.LogStart) {
 		p.store(nil, func(error) {})
 	}
 }
 
 // keptForRetries reports whether the partition must stay loaded although its group has no session. A load starts the
-// delays again, so a member that connects for less than a delay would never get the records. The caller holds p.mu.
+// delays again, and with an order the locks, so a member that connects briefly would never get the records. The caller holds p.mu.
 func (p *Partition) keptForRetries() bool {
-	if p.err != nil || p.delays.firstMs == 0 || !p.window.HasRetries() {
+	s := &p.delays.settings
+	ordered := s.Order != window.Unordered
+	if p.err != nil || s.BackoffMs == 0 && !ordered || !p.window.HasRetries() && !(ordered && p.window.Busy()) {
 		return false
 	}
 	if p.delays.checkAt == 0 {

@@ -70,7 +70,7 @@ func (p *Partition) readKeys(s *window.Settings, log KeyReader) (atEnd bool, err
 		p.mu.Lock()
 		if p.err == nil {
 			p.window.AddKeys(part.Keys, max(part.End, part.LogStart))
-			if p.window.Truncate(part.LogStart) {
+			if p.truncate(part.LogStart) {
 				p.store(nil, func(error) {})
 			}
 		}
@@ -93,5 +93,37 @@ func (p *Partition) nextInOrder(r *window.Request, s *window.Settings, log KeyRe
 		if first, end := p.missingKeys(s); first == end {
 			return from, to, false, nil
 		}
+	}
+}
+
+// Confirm stores that a member of a group with an order has acquired records, so that the next leader keeps their locks.
+// It calls done on another goroutine. The member must get the records only if `ok` is true.
+func (p *Partition) Confirm(member string, got []window.Acquired, done func(ok bool)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err != nil {
+		go done(false)
+		return
+	}
+	p.store(window.Deliveries(got), func(err error) { done(p.confirm(member, got, err == nil)) })
+}
+
+func (p *Partition) confirm(member string, got []window.Acquired, stored bool) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ok := p.window.Confirm(member, got, stored)
+	if !ok {
+		delete(p.unanswered, member)
+		p.setTimer(p.service.Clock())
+	}
+	return ok
+}
+
+// withdraw takes back the records that a member without a session has just acquired. With an order, it keeps its others.
+func (p *Partition) withdraw(member string, got []window.Acquired) {
+	if p.service.Settings(p.key.Group).Order == window.Unordered {
+		p.release(member)
+	} else {
+		p.confirm(member, got, false)
 	}
 }

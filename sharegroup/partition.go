@@ -3,6 +3,7 @@ package sharegroup
 import (
 	"errors"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -47,6 +48,10 @@ type Partition struct {
 	claims      claimRequests
 	order       keyOrder
 	delays      retryDelays
+	// unanswered has the members of a group with options that have got records since their last acknowledgement, with
+	// the time, in ms, until which they count as occupied.
+	unanswered map[string]int64
+	movedAt    int64 // when the partition was loaded, a record was finished, or work began after a pause, in ms
 }
 
 // LogPart is a part of the log from which Acquire can acquire records.
@@ -104,7 +109,10 @@ func (p *Partition) open(state *sharestate.State, claimed []claims.Claim) {
 		p.err, p.window, p.stateEpoch, p.storedStart = nil, window.New(state), state.StateEpoch, state.StartOffset
 		p.check.usedAt = p.service.Clock()
 		p.restoreClaims(claimed)
-		p.window.RestartDelays(&s, p.check.usedAt)
+		p.movedAt = p.check.usedAt
+		if p.window.Resume(&s, p.check.usedAt); s.Order != window.Unordered {
+			p.setTimer(p.check.usedAt + s.LockMs)
+		}
 		p.watchDelays(&s)
 		p.writeDeadLetters()
 	}
@@ -131,7 +139,7 @@ func (p *Partition) changed() {
 func (p *Partition) Acquire(r *window.Request, read func(from, to ids.Offset) (LogPart, error), keys KeyReader) (got []window.Acquired, waits bool, err error) {
 	got, waits, err = p.readAndAcquire(r, read, keys)
 	if len(got) > 0 && !p.service.hasSession(p.key.Group, r.Member) {
-		p.release(r.Member) // the session was closed meanwhile, perhaps before these records were acquired
+		p.withdraw(r.Member, got) // the session was closed meanwhile, perhaps before these records were acquired
 		return nil, false, ErrSessionNotFound
 	}
 	return got, waits, err
@@ -141,7 +149,7 @@ func (p *Partition) readAndAcquire(r *window.Request, read func(from, to ids.Off
 	p.acquiring.Lock()
 	defer p.acquiring.Unlock()
 	s := p.service.Settings(p.key.Group).Settings
-	if s.BackoffMs > 0 {
+	if s.BackoffMs > 0 || s.Block {
 		p.forgetDeleted(read)
 	}
 	for len(got) == 0 {
@@ -201,13 +209,17 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 	if p.err != nil {
 		return nil, true // the caller then calls p.next, which returns the error
 	}
-	moved = p.window.Truncate(records.LogStart)
+	moved = p.truncate(records.LogStart)
 	var skipped []sharestate.Batch
 	if from >= records.LogStart && len(records.Batches) > 0 {
+		if p.window.Empty() {
+			p.movedAt = r.Now
+		}
 		got, skipped = p.window.Acquire(r, s, from, records.Batches)
 	}
 	if len(got) > 0 {
 		p.setTimer(r.Now + s.LockMs)
+		p.awaitAnswer(r, s)
 	}
 	for _, a := range got {
 		if a.Deliveries > 1 {
@@ -218,6 +230,19 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 		p.store(skipped, func(error) {})
 	}
 	return got, moved
+}
+
+// truncate finishes the records before the start of the log, and reports whether the window has changed. The caller holds p.mu.
+func (p *Partition) truncate(logStart ids.Offset) bool {
+	first := p.window.Start()
+	changed, lost := p.window.Truncate(logStart)
+	if lost > 0 {
+		p.counters.deleted.Add(lost)
+		if p.service.Deleted != nil {
+			go p.service.Deleted(p.key, window.Range{First: first, Last: logStart - 1}, lost)
+		}
+	}
+	return changed
 }
 
 // LockedAt returns the time, in ms, at which the member has last locked records of the partition. ok
@@ -238,7 +263,8 @@ func (p *Partition) Acknowledge(member string, acks []window.Ack, done func(erro
 	s := p.service.Settings(p.key.Group).Settings
 	p.mu.Lock()
 	err := p.err
-	if err == errLoading && s.Transactions { // a transaction may have claimed or accepted the records before the election
+	delete(p.unanswered, member)
+	if err == errLoading && s.OutlastsLeader() {
 		p.claims.waiting = append(p.claims.waiting, func() { p.Acknowledge(member, acks, done) })
 		p.mu.Unlock()
 		return
@@ -279,6 +305,9 @@ func (p *Partition) stored(changes []sharestate.Batch, ok bool) {
 
 // store writes changes of the window to the coordinator. The caller holds p.mu, and p.err is nil.
 func (p *Partition) store(changes []sharestate.Batch, done func(error)) {
+	if slices.ContainsFunc(changes, func(b sharestate.Batch) bool { return b.DeliveryState != sharestate.Available }) {
+		p.movedAt = p.service.Clock()
+	}
 	if merged := p.window.Merge(); len(merged) > 0 {
 		changes = sharestate.Combine(merged, changes, ids.NoOffset)
 	}
@@ -307,6 +336,7 @@ func (p *Partition) release(member string) {
 	s := p.service.Settings(p.key.Group).Settings
 	p.mu.Lock()
 	delete(p.order.fetchedAt, member)
+	delete(p.unanswered, member)
 	var released []sharestate.Batch
 	if p.err == nil {
 		if released = p.window.Release(member, &s, p.service.Clock()); len(released) > 0 {

@@ -17,7 +17,7 @@ import (
 type Options struct {
 	States   sharestate.Persister
 	Settings func(group string) Settings // the group's current settings
-	// Coordinators asks the coordinator of a group for its claims. Only groups with transactions use it.
+	// Coordinators asks the coordinator of a group for its claims. It is nil if no group has ever had transactions.
 	Coordinators claims.Send
 	// StartOffset returns the first offset for a group that has not read from the partition yet
 	// (share.auto.offset.reset).
@@ -26,15 +26,20 @@ type Options struct {
 	// once, and calls the function `done` later on another goroutine. It is nil if there are no dead-letter topics.
 	WriteDeadLetters func(w LetterWrite, done func(LetterResult))
 	// Changed is called when one of the members that wait for records of a partition must try again.
-	Changed     func(sharestate.Key)
-	Clock       func() int64 // ms
-	MaxSessions int          // group.share.max.share.sessions
+	Changed func(sharestate.Key)
+	// Deleted is called when the log has lost `count` unfinished offsets within a range. It may be nil.
+	Deleted     func(k sharestate.Key, within window.Range, count int64)
+	Peers       Peers            // nil if there are no other brokers
+	Now         func() time.Time // the system time, which the timestamps of records have
+	Clock       func() int64     // ms
+	MaxSessions int              // group.share.max.share.sessions
 }
 
 // Settings are the settings of a group.
 type Settings struct {
 	window.Settings
-	ReadCommitted bool // share.isolation.level
+	ReadCommitted     bool // share.isolation.level
+	NamesTransactions bool // gregor.share.transactions.enable is set, even if to false
 }
 
 // Service has the share groups of this broker.
@@ -46,6 +51,7 @@ type Service struct {
 	groups     map[string]*group
 	counters   map[sharestate.Key]*counters
 	conns      map[Conn]bool // connections that must close sessions when they end
+	turns      map[Member]*turn
 	sessions   int
 	partitions int // of all sessions
 }
@@ -62,7 +68,7 @@ func newGroup() *group {
 
 // New returns a Service without groups.
 func New(o Options) *Service {
-	return &Service{Options: o, groups: map[string]*group{}, counters: map[sharestate.Key]*counters{}, conns: map[Conn]bool{}}
+	return &Service{Options: o, groups: map[string]*group{}, counters: map[sharestate.Key]*counters{}, conns: map[Conn]bool{}, turns: map[Member]*turn{}}
 }
 
 // Partition returns the share partition of the key k. The parameter `leader` is the epoch in which

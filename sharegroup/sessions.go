@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
 // Errors of sessions.
@@ -209,10 +210,10 @@ func (s *Service) HasLocks(group, member string) bool {
 
 // Close ends a session, and releases the records that the member has acquired.
 func (s *Service) Close(group, member string) {
-	s.closeIf(group, member, func(*session) bool { return true })
+	s.closeIf(group, member, true, func(*session) bool { return true })
 }
 
-func (s *Service) closeIf(name, member string, f func(*session) bool) {
+func (s *Service) closeIf(name, member string, release bool, f func(*session) bool) {
 	s.mu.Lock()
 	g := s.groups[name]
 	if g == nil || g.sessions[member] == nil || !f(g.sessions[member]) {
@@ -226,12 +227,15 @@ func (s *Service) closeIf(name, member string, f func(*session) bool) {
 	partitions := slices.Collect(maps.Values(g.partitions))
 	s.mu.Unlock()
 	for _, p := range partitions {
-		p.release(member)
+		if release {
+			p.release(member)
+		}
 		s.dropIfUnused(p)
 	}
 }
 
-// disconnected closes the sessions of a connection that has ended.
+// disconnected closes the sessions of a connection that has ended. In a group with an order the locks remain, because
+// the member may still work on its records.
 func (s *Service) disconnected(c Conn) {
 	type name struct{ group, member string }
 	var ended []name
@@ -246,6 +250,6 @@ func (s *Service) disconnected(c Conn) {
 	}
 	s.mu.Unlock()
 	for _, n := range ended {
-		s.closeIf(n.group, n.member, func(x *session) bool { return x.conn == c })
+		s.closeIf(n.group, n.member, s.Settings(n.group).Order == window.Unordered, func(x *session) bool { return x.conn == c })
 	}
 }

@@ -36,7 +36,13 @@ type Stats struct {
 	WaitingDeadLetters int64  `json:"waitingDeadLetters"`
 	DeadLetterWaitMs   int64  `json:"deadLetterWaitMs"`
 	DeadLetterError    string `json:"deadLetterError,omitempty"`
-	// OnlyCounters is true if the share partition is not loaded. Only the three counters are then valid.
+	// Deleted counts the offsets that were deleted from the log before the group had finished them.
+	Deleted int64 `json:"deleted"`
+	// Stopped are those of the delayed records that have reached the delivery limit, and block their keys.
+	Stopped int64 `json:"stopped"`
+	// StillMs is the time for which records have been locked, claimed or delayed, and none was finished.
+	StillMs int64 `json:"stillMs"`
+	// OnlyCounters is true if the share partition is not loaded. Only the counters are then valid.
 	OnlyCounters bool `json:"-"`
 }
 
@@ -71,6 +77,9 @@ func (p *Partition) stats() (Stats, bool) {
 	x := p.counters.stats(p.key)
 	x.Start, x.Available, x.Acquired, x.Acknowledged, x.Archived = p.window.Start(), c.Available, c.Acquired, c.Acknowledged, c.Archived
 	x.Claimed, x.Delayed, x.Blocked = c.Claimed, c.Delayed, c.Blocked
+	if x.Stopped = c.Stopped; c.Acquired+c.Claimed+c.Delayed > 0 {
+		x.StillMs = p.service.Clock() - p.movedAt
+	}
 	if x.WaitingDeadLetters = c.Archiving; p.letters.writing {
 		x.DeadLetterWaitMs = p.service.Clock() - p.letters.since
 	}

@@ -25,8 +25,9 @@ import (
 //   - A request that has to wait is processed again when the log grows, when another member has
 //     released records, or when the share partition is loaded.
 //   - As in Fetch, the records are sent from the file to the socket without a copy. For a group with
-//     an order by key, each batch is also read once for its keys (share_keys.go), and scattered
-//     records are copied (share_filter.go).
+//     an order by key, each batch is also read once for its keys (share_keys.go). For a group with any of
+//     gregor's options, small parts of batches are copied (share_filter.go).
+//   - With an order, the reply also waits until the deliveries are stored.
 //   - The first batch in the response is complete, even if it exceeds MaxBytes.
 //   - If several members wait for the same partition, a change wakes only one of them. If this
 //     member leaves records for others, it wakes the next member.
@@ -67,13 +68,14 @@ type shareFetchCall struct {
 	parts         []sharePart
 
 	maxBytes int           // of the records in the response
+	alone    bool          // as in window.Request
 	filtered int           // bytes of the records that are copied
 	pause    time.Duration // that the client's quota demands
 
 	deadline   time.Time
 	last       atomic.Bool // the next attempt must reply, even if there are no records
 	waiter     atomic.Pointer[wait.Waiter]
-	unfinished atomic.Int32 // number of unfinished steps, at most 2
+	unfinished atomic.Int32 // number of unfinished steps
 }
 
 func (h *shareFetch) handle(c *conn.Call, req *kmsg.ShareFetchRequest) {
@@ -203,6 +205,9 @@ func (f *shareFetchCall) refuseLater(err error) {
 
 // fetch acquires records. If there are none, it parks the request.
 func (f *shareFetchCall) fetch() {
+	if f.waiter.Load() != nil { // they may have changed during the wait
+		f.settings = f.h.groups.Settings(f.group)
+	}
 	records, bytes := f.req.MaxRecords, f.maxBytes
 	if records > 0 && bytes > 0 && f.h.quotas.ShareFetched(f.c, 0) > 0 {
 		f.finishFetch()
@@ -212,7 +217,25 @@ func (f *shareFetchCall) fetch() {
 		f.park()
 		return
 	}
-	first, waits := true, false
+	var waits, paused bool
+	if records > 0 && bytes > 0 && f.settings.HasOptions() {
+		waits, paused = f.acquireInTurn()
+	} else {
+		waits = f.acquireAll()
+	}
+	switch {
+	case !waits || f.last.Load():
+		f.finishFetch()
+	case paused:
+		f.awaitTurn()
+	default:
+		f.park()
+	}
+}
+
+// acquireAll acquires records of each partition in turn. It reports whether there are none, and some may come.
+func (f *shareFetchCall) acquireAll() (waits bool) {
+	records, bytes, first := f.req.MaxRecords, f.maxBytes, true
 	for i := range f.parts {
 		p := &f.parts[i]
 		if !p.fetches || p.err != nil {
@@ -226,11 +249,7 @@ func (f *shareFetchCall) fetch() {
 		}
 		waits = waits || p.err == nil
 	}
-	if first && waits && !f.last.Load() {
-		f.park()
-		return
-	}
-	f.finishFetch()
+	return first && waits
 }
 
 // enough reports whether the member can acquire enough records. Their size, for all partitions
@@ -253,19 +272,22 @@ func (f *shareFetchCall) enough(least int) bool {
 // call of Start, only the goroutine that fires the waiter may use the request.
 func (f *shareFetchCall) park() {
 	w := wait.New(1, f.wake)
-	first := f.waiter.Swap(w) == nil
 	for i := range f.parts {
 		if p := &f.parts[i]; p.fetches && p.err == nil {
 			p.replica.Waiters.AddMember(f.group, w, p.awaits, p.moved)
 		}
 	}
-	if first {
+	f.start(w, time.Until(f.deadline))
+}
+
+func (f *shareFetchCall) start(w *wait.Waiter, limit time.Duration) {
+	if f.waiter.Swap(w) == nil {
 		f.c.Notify(f.answerNow)
 	}
 	if f.last.Load() { // answerNow was called after the previous waiter had fired, so this waiter must fire now
 		w.Fire(wait.Enough)
 	}
-	w.Start(time.Until(f.deadline))
+	w.Start(limit)
 }
 
 func (f *shareFetchCall) wake(why wait.Reason) {
@@ -302,7 +324,27 @@ func (f *shareFetchCall) finishFetch() {
 			p.replica.Waiters.WakeMember(f.group)
 		}
 	}
+	if f.settings.Order != window.Unordered {
+		f.confirm()
+	}
 	f.finish()
+}
+
+// confirm adds a step for each partition with records, which stores their delivery. After a failure the member gets none of them.
+func (f *shareFetchCall) confirm() {
+	for i := range f.parts {
+		if p := &f.parts[i]; len(p.acquired) > 0 {
+			f.unfinished.Add(1)
+			p.share.Confirm(f.member, p.acquired, func(ok bool) {
+				if !ok {
+					p.acquired, p.filtered = nil, nil
+					p.release()
+					p.releaseKeys()
+				}
+				f.finish()
+			})
+		}
+	}
 }
 
 // maxPauseWithLocks is the longest pause of a member that has locked records.
@@ -317,8 +359,7 @@ func (f *shareFetchCall) throttle() {
 	f.c.Throttle(f.pause)
 }
 
-// finish is called twice: when the acknowledgements are finished, and when the fetch is finished. The
-// second call sends the reply.
+// finish is called at the end of each step. The last call sends the reply.
 func (f *shareFetchCall) finish() {
 	if f.unfinished.Add(-1) > 0 {
 		return

@@ -21,7 +21,7 @@ func newReadShareGroupStateSummary(parts Parts) Handle {
 			g.done()
 			return
 		}
-		if c.Exempt && receiveClaim(c, req, parts.Claims) {
+		if c.Exempt && (receiveClaim(c, req, parts.Claims) || receivePause(c, req, parts.ShareGroups)) {
 			return
 		}
 		for _, t := range req.Topics {

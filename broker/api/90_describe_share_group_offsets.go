@@ -14,6 +14,10 @@ import (
 // partition. v1: also the lag.
 func newDescribeShareGroupOffsets(p Parts) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.DescribeShareGroupOffsetsRequest) {
+		if query, found := conn.TagValue(&r.UnknownTags, extensions.JobsTag); found && len(r.Groups) == 1 {
+			listJobs(&p, c, r, query)
+			return
+		}
 		describes := p.Authorizer.describes(c)
 		visible := func(id ids.TopicID) bool {
 			t := p.Replicas.Image().Topics.ByID(id)

@@ -6,8 +6,12 @@ import (
 )
 
 // AlterShareGroupOffsets, version 0: changes the offsets from which an empty share group reads.
-func newAlterShareGroupOffsets(g Groups) Handle {
+func newAlterShareGroupOffsets(p Parts) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.AlterShareGroupOffsetsRequest) {
-		g.AlterShareGroupOffsets(r, func(resp *kmsg.AlterShareGroupOffsetsResponse) { c.Reply(resp) })
+		if change, found := jobChangeOf(r); found {
+			changeJob(&p, c, r, change)
+			return
+		}
+		p.Groups.AlterShareGroupOffsets(r, func(resp *kmsg.AlterShareGroupOffsetsResponse) { c.Reply(resp) })
 	})
 }

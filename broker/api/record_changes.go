@@ -52,6 +52,11 @@ func (s *Server) recordRequest(c *conn.Call, old any, req kmsg.Request, granted 
 	if s.auditor == nil {
 		return nil
 	}
+	if r, ok := req.(*kmsg.AlterShareGroupOffsetsRequest); ok {
+		if change, found := jobChangeOf(r); found {
+			old, req = nil, auditedJobChange{r, change}
+		}
+	}
 	client := clientOf(c)
 	return s.auditor.Request(&client, &c.Header, old, req, granted)
 }

@@ -70,7 +70,8 @@ func (h *shareFetch) acknowledge(access *access, group, member string, list []*s
 
 // acknowledgeable returns the share partition whose records the client may acknowledge. A broker that
 // has lost the leadership still accepts acknowledgements until the new leader has read the partition's
-// state. In a group with transactions, the new leader also accepts those for claimed and accepted records.
+// state. In a group with transactions, the new leader also accepts those for claimed and accepted records, and in a
+// group with an order those for locked records.
 func (h *shareFetch) acknowledgeable(access *access, k sharestate.Key) (*sharegroup.Partition, error) {
 	t := h.replicas.Image().Topics.ByID(k.TopicID)
 	if t == nil {
@@ -79,7 +80,7 @@ func (h *shareFetch) acknowledgeable(access *access, k sharestate.Key) (*sharegr
 	if !access.topic(opRead, t.Name) {
 		return nil, kerr.TopicAuthorizationFailed
 	}
-	if h.groups.Settings(k.Group).Transactions {
+	if s := h.groups.Settings(k.Group); s.OutlastsLeader() {
 		h.loadIfLeader(k)
 	}
 	if p := h.groups.Known(k); p != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// With an order by key, records that were blocked follow later, a few from each batch. A client decodes all records of a
+// A member of a group with options may get only a few records of each batch. A client decodes all records of a
 // batch, so it would do several times its work. Such a response therefore has copies of the batches without the other
 // records, in the form that compaction leaves. The copies are optional: after any problem the log's batches are sent.
 
@@ -31,10 +31,10 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// filter replaces the slice of the log by copies, if a quarter of its records are not acquired and the copies are no
+// filter replaces the slice of the log by copies, if a quarter of the offsets that it covers are not acquired and the copies are no
 // larger than `most` bytes. The caller must call releaseKeys after it has used p.filtered.
-func (p *sharePart) filter(most int) {
-	if covered := p.acquired[len(p.acquired)-1].Last - p.acquired[0].First + 1; ids.Offset(p.count())*4 > covered*3 {
+func (p *sharePart) filter(covered ids.Offset, most int) {
+	if ids.Offset(p.count())*4 > covered*3 {
 		return
 	}
 	b, s := p.buffers(), &p.res.Slice
@@ -57,7 +57,7 @@ func (p *sharePart) filter(most int) {
 		for len(wanted) > 0 && wanted[0].Last < h.Base {
 			wanted = wanted[1:]
 		}
-		if len(wanted) > 0 && wanted[0].First <= h.Last && !b.appendFiltered(h.Base, v, wanted) {
+		if len(wanted) > 0 && wanted[0].First <= h.Last && (h.Legacy || !b.appendFiltered(h.Base, v, wanted)) {
 			b.filtered = append(b.filtered, v...)
 		}
 	}
@@ -77,7 +77,7 @@ func (b *keyBuffers) appendFiltered(base ids.Offset, v batch.View, wanted []wind
 		b.plain, records = plain, plain
 	}
 	out, count := append(b.filtered, v[:batch.HeaderSize]...), uint32(0)
-	for last := ids.Offset(-1); len(records) > 0; {
+	for last := ids.Offset(-1); len(records) > 0 && len(wanted) > 0; {
 		size, delta := recordSizeAndDelta(records)
 		if size == 0 || delta <= last {
 			return false

@@ -30,6 +30,7 @@ type sharePart struct {
 	res      replica.ReadResult
 	batches  []window.Batch // the batches in res.Slice
 	ends     []int          // ends[i] is the end of batches[i] in res.Slice
+	jobs     jobFinder
 	keys     *keyBuffers
 	filtered []byte // batches that are sent instead of res.Slice; the memory belongs to keys
 
@@ -82,12 +83,14 @@ func (p *sharePart) acquire(f *shareFetchCall, count int32, bytes int, first boo
 	}
 	r := window.Request{
 		Member: f.member, MaxRecords: count, Exact: f.req.ShareAcquireMode == 1, BatchSize: f.req.BatchSize, Now: f.h.groups.Clock(),
+		Alone: f.alone,
 	}
+	p.jobs.begin(f)
 	var grows bool
 	p.acquired, grows, p.err = p.share.Acquire(&r, p.read, p)
 	if len(p.acquired) > 0 {
-		if p.trim(); f.settings.Order == window.ByKey {
-			p.filter(maxFilteredBytes - f.filtered)
+		if covered := p.trim(); f.settings.HasOptions() {
+			p.filter(covered, maxFilteredBytes-f.filtered)
 			f.filtered += len(p.filtered)
 		}
 		if p.filtered == nil {
@@ -194,7 +197,7 @@ func (p *sharePart) release() {
 // aborted transaction is therefore skipped in few calls.
 func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) {
 	p.release()
-	p.batches, p.ends = p.batches[:0], p.ends[:0]
+	p.batches, p.ends, p.jobs.parts = p.batches[:0], p.ends[:0], p.jobs.parts[:0]
 	p.options.From = from
 	p.res, err = p.replica.Read(p.options)
 	r.LogStart = p.res.LogStart
@@ -215,27 +218,36 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 		if err != nil {
 			return r, p.replica.ReportDamage(err)
 		}
-		b := window.Batch{First: h.Base, Last: h.Last, Aborted: aborted.Contain(&h)}
+		b := window.Batch{First: h.Base, Last: h.Last, Aborted: aborted.Contain(&h) || p.jobs.on && h.Control()}
 		if b.Aborted {
 			to += h.Next() - max(next, h.Base)
+		}
+		if p.jobs.on {
+			if err := p.findJobs(b, &h, pos, from, to); err != nil {
+				return r, p.replica.ReportDamage(err)
+			}
 		}
 		next = h.Next()
 		p.batches, p.ends = append(p.batches, b), append(p.ends, int(pos-p.res.Slice.Off)+h.Size)
 	}
-	r.Batches = p.batches
+	if r.Batches = p.batches; p.jobs.on {
+		r.Batches = p.jobs.parts
+	}
 	return r, nil
 }
 
-// trim reduces the slice to the batches between the first and the last acquired record.
-func (p *sharePart) trim() {
+// trim reduces the slice to the batches between the first and the last acquired record. It returns the number of their offsets.
+func (p *sharePart) trim() ids.Offset {
 	first, last := p.acquired[0].First, p.acquired[len(p.acquired)-1].Last
 	start, i := 0, 0
 	for ; p.batches[i].Last < first; i++ {
 		start = p.ends[i]
 	}
+	base := p.batches[i].First
 	for i+1 < len(p.batches) && p.batches[i+1].First <= last {
 		i++
 	}
 	p.res.Slice.Off += int64(start)
 	p.res.Slice.Len = p.ends[i] - start
+	return p.batches[i].Last + 1 - base
 }

@@ -180,7 +180,7 @@ func shareRoutes(p Parts) []route {
 		{apikey.DeleteShareGroupState, newDeleteShareGroupState(p.ShareStates, p.Authorizer)},
 		{apikey.ReadShareGroupStateSummary, newReadShareGroupStateSummary(p)},
 		{apikey.DescribeShareGroupOffsets, newDescribeShareGroupOffsets(p)},
-		{apikey.AlterShareGroupOffsets, newAlterShareGroupOffsets(p.Groups)},
+		{apikey.AlterShareGroupOffsets, newAlterShareGroupOffsets(p)},
 		{apikey.DeleteShareGroupOffsets, newDeleteShareGroupOffsets(p.Groups)},
 	}
 }

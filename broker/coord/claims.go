@@ -53,6 +53,8 @@ func (c *Claims) Send(r claims.Request, done func(claims.Reply)) {
 	img := c.Image()
 	tp, links := c.route(img, r)
 	switch p := img.Topics.Partition(tp); {
+	case r.Op == claims.List && !c.transactional(r.Key.Group) && (p == nil || ignoresClaims(img.Cluster.Broker(p.Leader))):
+		done(claims.Reply{Status: claims.Done})
 	case p == nil || p.Leader == ids.NoNode:
 		done(claims.Reply{})
 	case p.Leader == c.Node:
@@ -66,6 +68,8 @@ func (c *Claims) Send(r claims.Request, done func(claims.Reply)) {
 		go func() { done(c.exchange(links, p.Leader, tp, r)) }()
 	}
 }
+
+func ignoresClaims(b *image.Broker) bool { return b != nil && !b.Incarnation.KeepsQueueSettings() }
 
 // route returns the partition whose leader receives a request. Its topic is empty if it does not exist.
 func (c *Claims) route(img *image.Image, r claims.Request) (tp ids.TopicPartition, _ *peers) {

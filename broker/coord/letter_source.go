@@ -23,9 +23,10 @@ const (
 	maxLetterBytes      = 256 << 20 // a log accepts no larger batch
 )
 
-// causeTexts are the values of the header __dlq.errors.message, as in Kafka.
+// causeTexts are the values of the header __dlq.errors.message. The first two are Kafka's.
 var causeTexts = map[window.Cause]string{
-	window.Rejected: "Offset rejected by client.", window.Undeliverable: "Offset delivery count exceeded the threshold."}
+	window.Rejected: "Offset rejected by client.", window.Undeliverable: "Offset delivery count exceeded the threshold.",
+	window.TooOld: "The record is older than gregor.share.max.age.ms.", window.Skipped: "An operator has skipped the record."}
 
 var errRecordGone = errors.New("the record was deleted from its topic before it could be copied")
 

@@ -7,13 +7,13 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/sharegroup/window"
+	"go.uber.org/zap"
 )
 
 // shareGroups connects the share groups of this broker with its replicas and settings.
@@ -23,15 +23,18 @@ type shareGroups struct {
 }
 
 // NewShareGroups returns the service from which members of share groups read this broker's partitions.
-// The parameter `letters` may be nil. The function `clock` returns a time in ms that never decreases.
-func NewShareGroups(b Broker, states sharestate.Persister, coordinators claims.Send, letters *DeadLetters, clock func() int64) *sharegroup.Service {
+// The parameters `others` and `letters` may be nil. The function `clock` returns a time in ms that never decreases.
+func NewShareGroups(b Broker, states sharestate.Persister, others *Claims, letters *DeadLetters, clock func() int64) *sharegroup.Service {
 	g := shareGroups{b, letters}
 	o := sharegroup.Options{
-		States: states, Coordinators: coordinators, Settings: g.settings, StartOffset: g.startOffset, Changed: g.changed, Clock: clock,
+		States: states, Settings: g.settings, StartOffset: g.startOffset, Changed: g.changed, Clock: clock, Now: b.Now,
 		MaxSessions: int(b.Config().Int(prop.GroupShareMaxShareSessions)),
 	}
 	if letters != nil {
-		o.WriteDeadLetters = letters.Write
+		o.WriteDeadLetters, o.Deleted = letters.Write, g.warnOfDeleted
+	}
+	if others != nil {
+		o.Coordinators, o.Peers = others.Send, sharePeers{b, others.toCoordinators}
 	}
 	return sharegroup.New(o)
 }
@@ -59,8 +62,12 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 		},
 		ReadCommitted: own[prop.ShareIsolationLevel.Name()] == "read_committed",
 	}
-	s.Transactions = replica.AllowsClaims(own)
+	s.Transactions, s.NamesTransactions = replica.AllowsClaims(own), own[prop.GregorShareTransactionsEnable.Name()] != ""
 	s.Order = shareOrders[strings.TrimSpace(own[prop.GregorShareOrder.Name()])]
+	if s.Order != window.Unordered {
+		s.PerKey, s.Block = groupInt(own, prop.GregorShareOrderMaxRecords), groupBool(own, prop.GregorShareOrderBlockEnable)
+	}
+	s.MaxAgeMs = groupInt(own, prop.GregorShareMaxAgeMs)
 	if s.BackoffMs = groupInt(own, prop.GregorShareRetryBackoffMs); s.BackoffMs > 0 {
 		s.MaxBackoffMs = groupInt(own, prop.GregorShareRetryBackoffMaxMs)
 	}
@@ -78,6 +85,19 @@ func groupInt(own map[string]string, key prop.Int) int32 {
 	}
 	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
 	return int32(n)
+}
+
+// groupBool returns the value of a group key whose default is false.
+func groupBool(own map[string]string, key prop.Bool) bool {
+	return strings.EqualFold(strings.TrimSpace(own[key.Name()]), "true")
+}
+
+func (g shareGroups) warnOfDeleted(k sharestate.Key, within window.Range, count int64) {
+	if t := g.Image().Topics.ByID(k.TopicID); t != nil {
+		g.letters.Logger.Warn("records were deleted before a share group had finished them; raise the topic's retention, or add members",
+			zap.String("group", k.Group), zap.String("topic", t.Name), zap.Int32("partition", k.Partition),
+			zap.Int64("firstOffset", int64(within.First)), zap.Int64("lastOffset", int64(within.Last)), zap.Int64("offsets", count))
+	}
 }
 
 // changed wakes a member that waits for records of the partition.

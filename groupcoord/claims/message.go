@@ -43,14 +43,14 @@ type Status int8
 const (
 	Unavailable Status = iota // no decision; the request may have had an effect, and may be repeated
 	Done
-	Refused // of Hold: a record is finished, or was never handed out
+	Refused // of Hold: a record is finished, was never handed out, or would overtake another one
 )
 
 // Reply is the answer to a Request.
 type Reply struct {
 	Status     Status
 	StateEpoch int32   // of Hold
-	Claims     []Claim // of List
+	Claims     []Claim // of List; of Hold: those with earlier records of the same keys, each with its first range
 }
 
 // Send delivers a request and returns at once. It calls done exactly once, on any goroutine and perhaps

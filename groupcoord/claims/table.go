@@ -46,6 +46,12 @@ type Entry struct {
 	Key      sharestate.Key
 	producer Producer
 	phase    phase
+	after    []int64 // ids of the claims that were committed, or open in the same transaction, when this one was reserved
+}
+
+// Follows reports whether a reserved claim cannot be committed without all of the given ones.
+func (e *Entry) Follows(list []Claim) bool {
+	return !slices.ContainsFunc(list, func(c Claim) bool { return !slices.Contains(e.after, c.ID) })
 }
 
 // Reserved reports whether the claim is in its table, and has no record in the log.
@@ -83,7 +89,11 @@ type Table struct {
 func (t *Table) Reserve(p Producer, list []Accepted, newID func() int64) ([]*Entry, error) {
 	var out []*Entry
 	for _, a := range list {
+		var after []int64
 		for _, e := range t.byKey[a.Key] {
+			if e.phase == committed || e.phase == open && e.producer == p {
+				after = append(after, e.ID)
+			}
 			switch {
 			case !e.Ranges.Overlaps(a.Ranges):
 			case e.producer != p || e.phase == committed:
@@ -95,7 +105,7 @@ func (t *Table) Reserve(p Producer, list []Accepted, newID func() int64) ([]*Ent
 			}
 		}
 		if len(a.Ranges) > 0 {
-			out = append(out, &Entry{Claim: Claim{ID: newID(), StateEpoch: UnknownEpoch, Ranges: a.Ranges}, Key: a.Key, producer: p})
+			out = append(out, &Entry{Claim: Claim{ID: newID(), StateEpoch: UnknownEpoch, Ranges: a.Ranges}, Key: a.Key, producer: p, after: after})
 		}
 	}
 	for _, e := range out {
@@ -128,7 +138,7 @@ func (t *Table) Replay(k *records.ShareClaimKey, v *records.ShareClaimValue, pro
 		if e := t.byKey[key][i]; v == nil {
 			t.remove(e)
 		} else if e.phase == reserved {
-			e.phase, e.StateEpoch = open, v.StateEpoch
+			e.phase, e.StateEpoch, e.after = open, v.StateEpoch, nil
 		}
 		return nil
 	}

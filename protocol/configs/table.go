@@ -122,7 +122,8 @@ var topicSynonyms = map[string]string{
 var groupOnly = map[string]bool{"share.auto.offset.reset": true, "share.isolation.level": true,
 	"share.renew.acknowledge.enable": true, "errors.deadletterqueue.topic.name": true, "errors.deadletterqueue.copy.record.enable": true,
 	"streams.assignor.name": true, "gregor.share.order": true, "gregor.share.retry.backoff.max.ms": true,
-	"gregor.share.retry.backoff.ms": true, "gregor.share.transactions.enable": true}
+	"gregor.share.retry.backoff.ms": true, "gregor.share.transactions.enable": true, "gregor.share.max.age.ms": true,
+	"gregor.share.order.block.enable": true, "gregor.share.order.max.records": true}
 
 func synonymsOf(kind Kind, name string) []Synonym {
 	switch kind {

@@ -41,8 +41,14 @@ var groupKeys = []row{
 // ownGroupKeys are the group keys that Apache Kafka does not have. They are internal, so that DescribeConfigs returns
 // them only if they are set.
 var ownGroupKeys = []row{
+	{"gregor.share.max.age.ms", Int, "0", atLeast(0), Medium, ClusterWide, acts | internal,
+		"Age, in ms since its timestamp, at which a share group gives a record up instead of delivering it. 0 for no limit."},
 	{"gregor.share.order", String, "none", oneOf("none", "partition", "key"), Medium, ClusterWide, acts | internal,
 		"Which records a share group processes in order: none, all of a partition, or those of a partition that have the same key."},
+	{"gregor.share.order.block.enable", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
+		"In a share group with an order, keep a record that reaches the delivery limit. It blocks its key until it is skipped or retried."},
+	{"gregor.share.order.max.records", Int, "1", atLeast(1), Medium, ClusterWide, acts | internal,
+		"Records of one key that a member of a share group with an order gets at once. Above 1, a member that releases a record must release the later ones of its key."},
 	{"gregor.share.retry.backoff.max.ms", Int, "900000", atLeast(0), Medium, ClusterWide, acts | internal,
 		"Longest time, in ms, to which gregor.share.retry.backoff.ms is doubled."},
 	{"gregor.share.retry.backoff.ms", Int, "0", atLeast(0), Medium, ClusterWide, acts | internal,

@@ -23,6 +23,12 @@ const (
 	// MarkerWaitTag of a transaction in a DescribeTransactions response says since when its markers wait (int64, ms since
 	// 1970), and why (text). It is sent unasked, if markers have failed or are slow.
 	MarkerWaitTag = 1_000_006
+	// TurnTag of ReadShareGroupStateSummary has a sharegroup.Pause as JSON, and the request has no topics. The response has
+	// the empty field if the member is not free.
+	TurnTag = 1_000_007
+	// JobsTag in DescribeShareGroupOffsets has a sharegroup.JobQuery as JSON, and in AlterShareGroupOffsets a
+	// sharegroup.JobChange. Both requests then have no topics, and their responses have a sharegroup.JobList.
+	JobsTag = 1_000_008
 
 	// LogEndsTag of a BrokerHeartbeat request has the broker's records.LogEnd entries.
 	LogEndsTag = 1_000_010

@@ -38,6 +38,7 @@ var (
 	errShort   = errors.New("ends within a field")
 	errVarint  = errors.New("varint too long")
 	errLength  = errors.New("impossible length")
+	errString  = errors.New("a string has more than 32,767 bytes")
 	errNull    = errors.New("null where none may be")
 	errTags    = errors.New("too many tagged fields")
 	errTagSize = errors.New("tagged field of a wrong size")
@@ -70,6 +71,9 @@ func check(d direction, key apikey.Key, version int16, body []byte, limit int64)
 	s.shape(sh)
 	if s.err == nil {
 		return s.pos, nil
+	}
+	if s.err == errString && key == apikey.TxnOffsetCommit {
+		s.err = fmt.Errorf(`%w; if it claims records of a share group, write ranges such as "accept:0-499", or lower max.poll.records`, s.err)
 	}
 	kind := ErrMalformed
 	if s.err == errBudget {
@@ -199,7 +203,7 @@ func (s *scan) string(o *op) {
 	switch {
 	case s.err != nil || n <= 0:
 	case n > maxString:
-		s.fail(errLength)
+		s.fail(errString)
 	default:
 		s.pos += n
 		s.charge(int64(n + n/8 + 16)) // the copy, rounded up like the allocator does

@@ -103,7 +103,8 @@ func (w *Window) check(member string, a *Ack, s *Settings) error {
 		}
 		for i := w.find(p.from); i < len(w.runs) && w.runs[i].first < p.to; i++ {
 			r := &w.runs[i]
-			if !r.ignores(member, p.kind, s) && (!r.lockedBy(member) || p.kind == Accept && r.wasClaimed && s.Transactions) {
+			needsCommit := s.Transactions && (r.wasClaimed || r.member == unknownMember) // an earlier leader may have aborted a claim
+			if !r.ignores(member, p.kind, s) && (!r.lockedBy(member) || p.kind == Accept && needsCommit) {
 				return ErrRecordState
 			}
 		}
@@ -141,7 +142,7 @@ func (w *Window) acknowledge(member string, p part, s *Settings, now int64, out 
 
 // afterRelease returns the state of a record after its lock is released.
 func (r *record) afterRelease(s *Settings) state {
-	if r.deliveries >= s.MaxDeliveries {
+	if r.deliveries >= s.MaxDeliveries && !r.unconfirmed && !s.Block {
 		return r.giveUp(Undeliverable, s)
 	}
 	return available

@@ -1,14 +1,17 @@
 package window
 
 import (
+	"math"
+
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// Batch is a record batch in the log.
+// Batch is a record batch in the log, or a part of one.
 type Batch struct {
 	First, Last ids.Offset
-	Aborted     bool // the group does not read this batch, because its transaction was aborted
+	Aborted     bool // the group does not read this batch, because its transaction was aborted or it has no records
+	TooOld      bool // the records have reached the maximum age
 }
 
 // Request is a member's request for records.
@@ -17,8 +20,10 @@ type Request struct {
 	MaxRecords int32
 	// If Exact is true, at most MaxRecords records are acquired (ShareAcquireMode record_limit, KIP-1206).
 	// If Exact is false, the last record batch is acquired completely, even if there are then more than
-	// MaxRecords records.
+	// MaxRecords records. In a group with options, every request is exact.
 	Exact bool
+	// Alone is true if the member has no other record of any partition, and gets none until it has answered.
+	Alone bool
 	// BatchSize limits the number of records in one element of type Acquired. When an element has at least
 	// BatchSize records, the next record batch begins a new element.
 	BatchSize int32
@@ -34,7 +39,7 @@ type Acquired struct {
 // Next returns the range of offsets that a member must read to acquire up to count records. The range
 // is empty if no record can be acquired until another record is released or finished.
 func (w *Window) Next(count int32, s *Settings) (from, to ids.Offset) {
-	if s.overtakes() {
+	if s.HasOptions() {
 		w.overtaken = true
 		return w.nextReady(count, s)
 	}
@@ -82,16 +87,17 @@ func (w *Window) LockedAt(member string, s *Settings) (ms int64, ok bool) {
 // an offset, compaction has removed the record. Acquire archives such records and the records of
 // aborted batches. The result `skipped` contains these changes.
 func (w *Window) Acquire(r *Request, s *Settings, from ids.Offset, batches []Batch) (got []Acquired, skipped []sharestate.Batch) {
-	a := acquisition{Request: r, w: w, s: s, pos: max(from, w.Start()), left: ids.Offset(r.MaxRecords)}
-	if s.overtakes() {
+	a := acquisition{Request: *r, w: w, s: s, pos: max(from, w.Start()), left: ids.Offset(r.MaxRecords)}
+	if s.HasOptions() {
+		a.Exact = true
 		a.prepare(batches[len(batches)-1].Last + 1)
 	}
 	for _, b := range batches {
-		if a.skip(b.First); b.Aborted {
-			a.skip(b.Last + 1)
+		if a.skip(b.First, false); b.Aborted || b.TooOld {
+			a.skip(b.Last+1, b.TooOld)
 			continue
 		}
-		if s.overtakes() {
+		if s.HasOptions() {
 			a.acquireReady(b.Last + 1)
 		} else {
 			a.acquire(b.Last + 1)
@@ -99,7 +105,7 @@ func (w *Window) Acquire(r *Request, s *Settings, from ids.Offset, batches []Bat
 		if a.done || a.left <= 0 {
 			break
 		}
-		if n := len(a.got); n > 0 && !r.Exact {
+		if n := len(a.got); n > 0 && !a.Exact {
 			a.full = a.got[n-1].Last-a.got[n-1].First+1 >= ids.Offset(r.BatchSize)
 		}
 	}
@@ -117,7 +123,7 @@ func (w *Window) Acquire(r *Request, s *Settings, from ids.Offset, batches []Bat
 
 // acquisition is the state of one call of Acquire.
 type acquisition struct {
-	*Request
+	Request
 	w       *Window
 	s       *Settings
 	pos     ids.Offset // the records before this offset were handled
@@ -127,11 +133,12 @@ type acquisition struct {
 	got     []Acquired
 	full    bool // the last element of the result got has BatchSize records
 	skipped changes
-	ready   []Range // with an order or a delay: the records that may still be acquired
+	ready   []Range // with options: the records that may still be acquired
 }
 
-// skip archives the available records from a.pos up to an offset, which is exclusive.
-func (a *acquisition) skip(to ids.Offset) {
+// skip archives the available records from a.pos up to an offset, which is exclusive. Only records that are too old get a
+// dead letter.
+func (a *acquisition) skip(to ids.Offset, tooOld bool) {
 	if to <= a.pos {
 		return
 	}
@@ -145,8 +152,12 @@ func (a *acquisition) skip(to ids.Offset) {
 		if i+1 < len(runs) {
 			end = runs[i+1].first
 		}
-		a.skipped.add(runs[i].first, end, archived, runs[i].deliveries)
-		runs[i].setState(archived)
+		next := archived
+		if tooOld {
+			next = runs[i].giveUp(TooOld, a.s)
+		}
+		a.skipped.add(runs[i].first, end, next, runs[i].deliveries)
+		runs[i].setState(next)
 	}
 	a.pos = to
 }
@@ -195,6 +206,9 @@ func (a *acquisition) limit(r *record, n ids.Offset) (_ ids.Offset, last bool) {
 	if a.Exact {
 		n = min(n, a.left)
 	}
+	if a.s.HasOptions() {
+		return a.limitAlone(r, n)
+	}
 	most := a.s.MaxDeliveries
 	slow := max(2, (most+1)/2)
 	final := most > 2 && r.deliveries >= most-1
@@ -217,7 +231,8 @@ func (a *acquisition) limit(r *record, n ids.Offset) (_ ids.Offset, last bool) {
 // lock acquires the records in [a.pos, to), which have the state r.
 func (a *acquisition) lock(to ids.Offset, r record) {
 	r.member, r.deadline, r.state, r.next = a.Member, a.Now+a.s.LockMs, acquired, acquired
-	r.deliveries++
+	// A record can exceed the delivery limit, and the highest count is reserved for Merge.
+	r.deliveries, r.unconfirmed = min(r.deliveries, math.MaxInt16-2)+1, a.s.Order != Unordered
 	runs := a.w.runsBetween(a.pos, to)
 	for i := range runs {
 		runs[i].record = r

@@ -7,10 +7,11 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// Errors of Claim, besides ErrNotDelivered.
+// Errors of Claim and Preceding, besides ErrNotDelivered.
 var (
-	ErrFinished = errors.New("a record is already finished")
-	ErrClaimed  = errors.New("another transaction has claimed a record")
+	ErrFinished  = errors.New("a record is already finished")
+	ErrClaimed   = errors.New("another transaction has claimed a record")
+	ErrOvertakes = errors.New("an earlier record with the same key is not finished")
 )
 
 // Range is the offsets from First to Last.

@@ -5,6 +5,7 @@ type Count struct {
 	Available, Acquired, Acknowledged, Archived int64
 	Archiving                                   int64 // those of Archived that wait for their dead letter
 	Claimed, Delayed                            int64
+	Stopped                                     int64 // those of Delayed that have reached the delivery limit
 	Blocked                                     int64 // records that wait for another record with their key; they are not in Available
 	// Expires is the earliest deadline of a lock, in ms. It is 0 if no record is locked.
 	Expires int64
@@ -19,7 +20,9 @@ func (w *Window) Count(s *Settings) (c Count) {
 		case available:
 			c.Available += n
 		case delayed:
-			c.Delayed += n
+			if c.Delayed += n; r.stopped(s) {
+				c.Stopped += n
+			}
 		case claimed:
 			c.Claimed += n
 		case acquired:

@@ -15,6 +15,8 @@ const (
 	Unknown Cause = iota
 	Rejected
 	Undeliverable // the record was delivered as often as the group allows
+	TooOld        // the record has reached the maximum age
+	Skipped       // by an operator
 )
 
 // DeadLetter is a range of records to write to the group's dead-letter topic (KIP-1191).

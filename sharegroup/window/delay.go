@@ -1,6 +1,7 @@
 package window
 
 import (
+	"math"
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/backoff"
@@ -9,6 +10,9 @@ import (
 // due returns the time, in ms, at which a delayed record becomes available. It is computed from the current settings,
 // so that a change of them also applies to records that already wait.
 func (r *record) due(s *Settings) int64 {
+	if r.stopped(s) {
+		return math.MaxInt64
+	}
 	if s.BackoffMs == 0 {
 		return r.deadline
 	}
@@ -19,20 +23,13 @@ func (r *record) due(s *Settings) int64 {
 
 // unlock changes the state of a record whose lock or claim has ended.
 func (r *record) unlock(to state, s *Settings, now int64) {
-	if r.setState(to); to == available && s.BackoffMs > 0 {
+	if r.setState(to); to == available && (s.BackoffMs > 0 || r.stopped(s)) {
 		r.state, r.next, r.deadline = delayed, delayed, now
 	}
 }
 
-// RestartDelays is called after New. The stored state has no times, so each record that was delivered before waits for
-// its whole delay again. The caller must then call Expire.
-func (w *Window) RestartDelays(s *Settings, now int64) {
-	for i := range w.runs {
-		if r := &w.runs[i]; r.free() && r.deliveries > 0 {
-			r.unlock(available, s, now)
-		}
-	}
-}
+// stopped reports whether a record that is not locked blocks its key until an operator decides.
+func (r *record) stopped(s *Settings) bool { return s.Block && r.deliveries >= s.MaxDeliveries }
 
 // HasRetries reports whether a record waits for its next delivery.
 func (w *Window) HasRetries() bool {

@@ -23,7 +23,8 @@ type keyIndex struct {
 	// marks is a hash table with linear probing, which is filled again for each selection. A Go map takes several
 	// times as long for that. A slot has the bits of a hash above markBits, and a mark.
 	marks   []uint64
-	members int // that read from the partition
+	taken   map[uint64]int32 // records of each key with the mark keyTaken
+	members int              // that read from the partition
 }
 
 // Marks of a key during a selection. An empty slot has none.
@@ -100,6 +101,7 @@ func (w *Window) markBusyKeys() (different int) {
 		x.marks = x.marks[:size]
 		clear(x.marks)
 	}
+	clear(x.taken)
 	kept, i, start := x.keys[:0], 0, w.Start()
 	for _, k := range x.keys {
 		mark := keyFree
@@ -129,23 +131,37 @@ func (w *Window) markBusyKeys() (different int) {
 
 // collect adds the available records in [from, to) to a selection, except those whose key is blocked. The keys before
 // `from` belong to records that wait, and become blocked. It returns the keys that it has not looked at.
-func (x *keyIndex) collect(q *selection, keys []Key, from, to ids.Offset) []Key {
+func (x *keyIndex) collect(q *selection, keys []Key, from, to ids.Offset, retry bool) []Key {
 	for ; len(keys) > 0 && keys[0].Offset < to && q.wants(from); keys = keys[1:] {
 		k := keys[0]
 		s := x.slot(k.Hash)
 		switch mark := *s & markBits; {
 		case k.Offset < from:
 			*s |= keyBlocked
-		case mark == keyBlocked || mark == keyFree && q.keys == 0:
+		case mark == keyBlocked || mark == keyFree && q.keys == 0 || mark == keyTaken && retry:
+			*s |= keyBlocked
 			q.add(from, k.Offset)
 			from = k.Offset + 1
-		case mark == keyFree:
-			*s = *s&^markBits | keyTaken
-			q.keys--
+		case q.perKey > 0:
+			if mark == keyFree {
+				q.keys--
+			}
+			if *s = *s&^markBits | keyTaken; retry || q.perKey == 1 || x.take(k.Hash) == q.perKey {
+				*s |= keyBlocked
+			}
 		}
 	}
 	q.add(from, to)
 	return keys
+}
+
+// take counts a selected record, and returns the number for its key.
+func (x *keyIndex) take(hash uint64) int32 {
+	if x.taken == nil {
+		x.taken = map[uint64]int32{}
+	}
+	x.taken[hash]++
+	return x.taken[hash]
 }
 
 // countBlocked moves the records that wait for another record from c.Available to c.Blocked. With ByKey it also counts

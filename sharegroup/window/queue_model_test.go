@@ -19,6 +19,7 @@ type job struct {
 	at          int64  // the end of the lock, or the beginning of the delay
 	deliveries  int16
 	wasClaimed  bool
+	unconfirmed bool
 	key         uint64 // 0 for none
 	absent      bool   // removed by compaction, or aborted
 }
@@ -47,11 +48,19 @@ func (m *queueModel) store(changes []sharestate.Batch) {
 	m.stored.Batches = sharestate.Combine(m.stored.Batches, slices.Concat(m.w.Merge(), changes), m.w.Start())
 }
 
+func (m *queueModel) sameKey(a, b int) bool {
+	return m.s.Order == ByPartition || m.s.Order == ByKey && m.jobs[a].key != 0 && m.jobs[a].key == m.jobs[b].key
+}
+
+func (m *queueModel) comesAlone(o int) bool {
+	return m.s.HasOptions() && 2*m.jobs[o].deliveries >= m.s.MaxDeliveries
+}
+func (m *queueModel) stopped(j *job) bool { return m.s.Block && j.deliveries >= m.s.MaxDeliveries }
+
 // blocked reports whether the order forbids to acquire a record, unless the earlier available records come with it.
 func (m *queueModel) blocked(o int) bool {
 	for i, j := range m.jobs {
-		same := m.s.Order == ByPartition || m.s.Order == ByKey && j.key != 0 && j.key == m.jobs[o].key
-		if same && (j.state == acquired || j.state == claimed || j.state == delayed && i < o) {
+		if m.sameKey(i, o) && (j.state == acquired || j.state == claimed || j.state == delayed && i < o) {
 			return true
 		}
 	}
@@ -110,7 +119,7 @@ func (m *queueModel) fetch(r *Request) []Acquired {
 }
 
 func (m *queueModel) acquire() {
-	r := &Request{Member: m.name("abc"), MaxRecords: int32(1 + m.n(20)), Exact: m.n(1) == 0, BatchSize: 10, Now: m.now}
+	r := &Request{Member: m.name("abc"), MaxRecords: int32(1 + m.n(20)), Exact: m.n(1) == 0, BatchSize: 10, Now: m.now, Alone: m.n(1) == 0}
 	m.w.Spread(1 + m.n(2))
 	got := m.fetch(r)
 	first, locks, taken := -1, 0, map[int]bool{}
@@ -118,12 +127,16 @@ func (m *queueModel) acquire() {
 		if first < 0 && j.state == available && !j.absent && !m.blocked(o) {
 			first = o
 		}
-		if j.state == acquired || j.state == claimed {
+		if j.state == acquired && j.owner != unknownMember || j.state == claimed {
 			locks++
 		}
 	}
 	full := locks >= int(m.s.MaxRecords)
-	if m.s.overtakes() && (first >= 0 && !full) != (len(got) > 0) || len(got) > 0 && int(got[0].First) != first {
+	waits := first >= 0 && !full && m.comesAlone(first) && !r.Alone
+	if waits && !m.w.NextComesAlone(&m.s) {
+		m.Fatalf("the window does not say that record %d comes alone", first)
+	}
+	if m.s.HasOptions() && (first >= 0 && !full && !waits) != (len(got) > 0) || len(got) > 0 && int(got[0].First) != first {
 		m.Fatalf("acquired %v with %d locks, and the first record that may be acquired is %d", got, locks, first)
 	}
 	for _, g := range got {
@@ -140,18 +153,41 @@ func (m *queueModel) acquire() {
 			taken[o] = true
 		}
 	}
-	if r.Exact && (len(taken) > int(r.MaxRecords) || m.s.overtakes() && !full && locks+len(taken) > int(m.s.MaxRecords)) {
+	if (r.Exact || m.s.HasOptions()) && (len(taken) > int(r.MaxRecords) || m.s.HasOptions() && !full && locks+len(taken) > int(m.s.MaxRecords)) {
 		m.Fatalf("acquired %v for %+v with %d locks", got, r, locks)
+	}
+	for o := range taken {
+		ofKey := int32(0)
+		for other := range taken {
+			if m.sameKey(o, other) {
+				ofKey++
+			}
+		}
+		if ofKey > m.s.PerKey || ofKey > 1 && m.jobs[o].deliveries > 0 || m.comesAlone(o) && len(taken) > 1 {
+			m.Fatalf("acquired %v: too many records with record %d, which is %+v", got, o, m.jobs[o])
+		}
+	}
+	sent := true
+	if m.s.Order != Unordered && len(got) > 0 {
+		if sent = m.n(7) < 7; sent {
+			m.store(Deliveries(got))
+		}
+		if m.w.Confirm(r.Member, got, sent) != sent {
+			m.Fatalf("the confirmation of %v is not %v", got, sent)
+		}
 	}
 	for o := range taken {
 		j := &m.jobs[o]
 		j.state, j.next, j.owner, j.at, j.deliveries = acquired, acquired, r.Member, m.now+m.s.LockMs, j.deliveries+1
+		if j.unconfirmed = !sent; !sent {
+			j.at = 0
+		}
 	}
 }
 
 func (m *queueModel) afterRelease(j *job, rejected bool) state {
 	switch {
-	case !rejected && j.deliveries < m.s.MaxDeliveries:
+	case !rejected && (j.deliveries < m.s.MaxDeliveries || m.s.Block || j.state == acquired && j.unconfirmed):
 		return available
 	case m.s.DeadLetters:
 		return archiving
@@ -160,7 +196,7 @@ func (m *queueModel) afterRelease(j *job, rejected bool) state {
 }
 
 func (m *queueModel) become(j *job, to state) {
-	if to == available && m.s.BackoffMs > 0 {
+	if to == available && (m.s.BackoffMs > 0 || m.stopped(j)) {
 		to = delayed
 	}
 	j.state, j.next, j.at = to, to, m.now
@@ -172,13 +208,13 @@ func (m *queueModel) acknowledge() {
 		return
 	}
 	j := &m.jobs[o]
-	if j.state == acquired && m.n(5) > 0 {
+	if j.state == acquired && j.owner != unknownMember && m.n(5) > 0 {
 		member = j.owner
 	}
-	own := j.state == acquired && j.next == acquired && j.owner == member
+	own := j.state == acquired && j.next == acquired && (j.owner == member || j.owner == unknownMember)
 	ignored := j.state == claimed || j.state == acknowledged || j.wasClaimed && kind == Release && !own && j.state < archiving
 	changes, err := m.w.Acknowledge(member, []Ack{{o, o, []int8{kind}}}, &m.s, m.now)
-	effective := !ignored && own && (kind != Accept || !j.wasClaimed || !m.s.Transactions)
+	effective := !ignored && own && (kind != Accept || !j.wasClaimed && j.owner != unknownMember || !m.s.Transactions)
 	if (len(changes) > 0) != effective || j.state != archived && (err == nil) != (ignored || effective) {
 		m.Fatalf("%s acknowledges %d, which is %+v, with %d: %v, %v", member, o, *j, kind, changes, err)
 	}
@@ -222,6 +258,9 @@ func (m *queueModel) claim() {
 	valid := !slices.ContainsFunc(jobs, func(j job) bool {
 		return j.deliveries == 0 || j.next >= archiving || j.state == claimed && (j.owner != id || j.next != claimed)
 	})
+	if valid && m.overtakes(id, g) {
+		return
+	}
 	if err := m.w.Claim(id, []Range{g}); (err == nil) != valid {
 		m.Fatalf("%s claims %v, which is %+v: %v", id, g, jobs, err)
 	}
@@ -229,6 +268,49 @@ func (m *queueModel) claim() {
 		if j := &jobs[i]; valid {
 			j.state, j.next, j.owner, j.wasClaimed = claimed, claimed, id, true
 		}
+	}
+}
+
+// overtakes checks the order of a claim. Claims have any part of a fetch, as with a client that splits it over polls.
+func (m *queueModel) overtakes(id string, g Range) (want bool) {
+	for m.s.Order == ByKey && m.readKeys() {
+	}
+	others := map[string]bool{}
+	for i, e := range m.jobs[:g.First] {
+		for o := int(g.First); o <= int(g.Last); o++ {
+			if want = want || m.sameKey(i, o) && e.next < claimed; m.sameKey(i, o) && e.next == claimed && e.owner != id {
+				others[e.owner] = true
+			}
+		}
+	}
+	if before, err := m.w.Preceding(id, []Range{g}, &m.s); (err != nil) != want || !want && len(before) != len(others) {
+		m.Fatalf("before the claim %v are %v, %v; want %v, overtakes: %v", g, before, err, others, want)
+	}
+	return want
+}
+
+// operate skips or retries a record.
+func (m *queueModel) operate() {
+	o, skip := m.near(), m.n(1) == 0
+	if !m.has(o) {
+		return
+	}
+	change, j := m.w.Retry, &m.jobs[o]
+	if skip {
+		change = func(o ids.Offset) ([]sharestate.Batch, error) { return m.w.Skip(o, &m.s) }
+	}
+	switch changes, err := change(o); {
+	case (err == nil) != (j.state < claimed && j.next == j.state && j.deliveries > 0):
+		m.Fatalf("record %d is %+v: %v", o, *j, err)
+	case err != nil:
+	case skip:
+		if j.state != acquired {
+			j.state, j.owner, j.at, j.unconfirmed = acquired, unknownMember, 0, true
+		}
+		j.next, m.writes = m.afterRelease(j, true), append(m.writes, changes)
+	default:
+		j.state, j.next = available, available
+		m.store(changes)
 	}
 }
 
@@ -265,6 +347,7 @@ func (m *queueModel) pass() {
 		}
 		due := j.at + 1 + min(int64(m.s.BackoffMs)<<max(0, j.deliveries-1), int64(m.s.MaxBackoffMs))
 		switch {
+		case j.state == delayed && m.stopped(j):
 		case j.state == delayed && (due <= m.now || m.s.BackoffMs == 0):
 			j.state, j.next = available, available
 		case j.state == delayed:
@@ -295,7 +378,7 @@ func (m *queueModel) failover() {
 	claims := m.w.Claims()
 	m.store(nil)
 	m.w = New(&m.stored)
-	m.w.RestartDelays(&m.s, m.now)
+	m.w.Resume(&m.s, m.now)
 	for _, c := range claims {
 		m.w.Restore(c.ID, c.Ranges)
 	}
@@ -313,6 +396,8 @@ func (m *queueModel) failover() {
 		switch {
 		case j.state == claimed:
 			j.deliveries = max(1, j.deliveries)
+		case j.deliveries > 0 && m.s.Order != Unordered:
+			j.state, j.next, j.owner, j.at, j.unconfirmed = acquired, acquired, unknownMember, m.now+m.s.LockMs, true
 		case j.deliveries > 0:
 			m.become(j, available)
 		default:
@@ -323,6 +408,7 @@ func (m *queueModel) failover() {
 
 func (m *queueModel) configure() {
 	m.s.Order, m.s.BackoffMs, m.s.Transactions = []Order{ByKey, ByKey, ByPartition, Unordered}[m.n(3)], int32(m.n(2)*15), m.n(1) == 0
+	m.s.PerKey, m.s.Block = []int32{1, 3, 100}[m.n(2)], m.s.Order != Unordered && m.n(3) == 3
 	if m.s.Order != ByKey {
 		m.w.ForgetKeys()
 	}
@@ -385,7 +471,7 @@ func TestQueueFollowsTheNaiveModel(t *testing.T) {
 			m.log = append(m.log, b)
 		}
 		steps := []func(){m.acquire, m.acknowledge, m.finishWrite, m.acknowledge, m.pass, m.acquire, m.finishWrite, m.acknowledge,
-			m.claim, m.endClaim, m.finishWrite, m.archive, m.pass, m.failover, m.configure}
+			m.claim, m.endClaim, m.finishWrite, m.archive, m.pass, m.failover, m.configure, m.operate}
 		for range 300 {
 			steps[m.n(len(steps)-1)]()
 			m.compare()

@@ -6,7 +6,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// In a group with an order or a delay, records wait while later ones are processed. Settings.MaxRecords then limits
+// In a group with options, records may wait while later ones are processed. Settings.MaxRecords then limits
 // only the acquired and claimed records, and the window may cover any number of finished ones.
 
 // maxUnfinished limits the unfinished records of such a window. There can be a finished run after each of them, and
@@ -16,16 +16,15 @@ const (
 	maxUnmerged   = 4_000
 )
 
-// overtakes reports whether records that wait are left out of Settings.MaxRecords.
-func (s *Settings) overtakes() bool { return s.Order != Unordered || s.BackoffMs > 0 }
-
 // limits returns the number of records that may still be locked, and the offset up to which the window may grow.
 func (w *Window) limits(s *Settings) (locks, end ids.Offset) {
 	locks, room := ids.Offset(s.MaxRecords), ids.Offset(maxUnfinished)
 	for i := range w.runs {
 		switch n := w.endOf(i) - w.runs[i].first; w.runs[i].state {
 		case acquired, claimed:
-			locks, room = locks-n, room-n
+			if room -= n; w.runs[i].member != unknownMember {
+				locks -= n
+			}
 		case available, delayed:
 			room -= n
 		case archiving:
@@ -35,14 +34,14 @@ func (w *Window) limits(s *Settings) (locks, end ids.Offset) {
 	return locks, w.end + max(0, room)
 }
 
-// nextReady is Next for a group with an order or a delay.
+// nextReady is Next for a group with options.
 func (w *Window) nextReady(count int32, s *Settings) (from, to ids.Offset) {
 	locks, end := w.limits(s)
 	if locks <= 0 {
 		return w.end, w.end
 	}
 	// A response has all batches between its first and its last record, so they must not be far apart.
-	q := selection{from: w.Start(), to: end, left: min(locks, ids.Offset(count)), span: ids.Offset(s.MaxRecords), keys: w.keysPerMember(count, s)}
+	q := selection{from: w.Start(), to: end, left: min(locks, ids.Offset(count)), span: ids.Offset(s.MaxRecords), keys: w.keysPerMember(count, s), perKey: s.PerKey}
 	ready := w.ready(q, s)
 	if len(ready) > 0 {
 		return ready[0].First, ready[len(ready)-1].Last + 1
@@ -59,7 +58,10 @@ type selection struct {
 	left     ids.Offset // number of records that are still wanted
 	span     ids.Offset // largest distance from the first collected record
 	keys     int        // number of different keys that are still wanted
-	ranges   []Range
+	// perKey limits the records of one key. A record that was delivered before is then the only one of its key, so that
+	// the others do not use up their deliveries with it. 0 turns both rules off.
+	perKey int32
+	ranges []Range
 }
 
 // everything returns a selection of all records in [from, to).
@@ -93,14 +95,18 @@ func (w *Window) ready(q selection, s *Settings) []Range {
 	if s.Order == ByPartition && w.Busy() {
 		return nil
 	}
+	oneKey := s.Order == ByPartition && q.perKey > 0
+	if oneKey {
+		q.left = min(q.left, ids.Offset(q.perKey))
+	}
 	var keys []Key
 	if s.Order == ByKey {
 		q.to, keys = min(q.to, w.index.end), w.index.keys
 	}
 	for i := 0; i <= len(w.runs); i++ {
-		from, to, st := w.end, q.to, available
+		from, to, st, retry := w.end, q.to, available, false
 		if i < len(w.runs) {
-			from, to, st = w.runs[i].first, w.endOf(i), w.runs[i].state
+			from, to, st, retry = w.runs[i].first, w.endOf(i), w.runs[i].state, w.runs[i].deliveries > 0
 		}
 		if !q.wants(from) {
 			break
@@ -112,10 +118,13 @@ func (w *Window) ready(q selection, s *Settings) []Range {
 		if st == available {
 			first = min(max(from, q.from), to)
 		}
-		if s.Order == ByPartition && first > from {
+		if s.Order == ByPartition && first > from || oneKey && retry && len(q.ranges) > 0 {
 			break
 		}
-		keys = w.index.collect(&q, keys, first, to)
+		if oneKey && retry {
+			q.left = 1
+		}
+		keys = w.index.collect(&q, keys, first, to, retry)
 	}
 	w.scratch = q.ranges
 	return q.ranges
@@ -135,7 +144,7 @@ func (w *Window) Busy() bool {
 func (a *acquisition) prepare(to ids.Offset) {
 	locks, end := a.w.limits(a.s)
 	q := everything(a.pos, min(to, end))
-	q.keys = a.w.keysPerMember(a.MaxRecords, a.s)
+	q.keys, q.perKey = a.w.keysPerMember(a.MaxRecords, a.s), a.s.PerKey
 	if a.left = min(a.left, locks); a.left > 0 {
 		a.ready = a.w.ready(q, a.s)
 	}
@@ -147,9 +156,7 @@ func (a *acquisition) acquireReady(to ids.Offset) {
 		g := a.ready[0]
 		if end := min(to, g.Last+1); a.pos < end {
 			a.pos = max(a.pos, g.First)
-			if a.Exact {
-				end = min(end, a.pos+a.left)
-			}
+			end = min(end, a.pos+a.left)
 			a.w.extend(end, record{})
 			a.acquire(end)
 		}

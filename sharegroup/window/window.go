@@ -14,6 +14,7 @@
 //	acquired      an acknowledgement could not be stored       acquired, with the same deadline
 //	acquired      deadline passed, or the member has left      available ¹
 //	available     not in the log, or its transaction aborted   archived
+//	available     older than the maximum age                   archiving ²
 //	archiving     its dead letter is stored, or given up       archived
 //	not archiving the log start has passed it                  archived
 //	delivered     a transaction claims it                      claimed
@@ -21,7 +22,8 @@
 //	claimed       the transaction aborts, and stored           available ¹
 //	delayed       its delay has passed                         available
 //
-//	¹ if the record was delivered as often as the group allows: the same as after a rejection;
+//	¹ if the record was delivered as often as the group allows: the same as after a rejection, or with
+//	  Settings.Block delayed without an end;
 //	  otherwise, if the group has a delay: delayed
 //	² if the group has no dead-letter topic (KIP-1191): archived
 //
@@ -31,7 +33,8 @@
 //
 // In a group with an order, an available record is blocked while any record with its key is acquired or
 // claimed, or an earlier one is delayed. A member that gets it also gets all earlier unfinished records
-// with this key. A record that waits for its dead letter blocks nothing.
+// with this key, up to Settings.PerKey. A record that waits for its dead letter blocks nothing. The locks of such a
+// group outlast the leader (inherit.go).
 //
 // Neighbouring records with the same state are stored together as one run, a struct of 48 bytes. A run
 // is split when its records are treated differently, and joined when they are equal again.
@@ -89,6 +92,8 @@ type record struct {
 	// aborted transaction could finish the next delivery, which has no result yet. Only a commit accepts such a record.
 	wasClaimed bool
 	merged     bool // the record is finished, and Merge has returned it
+	// unconfirmed is true for a lock that no member may have. The end of such a lock never gives the record up.
+	unconfirmed bool
 }
 
 func (r *record) storing() bool  { return r.next != r.state }
@@ -97,7 +102,9 @@ func (r *record) locked() bool   { return r.state == acquired && !r.storing() }
 func (r *record) busy() bool     { return r.state == acquired || r.state == claimed }
 func (r *record) finished() bool { return r.state >= acknowledged }
 
-func (r *record) lockedBy(member string) bool { return r.locked() && r.member == member }
+func (r *record) lockedBy(member string) bool {
+	return r.locked() && (r.member == member || r.member == unknownMember)
+}
 
 // setState changes the state of a record when its acquisition or archiving ends.
 func (r *record) setState(to state) {
@@ -127,7 +134,7 @@ type Window struct {
 	front  ids.Offset
 	merged ids.Offset // Merge has returned the finished records before this offset
 
-	overtaken bool // the group has had an order or a delay
+	overtaken bool // the group has had options
 	index     keyIndex
 	scratch   []Range // memory for the result of ready
 }
@@ -147,7 +154,18 @@ type Settings struct {
 	Order         Order // gregor.share.order
 	BackoffMs     int32 // gregor.share.retry.backoff.ms; 0 for no delay
 	MaxBackoffMs  int32 // gregor.share.retry.backoff.max.ms
+	PerKey        int32 // gregor.share.order.max.records; at least 1 with an order
+	Block         bool  // gregor.share.order.block.enable; only with an order
+	MaxAgeMs      int32 // gregor.share.max.age.ms; 0 for no limit
 }
+
+// HasOptions reports whether the group has one of gregor's settings. Other groups behave exactly as in Kafka.
+func (s *Settings) HasOptions() bool {
+	return s.Order != Unordered || s.BackoffMs > 0 || s.Transactions || s.MaxAgeMs > 0
+}
+
+// OutlastsLeader reports whether a member may acknowledge records that it has got from an earlier leader.
+func (s *Settings) OutlastsLeader() bool { return s.Transactions || s.Order != Unordered }
 
 // Order says which records must be processed one after the other.
 type Order uint8
@@ -193,6 +211,9 @@ func (w *Window) Start() ids.Offset {
 	return w.runs[0].first
 }
 
+// Empty reports whether all delivered records are finished.
+func (w *Window) Empty() bool { return len(w.runs) == 0 }
+
 // Finished returns the number of finished records after the first unfinished record. Records whose
 // acknowledgement is being stored are included.
 func (w *Window) Finished() int32 {
@@ -206,21 +227,24 @@ func (w *Window) Finished() int32 {
 }
 
 // Truncate finishes the records before the offset `start`, at which the log now begins. It keeps those that
-// need a dead letter. It reports whether the window has changed.
-func (w *Window) Truncate(start ids.Offset) (changed bool) {
+// need a dead letter. It reports whether the window has changed, and for how many offsets it had no answer or claim.
+func (w *Window) Truncate(start ids.Offset) (changed bool, lost int64) {
 	if start <= w.Start() {
-		return false
+		return false, 0
 	}
 	w.extend(start, record{})
 	runs := w.runsBetween(w.Start(), start)
 	for i := range runs {
 		if r := &runs[i]; !r.finished() && r.next != archiving {
+			if r.next < claimed {
+				lost += int64(w.endOf(i) - r.first)
+			}
 			r.setState(archived)
 			changed = true
 		}
 	}
 	w.settle()
-	return changed
+	return changed, lost
 }
 
 // endOf returns the offset after the i-th run.

@@ -83,7 +83,7 @@ func TestWaitingDeadLettersDoNotFillTheWindow(t *testing.T) {
 func TestRecordsBeyondTheRoomAreNotSkipped(t *testing.T) {
 	w, s := New(&sharestate.State{}), &Settings{LockMs: 1, MaxDeliveries: 5, MaxRecords: 11}
 	w.Acquire(&Request{Member: "a", MaxRecords: 1}, s, 0, []Batch{{}})
-	_, skipped := w.Acquire(&Request{Member: "b", MaxRecords: 10, Exact: true}, s, 1, []Batch{{1, 5, true}, {6, 13, false}, {14, 20, false}})
+	_, skipped := w.Acquire(&Request{Member: "b", MaxRecords: 10, Exact: true}, s, 1, []Batch{{First: 1, Last: 5, Aborted: true}, {First: 6, Last: 13}, {First: 14, Last: 20}})
 	if len(skipped) != 1 || skipped[0].Last != 5 {
 		t.Fatalf("skipped %v", skipped)
 	}

@@ -61,6 +61,7 @@ func TestDelayAfterExpiryAndFailover(t *testing.T) {
 		c.ack("y", kgo.AckAccept, 1) // so the expiry is stored too
 		c.killLeader()
 		c.take("y", 3)
+		c.ack("y", kgo.AckAccept, 3)
 		c.nothing("x")
 		c.awaitStats(func(s sharegroup.Stats) bool { return s.Delayed == 1 && s.Blocked == 1 })
 	})

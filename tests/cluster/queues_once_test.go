@@ -187,6 +187,14 @@ func TestClaimAndAdministration(t *testing.T) {
 			c.ConfigureGroup(onceGroup, "gregor.share.transactions.enable", "false")
 			c.want(x.claim(), kerr.GroupIDNotFound, "Kafka's answer for a share group")
 			c.Restart(1)
+			c.take("b", 0, "5-9")
+			commit()
+			c.awaitStart(5)
+		},
+		"setting removed": func(c *onceCluster, commit func()) {
+			c.Must(c.AlterGroup(onceGroup, "gregor.share.transactions.enable", ""))
+			c.Restart(1)
+			c.take("b", 0, "5-9")
 			commit()
 			c.awaitStart(5)
 		},

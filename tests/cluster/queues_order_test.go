@@ -23,7 +23,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
-const orderSetting = "gregor.share.order"
+const orderSetting, perKeySetting = "gregor.share.order", "gregor.share.order.max.records"
 
 func TestOrderByKey(t *testing.T) {
 	t.Parallel()
@@ -31,7 +31,7 @@ func TestOrderByKey(t *testing.T) {
 		"snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()} {
 		t.Run(name, func(t *testing.T) {
 			rig.Run(t, func(t *testing.T) {
-				c := startOrder(t, rig.Options{}, orderSetting, "key")
+				c := startOrder(t, rig.Options{}, orderSetting, "key", perKeySetting, "10")
 				records := orderRecords("a-_hab-_hba")
 				records[3].Key, records[8].Key = make([]byte, 300<<10), make([]byte, 300<<10)
 				c.Must(c.client(kgo.ProducerBatchCompression(codec)).ProduceSync(c.Ctx, records...).FirstErr())
@@ -43,7 +43,9 @@ func TestOrderByKey(t *testing.T) {
 				c.ack("x", kgo.AckReject, 3)
 				c.take("y", 7, 8)
 				c.leave("x")
-				c.take("y", 0, 1, 4, 10)
+				c.take("y", 0, 1)
+				c.ack("y", kgo.AckAccept, 0)
+				c.take("y", 4, 10)
 			})
 		})
 	}
@@ -53,7 +55,7 @@ func TestOrderByKey(t *testing.T) {
 func TestOrderAfterARelease(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		for _, order := range []string{"key", "partition"} {
-			c := startOrder(t, rig.Options{}, orderSetting, order)
+			c := startOrder(t, rig.Options{}, orderSetting, order, perKeySetting, "10")
 			c.produce("aaaa")
 			c.take("x", 0, 1, 2)
 			c.nothing("x")
@@ -64,14 +66,17 @@ func TestOrderAfterARelease(t *testing.T) {
 			c.take("y", 0)
 			c.nothing("x")
 			c.ack("y", kgo.AckAccept, 0)
-			c.take("x", 2, 3)
+			c.take("x", 2)
+			c.nothing("x")
+			c.ack("x", kgo.AckAccept, 2)
+			c.take("x", 3)
 		}
 	})
 }
 
 func TestOrderSurvivesExpiryAndFailover(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c := startOrder(t, rig.Options{Nodes: 3}, orderSetting, "key", "share.record.lock.duration.ms", "1000")
+		c := startOrder(t, rig.Options{Nodes: 3}, orderSetting, "key", perKeySetting, "10", "share.record.lock.duration.ms", "1000")
 		c.produce("abab")
 		c.take("x", 0)
 		c.ConfigureGroup(c.group, "share.record.lock.duration.ms", "60000")
@@ -107,7 +112,7 @@ func TestOrderIsTurnedOnAndOff(t *testing.T) {
 // be written.
 func TestOrderWithTransactionsAndDeadLetters(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c := startOrder(t, rig.Options{}, orderSetting, "key", "share.isolation.level", "read_committed", "errors.deadletterqueue.topic.name", "dlq.missing")
+		c := startOrder(t, rig.Options{}, orderSetting, "key", perKeySetting, "10", "share.isolation.level", "read_committed", "errors.deadletterqueue.topic.name", "dlq.missing")
 		cl := c.client(kgo.TransactionalID("t"))
 		for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
 			c.Must(cl.BeginTransaction())
@@ -122,7 +127,7 @@ func TestOrderWithTransactionsAndDeadLetters(t *testing.T) {
 			return err
 		})
 		c.take("x", 0)
-		c.take("y", 1, 2, 5, 7, 8) // 2, 5 and 8 are markers
+		c.take("y", 1, 7) // 2, 5 and 8 are markers
 		c.nothing("y")
 		c.ack("x", kgo.AckReject, 0)
 		c.take("y", 6)
@@ -172,7 +177,7 @@ func TestSlowKeyDoesNotStopOthers(t *testing.T) {
 
 func TestFewKeysAreSpreadOverMembers(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c := startOrder(t, rig.Options{}, orderSetting, "key")
+		c := startOrder(t, rig.Options{}, orderSetting, "key", perKeySetting, "10")
 		c.nothing("x")
 		c.nothing("y")
 		c.produce("abcdabcd")
@@ -194,7 +199,7 @@ func TestFewKeysAreSpreadOverMembers(t *testing.T) {
 func TestClientsProcessEachKeyInOrder(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		const total = 5000
-		c := startOrder(t, rig.Options{}, orderSetting, "key", "share.record.lock.duration.ms", "60000")
+		c := startOrder(t, rig.Options{}, orderSetting, "key", perKeySetting, "10", "share.record.lock.duration.ms", "60000")
 		rnd, sent := rand.New(rand.NewPCG(1, 1)), map[int]int{}
 		var records []*kgo.Record
 		for range total {
@@ -309,7 +314,7 @@ func TestOrderWithClaims(t *testing.T) {
 func TestScatteredRecordsArriveWhole(t *testing.T) {
 	t.Parallel() // in real time, because franz-go cannot read zstd in a bubble
 	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.ZstdCompression()} {
-		c := startOrder(t, rig.Options{Properties: map[string]string{"log.retention.ms": "-1"}}, orderSetting, "key") // the records are from 2001
+		c := startOrder(t, rig.Options{Properties: map[string]string{"log.retention.ms": "-1"}}, orderSetting, "key", perKeySetting, "10") // the records are from 2001
 		records, random := orderRecords("ab"+strings.Repeat("a", 20)+"b"), rand.NewChaCha8([32]byte{})
 		for i, r := range records {
 			r.Value, r.Timestamp, r.Headers = make([]byte, 1000), time.UnixMilli(int64(1e12-i)), []kgo.RecordHeader{{Key: "h", Value: []byte{byte(i)}}}

@@ -18,6 +18,8 @@ import (
 type queue struct {
 	*stream
 	order    string
+	perKey   int           // gregor.share.order.max.records
+	perTick  int           // produced records
 	delay    time.Duration // of the first retry; it is doubled twice
 	finished *progress
 
@@ -26,7 +28,7 @@ type queue struct {
 }
 
 func startDelay(r *run) (func() error, error) {
-	return (&queue{order: "none", delay: 300 * time.Millisecond}).start(r, "delay", nil)
+	return (&queue{order: "none", perKey: 1, perTick: 3, delay: 300 * time.Millisecond}).start(r, "delay", nil)
 }
 
 func (q *queue) start(r *run, name string, shape func(*kgo.Record)) (judge func() error, err error) {
@@ -40,7 +42,7 @@ func (q *queue) start(r *run, name string, shape func(*kgo.Record)) (judge func(
 	}
 	p := q.newProducer("jobs", idempotent)
 	p.shape = shape
-	p.produce(3)
+	p.produce(q.perTick)
 	for i := range 3 {
 		r.read(func(ctx context.Context) {
 			for rnd := random(r.seed, fmt.Sprint(name, " member", i)); ctx.Err() == nil; {
@@ -56,6 +58,7 @@ func (q *queue) configure(ctx context.Context) error {
 	alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: q.topic,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "gregor.share.order", Value: &q.order},
+			{Name: "gregor.share.order.max.records", Value: new(fmt.Sprint(q.perKey))},
 			{Name: "gregor.share.retry.backoff.ms", Value: new(fmt.Sprint(q.delay.Milliseconds()))},
 			{Name: "gregor.share.retry.backoff.max.ms", Value: new(fmt.Sprint(4 * q.delay.Milliseconds()))}}}}
 	resp, err := alter.RequestWith(ctx, q.r.client)
@@ -82,6 +85,9 @@ func (q *queue) member(ctx context.Context, rnd *rand.Rand) {
 		attempts := make([]history.Attempt, len(records))
 		for i, record := range records {
 			a, status := poll, kgo.AckAccept
+			if q.perKey == 1 { // the order must hold however a client splits the response
+				a.Poll = q.r.ids.Add(1)
+			}
 			a.Offset, a.Key, a.Count = record.Offset, q.orderedBy(record), record.DeliveryCount()
 			if a.Released = a.Count < 4 && rnd.IntN(10) < int(a.Count); a.Released {
 				status = kgo.AckRelease
@@ -142,6 +148,7 @@ func (q *queue) judge() error {
 	times := history.Backoff{First: q.delay.Microseconds(), Most: 4 * q.delay.Microseconds(), Lock: 2 * q.r.session().Microseconds()}
 	for p, attempts := range q.attempts {
 		where := "the share group of " + q.parts[p].Name
+		q.r.report(history.CheckLocks(where, attempts))
 		q.r.report(append(history.CheckOrder(where, attempts), history.CheckDelays(where, attempts, times)...))
 	}
 	return err

@@ -24,6 +24,7 @@ type onceGroup struct {
 	output  *stream         // has no history of its own
 	results []history.Value // the job of each committed result; shareGroup.mu guards it and refused
 	refused int
+	order   onceOrder
 }
 
 func startExactlyOnce(r *run) (func() error, error) {
@@ -33,11 +34,14 @@ func startExactlyOnce(r *run) (func() error, error) {
 	}
 	g := &onceGroup{shareGroup: &shareGroup{stream: s, deliveries: make([][]history.Delivery, len(s.parts))},
 		output: &stream{r: r, topic: "once-results", parts: make([]history.Partition, 1)}}
+	g.order = newOnceOrder(r)
 	g.finished = r.watch(&progress{name: "the transactions of the share group", controller: true})
 	if err := errors.Join(r.createTopic(r.replicated(g.output.topic, 1)), r.retry("the setting for transactions", g.enable)); err != nil {
 		return nil, err
 	}
-	s.newProducer("jobs", idempotent).produce(2)
+	jobs := s.newProducer("jobs", idempotent)
+	jobs.shape = g.order.shape
+	jobs.produce(2)
 	g.output.consume("the reader of results", []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())}, func(p kgo.FetchTopicPartition) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -66,7 +70,8 @@ func (g *onceGroup) enable(ctx context.Context) error {
 	g.topicID = topics[0].TopicID
 	alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.topic,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "gregor.share.transactions.enable", Value: new("true")}}}}
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "gregor.share.transactions.enable", Value: new("true")},
+			{Name: "gregor.share.order", Value: &g.order.scope}, {Name: "gregor.share.order.max.records", Value: &g.order.perKey}}}}
 	if resp, err := alter.RequestWith(ctx, g.r.client); err != nil {
 		return err
 	} else if err := kerr.ErrorForCode(resp.Resources[0].ErrorCode); err != nil {
@@ -105,11 +110,13 @@ func (w *onceWorker) session(ctx context.Context) {
 		jobs := member.PollFetches(ctx).Records()
 		requested := session.polled()
 		limit := time.AfterFunc(8*w.r.session(), cancel)
-		var claimed int64
-		if len(jobs) > 0 {
-			claimed, err = w.handle(alive, jobs)
+		for poll := range slices.Chunk(jobs, 1+len(jobs)/(1+w.rnd.IntN(2))) { // Java's client may split a response
+			var claimed int64
+			if err == nil {
+				claimed, err = w.handle(alive, poll)
+			}
+			w.record(poll, requested, claimed)
 		}
-		w.record(jobs, requested, claimed)
 		if err == nil && len(w.overdue) > 0 && w.rnd.IntN(3) == 0 {
 			_, err = w.transact(alive, w.overdue, false)
 			w.overdue = nil
@@ -136,6 +143,7 @@ func (w *onceWorker) record(jobs []*kgo.Record, requested, claimed int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, job := range jobs {
+		w.order.note(job)
 		w.deliveries[job.Partition] = append(w.deliveries[job.Partition],
 			history.Delivery{Value: seen(job).Value, Offset: job.Offset, Count: job.DeliveryCount(), Requested: requested, Finished: claimed})
 		if claimed == 0 {
@@ -243,5 +251,7 @@ func (g *onceGroup) judge() error {
 		return 0, nil
 	})
 	g.r.report(found)
-	return err
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return errors.Join(err, g.order.check(g.results))
 }

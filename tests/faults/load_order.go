@@ -9,9 +9,12 @@ import (
 // startOrder starts a queue that is ordered by key or by partition. Some of its records have no key.
 func startOrder(r *run) (func() error, error) {
 	rnd := random(r.seed, "order")
-	q, keys := &queue{order: "key", delay: 20 * time.Millisecond}, logUniform(rnd, 2, 200)
+	q, keys := &queue{order: "key", perKey: 1, perTick: 1, delay: 20 * time.Millisecond}, logUniform(rnd, 2, 200)
 	if rnd.IntN(4) == 0 {
 		q.order = "partition"
+	}
+	if q.order == "partition" || keys < 10 || rnd.IntN(4) == 0 { // with few keys, single records would be slower than the producer
+		q.perKey = 100
 	}
 	return q.start(r, "order", func(record *kgo.Record) {
 		if k := rnd.IntN(keys + 1); k > 0 {

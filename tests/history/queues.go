@@ -59,6 +59,21 @@ func CheckOrder(where string, attempts []Attempt) []Violation {
 	return f.violations()
 }
 
+// CheckLocks checks the attempts at the ordered records of one partition. It reports:
+//
+//   - forgotten-lock: a record came twice with the same delivery count, so a leader did not know of an earlier one's lock
+func CheckLocks(where string, attempts []Attempt) []Violation {
+	f, seen := findings{where: where}, map[[2]int64]bool{}
+	for _, a := range attempts {
+		delivery := [2]int64{a.Offset, int64(a.Count)}
+		if a.Key != 0 && seen[delivery] {
+			f.add("forgotten-lock", "offset %d had its delivery %d twice", a.Offset, a.Count)
+		}
+		seen[delivery] = true
+	}
+	return f.violations()
+}
+
 // Backoff has the times of a share group, in the unit of the attempts.
 type Backoff struct{ First, Most, Lock int64 }
 

@@ -40,3 +40,8 @@ func TestDelays(t *testing.T) {
 		})
 	}
 }
+
+func TestLocks(t *testing.T) {
+	expect(t, CheckLocks("g t-0", []Attempt{{Key: 1, Count: 1}, {Key: 1, Count: 2}, {Offset: 1}, {Offset: 1}}), "")
+	expect(t, CheckLocks("g t-0", []Attempt{{Key: 1, Count: 1}, {Key: 1, Count: 1}}), "forgotten-lock")
+}

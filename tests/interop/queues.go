@@ -26,6 +26,7 @@ func (s *suite) queues() {
 		{"queues/refused-with-an-apache-broker", refusedWithApache},
 		{"queues/exactly-once/10000-jobs", func(t *c) { exactlyOnce(t, 10_000, 1) }},
 		{"queues/exactly-once/100000-jobs", func(t *c) { exactlyOnce(t, 100_000, 6) }},
+		{"queues/backlog", orderedBacklog},
 	}
 	for _, x := range cases {
 		why := ""

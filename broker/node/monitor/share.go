@@ -30,6 +30,8 @@ func ShareGroups(each func(func(sharegroup.Stats)), name func(ids.TopicID) (stri
 			p.put("gregor_sharegroup_dead_letters_lost_total", "Records that could not be written to the dead-letter topic of a share group, and were given up. The log names them.",
 				prometheus.CounterValue, float64(s.LostDeadLetters), labels)
 			p.Own("gregor_sharegroup_dead_letters_waiting", "Records that wait to be written to the dead-letter topic of a share group. gregor doctor names the cause.", float64(s.WaitingDeadLetters), labels...)
+			p.put("gregor_sharegroup_deleted_total", "Offsets that retention or DeleteRecords removed before a share group had finished them, counted at its next fetch. The log names them.",
+				prometheus.CounterValue, float64(s.Deleted), labels)
 			if s.OnlyCounters {
 				return
 			}

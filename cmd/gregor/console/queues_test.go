@@ -136,3 +136,18 @@ func TestQueueIsResetAndDeletedByThoseWhoMay(t *testing.T) {
 	b.await("/queues", "No queues yet")
 	b.get(page).is(http.StatusNotFound)
 }
+
+func TestQueueJobsAreRetriedAndSkipped(t *testing.T) {
+	t.Parallel()
+	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "mails", Partitions: 1}}})
+	c.must(c.cl.ProduceSync(c.ctx, &kgo.Record{Topic: "mails", Key: []byte("secret"), Value: []byte("later")}).FirstErr())
+	b, page := open(t, c.Cluster, ""), groupPath("/queue/jobs", markup)
+	b.get("/queues/create").submit("queue", markup, "topics", "mails", "from", "earliest", "retry-delay", "10m").confirm()
+	c.work(markup, 1, map[string]kgo.AckStatus{"later": kgo.AckRelease}).Close()
+	jobs := b.await(page, "mails 0 0 secret delayed for another")
+	openWith(t, console.Options{Connection: connection(t, c.Cluster, ""), HideRecords: true, ReadOnly: true}).get(page).has("delayed").lacks("secret", "Retry")
+	jobs.click("Retry").has("is delayed, after 1 delivery").confirm()
+	b.await(page, "secret available").click("Skip").confirm("confirm", markup)
+	b.await(page, "No jobs in progress")
+	jobs.click("Retry").has("no such job")
+}

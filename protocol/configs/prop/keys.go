@@ -103,7 +103,10 @@ var (
 	GregorRemoteStorageURL                               = String{"gregor.remote.storage.url"}                                // broker
 	GregorRequireAuthentication                          = Bool{"gregor.require.authentication"}                              // broker
 	GregorShareDeadLettersTimeoutMs                      = Long{"gregor.share.dead.letters.timeout.ms"}                       // broker
+	GregorShareMaxAgeMs                                  = Int{"gregor.share.max.age.ms"}                                     // group
 	GregorShareOrder                                     = String{"gregor.share.order"}                                       // group
+	GregorShareOrderBlockEnable                          = Bool{"gregor.share.order.block.enable"}                            // group
+	GregorShareOrderMaxRecords                           = Int{"gregor.share.order.max.records"}                              // group
 	GregorShareRetryBackoffMaxMs                         = Int{"gregor.share.retry.backoff.max.ms"}                           // group
 	GregorShareRetryBackoffMs                            = Int{"gregor.share.retry.backoff.ms"}                               // group
 	GregorShareTransactionsEnable                        = Bool{"gregor.share.transactions.enable"}                           // group

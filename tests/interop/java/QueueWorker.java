@@ -1,6 +1,5 @@
 import java.time.Duration;
 import java.util.*;
-import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.*;
@@ -21,10 +20,14 @@ public class QueueWorker {
         }
     }
 
-    /** Prints the job and takes a moment, so that the test can pause or kill a worker that has records. */
-    static String process(String job) {
+    /** Prints the job and takes a moment, so that the test can pause or kill a worker that has records. Some jobs are slow or fail. */
+    static String process(ConsumerRecord<String, String> record) {
+        var job = record.value();
         System.out.println(job);
-        java.util.concurrent.locks.LockSupport.parkNanos(500_000);
+        java.util.concurrent.locks.LockSupport.parkNanos(job.endsWith("slow") ? 2_000_000_000 : 500_000);
+        if (job.endsWith("bad") || job.endsWith("once") && record.deliveryCount().orElseThrow() == 1) {
+            throw new IllegalStateException(job);
+        }
         return job + " java";
     }
 
@@ -32,31 +35,40 @@ public class QueueWorker {
     static void work(String brokers, String id) {
         var text = new StringDeserializer();
         var jobs = new KafkaShareConsumer<>(Map.of("bootstrap.servers", brokers, "group.id", "workers",
-            "share.acknowledgement.mode", "explicit"), text, text);
+            "share.acknowledgement.mode", "explicit", "max.poll.records", 10), text, text);
         var group = new KafkaConsumer<>(Map.of("bootstrap.servers", brokers, "group.id", "workers"), text, text).groupMetadata();
-        var results = new KafkaProducer<>(Map.of("bootstrap.servers", brokers, "transactional.id", id,
-            "transaction.timeout.ms", 10_000), new StringSerializer(), new StringSerializer());
+        var results = new KafkaProducer<>(Map.of("bootstrap.servers", brokers, "transactional.id", id),
+            new StringSerializer(), new StringSerializer());
         results.initTransactions();
         jobs.subscribe(List.of("jobs"));
         while (true) {
             var records = jobs.poll(Duration.ofSeconds(1));
             if (records.isEmpty()) continue;
             var claims = new HashMap<TopicPartition, OffsetAndMetadata>();
-            for (var p : records.partitions()) claims.put(p, new OffsetAndMetadata(0, records.records(p).stream()
-                .map(r -> Long.toString(r.offset())).collect(Collectors.joining(",", "accept:", ""))));
+            for (var p : records.partitions()) claims.put(p, claim(records.records(p)));
             var outcome = AcknowledgeType.ACCEPT;
             results.beginTransaction();
             try {
-                for (var r : records) results.send(new ProducerRecord<>("results", r.key(), process(r.value())));
-                results.sendOffsetsToTransaction(claims, group);
+                results.sendOffsetsToTransaction(claims, group); // from now on, the locks do not expire
+                for (var r : records) results.send(new ProducerRecord<>("results", r.key(), process(r)));
                 results.commitTransaction();
-            } catch (KafkaException e) {
+            } catch (RuntimeException e) {
                 System.err.println("aborting: " + e);
                 results.abortTransaction();
                 outcome = AcknowledgeType.RELEASE;
             }
             for (var r : records) jobs.acknowledge(r, outcome);
         }
+    }
+
+    static OffsetAndMetadata claim(List<ConsumerRecord<String, String>> records) {
+        var ranges = new StringJoiner(",", "accept:", "");
+        for (int i = 0; i < records.size(); i++) {
+            long first = records.get(i).offset();
+            while (i + 1 < records.size() && records.get(i + 1).offset() == records.get(i).offset() + 1) i++;
+            ranges.add(first + "-" + records.get(i).offset());
+        }
+        return new OffsetAndMetadata(0, ranges.toString());
     }
     // guide: end
 }

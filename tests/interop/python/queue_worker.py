@@ -10,49 +10,61 @@ import time
 from confluent_kafka import (
     AcknowledgeType,
     Consumer,
-    KafkaException,
+    Message,
     Producer,
     ShareConsumer,
     TopicPartition,
 )
 
 
-def process(job: bytes | None) -> bytes:
-    """Prints the job and takes a moment, so that the test can pause or kill a worker that has records."""
-    print((job or b"").decode(), flush=True)
-    time.sleep(0.0005)
-    return (job or b"") + b" python"
+def process(record: Message) -> str:
+    """Prints the job and takes a moment, so that the test can pause or kill a worker that has records. Some jobs are slow or fail."""
+    job = (record.value() or b"").decode()
+    print(job, flush=True)
+    time.sleep(2 if job.endswith("slow") else 0.0005)
+    if job.endswith("bad") or (job.endswith("once") and record.delivery_count() == 1):
+        raise ValueError(job)
+    return job + " python"
 
 
 # guide: begin
 def work(brokers: str, worker_id: str) -> None:
     member = {"bootstrap.servers": brokers, "group.id": "workers"}
-    jobs = ShareConsumer({**member, "share.acknowledgement.mode": "explicit"})
+    jobs = ShareConsumer({**member, "share.acknowledgement.mode": "explicit", "max.poll.records": 10})
     group = Consumer(member).consumer_group_metadata()
-    results = Producer({"bootstrap.servers": brokers, "transactional.id": worker_id, "transaction.timeout.ms": 10_000})
+    results = Producer({"bootstrap.servers": brokers, "transactional.id": worker_id})
     results.init_transactions()
     jobs.subscribe(["jobs"])
     while True:
-        faulthandler.dump_traceback_later(15, exit=True)  # ends the process if this round hangs
+        faulthandler.dump_traceback_later(15, exit=True)  # ends the process if the claim hangs
         records = [r for r in jobs.poll(1) if not r.error()]
         if not records:
             continue
-        offsets: dict[int, list[str]] = {}
         outcome = AcknowledgeType.ACCEPT
         results.begin_transaction()
         try:
+            results.send_offsets_to_transaction(claims(records), group)  # from now on, the locks do not expire
+            faulthandler.cancel_dump_traceback_later()
             for r in records:
-                results.produce("results", process(r.value()), r.key())
-                offsets.setdefault(r.partition() or 0, []).append(str(r.offset()))
-            claims = [TopicPartition("jobs", p, 0, "accept:" + ",".join(o)) for p, o in offsets.items()]
-            results.send_offsets_to_transaction(claims, group)
+                results.produce("results", process(r), r.key())
             results.commit_transaction()
-        except KafkaException as e:
+        except Exception as e:  # noqa: BLE001
             print("aborting:", e, file=sys.stderr)
             results.abort_transaction()
             outcome = AcknowledgeType.RELEASE
         for r in records:
             jobs.acknowledge(r, outcome)
+
+
+def claims(records: list[Message]) -> list[TopicPartition]:
+    partitions: dict[int, list[list[int]]] = {}
+    for r in records:
+        ranges, offset = partitions.setdefault(r.partition() or 0, []), r.offset() or 0
+        if ranges and ranges[-1][1] + 1 == offset:
+            ranges[-1][1] = offset
+        else:
+            ranges.append([offset, offset])
+    return [TopicPartition("jobs", p, 0, "accept:" + ",".join(f"{a}-{b}" for a, b in ranges)) for p, ranges in partitions.items()]
 # guide: end
 
 

@@ -5,8 +5,8 @@
 package main
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -22,43 +22,92 @@ func main() {
 	log.Fatal(work(context.Background(), strings.Split(os.Args[1], ","), os.Args[2]))
 }
 
-// process prints the job and takes a moment, so that the test can pause or kill a worker that has records.
-func process(job []byte) []byte {
-	fmt.Println(string(job))
+// process prints the job and takes a moment, so that the test can pause or kill a worker that has records. Some jobs are slow or fail.
+func process(r *kgo.Record) ([]byte, error) {
+	job := string(r.Value)
+	fmt.Println(job)
 	time.Sleep(500 * time.Microsecond)
-	return fmt.Appendf(nil, "%s go", job)
+	if strings.HasSuffix(job, "slow") {
+		time.Sleep(2 * time.Second)
+	}
+	if strings.HasSuffix(job, "bad") || strings.HasSuffix(job, "once") && r.DeliveryCount() == 1 {
+		return nil, errors.New(job)
+	}
+	return []byte(job + " go"), nil
 }
 
 // guide: begin
 func work(ctx context.Context, brokers []string, id string) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"),
-		kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Second), kgo.DefaultProduceTopic("results"))
-	for ; err == nil; err = cmp.Or(err, ctx.Err()) {
-		cl.PollFetches(ctx).EachTopic(func(t kgo.FetchTopic) {
-			t.EachPartition(func(p kgo.FetchPartition) { // one transaction for each
-				results, offsets := []*kgo.Record{}, []string{}
-				for _, r := range p.Records {
-					results, offsets = append(results, kgo.KeySliceRecord(r.Key, process(r.Value))), append(offsets, fmt.Sprint(r.Offset))
-				}
-				if len(results) == 0 || err != nil {
-					return
-				}
-				failed := cmp.Or(cl.BeginTransaction(), cl.ProduceSync(ctx, results...).FirstErr())
-				producer, epoch, noID := cl.ProducerID(ctx)
-				claim := []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p.Partition, Metadata: new("accept:" + strings.Join(offsets, ","))}}
-				resp, unanswered := (&kmsg.TxnOffsetCommitRequest{TransactionalID: id, Group: "workers", ProducerID: producer, ProducerEpoch: epoch,
-					Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: t.Topic, TopicID: t.TopicID, Partitions: claim}}}).RequestWith(ctx, cl)
-				if failed = cmp.Or(failed, noID, unanswered); failed == nil {
-					failed = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
-				}
-				if err = cl.EndTransaction(ctx, failed == nil); failed != nil {
-					log.Println("aborting:", failed)
-					cl.MarkAcks(kgo.AckRelease, p.Records...) // the next poll accepts the other records
-				}
-			})
-		})
+		kgo.ShareMaxRecords(10), kgo.TransactionalID(id), kgo.DefaultProduceTopic("results"))
+	if err != nil {
+		return err
 	}
-	return err
+	for ctx.Err() == nil {
+		jobs := cl.PollFetches(ctx)
+		if jobs.NumRecords() == 0 {
+			continue
+		}
+		if err := cl.BeginTransaction(); err != nil {
+			return err
+		}
+		failed := writeResults(ctx, cl, jobs.Records())
+		if failed == nil {
+			failed = claim(ctx, cl, id, jobs)
+		}
+		if err := cl.EndTransaction(ctx, failed == nil); err != nil {
+			return err
+		}
+		if failed != nil {
+			log.Println("aborting:", failed)
+			cl.MarkAcks(kgo.AckRelease, jobs.Records()...) // otherwise the next poll accepts them
+		}
+	}
+	return ctx.Err()
+}
+
+func writeResults(ctx context.Context, cl *kgo.Client, jobs []*kgo.Record) error {
+	var results []*kgo.Record
+	for _, job := range jobs {
+		result, err := process(job)
+		if err != nil {
+			return err
+		}
+		results = append(results, kgo.KeySliceRecord(job.Key, result))
+	}
+	return cl.ProduceSync(ctx, results...).FirstErr()
+}
+
+func claim(ctx context.Context, cl *kgo.Client, id string, jobs kgo.Fetches) (err error) {
+	req := kmsg.TxnOffsetCommitRequest{TransactionalID: id, Group: "workers", Generation: -1}
+	if req.ProducerID, req.ProducerEpoch, err = cl.ProducerID(ctx); err != nil {
+		return err
+	}
+	jobs.EachTopic(func(t kgo.FetchTopic) {
+		for _, p := range t.Partitions {
+			if len(p.Records) > 0 {
+				req.Topics = append(req.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: t.Topic, TopicID: t.TopicID,
+					Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p.Partition, Metadata: new(accept(p.Records))}}})
+			}
+		}
+	})
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+func accept(records []*kgo.Record) string {
+	var ranges []string
+	for i := 0; i < len(records); i++ {
+		first := records[i].Offset
+		for i+1 < len(records) && records[i+1].Offset == records[i].Offset+1 {
+			i++
+		}
+		ranges = append(ranges, fmt.Sprintf("%d-%d", first, records[i].Offset))
+	}
+	return "accept:" + strings.Join(ranges, ",")
 }
 
 // guide: end

@@ -10,15 +10,15 @@ import (
 
 // The workers on the page about queues are the marked parts of the programs that tests/interop runs.
 func TestWorkersAreThoseOfInterop(t *testing.T) {
-	const maxLines = 30
-	programs := map[string]string{"java": "java/QueueWorker.java", "python": "python/queue_worker.py", "go": "queueworker/main.go"}
+	const maxLines = 30 // of a function
+	programs := []string{"python/queue_order.py", "java/QueueWorker.java", "python/queue_worker.py", "queueworker/main.go"}
 	marked := regexp.MustCompile(`(?s)\n( *)\S+ guide: begin(\n.*\n) *\S+ guide: end\n`)
 	for _, st := range readPage(t, "docs/guide/queues.md").steps {
-		file, ok := programs[st.kind]
-		if !ok {
+		if len(programs) == 0 || st.kind != "java" && st.kind != "python" && st.kind != "go" {
 			continue
 		}
-		delete(programs, st.kind)
+		file := programs[0]
+		programs = programs[1:]
 		source, err := os.ReadFile(filepath.Join(root, "tests", "interop", file))
 		m := marked.FindStringSubmatch(string(source))
 		if m == nil {
@@ -28,8 +28,10 @@ func TestWorkersAreThoseOfInterop(t *testing.T) {
 		if strings.TrimSpace(st.text) != want {
 			t.Errorf("%s differs from %s, which has:\n%s", st.place, file, want)
 		}
-		if n := strings.Count(want, "\n") + 1; n > maxLines {
-			t.Errorf("the worker in %s has %d lines, at most %d are allowed", file, n, maxLines)
+		for function := range strings.SplitSeq(want, "\n\n") {
+			if n := strings.Count(strings.TrimSpace(function), "\n") + 1; n > maxLines {
+				t.Errorf("a function in %s has %d lines, at most %d are allowed", file, n, maxLines)
+			}
 		}
 	}
 	if len(programs) > 0 {

@@ -78,6 +78,7 @@ var jsonCommands = []struct {
 	{"share redrive", "created --dead-letter-topic segments --dry-run", share.Redriven{}},
 	{"share delete", "created", share.Deleted{}},
 	{"share describe", "workers", share.Report{}},
+	{"share jobs", "workers", share.Jobs{}},
 	{"share list", "", share.Report{}},
 	{"topic create", "new", nil},
 	{"topic add-partitions", "trimmed --to 2", nil},
@@ -94,10 +95,11 @@ var jsonCommands = []struct {
 	{"user delete", "json", user.User{}},
 }
 
-// jsonTypes are what the commands print that need a cluster of several nodes, or remote storage. The tests of cmd/gregor run them.
+// jsonTypes are what the commands print that need a cluster of several nodes, remote storage, or a job in progress. The tests of cmd/gregor run them.
 var jsonTypes = map[string]any{
 	"backup": backup.Result{}, "restore --from": restore.Copied{},
 	"restore": restore.Topic{}, "check --store": tiered.Finding{}, "check --store, totals": tiered.Totals{},
+	"share skip": share.MovedJob{}, "share retry": share.MovedJob{},
 	"topic list --deleted": topic.Deleted{},
 	"cluster drain":        moves.Entry{}, "cluster moves": clustercommand.Move{},
 	"cluster unregister": clustercommand.Unregistered{}, "cluster unregister-controller": clustercommand.Unregistered{},

@@ -41,14 +41,14 @@ func (c *client) fillLaterKinds() *laterKinds {
 	for _, pair := range [][2]string{{"share.auto.offset.reset", "earliest"}, {"gregor.share.order", "key"}, {"gregor.share.transactions.enable", "true"}} {
 		c.setConfig(kmsg.ConfigResourceTypeGroupConfig, "ordered", pair[0], pair[1])
 	}
-	c.produce(numbered("jobs", 0, 5)...)
+	c.produce(numbered("jobs", 0, 2)...)
 	k.Worker, k.Claiming = c.joinShare("ordered", "jobs"), c.newProducer(new("claiming"))
 	c.acquire(k.Worker, "jobs")
 	c.claim(k.Claiming, "accept:0")
 	c.endTransaction(&k.Claiming, true)
 	c.awaitShareStart(1)
 	c.claim(k.Claiming, "accept:1")
-	c.produce(numbered("jobs", 5, 7)...) // they have the keys of the offsets 0 and 1
+	c.produce(numbered("jobs", 2, 7)...) // 5 and 6 have the keys of the offsets 0 and 1
 
 	rig.Await(c.t, func() error {
 		if tasks := c.streamsHeartbeat(&k.Thread).ActiveTasks; len(tasks) != 2 {

@@ -43,6 +43,8 @@ const (
 	TransactionStuck   State = "transaction-stuck"
 	TransactionHanging State = "transaction-hanging"
 	DeadLettersWait    State = "dead-letters-wait"
+	QueueStandsStill   State = "queue-stands-still"
+	JobsExpire         State = "jobs-expire"
 	StreamsNotReady    State = "streams-not-ready"
 	StreamsNoStandbys  State = "streams-no-standbys"
 	StoreFailing       State = "store-failing"

@@ -65,7 +65,7 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 	if len(answering) == 0 {
 		r.brokerHistory(ctx, first.address, first)
 	}
-	r.deadLetters(ctx, answering)
+	r.queues(ctx, answering, now)
 	r.streamsGroups(ctx, answering)
 	r.quorum(ctx, d, first, answering)
 	r.fenced(ctx, first)

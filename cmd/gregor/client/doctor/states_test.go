@@ -54,6 +54,7 @@ var scenarios = map[string]struct {
 	"strays":       {unknownFolder, []State{DataSetAside}},
 	"missing":      {filesRemoved, []State{RecordsMissing}},
 	"letters":      {lettersWait, []State{DeadLettersWait}},
+	"queue":        {queueStandsStill, []State{QueueStandsStill, JobsExpire}},
 	"streams":      {streamsGroups, []State{StreamsNotReady, StreamsNoStandbys}},
 	"store":        {storeFails, []State{StoreFailing, CopyBehind, NoStore}},
 	"two stores":   {storesDiffer, []State{StoresDiffer, RemoteGap}},
@@ -389,6 +390,20 @@ func (p *examined) hang(id *string) int64 {
 	p.must(err)
 	p.must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 	return producer.ProducerID
+}
+
+func queueStandsStill(p *examined) {
+	p.start(gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t"}}})
+	p.run(share.Command, "create g t --order partition --block-key --delivery-limit 2")
+	p.produce(p.cl, "t", 1)
+	cl := p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+	for range 2 {
+		cl.PollFetches(p.ctx).EachRecord(func(r *kgo.Record) { r.Ack(kgo.AckRelease) })
+		p.must(cl.FlushAcks(p.ctx))
+	}
+	p.has("1 job at the delivery limit blocks its key", QueueStandsStill)
+	p.run(config.Command, "set topic t retention.bytes=10")
+	p.has("80% of retention.bytes=10", QueueStandsStill, JobsExpire)
 }
 
 func lettersWait(p *examined) {

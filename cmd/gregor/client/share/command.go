@@ -14,7 +14,7 @@ import (
 // Command returns gregor share.
 func Command() *cobra.Command {
 	var o client.Options
-	cmd := command.Group("share", "Create, show, reset and delete queues (share groups), and redrive dead letters",
+	cmd := command.Group("share", "Create, show, reset and delete queues (share groups), move their jobs, and redrive dead letters",
 		`  gregor share create senders mails --dead-letter-topic dlq.mails -b broker:9092
   gregor share list -b broker:9092
   gregor share describe mails -b broker:9092`,
@@ -47,7 +47,8 @@ A dash means that no member reads the partition now, or that its leader is Apach
 				return client.Show(cmd, &o, client.Each(args, Describe), printReports)
 			},
 		},
-		newCreateCommand(&o), newResetCommand(&o), newDeleteCommand(&o), newRedriveCommand(&o))
+		newCreateCommand(&o), newResetCommand(&o), newDeleteCommand(&o), newRedriveCommand(&o),
+		newJobsCommand(&o), newSkipCommand(&o), newRetryCommand(&o))
 	o.Register(cmd)
 	return cmd
 }

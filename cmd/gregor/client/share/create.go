@@ -44,7 +44,8 @@ var settingFlags = map[string]string{
 	"retry-delay": prop.GregorShareRetryBackoffMs.Name(), "max-retry-delay": prop.GregorShareRetryBackoffMaxMs.Name(),
 	"lock-duration": prop.ShareRecordLockDurationMs.Name(), "delivery-limit": prop.ShareDeliveryCountLimit.Name(),
 	"isolation": prop.ShareIsolationLevel.Name(), "dead-letter-topic": prop.ErrorsDeadletterqueueTopicName.Name(),
-	"copy-records": prop.ErrorsDeadletterqueueCopyRecordEnable.Name(),
+	"copy-records": prop.ErrorsDeadletterqueueCopyRecordEnable.Name(), "max-age": prop.GregorShareMaxAgeMs.Name(),
+	"records-per-key": prop.GregorShareOrderMaxRecords.Name(), "block-key": prop.GregorShareOrderBlockEnable.Name(),
 }
 
 func newCreateCommand(o *client.Options) *cobra.Command {
@@ -79,6 +80,9 @@ partitions that have no offset yet. Partitions that were added to a topic start 
 	f := cmd.Flags()
 	f.StringVar(&from, "from", "latest", "`position` at which a new group begins: "+offsets.PositionHelp)
 	f.String("order", "", "`scope` in which records are processed in order: none, partition or key (default none)")
+	f.Int("records-per-key", 0, "with an order, the `number` of records of one key that a member gets at once (default 1)")
+	f.Bool("block-key", false, "with an order, keep a record at the delivery limit, so that it blocks its key until it is skipped or retried")
+	f.Duration("max-age", 0, "`age` at which a record is given up instead of delivered (default none)")
 	f.Bool("exactly-once", false, "let members accept records in transactions")
 	f.Duration("retry-delay", 0, "`time` before a released or expired record is delivered again; it doubles with each delivery (default none)")
 	f.Duration("max-retry-delay", 0, "longest `time` to which the delay is doubled (default 15m)")
@@ -134,6 +138,9 @@ func (c *creation) run(ctx context.Context, cl *kgo.Client, g *group) (*Created,
 	}
 	out := &Created{Group: g.name, Result: "unchanged", Settings: maps.Clone(own), Started: starts, DryRun: c.dryRun}
 	maps.Copy(out.Settings, c.set)
+	if order := out.Settings[settingFlags["order"]]; (order == "" || order == "none") && (c.set[settingFlags["block-key"]] == "true" || c.set[settingFlags["records-per-key"]] != "") {
+		return nil, errors.New("--block-key and --records-per-key need an order; add --order key")
+	}
 	differs := !maps.Equal(own, out.Settings)
 	if differs {
 		if err := config.Validate(ctx, g.coordinator, g.resource(), c.set); err != nil {

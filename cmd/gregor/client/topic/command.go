@@ -93,6 +93,8 @@ func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobr
 			if to < 1 {
 				return command.Usage("say with --to how many partitions the topic is to have")
 			}
+			var grown []string
+			defer func() { warnOfOrderedGroups(cmd, o, grown) }()
 			return eachTopic(cmd, o, args, fmt.Sprintf("has %d partitions", to), func(ctx context.Context, cl *kgo.Client, name string) error {
 				r, err := kadm.NewClient(cl).UpdatePartitions(ctx, to, name)
 				if err != nil {
@@ -100,6 +102,9 @@ func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobr
 				}
 				if _, answered := r[name]; !answered {
 					return offsets.ErrNoAnswer
+				}
+				if r[name].Err == nil {
+					grown = append(grown, name)
 				}
 				return Failed(r[name].Err, r[name].ErrMessage)
 			})

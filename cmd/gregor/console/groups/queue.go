@@ -105,7 +105,8 @@ func queuePage(tab func(*web.Request, describedQueue) templ.Component) func(*web
 		if err != nil {
 			return web.View{}, err
 		}
-		tabs := []web.Link{{Text: "Backlog", URL: address("/queue", q.Group)}, {Text: "Members", URL: address("/queue/members", q.Group)},
+		tabs := []web.Link{{Text: "Backlog", URL: address("/queue", q.Group)}, {Text: "Jobs", URL: address("/queue/jobs", q.Group)},
+			{Text: "Members", URL: address("/queue/members", q.Group)},
 			{Text: "Settings", URL: address("/queue/settings", q.Group)}}
 		return web.View{Title: label(q.Group), Parents: []web.Link{web.Queues}, Body: templ.Join(web.Tabs(r, tabs), tab(r, q))}, nil
 	}
@@ -187,5 +188,6 @@ var settingNames = map[string]string{
 	prop.GregorShareRetryBackoffMs.Name(): "Delay before a retry", prop.GregorShareRetryBackoffMaxMs.Name(): "Longest delay",
 	prop.ShareRecordLockDurationMs.Name(): "Lock duration", prop.ShareDeliveryCountLimit.Name(): "Delivery limit",
 	prop.ShareIsolationLevel.Name(): "Isolation", letterTopicKey: "Dead-letter topic",
-	prop.ErrorsDeadletterqueueCopyRecordEnable.Name(): "Copy records into dead letters",
+	prop.ErrorsDeadletterqueueCopyRecordEnable.Name(): "Copy records into dead letters", prop.GregorShareMaxAgeMs.Name(): "Maximum age",
+	prop.GregorShareOrderMaxRecords.Name(): "Records per key and fetch", prop.GregorShareOrderBlockEnable.Name(): "Block a key at the delivery limit",
 }

@@ -26,11 +26,14 @@ func Add(s *web.Site) {
 
 	s.Page("/queues", listQueues)
 	s.Page("/queue", queuePage(showBacklog))
+	s.Page("/queue/jobs", queuePage(showJobs))
 	s.Page("/queue/members", queuePage(showQueueMembers))
 	s.Page("/queue/settings", queuePage(showSettings))
 	s.Action("/queues/create", web.Action{Form: creationForm, Plan: planCreation})
 	s.Action("/queue/reset", web.Action{Form: queueResetForm, Plan: planQueueReset})
 	s.Action("/queue/delete", web.Action{Form: queueDeletionForm, Plan: planQueueDeletion})
+	s.Action("/queue/skip", skipJob.action())
+	s.Action("/queue/retry", retryJob.action())
 	s.Action("/queue/redrive", web.Action{Form: redriveForm, Plan: planRedrive})
 }
 

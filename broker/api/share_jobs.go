@@ -1,0 +1,90 @@
+package api
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/sharegroup/window"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Requests with extensions.JobsTag. The permission on the group is that of the request, and has been checked.
+
+// ledShare returns the key and the leader epoch of a share partition that this broker leads.
+func ledShare(p *Parts, group, topic string, partition int32) (sharestate.Key, ids.LeaderEpoch, error) {
+	part, err := p.Replicas.Get(ids.TopicPartition{Topic: topic, Partition: partition})
+	if err != nil {
+		return sharestate.Key{}, ids.NoEpoch, err
+	}
+	epoch := part.Leader().Epoch
+	return sharestate.Key{Group: group, TopicID: part.TopicID(), Partition: partition}, epoch, part.CheckLeader(epoch)
+}
+
+// listJobs answers a sharegroup.JobQuery. It needs DESCRIBE on the topic.
+func listJobs(p *Parts, c *conn.Call, r *kmsg.DescribeShareGroupOffsetsRequest, query []byte) {
+	group := r.Groups[0].GroupID
+	reply := func(list sharegroup.JobList, err error) {
+		resp := r.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
+		resp.Groups = []kmsg.DescribeShareGroupOffsetsResponseGroup{{GroupID: group, ErrorCode: Code(err)}}
+		text, _ := json.Marshal(list) // it cannot fail for this type
+		resp.UnknownTags.Set(extensions.JobsTag, text)
+		c.Reply(resp)
+	}
+	var q sharegroup.JobQuery
+	if access := p.Authorizer.of(c); json.Unmarshal(query, &q) != nil {
+		reply(sharegroup.JobList{}, kerr.InvalidRequest)
+	} else if !access.topic(opDescribe, q.Topic) {
+		reply(sharegroup.JobList{}, kerr.TopicAuthorizationFailed)
+	} else if k, epoch, err := ledShare(p, group, q.Topic, q.Partition); err != nil {
+		reply(sharegroup.JobList{}, err)
+	} else {
+		p.ShareGroups.Jobs(k, epoch, q.Limit, reply)
+	}
+}
+
+// jobChangeOf returns the change in a request. Its action is empty if it cannot be read.
+func jobChangeOf(r *kmsg.AlterShareGroupOffsetsRequest) (change sharegroup.JobChange, found bool) {
+	text, found := conn.TagValue(&r.UnknownTags, extensions.JobsTag)
+	if json.Unmarshal(text, &change) != nil {
+		change.Action = ""
+	}
+	return change, found
+}
+
+// jobRefusals are the errors whose texts an operator gets.
+var jobRefusals = []error{window.ErrFinished, window.ErrNotBegun, window.ErrInTransaction, window.ErrAnswered}
+
+// changeJob skips or retries a record. It needs READ on the topic, like a member that rejects or releases it.
+func changeJob(p *Parts, c *conn.Call, r *kmsg.AlterShareGroupOffsetsRequest, change sharegroup.JobChange) {
+	reply := func(err error) {
+		resp := r.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
+		if slices.ContainsFunc(jobRefusals, func(e error) bool { return errors.Is(err, e) }) {
+			resp.ErrorMessage, err = new(err.Error()), kerr.InvalidRecordState
+		}
+		resp.ErrorCode = Code(err)
+		resp.UnknownTags.Set(extensions.JobsTag, []byte("{}"))
+		c.Reply(resp)
+	}
+	if access := p.Authorizer.of(c); change.Action != sharegroup.SkipJob && change.Action != sharegroup.RetryJob {
+		reply(kerr.InvalidRequest)
+	} else if !access.topic(opRead, change.Topic) {
+		reply(kerr.TopicAuthorizationFailed)
+	} else if k, epoch, err := ledShare(p, r.GroupID, change.Topic, change.Partition); err != nil {
+		reply(err)
+	} else {
+		p.ShareGroups.ChangeJob(k, epoch, change, reply)
+	}
+}
+
+// auditedJobChange shows the audit log the content of the tagged field.
+type auditedJobChange struct {
+	*kmsg.AlterShareGroupOffsetsRequest
+	Job sharegroup.JobChange
+}

@@ -1,0 +1,135 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/sharegroup"
+)
+
+const retentionCheck = "retention of queues"
+
+// retentionUsed is the part of a topic's retention from which unfinished jobs are reported.
+const retentionUsed = 0.8
+
+// backlog is what a share group has not finished in a topic.
+type backlog struct {
+	group, topic string
+	topicID      ids.TopicID
+	lags         map[int32]int64 // by partition
+}
+
+// backlogs asks the coordinator of share groups. Other checks report partitions without an answer.
+func (r *Report) backlogs(ctx context.Context, v *visit, groups []string) (out []backlog) {
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	for _, name := range groups {
+		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
+	}
+	resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, v, req)
+	if !r.answered(retentionCheck, err) {
+		return nil
+	}
+	for _, g := range resp.Groups {
+		for _, t := range g.Topics {
+			b := backlog{g.GroupID, t.Topic, t.TopicID, map[int32]int64{}}
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 && p.Lag > 0 {
+					b.lags[p.Partition] = p.Lag
+				}
+			}
+			if len(b.lags) > 0 {
+				out = append(out, b)
+			}
+		}
+	}
+	return out
+}
+
+// expiringJobs reports share groups whose unfinished records are about to be deleted.
+func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []backlog, stats map[string][]sharegroup.Stats, now time.Time) {
+	policy, byAge, bySize := prop.CleanupPolicy.Name(), prop.RetentionMs.Name(), prop.RetentionBytes.Name()
+	for _, b := range backlogs {
+		own := r.configs(ctx, brokers[0], retentionCheck, kmsg.ConfigResourceTypeTopic, []string{b.topic}, policy, byAge, bySize)[b.topic]
+		if !strings.Contains(own[policy], "delete") {
+			continue
+		}
+		ms, _ := strconv.ParseFloat(own[byAge], 64)
+		bytes, _ := strconv.ParseFloat(own[bySize], 64)
+		key, before := "", now.UnixMilli()-int64(ms*retentionUsed)
+		for _, v := range brokers {
+			if ms > 0 && before > 0 && r.hasOlderJobs(ctx, v, b, stats[b.group], before) {
+				key = byAge
+			} else if bytes > 0 && r.backlogBytes(ctx, v, b) > bytes*retentionUsed {
+				key = bySize
+			}
+		}
+		if key != "" {
+			r.add(JobsExpire, "share group "+b.group, fmt.Sprintf("its unfinished jobs in %s have used over %.0f%% of %s=%s, and will be deleted without a dead letter", b.topic, 100*retentionUsed, key, own[key]),
+				fmt.Sprintf("Add members, or raise the limit with 'gregor config set topic %s %s=…'", b.topic, key))
+		}
+	}
+}
+
+// hasOlderJobs does not use the coordinator's start offset, which may be that of a finished record.
+func (r *Report) hasOlderJobs(ctx context.Context, v *visit, b backlog, stats []sharegroup.Stats, beforeMs int64) bool {
+	young, ends := r.offsetsAt(ctx, v, b, beforeMs), r.offsetsAt(ctx, v, b, -1)
+	for p, end := range ends {
+		first, ok := young[p]
+		begunBefore := func(s sharegroup.Stats) bool {
+			return s.TopicID == b.topicID && s.Partition == p && int64(s.Start) < first
+		}
+		if ok && (first < 0 || b.lags[p] > end-first || slices.ContainsFunc(stats, begunBefore)) {
+			return true
+		}
+	}
+	return false
+}
+
+// backlogBytes estimates the largest backlog in the partitions that a broker leads, from the mean size of their records.
+func (r *Report) backlogBytes(ctx context.Context, v *visit, b backlog) (most float64) {
+	starts, ends := r.offsetsAt(ctx, v, b, -2), r.offsetsAt(ctx, v, b, -1)
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: b.topic}}
+	for p := range starts {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
+	}
+	resp, err := ask[*kmsg.DescribeLogDirsResponse](ctx, v, req)
+	if !r.answered(retentionCheck, err) {
+		return 0
+	}
+	for _, d := range resp.Dirs {
+		for _, t := range d.Topics {
+			for _, p := range t.Partitions {
+				if n := ends[p.Partition] - starts[p.Partition]; n > 0 {
+					most = max(most, float64(p.Size)*float64(b.lags[p.Partition])/float64(n))
+				}
+			}
+		}
+	}
+	return most
+}
+
+// offsetsAt returns the result of ListOffsets for those partitions of a backlog that a broker leads.
+func (r *Report) offsetsAt(ctx context.Context, v *visit, b backlog, timestamp int64) map[int32]int64 {
+	req, out := kmsg.NewPtrListOffsetsRequest(), map[int32]int64{}
+	req.ReplicaID, req.Topics = -1, []kmsg.ListOffsetsRequestTopic{{Topic: b.topic}}
+	for p := range b.lags {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: timestamp})
+	}
+	if resp, err := ask[*kmsg.ListOffsetsResponse](ctx, v, req); r.answered(retentionCheck, err) && len(resp.Topics) == 1 {
+		for _, p := range resp.Topics[0].Partitions {
+			if p.ErrorCode == 0 {
+				out[p.Partition] = p.Offset
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,117 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/sharegroup"
+)
+
+// maxLetterWait is the longest time for which dead letters may wait without an error. A longer time is reported.
+const maxLetterWait = 5 * time.Second
+
+// maxStill is the longest time for which a share partition may have begun records without finishing one.
+const maxStill = 15 * time.Minute
+
+// queues has the checks of share groups. A broker knows the groups that it coordinates, and the records of the partitions that
+// it leads, so each broker is asked twice. Nothing is reported about groups and topics that the client may not describe.
+func (r *Report) queues(ctx context.Context, brokers []*visit, now time.Time) {
+	var groups []string
+	var backlogs []backlog
+	for _, v := range brokers {
+		own, err := shareGroupsOf(ctx, v)
+		if r.answered("dead letters", err); len(own) > 0 {
+			groups, backlogs = append(groups, own...), append(backlogs, r.backlogs(ctx, v, own)...)
+		}
+	}
+	if len(groups) == 0 {
+		return
+	}
+	byGroup := map[string][]sharegroup.Stats{}
+	for _, v := range brokers {
+		stats, err := shareStatsOf(ctx, v, groups)
+		r.answered("dead letters", err)
+		for _, s := range stats {
+			byGroup[s.Group] = append(byGroup[s.Group], s)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
+		r.deadLetters(group, byGroup[group])
+		r.standstill(group, byGroup[group])
+	}
+	r.expiringJobs(ctx, brokers, backlogs, byGroup, now)
+}
+
+// deadLetters reports a share group whose dead letters cannot be written.
+func (r *Report) deadLetters(group string, partitions []sharegroup.Stats) {
+	var letters, waitedMs int64
+	var cause string
+	for _, s := range partitions {
+		if s.WaitingDeadLetters > 0 && (s.DeadLetterError != "" || s.DeadLetterWaitMs > maxLetterWait.Milliseconds()) {
+			letters, waitedMs, cause = letters+s.WaitingDeadLetters, max(waitedMs, s.DeadLetterWaitMs), cmp.Or(cause, s.DeadLetterError)
+		}
+	}
+	if letters > 0 {
+		waited := (time.Duration(waitedMs) * time.Millisecond).Round(time.Second)
+		r.add(DeadLettersWait, "share group "+group, fmt.Sprintf("%s, for %v now (%s)", client.Count(int(letters), "dead letter waits", "dead letters wait"), waited, cmp.Or(cause, "their topic does not answer")),
+			"Make the group's dead-letter topic writable; the brokers then write them")
+	}
+}
+
+// standstill reports a share group with stopped jobs, or with a partition that finishes none.
+func (r *Report) standstill(group string, partitions []sharegroup.Stats) {
+	var stopped int64
+	var still time.Duration
+	for _, s := range partitions {
+		stopped, still = stopped+s.Stopped, max(still, time.Duration(s.StillMs)*time.Millisecond)
+	}
+	cure := fmt.Sprintf("Find the job with 'gregor share jobs %s', then use 'gregor share retry' or 'gregor share skip'", group)
+	if stopped > 0 {
+		r.add(QueueStandsStill, "share group "+group, client.Count(int(stopped), "job at the delivery limit blocks its key", "jobs at the delivery limit block their keys"), cure)
+	} else if still > maxStill {
+		r.add(QueueStandsStill, "share group "+group, fmt.Sprintf("a partition has begun jobs, but has finished none for %v", still.Round(time.Minute)), cure)
+	}
+}
+
+func shareGroupsOf(ctx context.Context, v *visit) (names []string, _ error) {
+	req := kmsg.NewPtrListGroupsRequest()
+	req.TypesFilter = []string{"share"}
+	resp, err := ask[*kmsg.ListGroupsResponse](ctx, v, req)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range resp.Groups {
+		if g.GroupType == "share" { // old brokers ignore the filter
+			names = append(names, g.Group)
+		}
+	}
+	return names, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// shareStatsOf returns nothing for a broker of Apache Kafka.
+func shareStatsOf(ctx context.Context, v *visit, groups []string) (stats []sharegroup.Stats, _ error) {
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	for _, name := range groups { // the empty list of topics asks for no offsets
+		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{}})
+	}
+	req.UnknownTags.Set(extensions.ShareStatsTag, nil)
+	resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, v, req)
+	if err != nil {
+		return nil, err
+	}
+	if text, _ := conn.TagValue(&resp.UnknownTags, extensions.ShareStatsTag); json.Unmarshal(text, &stats) != nil {
+		stats = nil
+	}
+	return stats, nil
+}

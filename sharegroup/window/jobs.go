@@ -1,0 +1,129 @@
+package window
+
+import (
+	"errors"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// Job describes an unfinished record for an operator. Its JSON names must not change, because scripts use them.
+type Job struct {
+	Offset     ids.Offset `json:"offset"`
+	State      string     `json:"state"`            // locked, claimed, delayed, stopped or available
+	Member     string     `json:"member,omitempty"` // empty for a lock of an earlier leader
+	Deliveries int16      `json:"deliveries"`
+	LeftMs     int64      `json:"leftMs"` // until the lock or the delay ends; -1 without one
+	Blocks     int64      `json:"blocks"` // later records with its key, of those whose keys were read; -1 for the whole partition
+}
+
+// Errors of Skip and Retry, besides ErrFinished.
+var (
+	ErrInTransaction = errors.New("an open transaction has claimed the record; wait until it ends ('gregor txn list' shows it)")
+	ErrAnswered      = errors.New("a member has just answered for the record; look at it again")
+	ErrNotBegun      = errors.New("the record was not delivered yet; 'gregor share jobs' lists those that were")
+)
+
+// Jobs returns at most `most` of the unfinished records that were delivered, and the number of the others. Stopped
+// records come first, and the rest is sorted by offset.
+func (w *Window) Jobs(most int, s *Settings, now int64) (out []Job, more int64) {
+	blocks := w.blockedBy(s)
+	for _, stopped := range []bool{true, false} {
+		for i := range w.runs {
+			r := &w.runs[i]
+			if r.state >= archiving || r.deliveries == 0 || stopped != (r.state == delayed && r.stopped(s)) {
+				continue
+			}
+			j := r.job(s, now)
+			for j.Offset = r.first; j.Offset < w.endOf(i) && len(out) < most; j.Offset++ {
+				if j.Blocks = blocks[j.Offset]; s.Order == ByPartition {
+					j.Blocks = -1
+				}
+				out = append(out, j)
+			}
+			more += int64(w.endOf(i) - j.Offset)
+		}
+	}
+	return out, more
+}
+
+func (r *record) job(s *Settings, now int64) Job {
+	j := Job{State: "available", Deliveries: r.deliveries, LeftMs: -1}
+	switch {
+	case r.state == acquired:
+		j.State, j.Member, j.LeftMs = "locked", r.member, max(0, r.deadline-now)
+	case r.state == claimed:
+		j.State = "claimed"
+	case r.state == delayed && r.stopped(s):
+		j.State = "stopped"
+	case r.state == delayed:
+		j.State, j.LeftMs = "delayed", max(0, r.due(s)-now)
+	}
+	return j
+}
+
+// blockedBy returns, for the first unfinished record of each key, the number of later ones.
+func (w *Window) blockedBy(s *Settings) map[ids.Offset]int64 {
+	if s.Order != ByKey {
+		return nil
+	}
+	w.markBusyKeys()
+	first, later := map[uint64]ids.Offset{}, map[ids.Offset]int64{}
+	for _, k := range w.index.keys {
+		if at, ok := first[k.Hash]; ok {
+			later[at]++
+		} else {
+			first[k.Hash] = k.Offset
+		}
+	}
+	return later
+}
+
+// movable returns the run of one record that an operator may change.
+func (w *Window) movable(off ids.Offset) (*run, error) {
+	if off < w.Start() {
+		return nil, ErrFinished
+	}
+	if off >= w.end {
+		return nil, ErrNotBegun
+	}
+	switch r := &w.runs[w.find(off)]; {
+	case r.state >= archiving:
+		return nil, ErrFinished
+	case r.state == claimed:
+		return nil, ErrInTransaction
+	case r.storing():
+		return nil, ErrAnswered
+	case r.deliveries == 0:
+		return nil, ErrNotBegun
+	}
+	return &w.runsBetween(off, off+1)[0], nil
+}
+
+// Skip gives a record up, like a rejection. The caller stores the changes and then calls Stored. The record is locked
+// until then, so that its key does not continue before the change is stored.
+func (w *Window) Skip(off ids.Offset, s *Settings) ([]sharestate.Batch, error) {
+	r, err := w.movable(off)
+	if err != nil {
+		return nil, err
+	}
+	if r.state != acquired {
+		r.state, r.member, r.deadline, r.unconfirmed = acquired, unknownMember, 0, true
+	}
+	r.next = r.giveUp(Skipped, s)
+	var out changes
+	out.add(off, off+1, r.next, r.deliveries)
+	return out, nil
+}
+
+// Retry ends the lock or the delay of a record at once. A record at the delivery limit gets one more delivery.
+func (w *Window) Retry(off ids.Offset) ([]sharestate.Batch, error) {
+	r, err := w.movable(off)
+	if err != nil {
+		return nil, err
+	}
+	r.setState(available)
+	var out changes
+	out.add(off, off+1, available, r.deliveries)
+	return out, nil
+}
