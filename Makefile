@@ -15,6 +15,10 @@ APIDIFF     := golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 FOR_TESTS := ^(storage/vfs/|protocol/schema/|controller/raftio/simulated_replica.go|broker/node/cluster/operator.go)|func: (HandlerFunc.Handle|Reached|driver.turn|EndTxnMarker.(Type|AppendTo))$$
 
 export CGO_ENABLED = 0
+# These tags leave out parts of Google's SDK that gregor does not use (decision 11). Another -tags replaces them.
+TAGS := disable_grpc_modules,grpcnotrace
+SYNCTESTS := -tags $(TAGS),synctests
+export GOFLAGS := -tags=$(TAGS) $(shell $(GO) env GOFLAGS)
 
 # Under CI, a test fails if it is skipped for a reason that .ci/skips does not list.
 GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off -toolexec '"$(CURDIR)/tests/rig/gotest/tool"'
@@ -55,7 +59,7 @@ test test-costly: export RAPID_SEED ?= 1
 test: export GO19CONCURRENTCOMPILATION = 0
 test: program ## the tests that need nothing but Go
 	$(QUICK) -p 3 -parallel 8 ./tests/sim/... ./tests/twin $$($(TESTED) | grep -vE '/tests/(cluster|faults|process)')
-	$(QUICK) -tags synctests ./tests/cluster ./tests/faults
+	$(QUICK) $(SYNCTESTS) ./tests/cluster ./tests/faults
 	$(QUICK) -p 2 -parallel 6 ./tests/process/...
 
 test-costly: program ## the few tests that `make test` leaves out for their CPU time
@@ -164,17 +168,17 @@ chaos: build ## three nodes under load while faults strike them, for DURATION (5
 	$(GO) run ./tests/chaos $(if $(SERVER),-against $(SERVER)) $(if $(DURATION),-duration $(DURATION)) $(if $(SEED),-seed $(SEED))
 
 faults: ## new seeds of the fault test for DURATION (5m), or SEEDS=1-100; JOBS run at a time; VIRTUAL=0 uses real time, sockets and disks
-	@mkdir -p .cache && $(GO) test $(if $(filter 0,$(VIRTUAL)),,-tags synctests) -c -o .cache/faults.test ./tests/faults
+	@mkdir -p .cache && $(GO) test $(if $(filter 0,$(VIRTUAL)),,$(SYNCTESTS)) -c -o .cache/faults.test ./tests/faults
 	@GOGC=400 .cache/faults.test -test.run '^TestFaults$$' -test.v $(if $(SEEDS),-seeds $(SEEDS)) $(if $(DURATION)$(SEEDS),$(if $(DURATION),-duration $(DURATION)),-duration 5m) $(if $(JOBS),-jobs $(JOBS))
 
 virtual: ## the Go library's tests of virtual time
-	$(GOTEST) -tags synctests -run '^TestVirtual' .
+	$(GOTEST) $(SYNCTESTS) -run '^TestVirtual' .
 
 sim: ## the simulations with ten times the seeds of `make test`, and with known bugs that they must find
 	GREGOR_TEST_MUTANTS=1 $(GO) test -vet=off -v ./tests/sim/quorum ./tests/sim/replication -run '^Test(MutantsAreFound|(Quorum|Replication)SurvivesFaults)$$' -seeds 0
 
 faults-mutants: ## put known faults back into the server, and show which check of the fault test finds each; JOBS run at a time
-	GOGC=400 $(GO) test -vet=off -tags synctests -v -timeout 2h -parallel $(or $(JOBS),2) ./tests/faults -run '^TestMutantsAreFound$$' -mutants -patience 20s
+	GOGC=400 $(GO) test -vet=off $(SYNCTESTS) -v -timeout 2h -parallel $(or $(JOBS),2) ./tests/faults -run '^TestMutantsAreFound$$' -mutants -patience 20s
 
 scale: scale-nodes scale-tests ## three nodes with 15,000 PARTITIONS through restarts and kills, then the slow tests of sizes
 

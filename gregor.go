@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/node/inprocess"
+	_ "github.com/gregorbroker/gregor/storage/objects/cloud" // adds the stores of the clouds
 )
 
 // Options describe the node that [Start] starts. The zero value is a cluster of one node, on a free port of the

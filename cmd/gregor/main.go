@@ -25,6 +25,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/scripts"
+	_ "github.com/gregorbroker/gregor/storage/objects/cloud" // adds the stores of the clouds
 )
 
 func main() {

@@ -1,10 +1,7 @@
 package objects
 
 import (
-	"encoding/base64"
 	"fmt"
-	"hash"
-	"hash/crc32"
 	"io"
 	"sync"
 )
@@ -32,18 +29,3 @@ func (e *exactReader) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
-
-// digest adds a body to a hash, and returns the sum. Checksums are sent in headers, so this takes a pass of its own.
-func digest(h hash.Hash, body *io.SectionReader) ([]byte, error) {
-	buffer := copyBuffers.Get().(*[copyBufferBytes]byte)
-	defer copyBuffers.Put(buffer)
-	_, err := io.CopyBuffer(h, readExactly(body, body.Size()), buffer[:])
-	return h.Sum(nil), err
-}
-
-func digestInBase64(h hash.Hash, body *io.SectionReader) (string, error) {
-	sum, err := digest(h, body)
-	return base64.StdEncoding.EncodeToString(sum), err
-}
-
-func newCRC32C() hash.Hash { return crc32.New(crc32.MakeTable(crc32.Castagnoli)) }

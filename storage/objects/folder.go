@@ -39,7 +39,7 @@ func (f *folder) Close() {}
 
 // fileOf returns the name of a key's file, which is always below the root. It also returns the context's error.
 func (f *folder) fileOf(ctx context.Context, key string) (string, error) {
-	if err := checkKey(key); err != nil {
+	if err := CheckKey(key); err != nil {
 		return "", err
 	}
 	local, err := filepath.Localize(key)

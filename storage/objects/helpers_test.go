@@ -2,56 +2,11 @@ package objects_test
 
 import (
 	"bytes"
-	"crypto/x509"
-	"net/http"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/gregorbroker/gregor/storage/objects"
-	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 )
-
-// pairs parses name=value. The prefix "storage." is added to names that are not in upper case.
-func pairs(list ...string) (plugin map[string]string, getenv func(string) string) {
-	plugin, environment := map[string]string{}, map[string]string{}
-	for _, pair := range list {
-		if name, value, _ := strings.Cut(pair, "="); name == strings.ToUpper(name) {
-			environment[name] = value
-		} else {
-			plugin["storage."+name] = value
-		}
-	}
-	return plugin, func(name string) string { return environment[name] }
-}
-
-func options(url string, settings ...string) objects.Options {
-	plugin, getenv := pairs(settings...)
-	return objects.Options{URL: url, Plugin: plugin, Getenv: getenv}
-}
-
-func open(t *testing.T, o objects.Options, trusted ...*x509.Certificate) objects.Store {
-	t.Helper()
-	store, err := objects.Open(o)
-	must(t, err)
-	objects.PrepareForTest(store, trusted...)
-	t.Cleanup(store.Close)
-	return store
-}
-
-func startS3(t *testing.T) (*objectstest.S3, objects.Store) {
-	server := objectstest.StartS3()
-	t.Cleanup(server.Close)
-	return server, open(t, server.Options())
-}
-
-func serve(t *testing.T, handler http.HandlerFunc) string {
-	server := httptest.NewServer(handler)
-	t.Cleanup(server.Close)
-	return server.URL
-}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -93,10 +48,4 @@ func list(t *testing.T, s objects.Store, prefix string) (keys string, err error)
 		return nil
 	})
 	return keys, err
-}
-
-func file(t *testing.T, text string) string {
-	name := filepath.Join(t.TempDir(), "file")
-	must(t, os.WriteFile(name, []byte(text), 0o600))
-	return name
 }

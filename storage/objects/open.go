@@ -2,6 +2,7 @@ package objects
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -24,6 +25,12 @@ type Options struct {
 	Observe func(op string, bytes int64, d time.Duration, err error)
 }
 
+var openers = map[string]func(*Settings) Store{}
+
+// Register adds the store of a scheme. Only a package's initializer may call it. The function `open` reports its errors
+// with Settings.Fail.
+func Register(scheme string, open func(*Settings) Store) { openers[scheme] = open }
+
 // Open checks the options and returns their Store. It may read files with credentials, but contacts nothing.
 func Open(o Options) (Store, error) {
 	o.Timeout = cmp.Or(o.Timeout, 30*time.Second)
@@ -38,16 +45,14 @@ func Open(o Options) (Store, error) {
 		return nil, err
 	}
 	var store Store
-	switch s.backend.scheme {
-	case "s3":
-		store = openS3(s)
-	case "gs":
-		store = openGCS(s)
-	case "azure":
-		store = openAzure(s)
-	default:
-		s.boolean("overwrite.enabled", false) // the plugin accepts this key and always overwrites
+	switch open := openers[s.backend.scheme]; {
+	case s.backend.scheme == "file":
+		s.Boolean("overwrite.enabled", false) // the plugin accepts this key and always overwrites
 		store = Folder(o.FS, s.required("root"))
+	case open == nil:
+		return nil, fmt.Errorf("this program was built without %s://: import the package storage/objects/cloud", s.backend.scheme)
+	default:
+		store = open(s)
 	}
 	if err := s.finish(); err != nil {
 		return nil, err

@@ -7,9 +7,9 @@ import (
 	"sync"
 )
 
-// secrets removes keys and tokens from errors. This package puts none there, but it quotes servers, proxies and
+// Secrets removes keys and tokens from errors. This package puts none there, but it quotes servers, proxies and
 // libraries, which may repeat a request.
-type secrets struct {
+type Secrets struct {
 	mu    sync.Mutex
 	known []string // the most recently used one is last
 }
@@ -22,8 +22,8 @@ const (
 	maxMessageBytes = 700
 )
 
-// add records a secret and returns it.
-func (s *secrets) add(secret string) string {
+// Add records a secret and returns it.
+func (s *Secrets) Add(secret string) string {
 	if len(secret) < minSecretBytes {
 		return secret
 	}
@@ -36,8 +36,8 @@ func (s *secrets) add(secret string) string {
 	return secret
 }
 
-// hide returns an error that matches err, and whose message is one bounded line without secrets.
-func (s *secrets) hide(err error) error {
+// Hide returns an error that matches err, and whose message is one bounded line without secrets.
+func (s *Secrets) Hide(err error) error {
 	if err == nil {
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -14,7 +13,8 @@ import (
 )
 
 const (
-	settingPrefix = "rsm.config.storage."
+	// SettingPrefix precedes the keys of Settings in the properties of a broker.
+	SettingPrefix = "rsm.config.storage."
 	classPrefix   = "io.aiven.kafka.tieredstorage.storage."
 )
 
@@ -33,20 +33,20 @@ var backends = []backend{
 	{"file", "filesystem.FileSystemStorage", "root", nil},
 }
 
-// settings has the plugin's settings without "storage.", and the parts of the URL under the same keys. Its methods
+// Settings has the plugin's settings without "storage.", and the parts of the URL under the same keys. Its methods
 // record the first error and go on with a default. Errors quote no values, because any value may be a misplaced secret.
-type settings struct {
+type Settings struct {
 	Options
 	backend backend
 	values  map[string]string
 	fromURL map[string]string // by key: the part of the URL that has set it
 	read    map[string]bool
-	secrets *secrets
+	Secrets *Secrets
 	err     error
 }
 
-func readSettings(o Options) (*settings, error) {
-	s := &settings{Options: o, values: map[string]string{}, fromURL: map[string]string{}, read: map[string]bool{}, secrets: &secrets{}}
+func readSettings(o Options) (*Settings, error) {
+	s := &Settings{Options: o, values: map[string]string{}, fromURL: map[string]string{}, read: map[string]bool{}, Secrets: &Secrets{}}
 	for key, value := range o.Plugin {
 		if key, ok := strings.CutPrefix(key, "storage."); ok && strings.TrimSpace(value) != "" {
 			s.values[key] = strings.TrimSpace(value)
@@ -59,21 +59,21 @@ func readSettings(o Options) (*settings, error) {
 		}
 		s.addLocation(l)
 	}
-	class := s.text("backend.class")
+	class := s.Text("backend.class")
 	i := slices.IndexFunc(backends, func(b backend) bool { return classPrefix+b.class == class })
 	if i < 0 {
-		return nil, cmp.Or(s.err, errors.New(settingPrefix+"backend.class is missing or unknown: set it to "+classPrefix+
+		return nil, cmp.Or(s.err, errors.New(SettingPrefix+"backend.class is missing or unknown: set it to "+classPrefix+
 			" followed by s3.S3Storage, gcs.GcsStorage, azure.AzureBlobStorage or filesystem.FileSystemStorage, or give the store's URL instead"))
 	}
 	s.backend = backends[i]
 	return s, s.err
 }
 
-func (s *settings) addLocation(l location) {
+func (s *Settings) addLocation(l location) {
 	b := backends[slices.IndexFunc(backends, func(b backend) bool { return b.scheme == l.scheme })]
 	set := func(part, key, value string) {
 		if old, ok := s.values[key]; ok && old != value {
-			s.fail("%s contradicts the %s of the store's URL: remove one of them", s.name(key), part)
+			s.Fail("%s contradicts the %s of the store's URL: remove one of them", s.Name(key), part)
 		} else if !ok && value != "" {
 			s.values[key], s.fromURL[key] = value, "the "+part+" of the store's URL"
 		}
@@ -87,115 +87,121 @@ func (s *settings) addLocation(l location) {
 		if key, ok := b.parameters[name]; ok && len(l.query[name]) == 1 {
 			set("parameter "+name, key, l.query.Get(name))
 		} else {
-			s.fail("the store's URL has an unknown or repeated parameter: use only %s", strings.Join(slices.Sorted(maps.Keys(b.parameters)), ", "))
+			s.Fail("the store's URL has an unknown or repeated parameter: use only %s", strings.Join(slices.Sorted(maps.Keys(b.parameters)), ", "))
 		}
 	}
 }
 
-func (s *settings) fail(format string, args ...any) {
+// Fail records an error, unless there is one already.
+func (s *Settings) Fail(format string, args ...any) {
 	if s.err == nil {
 		s.err = fmt.Errorf(format, args...)
 	}
 }
 
 // finish returns the first error. A key that nothing has read comes first, because it is often the cause of the others.
-func (s *settings) finish() error {
+func (s *Settings) finish() error {
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
 		if !s.read[key] {
-			return fmt.Errorf("%s is not a setting of %s: remove it, or use one of %s", s.name(key), s.backend.class, strings.Join(slices.Sorted(maps.Keys(s.read)), ", "))
+			return fmt.Errorf("%s is not a setting of %s: remove it, or use one of %s", s.Name(key), s.backend.class, strings.Join(slices.Sorted(maps.Keys(s.read)), ", "))
 		}
 	}
-	return s.secrets.hide(s.err)
+	return s.Secrets.Hide(s.err)
 }
 
-// name returns what the user has written for a key.
-func (s *settings) name(key string) string { return cmp.Or(s.fromURL[key], settingPrefix+key) }
+// Name returns what the user has written for a key.
+func (s *Settings) Name(key string) string { return cmp.Or(s.fromURL[key], SettingPrefix+key) }
 
-func (s *settings) text(key string) string {
+// Text returns a value, which is empty if the key is not set.
+func (s *Settings) Text(key string) string {
 	s.read[key] = true
 	return s.values[key]
 }
 
-func (s *settings) secret(key string) string { return s.secrets.add(s.text(key)) }
+// Secret returns a value, and hides it in errors.
+func (s *Settings) Secret(key string) string { return s.Secrets.Add(s.Text(key)) }
 
-func (s *settings) required(key string) string {
-	if s.text(key) == "" {
-		s.fail("%s is missing: set it", s.name(key))
+func (s *Settings) required(key string) string {
+	if s.Text(key) == "" {
+		s.Fail("%s is missing: set it", s.Name(key))
 	}
 	return s.values[key]
 }
 
-// word returns a value that becomes a part of a host name, a path or a header.
-func (s *settings) word(key string) string {
-	if value := s.text(key); value != "" && !isWord(value) {
-		s.fail("%s is invalid: use only letters, digits, dots, hyphens and underscores", s.name(key))
+// Word returns a value that becomes a part of a host name, a path or a header.
+func (s *Settings) Word(key string) string {
+	if value := s.Text(key); value != "" && !IsWord(value) {
+		s.Fail("%s is invalid: use only letters, digits, dots, hyphens and underscores", s.Name(key))
 	}
 	return s.values[key]
 }
 
-func (s *settings) bucket() string {
+// Bucket returns the name of the bucket or container.
+func (s *Settings) Bucket() string {
 	s.required(s.backend.bucketKey)
-	return s.word(s.backend.bucketKey)
+	return s.Word(s.backend.bucketKey)
 }
 
-func isWord(text string) bool {
+// IsWord reports whether a text can be a part of a host name, a path or a header.
+func IsWord(text string) bool {
 	return strings.Trim(text, ".") != "" && strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789.-_") == ""
 }
 
-func (s *settings) boolean(key string, otherwise bool) bool {
-	switch strings.ToLower(s.text(key)) {
+// Boolean returns `otherwise` if the key is not set.
+func (s *Settings) Boolean(key string, otherwise bool) bool {
+	switch strings.ToLower(s.Text(key)) {
 	case "":
 		return otherwise
 	case "true":
 		return true
 	case "false":
 	default:
-		s.fail("%s is invalid: write true or false", s.name(key))
+		s.Fail("%s is invalid: write true or false", s.Name(key))
 	}
 	return false
 }
 
-// number returns 0 if the key is not set.
-func (s *settings) number(key string, least, most int64) int64 {
-	if s.text(key) == "" {
+// Number returns 0 if the key is not set.
+func (s *Settings) Number(key string, least, most int64) int64 {
+	if s.Text(key) == "" {
 		return 0
 	}
 	n, err := strconv.ParseInt(s.values[key], 10, 64)
 	if err != nil || n < least || n > most {
-		s.fail("%s is invalid: write a number from %d to %d", s.name(key), least, most)
+		s.Fail("%s is invalid: write a number from %d to %d", s.Name(key), least, most)
 		return 0
 	}
 	return n
 }
 
-// milliseconds returns 0 if the key is not set. It limits the value to a year, so that it does not overflow.
-func (s *settings) milliseconds(key string) time.Duration {
-	return time.Duration(min(s.number(key, 1, 1<<63-1), 365*24*3600*1000)) * time.Millisecond
+// Milliseconds returns 0 if the key is not set. It limits the value to a year, so that it does not overflow.
+func (s *Settings) Milliseconds(key string) time.Duration {
+	return time.Duration(min(s.Number(key, 1, 1<<63-1), 365*24*3600*1000)) * time.Millisecond
 }
 
-// atMostOne fails if several of the keys are set.
-func (s *settings) atMostOne(keys ...string) {
-	set := slices.DeleteFunc(keys, func(key string) bool { return s.text(key) == "" })
+// AtMostOne fails if several of the keys are set.
+func (s *Settings) AtMostOne(keys ...string) {
+	set := slices.DeleteFunc(keys, func(key string) bool { return s.Text(key) == "" })
 	if len(set) > 1 {
-		s.fail("%s and %s exclude each other: remove one of them", s.name(set[0]), s.name(set[1]))
+		s.Fail("%s and %s exclude each other: remove one of them", s.Name(set[0]), s.Name(set[1]))
 	}
 }
 
-// together fails if the first key is set without the second.
-func (s *settings) together(key, needed string) {
-	if value, other := s.text(key), s.text(needed); value != "" && other == "" {
-		s.fail("%s is set without %s: set both or neither", s.name(key), s.name(needed))
+// Together fails if the first key is set without the second.
+func (s *Settings) Together(key, needed string) {
+	if value, other := s.Text(key), s.Text(needed); value != "" && other == "" {
+		s.Fail("%s is set without %s: set both or neither", s.Name(key), s.Name(needed))
 	}
 }
 
-// endpoint parses the address of a server. It returns nil if the address is empty or invalid.
-func (s *settings) endpoint(name, address string) *url.URL {
+// Endpoint parses the address of a server. It returns nil if the address is empty or invalid.
+func (s *Settings) Endpoint(name, address string) *url.URL {
 	if address == "" {
 		return nil
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
-		s.fail("%s is invalid: write https://host or http://host:port, without credentials and parameters", name)
+		s.Fail("%s is invalid: write https://host or http://host:port, without credentials and parameters", name)
 		return nil
 	}
 	// Signatures cover the host, and proxies remove a default port from it.
@@ -203,8 +209,8 @@ func (s *settings) endpoint(name, address string) *url.URL {
 	return &url.URL{Scheme: u.Scheme, Host: host, Path: strings.TrimRight(u.Path, "/")}
 }
 
-// firstVariable returns the name and value of the first environment variable that is set.
-func (s *settings) firstVariable(names ...string) (name, value string) {
+// FirstVariable returns the name and value of the first environment variable that is set.
+func (s *Settings) FirstVariable(names ...string) (name, value string) {
 	for _, name := range names {
 		if value := strings.TrimSpace(s.Getenv(name)); value != "" {
 			return name, value
@@ -213,12 +219,11 @@ func (s *settings) firstVariable(names ...string) (name, value string) {
 	return "", ""
 }
 
-func (s *settings) variable(names ...string) string {
-	_, value := s.firstVariable(names...)
+// Variable returns the value of the first environment variable that is set.
+func (s *Settings) Variable(names ...string) string {
+	_, value := s.FirstVariable(names...)
 	return value
 }
 
-func isLoopback(u *url.URL) bool {
-	address, _ := netip.ParseAddr(u.Hostname())
-	return address.IsLoopback() || u.Hostname() == "localhost"
-}
+// FromURL reports whether a part of the URL has set a key.
+func (s *Settings) FromURL(key string) bool { return s.fromURL[key] != "" }

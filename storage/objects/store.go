@@ -1,5 +1,5 @@
 // Package objects stores objects in S3, Google Cloud Storage, Azure Blob Storage or a folder. It knows keys and bytes,
-// not segments.
+// not segments. A program has the stores of the clouds only if it imports the package cloud.
 //
 // An object appears whole or not at all. It is durable when Put has returned nil. No error contains a secret.
 package objects
@@ -65,8 +65,8 @@ type Object struct {
 // maxKeyBytes is the limit of S3, Google Cloud Storage and Azure.
 const maxKeyBytes = 1024
 
-// checkKey refuses keys that some store or proxy would change or reject.
-func checkKey(key string) error {
+// CheckKey refuses keys that some store or proxy would change or reject.
+func CheckKey(key string) error {
 	if key == "" || len(key) > maxKeyBytes || !utf8.ValidString(key) || strings.ContainsFunc(key, unicode.IsControl) {
 		return fmt.Errorf("%w %q: it must have 1 to %d bytes of UTF-8 without control characters", ErrBadKey, key, maxKeyBytes)
 	}

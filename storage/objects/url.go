@@ -53,7 +53,7 @@ func parseLocation(raw string) (location, error) {
 		return location{}, errors.New("the store's URL names no bucket: " + urlForms + ", and name a server with ?endpoint=https://host:port")
 	}
 	if l.prefix != "" {
-		if err := checkKey(l.prefix); err != nil {
+		if err := CheckKey(l.prefix); err != nil {
 			return location{}, fmt.Errorf("the prefix in the store's URL: %w", err)
 		}
 		l.prefix += "/"

@@ -59,9 +59,12 @@ func (s *benchServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func startBenchServer(b *testing.B) (*benchServer, objects.Store) {
 	s := &benchServer{dir: b.TempDir()}
 	server := httptest.NewServer(s)
-	store := must(objects.Open(objects.Options{URL: "s3://bucket?endpoint=" + server.URL,
-		Plugin: map[string]string{"storage.aws.access.key.id": "test", "storage.aws.secret.access.key": "test"}}))
+	store, err := objects.Open(objects.Options{URL: "s3://bucket?endpoint=" + server.URL,
+		Plugin: map[string]string{"storage.aws.access.key.id": "test", "storage.aws.secret.access.key": "test"}})
 	b.Cleanup(server.Close)
+	if err != nil {
+		b.Skipf("this benchmark needs -tags cloudbench: %v", err)
+	}
 	b.Cleanup(store.Close)
 	return s, store
 }

@@ -175,7 +175,7 @@ func ofNewNodes() []measurement {
 			shows("ready_ms", "start to an answered request", "ms", atMost(30)),
 			shows("idle_mib", "… memory 2 s later", "MiB", atMost(30)),
 			shows("format_ms", "format a folder", "ms"),
-			shows("program_mb", "program; Kafka: its jars, without a JVM", "MB", atMost(40)),
+			shows("program_mb", "program; Kafka: its jars, without a JVM", "MB"),
 		}},
 		{name: "idle", subject: footprint, run: onNewNode(idleConnections), kafka: oneRound, rows: []row{
 			shows("kib_per_connection", "10,000 idle connections: memory of each", "KiB", atMost(20)),

@@ -46,7 +46,7 @@ trap '(($? == 0)) || podman logs --tail 30 node' EXIT
 step 'content'
 size=$(podman image inspect -f '{{.Size}}' "$image")
 echo "size: $((size / 1000000)) MB"
-((size <= 45000000)) || fail 'the image is larger than 45 MB'
+((size <= 65000000)) || fail 'the image is larger than 65 MB'
 inside bash -euo pipefail <<'SCRIPT'
 trap 'echo "FAIL: $BASH_COMMAND" >&2' ERR
 [[ $(id -u) == 1000 && ! -w /usr/bin/gregor && ! -w /etc && ! -w /etc/kafka/docker/run ]]

@@ -211,7 +211,7 @@ func TestMutantsAreFound(t *testing.T) {
 	} else if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	binary, err := mutant.Build(dir, "../..", "tests/faults", mutants(), "synctests")
+	binary, err := mutant.Build(dir, "../..", "tests/faults", mutants(), "synctests", "disable_grpc_modules", "grpcnotrace")
 	if err != nil {
 		t.Fatal(err)
 	}

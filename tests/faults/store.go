@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	_ "github.com/gregorbroker/gregor/storage/objects/cloud" // adds the stores of the clouds
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )

@@ -4,11 +4,13 @@ import (
 	"context"
 	"io"
 	"maps"
+	"net/http"
 	"strings"
 	"testing/iotest"
 	"time"
 
 	"github.com/gregorbroker/gregor/storage/objects"
+	_ "github.com/gregorbroker/gregor/storage/objects/cloud" // adds the stores of the clouds
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 )
 
@@ -22,6 +24,11 @@ func (s *suite) objectStores() {
 		t.checkRefused(withBucket(server.settings, "missing"), "create the bucket")
 		t.checkUnfinishedUpload(server.settings)
 	})
+	s.runWithStore("stores/minio", minIO, func(t *c, server objectServer) {
+		t.checkContract(server.settings, 3)
+		t.checkContract(withSettings(server.settings, "aws.checksum.check.enabled", "true"), 3)
+		t.checkUnfinishedUpload(server.settings)
+	})
 	s.runWithStore("stores/azure", azurite, func(t *c, server objectServer) {
 		t.checkContract(server.settings, 1010)
 		t.checkContract(withSettings(server.settings, "azure.account.key", "", "azure.sas.token", azureSAS(), "azure.upload.block.size", "4000000"), 3)
@@ -32,6 +39,7 @@ func (s *suite) objectStores() {
 		}, 3)
 		t.checkRefused(withSettings(server.settings, "azure.account.key", "d3Jvbmc="), "403")
 		t.checkRefused(withBucket(server.settings, "missing"), "create the container")
+		t.checkBlobWithSnapshot(server)
 	})
 	s.runWithStore("stores/gcs", fakeGCS, func(t *c, server objectServer) {
 		t.checkContract(server.settings, 1010)
@@ -78,6 +86,15 @@ func (t *c) checkRefused(settings map[string]string, reason string) {
 	if _, err := store.Size(context.Background(), "key"); err == nil || !strings.Contains(err.Error(), reason) {
 		t.fatalf("Size returned %v, want %q", err, reason)
 	}
+}
+
+func (t *c) checkBlobWithSnapshot(server objectServer) {
+	store, ctx := t.openStore(server.settings), context.Background()
+	defer store.Close()
+	t.check(store.Put(ctx, "key", strings.NewReader("x"), 1))
+	t.send(t.request(http.MethodPut, server.endpoint+"/"+storeBucket+"/key?comp=snapshot&"+azureSAS(), ""))
+	t.check(store.Delete(ctx, "key"))
+	t.checkRefused(server.settings, objects.ErrNotFound.Error())
 }
 
 type readerFunc func([]byte) (int, error)

@@ -15,7 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7/pkg/signer"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
@@ -77,18 +78,18 @@ func (s *suite) runWithStore(name string, software objectSoftware, f func(*c, ob
 			_ = cmd.Wait()
 			t.log = append(t.log, "the store's output:\n"+clip(output.String()))
 		}()
-		t.soon(func() { t.createBucket(createBucket()) })
+		t.soon(func() { t.send(createBucket()) })
 		f(t, server)
 	})
 }
 
-func (t *c) createBucket(r *http.Request) {
+func (t *c) send(r *http.Request) {
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}
 	response, err := client.Do(r)
 	t.check(err)
 	defer response.Body.Close()
 	if response.StatusCode/100 != 2 {
-		t.fatalf("creating the bucket: %s", response.Status)
+		t.fatalf("%s %s: %s", r.Method, r.URL.Path, response.Status)
 	}
 }
 
@@ -121,17 +122,36 @@ var seaweedFS = objectSoftware{
 		for i, part := range []string{"s3", "master", "volume", "filer"} {
 			cmd.Args = append(cmd.Args, "-"+part+".port="+ports[2*i], "-"+part+".port.grpc="+ports[2*i+1])
 		}
-		endpoint := "http://127.0.0.1:" + ports[0]
-		return objectServer{endpoint, map[string]string{
-				storeURLSetting:                          "s3://" + storeBucket + "?endpoint=" + endpoint,
-				storageSetting + "aws.access.key.id":     s3KeyID,
-				storageSetting + "aws.secret.access.key": s3Secret,
-			}}, func() *http.Request {
-				r := t.request(http.MethodPut, endpoint+"/"+storeBucket, "")
-				r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
-				return signer.SignV4(*r, s3KeyID, s3Secret, "", "us-east-1")
-			}
+		return t.s3Server(ports[0])
 	},
+}
+
+var minIO = objectSoftware{
+	folder: "minio-2025.01.20.14.49.07", program: "bin/minio", installer: "micromamba",
+	install: func(dir string) *exec.Cmd {
+		return exec.Command("micromamba", "create", "-y", "-q", "-p", dir, "-c", "conda-forge", "minio-server=2025.01.20.14.49.07")
+	},
+	configure: func(t *c, cmd *exec.Cmd) (objectServer, func() *http.Request) {
+		port := t.freePorts(1)[0]
+		cmd.Args = append(cmd.Args, "server", "--quiet", "--address", "127.0.0.1:"+port, "data")
+		cmd.Env = append(cmd.Env, "MINIO_ROOT_USER="+s3KeyID, "MINIO_ROOT_PASSWORD="+s3Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off")
+		return t.s3Server(port)
+	},
+}
+
+func (t *c) s3Server(port string) (objectServer, func() *http.Request) {
+	endpoint := "http://127.0.0.1:" + port
+	return objectServer{endpoint, map[string]string{
+			storeURLSetting:                          "s3://" + storeBucket + "?endpoint=" + endpoint,
+			storageSetting + "aws.access.key.id":     s3KeyID,
+			storageSetting + "aws.secret.access.key": s3Secret,
+		}}, func() *http.Request {
+			r := t.request(http.MethodPut, endpoint+"/"+storeBucket, "")
+			r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
+			keys := aws.Credentials{AccessKeyID: s3KeyID, SecretAccessKey: s3Secret}
+			t.check(v4.NewSigner().SignHTTP(r.Context(), keys, r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now()))
+			return r
+		}
 }
 
 var azurite = objectSoftware{

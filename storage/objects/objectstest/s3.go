@@ -33,6 +33,9 @@ const (
 // pageLength is short, so that most lists need several pages.
 const pageLength = 5
 
+// markHeader is the only metadata that the server keeps.
+const markHeader = "X-Amz-Meta-Gregor-Upload"
+
 // S3 is a server on loopback with one bucket. It verifies checksums, but no signatures.
 type S3 struct {
 	// Objects is the content of the bucket.
@@ -43,21 +46,22 @@ type S3 struct {
 	intercept Interceptor
 	uploads   map[string]*s3Upload
 	lastID    int
+	marks     map[string]string // by key: the markHeader of its latest upload in parts
 }
 
 // An Interceptor gets each request first. It answers the request itself or passes it to next.
 type Interceptor func(w http.ResponseWriter, r *http.Request, next http.Handler)
 
 type s3Upload struct {
-	key     string
-	began   time.Time
-	withCRC bool
-	parts   map[int][]byte
+	key, mark string
+	began     time.Time
+	withCRC   bool
+	parts     map[int][]byte
 }
 
 // StartS3 starts a server, which must be closed.
 func StartS3() *S3 {
-	s := &S3{Objects: NewMemory(), uploads: map[string]*s3Upload{}}
+	s := &S3{Objects: NewMemory(), uploads: map[string]*s3Upload{}, marks: map[string]string{}}
 	s.server = httptest.NewServer(s)
 	return s
 }
@@ -159,6 +163,9 @@ func (s *S3) serve(w http.ResponseWriter, r *http.Request) {
 			RefuseS3(w, http.StatusNotFound, "NoSuchKey")
 		} else {
 			w.Header().Set("Content-Type", "application/octet-stream")
+			s.mu.Lock()
+			w.Header().Set(markHeader, s.marks[key])
+			s.mu.Unlock()
 			http.ServeContent(w, r, "", o.modified, bytes.NewReader(o.data))
 		}
 	}
@@ -225,7 +232,7 @@ func (s *S3) serveUploads(w http.ResponseWriter, r *http.Request, key string, bo
 	case query.Has("uploads"):
 		s.lastID++
 		id = strconv.Itoa(1_000_000+s.lastID) + "+/="
-		s.uploads[id] = &s3Upload{key, s.Objects.Now(), r.Header.Get("X-Amz-Checksum-Algorithm") == "CRC32C", map[int][]byte{}}
+		s.uploads[id] = &s3Upload{key, r.Header.Get(markHeader), s.Objects.Now(), r.Header.Get("X-Amz-Checksum-Algorithm") == "CRC32C", map[int][]byte{}}
 		writeXML(w, "InitiateMultipartUploadResult", struct {
 			ID string `xml:"UploadId"`
 		}{id})
@@ -245,6 +252,7 @@ func (s *S3) serveUploads(w http.ResponseWriter, r *http.Request, key string, bo
 			return
 		}
 		s.Objects.set(key, data)
+		s.marks[key] = u.mark
 		delete(s.uploads, id)
 		writeXML(w, "CompleteMultipartUploadResult", struct{ ETag string }{`"joined"`})
 	}

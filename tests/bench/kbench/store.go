@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/storage/objects"
+	_ "github.com/gregorbroker/gregor/storage/objects/cloud" // adds the stores of the clouds
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 )
 

@@ -1,4 +1,4 @@
-package objects
+package cloud
 
 import (
 	"context"
@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/net/http/httpproxy"
+
+	"github.com/gregorbroker/gregor/storage/objects"
 )
 
 // idleConnections covers 32 parallel downloads and as many parts of uploads.
@@ -19,7 +21,7 @@ const idleConnections = 64
 
 // newTransport returns a transport for HTTP/1.1. HTTP/2 would put all parallel ranges into one connection, whose rate
 // the stores limit.
-func newTransport(s *settings) *http.Transport {
+func newTransport(s *objects.Settings) *http.Transport {
 	var dialer net.Dialer
 	dialer.Timeout = s.Timeout
 	return &http.Transport{
@@ -49,29 +51,40 @@ func (c largeWrites) ReadFrom(r io.Reader) (int64, error) {
 }
 
 // readProxy returns the plugin's SOCKS5 proxy, or the proxies of the environment.
-func readProxy(s *settings) func(*http.Request) (*url.URL, error) {
-	s.together("proxy.host", "proxy.port")
-	s.together("proxy.port", "proxy.host")
-	s.together("proxy.username", "proxy.password")
-	s.together("proxy.password", "proxy.username")
-	s.together("proxy.username", "proxy.host")
+func readProxy(s *objects.Settings) func(*http.Request) (*url.URL, error) {
+	s.Together("proxy.host", "proxy.port")
+	s.Together("proxy.port", "proxy.host")
+	s.Together("proxy.username", "proxy.password")
+	s.Together("proxy.password", "proxy.username")
+	s.Together("proxy.username", "proxy.host")
 	proxyFor := (&httpproxy.Config{
-		HTTPProxy:  s.variable("HTTP_PROXY", "http_proxy"),
-		HTTPSProxy: s.variable("HTTPS_PROXY", "https_proxy"),
-		NoProxy:    s.variable("NO_PROXY", "no_proxy"),
+		HTTPProxy:  s.Variable("HTTP_PROXY", "http_proxy"),
+		HTTPSProxy: s.Variable("HTTPS_PROXY", "https_proxy"),
+		NoProxy:    s.Variable("NO_PROXY", "no_proxy"),
 	}).ProxyFunc()
-	if port := s.number("proxy.port", 1, 65535); port != 0 {
-		socks := &url.URL{Scheme: "socks5", Host: net.JoinHostPort(s.text("proxy.host"), strconv.FormatInt(port, 10))}
-		if user := s.text("proxy.username"); user != "" {
-			socks.User = url.UserPassword(user, s.secret("proxy.password"))
+	if port := s.Number("proxy.port", 1, 65535); port != 0 {
+		socks := &url.URL{Scheme: "socks5", Host: net.JoinHostPort(s.Text("proxy.host"), strconv.FormatInt(port, 10))}
+		if user := s.Text("proxy.username"); user != "" {
+			socks.User = url.UserPassword(user, s.Secret("proxy.password"))
 		}
 		proxyFor = func(*url.URL) (*url.URL, error) { return socks, nil }
 	}
 	return func(r *http.Request) (*url.URL, error) {
 		// The services that give a machine its credentials are reachable only from that machine.
-		if address, _ := netip.ParseAddr(r.URL.Hostname()); address.IsLinkLocalUnicast() {
+		if isMachineService(r.URL) {
 			return nil, nil
 		}
 		return proxyFor(r.URL)
 	}
+}
+
+// isMachineService reports whether an address is one at which a cloud serves the machine itself.
+func isMachineService(u *url.URL) bool {
+	address, _ := netip.ParseAddr(u.Hostname())
+	return address.IsLinkLocalUnicast() || netip.MustParsePrefix("fd00:ec2::/64").Contains(address)
+}
+
+func isLoopback(u *url.URL) bool {
+	address, _ := netip.ParseAddr(u.Hostname())
+	return address.IsLoopback() || u.Hostname() == "localhost"
 }

@@ -1,4 +1,4 @@
-package objects_test
+package cloud_test
 
 import (
 	"fmt"
@@ -6,60 +6,43 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/storage/objects"
+	"github.com/gregorbroker/gregor/storage/objects/cloud"
 )
 
 const class = "backend.class=io.aiven.kafka.tieredstorage.storage."
 
-func TestParseURL(t *testing.T) {
-	for url, want := range map[string]string{
-		"s3://b": "", "s3://b/": "", "s3://b/a/b?region=x": "a/b/", "gs://b/a%20b/": "a b/", "azure://a/c": "", "azure://a/c/p": "p/", "file:///a/b": "",
-	} {
-		if got, err := objects.ParseURL(url); got != want || err != nil {
-			t.Errorf("ParseURL(%q) = %q, %v, want %q", url, got, err, want)
-		}
-	}
-}
-
-func FuzzParseURL(f *testing.F) {
-	for _, url := range []string{"s3://b/p?region=x", "azure://a/c/p", "file:///a", "file:", "gs://b/../x"} {
-		f.Add(url)
-	}
-	f.Fuzz(func(t *testing.T, url string) {
-		if prefix, err := objects.ParseURL(url); err == nil && prefix != "" && (!strings.HasSuffix(prefix, "/") || strings.Contains("/"+prefix, "/../")) {
-			t.Errorf("the prefix is %q", prefix)
-		}
-	})
-}
-
 // Open contacts nothing, and these requests are never sent.
 func TestAddresses(t *testing.T) {
-	const plugin = class + "s3.S3Storage s3.bucket.name=b s3.region=eu-west-1 " + s3Keys
+	const plugin = class + "s3.S3Storage s3.bucket.name=bkt s3.region=eu-west-1 " + s3Keys
 	for _, c := range []struct{ url, settings, want string }{
-		{"s3://b/p", s3Keys, "https://b.s3.us-east-1.amazonaws.com/a%20%2B/k"},
-		{"s3://b.c", s3Keys + " AWS_REGION=cn-north-1", "https://s3.cn-north-1.amazonaws.com.cn/b.c/a%20%2B/k"},
+		{"s3://bkt/p", s3Keys, "https://bkt.s3.us-east-1.amazonaws.com/a%20%2B/k?x-id=GetObject"},
+		{"s3://bkt", s3Keys + " AWS_CONFIG_FILE=" + file(t, "[default]\nregion = eu-north-1"), "https://bkt.s3.eu-north-1.amazonaws.com/a%20%2B/k?x-id=GetObject"},
+		{"s3://b.c", s3Keys + " AWS_REGION=cn-north-1", "https://s3.cn-north-1.amazonaws.com.cn/b.c/a%20%2B/k?x-id=GetObject"},
 		{"s3://b?endpoint=https://s.test:443/", s3Keys, "https://s.test/b/a%20%2B/k"},
-		{"s3://b?endpoint=https://s.test&path_style=false", s3Keys, "https://b.s.test/a%20%2B/k"},
+		{"s3://bkt?endpoint=https://s.test&path_style=false", s3Keys, "https://bkt.s.test/a%20%2B/k"},
 		{"s3://b", s3Keys + " AWS_ENDPOINT_URL=http://s.test:9000 HTTP_PROXY=http://p.test", "http://s.test:9000/b/a%20%2B/k through http://p.test"},
 		{"s3://b", s3Keys + " AWS_ENDPOINT_URL=http://s.test HTTP_PROXY=http://p.test NO_PROXY=s.test", "http://s.test/b/a%20%2B/k"},
-		{"", plugin + " s3.storage.class=STANDARD_IA s3.multipart.upload.part.size=5242880 s3.api.call.timeout=9223372036854775807", "https://b.s3.eu-west-1.amazonaws.com/a%20%2B/k"},
-		{"", plugin + " s3.endpoint.url=https://s.test", "https://b.s.test/a%20%2B/k"},
-		{"", plugin + " s3.endpoint.url=https://s.test s3.path.style.access.enabled=TRUE", "https://s.test/b/a%20%2B/k"},
-		{"", plugin + " s3.endpoint.url=http://[::1]:9000 proxy.host=p.test proxy.port=1080 proxy.username=u proxy.password=p", "http://[::1]:9000/b/a%20%2B/k through socks5://u:p@p.test:1080"},
-		{"gs://b", googleKeys, "https://storage.googleapis.com/storage/v1/b/b/o/a%20%2B%2Fk?alt=media"},
-		{"", class + "gcs.GcsStorage gcs.bucket.name=b gcs.credentials.default=false gcs.endpoint.url=https://s.test/storage/v1/ gcs.resumable.upload.chunk.size=262144", "https://s.test/storage/v1/b/b/o/a%20%2B%2Fk?alt=media"},
-		{"azure://a/c", "AZURE_STORAGE_KEY=a2V5", "https://a.blob.core.windows.net/c/a%20%2B/k"},
-		{"azure://a/c", "AZURE_STORAGE_SAS_TOKEN=sig=a+b=", "https://a.blob.core.windows.net/c/a%20%2B/k?sig=a%2Bb%3D"},
-		{"azure://a/c", "AZURE_STORAGE_CONNECTION_STRING=AccountName=a;AccountKey=aw==;EndpointSuffix=s.test", "https://a.blob.s.test/c/a%20%2B/k"},
-		{"", class + "azure.AzureBlobStorage azure.container.name=c azure.connection.string=BlobEndpoint=https://s.test/a/;SharedAccessSignature=sv=1&sig=x", "https://s.test/a/c/a%20%2B/k?sig=x&sv=1"},
-		{"", class + "azure.AzureBlobStorage azure.container.name=c azure.account.name=a azure.account.key=a2V5 azure.endpoint.url=https://s.test azure.upload.block.size=102400", "https://s.test/c/a%20%2B/k"},
+		{"", plugin + " s3.storage.class=GLACIER_IR s3.multipart.upload.part.size=5242880 s3.api.call.timeout=9223372036854775807", "https://bkt.s3.eu-west-1.amazonaws.com/a%20%2B/k?x-id=GetObject"},
+		{"", plugin + " s3.endpoint.url=https://s.test", "https://bkt.s.test/a%20%2B/k"},
+		{"", plugin + " s3.endpoint.url=https://s.test s3.path.style.access.enabled=TRUE", "https://s.test/bkt/a%20%2B/k"},
+		{"", plugin + " s3.endpoint.url=http://[::1]:9000 proxy.host=p.test proxy.port=1080 proxy.username=u proxy.password=p", "http://[::1]:9000/bkt/a%20%2B/k through socks5://u:p@p.test:1080"},
+		{"gs://b", googleKeys, "https://storage.googleapis.com/storage/v1/b/b/o/a%20%2B%2Fk?alt=media&prettyPrint=false&projection=full"},
+		{"", class + "gcs.GcsStorage gcs.bucket.name=b gcs.credentials.default=false gcs.endpoint.url=https://s.test/storage/v1/ gcs.resumable.upload.chunk.size=262144", "https://s.test/storage/v1/b/b/o/a%20%2B%2Fk?alt=media&prettyPrint=false&projection=full"},
+		{"azure://a/c", "AZURE_STORAGE_KEY=a2V5", "https://a.blob.core.windows.net/c/a%20+%2Fk"},
+		{"azure://a/c", "AZURE_STORAGE_SAS_TOKEN=sig=a+b=", "https://a.blob.core.windows.net/c/a%20+%2Fk?sig=a%2Bb%3D"},
+		{"azure://a/c", "AZURE_STORAGE_CONNECTION_STRING=AccountName=a;AccountKey=aw==;EndpointSuffix=s.test", "https://a.blob.s.test/c/a%20+%2Fk"},
+		{"", class + "azure.AzureBlobStorage azure.container.name=c azure.connection.string=BlobEndpoint=https://s.test/a/;SharedAccessSignature=sv=1&sig=x", "https://s.test/a/c/a%20+%2Fk?sig=x&sv=1"},
+		{"", class + "azure.AzureBlobStorage azure.container.name=c azure.account.name=a azure.account.key=a2V5 azure.endpoint.url=https://s.test azure.upload.block.size=102400", "https://s.test/c/a%20+%2Fk"},
 	} {
-		r, proxy, err := objects.UnsentRequest(open(t, options(c.url, strings.Fields(c.settings)...)), "a +/k")
+		r, proxy, err := cloud.UnsentRequest(open(t, options(c.url, strings.Fields(c.settings)...)), "a +/k")
 		must(t, err)
 		if got := strings.TrimSuffix(fmt.Sprint(r.URL, " through ", proxy), " through "); got != c.want {
 			t.Errorf("%s %s:\n got %s\nwant %s", c.url, c.settings, got, c.want)
 		}
 	}
-	if got := open(t, options("", class+"filesystem.FileSystemStorage", "root=/a", "overwrite.enabled=true")).String(); got != "folder /a" {
+	folder, err := objects.Open(options("", class+"filesystem.FileSystemStorage", "root=/a", "overwrite.enabled=true"))
+	must(t, err)
+	if got := folder.String(); got != "folder /a" {
 		t.Errorf("the store is %s", got)
 	}
 }
@@ -72,7 +55,7 @@ func TestS3BodiesAreSignedOnlyOnANetworkWithoutTLS(t *testing.T) {
 		"s3.endpoint.url=http://s.test":      {true, false},
 		"s3.endpoint.url=http://127.0.0.1:1": {false, false},
 	} {
-		if signed, crc := objects.BodyProtection(open(t, options("s3://b", strings.Fields(s3Keys+" "+settings)...))); [2]bool{signed, crc} != want {
+		if signed, crc := cloud.BodyProtection(open(t, options("s3://b", strings.Fields(s3Keys+" "+settings)...))); [2]bool{signed, crc} != want {
 			t.Errorf("%s: signed %v, CRC %v", settings, signed, crc)
 		}
 	}
@@ -112,7 +95,10 @@ func TestWrongSettings(t *testing.T) {
 		{s3, "aws.credentials.provider.class=software.amazon.awssdk.auth.credentials.ProfileCredentialsProvider " + s3Keys, "the environment has nothing for it"},
 		{s3, "AWS_PROFILE=other", "has no credentials"},
 		{s3, "AWS_CONFIG_FILE=" + file(t, "[default]\nrole_arn = x"), "assumes a role"},
-		{s3, "AWS_CONFIG_FILE=" + file(t, "[default]\nhush"), "is malformed"},
+		{s3, "AWS_CONFIG_FILE=" + file(t, "[default]\nhush"), "no credentials for S3"},
+		{s3, "AWS_CONFIG_FILE=" + file(t, "[default]\naws_secret_access_key = hush"), "is malformed"},
+		{s3 + "&storage_class=GLACIER", s3Keys, "cannot be read at once"},
+		{s3, "s3.storage.class=deep_archive " + s3Keys, "cannot be read at once"},
 		{gs, googleKeys + " gcs.credentials.default=true", "exclude each other"},
 		{gs, "gcs.credentials.json={hush", "not Google's credentials"},
 		{gs, "gcs.credentials.path=" + file(t, `{"type":"other"}`), "gcs.credentials.path: "},

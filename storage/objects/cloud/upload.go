@@ -1,10 +1,12 @@
-package objects
+package cloud
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -19,69 +21,71 @@ type upload interface {
 
 type part struct {
 	number int // from 1
-	offset int64
 	body   *io.SectionReader
-	last   bool
 }
 
-// partLimits says how a service takes large objects.
-type partLimits struct {
-	bytes    int64 // of all parts but the last; 0 selects a default
-	most     int64
-	parallel int
+// uploader sends the objects of S3 and Azure. Unlike the helpers of their SDKs, it sends each part with a checksum and
+// straight from its file.
+type uploader struct {
+	service interface {
+		putWhole(ctx context.Context, key string, body *io.SectionReader) error
+		beginUpload(ctx context.Context, key string) (upload, error)
+	}
+	partBytes int64 // of all parts but the last; 0 selects a default
+	maxParts  int64
+	buffers   sync.Pool // of *[]byte, for the parts of streams
 }
 
 const (
 	defaultPartBytes = 25 << 20
+	parallelParts    = 4
 	// The parts of a stream are in memory, so they are smaller and fewer are sent at once.
 	defaultStreamPartBytes = 8 << 20
 	parallelStreamParts    = 2
 )
 
-func (b *bucket) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
-	partBytes := max(cmp.Or(b.parts.bytes, defaultPartBytes), (size-1)/b.parts.most+1)
-	return b.run("write", key, func() error {
-		if size <= partBytes {
-			return b.service.putWhole(ctx, key, io.NewSectionReader(body, 0, size))
-		}
-		_, err := b.putParts(ctx, key, b.parts.parallel, func(offset int64) (*io.SectionReader, bool, func(), error) {
-			return io.NewSectionReader(body, offset, min(partBytes, size-offset)), size-offset <= partBytes, func() {}, nil
-		})
-		return err
-	})
+func bodyOf(data []byte) *io.SectionReader {
+	return io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))
 }
 
-func (b *bucket) PutStream(ctx context.Context, key string, body io.Reader) (size int64, err error) {
-	s := splitter{source: body, partBytes: int(cmp.Or(b.parts.bytes, defaultStreamPartBytes)), bucket: b}
-	err = b.run("write", key, func() error {
-		first, last, release, err := s.next()
-		if err != nil {
-			return err
-		}
-		if last {
-			defer release()
-			size = first.Size()
-			return b.service.putWhole(ctx, key, first)
-		}
-		size, err = b.putParts(ctx, key, min(b.parts.parallel, parallelStreamParts), func(offset int64) (*io.SectionReader, bool, func(), error) {
-			if offset == 0 {
-				return first, false, release, nil
-			}
-			return s.next()
-		})
-		return err
+// fromStart returns a reader of the same bytes with its own position.
+func fromStart(body *io.SectionReader) *io.SectionReader { return io.NewSectionReader(body.Outer()) }
+
+func (w *uploader) put(ctx context.Context, key string, body *io.SectionReader) error {
+	size := body.Size()
+	partBytes := max(cmp.Or(w.partBytes, defaultPartBytes), (size-1)/w.maxParts+1)
+	if size <= partBytes {
+		return w.service.putWhole(ctx, key, body)
+	}
+	_, err := w.putParts(ctx, key, parallelParts, func(offset int64) (*io.SectionReader, bool, func(), error) {
+		return io.NewSectionReader(body, offset, min(partBytes, size-offset)), size-offset <= partBytes, func() {}, nil
 	})
+	return err
+}
+
+func (w *uploader) putStream(ctx context.Context, key string, body io.Reader) (int64, error) {
+	s := splitter{source: body, partBytes: int(cmp.Or(w.partBytes, defaultStreamPartBytes)), buffers: &w.buffers}
+	first, last, release, err := s.next()
 	if err != nil {
 		return 0, err
 	}
-	return size, nil
+	if last {
+		defer release()
+		return first.Size(), w.service.putWhole(ctx, key, first)
+	}
+	return w.putParts(ctx, key, parallelStreamParts, func(offset int64) (*io.SectionReader, bool, func(), error) {
+		if offset == 0 {
+			return first, false, release, nil
+		}
+		return s.next()
+	})
 }
 
 // partSource returns the part at an offset, and a function to call when it has been sent.
 type partSource func(offset int64) (body *io.SectionReader, last bool, release func(), err error)
 
-func (b *bucket) putParts(ctx context.Context, key string, parallel int, next partSource) (size int64, err error) {
-	u, err := b.service.beginUpload(ctx, key)
+func (w *uploader) putParts(ctx context.Context, key string, parallel int, next partSource) (size int64, err error) {
+	u, err := w.service.beginUpload(ctx, key)
 	if err != nil {
 		return 0, err
 	}
@@ -94,11 +98,11 @@ func (b *bucket) putParts(ctx context.Context, key string, parallel int, next pa
 		if body, last, release, err = next(size); err != nil {
 			break
 		}
-		if parts++; int64(parts) > b.parts.most {
-			err = fmt.Errorf("the object needs more than %d parts: raise the size of parts", b.parts.most)
+		if parts++; int64(parts) > w.maxParts {
+			err = fmt.Errorf("the object needs more than %d parts: raise the size of parts", w.maxParts)
 			break
 		}
-		p := part{number: parts, offset: size, body: body, last: last}
+		p := part{number: parts, body: body}
 		size += body.Size()
 		group.Go(func() error {
 			defer release()
@@ -110,7 +114,7 @@ func (b *bucket) putParts(ctx context.Context, key string, parallel int, next pa
 		err = u.finish(ctx, parts)
 	}
 	if err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.client.abortTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 		defer cancel()
 		_ = u.abort(ctx)
 	}
@@ -121,7 +125,7 @@ func (b *bucket) putParts(ctx context.Context, key string, parallel int, next pa
 type splitter struct {
 	source    io.Reader
 	partBytes int
-	bucket    *bucket
+	buffers   *sync.Pool
 	// ahead is the first byte of the next part. Only by reading it does the splitter learn that a part is not the last.
 	ahead []byte
 }
@@ -130,7 +134,7 @@ type splitter struct {
 const firstBufferBytes = 256 << 10
 
 func (s *splitter) next() (body *io.SectionReader, last bool, release func(), err error) {
-	pooled, _ := s.bucket.buffers.Get().(*[]byte)
+	pooled, _ := s.buffers.Get().(*[]byte)
 	if pooled == nil {
 		pooled = new(make([]byte, 0, min(s.partBytes+1, firstBufferBytes)))
 	}
@@ -144,7 +148,7 @@ func (s *splitter) next() (body *io.SectionReader, last bool, release func(), er
 		data = data[:len(data)+n]
 	}
 	*pooled = data
-	release = func() { s.bucket.buffers.Put(pooled) }
+	release = func() { s.buffers.Put(pooled) }
 	if err != nil && err != io.EOF {
 		release()
 		return nil, false, nil, err

@@ -1,4 +1,4 @@
-package objects_test
+package cloud_test
 
 import (
 	"crypto/rand"
@@ -12,9 +12,12 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/gregorbroker/gregor/storage/objects"
+	"github.com/gregorbroker/gregor/storage/objects/cloud"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 )
 
@@ -24,18 +27,9 @@ func toPEM(kind string, data []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: data}))
 }
 
-// setProcessEnvironment replaces the variables that the libraries read by themselves, so that they reach only the
+// setProcessEnvironment sets the variables that the libraries read by themselves, so that they reach only the
 // test's servers.
 func setProcessEnvironment(t *testing.T, settings ...string) {
-	for _, variable := range os.Environ() {
-		name, _, _ := strings.Cut(variable, "=")
-		for _, prefix := range []string{"AWS_", "AZURE_", "MSAL_", "IDENTITY_", "MSI_", "IMDS_", "GCE_"} {
-			if strings.HasPrefix(name, prefix) {
-				t.Setenv(name, "")
-				os.Unsetenv(name)
-			}
-		}
-	}
 	for _, pair := range settings {
 		if name, value, _ := strings.Cut(pair, "="); name == strings.ToUpper(name) {
 			t.Setenv(name, value)
@@ -45,7 +39,7 @@ func setProcessEnvironment(t *testing.T, settings ...string) {
 
 func wantAuthorization(t *testing.T, store objects.Store, want string) {
 	t.Helper()
-	r, _, err := objects.UnsentRequest(store, "key")
+	r, _, err := cloud.UnsentRequest(store, "key")
 	must(t, err)
 	if got := r.Header.Get("Authorization") + " " + r.Header.Get("X-Amz-Security-Token"); !strings.Contains(got, want) {
 		t.Errorf("the request has %q, want %q", got, want)
@@ -54,9 +48,9 @@ func wantAuthorization(t *testing.T, store objects.Store, want string) {
 
 func TestOrderOfAWSCredentials(t *testing.T) {
 	const role = `{"Code":"Success","AccessKeyId":"%s","SecretAccessKey":"s","Token":"t","Expiration":"2999-01-01T00:00:00Z"}`
-	cloud := serve(t, func(w http.ResponseWriter, r *http.Request) {
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case r.FormValue("WebIdentityToken") == "jwt" && r.FormValue("RoleArn") == "arn":
+		case r.FormValue("WebIdentityToken") == "jwt" && r.FormValue("RoleArn") == "arn" && r.FormValue("RoleSessionName") == "broker":
 			fmt.Fprint(w, `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult><Credentials>
 				<AccessKeyId>web</AccessKeyId><SecretAccessKey>s</SecretAccessKey></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`)
 		case r.URL.Path == "/pod" && r.Header.Get("Authorization") == "pod-token":
@@ -64,23 +58,73 @@ func TestOrderOfAWSCredentials(t *testing.T) {
 		case strings.HasSuffix(r.URL.Path, "/security-credentials/name"):
 			fmt.Fprintf(w, role, "instance")
 		default:
+			w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "300")
 			fmt.Fprint(w, "name")
 		}
 	})
 	var settings []string
 	for _, c := range []struct{ added, want string }{ // each source precedes all earlier ones
-		{"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + cloud, "instance"},
-		{"AWS_CONTAINER_CREDENTIALS_FULL_URI=" + cloud + "/pod AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=" + file(t, "pod-token"), "container"},
+		{"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + server + " AWS_EC2_METADATA_DISABLED=false", "instance"},
+		{"AWS_CONTAINER_CREDENTIALS_FULL_URI=" + server + "/pod AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=" + file(t, "pod-token"), "container"},
 		{"AWS_PROFILE=p AWS_CONFIG_FILE=" + file(t, "[profile p]\naws_access_key_id=config\naws_secret_access_key=s"), "config"},
 		{"AWS_SHARED_CREDENTIALS_FILE=" + file(t, "[p]\naws_access_key_id=profile\naws_secret_access_key=s"), "profile"},
-		{"AWS_ENDPOINT_URL_STS=" + cloud + " AWS_ROLE_ARN=arn AWS_WEB_IDENTITY_TOKEN_FILE=" + file(t, "jwt\n"), "web"},
+		{"AWS_ENDPOINT_URL_STS=" + server + " AWS_ROLE_ARN=arn AWS_ROLE_SESSION_NAME=broker AWS_WEB_IDENTITY_TOKEN_FILE=" + file(t, "jwt\n"), "web"},
 		{"AWS_ACCESS_KEY_ID=environment AWS_SECRET_ACCESS_KEY=s", "environment"},
 		{"aws.access.key.id=settings aws.secret.access.key=s", "settings"},
 	} {
 		settings = append(settings, strings.Fields(c.added)...)
 		setProcessEnvironment(t, settings...)
-		wantAuthorization(t, open(t, options("s3://b?endpoint="+cloud, settings...)), "Credential="+c.want+"/")
+		wantAuthorization(t, open(t, options("s3://b?endpoint="+server, settings...)), "Credential="+c.want+"/")
 	}
+}
+
+func TestAWSProfiles(t *testing.T) {
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("RoleSessionName") == "broker" && strings.Contains(r.Header.Get("Authorization"), "Credential=base/") {
+			fmt.Fprint(w, `<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>role</AccessKeyId><SecretAccessKey>s</SecretAccessKey>
+				<SessionToken>t</SessionToken><Expiration>2999-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>`)
+		}
+	})
+	setProcessEnvironment(t, "AWS_ENDPOINT_URL_STS="+server)
+	with := func(profile string) objects.Store {
+		return open(t, options("s3://b?endpoint="+server, "AWS_CONFIG_FILE="+file(t, "[default]\n"+profile)))
+	}
+	const keys = "aws_access_key_id=base\naws_secret_access_key=s\n"
+	const role = "role_arn=arn\nsource_profile=base\n[profile base]\n" + keys
+	wantAuthorization(t, with("role_session_name=broker\n"+role), "Credential=role/")
+	wantError(t, put(t, with(role), "key", nil), "the response has no credentials")
+
+	output := file(t, `{"Version":1,"AccessKeyId":"hush`)
+	process := "credential_process=cat \"" + output + "\"\n"
+	wantAuthorization(t, with(process+keys), "Credential=base/")
+	store := with(process)
+	wantError(t, put(t, store, "key", nil), "credential_process failed")
+	for _, c := range []struct {
+		id   string
+		left time.Duration
+		want string
+	}{{"expiring", 30 * time.Second, "expiring"}, {"renewed", time.Hour, "renewed"}, {"unused", time.Hour, "renewed"}} {
+		must(t, os.WriteFile(output, fmt.Appendf(nil, `{"Version":1,"AccessKeyId":%q,"SecretAccessKey":"s","Expiration":%q}`, c.id, time.Now().Add(c.left).Format(time.RFC3339)), 0o600))
+		wantAuthorization(t, store, "Credential="+c.want+"/")
+	}
+}
+
+func TestASourceThatHangsIsAskedAgain(t *testing.T) {
+	var asked atomic.Bool
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if !asked.Swap(true) {
+			<-r.Context().Done()
+		}
+		fmt.Fprint(w, `{"AccessKeyId":"late","SecretAccessKey":"s"}`)
+	})
+	o := options("s3://b?endpoint="+server, "AWS_CONTAINER_CREDENTIALS_FULL_URI="+server)
+	o.Timeout = time.Second
+	wantAuthorization(t, open(t, o), "Credential=late/")
+}
+
+func TestAnonymousAccessToS3(t *testing.T) {
+	server := script(t, []string{"Authorization"}, exchange{"GET /b/key", 200, "", "data"})
+	wantObject(t, open(t, options("s3://b?endpoint="+server, "aws.credentials.provider.class=AnonymousCredentialsProvider")), "key", []byte("data"))
 }
 
 func TestRefusedKeysAreReadAgain(t *testing.T) {
@@ -95,7 +139,7 @@ func TestRefusedKeysAreReadAgain(t *testing.T) {
 }
 
 func TestGoogleCredentials(t *testing.T) {
-	cloud := serve(t, func(w http.ResponseWriter, r *http.Request) {
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		token := "machine"
 		if r.FormValue("assertion") != "" {
 			token = "account"
@@ -105,21 +149,23 @@ func TestGoogleCredentials(t *testing.T) {
 		}
 		fmt.Fprintf(w, `{"access_token":%q,"token_type":"Bearer","expires_in":3600}`, token)
 	})
-	setProcessEnvironment(t, "GCE_METADATA_HOST="+strings.TrimPrefix(cloud, "http://"))
+	setProcessEnvironment(t, "GCE_METADATA_HOST="+strings.TrimPrefix(server, "http://"))
 	key, err := rsa.GenerateKey(rand.Reader, 1024)
 	must(t, err)
-	account := fmt.Sprintf(`{"type":"service_account","client_email":"a@s.test","token_uri":%q,"private_key":%q}`, cloud, toPEM("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(key)))
-	with := func(settings ...string) objects.Store { return open(t, options("gs://b?endpoint="+cloud, settings...)) }
+	account := fmt.Sprintf(`{"type":"service_account","client_email":"a@s.test","token_uri":%q,"private_key":%q}`, server, toPEM("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(key)))
+	with := func(settings ...string) objects.Store {
+		return open(t, options("gs://b?endpoint="+server, settings...))
+	}
 	wantAuthorization(t, with("gcs.credentials.default=true"), "Bearer machine")
 	wantAuthorization(t, with("gcs.credentials.default=true", "GOOGLE_APPLICATION_CREDENTIALS="+file(t, account)), "Bearer account")
 	wantAuthorization(t, with("gcs.credentials.json="+account), "Bearer account")
 	wantAuthorization(t, with("gcs.credentials.path="+file(t, `{"access_token":"fixed"}`)), "Bearer fixed")
-	user := fmt.Sprintf(`{"type":"authorized_user","client_id":"id","refresh_token":"hush-refresh","token_uri":%q}`, cloud)
+	user := fmt.Sprintf(`{"type":"authorized_user","client_id":"id","refresh_token":"hush-refresh","token_uri":%q}`, server)
 	wantError(t, put(t, with("gcs.credentials.json="+user), "key", nil), "no credentials from rsm.config.storage.gcs.credentials.json")
 }
 
 func TestAzureIdentities(t *testing.T) {
-	cloud := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		if tenant := "https://" + r.Host + "/tenant"; strings.HasSuffix(r.URL.Path, "openid-configuration") {
 			fmt.Fprintf(w, `{"authorization_endpoint":%q,"token_endpoint":%q,"issuer":%q}`, tenant+"/authorize", tenant+"/token", tenant+"/v2.0")
@@ -128,16 +174,16 @@ func TestAzureIdentities(t *testing.T) {
 		token := r.FormValue("client_id") + ":" + r.FormValue("client_secret") + r.FormValue("client_assertion") + r.Header.Get("X-Identity-Header")
 		fmt.Fprintf(w, `{"access_token":%q,"token_type":"Bearer","expires_in":3600}`, token)
 	}))
-	defer cloud.Close()
-	settings := []string{"AZURE_AUTHORITY_HOST=" + cloud.URL, "AZURE_TENANT_ID=tenant", "AZURE_CLIENT_ID=id"}
+	defer server.Close()
+	settings := []string{"AZURE_AUTHORITY_HOST=" + server.URL, "AZURE_TENANT_ID=tenant", "AZURE_CLIENT_ID=id"}
 	for _, c := range []struct{ added, want string }{ // each source precedes all earlier ones
-		{"IDENTITY_ENDPOINT=" + cloud.URL + " IDENTITY_HEADER=managed", "Bearer id:managed"},
+		{"IDENTITY_ENDPOINT=" + server.URL + " IDENTITY_HEADER=managed", "Bearer id:managed"},
 		{"AZURE_FEDERATED_TOKEN_FILE=" + file(t, "workload"), "Bearer id:workload"},
 		{"AZURE_CLIENT_SECRET=principal", "Bearer id:principal"},
 		{"AZURE_STORAGE_KEY=a2V5", "SharedKey a:"},
 	} {
 		settings = append(settings, strings.Fields(c.added)...)
 		setProcessEnvironment(t, settings...)
-		wantAuthorization(t, open(t, options("azure://a/c?endpoint="+cloud.URL, settings...), cloud.Certificate()), c.want)
+		wantAuthorization(t, open(t, options("azure://a/c?endpoint="+server.URL, settings...), server.Certificate()), c.want)
 	}
 }

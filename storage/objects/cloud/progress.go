@@ -1,4 +1,4 @@
-package objects
+package cloud
 
 import (
 	"context"
@@ -17,21 +17,22 @@ var errStalled = errors.New("the store made no progress")
 // progressWatch cancels an attempt that makes no progress.
 type progressWatch struct {
 	ctx     context.Context
-	cancel  context.CancelCauseFunc
+	cancel  context.CancelFunc
 	timer   *time.Timer
 	timeout time.Duration
 }
 
-func watchProgress(ctx context.Context, timeout time.Duration) (context.Context, *progressWatch) {
-	w := &progressWatch{timeout: timeout}
-	w.ctx, w.cancel = context.WithCancelCause(ctx)
-	w.timer = time.AfterFunc(timeout, func() { w.cancel(fmt.Errorf("%w for %v", errStalled, timeout)) })
-	return w.ctx, w
+// watchProgress also ends the attempt after `limit`, unless that is 0.
+func watchProgress(ctx context.Context, timeout, limit time.Duration) *progressWatch {
+	ctx, cancel := withOptionalTimeout(ctx, limit)
+	ctx, stall := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(timeout, func() { stall(fmt.Errorf("%w for %v", errStalled, timeout)) })
+	return &progressWatch{ctx: ctx, cancel: cancel, timer: timer, timeout: timeout}
 }
 
 func (w *progressWatch) end() {
 	w.timer.Stop()
-	w.cancel(nil)
+	w.cancel()
 }
 
 // explain replaces an error that the cancellation has caused with the reason for it.
@@ -45,6 +46,8 @@ func (w *progressWatch) explain(err error) error {
 type responseBody struct {
 	io.ReadCloser
 	watch    *progressWatch
+	call     *call
+	total    int64
 	received int // since the timer was reset
 }
 
@@ -54,7 +57,19 @@ func (b *responseBody) Read(p []byte) (int, error) {
 		b.received = 0
 		b.watch.timer.Reset(b.watch.timeout)
 	}
-	return n, b.watch.explain(err)
+	if b.total += int64(n); b.total > maxDocumentBytes && b.call.kind != downloadCall {
+		return 0, permanent{errors.New("the response is too long: check the endpoint")}
+	}
+	if err != nil && err != io.EOF {
+		err = b.call.failed(b.watch.explain(err))
+		b.call.brokenBodies.Add(1)
+	}
+	return n, err
+}
+
+func (b *responseBody) Close() error {
+	defer b.watch.end()
+	return b.ReadCloser.Close()
 }
 
 // requestBody is the body of one attempt.
@@ -62,37 +77,29 @@ type requestBody struct {
 	watch *progressWatch
 	// mu is held during a read. The transport may go on reading after an early response, but the caller may close its
 	// file or reuse its buffer as soon as the attempt has ended.
-	mu      sync.Mutex
-	source  io.Reader // nil after detach
-	failure error
-}
-
-func newRequestBody(body *io.SectionReader, watch *progressWatch) *requestBody {
-	return &requestBody{watch: watch, source: readExactly(body, body.Size())}
+	mu     sync.Mutex
+	source io.ReadCloser // nil after detach
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.source == nil {
-		return 0, io.ErrClosedPipe
+		return 0, io.EOF // the transport reads once more after the last byte, and an error would close the connection
 	}
 	// The time that the source takes does not count: it may wait for a quota.
 	b.watch.timer.Stop()
 	n, err := b.source.Read(p)
 	b.watch.timer.Reset(b.watch.timeout)
-	if err != nil && err != io.EOF {
-		b.failure = err
-	}
 	return n, err
 }
 
 func (b *requestBody) Close() error { return nil }
 
-// detach ends the use of the source, and returns its error.
-func (b *requestBody) detach() error {
+// detach ends the use of the source.
+func (b *requestBody) detach() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	_ = b.source.Close()
 	b.source = nil
-	return b.failure
 }

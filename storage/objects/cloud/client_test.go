@@ -1,4 +1,4 @@
-package objects_test
+package cloud_test
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/storage/objects"
+	"github.com/gregorbroker/gregor/storage/objects/cloud"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 )
 
@@ -37,8 +38,8 @@ func TestOnlyRetriableErrorsAreRetried(t *testing.T) {
 		requests int64
 		cure     string
 	}{
-		{500, "InternalError", 5, "5 attempts failed"}, {502, "", 5, ""}, {503, "SlowDown", 5, ""}, {504, "", 5, ""}, {429, "", 5, ""},
-		{400, "RequestTimeout", 5, ""}, {400, "BadDigest", 5, ""}, {409, "OperationAborted", 5, ""},
+		{500, "InternalError", 8, ""}, {502, "", 8, ""}, {503, "SlowDown", 8, ""}, {504, "", 8, ""}, {429, "", 8, ""},
+		{400, "RequestTimeout", 8, ""}, {400, "BadDigest", 8, ""}, {409, "OperationAborted", 8, ""},
 		{400, "ExpiredToken", 2, "check the credentials from rsm.config.storage.aws.access.key.id"},
 		{403, "AccessDenied", 1, "permissions"}, {403, "RequestTimeTooSkewed", 1, "clock"}, {404, "NoSuchBucket", 1, "create the bucket"},
 		{404, "", 1, ""}, {501, "NotImplemented", 1, ""}, {307, "TemporaryRedirect", 1, "check the endpoint"},
@@ -95,7 +96,7 @@ func TestEveryRequestHasADeadline(t *testing.T) {
 		"upload":               {silent, func(s objects.Store) error { return put(t, s, "key", make([]byte, 100_000)) }, "", "no progress for 10ms"},
 		"download":             {silent, get, "", "no progress for 10ms"},
 		"slow body":            {trickle, get, "", "no progress for 10ms"},
-		"limit of an attempt":  {silent, get, "storage.s3.api.call.attempt.timeout", "5 attempts failed"},
+		"limit of an attempt":  {silent, get, "storage.s3.api.call.attempt.timeout", "deadline exceeded"},
 		"limit of all of them": {silent, get, "storage.s3.api.call.timeout", "deadline exceeded"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -115,7 +116,7 @@ func TestEveryRequestHasADeadline(t *testing.T) {
 
 func TestCancelledUploadIsAborted(t *testing.T) {
 	server, store := startS3(t)
-	objects.SetParts(store, 10, 100)
+	cloud.SetParts(store, 10, 100)
 	ctx, cancel := context.WithCancel(t.Context())
 	server.Intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		if r.URL.Query().Get("partNumber") == "2" {
@@ -231,17 +232,46 @@ func TestTrustInCertificates(t *testing.T) {
 	must(t, put(t, with("aws.certificate.check.enabled=false"), "key", nil))
 }
 
-func TestCallsAreObserved(t *testing.T) {
-	var calls string
-	o := options("file://" + t.TempDir())
-	o.Observe = func(op string, bytes int64, _ time.Duration, err error) { calls += fmt.Sprintln(op, bytes, err != nil) }
-	store := open(t, o)
-	must(t, put(t, store, "key", []byte("abc")))
-	must(t, store.Get(t.Context(), "key", 1, make([]byte, 2)))
-	wantError(t, store.List(t.Context(), "", func(objects.Object) error { return io.EOF }), "EOF")
-	must(t, store.Delete(t.Context(), "key"))
-	wantError(t, store.Get(t.Context(), "key", 1, make([]byte, 2)), "does not exist")
-	if want := "put 3 false\nget 2 false\nlist 0 false\ndelete 0 false\nget 0 true\n"; calls != want {
-		t.Errorf("got\n%swant\n%s", calls, want)
+func TestEveryServiceRetriesAndGivesUp(t *testing.T) {
+	for want, handler := range map[string]http.HandlerFunc{
+		"503": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) },
+		"EOF": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+	} {
+		var requests atomic.Int64
+		for _, store := range everyService(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			if requests.Add(1); r.UserAgent() != "gregor" || r.Header.Get("X-Goog-Api-Client") != "" {
+				t.Errorf("the request has telemetry: %v", r.Header)
+			}
+			handler(w, r)
+		})) {
+			_, listed := list(t, store, "")
+			for _, err := range []error{listed, put(t, store, "key", []byte("x")), store.Delete(t.Context(), "key"), store.Get(t.Context(), "key", 0, make([]byte, 1))} {
+				wantError(t, err, want)
+			}
+			if n := requests.Swap(0); n != 4*8 {
+				t.Errorf("%s, %s: four calls made %d requests", store, want, n)
+			}
+		}
 	}
+}
+
+func TestDownloadThatAlwaysBreaksEnds(t *testing.T) {
+	for _, store := range everyService(t, serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "10") })) {
+		wantError(t, store.Get(t.Context(), "key", 0, make([]byte, 10)), "unexpected EOF")
+	}
+}
+
+func TestCallThatEndsBetweenAttemptsNamesTheFailure(t *testing.T) {
+	server, store := startS3(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	var failed atomic.Bool
+	failFirst(server, 100, func(w http.ResponseWriter, r *http.Request) {
+		if failed.Swap(true) {
+			cancel()
+			<-r.Context().Done()
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+	})
+	wantError(t, store.Delete(ctx, "key"), "canceled after", "503")
 }

@@ -1,4 +1,4 @@
-package objects_test
+package cloud_test
 
 import (
 	"bytes"
@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/storage/objects"
+	"github.com/gregorbroker/gregor/storage/objects/cloud"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 )
 
@@ -22,10 +23,10 @@ func TestS3ReportsAnErrorAfterTheStatus200(t *testing.T) {
 		"<Error><Code>InvalidPart</Code></Error>": false,
 	} {
 		server, store := startS3(t)
-		objects.SetParts(store, 10, 100)
+		cloud.SetParts(store, 10, 100)
 		var failed atomic.Bool
 		server.Intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-			if r.Method == http.MethodPost && r.URL.Query().Has("uploadId") && !failed.Swap(true) {
+			if r.Method == http.MethodPost && r.URL.Query().Has("uploadId") && (!failed.Swap(true) || !retried) {
 				fmt.Fprint(w, body)
 			} else {
 				next.ServeHTTP(w, r)
@@ -40,7 +41,7 @@ func TestS3ReportsAnErrorAfterTheStatus200(t *testing.T) {
 
 func TestS3LimitOfParts(t *testing.T) {
 	server, store := startS3(t)
-	objects.SetParts(store, 10, 3)
+	cloud.SetParts(store, 10, 3)
 	data := objectstest.Bytes(1, 100)
 	must(t, put(t, store, "key", data))
 	wantObject(t, store, "key", data)
@@ -56,7 +57,7 @@ func TestS3LimitOfParts(t *testing.T) {
 
 func TestS3AbortsOnlyOldUploadsWithThePrefix(t *testing.T) {
 	server, store := startS3(t)
-	objects.SetParts(store, 10, 100)
+	cloud.SetParts(store, 10, 100)
 	began := time.Unix(1000, 0)
 	server.Objects.Now = func() time.Time { return began }
 	server.Intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -172,10 +173,10 @@ func TestS3UploadsWithoutATimeCountFromWhenTheyWereFirstListed(t *testing.T) {
 }
 
 func TestS3UploadThatChangesOnItsWayFails(t *testing.T) {
-	data := make([]byte, 200<<10) // smaller bodies are signed
+	data := make([]byte, 200<<10)
 	for _, partBytes := range []int64{100 << 10, 1 << 20} {
 		server, store := startS3(t)
-		objects.SetParts(store, partBytes, 10)
+		cloud.SetParts(store, partBytes, 10)
 		for want, ignoresChecksums := range map[string]bool{"BadDigest": false, "another checksum": true} {
 			server.Intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 				body, err := io.ReadAll(r.Body)
@@ -191,4 +192,63 @@ func TestS3UploadThatChangesOnItsWayFails(t *testing.T) {
 			wantError(t, put(t, store, "key", data), want)
 		}
 	}
+}
+
+func TestS3RepeatedComplete(t *testing.T) {
+	server, store := startS3(t)
+	cloud.SetParts(store, 10, 100)
+	// The second upload is aborted, and must not take the object of the first for its own.
+	for _, method := range []string{http.MethodPost, http.MethodDelete} {
+		var lost atomic.Bool
+		server.Intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if r.Method == http.MethodPost && r.URL.Query().Has("uploadId") && !lost.Swap(true) {
+				r.Method = method
+				next.ServeHTTP(httptest.NewRecorder(), r)
+				panic(http.ErrAbortHandler)
+			}
+			next.ServeHTTP(w, r)
+		})
+		if err := put(t, store, "key", make([]byte, 25)); method == http.MethodPost {
+			must(t, err)
+		} else {
+			wantError(t, err, "NoSuchUpload")
+		}
+	}
+}
+
+func TestS3FindsUploadsThatAreNotListedByPrefix(t *testing.T) {
+	const upload = "<Upload><Key>%s</Key><UploadId>1</UploadId><Initiated>2020-01-02T03:04:05Z</Initiated></Upload>"
+	none := exchange{"GET /b?prefix=p%2F&uploads=", 200, "", "<ListMultipartUploadsResult/>"}
+	store := open(t, options("s3://b?endpoint="+script(t, nil,
+		none, exchange{"GET /b?uploads=", 403, "", ""},
+		none, exchange{"GET /b?uploads=", 200, "", fmt.Sprintf("<ListMultipartUploadsResult>"+upload+upload+"</ListMultipartUploadsResult>", "other/a", "p/a")},
+		exchange{"DELETE /b/p/a?uploadId=1", 204, "", ""},
+	), strings.Fields(s3Keys)...))
+	for want := range 2 {
+		if n, err := store.AbortUploads(t.Context(), "p/", time.Now()); n != want || err != nil {
+			t.Errorf("AbortUploads = %d, %v, want %d", n, err, want)
+		}
+	}
+}
+
+// The SDK adds most of these headers only with TLS.
+func TestS3SendsNothingThatCompatibleServersRefuse(t *testing.T) {
+	plain, _ := startS3(t)
+	plain.Intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		for name := range r.Header {
+			if strings.Contains(name, "Checksum") || strings.HasSuffix(name, "-Encoding") || name == "X-Amz-Trailer" {
+				t.Errorf("%s %s has the header %s", r.Method, r.URL, name)
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+	server := httptest.NewUnstartedServer(plain)
+	server.Config.ErrorLog = quiet
+	server.StartTLS()
+	defer server.Close()
+	o := plain.Options()
+	o.URL = "s3://tiered?endpoint=" + server.URL
+	store := open(t, o, server.Certificate())
+	cloud.SetParts(store, 100_000, 100)
+	must(t, objectstest.Contract{Store: store, LargeBytes: 300_000, ManyKeys: 3}.Check(t.Context()))
 }
