@@ -88,6 +88,9 @@ func (c *call) failed(err error) error {
 	if _, is := errors.AsType[*tls.CertificateVerificationError](err); is {
 		return permanent{err}
 	}
+	if e, is := errors.AsType[tls.RecordHeaderError](err); is && string(e.RecordHeader[:]) == "HTTP/" {
+		return permanent{errors.New("the server does not use TLS: check the port, or write http:// in the endpoint")}
+	}
 	return temporary{err}
 }
 
@@ -162,6 +165,7 @@ func (c *client) Do(r *http.Request) (*http.Response, error) {
 		defer watch.end()
 		return nil, state.failed(watch.explain(err))
 	}
+	dropHeaders(response, state.kind)
 	body := &responseBody{ReadCloser: response.Body, watch: watch, call: state}
 	response.Body = body
 	if response.StatusCode/100 != 2 {

@@ -275,3 +275,9 @@ func TestCallThatEndsBetweenAttemptsNamesTheFailure(t *testing.T) {
 	})
 	wantError(t, store.Delete(ctx, "key"), "canceled after", "503")
 }
+
+func TestHTTPSToAServerWithoutTLS(t *testing.T) {
+	for _, store := range everyService(t, strings.Replace(script(t, nil), "http", "https", 1)) {
+		wantError(t, put(t, store, "key", nil), "does not use TLS")
+	}
+}

@@ -187,3 +187,37 @@ func TestAzureIdentities(t *testing.T) {
 		wantAuthorization(t, open(t, options("azure://a/c?endpoint="+server.URL, settings...), server.Certificate()), c.want)
 	}
 }
+
+func TestAWSProfilesThatTheSDKDoesNotRead(t *testing.T) {
+	const keys = "aws_access_key_id = id\naws_secret_access_key = s\n"
+	process := "credential_process = cat " + file(t, `{"Version":1,"AccessKeyId":"id","SecretAccessKey":"s"}`) + "\n"
+	for name, c := range map[string]struct{ config, credentials string }{
+		"a byte order mark":          {"[profile p]\nregion=eu-west-1", "\uFEFF[p]\r\naws_access_key_id = \"id\" # new\r\naws_secret_access_key: s\r\n"},
+		"no word profile":            {"[p]\n" + keys, ""},
+		"a process":                  {"[p]\n" + process, ""},
+		"another incomplete profile": {"", "[other]\naws_access_key_id=x\n[p]\n" + keys},
+		"an invalid option":          {"[profile p]\nretry_mode=legacy\n", "[p]\n" + keys},
+		"a missing ca_bundle":        {"[profile p]\nca_bundle=/missing\n", "[p]\n" + keys},
+		"a source without a role":    {"[profile p]\nsource_profile=default\n", "[p]\n" + keys},
+	} {
+		t.Run(name, func(t *testing.T) {
+			wantAuthorization(t, open(t, options("s3://b?endpoint="+script(t, nil), "AWS_PROFILE=p", "AWS_CONFIG_FILE="+file(t, c.config),
+				"AWS_SHARED_CREDENTIALS_FILE="+file(t, c.credentials))), "Credential=id/")
+		})
+	}
+	setProcessEnvironment(t, "AWS_RETRY_MODE=legacy")
+	wantAuthorization(t, open(t, options("s3://b?endpoint="+script(t, nil), "AWS_CONFIG_FILE="+file(t, "[default]\n"+keys))), "Credential=id/")
+}
+
+func TestCredentialProcessWritesNothingIntoTheLog(t *testing.T) {
+	captured, err := os.Create(file(t, ""))
+	must(t, err)
+	defer captured.Close()
+	defer func(old *os.File) { os.Stderr = old }(os.Stderr)
+	os.Stderr = captured
+	store := open(t, options("s3://b?endpoint="+script(t, nil), "AWS_CONFIG_FILE="+file(t, "[default]\ncredential_process=echo hush >&2")))
+	wantError(t, put(t, store, "key", nil), "credential_process failed")
+	if text, _ := os.ReadFile(captured.Name()); len(text) > 0 {
+		t.Errorf("the log has %q", text)
+	}
+}

@@ -10,7 +10,9 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"cloud.google.com/go/storage"
@@ -32,8 +34,9 @@ type gcs struct {
 	bucket   string
 	endpoint *url.URL
 	sdk      *storage.BucketHandle
-	// chunkBytes is the size of the buffer that the SDK allocates for each upload.
+	// chunkBytes is the size of the buffer that the SDK allocates for each upload; 0 selects a default.
 	chunkBytes int64
+	uploads    atomic.Int64 // that are running
 }
 
 func openGCS(s *objects.Settings) objects.Store {
@@ -48,7 +51,7 @@ func openGCS(s *objects.Settings) objects.Store {
 		name += " at " + g.endpoint.String()
 	}
 	g.token = googleCredentials(s, g.client, g.endpoint)
-	g.chunkBytes = cmp.Or(s.Number(chunkKey, gcsChunkUnit, math.MaxInt32), googleapi.DefaultUploadChunkSize)
+	g.chunkBytes = s.Number(chunkKey, gcsChunkUnit, math.MaxInt32)
 	if g.chunkBytes%gcsChunkUnit != 0 {
 		s.Fail("%s is invalid: write a multiple of %d", s.Name(chunkKey), gcsChunkUnit)
 	}
@@ -88,12 +91,35 @@ func (g *gcs) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		r.Header.Set("Authorization", "Bearer "+g.client.secrets.Add(token))
 	}
+	if r.URL.Query().Has("pageToken") {
+		return g.requestPage(r)
+	}
 	response, err := g.client.Do(r)
 	if err == nil && isPartlyStored(r, response) {
 		_ = response.Body.Close()
 		return nil, temporary{errors.New("the store kept only a part of a chunk")}
 	}
 	return response, err
+}
+
+// requestPage checks each page of a list. The SDK would follow a repeated token indefinitely, and panic at a null.
+func (g *gcs) requestPage(r *http.Request) (*http.Response, error) {
+	query := r.URL.Query()
+	query.Set("fields", "kind,"+query.Get("fields"))
+	r.URL.RawQuery = query.Encode()
+	return g.client.doChecked(r, func(document []byte) error {
+		var page struct {
+			Kind, NextPageToken string
+			Items               []*struct{}
+		}
+		if json.Unmarshal(document, &page) != nil || page.Kind != "storage#objects" || slices.Contains(page.Items, nil) {
+			return errNoList
+		}
+		if page.NextPageToken != "" && page.NextPageToken == query.Get("pageToken") {
+			return errEndlessList
+		}
+		return nil
+	})
 }
 
 // isPartlyStored reports whether a chunk must be sent again. The SDK would go on with the next one.
@@ -147,9 +173,6 @@ func (g *gcs) listPage(ctx context.Context, prefix, token string) (list []object
 	}
 	var page []*storage.ObjectAttrs
 	next, err = iterator.NewPager(g.sdk.Objects(ctx, query), 1000, token).NextPage(&page)
-	if _, is := errors.AsType[*json.SyntaxError](err); is {
-		err = errNoList
-	}
 	for _, o := range page {
 		list = append(list, objects.Object{Key: o.Name, Size: o.Size, Modified: o.Updated})
 	}
@@ -158,7 +181,7 @@ func (g *gcs) listPage(ctx context.Context, prefix, token string) (list []object
 
 func (g *gcs) put(ctx context.Context, key string, body *io.SectionReader) error {
 	return g.client.do(ctx, plainCall, func(ctx context.Context) error {
-		_, err := g.write(ctx, key, fromStart(body), min(g.chunkBytes, body.Size()+1))
+		_, err := g.write(ctx, key, fromStart(body), body.Size()+1)
 		return err
 	})
 }
@@ -173,14 +196,21 @@ func (g *gcs) putStream(ctx context.Context, key string, body io.Reader) (size i
 		return int64(len(start)), g.put(ctx, key, bodyOf(start))
 	}
 	err = g.client.do(ctx, streamCall, func(ctx context.Context) (err error) {
-		size, err = g.write(ctx, key, io.MultiReader(bytes.NewReader(start), body), g.chunkBytes)
+		size, err = g.write(ctx, key, io.MultiReader(bytes.NewReader(start), body), math.MaxInt32)
 		return err
 	})
 	return size, err
 }
 
+// defaultChunkBytes divides 64 MiB among the running uploads. With the SDK's default, 100 uploads would take 1.6 GiB.
+func defaultChunkBytes(uploads int64) int64 {
+	return min(max(64<<20/uploads, 1<<20), googleapi.DefaultUploadChunkSize)
+}
+
 // write compares the new object with the bytes that were sent, because a server may ignore the SDK's checksum.
-func (g *gcs) write(ctx context.Context, key string, body io.Reader, chunkBytes int64) (int64, error) {
+func (g *gcs) write(ctx context.Context, key string, body io.Reader, maxChunkBytes int64) (int64, error) {
+	chunkBytes := min(cmp.Or(g.chunkBytes, defaultChunkBytes(g.uploads.Add(1))), maxChunkBytes)
+	defer g.uploads.Add(-1)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // this abandons a failed upload; Close would store the bytes so far
 	w, crc := g.sdk.Object(key).NewWriter(ctx), newCRC32C()

@@ -14,6 +14,7 @@ import (
 	"cloud.google.com/go/auth"
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/google"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/storage/objects"
@@ -78,6 +79,8 @@ type googleTokens struct {
 	client *client
 	open   func(context.Context) (oauth2.TokenSource, error)
 	cache  atomic.Pointer[auth.TokenProvider]
+	// calls share one result. The cache holds a lock while it fetches, so each would wait for the timeouts of all before it.
+	calls singleflight.Group
 }
 
 // googleExpiryWindow is the SDK's default. The metadata service has no new token much earlier.
@@ -92,14 +95,19 @@ func newGoogleTokens(c *client, source string, open func(context.Context) (oauth
 // forget discards a token that the store has refused.
 func (t *googleTokens) forget() {
 	t.cache.Store(new(auth.NewCachedTokenProvider(t, &auth.CachedTokenProviderOptions{ExpireEarly: googleExpiryWindow})))
+	t.calls.Forget("")
 }
 
 func (t *googleTokens) get(ctx context.Context) (string, error) {
-	token, err := (*t.cache.Load()).Token(ctx)
-	if err != nil {
-		return "", noCredentials(t.source, err)
+	select {
+	case <-ctx.Done():
+		return "", noCredentials(t.source, ctx.Err())
+	case result := <-t.calls.DoChan("", func() (any, error) { return (*t.cache.Load()).Token(context.WithoutCancel(ctx)) }):
+		if result.Err != nil {
+			return "", noCredentials(t.source, result.Err)
+		}
+		return result.Val.(*auth.Token).Value, nil
 	}
-	return token.Value, nil
 }
 
 // Token opens the credentials again, because somebody may have replaced their file.

@@ -114,3 +114,28 @@ func TestGCSUploads(t *testing.T) {
 	must(t, err)
 	wantError(t, put(t, store, "key", data), "404", "No upload")
 }
+
+func TestGCSChunksAreSmallerAmongManyUploads(t *testing.T) {
+	arrived, ended := make(chan string, 100), make(chan bool)
+	store := open(t, options("gs://b?endpoint="+serve(t, func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		if r.URL.Query().Get("uploadType") == "resumable" {
+			w.Header().Set("Location", "http://"+r.Host+"/?upload_id=1")
+			return
+		}
+		arrived <- r.Header.Get("Content-Range")
+		<-ended
+		w.WriteHeader(http.StatusForbidden)
+	})))
+	var uploads sync.WaitGroup
+	defer uploads.Wait()
+	defer close(ended)
+	for range 29 {
+		uploads.Go(func() { put(t, store, "small", nil) })
+		<-arrived
+	}
+	uploads.Go(func() { put(t, store, "large", make([]byte, 3<<20)) })
+	if got, want := <-arrived, fmt.Sprintf("bytes 0-%d/*", 9*256<<10-1); got != want {
+		t.Errorf("the first chunk is %q, want %q", got, want)
+	}
+}

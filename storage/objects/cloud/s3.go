@@ -195,13 +195,26 @@ func withMD5(stack *middleware.Stack) error {
 	return smithyhttp.AddContentChecksumMiddleware(stack)
 }
 
+// withDeleteResult keeps the page of a proxy from counting as a deletion without errors.
+func (s *amazon) withDeleteResult(o *s3.Options) {
+	o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+		return s.client.doChecked(r, func(document []byte) error {
+			var root struct{ XMLName xml.Name }
+			if xml.Unmarshal(document, &root) != nil || root.XMLName.Local != "DeleteResult" && root.XMLName.Local != "Error" {
+				return errors.New("the store did not confirm the deletion: check the endpoint")
+			}
+			return nil
+		})
+	})
+}
+
 // deleteBatch returns the keys that the server has not deleted. Single requests then retry them or get their errors.
 func (s *amazon) deleteBatch(ctx context.Context, keys []string) (left []string, err error) {
 	batch := &types.Delete{Quiet: new(true)}
 	for _, key := range keys {
 		batch.Objects = append(batch.Objects, types.ObjectIdentifier{Key: &key})
 	}
-	out, err := s3Call(ctx, s, s.sdk.DeleteObjects, &s3.DeleteObjectsInput{Bucket: &s.bucket, Delete: batch}, s3.WithAPIOptions(withMD5))
+	out, err := s3Call(ctx, s, s.sdk.DeleteObjects, &s3.DeleteObjectsInput{Bucket: &s.bucket, Delete: batch}, s3.WithAPIOptions(withMD5), s.withDeleteResult)
 	if r := refusalOf(err); r.code == "NotImplemented" || r.status == http.StatusNotImplemented || r.status == http.StatusMethodNotAllowed {
 		s.noBatchDelete.Store(true)
 		return keys, nil

@@ -76,6 +76,9 @@ func (s awsSources) keys() *awsKeys {
 	} else if source.provider == nil {
 		source = s.ofClass(class)
 	}
+	if _, has := source.provider.(aws.HandleFailRefreshCredentialsCacheStrategy); !has {
+		source.provider = &awsRenewal{provider: source.provider}
+	}
 	cache := aws.NewCredentialsCache(source.provider, func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = awsExpiryWindow })
 	return &awsKeys{source.name, cache, s.Secrets}
 }
@@ -85,12 +88,6 @@ func awsFixed(name string, value aws.Credentials) awsSource {
 		return awsSource{}
 	}
 	return awsSource{name, credentials.StaticCredentialsProvider{Value: value}}
-}
-
-// rereadSoon gives keys from a file an expiry, because the SDK would keep them indefinitely.
-func rereadSoon(keys aws.Credentials) aws.Credentials {
-	keys.CanExpire, keys.Expires = true, time.Now().Add(rereadInterval+awsExpiryWindow)
-	return keys
 }
 
 func (s awsSources) fromSettings() awsSource {
@@ -115,7 +112,7 @@ func (s awsSources) fromSettings() awsSource {
 		if err == nil && (found[id] == "" || found[secret] == "") {
 			err = fmt.Errorf("%s is incomplete: write the lines %s=… and %s=…", name, id, secret)
 		}
-		return rereadSoon(aws.Credentials{AccessKeyID: found[id], SecretAccessKey: found[secret], SessionToken: found[token]}), err
+		return aws.Credentials{AccessKeyID: found[id], SecretAccessKey: found[secret], SessionToken: found[token]}, err
 	}
 	if _, err := read(context.Background()); err != nil {
 		s.Fail("%s: %w", s.Name(file), err)
