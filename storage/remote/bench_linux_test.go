@@ -27,19 +27,28 @@ func cpuTime(who int) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// benchServer is an S3 server on loopback that does as little as it can. It discards uploads, and serves the files of
-// a folder after the latency.
+// benchServer is an S3 server on loopback that does as little as it can. It keeps only the sizes of uploads, and serves
+// the files of a folder after the latency.
 type benchServer struct {
-	dir string
-	cpu atomic.Int64 // ns
+	dir   string
+	cpu   atomic.Int64 // ns
+	sizes sync.Map     // of *atomic.Int64, by path
 }
 
 func (s *benchServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch {
+	if r.URL.Query().Has("uploads") || r.Method == http.MethodPut && !r.URL.Query().Has("uploadId") {
+		s.sizes.Store(r.URL.Path, new(atomic.Int64))
+	}
+	switch size, uploaded := s.sizes.Load(r.URL.Path); {
+	case r.Method == http.MethodGet && uploaded: // Upload checks the size by reading the first byte
+		w.Header().Set("Content-Range", fmt.Sprint("bytes 0-0/", size.(*atomic.Int64).Load()))
+		w.WriteHeader(http.StatusPartialContent)
+		fmt.Fprint(w, "0")
 	case r.Method == http.MethodGet:
 		time.Sleep(latency)
 		http.ServeFile(w, r, filepath.Join(s.dir, strings.TrimPrefix(r.URL.Path, "/bucket/")))
 	case r.Method == http.MethodPut:
+		size.(*atomic.Int64).Add(r.ContentLength)
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		start, buf := cpuTime(unix.RUSAGE_THREAD), getBuffer(1<<20)

@@ -7,7 +7,7 @@
 if ! isolated; then
   install_packages curl jq openssl
   install_prometheus
-  CGO_ENABLED=0 go build -trimpath -o "$cache/monitoring/gregor" ./cmd/gregor
+  CGO_ENABLED=0 go build -tags disable_grpc_modules,grpcnotrace -trimpath -o "$cache/monitoring/gregor" ./cmd/gregor
   isolate 600 "$@"
 fi
 PATH=$cache/monitoring:$PATH
