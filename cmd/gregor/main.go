@@ -53,6 +53,7 @@ func run(args []string) int {
 	cmd, ctx := newRootCommand(), context.Background()
 	cmd.SetArgs(args)
 	addCobraCommands(cmd)
+	client.CompleteFlags(cmd)
 	found, _, err := cmd.Find(args)
 	connects := err == nil && isClient(found)
 	if connects {

@@ -75,7 +75,6 @@ type restoredCopy struct {
 }
 
 func (b *backups) command(ctx context.Context, cmd *cobra.Command, args ...string) error {
-	defer func() { *cmd = cobra.Command{} }() // the global table of completions keeps the command, whose context has the cluster
 	var notices strings.Builder
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.SetArgs(append(args, "--execute"))

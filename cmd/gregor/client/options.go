@@ -51,6 +51,17 @@ func (o *Options) Register(cmd *cobra.Command) {
 	f.StringVar(&o.Config, "command-config", "", "`file` of a Java client with security.protocol, ssl.* and sasl.* properties, and bootstrap.servers")
 	f.StringVarP(&o.Profile, "profile", "p", os.Getenv("GREGOR_PROFILE"), "`name` of a cluster: its command-config is gregor/NAME.properties in your configuration folder, ~/.config on Linux (default $GREGOR_PROFILE)")
 	f.StringVarP(&o.Output, "output", "o", "text", "text or json")
+}
+
+// CompleteFlags lets a shell complete the flags of Options, in a command and its subcommands. cobra then keeps the commands and
+// their contexts in a global table until the process ends, so Register must not do this.
+func CompleteFlags(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		CompleteFlags(sub)
+	}
+	if cmd.PersistentFlags().Lookup("profile") == nil {
+		return
+	}
 	_ = cmd.RegisterFlagCompletionFunc("profile", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return Profiles(), cobra.ShellCompDirectiveNoFileComp
 	})
