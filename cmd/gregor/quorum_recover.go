@@ -63,7 +63,7 @@ Run it so on every node first, to find the newest copy.`,
 	fl := cmd.Flags()
 	fl.StringVarP(&file, "config", "c", "", "the node's server.properties")
 	fl.BoolVar(&server.fromEnv, "from-env", false, "read the variables KAFKA_*, as gregor server does")
-	fl.StringArrayVar(&o.From, "from", nil, "`folder` with meta.properties and __cluster_metadata-0 of another node or a backup; may be given several times")
+	fl.StringArrayVar(&o.From, "from", nil, "`folder` with meta.properties and __cluster_metadata-0 of another node, or a copy of them; may be given several times")
 	fl.StringArrayVar(&o.Adopt, "adopt", nil, "a broker's log `folder`: add its partitions if the metadata lacks them; may be given several times")
 	fl.BoolVar(&o.BrokersUpgraded, "brokers-upgraded", false, "the brokers that ran Apache Kafka will start with this version of gregor")
 	fl.BoolVar(&o.Execute, "execute", false, "replace the node's metadata log")

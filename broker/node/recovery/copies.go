@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"strings"
 
 	"github.com/gregorbroker/gregor/broker/node/format"
 	"github.com/gregorbroker/gregor/controller"
@@ -61,6 +62,9 @@ func (p *plan) readCopies() error {
 	}
 	p.copies = []*logCopy{own}
 	for _, dir := range p.From {
+		if p.isOfBackupCommand(dir) {
+			return errors.New("--from: a backup of 'gregor backup' has no metadata log: name a node's directory or a copy of it, or start a new cluster and run 'gregor restore --from'")
+		}
 		dir = filepath.Clean(dir)
 		folder := filepath.Join(dir, format.MetadataFolder)
 		if isLog, _ := filepath.Match(format.MetadataFolder+"*", filepath.Base(dir)); isLog {
@@ -76,6 +80,12 @@ func (p *plan) readCopies() error {
 		p.copies = append(p.copies, c)
 	}
 	return nil
+}
+
+// isOfBackupCommand reports whether a place is a URL or a folder that gregor backup has written, and no node's directory.
+func (p *plan) isOfBackupCommand(place string) bool {
+	has := func(name string) bool { _, err := p.FS.Stat(filepath.Join(place, name)); return err == nil }
+	return !has(format.MetadataFolder) && (strings.Contains(place, "://") || has("gregor-backup") || has("progress.json.gz"))
 }
 
 // chooseSource takes the copy that would win an election. The node's own copy does not count if it has another history than
@@ -98,7 +108,7 @@ func (p *plan) chooseSource() error {
 		best = own
 	}
 	if p.source = best; best == nil {
-		return fmt.Errorf("%s has no metadata: name the metadata directory of a broker, a controller or a backup with --from", p.Config.MetadataDir)
+		return fmt.Errorf("%s has no metadata: name the metadata directory of a broker or a controller, or a copy of it, with --from", p.Config.MetadataDir)
 	}
 	return nil
 }

@@ -152,6 +152,8 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		"is no controller":         func(o *Options) { o.Config.Controller = false },
 		"belongs to node 1":        func(o *Options) { o.Config.ID = 2 },
 		"stop the node first":      func(o *Options) { _, _ = o.FS.Lock("/own/.lock") },
+		"gregor restore --from":    func(o *Options) { o.From = []string{"/b"}; must(t, o.FS.MkdirAll("/b/gregor-backup")) },
+		"has no metadata log":      func(o *Options) { o.From = []string{"s3://bucket/prefix"} },
 		"includes its meta":        func(o *Options) { o.From = []string{"/missing"} },
 		"belongs to cluster other": func(o *Options) { putNode(t, o.FS, "/a", "other", 2, logOf(t, 1, 1)) },
 		"different histories":      func(o *Options) { putNode(t, o.FS, "/a", "c", 2, logOf(t, 2, 1)) },
