@@ -97,6 +97,9 @@ func (l *aivenLayout) upload(ctx context.Context, seg *catalog.Segment, f Files,
 }
 
 func (l *aivenLayout) uploadLog(ctx context.Context, m *manifest, log *checkedLog) error {
+	if !m.transformed() && log.verified {
+		return l.store.Put(ctx, m.stem+logSuffix, log.file, m.size)
+	}
 	if !m.transformed() {
 		return l.store.Put(ctx, m.stem+logSuffix, log, m.size)
 	}

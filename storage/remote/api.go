@@ -17,6 +17,7 @@ type Files struct {
 	Producers   []byte // the producer snapshot at the segment's end
 	Epochs      []byte // the leader epoch checkpoint, up to the segment's end
 	Damaged     bool   // the log is copied although it has invalid batches
+	Verified    bool   // the caller has verified the batches, and needs no pace; a store may then get Log itself
 }
 
 // ReadOptions say which batches Read returns.

@@ -115,7 +115,7 @@ func TestUploadWritesWhatThePluginWrote(t *testing.T) {
 		log := make([]byte, m.size)
 		check(t, m.readBlock(background, sample, block{0, m.size}, log))
 		index := func(k kind) []byte { return must(source.layout.index(background, m, k)) }
-		f := Files{bytes.NewReader(log), index(offsetIndex), index(timeIndex), index(txnIndex), index(producerSnapshot), index(epochCheckpoint), false}
+		f := Files{bytes.NewReader(log), index(offsetIndex), index(timeIndex), index(txnIndex), index(producerSnapshot), index(epochCheckpoint), false, false}
 		must(target.Upload(background, p.Segment, f, nil))
 
 		var manifests [2]map[string]any

@@ -30,7 +30,7 @@ func (s *Storage) Upload(ctx context.Context, seg *catalog.Segment, f Files, pac
 	if _, err := parseTxnIndex(seg, f.TxnIndex); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrLocalDamage, err)
 	}
-	log := &checkedLog{ctx: ctx, seg: seg, file: f.Log, index: f.OffsetIndex, pace: pace, unchecked: f.Damaged, checkers: map[int64]*logChecker{}}
+	log := &checkedLog{ctx: ctx, seg: seg, file: f.Log, index: f.OffsetIndex, pace: pace, unchecked: f.Damaged || f.Verified, verified: f.Verified, checkers: map[int64]*logChecker{}}
 	custom, err = s.layout.upload(ctx, seg, f, log)
 	if damage := log.damage(); damage != nil {
 		return nil, damage
@@ -47,8 +47,8 @@ type checkedLog struct {
 	index   segment.OffsetIndex
 	pace    func(context.Context, int) error
 	limiter *rateLimiter
-	// unchecked is Files.Damaged.
-	unchecked bool
+	// verified is Files.Verified. unchecked is that or Files.Damaged.
+	verified, unchecked bool
 
 	mu         sync.Mutex
 	checkers   map[int64]*logChecker // by the position at which they continue
