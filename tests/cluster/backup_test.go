@@ -28,6 +28,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -66,7 +67,7 @@ func (c *backedUp) dialer() *conn.Dialer {
 func (c *backedUp) try(ctx context.Context, line string) (string, error) {
 	var out rig.Output
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(backup.Command(), restore.Command(), share.Command(), quota.Command(), acl.Command(), config.Command())
+	root.AddCommand(backup.Command(), restore.Command(), share.Command(), quota.Command(), acl.Command(), config.Command(), topic.Command())
 	args := strings.Fields(line)
 	root.SetArgs(append(args, map[string][]string{"backup": {"--to", c.folder}, "restore": {"--from", c.folder}}[args[0]]...))
 	root.SetOut(&out)
@@ -361,7 +362,13 @@ func TestBackupWithDamagedObjects(t *testing.T) {
 		c.run("restore t --as u --run 1 --execute", 1, `part of another run`)
 		c.run("restore t --as v --execute --skip-damaged", 1, `restored.*offsets 3-3 are left out`)
 		c.want("v", strings.Replace(whole, " 3:b", "", 1))
+		c.run("restore t --as x --deep --skip-damaged", 1, `possible.*will be left out`)
+		c.run("restore t --as v --execute --skip-damaged", 1, `exists.*3-3 were left out`)
 		c.Must(os.WriteFile(file, intact, 0o600))
+		c.Restart(1)
+		c.run("restore t --as v --execute", 1, `exists.*3-3 were left out`)
+		c.run("config set topic v max.message.bytes=0 cleanup.policy=delete retention.ms=-1 retention.bytes=-1", 0, ``) // as if it was interrupted
+		c.run("restore t --as v --execute", 1, `restored.*3-3 were left out`)
 		c.run("restore t --as u --execute", 0, `restored`)
 		c.want("u", whole)
 
@@ -418,5 +425,74 @@ func TestBackupOfAGroupThatHasMembersAtTheRestore(t *testing.T) {
 		member.Close()
 		c.run("restore t --execute", 0, `restored`)
 		c.wantCommitted("g", 1)
+	})
+}
+
+func TestBackupGivesAnUndeletedTopicItsGroups(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		o := withTopicT()
+		o.Properties = map[string]string{"gregor.topic.undelete.ms": "3600000"}
+		c := startBackedUp(t, t.TempDir(), o)
+		c.write(c.Client, "a b")
+		c.Must(c.Admin.CommitAllOffsets(c.Ctx, "g", offsetInT(1)))
+		c.Must(c.Admin.CommitAllOffsets(c.Ctx, "moved", offsetInT(1)))
+		c.Must(share.SetStarts(c.Ctx, c.Client, "q", []share.Start{{Topic: "t", Start: 1}}))
+		c.run("backup --execute", 0, ``)
+		c.write(c.Client, "c")
+		c.run("share delete q", 0, ``)
+		c.run("topic delete t", 0, ``)
+		c.run("restore t", 0, `gregor topic undelete t`)
+		c.run("topic undelete t --execute", 0, ``)
+		c.Must(c.Admin.CommitAllOffsets(c.Ctx, "moved", offsetInT(3)))
+		c.run("restore t", 0, `exists.*offsets of 2 groups`)
+		c.run("restore t --execute", 0, `exists.*offsets of 2 groups`)
+		c.wantCommitted("g", 1)
+		c.wantCommitted("moved", 3)
+		if got := c.NewClient(kgo.ShareGroup("q"), kgo.ConsumeTopics("t")).PollFetches(c.Ctx).Records(); len(got) == 0 || got[0].Offset != 1 {
+			t.Errorf("the queue delivers %v", got)
+		}
+	})
+}
+
+func TestBackupRewindsAGroupThatHasReadDroppedRecords(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startBackedUp(t, t.TempDir(), withTopicT())
+		c.write(c.Client, "a")
+		c.Restart(1)
+		c.write(c.Client, "b c d")
+		c.Must(c.Admin.CommitAllOffsets(c.Ctx, "g", kadm.Offsets{"t": {0: {Topic: "t", At: 3, LeaderEpoch: 0}}})) // epoch 0 ends at offset 1
+		c.run("backup --execute", 0, ``)
+		fresh := startBackedUp(t, c.folder, rig.Options{})
+		fresh.run("restore --execute", 0, ``)
+		fresh.wantCommitted("g", 1)
+	})
+}
+
+func TestBackupWithTooFewRights(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		o := withTopicT()
+		o.Users = []rig.User{{Name: "admin", Password: "secret", Super: true}, {Name: "some", Password: "secret"}, {Name: "most", Password: "secret"}, {Name: "all", Password: "secret"}}
+		o.ACLs = []rig.ACL{{User: "*", Operation: "all", Resource: "cluster"}, {User: "some", Operation: "all", Resource: "topic", Name: "t"},
+			{User: "most", Operation: "all", Resource: "topic", Name: "*"}, {User: "most", Operation: "all", Resource: "topic", Name: "t", Deny: true},
+			{User: "all", Operation: "all", Resource: "topic", Name: "*"}, {User: "all", Operation: "ClusterAction", Resource: "cluster", Deny: true}}
+		c := startBackedUp(t, t.TempDir(), o)
+		c.write(c.Client, "a")
+		for _, c.user = range []string{"most", "some"} {
+			c.run("backup --execute", 1, `may not describe`)
+		}
+		c.run("backup t --execute", 0, ``)
+		c.user = "all"
+		c.run("backup --no-secrets --execute", 0, ``)
+		c.run("restore t --as u --execute", 1, `CLUSTER_AUTHORIZATION_FAILED`)
+		c.run("topic describe u", 1, ``)
+	})
+}
+
+func TestBackupOfManyPartitionsWithoutALeaderEnds(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startBackedUp(t, t.TempDir(), rig.Options{Nodes: 3})
+		c.CreateTopic("t", nil, slices.Repeat([][]int32{{3}}, 40)...)
+		c.Stop(3)
+		c.run("backup --execute --wait 1s", 1, `35 more partitions`)
 	})
 }

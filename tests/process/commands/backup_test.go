@@ -53,6 +53,33 @@ func TestBackupOfATieredTopicAndOtherServers(t *testing.T) {
 	c.run("consume orders").want(0, `^0+\n0+1\n0+2\n$`, ``)
 }
 
+// An application moves its offset in one transaction with its results, while the backup reads the groups.
+func TestBackupHasTheResultsBeforeEverySavedOffset(t *testing.T) {
+	t.Parallel()
+	folder, c := t.TempDir(), startProxied(t, rig.Options{Topics: []rig.Topic{{Name: "in", Partitions: 1}, {Name: "out", Partitions: 1}}})
+	c.runWithInput("a\n", "produce in").want(0, ``, ``)
+	app, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(c.Addrs()...), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("in"), kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation())
+	c.Must(err)
+	defer app.Close()
+	c.Must(app.PollFetches(t.Context()).Err())
+	c.Must(app.Begin())
+	c.proxy.Inject(faultproxy.Fault{Key: kmsg.ListGroups, Times: 1, Change: func(kmsg.Request, kmsg.Response) {
+		failed := app.ProduceSync(t.Context(), &kgo.Record{Topic: "out", Value: []byte("A")}, &kgo.Record{Topic: "new", Value: []byte("A")}).FirstErr()
+		if committed, err := app.End(t.Context(), kgo.TryCommit); !committed || failed != nil {
+			t.Error(failed, err)
+		}
+	}})
+	c.run("backup --execute --to "+folder).want(0, `saved`, ``)
+	fresh := startProxied(t, rig.Options{})
+	fresh.run("restore --execute --from "+folder).want(0, `restored`, ``)
+	fresh.run("consume out").want(0, `^A\n$`, ``)
+	fresh.run("consume new").want(0, `^A\n$`, ``)
+
+	c.run("backup in --execute --to "+folder).want(0, `skipped`, ``)
+	c.run("restore --from "+folder).want(0, `exists`, `does not repeat the missing records`)
+	c.run("backup --to s3:/bucket/prefix").want(1, `^$`, `two slashes`)
+}
+
 func TestBackupToABucket(t *testing.T) {
 	t.Parallel()
 	bucket := objectstest.StartS3()

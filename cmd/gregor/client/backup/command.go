@@ -2,10 +2,13 @@
 //
 //	run        what one run saves
 //	store      the objects of a backup
+//	folder     writes them to a folder
 //	describe   reads everything but the records from the cluster
+//	offsets    reads the offsets of a group or a queue
 //	copy       copies the partitions, several at a time
 //	partition  copies one partition, and notices that its log has changed
 //	leader     finds the leader of a partition, and repeats requests
+//	waits      bounds the time for that
 package backup
 
 import (
@@ -18,7 +21,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -59,13 +61,14 @@ type job struct {
 	last    *Run // the newest run
 	resumed *Run // an interrupted run after it, or else the same
 
-	free   chan []byte             // buffers for segments
-	abort  context.CancelCauseFunc // ends the run after a failure of the store
-	waited atomic.Bool             // a partition has waited without success; many others may have the same trouble
+	free  chan []byte             // buffers for segments
+	abort context.CancelCauseFunc // ends the run after a failure of the store
+	waits Waits
 
-	mu      sync.Mutex // guards the partitions of run, the results and stderr
+	mu      sync.Mutex // guards the partitions of run, the results, the offsets and stderr
 	run     *Run
 	results map[string]*Result
+	offsets map[string][]Offset // by topic
 }
 
 // Command returns gregor backup.
@@ -99,7 +102,7 @@ func (f *flags) start(cmd *cobra.Command, names []string) (err error) {
 	case f.wait < 0:
 		return command.Usage("--wait must not be negative")
 	}
-	j := &job{flags: f, stderr: cmd.ErrOrStderr(), results: map[string]*Result{}}
+	j := &job{flags: f, stderr: cmd.ErrOrStderr(), results: map[string]*Result{}, offsets: map[string][]Offset{}}
 	if j.store, err = Open(f.to); err != nil {
 		return fmt.Errorf("--to: %w", err)
 	}

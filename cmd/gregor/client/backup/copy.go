@@ -19,12 +19,7 @@ const (
 	progressInterval = 10 * time.Second
 )
 
-func (j *job) patience() time.Duration {
-	if j.waited.Load() {
-		return j.wait / 20
-	}
-	return j.wait
-}
+func (j *job) patience() time.Duration { return j.waits.Next(j.wait) }
 
 // plan reads the ends of all logs before any is copied, so that they are close in time.
 func (j *job) plan(ctx context.Context) (copies []*partitionCopy) {
@@ -41,6 +36,10 @@ func (j *job) plan(ctx context.Context) (copies []*partitionCopy) {
 		for i := range t.Partitions {
 			t.Partitions[i].Lacks = ""
 			copies = append(copies, &partitionCopy{job: j, topic: t, key: t.Key(i), leaders: leaders, stored: &t.Partitions[i]})
+		}
+		for i, o := range t.Offsets {
+			p := copies[len(copies)-len(t.Partitions)+int(o.Partition)]
+			p.committed = append(p.committed, &t.Offsets[i])
 		}
 	}
 	tiered.InParallel(len(copies), func(i int) {

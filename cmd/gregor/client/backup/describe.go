@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -35,7 +36,8 @@ var inheritedKeys = []string{prop.CleanupPolicy.Name(), prop.RetentionMs.Name(),
 	prop.MinCompactionLagMs.Name(), prop.MaxMessageBytes.Name(), prop.MessageTimestampType.Name()}
 
 // describe reads everything but the records. The order matters: the offsets of groups must belong to the topics' ids, and must
-// not be later than the records.
+// not be later than the records. So the topics are listed before and after them: an application may have written its results
+// to a new topic or partition.
 func (j *job) describe(ctx context.Context, names []string) error {
 	if err := logread.Retry(ctx, j.wait, func() error { return j.listTopics(ctx, names) }); err != nil {
 		return err
@@ -55,14 +57,21 @@ func (j *job) describe(ctx context.Context, names []string) error {
 		j.run.Quotas, err = quota.Describe(ctx, j.cl, nil, false)
 		return err
 	})
+	if len(names) == 0 {
+		j.read(ctx, "any topics that its user may not describe", func() error { return j.checkSeesAllTopics(ctx) })
+	}
+	others, before := len(j.run.Lacks), &Run{Topics: j.run.Topics}
+	j.readGroups(ctx)
+	j.run.Lacks, j.run.GroupLacks = j.run.Lacks[:others:others], j.run.Lacks[others:]
+	if err := logread.Retry(ctx, j.wait, func() error { return j.listTopics(ctx, names) }); err != nil {
+		return err
+	}
 	tiered.InParallel(len(j.run.Topics), func(i int) {
 		j.read(ctx, "the topic "+j.run.Topics[i].Name, func() error { return j.readSettings(ctx, j.run.Topics[i]) })
 	})
 	j.run.Topics = slices.DeleteFunc(j.run.Topics, func(t *Topic) bool { return t.Configs == nil })
-	others := len(j.run.Lacks)
-	j.readGroups(ctx)
-	j.run.Lacks, j.run.GroupLacks = j.run.Lacks[:others], j.run.Lacks[others:]
 	for i, t := range j.run.Topics {
+		t.setOffsets(j.offsets[t.Name], before.Topic(t.Name))
 		j.results[t.Name] = &Result{Topic: t.Name, Partitions: len(t.Partitions), Result: possible}
 		if len(names) == 0 || slices.Contains(names, t.Name) {
 			t.Time = j.run.Time
@@ -74,6 +83,36 @@ func (j *job) describe(ctx context.Context, names []string) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// setOffsets takes the offsets that were read for the topic's name. `before` is the topic that had the name earlier, or nil.
+func (t *Topic) setOffsets(list []Offset, before *Topic) {
+	for _, o := range list {
+		if before == nil || before.ID != t.ID { // the offset may be that of a former topic
+			o.Offset = 0
+		}
+		if o.Partition >= 0 && int(o.Partition) < len(t.Partitions) {
+			t.Offsets = append(t.Offsets, o)
+		}
+	}
+}
+
+// checkSeesAllTopics asks for a random name and for those in the ACLs, because the list of all topics omits forbidden ones.
+func (j *job) checkSeesAllTopics(ctx context.Context) error {
+	names := []string{"gregor-backup-" + rand.Text()}
+	for _, a := range j.run.ACLs {
+		if a.Resource == int8(kmsg.ACLResourceTypeTopic) && a.Name != "*" {
+			names = append(names, a.Name)
+		}
+	}
+	slices.Sort(names)
+	found, err := client.FindTopics(ctx, j.cl, slices.Compact(names)...)
+	for _, t := range found {
+		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			return logread.Permanent(errors.New("allow DESCRIBE on all topics, or name the topics to save"))
+		}
+	}
+	return err
 }
 
 // read repeats f. If it keeps failing, the run goes on without that part, because the rest is still worth a backup.
@@ -215,16 +254,7 @@ func (j *job) readGroups(ctx context.Context) {
 		j.run.Groups[g.Group] = nil
 	}
 	tiered.InParallel(len(list), func(i int) {
-		readOffsets := j.readCommitted
-		if list[i].IsShare() {
-			readOffsets = j.readStarts
-		}
-		j.read(ctx, "the offsets of the group "+list[i].Group, func() error {
-			if err := readOffsets(ctx, list[i].Group); !errors.Is(err, kerr.GroupIDNotFound) {
-				return err
-			}
-			return nil
-		})
+		j.read(ctx, "the offsets of the group "+list[i].Group, func() error { return j.readOffsets(ctx, list[i]) })
 	})
 	var names []string
 	j.read(ctx, "the settings of groups", func() (err error) {
@@ -268,60 +298,21 @@ func OwnSettings(ctx context.Context, cl kmsg.Requestor, kind kmsg.ConfigResourc
 	return own, err
 }
 
-func (j *job) readCommitted(ctx context.Context, name string) error {
-	fetched, ok := kadm.NewClient(j.cl).FetchManyOffsets(ctx, name)[name]
-	if !ok {
-		return offsets.ErrNoAnswer
-	}
-	found := groupOffsets{err: fetched.Err}
-	fetched.Fetched.Each(func(o kadm.OffsetResponse) {
-		found.add(j.run.Topic(o.Topic), Offset{Group: name, Partition: o.Partition, Offset: o.At, Metadata: o.Metadata}, o.Err)
-	})
-	return j.keep(found)
-}
-
-func (j *job) readStarts(ctx context.Context, name string) error {
-	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: name}}
-	resp, err := req.RequestWith(ctx, j.cl)
-	if err != nil {
-		return err
-	}
-	g, err := client.Only(resp.Groups)
-	if err != nil {
-		return err
-	}
-	found := groupOffsets{err: kerr.ErrorForCode(g.ErrorCode)}
-	for _, t := range g.Topics {
-		for _, p := range t.Partitions {
-			found.add(j.run.Topic(t.Topic), Offset{Group: name, Queue: true, Partition: p.Partition, Offset: p.StartOffset}, kerr.ErrorForCode(p.ErrorCode))
+// readOffsets keeps the offsets of a group only if they are complete.
+func (j *job) readOffsets(ctx context.Context, g group.Listed) error {
+	found, err := ReadOffsets(ctx, j.cl, g.Group, g.IsShare())
+	for name, failed := range found.Errs {
+		if j.run.Topic(name) != nil { // others are deleted, or newer than the run
+			err = failed
 		}
 	}
-	return j.keep(found)
-}
-
-// groupOffsets collects the answer for one group, which is kept only if it is complete.
-type groupOffsets struct {
-	topics []*Topic
-	list   []Offset
-	err    error
-}
-
-func (g *groupOffsets) add(t *Topic, o Offset, err error) {
-	switch {
-	case t == nil || int(o.Partition) >= len(t.Partitions): // deleted, or newer than the run
-	case err != nil:
-		g.err = err
-	case o.Offset >= 0:
-		g.topics, g.list = append(g.topics, t), append(g.list, o)
+	if err != nil {
+		return err
 	}
-}
-
-func (j *job) keep(found groupOffsets) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for i := 0; i < len(found.list) && found.err == nil; i++ {
-		found.topics[i].Offsets = append(found.topics[i].Offsets, found.list[i])
+	for name, list := range found.ByTopic {
+		j.offsets[name] = append(j.offsets[name], list...)
 	}
-	return found.err
+	return nil
 }

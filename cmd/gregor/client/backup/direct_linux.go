@@ -16,13 +16,16 @@ func bypassCache(f vfs.File) vfs.File { return directFile{f} }
 
 func (f directFile) WriteAt(p []byte, at int64) (int, error) {
 	const block = 4096
-	if len(p) > 0 && len(p)%block == 0 && at%block == 0 && f.setFlags(unix.O_DIRECT) == nil {
-		n, err := f.File.WriteAt(p, at)
-		if err = cmp.Or(f.setFlags(0), err); !errors.Is(err, unix.EINVAL) { // the disk may demand another alignment
+	n := 0
+	if len(p) >= block && at%block == 0 && f.setFlags(unix.O_DIRECT) == nil {
+		var err error
+		n, err = f.File.WriteAt(p[:len(p)/block*block], at)
+		if err = cmp.Or(f.setFlags(0), err); err != nil && !errors.Is(err, unix.EINVAL) { // the disk may demand another alignment
 			return n, err
 		}
 	}
-	return f.File.WriteAt(p, at)
+	rest, err := f.File.WriteAt(p[n:], at+int64(n))
+	return n + rest, err
 }
 
 func (f directFile) setFlags(flags int) error {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -11,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
@@ -76,6 +79,33 @@ func (l *Leaders) Range(ctx context.Context, partition int32, wait time.Duration
 		return listed.Err
 	})
 	return start, end, err
+}
+
+// endOfEpoch returns the offset after the records of a leader epoch, or -1 if the leader does not know it.
+func (l *Leaders) endOfEpoch(ctx context.Context, partition int32, wait time.Duration, epoch int32) (end int64, err error) {
+	err = l.Do(ctx, partition, wait, func(leader *kgo.Broker, at logread.Position) error {
+		req := &kmsg.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: at.Topic,
+			Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: partition, CurrentLeaderEpoch: at.LeaderEpoch, LeaderEpoch: epoch}}}}}
+		resp, err := req.RequestWith(ctx, leader)
+		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return cmp.Or(err, offsets.ErrNoAnswer)
+		}
+		end = resp.Topics[0].Partitions[0].EndOffset
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+	return end, err
+}
+
+// BatchAt returns the first batch that ends after an offset, which must be below the high watermark.
+func (l *Leaders) BatchAt(ctx context.Context, partition int32, wait time.Duration, offset int64) (v batch.View, err error) {
+	err = l.Do(ctx, partition, wait, func(leader *kgo.Broker, at logread.Position) error {
+		for b, err := range fetchOne(ctx, logread.Reader{Send: leader.Request, MaxBytes: 1}, at, offset, -1).Batches(0) {
+			v = b.View
+			return err
+		}
+		return logread.ErrNoRecords
+	})
+	return v, err
 }
 
 // fetchOne returns errDiverged in the answer unless the leader has `lastEpoch` up to the offset. It keeps the pause of a quota.

@@ -45,6 +45,7 @@ type partitionCopy struct {
 	leaders    *Leaders
 	start, end int64      // of the log
 	stored     *Partition // in the run; it has only what is uploaded
+	committed  []*Offset  // in the run
 
 	at        Partition // has what is read, but no segments
 	inherited bool      // an earlier run has copied some of it
@@ -66,10 +67,9 @@ func (p *partitionCopy) fail(err error) {
 	p.edit(func(s *Partition) {
 		if s.Lacks = err.Error(); errors.Is(err, errDeleted) {
 			p.results[p.key.Topic].Result = deleted
-		} else if logread.IsTemporary(err) {
-			p.waited.Store(true)
 		}
 	})
+	p.waits.Ended(err)
 }
 
 func (p *partitionCopy) copy(ctx context.Context, via *connections) error {
@@ -81,7 +81,7 @@ func (p *partitionCopy) copy(ctx context.Context, via *connections) error {
 		p.flush(ctx)
 		if p.upload.Wait(); err == nil && ctx.Err() == nil {
 			p.edit(func(s *Partition) { s.Since = p.run.Time })
-			return nil
+			return p.rewindDiverged(ctx)
 		}
 		why, again := errors.AsType[copyAgain](err)
 		if !again && !errors.Is(err, kerr.OffsetOutOfRange) || attempt == maxAttempts {
@@ -99,6 +99,26 @@ func (p *partitionCopy) copy(ctx context.Context, via *connections) error {
 		p.notice("%v is copied from its start at offset %d: %v.", p.key.TopicPartition, p.start, cmp.Or(why, errDiverged))
 		p.begin()
 	}
+}
+
+// rewindDiverged moves back the offsets of groups that have read records which the log has dropped since (KIP-320). Their
+// consumers cannot do that after a restore, because the topic has new leader epochs.
+func (p *partitionCopy) rewindDiverged(ctx context.Context) (err error) {
+	ends := map[int32]int64{}
+	for _, o := range p.committed {
+		if o.Queue || o.epoch < 0 || o.epoch >= p.at.LastEpoch {
+			continue
+		}
+		if _, known := ends[o.epoch]; !known {
+			if ends[o.epoch], err = p.leaders.endOfEpoch(ctx, p.key.Partition, p.patience(), o.epoch); err != nil {
+				return err
+			}
+		}
+		if end := ends[o.epoch]; end >= 0 {
+			o.Offset = min(o.Offset, end)
+		}
+	}
+	return nil
 }
 
 // begin starts a copy without earlier segments.
@@ -210,7 +230,7 @@ func (p *partitionCopy) flush(ctx context.Context) {
 		if ctx.Err() != nil { // the previous upload may have failed
 			return
 		}
-		if _, err := p.store.segments.Upload(ctx, s.in(p.key), remote.Files{Log: bytes.NewReader(buffer)}, nil); err != nil {
+		if _, err := p.store.segments.Upload(ctx, s.in(p.key), remote.Files{Log: bytes.NewReader(buffer), Verified: true}, nil); err != nil {
 			p.abort(fmt.Errorf("%s: %w", p.store, err))
 			return
 		}

@@ -74,6 +74,8 @@ type Offset struct {
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
 	Metadata  string `json:"metadata,omitempty"`
+
+	epoch int32 // the leader epoch that a group has committed
 }
 
 // Partition has the offsets in [Start, End). Its segments are consecutive, and the first one may begin before Start.
@@ -132,14 +134,19 @@ func (t *Topic) Bytes() (n int64) {
 	return n
 }
 
-// Incomplete returns an error for each partition whose end the run has not reached.
-func (t *Topic) Incomplete() (err error) {
+// Incomplete returns an error for the partitions whose end the run has not reached.
+func (t *Topic) Incomplete() error {
+	const shown = 5
+	var errs []error
 	for i, p := range t.Partitions {
 		if p.Lacks != "" {
-			err = errors.Join(err, fmt.Errorf("%s-%d: the backup lacks the records from offset %d on: %s", t.Name, i, p.End, p.Lacks))
+			errs = append(errs, fmt.Errorf("%s-%d: the backup lacks the records from offset %d on: %s", t.Name, i, p.End, p.Lacks))
 		}
 	}
-	return err
+	if len(errs) > shown+1 {
+		errs = append(errs[:shown], fmt.Errorf("%s: the backup lacks records of %d more partitions", t.Name, len(errs)-shown))
+	}
+	return errors.Join(errs...)
 }
 
 // Key identifies a partition in the store.

@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,6 +40,8 @@ const (
 // ErrDamaged is wrapped by the error for a run that cannot be decoded.
 var ErrDamaged = errors.New("it is damaged")
 
+var mistypedURL = regexp.MustCompile(`^[a-z][a-z0-9]+:/?[^/]`)
+
 // Store is the place of a backup.
 type Store struct {
 	objects  objects.Store
@@ -49,10 +52,13 @@ type Store struct {
 
 // Open opens a folder or the URL of a store. It contacts nothing.
 func Open(place string) (s *Store, err error) {
+	if mistypedURL.MatchString(place) { // the backup would be on this machine, and not in the bucket
+		return nil, errors.New("a URL needs two slashes, as in s3://bucket/prefix; write ./ before a folder with such a name")
+	}
 	s = &Store{isFolder: !strings.Contains(place, "://") || strings.HasPrefix(place, "file://")}
 	if !strings.Contains(place, "://") {
 		place, err = filepath.Abs(place)
-		s.objects = objects.Folder(privateFS{vfs.OS}, place)
+		s.objects = folder{objects.Folder(privateFS{vfs.OS}, place), place}
 	} else if s.prefix, err = objects.ParseURL(place); err == nil {
 		s.objects, err = objects.Open(objects.Options{URL: place, Getenv: os.Getenv, FS: privateFS{vfs.OS}})
 	}
@@ -63,28 +69,6 @@ func Open(place string) (s *Store, err error) {
 	s.segments, err = remote.Open(remote.Options{Class: remote.AivenClass, Store: s.objects, CacheBytes: 128 << 20,
 		Plugin: map[string]string{"key.prefix": s.prefix + "segments/", "chunk.size": "2097152"}})
 	return s, err
-}
-
-// privateFS creates folders and files that only their owner can read.
-type privateFS struct{ vfs.FS }
-
-func (privateFS) MkdirAll(name string) error { return os.MkdirAll(name, 0o700) }
-
-func (p privateFS) OpenFile(name string, flag int) (vfs.File, error) {
-	if flag&os.O_CREATE != 0 {
-		f, err := os.OpenFile(name, flag, 0o600)
-		if err != nil {
-			return nil, err
-		}
-		if err := f.Close(); err != nil {
-			return nil, err
-		}
-	}
-	f, err := p.FS.OpenFile(name, flag&^(os.O_CREATE|os.O_EXCL))
-	if err != nil {
-		return nil, err
-	}
-	return bypassCache(f), nil
 }
 
 // Close ends all downloads.

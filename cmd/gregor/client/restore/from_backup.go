@@ -54,6 +54,7 @@ type fromBackup struct {
 	place  *backup.Store
 	saved  *backup.Run
 	topics []*Copied
+	waits  backup.Waits
 
 	brokers  int
 	hasStore bool
@@ -68,6 +69,8 @@ func (r *fromBackup) note(format string, args ...any) {
 	defer r.mu.Unlock()
 	r.notes = append(r.notes, command.Text(fmt.Sprintf(format, args...)))
 }
+
+func (r *fromBackup) patience() time.Duration { return r.waits.Next(backup.Patience) }
 
 func retry(ctx context.Context, f func() error) error { return logread.Retry(ctx, backup.Patience, f) }
 
@@ -91,17 +94,20 @@ func (f *flags) restoreBackup(cmd *cobra.Command, names []string, configs map[st
 		return f.Error(err)
 	}
 	r.addTopics(names)
-	r.eachTopic(ctx, r.planTopic)
+	r.noteDeleted(ctx)
+	r.noteOlderTopics()
+	r.eachTopic(ctx, Possible, r.planTopic)
 	r.eachPartition(ctx, r.checkObjects)
 	if f.execute {
-		r.eachTopic(ctx, r.createTopic)
+		r.eachTopic(ctx, Possible, r.createTopic)
 	}
 	err = r.restoreGroupSettings(ctx) // they may name a topic, and say how its records are delivered
 	if f.execute {
 		r.eachPartition(ctx, r.copyPartition)
-		r.eachTopic(ctx, r.setOffsets)
-		r.eachTopic(ctx, r.openTopic)
+		r.eachTopic(ctx, Possible, r.setOffsets)
+		r.eachTopic(ctx, Possible, r.openTopic)
 	}
+	r.eachTopic(ctx, Exists, r.addOffsets)
 	if r.whole { // quotas and ACLs are last, because they may limit this command
 		err = errors.Join(err, r.add(ctx, "Credentials of users", len(r.saved.Users), r.addUsers),
 			r.add(ctx, "Quotas", len(r.saved.Quotas), r.addQuotas), r.add(ctx, "ACLs", len(r.saved.ACLs), r.addACLs))
@@ -156,16 +162,28 @@ func (r *fromBackup) addTopics(names []string) {
 	}
 }
 
-// eachTopic runs a step for the topics that have neither failed nor exist.
-func (r *fromBackup) eachTopic(ctx context.Context, step func(context.Context, *Copied) error) {
+// noteOlderTopics warns if a group's offsets are later than the records of another topic.
+func (r *fromBackup) noteOlderTopics() {
+	for _, t := range r.topics {
+		if !t.Saved.Equal(r.saved.Time) && slices.ContainsFunc(r.topics, func(in *Copied) bool { return len(in.Groups) > 0 && in.Saved.After(t.Saved) }) {
+			r.note("The run has not saved the records of all topics, such as %s. An application that writes to these does not repeat the missing records, unless you reset its group.", t.Topic)
+			return
+		}
+	}
+}
+
+// eachTopic runs a step for the topics that have a result so far.
+func (r *fromBackup) eachTopic(ctx context.Context, result string, step func(context.Context, *Copied) error) {
 	tiered.InParallel(len(r.topics), func(i int) {
-		if t := r.topics[i]; t.Result == Possible {
-			t.fail(retry(ctx, func() error { return step(ctx, t) }))
+		if t := r.topics[i]; t.Result == result {
+			err := logread.Retry(ctx, r.patience(), func() error { return step(ctx, t) })
+			r.waits.Ended(err)
+			t.fail(err)
 		}
 	})
 }
 
-// eachPartition is like eachTopic, but the step repeats its own requests.
+// eachPartition runs a step for the partitions of the possible topics. The step repeats its own requests.
 func (r *fromBackup) eachPartition(ctx context.Context, step func(context.Context, *Copied, int) error) {
 	var topics []*Copied
 	var numbers []int
@@ -184,6 +202,8 @@ func (r *fromBackup) eachPartition(ctx context.Context, step func(context.Contex
 		err := step(ctx, topics[i], numbers[i])
 		if remote.IsDamage(err) {
 			err = fmt.Errorf("%w; recover the object, choose another --run, or add --skip-damaged", err)
+		} else {
+			r.waits.Ended(err)
 		}
 		if err != nil {
 			r.mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,13 +26,54 @@ func (r *fromBackup) checkObjects(ctx context.Context, t *Copied, partition int)
 	if r.skipDamaged && r.execute {
 		return nil
 	}
-	return r.place.Check(ctx, t.source.Key(partition), t.source.Partitions[partition].Segments, r.deep)
+	err := r.place.Check(ctx, t.source.Key(partition), t.source.Partitions[partition].Segments, r.deep)
+	if remote.IsDamage(err) && r.skipDamaged {
+		r.lacks(t, partition, fmt.Errorf("records will be left out: %w", err))
+		return nil
+	}
+	return err
+}
+
+// lacks reports missing records without ending the topic's restore.
+func (r *fromBackup) lacks(t *Copied, partition int, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t.err = errors.Join(t.err, fmt.Errorf("%s-%d: %w", t.Topic, partition, err))
+}
+
+// findLeftOut reports the segments up to an offset whose end an earlier command has left out.
+func (r *fromBackup) findLeftOut(ctx context.Context, t *Copied, partition int, end int64) error {
+	for _, s := range t.source.Partitions[partition].Segments {
+		if s.End > end {
+			break
+		}
+		v, err := t.leaders.BatchAt(ctx, int32(partition), r.patience(), s.End-1)
+		switch {
+		case err != nil:
+			return err
+		case int64(v.BaseOffset()) >= s.End: // compaction also removes the mark, so only the object can show the damage
+			if err := r.place.EachBatch(ctx, t.source.Key(partition), s, func(batch.View) error { return nil }); err != nil {
+				r.lacks(t, partition, fmt.Errorf("the offsets %v may have been left out: %w", Range{s.Start, s.End}, err))
+			}
+		case isLeftOut(v):
+			r.lacks(t, partition, fmt.Errorf("the offsets %v were left out by --skip-damaged; if their object is whole again, restore the topic with --as", Range{int64(v.BaseOffset()), s.End}))
+		}
+	}
+	return nil
+}
+
+// isLeftOut recognizes the mark of logWriter.leaveOut: an append time without a time, which no broker writes.
+func isLeftOut(v batch.View) bool {
+	return v.Count() == 0 && v.TimestampType() == batch.LogAppendTime && v.MaxTimestamp() == batch.NoTimestamp
 }
 
 // copyPartition sends the batches after the partition's high watermark.
 func (r *fromBackup) copyPartition(ctx context.Context, t *Copied, partition int) (err error) {
-	p, w := &t.source.Partitions[partition], &logWriter{leaders: t.leaders, partition: int32(partition)}
-	if _, w.next, err = t.leaders.Range(ctx, w.partition, backup.Patience); err != nil {
+	p, w := &t.source.Partitions[partition], &logWriter{leaders: t.leaders, patience: r.patience, partition: int32(partition)}
+	if _, w.next, err = t.leaders.Range(ctx, w.partition, r.patience()); err != nil {
+		return err
+	}
+	if err := r.findLeftOut(ctx, t, partition, w.next); err != nil {
 		return err
 	}
 	for _, s := range p.Segments {
@@ -45,9 +87,8 @@ func (r *fromBackup) copyPartition(ctx context.Context, t *Copied, partition int
 			return w.add(ctx, v)
 		})
 		if remote.IsDamage(err) && r.skipDamaged {
-			r.mu.Lock()
-			t.err = errors.Join(t.err, fmt.Errorf("%s-%d: the offsets %v are left out: %w", t.Topic, partition, Range{max(w.next, s.Start), s.End}, err))
-			r.mu.Unlock()
+			r.lacks(t, partition, fmt.Errorf("the offsets %v are left out: %w", Range{max(w.next, s.Start), s.End}, err))
+			w.leaveOut(s)
 		} else if err != nil {
 			return err
 		}
@@ -62,6 +103,7 @@ func (r *fromBackup) copyPartition(ctx context.Context, t *Copied, partition int
 // logWriter sends consecutive batches to a partition. The leader ignores those that it has, so any request may be repeated.
 type logWriter struct {
 	leaders   *backup.Leaders
+	patience  func() time.Duration
 	partition int32
 	batches   []byte
 	next      int64 // after the batches
@@ -78,12 +120,20 @@ func (w *logWriter) add(ctx context.Context, v batch.View) error {
 	return w.flush(ctx)
 }
 
+// leaveOut replaces the rest of a segment by empty batches. It marks the last one, so that a repeated command sees the loss.
+func (w *logWriter) leaveOut(s backup.Segment) {
+	if from := max(w.next, s.Start); from < s.End {
+		w.batches, w.next = backup.AppendEmpty(backup.AppendEmpty(w.batches, w.next, from), from, s.End), s.End
+		batch.View(w.batches[len(w.batches)-batch.HeaderSize:]).SetTimestamps(batch.LogAppendTime, batch.NoTimestamp)
+	}
+}
+
 func (w *logWriter) flush(ctx context.Context) error {
 	if len(w.batches) == 0 {
 		return nil
 	}
 	defer func() { w.batches = w.batches[:0] }()
-	return w.leaders.Do(ctx, w.partition, backup.Patience, func(leader *kgo.Broker, at logread.Position) error {
+	return w.leaders.Do(ctx, w.partition, w.patience(), func(leader *kgo.Broker, at logread.Position) error {
 		req, p := kmsg.NewPtrProduceRequest(), kmsg.ProduceRequestTopicPartition{Partition: w.partition, Records: []byte{}}
 		p.UnknownTags.Set(extensions.RestoredBatchesTag, w.batches)
 		req.Acks, req.Topics = -1, []kmsg.ProduceRequestTopic{{Topic: at.Topic, TopicID: at.TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{p}}}
@@ -97,7 +147,7 @@ func (w *logWriter) flush(ctx context.Context) error {
 
 // deleteBefore removes the empty batches before the log start.
 func (w *logWriter) deleteBefore(ctx context.Context, start int64) error {
-	return w.leaders.Do(ctx, w.partition, backup.Patience, func(leader *kgo.Broker, at logread.Position) error {
+	return w.leaders.Do(ctx, w.partition, w.patience(), func(leader *kgo.Broker, at logread.Position) error {
 		req := kmsg.NewPtrDeleteRecordsRequest()
 		req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: at.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: w.partition, Offset: start}}}}
 		resp, err := req.RequestWith(ctx, leader)

@@ -8,56 +8,18 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
-
-// setOffsets gives groups and queues their offsets. These are moved into the log, because a consumer whose offset is out of range
-// may go to the log's end.
-func (r *fromBackup) setOffsets(ctx context.Context, t *Copied) error {
-	for _, name := range t.Groups {
-		var commits kadm.Offsets
-		var starts []share.Start
-		for _, o := range t.source.Offsets {
-			if o.Group != name || o.Partition < 0 || int(o.Partition) >= len(t.Partitions) {
-				continue
-			}
-			p := t.Partitions[o.Partition]
-			if at := min(max(o.Offset, p.Start), p.End); o.Queue {
-				starts = append(starts, share.Start{Topic: t.Topic, Partition: o.Partition, Start: at})
-			} else {
-				commits.Add(kadm.Offset{Topic: t.Topic, Partition: o.Partition, At: at, LeaderEpoch: -1, Metadata: o.Metadata})
-			}
-		}
-		_, err := client.Coordinator(ctx, r.cl, name)
-		if err == nil && starts != nil {
-			err = share.SetStarts(ctx, r.cl, name, starts)
-		} else if err == nil {
-			var resp kadm.OffsetResponses
-			resp, err = kadm.NewClient(r.cl).CommitOffsets(ctx, name, commits)
-			err = cmp.Or(err, resp.Error())
-		}
-		if errors.Is(err, kerr.UnknownMemberID) {
-			err = logread.Permanent(errors.New("it has members; stop them first"))
-		}
-		if err != nil {
-			return fmt.Errorf("group %s: %w; or add --no-groups", command.Text(name), err)
-		}
-	}
-	return nil
-}
 
 // add runs a step that adds what the cluster lacks, and replaces nothing.
 func (r *fromBackup) add(ctx context.Context, what string, saved int, step func(context.Context) (missing int, err error)) error {
@@ -162,12 +124,25 @@ func (r *fromBackup) addACLs(ctx context.Context) (int, error) {
 				ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern), Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission)})
 		}
 	}
-	// DENY is first, so that an interruption grants nobody too much.
-	slices.SortStableFunc(missing, func(a, b kmsg.CreateACLsRequestCreation) int { return cmp.Compare(a.PermissionType, b.PermissionType) })
-	for some := range slices.Chunk(missing, recordsPerRequest) {
+	for _, some := range aclRequests(missing) {
 		if err == nil && r.execute {
 			err = acl.Add(ctx, r.cl, some)
 		}
 	}
 	return len(missing), err
+}
+
+// aclRequests puts DENY first, so that an interruption grants nobody too much. The ACLs of the cluster are last, and in one
+// request if they fit, because they may take the right to add ACLs from this command.
+func aclRequests(list []kmsg.CreateACLsRequestCreation) [][]kmsg.CreateACLsRequestCreation {
+	slices.SortStableFunc(list, func(a, b kmsg.CreateACLsRequestCreation) int { return cmp.Compare(a.PermissionType, b.PermissionType) })
+	var first, last []kmsg.CreateACLsRequestCreation
+	for _, a := range list {
+		if a.ResourceType == kmsg.ACLResourceTypeCluster {
+			last = append(last, a)
+		} else {
+			first = append(first, a)
+		}
+	}
+	return slices.AppendSeq(slices.Collect(slices.Chunk(first, recordsPerRequest)), slices.Chunk(last, recordsPerRequest))
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -58,12 +59,37 @@ func (r *fromBackup) readCluster(ctx context.Context) error {
 		}
 		r.hasStore = r.hasStore && settings.HasRemoteStore()
 	}
+	if err := r.checkRights(ctx); err != nil {
+		return err
+	}
 	probe, err := r.sendCreate(ctx, kmsg.CreateTopicsRequestTopic{Topic: "gregor-restore-" + rand.Text(), NumPartitions: 1, ReplicationFactor: 1}, true)
 	r.defaults = map[string]string{}
 	for _, c := range probe.Configs {
 		r.defaults[c.Name] = *cmp.Or(c.Value, new(""))
 	}
 	return err
+}
+
+// checkRights asks for the keys of an unknown user, which needs the same rights as restored batches. A later refusal would
+// leave topics that refuse producers.
+func (r *fromBackup) checkRights(ctx context.Context) error {
+	req := &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: rand.Text()}}}
+	req.UnknownTags.Set(extensions.CredentialTag, nil)
+	resp, err := req.RequestWith(ctx, r.cl)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// noteDeleted names the topics that can return with all their records.
+func (r *fromBackup) noteDeleted(ctx context.Context) {
+	list, _ := topic.ListDeleted(ctx, r.cl) // the restore works without this advice
+	for _, d := range list {
+		if slices.ContainsFunc(r.topics, func(t *Copied) bool { return t.source.Name == d.Topic && ids.UUID(t.source.ID).String() == d.ID }) {
+			r.note("The brokers keep the deleted topic %s until %s. 'gregor topic undelete %[1]s' also brings back the records after the backup.", d.Topic, d.KeptUntil.UTC().Format(time.RFC3339))
+		}
+	}
 }
 
 func (r *fromBackup) sendCreate(ctx context.Context, t kmsg.CreateTopicsRequestTopic, validateOnly bool) (a kmsg.CreateTopicsResponseTopic, _ error) {
@@ -127,18 +153,23 @@ func (r *fromBackup) compareExisting(ctx context.Context, t *Copied) error {
 		if p.Start == p.End {
 			continue
 		}
-		start, end, err := t.leaders.Range(ctx, int32(i), backup.Patience)
+		start, end, err := t.leaders.Range(ctx, int32(i), r.patience())
 		if err != nil {
 			return err
 		}
 		same := start <= p.Start && end >= p.End
 		if same && t.leaders.ID == t.source.ID {
-			if same, err = t.leaders.HasEndOf(ctx, int32(i), backup.Patience, &p); err != nil {
+			if same, err = t.leaders.HasEndOf(ctx, int32(i), r.patience(), &p); err != nil {
 				return err
 			}
 		}
 		if !same {
 			return logread.Permanent(fmt.Errorf("it exists, but partition %d has deleted or lost some records of the backup; restore beside it with --as", i))
+		}
+		if t.leaders.ID != t.source.ID {
+			if err := r.findLeftOut(ctx, t, i, p.End); err != nil {
+				return err
+			}
 		}
 	}
 	t.Result = Exists
@@ -220,7 +251,7 @@ func (r *fromBackup) createTopic(ctx context.Context, t *Copied) error {
 // openTopic gives a topic its own settings, which admit producers.
 func (r *fromBackup) openTopic(ctx context.Context, t *Copied) error {
 	for i, p := range t.Partitions { // a partition with one replica may have lost its end in a power cut
-		if _, end, err := t.leaders.Range(ctx, int32(i), backup.Patience); err != nil || end < p.End {
+		if _, end, err := t.leaders.Range(ctx, int32(i), r.patience()); err != nil || end < p.End {
 			return cmp.Or(err, logread.Permanent(fmt.Errorf("partition %d ends at offset %d instead of %d", i, end, p.End)))
 		}
 	}

@@ -1,0 +1,68 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+
+	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/objects"
+	"github.com/gregorbroker/gregor/storage/vfs"
+)
+
+// folder writes the records and the indexes of a segment straight from their buffers, and syncs only these files. They need no
+// temporary name, because no run names the segment yet. Its manifest follows as an ordinary object, which syncs the folders.
+type folder struct {
+	objects.Store
+	root string
+}
+
+func (f folder) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
+	buffer, inMemory := body.(*bytes.Reader)
+	local, err := filepath.Localize(key)
+	if err == nil {
+		_, err = os.Stat(filepath.Join(f.root, root)) // the mount may have vanished
+	}
+	if kind := path.Ext(key); err != nil || !inMemory || kind != ".log" && kind != ".indexes" {
+		return f.Store.Put(ctx, key, body, size)
+	}
+	files, name := privateFS{vfs.OS}, filepath.Join(f.root, local)
+	if err := files.MkdirAll(filepath.Dir(name)); err != nil {
+		return err
+	}
+	file, err := files.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
+	if err != nil {
+		return err
+	}
+	_, err = buffer.WriteTo(io.NewOffsetWriter(file, 0))
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+		_ = deletion.Remove(files, name, deletion.Unfinished) // a full disk needs the room for the run's progress
+	}
+	return err
+}
+
+// privateFS creates folders and files that only their owner can read.
+type privateFS struct{ vfs.FS }
+
+func (privateFS) MkdirAll(name string) error { return os.MkdirAll(name, 0o700) }
+
+func (p privateFS) OpenFile(name string, flag int) (vfs.File, error) {
+	if flag&os.O_CREATE != 0 {
+		f, err := os.OpenFile(name, flag, 0o600)
+		if err != nil {
+			return nil, err
+		}
+		if err := f.Close(); err != nil {
+			return nil, err
+		}
+	}
+	f, err := p.FS.OpenFile(name, flag&^(os.O_CREATE|os.O_EXCL))
+	if err != nil {
+		return nil, err
+	}
+	return bypassCache(f), nil
+}

@@ -1,0 +1,71 @@
+package backup
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+)
+
+// GroupOffsets has the offsets of one group or queue, and the errors of single topics.
+type GroupOffsets struct {
+	ByTopic map[string][]Offset
+	Errs    map[string]error
+}
+
+// ReadOffsets returns all offsets of a group or a queue. One that does not exist has none.
+func ReadOffsets(ctx context.Context, cl *kgo.Client, group string, isQueue bool) (GroupOffsets, error) {
+	g := GroupOffsets{map[string][]Offset{}, map[string]error{}}
+	read := g.readCommitted
+	if isQueue {
+		read = g.readStarts
+	}
+	if err := read(ctx, cl, group); !errors.Is(err, kerr.GroupIDNotFound) {
+		return g, err
+	}
+	return g, nil
+}
+
+func (g GroupOffsets) readCommitted(ctx context.Context, cl *kgo.Client, name string) error {
+	fetched, ok := kadm.NewClient(cl).FetchManyOffsets(ctx, name)[name]
+	if !ok {
+		return offsets.ErrNoAnswer
+	}
+	fetched.Fetched.Each(func(o kadm.OffsetResponse) {
+		g.add(o.Topic, Offset{Group: name, Partition: o.Partition, Offset: o.At, Metadata: o.Metadata, epoch: o.LeaderEpoch}, o.Err)
+	})
+	return fetched.Err
+}
+
+func (g GroupOffsets) readStarts(ctx context.Context, cl *kgo.Client, name string) error {
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: name}}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	found, err := client.Only(resp.Groups)
+	if err != nil {
+		return err
+	}
+	for _, t := range found.Topics {
+		for _, p := range t.Partitions {
+			g.add(t.Topic, Offset{Group: name, Queue: true, Partition: p.Partition, Offset: p.StartOffset}, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	return kerr.ErrorForCode(found.ErrorCode)
+}
+
+func (g GroupOffsets) add(topic string, o Offset, err error) {
+	if err != nil {
+		g.Errs[topic] = err
+	} else if o.Offset >= 0 {
+		g.ByTopic[topic] = append(g.ByTopic[topic], o)
+	}
+}

@@ -1,0 +1,92 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/logread"
+)
+
+// eachGroup runs a step with the saved offsets of each group and queue. These are moved into the log, because a consumer whose
+// offset is out of range may go to the log's end.
+func (r *fromBackup) eachGroup(ctx context.Context, t *Copied, step func(group string, saved []backup.Offset) error) error {
+	byGroup := map[string][]backup.Offset{}
+	for _, o := range t.source.Offsets {
+		if o.Partition >= 0 && int(o.Partition) < len(t.Partitions) {
+			o.Offset = min(max(o.Offset, t.Partitions[o.Partition].Start), t.Partitions[o.Partition].End)
+			byGroup[o.Group] = append(byGroup[o.Group], o)
+		}
+	}
+	for _, name := range t.Groups {
+		_, err := client.Coordinator(ctx, r.cl, name)
+		if err == nil && byGroup[name] != nil {
+			err = step(name, byGroup[name])
+		}
+		if errors.Is(err, kerr.UnknownMemberID) {
+			err = logread.Permanent(errors.New("it has members; stop them first"))
+		}
+		if err != nil {
+			return fmt.Errorf("group %s: %w; or add --no-groups", command.Text(name), err)
+		}
+	}
+	return nil
+}
+
+// setOffsets gives groups and queues their offsets in a new topic.
+func (r *fromBackup) setOffsets(ctx context.Context, t *Copied) error {
+	return r.eachGroup(ctx, t, func(group string, saved []backup.Offset) error { return r.commit(ctx, t.Topic, group, saved) })
+}
+
+// addOffsets gives groups and queues the offsets that they lack in a topic that exists, as after its undeletion.
+func (r *fromBackup) addOffsets(ctx context.Context, t *Copied) error {
+	if t.Saved.IsZero() {
+		return nil
+	}
+	lacking := 0
+	err := r.eachGroup(ctx, t, func(group string, saved []backup.Offset) error {
+		present, err := backup.ReadOffsets(ctx, r.cl, group, saved[0].Queue)
+		has := map[int32]bool{}
+		for _, o := range present.ByTopic[t.Topic] {
+			has[o.Partition] = true
+		}
+		saved = slices.DeleteFunc(saved, func(o backup.Offset) bool { return has[o.Partition] })
+		if err = cmp.Or(err, present.Errs[t.Topic]); err != nil || len(saved) == 0 {
+			return err
+		}
+		if lacking++; !r.execute {
+			return nil
+		}
+		return r.commit(ctx, t.Topic, group, saved)
+	})
+	if err == nil && lacking > 0 {
+		r.note("%s exists, and gets the missing offsets of %s.", t.Topic, client.Count(lacking, "group", "groups"))
+	}
+	return err
+}
+
+func (r *fromBackup) commit(ctx context.Context, topic, group string, list []backup.Offset) error {
+	var commits kadm.Offsets
+	var starts []share.Start
+	for _, o := range list {
+		if o.Queue {
+			starts = append(starts, share.Start{Topic: topic, Partition: o.Partition, Start: o.Offset})
+		} else {
+			commits.Add(kadm.Offset{Topic: topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata})
+		}
+	}
+	if starts != nil {
+		return share.SetStarts(ctx, r.cl, group, starts)
+	}
+	resp, err := kadm.NewClient(r.cl).CommitOffsets(ctx, group, commits)
+	return cmp.Or(err, resp.Error())
+}
