@@ -25,9 +25,22 @@ func (p *Partition) watchDelays(s *window.Settings) {
 // noteDelays applies changed settings to the records that already wait. The caller holds p.mu.
 func (p *Partition) noteDelays(s *window.Settings) {
 	if d := &p.delays; d.settings != *s && (s.HasOptions() || d.settings.HasOptions()) {
+		if d.settings.Schedule != s.Schedule {
+			p.window.Reschedule()
+		}
 		d.settings = *s
 		p.setTimer(p.service.Clock())
 	}
+}
+
+// postpone delays the records that are not due, and reports whether there are any. The caller holds p.mu.
+func (p *Partition) postpone(batches []window.Batch, s *window.Settings, now int64) bool {
+	p.noteDelays(s)
+	next := p.window.Postpone(batches, s, now)
+	if next != 0 {
+		p.setTimer(next)
+	}
+	return next != 0
 }
 
 // forgetDeleted finishes delayed records that were deleted from the log. If they hold back all others, nothing else
@@ -36,7 +49,7 @@ func (p *Partition) forgetDeleted(read func(from, to ids.Offset) (LogPart, error
 	start := ids.NoOffset
 	p.mu.Lock()
 	// A member may still work on a deleted record, and the next one with its key must wait for that.
-	if p.err == nil && !p.window.Busy() && p.window.HasRetries() {
+	if p.err == nil && !p.window.Busy() && (p.window.HasRetries() || p.delays.settings.Schedule.On()) {
 		start = p.window.Start()
 	}
 	p.mu.Unlock()

@@ -58,6 +58,7 @@ type Partition struct {
 type LogPart struct {
 	LogStart ids.Offset
 	Batches  []window.Batch
+	Schedule window.Schedule // with which the batches were read
 }
 
 // newPartition returns a share partition that begins to load. The caller holds s.mu.
@@ -149,7 +150,7 @@ func (p *Partition) readAndAcquire(r *window.Request, read func(from, to ids.Off
 	p.acquiring.Lock()
 	defer p.acquiring.Unlock()
 	s := p.service.Settings(p.key.Group).Settings
-	if s.BackoffMs > 0 || s.Block {
+	if s.BackoffMs > 0 || s.Block || s.Schedule.On() {
 		p.forgetDeleted(read)
 	}
 	for len(got) == 0 {
@@ -209,10 +210,11 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 	if p.err != nil {
 		return nil, true // the caller then calls p.next, which returns the error
 	}
-	moved = p.truncate(records.LogStart)
+	truncated := p.truncate(records.LogStart)
 	var skipped []sharestate.Batch
-	if from >= records.LogStart && len(records.Batches) > 0 {
-		if p.window.Empty() {
+	if from >= records.LogStart && len(records.Batches) > 0 && records.Schedule == s.Schedule {
+		moved = s.Schedule.On() && p.postpone(records.Batches, s, r.Now)
+		if !p.window.Busy() && !p.window.HasRetries() {
 			p.movedAt = r.Now
 		}
 		got, skipped = p.window.Acquire(r, s, from, records.Batches)
@@ -226,7 +228,8 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 			p.counters.redeliveries.Add(int64(a.Last - a.First + 1))
 		}
 	}
-	if moved = moved || len(skipped) > 0; moved {
+	if truncated || len(skipped) > 0 {
+		moved = true
 		p.store(skipped, func(error) {})
 	}
 	return got, moved
@@ -357,7 +360,7 @@ func (p *Partition) setTimer(at int64) {
 		return
 	}
 	p.timerAt = at
-	wait := time.Duration(at-p.service.Clock()) * time.Millisecond
+	wait := time.Duration(min(at-p.service.Clock(), math.MaxInt32)) * time.Millisecond // a scheduled time may be centuries away
 	if p.timer == nil {
 		p.timer = time.AfterFunc(wait, p.expire)
 	} else {

@@ -40,6 +40,9 @@ type Stats struct {
 	Deleted int64 `json:"deleted"`
 	// Stopped are those of the delayed records that have reached the delivery limit, and block their keys.
 	Stopped int64 `json:"stopped"`
+	// Scheduled records are not due. ScheduleFull is true if they fill the window, and later records may be due earlier.
+	Scheduled    int64 `json:"scheduled"`
+	ScheduleFull bool  `json:"scheduleFull"`
 	// StillMs is the time for which records have been locked, claimed or delayed, and none was finished.
 	StillMs int64 `json:"stillMs"`
 	// OnlyCounters is true if the share partition is not loaded. Only the counters are then valid.
@@ -77,6 +80,7 @@ func (p *Partition) stats() (Stats, bool) {
 	x := p.counters.stats(p.key)
 	x.Start, x.Available, x.Acquired, x.Acknowledged, x.Archived = p.window.Start(), c.Available, c.Acquired, c.Acknowledged, c.Archived
 	x.Claimed, x.Delayed, x.Blocked = c.Claimed, c.Delayed, c.Blocked
+	x.Scheduled, x.ScheduleFull = c.Scheduled, c.Scheduled > 0 && s.Schedule.ByHeader && p.window.Full(&s)
 	if x.Stopped = c.Stopped; c.Acquired+c.Claimed+c.Delayed > 0 {
 		x.StillMs = p.service.Clock() - p.movedAt
 	}

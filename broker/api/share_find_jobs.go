@@ -12,29 +12,35 @@ import (
 // jobFinder divides batches into the parts that a group with options treats differently. Kafka lets members acquire
 // offsets without a record, but not every client answers for them, and in an ordered partition they block all others.
 type jobFinder struct {
-	on     bool
-	oldest int64 // records with an earlier timestamp are too old; 0 for no limit
-	parts  []window.Batch
+	on       bool
+	schedule window.Schedule
+	now      int64 // ms since 1970
+	maxAgeMs int64 // 0 for no limit
+	parts    []window.Batch
 }
 
+// maxLookAhead limits the offsets to which one read grows because its records cannot be delivered.
+const maxLookAhead = 2000
+
 func (j *jobFinder) begin(f *shareFetchCall) {
-	if j.on, j.oldest = f.settings.HasOptions(), 0; f.settings.MaxAgeMs > 0 {
-		j.oldest = f.h.groups.Now().UnixMilli() - int64(f.settings.MaxAgeMs)
+	if j.on, j.schedule, j.maxAgeMs = f.settings.HasOptions(), f.settings.Schedule, int64(f.settings.MaxAgeMs); j.on {
+		j.now = f.h.groups.Now().UnixMilli()
 	}
 }
 
-// findJobs adds the parts of the batch at a position in the file, at least those in [from, to).
-func (p *sharePart) findJobs(whole window.Batch, h *segment.Header, pos int64, from, to ids.Offset) error {
+// findJobs adds the parts of the batch at a position in the file, at least those in [from, to). It returns the new value of
+// `to`. If it leaves out the end of the batch, that value is within the batch, so that no later part makes this end a gap.
+func (p *sharePart) findJobs(whole window.Batch, h *segment.Header, pos int64, from, to ids.Offset) (ids.Offset, error) {
 	j := &p.jobs
-	if whole.Aborted || h.Legacy || j.oldest == 0 && ids.Offset(h.Count) == h.Next()-h.Base {
+	if whole.Aborted || h.Legacy || j.maxAgeMs == 0 && !j.schedule.On() && ids.Offset(h.Count) == h.Next()-h.Base {
 		j.parts = append(j.parts, whole)
-		return nil
+		return to, nil
 	}
 	b := p.buffers()
 	log := segment.NewReader(p.res.Slice.File, pos, pos+int64(h.Size), b.file)
 	_, v, _, err := log.Next()
 	if b.file = log.Buffer(); err != nil {
-		return err
+		return to, err
 	}
 	if v.Codec() != batch.None {
 		keyDecoders <- struct{}{}
@@ -48,9 +54,12 @@ func (p *sharePart) findJobs(whole window.Batch, h *segment.Header, pos int64, f
 			if r.Offset < whole.First || r.Offset > whole.Last {
 				continue
 			}
-			tooOld := 0 <= r.Timestamp && r.Timestamp < j.oldest
-			if j.add(r.Offset, tooOld); r.Offset >= to && !tooOld {
-				return nil
+			part := j.partOf(r)
+			if j.add(part); (part.WaitMs > 0 || part.GiveUp != window.Unknown) && to-from < maxLookAhead {
+				to++
+			}
+			if r.Offset >= to {
+				return to, nil
 			}
 			whole.First = r.Offset + 1
 		}
@@ -59,15 +68,28 @@ func (p *sharePart) findJobs(whole window.Batch, h *segment.Header, pos int64, f
 	if whole.First <= whole.Last {
 		j.parts = append(j.parts, whole)
 	}
-	return nil
+	return to, nil
 }
 
-func (j *jobFinder) add(off ids.Offset, tooOld bool) {
+func (j *jobFinder) partOf(r *batch.Record) window.Batch {
+	part := window.Batch{First: r.Offset, Last: r.Offset}
+	switch due, ok := j.schedule.Due(r); {
+	case !ok:
+		part.GiveUp = window.BadTime
+	case due > j.now:
+		part.WaitMs = due - j.now
+	case j.maxAgeMs > 0 && r.Timestamp >= 0 && max(r.Timestamp, due) < j.now-j.maxAgeMs:
+		part.GiveUp = window.TooOld
+	}
+	return part
+}
+
+func (j *jobFinder) add(part window.Batch) {
 	if n := len(j.parts); n > 0 {
-		if l := &j.parts[n-1]; l.Last+1 == off && l.TooOld == tooOld && !l.Aborted {
-			l.Last = off
+		if l := &j.parts[n-1]; l.Last+1 == part.First && l.GiveUp == part.GiveUp && l.WaitMs == part.WaitMs && !l.Aborted {
+			l.Last = part.Last
 			return
 		}
 	}
-	j.parts = append(j.parts, window.Batch{First: off, Last: off, TooOld: tooOld})
+	j.parts = append(j.parts, part)
 }

@@ -200,7 +200,7 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 	p.batches, p.ends, p.jobs.parts = p.batches[:0], p.ends[:0], p.jobs.parts[:0]
 	p.options.From = from
 	p.res, err = p.replica.Read(p.options)
-	r.LogStart = p.res.LogStart
+	r.LogStart, r.Schedule = p.res.LogStart, p.jobs.schedule
 	if errors.Is(err, partlog.ErrOffsetOutOfRange) {
 		return r, nil
 	}
@@ -223,7 +223,7 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 			to += h.Next() - max(next, h.Base)
 		}
 		if p.jobs.on {
-			if err := p.findJobs(b, &h, pos, from, to); err != nil {
+			if to, err = p.findJobs(b, &h, pos, from, to); err != nil {
 				return r, p.replica.ReportDamage(err)
 			}
 		}

@@ -1,6 +1,6 @@
 // Package backlog counts the records that a share group has not finished, on the leader of their partition.
 // Deleted records, transaction markers, batches that compaction has removed, and aborted records that the group
-// does not read are not counted.
+// does not read are not counted. Neither are scheduled records that are not due.
 //
 // A Counter reads batch headers and remembers the result, so an unchanged backlog is not read again. One call reads
 // a bounded number of headers, and the next call continues. A count is never too low.
@@ -17,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
@@ -40,6 +41,8 @@ const keepUnused = 15 * time.Minute
 type Query struct {
 	sharestate.Backlog
 	ReadCommitted bool
+	Schedule      window.Schedule
+	NowMs         int64 // for the Schedule
 }
 
 // Counter counts backlogs in the partitions that this broker leads. It is safe for concurrent use.
@@ -56,6 +59,7 @@ type counted struct {
 	spans         spans
 	leader        ids.LeaderEpoch // the log may be truncated between two epochs
 	readCommitted bool
+	future        future
 	usedAt        time.Time
 }
 
@@ -107,6 +111,10 @@ func (c *Counter) countOne(q *Query, steps int) int64 {
 		s.options.Isolation = replica.Committed
 	}
 	records, next := count(x.spans, ranges, s.scan)
+	if s.steps = steps; q.Schedule.On() && len(ranges) > 0 {
+		x.future = x.future.update(&s, q, ranges[0].From, end)
+		records = max(0, records-x.future.within(ranges))
+	}
 	x.spans, x.usedAt = next, time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -129,6 +137,8 @@ type scanner struct {
 	partition *replica.Partition
 	options   replica.ReadOptions
 	steps     int
+	// decode is called for each batch with records, unless it is nil. The scan ends if it returns false.
+	decode func(*segment.Reader) bool
 }
 
 // scan is a scanFunc. It stops at an error, and for read_committed at the first open transaction.
@@ -157,7 +167,7 @@ func (s *scanner) scanSlice(res *replica.ReadResult, to ids.Offset, yield func(s
 	defer headers.Close()
 	aborted := partlog.NewAbortedBatches(res.Aborted)
 	for next < to && s.steps > 0 {
-		h, _, err := headers.Next()
+		h, pos, err := headers.Next()
 		if err == io.EOF {
 			break
 		} else if err != nil {
@@ -166,6 +176,8 @@ func (s *scanner) scanSlice(res *replica.ReadResult, to ids.Offset, yield func(s
 		batch := span{h.Base, h.Next(), int64(h.Count)}
 		if aborted.Contain(&h) || h.Control() {
 			batch.records = 0
+		} else if s.decode != nil && !h.Legacy && !s.decode(segment.NewReader(res.Slice.File, pos, pos+int64(h.Size), nil)) {
+			return ids.NoOffset
 		}
 		yield(batch)
 		next, s.steps = h.Next(), s.steps-1-h.Size/stepBytes

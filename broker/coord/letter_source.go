@@ -26,7 +26,8 @@ const (
 // causeTexts are the values of the header __dlq.errors.message. The first two are Kafka's.
 var causeTexts = map[window.Cause]string{
 	window.Rejected: "Offset rejected by client.", window.Undeliverable: "Offset delivery count exceeded the threshold.",
-	window.TooOld: "The record is older than gregor.share.max.age.ms.", window.Skipped: "An operator has skipped the record."}
+	window.TooOld: "The record is older than gregor.share.max.age.ms.", window.Skipped: "An operator has skipped the record.",
+	window.BadTime: "The header gregor-deliver-at is neither milliseconds since 1970 as text, nor a time of RFC 3339."}
 
 var errRecordGone = errors.New("the record was deleted from its topic before it could be copied")
 

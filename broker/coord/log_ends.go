@@ -47,7 +47,9 @@ func (l *logEnds) lookUp(ctx context.Context, backlogs []sharestate.Backlog) []g
 		}
 		leader := t.Partitions[b.Partition].Leader
 		q := byLeader[leader]
-		q.queries = append(q.queries, backlog.Query{Backlog: b, ReadCommitted: groups.own(b.Group)[prop.ShareIsolationLevel.Name()] == "read_committed"})
+		own := groups.own(b.Group)
+		q.queries = append(q.queries, backlog.Query{Backlog: b, ReadCommitted: own[prop.ShareIsolationLevel.Name()] == "read_committed",
+			Schedule: scheduleOf(own), NowMs: l.Now().UnixMilli()})
 		q.partitions, q.results = append(q.partitions, ids.TopicPartition{Topic: t.Name, Partition: b.Partition}), append(q.results, &out[i])
 		byLeader[leader] = q
 	}

@@ -67,11 +67,15 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 	if s.Order != window.Unordered {
 		s.PerKey, s.Block = groupInt(own, prop.GregorShareOrderMaxRecords), groupBool(own, prop.GregorShareOrderBlockEnable)
 	}
-	s.MaxAgeMs = groupInt(own, prop.GregorShareMaxAgeMs)
+	s.MaxAgeMs, s.Schedule = groupInt(own, prop.GregorShareMaxAgeMs), scheduleOf(own)
 	if s.BackoffMs = groupInt(own, prop.GregorShareRetryBackoffMs); s.BackoffMs > 0 {
 		s.MaxBackoffMs = groupInt(own, prop.GregorShareRetryBackoffMaxMs)
 	}
 	return s
+}
+
+func scheduleOf(own map[string]string) window.Schedule {
+	return window.Schedule{DelayMs: groupInt(own, prop.GregorShareDeliveryDelayMs), ByHeader: groupBool(own, prop.GregorShareDeliverAtEnable)}
 }
 
 var shareOrders = map[string]window.Order{"partition": window.ByPartition, "key": window.ByKey}

@@ -123,7 +123,8 @@ var groupOnly = map[string]bool{"share.auto.offset.reset": true, "share.isolatio
 	"share.renew.acknowledge.enable": true, "errors.deadletterqueue.topic.name": true, "errors.deadletterqueue.copy.record.enable": true,
 	"streams.assignor.name": true, "gregor.share.order": true, "gregor.share.retry.backoff.max.ms": true,
 	"gregor.share.retry.backoff.ms": true, "gregor.share.transactions.enable": true, "gregor.share.max.age.ms": true,
-	"gregor.share.order.block.enable": true, "gregor.share.order.max.records": true}
+	"gregor.share.order.block.enable": true, "gregor.share.order.max.records": true, "gregor.share.deliver.at.enable": true,
+	"gregor.share.delivery.delay.ms": true}
 
 func synonymsOf(kind Kind, name string) []Synonym {
 	switch kind {

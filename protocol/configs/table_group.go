@@ -41,8 +41,12 @@ var groupKeys = []row{
 // ownGroupKeys are the group keys that Apache Kafka does not have. They are internal, so that DescribeConfigs returns
 // them only if they are set.
 var ownGroupKeys = []row{
+	{"gregor.share.deliver.at.enable", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
+		"Deliver a record to a share group no earlier than its header gregor-deliver-at says, in ms since 1970 or as in RFC 3339."},
+	{"gregor.share.delivery.delay.ms", Int, "0", atLeast(0), Medium, ClusterWide, acts | internal,
+		"Time, in ms since its timestamp, before which a share group does not get a record. 0 for no delay."},
 	{"gregor.share.max.age.ms", Int, "0", atLeast(0), Medium, ClusterWide, acts | internal,
-		"Age, in ms since its timestamp, at which a share group gives a record up instead of delivering it. 0 for no limit."},
+		"Age, in ms since its timestamp or its scheduled time, at which a share group gives a record up instead of delivering it. 0 for no limit."},
 	{"gregor.share.order", String, "none", oneOf("none", "partition", "key"), Medium, ClusterWide, acts | internal,
 		"Which records a share group processes in order: none, all of a partition, or those of a partition that have the same key."},
 	{"gregor.share.order.block.enable", Boolean, "false", nil, Medium, ClusterWide, acts | internal,

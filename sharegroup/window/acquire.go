@@ -10,8 +10,9 @@ import (
 // Batch is a record batch in the log, or a part of one.
 type Batch struct {
 	First, Last ids.Offset
-	Aborted     bool // the group does not read this batch, because its transaction was aborted or it has no records
-	TooOld      bool // the records have reached the maximum age
+	Aborted     bool  // the group does not read this batch, because its transaction was aborted or it has no records
+	GiveUp      Cause // why the records get a dead letter instead of a delivery; Unknown if they do not
+	WaitMs      int64 // until the records are due
 }
 
 // Request is a member's request for records.
@@ -93,8 +94,8 @@ func (w *Window) Acquire(r *Request, s *Settings, from ids.Offset, batches []Bat
 		a.prepare(batches[len(batches)-1].Last + 1)
 	}
 	for _, b := range batches {
-		if a.skip(b.First, false); b.Aborted || b.TooOld {
-			a.skip(b.Last+1, b.TooOld)
+		if a.skip(b.First, Unknown); b.Aborted || b.GiveUp != Unknown {
+			a.skip(b.Last+1, b.GiveUp)
 			continue
 		}
 		if s.HasOptions() {
@@ -136,9 +137,9 @@ type acquisition struct {
 	ready   []Range // with options: the records that may still be acquired
 }
 
-// skip archives the available records from a.pos up to an offset, which is exclusive. Only records that are too old get a
+// skip archives the available records from a.pos up to an offset, which is exclusive. Only records with a cause get a
 // dead letter.
-func (a *acquisition) skip(to ids.Offset, tooOld bool) {
+func (a *acquisition) skip(to ids.Offset, why Cause) {
 	if to <= a.pos {
 		return
 	}
@@ -153,8 +154,8 @@ func (a *acquisition) skip(to ids.Offset, tooOld bool) {
 			end = runs[i+1].first
 		}
 		next := archived
-		if tooOld {
-			next = runs[i].giveUp(TooOld, a.s)
+		if why != Unknown {
+			next = runs[i].giveUp(why, a.s)
 		}
 		a.skipped.add(runs[i].first, end, next, runs[i].deliveries)
 		runs[i].setState(next)

@@ -6,6 +6,7 @@ type Count struct {
 	Archiving                                   int64 // those of Archived that wait for their dead letter
 	Claimed, Delayed                            int64
 	Stopped                                     int64 // those of Delayed that have reached the delivery limit
+	Scheduled                                   int64 // records that are not due; they are not in Delayed
 	Blocked                                     int64 // records that wait for another record with their key; they are not in Available
 	// Expires is the earliest deadline of a lock, in ms. It is 0 if no record is locked.
 	Expires int64
@@ -20,7 +21,9 @@ func (w *Window) Count(s *Settings) (c Count) {
 		case available:
 			c.Available += n
 		case delayed:
-			if c.Delayed += n; r.stopped(s) {
+			if r.scheduled {
+				c.Scheduled += n
+			} else if c.Delayed += n; r.stopped(s) {
 				c.Stopped += n
 			}
 		case claimed:

@@ -17,6 +17,7 @@ const (
 	Undeliverable // the record was delivered as often as the group allows
 	TooOld        // the record has reached the maximum age
 	Skipped       // by an operator
+	BadTime       // the header with its scheduled time cannot be read
 )
 
 // DeadLetter is a range of records to write to the group's dead-letter topic (KIP-1191).

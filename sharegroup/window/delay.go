@@ -10,6 +10,9 @@ import (
 // due returns the time, in ms, at which a delayed record becomes available. It is computed from the current settings,
 // so that a change of them also applies to records that already wait.
 func (r *record) due(s *Settings) int64 {
+	if r.scheduled {
+		return r.deadline
+	}
 	if r.stopped(s) {
 		return math.MaxInt64
 	}

@@ -2,6 +2,7 @@ package window
 
 import (
 	"errors"
+	"math"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -10,7 +11,7 @@ import (
 // Job describes an unfinished record for an operator. Its JSON names must not change, because scripts use them.
 type Job struct {
 	Offset     ids.Offset `json:"offset"`
-	State      string     `json:"state"`            // locked, claimed, delayed, stopped or available
+	State      string     `json:"state"`            // locked, claimed, delayed, stopped, scheduled or available
 	Member     string     `json:"member,omitempty"` // empty for a lock of an earlier leader
 	Deliveries int16      `json:"deliveries"`
 	LeftMs     int64      `json:"leftMs"` // until the lock or the delay ends; -1 without one
@@ -21,17 +22,18 @@ type Job struct {
 var (
 	ErrInTransaction = errors.New("an open transaction has claimed the record; wait until it ends ('gregor txn list' shows it)")
 	ErrAnswered      = errors.New("a member has just answered for the record; look at it again")
+	ErrNotDue        = errors.New("the record is not due, and is never delivered early; skip it and produce it again")
 	ErrNotBegun      = errors.New("the record was not delivered yet; 'gregor share jobs' lists those that were")
 )
 
-// Jobs returns at most `most` of the unfinished records that were delivered, and the number of the others. Stopped
-// records come first, and the rest is sorted by offset.
+// Jobs returns at most `most` of the unfinished records that were delivered or are scheduled, and the number of the others. Stopped
+// records come first and scheduled ones last, each sorted by offset.
 func (w *Window) Jobs(most int, s *Settings, now int64) (out []Job, more int64) {
 	blocks := w.blockedBy(s)
-	for _, stopped := range []bool{true, false} {
+	for rank := range 3 {
 		for i := range w.runs {
 			r := &w.runs[i]
-			if r.state >= archiving || r.deliveries == 0 || stopped != (r.state == delayed && r.stopped(s)) {
+			if r.state >= archiving || r.deliveries == 0 && !r.scheduled || r.rank(s) != rank {
 				continue
 			}
 			j := r.job(s, now)
@@ -47,6 +49,16 @@ func (w *Window) Jobs(most int, s *Settings, now int64) (out []Job, more int64) 
 	return out, more
 }
 
+func (r *record) rank(s *Settings) int {
+	switch {
+	case r.scheduled:
+		return 2
+	case r.state == delayed && r.stopped(s):
+		return 0
+	}
+	return 1
+}
+
 func (r *record) job(s *Settings, now int64) Job {
 	j := Job{State: "available", Deliveries: r.deliveries, LeftMs: -1}
 	switch {
@@ -54,6 +66,8 @@ func (r *record) job(s *Settings, now int64) Job {
 		j.State, j.Member, j.LeftMs = "locked", r.member, max(0, r.deadline-now)
 	case r.state == claimed:
 		j.State = "claimed"
+	case r.scheduled:
+		j.State, j.LeftMs = "scheduled", min(max(0, r.deadline-now), math.MaxInt64/1_000_000) // it must fit a time.Duration
 	case r.state == delayed && r.stopped(s):
 		j.State = "stopped"
 	case r.state == delayed:
@@ -94,7 +108,7 @@ func (w *Window) movable(off ids.Offset) (*run, error) {
 		return nil, ErrInTransaction
 	case r.storing():
 		return nil, ErrAnswered
-	case r.deliveries == 0:
+	case r.deliveries == 0 && !r.scheduled:
 		return nil, ErrNotBegun
 	}
 	return &w.runsBetween(off, off+1)[0], nil
@@ -108,7 +122,7 @@ func (w *Window) Skip(off ids.Offset, s *Settings) ([]sharestate.Batch, error) {
 		return nil, err
 	}
 	if r.state != acquired {
-		r.state, r.member, r.deadline, r.unconfirmed = acquired, unknownMember, 0, true
+		r.state, r.member, r.deadline, r.unconfirmed, r.scheduled = acquired, unknownMember, 0, true, false
 	}
 	r.next = r.giveUp(Skipped, s)
 	var out changes
@@ -121,6 +135,9 @@ func (w *Window) Retry(off ids.Offset) ([]sharestate.Batch, error) {
 	r, err := w.movable(off)
 	if err != nil {
 		return nil, err
+	}
+	if r.scheduled {
+		return nil, ErrNotDue
 	}
 	r.setState(available)
 	var out changes

@@ -20,6 +20,7 @@
 //	delivered     a transaction claims it                      claimed
 //	claimed       the transaction commits                      acknowledged
 //	claimed       the transaction aborts, and stored           available ¹
+//	available     read before its scheduled time               delayed
 //	delayed       its delay has passed                         available
 //
 //	¹ if the record was delivered as often as the group allows: the same as after a rejection, or with
@@ -94,6 +95,7 @@ type record struct {
 	merged     bool // the record is finished, and Merge has returned it
 	// unconfirmed is true for a lock that no member may have. The end of such a lock never gives the record up.
 	unconfirmed bool
+	scheduled   bool // the record is delayed until its deadline, because it is not due
 }
 
 func (r *record) storing() bool  { return r.next != r.state }
@@ -157,11 +159,12 @@ type Settings struct {
 	PerKey        int32 // gregor.share.order.max.records; at least 1 with an order
 	Block         bool  // gregor.share.order.block.enable; only with an order
 	MaxAgeMs      int32 // gregor.share.max.age.ms; 0 for no limit
+	Schedule      Schedule
 }
 
 // HasOptions reports whether the group has one of gregor's settings. Other groups behave exactly as in Kafka.
 func (s *Settings) HasOptions() bool {
-	return s.Order != Unordered || s.BackoffMs > 0 || s.Transactions || s.MaxAgeMs > 0
+	return s.Order != Unordered || s.BackoffMs > 0 || s.Transactions || s.MaxAgeMs > 0 || s.Schedule.On()
 }
 
 // OutlastsLeader reports whether a member may acknowledge records that it has got from an earlier leader.
@@ -210,9 +213,6 @@ func (w *Window) Start() ids.Offset {
 	}
 	return w.runs[0].first
 }
-
-// Empty reports whether all delivered records are finished.
-func (w *Window) Empty() bool { return len(w.runs) == 0 }
 
 // Finished returns the number of finished records after the first unfinished record. Records whose
 // acknowledgement is being stored are included.

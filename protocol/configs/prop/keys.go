@@ -103,6 +103,8 @@ var (
 	GregorRemoteStorageURL                               = String{"gregor.remote.storage.url"}                                // broker
 	GregorRequireAuthentication                          = Bool{"gregor.require.authentication"}                              // broker
 	GregorShareDeadLettersTimeoutMs                      = Long{"gregor.share.dead.letters.timeout.ms"}                       // broker
+	GregorShareDeliverAtEnable                           = Bool{"gregor.share.deliver.at.enable"}                             // group
+	GregorShareDeliveryDelayMs                           = Int{"gregor.share.delivery.delay.ms"}                              // group
 	GregorShareMaxAgeMs                                  = Int{"gregor.share.max.age.ms"}                                     // group
 	GregorShareOrder                                     = String{"gregor.share.order"}                                       // group
 	GregorShareOrderBlockEnable                          = Bool{"gregor.share.order.block.enable"}                            // group

@@ -153,7 +153,7 @@ func (s *shareReader) available(ctx context.Context, cl *kgo.Client) (available,
 	}
 	for _, p := range r.Partitions {
 		if slices.Contains(s.topics, p.Topic) && p.MayHaveRecords() {
-			available, busy = true, busy || p.Acquired > 0 || p.Claimed > 0 || p.Delayed > 0
+			available, busy = true, busy || p.Acquired > 0 || p.Claimed > 0 || p.Delayed > 0 || p.Scheduled > 0
 		}
 	}
 	return available, busy || len(r.Members) > 1, nil

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,13 +42,11 @@ func (r *Report) backlogs(ctx context.Context, v *visit, groups []string) (out [
 		for _, t := range g.Topics {
 			b := backlog{g.GroupID, t.Topic, t.TopicID, map[int32]int64{}}
 			for _, p := range t.Partitions {
-				if p.ErrorCode == 0 && p.Lag > 0 {
+				if p.ErrorCode == 0 && p.Lag >= 0 {
 					b.lags[p.Partition] = p.Lag
 				}
 			}
-			if len(b.lags) > 0 {
-				out = append(out, b)
-			}
+			out = append(out, b)
 		}
 	}
 	return out
@@ -57,6 +56,12 @@ func (r *Report) backlogs(ctx context.Context, v *visit, groups []string) (out [
 func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []backlog, stats map[string][]sharegroup.Stats, now time.Time) {
 	policy, byAge, bySize := prop.CleanupPolicy.Name(), prop.RetentionMs.Name(), prop.RetentionBytes.Name()
 	for _, b := range backlogs {
+		maps.DeleteFunc(b.lags, func(p int32, lag int64) bool { // the lag leaves out scheduled jobs
+			return lag == 0 && !slices.ContainsFunc(stats[b.group], func(s sharegroup.Stats) bool { return s.TopicID == b.topicID && s.Partition == p && s.Scheduled > 0 })
+		})
+		if len(b.lags) == 0 {
+			continue
+		}
 		own := r.configs(ctx, brokers[0], retentionCheck, kmsg.ConfigResourceTypeTopic, []string{b.topic}, policy, byAge, bySize)[b.topic]
 		if !strings.Contains(own[policy], "delete") {
 			continue

@@ -248,7 +248,7 @@ func askStats(ctx context.Context, cl *kgo.Client, broker int32, names []string)
 func (p *Partition) add(s *sharegroup.Stats) {
 	p.Start = int64(s.Start) // replaces the start offset from the coordinator, which may be older
 	p.Acquired, p.Acknowledged, p.Archived = s.Acquired, s.Acknowledged, s.Archived
-	p.Claimed, p.Delayed, p.Blocked = s.Claimed, s.Delayed, s.Blocked
+	p.Claimed, p.Delayed, p.Blocked, p.Scheduled = s.Claimed, s.Delayed, s.Blocked, s.Scheduled
 	p.OldestLockMs, p.Redeliveries = s.OldestLockMs, s.Redeliveries
 	p.WaitingLetters, p.LetterError = s.WaitingDeadLetters, s.DeadLetterError
 	if p.Lag >= 0 {

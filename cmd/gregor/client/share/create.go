@@ -46,6 +46,7 @@ var settingFlags = map[string]string{
 	"isolation": prop.ShareIsolationLevel.Name(), "dead-letter-topic": prop.ErrorsDeadletterqueueTopicName.Name(),
 	"copy-records": prop.ErrorsDeadletterqueueCopyRecordEnable.Name(), "max-age": prop.GregorShareMaxAgeMs.Name(),
 	"records-per-key": prop.GregorShareOrderMaxRecords.Name(), "block-key": prop.GregorShareOrderBlockEnable.Name(),
+	"delay": prop.GregorShareDeliveryDelayMs.Name(), "scheduled": prop.GregorShareDeliverAtEnable.Name(),
 }
 
 func newCreateCommand(o *client.Options) *cobra.Command {
@@ -82,6 +83,8 @@ partitions that have no offset yet. Partitions that were added to a topic start 
 	f.String("order", "", "`scope` in which records are processed in order: none, partition or key (default none)")
 	f.Int("records-per-key", 0, "with an order, the `number` of records of one key that a member gets at once (default 1)")
 	f.Bool("block-key", false, "with an order, keep a record at the delivery limit, so that it blocks its key until it is skipped or retried")
+	f.Duration("delay", 0, "`time` from the timestamp of a record to its first delivery (default none)")
+	f.Bool("scheduled", false, "deliver a record no earlier than its header gregor-deliver-at says")
 	f.Duration("max-age", 0, "`age` at which a record is given up instead of delivered (default none)")
 	f.Bool("exactly-once", false, "let members accept records in transactions")
 	f.Duration("retry-delay", 0, "`time` before a released or expired record is delivered again; it doubles with each delivery (default none)")

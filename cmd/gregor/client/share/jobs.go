@@ -62,7 +62,7 @@ func newJobsCommand(o *client.Options) *cobra.Command {
 		Long: `Lists the records that a share group has begun and not finished, also while members run.
   KEY      needs the permission to read the topic
   STATE    locked by a member, claimed by a transaction, delayed before a retry, available
-           for a retry, or stopped at the delivery limit (--block-key)
+           for a retry, scheduled for later, or stopped at the delivery limit (--block-key)
   MEMBER   a dash for a lock that an earlier leader has given
   LEFT     time until the lock or the delay ends
   BLOCKS   later records with the same key, of those that the broker has looked at`,

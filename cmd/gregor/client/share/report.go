@@ -34,6 +34,7 @@ type Partition struct {
 	Acquired  int64  `json:"acquired"`
 	Claimed   int64  `json:"claimed"` // accepted in a transaction that is still open
 	Delayed   int64  `json:"delayed"` // waiting for the delay before a retry
+	Scheduled int64  `json:"-"`       // not due, of those that the leader has read
 	Blocked   int64  `json:"blocked"` // waiting for an earlier record with the same key
 	// Acknowledged and Archived are the numbers of finished records after the start offset. Archived
 	// records were rejected or delivered too often.

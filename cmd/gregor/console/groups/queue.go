@@ -190,4 +190,5 @@ var settingNames = map[string]string{
 	prop.ShareIsolationLevel.Name(): "Isolation", letterTopicKey: "Dead-letter topic",
 	prop.ErrorsDeadletterqueueCopyRecordEnable.Name(): "Copy records into dead letters", prop.GregorShareMaxAgeMs.Name(): "Maximum age",
 	prop.GregorShareOrderMaxRecords.Name(): "Records per key and fetch", prop.GregorShareOrderBlockEnable.Name(): "Block a key at the delivery limit",
+	prop.GregorShareDeliveryDelayMs.Name(): "Delay before the first delivery", prop.GregorShareDeliverAtEnable.Name(): "Scheduled by a header",
 }

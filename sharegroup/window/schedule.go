@@ -1,0 +1,93 @@
+package window
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/batch"
+)
+
+// The time of a scheduled record follows from the record and the settings, so nothing is stored. A fetch that finds a
+// record too early delays it. The fetch after this delay reads the record again, so it is never delivered early.
+
+const (
+	deliverAtHeader = "gregor-deliver-at"
+	// scheduleStepMs rounds times up, so that neighbouring records share a run and a timer.
+	scheduleStepMs = 100
+	// lastDueMs is the end of the year 9999. A larger number is probably in µs or ns.
+	lastDueMs = 253_402_300_799_999
+)
+
+// Schedule says when records are due. With the zero value they are due at once.
+type Schedule struct {
+	DelayMs  int32 // gregor.share.delivery.delay.ms
+	ByHeader bool  // gregor.share.deliver.at.enable
+}
+
+// On reports whether records may have to wait.
+func (s Schedule) On() bool { return s != Schedule{} }
+
+// Due returns the time of a record in ms since 1970, or 0 if it has none. `ok` is false if its header cannot be read.
+// The last header counts, and replaces the delay.
+func (s Schedule) Due(r *batch.Record) (ms int64, ok bool) {
+	for i := len(r.Headers) - 1; s.ByHeader && i >= 0; i-- {
+		if h := r.Headers[i]; string(h.Key) == deliverAtHeader {
+			return parseDue(string(h.Value))
+		}
+	}
+	if s.DelayMs == 0 {
+		return 0, true
+	}
+	return min(r.Timestamp, lastDueMs) + int64(s.DelayMs), true
+}
+
+func parseDue(text string) (ms int64, ok bool) {
+	if n, err := strconv.ParseUint(text, 10, 63); err == nil && n <= lastDueMs {
+		return int64(n), true
+	}
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return 0, false
+	}
+	return t.Add(time.Millisecond - 1).UnixMilli(), true
+}
+
+// Postpone delays the available records that are not due, as far as the window has room. It must be called before Acquire
+// with the same batches. It returns the earliest end of these delays in ms, or 0 if there are none.
+func (w *Window) Postpone(batches []Batch, s *Settings, now int64) (next int64) {
+	_, end := w.limits(s)
+	for _, b := range batches {
+		if b.WaitMs == 0 || b.First >= end {
+			continue
+		}
+		to, due := min(b.Last+1, end), (now+b.WaitMs+scheduleStepMs)/scheduleStepMs*scheduleStepMs
+		w.extend(to, record{})
+		runs := w.runsBetween(b.First, to)
+		for i := range runs {
+			if r := &runs[i]; r.free() {
+				r.state, r.next, r.scheduled, r.deadline = delayed, delayed, true, due
+				if next == 0 || due < next {
+					next = due
+				}
+			}
+		}
+	}
+	w.settle()
+	return next
+}
+
+// Reschedule is called when the Schedule has changed. The next fetches then read the scheduled records again.
+func (w *Window) Reschedule() {
+	for i := range w.runs {
+		if r := &w.runs[i]; r.scheduled {
+			r.setState(available)
+		}
+	}
+	w.settle()
+}
+
+// Full reports whether the window of a group with options has no room for more records.
+func (w *Window) Full(s *Settings) bool {
+	_, end := w.limits(s)
+	return end == w.end
+}
