@@ -95,7 +95,7 @@ type request struct {
 	decided func(allowed bool) // may be nil
 	// granted are the operations that the client may perform. It is set only if the audit log may need it.
 	granted []authz.Grant
-	// mayDelete is passed to the decision about a DeleteTopics request, see decide.Env.
+	// mayDelete is passed to the decision about a request that deletes topics, see decide.Env.
 	mayDelete func(topic string) bool
 	// recorded is set if the auditor has recorded the change. The field needs no lock: the loop of the
 	// active controller sets it first, and the goroutine that sends the reply reads it later.

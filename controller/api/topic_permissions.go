@@ -41,6 +41,7 @@ func createTopicsPermission(r *request) *decide.Error {
 			if err := onCluster(kmsg.ACLOperationAlter)(r); err != nil {
 				return err
 			}
+			r.mayDelete = r.allowsDelete // see decide.Undeletion.Replaces
 			break
 		}
 	}
@@ -77,9 +78,7 @@ func deleteTopicsPermission(r *request) *decide.Error {
 	if r.allowedOnCluster(kmsg.ACLOperationDelete) {
 		return nil
 	}
-	r.mayDelete = func(topic string) bool {
-		return r.rules.Allows(&r.client, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, topic)
-	}
+	r.mayDelete = r.allowsDelete
 	var errors []kmsg.DeleteTopicsResponseTopic
 	refuse := func(name *string, id [16]byte) {
 		x := kmsg.NewDeleteTopicsResponseTopic()
@@ -122,6 +121,12 @@ func deleteTopicsPermission(r *request) *decide.Error {
 		out.Topics = append(out.Topics, errors...)
 	})
 	return nil
+}
+
+// allowsDelete logs nothing, so a decision may call it.
+func (r *request) allowsDelete(topic string) bool {
+	return r.rules.Allows(&r.client, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, topic) ||
+		r.rules.Allows(&r.client, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeCluster, authz.ClusterName)
 }
 
 // deniesDelete reports whether a topic is not deleted because the client lacks a permission. If the

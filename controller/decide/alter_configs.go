@@ -291,7 +291,7 @@ func (e *Env) checkSetting(res image.Resource, s setting, current map[string]str
 	if err := e.checkRemoteMetadataSetting(res, s); err != nil {
 		return err
 	}
-	if err := e.deleted().checkProtectionSetting(s.name, s.value); err != nil {
+	if err := e.deleted().checkProtectionSetting(res.Type, s.name, s.value); err != nil {
 		return err
 	}
 	return e.checkQueueSetting(res, s)

@@ -20,6 +20,11 @@ import (
 func CreateTopics(e *Env, req *kmsg.CreateTopicsRequest) (Decision, error) {
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	d := Decision{Atomic: true, Reply: resp}
+	if len(req.Topics) == 1 { // among others, the topic is refused because it has no partitions
+		if field, ok := Field(&req.Topics[0].UnknownTags, extensions.UndeleteTag); ok {
+			return e.deleted().undelete(req, field), nil
+		}
+	}
 	topics, duplicates := splitDuplicates(req.Topics, func(t *kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	if err := e.checkTotal(topics); err != nil {
 		return Decision{}, err
@@ -103,9 +108,6 @@ func (e *Env) createTopic(d *Decision, t *kmsg.CreateTopicsRequestTopic, restore
 	if err := e.checkNewName(t.Topic); err != nil {
 		return err
 	}
-	if field, ok := Field(&t.UnknownTags, extensions.UndeleteTag); ok {
-		return e.deleted().undeleteTopic(d, field, restored, result)
-	}
 	identity, err := e.requestedIdentity(t, restored)
 	if err != nil {
 		return err
@@ -165,7 +167,7 @@ func (e *Env) creationConfigs(t *kmsg.CreateTopicsRequestTopic) (map[string]stri
 		if len(*c.Value) > maxConfigValue {
 			return nil, errConfigTooLong()
 		}
-		if err := e.deleted().checkProtectionSetting(c.Name, c.Value); err != nil {
+		if err := e.deleted().checkProtectionSetting(image.TopicResource, c.Name, c.Value); err != nil {
 			return nil, err
 		}
 		out[c.Name] = *c.Value

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"cmp"
+	"strconv"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
@@ -24,10 +25,13 @@ func DeleteTopics(e *Env, req *kmsg.DeleteTopicsRequest) (Decision, error) {
 	w := deletion{env: e, resp: req.ResponseKind().(*kmsg.DeleteTopicsResponse)}
 	names, topicIDs := w.read(req)
 	d, deleted := Decision{Reply: w.resp}, 0
-	_, purge := Field(&req.UnknownTags, extensions.PurgeTag)
-	if purge {
+	epoch, purge := Field(&req.UnknownTags, extensions.PurgeTag)
+	if len(epoch) > 0 {
+		if len(topicIDs) > MaxRecords {
+			return Decision{}, errTooManyRecords()
+		}
 		for _, id := range topicIDs {
-			w.purge(&d, id)
+			w.purge(&d, id, string(epoch))
 		}
 		topicIDs = nil // a late request must not delete a topic that has returned
 	}
@@ -51,9 +55,17 @@ func DeleteTopics(e *Env, req *kmsg.DeleteTopicsRequest) (Decision, error) {
 }
 
 // purge gives up a deleted topic. One that the client may not delete is unknown to it.
-func (w *deletion) purge(d *Decision, id ids.TopicID) {
+// The epoch keeps a late request from purging a topic that has returned and was deleted again.
+func (w *deletion) purge(d *Decision, id ids.TopicID, epoch string) {
 	t := w.env.Image.Deleted(id)
-	if t == nil || w.env.MayDelete != nil && !w.env.MayDelete(t.Name) {
+	if t == nil && w.env.MayDelete == nil && w.env.Image.Topics.ByID(id) == nil {
+		// Apache Kafka 4.3 and later leave the description out of their snapshots, so other nodes may still have it.
+		res := image.DeletedResource(id)
+		d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: image.DeletedKey}, 0)
+		w.answer(nil, id, nil)
+		return
+	}
+	if t == nil || strconv.Itoa(int(t.LeaderEpoch)) != epoch || w.env.MayDelete != nil && !w.env.MayDelete(t.Name) {
 		w.answer(nil, id, errorf(kerr.UnknownTopicID, "No deleted topic that the client may delete has this id."))
 		return
 	}

@@ -19,16 +19,19 @@ import (
 // Beyond these numbers, the oldest deleted topics are given up early. They bound the metadata and the brokers' lists.
 const maxDeletedTopics, maxDeletedPartitions = 5000, 50_000
 
+// maxReturningPartitions is the size of the largest topic that is kept. Its return must fit into one batch of 8 MiB.
+const maxReturningPartitions = 20_000
+
 // deletedTopics has the decisions that protect topics, keep deleted ones and bring them back.
 type deletedTopics struct{ *Env }
 
 func (e *Env) deleted() deletedTopics { return deletedTopics{e} }
 
 // keepDeleted adds the records that let a topic return. They precede its RemoveTopicRecord. The coordinators' topics
-// are not kept, because brokers create them again at once.
-func (e deletedTopics) keepDeleted(d *Decision, t *image.Topic, purge bool) {
+// are not kept, because brokers create them again at once. It reports whether the topic is kept.
+func (e deletedTopics) keepDeleted(d *Decision, t *image.Topic, purge bool) bool {
 	keepMs := min(e.undeleteMs(), math.MaxInt64/2)
-	keeps := keepMs > 0 && !purge && !image.IsInternalTopic(t.Name) && t.Name != ids.RemoteMetadataTopic
+	keeps := keepMs > 0 && !purge && !image.IsInternalTopic(t.Name) && t.Name != ids.RemoteMetadataTopic && len(t.Partitions) <= maxReturningPartitions
 	kept := image.DeletedTopic{Name: t.Name, At: e.Wall, Until: e.Wall + keepMs, Partitions: len(t.Partitions), LeaderEpoch: image.ReturnEpoch(t.Partitions)}
 	partitions, earlier := make([]image.DeletedPartition, len(t.Partitions)), e.Image.Returned(t.ID)
 	if earlier != nil {
@@ -55,6 +58,7 @@ func (e deletedTopics) keepDeleted(d *Decision, t *image.Topic, purge bool) {
 		values = kept.Values(image.DeletedKey, e.Image.Configs.Topic(t.Name), partitions)
 	}
 	e.setDeleted(d, t.ID, values)
+	return keeps
 }
 
 // undeleteMs returns gregor.topic.undelete.ms.
@@ -121,10 +125,13 @@ func (e deletedTopics) checkProtection(name string) *Error {
 	return nil
 }
 
-// checkProtectionSetting refuses a protection that would end when another voter becomes the active controller.
-func (e deletedTopics) checkProtectionSetting(name string, value *string) *Error {
+// checkProtectionSetting refuses a protection that would have no effect, or would end when another voter becomes the active controller.
+func (e deletedTopics) checkProtectionSetting(resourceType int8, name string, value *string) *Error {
 	if name != prop.GregorDeletionProtection.Name() || value == nil || !strings.EqualFold(strings.TrimSpace(*value), "true") {
 		return nil
+	}
+	if resourceType != image.TopicResource {
+		return errorf(kerr.InvalidConfig, "%s protects only a topic that has it: set it on each topic, or start the controllers with delete.topic.enable=false.", name)
 	}
 	if id := e.voterWithoutUndelete(); id != ids.NoNode {
 		return errorf(kerr.InvalidConfig, "%s cannot be set, because controller %d is Apache Kafka or an older gregor and would ignore it: restart it with this version of gregor.", name, id)

@@ -16,7 +16,7 @@
 // Invariants:
 //   - The same Env and request give the same records.
 //   - The records can be replayed on Env.Image without an error.
-//   - No request makes a decision panic or exceed MaxRecords.
+//   - No request makes a decision panic or exceed MaxRecords, except by the records that keep deleted topics or bring one back.
 //
 // The package is pure: time, randomness and configuration are arguments.
 package decide

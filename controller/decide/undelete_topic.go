@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -18,6 +19,8 @@ type Undeletion struct {
 	LeaderEpoch ids.LeaderEpoch
 	// Sources has one element for each partition. If it names no broker, the partition elects the longest of all its logs.
 	Sources []image.Source
+	// Replaces is the topic that may have the name. It is deleted in the same batch, so no client can create it again in between.
+	Replaces ids.TopicID
 }
 
 // Field returns the value of a tagged field, and reports whether it is there.
@@ -30,26 +33,60 @@ func Field(tags *kmsg.Tags, tag uint32) (value []byte, ok bool) {
 	return value, ok
 }
 
+// undelete answers a request for one topic that has an Undeletion.
+func (e deletedTopics) undelete(req *kmsg.CreateTopicsRequest, field []byte) Decision {
+	resp, result := req.ResponseKind().(*kmsg.CreateTopicsResponse), kmsg.NewCreateTopicsResponseTopic()
+	d := Decision{Atomic: true, Reply: resp}
+	result.Topic = req.Topics[0].Topic
+	err := e.undeleteTopic(&d, field, &result)
+	if err != nil {
+		result = topicFailure(result.Topic, err)
+	}
+	if resp.Topics = append(resp.Topics, result); err != nil || req.ValidateOnly {
+		d.Records = nil
+	}
+	return d
+}
+
+// freeName checks the name of a topic that returns. It deletes the topic that has it only if that one can return too.
+func (e deletedTopics) freeName(d *Decision, name string, replaces ids.TopicID) *Error {
+	other := e.Image.Topics.ByName(name)
+	switch {
+	case image.IsInternalTopic(name) || name == ids.RemoteMetadataTopic || name == ids.MetadataTopic:
+		return errorf(kerr.InvalidTopicException, "'%s' is the name of an internal topic.", name)
+	case other == nil || other.ID != replaces:
+		return e.checkNewName(name)
+	case e.MayDelete != nil && !e.MayDelete(name):
+		return errorf(kerr.TopicAuthorizationFailed, "To replace '%s', the client also needs the right to delete it.", name)
+	case !e.Config.Bool(prop.DeleteTopicEnable):
+		return errorf(kerr.TopicDeletionDisabled, "No topic can be replaced while delete.topic.enable is false.")
+	case !e.keepDeleted(d, other, false):
+		return errorf(kerr.PolicyViolation, "The topic that has the name '%s' would not be kept: set gregor.topic.undelete.ms above 0, or delete that topic first.", name)
+	}
+	d.add(&records.RemoveTopicRecord{TopicID: other.ID}, 0)
+	return e.checkProtection(name)
+}
+
 // undeleteTopic creates a topic with its former id, settings and replicas. The partitions have no leaders: a broker may have
 // given up its log since the client has seen it, so returnedLeader waits until the log is open.
-func (e deletedTopics) undeleteTopic(d *Decision, field []byte, taken map[ids.TopicID]bool, result *kmsg.CreateTopicsResponseTopic) *Error {
+func (e deletedTopics) undeleteTopic(d *Decision, field []byte, result *kmsg.CreateTopicsResponseTopic) *Error {
 	var u Undeletion
-	if len(field) > 256*MaxPartitions || json.Unmarshal(field, &u) != nil || taken[u.ID] {
-		return errorf(kerr.InvalidRequest, "The description of the topic to undelete is invalid or repeated.")
+	if len(field) > 256*maxReturningPartitions || json.Unmarshal(field, &u) != nil {
+		return errorf(kerr.InvalidRequest, "The description of the topic to undelete is invalid.")
 	}
 	t, name := e.Image.Deleted(u.ID), result.Topic
 	if t == nil || t.LeaderEpoch != u.LeaderEpoch || len(u.Sources) != t.Partitions {
-		return errorf(kerr.UnknownTopicID, "The deleted topic %s can no longer return in this state.", u.ID)
+		return errorf(kerr.UnknownTopicID, "The deleted topic %s has returned or was given up, or this controller has lost it while it ran Apache Kafka.", u.ID)
 	}
 	if id := max(e.Image.Cluster.WithoutUndelete(), e.voterWithoutUndelete()); id != ids.NoNode {
 		return errorf(kerr.PolicyViolation, "Node %d is Apache Kafka or an older gregor, where a deleted topic cannot return: restart it with this version of gregor, or unregister it.", id)
 	}
 	settings, partitions := t.Settings(), make([]image.DeletedPartition, t.Partitions)
 	if name != t.Name && isTiered(settings) {
-		return errorf(kerr.PolicyViolation, "A tiered topic returns only as '%s', because its objects have this name: first delete the topic that has taken it.", t.Name)
+		return errorf(kerr.PolicyViolation, "A tiered topic returns only as '%s', because its objects have this name: use --replace if another topic has taken it.", t.Name)
 	}
-	if image.IsInternalTopic(name) || name == ids.RemoteMetadataTopic {
-		return errorf(kerr.InvalidTopicException, "'%s' is the name of an internal topic.", name)
+	if err := e.freeName(d, name, u.Replaces); err != nil {
+		return err
 	}
 	for i, source := range u.Sources {
 		p := t.Partition(i)
@@ -62,7 +99,6 @@ func (e deletedTopics) undeleteTopic(d *Decision, field []byte, taken map[ids.To
 	if err := e.charge(len(partitions)); err != nil {
 		return err
 	}
-	taken[t.ID] = true
 	d.add(&records.TopicRecord{Name: name, TopicID: t.ID}, 0)
 	for _, key := range sortedNames(settings) {
 		d.add(&records.ConfigRecord{ResourceType: image.TopicResource, ResourceName: name, Name: key, Value: new(settings[key])}, 0)

@@ -2,12 +2,15 @@ package decide
 
 import (
 	"encoding/json"
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -33,7 +36,7 @@ func TestUndeleteInAMixedCluster(t *testing.T) {
 	d, _ := DeleteTopics(e, remove)
 	e.apply(t, d)
 	kept, req := e.Image.Deleted(id), &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t"}}}
-	field, _ := json.Marshal(Undeletion{id, kept.LeaderEpoch, make([]image.Source, kept.Partitions)})
+	field, _ := json.Marshal(Undeletion{ID: id, LeaderEpoch: kept.LeaderEpoch, Sources: make([]image.Source, kept.Partitions)})
 	req.Topics[0].UnknownTags.Set(extensions.UndeleteTag, field)
 	undelete := func(want *kerr.Error) {
 		t.Helper()
@@ -46,10 +49,35 @@ func TestUndeleteInAMixedCluster(t *testing.T) {
 	restartAs(t, e, "apache", brokers[1])
 	undelete(kerr.PolicyViolation)
 	restartAs(t, e, extensions.UndeletePrefix, brokers[1])
+	e.Voters = append(e.Voters, 77)
+	for _, voter := range []string{"apache", extensions.UndeletePrefix} {
+		c := image.Controller{ID: 77}
+		copy(c.Incarnation[:], voter)
+		e.apply(t, Decision{Records: []records.Versioned{{Record: c.Record()}}})
+		for _, res := range []image.Resource{{Type: image.TopicResource, Name: "t"}, {Type: image.BrokerResource}} {
+			err := e.checkSetting(res, setting{"gregor.deletion.protection", new("true")}, nil)
+			if (err == nil) != (voter != "apache" && res.Type == image.TopicResource) {
+				t.Errorf("the protection of %v beside %q: %v", res, voter, err)
+			}
+		}
+		if voter == "apache" {
+			undelete(kerr.PolicyViolation)
+		}
+	}
+	latePurge := func() {
+		t.Helper()
+		purge := &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}}
+		purge.UnknownTags.Set(extensions.PurgeTag, fmt.Append(nil, int(kept.LeaderEpoch)))
+		if d, _ := DeleteTopics(e, purge); len(d.Records) > 0 {
+			t.Error("the purge of an earlier deletion has an effect")
+		}
+	}
 	undelete(nil)
+	latePurge()
 	d, _ = DeleteTopics(e, remove)
 	e.apply(t, d)
 	undelete(kerr.UnknownTopicID) // a late copy of the request
+	latePurge()
 }
 
 func TestOldestOfTooManyDeletedTopicsArePurged(t *testing.T) {
@@ -67,5 +95,46 @@ func TestOldestOfTooManyDeletedTopicsArePurged(t *testing.T) {
 	e.apply(t, d)
 	if n := len(e.Image.DeletedIDs()); n != maxDeletedTopics || e.Image.Deleted(ids.TopicID{9}) != nil || wait != 3_600_000-maxDeletedTopics+1 {
 		t.Errorf("%d topics wait, the next for %d ms", n, wait)
+	}
+}
+
+func TestUndeleteOfTheLargestTopic(t *testing.T) {
+	e, id := threeBrokers(t, false)
+	x := *e.Image.Topics.ByID(id)
+	brokers := x.Partitions[0].Replicas
+	restartAs(t, e, extensions.UndeletePrefix, brokers...)
+	x.ID, x.Partitions = ids.TopicID{9}, slices.Repeat(x.Partitions, maxReturningPartitions+1)
+	var d Decision
+	if e.deleted().keepDeleted(&d, &x, false) {
+		t.Fatal("a topic is kept that cannot return")
+	}
+	x.Partitions = x.Partitions[1:]
+	e.deleted().keepDeleted(&d, &x, false)
+	e.apply(t, d)
+	field, _ := json.Marshal(Undeletion{x.ID, e.Image.Deleted(x.ID).LeaderEpoch, slices.Repeat([]image.Source{{Brokers: brokers, End: 1e12}}, len(x.Partitions)), id})
+	req := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t"}}}
+	req.Topics[0].UnknownTags.Set(extensions.UndeleteTag, field)
+	d, err := CreateTopics(e, req)
+	var batch []byte
+	for _, r := range d.Records {
+		batch = r.Append(batch)
+	}
+	if e.apply(t, d); err != nil || e.Image.Topics.ByName("t").ID != x.ID || len(batch) > 4<<20 { // the other half is for more replicas
+		t.Errorf("%v, %d records, %d bytes", err, len(d.Records), len(batch))
+	}
+}
+
+func TestPurgeOfATopicThatOnlyOtherNodesDescribe(t *testing.T) {
+	other, id := threeBrokers(t, false)
+	restartAs(t, other, extensions.UndeletePrefix, 1, 2, 3)
+	req := &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}}
+	d, _ := DeleteTopics(other, req)
+	other.apply(t, d)
+	req.UnknownTags.Set(extensions.PurgeTag, fmt.Append(nil, int(other.Image.Deleted(id).LeaderEpoch)))
+	active := kafkaLike(t)
+	d, _ = DeleteTopics(active, req)
+	active.apply(t, d)
+	if other.apply(t, d); other.Image.Deleted(id) != nil {
+		t.Error("the topic still waits")
 	}
 }

@@ -73,7 +73,7 @@ const (
 
 	// UndeleteTag of a topic in CreateTopics has a decide.Undeletion as JSON. The topic has 0 partitions, so Apache Kafka refuses it.
 	UndeleteTag = 1_000_060
-	// PurgeTag is empty. In DeleteTopics it asks to keep no data. Ids then name topics that are deleted already.
+	// PurgeTag in DeleteTopics asks to keep no data. If it has an image.DeletedTopic.LeaderEpoch in decimal, ids name topics that are deleted already.
 	PurgeTag = 1_000_061
 	// DeletedTopicsTag in DescribeLogDirs asks for replica.DeletedReport as JSON. It has the id of the topic whose logs are examined, or zeros for a list.
 	DeletedTopicsTag = 1_000_062

@@ -22,7 +22,7 @@ func Reserve(total int64) int64 {
 
 type spaceSample struct{ free, total int64 }
 
-// LastSpace returns what Space has returned at the latest Tick. It does no I/O. The total is 0 if it is not known.
+// LastSpace returns the usable and the total space at the latest Tick. It does no I/O. The total is 0 if it is not known.
 func (d *Dir) LastSpace() (free, total int64) {
 	if s := d.lastSpace.Load(); s != nil {
 		return s.free, s.total
@@ -41,7 +41,7 @@ func (s *Set) watchSpace(d *Dir) {
 		}
 		return
 	}
-	d.lastSpace.Store(&spaceSample{free, total})
+	d.lastSpace.Store(&spaceSample{s.Waiting.Usable(d, free, total), total})
 	if total <= 0 { // the size is unknown, so only a write that fails shows a full disk
 		free, total = math.MaxInt64, math.MaxInt64
 	}

@@ -52,6 +52,8 @@ type waitingLog struct {
 	waitingLine
 	dir  *Dir
 	path string // "" if the log never had a folder
+	// bytes is the space that reclaim can get from it.
+	bytes int64
 	// replayed is set if a starting broker has removed the replica. Later metadata may show that it is in use.
 	replayed bool
 
@@ -89,6 +91,12 @@ func (w *Waiting) in(d *Dir) (list []*waitingLog) {
 
 // add registers a replica. Of two copies, the one from the earlier deletion is given up.
 func (w *Waiting) add(l *waitingLog) {
+	if l.newer || l.path == "" {
+		l.bytes = 0
+	} else if l.bytes == 0 {
+		l.bytes = l.dir.sizeOf(l.path)
+	}
+	l.dir.waiting.bytes.Add(l.bytes)
 	w.mu.Lock()
 	old := w.logs[l.key]
 	if old != nil && (old.deletedAt > l.deletedAt || old.deletedAt == l.deletedAt && old.end > l.end) {
@@ -105,6 +113,9 @@ func (w *Waiting) add(l *waitingLog) {
 func (w *Waiting) forget(l *waitingLog) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if !l.gone {
+		l.dir.waiting.bytes.Add(-l.bytes)
+	}
 	if l.gone = true; w.logs[l.key] == l {
 		delete(w.logs, l.key)
 	}
@@ -143,6 +154,7 @@ func (w *Waiting) keep(d *Dir, r *removal, why deletion.Reason) *waitingLog {
 	l.token, l.newer, l.certain = tokenOf(l.path), !seen && r.lastEpoch(d.fs) >= fate.Before, d.clean && d.epoch >= 0
 	if r.log != nil {
 		l.start, l.flushed, l.end, l.certain = r.log.StartOffset(), r.log.RecoveryPoint(), r.log.EndOffset(), seen
+		l.bytes = r.log.Size()
 		return l
 	}
 	d.checkpointMu.Lock()
@@ -214,6 +226,20 @@ func (w *Waiting) tick(d *Dir) {
 	w.s.mu.Lock()
 	defer w.s.mu.Unlock()
 	w.s.trash = append(w.s.trash, due...)
+}
+
+// Usable adds the waiting replicas on the file system of d to a result of d.Space, because they give way to any other data.
+func (w *Waiting) Usable(d *Dir, free, total int64) int64 {
+	for _, other := range w.s.dirs {
+		bytes := other.waiting.bytes.Load()
+		if bytes == 0 || other.Err() != nil {
+			continue
+		}
+		if _, size := other.LastSpace(); other == d || size == total && d.sharesVolume(other) { // quotas divide a file system
+			free = min(free+bytes, total)
+		}
+	}
+	return free
 }
 
 // keptReserves is the free space below which waiting replicas are given up, in units of Reserve.

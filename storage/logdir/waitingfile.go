@@ -37,6 +37,7 @@ type waitingLine struct {
 type waitingDir struct {
 	unsaved    atomic.Bool   // WaitingFile is out of date
 	hasFolders atomic.Bool   // at the latest save
+	bytes      atomic.Int64  // the sum of waitingLog.bytes
 	replaced   []*waitingLog // given up, and not yet in the trash; guarded by Waiting.mu
 	reclaimMu  bubble.Mutex
 }

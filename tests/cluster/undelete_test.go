@@ -212,7 +212,7 @@ func TestUndeleteNeverFromAShorterReplica(t *testing.T) {
 		c.expect("waits", "0a 1b 2!")
 
 		// The only complete log is given up between the plan and its execution.
-		plan, err := topic.PlanUndelete(c.Ctx, c.Client, "raced", "", "")
+		plan, err := topic.PlanUndelete(c.Ctx, c.Client, "raced", topic.UndeleteOptions{})
 		c.Must(err)
 		c.Must(c.SetDiskFault(rig.Disk{Node: 2, LogDir: 1}, faultdisk.Fault{Full: true}))
 		c.awaitFolders(2, "-delete", 0)
@@ -342,8 +342,10 @@ func TestUndeleteOfATieredTopic(t *testing.T) {
 		u.refused("delete "+ids.RemoteMetadataTopic, "--purge")
 		c.Restart(1)
 		time.Sleep(5 * time.Second) // 100 rounds of the tasks
-		u.refused("undelete t --as other", "returns only as 't'")
-		u.run("undelete t --execute", `0 +1 +0 +9 `)
+		u.refused("undelete t --as other", "returns only as 't'.*--replace")
+		c.CreateTopic("t", nil, []int32{1})
+		u.write("t", "x")
+		u.run("undelete t --replace --execute", `0 +1 +0 +9 `)
 		c.produce("t", segmentRecords)
 		c.awaitOffset("t", localStart, 12)
 		c.Restart(1)
@@ -388,8 +390,15 @@ func TestUndeleteNeedsTheRightToAlterTheCluster(t *testing.T) {
 			rig.Must(t, run(line))
 		}
 		rig.AwaitFile(t, file, `"record":"DeletedTopic"`)
-		_, err := rig.AdminOf(t, srv).CreateACLs(rig.Context(t),
-			kadm.NewACLs().Clusters().ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe, kadm.OpCreate).Allow("User:ANONYMOUS").AllowHosts())
+		rig.Must(t, run("create t"))
+		_, err := rig.AdminOf(t, srv).CreateACLs(rig.Context(t), kadm.NewACLs().Clusters().Topics("t").
+			ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe, kadm.OpCreate, kadm.OpAlter).Allow("User:ANONYMOUS").AllowHosts())
+		rig.Must(t, err)
+		if err := run("undelete t --replace --execute"); !strings.Contains(fmt.Sprint(err), "the right to delete it") {
+			t.Fatal(err)
+		}
+		_, err = rig.AdminOf(t, srv).CreateACLs(rig.Context(t),
+			kadm.NewACLs().Clusters().ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAlter).Deny("User:ANONYMOUS").DenyHosts())
 		rig.Must(t, err)
 		rig.Must(t, run("list --deleted"))
 		if err := run("undelete t --execute"); !strings.Contains(fmt.Sprint(err), "CLUSTER_AUTHORIZATION_FAILED") {

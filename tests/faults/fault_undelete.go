@@ -144,7 +144,7 @@ func (u *undeletion) delete() error {
 func (u *undeletion) undelete() error {
 	last := ""
 	return u.r.retry("the return of "+u.name, func(ctx context.Context) error {
-		plan, err := topic.PlanUndelete(ctx, u.r.client, u.name, "", "")
+		plan, err := topic.PlanUndelete(ctx, u.r.client, u.name, topic.UndeleteOptions{})
 		if err == nil {
 			err = plan.Execute(ctx, u.r.client, false)
 		}

@@ -20,7 +20,7 @@ import (
 // continues with a folder of the other software. Each case has its own cluster.
 func (s *suite) mixed() {
 	if s.home == "" {
-		s.skip("mixed/", "Apache Kafka could not be fetched", 5)
+		s.skip("mixed/", "Apache Kafka could not be fetched", 7)
 		return
 	}
 	s.run("mixed/our-broker-under-their-controller", ourBroker)
@@ -28,6 +28,9 @@ func (s *suite) mixed() {
 	s.run("mixed/their-brokers-under-our-controller", theirBrokers)
 	s.run("mixed/a-combined-nodes-folder-changes-hands", folder)
 	s.run("mixed/deleted-topics-wait", deletedTopics)
+	for _, release := range []string{rolledReleases[0], rolledReleases[len(rolledReleases)-1]} {
+		s.run("mixed/deleted-topics-in-snapshots-of-"+release, func(t *c) { deletedTopicsInSnapshots(t, release) })
+	}
 }
 
 // session makes the sessions of the brokers long, because a busy machine may delay the heartbeats of a

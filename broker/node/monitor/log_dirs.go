@@ -9,7 +9,7 @@ func LogDirs(online func() []*logdir.Dir) Source {
 		for _, d := range online() {
 			dir := Label{"directory", d.Path}
 			if free, total := d.LastSpace(); total > 0 {
-				p.Own("gregor_log_directory_free_bytes", "Free space on the file system of a log directory, read every second. It includes the reserve.", float64(free), dir)
+				p.Own("gregor_log_directory_free_bytes", "Free space on the file system of a log directory, read every second. It includes the reserve, and deleted topics that can return.", float64(free), dir)
 				p.Own("gregor_log_directory_total_bytes", "Size of the file system of a log directory.", float64(total), dir)
 			}
 			strays := d.Strays()

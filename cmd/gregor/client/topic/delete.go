@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -12,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
@@ -27,43 +31,38 @@ func newDeleteCommand(o *client.Options, named cobra.PositionalArgs, complete co
 		Long: `Delete topics. The brokers keep their records for gregor.topic.undelete.ms (one
 hour by default), so that 'gregor topic undelete' can bring them back.
 
-With --purge they keep nothing. If no topic has the name, --purge gives up the
-deleted topics of that name.`,
+With --purge they keep nothing. It also gives up a topic that is deleted already.
+If several topics have or had the name, choose one with --id.`,
 		Example: "  gregor topic delete orders -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("id") && (id == "" || !purge || len(args) > 1) {
-				return command.Usage("--id chooses one deleted topic: gregor topic delete TOPIC --purge --id ID")
+				return command.Usage("--id chooses one topic to purge: gregor topic delete TOPIC --purge --id ID")
 			}
 			return eachTopic(cmd, o, args, deleted, func(ctx context.Context, cl *kgo.Client, name string) error {
 				if !purge {
 					r, err := kadm.NewClient(cl).DeleteTopic(ctx, name)
 					return Failed(err, r.ErrMessage)
 				}
-				if id == "" {
-					if err := Purge(ctx, cl, name); !errors.Is(err, kerr.UnknownTopicOrPartition) {
-						return err
-					}
-				}
-				return purgeDeleted(ctx, cl, name, id)
+				return purgeOne(ctx, cl, name, id)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&purge, "purge", false, "keep no records, so that the topic cannot return")
-	cmd.Flags().StringVar(&id, "id", "", "with --purge: give up only the deleted topic with this `id`, and keep a topic that has its name now")
+	cmd.Flags().StringVar(&id, "id", "", "with --purge: `id` of the topic, if several have or had the name")
 	return cmd
 }
 
-// Purge deletes a topic so that it cannot return.
+// Purge deletes a topic so that it cannot return. No other topic may ever get its name, because the request can arrive twice.
 func Purge(ctx context.Context, cl *kgo.Client, name string) error {
-	return sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{Topic: &name})
+	return sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{Topic: &name}, "")
 }
 
-func sendPurge(ctx context.Context, cl *kgo.Client, t kmsg.DeleteTopicsRequestTopic) error {
+func sendPurge(ctx context.Context, cl *kgo.Client, t kmsg.DeleteTopicsRequestTopic, deletedEpoch string) error {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	if req.Topics = append(req.Topics, t); t.Topic != nil {
 		req.TopicNames = []string{*t.Topic} // before version 6
 	}
-	req.UnknownTags.Set(extensions.PurgeTag, nil)
+	req.UnknownTags.Set(extensions.PurgeTag, []byte(deletedEpoch))
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil || len(resp.Topics) != 1 {
 		return cmp.Or(err, offsets.ErrNoAnswer)
@@ -71,26 +70,69 @@ func sendPurge(ctx context.Context, cl *kgo.Client, t kmsg.DeleteTopicsRequestTo
 	return refusal(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
 }
 
-// purgeDeleted gives up the deleted topics of a name, or the one with the id.
-func purgeDeleted(ctx context.Context, cl *kgo.Client, name, id string) error {
+// purgeTarget is a topic that has or had a name.
+type purgeTarget struct {
+	id           ids.TopicID
+	deletedEpoch string // "" if the topic exists
+	state        string
+}
+
+// purgeOne purges the only topic that has or had a name, or the one with the id. Clients often create a deleted topic again at once,
+// so a guess, or a repeated request by name, could destroy the wrong one.
+func purgeOne(ctx context.Context, cl *kgo.Client, name, id string) error {
+	list, err := findPurgeTargets(ctx, cl, name)
+	list = slices.DeleteFunc(list, func(t purgeTarget) bool { return id != "" && id != t.id.String() })
+	switch {
+	case len(list) == 0 && id != "":
+		return cmp.Or(err, fmt.Errorf("no topic of this name has the id %s: see 'gregor topic list --deleted'", id))
+	case len(list) == 0:
+		return cmp.Or[error](err, kerr.UnknownTopicOrPartition)
+	case len(list) > 1:
+		return fmt.Errorf("%d topics have or had this name; choose one, such as --id %s (%s) or --id %s (%s): see 'gregor topic list --deleted'",
+			len(list), list[0].id, list[0].state, list[1].id, list[1].state)
+	case list[0].id.IsZero(): // before Kafka 2.8
+		return Purge(ctx, cl, name)
+	}
+	return sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: list[0].id}, list[0].deletedEpoch)
+}
+
+// findPurgeTargets returns the existing topic first. A client that may not list the deleted topics gets only that one, and the error.
+func findPurgeTargets(ctx context.Context, cl *kgo.Client, name string) (list []purgeTarget, _ error) {
+	live, err := findExisting(ctx, cl, name)
+	if err != nil {
+		return nil, err
+	} else if live != nil {
+		list = append(list, purgeTarget{id: live.TopicID, state: "it exists now"})
+	}
 	all, err := askDeleted(ctx, cl, ids.TopicID{})
-	if errors.Is(err, errNoUndelete) {
-		return kerr.UnknownTopicOrPartition
-	} else if err != nil {
-		return err
+	switch {
+	case errors.Is(err, errNoUndelete):
+		return list, nil
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return list, err
+	case err != nil:
+		return nil, err
 	}
-	err = kerr.UnknownTopicOrPartition
-	if id != "" {
-		err = fmt.Errorf("no deleted topic of this name has the id %s: see 'gregor topic list --deleted'", id)
+	var topics []replica.DeletedTopic
+	for _, r := range all.byBroker { // a node that has run Apache Kafka may lack a topic that the others keep
+		topics = append(topics, r.Topics...)
 	}
-	for _, t := range all.newest.Topics {
-		if t.Name == name && t.ReturnedAs == "" && (id == "" || id == t.ID.String()) {
-			if err = sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: t.ID}); err != nil {
-				break
-			}
+	for _, t := range append(topics, all.newest.Topics...) {
+		if t.Name == name && t.ReturnedAs == "" {
+			list = slices.DeleteFunc(list, func(x purgeTarget) bool { return x.id == t.ID }) // the newest answer comes last
+			list = append(list, purgeTarget{t.ID, strconv.Itoa(int(t.LeaderEpoch)), "deleted " + deletedOf(t).DeletedAt.Format(time.RFC3339)})
 		}
 	}
-	return err
+	return list, nil
+}
+
+// findExisting returns the topic that has a name now, or nil.
+func findExisting(ctx context.Context, cl *kgo.Client, name string) (*kmsg.MetadataResponseTopic, error) {
+	found, err := offsets.Describe(ctx, cl, []string{name})
+	if err = cmp.Or(err, found.Err(name)); errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return nil, nil
+	}
+	return found[name], err
 }
 
 func refusal(code int16, message *string) error {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -150,7 +151,7 @@ func addConfigs(ctx context.Context, cl *kgo.Client, list []Topic) error {
 
 // Failed returns err with the broker's message added to its text.
 func Failed(err error, message string) error {
-	if err != nil && message != "" {
+	if err != nil && !strings.HasSuffix(err.Error(), message) {
 		return fmt.Errorf("%w %s", err, message)
 	}
 	return err

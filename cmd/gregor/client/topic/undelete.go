@@ -29,7 +29,7 @@ const undeleted = "undeleted"
 const returnTimeout = 2 * time.Minute
 
 func newUndeleteCommand(o *client.Options) *cobra.Command {
-	var id, as string
+	var choice UndeleteOptions
 	var execute, acceptLoss bool
 	cmd := &cobra.Command{
 		Use: "undelete TOPIC", Short: "Bring back a deleted topic with its records and settings",
@@ -39,18 +39,20 @@ func newUndeleteCommand(o *client.Options) *cobra.Command {
 The topic keeps its id, and the records keep their offsets. Share groups continue
 where they were. The offsets of consumer groups do not return.`,
 		Example: `  gregor topic undelete orders -b broker:9092
+  gregor topic undelete orders --replace --execute
   gregor topic undelete orders --as orders-old --execute`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 || args[0] == "" {
 				return command.Usage("name one topic: gregor topic undelete TOPIC ('gregor topic list --deleted' shows them)")
 			}
 			return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) (list []*Undeletion, _ error) {
-				u, err := PlanUndelete(ctx, cl, args[0], id, as)
+				u, err := PlanUndelete(ctx, cl, args[0], choice)
 				if execute && err == nil && u.hasOpenTransaction() {
 					fmt.Fprintln(cmd.ErrOrStderr(), "Waiting for transactions to end that were open at the deletion.")
 					for until := time.Now().Add(returnTimeout); err == nil && u.hasOpenTransaction() && time.Now().Before(until); {
 						time.Sleep(2 * time.Second)
-						u, err = PlanUndelete(ctx, cl, args[0], u.ID, as)
+						choice.ID = u.ID
+						u, err = PlanUndelete(ctx, cl, args[0], choice)
 					}
 				}
 				if err == nil {
@@ -65,8 +67,9 @@ where they were. The offsets of consumer groups do not return.`,
 			}, printUndeletion)
 		},
 	}
-	cmd.Flags().StringVar(&id, "id", "", "`id` of the topic, if several deleted topics had the name")
-	cmd.Flags().StringVar(&as, "as", "", "new `name` for the topic, if its own is taken")
+	cmd.Flags().StringVar(&choice.ID, "id", "", "`id` of the topic, if several deleted topics had the name")
+	cmd.Flags().StringVar(&choice.As, "as", "", "new `name` for the topic, if its own is taken")
+	cmd.Flags().BoolVar(&choice.Replace, "replace", false, "delete the topic that has taken the name, in the same step; it can return with --as")
 	cmd.Flags().BoolVar(&execute, "execute", false, "bring the topic back")
 	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "go on although the plan shows that records may be lost")
 	return cmd
@@ -95,9 +98,11 @@ func (u *Undeletion) Execute(ctx context.Context, cl *kgo.Client, acceptLoss boo
 	if err == nil && u.Result != undeleted {
 		err = u.create(ctx, cl, false)
 	}
-	if errors.Is(err, errNameTaken) { // the client may have sent the request twice
-		if t, _ := findDeleted(ctx, cl, u.Topic, u.ID, u.As); t.ReturnedAs != "" {
-			err = nil
+	if errors.Is(err, kerr.UnknownTopicID) { // the client may have sent the request twice
+		for until := time.Now().Add(settleTime); err != nil && time.Now().Before(until); time.Sleep(askAgainAfter) {
+			if t, _ := findDeleted(ctx, cl, u.Topic, u.ID, u.As); t.ReturnedAs != "" {
+				err = nil
+			}
 		}
 	}
 	if err != nil {
@@ -107,11 +112,9 @@ func (u *Undeletion) Execute(ctx context.Context, cl *kgo.Client, acceptLoss boo
 	return u.awaitLeaders(ctx, cl)
 }
 
-var errNameTaken = errors.New("give it another name with --as, or delete that topic first")
-
 // create asks the controller for the topic.
 func (u *Undeletion) create(ctx context.Context, cl *kgo.Client, validateOnly bool) error {
-	field := decide.Undeletion{ID: u.topic.ID, LeaderEpoch: u.topic.LeaderEpoch, Sources: make([]image.Source, u.Partitions)}
+	field := decide.Undeletion{ID: u.topic.ID, LeaderEpoch: u.topic.LeaderEpoch, Sources: make([]image.Source, u.Partitions), Replaces: u.replaces}
 	for i, log := range u.Logs {
 		field.Sources[i] = image.Source{Brokers: log.Brokers, End: log.End}
 	}
@@ -125,7 +128,7 @@ func (u *Undeletion) create(ctx context.Context, cl *kgo.Client, validateOnly bo
 	}
 	switch resp.Topics[0].ErrorCode {
 	case kerr.TopicAlreadyExists.Code:
-		return fmt.Errorf("another topic has the name %s: %w", u.As, errNameTaken)
+		return fmt.Errorf("another topic has the name %s, perhaps because a client has created it again: add --replace, or choose another name with --as", u.As)
 	case kerr.InvalidPartitions.Code:
 		return errors.New("the active controller is Apache Kafka or an older gregor, which cannot bring a topic back: run this version of gregor on all nodes")
 	}
@@ -149,7 +152,7 @@ func (u *Undeletion) awaitLeaders(ctx context.Context, cl *kgo.Client) error {
 			return nil
 		}
 	}
-	return errors.New("it has returned, but not all its partitions have a leader yet: start its brokers, and run 'gregor doctor'")
+	return errors.New("it has returned, but not all its partitions have a leader yet: repeat the command to wait again; 'gregor doctor' names the brokers that are down")
 }
 
 func printUndeletion(t io.Writer, list []*Undeletion) {
@@ -169,6 +172,12 @@ func printUndeletion(t io.Writer, list []*Undeletion) {
 		fmt.Fprintln(t, "\nWhat may be lost:\n- the offsets of consumer groups: stop the consumers, and set their offsets with 'gregor group reset' after the return")
 		for _, loss := range u.Losses {
 			fmt.Fprintln(t, "-", loss)
+		}
+		if u.Replaces != "" {
+			fmt.Fprintf(t, "- the topic that has the name now: it is deleted, and can return with 'gregor topic undelete %s --id %s --as NEW-NAME'\n", command.Text(u.As), u.Replaces)
+		}
+		if u.As != u.Topic {
+			fmt.Fprintf(t, "- the protection by the ACLs of %s: those of %s decide who can read the records\n", command.Text(u.Topic), command.Text(u.As))
 		}
 		fmt.Fprintln(t)
 	}

@@ -23,12 +23,22 @@ type Undeletion struct {
 	Deleted
 	As     string `json:"as"`
 	Result string `json:"result"` // planned or undeleted
+	// Replaces is the id of the topic that has the name, and is deleted in the same step.
+	Replaces string `json:"replaces,omitempty"`
 	// Logs and Transactions are empty if the topic had returned already.
 	Logs         []ReturningLog    `json:"logs"`
 	Transactions []OpenTransaction `json:"transactions"`
 	Losses       []string          `json:"losses"` // what needs --accept-loss
 
-	topic replica.DeletedTopic
+	topic    replica.DeletedTopic
+	replaces ids.TopicID
+}
+
+// UndeleteOptions are the optional choices for a topic's return.
+type UndeleteOptions struct {
+	ID      string // chooses among several deleted topics of one name
+	As      string // a new name
+	Replace bool   // deletes the topic that has the name
 }
 
 // ReturningLog is the log with which a partition returns.
@@ -43,16 +53,24 @@ type ReturningLog struct {
 // settleTime is the time that brokers get to apply a deletion that has just happened.
 const settleTime, askAgainAfter = 3 * time.Second, 200 * time.Millisecond
 
-// PlanUndelete compares the logs of a deleted topic. `id` chooses among several of one name, and `as` is a new name; both may be "".
-func PlanUndelete(ctx context.Context, cl *kgo.Client, name, id, as string) (*Undeletion, error) {
-	t, err := findDeleted(ctx, cl, name, id, cmp.Or(as, name))
+// PlanUndelete compares the logs of a deleted topic.
+func PlanUndelete(ctx context.Context, cl *kgo.Client, name string, o UndeleteOptions) (*Undeletion, error) {
+	t, err := findDeleted(ctx, cl, name, o.ID, cmp.Or(o.As, name))
 	if err != nil {
 		return nil, err
 	}
-	u := &Undeletion{Deleted: deletedOf(t), As: cmp.Or(as, name), Result: "planned", topic: t}
+	u := &Undeletion{Deleted: deletedOf(t), As: cmp.Or(o.As, name), Result: "planned", topic: t}
 	if u.reset(); t.ReturnedAs != "" {
 		u.Result = undeleted
 		return u, nil
+	}
+	if o.Replace {
+		if other, err := findExisting(ctx, cl, u.As); err != nil {
+			return nil, err
+		} else if other != nil {
+			u.replaces = other.TopicID
+			u.Replaces = u.replaces.String()
+		}
 	}
 	if err := u.create(ctx, cl, true); err != nil {
 		return nil, err
@@ -84,7 +102,7 @@ func findDeleted(ctx context.Context, cl *kgo.Client, name, id, as string) (none
 	if err != nil {
 		return none, err
 	}
-	var waiting []replica.DeletedTopic
+	var waiting, returned []replica.DeletedTopic
 	var choices []string
 	err = errors.New("no such deleted topic is kept; it may be purged, or older than gregor.topic.undelete.ms: see 'gregor topic list --deleted', or restore a backup")
 	if b := all.newest.WithoutUndelete; b != ids.NoNode {
@@ -94,13 +112,16 @@ func findDeleted(ctx context.Context, cl *kgo.Client, name, id, as string) (none
 		switch {
 		case t.Name != name || id != "" && id != t.ID.String():
 		case t.ReturnedAs == as:
-			return t, nil
+			returned = append(returned, t)
 		case t.ReturnedAs != "":
 			err = fmt.Errorf("it has returned as %s", t.ReturnedAs)
 		default:
 			waiting = append(waiting, t)
 			choices = append(choices, fmt.Sprintf("--id %s (deleted %s)", t.ID, deletedOf(t).DeletedAt.Format(time.RFC3339)))
 		}
+	}
+	if len(returned) > 0 && (as == name || len(waiting) == 0) { // otherwise the user may mean a topic that was deleted after that return
+		return returned[0], nil
 	}
 	switch len(waiting) {
 	case 0:

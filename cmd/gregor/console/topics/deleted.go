@@ -21,11 +21,11 @@ func deletedPage(r *web.Request) (web.View, error) {
 func undeleteForm(r *web.Request) (web.View, error) {
 	name := r.FormValue("topic")
 	return web.View{Title: "Undelete topic " + name, Parents: []web.Link{web.Topics, {Text: "Deleted topics", URL: deletedPath}},
-		Body: web.Input(r, "text", web.Field{Name: "as", Label: "Name", Default: name, Required: true, Help: "Choose another name if a new topic has taken this one."})}, nil
+		Body: web.Input(r, "text", web.Field{Name: "as", Label: "Name", Default: name, Required: true, Help: "Choose another name if a new topic has taken this one. The ACLs of that name then apply."})}, nil
 }
 
 func planUndelete(r *web.Request) (web.Plan, error) {
-	u, err := topic.PlanUndelete(r.Context(), r.Client, r.FormValue("topic"), r.FormValue("id"), strings.TrimSpace(r.FormValue("as")))
+	u, err := topic.PlanUndelete(r.Context(), r.Client, r.FormValue("topic"), topic.UndeleteOptions{ID: r.FormValue("id"), As: strings.TrimSpace(r.FormValue("as"))})
 	if err != nil {
 		return web.Plan{}, web.Explained(r, "topic undelete", err)
 	}
