@@ -293,6 +293,8 @@ func TestUndeleteEndsOpenTransactions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			rig.Run(t, func(t *testing.T) {
 				c := startUndelete(t, rig.Options{Nodes: 3})
+				// Broker 2 stops below. franz-go fails, or retries without a pause, if AddPartitionsToTxn finds its coordinator gone.
+				c.CreateTopic(ids.TransactionsTopic, map[string]string{"cleanup.policy": "compact"}, []int32{1, 3})
 				c.CreateTopic("t", nil, []int32{2, 1, 3})
 				begin := func(cl *kgo.Client, value string) *kgo.Client {
 					if cl == nil {

@@ -80,8 +80,15 @@ type purgeTarget struct {
 // purgeOne purges the only topic that has or had a name, or the one with the id. Clients often create a deleted topic again at once,
 // so a guess, or a repeated request by name, could destroy the wrong one.
 func purgeOne(ctx context.Context, cl *kgo.Client, name, id string) error {
-	list, err := findPurgeTargets(ctx, cl, name)
-	list = slices.DeleteFunc(list, func(t purgeTarget) bool { return id != "" && id != t.id.String() })
+	var list []purgeTarget
+	var err error
+	for until := time.Now().Add(settleTime); ; time.Sleep(askAgainAfter) { // a broker may not know of a new topic yet
+		list, err = findPurgeTargets(ctx, cl, name)
+		list = slices.DeleteFunc(list, func(t purgeTarget) bool { return id != "" && id != t.id.String() })
+		if len(list) > 0 || err != nil || time.Now().After(until) {
+			break
+		}
+	}
 	switch {
 	case len(list) == 0 && id != "":
 		return cmp.Or(err, fmt.Errorf("no topic of this name has the id %s: see 'gregor topic list --deleted'", id))
@@ -93,7 +100,13 @@ func purgeOne(ctx context.Context, cl *kgo.Client, name, id string) error {
 	case list[0].id.IsZero(): // before Kafka 2.8
 		return Purge(ctx, cl, name)
 	}
-	return sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: list[0].id}, list[0].deletedEpoch)
+	err = sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: list[0].id}, list[0].deletedEpoch)
+	for until := time.Now().Add(settleTime); err == nil && time.Now().Before(until); time.Sleep(askAgainAfter) { // so that the next command does not find it
+		if left, _ := findPurgeTargets(ctx, cl, name); !slices.Contains(left, list[0]) {
+			break
+		}
+	}
+	return err
 }
 
 // findPurgeTargets returns the existing topic first. A client that may not list the deleted topics gets only that one, and the error.

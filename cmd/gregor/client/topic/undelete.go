@@ -112,6 +112,8 @@ func (u *Undeletion) Execute(ctx context.Context, cl *kgo.Client, acceptLoss boo
 	return u.awaitLeaders(ctx, cl)
 }
 
+var errNameTaken = errors.New("add --replace, or choose another name with --as")
+
 // create asks the controller for the topic.
 func (u *Undeletion) create(ctx context.Context, cl *kgo.Client, validateOnly bool) error {
 	field := decide.Undeletion{ID: u.topic.ID, LeaderEpoch: u.topic.LeaderEpoch, Sources: make([]image.Source, u.Partitions), Replaces: u.replaces}
@@ -128,7 +130,7 @@ func (u *Undeletion) create(ctx context.Context, cl *kgo.Client, validateOnly bo
 	}
 	switch resp.Topics[0].ErrorCode {
 	case kerr.TopicAlreadyExists.Code:
-		return fmt.Errorf("another topic has the name %s, perhaps because a client has created it again: add --replace, or choose another name with --as", u.As)
+		return fmt.Errorf("another topic has the name %s, perhaps because a client has created it again: %w", u.As, errNameTaken)
 	case kerr.InvalidPartitions.Code:
 		return errors.New("the active controller is Apache Kafka or an older gregor, which cannot bring a topic back: run this version of gregor on all nodes")
 	}

@@ -64,15 +64,7 @@ func PlanUndelete(ctx context.Context, cl *kgo.Client, name string, o UndeleteOp
 		u.Result = undeleted
 		return u, nil
 	}
-	if o.Replace {
-		if other, err := findExisting(ctx, cl, u.As); err != nil {
-			return nil, err
-		} else if other != nil {
-			u.replaces = other.TopicID
-			u.Replaces = u.replaces.String()
-		}
-	}
-	if err := u.create(ctx, cl, true); err != nil {
+	if err := u.validate(ctx, cl, o.Replace); err != nil {
 		return nil, err
 	}
 	for began := time.Now(); ; time.Sleep(askAgainAfter) {
@@ -88,6 +80,22 @@ func PlanUndelete(ctx context.Context, cl *kgo.Client, name string, o UndeleteOp
 		}
 		if settled := u.chooseLogs(all); (settled || time.Since(began) > settleTime) && (len(u.Losses) == 0 || !waits) {
 			return u, u.findOutcomes(ctx, cl)
+		}
+	}
+}
+
+// validate asks the controller whether the topic can return. A broker may not know yet of the topic that is to be replaced.
+func (u *Undeletion) validate(ctx context.Context, cl *kgo.Client, replace bool) error {
+	for until := time.Now().Add(settleTime); ; time.Sleep(askAgainAfter) {
+		err := u.create(ctx, cl, true)
+		if !replace || !errors.Is(err, errNameTaken) || u.Replaces != "" && time.Now().After(until) {
+			return err
+		}
+		if other, failed := findExisting(ctx, cl, u.As); failed != nil || other == nil && time.Now().After(until) {
+			return cmp.Or(failed, err)
+		} else if other != nil {
+			u.replaces = other.TopicID
+			u.Replaces = u.replaces.String()
 		}
 	}
 }
