@@ -12,11 +12,11 @@ import (
 
 // DescribeUserScramCredentials, version 0: the SCRAM mechanisms and iteration counts
 // of users (KIP-554). Only a backup gets the keys (backups.go).
-func describeUserScramCredentialsHandler(cluster *Cluster) Handle {
+func describeUserScramCredentialsHandler(p Parts) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.DescribeUserSCRAMCredentialsRequest) {
 		resp := r.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 		resp.ErrorMessage = new(string) // as in Kafka, the message is empty and not null if there is no error
-		known := credentialsOf(cluster.Image().Scram, r.Users)
+		known := credentialsOf(p.Cluster.Image().Scram, r.Users)
 		count := map[string]int{}
 		var users []string
 		add := func(user string) {
@@ -36,7 +36,7 @@ func describeUserScramCredentialsHandler(cluster *Cluster) Handle {
 			resp.Results = append(resp.Results, scramResult(user, known[user], count[user] > 1))
 		}
 		if asksForKeys(r) {
-			addKeys(resp, known)
+			addKeys(resp, known, p.Authorizer != nil || isSuperUser(p.Config.Static(), c))
 		}
 		c.Reply(resp)
 	})

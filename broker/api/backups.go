@@ -7,7 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -51,10 +53,21 @@ func describeScramPermission(a *authorization) kmsg.Response {
 	return onCluster(opDescribe)(a)
 }
 
-// addKeys adds extensions.CredentialTag to the credentials of a response.
-func addKeys(resp *kmsg.DescribeUserSCRAMCredentialsResponse, known map[string][]*image.ScramCredential) {
+// isSuperUser is for brokers without an authorizer. Their clients may change passwords, but must not be able to guess the old ones.
+func isSuperUser(v *configs.Values, c *conn.Call) bool {
+	rules, err := authz.New(v.Props()["super.users"], false)
+	return err == nil && rules.IsSuperUser(&authz.Client{Principal: c.Principal()})
+}
+
+// addKeys adds extensions.CredentialTag to the credentials of a response, or else refuses the request.
+func addKeys(resp *kmsg.DescribeUserSCRAMCredentialsResponse, known map[string][]*image.ScramCredential, allowed bool) {
 	for _, r := range resp.Results {
 		for i := range r.CredentialInfos {
+			if !allowed {
+				resp.Results, resp.ErrorCode = nil, kerr.ClusterAuthorizationFailed.Code
+				resp.ErrorMessage = new("Without an authorizer, only the brokers' super.users may read credentials.")
+				return
+			}
 			c := known[r.User][i]
 			r.CredentialInfos[i].UnknownTags.Set(extensions.CredentialTag, slices.Concat(c.StoredKey, c.ServerKey, c.Salt))
 		}

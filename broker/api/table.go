@@ -146,7 +146,7 @@ func routes(p Parts) []route {
 		{apikey.OffsetDelete, newOffsetDelete(p.Groups)},
 		{apikey.DescribeClientQuotas, describeClientQuotasHandler(p.Cluster)},
 		{apikey.AlterClientQuotas, alterClientQuotasHandler(p.Forward)},
-		{apikey.DescribeUserScramCredentials, describeUserScramCredentialsHandler(p.Cluster)},
+		{apikey.DescribeUserScramCredentials, describeUserScramCredentialsHandler(p)},
 		{apikey.AlterUserScramCredentials, alterUserScramCredentialsHandler(p.Forward)},
 		{apikey.DescribeQuorum, describeQuorumHandler(p.Forward)},
 		{apikey.UpdateFeatures, updateFeaturesHandler(p.Forward)},

@@ -26,7 +26,7 @@ import (
 func TestBackupOfATieredTopicAndOtherServers(t *testing.T) {
 	t.Parallel()
 	store := t.TempDir()
-	old := startTiered(t, store, rig.Options{Topics: []rig.Topic{{Name: "orders", Partitions: 1,
+	old := startTiered(t, store, rig.Options{Properties: map[string]string{"super.users": "User:ANONYMOUS"}, Topics: []rig.Topic{{Name: "orders", Partitions: 1,
 		Configs: map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "1024", "local.retention.bytes": "1"}}}})
 	old.produce(0, 0, 3)
 	old.await("topic describe orders", `1.34 KB\n`)
@@ -51,6 +51,8 @@ func TestBackupOfATieredTopicAndOtherServers(t *testing.T) {
 	c.proxy.Reset()
 	c.run(line).want(0, `restored`, `no tiered storage`)
 	c.run("consume orders").want(0, `^0+\n0+1\n0+2\n$`, ``)
+	c.await("user list", `SCRAM-SHA-512`)
+	c.run("backup --to "+t.TempDir()).want(1, `^$`, `(?s)super.users.*--no-secrets`)
 }
 
 // An application moves its offset in one transaction with its results, while the backup reads the groups.

@@ -45,8 +45,8 @@ type tieredCluster struct {
 }
 
 func startTiered(t *testing.T, store string, o rig.Options) tieredCluster {
-	o.Properties = map[string]string{"gregor.remote.storage.url": "file://" + store, "remote.log.manager.task.interval.ms": "100",
-		"log.retention.check.interval.ms": "50", "log.initial.task.delay.ms": "0", "rlmm.config.remote.log.metadata.topic.num.partitions": "2"}
+	o.Properties = rig.WithDefaults(o.Properties, "gregor.remote.storage.url", "file://"+store, "remote.log.manager.task.interval.ms", "100",
+		"log.retention.check.interval.ms", "50", "log.initial.task.delay.ms", "0", "rlmm.config.remote.log.metadata.topic.num.partitions", "2")
 	return tieredCluster{startProxied(t, o), store}
 }
 

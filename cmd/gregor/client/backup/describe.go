@@ -241,7 +241,7 @@ func Credentials(ctx context.Context, broker kmsg.Requestor) (out []Credential, 
 			out = append(out, Credential{r.User, c.Mechanism, c.Iterations, keys})
 		}
 	}
-	return out, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), err)
+	return out, cmp.Or(config.NewError(resp.ErrorCode, resp.ErrorMessage), err)
 }
 
 func (j *job) readGroups(ctx context.Context) {
