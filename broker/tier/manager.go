@@ -106,6 +106,11 @@ func (m *Manager) spawn(f func()) {
 func (m *Manager) Stop() {
 	m.mu.Lock()
 	m.stop()
+	for _, t := range m.tasks {
+		if t.forgetRead != nil { // it would keep the manager in memory
+			t.forgetRead.Stop()
+		}
+	}
 	m.mu.Unlock()
 	m.requests.Close()
 	m.fetches.Close()

@@ -27,6 +27,9 @@ func (r *run) findCopies() (copies, error) {
 	found := copies{}
 	for name, data := range files {
 		folder := filepath.Dir(name)
+		if strings.HasPrefix(filepath.Base(folder), "copy-") { // another topic, into which a backup was restored
+			continue
+		}
 		if strings.HasSuffix(folder, "-stray") || strings.HasSuffix(name, ".log") && !strings.HasSuffix(folder, "-delete") {
 			found.add(name[strings.LastIndex(name, "node-"):], data)
 		}
