@@ -174,7 +174,8 @@ func TestStartDeletesOnlyWhatWasDeletedOrMoved(t *testing.T) {
 	reassign(t, cl, "x-moved", 2)
 	must(t, c.Restart(1))
 	wantRecords(t, c.Addrs(), 3)
-	if all := inLogDir(dir, 1, "x-*"); slices.ContainsFunc(all, func(name string) bool { return !strings.HasSuffix(name, "-delete") }) {
-		t.Errorf("folders: %v", all)
-	}
+	eventually(t, func() error { // the moved replica is first compared with its leader
+		all := inLogDir(dir, 1, "x-*")
+		return unless(!slices.ContainsFunc(all, func(name string) bool { return !strings.HasSuffix(name, "-delete") }), "folders: "+strings.Join(all, ", "))
+	})
 }

@@ -171,6 +171,12 @@ func (w *Ward) PartitionIn(dir, topic string) int32 {
 func OnTwoDisks(t *testing.T, sick string, settings map[string]string) (w *Ward, healthy string) {
 	healthy = filepath.Join(t.TempDir(), "healthy")
 	w = NewWard(t, settings, InDirs(t, healthy, sick), nil)
+	place := kmsg.NewPtrAlterReplicaLogDirsRequest() // the broker would choose by the free space of this machine's disks
+	for i, dir := range []string{healthy, sick} {
+		place.Dirs = append(place.Dirs, kmsg.AlterReplicaLogDirsRequestDir{Dir: dir, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{
+			{Topic: "led", Partitions: []int32{int32(i)}}, {Topic: "followed", Partitions: []int32{int32(i)}}}})
+	}
+	w.Ask(1, place)
 	w.Create("led", 2, "1", 1, 2)
 	w.Put(1, "led", 0, 10)
 	w.Put(1, "led", 1, 10)

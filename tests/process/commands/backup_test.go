@@ -51,7 +51,7 @@ func TestBackupOfATieredTopicAndOtherServers(t *testing.T) {
 	c.proxy.Reset()
 	c.run(line).want(0, `restored`, `no tiered storage`)
 	c.run("consume orders").want(0, `^0+\n0+1\n0+2\n$`, ``)
-	c.await("user list", `SCRAM-SHA-512`)
+	tieredCluster{c, store}.await("user list", `SCRAM-SHA-512`)
 	c.run("backup --to "+t.TempDir()).want(1, `^$`, `(?s)super.users.*--no-secrets`)
 }
 
