@@ -171,7 +171,7 @@ func (w *Ward) PartitionIn(dir, topic string) int32 {
 func OnTwoDisks(t *testing.T, sick string, settings map[string]string) (w *Ward, healthy string) {
 	healthy = filepath.Join(t.TempDir(), "healthy")
 	w = NewWard(t, settings, InDirs(t, healthy, sick), nil)
-	place := kmsg.NewPtrAlterReplicaLogDirsRequest() // the broker would choose by the free space of this machine's disks
+	place := &kmsg.AlterReplicaLogDirsRequest{Version: 2} // the broker would choose by the free space of this machine's disks
 	for i, dir := range []string{healthy, sick} {
 		place.Dirs = append(place.Dirs, kmsg.AlterReplicaLogDirsRequestDir{Dir: dir, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{
 			{Topic: "led", Partitions: []int32{int32(i)}}, {Topic: "followed", Partitions: []int32{int32(i)}}}})
