@@ -68,7 +68,7 @@ func failHungDisk(t *testing.T, timeoutMs int) {
 	if err := w.Produce(1, "led", w.PartitionIn(sick, "led"), 10); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("a write to the failed disk: %v", err)
 	}
-	if strings.Contains(w.Brokers[1].Output(), healthy+`", "error"`) {
+	if strings.Contains(w.Brokers[1].Output(), `are offline {"dir": "`+healthy) {
 		if timeoutMs > 20_000 {
 			t.Fatal("the other disk has failed too")
 		}
