@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -14,6 +15,15 @@ import (
 
 func isQueueSetting(name string) bool { return strings.HasPrefix(name, "gregor.share.") }
 
+// mayIgnore reports whether the broker with this incarnation id may not know a setting of a group.
+func mayIgnore(incarnation ids.UUID, name string) bool {
+	switch name {
+	case prop.GregorShareOrder.Name(), prop.GregorShareRetryBackoffMs.Name(), prop.GregorShareRetryBackoffMaxMs.Name(), prop.GregorShareTransactionsEnable.Name():
+		return !incarnation.KeepsQueueSettings()
+	}
+	return isQueueSetting(name) && !incarnation.KeepsSchedules()
+}
+
 // checkQueueSetting refuses to set such a key while a broker that ignores it is registered. A fenced broker counts,
 // because it may return at any time.
 func (e *Env) checkQueueSetting(res image.Resource, s setting) (err *Error) {
@@ -21,8 +31,8 @@ func (e *Env) checkQueueSetting(res image.Resource, s setting) (err *Error) {
 		return nil
 	}
 	e.Image.Cluster.EachBroker(func(b *image.Broker) bool {
-		if !b.Incarnation.KeepsQueueSettings() {
-			err = errorf(kerr.InvalidConfig, "%s cannot be set, because broker %d is Apache Kafka or an older gregor and would ignore it: "+
+		if mayIgnore(b.Incarnation, s.name) {
+			err = errorf(kerr.InvalidConfig, "%s cannot be set, because broker %d is Apache Kafka or an older gregor and may ignore it: "+
 				"restart that broker with this version of gregor, or unregister it if it is gone (kafka-cluster.sh unregister)", s.name, b.ID)
 		}
 		return err == nil
@@ -32,13 +42,10 @@ func (e *Env) checkQueueSetting(res image.Resource, s setting) (err *Error) {
 
 // queueWarning returns a warning if a broker registers that ignores settings of groups, and "" otherwise.
 func (e *Env) queueWarning(broker ids.NodeID, incarnation ids.UUID) string {
-	if incarnation.KeepsQueueSettings() {
-		return ""
-	}
 	var groups []string
 	e.Image.Configs.EachOf(image.GroupResource, func(group string, values map[string]string) {
 		for _, name := range sortedNames(values) {
-			if isQueueSetting(name) {
+			if mayIgnore(incarnation, name) {
 				groups = append(groups, group)
 				return
 			}
@@ -47,6 +54,6 @@ func (e *Env) queueWarning(broker ids.NodeID, incarnation ids.UUID) string {
 	if len(groups) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Broker %d is Apache Kafka or an older gregor, and ignores the gregor.share.* settings of %d groups, such as %q: "+
-		"their order, delays and exactly-once processing are not kept; run this version of gregor on that broker, or delete the settings", broker, len(groups), groups[0])
+	return fmt.Sprintf("Broker %d is Apache Kafka or an older gregor, and may ignore the gregor.share.* settings of %d groups, such as %q: "+
+		"their order, delays and exactly-once processing are at risk; run this version of gregor on that broker, or delete the settings", broker, len(groups), groups[0])
 }

@@ -29,6 +29,9 @@ const (
 	// JobsTag in DescribeShareGroupOffsets has a sharegroup.JobQuery as JSON, and in AlterShareGroupOffsets a
 	// sharegroup.JobChange. Both requests then have no topics, and their responses have a sharegroup.JobList.
 	JobsTag = 1_000_008
+	// CheckpointTag of a partition in WriteShareGroupState, and unasked in the response to ReadShareGroupState, has a
+	// sharestate.Checkpoint. Only groups with scheduled jobs have one.
+	CheckpointTag = 1_000_009
 
 	// LogEndsTag of a BrokerHeartbeat request has the broker's records.LogEnd entries.
 	LogEndsTag = 1_000_010
@@ -96,8 +99,11 @@ const (
 // about an unknown feature.
 const IncarnationPrefix = "gregor\x81"
 
-// UndeletePrefix begins the incarnation id of a gregor that also keeps deleted topics. 56 bits remain random.
+// UndeletePrefix begins the incarnation id of a gregor that also keeps deleted topics.
 const UndeletePrefix = IncarnationPrefix + "u\x80"
+
+// SchedulePrefix begins the incarnation id of a gregor that also keeps scheduled jobs and their checkpoints. 40 bits remain random.
+const SchedulePrefix = UndeletePrefix + "s\x80"
 
 // DeletedTopicResource is the resource type of the ConfigRecords that describe deleted topics. It is Kafka's type UNKNOWN.
 const DeletedTopicResource = 0

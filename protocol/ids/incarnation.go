@@ -10,7 +10,7 @@ import (
 // RandomIncarnation returns the id of one run of a node.
 func RandomIncarnation(rnd io.Reader) (UUID, error) {
 	u, err := RandomUUID(rnd)
-	copy(u[:], extensions.UndeletePrefix)
+	copy(u[:], extensions.SchedulePrefix)
 	return u, err
 }
 
@@ -22,4 +22,9 @@ func (u UUID) KeepsQueueSettings() bool {
 // KeepsDeletedTopics reports whether the node with this incarnation id can take part in gregor topic undelete.
 func (u UUID) KeepsDeletedTopics() bool {
 	return bytes.HasPrefix(u[:], []byte(extensions.UndeletePrefix))
+}
+
+// KeepsSchedules reports whether the node with this incarnation id keeps the scheduled jobs, maximum age and blocked keys of share groups.
+func (u UUID) KeepsSchedules() bool {
+	return bytes.HasPrefix(u[:], []byte(extensions.SchedulePrefix))
 }
