@@ -33,7 +33,7 @@ var networkKeys = []row{
 	{"socket.connection.setup.timeout.ms", Long, "10000", nil, Medium, ReadOnly, 0,
 		"Time, in ms, that connecting to another node may take; gregor uses replica.socket.timeout.ms or controller.quorum.request.timeout.ms."},
 	{"socket.listen.backlog.size", Int, "50", atLeast(1), Medium, ReadOnly, acts,
-		"Number of connections that may wait to be accepted."},
+		"Number of connections that may wait to be accepted. gregor asks the system for at least 1,024."},
 	{"socket.receive.buffer.bytes", Int, "102400", nil, High, ReadOnly, acts,
 		"Receive buffer, in bytes, of server sockets; -1 for the system's."},
 	{"socket.request.max.bytes", Int, "104857600", atLeast(1), High, ReadOnly, acts,

@@ -37,7 +37,7 @@ var nodeKeys = []row{
 	{"controller.quorum.fetch.snapshot.max.bytes", Int, "1048576", atLeast(1), Low, ReadOnly, acts,
 		"Most bytes that one fetch of a metadata snapshot asks for."},
 	{"controller.quorum.fetch.timeout.ms", Int, "2000", atLeast(0), High, ReadOnly, acts,
-		"Time, in ms, without a fetched answer from the leader after which a voter stands for election; a leader resigns after as long without a majority."},
+		"Time, in ms, without a fetched answer from the leader after which a voter stands for election; a leader resigns after 1.5 times as long without a majority."},
 	{"controller.quorum.request.timeout.ms", Int, "2000", atLeast(0), Medium, ReadOnly, acts,
 		"Longest time, in ms, that a request between controllers waits for its answer."},
 	{"controller.quorum.retry.backoff.ms", Int, "20", atLeast(0), Low, ReadOnly, acts,
