@@ -87,7 +87,7 @@ func (s *site) do(st step) {
 		for _, leave := range s.members {
 			s.must(leave())
 		}
-	case "go", "java", "python", "json":
+	case "go", "java", "python", "json", "mermaid":
 	default:
 		s.Fatalf("%s: a block of the kind %q does not run: use sh, or skip it with a reason", st.place, st.kind)
 	}
