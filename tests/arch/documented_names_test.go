@@ -18,11 +18,11 @@ var (
 	testInCode = regexp.MustCompile(`(-run '?\^?)?\b((?:Test|Fuzz|Benchmark)[A-Z]\w*)`)
 )
 
-// manualPages returns the text of each page of docs/internals and docs/reference, by its path from the root.
+// manualPages returns the text of each page of docs/internals, docs/reference and tests/bench, by its path from the root.
 func manualPages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
-	for _, pattern := range []string{"CONTRIBUTING.md", "docs/reference/*.md", "docs/internals/*.md", "docs/internals/*/*.md"} {
+	for _, pattern := range []string{"CONTRIBUTING.md", "tests/bench/*.md", "docs/reference/*.md", "docs/internals/*.md", "docs/internals/*/*.md"} {
 		names, err := filepath.Glob("../../" + pattern)
 		if err != nil || len(names) == 0 {
 			t.Fatalf("no page matches %s: %v", pattern, err)

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// The subjects are the tables of page.md.
+// The subjects are the tables of report.md.
 const (
 	throughput = "throughput"
 	latency    = "latency"

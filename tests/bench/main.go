@@ -1,5 +1,5 @@
 // Command bench measures gregor and Apache Kafka in turn on this machine. A complete run writes
-// docs/reference/benchmarks.md from page.md, its charts, and the figures of README.md.
+// docs/reference/benchmarks.md from page.md, its charts, RESULTS.md from report.md, and the figures of README.md.
 //
 //	go run ./tests/bench                       make a complete run
 //	go run ./tests/bench -resume               continue an interrupted run, and repeat what has failed

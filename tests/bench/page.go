@@ -15,12 +15,17 @@ import (
 //go:embed page.md
 var pageText string
 
+// reportText is the same for the file with all results and their goals.
+//
+//go:embed report.md
+var reportText string
+
 //go:embed causes.txt
 var causesText string
 
-const pageFile = "docs/reference/benchmarks.md"
+const pageFile, reportFile = "docs/reference/benchmarks.md", "tests/bench/RESULTS.md"
 
-// publish writes the page, its charts and the figures of README.md, and prints what needs a person's attention.
+// publish writes the page, its charts, the report and the figures of README.md, and prints what needs a person's attention.
 func publish(root string, rs *results) error {
 	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
 	if err != nil {
@@ -45,12 +50,14 @@ func publish(root string, rs *results) error {
 // rendered returns the text of each file, by its path from the root.
 func rendered(rs *results, causes map[string]string, readme string) (map[string]string, error) {
 	files := map[string]string{}
-	for line := range strings.Lines(pageText) {
-		text, err := pageLine(rs, causes, line)
-		if err != nil {
-			return nil, err
+	for file, template := range map[string]string{pageFile: pageText, reportFile: reportText} {
+		for line := range strings.Lines(template) {
+			text, err := pageLine(rs, causes, line)
+			if err != nil {
+				return nil, err
+			}
+			files[file] += text
 		}
-		files[pageFile] += text
 	}
 	for _, c := range charts() {
 		files["docs/reference/"+c.file()] = c.svg(rs)
@@ -73,10 +80,14 @@ func pageLine(rs *results, causes map[string]string, line string) (string, error
 	switch word {
 	case "@setup":
 		s := rs.Setup
-		return fmt.Sprintf("| machine | %s, %s |\n| servers | gregor, built with Go %s; Apache Kafka %s on %s, with a heap of 1 GiB |\n| rounds | %d, with a payload of at most %d MiB each |\n",
-			s.Cores, s.System, s.Go, s.Kafka, s.Java, s.Rounds, s.MiB), nil
+		return fmt.Sprintf("| machine | %s, %s |\n| servers | gregor at commit %s, built with Go %s; Apache Kafka %s on %s, with a heap of 1 GiB |\n| rounds | %d, with a payload of at most %d MiB each |\n",
+			s.Cores, s.System, s.Commit, s.Go, s.Kafka, s.Java, s.Rounds, s.MiB), nil
 	case "@table":
 		return table(rs, slices.DeleteFunc(measurements(), func(m measurement) bool { return m.subject != argument })), nil
+	case "@rows":
+		return selection(rs, argument)
+	case "@kafka-wins":
+		return kafkaWins(rs), nil
 	case "@missed":
 		return missedGoals(rs, causes), nil
 	case "@absent":
@@ -91,7 +102,7 @@ func pageLine(rs *results, causes map[string]string, line string) (string, error
 			}
 		}
 	}
-	return "", fmt.Errorf("page.md: unknown line %q", line)
+	return "", fmt.Errorf("page.md or report.md: unknown line %q", line)
 }
 
 // parseCauses reads lines of the form "measurement: cause". A line that begins with # is a comment.
@@ -167,9 +178,9 @@ func (ref figureRef) find() (measurement, row) {
 
 // headlines returns the text of README's section with figures.
 func headlines(rs *results) string {
-	text := fmt.Sprintf("On %s; [Benchmarks](%s) has the method, the spread and the missed goals.\n\n| work | Apache Kafka %s | gregor |\n|---|---:|---:|\n",
-		rs.Setup.Cores, pageFile, rs.Setup.Kafka)
-	for _, ref := range []figureRef{{"start", "ready_ms"}, {"replicated-produce", "cpu_s_per_gib"}, {"replicated-kill", "broker_ms"}} {
+	text := fmt.Sprintf("Measured at commit %s, on %s. [Benchmarks](%s) has the method, the spread, and where Kafka wins.\n\n| work | Apache Kafka %s | gregor |\n|---|---:|---:|\n",
+		rs.Setup.Commit, rs.Setup.Cores, pageFile, rs.Setup.Kafka)
+	for _, ref := range []figureRef{{"replicated-latency", "ack_p50_ms"}, {"replicated-produce", "cpu_s_per_gib"}, {"replicated-kill", "broker_ms"}} {
 		m, r := ref.find()
 		if v := rs.medians(m, r); !math.IsNaN(v[kafka] + v[gregor]) {
 			text += fmt.Sprintf("| %s (%s) | %s | %s |\n", r.what, r.unit, number(v[kafka], 3), number(v[gregor], 3))

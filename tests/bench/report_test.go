@@ -116,7 +116,7 @@ func TestResumeMakesOnlyMissingRounds(t *testing.T) {
 // completeRun returns the files of a run in which each figure is 1, 2 and 3.
 func completeRun(t *testing.T) map[string]string {
 	t.Helper()
-	rs := &results{}
+	rs := &results{Setup: setup{Commit: "abc123"}}
 	for _, m := range slices.DeleteFunc(measurements(), func(m measurement) bool { return m.byName }) {
 		for _, r := range m.rows {
 			rs.with(m.name, kafka, r.figure, 1, 2, 3).with(m.name, gregor, r.figure, 1, 2, 3)
@@ -129,7 +129,44 @@ func completeRun(t *testing.T) map[string]string {
 	return files
 }
 
-func TestPageHasEveryMeasurement(t *testing.T) {
+func TestSelectionHasTheNamedRows(t *testing.T) {
+	rs := new(results).with("topics", kafka, "ready_s", 4, 5, 6).with("topics", gregor, "ready_s", 1, 2, 3)
+	want := selectionHead + "| 500 topics × 10 partitions have leaders (s) | 5.00 (4.00–6.00) | 2.00 (1.00–3.00) |\n"
+	if got, err := selection(rs, "produce topics:ready_s"); got != want || err != nil {
+		t.Errorf("%v\n%s", err, got)
+	}
+	for _, wrong := range []string{"absent", "topics:ready_s,absent"} {
+		if _, err := selection(rs, wrong); err == nil {
+			t.Errorf("%s is accepted", wrong)
+		}
+	}
+}
+
+func TestKafkasWinsAndTiesAreListed(t *testing.T) {
+	rs := new(results).with("idle", gregor, "kib_per_connection", 7)
+	for _, figure := range []string{"cpu_s_per_gib", "MBps"} {
+		rs.with("consume", kafka, figure, 4, 5, 6).with("consume", gregor, figure, 1, 2, 3)
+	}
+	rs.with("start", kafka, "ready_ms", 3, 5, 6).with("start", gregor, "ready_ms", 1, 2, 3)
+	want := selectionHead + "| consume 1 KiB records: rate (MB/s) | 5.00 (4.00–6.00) | 2.00 (1.00–3.00) |\n" +
+		"| start to an answered request (ms) | 5.00 (3.00–6.00) | 2.00 (1.00–3.00) |\n"
+	if diff := cmp.Diff(want, kafkaWins(rs)); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestFilesNameTheCommit(t *testing.T) {
+	files := completeRun(t)
+	for _, file := range []string{pageFile, reportFile, "README.md"} {
+		wantParts(t, files[file], "at commit abc123")
+	}
+}
+
+func TestEveryMeasurementIsPublished(t *testing.T) {
+	byHand, err := os.ReadFile("README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	files, seen := completeRun(t), map[string]bool{}
 	for _, m := range measurements() {
 		if seen[m.name] {
@@ -140,8 +177,8 @@ func TestPageHasEveryMeasurement(t *testing.T) {
 		if !m.byName {
 			part = m.rows[0].what + " (" + m.rows[0].unit + ") | 2.00 (1.00–3.00) |"
 		}
-		if !strings.Contains(files[pageFile], part) {
-			t.Errorf("the page lacks %s", part)
+		if !strings.Contains(files[reportFile]+string(byHand), part) {
+			t.Errorf("RESULTS.md and README.md lack %s", part)
 		}
 	}
 	for name := range parseCauses(causesText) {

@@ -28,6 +28,7 @@ type setup struct {
 	Cores, System   string
 	Kafka, Java, Go string
 	Program         string // the SHA-256 of gregor's binary
+	Commit          string // the binary's version, which `make build` takes from git describe
 	Rounds          int
 	MiB             int64
 }
@@ -55,8 +56,15 @@ func (b *bench) openResults(file string) (*results, error) {
 	if err != nil {
 		return nil, err
 	}
+	version, err := exec.Command(b.gregor, "version").Output()
+	if err != nil {
+		return nil, err
+	}
 	now := setup{Cores: machine(), System: system(), Kafka: apache.Followed, Java: strings.Join(strings.Fields(string(java))[:2], " "),
 		Go: strings.TrimPrefix(runtime.Version(), "go"), Program: fmt.Sprintf("%x", sha256.Sum256(program)), Rounds: *rounds, MiB: *mib}
+	if _, err := fmt.Sscanf(string(version), "gregor %s", &now.Commit); err != nil {
+		return nil, fmt.Errorf("%s version has printed %q: %w", b.gregor, version, err)
+	}
 	if !*resume {
 		return &results{Setup: now, file: file}, nil
 	}

@@ -49,7 +49,7 @@ const (
 	collectAt   = "GOMEMLIMIT=48MiB"
 )
 
-// cpuBound limits the CPU time of the broker during one attack. docs/reference/benchmarks.md has the measured times, at most
+// cpuBound limits the CPU time of the broker during one attack. tests/bench/README.md has the measured times, at most
 // a third of a second. The bound is far above that, because CPU time is longer on a busy machine.
 // It finds handlers whose time grows with the square of the request's size.
 const cpuBound = 10 * time.Second
