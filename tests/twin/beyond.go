@@ -7,6 +7,7 @@ const (
 	aboutRequests      subject = "Requests and their limits"
 	aboutRecords       subject = "Producing and fetching"
 	aboutLogs          subject = "Log files"
+	aboutTieredStorage subject = "Tiered storage"
 	aboutTransactions  subject = "Transactions"
 	aboutGroups        subject = "Groups and offsets"
 	aboutShareGroups   subject = "Share groups"
@@ -50,10 +51,16 @@ var beyond = []struct {
 		"flush.ms takes effect within a second. Kafka checks it every log.flush.scheduler.interval.ms, which by default is never.",
 		"A partition without records has no directory. Kafka creates an empty one.",
 	}},
+	{aboutTieredStorage, []string{
+		"The stores are built in, and gregor.remote.storage.url names one. Kafka needs a plugin, and [its keys](object-stores.md#the-same-store-in-apache-kafka). gregor reads and writes the objects of Aiven's plugin and of LocalTieredStorage, with [some limits](../guide/tiered-storage.md#limits).",
+		"A cluster [marks its store](object-stores.md#when-it-is-the-wrong-store), and uploads and deletes only there. Kafka writes no mark.",
+		"A leader that may have lost records [compares its log with the store](object-stores.md#when-disks-are-lost) before it serves, and may wait for that.",
+		"While tiered topics exist, `__remote_log_metadata` cannot be deleted, emptied or given a retention.",
+	}},
 	{aboutTransactions, []string{
 		"A transaction is aborted as soon as its timeout has passed. Kafka searches for such transactions every transaction.abort.timed.out.transaction.cleanup.interval.ms; if this key is set, gregor also waits that long between two searches.",
 		"Before transaction version 2, an EndTxn, TxnOffsetCommit or marker that [may be late](../internals/late-requests.md) gets a retriable error once. Kafka applies it to the producer's next transaction.",
-		"A topic with flush.messages or flush.ms makes [the state of transactions durable](../guide/groups.md#transactions-and-power-cuts) too.",
+		"A topic with flush.messages or flush.ms makes [the state of transactions durable](../guide/guarantees.md#transactions-and-power-cuts) too.",
 		"If a partition refuses a transaction marker with INVALID_PRODUCER_EPOCH, gregor's coordinator completes the transaction. Kafka's stops sending its markers, and the producer waits until the coordinator moves.",
 		"InitProducerId waits until the broker has a block of producer ids. Kafka answers COORDINATOR_LOAD_IN_PROGRESS until then.",
 		"After the first restart or change of the controller, blocks of producer ids follow the clock and have 15 digits. Kafka counts on, so metadata from a backup gives out ids again, and new records are dropped as retries.",
@@ -124,6 +131,7 @@ var beyond = []struct {
 		"Keys whose values are Java classes are accepted but have no effect. The exceptions are `authorizer.class.name`, `sasl.server.callback.handler.class` and `sasl.oauthbearer.jwt.validator.class`: a node refuses to start with a class that Kafka does not have. `sasl.oauthbearer.jwt.retriever.class` chooses the grant jwt-bearer if it names Kafka's JwtBearerJwtRetriever. With an authorizer, it also refuses a `principal.builder.class`, because the access control entries would name other principals: remove the key, and map the names of certificates with `ssl.principal.mapping.rules`.",
 		"A node also refuses to start with a third party's `group.share.persister.class.name` on a broker, and with a third party's `ssl.engine.factory.class` or `ssl.trustmanager.algorithm` on a TLS listener. Ignoring them would lose state or open access. The policies `create.topic.policy.class.name` and `alter.config.policy.class.name` are not enforced, and a controller warns of that: use ACLs instead.",
 		"Java's system properties come from the options `-Dname=value` in `KAFKA_OPTS`, `JAVA_TOOL_OPTIONS` and the similar variables. They name the JAAS file and the default trust store, which must be a file, and replace `${name}` in the JAAS file. As in Java, JAAS files can also be named by `login.config.url.N` in the file of `-Djava.security.properties` or in the `java.security` of `$JAVA_HOME`, and the default is `~/.java.login.config`. URLs must be `file:` URLs, and `include` in `java.security` is ignored.",
+		"A third party's assignor of groups stops the start too. So does, on a broker with tiered storage, a `remote.log.storage.manager.class.name` other than Aiven's plugin and LocalTieredStorage, or a third party's `remote.log.metadata.manager.class.name`.",
 		"Regular expressions in `ssl.principal.mapping.rules`, `sasl.kerberos.principal.to.local.rules` and `allowlist.pattern` have Java's syntax. A node does not start with the flag `c`, `\\N{name}`, `\\b{g}`, `\\p{javaMirrored}`, the four-letter code of a script (`\\p{IsLatn}`), or a Unicode block other than the 25 common ones in `protocol/javaregexp/properties.go`. `(?i)` also ignores the case of letters outside ASCII. A match that takes more than a second fails the login.",
 	}},
 	{aboutQuotas, []string{

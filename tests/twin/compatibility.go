@@ -17,7 +17,7 @@ func Compatibility(recorded Answers, skip string) string {
 		"gregor follows Apache Kafka " + apache.Followed + ": its requests, [files](../internals/formats.md), feature levels and [configuration keys](configuration.md).\n" +
 		"New clusters start at metadata.version " + image.DefaultMetadataVersion.String() + ", at which nodes of\n" +
 		"Apache Kafka 4.3 can join; a higher version is used only [on request](../guide/upgrade.md).\n\n" +
-		"This page lists the [requests](#requests), every known [difference](#differences-from-apache-kafka), and the\n" +
+		"This page lists the [requests](#requests), the known [differences](#differences-from-apache-kafka), and the\n" +
 		"[tests of Apache Kafka](#tests-of-apache-kafka-that-are-left-out) that do not run with gregor. [Tests](../internals/testing.md) send the same requests, good and bad,\n" +
 		"to Apache Kafka " + apache.Version + " (for streams groups: " + apache.Followed + ") and to gregor, and fail on a difference in an error code or field that is not listed here.\n\n" +
 		"<!-- Generated. Edit tests/twin/allow.go or beyond.go, and run: go test ./tests/twin -run TestDocument -rewrite -->\n" +

@@ -42,7 +42,7 @@ var (
 	actions   = []string{"run", "stop", "kill", "include", "fixed-voters", "open-transaction", "share-consumer", "streams-member", "streams-stop"}
 )
 
-// guidePages returns the pages whose recipes run.
+// guidePages returns the pages whose recipes run: the guide, and the pages of the reference that have its special cases.
 func guidePages(t *testing.T) []string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, "docs", "guide", "*.md"))
@@ -52,6 +52,9 @@ func guidePages(t *testing.T) []string {
 	paths := []string{"README.md"}
 	for _, f := range files {
 		paths = append(paths, "docs/guide/"+filepath.Base(f))
+	}
+	for _, name := range []string{"command-details", "doctor", "monitoring-details", "moves", "object-stores", "recovery"} {
+		paths = append(paths, "docs/reference/"+name+".md")
 	}
 	return paths
 }

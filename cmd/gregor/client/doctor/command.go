@@ -25,7 +25,7 @@ problem, with what cures it, and ends with exit code 1 if there is one.
 It finds wrong addresses, ports, passwords and certificates; certificates that expire soon;
 controllers, brokers and replicas that are missing; full and failed disks; moves that cannot
 end and forgotten throttles; transactions and dead letters that wait; streams groups that are not
-ready, or have much state and no standbys; remote storage that fails. The troubleshooting page lists
+ready, or have much state and no standbys; remote storage that fails. docs/reference/doctor.md lists
 all states. Run it where the clients run, because they may see other names and networks.`,
 		Example: `  gregor doctor -b broker:9092
   gregor doctor -b broker:9093 --command-config client.properties -o json`,

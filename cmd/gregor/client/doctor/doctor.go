@@ -15,7 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
-// State is a kind of problem. docs/guide/troubleshooting.md has a row for each.
+// State is a kind of problem. docs/reference/doctor.md has a row for each.
 type State string
 
 // The states that doctor finds. Scripts use their names.

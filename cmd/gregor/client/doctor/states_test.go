@@ -96,7 +96,7 @@ func TestPageAndCodeHaveTheSameStates(t *testing.T) {
 		produced = append(produced, s.states...)
 	}
 	produced = slices.Compact(slices.Sorted(slices.Values(produced)))
-	page := statesIn("../../../../docs/guide/troubleshooting.md", "## What doctor finds", "\n## ", "\n\\| `([^`]+)` \\|")
+	page := statesIn("../../../../docs/reference/doctor.md", "## What doctor finds", "\n## ", "\n\\| `([^`]+)` \\|")
 	code := statesIn("doctor.go", "const (", "\n)", `State = "(.+)"`)
 	if !slices.Equal(page, code) || !slices.Equal(code, produced) {
 		t.Errorf("the states differ:\npage      %v\ncode      %v\nscenarios %v", page, code, produced)
