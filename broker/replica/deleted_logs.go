@@ -48,15 +48,15 @@ type DeletedMarker struct {
 	Commit        bool
 }
 
-func (x DeletedLogs) fate(key ids.TopicIDPartition) logdir.Fate {
+func (x DeletedLogs) status(key ids.TopicIDPartition) logdir.Status {
 	img := x.m.Image()
 	if t := img.Deleted(key.Topic); t != nil {
-		return logdir.Fate{State: logdir.Waits, Before: t.LeaderEpoch, DeletedAt: t.At}
+		return logdir.Status{State: logdir.Waits, Before: t.LeaderEpoch, DeletedAt: t.At}
 	}
 	if t, now := img.Returned(key.Topic), img.Topics.ByID(key.Topic); t != nil && x.needs(now.Partition(key.Partition)) {
-		return logdir.Fate{State: logdir.Returned, Name: now.Name, Before: t.LeaderEpoch, DeletedAt: t.At}
+		return logdir.Status{State: logdir.Returned, Name: now.Name, Before: t.LeaderEpoch, DeletedAt: t.At}
 	}
-	return logdir.Fate{}
+	return logdir.Status{}
 }
 
 // needs is false for a replica that has left this broker since the topic's return, also if it is coming back.

@@ -129,7 +129,7 @@ func New(o Options) *Manager {
 	m.incidents.log = m.log
 	o.Logs.OnRemoval(m.logRemovals)
 	m.Deleted = DeletedLogs{m}
-	o.Logs.Waiting.SetFate(m.Deleted.fate)
+	o.Logs.Waiting.SetStatusSource(m.Deleted.status)
 	if o.Tasks == nil {
 		m.opts.Tasks = goroutines{}
 	}

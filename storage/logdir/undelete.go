@@ -99,12 +99,12 @@ func (c *Copy) describe(log *partlog.Log) error {
 // takeBack gives a waiting replica the name tp if its topic has returned. It returns the directory, or nil if there is no folder.
 func (w *Waiting) takeBack(tp ids.TopicPartition, id ids.TopicID) (*Dir, error) {
 	l := w.get(ids.TopicIDPartition{Topic: id, Partition: tp.Partition})
-	if l == nil || w.fate == nil || l.dir.Err() != nil {
+	if l == nil || w.status == nil || l.dir.Err() != nil {
 		return nil, nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w.fate(l.key).State == Unneeded && !l.newer { // gregor restore has used the id again
+	if w.status(l.key).State == Unneeded && !l.newer { // gregor restore has used the id again
 		return nil, nil
 	}
 	err := w.examine(l, nil)

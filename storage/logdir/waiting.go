@@ -17,8 +17,8 @@ import (
 // The replica of a deleted topic waits for gregor topic undelete under a name that ends in -delete, and has a line in WaitingFile.
 // Apache Kafka and older releases know only the name, and remove the folder when they start.
 
-// Fate is what the metadata says about a replica's folder.
-type Fate struct {
+// Status is what the metadata says about a replica's folder.
+type Status struct {
 	State State
 	Name  string // of a topic that has returned
 	// Before is above all leader epochs of a topic that waits. A log with such an epoch was written after the topic had returned.
@@ -38,8 +38,8 @@ const (
 
 // Waiting has the replicas of deleted topics that can return. They use no open file.
 type Waiting struct {
-	s    *Set
-	fate func(ids.TopicIDPartition) Fate
+	s      *Set
+	status func(ids.TopicIDPartition) Status
 
 	changed atomic.Bool // Review has work
 	current atomic.Bool // Review was called, so the metadata is not that of an earlier time
@@ -62,10 +62,10 @@ type waitingLog struct {
 	examined *Copy        // set while the files are as after a clean shutdown
 }
 
-// SetFate registers the source of the metadata. It must be called before the first removal, and must not block.
-func (w *Waiting) SetFate(f func(ids.TopicIDPartition) Fate) { w.fate = f }
+// SetStatusSource registers the source of the metadata. It must be called before the first removal, and must not block.
+func (w *Waiting) SetStatusSource(f func(ids.TopicIDPartition) Status) { w.status = f }
 
-// MetadataChanged makes the next Review ask for the fate of all replicas.
+// MetadataChanged makes the next Review ask for the status of all replicas.
 func (w *Waiting) MetadataChanged() { w.changed.Store(true) }
 
 // Has reports whether a replica waits.
@@ -124,34 +124,38 @@ func (w *Waiting) forget(l *waitingLog) {
 
 // isEmpty reports whether a deleted partition that no directory has must be recorded as empty. The caller holds Set.mu.
 func (w *Waiting) isEmpty(tp ids.TopicPartition, evidence []Evidence) bool {
-	if w.fate == nil || len(evidence) == 0 || evidence[0].Before != AnyEpoch || w.s.watermark[tp] > 0 || len(w.s.OfflineDirs()) > 0 {
+	if w.status == nil || len(evidence) == 0 || evidence[0].Before != AnyEpoch || w.s.watermark[tp] > 0 || len(w.s.OfflineDirs()) > 0 {
 		return false
 	}
 	key := ids.TopicIDPartition{Topic: evidence[0].Topic, Partition: tp.Partition}
-	return w.fate(key).State == Waits && !w.Has(key)
+	return w.status(key).State == Waits && !w.Has(key)
 }
 
 // keep returns the waiting replica that a removal makes, or nil. The log is not flushed, so that a deletion stays fast.
 func (w *Waiting) keep(d *Dir, r *removal, why deletion.Reason) *waitingLog {
-	if w.fate == nil || !r.original || why != 0 && why != deletion.TopicDeleted {
+	if w.status == nil || !r.original || why != 0 && why != deletion.TopicDeleted {
 		return nil
 	}
 	l := &waitingLog{dir: d, replayed: !w.current.Load()}
 	l.key = ids.TopicIDPartition{Topic: r.topicID(d.fs), Partition: r.tp.Partition}
-	fate := w.fate(l.key)
-	if fate.State == Unneeded {
+	status := w.status(l.key)
+	if status.State == Unneeded {
 		return nil
 	}
 	seen := slices.ContainsFunc(r.evidence, func(e Evidence) bool { return e.Topic == l.key.Topic && e.Before == AnyEpoch })
-	l.deletedAt, l.closedAt, l.token, l.watermark = fate.DeletedAt, w.s.o.Env.Clock(), noFolder, r.watermark
+	l.deletedAt, l.closedAt, l.token, l.watermark = status.DeletedAt, w.s.o.Env.Clock(), noFolder, r.watermark
 	if r.path == "" || r.log != nil && !r.log.HasDirectory() {
 		if l.certain = true; !seen || r.watermark > 0 {
 			return nil
 		}
 		return l
 	}
-	l.path = d.Path + "/" + renamed(r.tp, deleteSuffix)
-	l.token, l.newer, l.certain = tokenOf(l.path), !seen && r.lastEpoch(d.fs) >= fate.Before, d.clean && d.epoch >= 0
+	suffix := deleteSuffix
+	if l.newer = !seen && r.lastEpoch(d.fs) >= status.Before; l.newer {
+		suffix = straySuffix // no program removes it, also without WaitingFile
+	}
+	l.path = d.Path + "/" + renamed(r.tp, suffix)
+	l.token, l.certain = tokenOf(l.path), d.clean && d.epoch >= 0
 	if r.log != nil {
 		l.start, l.flushed, l.end, l.certain = r.log.StartOffset(), r.log.RecoveryPoint(), r.log.EndOffset(), seen
 		l.bytes = r.log.Size()
@@ -175,13 +179,13 @@ func (w *Waiting) Review() (returned []ids.TopicIDPartition) {
 			if waits[l.key.Topic] {
 				continue
 			}
-			fate := w.fate(l.key)
-			if fate.State == Waits {
+			status := w.status(l.key)
+			if status.State == Waits {
 				waits[l.key.Topic] = true
 				continue
 			}
-			log, _, open := w.s.Partition(ids.TopicPartition{Topic: fate.Name, Partition: l.key.Partition})
-			if fate.State == Returned && (!open || log.TopicID() != l.key.Topic) {
+			log, _, open := w.s.Partition(ids.TopicPartition{Topic: status.Name, Partition: l.key.Partition})
+			if status.State == Returned && (!open || log.TopicID() != l.key.Topic) {
 				returned = append(returned, l.key)
 				w.changed.Store(true)
 				continue
@@ -209,9 +213,7 @@ func (w *Waiting) tick(d *Dir) {
 		switch {
 		case l.gone || l.path == "":
 		case l.newer: // nobody has asked to delete these records
-			if to := strings.TrimSuffix(l.path, deleteSuffix) + straySuffix; d.fs.Rename(l.path, to) == nil {
-				d.strays.add(to)
-			}
+			d.strays.add(l.path)
 		default:
 			due = append(due, trash{dir: d, path: l.path})
 		}
@@ -246,7 +248,7 @@ func (w *Waiting) Usable(d *Dir, free, total int64) int64 {
 const keptReserves = 3
 
 // reclaim deletes waiting replicas, oldest first, until the disk has enough space after an append of `bytes`. It reports
-// whether there was any to delete. It may run under the locks of a log, so it does not take Set.mu.
+// whether the directory had any. It may run under the locks of a log, so it does not take Set.mu.
 func (w *Waiting) reclaim(d *Dir, bytes int) bool {
 	if !d.waiting.hasFolders.Load() {
 		return false
@@ -281,7 +283,7 @@ func (w *Waiting) reclaim(d *Dir, bytes int) bool {
 
 // removeEarly skips a replica that is in use. It renames the folder first, so that a part of it cannot count as the log after a crash.
 func (w *Waiting) removeEarly(l *waitingLog) bool {
-	if w.current.Load() && w.fate(l.key).State == Returned || !l.mu.TryLock() {
+	if w.current.Load() && w.status(l.key).State == Returned || !l.mu.TryLock() {
 		return false
 	}
 	defer l.mu.Unlock()

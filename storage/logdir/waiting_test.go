@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -11,7 +12,9 @@ import (
 )
 
 func (n *node) deleteAndKeep(tp ids.TopicPartition, id ids.TopicID, bytes int) {
-	n.s.Waiting.SetFate(func(k ids.TopicIDPartition) Fate { return Fate{State: Waits, Before: 5, DeletedAt: int64(k.Topic[0])} })
+	n.s.Waiting.SetStatusSource(func(k ids.TopicIDPartition) Status {
+		return Status{State: Waits, Before: 5, DeletedAt: int64(k.Topic[0])}
+	})
 	n.s.Waiting.Review()
 	n.must(n.appendBytes(n.log(tp, id), bytes, 1))
 	n.s.RemovePartition(tp, Evidence{Why: deletion.TopicDeleted, Topic: id, Before: AnyEpoch})
@@ -51,13 +54,30 @@ func TestWaitingReplicasGiveWayToAppends(t *testing.T) {
 
 // The metadata has gone back to a time at which the topic was deleted, and lacks its return.
 func TestLogThatIsNewerThanItsDeletionIsKept(t *testing.T) {
-	n, fate := newNode(t, vfs.NewMem(), "/d"), Fate{State: Waits, Before: 5}
-	n.s.Waiting.SetFate(func(ids.TopicIDPartition) Fate { return fate })
-	n.must(n.appendBytes(n.log(tp0, id1), 1, 6))
-	n.must(n.s.RemoveNow(tp0))
-	fate = Fate{}
-	n.s.Waiting.Review()
-	if n.s.Tick(n.now, n.hw); n.names("/d") != "my-topic-0-stray" {
-		t.Fatal(n.names("/d"))
+	for _, before := range []string{"nothing", "the list is lost", "an older release has named it"} {
+		n, status := newNode(t, vfs.NewMem(), "/d"), Status{State: Waits, Before: 5}
+		source, key := func(ids.TopicIDPartition) Status { return status }, ids.TopicIDPartition{Topic: id1}
+		n.s.Waiting.SetStatusSource(source)
+		n.must(n.appendBytes(n.log(tp0, id1), 1, 6))
+		n.must(n.s.RemoveNow(tp0))
+		path := n.s.Waiting.get(key).path
+		n.s.unlock()
+		switch before {
+		case "the list is lost":
+			n.must(n.fs.Remove("/d/" + WaitingFile))
+		case "an older release has named it":
+			n.must(n.fs.Rename(path, strings.TrimSuffix(path, straySuffix)+deleteSuffix))
+		}
+		n.s = n.open("/d")
+		if n.s.Waiting.Has(key) == (before == "the list is lost") {
+			t.Errorf("%s: it can return: %v", before, n.s.Waiting.Has(key))
+		}
+		status = Status{}
+		n.s.Waiting.SetStatusSource(source)
+		n.s.Waiting.Review()
+		n.s.Tick(n.now, n.hw)
+		if n.s.MeasureStrays(n.now); n.names("/d") != "my-topic-0-stray" || n.s.dirs[0].Strays().Folders != 1 {
+			t.Errorf("%s: folders %q, %+v", before, n.names("/d"), n.s.dirs[0].Strays())
+		}
 	}
 }

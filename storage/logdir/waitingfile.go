@@ -42,9 +42,9 @@ type waitingDir struct {
 	reclaimMu  bubble.Mutex
 }
 
-// tokenOf returns the token in a name that ends in deleteSuffix.
+// tokenOf returns the token in a result of renamed.
 func tokenOf(name string) string {
-	end := len(name) - len(deleteSuffix)
+	end := strings.LastIndexByte(name, '-')
 	return name[end-32 : end]
 }
 
@@ -66,7 +66,7 @@ func (w *Waiting) save(d *Dir, more []*waitingLog) error {
 	return err
 }
 
-// load takes the folders that WaitingFile names out of the trash of a set that is being opened. It ignores invalid lines.
+// load takes the folders that WaitingFile names out of the trash and the strays of a set that is being opened. It ignores invalid lines.
 func (w *Waiting) load(d *Dir) error {
 	b, err := vfs.ReadFile(d.fs, d.Path+"/"+WaitingFile, 1<<30)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -84,15 +84,24 @@ func (w *Waiting) load(d *Dir) error {
 			w.add(l)
 		}
 	}
-	w.s.trash = slices.DeleteFunc(w.s.trash, func(t trash) bool {
-		l := byToken[tokenOf(t.path)]
-		if t.dir != d || l == nil {
+	take := func(path string) bool {
+		l := byToken[tokenOf(path)]
+		if l == nil {
 			return false
 		}
-		l.path = t.path
+		l.path = path
+		if name, marked := strings.CutSuffix(path, deleteSuffix); marked && l.newer { // as an older release has named it
+			l.path = name + straySuffix
+			err = errors.Join(err, d.fs.Rename(path, l.path))
+		}
 		w.add(l)
 		d.waiting.hasFolders.Store(true)
 		return true
+	}
+	w.s.trash = slices.DeleteFunc(w.s.trash, func(t trash) bool { return t.dir == d && take(t.path) })
+	d.strays.unmeasured = slices.DeleteFunc(d.strays.unmeasured, func(path string) bool {
+		l := byToken[tokenOf(path)]
+		return l != nil && l.newer && take(path) // the operator may have renamed another one, to keep it
 	})
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/internal/balance"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -126,5 +127,23 @@ func TestUndeleteAfterABrokerWasRemoved(t *testing.T) {
 		c.Must(kerr.ErrorForCode(resp.ErrorCode))
 		c.run("undelete t --execute", "undeleted")
 		c.expect("t", "0a 1!")
+	})
+}
+
+func TestUndeleteAfterABrokerLostItsListOfDeletedReplicas(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startUndelete(t, rig.Options{Nodes: 2, Controllers: 1})
+		for name, replicas := range map[string][]int32{"single": {1}, "double": {1, 2}} {
+			c.CreateTopic(name, nil, replicas)
+			c.write(name, "a")
+		}
+		c.run("delete single double", "")
+		c.awaitFolders(1, "-delete", 2)
+		c.Stop(1)
+		c.Must(c.WithFiles(rig.Disk{Node: 1, LogDir: 1}, func(fsys vfs.FS, dir string) error { return fsys.Remove(dir + "/gregor-deleted-replicas") }))
+		c.Restart(1)
+		c.refused("undelete single --execute", "broker 1 has no log")
+		c.run("undelete double --execute", "")
+		c.expect("double", "0a 1!")
 	})
 }
