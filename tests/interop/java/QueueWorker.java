@@ -35,7 +35,7 @@ public class QueueWorker {
     static void work(String brokers, String id) {
         var text = new StringDeserializer();
         var jobs = new KafkaShareConsumer<>(Map.of("bootstrap.servers", brokers, "group.id", "workers",
-            "share.acknowledgement.mode", "explicit", "max.poll.records", 10), text, text);
+            "share.acknowledgement.mode", "explicit"), text, text);
         var group = new KafkaConsumer<>(Map.of("bootstrap.servers", brokers, "group.id", "workers"), text, text).groupMetadata();
         var results = new KafkaProducer<>(Map.of("bootstrap.servers", brokers, "transactional.id", id),
             new StringSerializer(), new StringSerializer());

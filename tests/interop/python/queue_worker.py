@@ -30,7 +30,7 @@ def process(record: Message) -> str:
 # guide: begin
 def work(brokers: str, worker_id: str) -> None:
     member = {"bootstrap.servers": brokers, "group.id": "workers"}
-    jobs = ShareConsumer({**member, "share.acknowledgement.mode": "explicit", "max.poll.records": 10})
+    jobs = ShareConsumer({**member, "share.acknowledgement.mode": "explicit"})
     group = Consumer(member).consumer_group_metadata()
     results = Producer({"bootstrap.servers": brokers, "transactional.id": worker_id})
     results.init_transactions()

@@ -39,7 +39,7 @@ func process(r *kgo.Record) ([]byte, error) {
 // guide: begin
 func work(ctx context.Context, brokers []string, id string) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"),
-		kgo.ShareMaxRecords(10), kgo.TransactionalID(id), kgo.DefaultProduceTopic("results"))
+		kgo.TransactionalID(id), kgo.DefaultProduceTopic("results"))
 	if err != nil {
 		return err
 	}
