@@ -141,7 +141,7 @@ func (p *Partition) loadClaims(state *sharestate.State, failures int) {
 	// A claim stays valid when the setting is turned off or removed. Its records are stored as available.
 	s := p.service.Settings(p.key.Group)
 	handedOut := slices.ContainsFunc(state.Batches, func(b sharestate.Batch) bool { return b.DeliveryState == sharestate.Available })
-	if !s.Transactions && (!handedOut || p.service.Coordinators == nil) {
+	if !s.Transactions && !(handedOut && s.MayHaveClaims) {
 		p.open(state, nil)
 		return
 	}
@@ -154,8 +154,6 @@ func (p *Partition) loadClaims(state *sharestate.State, failures int) {
 			p.open(state, a.Claims)
 		case loading && failures < maxListFailures:
 			time.AfterFunc(backoff.Delay(firstListRetry, lastListRetry, failures+1), func() { p.loadClaims(state, failures+1) })
-		case !s.NamesTransactions: // as in Kafka, such a group works without its coordinator
-			p.open(state, nil)
 		default:
 			p.service.drop(p, kerr.CoordinatorNotAvailable)
 		}

@@ -38,8 +38,8 @@ type Options struct {
 // Settings are the settings of a group.
 type Settings struct {
 	window.Settings
-	ReadCommitted     bool // share.isolation.level
-	NamesTransactions bool // gregor.share.transactions.enable is set, even if to false
+	ReadCommitted bool // share.isolation.level
+	MayHaveClaims bool // gregor.share.transactions.enable is or was set, even if to false
 }
 
 // Service has the share groups of this broker.

@@ -62,7 +62,8 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 		},
 		ReadCommitted: own[prop.ShareIsolationLevel.Name()] == "read_committed",
 	}
-	s.Transactions, s.NamesTransactions = replica.AllowsClaims(own), own[prop.GregorShareTransactionsEnable.Name()] != ""
+	s.Transactions = replica.AllowsClaims(own)
+	s.MayHaveClaims = own[prop.GregorShareTransactionsEnable.Name()] != "" || g.Image().Configs.Of(image.FormerClaimers)[group] != ""
 	s.Order = shareOrders[strings.TrimSpace(own[prop.GregorShareOrder.Name()])]
 	if s.Order != window.Unordered {
 		s.PerKey, s.Block = groupInt(own, prop.GregorShareOrderMaxRecords), groupBool(own, prop.GregorShareOrderBlockEnable)

@@ -254,6 +254,7 @@ func (e *Env) alter(d *Decision, res image.Resource, changes, removed []setting)
 	}
 	for _, s := range slices.Concat(changes, removed) {
 		d.add(&records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: s.name, Value: s.value}, 0)
+		noteFormerClaimer(d, res, s)
 	}
 	return nil
 }

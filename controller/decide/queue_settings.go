@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,6 +39,13 @@ func (e *Env) checkQueueSetting(res image.Resource, s setting) (err *Error) {
 		return err == nil
 	})
 	return err
+}
+
+// noteFormerClaimer lets the leaders of a group's partitions go on asking for its claims after a change has removed their setting.
+func noteFormerClaimer(d *Decision, res image.Resource, s setting) {
+	if res.Type == image.GroupResource && s.name == prop.GregorShareTransactionsEnable.Name() && s.value == nil {
+		d.add(&records.ConfigRecord{ResourceType: image.FormerClaimers.Type, ResourceName: image.FormerClaimers.Name, Name: res.Name, Value: new("true")}, 0)
+	}
 }
 
 // queueWarning returns a warning if a broker registers that ignores settings of groups, and "" otherwise.

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // Types of configuration resources in the Kafka protocol.
@@ -82,3 +83,7 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) error {
 	}
 	return nil
 }
+
+// FormerClaimers has a key for each group whose gregor.share.transactions.enable was removed. Its claims may still be open. The
+// resource has the type of deleted topics, because no request shows or changes that type.
+var FormerClaimers = Resource{extensions.DeletedTopicResource, "groups that had transactions"}

@@ -209,3 +209,30 @@ func TestLateWriteKeepsStartOffset(t *testing.T) {
 		c.take("b", 0, "3")
 	})
 }
+
+func TestClaimOutlastsItsSettingWithoutACoordinator(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		o := onceShortSession()
+		o.Properties["request.timeout.ms"] = "2000"
+		c := startOnce(t, onceOptions{Options: o, spread: true, version: 6, jobs: 10})
+		c.take("a", 0, "0-4")
+		x := c.begin("0-4")
+		c.Must(x.claim())
+		c.Must(c.AlterGroup(onceGroup, onceSetting, ""))
+		c.Must(c.Cut(onceLeader, onceGroupCoordinator))
+		x.end(true)
+		x.awaitMarkers()
+		c.Must(c.Cut(onceStandby, onceGroupCoordinator))
+		c.Kill(onceLeader)
+		c.awaitFailover(onceLeader)
+		for range 15 { // longer than all attempts of one load
+			if got, _ := c.fetch("b", 0, 10, time.Second); len(got) > 0 {
+				t.Fatalf("a member got %v, but a transaction has accepted 0-4", got)
+			}
+			time.Sleep(7 * time.Second)
+		}
+		c.Must(c.Heal())
+		c.awaitStart(5)
+		c.take("b", 0, "5-9")
+	})
+}
