@@ -31,9 +31,9 @@ import (
 	"github.com/gregorbroker/gregor/storage/objects"
 )
 
-// Patience is the default time for which a backup or a restore waits for a leader or a transaction. It exceeds the time after which
+// DefaultWait is the default time for which a backup or a restore waits for a leader or a transaction. It exceeds the time after which
 // a coordinator aborts the transaction of a Java client that has died.
-const Patience = 75 * time.Second
+const DefaultWait = 75 * time.Second
 
 type flags struct {
 	client.Options
@@ -88,7 +88,7 @@ could not be read; the rest is then saved. The settings of brokers are not saved
 	f.Register(cmd)
 	fl := cmd.Flags()
 	fl.StringVar(&f.to, "to", "", "`folder` of the backup, or a URL such as s3://bucket/prefix; the brokers need no access to it")
-	fl.DurationVar(&f.wait, "wait", Patience, "how long to wait for a leader, a coordinator or the end of a transaction")
+	fl.DurationVar(&f.wait, "wait", DefaultWait, "how long to wait for a leader, a coordinator or the end of a transaction")
 	fl.BoolVar(&f.noSecrets, "no-secrets", false, "leave out the users' SCRAM credentials")
 	fl.BoolVar(&f.deep, "deep", false, "read what earlier runs have copied, and copy damaged partitions again")
 	fl.BoolVar(&f.execute, "execute", false, "write the backup")

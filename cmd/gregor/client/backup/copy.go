@@ -19,7 +19,7 @@ const (
 	progressInterval = 10 * time.Second
 )
 
-func (j *job) patience() time.Duration { return j.waits.Next(j.wait) }
+func (j *job) waitLimit() time.Duration { return j.waits.Next(j.wait) }
 
 // plan reads the ends of all logs before any is copied, so that they are close in time.
 func (j *job) plan(ctx context.Context) (copies []*partitionCopy) {
@@ -45,7 +45,7 @@ func (j *job) plan(ctx context.Context) (copies []*partitionCopy) {
 	tiered.InParallel(len(copies), func(i int) {
 		p := copies[i]
 		var err error
-		p.start, p.end, err = p.leaders.Range(ctx, p.key.Partition, j.patience())
+		p.start, p.end, err = p.leaders.Range(ctx, p.key.Partition, j.waitLimit())
 		p.fail(err)
 	})
 	copies = slices.DeleteFunc(copies, func(p *partitionCopy) bool { return p.stored.Lacks != "" })

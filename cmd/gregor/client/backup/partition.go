@@ -87,7 +87,7 @@ func (p *partitionCopy) copy(ctx context.Context, via *connections) error {
 		if !again && !errors.Is(err, kerr.OffsetOutOfRange) || attempt == maxAttempts {
 			return err
 		}
-		if p.start, p.end, err = p.leaders.Range(ctx, p.key.Partition, p.patience()); err != nil {
+		if p.start, p.end, err = p.leaders.Range(ctx, p.key.Partition, p.waitLimit()); err != nil {
 			return err
 		}
 		if p.start > p.at.End {
@@ -110,7 +110,7 @@ func (p *partitionCopy) rewindDiverged(ctx context.Context) (err error) {
 			continue
 		}
 		if _, known := ends[o.epoch]; !known {
-			if ends[o.epoch], err = p.leaders.endOfEpoch(ctx, p.key.Partition, p.patience(), o.epoch); err != nil {
+			if ends[o.epoch], err = p.leaders.endOfEpoch(ctx, p.key.Partition, p.waitLimit(), o.epoch); err != nil {
 				return err
 			}
 		}
@@ -148,7 +148,7 @@ func (p *partitionCopy) resume(ctx context.Context) error {
 	}
 	p.at.Start, p.at.Segments = p.start, nil
 	p.edit(func(s *Partition) { s.Start, s.Segments = p.start, kept })
-	same, err := p.leaders.HasEndOf(ctx, p.key.Partition, p.patience(), &p.at)
+	same, err := p.leaders.HasEndOf(ctx, p.key.Partition, p.waitLimit(), &p.at)
 	if err == nil && !same {
 		return errDiverged
 	}
@@ -163,7 +163,7 @@ func isCompacted(v batch.View, from int64) bool {
 // fetch reads at least one batch.
 func (p *partitionCopy) fetch(ctx context.Context, via *connections) error {
 	from, asked, told := p.at.End, time.Now(), false
-	return p.leaders.do(ctx, p.key.Partition, p.patience(), func(leader int32, at logread.Position) error {
+	return p.leaders.do(ctx, p.key.Partition, p.waitLimit(), func(leader int32, at logread.Position) error {
 		send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) { return via.send(ctx, leader, req) }
 		a := fetchOne(ctx, logread.Reader{Send: send, Committed: true, MaxBytes: fetchBytes}, at, from, p.at.LastEpoch)
 		for b, err := range a.Batches(0) {

@@ -70,9 +70,11 @@ func (r *fromBackup) note(format string, args ...any) {
 	r.notes = append(r.notes, command.Text(fmt.Sprintf(format, args...)))
 }
 
-func (r *fromBackup) patience() time.Duration { return r.waits.Next(backup.Patience) }
+func (r *fromBackup) waitLimit() time.Duration { return r.waits.Next(backup.DefaultWait) }
 
-func retry(ctx context.Context, f func() error) error { return logread.Retry(ctx, backup.Patience, f) }
+func retry(ctx context.Context, f func() error) error {
+	return logread.Retry(ctx, backup.DefaultWait, f)
+}
 
 func (f *flags) restoreBackup(cmd *cobra.Command, names []string, configs map[string]string) (err error) {
 	ctx, r := cmd.Context(), &fromBackup{flags: f, given: configs, whole: len(names) == 0}
@@ -176,7 +178,7 @@ func (r *fromBackup) noteOlderTopics() {
 func (r *fromBackup) eachTopic(ctx context.Context, result string, step func(context.Context, *Copied) error) {
 	tiered.InParallel(len(r.topics), func(i int) {
 		if t := r.topics[i]; t.Result == result {
-			err := logread.Retry(ctx, r.patience(), func() error { return step(ctx, t) })
+			err := logread.Retry(ctx, r.waitLimit(), func() error { return step(ctx, t) })
 			r.waits.Ended(err)
 			t.fail(err)
 		}

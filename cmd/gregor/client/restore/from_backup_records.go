@@ -47,7 +47,7 @@ func (r *fromBackup) findLeftOut(ctx context.Context, t *Copied, partition int, 
 		if s.End > end {
 			break
 		}
-		v, err := t.leaders.BatchAt(ctx, int32(partition), r.patience(), s.End-1)
+		v, err := t.leaders.BatchAt(ctx, int32(partition), r.waitLimit(), s.End-1)
 		switch {
 		case err != nil:
 			return err
@@ -69,8 +69,8 @@ func isLeftOut(v batch.View) bool {
 
 // copyPartition sends the batches after the partition's high watermark.
 func (r *fromBackup) copyPartition(ctx context.Context, t *Copied, partition int) (err error) {
-	p, w := &t.source.Partitions[partition], &logWriter{leaders: t.leaders, patience: r.patience, partition: int32(partition)}
-	if _, w.next, err = t.leaders.Range(ctx, w.partition, r.patience()); err != nil {
+	p, w := &t.source.Partitions[partition], &logWriter{leaders: t.leaders, waitLimit: r.waitLimit, partition: int32(partition)}
+	if _, w.next, err = t.leaders.Range(ctx, w.partition, r.waitLimit()); err != nil {
 		return err
 	}
 	if err := r.findLeftOut(ctx, t, partition, w.next); err != nil {
@@ -103,7 +103,7 @@ func (r *fromBackup) copyPartition(ctx context.Context, t *Copied, partition int
 // logWriter sends consecutive batches to a partition. The leader ignores those that it has, so any request may be repeated.
 type logWriter struct {
 	leaders   *backup.Leaders
-	patience  func() time.Duration
+	waitLimit func() time.Duration
 	partition int32
 	batches   []byte
 	next      int64 // after the batches
@@ -133,7 +133,7 @@ func (w *logWriter) flush(ctx context.Context) error {
 		return nil
 	}
 	defer func() { w.batches = w.batches[:0] }()
-	return w.leaders.Do(ctx, w.partition, w.patience(), func(leader *kgo.Broker, at logread.Position) error {
+	return w.leaders.Do(ctx, w.partition, w.waitLimit(), func(leader *kgo.Broker, at logread.Position) error {
 		req, p := kmsg.NewPtrProduceRequest(), kmsg.ProduceRequestTopicPartition{Partition: w.partition, Records: []byte{}}
 		p.UnknownTags.Set(extensions.RestoredBatchesTag, w.batches)
 		req.Acks, req.Topics = -1, []kmsg.ProduceRequestTopic{{Topic: at.Topic, TopicID: at.TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{p}}}
@@ -147,7 +147,7 @@ func (w *logWriter) flush(ctx context.Context) error {
 
 // deleteBefore removes the empty batches before the log start.
 func (w *logWriter) deleteBefore(ctx context.Context, start int64) error {
-	return w.leaders.Do(ctx, w.partition, w.patience(), func(leader *kgo.Broker, at logread.Position) error {
+	return w.leaders.Do(ctx, w.partition, w.waitLimit(), func(leader *kgo.Broker, at logread.Position) error {
 		req := kmsg.NewPtrDeleteRecordsRequest()
 		req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: at.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: w.partition, Offset: start}}}}
 		resp, err := req.RequestWith(ctx, leader)

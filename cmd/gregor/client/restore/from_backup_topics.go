@@ -153,13 +153,13 @@ func (r *fromBackup) compareExisting(ctx context.Context, t *Copied) error {
 		if p.Start == p.End {
 			continue
 		}
-		start, end, err := t.leaders.Range(ctx, int32(i), r.patience())
+		start, end, err := t.leaders.Range(ctx, int32(i), r.waitLimit())
 		if err != nil {
 			return err
 		}
 		same := start <= p.Start && end >= p.End
 		if same && t.leaders.ID == t.source.ID {
-			if same, err = t.leaders.HasEndOf(ctx, int32(i), r.patience(), &p); err != nil {
+			if same, err = t.leaders.HasEndOf(ctx, int32(i), r.waitLimit(), &p); err != nil {
 				return err
 			}
 		}
@@ -251,7 +251,7 @@ func (r *fromBackup) createTopic(ctx context.Context, t *Copied) error {
 // openTopic gives a topic its own settings, which admit producers.
 func (r *fromBackup) openTopic(ctx context.Context, t *Copied) error {
 	for i, p := range t.Partitions { // a partition with one replica may have lost its end in a power cut
-		if _, end, err := t.leaders.Range(ctx, int32(i), r.patience()); err != nil || end < p.End {
+		if _, end, err := t.leaders.Range(ctx, int32(i), r.waitLimit()); err != nil || end < p.End {
 			return cmp.Or(err, logread.Permanent(fmt.Errorf("partition %d ends at offset %d instead of %d", i, end, p.End)))
 		}
 	}
