@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"unicode/utf16"
@@ -18,14 +19,34 @@ const utf8Mark = "\xef\xbb\xbf"
 // ErrBrokenUTF16 means that a text begins with the byte order mark of UTF-16, but is not UTF-16.
 var ErrBrokenUTF16 = errors.New("the text begins as UTF-16, but has an incomplete character; save it as UTF-8")
 
-// ReadFile returns the text of a file as UTF-8, without a byte order mark, and with \n instead of \r\n.
-func ReadFile(path string) ([]byte, error) {
+// MaxSettingsBytes limits a file with settings or credentials. Usual files have a few KiB.
+const MaxSettingsBytes = 1 << 20
+
+// maxTextBytes has room for a list of several hundred thousand partitions.
+const maxTextBytes = 64 << 20
+
+// ReadBytes returns the unchanged content of a file of at most maxBytes. It checks the limit while it reads, because a
+// pipe or a device has no size, and may have no end.
+func ReadBytes(path string, maxBytes int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(NewReader(f))
+	raw, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
+	if int64(len(raw)) > maxBytes {
+		return nil, &os.PathError{Op: "read", Path: path, Err: fmt.Errorf("such a file has at most %d bytes; check that it is the right one", maxBytes)}
+	}
+	return raw, err
+}
+
+// ReadFile returns the text of a file of at most 64 MiB as UTF-8, without a byte order mark, and with \n instead of \r\n.
+func ReadFile(path string) ([]byte, error) {
+	raw, err := ReadBytes(path, maxTextBytes)
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(NewReader(bytes.NewReader(raw)))
 	if errors.Is(err, ErrBrokenUTF16) {
 		err = &os.PathError{Op: "read", Path: path, Err: err}
 	}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/config"
+
+	"github.com/gregorbroker/gregor/internal/textfile"
 )
 
 // Config has the settings of krb5.conf that gregor uses. The zero value has the defaults.
@@ -46,7 +48,7 @@ func (c *Config) readFile(path string, depth int) error {
 	if depth > maxIncludeDepth {
 		return fmt.Errorf("%s includes itself: remove the line", path)
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadBytes(path, textfile.MaxSettingsBytes)
 	if err != nil {
 		return err
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/gregorbroker/gregor/internal/textfile"
 )
 
-// maxFileSize is the maximum size of a properties file, in bytes. Usual files have a few KiB.
-const maxFileSize = 1 << 20
+// maxFileSize is the maximum size of a properties file, in bytes.
+const maxFileSize = textfile.MaxSettingsBytes
 
 // ReadFile reads a Java properties file in the same way as Kafka. The file is ISO-8859-1 text with \u
 // escapes. If a key occurs several times, its last value applies. Placeholders like ${…} are not
@@ -43,7 +43,7 @@ func readFile(path string, prepare func([]byte) []byte) (map[string]string, erro
 	if st.Size() > maxFileSize {
 		return nil, fmt.Errorf("%s has %d bytes: a properties file has at most %d", path, st.Size(), maxFileSize)
 	}
-	raw, err := os.ReadFile(path)
+	raw, err := textfile.ReadBytes(path, maxFileSize)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the configuration: %w", err)
 	}

@@ -3,10 +3,10 @@ package login
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
@@ -73,7 +73,7 @@ func readJAASFiles(system map[string]string) (map[string]jaasSection, error) {
 	}
 	all := map[string]jaasSection{}
 	for _, path := range paths {
-		raw, err := os.ReadFile(path)
+		raw, err := textfile.ReadBytes(path, textfile.MaxSettingsBytes)
 		if err != nil {
 			return nil, fmt.Errorf("the JAAS file: %w", err)
 		}

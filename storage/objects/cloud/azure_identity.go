@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"os"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 
+	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/storage/objects"
 )
 
@@ -75,7 +75,7 @@ func azureApplication(s *objects.Settings, options azcore.ClientOptions) (source
 		credential, err = azidentity.NewWorkloadIdentityCredential(&azidentity.WorkloadIdentityCredentialOptions{
 			ClientOptions: options, DisableInstanceDiscovery: true, TenantID: tenant, ClientID: id, TokenFilePath: value})
 	case "AZURE_CLIENT_CERTIFICATE_PATH":
-		file, err := os.ReadFile(value)
+		file, err := textfile.ReadBytes(value, textfile.MaxSettingsBytes)
 		if err != nil {
 			return source, nil, err
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -166,7 +165,7 @@ type tokenFile struct {
 }
 
 func (f tokenFile) GetToken() (string, error) {
-	token, err := os.ReadFile(f.path)
+	token, err := textfile.ReadBytes(f.path, textfile.MaxSettingsBytes)
 	return f.hidden.Add(strings.TrimSpace(string(token))), err
 }
 

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"crypto/x509"
 	"net/netip"
-	"os"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/storage/objects"
 )
 
@@ -76,7 +76,7 @@ func (s *amazon) readTrust(set *objects.Settings) {
 	trust := s.client.transport.TLSClientConfig
 	trust.InsecureSkipVerify = !set.Boolean("aws.certificate.check.enabled", true)
 	if name := set.Variable("AWS_CA_BUNDLE"); name != "" {
-		certificates, err := os.ReadFile(name)
+		certificates, err := textfile.ReadFile(name)
 		trust.RootCAs = x509.NewCertPool()
 		if err != nil {
 			set.Fail("AWS_CA_BUNDLE: %w: name a file with certificates in PEM", err)
