@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 
@@ -19,14 +20,23 @@ func newAuditCommand() *cobra.Command {
 		Long: `Finds lines of an audit log that were changed, removed or inserted. The files are
 verified together, also .gz files and copies that overlap. Prints the hash of the
 last line, and the entry with which the chain begins. Keep that hash elsewhere: it
-proves later that the end of the log was not cut off.`,
+proves later that the end of the log was not cut off.
+Bytes that no hash covers, such as an incomplete last line, are listed as "Not verified".`,
 		Example: "  gregor audit verify /var/log/gregor/audit.log\n  gregor audit verify /var/log/gregor/audit.log*",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := audit.VerifyFiles(args)
-			if err == nil {
-				printAuditSpan(cmd.OutOrStdout(), s)
+			var ignored []string
+			s, err := audit.VerifyFiles(args, func(name, part string) { ignored = append(ignored, name+": "+part) })
+			if err != nil {
+				return err
 			}
-			return err
+			printAuditSpan(cmd.OutOrStdout(), s)
+			for _, text := range ignored {
+				fmt.Fprintln(cmd.OutOrStdout(), "Not verified:", command.Text(text))
+			}
+			if s == (audit.Span{}) && len(ignored) > 0 {
+				return errors.New("no entry was found; name the files of an audit log, with their line ends unchanged")
+			}
+			return nil
 		},
 	})
 	cmd.AddCommand(newVerifyTopicCommand())

@@ -28,7 +28,7 @@ func addChanges(t *testing.T, a *Log, n int) {
 func wantChain(t *testing.T, pattern string, first, last int64) int {
 	t.Helper()
 	names, _ := filepath.Glob(pattern)
-	if s, err := VerifyFiles(names); err != nil || s.Before.Sequence+1 != first || s.End.Sequence != last {
+	if s, err := VerifyFiles(names, func(string, string) {}); err != nil || s.Before.Sequence+1 != first || s.End.Sequence != last {
 		t.Errorf("%q: %+v, %v; want the entries %d to %d", names, s, err, first, last)
 	}
 	return len(names)
@@ -91,7 +91,7 @@ func TestVerifyOverlappingCopies(t *testing.T) {
 	addChanges(t, other, 2)
 	for _, own := range []string{a.path + ".3", a.path + ".1"} {
 		for _, names := range [][]string{{own, other.path}, {other.path, own}} {
-			if _, err := VerifyFiles(names); !errors.Is(err, ErrBroken) {
+			if _, err := VerifyFiles(names, func(string, string) {}); !errors.Is(err, ErrBroken) {
 				t.Errorf("%q have different entries: %v", names, err)
 			}
 		}
@@ -109,7 +109,7 @@ func TestFilesBesideTheAuditLog(t *testing.T) {
 	if sent, err := a.readSent(a.chain); err != nil || sent.Sequence != 0 {
 		t.Errorf("sent: %+v, %v", sent, err)
 	}
-	if _, err := VerifyFiles([]string{a.path, a.path + sentSuffix, a.path + sentSuffix + ".tmp"}); err != nil {
+	if _, err := VerifyFiles([]string{a.path, a.path + sentSuffix, a.path + sentSuffix + ".tmp"}, func(string, string) {}); err != nil {
 		t.Error(err)
 	}
 }
@@ -141,7 +141,7 @@ func TestAuditLogCutInALine(t *testing.T) {
 	wantChain(t, a.path+".*", 1, 2)
 	wantChain(t, a.path, 4, 4)
 	names, _ := filepath.Glob(a.path + "*")
-	if _, err := VerifyFiles(names); !errors.Is(err, ErrBroken) {
+	if _, err := VerifyFiles(names, func(string, string) {}); !errors.Is(err, ErrBroken) {
 		t.Errorf("the missing entry is not found: %v", err)
 	}
 }

@@ -13,16 +13,32 @@ import (
 )
 
 // VerifyFiles verifies files that together have one chain. They may be given in any order, and may
-// overlap, as after logrotate's mode "copy".
-func VerifyFiles(names []string) (all Span, err error) {
+// overlap, as after logrotate's mode "copy". It calls `ignored` for each part of a file that no hash covers.
+func VerifyFiles(names []string, ignored func(name, part string)) (all Span, err error) {
 	if len(names) > 1 { // a pattern such as audit.log* also matches the files of the sender
-		names = slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(strings.TrimSuffix(name, ".tmp"), sentSuffix) })
+		names = slices.DeleteFunc(names, func(name string) bool {
+			isSenders := strings.HasSuffix(strings.TrimSuffix(name, ".tmp"), sentSuffix)
+			if isSenders {
+				ignored(name, "the whole file, in which a node records what it has sent to the topic")
+			}
+			return isSenders
+		})
 	}
 	spans := map[string]Span{}
 	for _, name := range names {
-		err := readFile(name, func(in *bufio.Reader) (err error) {
-			if spans[name], _, err = VerifySpan(in); err != nil {
+		err := readBytes(name, func(text io.Reader) error {
+			counted := &countingReader{in: text}
+			in := NewReader(counted)
+			zeros := counted.bytes - int64(in.Buffered())
+			span, length, err := VerifySpan(in)
+			if spans[name] = span; err != nil {
 				return fmt.Errorf("%s: %w", name, err)
+			}
+			if zeros > 0 {
+				ignored(name, fmt.Sprintf("the first %d bytes, which are zeros", zeros))
+			}
+			if rest := counted.bytes - zeros - length; rest > 0 {
+				ignored(name, fmt.Sprintf("the last %d bytes, which have no line end", rest))
 			}
 			return nil
 		})
@@ -79,6 +95,11 @@ func findEntry(name string, entry Chain, other string) error {
 
 // readFile calls read with the lines of a file, which logrotate may have compressed.
 func readFile(name string, read func(*bufio.Reader) error) error {
+	return readBytes(name, func(text io.Reader) error { return read(NewReader(text)) })
+}
+
+// readBytes is like readFile, but keeps the zeros at the beginning.
+func readBytes(name string, read func(io.Reader) error) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err
@@ -93,5 +114,16 @@ func readFile(name string, read func(*bufio.Reader) error) error {
 	case ".xz", ".zst", ".bz2", ".lz4", ".zip":
 		return fmt.Errorf("%s: only gzip is supported: decompress the file first", name)
 	}
-	return read(NewReader(text))
+	return read(text)
+}
+
+type countingReader struct {
+	in    io.Reader
+	bytes int64
+}
+
+func (r *countingReader) Read(p []byte) (int, error) {
+	n, err := r.in.Read(p)
+	r.bytes += int64(n)
+	return n, err
 }
