@@ -34,7 +34,7 @@ func newFormatCommand() *cobra.Command {
 		Example: `  gregor format -c server.properties -t $(gregor random-uuid) --standalone
   gregor format -c server.properties -t 5L6g3nShT-eMCtK--X86sw --initial-controllers 1@a:9093:<directory id>,2@b:9093:<directory id>`,
 		Args: command.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.OutOrStdout()) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.OutOrStdout(), command.DryRun(cmd)) },
 	}
 	fl := cmd.Flags()
 	fl.StringVarP(&f.config, "config", "c", "", "the node's server.properties (required)")
@@ -46,10 +46,10 @@ func newFormatCommand() *cobra.Command {
 	fl.BoolVarP(&f.standalone, "standalone", "s", false, "start a quorum of this controller alone")
 	fl.BoolVarP(&f.noInitial, "no-initial-controllers", "N", false, "join a dynamic quorum later")
 	fl.StringVarP(&f.initial, "initial-controllers", "I", "", "the quorum's first `voters`: id@host:port:directory-id, comma separated")
-	return cmd
+	return command.Acts(cmd)
 }
 
-func (f formatFlags) run(out io.Writer) error {
+func (f formatFlags) run(out io.Writer, dryRun bool) error {
 	if f.config == "" {
 		return command.Usage("name the configuration with -c FILE")
 	}
@@ -74,6 +74,7 @@ func (f formatFlags) run(out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	o.DryRun = dryRun
 	return format.Run(o, out)
 }
 

@@ -9,6 +9,35 @@ import (
 // helpTopics returns the texts of `gregor help TOPIC` that belong to no single command.
 func helpTopics() []*cobra.Command {
 	return []*cobra.Command{{
+		Use:   "changes",
+		Short: "Dry runs and questions",
+		Long: `Every command that changes something takes --dry-run and --execute.
+  --dry-run  shows what would change; the cluster may still refuse the real change,
+             for example for a missing permission
+  --execute  makes the change, and asks no question
+Without either, these commands only print their plan: backup, restore, cluster
+balance and drain, group reset, quorum recover, topic set-replicas and undelete.
+The others make the change. One that destroys something asks first, if you have
+typed it at a terminal. It does not ask in a script, unless the script gives it a
+terminal of its own (docker -t, ssh -t) or runs in a console of Windows.`,
+		Example: "  gregor topic delete orders --dry-run\n  gregor topic delete orders --execute",
+	}, {
+		Use:   "input",
+		Short: "Numbers and limits",
+		Long: `Numbers are decimal, also with leading zeros. Flags, 'config set' and --config take units:
+  times  500ms, 30s, 15min, 2h, 7d, "3 h 20 min"
+  sizes  800, 50MB, "1.5 GiB"; K is 1000, and Ki is 1024
+A command stops reading an input at its limit, also from a pipe:
+  a password                               4 KiB
+  properties, JAAS files, krb5.conf        1 MiB
+  JSON and CSV files of Kafka's scripts    64 MiB
+  a line of an audit log                   64 MiB
+  a line of produce                        the largest record, but at least 8 MiB
+  a line of produce --input json           six times that record; at most 128 MiB more
+The largest record is the topic's max.message.bytes. With compression, or if the user
+may not see that value, it is the client's max.request.size (100 MiB by default).`,
+		Example: "  gregor config set topic orders retention.ms=7d retention.bytes=1.5GiB",
+	}, {
 		Use:   "exit-codes",
 		Short: "Exit codes",
 		Long: `All commands end with one of these codes. The reason for 1 and 2 is on stderr.

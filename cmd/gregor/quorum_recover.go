@@ -49,7 +49,7 @@ Run it so on every node first, to find the newest copy.`,
 			if o.Config, err = s.load(); err != nil {
 				return err
 			}
-			o.Now = time.Now()
+			o.Now, o.Execute = time.Now(), !command.DryRun(cmd)
 			o.Ask = func(clusterID string, addresses []string) (views []format.QuorumView, err error) {
 				err = node.AskControllers(cmd.Context(), node.Options{Config: o.Config}, clusterID, addresses, func(got []format.QuorumView) bool {
 					views = got
@@ -66,6 +66,6 @@ Run it so on every node first, to find the newest copy.`,
 	fl.StringArrayVar(&o.From, "from", nil, "`folder` with meta.properties and __cluster_metadata-0 of another node, or a copy of them; may be given several times")
 	fl.StringArrayVar(&o.Adopt, "adopt", nil, "a broker's log `folder`: add its partitions if the metadata lacks them; may be given several times")
 	fl.BoolVar(&o.BrokersUpgraded, "brokers-upgraded", false, "the brokers that ran Apache Kafka will start with this version of gregor")
-	fl.BoolVar(&o.Execute, "execute", false, "replace the node's metadata log")
+	command.Previews(cmd, "replace the node's metadata log")
 	return cmd
 }

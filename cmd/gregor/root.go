@@ -84,5 +84,6 @@ to 9094, and their metrics are on the next three ports.`,
 	add("Examine files:", newDumpCommand(), newCheckCommand(), newAuditCommand())
 	root.AddCommand(helpTopics()...)
 	markUsageErrors(root)
+	command.ReadNumbersAsShown(root)
 	return root
 }

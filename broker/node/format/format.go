@@ -39,6 +39,7 @@ type Options struct {
 	Dirs            []string // all directories that get a meta.properties, including MetadataDir
 	MetadataDir     string
 	IgnoreFormatted bool // skip formatted directories instead of failing
+	DryRun          bool // only print the directories
 	Levels          Levels
 	Scram           []records.Record
 	Controller      bool // the node has the role controller
@@ -60,6 +61,10 @@ func Run(o Options, out io.Writer) error {
 		return err
 	}
 	for _, dir := range empty {
+		if o.DryRun {
+			fmt.Fprintf(out, "The %s %s would be formatted with metadata.version %s.\n", o.describe(dir), dir, o.Levels.MetadataVersion())
+			continue
+		}
 		fmt.Fprintf(out, "Formatting %s %s with metadata.version %s.\n", o.describe(dir), dir, o.Levels.MetadataVersion())
 		if err := o.formatDir(dir); err != nil {
 			return fmt.Errorf("cannot format %s: %w", dir, err)

@@ -32,10 +32,21 @@ func (o *Options) NameCluster(ctx context.Context, cmd *cobra.Command, cl *kgo.C
 	return nil
 }
 
-// Destructive is used with Show. It returns a function that calls NameCluster and then ask().
-func Destructive[T any](cmd *cobra.Command, o *Options, ask func(context.Context, *kgo.Client) ([]T, error)) func(context.Context, *kgo.Client) ([]T, error) {
+// Confirm names the cluster, and then asks the question at a terminal, unless it is empty. In a dry run it does nothing.
+func (o *Options) Confirm(ctx context.Context, cmd *cobra.Command, cl *kgo.Client, question string) error {
+	if command.DryRun(cmd) {
+		return nil
+	}
+	if err := o.NameCluster(ctx, cmd, cl); err != nil || question == "" {
+		return err
+	}
+	return command.Confirm(cmd, question)
+}
+
+// Destructive is used with Show. It returns a function that calls Confirm and then ask().
+func Destructive[T any](cmd *cobra.Command, o *Options, question string, ask func(context.Context, *kgo.Client) ([]T, error)) func(context.Context, *kgo.Client) ([]T, error) {
 	return func(ctx context.Context, cl *kgo.Client) ([]T, error) {
-		if err := o.NameCluster(ctx, cmd, cl); err != nil {
+		if err := o.Confirm(ctx, cmd, cl, question); err != nil {
 			return nil, err
 		}
 		return ask(ctx, cl)

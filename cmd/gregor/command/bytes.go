@@ -18,7 +18,7 @@ func Bytes(n int64) string {
 	return fmt.Sprintf("%.3g %s", size, units[0])
 }
 
-var bytesText = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([KMGT])(I?))?B?$`)
+var bytesText = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([KMGTPE])(I?))?B?$`)
 
 // ParseBytes parses a size such as 800, 50MB or 1.5GiB. K is 1000, and Ki is 1024. It refuses Mb, which means bits.
 func ParseBytes(text string) (int64, error) {
@@ -34,7 +34,7 @@ func ParseBytes(text string) (int64, error) {
 	if parts[3] != "" {
 		base = 1024
 	}
-	if n *= math.Pow(base, float64(strings.Index(" KMGT", parts[2]))); n >= math.MaxInt64 {
+	if n *= math.Pow(base, float64(strings.Index(" KMGTPE", parts[2]))); n >= math.MaxInt64 {
 		return 0, errors.New("the number is too large")
 	}
 	return int64(math.Round(n)), nil

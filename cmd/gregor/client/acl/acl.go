@@ -80,10 +80,39 @@ func add(ctx context.Context, cl kmsg.Requestor, entries []kmsg.CreateACLsReques
 		if err := config.NewError(r.ErrorCode, r.ErrorMessage); err != nil {
 			failed = append(failed, fmt.Errorf("%v: %w", c.Operation, err))
 		} else {
-			added = append(added, Entry{c.PermissionType.String(), c.Principal, c.Operation.String(), c.ResourceType.String(), c.ResourceName, c.ResourcePatternType.String(), c.Host})
+			added = append(added, entryOf(c))
 		}
 	}
 	return added, errors.Join(failed...)
+}
+
+func entryOf(c *kmsg.CreateACLsRequestCreation) Entry {
+	return Entry{c.PermissionType.String(), c.Principal, c.Operation.String(), c.ResourceType.String(), c.ResourceName, c.ResourcePatternType.String(), c.Host}
+}
+
+// planAdd returns what add would. CreateAcls cannot only validate, but DescribeAcls also fails without an authorizer.
+func planAdd(ctx context.Context, cl kmsg.Requestor, entries []kmsg.CreateACLsRequestCreation) (out []Entry, _ error) {
+	f := AnyEntry()
+	f.Principal = &entries[0].Principal
+	if _, err := List(ctx, cl, f); err != nil {
+		return nil, err
+	}
+	for i := range entries {
+		out = append(out, entryOf(&entries[i]))
+	}
+	return out, nil
+}
+
+// planRemove returns what Remove would.
+func planRemove(ctx context.Context, cl kmsg.Requestor, filters []Filter) (out []Entry, _ error) {
+	for _, f := range filters {
+		found, err := List(ctx, cl, f)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, slices.DeleteFunc(found, func(e Entry) bool { return slices.Contains(out, e) })...)
+	}
+	return out, nil
 }
 
 var errIncomplete = errors.New("the broker did not answer for all entries; check them with 'gregor acl list'")

@@ -122,15 +122,20 @@ func newAddCommand(o *client.Options, permission kmsg.ACLPermissionType, verb, s
 			if err != nil {
 				return err
 			}
-			ask := func(ctx context.Context, cl *kgo.Client) ([]Entry, error) { return add(ctx, cl, entries) }
-			if permission == kmsg.ACLPermissionTypeDeny {
-				ask = client.Destructive(cmd, o, ask)
+			ask := func(ctx context.Context, cl *kgo.Client) ([]Entry, error) {
+				if command.DryRun(cmd) {
+					return planAdd(ctx, cl, entries)
+				}
+				return add(ctx, cl, entries)
 			}
-			return client.Show(cmd, o, ask, printCount("added"))
+			if permission == kmsg.ACLPermissionTypeDeny {
+				ask = client.Destructive(cmd, o, "", ask)
+			}
+			return client.Show(cmd, o, ask, printCount(cmd, "added"))
 		},
 	}
 	r.register(cmd.Flags())
-	return cmd
+	return command.Acts(cmd)
 }
 
 func (r *resource) entries(permission kmsg.ACLPermissionType, principal string, operations []string) ([]kmsg.CreateACLsRequestCreation, error) {
@@ -186,17 +191,28 @@ func newRemoveCommand(o *client.Options) *cobra.Command {
 				}
 				filters = append(filters[:i], f)
 			}
-			ask := func(ctx context.Context, cl *kgo.Client) ([]Entry, error) { return Remove(ctx, cl, filters) }
-			return client.Show(cmd, o, client.Destructive(cmd, o, ask), printCount("removed"))
+			ask := func(ctx context.Context, cl *kgo.Client) ([]Entry, error) {
+				if command.DryRun(cmd) {
+					return planRemove(ctx, cl, filters)
+				}
+				return Remove(ctx, cl, filters)
+			}
+			question := fmt.Sprintf("Remove entries of %s for %s?", args[0], *f.ResourceName)
+			return client.Show(cmd, o, client.Destructive(cmd, o, question, ask), printCount(cmd, "removed"))
 		},
 	}
 	r.register(cmd.Flags())
 	cmd.Flags().StringVar(&permission, "permission", "any", "remove only the entries of this `kind`: allow or deny")
-	return cmd
+	return command.Acts(cmd)
 }
 
-func printCount(done string) func(io.Writer, []Entry) {
-	return func(t io.Writer, list []Entry) { fmt.Fprintln(t, client.Count(len(list), "entry", "entries"), done) }
+func printCount(cmd *cobra.Command, done string) func(io.Writer, []Entry) {
+	return func(t io.Writer, list []Entry) {
+		if command.DryRun(cmd) && len(list) > 0 {
+			printEntries(t, list)
+		}
+		fmt.Fprintln(t, client.Count(len(list), "entry", "entries"), command.Result(command.DryRun(cmd), done))
+	}
 }
 
 func printEntries(t io.Writer, list []Entry) {

@@ -91,11 +91,12 @@ could not be read; the rest is then saved. The settings of brokers are not saved
 	fl.DurationVar(&f.wait, "wait", DefaultWait, "how long to wait for a leader, a coordinator or the end of a transaction")
 	fl.BoolVar(&f.noSecrets, "no-secrets", false, "leave out the users' SCRAM credentials")
 	fl.BoolVar(&f.deep, "deep", false, "read what earlier runs have copied, and copy damaged partitions again")
-	fl.BoolVar(&f.execute, "execute", false, "write the backup")
+	command.Previews(cmd, "write the backup")
 	return cmd
 }
 
 func (f *flags) start(cmd *cobra.Command, names []string) (err error) {
+	f.execute = !command.DryRun(cmd)
 	switch {
 	case f.to == "":
 		return command.Usage("name the place of the backup: --to FOLDER, or --to s3://bucket/prefix")

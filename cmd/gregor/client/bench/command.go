@@ -55,7 +55,7 @@ it. If the topic exists already, nothing is done.`,
 	fl.Int16Var(&f.replicas, "replicas", 0, "`number` of replicas (default: the broker's default.replication.factor)")
 	fl.StringVar(&f.acks, "acks", "all", "who must have a record: all, 1 (the leader) or 0")
 	fl.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
-	return cmd
+	return command.Acts(cmd)
 }
 
 func (f *flags) run(cmd *cobra.Command) error {
@@ -77,6 +77,9 @@ func (f *flags) run(cmd *cobra.Command) error {
 		return err
 	}
 	defer cl.Close()
+	if command.DryRun(cmd) {
+		return f.preview(cmd, cl)
+	}
 	results, err := f.measure(cmd.Context(), cl)
 	if err != nil {
 		return f.Error(err)
@@ -85,6 +88,18 @@ func (f *flags) run(cmd *cobra.Command) error {
 		return command.JSON(cmd.OutOrStdout(), results)
 	}
 	return command.Table(cmd.OutOrStdout(), func(t io.Writer) { printResults(t, results) })
+}
+
+// preview checks that the topic can be created. It has no results, so it prints no JSON.
+func (f *flags) preview(cmd *cobra.Command, cl *kgo.Client) error {
+	r, err := kadm.NewClient(cl).ValidateCreateTopics(cmd.Context(), f.partitions, cmp.Or(f.replicas, -1), nil, topicName)
+	if err = cmp.Or(err, r.Error()); err != nil {
+		return f.Error(fmt.Errorf("create the topic %s: %w", topicName, err))
+	}
+	if !f.JSON() {
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s of %s would be written, read and deleted\n", topicName, client.Count(f.records, "record", "records"), command.Bytes(int64(f.size)))
+	}
+	return err
 }
 
 // batchBytes returns the size of a batch that has room for one record and its header.

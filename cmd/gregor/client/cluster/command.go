@@ -52,7 +52,7 @@ type FeatureChange struct {
 }
 
 func newUpgradeCommand(o *client.Options) *cobra.Command {
-	var downgrade, dryRun bool
+	var downgrade bool
 	cmd := &cobra.Command{
 		Use: "set-feature FEATURE=LEVEL...", Short: "Change the levels of features", Args: command.Named("write what to change as FEATURE=LEVEL ('gregor cluster features' shows them)"),
 		Example: "  gregor cluster set-feature share.version=1 --dry-run -b broker:9092",
@@ -66,15 +66,13 @@ func newUpgradeCommand(o *client.Options) *cobra.Command {
 				}
 				levels[name] = int16(level)
 			}
-			how := Upgrade
+			how, dryRun := Upgrade, command.DryRun(cmd)
 			if downgrade {
 				how = SafeDowngrade
 			}
 			return o.Run(func(cl *kgo.Client) error {
-				if !dryRun { // many changes cannot be undone
-					if err := o.NameCluster(cmd.Context(), cmd, cl); err != nil {
-						return err
-					}
+				if err := o.Confirm(cmd.Context(), cmd, cl, "Set "+strings.Join(args, ", ")+"? Many levels cannot be lowered again."); err != nil {
+					return err
 				}
 				if err := UpdateFeatures(cmd.Context(), cl, levels, how, dryRun); err != nil {
 					return err
@@ -96,8 +94,7 @@ func newUpgradeCommand(o *client.Options) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&downgrade, "downgrade", false, "allow a lower level, if that loses no metadata")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only check whether the change is possible")
-	return cmd
+	return command.Acts(cmd)
 }
 
 func printBrokers(t io.Writer, list []Broker) {

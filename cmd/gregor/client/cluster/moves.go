@@ -54,9 +54,12 @@ The flags change only those throttles that gregor's commands have set.`,
 				return command.Usage("--throttle needs a rate, applies to all topics, and excludes --cancel and --clear-throttles")
 			}
 			c.topics, c.out = args, moves.NewReport(cmd, o)
+			if command.DryRun(cmd) {
+				return c.preview(cmd, o)
+			}
 			ask := c.run
 			if c.cancel {
-				ask = client.Destructive(cmd, o, ask)
+				ask = client.Destructive(cmd, o, "Cancel the moves, and discard what they have copied?", ask)
 			}
 			return client.Show(cmd, o, ask, printMoves)
 		},
@@ -65,7 +68,23 @@ The flags change only those throttles that gregor's commands have set.`,
 	cmd.Flags().BoolVar(&c.clear, "clear-throttles", false, "remove the throttles that a killed command has left, unless a move needs them")
 	cmd.Flags().Var(&c.rate, "throttle", "change the `rate` of the running moves, in bytes per second, such as 200MB")
 	cmd.Flags().Lookup("throttle").DefValue = ""
-	return cmd
+	return command.Acts(cmd)
+}
+
+// preview lists the moves, and says what the flags would do to them.
+func (c *movesCommand) preview(cmd *cobra.Command, o *client.Options) error {
+	listing := movesCommand{topics: c.topics, out: c.out}
+	return client.Show(cmd, o, listing.run, func(t io.Writer, list []Move) {
+		printMoves(t, list)
+		switch {
+		case c.cancel:
+			fmt.Fprintln(t, client.Count(len(list), "move", "moves"), "would be cancelled.")
+		case c.clear:
+			fmt.Fprintln(t, "The throttles of gregor's commands would be removed, unless a move needs them.")
+		case c.throttle:
+			fmt.Fprintf(t, "The throttles of gregor's commands would be set to %v/s.\n", &c.rate)
+		}
+	})
 }
 
 func (c *movesCommand) run(ctx context.Context, cl *kgo.Client) ([]Move, error) {

@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -34,23 +36,31 @@ func newUnregisterCommand(o *client.Options) *cobra.Command {
 						return err
 					}
 				}
+				if command.DryRun(cmd) {
+					return checkRegistered(ctx, cl, id)
+				}
 				return Unregister(ctx, cl, id)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "remove a broker that runs or has replicas; records that only it has become unreachable")
-	return cmd
+	return command.Acts(cmd)
 }
 
 func newUnregisterControllerCommand(o *client.Options) *cobra.Command {
-	return &cobra.Command{
+	return command.Acts(&cobra.Command{
 		Use: "unregister-controller CONTROLLER...", Short: "Remove a controller that has ended for good",
 		Args:    command.Named("name the controller: gregor cluster unregister-controller ID"),
 		Example: "  gregor cluster unregister-controller 4 -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return unregisterEach(cmd, o, args, "controller", func(ctx context.Context, cl *kgo.Client, id int32) error { return UnregisterController(ctx, cl, id) })
+			return unregisterEach(cmd, o, args, "controller", func(ctx context.Context, cl *kgo.Client, id int32) error {
+				if command.DryRun(cmd) {
+					return nil // brokers do not list the registered controllers
+				}
+				return UnregisterController(ctx, cl, id)
+			})
 		},
-	}
+	})
 }
 
 func unregisterEach(cmd *cobra.Command, o *client.Options, args []string, kind string, unregister func(context.Context, *kgo.Client, int32) error) error {
@@ -67,11 +77,25 @@ func unregisterEach(cmd *cobra.Command, o *client.Options, args []string, kind s
 		}
 		return Unregistered{ids[text], kind}, nil
 	})
-	return client.Show(cmd, o, client.Destructive(cmd, o, each), func(t io.Writer, list []Unregistered) {
+	question, result := fmt.Sprintf("Remove %s %s from the cluster?", kind, strings.Join(args, ", ")), "is no longer registered"
+	if command.DryRun(cmd) {
+		if result = "would be unregistered"; kind == "controller" {
+			result += ", if it is registered and the quorum allows it"
+		}
+	}
+	return client.Show(cmd, o, client.Destructive(cmd, o, question, each), func(t io.Writer, list []Unregistered) {
 		for _, u := range list {
-			fmt.Fprintf(t, "%s %d is no longer registered\n", u.Kind, u.ID)
+			fmt.Fprintf(t, "%s %d %s\n", u.Kind, u.ID, result)
 		}
 	})
+}
+
+func checkRegistered(ctx context.Context, cl *kgo.Client, id int32) error {
+	brokers, err := Brokers(ctx, cl)
+	if slices.ContainsFunc(brokers, func(b Broker) bool { return b.ID == id }) {
+		return nil
+	}
+	return cmp.Or(err, errors.New("it is not registered ('gregor cluster brokers' shows the brokers)"))
 }
 
 // checkRemovable returns an error if a broker runs or has replicas.

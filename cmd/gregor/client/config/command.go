@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -43,12 +44,12 @@ func Command() *cobra.Command {
   gregor config set topic orders retention.ms=86400000
   gregor config set broker log.cleaner.threads=2      # all brokers`,
 		show,
-		&cobra.Command{
+		command.Acts(&cobra.Command{
 			Use: "set KIND [NAME] KEY=VALUE...", Short: "Set configurations", Args: atLeast(2, "gregor config set KIND [NAME] KEY=VALUE..."),
-			Example: "  gregor config set topic orders retention.ms=86400000 cleanup.policy=delete -b broker:9092",
+			Example: "  gregor config set topic orders retention.ms=7d retention.bytes=1.5GiB -b broker:9092",
 			RunE:    func(cmd *cobra.Command, args []string) error { return set(cmd, &o, args) },
-		},
-		&cobra.Command{
+		}),
+		command.Acts(&cobra.Command{
 			Use: "unset KIND NAME KEY...", Short: "Remove configurations, so that the default counts; the name '' means all brokers", Args: atLeast(3, "gregor config unset KIND NAME KEY..."),
 			Example: "  gregor config unset topic orders retention.ms -b broker:9092",
 			RunE: func(cmd *cobra.Command, args []string) error {
@@ -58,7 +59,7 @@ func Command() *cobra.Command {
 				}
 				return change(cmd, &o, of, nil, args[2:])
 			},
-		})
+		}))
 	for _, sub := range cmd.Commands() {
 		sub.ValidArgs = slices.Sorted(maps.Keys(Kinds))
 	}
@@ -118,7 +119,9 @@ func set(cmd *cobra.Command, o *client.Options, args []string) error {
 		if !ok {
 			return command.Usage("%s: write KEY=VALUE", pair)
 		}
-		values[key] = value
+		if values[key], err = PlainValue(key, value); err != nil {
+			return command.AsUsage(err)
+		}
 	}
 	return change(cmd, o, of, values, nil)
 }
@@ -130,22 +133,29 @@ type Changed struct {
 	Result string `json:"result"` // set or unset
 }
 
-// change names the cluster, because a configuration such as retention.ms can delete records.
+// canDeleteRecords reports whether a new value of a key can make the brokers delete or give up records.
+var canDeleteRecords = regexp.MustCompile(`retention\.(ms|minutes|hours|bytes)$|cleanup\.policy$|delete\.on\.disable$|^remote\.storage\.enable$|^unclean\..*enable$|undelete\.ms$|share\.max\.age\.ms$`).MatchString
+
 func change(cmd *cobra.Command, o *client.Options, of Resource, set map[string]string, remove []string) error {
+	dryRun, question := command.DryRun(cmd), ""
+	isInternal := of.Kind == Kinds["topic"] && client.WarnOfInternalTopics(cmd, of.Name)
+	if keys := append(slices.Sorted(maps.Keys(set)), remove...); isInternal || slices.ContainsFunc(keys, canDeleteRecords) {
+		question = "Change " + strings.Join(keys, ", ") + "? That can delete records."
+	}
 	ask := func(ctx context.Context, cl *kgo.Client) (out []Changed, _ error) {
-		if err := Change(ctx, cl, of, set, remove); err != nil {
+		if err := Alter(ctx, cl, of, set, remove, dryRun); err != nil {
 			return nil, of.failed(err)
 		}
 		for _, key := range slices.Sorted(maps.Keys(set)) {
-			out = append(out, Changed{key, "set"})
+			out = append(out, Changed{key, command.Result(dryRun, "set")})
 		}
 		for _, key := range remove {
-			out = append(out, Changed{key, "unset"})
+			out = append(out, Changed{key, command.Result(dryRun, "unset")})
 		}
 		return out, nil
 	}
-	return client.Show(cmd, o, client.Destructive(cmd, o, ask), func(t io.Writer, list []Changed) {
-		fmt.Fprintln(t, client.Count(len(list), "configuration", "configurations"), "changed")
+	return client.Show(cmd, o, client.Destructive(cmd, o, question, ask), func(t io.Writer, list []Changed) {
+		fmt.Fprintln(t, client.Count(len(list), "configuration", "configurations"), command.Result(dryRun, "changed"))
 	})
 }
 

@@ -130,15 +130,16 @@ func own(of Resource, source kmsg.ConfigSource) bool {
 // Change sets and removes configurations of a resource. Other configurations of the resource remain
 // unchanged.
 func Change(ctx context.Context, cl kmsg.Requestor, of Resource, set map[string]string, remove []string) error {
-	return alter(ctx, cl, of, set, remove, false)
+	return Alter(ctx, cl, of, set, remove, false)
 }
 
 // Validate returns the error that Change would return, and changes nothing.
 func Validate(ctx context.Context, cl kmsg.Requestor, of Resource, set map[string]string) error {
-	return alter(ctx, cl, of, set, nil, true)
+	return Alter(ctx, cl, of, set, nil, true)
 }
 
-func alter(ctx context.Context, cl kmsg.Requestor, of Resource, set map[string]string, remove []string, validateOnly bool) error {
+// Alter is Change, unless validateOnly is set.
+func Alter(ctx context.Context, cl kmsg.Requestor, of Resource, set map[string]string, remove []string, validateOnly bool) error {
 	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: of.Kind, ResourceName: of.Name}
 	for _, key := range remove {
 		r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpDelete})

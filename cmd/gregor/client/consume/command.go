@@ -32,7 +32,8 @@ func Command() *cobra.Command {
 		Long: `consume prints the values of all records that exist now, and ends. With --follow it
 waits for more. If it cannot read a partition to its end, it prints the others, names
 the partition, and ends with exit code 1.
-With --group it begins at the offsets of a consumer group, and commits what it has printed.
+With --group it begins at the offsets of a consumer group, and commits what it has printed,
+unless --dry-run is given.
 With --group and --follow it joins the group, and shares the partitions with its members.
 With --share it reads as a member of a share group, and accepts each record after it has printed it.
 It ends when no record is available. With --count it locks no more records than it prints.`,
@@ -57,7 +58,7 @@ It ends when no record is available. With --count it locks no more records than 
 	fl.BoolVar(&f.committed, "committed", false, "leave out records of transactions that are open or were aborted")
 	fl.StringVarP(&f.keySeparator, "key-separator", "k", "", "print the key too, and this `text` between key and value")
 	fl.StringVar(&f.share, "share", "", "take the records from this share `group`, so that no other member gets them")
-	return cmd
+	return command.Acts(cmd)
 }
 
 // runShare reads as a member of a share group.
@@ -96,6 +97,8 @@ func (f *flags) run(cmd *cobra.Command, topics []string) error {
 	switch given := cmd.Flags().Changed; {
 	case f.timeout <= 0:
 		return command.Usage("--timeout %v: write a duration like 30s", f.timeout)
+	case command.DryRun(cmd) && (given("share") || f.group != "" && f.follow):
+		return command.Usage("a member changes its group, so --dry-run excludes --share, and --group with --follow")
 	case given("share"):
 		return f.runShare(cmd, topics)
 	case err != nil:
@@ -117,6 +120,7 @@ func (f *flags) run(cmd *cobra.Command, topics []string) error {
 			if r.offsets, err = f.loadGroup(ctx, cl); err != nil {
 				return err
 			}
+			r.offsets.dryRun = command.DryRun(cmd)
 		}
 		if !f.follow && !isTerminal(out) { // a bar would disturb the records on a terminal
 			r.bar = command.NewProgress(os.Stderr, "reading")

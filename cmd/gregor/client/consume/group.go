@@ -23,6 +23,7 @@ type groupOffsets struct {
 	name          string
 	timeout       time.Duration
 	committedOnly bool // the log may go on after its listed end, in an open transaction
+	dryRun        bool // nothing is committed
 	found         kadm.OffsetResponses
 	printed       kadm.Offsets // not committed yet
 	committedAt   time.Time
@@ -116,7 +117,7 @@ func (g *groupOffsets) commitIfDue(ctx context.Context, cl *kgo.Client) error {
 
 // commit commits the marks, also after a signal.
 func (g *groupOffsets) commit(ctx context.Context, cl *kgo.Client) error {
-	if g == nil || g.printed == nil {
+	if g == nil || g.printed == nil || g.dryRun {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), g.timeout)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -38,18 +39,23 @@ func newDeleteCommand(o *client.Options) *cobra.Command {
 		ValidArgsFunction: client.Complete(o, names),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			ask := func(ctx context.Context, cl *kgo.Client) ([]Deleted, error) {
-				return deleteGroups(ctx, cl, names, internal)
+				return deleteGroups(ctx, cl, names, internal, command.DryRun(cmd))
 			}
-			return client.Show(cmd, o, client.Destructive(cmd, o, ask), func(t io.Writer, list []Deleted) {
+			lost := "committed offsets"
+			if internal {
+				lost += " and internal topics"
+			}
+			question := fmt.Sprintf("Delete %s with all %s?", strings.Join(names, ", "), lost)
+			return client.Show(cmd, o, client.Destructive(cmd, o, question, ask), func(t io.Writer, list []Deleted) {
 				for _, d := range list {
 					fmt.Fprintf(t, "%s: %s\n", command.Text(d.Group), d.Result)
-					printTopics(t, d.InternalTopics, "deleted")
+					printTopics(t, d.InternalTopics, d.Result)
 				}
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&internal, "delete-internal-topics", false, internalTopicsHelp)
-	return cmd
+	return command.Acts(cmd)
 }
 
 func printTopics(t io.Writer, topics []string, done string) {
@@ -59,7 +65,7 @@ func printTopics(t io.Writer, topics []string, done string) {
 }
 
 // deleteGroups spares share groups, because their settings would remain. So it deletes only groups that are listed.
-func deleteGroups(ctx context.Context, cl *kgo.Client, names []string, internal bool) ([]Deleted, error) {
+func deleteGroups(ctx context.Context, cl *kgo.Client, names []string, internal, dryRun bool) ([]Deleted, error) {
 	listed, unlisted := List(ctx, cl)
 	isShare := map[string]bool{}
 	for _, g := range listed {
@@ -87,19 +93,26 @@ func deleteGroups(ctx context.Context, cl *kgo.Client, names []string, internal 
 		}
 		return true
 	})
-	deleteAll := deleteListed
+	d := deletion{listed, dryRun}
+	deleteAll := d.deleteListed
 	if internal && unlisted != nil {
 		return nil, unlisted // a group that is not listed may own one of the topics
 	} else if internal {
-		deleteAll = NamesOf(listed).deleteWithTopics
+		deleteAll = d.deleteWithTopics
 	}
 	out, err := deleteAll(ctx, cl, names)
 	return out, errors.Join(append(all, err)...)
 }
 
+// deletion is one run of gregor group delete.
+type deletion struct {
+	listed []Listed // all groups of the cluster
+	dryRun bool
+}
+
 // deleteWithTopics deletes streams groups, and then their internal topics. Only a group without members can be deleted,
 // so the topics are no longer in use.
-func (groups Names) deleteWithTopics(ctx context.Context, cl *kgo.Client, names []string) ([]Deleted, error) {
+func (d deletion) deleteWithTopics(ctx context.Context, cl *kgo.Client, names []string) ([]Deleted, error) {
 	var all []error
 	described := map[string]*StreamsGroup{}
 	names = slices.DeleteFunc(names, func(name string) bool {
@@ -110,18 +123,38 @@ func (groups Names) deleteWithTopics(ctx context.Context, cl *kgo.Client, names 
 		described[name], all = g, append(all, failed(name, err))
 		return err != nil
 	})
-	out, err := deleteListed(ctx, cl, names)
+	out, err := d.deleteListed(ctx, cl, names)
 	all = append(all, err)
+	groups := NamesOf(d.listed)
 	for i := range out {
 		own, doubtful := described[out[i].Group].InternalTopics(groups)
-		out[i].InternalTopics, err = DeleteTopics(ctx, cl, own)
-		all = append(all, err, keptError(out[i].Group, doubtful))
+		if out[i].InternalTopics = own; !d.dryRun {
+			out[i].InternalTopics, err = DeleteTopics(ctx, cl, own)
+			all = append(all, err)
+		}
+		all = append(all, keptError(out[i].Group, doubtful))
 	}
 	return out, errors.Join(all...)
 }
 
-func deleteListed(ctx context.Context, cl *kgo.Client, names []string) ([]Deleted, error) {
-	results, err := kadm.NewClient(cl).DeleteGroups(ctx, names...)
+// send returns the coordinators' answers. A dry run derives them from the states of the groups.
+func (d deletion) send(ctx context.Context, cl *kgo.Client, names []string) (kadm.DeleteGroupResponses, error) {
+	if !d.dryRun {
+		return kadm.NewClient(cl).DeleteGroups(ctx, names...)
+	}
+	results := kadm.DeleteGroupResponses{}
+	for _, g := range d.listed {
+		var r kadm.DeleteGroupResponse
+		if g.State != "Empty" && g.State != "" { // old brokers list no states
+			r.Err = kerr.NonEmptyGroup
+		}
+		results[g.Group] = r
+	}
+	return results, nil
+}
+
+func (d deletion) deleteListed(ctx context.Context, cl *kgo.Client, names []string) ([]Deleted, error) {
+	results, err := d.send(ctx, cl, names)
 	var out []Deleted
 	var all []error
 	for _, name := range names {
@@ -135,7 +168,7 @@ func deleteListed(ctx context.Context, cl *kgo.Client, names []string) ([]Delete
 		case r.Err != nil:
 			all = append(all, failed(name, r.Err))
 		default:
-			out = append(out, Deleted{Group: name, Result: "deleted"})
+			out = append(out, Deleted{Group: name, Result: command.Result(d.dryRun, "deleted")})
 		}
 	}
 	return out, errors.Join(all...)

@@ -48,17 +48,15 @@ without state, if its local state folders are deleted too.`,
 				return err
 			}
 			ask := func(ctx context.Context, cl *kgo.Client) ([]*Reset, error) { return f.run(ctx, cl, args[0], t) }
-			if f.execute {
-				ask = client.Destructive(cmd, o, ask)
-			}
-			return client.Show(cmd, o, ask, printResets)
+			f.execute = !command.DryRun(cmd)
+			return client.Show(cmd, o, client.Destructive(cmd, o, "", ask), printResets)
 		},
 	}
 	cmd.Flags().StringVar(&f.to, "to", "", "new `position`: "+offsets.PositionHelp)
 	cmd.Flags().Int64Var(&f.shift, "shift", 0, "`number` to add to the committed offsets, instead of --to; negative to read records again")
 	cmd.Flags().StringArrayVar(&f.exact, "offsets", nil, ExactOffsetsHelp)
 	cmd.Flags().Int32SliceVar(&f.partitions, "partition", nil, "`numbers` of the partitions of the named topics, comma separated (default: all)")
-	cmd.Flags().BoolVar(&f.execute, "execute", false, "commit the new offsets")
+	command.Previews(cmd, "commit the new offsets")
 	cmd.Flags().BoolVar(&f.internal, "delete-internal-topics", false, internalTopicsHelp)
 	return cmd
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strconv"
@@ -27,6 +28,7 @@ const cordonLimit = 30 * time.Second
 // cordoning is one run of gregor logdir cordon or uncordon.
 type cordoning struct {
 	cordons bool
+	dryRun  bool
 	broker  int32
 	dirs    []string // none: all
 }
@@ -44,16 +46,21 @@ func newCordonCommand(o *client.Options, cordons bool) *cobra.Command {
 			if !cmd.Flags().Changed("broker") {
 				return command.Usage("name the broker with --broker ('gregor logdir list' shows them)")
 			}
-			c.dirs = args
-			return client.Show(cmd, o, client.Destructive(cmd, o, c.run), printDirs)
+			c.dirs, c.dryRun = args, command.DryRun(cmd)
+			return client.Show(cmd, o, client.Destructive(cmd, o, "", c.run), func(t io.Writer, dirs []Dir) {
+				if printDirs(t, dirs); c.dryRun {
+					fmt.Fprintln(t, "This would be the new state. Nothing was changed.")
+				}
+			})
 		},
 	}
 	cmd.Flags().Int32Var(&c.broker, "broker", 0, "`id` of the broker")
-	return cmd
+	return command.Acts(cmd)
 }
 
 func (c *cordoning) run(ctx context.Context, cl *kgo.Client) ([]Dir, error) {
-	if _, err := Describe(ctx, cl, []int32{c.broker}, nil); err != nil {
+	dirs, err := Describe(ctx, cl, []int32{c.broker}, nil)
+	if err != nil {
 		return nil, err
 	}
 	of, key := config.Resource{Kind: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(int(c.broker))}, prop.CordonedLogDirs.Name()
@@ -72,14 +79,20 @@ func (c *cordoning) run(ctx context.Context, cl *kgo.Client) ([]Dir, error) {
 	switch {
 	case err != nil:
 	case len(cordoned) == 0 && !inFile:
-		err = config.Change(ctx, cl, of, nil, []string{key})
+		err = config.Alter(ctx, cl, of, nil, []string{key}, c.dryRun)
 	default:
-		err = config.Change(ctx, cl, of, map[string]string{key: strings.Join(cordoned, ",")}, nil)
+		err = config.Alter(ctx, cl, of, map[string]string{key: strings.Join(cordoned, ",")}, nil, c.dryRun)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return c.wait(ctx, cl, cordoned)
+	if !c.dryRun {
+		return c.wait(ctx, cl, cordoned)
+	}
+	for i, d := range dirs {
+		dirs[i].Cordoned = isAmong(cordoned, d.Path)
+	}
+	return dirs, nil
 }
 
 func split(list string) (out []string) {
@@ -96,6 +109,10 @@ func split(list string) (out []string) {
 func isEntry(entry, dir string) bool {
 	entry, dir = path.Clean(entry), path.Clean(dir)
 	return entry == "*" || entry == dir || !path.IsAbs(entry) && strings.HasSuffix(dir, "/"+entry)
+}
+
+func isAmong(entries []string, dir string) bool {
+	return slices.ContainsFunc(entries, func(entry string) bool { return isEntry(entry, dir) })
 }
 
 // newList returns the new value of cordoned.log.dirs, in the spelling of log.dirs.
@@ -129,7 +146,7 @@ func (c *cordoning) newList(all, cordoned []string) ([]string, error) {
 // wait returns the directories when the broker reports the new state for all that have not failed.
 func (c *cordoning) wait(ctx context.Context, cl *kgo.Client, cordoned []string) ([]Dir, error) {
 	differs := func(d Dir) bool {
-		return d.Err == nil && d.Cordoned != slices.ContainsFunc(cordoned, func(entry string) bool { return isEntry(entry, d.Path) })
+		return d.Err == nil && d.Cordoned != isAmong(cordoned, d.Path)
 	}
 	for end := time.Now().Add(cordonLimit); ; {
 		dirs, err := describeBroker(ctx, cl, c.broker, nil, nil)

@@ -31,7 +31,7 @@ type Moved struct {
 	From      string `json:"from"`
 	To        string `json:"to"`
 	Bytes     int64  `json:"bytes"`
-	Result    string `json:"result"` // moved, moving or unchanged
+	Result    string `json:"result"` // moved, moving, unchanged, or would be moved
 }
 
 // stallLimit is the time without progress after which the command no longer waits for its moves.
@@ -43,6 +43,7 @@ type move struct {
 	partitions []int32
 	broker     int32
 	noWait     bool
+	dryRun     bool
 }
 
 func newMoveCommand(o *client.Options) *cobra.Command {
@@ -57,7 +58,7 @@ to the present directory cancels it. replica.alter.log.dirs.io.max.bytes.per.sec
 			if len(args) != 1 || m.to == "" || !cmd.Flags().Changed("broker") {
 				return command.Usage("write gregor logdir move TOPIC --broker ID --to DIRECTORY ('gregor logdir list' shows them)")
 			}
-			m.topic = args[0]
+			m.topic, m.dryRun = args[0], command.DryRun(cmd)
 			return client.Show(cmd, o, m.run, printMoved)
 		},
 	}
@@ -65,7 +66,7 @@ to the present directory cancels it. replica.alter.log.dirs.io.max.bytes.per.sec
 	cmd.Flags().StringVar(&m.to, "to", "", "the new log `directory`")
 	cmd.Flags().Int32SliceVar(&m.partitions, "partition", nil, "`numbers` of the partitions, comma separated (default: all on the broker)")
 	cmd.Flags().BoolVar(&m.noWait, "no-wait", false, "return when the moves have begun")
-	return cmd
+	return command.Acts(cmd)
 }
 
 func (m *move) run(ctx context.Context, cl *kgo.Client) ([]Moved, error) {
@@ -77,8 +78,8 @@ func (m *move) run(ctx context.Context, cl *kgo.Client) ([]Moved, error) {
 		return nil, err
 	}
 	moves, all := m.plan(dirs)
-	if len(moves) == 0 {
-		return nil, errors.Join(all...)
+	if len(moves) == 0 || m.dryRun {
+		return moves, errors.Join(all...)
 	}
 	refusals, err := m.start(ctx, cl, moves)
 	if err != nil {
@@ -117,6 +118,8 @@ func (m *move) plan(dirs []Dir) (moves []Moved, failed []error) {
 			x := Moved{m.broker, m.topic, r.Partition, d.Path, m.to, r.Bytes, "moving"}
 			if d.Path == m.to {
 				x.Result = "unchanged"
+			} else if m.dryRun {
+				x.Result = "would be moved"
 			}
 			if !r.Future {
 				present[r.Partition] = x

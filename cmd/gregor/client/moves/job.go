@@ -115,7 +115,7 @@ type Flags struct {
 // Register adds the flags to a command.
 func (f *Flags) Register(cmd *cobra.Command) {
 	f.rate = DefaultRate
-	cmd.Flags().BoolVar(&f.execute, "execute", false, "run the plan; Ctrl-C cancels the moves that have not finished")
+	command.Previews(cmd, "run the plan; Ctrl-C cancels the moves that have not finished")
 	cmd.Flags().BoolVar(&f.partial, "partial", false, "with --execute, run the possible moves although other partitions cannot be moved")
 	cmd.Flags().BoolVar(&f.all, "all", false, "print every move of a long plan")
 	cmd.Flags().Var(&f.rate, "throttle", "most bytes per second that each broker sends, receives, and copies between its disks: a `rate` such as 200MB or 1GiB, or none")
@@ -125,6 +125,7 @@ func (f *Flags) Register(cmd *cobra.Command) {
 
 // Run prints the plan for a job and, with --execute, runs it.
 func (f *Flags) Run(cmd *cobra.Command, o *client.Options, job Job) error {
+	f.execute = !command.DryRun(cmd)
 	if f.perBroker < 1 || f.giveUpAfter < 0 {
 		return command.Usage("--moves-per-broker must be at least 1, and --give-up-after not negative")
 	}

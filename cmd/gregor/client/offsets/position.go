@@ -49,17 +49,12 @@ func ParseTime(text string) (time.Time, bool) {
 
 func parseTime(text string, now time.Time) (time.Time, bool) {
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil {
+		if t, err := time.Parse(layout, strings.Replace(strings.TrimSuffix(text, " UTC"), " ", "T", 1)); err == nil {
 			return t, true
 		}
 	}
-	if days, rest, ok := strings.Cut(text, "d"); ok {
-		n, err := strconv.ParseUint(days, 10, 16)
-		d, restErr := time.ParseDuration(cmp.Or(rest, "0"))
-		return now.Add(-time.Duration(n) * 24 * time.Hour).Add(-d), err == nil && restErr == nil && d >= 0
-	}
-	d, err := time.ParseDuration(text)
-	return now.Add(-d), err == nil && d > 0
+	d, err := command.ParseDuration(strings.TrimSuffix(text, " ago"))
+	return now.Add(-d), err == nil && (d > 0 || strings.Contains(text, "d")) // 0d is now
 }
 
 // Range is the offsets of a log, and the offset of a position. Only a position with an Offset can be outside the

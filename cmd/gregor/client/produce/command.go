@@ -24,6 +24,7 @@ import (
 type flags struct {
 	client.Options
 	file, keySeparator, null, acks, compression, input string
+	partitioner                                        string
 	headers                                            []string
 	partition                                          int32
 	timeout                                            time.Duration
@@ -38,12 +39,16 @@ func Command() *cobra.Command {
 		Long: `produce writes one record per line. The text may have a byte order mark, or be UTF-16.
 It names each line that it cannot write, writes the others, and then ends with exit code 1.
 A record may be as large as the topic allows, unless the client's properties have max.request.size.
+A line above 8 MiB is skipped as soon as it is too long for that.
+A key, and so its tombstone, must go to the partition that the topic's other producers choose:
+use --partitioner crc32 if they are built on librdkafka, as kcat and confluent-kafka are.
 With --key-separator or --input json it skips blank lines.
 --input json reads what 'gregor consume -o json' prints, and keeps keys, values, headers and
 timestamps, also binary ones and nulls.`,
 		Example: `  echo hello | gregor produce greetings -b broker:9092
   gregor produce users --file users.tsv --key-separator $'\t' --compression zstd
   echo hello | gregor produce greetings --partition 2 --header source=test
+  echo ann:NULL | gregor produce users --key-separator : --null NULL --partitioner crc32
   gregor consume orders -o json | gregor produce copy --input json --keep-partitions`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -62,11 +67,12 @@ timestamps, also binary ones and nulls.`,
 	fl.StringVar(&f.input, "input", "text", "`format` of the lines: text, or json as consume prints it")
 	fl.StringArrayVarP(&f.headers, "header", "H", nil, "`key=value`: a header for each record; may be given several times")
 	fl.Int32Var(&f.partition, "partition", 0, "write all records to the partition with this `number` (default: chosen by the key)")
+	fl.StringVar(&f.partitioner, "partitioner", "murmur2", "`hash` that chooses the partition of a key: "+partitionerHelp)
 	fl.BoolVar(&f.keepPartitions, "keep-partitions", false, "with --input json: write each record to the partition that its line names")
 	fl.StringVar(&f.acks, "acks", "all", "who must have a record: all, 1 (the leader) or 0")
 	fl.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	fl.DurationVar(&f.timeout, "timeout", 30*time.Second, "stop if a record is not acknowledged within this `duration`")
-	return cmd
+	return command.Acts(cmd)
 }
 
 // deliveryTimeout limits the time until a record is acknowledged, as delivery.timeout.ms does for Java's producer.
@@ -122,18 +128,23 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 	if p.partitions, err = countPartitions(cmd.Context(), cl, topic, p.partition); err != nil {
 		return f.Error(WithMissingACL(err, topic))
 	}
+	client.WarnOfInternalTopics(cmd, topic)
 	input := withProgress(in)
-	outcome := w.Run(cmd.Context(), cl, Input{Reader: input, Parse: p.parse})
+	outcome := w.Run(cmd.Context(), cl, Input{Reader: input, Parse: p.parse, isJSON: f.input == "json"})
 	input.bar.End()
 	written := outcome.Written
 	if err = outcome.asError(topic); err != nil {
 		err = f.Error(err)
 	}
 	if f.JSON() {
-		return errors.Join(err, command.JSON(cmd.OutOrStdout(), []map[string]any{{"topic": topic, "records": written}}))
+		result := map[string]any{"topic": topic, "records": written}
+		if settings.dryRun {
+			result["dryRun"] = true
+		}
+		return errors.Join(err, command.JSON(cmd.OutOrStdout(), []map[string]any{result}))
 	}
-	result := "written"
-	if f.acks == "0" {
+	result := command.Result(settings.dryRun, "written")
+	if f.acks == "0" && !settings.dryRun {
 		result = "sent; with --acks 0 no broker says whether it has taken them"
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s %s\n", topic, client.Count(written, "record", "records"), result)
@@ -150,6 +161,14 @@ const (
 
 func (f *flags) settings(cmd *cobra.Command, topic string) (Settings, error) {
 	s := Settings{Topic: topic, Acks: f.acks, Compression: f.compression, Limit: Limit{defaultRequestBytes, "max.request.size"}, Timeout: f.timeout, SignalGrace: 2 * time.Second}
+	hasher, known := hashers[f.partitioner]
+	switch {
+	case !known:
+		return s, command.Usage("--partitioner %q: write %s", f.partitioner, partitionerHelp)
+	case cmd.Flags().Changed("partitioner") && (f.keepPartitions || cmd.Flags().Changed("partition")):
+		return s, command.Usage("--partitioner excludes --partition and --keep-partitions")
+	}
+	s.hasher, s.dryRun = hasher, command.DryRun(cmd)
 	reported := 0
 	s.Report = func(line int, err error) {
 		if reported++; reported <= maxLineErrors {

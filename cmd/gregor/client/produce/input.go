@@ -9,6 +9,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
@@ -29,6 +30,9 @@ type Input struct {
 	Parse func(line string) (*kgo.Record, error)
 	// LikeJava reads as Kafka's console producer does: each CR ends a line, a bad line ends the input, and no bytes are refused.
 	LikeJava bool
+
+	isJSON bool
+	limit  func() Limit // of a line; it is called only for lines above freeLineBytes
 }
 
 // line is a line of the input that should become a record.
@@ -54,9 +58,18 @@ func (i Input) read(ctx context.Context, groups chan<- []line) (next int, _ erro
 		}
 		command.Notice("%v", errUnmarkedUTF16)
 	}
+	if i.LikeJava {
+		in = bufio.NewReaderSize(&lineFeedReader{in: in}, readBytes)
+	}
 	var group []line
 	for next = 1; ; {
-		text, err := in.ReadString('\n')
+		text, err := readLine(in, i.limit)
+		if errors.Is(err, kerr.MessageTooLarge) {
+			groups <- append(group, line{number: next, err: err}) // at once, because the line may have no end
+			if group, next, err = nil, next+1, skipLine(in); err == nil {
+				continue
+			}
+		}
 		if atEnd := errors.Is(err, io.EOF); err != nil && (!atEnd || text == "") {
 			if atEnd {
 				err = nil
@@ -64,7 +77,7 @@ func (i Input) read(ctx context.Context, groups chan<- []line) (next int, _ erro
 			return next, err
 		}
 		// In a text with LF, a single CR is a part of a value.
-		splitAtCR := i.LikeJava || next == 1 && err != nil && !strings.Contains(text, "\x00")
+		splitAtCR := next == 1 && err != nil && !strings.Contains(text, "\x00")
 		text = strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
 		for more := true; more; next++ {
 			first := text
@@ -81,9 +94,12 @@ func (i Input) read(ctx context.Context, groups chan<- []line) (next int, _ erro
 				group = append(group, line{number: next, record: r, size: recordSize(r)})
 			}
 		}
-		if bytes.IndexByte(buffered(in), '\n') < 0 {
+		if len(text) > readBytes || bytes.IndexByte(buffered(in), '\n') < 0 {
 			groups <- group
 			group = make([]line, 0, len(group))
+		}
+		for range min(len(text)/readBytes, readAhead) { // a long line takes the room of several groups, which bounds the memory
+			groups <- nil
 		}
 		if err != nil { // a terminal would wait for a second Ctrl+D
 			return next, nil

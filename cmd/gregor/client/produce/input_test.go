@@ -2,9 +2,13 @@ package produce
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 func TestLineEndsAndEncodings(t *testing.T) {
@@ -43,5 +47,26 @@ func TestAnEscapedTabGetsAHint(t *testing.T) {
 	p := &parser{flags: &flags{input: "text", keySeparator: `\t`}}
 	if _, err := p.parse("k\tv"); err == nil || !strings.Contains(err.Error(), `$'\t'`) {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+// A long line is reported before its end has arrived, and the next line keeps its number.
+func TestLongLineIsRefusedWhileItIsRead(t *testing.T) {
+	for _, likeJava := range []bool{false, true} {
+		r, w := io.Pipe()
+		p, groups := &parser{flags: &flags{input: "text"}}, make(chan []line, 10)
+		go func() {
+			defer close(groups)
+			_, _ = Input{Reader: r, Parse: p.parse, LikeJava: likeJava, limit: func() Limit { return Limit{Bytes: freeLineBytes} }}.read(t.Context(), groups)
+		}()
+		fmt.Fprint(w, strings.Repeat("x", freeLineBytes+4*readBytes))
+		if len(groups) != 1 || !errors.Is((<-groups)[0].err, kerr.MessageTooLarge) {
+			t.Fatal("the line is not refused")
+		}
+		fmt.Fprint(w, "x\r\nnext\n")
+		w.Close()
+		if got := <-groups; len(got) != 1 || got[0].number != 2 || string(got[0].record.Value) != "next" {
+			t.Errorf("after the long line: %+v", got)
+		}
 	}
 }

@@ -52,8 +52,8 @@ type result struct {
 	done atomic.Bool // err is set
 }
 
-func (s *sender) options() []kgo.Opt {
-	return []kgo.Opt{kgo.WithHooks(s), kgo.ManualFlushing(), kgo.ProducerLinger(0), kgo.RecordPartitioner(keepingPartitioner{}), kgo.MetadataMinAge(checkInterval),
+func (s *sender) options(hasher kgo.PartitionerHasher) []kgo.Opt {
+	return []kgo.Opt{kgo.WithHooks(s), kgo.ManualFlushing(), kgo.ProducerLinger(0), kgo.RecordPartitioner(keepingPartitioner{hasher: hasher}), kgo.MetadataMinAge(checkInterval),
 		kgo.BrokerMaxWriteBytes(maxRequestBytes), kgo.ProducerBatchMaxBytes(maxRequestBytes), // the size of a round limits the batches
 		kgo.RecordDeliveryTimeout(0)} // it counts from a record's timestamp, and so would refuse every copy of an old record
 }
@@ -170,26 +170,4 @@ func (s *sender) findCause(ctx context.Context, r *round, lines []line) string {
 		}
 	}
 	return ""
-}
-
-// keepingPartitioner is kgo's default partitioner, except that a record with a partition keeps it. A record that is
-// sent again thus cannot follow later lines in another partition.
-type keepingPartitioner struct{ kgo.TopicBackupPartitioner }
-
-// ForTopic implements kgo.Partitioner.
-func (keepingPartitioner) ForTopic(topic string) kgo.TopicPartitioner {
-	return keepingPartitioner{kgo.UniformBytesPartitioner(64<<10, true, true, nil).ForTopic(topic).(kgo.TopicBackupPartitioner)}
-}
-
-// RequiresConsistency implements kgo.TopicPartitioner.
-func (p keepingPartitioner) RequiresConsistency(r *kgo.Record) bool {
-	return r.Partition >= 0 || p.TopicBackupPartitioner.RequiresConsistency(r)
-}
-
-// PartitionByBackup implements kgo.TopicBackupPartitioner.
-func (p keepingPartitioner) PartitionByBackup(r *kgo.Record, n int, backup kgo.TopicBackupIter) int {
-	if r.Partition >= 0 {
-		return int(r.Partition)
-	}
-	return p.TopicBackupPartitioner.PartitionByBackup(r, n, backup)
 }

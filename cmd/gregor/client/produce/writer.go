@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,6 +32,9 @@ type Settings struct {
 	Sync                     bool          // send each record alone, and stop at the first error
 	// Report is called at once for each line that is bad or refused, because the input may have no end.
 	Report func(line int, err error)
+
+	hasher kgo.PartitionerHasher
+	dryRun bool // the lines are only checked
 }
 
 // Outcome says what has become of the lines.
@@ -59,7 +63,7 @@ func NewWriter(s Settings) (*Writer, []kgo.Opt, error) {
 	s.BatchBytes = min(cmp.Or(s.BatchBytes, maxRoundBytes), maxRoundBytes, s.Limit.Bytes)
 	w := &Writer{Settings: s, sender: sender{topic: s.Topic, timeout: s.Timeout}, roundBytes: s.BatchBytes}
 	options, err := Options(s.Acks, s.Compression)
-	return w, append(options, w.sender.options()...), err
+	return w, append(options, w.sender.options(s.hasher)...), err
 }
 
 // Run writes the lines of the input, in order within each partition.
@@ -70,9 +74,10 @@ func (w *Writer) Run(ctx context.Context, cl *kgo.Client, input Input) Outcome {
 	sending, stopSending := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stopSending(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.SignalGrace, func() { stopSending(context.Cause(ctx)) }) })()
-	if w.Acks == "0" { // no broker will say that it has refused a batch
+	if w.Acks == "0" || w.dryRun { // no broker will say that it has refused a batch
 		w.loadRules(ctx)
 	}
+	input.limit = sync.OnceValue(func() Limit { return w.lineLimit(reading, input.isJSON) })
 	var unread int
 	var readErr error
 	groups := make(chan []line, readAhead)
@@ -131,7 +136,9 @@ func (w *Writer) write(ctx context.Context, lines []line) (stopped error) {
 	for len(lines) > 0 && stopped == nil {
 		var refused []line
 		round, rest := w.takeRound(lines)
-		if len(round) > 0 {
+		if w.dryRun {
+			w.outcome.Written += len(round)
+		} else if len(round) > 0 {
 			refused, stopped = w.sendRound(ctx, round)
 		}
 		lines = lines[len(lines)-len(rest)-len(refused):]

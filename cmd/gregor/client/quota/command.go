@@ -23,7 +23,7 @@ func Command() *cobra.Command {
 			Use: "list", Short: "List quotas: all, or those that name a user, client id or address", Args: command.NoArgs,
 			Example: "  gregor quota list --user alice -b broker:9092 -o json",
 		}),
-		withEntity(&o, set, &cobra.Command{
+		withEntity(&o, set, command.Acts(&cobra.Command{
 			Use: "set KEY=VALUE...", Short: "Set quotas", Args: command.Named("write what to set: gregor quota set --user alice producer_byte_rate=10MiB"),
 			Long: `Sets quotas of a user, a client id, both together, or an address. A default applies to each one
 that has no quota of its own. Each broker enforces the whole quota. The keys:
@@ -35,11 +35,11 @@ that has no quota of its own. Each broker enforces the whole quota. The keys:
 			Example: `  gregor quota set --user alice producer_byte_rate=10MiB consumer_byte_rate=50MiB -b broker:9092
   gregor quota set --user alice --default-client-id request_percentage=50%
   gregor quota set --default-ip connection_creation_rate=20`,
-		}),
-		withEntity(&o, unset, &cobra.Command{
+		})),
+		withEntity(&o, unset, command.Acts(&cobra.Command{
 			Use: "unset [KEY...]", Short: "Remove the named quotas of a user, client id or address, or all of them",
 			Example: "  gregor quota unset --user alice producer_byte_rate -b broker:9092",
-		}))
+		})))
 	o.Register(cmd)
 	return cmd
 }
@@ -97,11 +97,11 @@ func set(cmd *cobra.Command, o *client.Options, e Entity, pairs []string) error 
 		quotas = append(quotas, q)
 	}
 	return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]Quota, error) {
-		if err := Alter(ctx, cl, e, quotas, nil); err != nil {
+		if err := alter(ctx, cl, e, quotas, nil, command.DryRun(cmd)); err != nil {
 			return nil, err
 		}
 		return quotas, nil
-	}, printChange("set"))
+	}, printChange(command.Result(command.DryRun(cmd), "set")))
 }
 
 func unset(cmd *cobra.Command, o *client.Options, e Entity, keys []string) error {
@@ -113,16 +113,16 @@ func unset(cmd *cobra.Command, o *client.Options, e Entity, keys []string) error
 	if keys = slices.Compact(slices.Sorted(slices.Values(keys))); len(keys) == 0 {
 		keys = e.Keys()
 	}
-	return client.Show(cmd, o, client.Destructive(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]Quota, error) {
+	return client.Show(cmd, o, client.Destructive(cmd, o, "", func(ctx context.Context, cl *kgo.Client) ([]Quota, error) {
 		before, err := Describe(ctx, cl, e, true)
 		if err == nil {
-			err = Alter(ctx, cl, e, nil, keys)
+			err = alter(ctx, cl, e, nil, keys, command.DryRun(cmd))
 		}
 		if err != nil {
 			return nil, err
 		}
 		return slices.DeleteFunc(before, func(q Quota) bool { return !slices.Contains(keys, q.Key) }), nil
-	}), printChange("removed"))
+	}), printChange(command.Result(command.DryRun(cmd), "removed")))
 }
 
 func printQuotas(t io.Writer, list []Quota) {

@@ -87,6 +87,10 @@ func Describe(ctx context.Context, cl *kgo.Client, e Entity, exact bool) (out []
 
 // Alter sets and removes quotas of an entity, all or none of them.
 func Alter(ctx context.Context, cl *kgo.Client, e Entity, set []Quota, remove []string) error {
+	return alter(ctx, cl, e, set, remove, false)
+}
+
+func alter(ctx context.Context, cl *kgo.Client, e Entity, set []Quota, remove []string, validateOnly bool) error {
 	var entry kmsg.AlterClientQuotasRequestEntry
 	for _, kind := range slices.Sorted(maps.Keys(e)) {
 		entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: e[kind]})
@@ -98,7 +102,7 @@ func Alter(ctx context.Context, cl *kgo.Client, e Entity, set []Quota, remove []
 		entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: key, Remove: true})
 	}
 	req := kmsg.NewPtrAlterClientQuotasRequest()
-	req.Entries = append(req.Entries, entry)
+	req.Entries, req.ValidateOnly = append(req.Entries, entry), validateOnly
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return err

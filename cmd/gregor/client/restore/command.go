@@ -15,11 +15,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -71,7 +71,7 @@ After an interruption, run the command again. A damaged segment is left out, wit
 	fl.Int32Var(&f.partitions, "partitions", 0, "`number` of partitions that each topic had (default: up to the last one with a segment)")
 	fl.Int16Var(&f.replicas, "replicas", 0, "`number` of replicas of each partition (default: as in the backup, or the broker's default.replication.factor)")
 	fl.StringArrayVar(&f.configs, "config", nil, "`key=value` to set for the topics; may be given several times")
-	fl.BoolVar(&f.execute, "execute", false, "restore the topics")
+	command.Previews(cmd, "restore the topics")
 	fl.BoolVar(&f.takeOver, "take-over", false, "restore although another cluster is seen to use the store")
 	fl.StringVar(&f.history, "history", "", "`older` or newer: the log to restore where the store has two of a partition")
 	fl.BoolVar(&f.deep, "deep", false, "verify every batch, and not only the sizes of the objects")
@@ -107,9 +107,9 @@ func (f *flags) check(cmd *cobra.Command, names []string) (map[string]string, er
 	}
 	configs := map[string]string{}
 	for _, c := range f.configs {
-		key, value, ok := strings.Cut(c, "=")
-		if configs[key] = value; !ok {
-			return nil, command.Usage("--config %s: write key=value", c)
+		key, value, err := config.ParsePair(c)
+		if configs[key] = value; err != nil {
+			return nil, command.Usage("--config %v", err)
 		}
 		if f.store != "" && key == prop.RemoteStorageEnable.Name() && !tiered.IsTiered(configs) {
 			return nil, command.Usage("--config %s: the records of a restored topic stay in remote storage", c)
@@ -120,6 +120,7 @@ func (f *flags) check(cmd *cobra.Command, names []string) (map[string]string, er
 }
 
 func (f *flags) run(cmd *cobra.Command, names []string) error {
+	f.execute = !command.DryRun(cmd)
 	configs, err := f.check(cmd, names)
 	if err != nil {
 		return err

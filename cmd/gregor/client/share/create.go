@@ -51,7 +51,6 @@ var settingFlags = map[string]string{
 
 func newCreateCommand(o *client.Options) *cobra.Command {
 	var from string
-	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "create GROUP TOPIC...", Short: "Create a queue, or change its settings",
 		Long: `Creates a share group that reads the topics, and stores its start offsets at once. The group
@@ -68,7 +67,7 @@ partitions that have no offset yet. Partitions that were added to a topic start 
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			c := creation{topics: slices.Compact(slices.Sorted(slices.Values(args[1:]))), dryRun: dryRun}
+			c := creation{topics: slices.Compact(slices.Sorted(slices.Values(args[1:]))), dryRun: command.DryRun(cmd)}
 			if c.from, err = parsePosition("from", from); err != nil {
 				return err
 			}
@@ -94,8 +93,7 @@ partitions that have no offset yet. Partitions that were added to a topic start 
 	f.String("isolation", "", "`level`: read_committed, or read_uncommitted to get aborted records too (default read_committed for a new group)")
 	f.String("dead-letter-topic", "", "`topic` for records that are rejected or given up; it is created and enabled if necessary")
 	f.Bool("copy-records", true, "copy key, value and headers into the dead letters")
-	f.BoolVar(&dryRun, "dry-run", false, "only check and show the settings and start offsets")
-	return cmd
+	return command.Acts(cmd)
 }
 
 // settingsOf returns the settings whose flags were given.

@@ -23,24 +23,28 @@ type Deleted struct {
 }
 
 func newDeleteCommand(o *client.Options) *cobra.Command {
-	return &cobra.Command{
+	return command.Acts(&cobra.Command{
 		Use: "delete GROUP...", Short: "Delete share groups with their progress and settings",
 		Long:    "Deletes share groups without members, with their progress and settings. Their topics and dead-letter topics remain.",
 		Example: "  gregor share delete senders -b broker:9092",
 		Args:    command.Named("name a share group: gregor share delete GROUP ('gregor share list' shows them)"),
 		RunE: func(cmd *cobra.Command, names []string) error {
-			return client.Show(cmd, o, client.Destructive(cmd, o, client.Each(names, named(deleteGroup))), func(t io.Writer, list []Deleted) {
+			each := client.Each(names, named(func(ctx context.Context, _ *kgo.Client, g *group) (Deleted, error) {
+				return deleteGroup(ctx, g, command.DryRun(cmd))
+			}))
+			question := "Delete " + strings.Join(names, ", ") + " with all progress and settings?"
+			return client.Show(cmd, o, client.Destructive(cmd, o, question, each), func(t io.Writer, list []Deleted) {
 				for _, d := range list {
 					fmt.Fprintf(t, "%s: %s\n", command.Text(d.Group), d.Result)
 				}
 			})
 		},
-	}
+	})
 }
 
 // deleteGroup removes the settings last, because a group that cannot be deleted still needs them. It also removes
 // the settings of a group that does not exist, so that an interrupted deletion can be repeated.
-func deleteGroup(ctx context.Context, _ *kgo.Client, g *group) (Deleted, error) {
+func deleteGroup(ctx context.Context, g *group, dryRun bool) (Deleted, error) {
 	own, err := g.settings(ctx)
 	if err != nil {
 		return Deleted{}, err
@@ -54,17 +58,20 @@ func deleteGroup(ctx context.Context, _ *kgo.Client, g *group) (Deleted, error) 
 	if !g.exists && len(keys) == 0 {
 		return Deleted{}, errNoGroup
 	}
-	if g.exists {
+	if dryRun && g.hasMembers {
+		return Deleted{}, errHasMembers
+	}
+	if g.exists && !dryRun {
 		if err := g.delete(ctx); err != nil {
 			return Deleted{}, err
 		}
 	}
-	if len(keys) > 0 {
+	if len(keys) > 0 && !dryRun {
 		if err := config.Change(ctx, g.coordinator, g.resource(), nil, keys); err != nil {
 			return Deleted{}, fmt.Errorf("the group is deleted, but not its settings (%w); remove the cause and repeat the command", err)
 		}
 	}
-	return Deleted{Group: g.name, Result: "deleted"}, nil
+	return Deleted{Group: g.name, Result: command.Result(dryRun, "deleted")}, nil
 }
 
 // IsSetting reports whether a key of a group's configuration applies to share groups.

@@ -1,13 +1,17 @@
 package share
 
 import (
+	"encoding/json"
 	"hash/maphash"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
 // letterHeaders is the prefix of the headers that say where a dead letter is from (KIP-1191).
@@ -83,8 +87,26 @@ func (f *letterFilter) selectsOrigin(l *letter) bool {
 		!written.Before(f.since) && (f.until.IsZero() || written.Before(f.until))
 }
 
+// selectsKey also accepts a key as 'gregor share jobs' shows it, and JSON that differs only in its escapes.
 func (f *letterFilter) selectsKey(r *kgo.Record) bool {
-	return f.key == nil || r.Key != nil && string(r.Key) == *f.key
+	if f.key == nil || r.Key == nil {
+		return f.key == nil
+	}
+	key := string(r.Key)
+	return key == *f.key || command.Text(key) == *f.key || json.Valid(r.Key) && withUniformEscapes(key) == withUniformEscapes(*f.key)
+}
+
+var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+
+// withUniformEscapes decodes each string of a JSON text, and encodes it again.
+func withUniformEscapes(text string) string {
+	return jsonString.ReplaceAllStringFunc(text, func(quoted string) string {
+		var decoded string
+		if json.Unmarshal([]byte(quoted), &decoded) != nil || strings.ContainsRune(decoded, '\ufffd') { // all invalid bytes would be equal
+			return quoted
+		}
+		return strconv.Quote(decoded)
+	})
 }
 
 // recentLimit is the number of letters after which a second letter of a record may not be recognised.

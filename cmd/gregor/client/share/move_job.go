@@ -3,8 +3,10 @@ package share
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -39,7 +41,7 @@ delivery. A member that has locked the job may still work on it.`)
 
 func newMoveCommand(o *client.Options, action, result, short, long string) *cobra.Command {
 	usage := command.Usage("name one job: gregor share %s GROUP TOPIC PARTITION OFFSET ('gregor share jobs GROUP' shows them)", action)
-	return &cobra.Command{
+	return command.Acts(&cobra.Command{
 		Use: action + " GROUP TOPIC PARTITION OFFSET", Short: short, Long: long,
 		Example: "  gregor share " + action + " billing orders 0 1742 -b broker:9092",
 		Args: func(_ *cobra.Command, args []string) error {
@@ -55,11 +57,18 @@ func newMoveCommand(o *client.Options, action, result, short, long string) *cobr
 				return usage
 			}
 			m := MovedJob{args[0], sharegroup.JobChange{Topic: args[1], Partition: int32(partition), Offset: ids.Offset(offset), Action: action}}
-			return client.Show(cmd, o, client.Destructive(cmd, o, client.Each(args[:1], named(m.run))), func(t io.Writer, _ []MovedJob) {
-				fmt.Fprintf(t, "%s: offset %d of %v is %s\n", command.Text(m.Group), m.Offset, topicPartition{m.Topic, m.Partition}, result)
+			run, is, question := m.run, "is", ""
+			if command.DryRun(cmd) {
+				run, is = m.find, "would be"
+			}
+			if action == sharegroup.SkipJob {
+				question = fmt.Sprintf("Give up offset %d of %v?", m.Offset, topicPartition{m.Topic, m.Partition})
+			}
+			return client.Show(cmd, o, client.Destructive(cmd, o, question, client.Each(args[:1], named(run))), func(t io.Writer, _ []MovedJob) {
+				fmt.Fprintf(t, "%s: offset %d of %v %s %s\n", command.Text(m.Group), m.Offset, topicPartition{m.Topic, m.Partition}, is, result)
 			})
 		},
-	}
+	})
 }
 
 // run first asks for jobs, which finds a leader that knows the request.
@@ -81,4 +90,16 @@ func (m MovedJob) run(ctx context.Context, cl *kgo.Client, g *group) (MovedJob, 
 		return m, err
 	}
 	return m, config.NewError(resp.ErrorCode, resp.ErrorMessage)
+}
+
+// find returns an error if the group certainly lacks the job.
+func (m MovedJob) find(ctx context.Context, cl *kgo.Client, g *group) (MovedJob, error) {
+	list, err := JobFilter{Topic: m.Topic, Partition: m.Partition, Limit: sharegroup.MaxJobs}.list(ctx, cl, g)
+	switch {
+	case err != nil:
+		return m, errors.New(err.Error()) // the result is not partial
+	case list.More == 0 && !slices.ContainsFunc(list.Jobs, func(j Job) bool { return j.Offset == m.Offset }):
+		return m, fmt.Errorf("it has no job at offset %d; 'gregor share jobs' shows them", m.Offset)
+	}
+	return m, nil
 }

@@ -83,20 +83,20 @@ A letter is unsendable if its record or its partition no longer exists, or if th
 			if cmd.Flags().Changed("key") {
 				r.filter.key = &key
 			}
+			r.dryRun = command.DryRun(cmd)
 			return o.Run(func(cl *kgo.Client) error { return r.run(cmd, o, cl, args[0]) })
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&r.dryRun, "dry-run", false, "only count the letters")
 	f.StringSliceVar(&r.filter.topics, "topic", nil, "only letters from these `topics`, comma separated (default: all that the group reads)")
 	f.Int32SliceVar(&r.filter.partitions, "partition", nil, "only letters from the partitions with these `numbers`, comma separated")
-	f.StringVar(&key, "key", "", "only records with this `key`")
+	f.StringVar(&key, "key", "", "only records with this `key`; in a JSON key, an escape such as \\u00fc equals its character")
 	f.StringVar(&since, "since", "", "only letters written from this `time` on: 2026-01-31T12:00:00Z, or a duration like 15m before now")
 	f.StringVar(&until, "until", "", "only letters written before this `time`")
 	f.Int64VarP(&r.count, "count", "n", 0, "send at most this `number` of letters")
 	f.BoolVar(&r.skipUnsendable, "skip-unsendable", false, "exit with 0 although letters are unsendable")
 	f.StringVar(&r.letterTopic, "dead-letter-topic", "", "`topic` with the letters (default: that of the group)")
-	return cmd
+	return command.Acts(cmd)
 }
 
 func timeFlag(name, text string, to *time.Time) error {

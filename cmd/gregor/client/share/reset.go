@@ -73,17 +73,14 @@ Dead letters that are not written yet are given up.`,
 			}
 			r.topics = slices.Compact(slices.Sorted(slices.Values(r.topics)))
 			ask := client.Each(args[:1], named(r.run))
-			if !r.dryRun {
-				ask = client.Destructive(cmd, o, ask)
-			}
-			return client.Show(cmd, o, ask, printResets)
+			r.dryRun = command.DryRun(cmd)
+			return client.Show(cmd, o, client.Destructive(cmd, o, "Discard the progress of "+args[0]+", and set new offsets?", ask), printResets)
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "new `position`: "+offsets.PositionHelp)
 	cmd.Flags().StringArrayVar(&exact, "offsets", nil, groups.ExactOffsetsHelp)
 	cmd.Flags().Int32SliceVar(&r.partitions, "partition", nil, "`numbers` of the partitions, comma separated (default: all)")
-	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only show the new offsets")
-	return cmd
+	return command.Acts(cmd)
 }
 
 func (r *resetting) run(ctx context.Context, cl *kgo.Client, g *group) (*Reset, error) {

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
@@ -24,7 +24,7 @@ func Command() *cobra.Command {
 	complete := client.Complete(&o, client.Topics)
 	cmd := command.Group("topic", "Show, create, change and delete topics",
 		`  gregor topic list -b broker:9092
-  gregor topic create orders --partitions 12 --replicas 3 --config retention.ms=86400000
+  gregor topic create orders --partitions 12 --replicas 3 --config retention.ms=7d
   gregor topic describe orders -o json | jq .partitions`,
 		newListCommand(&o),
 		&cobra.Command{
@@ -59,25 +59,32 @@ func newCreateCommand(o *client.Options, named cobra.PositionalArgs) *cobra.Comm
 			if err != nil {
 				return command.Usage("--config %v", err)
 			}
-			return eachTopic(cmd, o, args, created, func(ctx context.Context, cl *kgo.Client, name string) error {
-				r, err := kadm.NewClient(cl).CreateTopic(ctx, cmp.Or(partitions, -1), cmp.Or(replicas, -1), set, name) // -1 = the default
-				return Failed(err, r.ErrMessage)
+			return eachTopic(cmd, o, args, command.Result(command.DryRun(cmd), created), "", func(ctx context.Context, cl *kgo.Client, name string) error {
+				create := kadm.NewClient(cl).CreateTopics
+				if command.DryRun(cmd) {
+					create = kadm.NewClient(cl).ValidateCreateTopics
+				}
+				r, err := create(ctx, cmp.Or(partitions, -1), cmp.Or(replicas, -1), set, name) // -1 = the default
+				if _, answered := r[name]; !answered {
+					return cmp.Or(err, offsets.ErrNoAnswer)
+				}
+				return Failed(r[name].Err, r[name].ErrMessage)
 			})
 		},
 	}
 	cmd.Flags().Int32Var(&partitions, "partitions", 0, "`number` of partitions (default: the broker's num.partitions)")
 	cmd.Flags().Int16Var(&replicas, "replicas", 0, "`number` of replicas of each partition (default: the broker's default.replication.factor)")
 	cmd.Flags().StringArrayVar(&configs, "config", nil, "`key=value` to set for the topic; may be given several times")
-	return cmd
+	return command.Acts(cmd)
 }
 
-// ParseConfigs parses pairs such as retention.ms=1000.
+// ParseConfigs parses pairs such as retention.ms=7d.
 func ParseConfigs(pairs []string) (map[string]*string, error) {
 	set := map[string]*string{}
 	for _, c := range pairs {
-		key, value, ok := strings.Cut(c, "=")
-		if !ok {
-			return nil, fmt.Errorf("%s: write key=value", c)
+		key, value, err := config.ParsePair(c)
+		if err != nil {
+			return nil, err
 		}
 		set[key] = &value
 	}
@@ -95,8 +102,15 @@ func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobr
 			}
 			var grown []string
 			defer func() { warnOfOrderedGroups(cmd, o, grown) }()
-			return eachTopic(cmd, o, args, fmt.Sprintf("has %d partitions", to), func(ctx context.Context, cl *kgo.Client, name string) error {
-				r, err := kadm.NewClient(cl).UpdatePartitions(ctx, to, name)
+			update, has, question := (*kadm.Client).UpdatePartitions, "has", ""
+			if command.DryRun(cmd) {
+				update, has = (*kadm.Client).ValidateUpdatePartitions, "would have"
+			}
+			if client.WarnOfInternalTopics(cmd, args...) {
+				question = "Add partitions to an internal topic?"
+			}
+			return eachTopic(cmd, o, args, fmt.Sprintf("%s %d partitions", has, to), question, func(ctx context.Context, cl *kgo.Client, name string) error {
+				r, err := update(kadm.NewClient(cl), ctx, to, name)
 				if err != nil {
 					return err
 				}
@@ -111,16 +125,16 @@ func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobr
 		},
 	}
 	cmd.Flags().IntVar(&to, "to", 0, "`number` of partitions that the topic is to have")
-	return cmd
+	return command.Acts(cmd)
 }
 
 const created, deleted = "created", "deleted"
 
 // eachTopic changes topics one after another, and prints a line for each. It goes on after an error.
-func eachTopic(cmd *cobra.Command, o *client.Options, names []string, done string, change func(context.Context, *kgo.Client, string) error) error {
+func eachTopic(cmd *cobra.Command, o *client.Options, names []string, done, question string, change func(context.Context, *kgo.Client, string) error) error {
 	return o.Run(func(cl *kgo.Client) error {
-		if done == deleted {
-			if err := o.NameCluster(cmd.Context(), cmd, cl); err != nil {
+		if question != "" {
+			if err := o.Confirm(cmd.Context(), cmd, cl, question); err != nil {
 				return err
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,18 +39,27 @@ If several topics have or had the name, choose one with --id.`,
 			if cmd.Flags().Changed("id") && (id == "" || !purge || len(args) > 1) {
 				return command.Usage("--id chooses one topic to purge: gregor topic delete TOPIC --purge --id ID")
 			}
-			return eachTopic(cmd, o, args, deleted, func(ctx context.Context, cl *kgo.Client, name string) error {
-				if !purge {
-					r, err := kadm.NewClient(cl).DeleteTopic(ctx, name)
-					return Failed(err, r.ErrMessage)
+			client.WarnOfInternalTopics(cmd, args...)
+			dryRun, question := command.DryRun(cmd), "Delete "+strings.Join(args, ", ")+" with all records?"
+			if purge {
+				question += " With --purge this cannot be undone."
+			}
+			return eachTopic(cmd, o, args, command.Result(dryRun, deleted), question, func(ctx context.Context, cl *kgo.Client, name string) error {
+				switch {
+				case purge:
+					return purgeOne(ctx, cl, name, id, dryRun)
+				case dryRun:
+					found, err := offsets.Describe(ctx, cl, []string{name})
+					return cmp.Or(err, found.Err(name))
 				}
-				return purgeOne(ctx, cl, name, id)
+				r, err := kadm.NewClient(cl).DeleteTopic(ctx, name)
+				return Failed(err, r.ErrMessage)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&purge, "purge", false, "keep no records, so that the topic cannot return")
 	cmd.Flags().StringVar(&id, "id", "", "with --purge: `id` of the topic, if several have or had the name")
-	return cmd
+	return command.Acts(cmd)
 }
 
 // Purge deletes a topic so that it cannot return. No other topic may ever get its name, because the request can arrive twice.
@@ -79,7 +89,7 @@ type purgeTarget struct {
 
 // purgeOne purges the only topic that has or had a name, or the one with the id. Clients often create a deleted topic again at once,
 // so a guess, or a repeated request by name, could destroy the wrong one.
-func purgeOne(ctx context.Context, cl *kgo.Client, name, id string) error {
+func purgeOne(ctx context.Context, cl *kgo.Client, name, id string, dryRun bool) error {
 	var list []purgeTarget
 	var err error
 	for until := time.Now().Add(settleTime); ; time.Sleep(askAgainAfter) { // a broker may not know of a new topic yet
@@ -97,6 +107,8 @@ func purgeOne(ctx context.Context, cl *kgo.Client, name, id string) error {
 	case len(list) > 1:
 		return fmt.Errorf("%d topics have or had this name; choose one, such as --id %s (%s) or --id %s (%s): see 'gregor topic list --deleted'",
 			len(list), list[0].id, list[0].state, list[1].id, list[1].state)
+	case dryRun:
+		return nil
 	case list[0].id.IsZero(): // before Kafka 2.8
 		return Purge(ctx, cl, name)
 	}

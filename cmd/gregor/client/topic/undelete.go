@@ -30,7 +30,7 @@ const returnTimeout = 2 * time.Minute
 
 func newUndeleteCommand(o *client.Options) *cobra.Command {
 	var choice UndeleteOptions
-	var execute, acceptLoss bool
+	var acceptLoss bool
 	cmd := &cobra.Command{
 		Use: "undelete TOPIC", Short: "Bring back a deleted topic with its records and settings",
 		Long: `Print from which brokers a deleted topic can return, and what may be lost. With
@@ -45,6 +45,7 @@ where they were. The offsets of consumer groups do not return.`,
 			if len(args) != 1 || args[0] == "" {
 				return command.Usage("name one topic: gregor topic undelete TOPIC ('gregor topic list --deleted' shows them)")
 			}
+			execute := !command.DryRun(cmd)
 			return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) (list []*Undeletion, _ error) {
 				u, err := PlanUndelete(ctx, cl, args[0], choice)
 				if execute && err == nil && u.hasOpenTransaction() {
@@ -70,7 +71,7 @@ where they were. The offsets of consumer groups do not return.`,
 	cmd.Flags().StringVar(&choice.ID, "id", "", "`id` of the topic, if several deleted topics had the name")
 	cmd.Flags().StringVar(&choice.As, "as", "", "new `name` for the topic, if its own is taken")
 	cmd.Flags().BoolVar(&choice.Replace, "replace", false, "delete the topic that has taken the name, in the same step; it can return with --as")
-	cmd.Flags().BoolVar(&execute, "execute", false, "bring the topic back")
+	command.Previews(cmd, "bring the topic back")
 	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "go on although the plan shows that records may be lost")
 	return cmd
 }

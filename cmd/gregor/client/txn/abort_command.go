@@ -24,6 +24,7 @@ type Aborted struct {
 	Fenced     bool   `json:"fenced"`
 	State      string `json:"state,omitempty"`   // of an id that was left unchanged
 	Hanging    string `json:"hanging,omitempty"` // the partition, if the transaction was hanging
+	DryRun     bool   `json:"dryRun,omitempty"`  // the transaction is open, and would be aborted
 }
 
 func newAbortCommand(o *client.Options) *cobra.Command {
@@ -46,21 +47,21 @@ records are then aborted in these partitions, even if the transaction was commit
 				return command.Usage("--started-ms needs one transactional id, and the startedMs that 'gregor txn list -o json' shows for it")
 			}
 			ask := func(ctx context.Context, cl *kgo.Client) ([]Aborted, error) {
-				hanging, err1 := abortProducers(ctx, cl, producers)
-				open, err2 := abortIDs(ctx, cl, names, startedMs)
+				hanging, err1 := abortProducers(ctx, cl, producers, command.DryRun(cmd))
+				open, err2 := abortIDs(ctx, cl, names, startedMs, command.DryRun(cmd))
 				return append(hanging, open...), errors.Join(err1, err2)
 			}
-			return client.Show(cmd, o, client.Destructive(cmd, o, ask), printAborted)
+			return client.Show(cmd, o, client.Destructive(cmd, o, "Abort the transactions, and discard their records?", ask), printAborted)
 		},
 	}
 	cmd.Flags().Int64SliceVar(&producers, "hanging", nil, "`ids` of producers whose hanging transactions are aborted, comma separated")
 	cmd.Flags().Int64Var(&startedMs, "started-ms", 0, "abort only the transaction that began at this `time`, the startedMs of 'gregor txn list -o json', and no newer one")
-	return cmd
+	return command.Acts(cmd)
 }
 
 // abortIDs first checks that the transactional ids exist, because aborting an unknown id would create it.
 // startedMs is 0 if any transaction may be aborted.
-func abortIDs(ctx context.Context, cl *kgo.Client, names []string, startedMs int64) (out []Aborted, _ error) {
+func abortIDs(ctx context.Context, cl *kgo.Client, names []string, startedMs int64, dryRun bool) (out []Aborted, _ error) {
 	known, err := describeIDs(ctx, cl, names, false)
 	all := []error{err}
 	slices.SortFunc(known, compareTransactions)
@@ -74,6 +75,8 @@ func abortIDs(ctx context.Context, cl *kgo.Client, names []string, startedMs int
 		}
 		if t.State != "Ongoing" { // in the states Prepare…, the end is already decided
 			out = append(out, Aborted{ID: t.ID, ProducerID: t.ProducerID, State: t.State})
+		} else if dryRun {
+			out = append(out, Aborted{ID: t.ID, ProducerID: t.ProducerID, DryRun: true})
 		} else if aborted, err := Abort(ctx, cl, t.ID); err != nil {
 			all = append(all, failed(t.ID, err))
 			continue
@@ -104,7 +107,7 @@ func hangingProducers(ctx context.Context, cl *kgo.Client, known []Transaction) 
 // hintLimit is the longest time by which a broker that does not answer delays an abort.
 const hintLimit = 10 * time.Second
 
-func abortProducers(ctx context.Context, cl *kgo.Client, producers []int64) (out []Aborted, _ error) {
+func abortProducers(ctx context.Context, cl *kgo.Client, producers []int64, dryRun bool) (out []Aborted, _ error) {
 	if len(producers) == 0 {
 		return nil, nil
 	}
@@ -117,7 +120,9 @@ func abortProducers(ctx context.Context, cl *kgo.Client, producers []int64) (out
 				continue
 			}
 			found = true
-			if err := AbortHanging(ctx, cl, h); err != nil {
+			if dryRun {
+				out = append(out, Aborted{ID: h.ID, ProducerID: id, Hanging: h.TopicPartition.String(), DryRun: true})
+			} else if err := AbortHanging(ctx, cl, h); err != nil {
 				all = append(all, fmt.Errorf("producer %d: %w", id, offsets.Failed(h.TopicPartition, err)))
 			} else {
 				out = append(out, Aborted{ID: h.ID, ProducerID: id, Aborted: true, Hanging: h.TopicPartition.String()})
@@ -133,6 +138,10 @@ func abortProducers(ctx context.Context, cl *kgo.Client, producers []int64) (out
 func printAborted(t io.Writer, list []Aborted) {
 	for _, a := range list {
 		switch {
+		case a.DryRun && a.Hanging != "":
+			fmt.Fprintf(t, "producer %d: the hanging transaction in %s would be aborted\n", a.ProducerID, command.Text(a.Hanging))
+		case a.DryRun:
+			fmt.Fprintf(t, "%s: the transaction would be aborted, and its producer fenced\n", command.Text(a.ID))
 		case a.Hanging != "":
 			fmt.Fprintf(t, "producer %d: the hanging transaction in %s is aborted\n", a.ProducerID, command.Text(a.Hanging))
 		case a.Aborted:

@@ -36,17 +36,19 @@ func Command() *cobra.Command {
 		newPasswordCommand(&o, "create", "Create a user", "Creates a user. Only the salted password is sent to the cluster."),
 		newPasswordCommand(&o, "set-password", "Change the password of a user",
 			"Changes the password for all mechanisms of a user, and adds those of --mechanism.\nOpen connections continue until they must log in again."),
-		&cobra.Command{
+		command.Acts(&cobra.Command{
 			Use: "delete USER...", Short: "Delete users",
 			Long:    "Deletes the passwords of users. Their ACLs, quotas and delegation tokens remain, and open\nconnections continue until they must log in again.",
 			Example: "  gregor user delete alice -b broker:9092",
 			Args:    command.Named("name a user: gregor user delete USER ('gregor user list' shows them)"),
 			RunE: func(cmd *cobra.Command, names []string) error {
 				warnOfPrincipals(cmd.Context(), names)
-				ask := func(ctx context.Context, cl *kgo.Client) ([]User, error) { return remove(ctx, cl, names) }
-				return client.Show(cmd, &o, client.Destructive(cmd, &o, ask), printResults)
+				ask := func(ctx context.Context, cl *kgo.Client) ([]User, error) {
+					return remove(ctx, cl, names, command.DryRun(cmd))
+				}
+				return client.Show(cmd, &o, client.Destructive(cmd, &o, "Delete the passwords of "+strings.Join(names, ", ")+"?", ask), printResults)
 			},
-		})
+		}))
 	o.Register(cmd)
 	return cmd
 }
@@ -60,6 +62,7 @@ func warnOfPrincipals(ctx context.Context, names []string) {
 // passwordChange is one run of gregor user create or set-password.
 type passwordChange struct {
 	creates    bool
+	dryRun     bool
 	file       string
 	mechanisms []string
 	iterations int32 // 0 keeps those of an existing credential
@@ -85,8 +88,8 @@ func newPasswordCommand(o *client.Options, verb, short, long string) *cobra.Comm
 			ask := func(ctx context.Context, cl *kgo.Client) ([]User, error) {
 				return c.run(ctx, cl, args[0], cmd.InOrStdin(), cmd.ErrOrStderr())
 			}
-			if !c.creates {
-				ask = client.Destructive(cmd, o, ask)
+			if c.dryRun = command.DryRun(cmd); !c.creates {
+				ask = client.Destructive(cmd, o, "", ask)
 			}
 			return client.Show(cmd, o, ask, printResults)
 		},
@@ -95,7 +98,7 @@ func newPasswordCommand(o *client.Options, verb, short, long string) *cobra.Comm
 	f.StringVar(&c.file, "password-file", "", "`file` whose only line is the password")
 	f.StringSliceVar(&c.mechanisms, "mechanism", nil, "`names`: SCRAM-SHA-256 or SCRAM-SHA-512, comma separated (default: both for a new user)")
 	f.Int32Var(&c.iterations, "iterations", 0, fmt.Sprintf("`number` of hash iterations, %d to %d (default: as before, or %[1]d)", sasl.MinIterations, sasl.MaxIterations))
-	return cmd
+	return command.Acts(cmd)
 }
 
 func (c *passwordChange) checkFlags() error {
@@ -133,8 +136,11 @@ func (c *passwordChange) run(ctx context.Context, cl *kgo.Client, name string, i
 	for _, m := range slices.Sorted(maps.Keys(iterations)) {
 		u.Credentials = append(u.Credentials, Credential{m, cmp.Or(c.iterations, iterations[m])})
 	}
+	if u.Result = command.Result(c.dryRun, u.Result); c.dryRun && c.file == "" { // nobody should type a password that is not stored
+		return []User{u}, nil
+	}
 	password, err := readPassword(ctx, c.file, in, prompts)
-	if err == nil {
+	if err == nil && !c.dryRun {
 		err = store(ctx, cl, u, password)
 	}
 	if err != nil {

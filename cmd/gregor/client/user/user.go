@@ -88,13 +88,16 @@ func store(ctx context.Context, cl *kgo.Client, u User, password string) error {
 }
 
 // remove deletes users, with one request for each mechanism.
-func remove(ctx context.Context, cl *kgo.Client, names []string) (out []User, _ error) {
+func remove(ctx context.Context, cl *kgo.Client, names []string, dryRun bool) (out []User, _ error) {
 	users, err := Describe(ctx, cl, names...)
 	all, byMechanism, failures := []error{err}, map[string][]kadm.DeleteSCRAM{}, map[string]error{}
 	for _, u := range users {
 		for _, c := range u.Credentials {
 			byMechanism[c.Mechanism] = append(byMechanism[c.Mechanism], kadm.DeleteSCRAM{User: u.Name, Mechanism: mechanisms[c.Mechanism]})
 		}
+	}
+	if dryRun {
+		clear(byMechanism)
 	}
 	for mechanism, deletions := range byMechanism {
 		results, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, deletions, nil)
@@ -105,7 +108,7 @@ func remove(ctx context.Context, cl *kgo.Client, names []string) (out []User, _ 
 		}
 	}
 	for _, u := range users {
-		if u.Result = "deleted"; failures[u.Name] != nil {
+		if u.Result = command.Result(dryRun, "deleted"); failures[u.Name] != nil {
 			all = append(all, failed(u.Name, failures[u.Name]))
 		} else {
 			out = append(out, u)

@@ -1,0 +1,119 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+var (
+	durationPart  = regexp.MustCompile(`^(\d+\.?\d*|\.\d+) ?(\pL+) ?`)
+	groupedDays   = regexp.MustCompile(`^([1-9]\d{0,2}),(\d{3} d)`) // as the console shows them
+	durationWords = map[string]string{"day": "d", "days": "d", "hour": "h", "hours": "h", "min": "m", "minute": "m", "minutes": "m", "second": "s", "seconds": "s"}
+	errDuration   = errors.New("write a duration with a unit, such as 500ms, 30s, 15min, 2h or 7d, of at most 292 years")
+)
+
+// ParseDuration parses Go's durations, and those that the commands and the console show, such as 7d or "3 h 20 min".
+func ParseDuration(text string) (sum time.Duration, _ error) {
+	if d, err := time.ParseDuration(text); err == nil {
+		return d, nil
+	}
+	for rest := groupedDays.ReplaceAllString(strings.TrimSpace(text), "$1$2"); ; {
+		part := durationPart.FindStringSubmatch(rest)
+		if part == nil {
+			return 0, errDuration
+		}
+		unit, factor := cmp.Or(durationWords[part[2]], part[2]), time.Duration(1)
+		if unit == "d" {
+			unit, factor = "h", 24
+		}
+		d, err := time.ParseDuration(part[1] + unit)
+		if err != nil || d > (math.MaxInt64-sum)/factor {
+			return 0, errDuration
+		}
+		if sum, rest = sum+d*factor, rest[len(part[0]):]; rest == "" {
+			return sum, nil
+		}
+	}
+}
+
+// ReadNumbersAsShown changes the flags of a command and its subcommands. Numbers become decimal, where pflag reads 010
+// as 8. Durations are read by ParseDuration, and a number that the help calls `bytes` may have a unit.
+func ReadNumbersAsShown(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		ReadNumbersAsShown(sub)
+	}
+	cmd.Flags().VisitAll(convertFlag)
+	cmd.PersistentFlags().VisitAll(convertFlag)
+}
+
+func convertFlag(f *pflag.Flag) {
+	convert := decimal
+	switch kind := strings.TrimPrefix(f.Value.Type(), "u"); {
+	case kind == "duration":
+		convert = goDuration
+	case !strings.HasPrefix(kind, "int"):
+		return
+	case strings.HasSuffix(kind, "Slice"):
+		convert = decimals
+	case strings.Contains(f.Usage, "`bytes`"):
+		convert = byteCount
+	}
+	f.Value = convertedValue{f.Value, convert}
+	if f.DefValue == "0s" || f.DefValue == "[]" { // pflag's help omits these only for its own types
+		f.DefValue = ""
+	}
+}
+
+// convertedValue converts a text to the spelling that pflag expects.
+type convertedValue struct {
+	pflag.Value
+	convert func(string) (string, error)
+}
+
+// Set implements pflag.Value.
+func (v convertedValue) Set(text string) error {
+	text, err := v.convert(text)
+	if err == nil && v.Value.Set(text) != nil {
+		return errors.New("the number is out of range")
+	}
+	return err
+}
+
+var decimalText = regexp.MustCompile(`^([+-]?)[0_]*(\d+(?:_\d+)*)$`)
+
+func decimal(text string) (string, error) {
+	parts := decimalText.FindStringSubmatch(strings.TrimSpace(text))
+	if parts == nil {
+		return "", errors.New("write a whole decimal number, such as 1200")
+	}
+	return parts[1] + parts[2], nil
+}
+
+func decimals(text string) (_ string, err error) {
+	list := strings.Split(text, ",")
+	for i := 0; i < len(list) && err == nil; i++ {
+		list[i], err = decimal(list[i])
+	}
+	return strings.Join(list, ","), err
+}
+
+func byteCount(text string) (string, error) {
+	if number, err := decimal(text); err == nil {
+		return number, nil
+	}
+	n, err := ParseBytes(text)
+	return strconv.FormatInt(n, 10), err
+}
+
+func goDuration(text string) (string, error) {
+	d, err := ParseDuration(text)
+	return d.String(), err
+}
