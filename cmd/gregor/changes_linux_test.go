@@ -37,6 +37,7 @@ func TestDryRunsChangeNothing(t *testing.T) {
 			if c.line == "cluster moves --cancel" {
 				s.beginEndlessMove()
 			}
+			s.Must(s.WaitInSync(s.Ctx))
 			s.Await(func() error { // the last change may not be complete yet
 				out, changed, err := s.run(c.line+" --dry-run", "")
 				if changed != "" {
