@@ -167,10 +167,6 @@ func (b *Broker) newCoordinators(topics *forward.TopicCreator, producerIDs *forw
 	b.claims.Connect(b.groups, b.readers)
 }
 
-// rackAwareSelector is the only value of replica.selector.class that Kafka supports besides the
-// default. With it, consumers read from a follower in their rack.
-const rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
-
 func (b *Broker) newHandler(topics *forward.TopicCreator, producerIDs *forward.ProducerIDs) (*api.Server, error) {
 	o, v := b.o, b.o.Config
 	sessions := fetchsession.New(int(v.Int(prop.MaxIncrementalFetchSessionCacheSlots)), monotonicMs)
@@ -182,7 +178,7 @@ func (b *Broker) newHandler(topics *forward.TopicCreator, producerIDs *forward.P
 		Replicas: b.replicas, Tier: b.tier,
 		Sessions: sessions,
 		Fetch: api.FetchConfig{MaxBytes: v.Int(prop.FetchMaxBytes), Rack: v.String(prop.BrokerRack),
-			RackAware: v.String(prop.ReplicaSelectorClass) == rackAwareSelector},
+			RackAware: v.String(prop.ReplicaSelectorClass) == configs.RackAwareSelector},
 		ProducerIDs: producerIDs, Transactions: b.txns,
 		Cluster: &api.Cluster{ID: o.ClusterID, Image: b.Image, AsServed: b.replicas.AsServed, KRaftVersion: o.KRaftVersion, OtherHistory: o.OtherHistory},
 		Config:  b.config, CheckConfig: o.CheckConfig, Forward: o.Links.Requests,

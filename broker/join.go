@@ -15,7 +15,7 @@ func (b *Broker) newLifecycle() *lifecycle.Manager {
 	v := b.o.Config
 	o := lifecycle.Options{
 		Node: b.o.ID, ClusterID: b.o.ClusterID, Incarnation: b.o.Incarnation,
-		Endpoints: b.o.Endpoints, Features: image.SupportedFeatures(),
+		Endpoints: b.o.Endpoints, Features: image.RegisteredFeatures(v.String(prop.GregorACLGroupsClaim)),
 		PreviousEpoch:       b.o.Logs.PreviousBrokerEpoch(),
 		HeartbeatInterval:   ms(v.Int(prop.BrokerHeartbeatIntervalMs)),
 		SessionTimeout:      ms(v.Int(prop.BrokerSessionTimeoutMs)),

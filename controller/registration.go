@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,6 +39,7 @@ type registrar struct {
 	self        ids.NodeID
 	incarnation ids.UUID
 	endpoints   []image.Endpoint
+	groupsClaim string
 	active      ActiveClient
 	log         *zap.Logger
 
@@ -50,7 +53,7 @@ type registrar struct {
 
 func newRegistrar(o *Options) *registrar {
 	return &registrar{self: o.Raft.NodeID, incarnation: o.Incarnation, endpoints: o.Endpoints, active: o.Active, log: o.Raft.Logger,
-		wake: make(chan struct{}, 1), done: make(chan struct{})}
+		groupsClaim: o.Config.String(prop.GregorACLGroupsClaim), wake: make(chan struct{}, 1), done: make(chan struct{})}
 }
 
 func (r *registrar) start() {
@@ -133,7 +136,9 @@ func (r *registrar) register(ctx context.Context) bool {
 	defer cancel()
 	resp, err := r.active.Do(once, r.request())
 	if answer, ok := resp.(*kmsg.ControllerRegistrationResponse); err == nil && ok {
-		err = kerr.ErrorForCode(answer.ErrorCode)
+		if err = kerr.ErrorForCode(answer.ErrorCode); err != nil && answer.ErrorMessage != nil {
+			err = fmt.Errorf("%w %s", err, *answer.ErrorMessage)
+		}
 	}
 	if err != nil && ctx.Err() == nil {
 		r.log.Warn("Could not register this controller; trying again", zap.Error(err))
@@ -149,7 +154,7 @@ func (r *registrar) request() *kmsg.ControllerRegistrationRequest {
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Name, e.Host, e.Port, e.SecurityProtocol
 		req.Listeners = append(req.Listeners, l)
 	}
-	for _, f := range image.SupportedFeatures() {
+	for _, f := range image.RegisteredFeatures(r.groupsClaim) {
 		x := kmsg.NewControllerRegistrationRequestFeature()
 		x.Name, x.MinSupportedVersion, x.MaxSupportedVersion = f.Feature, f.Min, f.Max
 		req.Features = append(req.Features, x)

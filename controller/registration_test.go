@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/raftio"
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -55,7 +56,7 @@ func TestRegistersUntilAcknowledged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &askers{answers: []func(context.Context) (int16, error){
 			silence, code(kerr.UnknownServerError.Code), func(context.Context) (int16, error) { return 0, errors.New("no route") }, code(0), code(0)}}
-		r := newRegistrar(&Options{Raft: raftio.Options{NodeID: 7, Logger: zap.NewNop()}, Incarnation: ids.UUID{9}, Active: a,
+		r := newRegistrar(&Options{Config: new(configs.Values), Raft: raftio.Options{NodeID: 7, Logger: zap.NewNop()}, Incarnation: ids.UUID{9}, Active: a,
 			Endpoints: []image.Endpoint{{Name: "CONTROLLER", Host: "h", Port: 9, SecurityProtocol: 3}}})
 		img := image.Empty()
 		step := func(recs ...records.Record) {
@@ -123,7 +124,7 @@ func TestTwoProcessesWithOneIDTakeTurnsSlowly(t *testing.T) {
 				return 0, nil
 			}
 			a := &askers{answers: slices.Repeat([]func(context.Context) (int16, error){accept}, 100)}
-			r := newRegistrar(&Options{Raft: raftio.Options{NodeID: 7, Logger: zap.New(core)}, Incarnation: incarnation, Active: a})
+			r := newRegistrar(&Options{Config: new(configs.Values), Raft: raftio.Options{NodeID: 7, Logger: zap.New(core)}, Incarnation: incarnation, Active: a})
 			both = append(both, r)
 			r.start()
 		}

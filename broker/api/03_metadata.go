@@ -260,7 +260,7 @@ func (f *fullAnswers) answer(key fullKey, encode func(*fullAnswer)) *fullAnswer 
 	a.once.Do(func() {
 		encode(a)
 		f.mu.Lock()
-		f.size += len(a.before) + len(a.after) + 1000 // the key and the entry of the map
+		f.size += len(a.before) + len(a.after) + len(key.client.Principal.Groups) + 1000 // the key and the entry of the map
 		f.mu.Unlock()
 	})
 	return a

@@ -126,7 +126,7 @@ func routes(p Parts) []route {
 		{apikey.WriteTxnMarkers, newWriteTxnMarkers(p.Transactions)},
 		{apikey.TxnOffsetCommit, newTxnOffsetCommit(p.Transactions)},
 		{apikey.DescribeAcls, describeACLsHandler(p.Cluster, p.Authorizer)},
-		{apikey.CreateAcls, createACLsHandler(p.Forward)},
+		{apikey.CreateAcls, createACLsHandler(p.Forward, p.Config)},
 		{apikey.DeleteAcls, deleteACLsHandler(p.Forward)},
 		{apikey.DescribeConfigs, describeConfigsHandler(p.Cluster, p.Config, p.Node, p.Loggers)},
 		{apikey.AlterConfigs, alterConfigsHandler(p)},

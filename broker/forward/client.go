@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/records"
@@ -39,7 +40,8 @@ type Options struct {
 
 // Client sends requests to the active controller. It is safe for concurrent use.
 type Client struct {
-	o Options
+	o              Options
+	warnedOfGroups atomic.Bool
 
 	// dialLock is a channel that is used as a lock. It is held while a connection is opened, so that all
 	// waiting requests use this connection.

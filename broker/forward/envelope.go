@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 )
 
 // Origin is the client on whose behalf a request is forwarded.
@@ -103,6 +104,10 @@ func (c *Client) ForwardAs(ctx context.Context, from Origin, req kmsg.Request) (
 // request.
 var errVersion = errors.New("the controller does not support this version of the request")
 
+// ErrIgnoresGroups means that the controller has refused a principal with groups.
+var ErrIgnoresGroups = errors.New("the active controller is Apache Kafka or an older gregor, and would ignore the ACLs of groups: " +
+	"run this version of gregor on all nodes, or remove gregor.acl.groups.claim")
+
 func (c *Client) envelope(ctx context.Context, data []byte, from Origin) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.o.RequestTimeout)
 	defer cancel()
@@ -117,6 +122,11 @@ func (c *Client) envelope(ctx context.Context, data []byte, from Origin) ([]byte
 		return nil, errors.New("the controller answered with another message")
 	case r.ErrorCode == kerr.UnsupportedVersion.Code:
 		return nil, errVersion
+	case r.ErrorCode == kerr.PrincipalDeserializationFailure.Code && from.Principal.Groups != "":
+		if !c.warnedOfGroups.Swap(true) {
+			c.o.Logger.Error("Administrative requests of clients with groups fail", zap.Error(ErrIgnoresGroups))
+		}
+		return nil, ErrIgnoresGroups
 	case r.ErrorCode != 0:
 		return nil, kerr.ErrorForCode(r.ErrorCode)
 	}

@@ -51,7 +51,7 @@ type Options struct {
 	ClusterID   string
 	Incarnation ids.UUID // random; different in each process
 	Endpoints   []image.Endpoint
-	Features    []image.VersionRange // image.SupportedFeatures()
+	Features    []image.VersionRange // see image.RegisteredFeatures
 	Rack        *string
 	// Directories are the log directories that are online. CordonedDirs are the directories among them
 	// that get no new replicas after the start. SetCordoned changes CordonedDirs.

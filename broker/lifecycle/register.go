@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -92,6 +93,9 @@ func (m *Manager) tryRegister(ctx context.Context) (int64, error) {
 	r, ok := resp.(*kmsg.BrokerRegistrationResponse)
 	if !ok {
 		return 0, errors.New("the controller answered with another message")
+	}
+	if r.ErrorCode == kerr.UnsupportedVersion.Code { // the response has no message
+		return 0, fmt.Errorf("this broker lacks a feature of the cluster: give it the version and the gregor.acl.groups.claim of the other nodes: %w", kerr.UnsupportedVersion)
 	}
 	return r.BrokerEpoch, kerr.ErrorForCode(r.ErrorCode)
 }

@@ -196,8 +196,17 @@ func (n *Node) assembleBroker(incarnation ids.UUID) (err error) {
 	}
 	n.onEnd(func(how ending) error { return n.broker.Close(how.clean()) })
 	n.broker.Config().Subscribe(n.reloadSecurity) // before the listeners, because a new one needs its logins
+	n.broker.Config().Subscribe(n.warnOfReporters, prop.MetricReporters)
 	n.listeners = newBrokerListeners(n)
 	return nil
+}
+
+// warnOfReporters is for the only key with foreign classes that can change while the node runs.
+func (n *Node) warnOfReporters(v *configs.Values) {
+	key := prop.MetricReporters
+	if w := config.ClassWarning(key.Name(), configs.Format(v.List(key))); w != "" {
+		n.log.Warn(w)
+	}
 }
 
 // securityPublisher returns a publisher for a node that is only a controller. It applies the certificates and the

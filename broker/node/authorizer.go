@@ -12,7 +12,10 @@ import (
 
 // authorizer holds the access rules of the latest published image. The broker and the
 // controller of a process share it.
-type authorizer struct{ rules atomic.Pointer[authz.Rules] }
+type authorizer struct {
+	rules       atomic.Pointer[authz.Rules]
+	readsGroups bool
+}
 
 // newAuthorizer returns nil if no authorizer is configured. config.Load has checked the values.
 func newAuthorizer(v *configs.Values) (*authorizer, error) {
@@ -24,13 +27,13 @@ func newAuthorizer(v *configs.Values) (*authorizer, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &authorizer{}
+	a := &authorizer{readsGroups: v.String(prop.GregorACLGroupsClaim) != ""}
 	a.rules.Store(rules)
 	return a, nil
 }
 
 // publish applies a new metadata image. It is called before all other publishers. So when a client
 // gets the reply to a change of the rules, the new rules already apply.
-func (a *authorizer) publish(d *image.Delta, _ *image.Image) {
-	a.rules.Store(a.rules.Load().Apply(d.ACLs()))
+func (a *authorizer) publish(d *image.Delta, img *image.Image) {
+	a.rules.Store(a.rules.Load().Apply(d.ACLs()).WithGroups(a.readsGroups || img.Features.GroupsClaim() != ""))
 }

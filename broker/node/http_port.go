@@ -34,6 +34,8 @@ func (n *Node) newHTTPServer() (open func() error) {
 			return listenError(n.httpAddr, prop.GregorHTTPListener.Name(), err)
 		}
 		server = monitor.New(monitor.Options{Ready: n.Ready, InSync: n.InSync, Sources: n.sources(),
+			MetadataEnd: func() int64 { return int64(n.controller.QuorumMetrics().LogEnd.Offset) },
+			TLS:         n.certificates.httpPort, Token: string(n.cfg.Values.Secret(prop.GregorHTTPMetricsToken)),
 			Profiles: n.cfg.Values.Bool(prop.GregorHTTPPprofEnable), Logger: n.log})
 		n.log.Info("HTTP port", zap.Stringer("bound", l.Addr()))
 		go func() {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"slices"
 
 	"go.uber.org/zap"
@@ -50,6 +51,14 @@ func loadCertificates(cfg *config.Node, fsys vfs.FS, log *zap.Logger) (*certific
 		if out[name], err = certs.storesOf(protocols[name], tlsconfig.Options{Name: name, ClientOnly: true}); err != nil {
 			return nil, nil, err
 		}
+	}
+	if cfg.UsesHTTPS() {
+		// As beside SASL, only ssl.client.auth with the listener's prefix asks for certificates.
+		l, _, err := certs.load(tlsconfig.Options{Name: config.HTTPListener, SASL: true, NodeListeners: certs.nodeListeners})
+		if err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", prop.GregorHTTPSSLEnable, err)
+		}
+		certs.httpPort = l.Server
 	}
 	return certs, out, nil
 }

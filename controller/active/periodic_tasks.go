@@ -6,6 +6,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 )
@@ -61,7 +62,7 @@ type periodicTask struct {
 }
 
 // periodicTasks holds the periodic tasks of the active controller.
-type periodicTasks struct{ balance, elect, expireTokens, purge periodicTask }
+type periodicTasks struct{ balance, elect, expireTokens, purge, groups periodicTask }
 
 // scheduleTasks schedules the periodic tasks of a new active controller. The election for
 // partitions without a leader runs at once, because the previous controller may have failed
@@ -77,6 +78,26 @@ func (c *core) scheduleTasks(now int64) {
 	if len(c.pending.DeletedIDs()) > 0 {
 		c.tasks.purge.due = now
 	}
+	c.tasks.groups = periodicTask{name: "update-groups-feature", decide: c.updateGroupsFeature, due: noDeadline}
+	c.checkGroupsSoon(now)
+}
+
+// checkGroupsSoon schedules updateGroupsFeature, if ACLs name groups or have named them.
+func (c *core) checkGroupsSoon(now int64) {
+	if c.pending.ACLs.HasPrincipalType(principal.Group) || c.pending.Features.GroupsClaim() != "" {
+		c.tasks.groups.due = now
+	}
+}
+
+// groupsInterval is the time in ms between two warnings about a node that ignores the ACLs of groups.
+const groupsInterval = 60_000
+
+func (c *core) updateGroupsFeature(e *decide.Env) (decide.Decision, bool) {
+	d := decide.UpdateGroupsFeature(e)
+	if c.tasks.groups.every = 0; d.Warning != "" {
+		c.tasks.groups.every = groupsInterval
+	}
+	return d, false
 }
 
 // The time in ms between two looks at the deleted topics. The upper limit is for a system clock that jumps.
@@ -129,7 +150,7 @@ func (x *periodicTask) schedule(now int64) {
 // runTasks runs the tasks that are due and returns the time of the next run. If a task has not
 // finished its work, it is due again at once. Waiting requests are handled before the task continues.
 func (c *core) runTasks(now int64) (next int64) {
-	for _, x := range []*periodicTask{&c.tasks.balance, &c.tasks.elect, &c.tasks.expireTokens, &c.tasks.purge} {
+	for _, x := range []*periodicTask{&c.tasks.balance, &c.tasks.elect, &c.tasks.expireTokens, &c.tasks.purge, &c.tasks.groups} {
 		if x.due > now {
 			continue
 		}
@@ -146,7 +167,7 @@ func (c *core) runTasks(now int64) (next int64) {
 	if c.waiting.Partitions > 0 {
 		c.tasks.elect.due = min(c.tasks.elect.due, now+recoveryInterval)
 	}
-	return min(c.tasks.balance.due, c.tasks.elect.due, c.tasks.expireTokens.due, c.tasks.purge.due)
+	return min(c.tasks.balance.due, c.tasks.elect.due, c.tasks.expireTokens.due, c.tasks.purge.due, c.tasks.groups.due)
 }
 
 // noOp appends a NoOp record when nothing was appended for some time (KIP-835). From this record,

@@ -156,6 +156,9 @@ func (c *core) execute(d *decide.Decision, now int64) error {
 	if decide.MayAllowElections(d.Records) || c.sessions.HasNewLogEnds(d.Session) {
 		c.tasks.elect.due = now
 	}
+	if decide.MayChangeGroupsFeature(d.Records) {
+		c.checkGroupsSoon(now)
+	}
 	if decide.KeepsDeletedTopic(d.Records) {
 		c.tasks.purge.due = min(c.tasks.purge.due, now+minPurgeInterval)
 	}

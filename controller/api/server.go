@@ -31,6 +31,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -159,6 +160,9 @@ func (s *Server) Handle(c *conn.Call) {
 	}
 	r := &request{header: c.Header, body: body, listener: c.Listener, conn: c.Conn, image: s.parts.Active.Image, reply: c.Reply, refuse: c.Close}
 	r.client.Principal = c.Principal()
+	if claim := r.image().Features.GroupsClaim(); claim != "" && claim != s.parts.Node.Config.String(prop.GregorACLGroupsClaim) {
+		r.client.Principal.Groups = principal.UnknownGroups // a controller serves requests even if its registration is refused
+	}
 	r.client.Host, r.local = hostOf(c)
 	s.dispatch(r)
 }
@@ -177,7 +181,7 @@ func typed[R kmsg.Request](f func(*request, R)) handle {
 func command[R kmsg.Request](a Active, f func(*decide.Env, R) (decide.Decision, error)) handle {
 	return typed(func(r *request, body R) {
 		a.Do(func(e *decide.Env) (decide.Decision, error) {
-			e.Forwarded = r.forwarded
+			e.Forwarded, e.MayRestore = r.forwarded, r.allowsRestore
 			return r.decideAndRecord(e, func() (decide.Decision, error) { return f(e, body) })
 		}, timeoutOf(body), r.answer)
 	})

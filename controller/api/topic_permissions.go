@@ -129,6 +129,11 @@ func (r *request) allowsDelete(topic string) bool {
 		r.rules.Allows(&r.client, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeCluster, authz.ClusterName)
 }
 
+// allowsRestore logs nothing, so a decision may call it.
+func (r *request) allowsRestore() bool {
+	return r.rules.Allows(&r.client, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, authz.ClusterName)
+}
+
 // deniesDelete reports whether a topic is not deleted because the client lacks a permission. If the
 // client may describe the topic and the topic does not exist, deniesDelete returns false. Then
 // decide.DeleteTopics returns the error for an unknown topic, also if the topic is being created.

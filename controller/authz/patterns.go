@@ -21,6 +21,8 @@ type pattern struct {
 	name string
 	// entries has the name of the principal as its key. The slices are read-only.
 	entries btree.Map[string, []entry]
+	// groups is like entries, for the principals that are groups.
+	groups btree.Map[string, []entry]
 }
 
 // entry is an access control entry, prepared for comparisons.
@@ -38,8 +40,9 @@ type entry struct {
 // verdict collects the entries that apply to one request.
 type verdict struct {
 	client *Client
-	bit    int32 // the bit of the requested operation
-	found  bool  // a pattern matches the resource
+	groups principal.Groups // see Rules.groupsOf
+	bit    int32            // the bit of the requested operation
+	found  bool             // a pattern matches the resource
 	denied bool
 	by     *image.ACL // the entry that denies the operation; if there is none, an entry that allows it
 }
@@ -48,15 +51,45 @@ type verdict struct {
 // operation.
 func (v *verdict) add(p *pattern) bool {
 	v.found = true
-	return v.addOf(p, &everyone) || v.addOf(p, &v.client.Principal)
+	return v.addOf(p, &everyone) || v.addOf(p, &v.client.Principal) || p.groups.Len() > 0 && v.addGroups(p)
+}
+
+// addGroups collects the entries that the pattern has for the client's groups. Group:* matches the members of any group.
+func (v *verdict) addGroups(p *pattern) bool {
+	if v.groups == principal.UnknownGroups {
+		p.groups.Scan(func(_ string, entries []entry) bool {
+			if trial := *v; trial.addEntries(entries, principal.Group) { // only an entry that denies counts
+				v.by, v.denied = trial.by, true
+			}
+			return !v.denied
+		})
+		return v.denied
+	}
+	ofAny, _ := p.groups.Get("*")
+	return v.groups.Any(func(name string) bool {
+		entries, _ := p.groups.Get(name)
+		return v.addEntries(ofAny, principal.Group) || v.addEntries(entries, principal.Group)
+	})
+}
+
+// entriesOf returns the tree that has the entries of a principal.
+func (p *pattern) entriesOf(who *principal.Principal) *btree.Map[string, []entry] {
+	if who.Type == principal.Group {
+		return &p.groups
+	}
+	return &p.entries
 }
 
 // addOf collects the entries that the pattern has for one principal.
 func (v *verdict) addOf(p *pattern, who *principal.Principal) bool {
-	entries, _ := p.entries.Get(who.Name)
+	entries, _ := p.entriesOf(who).Get(who.Name)
+	return v.addEntries(entries, who.Type)
+}
+
+func (v *verdict) addEntries(entries []entry, principalType string) bool {
 	for i := range entries {
 		e := &entries[i]
-		if e.operations&v.bit == 0 || e.who.Type != who.Type || !e.anyHost && !e.hosts.Contains(v.client.Host) {
+		if e.operations&v.bit == 0 || e.who.Type != principalType || !e.anyHost && !e.hosts.Contains(v.client.Host) {
 			continue
 		}
 		if v.by = e.acl; !e.allows {
@@ -226,16 +259,17 @@ func (r *Rules) edit(a *image.ACL, copied map[*pattern]bool, change func(old []e
 	if old := p; !copied[p] {
 		p = &pattern{name: a.ResourceName}
 		if old != nil {
-			p.entries = *old.entries.Copy()
+			p.entries, p.groups = *old.entries.Copy(), *old.groups.Copy()
 		}
 		copied[p] = true
 		l.byName.Set(p.name, p)
 	}
 	who, _ := parsePrincipal(a.Principal)
-	old, _ := p.entries.Get(who.Name)
+	tree := p.entriesOf(&who)
+	old, _ := tree.Get(who.Name)
 	if entries := change(old); len(entries) > 0 {
-		p.entries.Set(who.Name, entries)
-	} else if p.entries.Delete(who.Name); p.entries.Len() == 0 {
+		tree.Set(who.Name, entries)
+	} else if tree.Delete(who.Name); p.entries.Len()+p.groups.Len() == 0 {
 		l.byName.Delete(p.name)
 	}
 }

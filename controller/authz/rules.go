@@ -11,12 +11,16 @@
 //     allows ALTER_CONFIGS also allows DESCRIBE_CONFIGS. An entry that denies READ does not deny
 //     DESCRIBE, and so on.
 //
+// Beyond Kafka, the principal Group:NAME matches the clients that have this group. If the groups of a client are
+// unknown, the entries of all groups can deny, and none allows.
+//
 // Rules is immutable. Apply returns the rules after a change of the metadata.
 package authz
 
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/gregorbroker/gregor/controller/image"
@@ -43,6 +47,8 @@ type Rules struct {
 	// allowOthers is set if all clients may use resources that have no access control entry.
 	allowOthers bool
 	loaded      bool
+	superGroups []string
+	usesGroups  bool // see WithGroups
 	// ofHosts is the number of entries that apply only to clients with certain addresses.
 	ofHosts int
 	lists   [resourceTypes]patternLists
@@ -67,6 +73,9 @@ func New(superUsers string, allowOthers bool) (*Rules, error) {
 			return nil, fmt.Errorf("super.users: %q is not a principal: write type:name, such as User:admin, and separate principals with semicolons", user)
 		}
 		r.superUsers[p] = true
+		if p.Type == principal.Group {
+			r.superGroups = append(r.superGroups, p.Name)
+		}
 	}
 	return r, nil
 }
@@ -91,7 +100,7 @@ func (r *Rules) Decide(c *Client, op kmsg.ACLOperation, t kmsg.ACLResourceType, 
 	if !r.loaded || t < 0 || t >= resourceTypes {
 		return false, nil
 	}
-	v := verdict{client: c, bit: 1 << op}
+	v := verdict{client: c, groups: r.groupsOf(c), bit: 1 << op}
 	lists := &r.lists[t]
 	for _, literal := range [...]string{name, "*"} {
 		if p := lists.literal.find(literal); p != nil && v.add(p) {
@@ -106,13 +115,33 @@ func (r *Rules) Decide(c *Client, op kmsg.ACLOperation, t kmsg.ACLResourceType, 
 
 // IsSuperUser reports whether the client may do everything.
 func (r *Rules) IsSuperUser(c *Client) bool {
-	return r == nil || len(r.superUsers) > 0 && r.superUsers[principal.Principal{Type: c.Principal.Type, Name: c.Principal.Name}]
+	return r == nil || len(r.superUsers) > 0 && r.superUsers[principal.Principal{Type: c.Principal.Type, Name: c.Principal.Name}] ||
+		len(r.superGroups) > 0 && c.Principal.Groups.Any(func(name string) bool { return slices.Contains(r.superGroups, name) })
+}
+
+// WithGroups returns the rules for a cluster whose clients can have groups, or cannot.
+func (r *Rules) WithGroups(used bool) *Rules {
+	if r.usesGroups == used {
+		return r
+	}
+	next := *r
+	next.usesGroups = used
+	return &next
+}
+
+// groupsOf returns the groups of a client. A delegation token does not have those of its owner, who must not
+// escape a DENY with it.
+func (r *Rules) groupsOf(c *Client) principal.Groups {
+	if r.usesGroups && c.Principal.TokenAuthenticated {
+		return principal.UnknownGroups
+	}
+	return c.Principal.Groups
 }
 
 // Subject returns a client without the properties that do not matter for its permissions. Clients with the same
 // result have the same permissions. The address matters only if an entry is for certain addresses.
 func (r *Rules) Subject(c *Client) Client {
-	out := Client{Principal: principal.Principal{Type: c.Principal.Type, Name: c.Principal.Name}}
+	out := Client{Principal: principal.Principal{Type: c.Principal.Type, Name: c.Principal.Name, Groups: r.groupsOf(c)}}
 	if r.ofHosts > 0 {
 		out.Host = c.Host
 	}
@@ -130,14 +159,14 @@ func (r *Rules) AllowsAny(c *Client, op kmsg.ACLOperation, t kmsg.ACLResourceTyp
 	}
 	lists := &r.lists[t]
 	if p := lists.literal.find("*"); p != nil {
-		if v := (verdict{client: c, bit: 1 << op}); v.add(p) || v.by != nil {
+		if v := (verdict{client: c, groups: r.groupsOf(c), bit: 1 << op}); v.add(p) || v.by != nil {
 			return !v.denied
 		}
 	}
 	found := false
 	for _, list := range []*patternList{&lists.literal, &lists.prefixed} {
 		list.byName.Scan(func(_ string, p *pattern) bool {
-			v := verdict{client: c, bit: 1 << op}
+			v := verdict{client: c, groups: r.groupsOf(c), bit: 1 << op}
 			found = found || !v.add(p) && v.by != nil && !lists.prefixed.eachPrefixOf(p.name, &v)
 			return !found
 		})

@@ -2,12 +2,14 @@ package decide
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -17,6 +19,13 @@ import (
 func CreateACLs(e *Env, req *kmsg.CreateACLsRequest) (Decision, error) {
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
 	d := Decision{Atomic: true, Reply: resp}
+	if slices.ContainsFunc(req.Creations, func(c kmsg.CreateACLsRequestCreation) bool {
+		return principal.IsGroup(c.Principal) && checkACL(&c) == nil
+	}) {
+		if err := requireGroups(e, &d); err != nil {
+			return Decision{}, err // for all entries, because an ALLOW must not be stored without the DENY beside it
+		}
+	}
 	fresh := map[image.ACL]bool{} // new entries; their ids are zero
 	for i := range req.Creations {
 		err := checkACL(&req.Creations[i])

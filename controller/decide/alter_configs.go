@@ -42,13 +42,13 @@ func IncrementalAlterConfigs(e *Env, req *kmsg.IncrementalAlterConfigsRequest) (
 		r.ResourceType, r.ResourceName, r.ErrorCode, r.ErrorMessage = t, name, err.code(), err.message()
 		resp.Resources = append(resp.Resources, r)
 	}
-	d := Decision{Atomic: true, Reply: resp}
+	d, rules := Decision{Atomic: true, Reply: resp}, rulesOf(e)
 	type resource = kmsg.IncrementalAlterConfigsRequestResource
 	for _, r := range uniqueResources(req.Resources, func(r *resource) (kmsg.ConfigResourceType, string) { return r.ResourceType, r.ResourceName }, answer) {
 		res := image.Resource{Type: int8(r.ResourceType), Name: r.ResourceName}
 		changes, err := e.applyOperations(res, r.Configs)
 		if err == nil {
-			err = e.alter(&d, res, changes, nil)
+			err = e.alter(&d, rules, res, changes, nil)
 		}
 		answer(r.ResourceType, r.ResourceName, err)
 		if len(d.Records) > MaxRecords {
@@ -67,12 +67,12 @@ func AlterConfigs(e *Env, req *kmsg.AlterConfigsRequest) (Decision, error) {
 		r.ResourceType, r.ResourceName, r.ErrorCode, r.ErrorMessage = t, name, err.code(), err.message()
 		resp.Resources = append(resp.Resources, r)
 	}
-	d := Decision{Atomic: true, Reply: resp}
+	d, rules := Decision{Atomic: true, Reply: resp}, rulesOf(e)
 	type resource = kmsg.AlterConfigsRequestResource
 	for _, r := range uniqueResources(req.Resources, func(r *resource) (kmsg.ConfigResourceType, string) { return r.ResourceType, r.ResourceName }, answer) {
 		res := image.Resource{Type: int8(r.ResourceType), Name: r.ResourceName}
 		changes, removed := e.replacement(res, r.Configs)
-		answer(r.ResourceType, r.ResourceName, e.alter(&d, res, changes, removed))
+		answer(r.ResourceType, r.ResourceName, e.alter(&d, rules, res, changes, removed))
 		if len(d.Records) > MaxRecords {
 			return Decision{}, errTooManyRecords()
 		}
@@ -233,7 +233,7 @@ func (e *Env) replacement(res image.Resource, all []kmsg.AlterConfigsRequestReso
 }
 
 // alter appends the records of one resource if its resulting configuration is valid.
-func (e *Env) alter(d *Decision, res image.Resource, changes, removed []setting) *Error {
+func (e *Env) alter(d *Decision, rules *topicRules, res image.Resource, changes, removed []setting) *Error {
 	current := e.Image.Configs.Of(res)
 	all := supported(res, current)
 	for _, s := range slices.Concat(changes, removed) {
@@ -250,6 +250,9 @@ func (e *Env) alter(d *Decision, res image.Resource, changes, removed []setting)
 		return err
 	}
 	if err := e.checkExists(res); err != nil {
+		return err
+	}
+	if err := rules.checkChange(res, current, all); err != nil {
 		return err
 	}
 	for _, s := range slices.Concat(changes, removed) {
@@ -293,6 +296,9 @@ func (e *Env) checkSetting(res image.Resource, s setting, current map[string]str
 		return err
 	}
 	if err := e.deleted().checkProtectionSetting(res.Type, s.name, s.value); err != nil {
+		return err
+	}
+	if err := checkRuleSetting(e, res, s); err != nil {
 		return err
 	}
 	return e.checkQueueSetting(res, s)

@@ -20,8 +20,9 @@ func CreatePartitions(e *Env, req *kmsg.CreatePartitionsRequest) (Decision, erro
 	for _, name := range duplicates {
 		answer(name, errorf(kerr.InvalidRequest, "Duplicate topic name."))
 	}
+	rules := rulesOf(e)
 	for _, t := range topics {
-		answer(t.Topic, e.addPartitions(&d, t))
+		answer(t.Topic, e.addPartitions(&d, rules, t))
 	}
 	if req.ValidateOnly {
 		d.Records = nil
@@ -29,7 +30,7 @@ func CreatePartitions(e *Env, req *kmsg.CreatePartitionsRequest) (Decision, erro
 	return d, nil
 }
 
-func (e *Env) addPartitions(d *Decision, t *kmsg.CreatePartitionsRequestTopic) *Error {
+func (e *Env) addPartitions(d *Decision, rules *topicRules, t *kmsg.CreatePartitionsRequestTopic) *Error {
 	topic := e.Image.Topics.ByName(t.Topic)
 	if topic == nil || topic.Partition(0) == nil {
 		return &Error{Code: kerr.UnknownTopicOrPartition.Code}
@@ -44,6 +45,9 @@ func (e *Env) addPartitions(d *Decision, t *kmsg.CreatePartitionsRequestTopic) *
 		return errorf(kerr.InvalidPartitions, "With more partitions of %s, the brokers would no longer find the segments in remote storage.", t.Topic)
 	case t.Assignment != nil && len(t.Assignment) != want-have:
 		return errorf(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", want-have, len(t.Assignment))
+	}
+	if err := rules.checkPartitions(t.Topic, want); err != nil {
+		return err
 	}
 	if len(d.Records)+want-have > MaxRecords {
 		return &Error{Code: kerr.UnknownServerError.Code} // Kafka returns the same code

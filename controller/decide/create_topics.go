@@ -29,14 +29,14 @@ func CreateTopics(e *Env, req *kmsg.CreateTopicsRequest) (Decision, error) {
 	if err := e.checkTotal(topics); err != nil {
 		return Decision{}, err
 	}
-	restored := map[ids.TopicID]bool{}
+	restored, rules := map[ids.TopicID]bool{}, rulesOf(e)
 	for _, t := range topics {
 		if t.Topic == ids.MetadataTopic {
 			continue
 		}
 		result := kmsg.NewCreateTopicsResponseTopic()
 		result.Topic = t.Topic
-		if err := e.createTopic(&d, t, restored, &result); err != nil {
+		if err := e.createTopic(&d, rules, t, restored, &result); err != nil {
 			result = topicFailure(t.Topic, err)
 		}
 		resp.Topics = append(resp.Topics, result)
@@ -104,7 +104,7 @@ func (e *Env) checkTotal(topics []*kmsg.CreateTopicsRequestTopic) *Error {
 	return nil
 }
 
-func (e *Env) createTopic(d *Decision, t *kmsg.CreateTopicsRequestTopic, restored map[ids.TopicID]bool, result *kmsg.CreateTopicsResponseTopic) *Error {
+func (e *Env) createTopic(d *Decision, rules *topicRules, t *kmsg.CreateTopicsRequestTopic, restored map[ids.TopicID]bool, result *kmsg.CreateTopicsResponseTopic) *Error {
 	if err := e.checkNewName(t.Topic); err != nil {
 		return err
 	}
@@ -117,6 +117,9 @@ func (e *Env) createTopic(d *Decision, t *kmsg.CreateTopicsRequestTopic, restore
 		return err
 	}
 	parts, err := e.placeTopic(t)
+	if err == nil && identity.ID.IsZero() { // a restored topic returns as it was
+		err = rules.checkNew(t.Topic, parts, overrides)
+	}
 	if err != nil {
 		return err
 	}

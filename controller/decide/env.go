@@ -63,6 +63,8 @@ type Env struct {
 	Charge func(partitions int) error
 	// MayDelete reports whether the client may delete a topic. Nil means that it may delete all topics.
 	MayDelete func(topic string) bool
+	// MayRestore reports whether the client may restore topics. Nil means that it may not.
+	MayRestore func() bool
 }
 
 // Decision holds the records to append and the response to send after their commit.

@@ -22,11 +22,15 @@ func AlterPartitionReassignments(e *Env, req *kmsg.AlterPartitionAssignmentsRequ
 	if len(req.Topics) == 0 {
 		resp.AllowReplicationFactorChange, resp.ErrorMessage = true, new(string) // as in Kafka
 	}
+	rules := rulesOf(e)
 	for i := range req.Topics {
 		out := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		out.Topic = req.Topics[i].Topic
 		for _, p := range req.Topics[i].Partitions {
-			err := e.reassign(&d, out.Topic, p.Partition, p.Replicas, req.AllowReplicationFactorChange)
+			err := rules.checkReassignment(out.Topic, p.Partition, p.Replicas)
+			if err == nil {
+				err = e.reassign(&d, out.Topic, p.Partition, p.Replicas, req.AllowReplicationFactorChange)
+			}
 			r := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			r.Partition, r.ErrorCode, r.ErrorMessage = p.Partition, err.code(), err.message()
 			out.Partitions = append(out.Partitions, r)

@@ -1,6 +1,9 @@
 package decide
 
 import (
+	"slices"
+
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,6 +24,10 @@ func RegisterController(e *Env, req *kmsg.ControllerRegistrationRequest) (Decisi
 	}
 	for _, f := range req.Features {
 		rec.Features = append(rec.Features, records.ControllerFeature{Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion})
+	}
+	if claim := e.Image.Features.GroupsClaim(); claim != "" &&
+		!slices.ContainsFunc(rec.Features, func(f records.ControllerFeature) bool { return f.Name == image.GroupsFeature(claim) }) {
+		return Decision{}, errorf(kerr.UnsupportedVersion, "%s", ignoresGroups(rec.ControllerID, claim))
 	}
 	reply := req.ResponseKind().(*kmsg.ControllerRegistrationResponse)
 	reply.ErrorMessage = new(string) // Kafka sends an empty message here, not null

@@ -88,6 +88,9 @@ func (e deletedTopics) undeleteTopic(d *Decision, field []byte, result *kmsg.Cre
 	if err := e.freeName(d, name, u.Replaces); err != nil {
 		return err
 	}
+	if err := rulesOf(e.Env).checkName(name); err != nil && name != t.Name { // the rest of the topic returns as it was
+		return err
+	}
 	for i, source := range u.Sources {
 		p := t.Partition(i)
 		if len(p.Replicas) == 0 || len(source.Brokers) > len(p.Replicas) || !containsAll(p.Replicas, source.Brokers) {

@@ -75,7 +75,7 @@ func TestKeysWithAnEffectAreRead(t *testing.T) {
 // readWithoutEffect are keys that the code reads although they are marked as having no effect. For
 // example, gregor refuses to start with an authorizer and a principal.builder.class that it does not have.
 var readWithoutEffect = map[string]bool{
-	"internal.segment.bytes": true, "principal.builder.class": true, "group.share.persister.class.name": true,
+	"internal.segment.bytes": true, "metric.reporters": true, "principal.builder.class": true, "group.share.persister.class.name": true,
 	"alter.config.policy.class.name": true, "create.topic.policy.class.name": true, "ssl.engine.factory.class": true, "ssl.trustmanager.algorithm": true,
 }
 

@@ -1,5 +1,8 @@
 package configs
 
+// RackAwareSelector is the only value of replica.selector.class that Kafka has besides the default.
+const RackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+
 // serviceKeys are the broker keys of fetching, replication, quotas and metrics.
 var serviceKeys = []row{
 	{"alter.log.dirs.replication.quota.window.num", Int, "11", atLeast(1), Low, ReadOnly, 0,
@@ -61,7 +64,7 @@ var serviceKeys = []row{
 	{"replica.lag.time.max.ms", Long, "30000", nil, High, ReadOnly, acts,
 		"Time, in ms, without having caught up after which a follower leaves the in-sync replicas."},
 	{"replica.selector.class", String, null, nil, Medium, ReadOnly, acts,
-		"Java class that selects the replica to fetch from; gregor knows Kafka's rack-aware one by name."},
+		"Java class that selects the replica to fetch from; gregor knows Kafka's rack-aware one by name, and ignores others with a warning."},
 	{"replica.socket.receive.buffer.bytes", Int, "65536", nil, High, ReadOnly, acts,
 		"Receive buffer, in bytes, of a follower's connection to its leader."},
 	{"replica.socket.timeout.ms", Int, "30000", nil, High, ReadOnly, acts,

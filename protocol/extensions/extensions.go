@@ -110,3 +110,10 @@ const DeletedTopicResource = 0
 
 // FullDirectory has the 16 bytes of ids.FullDir.
 const FullDirectory = "gregor:disk-full"
+
+// GroupsFeaturePrefix and the value of gregor.acl.groups.claim form the name of a feature. Only nodes with this value support it.
+const GroupsFeaturePrefix = "gregor.acl.groups."
+
+// PrincipalWithGroups is the version of a principal in an Envelope that has groups. Other controllers refuse this version,
+// whereas they would skip a tagged field and ignore a DENY.
+const PrincipalWithGroups = 10_000

@@ -25,6 +25,8 @@ type TokenRules struct {
 	// SubjectClaim is the name of the claim that identifies the client. ScopeClaim is the name of the
 	// claim with the client's scopes.
 	SubjectClaim, ScopeClaim string
+	// GroupsClaim is the name of the claim with the client's groups; "" for none.
+	GroupsClaim string
 	// Skew is the allowed difference between the clocks.
 	Skew time.Duration
 }
@@ -58,7 +60,39 @@ func (r *TokenRules) Validate(token string, now int64) (Identity, error) {
 	if name = strings.TrimSpace(name); name == "" {
 		return Identity{}, fmt.Errorf("claim %s, which names the client, is missing", r.SubjectClaim)
 	}
-	return Identity{Principal: principal.Principal{Type: principal.User, Name: name}, Expires: expires}, nil
+	who := principal.Principal{Type: principal.User, Name: name}
+	if r.GroupsClaim != "" {
+		if who.Groups, err = groupsIn(claims, r.GroupsClaim); err != nil {
+			return Identity{}, fmt.Errorf("claim %s: %w", r.GroupsClaim, err)
+		}
+	}
+	return Identity{Principal: who, Expires: expires}, nil
+}
+
+// groupsIn returns the groups in a claim. A claim that cannot be read is an error, because a DENY would be ignored.
+func groupsIn(claims map[string]any, name string) (principal.Groups, error) {
+	switch claim := nestedClaim(claims, name); claim.(type) {
+	case string, []any:
+		return principal.NewGroups(texts(claim))
+	case nil:
+		// A provider may only refer to a long list (OpenID Connect Core, 5.6.2). Entra ID also says this with hasgroups.
+		if nestedClaim(claims, "_claim_names."+name) != nil || name == "groups" && claims["hasgroups"] != nil {
+			return principal.UnknownGroups, nil
+		}
+		return "", nil
+	}
+	return "", errors.New("it must be a text or a list of texts")
+}
+
+// nestedClaim returns a claim, or nil. A dot in the path is part of a name, or leads into an object.
+func nestedClaim(claims map[string]any, path string) any {
+	claim := claims[path]
+	for i := 0; claim == nil && i < len(path); i++ {
+		if inner, ok := claims[path[:i]].(map[string]any); ok && path[i] == '.' {
+			claim = nestedClaim(inner, path[i+1:])
+		}
+	}
+	return claim
 }
 
 // verify checks the signature and returns the claims.

@@ -128,7 +128,7 @@ func (n *Node) BrokerListeners(v *configs.Values) ([]configs.Endpoint, error) {
 
 // UsesTLS reports whether a listener of the node has TLS.
 func (n *Node) UsesTLS() bool {
-	return slices.ContainsFunc(slices.Concat(n.Listeners, n.ControllerListeners), func(e configs.Endpoint) bool { return strings.HasSuffix(e.Protocol, "SSL") })
+	return n.UsesHTTPS() || slices.ContainsFunc(slices.Concat(n.Listeners, n.ControllerListeners), func(e configs.Endpoint) bool { return strings.HasSuffix(e.Protocol, "SSL") })
 }
 
 func (n *Node) isController(listener string) bool {
@@ -192,7 +192,10 @@ func Warnings(props map[string]string) []string {
 	var idle, out []string
 	for _, key := range sortedKeys(props) {
 		def, known := configs.Lookup(configs.Broker, key)
+		ignored := ClassWarning(key, props[key])
 		switch instead, gone := configs.Removed(key); {
+		case ignored != "":
+			out = append(out, ignored)
 		case known && !def.Acts:
 			idle = append(idle, key)
 		case known || configs.Passthrough(key, props):
@@ -207,7 +210,7 @@ func Warnings(props map[string]string) []string {
 		}
 	}
 	if v, err := configs.Resolve(props); err == nil {
-		out = slices.Concat(out, checkHeartbeatInterval(v), checkUnusedListeners(v), checkPolicies(v), checkDescriptionPlugin(v), checkRemoteStorage(v))
+		out = slices.Concat(out, checkHeartbeatInterval(v), checkUnusedListeners(v), checkRemoteStorage(v))
 	}
 	if len(idle) > 0 {
 		out = append(out, "these properties have no effect yet: "+strings.Join(idle, ", "))

@@ -17,7 +17,7 @@ import (
 // a port that should require authentication could be open to everybody. Each error has one line.
 func (n *Node) refuse() error {
 	return errors.Join(n.refuseListenerKeys(), n.refuseAuthorizer(), n.refuseClasses(), n.refuseMonitorPort(), n.refuseUnknownHosts(),
-		RefuseOpenListeners(n.Values, slices.Concat(n.Listeners, n.ControllerListeners)), n.refuseAuditTopic())
+		RefuseOpenListeners(n.Values, slices.Concat(n.Listeners, n.ControllerListeners)), n.refuseAuditTopic(), n.refuseHTTPSecurity(), n.refuseGroupsClaim())
 }
 
 // standardAuthorizer is the only authorizer that gregor supports, because gregor cannot load Java
@@ -40,6 +40,20 @@ func (n *Node) refuseAuthorizer() error {
 	default:
 		return fmt.Errorf("authorizer.class.name: %s: gregor has only Kafka's own authorizer: set %s", class, standardAuthorizer)
 	}
+}
+
+// refuseGroupsClaim returns an error if the node would register as one that applies the ACLs of groups, but would not apply them.
+func (n *Node) refuseGroupsClaim() error {
+	key := prop.GregorACLGroupsClaim
+	for _, name := range sortedKeys(n.Values.Props()) {
+		if strings.HasSuffix(name, "."+key.Name()) {
+			return fmt.Errorf("%s: the claim applies to all listeners: write %s", name, key)
+		}
+	}
+	if n.Values.String(key) != "" && n.Values.String(prop.AuthorizerClassName) == "" {
+		return fmt.Errorf("%s needs an authorizer: set authorizer.class.name=%s", key, standardAuthorizer)
+	}
+	return nil
 }
 
 // refuseMonitorPort returns an error if the HTTP port is also the port of a listener.

@@ -45,30 +45,6 @@ func (n *Node) refuseClasses() error {
 // standardTrustManagers are the names of the JDK's own algorithms, which check certificates as gregor does.
 var standardTrustManagers = []string{"", "PKIX", "SUNPKIX", "X509", "X.509", "SUNX509", "IBMX509", "IBMPKIX"}
 
-// checkPolicies returns a warning for each policy class. A policy only limits what authorized clients may ask for, so
-// the node starts without it.
-func checkPolicies(v *configs.Values) (out []string) {
-	for _, key := range []prop.String{prop.CreateTopicPolicyClassName, prop.AlterConfigPolicyClassName} {
-		if class := v.String(key); class != "" && slices.Contains(v.List(prop.ProcessRoles), "controller") {
-			out = append(out, fmt.Sprintf("%s: the policy %s is not enforced, because gregor cannot load Java classes: "+
-				"use ACLs to limit who may create topics and change configurations", key, class))
-		}
-	}
-	return out
-}
-
-// checkDescriptionPlugin returns a warning for a class that stores the descriptions of topologies. Applications do not
-// need the descriptions, so the node starts without the class.
-func checkDescriptionPlugin(v *configs.Values) []string {
-	key := prop.GroupStreamsTopologyDescriptionPluginClass
-	class := v.String(key)
-	if class == "" || class == configs.InMemoryDescriptions || !slices.Contains(v.List(prop.ProcessRoles), "broker") {
-		return nil
-	}
-	return []string{fmt.Sprintf("%s: %s is ignored, because gregor cannot load Java classes: name %s to keep the descriptions of topologies in memory",
-		key, class, configs.InMemoryDescriptions)}
-}
-
 // checkRemoteStorage returns a warning for settings of tiered storage that have no effect, or that lose segments.
 func checkRemoteStorage(v *configs.Values) []string {
 	switch retention, set := v.RemoteMetadataSetting(configs.RemoteMetadataRetentionMs); {

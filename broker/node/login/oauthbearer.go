@@ -26,7 +26,8 @@ func (b *Builder) oauthBearer(s scope) (sasl.Mechanism, error) {
 	}
 	r := &sasl.TokenRules{Issuer: v.String(specific(s, prop.SASLOauthbearerExpectedIssuer)), Audiences: v.List(specific(s, prop.SASLOauthbearerExpectedAudience)),
 		SubjectClaim: v.String(specific(s, prop.SASLOauthbearerSubClaimName)), ScopeClaim: v.String(specific(s, prop.SASLOauthbearerScopeClaimName)),
-		Skew: time.Duration(v.Int(specific(s, prop.SASLOauthbearerClockSkewSeconds))) * time.Second}
+		GroupsClaim: v.String(prop.GregorACLGroupsClaim),
+		Skew:        time.Duration(v.Int(specific(s, prop.SASLOauthbearerClockSkewSeconds))) * time.Second}
 	if r.Issuer == "" && !s.allows("issuer") {
 		return nil, s.unchecked("issuer")
 	}

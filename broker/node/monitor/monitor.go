@@ -1,7 +1,7 @@
 // Package monitor serves metrics, liveness and readiness of a node over HTTP.
 //
 //	/metrics      metrics for Prometheus, with the names that the common rules for the JMX exporter give to Kafka's beans
-//	/livez        200 while the process runs
+//	/livez        200 while the process runs; with ?verbose also the end of the metadata log
 //	/readyz       200 if clients are served (for a controller: if it knows a leader), else 503 and the reason
 //	/insyncz      200 if the node is also in sync in the quorum and in all its partitions, else 503 and the reason
 //	/debug/pprof  Go's profiles, unless they are turned off
@@ -12,6 +12,7 @@ package monitor
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -32,15 +33,24 @@ type Options struct {
 	// Ready returns the reason why the node is not ready, or nil.
 	Ready func(context.Context) error
 	// InSync returns the reason why the node is not ready or not in sync, or nil.
-	InSync  func(context.Context) error
-	Sources []Source
+	InSync func(context.Context) error
+	// MetadataEnd returns the end offset of the metadata log.
+	MetadataEnd func() int64
+	Sources     []Source
 	// Profiles enables /debug/pprof.
 	Profiles bool
-	Logger   *zap.Logger
+	// TLS returns the configuration for a new connection; nil for no TLS. Token is a bearer token; "" for none.
+	// Metrics and profiles require both. Health checks require neither.
+	TLS    func() *tls.Config
+	Token  string
+	Logger *zap.Logger
 }
 
 // Server is an HTTP server for metrics, liveness and readiness.
-type Server struct{ http http.Server }
+type Server struct {
+	http http.Server
+	tls  func() *tls.Config
+}
 
 // headerTimeout is the longest time for a client to send the header of a request.
 const headerTimeout = 10 * time.Second
@@ -48,19 +58,28 @@ const headerTimeout = 10 * time.Second
 // New returns a Server that does not serve yet.
 func New(o Options) *Server {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", newScrapes(o.Sources, o.Logger))
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.Handle("GET /metrics", o.protect(newScrapes(o.Sources, o.Logger).ServeHTTP))
+	mux.HandleFunc("GET /livez", o.live)
 	mux.Handle("GET /readyz", passes(o.Ready))
 	mux.Handle("GET /insyncz", passes(o.InSync))
 	if o.Profiles {
-		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+		mux.HandleFunc("GET /debug/pprof/", o.protect(pprof.Index))
+		mux.HandleFunc("GET /debug/pprof/profile", o.protect(pprof.Profile))
+		mux.HandleFunc("GET /debug/pprof/trace", o.protect(pprof.Trace))
 		for _, c := range contentionProfiles {
-			mux.Handle("GET /debug/pprof/"+c.name, c)
+			mux.Handle("GET /debug/pprof/"+c.name, o.protect(c.ServeHTTP))
 		}
 	}
-	return &Server{http: http.Server{Handler: mux, ReadHeaderTimeout: headerTimeout, ErrorLog: zap.NewStdLog(o.Logger)}}
+	return &Server{tls: o.TLS, http: http.Server{Handler: mux, ConnContext: withConn, ReadHeaderTimeout: headerTimeout, ErrorLog: zap.NewStdLog(o.Logger)}}
+}
+
+// live can also show whether the node has metadata. A start script must know this of its peers before it founds a
+// quorum, and may have no access to /metrics.
+func (o Options) live(w http.ResponseWriter, r *http.Request) {
+	fmt.Fprintln(w, "ok")
+	if r.URL.Query().Has("verbose") {
+		fmt.Fprintln(w, "kafka_server_raftmetrics_log_end_offset", o.MetadataEnd())
+	}
 }
 
 // passes returns a handler that answers 200 if the check passes, and otherwise 503 with its error.
@@ -76,6 +95,9 @@ func passes(check func(context.Context) error) http.HandlerFunc {
 
 // Serve accepts connections from the listener l until Close is called.
 func (s *Server) Serve(l net.Listener) error {
+	if s.tls != nil {
+		l = optionalTLS{l, s.tls}
+	}
 	if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}

@@ -74,6 +74,7 @@ var (
 	FollowerFetchLastTieredOffsetEnable                  = Bool{"follower.fetch.last.tiered.offset.enable"}                   // broker
 	FollowerReplicationThrottledRate                     = Long{"follower.replication.throttled.rate"}                        // broker
 	FollowerReplicationThrottledReplicas                 = List{"follower.replication.throttled.replicas"}                    // topic
+	GregorACLGroupsClaim                                 = String{"gregor.acl.groups.claim"}                                  // broker
 	GregorAuditLogFailure                                = String{"gregor.audit.log.failure"}                                 // broker
 	GregorAuditLogFile                                   = String{"gregor.audit.log.file"}                                    // broker
 	GregorAuditLogMaxBytes                               = Long{"gregor.audit.log.max.bytes"}                                 // broker
@@ -95,7 +96,9 @@ var (
 	GregorGroupHeartbeatHoldMaxMs                        = Long{"gregor.group.heartbeat.hold.max.ms"}                         // broker
 	GregorGroupRebalanceHeartbeatIntervalMs              = Int{"gregor.group.rebalance.heartbeat.interval.ms"}                // broker
 	GregorHTTPListener                                   = String{"gregor.http.listener"}                                     // broker
+	GregorHTTPMetricsToken                               = Secret{"gregor.http.metrics.token"}                                // broker
 	GregorHTTPPprofEnable                                = Bool{"gregor.http.pprof.enable"}                                   // broker
+	GregorHTTPSSLEnable                                  = Bool{"gregor.http.ssl.enable"}                                     // broker
 	GregorMetricsPartitionsMax                           = Int{"gregor.metrics.partitions.max"}                               // broker
 	GregorRemoteStorageCacheBytes                        = Long{"gregor.remote.storage.cache.bytes"}                          // broker
 	GregorRemoteStorageOrphanAgeMs                       = Long{"gregor.remote.storage.orphan.age.ms"}                        // broker
@@ -116,6 +119,11 @@ var (
 	GregorSlowConnectionsMax                             = Int{"gregor.slow.connections.max"}                                 // broker
 	GregorSlowConnectionsMaxBytes                        = Long{"gregor.slow.connections.max.bytes"}                          // broker
 	GregorSSLKernelEnable                                = Bool{"gregor.ssl.kernel.enable"}                                   // broker
+	GregorTopicRulesExemptPattern                        = String{"gregor.topic.rules.exempt.pattern"}                        // broker
+	GregorTopicRulesMaxPartitions                        = Int{"gregor.topic.rules.max.partitions"}                           // broker
+	GregorTopicRulesMinReplicas                          = Int{"gregor.topic.rules.min.replicas"}                             // broker
+	GregorTopicRulesNamePattern                          = String{"gregor.topic.rules.name.pattern"}                          // broker
+	GregorTopicRulesSettings                             = List{"gregor.topic.rules.settings"}                                // broker
 	GregorTopicUndeleteMs                                = Long{"gregor.topic.undelete.ms"}                                   // broker
 	GregorUncleanRecoveryTimeoutMs                       = Long{"gregor.unclean.recovery.timeout.ms"}                         // broker
 	GroupConsumerAssignmentIntervalMs                    = Int{"group.consumer.assignment.interval.ms"}                       // broker

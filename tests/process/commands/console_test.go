@@ -141,7 +141,7 @@ func startSecuredNode(t *testing.T) *securedNode {
 	key := mustGet(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
 	n.write(t, "keys", mustGet(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: "key"}}}))(t))
 	signer := mustGet(jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: key, KeyID: "key"}}, nil))(t)
-	claims := map[string]any{"iss": "https://id.example", "aud": "kafka", "sub": "alice", "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}
+	claims := map[string]any{"iss": "https://id.example", "aud": "kafka", "sub": "alice", "groups": []string{"admins"}, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}
 	n.token = mustGet(mustGet(signer.Sign(mustGet(json.Marshal(claims))(t)))(t).CompactSerialize())(t)
 	const module = "org.apache.kafka.common.security."
 	n.Broker = rig.StartBroker(t, "ssl.keystore.type=PEM", "ssl.keystore.location="+filepath.Join(n.dir, "node.pem"),
@@ -155,7 +155,7 @@ func startSecuredNode(t *testing.T) *securedNode {
 		"listener.name.clients.oauthbearer.sasl.jaas.config="+module+"oauthbearer.OAuthBearerLoginModule required;",
 		"sasl.oauthbearer.jwks.endpoint.url=file://"+filepath.Join(n.dir, "keys"),
 		"sasl.oauthbearer.expected.issuer=https://id.example", "sasl.oauthbearer.expected.audience=kafka", "delegation.token.secret.key=key",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS;User:admin;User:alice",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS;User:admin;Group:admins", "gregor.acl.groups.claim=groups",
 		"connection.failed.authentication.delay.ms=0", "gregor.audit.log.file="+filepath.Join(n.dir, "audit.log"),
 		"gregor.console.listener=https://127.0.0.1:0")
 	n.clients = regexp.MustCompile(`"name": "CLIENTS", "bound": "([^"]+)"`).FindStringSubmatch(n.Stdout.String())[1]

@@ -62,7 +62,7 @@ func (r *fromBackup) readCluster(ctx context.Context) error {
 	if err := r.checkRights(ctx); err != nil {
 		return err
 	}
-	probe, err := r.sendCreate(ctx, kmsg.CreateTopicsRequestTopic{Topic: "gregor-restore-" + rand.Text(), NumPartitions: 1, ReplicationFactor: 1}, true)
+	probe, err := r.sendCreate(ctx, defaultsProbe("gregor-restore-"+rand.Text()), true)
 	r.defaults = map[string]string{}
 	for _, c := range probe.Configs {
 		r.defaults[c.Name] = *cmp.Or(c.Value, new(""))

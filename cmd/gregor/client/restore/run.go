@@ -122,7 +122,7 @@ func (r *restorer) planRecords(ctx context.Context) (err error) {
 // default then applies to the local disks, which would otherwise keep everything.
 func (r *restorer) addDefaults(ctx context.Context) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.ValidateOnly, req.Topics = true, []kmsg.CreateTopicsRequestTopic{{Topic: r.with(Possible)[0].Topic, NumPartitions: 1, ReplicationFactor: 1}}
+	req.ValidateOnly, req.Topics = true, []kmsg.CreateTopicsRequestTopic{defaultsProbe(r.with(Possible)[0].Topic)}
 	resp, err := req.RequestWith(ctx, r.cl)
 	if err != nil {
 		return err
@@ -137,6 +137,12 @@ func (r *restorer) addDefaults(ctx context.Context) error {
 	}
 	r.configs = withDefaults(r.configs, defaults)
 	return nil
+}
+
+// defaultsProbe returns a topic whose validation shows the cluster's defaults. It counts as restored, so no topic rule refuses it.
+func defaultsProbe(name string) kmsg.CreateTopicsRequestTopic {
+	t := Topic{Topic: name, id: ids.TopicID([]byte("is never created")), Partitions: make([]*Partition, 1)}
+	return t.specification(1, nil)
 }
 
 func withDefaults(given, cluster map[string]string) map[string]string {

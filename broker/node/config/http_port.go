@@ -1,0 +1,35 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+)
+
+// HTTPListener is the name of the HTTP port in keys such as listener.name.http.ssl.keystore.location.
+const HTTPListener = "HTTP"
+
+// UsesHTTPS reports whether the node has an HTTP port with TLS.
+func (n *Node) UsesHTTPS() bool {
+	return n.Values.String(prop.GregorHTTPListener) != "" && n.Values.Bool(prop.GregorHTTPSSLEnable)
+}
+
+// refuseHTTPSecurity returns an error if the HTTP port would have less protection than the operator intends.
+func (n *Node) refuseHTTPSecurity() error {
+	key := prop.GregorHTTPMetricsToken
+	switch token := string(n.Values.Secret(key)); {
+	case n.Values.IsSet(key) && token == "" || strings.ContainsFunc(token, unicode.IsControl):
+		return fmt.Errorf("%s is empty or has several lines: set a token, or remove the key", key)
+	case strings.Contains(token, "${"):
+		return fmt.Errorf("%s has a placeholder without a value, which anybody could guess: check config.providers and the provider's value", key)
+	case !n.UsesHTTPS():
+		return nil
+	case slices.ContainsFunc(slices.Concat(n.Listeners, n.ControllerListeners), func(e configs.Endpoint) bool { return e.Name == HTTPListener }):
+		return fmt.Errorf("%s: the HTTP port would share its keys with the listener %s: rename that listener", prop.GregorHTTPSSLEnable, HTTPListener)
+	}
+	return n.Values.CheckListener(HTTPListener)
+}

@@ -1,0 +1,61 @@
+package config
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+)
+
+// ClassWarning returns a warning if a property names Java classes that the node ignores, and "" otherwise. The key may have
+// the prefix of a listener. A class that protects or stores data also prevents the start: see refuseClasses.
+func ClassWarning(key, value string) string {
+	def, known := configs.Lookup(configs.Broker, key)
+	if !known || !classKeys.MatchString(def.Name) || strings.Contains(value, "${") && !isPolicy(def) { // a provider may name a class that is built in
+		return ""
+	}
+	classes := strings.Fields(strings.ReplaceAll(value, ",", " "))
+	names := strings.Join(slices.DeleteFunc(classes, func(class string) bool { return isBuiltIn(def, class) }), ", ")
+	switch {
+	case names == "":
+		return ""
+	case isPolicy(def):
+		return fmt.Sprintf("%s: the policy %s is not enforced, because gregor cannot load Java classes: set gregor.topic.rules.* instead", key, names)
+	}
+	return fmt.Sprintf("%s: %s is ignored, because gregor cannot load Java classes: %s", key, names, insteadOfClass(def))
+}
+
+// classKeys matches the keys whose values are Java classes. Many of them do not have the type configs.Class.
+var classKeys = regexp.MustCompile(`(\.class|\.class\.name|\.reporters|^security\.providers)$`)
+
+func isPolicy(def *configs.Def) bool {
+	return def.Name == prop.CreateTopicPolicyClassName.Name() || def.Name == prop.AlterConfigPolicyClassName.Name()
+}
+
+// isBuiltIn reports whether a class needs no warning of its own, because gregor implements it or it is part of Kafka.
+func isBuiltIn(def *configs.Def, class string) bool {
+	switch def.Name {
+	case prop.ReplicaSelectorClass.Name():
+		return class == configs.RackAwareSelector
+	case prop.GroupStreamsTopologyDescriptionPluginClass.Name():
+		return class == configs.InMemoryDescriptions
+	case prop.RemoteLogStorageManagerClassName.Name():
+		return true // an unknown class prevents the start, unless tiered storage is off
+	}
+	return strings.HasPrefix(class, "org.apache.kafka.") && !isPolicy(def)
+}
+
+func insteadOfClass(def *configs.Def) string {
+	switch {
+	case def.Name == prop.ReplicaSelectorClass.Name():
+		return "consumers read from leaders; name " + configs.RackAwareSelector + " to let them read in their rack"
+	case def.Name == prop.GroupStreamsTopologyDescriptionPluginClass.Name():
+		return "name " + configs.InMemoryDescriptions + " to keep the descriptions of topologies in memory"
+	case strings.HasSuffix(def.Name, ".reporters"):
+		return "read the metrics at gregor.http.listener"
+	}
+	return "remove it"
+}

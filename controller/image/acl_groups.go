@@ -1,0 +1,51 @@
+package image
+
+import (
+	"strings"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
+)
+
+// GroupsFeature returns the feature of the nodes that read the groups of clients from a claim.
+func GroupsFeature(claim string) string { return extensions.GroupsFeaturePrefix + claim }
+
+// RegisteredFeatures returns the features in the registration of a node with this value of gregor.acl.groups.claim.
+func RegisteredFeatures(claim string) []VersionRange {
+	if claim == "" {
+		return SupportedFeatures()
+	}
+	return append(SupportedFeatures(), VersionRange{GroupsFeature(claim), 0, 1})
+}
+
+// GroupsClaimIn returns the argument of RegisteredFeatures.
+func GroupsClaimIn(registered []VersionRange) string {
+	for _, r := range registered {
+		if claim, ok := strings.CutPrefix(r.Feature, extensions.GroupsFeaturePrefix); ok {
+			return claim
+		}
+	}
+	return ""
+}
+
+// GroupsClaim returns the value of gregor.acl.groups.claim that all nodes must have, or "" if they need none.
+func (f *Features) GroupsClaim() string {
+	claim, _ := firstWithPrefix(f.levels, extensions.GroupsFeaturePrefix)
+	return claim
+}
+
+// HasPrincipalType reports whether the principal of an entry has this type.
+func (a *ACLs) HasPrincipalType(kind string) bool {
+	_, found := firstWithPrefix(a.byPrincipal, kind+":")
+	return found
+}
+
+// firstWithPrefix returns the rest of the first key that has a prefix.
+func firstWithPrefix[V any](m sortedMap[string, V], prefix string) (rest string, found bool) {
+	readable(m).Ascend(prefix, func(key string, _ V) bool {
+		if found = strings.HasPrefix(key, prefix); found {
+			rest = key[len(prefix):]
+		}
+		return false
+	})
+	return rest, found
+}
