@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
@@ -104,6 +105,7 @@ func isRefusal(err error) bool {
 // authenticator asks the cluster whether credentials are valid.
 type authenticator struct {
 	anonymous client.Connection
+	brokers   *health.Known
 	attempts  chan struct{}
 	broker    atomic.Uint32          // selects the address to ask first; it moves on when that one fails
 	preferred atomic.Pointer[string] // the mechanism of the last login; each mechanism that fails is a line in the audit log
@@ -116,12 +118,12 @@ type knownMethods struct {
 	at      time.Time
 }
 
-func newAuthenticator(c client.Connection, mechanism string) *authenticator {
+func newAuthenticator(c client.Connection, mechanism string, brokers *health.Known) *authenticator {
 	dialer := *c.Dialer
 	if dialer.Security = new(conn.Security); usesTLS(c) {
 		dialer.Security.ClientTLS = c.Dialer.Security.ClientTLS
 	}
-	a := &authenticator{anonymous: client.Connection{Brokers: c.Brokers, Dialer: &dialer}, attempts: make(chan struct{}, maxAttempts)}
+	a := &authenticator{anonymous: client.Connection{Brokers: c.Brokers, Dialer: &dialer}, brokers: brokers, attempts: make(chan struct{}, maxAttempts)}
 	a.preferred.Store(&mechanism)
 	return a
 }
@@ -213,10 +215,10 @@ func (a *authenticator) connection(c credentials, refused func()) client.Connect
 	return client.Connection{Brokers: a.anonymous.Brokers, Dialer: &dialer}
 }
 
-// connect calls use with a connection to the first bootstrap address that answers.
+// connect calls use with a connection to the first known address that answers.
 func (a *authenticator) connect(ctx context.Context, d *conn.Dialer, use func(net.Conn) error) error {
 	var failures []string
-	brokers, first := a.anonymous.Brokers, a.broker.Load()
+	brokers, first := a.brokers.Addresses(a.anonymous.Brokers), a.broker.Load()
 	for i := first; i < first+uint32(len(brokers)) && ctx.Err() == nil; i++ {
 		address := brokers[i%uint32(len(brokers))]
 		nc, err := d.Dial(ctx, address)

@@ -14,11 +14,13 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 )
 
 // flags are the flags of `gregor console`.
@@ -71,7 +73,7 @@ func (f *flags) run(cmd *cobra.Command) error {
 	if f.Logins {
 		err = f.connectWithLogins(cmd.Context(), &s.options)
 	} else {
-		err = f.connect(&s.options)
+		err = f.connect(cmd.Context(), &s.options)
 	}
 	if err != nil {
 		return err
@@ -142,13 +144,20 @@ func (f *flags) server() (*Server, error) {
 }
 
 // connect checks that the cluster accepts the user of the file. The pages show commands with the same flags.
-func (f *flags) connect(o *Options) (err error) {
+func (f *flags) connect(ctx context.Context, o *Options) (err error) {
 	namesBrokers := f.cluster.Brokers != nil
 	cl, err := f.cluster.Open()
 	if err != nil {
 		return err
 	}
-	cl.Close()
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(ctx, client.DialTimeout)
+	defer cancel()
+	// The bootstrap address may be down when the first page is opened. After an error, that page looks for the brokers.
+	if brokers, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, cl); err == nil {
+		o.known = new(health.Known)
+		o.known.Learn(brokers)
+	}
 	if o.Connection.Dialer, err = f.cluster.Dialer(); err != nil {
 		return err
 	}
@@ -180,7 +189,7 @@ func (f *flags) connectWithLogins(ctx context.Context, o *Options) error {
 		return err
 	}
 	o.Connection.Brokers = f.cluster.Brokers
-	if _, err := newAuthenticator(o.Connection, "").methods(ctx); err != nil {
+	if _, err := newAuthenticator(o.Connection, "", new(health.Known)).methods(ctx); err != nil {
 		return fmt.Errorf("--login: %w", err)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -36,7 +37,11 @@ type Options struct {
 	HideRecords  bool
 	// ClientFlags are added to the commands that pages show; nil = the flags for Connection.
 	ClientFlags []string
-	Log         *zap.Logger // nil = none
+	// Memory is the number of bytes that Go may use in this process; 0 = no limit.
+	Memory int64
+	Log    *zap.Logger // nil = none
+
+	known *health.Known // nil = only the bootstrap addresses
 }
 
 // Console is an http.Handler.
@@ -56,9 +61,9 @@ func New(o Options) *Console {
 		o.ClientFlags = clientFlags(o)
 	}
 	c := &Console{o: o, site: newSite(web.Settings{ReadOnly: o.ReadOnly, HideRecords: o.HideRecords,
-		Cluster: strings.Join(o.Connection.Brokers, ","), ClientFlags: o.ClientFlags})}
+		Cluster: strings.Join(o.Connection.Brokers, ","), ClientFlags: o.ClientFlags, Memory: o.Memory, Known: o.known})}
 	if o.Logins {
-		c.cluster, c.logins = newAuthenticator(o.Connection, o.Mechanism), newLogins(o.Log)
+		c.cluster, c.logins = newAuthenticator(o.Connection, o.Mechanism, c.site.Known), newLogins(o.Log)
 	} else {
 		c.everybody = newVisitor(web.NewUser("", o.Connection))
 	}
@@ -85,6 +90,11 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	setHeaders(w.Header())
 	if status, text := c.o.refusal(r); status != 0 {
 		http.Error(w, text, status)
+		return
+	}
+	w, err := web.WithPrefix(w, r)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
 	switch p := r.URL.Path; {

@@ -24,7 +24,7 @@ func cookieName(r *http.Request) string { return "gregor-console-" + cmp.Or(host
 // setCookie stores the id of a login in the browser; "" deletes it.
 func setCookie(w http.ResponseWriter, r *http.Request, id string) {
 	// With SameSite=Strict, a link from a chat would lead to the login page. Origin shows the TLS of a proxy.
-	cookie := &http.Cookie{Name: cookieName(r), Value: id, Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode,
+	cookie := &http.Cookie{Name: cookieName(r), Value: id, Path: cmp.Or(web.Prefix(w), "/"), HttpOnly: true, SameSite: http.SameSiteLaxMode,
 		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://")}
 	if id == "" {
 		cookie.MaxAge = -1

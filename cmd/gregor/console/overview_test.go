@@ -30,6 +30,9 @@ func TestOverviewShowsTheClusterAndItsProblems(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.await("/", "broker-fenced", "Under-replicated 3", "Broker 3 Down", "Broker 2 Running")
+	if p := b.await("/overview/findings", "1 problem broker 3:", "Effects", "under-replicated"); p.link("broker 3:") != "/brokers/3" {
+		t.Error(p.link("broker 3:"))
+	}
 	b.await("/brokers/3", "State Down", "orders 0 Not in sync –")
 	b.await("/topics", "orders 3 under-replicated 3 3 0")
 	b.await("/topics/orders", "3 not in sync")
@@ -37,7 +40,7 @@ func TestOverviewShowsTheClusterAndItsProblems(t *testing.T) {
 	if err := c.Kill(1, 2); err != nil {
 		t.Fatal(err)
 	}
-	b.get("/overview/findings").has("nothing listens on port", "no-connection")
+	b.await("/", "No broker answers", "nothing listens on port", "no-connection")
 }
 
 func TestThroughputComesFromTheTimestamps(t *testing.T) {
@@ -83,11 +86,12 @@ func TestABrokerThatHangsLeavesTheOthersVisible(t *testing.T) {
 	if err := c.Cut(2, gregor.Clients); err != nil {
 		t.Fatal(err)
 	}
-	cause := c.Addr(2) + ": the broker does not answer"
-	b.await("/overview/throughput", "1 record in the last hour", cause)
-	b.await("/overview/brokers", "Broker 1 Running", "Broker 2 No answer", cause)
+	const because = "because broker 2 does not answer"
+	cause := c.Addr(2) + ": there is no answer"
+	b.await("/overview/throughput", "1 record in the last hour", because)
+	b.await("/overview/brokers", "Broker 1 Running", "Broker 2 No answer")
 	b.await("/topics/solo", "Records –", "On disk –", cause)
-	b.await("/topics", "solo In sync 2 1 – –")
+	b.await("/topics", "solo 1 unreachable 2 1 – –")
 	b.await("/audit", cause).lacks("No broker sends")
 	if err := c.Heal(); err != nil {
 		t.Fatal(err)

@@ -133,10 +133,12 @@ func testSearch(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 		&kgo.Record{Value: []byte(`{"id":1,"id":-0.05,"ok":true}`), Headers: []kgo.RecordHeader{{Key: "trace", Value: []byte("ALPHA")}, {Key: "none"}}},
 		kgo.StringRecord(`{"id":1, broken `+markup),
 		kgo.StringRecord(strings.Repeat("[", 64<<10-3)+"Needle"),
-		kgo.StringRecord(`{"id":"1"}`))
+		kgo.StringRecord(`{"id":"1","by":"M\u00fcller \ud83d\ude00 a\/b","x":"a AND b"}`))
 	for _, test := range []struct{ q, by, in, offsets string }{
 		{"alpha", "", "", "2 1 0"}, {"alpha", "", "key", "0"}, {"alpha", "", "value", "1"}, {"alpha", "", "headers", "2"}, {"trace=al", "", "", "2"},
 		{"äRGER", "", "", "1"}, {"needle", "", "", "4"}, {markup, "", "", "3"}, {"absent", "", "", ""}, {"993", "", "", "0"},
+		{"müller 😀 a/b", "", "", "5"}, {`M\u00fcller`, "", "", "5"}, {"M[äü]ller", "regex", "", "5"}, {"alpha AND items", "", "", "1 0"}, {"alpha AND absent", "", "", ""},
+		{"items AND total > 1", "json", "", "1"}, {`x == "a AND b" AND id`, "json", "", "5"},
 		{"^(Alpha|beta)$", "regex", "key", "1 0"}, {"N.edle$", "regex", "", "4"},
 		{"$.id == 9007199254740993", "json", "", "0"}, {"id>9007199254740992", "json", "", "0"}, {"id >= 9007199254740992.0", "json", "", "1 0"},
 		{"id == 1", "json", "", "2"}, {`id == "1"`, "json", "", "5"}, {"id < -0.049", "json", "", "2"}, {"id < -5e-2", "json", "", ""}, {"id < 1e999999999999", "json", "", "2 1 0"},
@@ -149,7 +151,8 @@ func testSearch(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 			t.Errorf("%+v finds %q", test, got)
 		}
 	}
-	for _, wrong := range []string{"by=regex&q=(", "by=regex&q=a{1000}b{1000}c{1000}", "by=json&q=a..b", "by=json&q=a==", "by=json&q=a" + strings.Repeat(".a", 16), "by=js&q=1", "in=x&q=1", "q=%ff"} {
+	for _, wrong := range []string{"by=regex&q=(", "by=regex&q=a{1000}b{1000}c{1000}", "by=json&q=a..b", "by=json&q=a==", "by=json&q=a" + strings.Repeat(".a", 16), "by=js&q=1", "in=x&q=1", "q=%ff",
+		"q=a" + strings.Repeat("+AND+a", 8), "until=soon", "from=1h&until=2h"} {
 		b.get("/topics/search/records?" + wrong).is(http.StatusBadRequest)
 	}
 	b.searched("/topics/search/records?q=needle&max-time=1ns").has("Stopped at the time limit", "Continue").lacks("100 %")
@@ -253,7 +256,7 @@ func testExport(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 		{"0", "2", "2020-01-01T00:00:04.000Z", "' \ufeff@SUM(1)", "apostrophe", "' \ufeff@SUM(1)", "apostrophe", ""},
 		{"1", "2", "2020-01-01T00:00:05.000Z", "a,\"b\"\n;c", "text", "a,\"b\"\n;c", "text", ""},
 	} {
-		if !slices.ContainsFunc(rows, func(row []string) bool { return slices.Equal(row, want) }) {
+		if !slices.ContainsFunc(rows, func(row []string) bool { return slices.Equal(row, append(want, "")) }) {
 			t.Errorf("the CSV lacks %q", want)
 		}
 	}

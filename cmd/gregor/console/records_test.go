@@ -17,6 +17,8 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
 )
 
@@ -213,10 +215,29 @@ func testRecordsOfTransactions(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
 	write(numberedRecords(300, 1)...)
 	end(kgo.TryAbort)
 	b.await("/topics/txn/records/0/304", "marks the end of a transaction")
-	b.records("/topics/txn/records").hasValues(counting(299, 250)...)
+	var aborted []string
+	for _, value := range counting(299, 250) {
+		aborted = append(aborted, "aborted "+value)
+	}
+	b.records("/topics/txn/records").hasValues(aborted...).follow("303").has("Transaction aborted").click("Send again").has("is aborted")
+	b.records("/topics/txn/records/0/2").has("kept").lacks("Transaction")
 	b.records("/topics/txn/records?committed=on").hasValues("kept").has("--committed").lacks("Older")
 	write(kgo.StringRecord("open"))
-	b.records("/topics/txn/records?from=303").hasValues("299", "open")
+	b.records("/topics/txn/records?from=303").hasValues("aborted 299", "undecided open")
+	_, table := b.download("/topics/txn/records/export?format=csv")
+	_, lines := b.download("/topics/txn/records/export")
+	if strings.Count(table, ",aborted\r\n") != 301 || strings.Count(lines, `"transaction":"aborted"}`) != 301 || !strings.Contains(lines, `"open","transaction":"undecided"`) {
+		t.Errorf("the exports are\n%s%s", table, lines)
+	}
+	var output strings.Builder
+	importer := produce.Command()
+	importer.SetArgs([]string{"txn", "--input", "json"})
+	importer.SetIn(strings.NewReader(strings.SplitAfter(lines, "\n")[0]))
+	importer.SetOut(&output)
+	importer.SetErr(&output)
+	if err := importer.ExecuteContext(client.WithConnection(t.Context(), connection(t, c, ""))); err == nil || !strings.Contains(output.String(), `is "aborted"`) {
+		t.Errorf("the import of an aborted record: %v\n%s", err, &output)
+	}
 	b.records("/topics/txn/records?committed=on&from=start").hasValues("kept").lacks("Newer")
 	if _, body := b.download("/topics/txn/records/export?committed=on"); strings.Count(body, "\n") != 1 || !strings.Contains(body, "kept") {
 		t.Errorf("the export is %s", body)

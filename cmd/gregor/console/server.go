@@ -92,12 +92,12 @@ func (s *Server) Warnings() []string {
 
 // Start serves the console for the cluster with these bootstrap addresses.
 func (s *Server) Start(brokers []string) {
-	s.options.Connection.Brokers = brokers
+	s.options.Connection.Brokers, s.options.Memory = brokers, memoryLimit()
 	s.console = New(s.options)
 	debug, _ := zap.NewStdLogAt(s.options.Log, zap.DebugLevel) // for failed handshakes, which anybody can cause; the level is valid
 	s.http = &http.Server{Handler: s.console, ErrorLog: debug, MaxHeaderBytes: maxHeaderBytes,
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: stallTimeout, IdleTimeout: stallTimeout}
-	listener := netutil.LimitListener(deadlineListener{s.listener}, maxConnections)
+	listener := netutil.LimitListener(deadlineListener{s.listener}, int(s.console.site.Fit(maxConnections, maxConnections/8)))
 	serve := func() error { return s.http.Serve(listener) }
 	if s.tls != nil {
 		s.http.TLSConfig = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {

@@ -93,7 +93,7 @@ func (r *Report) controllers(p *kmsg.DescribeQuorumResponseTopicPartition, began
 	}
 	for _, v := range p.CurrentVoters {
 		if late := time.Duration(now-v.LastFetchTimestamp) * time.Millisecond; late > maxVoterDelay {
-			r.add(ControllerBehind, fmt.Sprintf("controller %d", v.ReplicaID), "it does not follow the active controller", "Start it, or read its log")
+			r.add(ControllerBehind, fmt.Sprintf("controller %d", v.ReplicaID), "it does not follow the active controller", "Start it, or read its log", v.ReplicaID)
 		}
 	}
 }
@@ -140,7 +140,7 @@ func (r *Report) fenced(ctx context.Context, v *visit) {
 			v.registered = append(v.registered, b.NodeID)
 		}
 		if b.IsFenced {
-			r.add(BrokerFenced, fmt.Sprintf("broker %d", b.NodeID), "it is fenced: it leads no partition, because it sends no heartbeats", "Start it, or read its log; unregister it if it is gone for good")
+			r.add(BrokerFenced, fmt.Sprintf("broker %d", b.NodeID), "it is fenced: it leads no partition, because it sends no heartbeats", "Start it, or read its log; unregister it if it is gone for good", b.NodeID)
 		}
 	}
 }

@@ -76,6 +76,15 @@ func (r *Report) offsetsTopic(ctx context.Context, brokers []*visit) {
 		r.answered(ids.OffsetsTopic, err)
 		return
 	}
+	var fenced []int32
+	for _, f := range r.Findings {
+		if f.State == BrokerFenced {
+			fenced = append(fenced, r.Nodes[f]...)
+		}
+	}
+	if usable+len(fenced) < needed {
+		fenced = nil // their return would not be enough
+	}
 	r.add(NoOffsetsTopic, "groups", fmt.Sprintf("%s cannot be created, so consumers in groups wait without an error: %s is %d, but only %s can take replicas",
-		ids.OffsetsTopic, key, needed, client.Count(usable, "broker", "brokers")), "Start or uncordon more brokers, or lower that key and restart")
+		ids.OffsetsTopic, key, needed, client.Count(usable, "broker", "brokers")), "Start or uncordon more brokers, or lower that key and restart", fenced...)
 }

@@ -76,10 +76,16 @@ type Report struct {
 	Partitions int
 	Forbidden  []string // checks that the client has no permission for
 	Failed     []error  // checks that could not be completed
+	// Nodes has the nodes that a finding blames, if it would also appear because they are down.
+	Nodes map[Finding][]int32
 }
 
-func (r *Report) add(state State, where, problem, cure string) {
-	r.Findings = append(r.Findings, Finding{where, problem, cure, state})
+func (r *Report) add(state State, where, problem, cure string, nodes ...int32) {
+	if r.Nodes == nil {
+		r.Nodes = map[Finding][]int32{}
+	}
+	f := Finding{where, problem, cure, state}
+	r.Findings, r.Nodes[f] = append(r.Findings, f), nodes
 }
 
 // answered reports whether err is nil. Otherwise it records that the check was not done, unless the broker is too

@@ -40,7 +40,8 @@ func (a *affected) report(r *Report, state State, problem, cure string) {
 	}
 	if total > 0 {
 		partitions := fmt.Sprintf("%s (%s)", client.Count(total, "partition", "partitions"), firstOf(slices.Sorted(maps.Keys(a.topics))))
-		r.add(state, "partitions", fmt.Sprintf(problem, partitions), cure+": "+command.Join(slices.Sorted(maps.Keys(a.brokers)), ", "))
+		brokers := slices.Sorted(maps.Keys(a.brokers))
+		r.add(state, "partitions", fmt.Sprintf(problem, partitions), cure+": "+command.Join(brokers, ", "), brokers...)
 	}
 }
 

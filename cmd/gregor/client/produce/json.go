@@ -24,6 +24,7 @@ type jsonRecord struct {
 		Key   string
 		Value content
 	}
+	Transaction string // the console's exports have it for a record that is not committed
 }
 
 // content is a key or a value: a string, null, or {"base64": …}.
@@ -64,6 +65,8 @@ func parseJSON(line string) (*kgo.Record, error) {
 	switch {
 	case strings.TrimSpace(line[decoder.InputOffset():]) != "":
 		return nil, errors.New("text follows the record; write one record per line")
+	case in.Transaction != "":
+		return nil, fmt.Errorf(`the transaction of the record is %.20q; export only committed records, or remove the field "transaction"`, in.Transaction)
 	case !in.Value.given:
 		return nil, errors.New(`the field "value" is missing; write "value":null for a record without one`)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
@@ -109,7 +110,7 @@ func addACLs(verb, button string) web.Action {
 		}
 		return web.Plan{Preview: addPreview(r, u), Commands: []web.Command{c}, Button: button, Next: web.URL(web.ACLs.URL, "principal", u.Principal)}, nil
 	}
-	return web.Action{Form: form, Plan: plan}
+	return web.Action{Needs: web.OnCluster(kmsg.ACLOperationAlter), Form: form, Plan: plan}
 }
 
 func explainACLs(r *web.Request, err error) error {

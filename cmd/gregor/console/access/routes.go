@@ -4,6 +4,8 @@ package access
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -12,20 +14,21 @@ const refreshInterval = 5 * time.Second
 
 // Add adds the routes of this package.
 func Add(s *web.Site) {
+	alter, alterConfigs := web.OnCluster(kmsg.ACLOperationAlter), web.OnCluster(kmsg.ACLOperationAlterConfigs)
 	s.Page("/users", listUsers)
-	s.Action("/users/create", web.Action{Form: createUserForm, Plan: planCreateUser})
-	s.Action("/users/password", web.Action{Form: passwordForm, Plan: planPassword})
-	s.Action("/users/delete", web.Action{Form: deleteUserForm, Plan: planDeleteUser})
+	s.Action("/users/create", web.Action{Form: createUserForm, Plan: planCreateUser, Needs: alter})
+	s.Action("/users/password", web.Action{Form: passwordForm, Plan: planPassword, Needs: alter})
+	s.Action("/users/delete", web.Action{Form: deleteUserForm, Plan: planDeleteUser, Needs: alter})
 
 	s.Page("/acls", listACLs)
 	s.Action("/acls/allow", addACLs("allow", "Allow"))
 	s.Action("/acls/deny", addACLs("deny", "Deny"))
-	s.Action("/acls/remove", web.Action{Form: removeACLsForm, Plan: planRemoveACLs})
+	s.Action("/acls/remove", web.Action{Form: removeACLsForm, Plan: planRemoveACLs, Needs: alter})
 
 	s.Page("/quotas", listQuotas)
-	s.Action("/quotas/add", web.Action{Form: addQuotasForm, Plan: planAddQuotas})
-	s.Action("/quotas/edit", web.Action{Form: editQuotasForm, Plan: planEditQuotas})
-	s.Action("/quotas/remove", web.Action{Form: removeQuotasForm, Plan: planRemoveQuotas})
+	s.Action("/quotas/add", web.Action{Form: addQuotasForm, Plan: planAddQuotas, Needs: alterConfigs})
+	s.Action("/quotas/edit", web.Action{Form: editQuotasForm, Plan: planEditQuotas, Needs: alterConfigs})
+	s.Action("/quotas/remove", web.Action{Form: removeQuotasForm, Plan: planRemoveQuotas, Needs: alterConfigs})
 }
 
 // ownPrincipal returns the principal of the console's requests. It is "" if a file of client properties has the login.

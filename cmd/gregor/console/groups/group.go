@@ -2,6 +2,7 @@ package groups
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -11,8 +12,10 @@ import (
 	"github.com/a-h/templ"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -25,6 +28,9 @@ type describedGroup struct {
 
 // describeGroup describes the group that the address names.
 func describeGroup(r *web.Request) (describedGroup, error) {
+	if err := checkCoordinator(r); err != nil {
+		return describedGroup{}, err
+	}
 	name := r.Param("name")
 	report, err := group.Describe(r.Context(), r.Client, name)
 	switch {
@@ -203,4 +209,17 @@ func (g describedGroup) membersNote() string {
 		return "Rebalancing for " + web.Duration(sinceMs(last.Began).Round(time.Second))
 	}
 	return "Last rebalance " + web.Duration(sinceMs(last.Ended).Round(time.Second)) + " ago"
+}
+
+// checkCoordinator fails soon during an outage. The commands' functions would wait 10 s for a group's coordinator.
+func checkCoordinator(r *web.Request) error {
+	if r.Health().IsWell() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), r.Monitor.Limit/2)
+	defer cancel()
+	if _, err := client.Coordinator(ctx, r.Client, r.Param("name")); err != nil && ctx.Err() != nil {
+		return cmp.Or(r.Health().Incomplete(), health.ErrNoController)
+	}
+	return nil
 }

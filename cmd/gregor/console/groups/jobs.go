@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/a-h/templ"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
@@ -47,7 +48,9 @@ func (m jobMove) url(group string, j share.Job) string {
 	return address("/queue/"+m.command, group, "topic", j.Topic, "partition", web.ID(j.Partition), "offset", offsetOf(j))
 }
 
-func (m jobMove) action() web.Action { return web.Action{Form: m.form, Plan: m.plan} }
+func (m jobMove) action() web.Action {
+	return web.Action{Needs: web.OnGroup(kmsg.ACLOperationRead), Form: m.form, Plan: m.plan}
+}
 
 func (m jobMove) form(r *web.Request) (web.View, error) {
 	q, err := describeQueue(r)

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // row is a group or queue in a list.
@@ -52,7 +52,7 @@ func listAll(r *web.Request) (groups, queues []*row, _ error) {
 			groups = append(groups, one)
 		}
 	}
-	return groups, queues, err
+	return groups, queues, errors.Join(err, r.Health().Incomplete())
 }
 
 func namesOf(rows []*row) (names []string) {

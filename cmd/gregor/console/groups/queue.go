@@ -87,6 +87,9 @@ type describedQueue struct {
 
 // describeQueue describes the queue that the address names.
 func describeQueue(r *web.Request) (describedQueue, error) {
+	if err := checkCoordinator(r); err != nil {
+		return describedQueue{}, err
+	}
 	name := r.Param("name")
 	report, err := share.Describe(r.Context(), r.Client, name)
 	switch {

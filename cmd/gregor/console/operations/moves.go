@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/internal/balance"
 )
@@ -48,6 +49,9 @@ type movement struct {
 
 // readMovement reads the moves of a topic, or all for "". It leaves their owners to addOwners.
 func readMovement(r *web.Request, topic string) (*movement, error) {
+	if r.Health().NoController { // the session would try again for seconds
+		return nil, health.ErrNoController
+	}
 	m := &movement{}
 	var err error
 	if m.session, err = moves.Open(r.Context(), r.Client); err == nil {
@@ -68,6 +72,7 @@ func readMovement(r *web.Request, topic string) (*movement, error) {
 	wg.Go(func() { m.throttles, m.ratesErr = readThrottles(limited, m.session, m.state.Live) })
 	progress, err := m.session.ReadProgress(limited.Context(), m.state)
 	wg.Wait()
+	m.ratesErr = errors.Join(m.ratesErr, r.Health().Incomplete())
 	m.err = web.Explained(r, "cluster brokers", errors.Join(m.state.Err(), err))
 	for _, k := range moves.SortedKeys(m.state.Moving) {
 		p, known := progress[k]

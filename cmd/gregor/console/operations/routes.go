@@ -4,6 +4,8 @@ package operations
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -18,18 +20,19 @@ const partitionsPerRow = 3
 
 // Add adds the routes of this package.
 func Add(s *web.Site) {
+	alter, alterConfigs := web.OnCluster(kmsg.ACLOperationAlter), web.OnCluster(kmsg.ACLOperationAlterConfigs)
 	s.Page("/transactions", listTransactions)
 	s.Fragment("/transactions/hanging", listHanging)
 	s.Action("/transactions/abort", web.Action{Form: abortForm, Plan: planAbort})
-	s.Action("/transactions/abort-hanging", web.Action{Form: abortHangingForm, Plan: planAbortHanging})
+	s.Action("/transactions/abort-hanging", web.Action{Form: abortHangingForm, Plan: planAbortHanging, Needs: alter})
 
 	s.Page("/moves", listMoves)
-	s.Action("/moves/balance", web.Action{Form: balanceForm, Plan: planBalance})
-	s.Action("/moves/drain", web.Action{Form: drainForm, Plan: planDrain})
-	s.Action("/moves/replicas", web.Action{Form: replicasForm, Plan: planReplicas})
-	s.Action("/moves/throttle", web.Action{Form: throttleForm, Plan: planThrottle})
-	s.Action("/moves/clear-throttles", web.Action{Form: clearThrottlesForm, Plan: planClearThrottles})
-	s.Action("/moves/cancel", web.Action{Form: cancelForm, Plan: planCancel})
+	s.Action("/moves/balance", web.Action{Form: balanceForm, Plan: planBalance, Needs: alter})
+	s.Action("/moves/drain", web.Action{Form: drainForm, Plan: planDrain, Needs: alter})
+	s.Action("/moves/replicas", web.Action{Form: replicasForm, Plan: planReplicas, Needs: alter})
+	s.Action("/moves/throttle", web.Action{Form: throttleForm, Plan: planThrottle, Needs: alterConfigs})
+	s.Action("/moves/clear-throttles", web.Action{Form: clearThrottlesForm, Plan: planClearThrottles, Needs: alterConfigs})
+	s.Action("/moves/cancel", web.Action{Form: cancelForm, Plan: planCancel, Needs: alter})
 }
 
 // head returns the first n elements of a list, or all of a shorter one.

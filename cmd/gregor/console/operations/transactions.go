@@ -43,7 +43,7 @@ func listTransactions(r *web.Request) (web.View, error) {
 	list.rows, list.paging = web.List(r, all, searchText, transactionOrders)
 	limited, cancel := r.WithTimeout(detailTimeout)
 	defer cancel()
-	list.err = web.Explained(r, "txn list", errors.Join(err, txn.AddHeld(limited.Context(), r.Client, list.rows)))
+	list.err = web.Explained(r, "txn list", errors.Join(err, r.Health().Incomplete(), txn.AddHeld(limited.Context(), r.Client, list.rows)))
 	return web.View{Title: "Transactions", Body: transactionsPage(r, list)}, nil
 }
 
@@ -59,7 +59,7 @@ func listHanging(r *web.Request) templ.Component {
 	found, err := txn.FindCertain(r.Context(), r.Client, time.Now())
 	all := txn.ByProducer(found)
 	slices.SortStableFunc(all, func(a, b txn.Transaction) int { return cmp.Compare(a.StartedMs, b.StartedMs) })
-	err = errors.Join(err, txn.AddHeld(r.Context(), r.Client, head(all, previewRows)))
+	err = errors.Join(err, r.Health().Incomplete(), txn.AddHeld(r.Context(), r.Client, head(all, previewRows)))
 	return hangingTransactions(r, all, web.Explained(r, "txn list", err))
 }
 
@@ -154,7 +154,7 @@ func planAbortHanging(r *web.Request) (web.Plan, error) {
 		return nil
 	}
 	list := txn.ByProducer(shown)
-	err = errors.Join(err, txn.AddHeld(r.Context(), r.Client, list))
+	err = errors.Join(err, r.Health().Incomplete(), txn.AddHeld(r.Context(), r.Client, list))
 	return web.Plan{
 		Preview:  abortPreview(r, list[0], web.Explained(r, "txn list", err)),
 		Commands: []web.Command{web.Gregor("txn abort").Flag("hanging", web.ID(id))},

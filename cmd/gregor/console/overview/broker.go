@@ -20,12 +20,17 @@ import (
 type replica struct {
 	ids.TopicPartition
 	leads, inSync bool
+	stale         bool  // these two may be outdated
 	bytes         int64 // -1 if it is not known
 	dir           string
 }
 
 func (p replica) role() (web.Tone, string) {
 	switch {
+	case p.stale && p.leads:
+		return web.Warning, "Last known: leader"
+	case p.stale && p.inSync:
+		return web.Warning, "Last known: follower"
 	case p.leads:
 		return web.Good, "Leader"
 	case p.inSync:
@@ -72,13 +77,13 @@ func brokerPage(r *web.Request) (web.View, error) {
 	case i < 0:
 		return web.View{}, web.NotFound("There is no broker %d.", id)
 	}
-	rows, paging := web.List(r, brokers[i].replicas(topics), func(p replica) string { return p.Topic }, replicaOrders)
+	rows, paging := web.List(r, brokers[i].replicas(topics, r.Health().IsStale(id)), func(p replica) string { return p.Topic }, replicaOrders)
 	body := brokerDetails(r, brokers[i], rows, paging, errors.Join(err, web.Explained(r, "topic list", topicsErr)))
 	return web.View{Title: "Broker " + web.ID(id), Parents: []web.Link{web.Overview}, Body: body}, nil
 }
 
 // replicas returns what the metadata assigns to the broker, so the list is complete also while the broker is down.
-func (b broker) replicas(topics []topic.Topic) (out []replica) {
+func (b broker) replicas(topics []topic.Topic, stale bool) (out []replica) {
 	stored := map[ids.TopicPartition]replica{}
 	for _, d := range b.dirs {
 		for _, p := range d.Replicas {
@@ -98,6 +103,7 @@ func (b broker) replicas(topics []topic.Topic) (out []replica) {
 				one.bytes = -1
 			}
 			one.TopicPartition, one.leads, one.inSync = tp, p.Leader == b.ID, slices.Contains(p.InSync, b.ID)
+			one.stale = stale
 			out = append(out, one)
 		}
 	}

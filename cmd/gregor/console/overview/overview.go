@@ -1,10 +1,7 @@
 package overview
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -12,30 +9,12 @@ import (
 	"github.com/a-h/templ"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
-
-// doctorTimeout is longer than that of a page, because doctor waits for each broker that hangs.
-const doctorTimeout = 2 * time.Minute
-
-// maxFindings limits the findings on the overview.
-const maxFindings = 20
-
-func findingsPart(w http.ResponseWriter, r *web.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), doctorTimeout)
-	defer cancel()
-	report := doctor.Examine(ctx, r.User.Connection.Dialer, r.User.Connection.Brokers, func(int) {})
-	if ctx.Err() != nil { // the findings would blame healthy brokers
-		report = &doctor.Report{Failed: []error{fmt.Errorf("the checks did not end within %v; run 'gregor doctor'", doctorTimeout)}}
-	}
-	report.Forbidden = slices.Compact(slices.Sorted(slices.Values(report.Forbidden)))
-	web.Write(w, http.StatusOK, findings(r, report, errors.Join(report.Failed...)))
-}
 
 type totals struct{ topics, internal, partitions, underReplicated, leaderless int }
 
@@ -54,6 +33,9 @@ func totalsPart(r *web.Request) templ.Component {
 		sum.partitions += len(t.Partitions)
 		sum.underReplicated += t.UnderReplicated
 		sum.leaderless += t.Leaderless
+	}
+	if !r.Health().IsWell() {
+		sum.underReplicated, sum.leaderless = -1, -1
 	}
 	return totalsView(sum)
 }

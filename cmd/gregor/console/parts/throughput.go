@@ -1,17 +1,16 @@
-// Package parts has what the pages of both brokers and topics show: throughput, sizes and configurations.
+// Package parts has what several subjects share: throughput, sizes, configurations and batches.
 package parts
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/a-h/templ"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
@@ -21,7 +20,7 @@ import (
 
 const (
 	throughputPeriod = time.Hour
-	// maxLookups limits the lookups by time for one chart, beside two for each partition. A busy cluster gets fewer points.
+	// maxLookups limits the lookups by time for one chart, beside three for each partition. A busy cluster gets fewer points.
 	maxLookups      = 6000
 	fewestIntervals = 4
 	mostIntervals   = 60
@@ -32,25 +31,27 @@ const (
 // It looks up offsets by time, so nothing has to be sampled while nobody looks, and it works with any cluster.
 func Throughput(r *web.Request, topics []string) templ.Component {
 	now := time.Now()
-	counts, err := countRecords(r.Context(), r.Client, topics, now.Add(-throughputPeriod))
-	var total int64
+	c := &chart{since: now.Add(-throughputPeriod)}
+	err := c.count(r, topics)
+	counts, total := c.counts, 0.0
 	var points []web.Point
 	for i, n := range counts {
 		interval := throughputPeriod / time.Duration(len(counts))
 		if i == 0 {
-			points = append(points, web.Point{At: now.Add(-throughputPeriod), Value: float64(n) / interval.Seconds()})
+			points = append(points, web.Point{At: now.Add(-throughputPeriod), Value: n / interval.Seconds()})
 		}
-		points = append(points, web.Point{At: now.Add(-interval * time.Duration(len(counts)-1-i)), Value: float64(n) / interval.Seconds()})
+		points = append(points, web.Point{At: now.Add(-interval * time.Duration(len(counts)-1-i)), Value: n / interval.Seconds()})
 		total += n
 	}
-	return throughput(r, points, total, web.Explained(r, "topic describe", err))
+	return throughput(r, points, int64(math.Round(total)), c.unchecked, web.Explained(r, "topic describe", err))
 }
 
-// countRecords returns the number of records in equal intervals of throughputPeriod. It leaves out the partitions of its error.
-func countRecords(ctx context.Context, cl *kgo.Client, names []string, since time.Time) ([]int64, error) {
+// count fills the chart. It leaves out the partitions of its error.
+func (c *chart) count(r *web.Request, names []string) error {
+	ctx, cl, since := r.Context(), r.Client, c.since
 	topics, err := offsets.Describe(ctx, cl, names)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var partitions []ids.TopicPartition
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
@@ -59,7 +60,16 @@ func countRecords(ctx context.Context, cl *kgo.Client, names []string, since tim
 		}
 	}
 	first := topics.List(ctx, cl, partitions, since.UnixMilli())
-	partitions = slices.DeleteFunc(partitions, func(tp ids.TopicPartition) bool { return first[tp] == offsets.Found{Offset: -1} })
+	var errs []error
+	leaveOut := func(tp ids.TopicPartition, err error) {
+		if err != nil {
+			errs = append(errs, offsets.Failed(tp, fmt.Errorf("not in the chart: %w", err)))
+		}
+	}
+	partitions = slices.DeleteFunc(partitions, func(tp ids.TopicPartition) bool {
+		leaveOut(tp, first[tp].Err)
+		return first[tp].Offset < 0
+	})
 	intervals := min(max(maxLookups/max(len(partitions), 1), fewestIntervals), mostIntervals)
 	marks := make([]map[ids.TopicPartition]offsets.Found, intervals+1)
 	marks[0] = first
@@ -69,26 +79,36 @@ func countRecords(ctx context.Context, cl *kgo.Client, names []string, since tim
 		at := since.Add(throughputPeriod * time.Duration(i) / time.Duration(intervals))
 		asking.Go(func() error { marks[i] = topics.List(ctx, cl, partitions, at.UnixMilli()); return nil })
 	}
+	future := topics.List(ctx, cl, partitions, since.Add(throughputPeriod+time.Minute).UnixMilli())
 	_ = asking.Wait()                                                // the errors are those of the partitions
 	marks[intervals] = topics.List(ctx, cl, partitions, offsets.End) // last, so that no offset is after the end
-	counts := make([]int64, intervals)
-	var errs []error
+	c.counts = make([]float64, intervals)
 	for _, tp := range partitions {
-		errs = append(errs, offsets.Failed(tp, addCounts(counts, marks, tp)))
+		leaveOut(tp, c.add(marks, tp, future[tp].Offset >= 0))
 	}
-	if err := errors.Join(errs...); err != nil {
-		return counts, fmt.Errorf("the chart lacks %w", err)
-	}
-	return counts, nil
+	c.correct(r, topics)
+	return errors.Join(errs...)
 }
 
-func addCounts(counts []int64, marks []map[ids.TopicPartition]offsets.Found, tp ids.TopicPartition) (err error) {
+// add counts a partition. If it has a timestamp in the future, all its marks may be too early.
+func (c *chart) add(marks []map[ids.TopicPartition]offsets.Found, tp ids.TopicPartition, hasFuture bool) (err error) {
 	for _, mark := range marks {
 		err = cmp.Or(err, mark[tp].Err)
 	}
-	for i, next := len(counts)-1, marks[len(counts)][tp].Offset; i >= 0 && err == nil; i-- {
-		if at := marks[i][tp].Offset; at >= 0 && at < next {
-			counts[i], next = counts[i]+next-at, at
+	last := len(c.counts) - 1
+	for i, next := last, marks[last+1][tp].Offset; i >= 0 && err == nil; i-- {
+		one := run{TopicPartition: tp, from: marks[i][tp].Offset, to: next, interval: i}
+		if one.from < 0 || one.from >= next {
+			continue
+		}
+		for one.pause < i && marks[i-one.pause-1][tp].Offset == one.from {
+			one.pause++
+		}
+		if hasFuture && i == last {
+			one.pause = last
+		}
+		if c.counts[i], next = c.counts[i]+float64(next-one.from), one.from; one.pause > 0 && one.to-one.from > 1 {
+			c.doubtful = append(c.doubtful, one)
 		}
 	}
 	return err

@@ -84,7 +84,7 @@ func auditTopic(r *web.Request) (string, error) {
 		}
 		err = cmp.Or(err, a.err)
 	}
-	return "", err
+	return "", cmp.Or(err, r.Health().Incomplete())
 }
 
 func askAuditTopic(ctx context.Context, broker kmsg.Requestor, id int32) (string, error) {
@@ -112,8 +112,8 @@ var auditEvents = []web.Option{{Text: "All"}, {Value: audit.Changed, Text: "Chan
 
 // auditFilter selects the entries of one event that contain every word. It returns nil if both are empty.
 func auditFilter(words, event string) (*filter, error) {
-	if len(words) > maxQueryBytes || !slices.ContainsFunc(auditEvents, func(o web.Option) bool { return o.Value == event }) {
-		return nil, web.Invalid("Choose an event from the list, and write at most %s bytes.", web.Number(maxQueryBytes))
+	if !slices.ContainsFunc(auditEvents, func(o web.Option) bool { return o.Value == event }) {
+		return nil, web.Invalid("Choose an event from the list.")
 	}
 	var all []matcher
 	if event != "" {
@@ -126,12 +126,12 @@ func auditFilter(words, event string) (*filter, error) {
 	if all == nil {
 		return nil, nil
 	}
-	return &filter{value: true, match: func(ctx context.Context, line []byte) bool {
+	return &filter{value: true, terms: []matcher{func(ctx context.Context, line []byte) bool {
 		if hash := bytes.LastIndex(line, []byte(`,"previous":"`)); hash >= 0 { // it would match short numbers
 			line = line[:hash]
 		}
 		return !slices.ContainsFunc(all, func(m matcher) bool { return !m(ctx, line) })
-	}}, nil
+	}}}, nil
 }
 
 // shownChanges limits the changes that the page shows of one entry.

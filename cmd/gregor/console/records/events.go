@@ -2,7 +2,6 @@ package records
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -58,18 +57,18 @@ type event struct {
 }
 
 func sendEvent(w http.ResponseWriter, e event, content templ.Component) error {
-	var html strings.Builder
-	if err := content.Render(context.Background(), &html); err != nil {
+	html, err := web.Render(w, content)
+	if err != nil {
 		return err
 	}
-	e.HTML = html.String()
+	e.HTML = html
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would hold the events back
 	var data strings.Builder
 	encoder := json.NewEncoder(&data)
 	encoder.SetEscapeHTML(false)
 	_ = encoder.Encode(e) // every event can be encoded
-	_, err := fmt.Fprintf(&flushingWriter{w: w}, "data: %s\n", data.String())
+	_, err = fmt.Fprintf(&flushingWriter{w: w}, "data: %s\n", data.String())
 	return err
 }
 
@@ -114,7 +113,7 @@ func (p *pages) tail(w http.ResponseWriter, r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	v.from, v.before, v.limits = offsets.Position{}, nil, tailLimits
+	v.from, v.until, v.before, v.limits = offsets.Position{}, time.Time{}, nil, tailLimits
 	t := liveTail{view: v}
 	_, _ = fmt.Sscan(r.Param("skipped"), &t.skipped) // the count from before a pause; 0 without one
 	for first := true; ; first = false {

@@ -70,6 +70,8 @@ const (
 	exportBufferBytes = 64 << 10
 	// maxExportedBytes limits a record, because its line is built in memory, and JSON needs up to six bytes for one.
 	maxExportedBytes = 10_000_000
+	// A console builds one line at a time for records of more than largeRecordBytes.
+	largeRecordBytes = 256 << 10
 )
 
 func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
@@ -77,7 +79,7 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	extension, contentType, heading, appendLine := "jsonl", "application/jsonl", "", consume.FormatJSON
+	extension, contentType, heading, appendLine := "jsonl", "application/jsonl", "", appendJSON
 	switch r.Param("format") {
 	case "", "jsonl":
 	case "csv":
@@ -94,18 +96,21 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 	out := bufio.NewWriterSize(response, exportBufferBytes)
 	_, _ = out.WriteString(heading) // Flush returns the error
 	var line bytes.Buffer
-	record := kgo.Record{Topic: v.topic}
+	limit := r.Site.Fit(maxExportedBytes, 1_100_000)
 	err = rd.each(r.Context(), func(c *cursor, found *batch.Record) error {
-		if rd.iterator.Size() > maxExportedBytes {
-			return web.Invalid("The record at offset %d of partition %d has more than %s. Export it with 'gregor consume -o json'.", found.Offset, c.id, web.Bytes(maxExportedBytes))
+		if int64(rd.iterator.Size()) > limit {
+			return web.Invalid("The record at offset %d of partition %d has more than %s. Export it with 'gregor consume -o json'.", found.Offset, c.id, web.Bytes(limit))
 		}
-		record.Partition, record.Offset, record.Timestamp = c.id, int64(found.Offset), time.UnixMilli(found.Timestamp)
-		record.Key, record.Value, record.Headers = found.Key, found.Value, record.Headers[:0]
-		for _, h := range found.Headers {
-			record.Headers = append(record.Headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
+		if rd.iterator.Size() > largeRecordBytes {
+			select {
+			case p.largeLine <- struct{}{}:
+				defer func() { line = bytes.Buffer{}; <-p.largeLine }()
+			case <-r.Context().Done():
+				return r.Context().Err()
+			}
 		}
 		line.Reset()
-		appendLine(&line, &record)
+		appendLine(&line, clientRecord(v.topic, c.id, found), rd.transaction)
 		_, err := out.Write(line.Bytes())
 		return err
 	})
@@ -120,6 +125,25 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 	return web.Explained(r, "consume", err)
 }
 
+// clientRecord shares the bytes of the record.
+func clientRecord(topic string, partition int32, r *batch.Record) *kgo.Record {
+	out := &kgo.Record{Topic: topic, Partition: partition, Offset: int64(r.Offset), Timestamp: time.UnixMilli(r.Timestamp), Key: r.Key, Value: r.Value}
+	for _, h := range r.Headers {
+		out.Headers = append(out.Headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
+	}
+	return out
+}
+
+// appendJSON appends a line of gregor consume. gregor produce refuses a line with a transaction, which would become committed.
+func appendJSON(line *bytes.Buffer, r *kgo.Record, transaction string) {
+	encoder := json.NewEncoder(line)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(struct { // every record can be encoded
+		consume.Record
+		Transaction string `json:"transaction,omitempty"`
+	}{consume.JSONRecord(r), transaction})
+}
+
 // attach makes the browser save a response, and never show it.
 func attach(w http.ResponseWriter, contentType, name string) {
 	w.Header().Set("Content-Type", contentType)
@@ -127,9 +151,9 @@ func attach(w http.ResponseWriter, contentType, name string) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 }
 
-const csvHeading = "partition,offset,time,key,key_encoding,value,value_encoding,headers\r\n"
+const csvHeading = "partition,offset,time,key,key_encoding,value,value_encoding,headers,transaction\r\n"
 
-func appendCSV(line *bytes.Buffer, r *kgo.Record) {
+func appendCSV(line *bytes.Buffer, r *kgo.Record, transaction string) {
 	var when string
 	if r.Timestamp.UnixMilli() >= 0 {
 		when = r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z")
@@ -140,7 +164,7 @@ func appendCSV(line *bytes.Buffer, r *kgo.Record) {
 	if len(r.Headers) > 0 {
 		headers, _ = json.Marshal(consume.JSONRecord(r).Headers) // all headers can be encoded
 	}
-	fmt.Fprintf(line, "%d,%d,%s,%s,%s,%s,%s,%s\r\n", r.Partition, r.Offset, when, quoteCSV(key), keyEncoding, quoteCSV(value), valueEncoding, quoteCSV(string(headers)))
+	fmt.Fprintf(line, "%d,%d,%s,%s,%s,%s,%s,%s,%s\r\n", r.Partition, r.Offset, when, quoteCSV(key), keyEncoding, quoteCSV(value), valueEncoding, quoteCSV(string(headers)), transaction)
 }
 
 // csvCell returns a key or value in a form that no spreadsheet evaluates, and the name of this form.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"regexp"
 	"regexp/syntax"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -14,7 +15,6 @@ import (
 )
 
 const (
-	maxQueryBytes = 1000
 	// maxInstructions limits a regular expression, whose time per byte grows with its size.
 	maxInstructions = 2000
 	// pieceBytes is the most that a filter copies, or gives to a regular expression that cannot be interrupted.
@@ -26,9 +26,9 @@ type matcher func(ctx context.Context, data []byte) bool
 
 // filter selects records. Only one goroutine may use it.
 type filter struct {
-	match               matcher
-	key, value, headers bool // the parts that are searched
-	header              []byte
+	terms               []matcher
+	key, value, headers bool   // the parts that are searched
+	header, decoded     []byte // buffers
 }
 
 // parseFilter returns nil for an empty query.
@@ -37,34 +37,51 @@ func parseFilter(query, by, in string) (_ *filter, err error) {
 	switch {
 	case query == "":
 		return nil, nil
-	case len(query) > maxQueryBytes || !utf8.ValidString(query):
-		return nil, web.Invalid("Search: write at most %s bytes of UTF-8.", web.Number(maxQueryBytes))
+	case !utf8.ValidString(query):
+		return nil, web.Invalid("Search: write UTF-8.")
 	case !f.key && !f.value && !f.headers:
 		return nil, web.Invalid("in: write key, value or headers, or leave it out.")
-	case by == "":
-		f.match = textMatcher(query)
-	case by == "regex":
-		f.match, err = parseRegexp(query)
-	case by == "json":
-		f.match, err = parseCondition(query)
-	default:
+	case by != "" && by != "regex" && by != "json":
 		return nil, web.Invalid("by: write regex or json, or leave it out.")
 	}
-	return f, err
+	for i, term := range splitTerms(query, by == "json") {
+		var match matcher
+		switch {
+		case i == maxTerms:
+			err = web.Invalid("Search: join at most %d parts with AND.", maxTerms)
+		case by == "json":
+			match, err = parseCondition(term)
+		case by == "regex":
+			match, err = parseRegexp(term)
+			match = f.alsoDecoded(match)
+		default:
+			match = f.alsoDecoded(textMatcher(term))
+		}
+		if err != nil {
+			return nil, err
+		}
+		f.terms = append(f.terms, match)
+	}
+	return f, nil
 }
 
-// matches tests a header's name, its value, and the text name=value. A nil filter matches every record.
+// matches reports whether each term is in some part of a record. A nil filter matches every record.
 func (f *filter) matches(ctx context.Context, r *batch.Record) bool {
-	if f == nil || f.key && r.Key != nil && f.match(ctx, r.Key) || f.value && r.Value != nil && f.match(ctx, r.Value) {
+	return f == nil || !slices.ContainsFunc(f.terms, func(term matcher) bool { return !f.finds(ctx, term, r) })
+}
+
+// finds tests a header's name, its value, and the text name=value.
+func (f *filter) finds(ctx context.Context, match matcher, r *batch.Record) bool {
+	if f.key && r.Key != nil && match(ctx, r.Key) || f.value && r.Value != nil && match(ctx, r.Value) {
 		return true
 	}
 	for i := 0; f.headers && i < len(r.Headers) && ctx.Err() == nil; i++ {
 		h := r.Headers[i]
-		if f.match(ctx, h.Key) || h.Value != nil && f.match(ctx, h.Value) {
+		if match(ctx, h.Key) || h.Value != nil && match(ctx, h.Value) {
 			return true
 		}
 		if h.Value != nil && len(h.Key)+len(h.Value) < pieceBytes {
-			if f.header = append(append(append(f.header[:0], h.Key...), '='), h.Value...); f.match(ctx, f.header) {
+			if f.header = append(append(append(f.header[:0], h.Key...), '='), h.Value...); match(ctx, f.header) {
 				return true
 			}
 		}

@@ -40,7 +40,7 @@ func isLive(r *web.Request) bool { return r.Param("live") != "" }
 // link returns a path with the parameters of the request, changed as in web.Request.With.
 func link(r *web.Request, path string, pairs ...string) string {
 	var kept []string
-	for _, name := range []string{"topic", "event", "q", "by", "in", "from", "partition", "committed", "max-bytes", "max-time"} {
+	for _, name := range []string{"topic", "event", "q", "by", "in", "from", "until", "partition", "committed", "max-bytes", "max-time"} {
 		kept = append(kept, name, r.Param(name))
 	}
 	return web.URL(path, append(kept, pairs...)...)

@@ -66,6 +66,8 @@ func parseRecord(r *web.Request) (record newRecord, _ error) {
 	switch isNull := r.Field("null") != ""; {
 	case !utf8.ValidString(key) || !utf8.ValidString(value) || !utf8.ValidString(headers):
 		return record, web.Invalid("The form takes only UTF-8. Use 'gregor produce --input json' for binary data.")
+	case strings.Count(headers, "\n") > shownHeaders || len(headers) > shownBytes:
+		return record, web.Invalid("The form takes %d lines of headers with %s. Use 'gregor produce --input json' for more.", shownHeaders, web.Bytes(shownBytes))
 	case isNull && value != "":
 		return record, web.Invalid("A null value has no content. Clear the value, or the box \"Null value\".")
 	case !isNull:

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -26,12 +27,14 @@ const retryDelay = 100 * time.Millisecond
 type timeouts struct {
 	request time.Duration // for one response
 	retry   time.Duration // for repeated errors
+	// waits is true if the reader waits for a quota, a silent broker or a missing controller.
+	waits bool
 }
 
 var (
 	// pageTimeouts leave time for the other partitions when a broker does not answer.
-	pageTimeouts   = timeouts{4 * time.Second, time.Second}
-	streamTimeouts = timeouts{15 * time.Second, 3 * time.Second}
+	pageTimeouts   = timeouts{4 * time.Second, time.Second, false}
+	streamTimeouts = timeouts{15 * time.Second, 3 * time.Second, true}
 )
 
 var (
@@ -47,6 +50,7 @@ type cursor struct {
 
 	listed             bool  // the offsets of the log are known; false again after an error
 	start, end, atTime int64 // of the log; atTime is -1 if no record is as late as the view's time
+	stable             int64 // the first offset of an open transaction, or the end
 
 	next, to int64 // the offsets to read are [next, to)
 	// floor is the lowest offset to which `next` moves back if a batch begins before it. Reading backward then
@@ -78,18 +82,20 @@ type scanner interface {
 type reader struct {
 	view
 	timeouts
-	cl         *kgo.Client
-	largeBatch chan struct{}
+	cl            *kgo.Client
+	monitor       *health.Monitor
+	largeBatch    chan struct{}
+	maxBatchBytes int64
 
-	metadata   kmsg.MetadataResponseTopic
-	cursors    []*cursor
-	round      int
-	throttle   time.Duration // that a broker has asked for in the last round
-	records    int64         // that were read
-	totalBytes int64         // of these records, without compression
-	record     batch.Record
-	iterator   batch.Iterator
-	buffer     []byte // for a small batch without its compression
+	metadata    kmsg.MetadataResponseTopic
+	cursors     []*cursor
+	round       int
+	records     int64 // that were read
+	totalBytes  int64 // of these records, without compression
+	record      batch.Record
+	transaction string // of the present batch: aborted, undecided or ""
+	iterator    batch.Iterator
+	buffer      []byte // for a small batch without its compression
 }
 
 // open returns a reader that has looked up the leaders.
@@ -98,7 +104,8 @@ func (p *pages) open(r *web.Request, v view, t timeouts) (*reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	rd := &reader{view: v, timeouts: t, cl: r.Client, largeBatch: p.largeBatch, metadata: metadata}
+	rd := &reader{view: v, timeouts: t, cl: r.Client, monitor: r.Monitor, largeBatch: p.largeBatch, metadata: metadata,
+		maxBatchBytes: r.Site.Fit(largeBatchBytes, smallBatchBytes)}
 	fetchBytes := int32(min(max(responseBytes/max(len(metadata.Partitions), 1), 16<<10), 256<<10))
 	for _, part := range metadata.Partitions {
 		if v.partition == allPartitions || v.partition == part.Partition {
@@ -194,7 +201,7 @@ func (rd *reader) fail(c *cursor, since time.Time, err error) {
 	if c.listed = false; c.failingSince.IsZero() {
 		c.failingSince = since
 	}
-	if !c.done && (!logread.IsTemporary(err) || time.Since(c.failingSince) >= rd.retry) {
+	if !c.done && (!logread.IsTemporary(err) || time.Since(c.failingSince) >= rd.retry || !rd.waits && rd.monitor.State().NoController) {
 		c.err = err
 	}
 }

@@ -19,6 +19,8 @@ const (
 type details struct {
 	view
 	offset, timestamp int64
+	transaction       string
+	internal          bool // only brokers write to the topic
 	key               content
 	valueSize         int // -1 for null
 	value             formatted
@@ -34,7 +36,7 @@ func (d details) url() string { return recordURL(d.topic, d.partition, d.offset)
 func (d details) rawURL(part string) string { return web.URL(d.url()+"/raw", "part", part) }
 
 // withRecord calls `use` for the record that the path names.
-func (p *pages) withRecord(r *web.Request, use func(view, *batch.Record) error) error {
+func (p *pages) withRecord(r *web.Request, use func(*reader, *batch.Record) error) error {
 	partition, err := parsePartition(r.PathValue("partition"))
 	if err != nil {
 		return err
@@ -52,7 +54,7 @@ func (p *pages) withRecord(r *web.Request, use func(view, *batch.Record) error) 
 	found := false
 	err = rd.each(r.Context(), func(_ *cursor, record *batch.Record) error {
 		found = true
-		return use(v, record)
+		return use(rd, record)
 	})
 	switch c := rd.cursors[0]; {
 	case err != nil || found:
@@ -66,14 +68,14 @@ func (p *pages) withRecord(r *web.Request, use func(view, *batch.Record) error) 
 }
 
 func (p *pages) record(r *web.Request) (page web.View, _ error) {
-	err := p.withRecord(r, func(v view, record *batch.Record) error {
-		d := details{view: v, offset: int64(record.Offset), timestamp: record.Timestamp, key: contentOf(record.Key, shownPartBytes),
+	err := p.withRecord(r, func(rd *reader, record *batch.Record) error {
+		d := details{view: rd.view, transaction: rd.transaction, internal: rd.metadata.IsInternal,
+			offset: int64(record.Offset), timestamp: record.Timestamp, key: contentOf(record.Key, shownPartBytes),
 			valueSize: contentOf(record.Value, 0).size, value: format(record.Value, r.Param("as")), moreHeaders: len(record.Headers) - shownHeaders}
 		for _, h := range record.Headers[:min(len(record.Headers), shownHeaders)] {
 			d.headers = append(d.headers, header{contentOf(h.Key, rowBytes), contentOf(h.Value, shownPartBytes)})
 		}
-		page = web.View{Title: fmt.Sprintf("Partition %d, offset %d", d.partition, d.offset), Body: recordPage(r, d),
-			Parents: []web.Link{web.Topics, {Text: v.topic, URL: web.TopicURL(v.topic)}, {Text: "Records", URL: recordsURL(v.topic)}}}
+		page = web.View{Title: fmt.Sprintf("Partition %d, offset %d", d.partition, d.offset), Body: recordPage(r, d), Parents: belowRecords(rd.topic)}
 		return nil
 	})
 	return page, err
@@ -81,7 +83,7 @@ func (p *pages) record(r *web.Request) (page web.View, _ error) {
 
 // raw sends the bytes of one part of a record.
 func (p *pages) raw(w http.ResponseWriter, r *web.Request) error {
-	return p.withRecord(r, func(v view, record *batch.Record) error {
+	return p.withRecord(r, func(rd *reader, record *batch.Record) error {
 		var data []byte
 		part := r.Param("part")
 		switch i, err := strconv.Atoi(part); {
@@ -97,7 +99,7 @@ func (p *pages) raw(w http.ResponseWriter, r *web.Request) error {
 		if data == nil {
 			return web.NotFound("This part of the record is null, so it has no bytes.")
 		}
-		attach(w, "application/octet-stream", fmt.Sprintf("%s-%d-%d-%s.bin", v.topic, v.partition, record.Offset, part))
+		attach(w, "application/octet-stream", fmt.Sprintf("%s-%d-%d-%s.bin", rd.topic, rd.partition, record.Offset, part))
 		w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 		_, _ = (&flushingWriter{w: w}).Write(data) // the browser sees from the length that a response was cut
 		return nil

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
@@ -24,25 +25,36 @@ type exchange struct {
 	cursors   []*cursor
 	positions []logread.Position
 	sentAt    time.Time
+	timeout   time.Duration
 	listed    []logread.Listed
+	stable    []logread.Listed
 	answers   []logread.Answer
 	throttle  time.Duration
 }
 
-// byLeader groups the active cursors that are listed, or not listed.
+// byLeader groups the active cursors that are listed, or not listed. Only a fetch of committed records names the aborted
+// transactions, so it is used as far as it reaches.
 func (rd *reader) byLeader(listed bool) (exchanges []*exchange) {
-	found := map[int32]*exchange{}
+	type key struct {
+		leader    int32
+		committed bool
+	}
+	found, state := map[key]*exchange{}, rd.monitor.State()
 	for _, c := range rd.cursors {
-		switch {
+		switch k := (key{c.leader, rd.committed || listed && c.next < c.stable}); {
 		case !c.active() || c.listed != listed:
 		case c.leader < 0:
 			rd.fail(c, time.Now(), errNoLeader)
-		case found[c.leader] == nil:
-			r := logread.Reader{Send: rd.cl.Broker(int(c.leader)).Request, Committed: rd.committed, MaxBytes: responseBytes, Wait: fetchWait}
-			found[c.leader] = &exchange{Reader: r, cursors: []*cursor{c}}
-			exchanges = append(exchanges, found[c.leader])
+		case !rd.waits && state.IsSilent(c.leader) && !state.Unreachable:
+			c.err = health.ErrSilent
+		case !rd.waits && rd.monitor.Pause(c.leader) > rd.retry:
+			c.err = logread.ErrThrottled
+		case found[k] == nil:
+			r := logread.Reader{Send: rd.cl.Broker(int(c.leader)).Request, Committed: k.committed, MaxBytes: responseBytes, Wait: fetchWait}
+			found[k] = &exchange{Reader: r, cursors: []*cursor{c}, timeout: rd.request + rd.monitor.Pause(c.leader)}
+			exchanges = append(exchanges, found[k])
 		default:
-			found[c.leader].cursors = append(found[c.leader].cursors, c)
+			found[k].cursors = append(found[k].cursors, c)
 		}
 	}
 	return exchanges
@@ -54,7 +66,7 @@ func (rd *reader) send(ctx context.Context, exchanges []*exchange, parallel int,
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	defer cancel()
-	waiting, answered, timeout := make(chan *exchange, len(exchanges)), make(chan *exchange), rd.request+rd.throttle
+	waiting, answered := make(chan *exchange, len(exchanges)), make(chan *exchange)
 	for _, e := range exchanges {
 		// A response has room for only some partitions, so they take turns.
 		slices.SortStableFunc(e.cursors, func(a, b *cursor) int { return cmp.Compare(a.servedIn, b.servedIn) })
@@ -67,7 +79,7 @@ func (rd *reader) send(ctx context.Context, exchanges []*exchange, parallel int,
 	for range min(parallel, len(exchanges)) {
 		workers.Go(func() {
 			for e := range waiting {
-				limited, cancel := context.WithTimeout(sending, timeout)
+				limited, cancel := context.WithTimeout(sending, e.timeout)
 				e.sentAt = time.Now()
 				ask(limited, e)
 				cancel()
@@ -102,18 +114,22 @@ func (rd *reader) listRound(ctx context.Context, s scanner) error {
 	if !rd.from.Time.IsZero() {
 		timestamps = append(timestamps, rd.from.Time.UnixMilli())
 	}
-	list := func(ctx context.Context, e *exchange) { e.listed = e.List(ctx, e.positions, timestamps...) }
+	list := func(ctx context.Context, e *exchange) {
+		e.listed = e.List(ctx, e.positions, timestamps...)
+		e.stable = logread.Reader{Send: e.Send, Committed: true}.List(ctx, e.positions, logread.End)
+	}
 	return rd.send(ctx, rd.byLeader(false), len(rd.cursors), list, func(e *exchange) error { return rd.takeOffsets(e, s) })
 }
 
 func (rd *reader) takeOffsets(e *exchange, s scanner) error {
 	for i, c := range e.cursors {
-		found, err := e.listed[i].Offsets, e.listed[i].Err
+		found, err := e.listed[i].Offsets, cmp.Or(e.listed[i].Err, e.stable[i].Err)
 		if err != nil {
 			rd.fail(c, e.sentAt, err)
 			continue
 		}
 		c.listed, c.start, c.end, c.atTime = true, found[0], max(found[0], found[1]), found[len(found)-1]
+		c.stable = e.stable[i].Offsets[0]
 		if err := s.place(c); err != nil {
 			return err
 		}
@@ -123,14 +139,8 @@ func (rd *reader) takeOffsets(e *exchange, s scanner) error {
 
 // fetchRound sends one Fetch request to each leader.
 func (rd *reader) fetchRound(ctx context.Context, s scanner) error {
-	var throttle time.Duration
 	fetch := func(ctx context.Context, e *exchange) { e.answers, e.throttle = e.Fetch(ctx, e.positions...) }
-	err := rd.send(ctx, rd.byLeader(true), parallelFetches, fetch, func(e *exchange) error {
-		throttle = max(throttle, e.throttle)
-		return rd.takeRecords(ctx, e, s)
-	})
-	rd.throttle = throttle
-	return err
+	return rd.send(ctx, rd.byLeader(true), parallelFetches, fetch, func(e *exchange) error { return rd.takeRecords(ctx, e, s) })
 }
 
 func (rd *reader) takeRecords(ctx context.Context, e *exchange, s scanner) error {
@@ -141,7 +151,7 @@ func (rd *reader) takeRecords(ctx context.Context, e *exchange, s scanner) error
 		case a.Err != nil:
 			rd.fail(c, e.sentAt, a.Err)
 		case c.active():
-			if err := rd.readBatches(ctx, c, a, s); err != nil {
+			if err := rd.readBatches(ctx, c, a, e.Committed, s); err != nil {
 				return err
 			}
 		}

@@ -8,6 +8,8 @@ package records
 import (
 	"net/http"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -19,11 +21,14 @@ type pages struct {
 	short, long slots
 	// largeBatch has an element while a reader holds a batch of more than smallBatchBytes.
 	largeBatch chan struct{}
+	largeLine  chan struct{} // the same for a line of an export
 }
 
 // Add adds the routes of this package.
 func Add(s *web.Site) {
-	p := &pages{largeBatch: make(chan struct{}, 1)}
+	p := &pages{largeBatch: make(chan struct{}, 1), largeLine: make(chan struct{}, 1)}
+	p.short.limit = int(s.Fit(readersPerConsole, 2))
+	p.long.limit = p.short.limit
 	p.short.what, p.long.what = "pages of records", "searches, live tails and exports"
 	route := func(path string, slots *slots, handle handler) {
 		s.Stream("GET /topics/{topic}"+path, slots.guard(func(w http.ResponseWriter, r *web.Request) error {
@@ -40,7 +45,9 @@ func Add(s *web.Site) {
 	route("/records/tail", &p.long, p.tail)
 	route("/records/export", &p.long, p.export)
 	s.Stream("GET /audit", p.short.guard(page(p.audit)))
-	s.Action("/topics/{topic}/produce", web.Action{Form: produceForm, Plan: planProduce})
+	s.Action("/topics/{topic}/produce", web.Action{Form: produceForm, Plan: planProduce, Needs: web.OnTopic(kmsg.ACLOperationWrite), HasRecord: true})
+	s.Action("/topics/{topic}/records/{partition}/{offset}/again", p.recordAction("Send again", false))
+	s.Action("/topics/{topic}/records/{partition}/{offset}/delete-key", p.recordAction("Delete this key", true))
 }
 
 // handler returns an error only if it has written nothing.
@@ -59,6 +66,10 @@ func page(view func(*web.Request) (web.View, error)) handler {
 }
 
 func recordsURL(topic string) string { return web.TopicURL(topic) + "/records" }
+
+func belowRecords(topic string) []web.Link {
+	return []web.Link{web.Topics, {Text: topic, URL: web.TopicURL(topic)}, {Text: "Records", URL: recordsURL(topic)}}
+}
 
 func recordURL(topic string, partition int32, offset int64) string {
 	return recordsURL(topic) + "/" + web.ID(partition) + "/" + web.ID(offset)

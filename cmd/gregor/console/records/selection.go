@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 )
@@ -20,20 +21,22 @@ var errByteLimit = errors.New("the limit for bytes was reached")
 
 // row is the beginning of a record.
 type row struct {
-	cursor     *cursor
-	offset     int64
-	timestamp  int64 // ms
-	key, value content
-	headers    int
-	// rank is the timestamp, corrected so that it never reverses the order of the offsets of a partition.
+	cursor      *cursor
+	offset      int64
+	timestamp   int64 // ms
+	key, value  content
+	headers     int
+	transaction string
+	// rank is the timestamp, corrected by those of its neighbours. On a page it never reverses the order of the offsets of a partition.
 	rank int64
 }
 
 // set reuses the row's memory.
-func (r *row) set(c *cursor, record *batch.Record, valueBytes int) {
+func (r *row) set(c *cursor, record *batch.Record, s *selection, rank int64) {
+	r.transaction, r.rank = s.transaction, rank
 	r.cursor, r.offset, r.timestamp, r.headers = c, int64(record.Offset), record.Timestamp, len(record.Headers)
 	r.key.copy(record.Key, rowBytes)
-	r.value.copy(record.Value, valueBytes)
+	r.value.copy(record.Value, s.valueBytes)
 }
 
 // share is the part of a selection that lies in one partition.
@@ -43,6 +46,10 @@ type share struct {
 	low, high int64 // the offsets [low, high) are left for later pages
 	rank      int64 // of the last match
 
+	// A forward selection ranks a match when it has read the next record, so that one from a fast clock does not end the run.
+	pending  *row
+	previous int64 // the timestamp of the last record
+
 	// A log can only be read forward. A backward selection therefore reads windows [from, high), from the end on.
 	from       int64
 	startBytes int64 // the cursor's bytes when the window began
@@ -50,6 +57,11 @@ type share struct {
 	seen       bool  // the window has a record
 	matches    []row // a ring with the last matches of the window
 	count      int   // all matches of the window
+	peak       peak  // of the window
+
+	firstWindow int64 // its least number of offsets
+	hides       bool  // a record before `high` is newer than the page
+	hiddenAt    int64 // the first such offset
 }
 
 // selection is a scanner that finds the pageRows records next to a cut, in the order of their timestamps. From each
@@ -58,6 +70,7 @@ type selection struct {
 	*reader
 	backward   bool
 	valueBytes int
+	horizon    int64        // a later timestamp comes from a fast clock
 	onBatch    func() error // may be nil
 
 	shares  []share
@@ -68,7 +81,8 @@ type selection struct {
 }
 
 func newSelection(rd *reader) *selection {
-	return &selection{reader: rd, backward: rd.view.backward(), valueBytes: rowBytes, shares: make([]share, len(rd.cursors))}
+	return &selection{reader: rd, backward: rd.view.backward(), valueBytes: rowBytes, shares: make([]share, len(rd.cursors)),
+		horizon: time.Now().Add(clockTolerance).UnixMilli()}
 }
 
 // run fills the selection. Reaching a limit is no error.
@@ -76,6 +90,12 @@ func (s *selection) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.limits.time)
 	defer cancel()
 	err := s.scan(ctx, s)
+	for _, c := range s.cursors {
+		s.settle(c, math.MaxInt64)
+	}
+	if err == nil {
+		s.lookBehindLate(ctx)
+	}
 	if errors.Is(err, errByteLimit) || errors.Is(err, context.DeadlineExceeded) {
 		s.stopped, err = err, nil
 	}
@@ -94,9 +114,9 @@ func (s *selection) place(c *cursor) error {
 	sh.high = min(sh.high, c.end)
 	sh.low = min(max(sh.low, c.start), sh.high)
 	if s.backward {
-		s.beginWindow(c, int64(2*pageRows/len(s.shares)+2))
+		s.beginWindow(c, max(int64(2*pageRows/len(s.shares)+2), sh.firstWindow))
 	} else {
-		c.next, c.floor, c.to = sh.low, sh.low, sh.high
+		c.next, c.floor, c.to, sh.pending = sh.low, sh.low, sh.high, nil
 	}
 	c.done = c.done || sh.low == sh.high
 	return nil
@@ -105,34 +125,53 @@ func (s *selection) place(c *cursor) error {
 func (s *selection) beginWindow(c *cursor, offsets int64) {
 	sh := &s.shares[c.index]
 	c.next, c.floor, c.to = sh.high-min(max(offsets, 1), sh.high-sh.low), sh.low, sh.high
-	sh.from, sh.startBytes, sh.seen, sh.matches, sh.count = c.next, c.bytes, false, nil, 0
+	sh.from, sh.startBytes, sh.seen, sh.matches, sh.count, sh.peak = c.next, c.bytes, false, nil, 0, peak{}
 }
 
 func (s *selection) visit(c *cursor, record *batch.Record, matches bool) error {
 	sh := &s.shares[c.index]
 	if !s.backward {
-		sh.low, s.moved = int64(record.Offset)+1, true
-		if matches {
-			var r row
-			r.set(c, record, s.valueBytes)
-			s.add(r)
-		} else {
-			c.done = s.isBeyondPage(record.Timestamp)
-		}
+		s.visitForward(c, record, matches)
 		return nil
 	}
 	if !sh.seen {
 		sh.seen, sh.oldest, sh.from = true, record.Timestamp, min(sh.from, c.next)
 	}
-	if matches {
+	if rank := sh.peak.arrival(record.Timestamp, s.horizon); matches {
 		// One more than a page shows that the partition has more.
 		if len(sh.matches) <= pageRows {
 			sh.matches = append(sh.matches, row{})
 		}
-		sh.matches[sh.count%(pageRows+1)].set(c, record, s.valueBytes)
+		sh.matches[sh.count%(pageRows+1)].set(c, record, s, rank)
 		sh.count++
 	}
 	return nil
+}
+
+func (s *selection) visitForward(c *cursor, record *batch.Record, matches bool) {
+	sh, timestamp := &s.shares[c.index], record.Timestamp
+	if timestamp > s.horizon {
+		timestamp = cmp.Or(sh.previous, timestamp)
+	}
+	if s.settle(c, timestamp); c.done {
+		return
+	}
+	if sh.low, s.moved = int64(record.Offset), true; matches {
+		sh.pending = new(row)
+		sh.pending.set(c, record, s, timestamp)
+	} else {
+		sh.low, c.done = sh.low+1, s.isBeyondPage(min(timestamp, sh.previous))
+	}
+	sh.previous = timestamp
+}
+
+// settle adds the pending match of a partition, given the timestamp of the next record.
+func (s *selection) settle(c *cursor, next int64) {
+	sh := &s.shares[c.index]
+	if r := sh.pending; r != nil && !c.done {
+		sh.pending, sh.low, r.rank = nil, r.offset+1, min(r.rank, next)
+		s.add(*r)
+	}
 }
 
 func (s *selection) advance(c *cursor) error {
@@ -142,7 +181,12 @@ func (s *selection) advance(c *cursor) error {
 	switch read := c.bytes - sh.startBytes; {
 	case c.done:
 	case !s.backward:
-		sh.low, s.moved, c.done = c.next, true, c.next == c.to
+		if s.moved = true; c.next == c.to {
+			s.settle(c, math.MaxInt64)
+		}
+		if sh.pending == nil && !c.done {
+			sh.low, c.done = c.next, c.next == c.to
+		}
 	case c.next == c.to:
 		size := float64(sh.high-sh.from) * min(float64(windowBytes)/float64(max(read, 1)), 4)
 		s.endWindow(c)
@@ -180,8 +224,10 @@ func (s *selection) compare(a, b row) int {
 // together with the rest of that row's partition.
 func (s *selection) add(r row) {
 	sh := &s.shares[r.cursor.index]
-	if r.rank = max(sh.rank, r.timestamp); s.backward {
-		r.rank = min(sh.rank, r.timestamp)
+	if s.backward {
+		r.rank = min(sh.rank, r.rank)
+	} else {
+		r.rank = max(sh.rank, r.rank)
 	}
 	sh.rank = r.rank
 	i, _ := slices.BinarySearchFunc(s.rows, r, s.compare)

@@ -16,7 +16,8 @@ const (
 
 // slots limits the readers of one kind that run at once.
 type slots struct {
-	what string
+	what  string
+	limit int // for the console
 
 	mu     sync.Mutex
 	total  int
@@ -44,8 +45,8 @@ func (s *slots) take(u *web.User) error {
 	switch {
 	case s.byUser[u] == readersPerUser:
 		return fmt.Errorf("you are reading %d %s already; stop one of them, or try again later", readersPerUser, s.what)
-	case s.total == readersPerConsole:
-		return fmt.Errorf("this console is reading %d %s already; try again later", readersPerConsole, s.what)
+	case s.total == s.limit:
+		return fmt.Errorf("this console is reading %d %s already; try again later", s.limit, s.what)
 	case s.byUser == nil:
 		s.byUser = map[*web.User]int{}
 	}

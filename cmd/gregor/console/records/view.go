@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/protocol/batch"
 )
 
 const allPartitions = -1
@@ -32,6 +33,7 @@ type view struct {
 	partition     int32
 	committed     bool
 	from          offsets.Position // the zero value is the end
+	until         time.Time        // zero if not given
 	before, after cut              // nil if not given
 	filter        *filter          // nil selects all records
 	limits        limits
@@ -49,6 +51,13 @@ func parseView(r *web.Request) (v view, err error) {
 	}
 	if v.filter, err = parseFilter(r.Param("q"), r.Param("by"), r.Param("in")); err != nil {
 		return v, err
+	}
+	if text := r.Field("until"); text != "" {
+		var ok bool
+		if v.until, ok = offsets.ParseTime(text); !ok || v.until.Before(v.from.Time) {
+			return v, web.Invalid("Until: write a time like 2026-01-31 12:00 (UTC), or a duration like 15m or 2d. It must not be before From.")
+		}
+		v.filter = cmp.Or(v.filter, new(filter)) // a late record can be anywhere, so this is a search
 	}
 	return v, v.parsePaging(r, searchLimits)
 }
@@ -81,6 +90,12 @@ func (v *view) parsePaging(r *web.Request, defaults limits) (err error) {
 		}
 	}
 	return nil
+}
+
+// isInPeriod compares a record with the times from and until. The pages before that of from have all records.
+func (v *view) isInPeriod(c *cursor, record *batch.Record) bool {
+	isEarly := !v.from.Time.IsZero() && c.atTime >= 0 && int64(record.Offset) >= c.atTime && record.Timestamp < v.from.Time.UnixMilli()
+	return !isEarly && (v.until.IsZero() || record.Timestamp <= v.until.UnixMilli())
 }
 
 // newestFirst reports the order of the rows. It is the same on all pages of a view.

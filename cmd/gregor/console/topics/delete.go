@@ -1,11 +1,7 @@
 package topics
 
 import (
-	"context"
-	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-
+	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -19,14 +15,6 @@ func planDelete(r *web.Request) (web.Plan, error) {
 	if err != nil {
 		return web.Plan{}, err
 	}
-	id := d.ID
-	isSame := func(ctx context.Context, cl *kgo.Client) error {
-		t, err := lookUp(ctx, cl, name)
-		if err == nil && t.ID != id {
-			return fmt.Errorf("topic %s was deleted and created again after the preview", name)
-		}
-		return err
-	}
 	return web.Plan{Preview: deletePreview(name, d.Internal, len(d.Partitions), d.records, d.bytes, d.remoteSize()), Commands: []web.Command{web.Gregor("topic delete", name)},
-		Button: "Delete topic", Destroys: name, Check: isSame, Next: web.Topics.URL}, nil
+		Button: "Delete topic", Destroys: name, Check: parts.IsSameTopic(name, d.ID), Next: web.Topics.URL}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -62,6 +63,27 @@ func listPage(r *web.Request) (web.View, error) {
 	rows, paging := web.List(r, slices.Concat(own, internal), func(t row) string { return t.Topic.Topic }, orders)
 	err = web.Explained(r, "topic list", errors.Join(err, dirsErr, addRecords(r, found, rows)))
 	return web.View{Title: web.Topics.Text, Body: topicList(r, rows, paging, err)}, nil
+}
+
+// stateOf returns the tone and the text of a topic.
+func stateOf(t *topic.Topic, s *health.State) (web.Tone, string) {
+	unreachable, stale := 0, false
+	for _, p := range t.Partitions {
+		if stale = stale || s.IsStale(p.InSync...); s.IsSilent(p.Leader) {
+			unreachable++
+		}
+	}
+	switch {
+	case unreachable > 0:
+		return web.Bad, web.Number(unreachable+t.Leaderless) + " unreachable"
+	case t.Leaderless > 0:
+		return web.Bad, web.Number(t.Leaderless) + " without leader"
+	case stale:
+		return web.Warning, "Unknown"
+	case t.UnderReplicated > 0:
+		return web.Warning, web.Number(t.UnderReplicated) + " under-replicated"
+	}
+	return web.Good, "In sync"
 }
 
 // reportingBrokers returns the brokers that have described all their log directories.

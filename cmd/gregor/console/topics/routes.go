@@ -3,6 +3,7 @@ package topics
 
 import (
 	"github.com/a-h/templ"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
@@ -18,11 +19,11 @@ func Add(s *web.Site) {
 	s.Page("/topics/{topic}/config", configPage)
 	s.Fragment("/topics/{topic}/throughput", func(r *web.Request) templ.Component { return parts.Throughput(r, []string{nameOf(r)}) })
 	s.Page(deletedPath, deletedPage)
-	s.Action(undeletePath, web.Action{Form: undeleteForm, Plan: planUndelete})
-	s.Action(createPath, web.Action{Form: createForm, Plan: planCreate})
-	s.Action("/topics/{topic}/add-partitions", web.Action{Form: growForm, Plan: planGrow})
-	s.Action("/topics/{topic}/config/change", web.Action{Form: changeForm, Plan: planChange})
-	s.Action("/topics/{topic}/delete", web.Action{Form: deleteForm, Plan: planDelete})
+	s.Action(undeletePath, web.Action{Form: undeleteForm, Plan: planUndelete, Needs: web.OnCluster(kmsg.ACLOperationAlter)})
+	s.Action(createPath, web.Action{Form: createForm, Plan: planCreate, Needs: web.OnAnyTopic(kmsg.ACLOperationCreate)})
+	s.Action("/topics/{topic}/add-partitions", web.Action{Form: growForm, Plan: planGrow, Needs: web.OnTopic(kmsg.ACLOperationAlter)})
+	s.Action("/topics/{topic}/config/change", web.Action{Form: changeForm, Plan: planChange, Needs: web.OnTopic(kmsg.ACLOperationAlterConfigs)})
+	s.Action("/topics/{topic}/delete", web.Action{Form: deleteForm, Plan: planDelete, Needs: web.OnTopic(kmsg.ACLOperationDelete)})
 }
 
 func nameOf(r *web.Request) string { return r.PathValue("topic") }

@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
@@ -87,12 +88,14 @@ func topicPage(r *web.Request) (web.View, error) {
 }
 
 // replicaState returns the tone and the text of a replica.
-func replicaState(p topic.Partition, broker int32) (web.Tone, string) {
+func replicaState(p topic.Partition, broker int32, s *health.State) (web.Tone, string) {
 	switch {
 	case slices.Contains(p.Adding, broker):
 		return web.Warning, fmt.Sprint(broker, " arriving")
 	case !slices.Contains(p.InSync, broker):
 		return web.Bad, fmt.Sprint(broker, " not in sync")
+	case s.IsStale(broker):
+		return web.Warning, fmt.Sprint(broker, " unknown")
 	case slices.Contains(p.Removing, broker):
 		return web.Warning, fmt.Sprint(broker, " leaving")
 	}

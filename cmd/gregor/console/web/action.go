@@ -13,8 +13,7 @@ import (
 // planTimeout limits the time for a preview. A plan of moves reads the whole cluster.
 const planTimeout = time.Minute
 
-// maxFormBytes limits a form. It has room for a record of 1 MiB in percent encoding.
-const maxFormBytes = 4 << 20
+var errBusy = Invalid("The console is busy with other large actions. Try again later, or use gregor's commands.")
 
 var errReadOnly = Forbidden("This console is read-only. Use gregor's commands to change the cluster.")
 
@@ -25,6 +24,10 @@ type Action struct {
 	Form func(*Request) (View, error)
 	// Plan checks the input, and changes nothing. Its error appears above the form.
 	Plan func(*Request) (Plan, error)
+	// Needs hides the buttons for the action from other users. It is nil if brokers do not report the permission.
+	Needs Permission
+	// HasRecord allows an input of Settings.RecordBytes.
+	HasRecord bool
 }
 
 // Plan is what an action will do. The console keeps it until the user confirms, so exactly the previewed commands run.
@@ -43,26 +46,36 @@ type Plan struct {
 // Action adds an action. Link to its path with [Button].
 func (s *Site) Action(path string, a Action) {
 	handle := func(w http.ResponseWriter, r *Request) {
-		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 		limited, cancel := r.WithTimeout(planTimeout)
 		defer cancel()
-		if view, err := a.step(limited); err != nil {
+		if view, err := a.step(w, limited); err != nil {
 			r.Fail(w, err)
 		} else {
 			r.Show(w, view)
 		}
 	}
+	s.needs["GET "+path] = a.Needs
 	s.Stream("GET "+path, handle)
 	s.Stream("POST "+path, handle)
 }
 
 // step returns the form or the preview.
-func (a Action) step(r *Request) (View, error) {
+func (a Action) step(w http.ResponseWriter, r *Request) (View, error) {
 	if r.Site.ReadOnly {
 		return View{}, errReadOnly
 	}
-	if err := r.ParseForm(); err != nil {
-		return View{}, Invalid("The form is damaged, or larger than %s: %v", Bytes(maxFormBytes), err)
+	limit := int64(smallFormBytes)
+	if a.HasRecord {
+		limit = r.Site.RecordBytes()
+		select {
+		case r.Site.recordPreview <- struct{}{}:
+			defer func() { <-r.Site.recordPreview }()
+		case <-r.Context().Done():
+			return View{}, errBusy
+		}
+	}
+	if err := r.readForm(w, limit); err != nil {
+		return View{}, err
 	}
 	if j := r.User.job(r.Param(editParam)); j != nil && r.Method != http.MethodPost {
 		r.Form, r.PostForm = j.input, j.input
@@ -86,7 +99,11 @@ func (a Action) step(r *Request) (View, error) {
 		}
 		view.Body = form(r, view, fields, err)
 	default:
-		view.Body = preview(r, r.User.addJob(r, view, plan))
+		j := r.User.addJob(r, view, plan)
+		if !r.Site.largeJobs.add(r.User, j, 8*r.Site.RecordBytes()) { // JSON needs up to six bytes for one
+			return View{}, errBusy
+		}
+		view.Body = preview(r, j)
 	}
 	return view, nil
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 )
 
 // Command is a command line of gregor. Its methods return a changed copy. No value can become a flag.
@@ -55,7 +56,7 @@ func (c Command) Switch(name string, on bool) Command {
 	return c
 }
 
-// Input sets the standard input. The command line shows it, unless it is secret.
+// Input sets the standard input. The command line shows it, unless it is secret or large.
 func (c Command) Input(text string, secret bool) Command {
 	c.input, c.secret = text, secret
 	return c
@@ -74,6 +75,9 @@ func (s *Site) Line(c Command) string {
 	line := "gregor"
 	for _, arg := range c.args(s.ClientFlags) {
 		line += " " + quote(arg)
+	}
+	if len(c.input) >= largeJobBytes {
+		return line + " < FILE"
 	}
 	if c.input != "" && !c.secret {
 		return "printf %s " + quote(c.input) + " | " + line
@@ -105,13 +109,13 @@ func quote(arg string) string {
 }
 
 // run runs a command in this process, with the user's connection.
-func (s *Site) run(ctx context.Context, u *User, c Command, stdout, stderr io.Writer) error {
+func (s *Site) run(ctx context.Context, u *User, state *health.State, c Command, stdout, stderr io.Writer) error {
 	root := s.Commands()
 	root.SetArgs(c.args(nil))
 	root.SetIn(strings.NewReader(c.input))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	if err := root.ExecuteContext(client.WithConnection(ctx, u.Connection)); err != nil {
+	if err := root.ExecuteContext(client.WithConnection(ctx, client.Connection{Brokers: state.Seeds, Dialer: u.Connection.Dialer})); err != nil {
 		return explainedError{client.WithCures(ctx, c.name, err), err}
 	}
 	return nil
@@ -121,7 +125,7 @@ func (s *Site) run(ctx context.Context, u *User, c Command, stdout, stderr io.Wr
 // The command opens its own connections, so a list that must be fast calls the command's functions with r.Client.
 func Ask[T any](r *Request, c Command) (out []T, _ error) {
 	var stdout bytes.Buffer
-	err := r.Site.run(r.Context(), r.User, c.Flag("output", "json"), &stdout, io.Discard)
+	err := r.Site.run(r.Context(), r.User, r.Health(), c.Flag("output", "json"), &stdout, io.Discard)
 	for decoder := json.NewDecoder(&stdout); decoder.More(); {
 		var one T
 		if bad := decoder.Decode(&one); bad != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -75,23 +74,3 @@ type explainedError struct {
 
 func (e explainedError) Error() string { return e.text }
 func (e explainedError) Unwrap() error { return e.cause }
-
-// maxProblemLines limits the lines of one error. A broker that is down causes a line for each partition.
-const maxProblemLines = 5
-
-func problemLines(r *Request, err error) (lines []string) {
-	seen := map[string]bool{"": true}
-	for line := range strings.SplitSeq(client.PlainWords(r.Context(), err.Error()), "\n") {
-		if r.User.Name != "" {
-			line = strings.ReplaceAll(line, "acl allow User:NAME", "acl allow "+quote("User:"+r.User.Name))
-		}
-		if !seen[line] && len(lines) < maxProblemLines {
-			lines = append(lines, Text(line))
-		}
-		seen[line] = true
-	}
-	if more := len(seen) - 1 - len(lines); more > 0 {
-		lines = append(lines, fmt.Sprintf("… and %s more", Number(more)))
-	}
-	return lines
-}

@@ -118,6 +118,14 @@ func (u *User) job(id string) *job {
 	return nil
 }
 
+// dropJob returns false if the job is kept, because it runs.
+func (u *User) dropJob(id string) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.jobs = slices.DeleteFunc(u.jobs, func(j *job) bool { return j.id == id && !j.isRunning() })
+	return !slices.ContainsFunc(u.jobs, func(j *job) bool { return j.id == id })
+}
+
 func (u *User) runningJobs() []*job {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -142,7 +150,7 @@ func (u *User) start(s *Site, j *job) error {
 		return nil
 	case u.ctx.Err() != nil:
 		return errLoggedOut
-	case time.Since(j.created) > previewLifetime:
+	case time.Since(j.created) > previewLifetime || !slices.Contains(u.jobs, j):
 		return errNoJob
 	case busy >= maxRunningJobs:
 		return Invalid("%d actions are running already. Wait for one of them, or cancel it.", busy)
@@ -173,18 +181,18 @@ func (u *User) runPlan(ctx context.Context, s *Site, j *job) (err error) {
 			err = fmt.Errorf("the action has a bug, and may have made a part of its changes; please report it: %v", bug)
 		}
 	}()
+	m, release, err := u.borrow(s)
+	if err != nil {
+		return err
+	}
+	defer release()
 	if j.plan.Check != nil {
-		cl, release, err := u.borrow()
-		if err != nil {
-			return err
-		}
-		defer release()
-		if err := j.plan.Check(ctx, cl); err != nil {
+		if err := j.plan.Check(ctx, m.Client); err != nil {
 			return errors.Join(errors.New("nothing was changed"), err)
 		}
 	}
 	for _, c := range j.plan.Commands {
-		if err := s.run(ctx, u, c, j, j); err != nil {
+		if err := s.run(ctx, u, m.State(), c, j, j); err != nil {
 			return err
 		}
 	}
@@ -208,10 +216,10 @@ func (s *Site) addJobRoutes() {
 }
 
 func confirmJob(w http.ResponseWriter, r *Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 	j := r.User.job(r.PathValue("id"))
-	var err error
+	err := r.readForm(w, smallFormBytes)
 	switch {
+	case err != nil:
 	case j == nil || j.plan.Commands == nil && j.plan.Check == nil:
 		err = errNoJob
 	case r.Field("confirm") != j.typedName():

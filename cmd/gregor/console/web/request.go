@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 )
 
 // Request is a request of a user's browser.
@@ -16,6 +18,10 @@ type Request struct {
 	User *User
 	// Client is the user's client for requests that neither produce nor consume. User.Connection opens others.
 	Client *kgo.Client
+	// Monitor is nil only on the page that says that the login has ended.
+	Monitor *health.Monitor
+
+	allowed map[string]operations // by resource
 }
 
 // WithTimeout returns a copy of the request whose context ends after d.

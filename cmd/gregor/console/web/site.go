@@ -6,13 +6,16 @@
 package web
 
 import (
-	"bytes"
+	"cmp"
 	"context"
+	"io"
 	"net/http"
 	"time"
 
 	"github.com/a-h/templ"
 	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 )
 
 // pageTimeout limits the time that a page waits for the cluster. It then shows what it has.
@@ -26,6 +29,10 @@ type Settings struct {
 	Cluster string
 	// ClientFlags are added to the commands that pages show, such as -b broker:9092.
 	ClientFlags []string
+	// Memory is the number of bytes that Go may use in this process; 0 = no limit.
+	Memory int64
+	// Known has the brokers that were found so far; nil = none.
+	Known *health.Known
 	// Commands returns a new tree of the commands that actions may run.
 	Commands func() *cobra.Command
 }
@@ -33,12 +40,18 @@ type Settings struct {
 // Site has the routes of a console.
 type Site struct {
 	Settings
-	mux *http.ServeMux
+	mux   *http.ServeMux
+	needs map[string]Permission // by the pattern of an action
+	// recordPreview has an element while a preview with a record is prepared, which takes many times its size.
+	recordPreview chan struct{}
+	largeJobs     largeJobs
 }
 
 // NewSite returns a site that has only the pages of jobs.
 func NewSite(settings Settings) *Site {
-	s := &Site{Settings: settings, mux: http.NewServeMux()}
+	s := &Site{Settings: settings, mux: http.NewServeMux(), needs: map[string]Permission{}, recordPreview: make(chan struct{}, 1)}
+	s.Known = cmp.Or(s.Known, new(health.Known))
+	s.Fragment("/causes", func(r *Request) templ.Component { return causes(r, r.Health()) })
 	s.addJobRoutes()
 	s.Page("/", func(*Request) (View, error) { return View{}, NotFound("There is no page at this address.") })
 	return s
@@ -66,14 +79,22 @@ type Link struct{ Text, URL string }
 // The pattern is one of http.ServeMux.
 func (s *Site) Stream(pattern string, handle func(http.ResponseWriter, *Request)) {
 	s.mux.HandleFunc(pattern, func(w http.ResponseWriter, hr *http.Request) {
-		r := &Request{Request: hr, Site: s, User: hr.Context().Value(userKey{}).(*User)}
-		cl, release, err := r.User.borrow()
+		r := &Request{Request: hr, Site: s, User: hr.Context().Value(userKey{}).(*User), allowed: map[string]operations{}}
+		if r.Method != http.MethodPost {
+			r.Body = http.NoBody // FormValue would read a multipart body of any size
+		}
+		m, release, err := r.User.borrow(s)
 		if err != nil {
 			r.Fail(w, err)
 			return
 		}
 		defer release()
-		r.Client = cl
+		defer m.Watch()()
+		r.Monitor, r.Client = m, m.Client
+		if len(r.Param("q")) > maxQueryBytes {
+			r.Fail(w, Invalid("The filter or search has more than %s bytes. Shorten it.", Number(maxQueryBytes)))
+			return
+		}
 		handle(w, r)
 	})
 }
@@ -117,13 +138,12 @@ func (r *Request) Fail(w http.ResponseWriter, err error) {
 
 // Write writes a component as the response. It renders first, so that an error cannot leave half a page.
 func Write(w http.ResponseWriter, status int, c templ.Component) {
-	var html bytes.Buffer
-	// templ refuses to render with a context that has ended, and a page that has run out of time must still appear.
-	if err := c.Render(context.Background(), &html); err != nil {
+	html, err := Render(w, c)
+	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = w.Write(html.Bytes()) // it fails only if the browser has left
+	_, _ = io.WriteString(w, html) // it fails only if the browser has left
 }

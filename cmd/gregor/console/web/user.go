@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 )
 
 // idleTimeout is the time after the last request at which a user's connections are closed.
@@ -27,12 +28,13 @@ type User struct {
 	Name       string // "" if the console has no logins
 	Connection client.Connection
 
-	ctx     context.Context // of the jobs; Close ends it
+	direct  client.Connection // does not watch for brokers that hang
+	ctx     context.Context   // of the jobs; Close ends it
 	cancel  context.CancelFunc
 	running sync.WaitGroup // jobs
 
 	mu        sync.Mutex
-	client    *kgo.Client // nil while nobody looks
+	monitor   *health.Monitor // nil while nobody looks
 	borrowers int
 	idle      *time.Timer
 	kept      map[any]any
@@ -41,7 +43,7 @@ type User struct {
 
 // NewUser returns a user, who connects at the first request. The caller must call Close.
 func NewUser(name string, c client.Connection) *User {
-	u := &User{Name: name, Connection: c.AvoidingHungBrokers(), kept: map[any]any{}}
+	u := &User{Name: name, Connection: c.AvoidingHungBrokers(), direct: c, kept: map[any]any{}}
 	u.ctx, u.cancel = context.WithCancel(context.Background())
 	return u
 }
@@ -50,40 +52,42 @@ func NewUser(name string, c client.Connection) *User {
 func (u *User) Close() {
 	u.mu.Lock()
 	u.cancel()
-	cl := u.client
-	u.client = nil
+	m := u.monitor
+	u.monitor = nil
 	if u.idle != nil {
 		u.idle.Stop()
 	}
 	u.mu.Unlock()
 	u.running.Wait()
-	if cl != nil {
-		cl.Close()
+	if m != nil {
+		m.Close()
 	}
 }
 
-// borrow returns the user's client. It stays open at least until release is called.
-func (u *User) borrow() (_ *kgo.Client, release func(), err error) {
+// borrow returns the user's monitor with its client. It stays open at least until release is called.
+func (u *User) borrow(s *Site) (_ *health.Monitor, release func(), err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.ctx.Err() != nil {
 		return nil, nil, errLoggedOut
 	}
-	if u.client == nil {
+	if u.monitor == nil {
+		maxBytes := int32(s.Fit(100<<20, 16<<20)) // of a response
 		// kgo caches metadata for MetadataMinAge, and a page must find a topic that an action has just created.
-		if u.client, err = u.Connection.Open(kgo.RequestRetries(maxRetries),
+		if u.monitor, err = health.Open(u.direct, s.Known, kgo.RequestRetries(maxRetries),
+			kgo.BrokerMaxReadBytes(maxBytes), kgo.FetchMaxBytes(maxBytes),
 			kgo.RetryBackoffFn(func(try int) time.Duration { return time.Duration(try) * retryDelay }), kgo.MetadataMinAge(10*time.Millisecond)); err != nil {
 			return nil, nil, err
 		}
 	}
 	u.borrowers++
-	return u.client, u.release, nil
+	return u.monitor, u.release, nil
 }
 
 func (u *User) release() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.borrowers--; u.borrowers > 0 || u.client == nil {
+	if u.borrowers--; u.borrowers > 0 || u.monitor == nil {
 		return
 	}
 	if u.idle == nil {
@@ -95,14 +99,14 @@ func (u *User) release() {
 
 func (u *User) closeIfIdle() {
 	u.mu.Lock()
-	cl := u.client
-	if u.borrowers > 0 || cl == nil {
+	m := u.monitor
+	if u.borrowers > 0 || m == nil {
 		u.mu.Unlock()
 		return
 	}
-	u.client = nil
+	u.monitor = nil
 	u.mu.Unlock()
-	cl.Close()
+	m.Close()
 }
 
 // Kept returns the user's only value of type T, which begins as the zero value. Requests run concurrently, so T needs

@@ -3,6 +3,15 @@
 /** @type {WeakMap<HTMLElement, {timer?: number, request?: AbortController, html?: string}>} */
 const regions = new WeakMap();
 
+// The region at the top of a page names the brokers that do not answer.
+const causes = document.getElementById("causes");
+const live = 'div.region[data-every]:not([data-every="0"], #causes)';
+
+// reloadLive keeps a page from showing states that contradict its top.
+function reloadLive() {
+  document.querySelectorAll(live).forEach((region) => region instanceof HTMLElement && reload(region, true));
+}
+
 /**
  * reload replaces the content of a region. It cancels the region's earlier request.
  * @param {HTMLElement} region
@@ -17,14 +26,16 @@ async function reload(region, byTimer) {
   const request = (state.request = new AbortController());
   const began = performance.now();
   try {
-    const response = await fetch(region.dataset.load ?? location.href, { signal: request.signal });
+    const fragment = region.dataset.load ?? region.dataset.reload;
+    const response = await fetch(fragment ?? location.href, { signal: request.signal });
     if (response.redirected) return location.reload(); // the login has ended
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
-    const fresh = region.dataset.load && response.ok ? page.body : page.getElementById(region.id);
+    const fresh = fragment && response.ok ? page.body : page.getElementById(region.id);
     region.dataset.every = fresh?.dataset.every ?? region.dataset.every;
     const content = fresh ?? page.querySelector(".problem");
     if (!content) throw new Error(response.statusText);
     if (content.innerHTML !== state.html && !(byTimer && isInUse(region))) {
+      if (region === causes && content.textContent !== region.textContent) reloadLive();
       state.html = content.innerHTML;
       replace(region, fresh ? [...fresh.childNodes] : [content]);
     }
@@ -140,6 +151,7 @@ document.addEventListener("keydown", (event) => {
   event.preventDefault();
   search.focus();
 });
+if (causes && document.querySelector(`${live}, #tail`)) causes.dataset.every = "2000";
 start(document);
 // A broker may learn of a change a moment after the action has ended.
 if (new URL(location.href).searchParams.has("done")) {

@@ -1,0 +1,91 @@
+package console_test
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/cmd/gregor/console"
+)
+
+// alarms returns the number of red boxes on a page.
+func (p *page) alarms() (n int) {
+	for _, div := range p.elements("div") {
+		if classes := strings.Fields(attribute(div, "class")); slices.Contains(classes, "notice") && slices.Contains(classes, "bad") {
+			n++
+		}
+	}
+	return n
+}
+
+func succeed(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestPagesWithoutAQuorumShowWhatIsStale(t *testing.T) {
+	t.Parallel()
+	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Nodes: 3, Controllers: 1, Topics: []gregor.Topic{{Name: "orders", Partitions: 3}},
+		Users: []gregor.User{{Name: "admin", Super: true}, {Name: "guest"}}, ACLs: []gregor.ACL{{User: "guest", Operation: "Describe", Resource: "Topic", Name: "orders"}}}, "admin")
+	writeRecords(t, cl, "orders", numberedRecords(3, 3)...)
+	openVia3 := func(user string) *browser {
+		o := console.Options{Connection: connection(t, c, user)}
+		o.Connection.Brokers, o.Connection.Dialer.Timeout = []string{c.Addr(3)}, 20*time.Second
+		return openWith(t, o).await("/topics", "orders In sync").b
+	}
+	b, guest := openVia3("admin"), openVia3("guest")
+	controller := c.IDs()[slices.IndexFunc(c.IDs(), func(id int) bool { return c.ControllerAddr(id) != "" })]
+	succeed(t, c.Kill(controller))
+	guest.await("/topics", "No controller answers.", "orders Unknown 3 3 3")
+
+	succeed(t, c.Kill(3), c.Cut(2, gregor.Clients)) // nobody removes them from the metadata
+	const cause = "Brokers 2, 3 do not answer, and no controller answers."
+	for path, texts := range map[string][]string{
+		"/topics": {"orders 2 unreachable 3 3 – –"}, "/topics/orders": {"Broker 2 No answer", "1 unknown"}, "/topics/orders/config": {"retention.ms"},
+		"/topics/orders/records": {"Some of this is not known"}, "/brokers/3": {"State No answer", "Last known: leader"},
+		"/groups": {"Some of this is not known"}, "/queues": {"Some of this is not known"}, "/transactions": {"Some of this is not known"}, "/users": {"guest"},
+		"/": {"Under-replicated –", "Broker 1 Running", "Broker 3 No answer", "gregor quorum recover"},
+	} {
+		p := b.await(path, append(texts, cause)...).is(http.StatusOK).lacks("In sync", "No problems", "No groups", "in time")
+		if p.alarms() != 1 || p.link("Broker 2") != "/brokers/2" {
+			t.Errorf("%s has %d red boxes:\n%s", path, p.alarms(), p.text())
+		}
+	}
+	b.await("/group?name=g", "This is not possible while brokers 2, 3")
+	b.await("/moves", "This is not possible while brokers 2, 3").is(http.StatusBadGateway)
+
+	succeed(t, c.Heal(), c.Restart(controller))
+	b.await("/topics", "orders 3 under-replicated")
+	b.post("/new-topic", "name", "later", "replicas", "1").confirm() // the only bootstrap address is still down
+}
+
+func TestLoginsOutliveTheBootstrapAddress(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, gregor.ClusterOptions{Nodes: 2, Controllers: 1, Users: []gregor.User{{Name: "admin", Super: true}}})
+	o := console.Options{Connection: connection(t, c, ""), Logins: true}
+	o.Connection.Brokers = []string{c.Addr(2)}
+	b := openWith(t, o)
+	b.post("/login?next=/topics", "name", "admin", "secret", "admin-secret").has("There are no topics")
+	succeed(t, c.Stop(2))
+	b.post("/login?next=/topics", "name", "admin", "secret", "admin-secret").has("There are no topics")
+}
+
+func TestAQuotaIsNamedAsTheCause(t *testing.T) {
+	t.Parallel()
+	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t"}}}, "")
+	writeRecords(t, cl, "t", kgo.SliceRecord(noise(500_000)))
+	b := open(t, c, "")
+	b.post("/quotas/add", "client-id", "gregor-console", "consumer_byte_rate", "1000").confirm()
+	b.await("/topics/t/records", "A quota delays your requests")
+	if p := b.get("/topics/t/records").has("a quota is exceeded").lacks("not answer", "time limit"); p.link("quota") != "/quotas" {
+		t.Error(p.link("quota"))
+	}
+}
