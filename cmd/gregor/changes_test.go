@@ -46,6 +46,7 @@ var changes = []change{
 	{asks, "txn abort open"},
 	{previews, "backup new --to $DIR/backup"},
 	{previews, "restore new --as copy --from $DIR/backup"},
+	{previews, "topic empty new"},
 	{asks, "topic delete new"},
 	{previews, "topic undelete new"},
 	{asks, "topic delete new --purge"},

@@ -16,7 +16,7 @@ func helpTopics() []*cobra.Command {
              for example for a missing permission
   --execute  makes the change, and asks no question
 Without either, these commands only print their plan: backup, restore, cluster
-balance and drain, group reset, quorum recover, topic set-replicas and undelete.
+balance and drain, group reset, quorum recover, topic empty, set-replicas and undelete.
 The others make the change. One that destroys something asks first, if you have
 typed it at a terminal. It does not ask in a script, unless the script gives it a
 terminal of its own (docker -t, ssh -t) or runs in a console of Windows.`,

@@ -130,6 +130,22 @@ job("read and search records", async (page) => {
   assert.match(readFileSync(await download.path(), "utf8"), /^partition,.*\r\n.*9007199254740993.*\r\n$/);
 });
 
+job("send a record again, and empty its topic", async (page) => {
+  shop.gregor(["produce", "inventory.changes", "--key-separator", "="], "chair=4");
+  await page.goto("/topics/inventory.changes/records");
+  await page.locator("tr.record button").click();
+  await link(page, "Send again");
+  await button(page, "Send again");
+  await done(page);
+  await page.goto("/topics/inventory.changes");
+  await link(page, "Empty topic");
+  await see(page, "This deletes 2 records");
+  await page.getByLabel("This cannot be undone").fill("inventory.changes");
+  await button(page, "Empty topic");
+  await done(page);
+  assert.equal(shop.gregor(["consume", "inventory.changes"]), "");
+});
+
 job("follow a topic, and produce a record", async (page) => {
   await page.goto("/topics/payments/records");
   await see(page, markup);

@@ -16,6 +16,9 @@ var internalTopics = map[string]string{
 	ids.RemoteMetadataTopic: "the list of all segments in remote storage",
 }
 
+// IsInternalTopic reports whether the brokers store their own state in a topic.
+func IsInternalTopic(name string) bool { return internalTopics[name] != "" }
+
 // WarnOfInternalTopics prints a warning for each internal topic that a command will change, and reports whether there is one.
 func WarnOfInternalTopics(cmd *cobra.Command, topics ...string) (found bool) {
 	for _, name := range topics {

@@ -55,6 +55,7 @@ var needs = map[string]permissions{
 	"topic add-partitions": {topic: "alter"},
 	"topic create":         {topic: "create describe"},
 	"topic delete":         {topic: "delete", cluster: "describe"},
+	"topic empty":          {topic: "delete describe-configs"},
 	"topic set-replicas":   toMoveReplicas,
 	"topic undelete":       {topic: "create read", cluster: "alter"},
 	"txn":                  {topic: "read", transactionalID: "describe"},

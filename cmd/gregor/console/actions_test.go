@@ -13,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
 func TestActionsOnARecordKeepItsPartitionAndBytes(t *testing.T) {
@@ -50,7 +52,7 @@ func TestButtonsFollowThePermissions(t *testing.T) {
 	admin.post("/queues/create", "queue", "q", "topics", "t").confirm()
 	succeed(t, kadm.NewClient(cl).CommitAllOffsets(t.Context(), "g", kadm.Offsets{"t": {0: {At: 1}}}))
 	for path, buttons := range map[string][]string{
-		"/topics": {"Create topic"}, "/topics/t": {"Add partitions", "Delete topic"}, "/topics/t/config": {"Change"}, "/topics/t/records": {"Produce a record"},
+		"/topics": {"Create topic"}, "/topics/t": {"Add partitions", "Empty topic", "Delete topic"}, "/topics/t/config": {"Change"}, "/topics/t/records": {"Produce a record"},
 		"/topics/t/records/0/0": {"Send again", "Delete this key"}, "/group?name=g": {"Reset offsets", "Delete"}, "/queue?name=q": {"Reset", "Delete"},
 		"/brokers/1": {"Drain broker"}, "/moves": {"Balance"}, "/users": {"Create user", "Delete"}, "/acls": {"Allow", "Remove"}, "/quotas": {"Set quotas"},
 	} {
@@ -64,6 +66,42 @@ func TestButtonsFollowThePermissions(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestEmptyingKeepsLaterRecords(t *testing.T) {
+	t.Parallel()
+	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t", Partitions: 2},
+		{Name: "compacted", Configs: map[string]string{"cleanup.policy": "compact"}}, {Name: "protected", Configs: map[string]string{"gregor.deletion.protection": "true"}}}}, "")
+	b := open(t, c, "")
+	writeRecords(t, cl, "t", numberedRecords(3, 2)...)
+	preview := b.get("/topics/t").click("Empty topic").has("deletes 3 records", "gregor topic empty t --before 2,1 --execute")
+	writeRecords(t, cl, "t", kgo.StringRecord("later"))
+	preview.submit().has("Nothing was changed")
+	b.get("/topics/t").has("Records 4")
+	preview.confirm("confirm", "t").follow("Records").hasValues("later")
+	b.get("/topics/compacted/empty").is(http.StatusBadRequest).has("compact,delete")
+	b.get("/topics/protected/empty").is(http.StatusBadRequest).has("protected from deletion")
+	for _, wrong := range [][]int64{{0}, {-1, 0}, {0, 2}} {
+		if plan, err := topic.PlanEmpty(t.Context(), cl, "t", wrong); err == nil {
+			t.Errorf("--before %v gives %v", wrong, plan)
+		}
+	}
+}
+
+func TestFormsAcceptWhatPagesShow(t *testing.T) {
+	t.Parallel()
+	b := open(t, startCluster(t, gregor.ClusterOptions{Properties: map[string]string{"offsets.topic.num.partitions": "1"}}), "")
+	b.post("/new-topic", "name", "t", "partitions", "1,000").has("--partitions 1000")
+	b.post("/new-topic", "name", "t", "configs", "retention.ms = 7 d\r\nretention.bytes = no limit").has("604800000 7 d", "-1 no limit").confirm()
+	for key, shown := range map[string]string{"retention.ms": "3 h 20 min", "segment.ms": "1,000 d", "segment.bytes": "1.07 GB", "flush.ms": "no limit"} {
+		b.post("/topics/t/config/change?key="+key, "value", shown).confirm()
+		b.await("/topics/t/config?q="+key, shown+" Set for this topic")
+	}
+	b.post("/topics/t/config/change?key=retention.ms", "value", "1 h").has("cannot be restored")
+	b.post("/queues/create", "queue", "q", "topics", "t", "lock-duration", "30 s", "retry-delay", "1 min 30 s").confirm()
+	b.post("/moves/balance", "throttle", "no limit", "moves", "1").is(http.StatusOK)
+	b.post("/quotas/add", "user", "u", "producer_byte_rate", "1.5 MB/s").is(http.StatusOK)
+	b.get(web.URL("/topics/t/records", "from", "2020-01-01 00:00:00.000Z", "until", "1 h 5 min", "max-time", "1 min", "max-bytes", "2 GB")).is(http.StatusOK)
 }
 
 // endless is a body that counts what is read of it.

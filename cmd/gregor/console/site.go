@@ -39,5 +39,6 @@ func commands() *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return command.AsUsage(err) })
 	root.AddCommand(topic.Command(), config.Command(), produce.Command(), group.Command(), share.Command(), txn.Command(),
 		cluster.Command(), user.Command(), acl.Command(), quota.Command())
+	command.ReadNumbersAsShown(root)
 	return root
 }

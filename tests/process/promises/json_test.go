@@ -82,6 +82,7 @@ var jsonCommands = []struct {
 	{"share list", "", share.Report{}},
 	{"topic create", "new", nil},
 	{"topic add-partitions", "trimmed --to 2", nil},
+	{"topic empty", "new", topic.Emptied{}},
 	{"topic delete", "codecs", nil},
 	{"topic undelete", "codecs --accept-loss", topic.Undeletion{}},
 	{"topic describe", "segments", topic.Topic{}},

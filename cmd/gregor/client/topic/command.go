@@ -39,6 +39,7 @@ func Command() *cobra.Command {
 		newGrowCommand(&o, named("add-partitions"), complete),
 		newSetReplicasCommand(&o, complete),
 		newDeleteCommand(&o, named("delete"), complete),
+		newEmptyCommand(&o, complete),
 		newUndeleteCommand(&o))
 	o.Register(cmd)
 	return cmd

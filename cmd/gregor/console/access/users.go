@@ -103,8 +103,8 @@ func planCredentials(r *web.Request, commandName string, before user.User, butto
 	if err != nil {
 		return web.Plan{}, err
 	}
-	iterations, err := strconv.ParseInt(cmp.Or(r.Field("iterations"), "0"), 10, 32)
-	if r.Field("iterations") != "" && (err != nil || iterations < sasl.MinIterations || iterations > sasl.MaxIterations) {
+	iterations, err := strconv.ParseInt(cmp.Or(r.NumberField("iterations"), "0"), 10, 32)
+	if r.NumberField("iterations") != "" && (err != nil || iterations < sasl.MinIterations || iterations > sasl.MaxIterations) {
 		return web.Plan{}, web.Invalid("Iterations: write a number from %d to %d, or leave the field empty.", sasl.MinIterations, sasl.MaxIterations)
 	}
 	after, added := user.User{Name: before.Name}, []string{}

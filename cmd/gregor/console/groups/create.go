@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -25,7 +25,7 @@ func creationCommand(r *web.Request) (web.Command, error) {
 		c = c.Flag(flag, r.Field(flag))
 	}
 	for _, flag := range []string{"lock-duration", "retry-delay"} {
-		if _, err := time.ParseDuration(r.Field(flag)); err != nil && r.Field(flag) != "" {
+		if _, err := command.ParseDuration(r.Field(flag)); err != nil && r.Field(flag) != "" {
 			return c, web.Invalid("%s is no duration. Write a number with its unit, such as 30s or 5m.", r.Field(flag))
 		}
 	}

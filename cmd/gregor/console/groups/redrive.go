@@ -24,7 +24,7 @@ func redriveCommand(r *web.Request) (web.Command, error) {
 	if r.Site.HideRecords && r.Field("key") != "" { // the count would tell whether a record has this key
 		return c, web.Forbidden("This console hides records, so it cannot select letters by their key.")
 	}
-	if count := r.Field("count"); count != "" {
+	if count := r.NumberField("count"); count != "" {
 		n, err := strconv.ParseInt(count, 10, 64)
 		if err != nil || n < 1 {
 			return c, web.Invalid("Write the number of letters as a whole number from 1, or leave it empty for all.")

@@ -116,7 +116,7 @@ func resetCommand(r *web.Request, name string, withShift bool) (web.Command, err
 	if !ok {
 		return c, web.Invalid("Write the partition as a number from 0, or leave it empty for all.")
 	}
-	to, value := r.Field("to"), r.Field("value")
+	to, value := r.Field("to"), r.NumberField("value")
 	number, notNumber := strconv.ParseInt(value, 10, 64)
 	_, isTime := offsets.ParseTime(value)
 	switch {

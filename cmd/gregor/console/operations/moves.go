@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
@@ -110,7 +111,7 @@ func parseRate(text string) int64 {
 
 func rateText(rate int64) string {
 	if rate < 0 {
-		return "no limit"
+		return web.NoLimit
 	}
 	return web.Bytes(rate) + "/s"
 }
@@ -213,7 +214,7 @@ func planThrottle(r *web.Request) (web.Plan, error) {
 		return noOwnThrottles(m)
 	}
 	return web.Plan{Preview: throttlePreview(r, m, int64(rate)), Button: "Change throttle", Next: web.Moves.URL,
-		Commands: []web.Command{web.Gregor("cluster moves").Flag("throttle", r.Field("throttle"))}}, nil
+		Commands: []web.Command{web.Gregor("cluster moves").Flag("throttle", throttleOf(r))}}, nil
 }
 
 func noOwnThrottles(m *movement) (web.Plan, error) {
@@ -221,8 +222,13 @@ func noOwnThrottles(m *movement) (web.Plan, error) {
 	return web.Plan{Preview: nothingToDo(reason)}, m.ratesErr
 }
 
+// throttleOf returns the field as the flag --throttle takes it.
+func throttleOf(r *web.Request) string {
+	return strings.Replace(r.Field("throttle"), web.NoLimit, "none", 1)
+}
+
 func rateOf(r *web.Request) (rate moves.Rate, _ error) {
-	if err := rate.Set(r.Field("throttle")); err != nil {
+	if err := rate.Set(throttleOf(r)); err != nil {
 		return 0, web.Invalid("Throttle: %v.", err)
 	}
 	return rate, nil

@@ -120,7 +120,7 @@ func planJob(r *web.Request, job moves.Job, c web.Command, button, next string) 
 		c = c.Flag("moves-per-broker", strconv.Itoa(perBroker))
 	}
 	if p.Changes() && (chosen.partial || !p.NeedsPartial) {
-		plan.Commands = []web.Command{c.Flag("throttle", r.Field("throttle")).Switch("partial", chosen.partial).Switch("execute", true)}
+		plan.Commands = []web.Command{c.Flag("throttle", throttleOf(r)).Switch("partial", chosen.partial).Switch("execute", true)}
 	}
 	return plan, nil
 }

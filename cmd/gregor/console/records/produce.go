@@ -45,7 +45,7 @@ func planProduce(r *web.Request) (web.Plan, error) {
 		if err != nil {
 			return web.Plan{}, err
 		}
-		partition = web.ID(id) // the command would read 010 as octal
+		partition = web.ID(id)
 	}
 	var line strings.Builder
 	encoder := json.NewEncoder(&line)

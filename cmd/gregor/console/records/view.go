@@ -85,7 +85,7 @@ func (v *view) parsePaging(r *web.Request, defaults limits) (err error) {
 		}
 	}
 	if text := r.Param("max-time"); text != "" {
-		if v.limits.time, err = time.ParseDuration(text); err != nil || v.limits.time <= 0 || v.limits.time > highestLimits.time {
+		if v.limits.time, err = command.ParseDuration(text); err != nil || v.limits.time <= 0 || v.limits.time > highestLimits.time {
 			return web.Invalid("max-time: write a duration like 30s, up to %s.", web.Duration(highestLimits.time))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -43,7 +44,7 @@ func count(r *web.Request, field string, bits int) (int64, error) {
 	if r.Field(field) == "" {
 		return -1, nil
 	}
-	n, err := strconv.ParseInt(r.Field(field), 10, bits)
+	n, err := strconv.ParseInt(r.NumberField(field), 10, bits)
 	if err != nil || n < 1 {
 		return 0, web.Invalid("The number of %s must be from 1 to %s.", field, web.Number(int64(1)<<(bits-1)-1))
 	}
@@ -62,7 +63,7 @@ func configLines(text string) (pairs []string) {
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		if key, value, ok := strings.Cut(line, "="); ok {
-			line = strings.TrimSpace(key) + "=" + strings.TrimSpace(value)
+			line = strings.TrimSpace(key) + "=" + parts.WithoutWords(strings.TrimSpace(key), strings.TrimSpace(value))
 		}
 		if line != "" && line[0] != '#' {
 			pairs = append(pairs, line)

@@ -23,6 +23,7 @@ func Add(s *web.Site) {
 	s.Action(createPath, web.Action{Form: createForm, Plan: planCreate, Needs: web.OnAnyTopic(kmsg.ACLOperationCreate)})
 	s.Action("/topics/{topic}/add-partitions", web.Action{Form: growForm, Plan: planGrow, Needs: web.OnTopic(kmsg.ACLOperationAlter)})
 	s.Action("/topics/{topic}/config/change", web.Action{Form: changeForm, Plan: planChange, Needs: web.OnTopic(kmsg.ACLOperationAlterConfigs)})
+	s.Action("/topics/{topic}/empty", web.Action{Form: emptyForm, Plan: planEmpty, Needs: web.OnTopic(kmsg.ACLOperationDelete)})
 	s.Action("/topics/{topic}/delete", web.Action{Form: deleteForm, Plan: planDelete, Needs: web.OnTopic(kmsg.ACLOperationDelete)})
 }
 

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
@@ -110,6 +111,16 @@ func (a Action) step(w http.ResponseWriter, r *Request) (View, error) {
 
 // Field returns the input of a field without surrounding blanks.
 func (r *Request) Field(name string) string { return strings.TrimSpace(r.FormValue(name)) }
+
+var groupedNumber = regexp.MustCompile(`^-?[1-9]\d{0,2}(,\d{3})+$`)
+
+// NumberField is like Field, but removes the commas of a number as [Number] shows it.
+func (r *Request) NumberField(name string) string {
+	if text := r.Field(name); groupedNumber.MatchString(text) {
+		return strings.ReplaceAll(text, ",", "")
+	}
+	return r.Field(name)
+}
 
 // shown returns what a field shows: the user's input, else a parameter of the address, else the default.
 func (r *Request) shown(f Field) string {

@@ -38,8 +38,7 @@ func (c Command) Flag(name string, values ...string) Command {
 	return c
 }
 
-// Number adds --name with a decimal number from 0, unless the value is "". It returns false for any other value. Leading
-// zeros are removed, because the command would read 010 as octal.
+// Number adds --name with a decimal number from 0, unless the value is "". It returns false for any other value.
 func (c Command) Number(name, value string) (Command, bool) {
 	n, err := strconv.ParseUint(value, 10, 31)
 	if err != nil {

@@ -13,6 +13,9 @@ import (
 // Unknown is shown instead of a value that is not known.
 const Unknown = "–"
 
+// NoLimit is shown for a limit that is off. Fields accept it.
+const NoLimit = "no limit"
+
 // Text returns a name from the cluster with escapes for the characters that a browser would hide or obey: control
 // characters, invalid bytes, changes of direction and characters without a width. templ escapes the markup.
 func Text(s string) string {
