@@ -2,6 +2,7 @@ package console_test
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // alarms returns the number of red boxes on a page.
@@ -65,6 +67,22 @@ func TestPagesWithoutAQuorumShowWhatIsStale(t *testing.T) {
 	succeed(t, c.Heal(), c.Restart(controller))
 	b.await("/topics", "orders 3 under-replicated")
 	b.post("/new-topic", "name", "later", "replicas", "1").confirm() // the only bootstrap address is still down
+}
+
+func TestTransactionsOfASilentCoordinatorDoNotSeemToHang(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, gregor.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregor.Topic{{Name: "t", Partitions: 2}},
+		Properties: map[string]string{"transaction.state.log.num.partitions": "1"}})
+	cl := kafkaClient(t, c, "", kgo.TransactionalID("w"), kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	succeed(t, cl.BeginTransaction())
+	writeRecords(t, cl, "t", slices.Concat(stamped(0, "", 1, time.Hour, 0), stamped(1, "", 1, time.Hour, 0))...)
+	coordinator, err := c.Leader(ids.TransactionsTopic, 0)
+	succeed(t, err, c.Cut(coordinator, gregor.Clients))
+	o := console.Options{Connection: connection(t, c, "")}
+	o.Connection.Dialer.Timeout = 10 * time.Second
+	b, cause := openWith(t, o), fmt.Sprintf("because broker %d does not answer", coordinator)
+	b.await("/transactions/hanging", cause).lacks("Abort")
+	b.await("/overview/findings", cause).lacks("transaction-hanging")
 }
 
 func TestLoginsOutliveTheBootstrapAddress(t *testing.T) {

@@ -108,7 +108,9 @@ func (m *Monitor) checkIfDue() (validFor time.Duration) {
 	}
 	last := m.known.metadata.Load()
 	s, newest := judge(m.connection.Brokers, last, m.probeAll(last))
-	m.known.Learn(newest)
+	if newest != last { // another user may know more
+		m.known.Learn(newest)
+	}
 	before := m.state.Swap(s)
 	m.abortBlocked(s)
 	if !slices.Equal(s.Seeds, before.Seeds) {

@@ -55,11 +55,21 @@ func searchText(t txn.Transaction) string {
 	return strings.Join(words, " ")
 }
 
-func listHanging(r *web.Request) templ.Component {
+// findHanging finds nothing while a broker is silent, because each transaction of that coordinator would seem to hang.
+func findHanging(r *web.Request) ([]txn.Hanging, error) {
+	before := r.Health().Incomplete()
 	found, err := txn.FindCertain(r.Context(), r.Client, time.Now())
+	if silent := cmp.Or(before, r.Health().Incomplete()); silent != nil {
+		return nil, silent
+	}
+	return found, err
+}
+
+func listHanging(r *web.Request) templ.Component {
+	found, err := findHanging(r)
 	all := txn.ByProducer(found)
 	slices.SortStableFunc(all, func(a, b txn.Transaction) int { return cmp.Compare(a.StartedMs, b.StartedMs) })
-	err = errors.Join(err, r.Health().Incomplete(), txn.AddHeld(r.Context(), r.Client, head(all, previewRows)))
+	err = errors.Join(err, txn.AddHeld(r.Context(), r.Client, head(all, previewRows)))
 	return hangingTransactions(r, all, web.Explained(r, "txn list", err))
 }
 
@@ -154,7 +164,7 @@ func planAbortHanging(r *web.Request) (web.Plan, error) {
 		return nil
 	}
 	list := txn.ByProducer(shown)
-	err = errors.Join(err, r.Health().Incomplete(), txn.AddHeld(r.Context(), r.Client, list))
+	err = errors.Join(err, txn.AddHeld(r.Context(), r.Client, list))
 	return web.Plan{
 		Preview:  abortPreview(r, list[0], web.Explained(r, "txn list", err)),
 		Commands: []web.Command{web.Gregor("txn abort").Flag("hanging", web.ID(id))},

@@ -31,6 +31,9 @@ func findingsPart(w http.ResponseWriter, r *web.Request) {
 	if ctx.Err() != nil { // the findings would blame healthy brokers
 		report = &doctor.Report{Failed: []error{fmt.Errorf("the checks did not end within %v; run 'gregor doctor'", doctorTimeout)}}
 	}
+	if state.IsWell() { // a broker may have failed during the checks
+		state = r.Health()
+	}
 	report.Forbidden = slices.Compact(slices.Sorted(slices.Values(report.Forbidden)))
 	web.Write(w, http.StatusOK, findings(r, report, byCause(report, state), errors.Join(append(report.Failed, state.Incomplete())...)))
 }
@@ -62,6 +65,7 @@ func byCause(report *doctor.Report, s *health.State) (g grouped) {
 		allDown := len(nodes) > 0 && !slices.ContainsFunc(nodes, func(id int32) bool { return !isFenced(id) && !s.IsSilent(id) })
 		switch i := slices.IndexFunc(nodes, isFenced); {
 		case f.State == doctor.BrokerFenced:
+		case f.State == doctor.TransactionHanging && len(s.Silent) > 0: // its coordinator may be the broker that was not asked
 		case allDown && i >= 0:
 			c := &g.causes[fenced[nodes[i]]]
 			c.effects = append(c.effects, f)
