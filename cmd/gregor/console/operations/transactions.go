@@ -145,6 +145,9 @@ func hangingOf(ctx context.Context, cl *kgo.Client, producer int64) ([]txn.Hangi
 }
 
 func planAbortHanging(r *web.Request) (web.Plan, error) {
+	if err := r.Health().Incomplete(); err != nil { // see findHanging
+		return web.Plan{}, err
+	}
 	id, _ := producerOf(r) // the form has checked it
 	shown, err := hangingOf(r.Context(), r.Client, id)
 	if len(shown) == 0 && err != nil {

@@ -50,7 +50,8 @@ func (s *selection) findHidden(ctx context.Context) (found bool) {
 		return false
 	}
 	for i, c := range s.cursors {
-		c.done, s.shares[i].hides = s.shares[i].low == s.shares[i].high, false
+		c.done = s.shares[i].low == s.shares[i].high
+		defer func(before error) { c.err = before }(c.err) // byLeader gives up on a leader that is silent or throttled
 	}
 	newer := max(s.rows[pageRows-1].rank+disorderTolerance.Milliseconds(), 0)
 	list := func(ctx context.Context, e *exchange) { e.listed = e.List(ctx, e.positions, newer) }
