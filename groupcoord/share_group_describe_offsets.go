@@ -68,7 +68,7 @@ type sharePartition struct {
 	id         ids.TopicID // zero: the topic does not exist
 	partition  int32
 	state      sharestate.State
-	unfinished []sharestate.Range
+	unfinished sharestate.Backlog
 	end        LogEnd
 }
 
@@ -103,7 +103,7 @@ func (s *Service) readShareOffsets(group string, d *shareOffsets, done func(*sha
 		done(d)
 		return
 	}
-	all := newFanIn(len(d.partitions), func([]struct{}) { s.readLogEnds(group, d, done) })
+	all := newFanIn(len(d.partitions), func([]struct{}) { s.readLogEnds(d, done) })
 	for i := range d.partitions {
 		p := &d.partitions[i]
 		p.state = sharestate.State{StartOffset: -1, DeliveryCompleteCount: -1}
@@ -120,7 +120,7 @@ func (s *Service) readShareOffsets(group string, d *shareOffsets, done func(*sha
 func (s *Service) readShareState(key sharestate.Key, p *sharePartition, done func()) {
 	s.share.States.ReadSummary(key, ids.NoEpoch, func(summary sharestate.State, err *kerr.Error) {
 		if err == nil {
-			p.state, p.unfinished = summary, summary.Unfinished()
+			p.state, p.unfinished = summary, summary.Backlog(key)
 		}
 		if p.state.DeliveryCompleteCount <= 0 {
 			done()
@@ -128,20 +128,19 @@ func (s *Service) readShareState(key sharestate.Key, p *sharePartition, done fun
 		}
 		s.share.States.Read(key, ids.NoEpoch, func(state sharestate.State, err *kerr.Error) {
 			if err == nil {
-				p.unfinished = state.Unfinished()
+				p.unfinished = state.Backlog(key)
 			}
 			done()
 		})
 	})
 }
 
-func (s *Service) readLogEnds(group string, d *shareOffsets, done func(*shareOffsets)) {
+func (s *Service) readLogEnds(d *shareOffsets, done func(*shareOffsets)) {
 	var asked []sharestate.Backlog
 	var at []*sharePartition
 	for i := range d.partitions {
 		if p := &d.partitions[i]; p.state.HasLag() {
-			key := sharestate.Key{Group: group, TopicID: p.id, Partition: p.partition}
-			asked, at = append(asked, sharestate.Backlog{Key: key, Ranges: p.unfinished}), append(at, p)
+			asked, at = append(asked, p.unfinished), append(at, p)
 		}
 	}
 	if len(asked) == 0 {

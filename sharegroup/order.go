@@ -3,23 +3,27 @@ package sharegroup
 import (
 	"maps"
 
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
-// KeyReader reads the keys of records, for groups with the order window.ByKey.
+// KeyReader reads the keys of records, for groups with the order window.ByKey, and the times of scheduled records.
 type KeyReader interface {
 	// ReadKeys returns the keys from the offset `from` to the end of the batch that has the offset to-1, or fewer.
 	// They are valid until the next call.
 	ReadKeys(from, to ids.Offset) (LogKeys, error)
+	// ReadTimes is like ReadKeys, but returns the results of window.HeaderTime.
+	ReadTimes(from, to ids.Offset) (LogKeys, error)
 	// Committed reports whether the keys of aborted transactions are left out.
 	Committed() bool
 }
 
-// LogKeys are the keys of a part of the log.
+// LogKeys are the keys or the times of a part of the log.
 type LogKeys struct {
 	LogStart ids.Offset
 	Keys     []window.Key
+	Times    []sharestate.Due
 	End      ids.Offset // after the records that were read; equal to `from` at the end of the log
 }
 

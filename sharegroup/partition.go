@@ -40,9 +40,12 @@ type Partition struct {
 	stateEpoch int32
 	timer      *time.Timer // expires locks and ends delays
 	timerAt    int64       // ms; math.MaxInt64 if the timer is not set
+	refillAt   int64       // when a member must be woken for parked records, in ms, or math.MaxInt64
 
 	storedStart ids.Offset // the highest start offset that is known to be stored
 	writes      int        // unfinished writes of the state
+	numbered    bool       // writes have a sequence, because the group has parked records at some time
+	sequence    int64      // of the loaded state
 	check       stateCheck
 	letters     letterQueue
 	claims      claimRequests
@@ -63,7 +66,7 @@ type LogPart struct {
 
 // newPartition returns a share partition that begins to load. The caller holds s.mu.
 func newPartition(s *Service, k sharestate.Key, leader ids.LeaderEpoch) *Partition {
-	p := &Partition{service: s, key: k, leader: leader, counters: s.countersOf(k), err: errLoading, timerAt: math.MaxInt64}
+	p := &Partition{service: s, key: k, leader: leader, counters: s.countersOf(k), err: errLoading, timerAt: math.MaxInt64, refillAt: math.MaxInt64}
 	s.States.Read(k, leader, func(state sharestate.State, err *kerr.Error) {
 		if err != nil {
 			s.drop(p, stateError(err))
@@ -109,6 +112,7 @@ func (p *Partition) open(state *sharestate.State, claimed []claims.Claim) {
 	if p.err == errLoading {
 		p.err, p.window, p.stateEpoch, p.storedStart = nil, window.New(state), state.StateEpoch, state.StartOffset
 		p.check.usedAt = p.service.Clock()
+		p.sequence, p.numbered = state.Checkpoint.Sequence, state.Checkpoint != sharestate.Checkpoint{}
 		p.restoreClaims(claimed)
 		p.movedAt = p.check.usedAt
 		if p.window.Resume(&s, p.check.usedAt); s.Order != window.Unordered {
@@ -136,7 +140,7 @@ func (p *Partition) changed() {
 // Acquire acquires records for a member. It calls read() to get the record batches in [from, to) that
 // the group may read. If no records can be acquired, the result `got` is empty. In this case, the
 // result `waits` is true if the member may get records after the next append to the log. Only a group
-// with the order window.ByKey uses `keys`.
+// with the order window.ByKey or with scheduled records uses `keys`.
 func (p *Partition) Acquire(r *window.Request, read func(from, to ids.Offset) (LogPart, error), keys KeyReader) (got []window.Acquired, waits bool, err error) {
 	got, waits, err = p.readAndAcquire(r, read, keys)
 	if len(got) > 0 && !p.service.hasSession(p.key.Group, r.Member) {
@@ -154,6 +158,9 @@ func (p *Partition) readAndAcquire(r *window.Request, read func(from, to ids.Off
 		p.forgetDeleted(read)
 	}
 	for len(got) == 0 {
+		if waits, err = p.refill(&s, keys); err != nil {
+			return nil, false, err
+		}
 		var from, to ids.Offset
 		if s.Order == window.ByKey {
 			from, to, waits, err = p.nextInOrder(r, &s, keys)
@@ -311,11 +318,11 @@ func (p *Partition) store(changes []sharestate.Batch, done func(error)) {
 	if slices.ContainsFunc(changes, func(b sharestate.Batch) bool { return b.DeliveryState != sharestate.Available }) {
 		p.movedAt = p.service.Clock()
 	}
-	if merged := p.window.Merge(); len(merged) > 0 {
-		changes = sharestate.Combine(merged, changes, ids.NoOffset)
+	state := p.window.Update(changes)
+	if state.StateEpoch, state.LeaderEpoch = p.stateEpoch, p.leader; p.numbered {
+		state.Checkpoint.Sequence = p.service.nextSequence(p.sequence)
 	}
-	start := p.window.Start()
-	state := sharestate.State{StateEpoch: p.stateEpoch, LeaderEpoch: p.leader, StartOffset: start, DeliveryCompleteCount: p.window.Finished(), Batches: changes}
+	start, checkpoint := state.StartOffset, state.Checkpoint.End > 0
 	p.writes++
 	p.service.States.Write(p.key, state, func(err *kerr.Error) {
 		if err == nil {
@@ -327,6 +334,8 @@ func (p *Partition) store(changes []sharestate.Batch, done func(error)) {
 		p.mu.Lock()
 		if p.writes--; err == nil {
 			p.storedStart = start
+		} else if checkpoint {
+			p.window.CheckpointFailed()
 		}
 		p.writeDeadLetters()
 		p.mu.Unlock()
@@ -380,7 +389,10 @@ func (p *Partition) expire() {
 		if expired, due, next = p.window.Expire(p.service.Clock(), &s); len(expired) > 0 {
 			p.store(expired, func(error) {})
 		}
-		p.setTimer(next)
+		if p.refillAt <= p.service.Clock() {
+			p.refillAt, due = math.MaxInt64, true
+		}
+		p.setTimer(min(next, p.refillAt))
 		p.checkUnused()
 	}
 	p.mu.Unlock()

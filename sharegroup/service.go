@@ -46,6 +46,7 @@ type Settings struct {
 type Service struct {
 	Options
 	acknowledged [window.Renew + 1]atomic.Int64 // records, by the type of their acknowledgement
+	sequence     atomic.Int64                   // the last result of nextSequence
 
 	mu         bubble.Mutex // guards the fields below and all sessions; must not be locked while a Partition is locked
 	groups     map[string]*group

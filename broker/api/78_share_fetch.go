@@ -255,7 +255,7 @@ func (f *shareFetchCall) acquireAll() (waits bool) {
 // enough reports whether the member can acquire enough records. Their size, for all partitions
 // together, must be at least `least` bytes. The result is also true if the request must not wait.
 func (f *shareFetchCall) enough(least int) bool {
-	if least <= 1 || f.last.Load() || f.settings.Order != window.Unordered { // the size of the records that are not blocked is unknown
+	if least <= 1 || f.last.Load() || f.settings.Order != window.Unordered || f.settings.Parks() { // the size of the records that need not wait is unknown
 		return true
 	}
 	waits := false

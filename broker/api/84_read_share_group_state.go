@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,6 +34,9 @@ func newReadShareGroupState(all ShareStates, access *Authorizer) Handle {
 				states.Read(k, ids.LeaderEpoch(p.LeaderEpoch), func(s sharestate.State, err *kerr.Error) {
 					if out.ErrorCode, out.ErrorMessage = codeAndMessage(err); err == nil {
 						out.StateEpoch, out.StartOffset, out.StateBatches = s.StateEpoch, int64(s.StartOffset), readBatches(s.Batches)
+						if value := s.Checkpoint.Encode(); value != nil {
+							out.UnknownTags.Set(extensions.CheckpointTag, value)
+						}
 					}
 					g.done()
 				})

@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,8 +33,9 @@ func newWriteShareGroupState(all ShareStates, access *Authorizer) Handle {
 				out.Default()
 				out.Partition = p.Partition
 				g.add()
+				checkpoint, _ := conn.TagValue(&p.UnknownTags, extensions.CheckpointTag)
 				s := sharestate.State{StateEpoch: p.StateEpoch, LeaderEpoch: ids.LeaderEpoch(p.LeaderEpoch), StartOffset: ids.Offset(p.StartOffset),
-					DeliveryCompleteCount: p.DeliveryCompleteCount, Batches: writtenBatches(p.StateBatches)}
+					DeliveryCompleteCount: p.DeliveryCompleteCount, Batches: writtenBatches(p.StateBatches), Checkpoint: sharestate.DecodeCheckpoint(checkpoint)}
 				states.Write(k, s, func(err *kerr.Error) {
 					out.ErrorCode, out.ErrorMessage = codeAndMessage(err)
 					g.done()

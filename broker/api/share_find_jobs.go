@@ -13,6 +13,7 @@ import (
 // offsets without a record, but not every client answers for them, and in an ordered partition they block all others.
 type jobFinder struct {
 	on       bool
+	parked   bool // all records that wait are parked, so a read need not pass over them
 	schedule window.Schedule
 	now      int64 // ms since 1970
 	maxAgeMs int64 // 0 for no limit
@@ -24,7 +25,7 @@ const maxLookAhead = 2000
 
 func (j *jobFinder) begin(f *shareFetchCall) {
 	if j.on, j.schedule, j.maxAgeMs = f.settings.HasOptions(), f.settings.Schedule, int64(f.settings.MaxAgeMs); j.on {
-		j.now = f.h.groups.Now().UnixMilli()
+		j.now, j.parked = f.h.groups.Now().UnixMilli(), f.settings.Parks() && j.schedule.DelayMs == 0
 	}
 }
 
@@ -55,7 +56,7 @@ func (p *sharePart) findJobs(whole window.Batch, h *segment.Header, pos int64, f
 				continue
 			}
 			part := j.partOf(r)
-			if j.add(part); (part.WaitMs > 0 || part.GiveUp != window.Unknown) && to-from < maxLookAhead {
+			if j.add(part); (part.WaitMs > 0 && !j.parked || part.GiveUp != window.Unknown) && to-from < maxLookAhead {
 				to++
 			}
 			if r.Offset >= to {

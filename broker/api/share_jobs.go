@@ -59,7 +59,7 @@ func jobChangeOf(r *kmsg.AlterShareGroupOffsetsRequest) (change sharegroup.JobCh
 }
 
 // jobRefusals are the errors whose texts an operator gets.
-var jobRefusals = []error{window.ErrFinished, window.ErrNotBegun, window.ErrNotDue, window.ErrInTransaction, window.ErrAnswered}
+var jobRefusals = []error{window.ErrFinished, window.ErrNotBegun, window.ErrNotDue, window.ErrInTransaction, window.ErrAnswered, window.ErrCancelled}
 
 // changeJob skips or retries a record. It needs READ on the topic, like a member that rejects or releases it.
 func changeJob(p *Parts, c *conn.Call, r *kmsg.AlterShareGroupOffsetsRequest, change sharegroup.JobChange) {

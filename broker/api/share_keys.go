@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
@@ -30,6 +31,7 @@ var keyDecoders = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 type keyBuffers struct {
 	file            []byte
 	keys            []window.Key
+	times           []sharestate.Due
 	record          batch.Record
 	plain, filtered []byte
 }
@@ -40,7 +42,31 @@ var keyBufferPool = sync.Pool{New: func() any { return new(keyBuffers) }}
 func (p *sharePart) Committed() bool { return p.options.Isolation == replica.Committed }
 
 // ReadKeys implements sharegroup.KeyReader. The caller must call releaseKeys.
-func (p *sharePart) ReadKeys(from, to ids.Offset) (r sharegroup.LogKeys, err error) {
+func (p *sharePart) ReadKeys(from, to ids.Offset) (sharegroup.LogKeys, error) {
+	return p.readEach(from, to, (*keyBuffers).addKey)
+}
+
+// ReadTimes implements sharegroup.KeyReader. The caller must call releaseKeys.
+func (p *sharePart) ReadTimes(from, to ids.Offset) (sharegroup.LogKeys, error) {
+	return p.readEach(from, to, (*keyBuffers).addTime)
+}
+
+func (b *keyBuffers) addKey(off ids.Offset) {
+	if key := b.record.Key; key != nil {
+		b.keys = append(b.keys, window.Key{Offset: off, Hash: maphash.Bytes(keySeed, key)})
+	}
+}
+
+func (b *keyBuffers) addTime(off ids.Offset) {
+	if ms, ok := window.HeaderTime(&b.record); ok {
+		b.times = append(b.times, sharestate.Due{Ms: ms, Offset: off})
+	}
+}
+
+func (b *keyBuffers) full() bool { return len(b.keys)+len(b.times) == window.MaxKeys }
+
+// readEach calls `each` with the offset of each record, which is in keyBuffers.record.
+func (p *sharePart) readEach(from, to ids.Offset, each func(*keyBuffers, ids.Offset)) (r sharegroup.LogKeys, err error) {
 	p.release()
 	defer p.release()
 	o := p.options
@@ -57,7 +83,7 @@ func (p *sharePart) ReadKeys(from, to ids.Offset) (r sharegroup.LogKeys, err err
 	log := segment.NewReader(s.File, s.Off, s.Off+int64(s.Len), b.file)
 	log.ReadAhead = 32 << 10
 	aborted := partlog.NewAbortedBatches(p.res.Aborted)
-	for b.keys = b.keys[:0]; r.End < to && len(b.keys) < window.MaxKeys; {
+	for b.keys, b.times = b.keys[:0], b.times[:0]; r.End < to && !b.full(); {
 		h, v, _, err := log.Next()
 		if err == io.EOF {
 			break
@@ -68,16 +94,16 @@ func (p *sharePart) ReadKeys(from, to ids.Offset) (r sharegroup.LogKeys, err err
 		if aborted.Contain(&h) || h.Control() {
 			r.End = h.Next()
 		} else {
-			r.End = b.add(&h, v, r.End)
+			r.End = b.add(&h, v, r.End, each)
 		}
 	}
-	b.file, r.Keys = log.Buffer(), b.keys
+	b.file, r.Keys, r.Times = log.Buffer(), b.keys, b.times
 	return r, nil
 }
 
-// add adds the keys of a batch from an offset on, up to window.MaxKeys. It returns the offset after the last record that
+// add adds the keys or times of a batch from an offset on, up to window.MaxKeys. It returns the offset after the last record that
 // it has read. Records that cannot be decoded have no key: no member can process them, and they must not stop the group.
-func (b *keyBuffers) add(h *segment.Header, v batch.View, from ids.Offset) ids.Offset {
+func (b *keyBuffers) add(h *segment.Header, v batch.View, from ids.Offset, each func(*keyBuffers, ids.Offset)) ids.Offset {
 	if v.Codec() != batch.None {
 		keyDecoders <- struct{}{}
 		defer func() { <-keyDecoders }()
@@ -89,13 +115,14 @@ func (b *keyBuffers) add(h *segment.Header, v batch.View, from ids.Offset) ids.O
 	}
 	for r := &b.record; it.Next(r); {
 		off := h.Base + ids.Offset(r.OffsetDelta)
-		if r.Key == nil || off < from || off > h.Last {
+		if off < from || off > h.Last {
 			continue
 		}
-		if len(b.keys) == window.MaxKeys {
+		if b.full() {
 			return off
 		}
-		b.keys, from = append(b.keys, window.Key{Offset: off, Hash: maphash.Bytes(keySeed, r.Key)}), off+1
+		each(b, off)
+		from = off + 1
 	}
 	return h.Next()
 }

@@ -92,13 +92,7 @@ func (c *Counter) countOne(q *Query, steps int) int64 {
 	if err != nil {
 		return Unknown
 	}
-	var ranges []sharestate.Range
-	at := start
-	for _, r := range q.Ranges {
-		if r.From, r.To = max(r.From, at), min(r.To, end); r.From < r.To {
-			ranges, at = append(ranges, r), r.To
-		}
-	}
+	ranges := clip(q.Ranges, start, end)
 	c.mu.Lock()
 	x := c.known[q.Key]
 	c.mu.Unlock()
@@ -110,16 +104,30 @@ func (c *Counter) countOne(q *Query, steps int) int64 {
 	if q.ReadCommitted {
 		s.options.Isolation = replica.Committed
 	}
-	records, next := count(x.spans, ranges, s.scan)
-	if s.steps = steps; q.Schedule.On() && len(ranges) > 0 {
-		x.future = x.future.update(&s, q, ranges[0].From, end)
-		records = max(0, records-x.future.within(ranges))
+	if times := s; len(ranges) > 0 && (q.Schedule.On() || q.Implied.End > ranges[0].From) {
+		x.future = x.future.update(&times, q, ranges)
+	} else {
+		x.future = future{}
 	}
+	implied := min(q.Implied.End, x.future.end, end) // records whose times were not read yet count as unfinished
+	unfinished := append(clip(q.Listed, start, implied), clip(ranges, implied, end)...)
+	records, next := count(x.spans, unfinished, s.scan)
+	records = max(0, records-x.future.within(unfinished)+x.future.timed.correction(q, ranges, unfinished))
 	x.spans, x.usedAt = next, time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.known[q.Key] = x
 	return records
+}
+
+// clip returns the parts of sorted ranges in [from, to).
+func clip(ranges []sharestate.Range, from, to ids.Offset) (out []sharestate.Range) {
+	for _, r := range ranges {
+		if r.From, r.To = max(r.From, from), min(r.To, to); r.From < r.To {
+			out, from = append(out, r), r.To
+		}
+	}
+	return out
 }
 
 // bounds returns the log start and the high watermark of a leader, both from one leader epoch.

@@ -11,17 +11,20 @@ import (
 )
 
 const (
-	// maxFutureRanges limits a future to 1.5 MiB. The records after it count as due.
+	// maxFutureRanges limits future.ranges to 1.5 MiB. The records after it count as due.
 	maxFutureRanges = 1 << 16
 	// recordsPerStep makes compressed batches count by their records.
 	recordsPerStep = 256
 )
 
-// future has the records of a backlog that are not due. Its ranges are never changed, only replaced.
+// future has the records of a backlog that may not be due. Its ranges are never changed, only replaced.
 type future struct {
-	schedule window.Schedule
-	ranges   []dueRange // by offset
-	end      ids.Offset // the records before it were read
+	schedule   window.Schedule
+	epoch      int32
+	mark       sharestate.Due
+	ranges     []dueRange // the records that wait for the delay of the group, by offset
+	timed      timed
+	start, end ids.Offset // the records in [start, end) were read
 }
 
 type dueRange struct {
@@ -29,11 +32,12 @@ type dueRange struct {
 	dueMs int64 // rounded down to seconds, so that neighbouring records share a range
 }
 
-// update returns f without the records that have become due, and with the new ones in [from, to).
-func (f future) update(s *scanner, q *Query, from, to ids.Offset) future {
-	next := future{schedule: q.Schedule, end: from}
-	if f.schedule == q.Schedule {
-		next.end = max(from, f.end)
+// update returns f without the records that have become due, and with the new ones in the ranges, which are not empty.
+func (f future) update(s *scanner, q *Query, ranges rangeCursor) future {
+	from, to := ranges[0].From, ranges[len(ranges)-1].To
+	next := future{schedule: q.Schedule, epoch: q.Epoch, mark: q.Implied.Mark, start: from, end: from}
+	if f.schedule == q.Schedule && f.epoch == q.Epoch && f.start <= from && !f.mark.After(next.mark) {
+		next.end, next.timed = max(from, f.end), f.timed.pruned(q, ranges)
 		for _, r := range f.ranges {
 			if r.dueMs > q.NowMs && r.To > from {
 				next.ranges = append(next.ranges, r)
@@ -43,24 +47,37 @@ func (f future) update(s *scanner, q *Query, from, to ids.Offset) future {
 	s.decode = func(log *segment.Reader) bool {
 		h, v, _, err := log.Next()
 		s.steps -= int(h.Count) / recordsPerStep
-		return err == nil && next.add(v, q.NowMs)
+		return err == nil && next.add(v, q, &ranges)
 	}
 	s.scan(next.end, to, func(b span) { next.end = max(next.end, b.to) })
 	return next
 }
 
 // add adds the records of a batch, and reports whether there was room. Records that cannot be decoded are due.
-func (f *future) add(v batch.View, nowMs int64) bool {
+func (f *future) add(v batch.View, q *Query, ranges *rangeCursor) bool {
 	var it batch.Iterator
 	defer it.Release()
 	if it.Reset(v, math.MaxInt32) != nil {
 		return true
 	}
 	for r := new(batch.Record); it.Next(r); f.end = max(f.end, r.Offset+1) {
+		if r.Offset < f.end {
+			continue
+		}
+		ms, hasTime := window.HeaderTime(r)
+		if d := (sharestate.Due{Ms: ms, Offset: r.Offset}); hasTime && q.needsTime(d, ranges) {
+			if f.timed.count >= maxTimed || len(f.ranges) == maxFutureRanges {
+				return false
+			}
+			f.timed.add(d)
+		}
+		if hasTime && f.schedule.ByHeader {
+			continue
+		}
 		due, _ := f.schedule.Due(r)
 		due -= due % 1000
 		switch n := len(f.ranges); {
-		case r.Offset < f.end || due <= nowMs:
+		case due <= q.NowMs:
 		case n > 0 && f.ranges[n-1].To == r.Offset && f.ranges[n-1].dueMs == due:
 			f.ranges[n-1].To++
 		case n == maxFutureRanges:
@@ -72,7 +89,7 @@ func (f *future) add(v batch.View, nowMs int64) bool {
 	return true
 }
 
-// within counts the records in sorted ranges.
+// within counts the records of f.ranges in sorted ranges.
 func (f future) within(ranges []sharestate.Range) (n int64) {
 	for own := f.ranges; len(own) > 0 && len(ranges) > 0; {
 		n += int64(max(0, min(own[0].To, ranges[0].To)-max(own[0].From, ranges[0].From)))

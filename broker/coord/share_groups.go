@@ -69,6 +69,12 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 		s.PerKey, s.Block = groupInt(own, prop.GregorShareOrderMaxRecords), groupBool(own, prop.GregorShareOrderBlockEnable)
 	}
 	s.MaxAgeMs, s.Schedule = groupInt(own, prop.GregorShareMaxAgeMs), scheduleOf(own)
+	if s.Schedule.ByHeader {
+		g.Image().Cluster.EachBroker(func(b *image.Broker) bool {
+			s.OlderBrokers = !b.Incarnation.KeepsSchedules()
+			return !s.OlderBrokers
+		})
+	}
 	if s.BackoffMs = groupInt(own, prop.GregorShareRetryBackoffMs); s.BackoffMs > 0 {
 		s.MaxBackoffMs = groupInt(own, prop.GregorShareRetryBackoffMaxMs)
 	}

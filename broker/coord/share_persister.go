@@ -143,11 +143,8 @@ func (o *shareOperation) join(next *shareOperation) bool {
 	if o.kind != writeShare || next.kind != writeShare || s.StateEpoch != n.StateEpoch || s.LeaderEpoch != n.LeaderEpoch {
 		return false
 	}
-	if n.StartOffset != ids.NoOffset {
-		s.StartOffset = n.StartOffset
-	}
-	s.DeliveryCompleteCount = n.DeliveryCompleteCount
-	s.Batches = sharestate.Combine(append([]sharestate.Batch(nil), s.Batches...), n.Batches, s.StartOffset)
+	s.Batches = slices.Clone(s.Batches)
+	s.Apply(n)
 	o.done = append(o.done, next.done...)
 	return true
 }

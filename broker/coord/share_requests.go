@@ -2,6 +2,8 @@ package coord
 
 import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -79,6 +81,9 @@ func encodeWrite(group string, list []*shareOperation) kmsg.Request {
 		p := kmsg.NewWriteShareGroupStateRequestTopicPartition()
 		p.Partition, p.StateEpoch, p.LeaderEpoch = o.key.Partition, o.state.StateEpoch, int32(o.state.LeaderEpoch)
 		p.StartOffset, p.DeliveryCompleteCount = int64(o.state.StartOffset), o.state.DeliveryCompleteCount
+		if value := o.state.Checkpoint.Encode(); value != nil {
+			p.UnknownTags.Set(extensions.CheckpointTag, value)
+		}
 		for _, b := range o.state.Batches {
 			p.StateBatches = append(p.StateBatches, kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch{
 				FirstOffset: int64(b.First), LastOffset: int64(b.Last), DeliveryState: int8(b.DeliveryState), DeliveryCount: b.DeliveryCount})
@@ -132,7 +137,8 @@ func decodeShare(r kmsg.Response) map[ids.TopicIDPartition]shareResult {
 	case *kmsg.ReadShareGroupStateResponse:
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				s := sharestate.State{StateEpoch: p.StateEpoch, StartOffset: ids.Offset(p.StartOffset)}
+				checkpoint, _ := conn.TagValue(&p.UnknownTags, extensions.CheckpointTag)
+				s := sharestate.State{StateEpoch: p.StateEpoch, StartOffset: ids.Offset(p.StartOffset), Checkpoint: sharestate.DecodeCheckpoint(checkpoint)}
 				for _, b := range p.StateBatches {
 					s.Batches = append(s.Batches, sharestate.Batch{First: ids.Offset(b.FirstOffset), Last: ids.Offset(b.LastOffset),
 						DeliveryState: sharestate.DeliveryState(b.DeliveryState), DeliveryCount: b.DeliveryCount})

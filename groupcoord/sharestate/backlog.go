@@ -16,6 +16,21 @@ type Range struct {
 type Backlog struct {
 	Key
 	Ranges []Range // ordered, without overlaps; the last one ends at the largest offset
+	// Before Implied.End, the Ranges also contain finished records. Only those in Listed are unfinished whatever their times.
+	Implied Checkpoint `json:",omitzero"`
+	Listed  []Range    `json:",omitempty"`
+	Epoch   int32      `json:",omitempty"` // of the state; finished records stay finished within an epoch
+}
+
+// Backlog returns the backlog of a state.
+func (s *State) Backlog(k Key) Backlog {
+	out := Backlog{Key: k, Ranges: s.Unfinished(), Implied: s.Checkpoint, Epoch: s.StateEpoch}
+	for _, b := range s.Batches {
+		if b.First < s.Checkpoint.End && b.DeliveryState != Acknowledged && b.DeliveryState != Archived {
+			out.Listed = append(out.Listed, Range{b.First, b.Last + 1})
+		}
+	}
+	return out
 }
 
 // Unfinished returns the ranges of a Backlog. It needs the batches of s: without them, it returns all offsets

@@ -11,7 +11,7 @@ func (x *stored) snapshot(s State, created, written int64) runtime.Record {
 	v := staterecords.ShareSnapshotValue{
 		SnapshotEpoch: x.snapshotEpoch + 1, StateEpoch: s.StateEpoch, LeaderEpoch: s.LeaderEpoch, StartOffset: s.StartOffset,
 		DeliveryCompleteCount: s.DeliveryCompleteCount, CreateTimestamp: created, WriteTimestamp: written,
-		StateBatches: make([]staterecords.SnapshotBatch, len(s.Batches)),
+		StateBatches: make([]staterecords.SnapshotBatch, len(s.Batches)), Checkpoint: s.Checkpoint.Encode(),
 	}
 	for i, b := range s.Batches {
 		v.StateBatches[i] = staterecords.SnapshotBatch{FirstOffset: b.First, LastOffset: b.Last, DeliveryState: int8(b.DeliveryState), DeliveryCount: b.DeliveryCount}
@@ -24,7 +24,7 @@ func (x *stored) update(u State) runtime.Record {
 	k := staterecords.ShareUpdateKey{GroupID: x.key.Group, TopicID: x.key.TopicID, Partition: x.key.Partition}
 	v := staterecords.ShareUpdateValue{
 		SnapshotEpoch: x.snapshotEpoch, LeaderEpoch: u.LeaderEpoch, StartOffset: u.StartOffset, DeliveryCompleteCount: u.DeliveryCompleteCount,
-		StateBatches: make([]staterecords.UpdateBatch, len(u.Batches)),
+		StateBatches: make([]staterecords.UpdateBatch, len(u.Batches)), Checkpoint: u.Checkpoint.Encode(),
 	}
 	for i, b := range u.Batches {
 		v.StateBatches[i] = staterecords.UpdateBatch{FirstOffset: b.First, LastOffset: b.Last, DeliveryState: int8(b.DeliveryState), DeliveryCount: b.DeliveryCount}

@@ -85,7 +85,7 @@ func (s *Store) Write(k Key, u State, now int64) Decision {
 		return writeUninitialized
 	case u.LeaderEpoch != ids.NoEpoch && x.state.LeaderEpoch > u.LeaderEpoch:
 		return Decision{Err: kerr.FencedLeaderEpoch}
-	case u.StateEpoch != -1 && x.state.StateEpoch > u.StateEpoch:
+	case u.StateEpoch != -1 && x.state.StateEpoch > u.StateEpoch, u.Checkpoint.Sequence != 0 && x.state.Checkpoint.Sequence > u.Checkpoint.Sequence:
 		return Decision{Err: kerr.FencedStateEpoch}
 	case slices.ContainsFunc(u.Batches, func(b Batch) bool { return !b.isRange() }):
 		return notARange
@@ -95,15 +95,15 @@ func (s *Store) Write(k Key, u State, now int64) Decision {
 }
 
 // change returns the record that merges u into a state: a snapshot if there have been
-// enough updates, otherwise an update.
+// enough updates or u replaces the batches, otherwise an update.
 func (s *Store) change(x *stored, u State, now int64) runtime.Record {
-	if x.updates < s.maxUpdates {
+	if x.updates < s.maxUpdates && u.Checkpoint.End <= 0 {
 		u.Batches = Combine(nil, u.Batches, u.StartOffset)
 		return x.update(u)
 	}
 	next := x.state
 	next.Batches = slices.Clone(next.Batches)
-	next.apply(u.LeaderEpoch, u.StartOffset, u.DeliveryCompleteCount, u.Batches)
+	next.Apply(u)
 	return x.snapshot(next, now, now)
 }
 
@@ -128,6 +128,6 @@ func (s *Store) ReadSummary(k Key) Decision {
 		return Decision{State: State{StartOffset: ids.NoOffset, DeliveryCompleteCount: -1}}
 	}
 	d := Decision{State: x.state}
-	d.State.Batches = nil
+	d.State.Batches, d.State.Checkpoint = nil, Checkpoint{} // a checkpoint is wrong without the batches
 	return d
 }

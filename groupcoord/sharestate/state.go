@@ -47,6 +47,7 @@ type State struct {
 	// known. The lag of a group is the log end minus StartOffset minus this number.
 	DeliveryCompleteCount int32
 	Batches               []Batch // ordered by offset, without overlaps
+	Checkpoint            Checkpoint
 }
 
 // Unread returns the state of a partition for which a leader has chosen the start offset, and from which

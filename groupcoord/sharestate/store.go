@@ -74,6 +74,7 @@ func (s *Store) replaySnapshot(k Key, v *staterecords.ShareSnapshotValue, offset
 	x := &stored{key: k, snapshotEpoch: v.SnapshotEpoch, snapshotOffset: offset, created: v.CreateTimestamp, written: v.WriteTimestamp}
 	x.state = State{
 		StateEpoch: v.StateEpoch, LeaderEpoch: v.LeaderEpoch, StartOffset: v.StartOffset, DeliveryCompleteCount: v.DeliveryCompleteCount,
+		Checkpoint: DecodeCheckpoint(v.Checkpoint),
 	}
 	if len(v.StateBatches) > 0 {
 		x.state.Batches = make([]Batch, len(v.StateBatches))
@@ -101,20 +102,24 @@ func (s *Store) replayUpdate(k Key, v *staterecords.ShareUpdateValue, offset ids
 	for i, b := range v.StateBatches {
 		added[i] = Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount}
 	}
-	x.state.apply(v.LeaderEpoch, v.StartOffset, v.DeliveryCompleteCount, added)
+	x.state.Apply(State{LeaderEpoch: v.LeaderEpoch, StartOffset: v.StartOffset, DeliveryCompleteCount: v.DeliveryCompleteCount, Batches: added,
+		Checkpoint: DecodeCheckpoint(v.Checkpoint)})
 	s.noteArchiving(k, added)
 }
 
-// apply merges an update into the state. It reuses the memory of the batches.
-func (s *State) apply(leader ids.LeaderEpoch, start ids.Offset, complete int32, added []Batch) {
-	if leader != ids.NoEpoch {
-		s.LeaderEpoch = leader
+// Apply merges an update into the state. It reuses the memory of the batches.
+func (s *State) Apply(u State) {
+	if u.LeaderEpoch != ids.NoEpoch {
+		s.LeaderEpoch = u.LeaderEpoch
 	}
-	if start != ids.NoOffset {
-		s.StartOffset = start
+	if u.StartOffset != ids.NoOffset {
+		s.StartOffset = u.StartOffset
 	}
-	s.DeliveryCompleteCount = complete
-	s.Batches = Combine(s.Batches, added, s.StartOffset)
+	if u.Checkpoint.End > 0 {
+		s.Batches, s.Checkpoint = nil, u.Checkpoint
+	}
+	s.DeliveryCompleteCount, s.Checkpoint.Sequence = u.DeliveryCompleteCount, max(s.Checkpoint.Sequence, u.Checkpoint.Sequence)
+	s.Batches = Combine(s.Batches, u.Batches, s.StartOffset)
 }
 
 func (s *Store) link(x *stored) {
@@ -155,7 +160,7 @@ type Summary struct {
 func (s *Store) Summaries() []Summary {
 	out := make([]Summary, 0, len(s.byKey))
 	for x := s.first; x != nil; x = x.following {
-		out = append(out, Summary{Backlog{x.key, x.state.Unfinished()}, x.state})
+		out = append(out, Summary{x.state.Backlog(x.key), x.state})
 		out[len(out)-1].Batches = nil
 	}
 	return out

@@ -293,6 +293,8 @@ type ShareSnapshotValue struct {
 	CreateTimestamp       int64
 	WriteTimestamp        int64
 	StateBatches          []SnapshotBatch
+	// Only gregor writes this field, for groups with scheduled jobs. It has a sharestate.Checkpoint.
+	Checkpoint []byte // tag 10000
 }
 
 // Default sets every field to its default value. Records of versions without a field have this value.
@@ -326,6 +328,12 @@ func (v *ShareSnapshotValue) appendTags(dst []byte, _ int16) []byte {
 			return wire.AppendInt32(dst, v.DeliveryCompleteCount)
 		})
 	}
+	if len(v.Checkpoint) > 0 {
+		dst[count]++
+		dst = wire.AppendTag(dst, 10000, func(dst []byte) []byte {
+			return wire.AppendCompactBytes(dst, v.Checkpoint)
+		})
+	}
 	return dst
 }
 
@@ -342,6 +350,8 @@ func (v *ShareSnapshotValue) read(r *wire.Reader, version int16) {
 		switch {
 		case tag == 0:
 			v.DeliveryCompleteCount = r.Int32()
+		case tag == 10000:
+			v.Checkpoint = r.Bytes(true)
 		default:
 			return false
 		}
@@ -452,6 +462,8 @@ type ShareUpdateValue struct {
 	StartOffset           ids.Offset
 	DeliveryCompleteCount int32 // tag 0, default -1
 	StateBatches          []UpdateBatch
+	// Only gregor writes this field, for groups with scheduled jobs. It has a sharestate.Checkpoint.
+	Checkpoint []byte // tag 10000
 }
 
 // Default sets every field to its default value. Records of versions without a field have this value.
@@ -482,6 +494,12 @@ func (v *ShareUpdateValue) appendTags(dst []byte, _ int16) []byte {
 			return wire.AppendInt32(dst, v.DeliveryCompleteCount)
 		})
 	}
+	if len(v.Checkpoint) > 0 {
+		dst[count]++
+		dst = wire.AppendTag(dst, 10000, func(dst []byte) []byte {
+			return wire.AppendCompactBytes(dst, v.Checkpoint)
+		})
+	}
 	return dst
 }
 
@@ -495,6 +513,8 @@ func (v *ShareUpdateValue) read(r *wire.Reader, version int16) {
 		switch {
 		case tag == 0:
 			v.DeliveryCompleteCount = r.Int32()
+		case tag == 10000:
+			v.Checkpoint = r.Bytes(true)
 		default:
 			return false
 		}

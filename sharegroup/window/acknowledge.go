@@ -103,6 +103,9 @@ func (w *Window) check(member string, a *Ack, s *Settings) error {
 		}
 		for i := w.find(p.from); i < len(w.runs) && w.runs[i].first < p.to; i++ {
 			r := &w.runs[i]
+			if r.implied && w.parked.mayContain(max(r.first, p.from), min(w.endOf(i), p.to)) {
+				return ErrRecordState
+			}
 			needsCommit := s.Transactions && (r.wasClaimed || r.member == unknownMember) // an earlier leader may have aborted a claim
 			if !r.ignores(member, p.kind, s) && (!r.lockedBy(member) || p.kind == Accept && needsCommit) {
 				return ErrRecordState

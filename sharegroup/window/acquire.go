@@ -143,6 +143,10 @@ func (a *acquisition) skip(to ids.Offset, why Cause) {
 	if to <= a.pos {
 		return
 	}
+	if a.w.unavailable(a.pos, to) {
+		a.pos = to
+		return
+	}
 	a.w.extend(to, record{})
 	runs := a.w.runsBetween(a.pos, to)
 	for i := range runs {

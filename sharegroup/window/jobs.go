@@ -23,11 +23,12 @@ var (
 	ErrInTransaction = errors.New("an open transaction has claimed the record; wait until it ends ('gregor txn list' shows it)")
 	ErrAnswered      = errors.New("a member has just answered for the record; look at it again")
 	ErrNotDue        = errors.New("the record is not due, and is never delivered early; skip it and produce it again")
+	ErrCancelled     = errors.New("too many skipped records of the partition are not due yet; let the members reject this one when it is due")
 	ErrNotBegun      = errors.New("the record was not delivered yet; 'gregor share jobs' lists those that were")
 )
 
 // Jobs returns at most `most` of the unfinished records that were delivered or are scheduled, and the number of the others. Stopped
-// records come first and scheduled ones last, each sorted by offset.
+// records come first, and scheduled and then parked ones last, each sorted by offset.
 func (w *Window) Jobs(most int, s *Settings, now int64) (out []Job, more int64) {
 	blocks := w.blockedBy(s)
 	for rank := range 3 {
@@ -45,6 +46,16 @@ func (w *Window) Jobs(most int, s *Settings, now int64) (out []Job, more int64) 
 			}
 			more += int64(w.endOf(i) - j.Offset)
 		}
+	}
+	more += w.parkedCount()
+	for from := w.Start(); w.parked != nil && len(out) < most; more-- {
+		d, found := w.parked.first(from, w.end)
+		if !found {
+			break
+		}
+		j := (&record{scheduled: true, deadline: d.Ms - w.parked.clockMs}).job(s, now)
+		j.Offset, from = d.Offset, d.Offset+1
+		out = append(out, j)
 	}
 	return out, more
 }
@@ -93,7 +104,7 @@ func (w *Window) blockedBy(s *Settings) map[ids.Offset]int64 {
 	return later
 }
 
-// movable returns the run of one record that an operator may change.
+// movable returns the run of one record that an operator may change. The error for a parked record is ErrNotDue.
 func (w *Window) movable(off ids.Offset) (*run, error) {
 	if off < w.Start() {
 		return nil, ErrFinished
@@ -102,6 +113,10 @@ func (w *Window) movable(off ids.Offset) (*run, error) {
 		return nil, ErrNotBegun
 	}
 	switch r := &w.runs[w.find(off)]; {
+	case r.implied && w.parked.unread.From <= off && off < w.parked.unread.To:
+		return nil, ErrNotBegun
+	case r.implied && w.parked.mayContain(off, off+1):
+		return nil, ErrNotDue
 	case r.state >= archiving:
 		return nil, ErrFinished
 	case r.state == claimed:
@@ -118,6 +133,13 @@ func (w *Window) movable(off ids.Offset) (*run, error) {
 // until then, so that its key does not continue before the change is stored.
 func (w *Window) Skip(off ids.Offset, s *Settings) ([]sharestate.Batch, error) {
 	r, err := w.movable(off)
+	if err == ErrNotDue {
+		if w.pruneExceptions(); len(w.parked.exceptions) >= maxExceptions {
+			return nil, ErrCancelled
+		}
+		d, _ := w.parked.first(off, off+1)
+		r, err = w.unpark(d), nil
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -22,18 +22,24 @@ type job struct {
 	unconfirmed bool
 	key         uint64 // 0 for none
 	absent      bool   // removed by compaction, or aborted
+	timestamp   int64
+	header      int64 // the time in its header; 0 for none, -1 if it cannot be read
+	scheduled   bool  // it is delayed until `at`
 }
 
 // queueModel applies the rules to each record by itself.
 type queueModel struct {
 	*rapid.T
-	w      *Window
-	s      Settings
-	now    int64
-	log    []Batch
-	jobs   []job // by offset
-	writes [][]sharestate.Batch
-	stored sharestate.State
+	w       *Window
+	s       Settings
+	now     int64
+	log     []Batch
+	jobs    []job // by offset
+	writes  [][]sharestate.Batch
+	stored  sharestate.State
+	covered int  // the first writes, which a checkpoint has replaced
+	timed   int  // 0: no settings with times; 1: any; 2: mostly those that park
+	gaveUp  bool // the last fetch has given a job up
 }
 
 func (m *queueModel) n(most int) int        { return rapid.IntRange(0, most).Draw(m.T, "n") }
@@ -44,11 +50,16 @@ func (m *queueModel) near() ids.Offset {
 func (m *queueModel) has(o ids.Offset) bool { return int(o) < len(m.jobs) }
 
 func (m *queueModel) store(changes []sharestate.Batch) {
-	m.stored.StartOffset = m.w.Start()
-	m.stored.Batches = sharestate.Combine(m.stored.Batches, slices.Concat(m.w.Merge(), changes), m.w.Start())
+	u := m.w.Update(changes)
+	if m.stored.Apply(u); u.Checkpoint.End > 0 {
+		m.covered = len(m.writes)
+	}
 }
 
 func (m *queueModel) sameKey(a, b int) bool {
+	if m.parked(a) || m.parked(b) {
+		return false
+	}
 	return m.s.Order == ByPartition || m.s.Order == ByKey && m.jobs[a].key != 0 && m.jobs[a].key == m.jobs[b].key
 }
 
@@ -85,7 +96,8 @@ func (m *queueModel) readKeys() bool {
 
 // fetch acquires records as a share partition does.
 func (m *queueModel) fetch(r *Request) []Acquired {
-	for {
+	for m.gaveUp = false; ; {
+		m.refill()
 		for m.s.Order == ByKey && m.readKeys() {
 		}
 		from, to := m.w.Next(r.MaxRecords, &m.s)
@@ -103,16 +115,23 @@ func (m *queueModel) fetch(r *Request) []Acquired {
 		if len(batches) == 0 {
 			return nil
 		}
+		batches = m.parts(batches, from)
+		postponed := m.postpone(batches)
 		got, skipped := m.w.Acquire(r, &m.s, from, batches)
 		for _, c := range skipped {
 			for o := c.First; o <= c.Last; o++ {
-				if !m.jobs[o].absent {
+				switch j := &m.jobs[o]; {
+				case j.absent:
+					m.become(j, archived)
+				case j.state == available && m.cause(j) != Unknown:
+					m.become(j, m.afterRelease(j, true))
+					m.gaveUp = true
+				default:
 					m.Fatalf("record %d was skipped", o)
 				}
-				m.jobs[o].state, m.jobs[o].next = archived, archived
 			}
 		}
-		if m.store(skipped); len(got) > 0 || len(skipped) == 0 {
+		if m.store(skipped); len(got) > 0 || len(skipped) == 0 && !postponed {
 			return got
 		}
 	}
@@ -124,7 +143,7 @@ func (m *queueModel) acquire() {
 	got := m.fetch(r)
 	first, locks, taken := -1, 0, map[int]bool{}
 	for o, j := range m.jobs {
-		if first < 0 && j.state == available && !j.absent && !m.blocked(o) {
+		if first < 0 && j.state == available && !j.absent && !m.blocked(o) && !m.parked(o) && (!m.s.Parks() || o < int(m.w.parked.end)) {
 			first = o
 		}
 		if j.state == acquired && j.owner != unknownMember || j.state == claimed {
@@ -136,17 +155,17 @@ func (m *queueModel) acquire() {
 	if waits && !m.w.NextComesAlone(&m.s) {
 		m.Fatalf("the window does not say that record %d comes alone", first)
 	}
-	if m.s.HasOptions() && (first >= 0 && !full && !waits) != (len(got) > 0) || len(got) > 0 && int(got[0].First) != first {
+	if m.s.HasOptions() && (first >= 0 && !full && !waits) != (len(got) > 0) || len(got) > 0 && int(got[0].First) != first && !m.gaveUp {
 		m.Fatalf("acquired %v with %d locks, and the first record that may be acquired is %d", got, locks, first)
 	}
 	for _, g := range got {
 		for o := int(g.First); o <= int(g.Last); o++ {
 			j := m.jobs[o]
-			if j.state != available || j.absent || m.blocked(o) || taken[o] || g.Deliveries != j.deliveries+1 {
+			if j.state != available || j.absent || m.blocked(o) || taken[o] || g.Deliveries != j.deliveries+1 || m.due(&j) > m.now || m.cause(&j) != Unknown {
 				m.Fatalf("acquired %v, but record %d is %+v, blocked: %v", got, o, j, m.blocked(o))
 			}
 			for i, e := range m.jobs[:o] {
-				if e.state == available && !e.absent && !taken[i] && (m.s.Order != ByKey || e.key == j.key) {
+				if e.state == available && !e.absent && !taken[i] && !m.parked(i) && (m.s.Order != ByKey || e.key == j.key) {
 					m.Fatalf("acquired %v: record %d without record %d", got, o, i)
 				}
 			}
@@ -199,12 +218,12 @@ func (m *queueModel) become(j *job, to state) {
 	if to == available && (m.s.BackoffMs > 0 || m.stopped(j)) {
 		to = delayed
 	}
-	j.state, j.next, j.at = to, to, m.now
+	j.state, j.next, j.at, j.scheduled = to, to, m.now, false
 }
 
 func (m *queueModel) acknowledge() {
 	o, kind, member := m.near(), int8(m.n(2)+1), m.name("abc")
-	if !m.has(o) || o < m.w.Start() || m.jobs[o].state >= acknowledged && !m.s.Transactions {
+	if !m.has(o) || o < m.w.Start() || m.jobs[o].state >= acknowledged && (!m.s.Transactions || m.unread(o)) {
 		return
 	}
 	j := &m.jobs[o]
@@ -230,9 +249,10 @@ func (m *queueModel) finishWrite() {
 	if len(m.writes) == 0 {
 		return
 	}
-	changes, ok := m.writes[0], m.n(4) < 4
-	m.writes = m.writes[1:]
-	if m.w.Stored(changes, ok, &m.s, m.now); ok {
+	changes, ok := m.writes[0], m.n(4) < 4 || m.covered > 0
+	replaced := m.covered > 0
+	m.writes, m.covered = m.writes[1:], max(0, m.covered-1)
+	if m.w.Stored(changes, ok, &m.s, m.now); ok && !replaced {
 		m.store(changes)
 	}
 	for _, c := range changes {
@@ -264,9 +284,12 @@ func (m *queueModel) claim() {
 	if err := m.w.Claim(id, []Range{g}); (err == nil) != valid {
 		m.Fatalf("%s claims %v, which is %+v: %v", id, g, jobs, err)
 	}
+	if valid { // as a leader does before it confirms a claim, so that the next one does not park these records
+		m.store([]sharestate.Batch{{First: g.First, Last: g.Last, DeliveryCount: 1}})
+	}
 	for i := range jobs {
 		if j := &jobs[i]; valid {
-			j.state, j.next, j.owner, j.wasClaimed = claimed, claimed, id, true
+			j.state, j.next, j.owner, j.wasClaimed, j.scheduled = claimed, claimed, id, true, false
 		}
 	}
 }
@@ -299,13 +322,15 @@ func (m *queueModel) operate() {
 	if skip {
 		change = func(o ids.Offset) ([]sharestate.Batch, error) { return m.w.Skip(o, &m.s) }
 	}
+	waits := j.scheduled || m.parked(int(o)) && !m.unread(o)
 	switch changes, err := change(o); {
-	case (err == nil) != (j.state < claimed && j.next == j.state && j.deliveries > 0):
+	case (err == nil) != (j.state < claimed && j.next == j.state && (waits && skip || !waits && j.deliveries > 0)):
 		m.Fatalf("record %d is %+v: %v", o, *j, err)
 	case err != nil:
 	case skip:
 		if j.state != acquired {
-			j.state, j.owner, j.at, j.unconfirmed = acquired, unknownMember, 0, true
+			j.state, j.owner, j.at, j.unconfirmed, j.scheduled = acquired, unknownMember, 0, true, false
+			m.w.ForgetKeys() // a record that was parked before the order was set has no key
 		}
 		j.next, m.writes = m.afterRelease(j, true), append(m.writes, changes)
 	default:
@@ -347,6 +372,10 @@ func (m *queueModel) pass() {
 		}
 		due := j.at + 1 + min(int64(m.s.BackoffMs)<<max(0, j.deliveries-1), int64(m.s.MaxBackoffMs))
 		switch {
+		case j.scheduled && j.at <= m.now:
+			j.state, j.next, j.scheduled = available, available, false
+		case j.scheduled:
+			want = min(want, j.at)
 		case j.state == delayed && m.stopped(j):
 		case j.state == delayed && (due <= m.now || m.s.BackoffMs == 0):
 			j.state, j.next = available, available
@@ -377,6 +406,7 @@ func (m *queueModel) failover() {
 	}
 	claims := m.w.Claims()
 	m.store(nil)
+	m.readWithoutCheckpoint(false)
 	m.w = New(&m.stored)
 	m.w.Resume(&m.s, m.now)
 	for _, c := range claims {
@@ -387,7 +417,7 @@ func (m *queueModel) failover() {
 		if j.state >= archiving {
 			continue
 		}
-		j.deliveries, j.wasClaimed = 0, j.state == claimed
+		j.deliveries, j.wasClaimed, j.scheduled = 0, j.state == claimed, false
 		for _, b := range m.stored.Batches {
 			if int(b.First) <= o && o <= int(b.Last) {
 				j.deliveries = b.DeliveryCount
@@ -408,6 +438,7 @@ func (m *queueModel) failover() {
 
 func (m *queueModel) configure() {
 	m.s.Order, m.s.BackoffMs, m.s.Transactions = []Order{ByKey, ByKey, ByPartition, Unordered}[m.n(3)], int32(m.n(2)*15), m.n(1) == 0
+	m.configureTimes()
 	m.s.PerKey, m.s.Block = []int32{1, 3, 100}[m.n(2)], m.s.Order != Unordered && m.n(3) == 3
 	if m.s.Order != ByKey {
 		m.w.ForgetKeys()
@@ -424,14 +455,21 @@ func (m *queueModel) compare() {
 		} else if o < m.w.end {
 			r = m.w.runs[m.w.find(o)].record
 		}
+		if r.implied && m.inTimetable(o) {
+			r = record{}
+		}
 		if r.finished() != (j.state >= acknowledged) || !r.finished() && (r.state != j.state || r.next != j.next || r.deliveries != j.deliveries) {
 			m.Fatalf("record %d is %+v, want %+v", o, r, j)
 		}
 		switch {
 		case j.state == claimed:
 			claims[o] = j.owner
+		case j.scheduled || m.parked(i) && !m.unread(o):
+			want.Scheduled++
 		case j.state == delayed:
-			want.Delayed++
+			if want.Delayed++; m.stopped(&j) {
+				want.Stopped++
+			}
 		case j.state == available && (o < m.w.end || m.s.Order == ByKey && o < m.w.index.end) && m.blocked(i):
 			want.Blocked++
 		}
@@ -445,7 +483,7 @@ func (m *queueModel) compare() {
 	}
 	c := m.w.Count(&m.s)
 	keysKnown := m.s.Order != ByKey || m.w.index.end >= m.w.end
-	if !maps.Equal(claims, gotClaims) || int(c.Claimed) != len(claims) || c.Delayed != want.Delayed || keysKnown && c.Blocked != want.Blocked {
+	if !maps.Equal(claims, gotClaims) || int(c.Claimed) != len(claims) || c.Delayed != want.Delayed || c.Scheduled != want.Scheduled || c.Stopped != want.Stopped || keysKnown && c.Blocked != want.Blocked {
 		m.Fatalf("%+v with the claims %v, want %+v with %v", c, gotClaims, want, claims)
 	}
 }
@@ -454,6 +492,7 @@ func TestQueueFollowsTheNaiveModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &queueModel{T: t, w: New(&sharestate.State{})}
 		m.s = Settings{LockMs: 100, MaxDeliveries: int16(2 + m.n(4)), MaxRecords: int32(5 + m.n(30)), DeadLetters: m.n(1) == 0, MaxBackoffMs: 70}
+		m.timed = m.n(2)
 		m.configure()
 		for keys := 1 + m.n(12); len(m.jobs) < 100; {
 			if m.n(7) == 7 {
@@ -463,7 +502,7 @@ func TestQueueFollowsTheNaiveModel(t *testing.T) {
 			for range 1 + m.n(9) {
 				j := job{absent: b.Aborted}
 				if !b.Aborted {
-					j.key = uint64(m.n(keys))
+					j.key, j.timestamp, j.header = uint64(m.n(keys)), int64(m.n(100)), max(-1, int64(m.n(2)*(m.n(20)*20-1)))
 				}
 				m.jobs = append(m.jobs, j)
 			}
@@ -471,7 +510,7 @@ func TestQueueFollowsTheNaiveModel(t *testing.T) {
 			m.log = append(m.log, b)
 		}
 		steps := []func(){m.acquire, m.acknowledge, m.finishWrite, m.acknowledge, m.pass, m.acquire, m.finishWrite, m.acknowledge,
-			m.claim, m.endClaim, m.finishWrite, m.archive, m.pass, m.failover, m.configure, m.operate}
+			m.claim, m.endClaim, m.finishWrite, m.archive, m.pass, m.failover, m.configure, m.operate, m.checkpoint}
 		for range 300 {
 			steps[m.n(len(steps)-1)]()
 			m.compare()

@@ -16,7 +16,7 @@ const (
 	maxUnmerged   = 4_000
 )
 
-// limits returns the number of records that may still be locked, and the offset up to which the window may grow.
+// limits returns the number of records that may still be locked, and the offset up to which records may be acquired.
 func (w *Window) limits(s *Settings) (locks, end ids.Offset) {
 	locks, room := ids.Offset(s.MaxRecords), ids.Offset(maxUnfinished)
 	for i := range w.runs {
@@ -30,6 +30,9 @@ func (w *Window) limits(s *Settings) (locks, end ids.Offset) {
 		case archiving:
 			room-- // the run is not split again
 		}
+	}
+	if s.Parks() && w.parked != nil {
+		return locks, w.parked.end
 	}
 	return locks, w.end + max(0, room)
 }
@@ -171,21 +174,28 @@ func (a *acquisition) acquireReady(to ids.Offset) {
 // mergeOvertaken is the part of Merge for the finished records after records that wait. It does nothing while they are
 // few, because Count cannot tell afterwards which of them were archived.
 func (w *Window) mergeOvertaken(out *changes) {
-	unmerged := func(i int) bool { return w.runs[i].finished() && !w.runs[i].merged && w.runs[i].first >= w.front }
-	n := ids.Offset(0)
-	for i := range w.runs {
-		if unmerged(i) {
-			n += w.endOf(i) - w.runs[i].first
-		}
-	}
-	if n <= maxUnmerged {
+	if w.unmerged() <= maxUnmerged {
 		return
 	}
 	for i := range w.runs {
-		if unmerged(i) {
+		if w.isUnmerged(i) {
 			out.add(w.runs[i].first, w.endOf(i), acknowledged, math.MaxInt16)
 			w.runs[i].record = record{state: acknowledged, next: acknowledged, merged: true}
 		}
 	}
 	w.settle()
+}
+
+func (w *Window) isUnmerged(i int) bool {
+	return w.runs[i].finished() && !w.runs[i].merged && w.runs[i].first >= w.front
+}
+
+// unmerged counts the finished records that may each have a stored batch.
+func (w *Window) unmerged() (n ids.Offset) {
+	for i := range w.runs {
+		if w.isUnmerged(i) {
+			n += w.endOf(i) - w.runs[i].first
+		}
+	}
+	return n
 }

@@ -1,13 +1,14 @@
 package window
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 )
 
-// The time of a scheduled record follows from the record and the settings, so nothing is stored. A fetch that finds a
+// The time of a scheduled record follows from the record and the settings, so it is not stored. A fetch that finds a
 // record too early delays it. The fetch after this delay reads the record again, so it is never delivered early.
 
 const (
@@ -30,15 +31,31 @@ func (s Schedule) On() bool { return s != Schedule{} }
 // Due returns the time of a record in ms since 1970, or 0 if it has none. `ok` is false if its header cannot be read.
 // The last header counts, and replaces the delay.
 func (s Schedule) Due(r *batch.Record) (ms int64, ok bool) {
-	for i := len(r.Headers) - 1; s.ByHeader && i >= 0; i-- {
-		if h := r.Headers[i]; string(h.Key) == deliverAtHeader {
-			return parseDue(string(h.Value))
-		}
+	if text, found := deliverAt(r); found && s.ByHeader {
+		return parseDue(string(text))
 	}
 	if s.DelayMs == 0 {
 		return 0, true
 	}
 	return min(r.Timestamp, lastDueMs) + int64(s.DelayMs), true
+}
+
+// HeaderTime returns the time in the header of a record, if it has one that can be read. The result for a record must
+// never change, because stored checkpoints depend on it.
+func HeaderTime(r *batch.Record) (ms int64, ok bool) {
+	if text, found := deliverAt(r); found {
+		return parseDue(string(text))
+	}
+	return 0, false
+}
+
+func deliverAt(r *batch.Record) (text []byte, found bool) {
+	for _, h := range slices.Backward(r.Headers) {
+		if string(h.Key) == deliverAtHeader {
+			return h.Value, true
+		}
+	}
+	return nil, false
 }
 
 func parseDue(text string) (ms int64, ok bool) {
@@ -57,7 +74,7 @@ func parseDue(text string) (ms int64, ok bool) {
 func (w *Window) Postpone(batches []Batch, s *Settings, now int64) (next int64) {
 	_, end := w.limits(s)
 	for _, b := range batches {
-		if b.WaitMs == 0 || b.First >= end {
+		if b.WaitMs == 0 || b.First >= end || w.unavailable(b.First, b.Last+1) {
 			continue
 		}
 		to, due := min(b.Last+1, end), (now+b.WaitMs+scheduleStepMs)/scheduleStepMs*scheduleStepMs
@@ -88,6 +105,10 @@ func (w *Window) Reschedule() {
 
 // Full reports whether the window of a group with options has no room for more records.
 func (w *Window) Full(s *Settings) bool {
+	if s.Parks() && w.parked != nil {
+		unfinished, parked := w.parkingRoom(s)
+		return min(unfinished, parked) <= 0
+	}
 	_, end := w.limits(s)
 	return end == w.end
 }

@@ -37,6 +37,8 @@
 // with this key, up to Settings.PerKey. A record that waits for its dead letter blocks nothing. The locks of such a
 // group outlast the leader (inherit.go).
 //
+// Without an order, records that wait for the time in their header are kept outside the runs (parking.go).
+//
 // Neighbouring records with the same state are stored together as one run, a struct of 48 bytes. A run
 // is split when its records are treated differently, and joined when they are equal again.
 //
@@ -96,6 +98,7 @@ type record struct {
 	// unconfirmed is true for a lock that no member may have. The end of such a lock never gives the record up.
 	unconfirmed bool
 	scheduled   bool // the record is delayed until its deadline, because it is not due
+	implied     bool // the state is acknowledged, but the record may be parked
 }
 
 func (r *record) storing() bool  { return r.next != r.state }
@@ -129,14 +132,15 @@ type run struct {
 
 // Window has the records in flight of one partition and group. The zero value is not usable.
 type Window struct {
-	runs []run // sorted by offset, without gaps; the first run is not finished
+	runs []run // sorted by offset, without gaps; the first record is not finished, or may be parked
 	end  ids.Offset
 	// front is the offset from which records count for Settings.MaxRecords. The records before it are
 	// finished or archiving.
 	front  ids.Offset
 	merged ids.Offset // Merge has returned the finished records before this offset
 
-	overtaken bool // the group has had options
+	overtaken bool     // the group has had options
+	parked    *parking // nil unless the group parks records, or still has parked ones
 	index     keyIndex
 	scratch   []Range // memory for the result of ready
 }
@@ -160,6 +164,7 @@ type Settings struct {
 	Block         bool  // gregor.share.order.block.enable; only with an order
 	MaxAgeMs      int32 // gregor.share.max.age.ms; 0 for no limit
 	Schedule      Schedule
+	OlderBrokers  bool // a broker of the cluster would ignore a sharestate.Checkpoint; only with Schedule.ByHeader
 }
 
 // HasOptions reports whether the group has one of gregor's settings. Other groups behave exactly as in Kafka.
@@ -181,14 +186,18 @@ const (
 )
 
 // New returns the window for a stored state. Records between the stored batches were acquired when the
-// state was stored. In the new window they are available.
+// state was stored. In the new window they are available, unless the checkpoint describes them.
 func New(s *sharestate.State) *Window {
-	w := &Window{end: s.StartOffset}
+	w, c := &Window{end: s.StartOffset}, s.Checkpoint
+	if c.End > max(0, w.end) {
+		w.parked, w.overtaken = &parking{end: c.End, mark: c.Mark, unread: sharestate.Range{From: w.end, To: c.End}, partial: true}, true
+	}
 	for _, b := range s.Batches {
 		first := max(b.First, w.end)
 		if b.Last < first {
 			continue
 		}
+		w.extend(min(first, c.End), impliedRecord)
 		w.extend(first, record{batch: int32(first - w.end)})
 		r := record{batch: int32(b.Last - first + 1), deliveries: b.DeliveryCount}
 		switch b.DeliveryState {
@@ -202,6 +211,7 @@ func New(s *sharestate.State) *Window {
 		}
 		w.extend(b.Last+1, r)
 	}
+	w.extend(c.End, impliedRecord)
 	w.settle()
 	return w
 }
@@ -217,7 +227,7 @@ func (w *Window) Start() ids.Offset {
 // Finished returns the number of finished records after the first unfinished record. Records whose
 // acknowledgement is being stored are included.
 func (w *Window) Finished() int32 {
-	n := ids.Offset(0)
+	n := -ids.Offset(w.parkedCount())
 	for i := range w.runs {
 		if w.runs[i].next >= acknowledged {
 			n += w.endOf(i) - w.runs[i].first
@@ -232,6 +242,7 @@ func (w *Window) Truncate(start ids.Offset) (changed bool, lost int64) {
 	if start <= w.Start() {
 		return false, 0
 	}
+	changed, lost = w.truncateParked(start)
 	w.extend(start, record{})
 	runs := w.runsBetween(w.Start(), start)
 	for i := range runs {
@@ -286,6 +297,13 @@ func (w *Window) runsBetween(from, to ids.Offset) []run {
 	return w.runs[i:j]
 }
 
+// unavailable reports whether one run that is not available has all offsets in [from, to). A caller that only changes
+// available records then need not split it.
+func (w *Window) unavailable(from, to ids.Offset) bool {
+	i := w.find(from)
+	return i >= 0 && to <= w.endOf(i) && !w.runs[i].free()
+}
+
 // extend adds records to the end of the window. All new records get the state r.
 func (w *Window) extend(to ids.Offset, r record) {
 	if to <= w.end {
@@ -301,16 +319,24 @@ func (w *Window) extend(to ids.Offset, r record) {
 // the start of the window, and sets w.front.
 func (w *Window) settle() {
 	kept, waiting := w.runs[:0], 0
-	w.front = w.end
+	parked := w.firstParked()
+	if w.front = w.end; w.parked != nil {
+		w.front = 0 // checkpoints join the finished runs
+	}
 	for i := range w.runs {
 		r := w.runs[i]
+		if len(kept) == 0 && r.finished() {
+			if parked >= w.endOf(i) {
+				continue
+			}
+			r.first = parked
+		}
 		if r.state < archiving {
 			w.front = min(w.front, r.first)
 		} else if r.finished() && r.first < w.front {
 			r.setState(acknowledged) // so that the records between two dead letters are one run
 		}
-		n := len(kept)
-		if n == 0 && r.finished() || n > 0 && kept[n-1].record == r.record {
+		if n := len(kept); n > 0 && kept[n-1].record == r.record {
 			continue
 		}
 		if kept = append(kept, r); r.first < w.front {
@@ -318,7 +344,7 @@ func (w *Window) settle() {
 		}
 	}
 	clear(w.runs[len(kept):])
-	if w.runs = kept; waiting > maxWaitingRuns {
+	if w.runs = kept; waiting > maxWaitingRuns || w.parked != nil {
 		w.front = w.Start()
 	}
 }

@@ -96,7 +96,7 @@ func TestQueueScheduleMeetsOrder(t *testing.T) {
 
 func TestQueueReportsAFullSchedule(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c, later := startOrder(t, rig.Options{}, deliverAtSetting, "true"), time.Now().Add(48*time.Hour).UnixMilli()
+		c, later := startOrder(t, rig.Options{}, deliverAtSetting, "true", orderSetting, "key"), time.Now().Add(48*time.Hour).UnixMilli()
 		c.produceAt(strings.Repeat("-", 19_999), later)
 		c.produce("-")
 		c.poll("x", 19_999)

@@ -1,9 +1,12 @@
 package faults
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,9 +25,12 @@ type queue struct {
 	perTick  int           // produced records
 	delay    time.Duration // of the first retry; it is doubled twice
 	finished *progress
+	jobRules
 
 	mu       sync.Mutex
 	attempts [][]history.Attempt // for each partition
+	moves    [][]history.Move
+	unwanted map[history.Value]bool // records that no member must get
 }
 
 func startDelay(r *run) (func() error, error) {
@@ -35,7 +41,7 @@ func (q *queue) start(r *run, name string, shape func(*kgo.Record)) (judge func(
 	if q.stream, err = r.newStream(name, r.size.part(partitions, 16, 6)); err != nil {
 		return nil, err
 	}
-	q.attempts = make([][]history.Attempt, len(q.parts))
+	q.attempts, q.moves = make([][]history.Attempt, len(q.parts)), make([][]history.Move, len(q.parts))
 	q.finished = r.watch(&progress{name: "the acknowledgements of the share group " + name, controller: true})
 	if err := r.retry("the configs of the share group "+name, q.configure); err != nil {
 		return nil, err
@@ -61,6 +67,7 @@ func (q *queue) configure(ctx context.Context) error {
 			{Name: "gregor.share.order.max.records", Value: new(fmt.Sprint(q.perKey))},
 			{Name: "gregor.share.retry.backoff.ms", Value: new(fmt.Sprint(q.delay.Milliseconds()))},
 			{Name: "gregor.share.retry.backoff.max.ms", Value: new(fmt.Sprint(4 * q.delay.Milliseconds()))}}}}
+	alter.Resources[0].Configs = append(alter.Resources[0].Configs, q.configs()...)
 	resp, err := alter.RequestWith(ctx, q.r.client)
 	if err != nil {
 		return err
@@ -82,40 +89,56 @@ func (q *queue) member(ctx context.Context, rnd *rand.Rand) {
 		q.r.pause(ctx, tick)
 		records := cl.PollFetches(ctx).Records()
 		poll := history.Attempt{Poll: q.r.ids.Add(1), Requested: session.polled(), Received: q.r.now()}
-		attempts := make([]history.Attempt, len(records))
-		for i, record := range records {
-			a, status := poll, kgo.AckAccept
-			if q.perKey == 1 { // the order must hold however a client splits the response
-				a.Poll = q.r.ids.Add(1)
+		if q.splits && len(records) > 1 { // the later part is answered first, in a request of its own
+			n := 1 + rnd.IntN(len(records)-1)
+			if !q.answer(ctx, cl, session, rnd, poll, records[n:]) {
+				cl.MarkAcks(kgo.AckRelease, records[:n]...)
+				return
 			}
-			a.Offset, a.Key, a.Count = record.Offset, q.orderedBy(record), record.DeliveryCount()
-			if a.Released = a.Count < 4 && rnd.IntN(10) < int(a.Count); a.Released {
-				status = kgo.AckRelease
-			}
-			record.Ack(status)
-			attempts[i] = a
+			records = records[:n]
 		}
-		flush, cancel := context.WithTimeout(ctx, 4*q.r.timeout)
-		err := cl.FlushAcks(flush)
-		cancel()
-		session.mu.Lock()
-		q.mu.Lock()
-		for i, record := range records {
-			a := attempts[i]
-			if a.Confirmed = err == nil && session.results[record.Partition]; a.Confirmed && !a.Released {
-				q.finished.mark(q.r.at(record.Timestamp))
-			}
-			q.attempts[record.Partition] = append(q.attempts[record.Partition], a)
-		}
-		q.mu.Unlock()
-		session.mu.Unlock()
-		if err != nil {
+		if !q.answer(ctx, cl, session, rnd, poll, records) {
 			return // a late result would count for the next poll
 		}
 	}
 }
 
-// unanswered returns the number of stored records that no member has accepted.
+// answer acknowledges records of a poll, and reports whether the results have arrived.
+func (q *queue) answer(ctx context.Context, cl *kgo.Client, session *shareSession, rnd *rand.Rand, poll history.Attempt, records []*kgo.Record) bool {
+	attempts := make([]history.Attempt, len(records))
+	for i, record := range records {
+		a, status := poll, kgo.AckAccept
+		if q.perKey == 1 { // the order must hold however a client splits the response
+			a.Poll = q.r.ids.Add(1)
+		}
+		a.Offset, a.Key, a.Count = record.Offset, q.orderedBy(record), record.DeliveryCount()
+		a.Due, a.Expires = q.timesOf(record)
+		if a.Released = a.Count < 4 && rnd.IntN(10) < int(a.Count) || q.alwaysFails(record); a.Released {
+			status = kgo.AckRelease
+		}
+		record.Ack(status)
+		attempts[i] = a
+	}
+	flush, cancel := context.WithTimeout(ctx, 4*q.r.timeout)
+	err := cl.FlushAcks(flush)
+	cancel()
+	session.mu.Lock()
+	q.mu.Lock()
+	for i, record := range records {
+		a := attempts[i]
+		a.Answered = q.r.now()
+		if a.Confirmed = err == nil && session.results[record.Partition]; a.Confirmed && !a.Released {
+			q.finished.mark(q.r.at(record.Timestamp))
+		}
+		q.attempts[record.Partition] = append(q.attempts[record.Partition], a)
+	}
+	q.mu.Unlock()
+	clear(session.results)
+	session.mu.Unlock()
+	return err == nil
+}
+
+// unanswered returns the number of stored records that no member has accepted, and no operator has skipped.
 func (q *queue) unanswered() (n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -124,9 +147,12 @@ func (q *queue) unanswered() (n int) {
 		for _, a := range attempts {
 			accepted[a.Offset] = accepted[a.Offset] || !a.Released
 		}
+		for _, m := range q.moves[p] {
+			accepted[m.Offset] = accepted[m.Offset] || m.Skip
+		}
 		q.edit(int32(p), func(h *history.Partition) {
 			for _, s := range h.Sends {
-				if s.Outcome == history.OK && !accepted[s.Offset] {
+				if s.Outcome == history.OK && !accepted[s.Offset] && !q.unwanted[s.Value] {
 					n++
 				}
 			}
@@ -149,7 +175,11 @@ func (q *queue) judge() error {
 	for p, attempts := range q.attempts {
 		where := "the share group of " + q.parts[p].Name
 		q.r.report(history.CheckLocks(where, attempts))
-		q.r.report(append(history.CheckOrder(where, attempts), history.CheckDelays(where, attempts, times)...))
+		limit := cmp.Or(q.stopAfter, math.MaxInt32)
+		q.r.report(history.CheckJobs(where, attempts, q.moves[p], limit))
+		q.r.report(history.CheckOrder(where, history.WithSkips(attempts, q.moves[p])))
+		delayed := slices.DeleteFunc(slices.Clone(attempts), func(a history.Attempt) bool { return a.Count > limit }) // a retry ends the delay
+		q.r.report(history.CheckDelays(where, delayed, times))
 	}
 	return err
 }

@@ -62,7 +62,7 @@ func seen(r *kgo.Record) history.Record {
 	if r.Key != nil {
 		h.Key = maphash.Bytes(hashSeed, r.Key)
 	}
-	if len(r.Headers) == 1 && len(r.Headers[0].Value) == 12 {
+	if len(r.Headers) > 0 && len(r.Headers[0].Value) == 12 {
 		id := r.Headers[0].Value
 		h.Value = history.Value{Producer: int32(binary.BigEndian.Uint32(id)), N: int64(binary.BigEndian.Uint64(id[4:]))}
 	}

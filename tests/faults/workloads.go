@@ -22,6 +22,8 @@ var workloads = []workload{
 	{"share", 0.5, startShareGroup},
 	{"order", 0.3, startOrder},
 	{"delay", 0.3, startDelay},
+	{"schedule", 0.3, startSchedule},
+	{"blocked", 0.3, startBlocked},
 	{tieredWorkload, 0.6, startTiered},
 	{"metadata", 0.4, startMetadata},
 	{"topics", 0.4, startTopics},

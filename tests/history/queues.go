@@ -15,8 +15,10 @@ type Attempt struct {
 	// Requested is a time before the request that acquired the record. Received is a time after its response and
 	// before the acknowledgement.
 	Requested, Received int64
-	Released            bool // the member did not accept or reject the record
-	Confirmed           bool // the broker confirmed the acknowledgement
+	Released            bool  // the member did not accept or reject the record
+	Confirmed           bool  // the broker confirmed the acknowledgement
+	Answered            int64 // a time after that confirmation
+	Due, Expires        int64 // the record may be acquired only between these times; 0 for no limit
 }
 
 // CheckOrder checks the attempts at the records of one partition. It reports:

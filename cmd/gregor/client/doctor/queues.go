@@ -81,7 +81,7 @@ func (r *Report) standstill(group string, partitions []sharegroup.Stats) {
 		r.add(QueueStandsStill, "share group "+group, client.Count(int(stopped), "job at the delivery limit blocks its key", "jobs at the delivery limit block their keys"), cure)
 	} else if slices.ContainsFunc(partitions, func(s sharegroup.Stats) bool { return s.ScheduleFull }) {
 		r.add(QueueStandsStill, "share group "+group, "a partition has reached its limit of waiting jobs, so later jobs wait even if they are due",
-			"Spread the scheduled jobs over more partitions, or send those for the far future to a topic of their own")
+			"Spread the scheduled jobs over more partitions, or send those for the far future to a topic of their own. The limit is highest without an order or a delay, and when all brokers are upgraded")
 	} else if still > maxStill {
 		r.add(QueueStandsStill, "share group "+group, fmt.Sprintf("a partition has begun jobs, but has finished none for %v", still.Round(time.Minute)), cure)
 	}

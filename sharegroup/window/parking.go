@@ -1,0 +1,302 @@
+package window
+
+import (
+	"math"
+	"slices"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// A group with Schedule.ByHeader and without an order reads the time of each record before the record can be acquired.
+// A record that must wait is parked: it moves to a timetable, and its offset joins the finished ones around it in an
+// implied run. Fetches and acknowledgements therefore do not see it. Parked records return in the order of their times,
+// so one mark separates them from all others, and only this mark is stored (checkpoint.go).
+
+const (
+	// MaxParked limits the parked records of a window.
+	MaxParked = 2_000_000
+	// refillRecords is how many records return at once, and how many new ones become available with them. Members get all of
+	// them before the next ones, so that a backlog of either kind does not hold back the other.
+	refillRecords = 2000
+	// maxExceptions limits parking.exceptions, each of which needs a stored batch. A third of them may be used to pass
+	// over finished runs of at least longRun records without reading them.
+	maxExceptions = 15_000
+	longRun       = 4096
+)
+
+// parking is the state of a window that parks records. Each record before `end` whose time is after `mark` is in the
+// timetable, in `exceptions` or in `unread`. All records in the timetable are after `mark`.
+type parking struct {
+	timetable
+	end        ids.Offset // the times of the records from here on were never read
+	mark       sharestate.Due
+	exceptions []exception
+	unread     sharestate.Range // the part of a loaded checkpoint whose times must be read again; `mark` stays until then
+	clockMs    int64            // the system time minus the time of locks
+
+	unstored int  // records that were parked since the last checkpoint
+	partial  bool // the stored batches may lack finished records
+}
+
+// exception is a range with records that are after the mark but not parked, such as a cancelled job.
+type exception struct {
+	Range
+	latest sharestate.Due
+}
+
+// impliedRecord is the state of the offsets that are finished unless they are parked.
+var impliedRecord = record{state: acknowledged, next: acknowledged, merged: true, implied: true}
+
+// Parks reports whether new records that wait for the time in their header are parked. With an order they stay in the
+// window, because they hold back their keys.
+func (s *Settings) Parks() bool { return s.Schedule.ByHeader && s.Order == Unordered }
+
+// HasParked reports whether records are parked, or may be.
+func (w *Window) HasParked() bool { return w.firstParked() != math.MaxInt64 }
+
+// firstParked returns the first offset that may be parked, or math.MaxInt64.
+func (w *Window) firstParked() ids.Offset {
+	p, first := w.parked, ids.Offset(math.MaxInt64)
+	if p != nil && p.count > 0 {
+		first = p.pages[0].records[0].Offset
+	}
+	if p != nil && p.loading() {
+		first = min(first, p.unread.From)
+	}
+	return first
+}
+
+func (w *Window) parkedCount() int64 {
+	if w.parked == nil {
+		return 0
+	}
+	return int64(w.parked.count)
+}
+
+func (p *parking) loading() bool { return p.unread.From < p.unread.To }
+
+// mayContain reports whether a record in [from, to), which is a part of an implied run, may be parked.
+func (p *parking) mayContain(from, to ids.Offset) bool {
+	_, found := p.first(from, to)
+	return found || max(from, p.unread.From) < min(to, p.unread.To)
+}
+
+// Refill is the work of one round, in which the caller gives the times of these ranges to AddTimes. Both may be empty.
+type Refill struct {
+	Old, New sharestate.Range
+	Returned bool // parked records have become available
+}
+
+// Unpark begins a round: it makes the parked records available that are due. The parameter `systemMs` is the time since
+// 1970, and `now` is the time of locks. No other round or acquisition may run at the same time.
+func (w *Window) Unpark(s *Settings, systemMs, now int64) (r Refill) {
+	if w.parked != nil && !w.HasParked() && (!s.Parks() || w.parked.mark.Ms > systemMs) {
+		w.endParking() // a mark in the future would keep records from being parked
+	}
+	if w.parked == nil && !s.Parks() {
+		return r
+	}
+	if w.parked == nil {
+		w.parked, w.overtaken = &parking{}, true
+	}
+	p := w.parked
+	p.clockMs, p.end = systemMs-now, w.passFinished(p.end, w.end)
+	if p.loading() {
+		p.unread.From = w.passFinished(p.unread.From, p.unread.To)
+		r.Old = sharestate.Range{From: p.unread.From, To: min(p.unread.To, p.unread.From+MaxKeys)}
+	}
+	if s.Order == Unordered && slices.ContainsFunc(w.runs, func(r run) bool { return r.free() && r.first < p.end }) {
+		return r
+	}
+	if r.Returned = w.unparkDue(s, systemMs); r.Returned {
+		w.ForgetKeys() // the order was set after these records were parked
+	}
+	if s.Parks() && !w.Full(s) {
+		r.New = sharestate.Range{From: p.end, To: p.end + refillRecords}
+	}
+	return r
+}
+
+// endParking is called when no record is parked, so that all implied runs are finished.
+func (w *Window) endParking() {
+	for i := range w.runs {
+		if r := &w.runs[i]; r.implied {
+			r.setState(acknowledged)
+		}
+	}
+	w.parked = nil
+	w.settle()
+}
+
+// unparkDue makes due records available, moves the mark after them, and reports whether there were any.
+func (w *Window) unparkDue(s *Settings, systemMs int64) (returned bool) {
+	p := w.parked
+	room, _ := w.parkingRoom(s)
+	for room = min(room, refillRecords); p.count > 0 && (p.earliest.Ms <= systemMs || !s.Schedule.ByHeader); room-- {
+		if room <= 0 || p.loading() && len(p.exceptions) >= maxExceptions {
+			return returned
+		}
+		if !p.loading() {
+			p.mark = p.earliest
+		}
+		w.unpark(p.earliest)
+		returned = true
+	}
+	if now := (sharestate.Due{Ms: systemMs, Offset: math.MaxInt64}); !p.loading() && now.After(p.mark) {
+		p.mark = now
+	}
+	return returned
+}
+
+// unpark makes a parked record available.
+func (w *Window) unpark(d sharestate.Due) *run {
+	p := w.parked
+	if p.remove(d.Offset, d.Offset+1); d.After(p.mark) {
+		p.exceptions = append(p.exceptions, exception{Range{d.Offset, d.Offset}, d})
+	}
+	r := &w.runsBetween(d.Offset, d.Offset+1)[0]
+	r.record = record{}
+	return r
+}
+
+// NextParked returns the time of locks at which the next parked record is due.
+func (w *Window) NextParked() (ms int64, ok bool) {
+	if w.parkedCount() == 0 {
+		return 0, false
+	}
+	return w.parked.earliest.Ms - w.parked.clockMs, true
+}
+
+// parkingRoom returns how many more records may be unfinished in the runs before parking.end, and how many may be parked.
+func (w *Window) parkingRoom(s *Settings) (unfinished, parked ids.Offset) {
+	p, unfinished := w.parked, maxUnfinished
+	for i := 0; i < len(w.runs) && w.runs[i].first < p.end; i++ {
+		if w.runs[i].state == archiving {
+			unfinished--
+		} else if !w.runs[i].finished() {
+			unfinished -= min(w.endOf(i), p.end) - w.runs[i].first
+		}
+	}
+	if p.loading() { // the finished runs in the unread range also need stored batches
+		unfinished = min(unfinished, ids.Offset(maxCheckpointBatches+maxUnmerged-len(w.runs)))
+	}
+	if s.OlderBrokers {
+		return unfinished, unfinished - ids.Offset(p.count)
+	}
+	return unfinished, ids.Offset(MaxParked - p.count)
+}
+
+// passFinished returns the next offset whose time must be read, which is at most `to`.
+func (w *Window) passFinished(from, to ids.Offset) ids.Offset {
+	if from = max(from, w.Start()); from >= to {
+		return to
+	}
+	p, i := w.parked, w.find(from)
+	end := min(w.endOf(i), to)
+	if r := &w.runs[i]; !r.finished() || r.implied || end-from < longRun || len(p.exceptions) >= maxExceptions/3 {
+		return from
+	}
+	p.exceptions = append(p.exceptions, exception{Range{from, end - 1}, sharestate.Due{Ms: math.MaxInt64}})
+	return end
+}
+
+// AddTimes takes the records with a time in [from, to), sorted by offset. The offset `from` begins a range of a Refill,
+// and `to` may be before or after its end.
+func (w *Window) AddTimes(times []sharestate.Due, from, to ids.Offset, s *Settings) {
+	if p := w.parked; from >= p.unread.To {
+		w.addNewTimes(times, to, s)
+	} else {
+		p.unread.From = min(to, p.unread.To)
+		for _, d := range times {
+			if d.Offset >= p.unread.To || !d.After(p.mark) {
+				continue
+			}
+			if r := &w.runs[w.find(d.Offset)]; r.implied {
+				p.add(d)
+			} else {
+				p.except(d, r)
+			}
+		}
+	}
+	w.settle()
+}
+
+// addNewTimes moves parking.end towards `to`, as far as there is room.
+func (w *Window) addNewTimes(times []sharestate.Due, to ids.Offset, s *Settings) {
+	p := w.parked
+	room, parkable := w.parkingRoom(s)
+	room, p.end = min(room, refillRecords), max(p.end, w.Start())
+	for p.end < to && room > 0 && parkable > 0 {
+		for len(times) > 0 && (times[0].Offset < p.end || !times[0].After(p.mark)) {
+			times = times[1:]
+		}
+		next, timed := to, len(times) > 0 && times[0].Offset == p.end
+		if len(times) > 0 {
+			next = max(times[0].Offset, p.end+1)
+		}
+		w.extend(min(next, p.end+room), record{})
+		i := w.find(p.end)
+		r := &w.runs[i]
+		if next = min(next, w.endOf(i)); timed && r.deliveries == 0 && r.state <= delayed {
+			w.park(times[0], i)
+			p.end, parkable = next, parkable-1
+			continue
+		}
+		if timed {
+			p.except(times[0], r)
+		}
+		if !r.finished() {
+			next = min(next, p.end+room)
+			room -= next - p.end
+		}
+		p.end = next
+	}
+}
+
+// park parks a record of the i-th run.
+func (w *Window) park(d sharestate.Due, i int) {
+	w.parked.add(d)
+	w.parked.unstored++
+	if r := &w.runs[i]; i == 0 || r.first < d.Offset || !w.runs[i-1].implied {
+		w.runsBetween(d.Offset, d.Offset+1)[0].record = impliedRecord
+	} else if r.first++; r.first == w.endOf(i) {
+		w.runs = slices.Delete(w.runs, i, i+1)
+	}
+}
+
+// except adds a record of the run r to the exceptions.
+func (p *parking) except(d sharestate.Due, r *run) {
+	if n := len(p.exceptions); n > 0 && r.finished() {
+		if e := &p.exceptions[n-1]; r.first <= e.Last && e.Last < d.Offset {
+			if e.Last = d.Offset; d.After(e.latest) {
+				e.latest = d
+			}
+			return
+		}
+	}
+	p.exceptions = append(p.exceptions, exception{Range{d.Offset, d.Offset}, d})
+}
+
+// pruneExceptions removes the exceptions that the mark or the start of the window has passed.
+func (w *Window) pruneExceptions() {
+	p := w.parked
+	p.exceptions = slices.DeleteFunc(p.exceptions, func(e exception) bool { return !e.latest.After(p.mark) || e.Last < w.Start() })
+}
+
+// truncateParked is the part of Truncate for parked records. Deleted records that were not read again cannot be counted,
+// except the one that has kept the start offset from moving.
+func (w *Window) truncateParked(start ids.Offset) (changed bool, lost int64) {
+	p := w.parked
+	if p != nil {
+		p.end = max(p.end, start)
+	}
+	if w.firstParked() >= start {
+		return false, 0
+	}
+	if lost = int64(p.remove(0, start)); p.loading() && p.unread.From == w.Start() && w.runs[0].implied {
+		lost++
+	}
+	p.unread.From = min(max(p.unread.From, start), p.unread.To)
+	return true, lost
+}
