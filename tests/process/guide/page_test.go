@@ -53,7 +53,7 @@ func guidePages(t *testing.T) []string {
 	for _, f := range files {
 		paths = append(paths, "docs/guide/"+filepath.Base(f))
 	}
-	for _, name := range []string{"command-details", "doctor", "monitoring-details", "moves", "object-stores", "recovery"} {
+	for _, name := range []string{"command-details", "doctor", "monitoring-details", "moves", "object-stores", "queue-details", "recovery"} {
 		paths = append(paths, "docs/reference/"+name+".md")
 	}
 	return paths
