@@ -106,8 +106,8 @@ func (a *arguments) value(name string) string {
 	return a.values[name][0]
 }
 
-// joinShort adds the values of short options to the options that they stand for.
-func (a *arguments) joinShort(options ...renamed) {
+// joinAliases adds the values of short options, or of Kafka 3's, after those of the options that they stand for.
+func (a *arguments) joinAliases(options ...renamed) {
 	for _, o := range options {
 		a.values[o.now] = append(a.values[o.now], a.values[o.old]...)
 	}

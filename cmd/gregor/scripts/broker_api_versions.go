@@ -40,8 +40,8 @@ func runBrokerAPIVersions(ctx context.Context, c *call) error {
 			continue
 		}
 		c.printf("%s:%d (id: %d rack: %s isFenced: false) -> ", b.Host, b.Port, b.NodeID, orNull(b.Rack))
-		if answer.Err != nil {
-			c.failf("ERROR: %s\n", answer.Err.Error())
+		if answer.Err != nil { // the exit code stays 0, as in Kafka: the health check of a container often cannot reach the other brokers
+			c.printf("ERROR: %s\n", answer.Err.Error())
 			continue
 		}
 		fmt.Fprintf(c.out, "(\n\t%s\n)\n", strings.Join(versionLines(answer), ",\n\t"))

@@ -21,7 +21,7 @@ var clusters = Script{name: "kafka-cluster", summary: "usage: kafka-cluster {clu
 }, brokersOrControllers...)}
 
 func runCluster(ctx context.Context, c *call) error {
-	c.joinShort(renamed{"b", "bootstrap-server"}, renamed{"C", "bootstrap-controller"}, renamed{"i", "id"}, renamed{"c", "command-config"})
+	c.joinAliases(renamed{"b", "bootstrap-server"}, renamed{"C", "bootstrap-controller"}, renamed{"i", "id"}, renamed{"c", "command-config"})
 	if err := (renamed{"config", "command-config"}).replace(c, "Option --%s has been deprecated and will be removed in a future version. Use --%s instead."); err != nil {
 		return err
 	}

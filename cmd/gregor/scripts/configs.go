@@ -27,6 +27,7 @@ var configs = Script{name: "kafka-configs", summary: "This tool helps to manipul
 	{name: "describe", help: "show configurations"},
 	{name: "alter", help: "change configurations"},
 	{name: "all", help: "show defaults and the values of configuration files too"},
+	{name: "force", help: "has no effect, as in Kafka 3"},
 	{name: "add-config", arg: "name=value,...", help: "configurations to set; [a,b] for a value with commas"},
 	{name: "add-config-file", arg: "file", help: "a properties file with configurations to set"},
 	{name: "delete-config", arg: "name,...", repeated: true, help: "configurations to remove"},

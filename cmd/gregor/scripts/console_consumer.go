@@ -22,6 +22,7 @@ import (
 var consoleConsumer = Script{name: "kafka-console-consumer", summary: "This tool helps to read data from Kafka topics and outputs it to standard output.", usageOnBadOption: true, run: runConsoleConsumer, options: slices.Concat([]option{
 	{name: "topic", arg: "topic", help: "the topic to read"},
 	{name: "include", arg: "regex", help: "a regular expression for the topics to read"},
+	{name: "whitelist", arg: "regex", help: "Kafka 3's name of --include"},
 	{name: "partition", arg: "partition", number: true, help: "the partition to read, from its end unless --offset is given"},
 	{name: "offset", arg: "offset", help: "where to begin: a number, earliest or latest"},
 	{name: "from-beginning", help: "begin with the first record, unless the group has a committed offset"},
@@ -92,6 +93,7 @@ func (c *call) start(reset string) (kgo.Offset, error) {
 }
 
 func runConsoleConsumer(ctx context.Context, c *call) error {
+	c.joinAliases(renamed{"whitelist", "include"})
 	if err := checkConsoleConsumer(c); err != nil {
 		return err
 	}

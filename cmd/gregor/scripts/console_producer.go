@@ -40,6 +40,7 @@ var consoleProducer = Script{name: "kafka-console-producer", summary: "This tool
 	{name: "command-property", arg: "name=value", repeated: true, help: "a property of the producer"},
 	{name: "producer-property", arg: "name=value", repeated: true, help: "deprecated: use --command-property"},
 	{name: "producer.config", arg: "file", help: "deprecated: use --command-config"},
+	brokerList,
 }, connection...)}
 
 // renamed is an option of the console scripts that has a new name. The field `old` is the deprecated
@@ -59,6 +60,7 @@ func (r renamed) replace(c *call, warning string) error {
 }
 
 func runConsoleProducer(ctx context.Context, c *call) error {
+	c.joinAliases(renamed{brokerList.name, "bootstrap-server"})
 	if err := c.require("topic"); err != nil {
 		return err
 	}

@@ -21,9 +21,11 @@ var getOffsets = Script{name: "kafka-get-offsets", summary: "An interactive shel
 	{name: "partitions", arg: "0,1,...", help: "partitions of these topics (default: all)"},
 	{name: "time", arg: "time", help: "ms since 1970, or -1 or latest, -2 or earliest, -3 or max-timestamp, -4 or earliest-local, -5 or latest-tiered, -6 or earliest-pending-upload (default: latest)"},
 	{name: "exclude-internal-topics", help: "leave out internal topics"},
+	brokerList,
 }, connection...)}
 
 func runGetOffsets(ctx context.Context, c *call) error {
+	c.joinAliases(renamed{brokerList.name, "bootstrap-server"})
 	if err := c.require("bootstrap-server"); err != nil {
 		return err
 	}

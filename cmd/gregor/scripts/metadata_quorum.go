@@ -30,7 +30,7 @@ var metadataQuorum = Script{name: "kafka-metadata-quorum", summary: "usage: kafk
 }, brokersOrControllers...)}
 
 func runMetadataQuorum(ctx context.Context, c *call) error {
-	c.joinShort(renamed{"i", "controller-id"}, renamed{"d", "controller-directory-id"})
+	c.joinAliases(renamed{"i", "controller-id"}, renamed{"d", "controller-directory-id"})
 	if c.count("bootstrap-server", "bootstrap-controller") != 1 {
 		return usage("kafka-metadata-quorum: error: write either --bootstrap-server or --bootstrap-controller")
 	}

@@ -163,6 +163,9 @@ var connection = []option{
 	{name: "command-config", arg: "file", help: "properties of a Java client, such as security.protocol"},
 }
 
+// brokerList is an option of Kafka 3, which many init containers still use.
+var brokerList = option{name: "broker-list", arg: "server to connect to", help: "Kafka 3's name of --bootstrap-server"}
+
 // open connects to the brokers.
 func (c *call) open(more ...kgo.Opt) (*kgo.Client, error) {
 	return c.openAt(c.value("bootstrap-server"), more...)

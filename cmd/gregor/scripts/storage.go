@@ -26,7 +26,7 @@ var storage = Script{name: "kafka-storage", summary: "usage: kafka-storage {info
 }}
 
 func runStorage(_ context.Context, c *call) error {
-	c.joinShort(renamed{"r", "release-version"}, renamed{"f", "feature"}, renamed{"c", "config"})
+	c.joinAliases(renamed{"r", "release-version"}, renamed{"f", "feature"}, renamed{"c", "config"})
 	file := c.value("config")
 	switch {
 	case len(c.words) == 1 && c.words[0] == "version-mapping":

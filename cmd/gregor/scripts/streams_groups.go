@@ -93,7 +93,7 @@ func runStreamsGroups(ctx context.Context, c *call) error {
 	if action == nil {
 		return usage("Command must include exactly one action: --list, --describe, --delete, --reset-offsets, or --delete-offsets.")
 	}
-	c.joinShort(renamed{"input-topic", "topic"}, renamed{"all-input-topics", "all-topics"}) // the names of kafka-consumer-groups
+	c.joinAliases(renamed{"input-topic", "topic"}, renamed{"all-input-topics", "all-topics"}) // the names of kafka-consumer-groups
 	return c.runGroupAction(ctx, "streams", action)
 }
 

@@ -129,3 +129,12 @@ func TestServerStartScript(t *testing.T) {
 	start(file, "other").want(1, `^$`, `^Found non argument parameters: other\n`)
 	start("-daemon", file, "--override", "node.id=x").want(1, `^$`, `node\.id`)
 }
+
+func TestScriptsTakeOptionsOfKafka3(t *testing.T) {
+	t.Parallel()
+	p := startForScripts(t, nil)
+	runProgram(t, strings.NewReader("old\n"), nil, "kafka-console-producer.sh", "--broker-list", p.proxy.Addr(1), "--topic", "b").want(0, `^$`, `^$`)
+	runProgram(t, strings.NewReader(""), nil, "kafka-get-offsets.sh", "--broker-list", p.proxy.Addr(1), "--topic", "a").want(0, `^a:0:3\na:1:3\n$`, `^$`)
+	p.run("kafka-console-consumer.sh --whitelist b|c --from-beginning --max-messages 1").want(0, `^old\n$`, `total of 1 `)
+	p.run("kafka-configs.sh --alter --force --topic a --add-config retention.ms=86400000").want(0, `^Completed`, `^$`)
+}
