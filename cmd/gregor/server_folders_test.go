@@ -34,7 +34,7 @@ func TestContainerWarnings(t *testing.T) {
 
 func TestForeignFiles(t *testing.T) {
 	dir := t.TempDir()
-	for _, name := range []string{"meta.properties", "recovery-point-offset-checkpoint", "__cluster_metadata-0/quorum-state", "lost+found/1.log", "t-0/0.log"} {
+	for _, name := range []string{"meta.properties", "recovery-point-offset-checkpoint", "__cluster_metadata-0/quorum-state", "lost+found/1.log", "t-0/0.log", ".snapshot/a", "gc.log"} {
 		path := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, nil, 0o644)); err != nil {
 			t.Fatal(err)
@@ -43,6 +43,7 @@ func TestForeignFiles(t *testing.T) {
 	for foreign, want := range map[string]string{
 		"meta.properties quorum-state lost+found 1.log": "<nil>",
 		"recovery-point-offset-checkpoint t-0":          "t-0 is not writable",
+		".snapshot gc.log":                              "<nil>",
 		"quorum-state 0.log":                            "0.log is not writable",
 		"__cluster_metadata-0":                          "__cluster_metadata-0 is not writable",
 	} {

@@ -27,10 +27,10 @@ func refuseForeignFiles(dir string, isForeign func(path string) bool) error {
 		return nil
 	}
 	return fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
-		if name == "lost+found" {
+		if err == nil && e.IsDir() && name != "." && !format.IsPartitionFolder(name) { // such as lost+found
 			return fs.SkipDir
 		}
-		if path := filepath.Join(dir, name); err == nil && (e.IsDir() || filepath.Ext(name) == ".log") && isForeign(path) {
+		if path := filepath.Join(dir, name); err == nil && (e.IsDir() || filepath.Ext(name) == ".log" && filepath.Dir(name) != ".") && isForeign(path) {
 			return fmt.Errorf("%s is not writable, perhaps because gregor has run as another user: the user that runs gregor must own %s and everything in it (chown -R)", path, dir)
 		}
 		return nil

@@ -101,7 +101,7 @@ check() {
 
 create_secrets >"$work/output" 2>&1 || fail "$(cat "$work/output")"
 trap '(($? == 0)) || show_logs' EXIT
-for name in ${FILES:-single cluster apache confluent bitnami apache-secure confluent-secure bitnami-secure}; do
+for name in ${FILES:-single cluster apache confluent bitnami zookeeper apache-secure confluent-secure bitnami-secure}; do
   step "$name"
   file=tests/deploy/compose/$name.yaml login=()
   [[ -f $file ]] || file=deploy/compose/$name.yaml

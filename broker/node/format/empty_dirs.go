@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,10 +22,10 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// Empty formats the directories of a node that are new or empty, and refuses those with other files. A directory
+// Empty formats the directories of a node that have no meta.properties, and refuses those with logs. A directory
 // that cannot be read is left to the node, which takes it offline. Voters are nil unless the node founds a dynamic quorum.
 func Empty(fsys vfs.FS, n *config.Node, clusterID string, voters []raft.Voter, scram ...records.Record) error {
-	empty, err := emptyDirsOf(fsys, n)
+	empty, err := emptyDirsOf(fsys, n, true)
 	if len(empty) == 0 {
 		return err
 	}
@@ -38,13 +39,16 @@ func Empty(fsys vfs.FS, n *config.Node, clusterID string, voters []raft.Voter, s
 	}, io.Discard)
 }
 
-// emptyDirsOf returns the directories that Empty would format.
-func emptyDirsOf(fsys vfs.FS, n *config.Node) (empty []string, err error) {
+// emptyDirsOf returns the directories that Empty would format. Unless allowOtherFiles is set, it refuses those with any file.
+func emptyDirsOf(fsys vfs.FS, n *config.Node, allowOtherFiles bool) (empty []string, err error) {
 	for _, dir := range n.AllDirs() {
 		if _, err := logdir.ReadMeta(fsys, dir); !errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		other, err := ForeignFile(fsys, dir)
+		if other != "" && allowOtherFiles {
+			other, err = folderWithLogs(fsys, dir, n.AllDirs())
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -54,6 +58,33 @@ func emptyDirsOf(fsys vfs.FS, n *config.Node) (empty []string, err error) {
 		empty = append(empty, dir)
 	}
 	return empty, nil
+}
+
+var partitionSuffix = regexp.MustCompile(`.-(\d+|delete|stray|future)$`)
+
+// IsPartitionFolder reports whether a node may take a folder with this name for the log of a partition.
+func IsPartitionFolder(name string) bool { return partitionSuffix.MatchString(name) }
+
+// folderWithLogs returns the name of a partition's folder in dir, or of a log directory that is not among `own`, or "".
+// Such a dir has lost its meta.properties or is the parent of the right one, and a new cluster in it would hide the records.
+func folderWithLogs(fsys vfs.FS, dir string, own []string) (string, error) {
+	entries, err := fsys.ReadDir(dir)
+	for _, e := range entries {
+		switch path := filepath.Join(dir, e.Name); {
+		case !e.IsDir:
+		case e.Name == MetadataFolder:
+			if other, err := ForeignFile(fsys, path); other != "" || err != nil {
+				return e.Name, err
+			}
+		case IsPartitionFolder(e.Name):
+			return e.Name, nil
+		case !slices.Contains(own, path):
+			if _, err := fsys.Stat(filepath.Join(path, logdir.MetaFile)); err == nil {
+				return filepath.Join(e.Name, logdir.MetaFile), nil
+			}
+		}
+	}
+	return "", err
 }
 
 // ForeignFile returns the name of an entry of dir that is not left from an interrupted format, or "".

@@ -27,6 +27,7 @@ type AtStart struct {
 	DefaultID          string // applies if neither ClusterID nor a directory has an id; "" = the node is refused
 	Alone              bool   // the configuration names no other controller than this node
 	Founder            bool   // this node may found a dynamic quorum
+	AllowOtherFiles    bool   // a directory counts as empty if it has no logs, as volumes often have other files
 	// Ask asks the other controllers until `enough` returns true. If it is nil, the node does not wait for them.
 	Ask   func(clusterID string, enough func([]QuorumView) bool) error
 	Users [][2]string // names and passwords of the SCRAM users of a new cluster
@@ -48,7 +49,7 @@ func (a AtStart) Run() error {
 	if err != nil {
 		return err
 	}
-	empty, err := emptyDirsOf(vfs.OS, a.Config)
+	empty, err := emptyDirsOf(vfs.OS, a.Config, a.AllowOtherFiles)
 	if len(empty) == 0 {
 		return err
 	}

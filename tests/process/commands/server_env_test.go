@@ -60,9 +60,11 @@ func freeAddresses(t *testing.T, n int) (out []string) {
 
 func TestFromEnvFormatsOnlyEmptyFolders(t *testing.T) {
 	t.Parallel()
-	dir, other, at := t.TempDir(), t.TempDir(), freeAddresses(t, 2)
+	dir, other, old, at := t.TempDir(), t.TempDir(), t.TempDir(), freeAddresses(t, 2)
 	if err := errors.Join(os.Mkdir(filepath.Join(dir, "lost+found"), 0o700), os.WriteFile(filepath.Join(dir, ".gitkeep"), nil, 0o600),
-		os.WriteFile(filepath.Join(other, "photo"), nil, 0o600)); err != nil {
+		os.Mkdir(filepath.Join(dir, ".snapshot"), 0o700), os.WriteFile(filepath.Join(dir, "README"), nil, 0o600),
+		os.Mkdir(filepath.Join(other, "orders-0"), 0o700),
+		os.WriteFile(filepath.Join(old, "meta.properties"), []byte("version=0\nbroker.id=1\ncluster.id="+node.ClusterID), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	variables := []string{"KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://" + at[0] + ",CONTROLLER://" + at[1] + ",", "KAFKA_CFG_INTER_BROKER_LISTENER_NAME=SASL_PLAINTEXT",
@@ -86,7 +88,9 @@ func TestFromEnvFormatsOnlyEmptyFolders(t *testing.T) {
 	}
 	for want, p := range map[string]*rig.Program{
 		"correct CLUSTER_ID":  fromEnv(t, dir, append(variables, "CLUSTER_ID="+node.ClusterID)...),
-		"it has photo":        fromEnv(t, other, variables...),
+		"/meta.properties)":   fromEnv(t, filepath.Dir(dir), variables...),
+		"is in ZooKeeper":     fromEnv(t, old, append(variables, "KAFKA_ZOOKEEPER_CONNECT=localhost:2181")...),
+		"it has orders-0":     fromEnv(t, other, variables...),
 		"has no metadata log": fromEnv(t, filepath.Join(other, "new")+","+dir, variables...),
 		"GREGOR_JOIN_ONLY":    fromEnv(t, filepath.Join(other, "new"), append(variables, "GREGOR_JOIN_ONLY=true")...),
 	} {
@@ -178,4 +182,13 @@ func TestServerCheck(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(filepath.Dir(file), "data")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the log directory was created: %v", err)
 	}
+}
+
+// A container often cannot reach the addresses that brokers advertise for the host.
+func TestHealthCheckPassesWithAnUnreachableBroker(t *testing.T) {
+	t.Parallel()
+	at := freeAddresses(t, 3)
+	fromEnv(t, t.TempDir(), "KAFKA_LISTENERS=PLAINTEXT://"+at[0]+",CONTROLLER://"+at[1], "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://"+at[2]).AwaitOutput("Kafka Server started")
+	runProgram(t, strings.NewReader(""), nil, "kafka-broker-api-versions.sh", "--bootstrap-server", at[0]).want(0, `id: 1 .* -> ERROR: `, ``)
+	runProgram(t, strings.NewReader(""), nil, "kafka-broker-api-versions.sh", "--bootstrap-server", at[2]).want(1, `^$`, `.`)
 }

@@ -22,6 +22,7 @@ const (
 	keyVoters          = "controller.quorum.voters"
 	keyBootstrap       = "controller.quorum.bootstrap.servers"
 	keyLogDirs         = "log.dirs"
+	keyDefaultFactor   = "default.replication.factor"
 	keyZooKeeper       = "zookeeper.connect"
 	listenerPrefix     = "listener.name."
 )
@@ -188,44 +189,22 @@ func (t *translation) freePort() string {
 	}
 }
 
+var internalFactors = []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor", "share.coordinator.state.topic.replication.factor"}
+
 // completeInternalTopics lets the internal topics fit a single broker. A replication factor above 1 for one of
 // them shows that more brokers are expected, so then Kafka's defaults stay.
 func (t *translation) completeInternalTopics() {
-	factors := []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor", "share.coordinator.state.topic.replication.factor"}
-	for _, key := range append(factors, "default.replication.factor") {
+	for _, key := range append(internalFactors, keyDefaultFactor) {
 		if t.has(key) && strings.TrimSpace(t.Properties[key]) != "1" {
 			return
 		}
 	}
-	if !t.Quorum.Private && !t.has(factors[0]) {
-		t.warn("this node is the only controller, so its internal topics get one replica: if more brokers will join, set %s=3 before clients connect", Name(factors[0]))
+	if !t.Quorum.Private && !t.has(internalFactors[0]) {
+		t.warn("this node is the only controller, so its internal topics get one replica: if more brokers will join, set %s=3 before clients connect", Name(internalFactors[0]))
 	}
-	for _, key := range append(factors, "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr") {
+	for _, key := range append(internalFactors, "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr") {
 		t.fill(key, "1", FromDefault)
 	}
-}
-
-// replaceZooKeeper turns a broker whose ZooKeeper is on the same machine into a combined node. Testcontainers starts
-// an image in this way if its tag looks older than KRaft. Another ZooKeeper may have a cluster's metadata, which gregor cannot read.
-func (t *translation) replaceZooKeeper() {
-	if !t.has(keyZooKeeper) || t.has(keyRoles) {
-		return
-	}
-	servers, _, _ := strings.Cut(t.Properties[keyZooKeeper], "/")
-	for _, server := range items(servers) {
-		host, _, err := net.SplitHostPort(server)
-		if err != nil {
-			host = server
-		}
-		if !configs.IsLoopback(host) && host != t.HostName {
-			t.fail("%s names the ZooKeeper %s, but gregor uses only KRaft, like Apache Kafka 4: for one new node remove the setting; "+
-				"migrate an existing cluster to KRaft with Kafka 3.9 first", t.describe(keyZooKeeper), server)
-			return
-		}
-	}
-	t.warn("%s is ignored: this node is its own controller, and needs no ZooKeeper", t.describe(keyZooKeeper))
-	t.unset(keyZooKeeper)
-	t.ZooKeeperStyle = true
 }
 
 // describe returns the name under which the user has set a property.

@@ -43,7 +43,7 @@ type Result struct {
 	ClusterID string // "" if no variable sets it
 	Users     []User // the first SCRAM users of a new cluster
 	Quorum    Quorum
-	// ZooKeeperStyle is true if the variables are those of a broker with a ZooKeeper on the same machine.
+	// ZooKeeperStyle is true if the variables are those of a single broker with a ZooKeeper.
 	ZooKeeperStyle bool
 }
 

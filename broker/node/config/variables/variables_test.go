@@ -71,6 +71,9 @@ func TestProperties(t *testing.T) {
 		{"a local ZooKeeper", "KAFKA_ZOOKEEPER_CONNECT=localhost:2181 KAFKA_BROKER_ID=7 KAFKA_LISTENERS=PLAINTEXT://:9093,BROKER://:9092 " +
 			"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
 			[]string{"node.id=7", "zookeeper.connect=" + unset, "controller.quorum.bootstrap.servers=localhost:9094"}, "needs no ZooKeeper"},
+		{"a ZooKeeper beside one broker", "KAFKA_ZOOKEEPER_CONNECT=zk:2181 KAFKA_BROKER_ID=1 KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1",
+			[]string{"process.roles=broker,controller", "transaction.state.log.replication.factor=1"}, "starts alone"},
+		{"ZooKeeper would choose the id", "KAFKA_CFG_ZOOKEEPER_CONNECT=zk:2181 KAFKA_BROKER_ID=-1", []string{"node.id=1"}, "starts alone"},
 		{"a controller advertises its name in the list", "KAFKA_NODE_ID=2 KAFKA_PROCESS_ROLES=controller KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093,me:9093",
 			[]string{"listeners=CONTROLLER://:9093", "advertised.listeners=CONTROLLER://me:9093", "controller.quorum.auto.join.enable=true"}, ""},
 		{"Bitnami's users", "KAFKA_CFG_LISTENERS=IN://:1,OUT://:2,CONTROLLER://:3 KAFKA_CFG_INTER_BROKER_LISTENER_NAME=IN " +
@@ -194,7 +197,10 @@ func TestQuorum(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	for variables, want := range map[string]string{
-		"KAFKA_ZOOKEEPER_CONNECT=localhost:2181,zk:2181/kafka": "names the ZooKeeper zk:2181",
+		"KAFKA_ZOOKEEPER_CONNECT=localhost:2181,zk:2181/kafka KAFKA_BROKER_ID=2": "names the ZooKeeper zk:2181, and KAFKA_BROKER_ID=2",
+		"KAFKA_ZOOKEEPER_CONNECT=zk KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3":    "FACTOR=3 means several nodes",
+		"KAFKA_ZOOKEEPER_CONNECT=zk KAFKA_CONTROLLER_QUORUM_VOTERS=9@a:1":        "means several nodes",
+
 		"CLUSTER_ID=a KAFKA_KRAFT_CLUSTER_ID=b":                "different clusters",
 		"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1":           "KAFKA_NODE_ID is not set",
 		threeFixed + "KAFKA_INITIAL_CONTROLLERS=2@b:1":         "remove one of them",
