@@ -2,22 +2,21 @@
 # Runs the Helm chart on a real Kubernetes, under the policy "restricted". A client writes during each step, and
 # every acknowledged record is read at the end.
 #
-#   tests/deploy/kubernetes.sh [combined] [split] [small]
+#   tests/deploy/kubernetes.sh [combined] [split] [small] [extras] [spread] [old] [recovery]
 # shellcheck source=tests/deploy/lib.sh
 . "$(dirname "$0")/lib.sh"
 if ! isolated; then
   install_podman
-  install_packages containerd containernetworking-plugins openssl
+  install_packages containerd containernetworking-plugins openssl curl
   install_conda kubernetes kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns
   prepare_image
-  isolate 2400 "$@"
+  isolate 3600 "$@"
 fi
 # shellcheck source=tests/deploy/kubernetes/cluster.sh
 . tests/deploy/kubernetes/cluster.sh
 # shellcheck source=tests/deploy/kubernetes/cases.sh
 . tests/deploy/kubernetes/cases.sh
 
-check_values
 step 'start Kubernetes'
 start_podman
 build_image
@@ -26,5 +25,5 @@ start_kubernetes
 ctr -n k8s.io images import "$work/image.tar" >/dev/null
 ctr -n k8s.io images tag "$image" "$image-next" >/dev/null
 trap '(($? == 0)) || show_state' EXIT
-(($# > 0)) || set -- combined split small
+(($# > 0)) || set -- combined split small extras spread old recovery
 for name; do "test_$name"; done

@@ -32,6 +32,16 @@ await() {
   done
 }
 
+# is TEXT COMMAND... passes if the command prints the text.
+is() { [[ $("${@:2}") == "$1" ]] || { echo "$2 is not $1, but $("${@:2}")" >&2; false; }; }
+
+# refuses TEXT COMMAND... passes if the command fails with the text.
+refuses() {
+  local output
+  ! output=$("${@:2}" 2>&1) || fail "was not refused: ${*:2}"
+  [[ $output == *"$1"* ]] || fail "${*:2} did not say '$1': $output"
+}
+
 # install_packages NAME... installs the Debian packages that are missing.
 install_packages() {
   local name missing=()

@@ -3,9 +3,10 @@
 # shellcheck source=tests/deploy/lib.sh
 . "$(dirname "$0")/lib.sh"
 . tests/deploy/host_tools.sh
+. tests/deploy/kubernetes/rendered.sh
 
 install_tools() {
-  install_packages shellcheck systemd jq
+  install_packages shellcheck systemd jq yq
   install_prometheus
   install_goreleaser
   install_conda helm 'kubernetes-helm=4'
@@ -33,9 +34,13 @@ done < <(git ls-files --cached --others --exclude-standard deploy tests/deploy t
 shellcheck --external-sources --source-path=SCRIPTDIR "${scripts[@]}"
 
 step helm
-for chart in deploy/helm/*/Chart.yaml; do
-  [[ ! -f $chart ]] || helm lint --strict --quiet "${chart%/*}"
-done
+helm lint --strict --quiet $chart
+check_values
+check_all_values
+check_voters
+check_warnings
+check_upgrade "$scratch"
+check_dependency "$scratch"
 
 step alerts
 rules=deploy/prometheus/alerts.yml cases=deploy/prometheus/alerts_test.yml

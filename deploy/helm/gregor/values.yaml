@@ -14,9 +14,11 @@ brokers:
     limits: {memory: 1Gi}
   nodeSelector: {}
   tolerations: []
+  affinity: {} # replaces the affinity below
+  topologySpreadConstraints: [] # such as [{topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: DoNotSchedule}]
 
 controllers:
-  replicas: 0 # with 0, each broker is also a controller. Choose between 0 and more at the installation
+  replicas: 0 # with 0, the first five brokers are also controllers. Choose between 0 and more at the installation
   storage: 2Gi
   storageClass: ""
   resources:
@@ -24,6 +26,8 @@ controllers:
     limits: {memory: 512Mi}
   nodeSelector: {}
   tolerations: []
+  affinity: {}
+  topologySpreadConstraints: []
 
 # Keys of server.properties, for all nodes.
 config:
@@ -51,14 +55,57 @@ external:
   firstPort: 31090
   host: "" # the name that brokers advertise; %d is the broker's number. "" is the address of the pod's machine
   annotations: {} # of the Services; %d is the broker's number
+  loadBalancerSourceRanges: [] # such as [10.0.0.0/8]
+
+tieredStorage:
+  url: "" # such as s3://bucket/prefix?region=eu-west-1
+  secret: "" # a Secret whose keys become variables, such as AWS_ACCESS_KEY_ID, and files in /etc/gregor-store
+
+# The web console, in a pod of its own. With auth.secret, its users log in.
+console:
+  enabled: false
+  readOnly: false
+  hideRecords: false
+  allowedHosts: [] # the names under which browsers reach it, besides localhost and its Service
+  tlsSecret: "" # a Secret with tls.key and tls.crt for HTTPS; "" is tls.secret
+  extraArgs: [] # more flags of `gregor console`
+  resources: {} # {} requests 64Mi, with a limit of 512Mi
+
+# Each installation and upgrade adds these to the cluster. Removing an entry deletes nothing.
+topics: [] # such as [{name: orders, partitions: 12, replicas: 3, config: {retention.ms: 86400000}}]
+acls: [] # such as [{principal: "User:alice", operations: [read, write], topic: orders}]
 
 serviceMonitor:
   enabled: false # needs the Prometheus Operator
   labels: {}
 
+# Of the nodes and the Jobs. It needs no rights in Kubernetes.
+serviceAccount:
+  create: false
+  name: "" # "" is the cluster's name with create, and otherwise "default"
+  annotations: {} # such as eks.amazonaws.com/role-arn
+
+# For the nodes and the Jobs, as in a pod's spec.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+
+jobs:
+  annotations: {}
+  podAnnotations: {} # such as {sidecar.istio.io/inject: "false"}
+
+# The cluster's name is that of the release, or RELEASE-nameOverride, or fullnameOverride. It cannot change later.
+nameOverride: ""
+fullnameOverride: ""
+
 clusterId: "" # "" derives it from the namespace and the name. It cannot change later
 clusterDomain: cluster.local
 hookTimeoutSeconds: 3600 # limits the Jobs before and after an upgrade, and so a drain
+affinity: {} # is merged with the preference for different machines and zones
+priorityClassName: ""
+commonLabels: {} # of all objects and pods
+podLabels: {}
 podAnnotations: {}
 podSecurityContext:
   runAsNonRoot: true

@@ -1,7 +1,8 @@
 # shellcheck shell=bash
 # The cases of kubernetes.sh. Each has a namespace with a release named kafka.
 : "${work:?}" "${node_address:?}" "${image:?}"
-chart=deploy/helm/gregor
+# shellcheck source=tests/deploy/kubernetes/rendered.sh
+. tests/deploy/kubernetes/rendered.sh
 namespace=default
 client=() # the flags with which a client outside the pods reaches the release
 
@@ -11,7 +12,6 @@ inside() { k exec kafka-broker-0 -- gregor "$@"; }
 upgrade() { helm upgrade kafka $chart -n "$namespace" --reuse-values --wait --timeout 10m "$@" >/dev/null; }
 pod_ids() { k get pods -l app.kubernetes.io/name=gregor -o jsonpath='{range .items[*]}{.metadata.uid}{"\n"}{end}' | sort; }
 voters() { inside quorum | awk '$2 == "leader" || $2 == "follower" { print $1, $4 }' | sort -n; }
-is() { [[ $("${@:2}") == "$1" ]] || { echo "$2 is not $1, but $("${@:2}")" >&2; false; }; }
 count() { "$@" | wc -l; }
 brokers() { inside cluster brokers | tail -n +2; }
 
@@ -26,34 +26,6 @@ show_state() {
   tail -n 20 "$work/load.log"
 }
 
-# refuses TEXT COMMAND... passes if the command fails with the text.
-refuses() {
-  local output
-  ! output=$("${@:2}" 2>&1) || fail "was not refused: ${*:2}"
-  [[ $output == *"$1"* ]] || fail "${*:2} did not say '$1': $output"
-}
-
-check_values() {
-  step 'values'
-  helm lint --strict --quiet $chart --set controllers.replicas=3,tls.secret=a,auth.secret=b,external.enabled=true,serviceMonitor.enabled=true
-  refuses replica helm template $chart --set brokers.replica=3
-  refuses 'needs tls.secret' helm template $chart --set auth.secret=users
-  refuses 'less than default.replication.factor' helm template $chart --set brokers.replicas=2
-  refuses 'remove listeners' helm template $chart --set config.listeners=x
-  refuses 'set external.host' helm template $chart --set external.enabled=true,external.type=LoadBalancer
-  refuses 'remove ssl.keystore.location' helm template $chart --set 'tls.secret=a,config.ssl\.keystore\.location=x'
-  refuses 'remove metadata.log.dir' helm template $chart --set 'config.metadata\.log\.dir=/tmp/metadata'
-  refuses 'at most 45' helm template "$(name_of_length 46)" $chart
-  refuses 'at most 41' helm template "$(name_of_length 42)" $chart --set controllers.replicas=3
-  refuses 'no dot' helm template my.kafka $chart
-  refuses 'in quotes' rendered_value 9007199254740993
-  local value
-  for value in 1073741824 9223372036854775807 -1 0 0.5 false; do is "$value" rendered_value "$value"; done
-}
-
-name_of_length() { printf "k%0$(($1 - 1))d" 0; }
-rendered_value() { helm template $chart -s templates/config.yaml -f - <<<"config: {key: $1}" | sed -n 's/^ *key=//p'; }
-
 create_namespace() {
   namespace=$1
   kubectl create namespace "$1" >/dev/null
@@ -61,10 +33,11 @@ create_namespace() {
   await 120 k get serviceaccount default
 }
 
+# install VOTERS CHART FLAG...
 install() {
   step "$namespace: install"
-  helm install kafka $chart -n "$namespace" -f tests/deploy/kubernetes/values.yaml --wait --timeout 10m "$@" >/dev/null
-  await 60 is 3 count voters
+  helm install kafka "${@:2}" -n "$namespace" -f tests/deploy/kubernetes/values.yaml --wait --timeout 10m >/dev/null
+  await 60 is "$1" count voters
   await 60 outside topic create orders --partitions 12
   : >"$work/acknowledged"
   rm -f "$work/stop"
@@ -180,11 +153,12 @@ lose_volume() {
 
 # lose_voter POD ID. The pod must not begin a quorum of its own, and must not vote under its old directory id.
 lose_voter() {
-  local old
+  local old number
+  number=$(count voters)
   old=$(voters | grep "^$2 ")
   lose_volume "$1"
   await 120 has_new_directory "$2" "$old"
-  is 3 count voters
+  is "$number" count voters
 }
 
 has_new_directory() { voters | grep "^$1 " | grep -vxF "$2"; }
@@ -254,7 +228,7 @@ test_combined() {
   local before
   create_namespace combined
   client=(-b "$node_address:31090,$node_address:31091,$node_address:31092")
-  install --set external.enabled=true,racks.enabled=true
+  install 3 $chart --set external.enabled=true,racks.enabled=true
   is 3 grep -c zone-a <<<"$(brokers)"
   roll
   refused_upgrade 'Invalid value soon' --set 'config.log\.retention\.ms=soon'
@@ -280,7 +254,7 @@ test_combined() {
 issue_certificate() {
   local domain=${3:-$namespace}.svc.cluster.local
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kafka -CA "$work/ca.crt" -CAkey "$work/ca.key" \
-    -set_serial "$1" -addext basicConstraints=CA:FALSE -addext "subjectAltName=DNS:kafka.$domain,DNS:*.kafka-nodes.$domain" \
+    -set_serial "$1" -addext basicConstraints=CA:FALSE -addext "subjectAltName=DNS:kafka.$domain,DNS:kafka-console.$domain,DNS:*.kafka-nodes.$domain" \
     -keyout "$work/tls.key" -out "$work/tls.crt" 2>/dev/null
   k create secret generic "${2:-tls}" --from-file="$work/"{tls.key,tls.crt,ca.crt} --dry-run=client -o yaml | k apply -f - >/dev/null
 }
@@ -306,7 +280,11 @@ test_split() {
   issue_certificate 1
   k create secret generic users --from-literal={node=node,admin=admin}$'-password\r\n' --from-literal=alice=$'alice-password\n' >/dev/null
   log_in admin
-  install --set controllers.replicas=3,tls.secret=tls,auth.secret=users
+  install 3 $chart --set controllers.replicas=3,tls.secret=tls,auth.secret=users,console.enabled=true \
+    --set-json 'acls=[{"principal": "User:alice", "operations": ["create"], "topic": "alice-", "prefixed": true},
+      {"principal": "User:alice", "operations": ["all"], "topic": "alice-no", "permission": "deny"}]'
+  (log_in alice && outside topic create alice-yes >/dev/null && refuses AUTHORIZATION_FAILED outside topic create alice-no)
+  await 60 console_shows https 'type="password"' --cacert "$work/ca.crt"
   (log_in alice && refuses AUTHORIZATION_FAILED outside topic create mine)
   (log_in stranger && refuses password outside topic list)
 
@@ -327,6 +305,7 @@ test_split() {
   lose_voter kafka-controller-0 1000
   grow 5 --set controllers.replicas=5
   shrink --set controllers.replicas=3
+  recover_quorum controller 0 1
   read_all_and_uninstall
 }
 
@@ -350,4 +329,143 @@ test_small() {
     outside produce orders <<<"$release" >/dev/null
     await 120 is "$release" outside consume orders --group readers
   done
+}
+
+# console_shows SCHEME TEXT FLAG... looks at the list of topics. This machine has no route to the address of a Service.
+console_shows() {
+  local host=kafka-console.$namespace.svc.cluster.local:9080 pod
+  pod=$(k get endpointslices -l kubernetes.io/service-name=kafka-console -o jsonpath='{.items[0].endpoints[0].addresses[0]}')
+  curl -sSL -m 20 --noproxy '*' --resolve "$host:$pod" "${@:3}" "$1://$host/topics" | grep -F "$2"
+}
+
+describes() { outside topic describe "$1" | grep -E "$2"; }
+is_tiered() { outside produce "$1" <<<record && k exec kafka-broker-0 -- find /mnt/store -name '*.log' | grep .; }
+
+# A release of the old chart gets the newer values in one upgrade.
+test_extras() {
+  create_namespace extras
+  client=(-b "kafka.$namespace.svc.cluster.local:9092")
+  install 1 $old_chart --set 'brokers.replicas=1,config.default\.replication\.factor=1'
+  step "$namespace: tiered storage, the console, topics and a service account"
+  k apply --dry-run=server -f <(helm template $chart -f tests/deploy/kubernetes/all-values.yaml --set serviceMonitor.enabled=false) >/dev/null
+  k create secret generic store --from-literal=AWS_ACCESS_KEY_ID=key >/dev/null
+  upgrade -f - <<END
+serviceAccount: {create: true}
+commonLabels: {team: data}
+console: {enabled: true}
+tieredStorage: {url: "file:///mnt/store/tiered", secret: store}
+extraVolumes: [{name: bucket, emptyDir: {}}]
+extraVolumeMounts: [{name: bucket, mountPath: /mnt/store}]
+topics:
+  - {name: orders, partitions: 13, config: {retention.ms: 86400000}}
+  - {name: archive, config: {remote.storage.enable: true, segment.ms: 100}}
+END
+  k exec kafka-broker-0 -- env | grep -x AWS_ACCESS_KEY_ID=key >/dev/null
+  await 60 describes orders '^orders .* 13 '
+  await 60 describes orders '^retention.ms +86400000'
+  await 60 console_shows http archive
+  await 180 is_tiered archive
+  step "$namespace: refuse a new name and a bad topic"
+  refuses 'set fullnameOverride to kafka' upgrade --set nameOverride=other
+  refuses post-upgrade upgrade --set-json 'topics=[{"name": "wide", "replicas": 2}]'
+  k logs job/kafka-after | grep INVALID_REPLICATION_FACTOR >/dev/null
+  read_all_and_uninstall
+}
+
+# add_machine NAME CPUS [LABEL] adds a machine without a kubelet, which is enough for the scheduler.
+add_machine() {
+  kubectl create -f - >/dev/null <<END
+apiVersion: v1
+kind: Node
+metadata: {name: $1, labels: {kubernetes.io/hostname: $1, unreal: "yes", ${3:-}}}
+spec: {taints: [{key: unreal, effect: NoSchedule}]}
+status: {capacity: {cpu: $2, memory: $2Gi, pods: 100}}
+END
+}
+
+machines() { k get pods -o jsonpath='{range .items[*]}{.spec.nodeName}{"\n"}{end}' | cut -d- -f1 | sort | xargs; }
+
+spreads_over() {
+  helm install kafka $chart -n "$namespace" --no-hooks -f - >/dev/null \
+    <<<'brokers: {nodeSelector: {unreal: "yes"}, tolerations: [{operator: Exists}], resources: {requests: {cpu: 1}}}'
+  await 120 is "$1" machines
+  helm uninstall kafka -n "$namespace" >/dev/null
+  kubectl delete nodes -l unreal >/dev/null
+  k delete pods --all --force >/dev/null 2>&1
+}
+
+# By free resources alone, the large machines would get all pods.
+test_spread() {
+  local zone=topology.kubernetes.io/zone
+  create_namespace spread
+  step "$namespace: machines without zones"
+  add_machine a 64 && add_machine b 4 && add_machine c 4
+  spreads_over 'a b c'
+  step "$namespace: zones"
+  add_machine d-1 64 "$zone: d" && add_machine d-2 64 "$zone: d" && add_machine e-1 4 "$zone: e" && add_machine f-1 4 "$zone: f"
+  spreads_over 'd e f'
+}
+
+# The old chart made every combined node a voter. They remain voters, and a new node does not become one.
+test_old() {
+  local before
+  create_namespace old
+  client=(-b "kafka.$namespace.svc.cluster.local:9092")
+  install 6 $old_chart --set brokers.replicas=6
+  before=$(voters)
+  roll
+  is "$before" voters
+  is broker,controller roles_of kafka-broker-5
+  lose_voter kafka-broker-5 5
+  step "$namespace: seven brokers, without --reuse-values"
+  helm get values kafka -n "$namespace" -o yaml >"$work/values.yaml"
+  upgrade --reset-values -f "$work/values.yaml" --set brokers.replicas=7
+  is broker roles_of kafka-broker-6
+  delete_all_pods
+  is broker,controller roles_of kafka-broker-5
+  is broker roles_of kafka-broker-6
+  is 6 count voters
+  read_all_and_uninstall
+}
+
+roles_of() { k exec "$1" -- sed -n 's/^process.roles=//p' /tmp/server.properties; }
+
+# recipe TEXT EDIT runs the block of the guide that has the text, after an edit with sed.
+recipe() {
+  local block
+  block=$(awk -v RS='```' -v text="$1" 'sub(/^sh\n/, "") && /kubectl/ && index($0, text)' docs/guide/lost.md)
+  [[ -n $block ]] || fail "docs/guide/lost.md has no block with $1"
+  sed -e "$2" -e "s/kubectl /&-n $namespace /" <<<"$block" >"$work/recipe.sh"
+  bash -eo pipefail "$work/recipe.sh" >"$work/recipe.log" 2>&1 </dev/null || fail "$(cat "$work"/recipe.{sh,log})"
+}
+
+# recover_quorum POOL INDEX... takes the volumes of most voters, and follows the guide with the copy of the last broker.
+recover_quorum() {
+  local pool=$1 number edit pods pod
+  shift
+  step "$namespace: recover the quorum"
+  number=$(count voters)
+  pods=$(k get pods -l app.kubernetes.io/name=gregor -o name)
+  edit="s/broker-0/broker-$(($(count brokers) - 1))/; s|--execute|--from /var/lib/gregor/copy &|; s/in 1 2;/in $(seq -s ' ' $((number - 1)));/"
+  [[ $pool == controller ]] || edit+='; s/controller broker/broker/; s/controller/broker/g'
+  k delete pvc "${@/#/data-kafka-$pool-}" --wait=false >/dev/null
+  k delete pod --now "${@/#/kafka-$pool-}" >/dev/null
+  recipe 'patch statefulset' "$edit"
+  for pod in $pods; do await 300 k exec "$pod" -- test -s /tmp/server.properties; done
+  recipe 'tar -C' "$edit"
+  grep -q ': epoch ' "$work/recipe.log" || fail 'no pod has shown its copy of the metadata'
+  recipe --execute "$edit"
+  await 300 is "$number" count voters
+  settle
+  upgrade
+}
+
+# A new cluster has five voters. Each partition has a replica on every node, because three lose their volumes.
+test_recovery() {
+  create_namespace recovery
+  client=(-b "kafka.$namespace.svc.cluster.local:9092")
+  install 5 $chart --set 'brokers.replicas=6,config.default\.replication\.factor=6'
+  is broker roles_of kafka-broker-5
+  recover_quorum broker 0 1 2
+  read_all_and_uninstall
 }

@@ -115,6 +115,6 @@ start_kubernetes() {
   import_pause_image
   start_control_plane
   start_kubelet
-  create_volumes 30
+  create_volumes 60
   await 300 kubectl wait --for condition=Ready node/node
 }

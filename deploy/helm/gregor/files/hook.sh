@@ -11,7 +11,7 @@ brokers() { gregor cluster brokers | awk 'NR > 1 { print $1, $4, $NF }'; } # sta
 voters() { gregor quorum | awk '$2 == "leader" || $2 == "follower" { print $1, $3, $4 }'; } # address, directory
 
 # surplus brokers|voters prints the nodes that the values do not ask for.
-surplus() { "$1" | awk 'NR == FNR { wanted[$1]; next } !($1 in wanted)' "/etc/gregor/$1" -; }
+surplus() { "$1" | awk 'NR == FNR { wanted[$1]; next } !($1 in wanted)' "/etc/gregor/${1/voters/possible-voters}" -; }
 
 # answers HOST PATH asks the HTTP port of a node.
 answers() { timeout 5 wget -q -O /dev/null "http://$1:9404/$2" 2>/dev/null; }
@@ -30,7 +30,7 @@ check_values() {
     write_keystore
   fi
   read -r id host </etc/gregor/voters
-  if cmp -s /etc/gregor/{brokers,voters}; then
+  if cmp -s /etc/gregor/{brokers,possible-voters}; then
     check_node "$id" "$host" broker,controller
   else
     check_node "$id" "$host" controller
@@ -115,7 +115,7 @@ remove_stopped_nodes() {
 }
 
 all_have_joined() {
-  [[ $(voters | cut -d' ' -f1 | sort -n) == "$(ids voters)" && $(brokers | awk '$2 == "active" { print $1 }') == "$(ids brokers)" ]] ||
+  [[ $(voters | cut -d' ' -f1 | sort -n | head -n "$(ids voters | wc -l)") == "$(ids voters)" && $(brokers | awk '$2 == "active" { print $1 }') == "$(ids brokers)" ]] ||
     { echo 'waiting for all nodes to join'; false; }
 }
 
@@ -134,6 +134,29 @@ create_missing_users() {
   done
 }
 
+# apply COMMAND... gives up after a few tries, because the cluster may refuse a declared topic or ACL for good.
+apply() {
+  local pause
+  for pause in 1 2 4 8; do
+    ! "$@" || return 0
+    sleep $pause
+  done
+  "$@" || fail "correct the values topics and acls, because this has failed: $*"
+}
+
+# topic NAME PARTITIONS REPLICAS KEY=VALUE... creates a topic, or adds its missing partitions and settings. -1 is the default.
+topic() {
+  local name=$1 partitions=$2 replicas=$3 present
+  shift 3
+  present=$(gregor topic list | awk -v name="$name" 'NR > 1 && $1 == name "" { print $2 }') || return
+  if [[ -z $present ]]; then
+    gregor topic create --partitions="$partitions" --replicas="$replicas" "${@/#/--config=}" -- "$name"
+    return
+  fi
+  ((present >= partitions)) || gregor topic add-partitions --to "$partitions" -- "$name" || return
+  (($# == 0)) || gregor config set -- topic "$name" "$@"
+}
+
 after() {
   check_passwords
   retry check_cluster_id
@@ -141,6 +164,8 @@ after() {
   retry all_have_joined
   retry uncordon_empty_brokers
   [[ -z $login ]] || retry create_missing_users
+  # shellcheck source=/dev/null
+  . /etc/gregor/declared.sh
 }
 
 "$1"

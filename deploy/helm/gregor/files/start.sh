@@ -25,7 +25,20 @@ cluster_is_new() {
   done
 }
 
+# Five voters are enough, so further combined pods are only brokers. Chart 0.1 made every pod a voter, and a voter must
+# remain a controller. The quorum knows which pod is one. The volume keeps the answer for a start without a quorum.
+is_only_broker() {
+  local state mark=/var/lib/gregor/only-broker
+  if state=$(timeout 15 gregor quorum -b "$(hosts voters | sed 's/$/:9094/' | paste -sd,)" 2>/dev/null); then
+    if grep -qE "^$INDEX +(leader|follower) " <<<"$state"; then rm -f $mark; else touch $mark; fi
+  elif [[ ! -f /var/lib/gregor/data/meta.properties ]]; then
+    touch $mark
+  fi
+  [[ -f $mark ]]
+}
+
 trap 'exit 1' TERM # process 1 ignores the signals that it does not handle
+if [[ $ROLES == broker,controller ]] && ((INDEX >= 5)) && is_only_broker; then ROLES=broker; fi
 configure $((FIRST_ID + INDEX)) "$host" "$ROLES" >/tmp/server.properties
 if [[ -d /etc/gregor-tls ]]; then
   check_certificate "$host"

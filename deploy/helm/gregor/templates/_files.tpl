@@ -35,6 +35,9 @@ listener.security.protocol.map=CLIENT:{{ $protocol }},EXTERNAL:{{ $protocol }},I
 {{- if .Values.racks.enabled }}
 replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector
 {{- end }}
+{{- with (.Values.tieredStorage).url }}
+gregor.remote.storage.url={{ . }}
+{{- end }}
 {{- if .Values.tls.secret }}
 ssl.keystore.type=PEM
 ssl.keystore.location=/tmp/keystore.pem
@@ -77,12 +80,43 @@ client.properties: |
   {{- end }}
 {{- end }}
 
-{{/* The lists of nodes. A node reads them only at its start, so scaling restarts none. */}}
+{{/*
+The lists of nodes. A node reads them only at its start, so scaling restarts none. Of combined nodes, the first five must
+be voters. The others may be: see is_only_broker in start.sh.
+*/}}
 {{- define "gregor.nodes" -}}
-{{- range $file, $pool := dict "brokers" "broker" "voters" (ternary "controller" "broker" (gt (int .Values.controllers.replicas) 0)) }}
+{{- $controllers := ternary "controller" "broker" (gt (int .Values.controllers.replicas) 0) }}
+{{- range $file, $pool := dict "brokers" "broker" "voters" $controllers "possible-voters" $controllers }}
+{{- $count := (get $.Values (print $pool "s")).replicas }}
+{{- if and (eq $file "voters") (eq $pool "broker") }}{{ $count = min $count 5 }}{{ end }}
 {{ $file }}: |
-  {{- range until (int (get $.Values (print $pool "s")).replicas) }}
-  {{ add (include "gregor.firstId" $pool) . }} {{ $.Release.Name }}-{{ $pool }}-{{ . }}.{{ include "gregor.domain" $ }}
+  {{- range until (int $count) }}
+  {{ add (include "gregor.firstId" $pool) . }} {{ include "gregor.name" $ }}-{{ $pool }}-{{ . }}.{{ include "gregor.domain" $ }}
   {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* A list as words for bash, each after a space. */}}
+{{- define "gregor.words" }}{{ range . }} '{{ toString . | replace "'" "'\\''" }}'{{ end }}{{ end }}
+
+{{/* The commands of hook.sh for the values acls and topics. Denials come first, so that no user has too many rights in between. */}}
+{{- define "gregor.declared" -}}
+{{- range $permission := list "deny" "allow" }}
+{{- range $acl := $.Values.acls }}
+{{- if eq $permission ($acl.permission | default "allow") }}
+{{- $flags := list }}
+{{- range $key, $value := omit $acl "principal" "operations" "permission" }}
+{{- $flags = append $flags (printf "--%s=%v" (kebabcase $key) $value) }}
+{{- end }}
+apply gregor acl {{ $permission }}{{ include "gregor.words" (concat $flags (list "--" $acl.principal) $acl.operations) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range .Values.topics }}
+{{- $words := list .name (int (.partitions | default -1)) (int (.replicas | default -1)) }}
+{{- range $key, $value := .config }}
+{{- $words = append $words (print $key "=" (ternary $value (include "gregor.value" (list $key $value)) (kindIs "string" $value))) }}
+{{- end }}
+apply topic{{ include "gregor.words" $words }}
 {{- end }}
 {{- end }}

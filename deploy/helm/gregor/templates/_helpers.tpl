@@ -1,9 +1,19 @@
+{{/*
+`helm upgrade --reuse-values` replaces values.yaml by that of the installed chart. So a value that is newer than chart
+0.1.1 may be missing, with its parent: write (.Values.parent).child, and let an empty value mean the default.
+*/}}
+
+{{/* The name of the cluster. The names of all objects begin with it. */}}
+{{- define "gregor.name" -}}
+{{ .Values.fullnameOverride | default (list .Release.Name .Values.nameOverride | compact | join "-") }}
+{{- end }}
+
 {{- define "gregor.domain" -}}
-{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "gregor.name" $ }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
 {{- define "gregor.bootstrap" -}}
-{{ .Release.Name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "gregor.name" $ }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
 {{- define "gregor.protocol" -}}
@@ -13,18 +23,55 @@
 {{/* The ids of a pool's nodes begin at this number. */}}
 {{- define "gregor.firstId" }}{{ if eq . "controller" }}1000{{ else }}0{{ end }}{{ end }}
 
-{{/* Selects the pods of the nodes, and not those of the Jobs. */}}
-{{- define "gregor.labels" -}}
+{{/* Selects the pods of the nodes, and not those of the Jobs or the console. */}}
+{{- define "gregor.selector" -}}
 app.kubernetes.io/name: gregor
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/instance: {{ include "gregor.name" . | quote }}
 {{- end }}
 
-{{/* What the pods of nodes and Jobs share. It ends within the list of volumes. */}}
+{{/* The labels of objects other than pods. */}}
+{{- define "gregor.labels" -}}
+{{ merge (include "gregor.selector" . | fromYaml) (.Values.commonLabels | default dict) | toJson }}
+{{- end }}
+
+{{/* The labels that the user gives all pods. */}}
+{{- define "gregor.podLabels" -}}
+{{ merge (dict) (.Values.podLabels | default dict) (.Values.commonLabels | default dict) | toJson }}
+{{- end }}
+
+{{- define "gregor.serviceAccount" -}}
+{{ (.Values.serviceAccount).name | default (ternary "default" (include "gregor.name" .) (not (.Values.serviceAccount).create)) }}
+{{- end }}
+
+{{/* The Jobs and the console run on the machines that the brokers may use. */}}
+{{- define "gregor.besideBrokers" -}}
+nodeSelector: {{ toJson .Values.brokers.nodeSelector }}
+tolerations: {{ toJson .Values.brokers.tolerations }}
+{{- with (.Values.brokers.affinity | default .Values.affinity).nodeAffinity }}
+affinity: {nodeAffinity: {{ toJson . }}}
+{{- end }}
+{{- end }}
+
+{{- define "gregor.exposureWarning" -}}
+{{- $certificates := and .Values.tls.secret (eq (toString (get .Values.config "listener.name.external.ssl.client.auth")) "required") }}
+{{- if and .Values.external.enabled (not .Values.auth.secret) (not $certificates) -}}
+WARNING: the {{ .Values.external.type }} Services have {{ if not .Values.tls.secret }}no TLS and {{ end }}no login. Everybody who reaches them can read and delete all topics. Install with tls.secret and auth.secret.
+{{- end }}
+{{- end }}
+
+{{/* What all pods share. */}}
 {{- define "gregor.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
 imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
 securityContext: {{ toJson .Values.podSecurityContext }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- end }}
+
+{{/* The volumes of nodes and Jobs. The caller continues the list. */}}
+{{- define "gregor.volumes" -}}
 volumes:
   - {name: tmp, emptyDir: {medium: Memory}}
   {{- with .Values.tls.secret }}
@@ -33,9 +80,15 @@ volumes:
   {{- with .Values.auth.secret }}
   - {name: users, secret: {secretName: {{ quote . }}}}
   {{- end }}
+  {{- with (.Values.tieredStorage).secret }}
+  - {name: store, secret: {secretName: {{ quote . }}}}
+  {{- end }}
+  {{- range .Values.extraVolumes }}
+  - {{ toJson . }}
+  {{- end }}
 {{- end }}
 
-{{/* What their containers share. It ends within the list of mounts. */}}
+{{/* What all containers share. */}}
 {{- define "gregor.container" -}}
 image: {{ quote .Values.image.name }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -44,6 +97,16 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* What the containers of nodes and Jobs share, so that a Job can check a node's configuration. The caller continues the list of mounts. */}}
+{{- define "gregor.nodeContainer" -}}
+{{ include "gregor.container" . }}
+{{- $sources := .Values.extraEnvFrom | default list }}
+{{- with (.Values.tieredStorage).secret }}{{ $sources = append $sources (dict "secretRef" (dict "name" .)) }}{{ end }}
+{{- with $sources }}
+envFrom: {{ toJson . }}
+{{- end }}
 volumeMounts:
   - {name: config, mountPath: /etc/gregor}
   - {name: tmp, mountPath: /tmp}
@@ -53,13 +116,19 @@ volumeMounts:
   {{- if .Values.auth.secret }}
   - {name: users, mountPath: /etc/gregor-users}
   {{- end }}
+  {{- if (.Values.tieredStorage).secret }}
+  - {name: store, mountPath: /etc/gregor-store}
+  {{- end }}
+  {{- range .Values.extraVolumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
 {{- end }}
 
 {{/* The variables of common.sh. The first two let gregor's commands find the profile that it writes. */}}
 {{- define "gregor.env" -}}
 - {name: XDG_CONFIG_HOME, value: /tmp}
 - {name: GREGOR_PROFILE, value: cluster}
-- {name: CLUSTER_ID, value: {{ .Values.clusterId | default (printf "%.21sA" (print .Release.Namespace "/" .Release.Name | sha256sum)) | quote }}}
+- {name: CLUSTER_ID, value: {{ .Values.clusterId | default (printf "%.21sA" (print .Release.Namespace "/" (include "gregor.name" .) | sha256sum)) | quote }}}
 - {name: DOMAIN, value: {{ include "gregor.domain" . }}}
 - {name: BOOTSTRAP, value: {{ include "gregor.bootstrap" . }}}
 {{- if .Values.external.enabled }}
@@ -69,5 +138,8 @@ volumeMounts:
 {{- else }}
 - {name: EXTERNAL_HOST, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
 {{- end }}
+{{- end }}
+{{- range .Values.extraEnv }}
+- {{ toJson . }}
 {{- end }}
 {{- end }}

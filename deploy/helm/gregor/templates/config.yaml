@@ -7,10 +7,32 @@
 {{- if lt (int .Values.brokers.replicas) (int (get .Values.config "default.replication.factor")) }}
 {{- fail "brokers.replicas is less than default.replication.factor in config" }}
 {{- end }}
+{{- if and .Values.external.enabled .Values.external.loadBalancerSourceRanges (ne .Values.external.type "LoadBalancer") }}
+{{- fail "external.loadBalancerSourceRanges does not protect a node port: set external.type to LoadBalancer" }}
+{{- end }}
+{{- if and .Values.acls (not .Values.auth.secret) (not (get .Values.config "authorizer.class.name")) }}
+{{- fail "acls needs auth.secret, which turns on logins and ACLs" }}
+{{- end }}
+{{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" }}
+{{- if hasKey (include "gregor.podLabels" $ | fromJson) . }}{{ fail (printf "remove %s from podLabels and commonLabels: the chart selects its pods by it" .) }}{{ end }}
+{{- end }}
+{{- $name := include "gregor.name" . }}
+{{- /* The volumes belong to the name. A release can have this chart under several aliases, which the annotation tells apart. */}}
+{{- if .Release.IsUpgrade }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- $labels := .spec.selector.matchLabels | default dict }}
+{{- $old := get $labels "app.kubernetes.io/instance" }}
+{{- $sameRelease := eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name }}
+{{- $sameChart := and (eq (get $labels "app.kubernetes.io/name") "gregor") (eq (dig "annotations" "gregor/chart" "gregor" .metadata) $.Chart.Name) }}
+{{- if and $sameRelease $sameChart (ne $old $name) }}
+{{- fail (printf "the name %s would replace the cluster by an empty one: set fullnameOverride to %s" $name $old) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- /* The name is part of host names, and of a label with the pod's revision, which has at most 63 characters. */}}
 {{- $longest := ternary 41 45 (gt (int .Values.controllers.replicas) 0) }}
-{{- if or (gt (len .Release.Name) $longest) (not (regexMatch "^[a-z][-a-z0-9]*$" .Release.Name)) }}
-{{- fail (printf "choose a release name that begins with a letter, has no dot, and has at most %d characters" $longest) }}
+{{- if or (gt (len $name) $longest) (not (regexMatch "^[a-z][-a-z0-9]*$" $name)) }}
+{{- fail (printf "choose a release name or fullnameOverride that begins with a letter, has no dot, and has at most %d characters" $longest) }}
 {{- end }}
 {{- $decided := list "node.id" "broker.id" "process.roles" "log.dir" "listeners" "advertised.listeners" "controller.quorum.voters" "controller.quorum.bootstrap.servers" "controller.quorum.auto.join.enable" "super.users" }}
 {{- if .Values.racks.enabled }}{{ $decided = append $decided "broker.rack" }}{{ end }}
@@ -18,14 +40,19 @@
 {{- range $decided }}
 {{- if hasKey $.Values.config . }}{{ fail (printf "remove %s from config: the chart decides it" .) }}{{ end }}
 {{- end }}
+{{- range list "gregor.http.ssl.enable" "gregor.http.metrics.token" }}
+{{- if not (has (toString (get $.Values.config .)) (list "" "false")) }}
+{{- fail (printf "remove %s from config: a node with an empty volume must read the metrics of the others. Protect the port 9404 with a NetworkPolicy" .) }}
+{{- end }}
+{{- end }}
 {{- with get .Values.config "metadata.log.dir" }}
 {{- if not (hasPrefix "/var/lib/gregor/" (toString .)) }}{{ fail "remove metadata.log.dir from config: only /var/lib/gregor is on the volume" }}{{ end }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}-config
-  labels: {{- include "gregor.labels" . | nindent 4 }}
+  name: {{ include "gregor.name" $ }}-config
+  labels: {{ include "gregor.labels" $ }}
 data:
   {{- include "gregor.files" . | nindent 2 }}
   {{- include "gregor.nodes" . | trim | nindent 2 }}

@@ -8,36 +8,48 @@
 {{- if $broker }}{{ $ports = dict "client" 9092 "internal" 9094 }}{{ end }}
 {{- if has "controller" $roles }}{{ $_ := set $ports "controller" 9093 }}{{ end }}
 {{- if $external }}{{ $_ := set $ports "external" 9095 }}{{ end }}
-{{- $labels := set (include "gregor.labels" $ | fromYaml) "app.kubernetes.io/component" $name | toJson }}
+{{- $labels := set (include "gregor.selector" $ | fromYaml) "app.kubernetes.io/component" $name }}
+{{- $selector := dict "matchLabels" $labels }}
+{{- /* Zones are no key of topologySpreadConstraints, because the scheduler ignores all constraints for a machine that lacks one key. */}}
+{{- $apart := list }}
+{{- range $key, $weight := dict "kubernetes.io/hostname" 100 "topology.kubernetes.io/zone" 50 }}
+{{- $apart = append $apart (dict "weight" $weight "podAffinityTerm" (dict "topologyKey" $key "labelSelector" $selector)) }}
+{{- end }}
+{{- $affinity := $pool.affinity | default $.Values.affinity | default dict | deepCopy }}
+{{- $affinity = merge $affinity (dict "podAntiAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" $apart)) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $.Release.Name }}-{{ $name }}
-  labels: {{ $labels }}
+  name: {{ include "gregor.name" $ }}-{{ $name }}
+  labels: {{ merge (include "gregor.labels" $ | fromJson) $labels | toJson }}
+  annotations: {gregor/chart: {{ quote $.Chart.Name }}}
 spec:
   replicas: {{ $pool.replicas }}
-  serviceName: {{ $.Release.Name }}-nodes
+  serviceName: {{ include "gregor.name" $ }}-nodes
   podManagementPolicy: Parallel # no node is ready without a majority of the controllers. Upgrades still go pod by pod
-  selector: {matchLabels: {{ $labels }}}
+  selector: {{ toJson $selector }}
   template:
     metadata:
-      labels: {{ $labels }}
+      labels: {{ merge (include "gregor.podLabels" $ | fromJson) $labels | toJson }}
       annotations: {{ merge (dict "checksum/config" (include "gregor.files" $ | sha256sum)) $.Values.podAnnotations | toJson }}
     spec:
       {{- include "gregor.pod" $ | nindent 6 }}
-        - {name: config, configMap: {name: {{ $.Release.Name }}-config}}
+      {{- include "gregor.volumes" $ | nindent 6 }}
+        - {name: config, configMap: {name: {{ include "gregor.name" $ }}-config}}
+      serviceAccountName: {{ include "gregor.serviceAccount" $ | quote }}
       terminationGracePeriodSeconds: 120
       nodeSelector: {{ toJson $pool.nodeSelector }}
       tolerations: {{ toJson $pool.tolerations }}
+      affinity: {{ toJson $affinity }}
       topologySpreadConstraints:
-        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
-        - {topologyKey: {{ . }}, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: {{ $labels }}}}
+        {{- range $pool.topologySpreadConstraints | default (list (dict "topologyKey" "kubernetes.io/hostname")) }}
+        - {{ merge (deepCopy .) (dict "maxSkew" 1 "whenUnsatisfiable" "ScheduleAnyway") (ternary dict (dict "labelSelector" $selector) (hasKey . "labelSelector")) | toJson }}
         {{- end }}
       containers:
         - name: gregor
           command: [bash, /etc/gregor/start.sh]
-          {{- include "gregor.container" $ | nindent 10 }}
+          {{- include "gregor.nodeContainer" $ | nindent 10 }}
             - {name: data, mountPath: /var/lib/gregor}
           resources: {{ toJson $pool.resources }}
           ports:
@@ -76,9 +88,18 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
-  labels: {{- include "gregor.labels" . | nindent 4 }}
+  name: {{ include "gregor.name" $ }}
+  labels: {{ include "gregor.labels" $ }}
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{- include "gregor.labels" . | nindent 6 }}
+    matchLabels: {{- include "gregor.selector" . | nindent 6 }}
+{{- if (.Values.serviceAccount).create }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ include "gregor.serviceAccount" . | quote }}
+  labels: {{ include "gregor.labels" . }}
+  annotations: {{ .Values.serviceAccount.annotations | default dict | toJson }}
+{{- end }}

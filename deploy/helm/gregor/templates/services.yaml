@@ -2,40 +2,46 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
-  labels: {{- include "gregor.labels" . | nindent 4 }}
+  name: {{ include "gregor.name" $ }}-nodes
+  labels: {{ include "gregor.labels" $ }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {{- include "gregor.labels" . | nindent 4 }}
+  selector: {{- include "gregor.selector" . | nindent 4 }}
   ports: [{name: http, port: 9404}]
 ---
 # The bootstrap address. Its name has the addresses of all brokers, and clients try one after the other.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
-  labels: {{- include "gregor.labels" . | nindent 4 }}
+  name: {{ include "gregor.name" $ }}
+  labels: {{ include "gregor.labels" $ }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {{- include "gregor.labels" . | nindent 4 }}
+  selector: {{- include "gregor.selector" . | nindent 4 }}
     app.kubernetes.io/component: broker
   ports: [{name: client, port: 9092}]
 {{- if .Values.external.enabled }}
 {{- range $i := until (int .Values.brokers.replicas) }}
 {{- $port := add $.Values.external.firstPort $i }}
 ---
+{{- with include "gregor.exposureWarning" $ }}
+# {{ . }}
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $.Release.Name }}-external-{{ $i }}
-  labels: {{- include "gregor.labels" $ | nindent 4 }}
+  name: {{ include "gregor.name" $ }}-external-{{ $i }}
+  labels: {{ include "gregor.labels" $ }}
   annotations: {{ toJson $.Values.external.annotations | replace "%d" (toString $i) }}
 spec:
   type: {{ $.Values.external.type }}
+  {{- with $.Values.external.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   publishNotReadyAddresses: true
-  selector: {statefulset.kubernetes.io/pod-name: {{ $.Release.Name }}-broker-{{ $i }}}
+  selector: {statefulset.kubernetes.io/pod-name: {{ include "gregor.name" $ }}-broker-{{ $i }}}
   ports:
     - name: external
       port: {{ $port }}
@@ -50,13 +56,13 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ .Release.Name }}
-  labels: {{ merge (include "gregor.labels" . | fromYaml) .Values.serviceMonitor.labels | toJson }}
+  name: {{ include "gregor.name" $ }}
+  labels: {{ merge (include "gregor.selector" . | fromYaml) .Values.serviceMonitor.labels (.Values.commonLabels | default dict) | toJson }}
 spec:
   selector:
-    matchLabels: {{- include "gregor.labels" . | nindent 6 }}
+    matchLabels: {{- include "gregor.selector" . | nindent 6 }}
   endpoints:
     - port: http
       # The boards and alerts tell clusters apart by this label.
-      relabelings: [{action: replace, targetLabel: job, replacement: "{{ .Release.Namespace }}/{{ .Release.Name }}"}]
+      relabelings: [{action: replace, targetLabel: job, replacement: "{{ .Release.Namespace }}/{{ include "gregor.name" $ }}"}]
 {{- end }}

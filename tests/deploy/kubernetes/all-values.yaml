@@ -1,0 +1,28 @@
+# For check_all_values in rendered.sh.
+fullnameOverride: events
+commonLabels: {team: data}
+podLabels: {tier: backend}
+podAnnotations: {mesh: "yes"}
+priorityClassName: high
+affinity:
+  nodeAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: Exists}]}]}
+brokers: {topologySpreadConstraints: [{topologyKey: rack}]}
+controllers: {replicas: 3}
+tls: {secret: tls}
+auth: {secret: users}
+external: {enabled: true, type: LoadBalancer, host: kafka-%d.example.com, loadBalancerSourceRanges: [10.0.0.0/8]}
+serviceMonitor: {enabled: true}
+serviceAccount: {create: true}
+extraEnv: [{name: EXTRA, value: "1"}]
+extraEnvFrom: [{configMapRef: {name: extra}}]
+extraVolumes: [{name: extra, emptyDir: {}}]
+extraVolumeMounts: [{name: extra, mountPath: /mnt/extra}]
+jobs: {annotations: {job: "yes"}, podAnnotations: {mesh: "no"}}
+tieredStorage: {url: "s3://bucket/prefix", secret: store}
+console: {enabled: true, readOnly: true, tlsSecret: https, allowedHosts: [console.example.com]}
+topics:
+  - {name: orders, partitions: 12, config: {retention.ms: 86400000, cleanup.policy: "compact,delete"}}
+acls:
+  - {principal: "User:CN=O'Neil, O=Shop", operations: [write, describe], transactionalId: $HOME *, prefixed: true}
+  - {principal: "User:bob", operations: [alter], cluster: true, permission: deny}

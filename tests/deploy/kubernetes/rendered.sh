@@ -1,0 +1,103 @@
+# shellcheck shell=bash
+# Tests of what the chart renders. They need no Kubernetes, so lint.sh runs them.
+chart=deploy/helm/gregor
+old_chart=tests/deploy/kubernetes/gregor-0.1.1.tgz # its releases must upgrade in place
+
+check_values() {
+  helm lint --strict --quiet $chart --set controllers.replicas=3,tls.secret=a,auth.secret=b,external.enabled=true,serviceMonitor.enabled=true
+  refuses replica helm template $chart --set brokers.replica=3
+  refuses 'needs tls.secret' helm template $chart --set auth.secret=users
+  refuses 'less than default.replication.factor' helm template $chart --set brokers.replicas=2
+  refuses 'remove listeners' helm template $chart --set config.listeners=x
+  refuses 'set external.host' helm template $chart --set external.enabled=true,external.type=LoadBalancer
+  refuses 'remove ssl.keystore.location' helm template $chart --set 'tls.secret=a,config.ssl\.keystore\.location=x'
+  refuses 'remove metadata.log.dir' helm template $chart --set 'config.metadata\.log\.dir=/tmp/metadata'
+  refuses 'must read the metrics' helm template $chart --set 'config.gregor\.http\.metrics\.token=a'
+  refuses 'at most 45' helm template "$(name_of_length 46)" $chart
+  refuses 'at most 41' helm template "$(name_of_length 42)" $chart --set controllers.replicas=3
+  refuses 'no dot' helm template my.kafka $chart
+  refuses 'in quotes' rendered_value 9007199254740993
+  refuses 'no dot' helm template $chart --set fullnameOverride=my.kafka
+  refuses 'selects its pods' helm template $chart --set 'commonLabels.app\.kubernetes\.io/name=x'
+  refuses 'node port' helm template $chart --set 'external.enabled=true,external.loadBalancerSourceRanges={10.0.0.0/8}'
+  refuses 'needs auth.secret' helm template $chart --set-json 'acls=[{"principal": "User:a", "operations": ["read"], "topic": "a"}]'
+  refuses oneOf helm template $chart --set-json 'acls=[{"principal": "User:a", "operations": ["read"], "topic": "a", "group": "a"}]'
+  local value
+  for value in 1073741824 9223372036854775807 -1 0 0.5 false; do is "$value" rendered_value "$value"; done
+}
+
+name_of_length() { printf "k%0$(($1 - 1))d" 0; }
+rendered_value() { helm template $chart -s templates/config.yaml -f - <<<"config: {key: $1}" | sed -n 's/^ *key=//p'; }
+
+# render CHART FLAG... stores the objects for `has`. It needs Debian's yq, not the other program of that name.
+render() { objects=$(helm template kafka "$@" | /usr/bin/yq -s 'map(values)'); }
+
+# has CONDITION checks the objects with jq.
+has() {
+  jq -e 'def kind(k): map(select(.kind == k)); def pods: map(.spec.template | values); def every(f): length > 0 and all(f);
+    def file(f): map(.data[f] | values)[0];'"$1" <<<"$objects" >/dev/null || fail "the chart's objects do not meet: $1"
+}
+
+check_all_values() {
+  render $chart -f tests/deploy/kubernetes/all-values.yaml
+  has 'every((.metadata.name | startswith("events")) and .metadata.labels.team == "data")'
+  has 'pods | length == 5 and every(.metadata.labels.team and .metadata.labels.tier and .spec.priorityClassName == "high" and .spec.affinity.nodeAffinity)'
+  has 'pods | map(select(.metadata.labels["app.kubernetes.io/name"] == "gregor")) | length == 2'
+  has 'kind("StatefulSet") | pods | every(.spec.serviceAccountName == "events" and (.spec.affinity.podAntiAffinity[][0].weight > 0))'
+  has 'kind("StatefulSet") | pods | map(.spec.topologySpreadConstraints[] | select(.labelSelector).topologyKey) == ["rack", "kubernetes.io/hostname"]'
+  has 'kind("StatefulSet") + kind("Job") | pods | every(.spec | any(.volumes[]; .name == "extra") and (.containers[0] |
+    any(.env[]; .name == "EXTRA") and any(.volumeMounts[]; .name == "extra") and [.envFrom[][].name] == ["extra", "store"]))'
+  has 'kind("Job") | every(.metadata.annotations.job and .metadata.annotations["helm.sh/hook"] and .spec.template.metadata.annotations.mesh == "no")'
+  has 'kind("Deployment") | pods | every([.spec.volumes[].secret.secretName | values] == ["tls", "https"] and
+    (.spec.containers[0].args | contains(["--login", "--read-only=true", "console.example.com"])))'
+  has 'map(select(.spec.type == "LoadBalancer")) | every(.spec.loadBalancerSourceRanges == ["10.0.0.0/8"])'
+  has 'file("server.properties") | contains("gregor.remote.storage.url=s3://bucket/prefix")'
+  diff - <(jq -r '"apply() { local IFS=\\|; echo \"$*\"; }", (.[].data["declared.sh"] | values)' <<<"$objects" | bash) <<'END'
+gregor|acl|deny|--cluster=true|--|User:bob|alter
+gregor|acl|allow|--prefixed=true|--transactional-id=$HOME *|--|User:CN=O'Neil, O=Shop|write|describe
+topic|orders|12|-1|cleanup.policy=compact,delete|retention.ms=86400000
+END
+}
+
+check_voters() {
+  render $chart --set brokers.replicas=7
+  has '[file("voters"), file("brokers") | [scan("\n")] | length] == [5, 7]'
+}
+
+warnings() {
+  helm install kafka $chart --dry-run=client --set external.enabled=true,external.type=LoadBalancer,external.host=a "$@" |
+    sed -n 's/^WARNING: .* have \([^.]*\).*/\1/p'
+}
+
+check_warnings() {
+  is 'no TLS and no login' warnings
+  is 'no login' warnings --set tls.secret=a
+  is '' warnings --set tls.secret=a,auth.secret=b
+}
+
+# What Kubernetes refuses to change, and what ties a node to its volume.
+identity() {
+  render "$@" --set controllers.replicas=3
+  jq -S '.[] | select(.kind == "StatefulSet") | .metadata.name, (.spec | del(.template), .template.spec.containers[0].env)' <<<"$objects"
+}
+
+# check_upgrade FOLDER. With --reuse-values, the new templates get the old values.yaml.
+check_upgrade() {
+  local values
+  is "$(identity $old_chart)" identity $chart --set commonLabels.a=b,podLabels.c=d
+  cp -R $chart "$1/reused"
+  helm show values $old_chart >"$1/reused/values.yaml"
+  for values in brokers.replicas=7 console.enabled=true,serviceAccount.create=true,tieredStorage.url=gs://a,jobs.annotations.a=b; do
+    helm template $chart --set $values >"$1/wanted.yaml"
+    helm template "$1/reused" --set $values | diff "$1/wanted.yaml" -
+  done
+}
+
+# check_dependency FOLDER
+check_dependency() {
+  mkdir -p "$1/shop/charts"
+  cp -R $chart "$1/shop/charts"
+  echo '{apiVersion: v2, name: shop, version: 1.0.0, dependencies: [{name: gregor, version: "*", condition: gregor.enabled}]}' >"$1/shop/Chart.yaml"
+  render "$1/shop" --set gregor.enabled=true,gregor.nameOverride=bus,global.a=b
+  has 'every(.metadata.name | startswith("kafka-bus"))'
+}
