@@ -3,6 +3,7 @@
 # shellcheck source=tests/deploy/lib.sh
 . "$(dirname "$0")/lib.sh"
 . tests/deploy/host_tools.sh
+# shellcheck source=tests/deploy/kubernetes/rendered.sh
 . tests/deploy/kubernetes/rendered.sh
 
 install_tools() {
@@ -34,7 +35,6 @@ done < <(git ls-files --cached --others --exclude-standard deploy tests/deploy t
 shellcheck --external-sources --source-path=SCRIPTDIR "${scripts[@]}"
 
 step helm
-helm lint --strict --quiet $chart
 check_values
 check_all_values
 check_voters

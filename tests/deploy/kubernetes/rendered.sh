@@ -4,6 +4,7 @@ chart=deploy/helm/gregor
 old_chart=tests/deploy/kubernetes/gregor-0.1.1.tgz # its releases must upgrade in place
 
 check_values() {
+  helm lint --strict --quiet $chart
   helm lint --strict --quiet $chart --set controllers.replicas=3,tls.secret=a,auth.secret=b,external.enabled=true,serviceMonitor.enabled=true
   refuses replica helm template $chart --set brokers.replica=3
   refuses 'needs tls.secret' helm template $chart --set auth.secret=users
