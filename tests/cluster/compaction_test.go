@@ -23,6 +23,14 @@ func TestDeletedKeyStaysDeletedWhenItsPartitionMovesBack(t *testing.T) {
 		moveAwayAndBack(t, func(c *rig.Rig) {
 			c.Must(errors.Join(c.Isolate(3), c.Cut(3, 0)))
 			c.Until("broker 3 is fenced", func() bool { return c.Logged("Fencing a broker") > 0 })
+			// franz-go would go on sending admin requests to broker 3, if it has cached that one as the controller.
+			c.Until("a new client does not know broker 3", func() bool {
+				c.Client = c.NewClient(kgo.SeedBrokers(c.Addr(1)))
+				c.Admin = kadm.NewClient(c.Client)
+				brokers, err := c.Admin.ListBrokers(c.Ctx)
+				c.Must(err)
+				return !slices.Contains(brokers.NodeIDs(), 3)
+			})
 		}, func(c *rig.Rig) { c.Must(c.Heal()) })
 	})
 }
