@@ -60,8 +60,13 @@ func compile(pattern string) (*regexp2.Regexp, error) {
 func (r *Regexp) Groups() int { return len(r.part.GetGroupNumbers()) - 1 }
 
 // Matches reports whether the whole of s matches, like Java's Matcher.matches.
-func (r *Regexp) Matches(s string) (bool, error) {
-	ok, err := r.whole.MatchString(s)
+func (r *Regexp) Matches(s string) (bool, error) { return match(r.whole, s) }
+
+// Find reports whether a part of s matches, like Java's Matcher.find.
+func (r *Regexp) Find(s string) (bool, error) { return match(r.part, s) }
+
+func match(re *regexp2.Regexp, s string) (bool, error) {
+	ok, err := re.MatchString(s)
 	if err != nil {
 		return false, ErrTooExpensive // the library's error contains s
 	}

@@ -1,0 +1,74 @@
+package serde
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// repeat formats each number below n together with the next one.
+func repeat(n int, format, separator string) string {
+	parts := make([]string, n)
+	for i := range parts {
+		parts[i] = fmt.Sprintf(format, i, i+1)
+	}
+	return strings.Join(parts, separator)
+}
+
+func TestBadSchemasAreRefused(t *testing.T) {
+	path := filepath.ToSlash(filepath.Join(t.TempDir(), "other"))
+	if err := os.WriteFile(path, []byte("{}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		format      Format
+		text, error string
+	}{
+		{"XML", `{}`, "unknown schema type"},
+		{Avro, strings.Repeat(" ", MaxSchemaBytes) + `"int"`, ErrTooLarge.Error()},
+		{Avro, `"Missing"`, `"Missing" is not defined`},
+		{Avro, `["int","int"]`, "duplicate"},
+		{Avro, record(`{"name":"a-b","type":"int"}`), "illegal name"},
+		{Avro, record(`{"name":"a","type":"int","default":null}`), "invalid default for the field a"},
+		{Avro, record(`{"name":"a","type":"R","default":{}}`), "invalid default"},
+		{JSON, `"string"`, "must be an object"},
+		{JSON, `{"properties":{"a":{"type":"text"}}}`, "properties.a.type: expected"},
+		{JSON, `{"$ref":"file://` + path + `"}`, "no address is opened"},
+		{JSON, `{"maximum":1e999999999}`, "exponent"},
+		{JSON, `{"pattern":"` + strings.Repeat("a{1000}", 1000) + `"}`, "too large"},
+		{JSON, strings.Repeat(`{"not":`, 2000) + "{}" + strings.Repeat("}", 2000), "nested deeper"},
+		{Protobuf, "// nothing", "empty"},
+		{Protobuf, "message {", "line 1, column 9"},
+		{Protobuf, `syntax = "proto4"; message M {}`, "syntax value"},
+		{Protobuf, `import "` + path + `";`, "no file is opened"},
+		{Protobuf, message("N n=1;"), "M.n: unknown type N"},
+		{Protobuf, message("bool a=1; bool b=1;"), "same tag"},
+		{Protobuf, strings.Repeat("message M {", 50_000), "nested deeper"},
+		{Protobuf, strings.Repeat(";", 300_000), "tokens"},
+	} {
+		s, err := Parse(c.format, c.text, nil)
+		if err == nil {
+			err = s.Check()
+		}
+		wantError(t, err, c.error)
+	}
+}
+
+func TestWorkIsBounded(t *testing.T) {
+	doubling := `{"not":{"$ref":"#/$defs/0"},"$defs":{"60":{},` + repeat(60, `"%d":{"allOf":[{"$ref":"#/$defs/%d"},{"$ref":"#/$defs/%[2]d","title":""}]}`, ",") + `}}`
+	for _, text := range []string{doubling, `{"$ref":"#"}`} {
+		s := mustParse(t, JSON, text)
+		wantError(t, s.Validate(Payload{data: []byte("1")}), "takes too long")
+		equal(t, "differences", kinds(Compare(s, s, Comparison{})), "")
+	}
+	wide := func(format string) *Schema { return mustParse(t, JSON, `{"oneOf":[`+repeat(5000, format, ",")+`]}`) }
+	numbers := wide(`{"const":%[1]d}`)
+	equal(t, "the same alternatives", kinds(Compare(numbers, numbers, Comparison{})), "")
+	equal(t, "other alternatives", kinds(Compare(numbers, wide(`{"const":"%[1]d"}`), Comparison{})), "TOO_COMPLEX")
+
+	s := mustParse(t, Protobuf, message(repeat(1000, "repeated M f%d=%d;", "")))
+	_, err := s.Decode(Payload{data: []byte("\x00" + strings.Repeat("\x0a\x00", 100_000))})
+	wantError(t, err, "too many values")
+}

@@ -1,0 +1,218 @@
+package protobuf
+
+import (
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/bufbuild/protocompile/ast"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	pb "google.golang.org/protobuf/types/descriptorpb"
+)
+
+// The parser needs some hundred bytes per token, and much more for deep nesting.
+const (
+	maxTokens    = 200_000 // of a schema with its references
+	maxNesting   = 32
+	maxNameBytes = 500
+)
+
+// file is a parsed file. Its descriptor has the names of types as they were written.
+type file struct {
+	*pb.FileDescriptorProto
+	text     string
+	ofGoogle bool          // it is built in, and has no text
+	source   parser.Result // nil if the descriptor was not parsed from text
+	flaw     error
+	messages []*symbol
+}
+
+func (s *Schema) addFile(path, text string) (*file, error) {
+	if encoded, err := base64.StdEncoding.DecodeString(text); err == nil {
+		if printed, ok := s.printDescriptor(path, encoded); ok {
+			text = printed
+		}
+	}
+	if err := checkLimits(text, &s.tokens); err != nil {
+		return nil, err
+	}
+	f, err := parseText(path, text)
+	if err != nil {
+		return nil, err
+	}
+	return f, s.declareFile(f)
+}
+
+// printDescriptor returns the text of an encoded FileDescriptorProto.
+func (s *Schema) printDescriptor(path string, encoded []byte) (string, bool) {
+	p := printer{file: &file{FileDescriptorProto: &pb.FileDescriptorProto{}}}
+	decoder := proto.UnmarshalOptions{RecursionLimit: 2 * maxNesting, Resolver: new(protoregistry.Types)}
+	if decoder.Unmarshal(encoded, p.FileDescriptorProto) != nil {
+		return "", false
+	}
+	text := p.print()
+	if !p.hasUnknownOptions {
+		return text, true
+	}
+	// Custom options can be decoded only with their definitions, which this file or its imports have.
+	if checkLimits(text, &s.tokens) != nil || s.addBuiltIns(p.file) != nil {
+		return text, true
+	}
+	p.Name, p.text = &path, text
+	if c, err := s.compile(p.file); err == nil {
+		s.tokens += c.tokens
+		if decoder.Resolver = c.types; decoder.Unmarshal(encoded, p.FileDescriptorProto) == nil {
+			text = p.print()
+		}
+	}
+	return text, true
+}
+
+// checkLimits scans text without parsing it, and adds the number of its tokens to tokens.
+func checkLimits(text string, tokens *int) error {
+	depth, dots := 0, 0
+	for text != "" {
+		length := 1
+		switch c := text[0]; {
+		case c <= ' ':
+			*tokens--
+		case strings.HasPrefix(text, "//"):
+			_, rest, _ := strings.Cut(text, "\n")
+			length = len(text) - len(rest)
+		case strings.HasPrefix(text, "/*"):
+			_, rest, _ := strings.Cut(text[2:], "*/")
+			length = len(text) - len(rest)
+		case c == '"' || c == '\'':
+			for ; length < len(text) && text[length] != c && text[length] != '\n'; length++ {
+				if text[length] == '\\' {
+					length++
+				}
+			}
+			length = min(length+1, len(text))
+		case c == '{' || c == '[' || c == '<':
+			depth, dots = depth+1, 0
+		case c == '}' || c == ']' || c == '>':
+			depth = max(0, depth-1)
+		case c == '.':
+			dots++
+		case c == ';' || c == ',' || c == ':':
+			dots = 0
+		default:
+			for isWordByte(c) && length < len(text) && isWordByte(text[length]) {
+				length++
+			}
+			if length > maxNameBytes {
+				return errLongName(text)
+			}
+		}
+		if *tokens++; *tokens > maxTokens {
+			return fmt.Errorf("the schema and its references have more than %d tokens", maxTokens)
+		}
+		if depth > maxNesting || dots > 2*maxNesting {
+			return fmt.Errorf("the schema is nested deeper than %d levels", maxNesting)
+		}
+		text = text[length:]
+	}
+	return nil
+}
+
+func errLongName(name string) error {
+	return fmt.Errorf("the name %.40s… has more than %d bytes", name, maxNameBytes)
+}
+
+func isWordByte(c byte) bool {
+	return c == '_' || '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
+}
+
+// Parts of the parser's messages. Confluent accepts the tolerated files, and prints map_entry itself.
+// The fatal ones leave the descriptor incomplete. Each other message is a flaw.
+var (
+	tolerated = []string{"map_entry option", "first value of enum", "already imported", "allow_alias", "at least one", "is using", "overlap", "not allowed in proto3"}
+	fatal     = []string{"syntax value", "edition", "tag number", "nesting", "range", "package"}
+)
+
+func parseText(path, text string) (*file, error) {
+	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+	if err != nil {
+		return nil, withLine(err)
+	}
+	f := &file{text: text}
+	classify := func(problem reporter.ErrorWithPos) error {
+		mentions := func(part string) bool { return strings.Contains(problem.Unwrap().Error(), part) }
+		if slices.ContainsFunc(tolerated, mentions) {
+			return nil
+		}
+		if f.flaw = cmp.Or(f.flaw, withLine(problem)); slices.ContainsFunc(fatal, mentions) {
+			return problem
+		}
+		return nil
+	}
+	f.source, err = parser.ResultFromAST(tree, true, reporter.NewHandler(reporter.NewReporter(classify, nil)))
+	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) {
+		return nil, withLine(err)
+	}
+	f.FileDescriptorProto = f.source.FileDescriptorProto()
+	f.putImpliedLast(f.MessageType)
+	return f, nil
+}
+
+func withLine(err error) error {
+	if problem, ok := errors.AsType[reporter.ErrorWithPos](err); ok {
+		return fmt.Errorf("line %d, column %d: %w", problem.Start().Line, problem.Start().Col, problem.Unwrap())
+	}
+	return err
+}
+
+// isImplied reports whether the parser made m for a map field or a group.
+func (f *file) isImplied(m *pb.DescriptorProto) bool {
+	if f.source == nil {
+		return false
+	}
+	_, written := f.source.MessageNode(m).(*ast.MessageNode)
+	return !written
+}
+
+// putImpliedLast orders messages for the indexes in records, which count only the messages in the text.
+func (f *file) putImpliedLast(messages []*pb.DescriptorProto) {
+	var written, implied []*pb.DescriptorProto
+	for _, m := range messages {
+		if f.putImpliedLast(m.NestedType); f.isImplied(m) {
+			implied = append(implied, m)
+		} else {
+			written = append(written, m)
+		}
+	}
+	copy(messages, append(written, implied...))
+}
+
+func (f *file) isProto2() bool { return f.GetSyntax() == "" || f.GetSyntax() == "proto2" }
+
+func inOneof(field *pb.FieldDescriptorProto) bool {
+	return field.OneofIndex != nil && !field.GetProto3Optional()
+}
+
+// label returns the word before a field's type, or "".
+func (f *file) label(field *pb.FieldDescriptorProto) string {
+	switch {
+	case field.GetLabel() == pb.FieldDescriptorProto_LABEL_REPEATED:
+		return "repeated"
+	case field.GetLabel() == pb.FieldDescriptorProto_LABEL_REQUIRED:
+		return "required"
+	case field.GetProto3Optional() || f.isProto2() && !inOneof(field):
+		return "optional"
+	}
+	return ""
+}
+
+func typeName(field *pb.FieldDescriptorProto) string {
+	if field.GetTypeName() != "" {
+		return field.GetTypeName()
+	}
+	return strings.ToLower(strings.TrimPrefix(field.GetType().String(), "TYPE_"))
+}
