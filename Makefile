@@ -88,7 +88,7 @@ race-packages:
 	$(RACE) $(if $(ALL),$$($(GO) list ./... | grep -v /tests/sim),$(CONCURRENT))
 
 docs: ## write docs/reference/{configuration,metrics,commands}.md, and add what is new to the lists in tests/process/promises/testdata
-	$(GO) test -vet=off -p 1 ./protocol/configs ./cmd/gregor ./cmd/gregor/scripts ./tests/process/promises -run '^TestPromised' -rewrite
+	$(GO) test -vet=off -p 1 ./protocol/configs ./broker/registry/rest ./cmd/gregor ./cmd/gregor/scripts ./tests/process/promises -run '^TestPromised' -rewrite
 
 templates: ## format the console's *.templ files, and write their *_templ.go files
 	$(GO) run $(TEMPL) fmt -log-level warn cmd/gregor/console

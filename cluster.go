@@ -48,6 +48,10 @@ type ClusterOptions struct {
 	// TLS encrypts all listeners with generated certificates; see [Cluster.TLSConfig] and [Cluster.CAFile].
 	TLS bool
 
+	// SchemaRegistry makes every broker serve the API of Confluent's schema registry, with the cluster's Users, ACLs and TLS.
+	// See [Cluster.SchemaRegistryURL].
+	SchemaRegistry bool
+
 	// LogDirs is the number of log directories of each broker; 0 means 1. The metadata log has a directory of its own.
 	LogDirs int
 
@@ -113,7 +117,7 @@ type Cluster struct{ c *cluster.Cluster }
 // The context limits only the start; without a deadline the limit is a minute.
 // After an error nothing of the cluster is left.
 func StartCluster(ctx context.Context, o ClusterOptions) (*Cluster, error) {
-	inner := cluster.Options{Nodes: o.Nodes, Controllers: o.Controllers, Properties: o.Properties, NodeProperties: o.NodeProperties, TLS: o.TLS,
+	inner := cluster.Options{Nodes: o.Nodes, Controllers: o.Controllers, Properties: o.Properties, NodeProperties: o.NodeProperties, TLS: o.TLS, SchemaRegistry: o.SchemaRegistry,
 		LogDirs: o.LogDirs, InMemory: o.InMemory, InMemoryNetwork: o.InMemoryNetwork, Dir: o.Dir, Listen: o.Listen, Log: inprocess.SlogOutput(o.Logger), Version: inprocess.Version()}
 	for _, t := range o.Topics {
 		inner.Topics = append(inner.Topics, cluster.Topic(t))
@@ -155,6 +159,10 @@ func (c *Cluster) Addr(id int) string { return c.c.Addresses(id).Client }
 // ControllerAddr returns the address of a controller listener, or "" if the node is no controller. With users or an
 // authorizer, only nodes can log in there.
 func (c *Cluster) ControllerAddr(id int) string { return c.c.Addresses(id).Controller }
+
+// SchemaRegistryURL returns the address of a broker's schema registry, such as http://127.0.0.1:40123, or "" if it has none.
+// With the option SchemaRegistry, a broker keeps this address while it is down.
+func (c *Cluster) SchemaRegistryURL(id int) string { return c.c.Addresses(id).Registry }
 
 // HTTPAddr returns the address of a node's /metrics and /readyz. It is "" while the node does not serve, and unless the
 // property gregor.http.listener is set, for example to "127.0.0.1:0".

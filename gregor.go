@@ -77,6 +77,10 @@ func (n *Node) Addr() string { return n.n.Addr() }
 // HTTPAddr returns the address of /metrics and /readyz, or "" if the property gregor.http.listener is not set.
 func (n *Node) HTTPAddr() string { return n.n.HTTPAddr() }
 
+// SchemaRegistryURL returns the address of the schema registry, such as http://localhost:8081, or "" if the property
+// gregor.registry.listener is not set. With localhost:0 in that property, the registry gets a free port.
+func (n *Node) SchemaRegistryURL() string { return n.n.RegistryURL() }
+
 // Reload reads the certificates again and rotates the audit log, as SIGHUP does for the binary.
 func (n *Node) Reload() { n.n.Reload() }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/lifecycle"
 	"github.com/gregorbroker/gregor/broker/liveconfig"
 	"github.com/gregorbroker/gregor/broker/quota"
+	"github.com/gregorbroker/gregor/broker/registry"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/telemetry"
 	"github.com/gregorbroker/gregor/broker/tier"
@@ -93,6 +94,7 @@ type Broker struct {
 	replicas      *replica.Manager
 	tier          *tier.Manager // nil without tiered storage
 	storage       *remote.Storage
+	schemas       *registry.Store
 	lifecycle     *lifecycle.Manager
 	groups        *coord.Groups
 	txns          *coord.Transactions
@@ -119,6 +121,7 @@ func New(o Options) (*Broker, error) {
 	if err := b.openRemoteStorage(); err != nil {
 		return nil, err
 	}
+	b.schemas = registry.New(registry.Options{Image: b.Image, Config: b.config.Now, Dial: b.dialCoordinator("registry"), Controller: o.Links.Topics, Now: o.Now, Logger: o.Logger})
 	b.lifecycle = b.newLifecycle()
 	topics := b.newTopicCreator(nil)
 	producerIDs := forward.NewProducerIDs(o.Links.Reports, int32(o.ID), b.epoch, ms(v.Int(prop.RequestTimeoutMs)), o.Logger)
@@ -175,7 +178,7 @@ func (b *Broker) newHandler(topics *forward.TopicCreator, producerIDs *forward.P
 	}
 	return api.New(api.Parts{
 		Node: o.ID, Logger: o.Logger, UnstableVersions: v.Bool(prop.UnstableAPIVersionsEnable),
-		Replicas: b.replicas, Tier: b.tier,
+		Replicas: b.replicas, Tier: b.tier, Schemas: b.schemas,
 		Sessions: sessions,
 		Fetch: api.FetchConfig{MaxBytes: v.Int(prop.FetchMaxBytes), Rack: v.String(prop.BrokerRack),
 			RackAware: v.String(prop.ReplicaSelectorClass) == configs.RackAwareSelector},
@@ -224,6 +227,9 @@ func (b *Broker) Config() *liveconfig.Config { return b.config }
 
 // Handler returns the handler for broker listeners.
 func (b *Broker) Handler() conn.Handler { return b.handler }
+
+// Schemas returns the broker's copy of the schema registry.
+func (b *Broker) Schemas() *registry.Store { return b.schemas }
 
 // Quotas returns the limits of clients, which the listeners enforce.
 func (b *Broker) Quotas() *quota.Service { return b.quotas }

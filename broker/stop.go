@@ -63,6 +63,7 @@ func (b *Broker) UnlessHung(part func()) { b.replicas.Disks().StopUnlessHung(par
 func (b *Broker) StopServices() {
 	b.stopServices.Do(func() {
 		b.clientMetrics.Close()
+		b.schemas.Close()
 		b.stopRemoteStorage()
 		b.UnlessHung(func() {
 			b.claims.Close()

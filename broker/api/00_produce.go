@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/quota"
+	"github.com/gregorbroker/gregor/broker/registry"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -44,10 +45,14 @@ type produce struct {
 	access       *Authorizer
 	quotas       *quota.Service
 	deferred     *deferredAppends
+
+	schemas       *registry.Store
+	schemaWriters writerQueue
 }
 
 func newProduce(p Parts) Handle {
-	h := &produce{replicas: p.Replicas, leaders: leaderHints{p.Replicas}, transactions: p.Transactions, access: p.Authorizer, quotas: p.Quotas, deferred: p.deferred}
+	h := &produce{replicas: p.Replicas, leaders: leaderHints{p.Replicas}, transactions: p.Transactions, access: p.Authorizer, quotas: p.Quotas, deferred: p.deferred,
+		schemas: p.Schemas}
 	return Typed(h.handle)
 }
 
@@ -186,17 +191,25 @@ func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.Produc
 		p.appendRestored(n, t, batches, out)
 		return
 	}
+	if records, ok := conn.TagValue(&in.UnknownTags, extensions.SchemasBatchTag); ok {
+		p.appendSchemas(n, t, records, out)
+		return
+	}
+	var seen *partlog.Inspection
 	part, v, err := p.check(t, in)
+	if err == nil {
+		if !p.leadershipFailed && part.CheckLeader(ids.NoEpoch) != nil {
+			p.c.Conn.Yield()
+			p.leadershipFailed = part.AwaitLeadership()
+		}
+		seen, err = p.validateSchemas(part, v)
+	}
 	if err != nil {
 		p.recordRefusal(ids.TopicPartition{Topic: t.Topic, Partition: in.Partition}, t.TopicID, in.Records, err)
 		p.finishPartition(n, out, replica.AppendResult{Err: err, AppendInfo: partlog.AppendInfo{LogStartOffset: p.logStart(part, err)}})
 		return
 	}
-	if !p.leadershipFailed && part.CheckLeader(ids.NoEpoch) != nil {
-		p.c.Conn.Yield()
-		p.leadershipFailed = part.AwaitLeadership()
-	}
-	b := unconfirmed{n: n, part: part, batch: v, out: out}
+	b := unconfirmed{n: n, part: part, batch: v, out: out, seen: seen}
 	if v.IsTransactional() {
 		b.check = p.h.replicas.NewTransactionCheck(v.ProducerID(), v.ProducerEpoch(), v.BaseSequence(), p.req.Version >= implicitAdd)
 	}
@@ -205,7 +218,7 @@ func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.Produc
 
 func (p *produceCall) appendBatch(b unconfirmed) {
 	n, part, out := b.n, b.part, b.out
-	o := replica.AppendOptions{Acks: p.req.Acks, Origin: partlog.Client, Epoch: ids.NoEpoch, Wakes: &p.wakes, Transaction: b.check}
+	o := replica.AppendOptions{Acks: p.req.Acks, Origin: partlog.Client, Epoch: ids.NoEpoch, Wakes: &p.wakes, Transaction: b.check, Inspection: b.seen}
 	stamp := b.batch.MaxTimestamp()
 	part.Append(b.batch, o, func(r replica.AppendResult) {
 		if errors.Is(r.Err, replica.ErrUnconfirmed) && b.asked < maxConfirmations {

@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/fetchsession"
 	"github.com/gregorbroker/gregor/broker/forward"
 	"github.com/gregorbroker/gregor/broker/liveconfig"
+	"github.com/gregorbroker/gregor/broker/registry"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/telemetry"
 	"github.com/gregorbroker/gregor/controller/image"
@@ -29,7 +30,7 @@ func unusedParts(t testing.TB) Parts {
 		Node: testNode, Replicas: &replica.Manager{}, Sessions: &fetchsession.Cache{}, ProducerIDs: struct{ ProducerIDs }{},
 		Cluster: &Cluster{Image: image.Empty}, Config: liveconfig.New(liveconfig.Options{Node: testNode, Static: static}),
 		CheckConfig: func(*configs.Values) error { return nil }, Forward: &forward.Client{},
-		Topics: &forward.TopicCreator{}, InternalTopics: &forward.InternalTopics{},
+		Topics: &forward.TopicCreator{}, InternalTopics: &forward.InternalTopics{}, Schemas: &registry.Store{},
 		Loggers: &loglevels.Levels{}, Groups: struct{ Groups }{}, Transactions: struct{ Transactions }{},
 		Telemetry: telemetry.New(1<<20, func() int64 { return 0 }, nil), ShareStates: struct{ ShareStates }{}, ShareGroups: &sharegroup.Service{},
 		Claims: func(_ claims.Request, done func(claims.Reply)) { done(claims.Reply{}) },

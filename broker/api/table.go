@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/forward"
 	"github.com/gregorbroker/gregor/broker/liveconfig"
 	"github.com/gregorbroker/gregor/broker/quota"
+	"github.com/gregorbroker/gregor/broker/registry"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/telemetry"
 	"github.com/gregorbroker/gregor/broker/tier"
@@ -30,7 +31,8 @@ type Parts struct {
 	Logger           *zap.Logger // nil: silent
 	UnstableVersions bool        // unstable.api.versions.enable
 	Replicas         *replica.Manager
-	Tier             *tier.Manager // nil without tiered storage
+	Tier             *tier.Manager   // nil without tiered storage
+	Schemas          *registry.Store // validates the schemas of records
 	Sessions         *fetchsession.Cache
 	Fetch            FetchConfig
 	ProducerIDs      ProducerIDs
@@ -63,6 +65,7 @@ func (p Parts) missing() (names []string) {
 		value any
 	}{
 		{"Replicas", p.Replicas},
+		{"Schemas", p.Schemas},
 		{"Sessions", p.Sessions},
 		{"ProducerIDs", p.ProducerIDs},
 		{"Cluster", p.Cluster},

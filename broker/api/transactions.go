@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -42,6 +43,7 @@ type unconfirmed struct {
 	batch batch.View
 	out   *kmsg.ProduceResponseTopicPartition
 	check *replica.TransactionCheck // nil: nothing to check
+	seen  *partlog.Inspection       // nil unless the topic validates schemas
 	asked int                       // how often the coordinator has confirmed the transaction
 }
 

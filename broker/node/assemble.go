@@ -38,11 +38,14 @@ func (n *Node) assemble() error {
 		return err
 	}
 	n.onAnyEnd(n.ports.release)
+	if err := n.reserveRegistry(); err != nil {
+		return err
+	}
 	serveHTTP := n.newHTTPServer()
 	if err := n.openFolders(); err != nil {
 		return err
 	}
-	for _, w := range slices.Concat(n.o.Warnings, certs.warnings()) {
+	for _, w := range slices.Concat(n.o.Warnings, certs.warnings(), n.cfg.RegistryWarnings()) {
 		n.log.Warn(w)
 	}
 	if err := n.cfg.OpenListeners(); err != nil {

@@ -29,10 +29,11 @@ const (
 // certificates replaces the certificates of the listeners while the node runs.
 type certificates struct {
 	log           *zap.Logger
-	nodeListeners []string           // see tlsconfig.Options
-	httpPort      func() *tls.Config // nil if the HTTP port has no TLS
-	wake          chan struct{}      // has an element if the files must be read again
-	reloading     bubble.Mutex       // held while files are read; only reload() waits for it
+	nodeListeners []string            // see tlsconfig.Options
+	httpPort      func() *tls.Config  // nil if the HTTP port has no TLS
+	registry      *tlsconfig.Listener // nil unless the schema registry has its own stores
+	wake          chan struct{}       // has an element if the files must be read again
+	reloading     bubble.Mutex        // held while files are read; only reload() waits for it
 
 	mu        sync.Mutex // guards the fields below
 	listeners []*tlsconfig.Listener

@@ -60,6 +60,13 @@ func loadCertificates(cfg *config.Node, fsys vfs.FS, log *zap.Logger) (*certific
 		}
 		certs.httpPort = l.Server
 	}
+	if cfg.Registry.OwnStores {
+		l, _, err := certs.load(tlsconfig.Options{Name: config.RegistryListener, SASL: true, NodeListeners: certs.nodeListeners})
+		if err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", prop.GregorRegistryListener, err)
+		}
+		certs.registry = l
+	}
 	return certs, out, nil
 }
 

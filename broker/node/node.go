@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -85,6 +86,7 @@ type Node struct {
 	// The parts are set once, before the first goroutine that uses them starts.
 	ports        *ports
 	httpAddr     string
+	registryPort net.Listener // nil without a schema registry
 	folders      *folders
 	certificates *certificates
 	logins       *listenerLogins
@@ -148,6 +150,7 @@ func (n *Node) start(ctx context.Context) error {
 		}
 		n.background(n.watchBroker)
 		n.onEnd(n.handOver)
+		n.serveRegistry()
 	}
 	if n.audit != nil {
 		n.background(n.audit.Send)

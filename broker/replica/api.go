@@ -50,6 +50,10 @@ type AppendOptions struct {
 	Transaction *TransactionCheck
 	// Fence is set for the markers of gregor's coordinators.
 	Fence *MarkerFence
+	// At is the offset that the batch must get, or nil. If the log ends elsewhere, the error is partlog.ErrOffsetOutOfRange.
+	At *ids.Offset
+	// Inspection is the result of Partition.Inspect for the batch, or nil.
+	Inspection *partlog.Inspection
 	// If the field Wakes is not nil, the append does not wake the waiting fetches. It adds the partition
 	// to this list, and the caller calls Wakes.Run after it has answered the producer.
 	Wakes *Wakes

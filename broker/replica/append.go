@@ -86,8 +86,11 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 	if err == nil && o.Fence != nil {
 		err = p.checkMarkerLocked(o.Fence)
 	}
+	if err == nil && o.At != nil && *o.At != log.EndOffset() {
+		err = partlog.ErrOffsetOutOfRange
+	}
 	if err == nil {
-		result.AppendInfo, err = log.AppendAsLeader(batches, p.core.role.epoch, o.Origin, p.m.opts.Clock()) // not x.now, which ignores changes of the system time
+		result.AppendInfo, err = log.AppendInspected(batches, p.core.role.epoch, o.Origin, p.m.opts.Clock(), o.Inspection) // not x.now, which ignores changes of the system time
 		if result.MayBeRetry {
 			err = p.findRetriedLocked(log, batches, &result.AppendInfo, err)
 		}

@@ -14,8 +14,9 @@ import (
 // immutable.
 type TopicConfig struct {
 	Log     *partlog.Config
-	MinISR  int  // min.insync.replicas
-	Unclean bool // unclean.leader.election.enable
+	MinISR  int          // min.insync.replicas
+	Unclean bool         // unclean.leader.election.enable
+	Schemas *SchemaRules // nil without validation
 	// LeaderThrottled and FollowerThrottled are {leader,follower}.replication.throttled.replicas.
 	LeaderThrottled, FollowerThrottled throttledReplicas
 }
@@ -71,7 +72,7 @@ func typedConfig(v *configs.Values) *TopicConfig {
 		c.SegmentBytes = v.Int(prop.InternalSegmentBytes)
 	}
 	c.Recompress, c.Codec, c.CompressionLevel = compression(v)
-	return &TopicConfig{Log: c, MinISR: int(v.Int(prop.MinInsyncReplicas)), Unclean: v.Bool(prop.UncleanLeaderElectionEnable),
+	return &TopicConfig{Log: c, MinISR: int(v.Int(prop.MinInsyncReplicas)), Unclean: v.Bool(prop.UncleanLeaderElectionEnable), Schemas: schemaRules(v),
 		LeaderThrottled: v.List(prop.LeaderReplicationThrottledReplicas), FollowerThrottled: v.List(prop.FollowerReplicationThrottledReplicas)}
 }
 

@@ -24,6 +24,8 @@ type effect struct {
 
 const usedByTier = "the package tier copies and deletes remote segments"
 
+const usedByRegistry = "the package registry validates the records"
+
 var effects = map[string]effect{
 	"cleanup.policy": {value: "compact,delete", show: func(c *partlog.Config) any { return [2]bool{c.Compact, c.Delete} }, want: [2]bool{true, true}},
 	"compression.type": {value: "zstd", show: func(c *partlog.Config) any { return [3]any{c.Recompress, c.Codec, c.CompressionLevel} },
@@ -56,6 +58,12 @@ var effects = map[string]effect{
 	"unclean.leader.election.enable":      {elsewhere: true, why: "the controller elects and obeys it"},
 	"errors.deadletterqueue.group.enable": {elsewhere: true, why: "share groups obey it"},
 	"gregor.deletion.protection":          {elsewhere: true, why: "the controller refuses the deletion"},
+
+	"confluent.key.schema.validation":       {elsewhere: true, why: usedByRegistry},
+	"confluent.key.subject.name.strategy":   {elsewhere: true, why: usedByRegistry},
+	"confluent.value.schema.validation":     {elsewhere: true, why: usedByRegistry},
+	"confluent.value.subject.name.strategy": {elsewhere: true, why: usedByRegistry},
+	"gregor.schema.payload.validation":      {elsewhere: true, why: usedByRegistry},
 
 	"remote.copy.lag.bytes":        {elsewhere: true, why: usedByTier},
 	"remote.copy.lag.ms":           {elsewhere: true, why: usedByTier},

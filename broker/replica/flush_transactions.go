@@ -29,7 +29,7 @@ func (d *topicDefaults) configOf(name string, all *image.Configs) *TopicConfig {
 	}
 	flushes, claims := d.shared.Log.FlushTransactions, false
 	all.EachOf(image.TopicResource, func(topic string, own map[string]string) {
-		flushes = flushes || setsFlush(own) && topic != ids.RemoteMetadataTopic && d.config(own).Log.FlushTransactions
+		flushes = flushes || setsFlush(own) && topic != ids.RemoteMetadataTopic && topic != ids.SchemasTopic && d.config(own).Log.FlushTransactions
 	})
 	all.EachOf(image.GroupResource, func(_ string, own map[string]string) { claims = claims || AllowsClaims(own) })
 	if !flushes || name == ids.ShareStateTopic && !claims {

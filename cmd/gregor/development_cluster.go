@@ -60,6 +60,7 @@ func runDevCluster(ctx context.Context, o devOptions) error {
 	if err != nil {
 		return err
 	}
+	addDevRegistry(o, &options)
 	options.Log = inprocess.Output{Core: core, Level: level}
 	log := zap.New(core, zap.IncreaseLevel(level))
 	web, err := newDevConsole(o, options.Properties, devClusterListener(options.Properties), log)
@@ -123,6 +124,9 @@ func printAddresses(w io.Writer, c *devcluster.Cluster, data, consoleURL string)
 			fmt.Fprintf(&table, "  http://%s/metrics", a.HTTP)
 		}
 		table.WriteByte('\n')
+	}
+	if url := c.Addresses(1).Registry; url != "" {
+		fmt.Fprintf(&table, "The schema registry is at %s\n", url)
 	}
 	if consoleURL != "" {
 		fmt.Fprintf(&table, "The console is at %s\n", consoleURL)

@@ -91,7 +91,7 @@ func runDev(ctx context.Context, o devOptions) error {
 	if err != nil {
 		return err
 	}
-	cfg, err := config.Load(props)
+	cfg, err := loadWithRegistry(o, props)
 	if err == nil {
 		err = checkNode(cfg, log.Logger)
 	}

@@ -129,6 +129,9 @@ func serve(ctx context.Context, cfg *config.Node, warnings []string, log node.Lo
 		return err
 	}
 	web.startBeside(cfg.Advertised)
+	if web.development && cfg.Registry.Address != "" {
+		fmt.Fprintf(os.Stderr, "  The schema registry is at %s\n\n", n.RegistryURL())
+	}
 	go reloadOnHangup(ctx, hangup, n.Reload, web.reload)
 	var failed error
 	select {

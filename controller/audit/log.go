@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -142,6 +143,15 @@ func (a *Log) Unsent() int64 {
 func (a *Log) Change(c *authz.Client, h *frame.Header, changes []Change, granted []authz.Grant) error {
 	e := NewEntry(Changed, c, h)
 	e.Changes, e.Allowed = changes, Permissions(granted)
+	return a.Add(c.Host, e)
+}
+
+// Add writes an entry with the event Changed, Failed or Denied about the client at an address. After an error a change must be refused.
+func (a *Log) Add(from netip.Addr, e Entry) error {
+	if e.Event == Denied {
+		a.appendLimited(from, e)
+		return nil
+	}
 	err := a.append(e, true)
 	if a.refuse {
 		return err

@@ -298,6 +298,9 @@ func (e *Env) checkSetting(res image.Resource, s setting, current map[string]str
 	if err := e.deleted().checkProtectionSetting(res.Type, s.name, s.value); err != nil {
 		return err
 	}
+	if err := checkSchemasSetting(e, res, s); err != nil {
+		return err
+	}
 	if err := checkRuleSetting(e, res, s); err != nil {
 		return err
 	}

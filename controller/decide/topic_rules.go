@@ -38,7 +38,7 @@ func rulesOf(e *Env) *topicRules {
 }
 
 func (r *topicRules) applyTo(topic string) bool {
-	internal := image.IsInternalTopic(topic) || topic == ids.RemoteMetadataTopic || topic == r.values.String(prop.GregorAuditLogTopic)
+	internal := image.IsInternalTopic(topic) || topic == ids.RemoteMetadataTopic || topic == ids.SchemasTopic || topic == r.values.String(prop.GregorAuditLogTopic)
 	return !internal && (r.exempt == nil || !r.exempt.MatchString(topic))
 }
 

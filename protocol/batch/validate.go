@@ -56,6 +56,39 @@ func (it *Iterator) validate() (Info, error) {
 	return sum.info, it.err
 }
 
+// Visitor gets the record with an index. It must not keep the slices.
+type Visitor func(index int32, key, value []byte, headers []Header)
+
+// Visit is like View.Validate for a new iterator, and also calls visit for each record.
+func (it *Iterator) Visit(visit Visitor) (Info, error) {
+	sum := newSummary(it.view)
+	sum.info.Size = len(it.w.buf)
+	var r Record
+	for it.next < sum.count {
+		i := it.next
+		b, ok := it.w.tryFast()
+		if ok {
+			it.next++
+			visit(i, it.w.field(b.keyAt, b.keyLen), it.w.field(it.w.at-1-int(b.valueLen), b.valueLen), nil) // one byte follows the value
+		} else if it.Next(&r) {
+			b = brief{timestampDelta: r.TimestampDelta, offsetDelta: r.OffsetDelta, nullKey: r.Key == nil}
+			visit(i, r.Key, r.Value, r.Headers)
+		} else {
+			return sum.info, it.err
+		}
+		sum.add(&b, i)
+	}
+	_, _ = it.read(&r) // verifies that nothing follows the last record
+	return sum.info, it.err
+}
+
+func (w *walker) field(at int, length int16) []byte {
+	if length < 0 {
+		return nil
+	}
+	return w.buf[at : at+int(length)]
+}
+
 // nextSlow reads a record of any form. It is used for records that the faster method walker.tryFast
 // does not accept.
 func (it *Iterator) nextSlow() (b brief, ok bool) {
@@ -67,7 +100,7 @@ func (it *Iterator) nextSlow() (b brief, ok bool) {
 	for ; h.count > 0 && it.w.err == nil; h.count-- {
 		it.w.header()
 	}
-	return brief{r.TimestampDelta, r.OffsetDelta, r.Key == nil}, it.finish(h.end)
+	return brief{timestampDelta: r.TimestampDelta, offsetDelta: r.OffsetDelta, nullKey: r.Key == nil}, it.finish(h.end)
 }
 
 // summary collects the Info of a batch.

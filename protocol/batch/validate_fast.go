@@ -5,6 +5,9 @@ type brief struct {
 	timestampDelta int64
 	offsetDelta    int32
 	nullKey        bool
+	// Only tryFast sets these fields. keyAt is a position in the walker's buffer, and a negative length means null.
+	keyLen, valueLen int16
+	keyAt            int
 }
 
 // tryFast reads a record that has no headers and only varints of one or two bytes, which is the common
@@ -28,6 +31,7 @@ func (w *walker) tryFast() (r brief, ok bool) {
 	if i < 0 {
 		return r, false
 	}
+	keyAt := at + i
 	value, i := shortVarint(rec, i+max(key, 0))
 	if i < 0 {
 		return r, false
@@ -36,7 +40,7 @@ func (w *walker) tryFast() (r brief, ok bool) {
 		return r, false
 	}
 	w.at = at + size
-	return brief{int64(timestamp), int32(offset), key < 0}, true
+	return brief{int64(timestamp), int32(offset), key < 0, int16(key), int16(value), keyAt}, true
 }
 
 // shortVarint decodes the zigzag varint at the beginning of b[at:]. It returns the value and the

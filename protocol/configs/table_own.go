@@ -87,10 +87,31 @@ var ownKeys = []row{
 		"If true, the console refuses all changes."},
 	{"gregor.console.hide.records", Boolean, "false", nil, Low, ReadOnly, acts | internal,
 		"If true, the console shows no keys, values or headers of records."},
+	{"gregor.registry.listener", String, null, webListener{}, Medium, ReadOnly, acts | internal,
+		"Address of this broker's schema registry, as host:port or https://host:port; there is no registry if it is unset. A node that is only a controller ignores it."},
+	{"gregor.registry.broker.listener.name", String, null, nil, Low, ReadOnly, acts | internal,
+		"Listener whose users, tokens and certificates the schema registry accepts; if it is unset, one that identifies its clients if the broker has one."},
 }
 
 // ownTopicKeys are the settings of topics that Apache Kafka does not have.
 var ownTopicKeys = []row{
 	{"gregor.deletion.protection", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
 		"If true, no client can delete the topic."},
+	{"confluent.key.schema.validation", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
+		"If true, the leader refuses a batch unless each key is null or has the id of a schema in its subject."},
+	{"confluent.key.subject.name.strategy", String, TopicNameStrategy, oneOf(TopicNameStrategy, RecordNameStrategy, TopicRecordNameStrategy), Medium, ClusterWide, acts | internal,
+		"Subject that confluent.key.schema.validation requires: TOPIC-key, the name of the record type, or TOPIC-NAME."},
+	{"confluent.value.schema.validation", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
+		"If true, the leader refuses a batch unless each value is null or has the id of a schema in its subject."},
+	{"confluent.value.subject.name.strategy", String, TopicNameStrategy, oneOf(TopicNameStrategy, RecordNameStrategy, TopicRecordNameStrategy), Medium, ClusterWide, acts | internal,
+		"Subject that confluent.value.schema.validation requires: TOPIC-value, the name of the record type, or TOPIC-NAME."},
+	{"gregor.schema.payload.validation", Boolean, "false", nil, Medium, ClusterWide, acts | internal,
+		"If true, the keys and values whose schema ids are validated must also match their schemas."},
 }
+
+// The values of confluent.key.subject.name.strategy and confluent.value.subject.name.strategy.
+const (
+	TopicNameStrategy       = "io.confluent.kafka.serializers.subject.TopicNameStrategy"
+	RecordNameStrategy      = "io.confluent.kafka.serializers.subject.RecordNameStrategy"
+	TopicRecordNameStrategy = "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy"
+)

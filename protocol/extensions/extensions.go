@@ -60,6 +60,9 @@ const (
 	// CredentialTag in DescribeUserScramCredentials asks for the stored key, the server key and the salt of each credential. An upsertion of
 	// AlterUserScramCredentials has the same bytes, and negated iterations, so Apache Kafka refuses it.
 	CredentialTag = 1_000_026
+	// SchemasBatchTag of the partition _schemas-0 in Produce has a batch that the leader appends only at the batch's own base offset
+	// and leader epoch. The partition has no other records, so Apache Kafka refuses it.
+	SchemasBatchTag = 1_000_081
 
 	// StraysTag in DescribeLogDirs asks for logdir.Strays as JSON in each directory.
 	StraysTag = 1_000_030

@@ -8,4 +8,6 @@ const (
 	ShareStateTopic   = "__share_group_state" // which records each share group has finished
 	// RemoteMetadataTopic says which segments are in remote storage. Clients see it as an ordinary topic.
 	RemoteMetadataTopic = "__remote_log_metadata"
+	// SchemasTopic has the state of the schema registry in its first partition. Clients see it as an ordinary topic.
+	SchemasTopic = "_schemas"
 )

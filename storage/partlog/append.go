@@ -23,6 +23,11 @@ import (
 //
 // No append flushes. A caller that acknowledges records must ask FlushDue first.
 func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origin, now int64) (AppendInfo, error) {
+	return l.AppendInspected(batches, epoch, origin, now, nil)
+}
+
+// AppendInspected is AppendAsLeader with the result of Inspect for the same batch, or with nil.
+func (l *Log) AppendInspected(batches []byte, epoch ids.LeaderEpoch, origin Origin, now int64, seen *Inspection) (AppendInfo, error) {
 	info := AppendInfo{FirstOffset: ids.NoOffset, LastOffset: ids.NoOffset, MaxTimestamp: batch.NoTimestamp, LogAppendTime: batch.NoTimestamp}
 	cfg := l.config.Load()
 	if origin == Raft {
@@ -31,7 +36,7 @@ func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 	if origin == Backup {
 		return l.appendRestored(batches, epoch, info, cfg)
 	}
-	vd := validator{env: l.env, cfg: cfg, origin: origin, now: now}
+	vd := validator{env: l.env, cfg: cfg, origin: origin, now: now, seen: seen}
 	v, err := vd.check(batches)
 	if err != nil {
 		if origin == Client && l.storedBeforeRefusal(batches, err, &info) {

@@ -34,6 +34,7 @@ type validator struct {
 	cfg     *Config
 	origin  Origin
 	now     int64
+	seen    *Inspection // may be nil
 	errs    []RecordError
 	anyTime bool // the field errs has an error about a timestamp
 	hasSlot bool // see takeSlot
@@ -96,6 +97,10 @@ func (vd *validator) check(buf []byte) (batch.View, error) {
 		}
 		return v, nil
 	}
+	if vd.seen != nil && vd.seen.Refusal != nil {
+		vd.errs = vd.seen.Records
+		return nil, vd.seen.Refusal
+	}
 	return vd.records(v)
 }
 
@@ -149,6 +154,9 @@ func (vd *validator) records(v batch.View) (batch.View, error) {
 
 // validate checks the records. The memory that it needs does not depend on the number of records.
 func (vd *validator) validate(v batch.View) (batch.Info, error) {
+	if vd.seen != nil {
+		return vd.seen.info, nil
+	}
 	info, err := v.Validate(maxParallelRecordBytes)
 	if !errors.Is(err, batch.ErrTooLarge) {
 		return info, err

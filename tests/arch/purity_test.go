@@ -10,7 +10,7 @@ import (
 // arguments and return what the caller must do. So a simulation can run them. If a path ends in .go,
 // only this file is meant.
 var pure = []string{
-	"storage/remote/catalog",
+	"storage/remote/catalog", "broker/registry/subjects",
 	"controller/raft", "controller/image", "controller/decide", "controller/authz",
 	"groupcoord/classic", "groupcoord/consumer", "groupcoord/modern", "groupcoord/share", "groupcoord/streams", "groupcoord/offsets", "groupcoord/assignor", "groupcoord/txn/txnstate", "groupcoord/sharestate", "groupcoord/claims",
 	"groupcoord/streams/topology", "groupcoord/streams/sticky",

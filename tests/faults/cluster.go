@@ -96,7 +96,7 @@ func (r *run) startCluster() (err error) {
 		return err
 	}
 	o := cluster.Options{Nodes: r.size[brokers], Controllers: 3 * r.size[split], Properties: r.properties(), TLS: r.size.on(useTLS),
-		LogDirs: r.size[logDirs], InMemory: r.size.on(memory), InMemoryNetwork: r.size.on(virtual),
+		LogDirs: r.size[logDirs], InMemory: r.size.on(memory), InMemoryNetwork: r.size.on(virtual), SchemaRegistry: r.has(schemasWorkload),
 		Log: inprocess.SlogOutput(slog.New(slog.NewTextHandler(r.logs, nil))), Version: inprocess.Version()}
 	if r.hasStore() {
 		r.startStore(&o)

@@ -33,4 +33,5 @@ var workloads = []workload{
 	{"idle", 0.5, startIdle},
 	{"growth", 0.3, startGrowth},
 	{"backup", 0.3, startBackup},
+	{schemasWorkload, 0.4, startSchemas},
 }

@@ -241,8 +241,8 @@ func (c *Cluster) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return c.network.Dial(ctx, address)
 }
 
-// Addresses are the listeners of a node; those that it lacks are "".
-type Addresses struct{ Client, Controller, HTTP string }
+// Addresses are the listeners of a node; those that it lacks are "". Registry has a scheme.
+type Addresses struct{ Client, Controller, HTTP, Registry string }
 
 // Addresses returns the addresses of a node, none for an unknown id.
 func (c *Cluster) Addresses(id int) (a Addresses) {
@@ -250,8 +250,9 @@ func (c *Cluster) Addresses(id int) (a Addresses) {
 	if err != nil {
 		return a
 	}
+	a.Registry = m.registry
 	if n := m.run.Load().serving(); n != nil {
-		a.HTTP = n.HTTPAddr()
+		a.HTTP, a.Registry = n.HTTPAddr(), n.RegistryURL()
 	}
 	a.Client, a.Controller = m.Client, m.Controller
 	return a

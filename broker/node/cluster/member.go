@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
 	"github.com/gregorbroker/gregor/broker/node/format"
 )
@@ -24,8 +25,9 @@ func nodeFolder(id int) string { return nodePrefix + strconv.Itoa(id) }
 // member is a node of the cluster through all its runs.
 type member struct {
 	memberInfo
-	disks []*faultdisk.Disk // the metadata directory, then the log directories
-	run   atomic.Pointer[run]
+	registry string            // the URL that Options.SchemaRegistry gives a broker
+	disks    []*faultdisk.Disk // the metadata directory, then the log directories
+	run      atomic.Pointer[run]
 	// outsideQuorum is set for a voter whose metadata disk was replaced, until it is seen to be a voter again.
 	outsideQuorum atomic.Bool
 	formatted     atomic.Bool                       // every disk was seen to be formatted, and none was wiped since
@@ -106,10 +108,28 @@ func (c *Cluster) reserveMissing(info *memberInfo) (err error) {
 	return err
 }
 
+func (c *Cluster) reserveRegistry(m *member) (err error) {
+	if !c.o.SchemaRegistry || !m.isBroker() {
+		return nil
+	}
+	r := config.Registry{TLS: c.o.TLS}
+	if m.ID == 1 && c.o.RegistryPort != 0 {
+		r.Address, _ = c.reserve(m.ID, "localhost", c.o.RegistryPort, true)
+	}
+	if r.Address == "" {
+		r.Address, err = c.reserve(m.ID, loopback, 0, true)
+	}
+	m.registry = r.URL()
+	return err
+}
+
 // newMember gives a node its remaining ports, its disks and its certificate.
 func (c *Cluster) newMember(info memberInfo) (*member, error) {
 	m := &member{memberInfo: info}
 	if err := c.reserveMissing(&m.memberInfo); err != nil {
+		return nil, err
+	}
+	if err := c.reserveRegistry(m); err != nil {
 		return nil, err
 	}
 	for _, former := range m.FormerControllers {

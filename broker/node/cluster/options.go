@@ -25,15 +25,17 @@ type Options struct {
 	Users              []User
 	ACLs               []ACL
 	TLS                bool
+	SchemaRegistry     bool
 	LogDirs            int
 	InMemory           bool
 	InMemoryNetwork    bool
 	Dir                string
 	Listen             string
 
-	Log     inprocess.Output
-	Version string
-	Store   objects.Store // for tests: replaces the store that the properties name
+	RegistryPort int // node 1 serves its registry there if the port is free; 0 = any
+	Log          inprocess.Output
+	Version      string
+	Store        objects.Store // for tests: replaces the store that the properties name
 }
 
 // Topic is gregor.Topic.

@@ -76,6 +76,9 @@ func (o Options) defaults() map[string]string {
 func (c *Cluster) properties(m *member, joinsQuorum bool) map[string]string {
 	p := c.o.defaults()
 	c.addSecurity(p, m)
+	if m.registry != "" {
+		p[prop.GregorRegistryListener.Name()], p[prop.GregorRegistryBrokerListenerName.Name()] = m.registry, "CLIENT"
+	}
 	if joinsQuorum {
 		p[prop.ControllerQuorumAutoJoinEnable.Name()] = "true"
 	}

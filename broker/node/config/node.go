@@ -32,6 +32,7 @@ type Node struct {
 	// InterBroker is the name of the listener that this node uses for connections to brokers. It is empty
 	// if the node never connects to brokers.
 	InterBroker string
+	Registry    Registry
 
 	LogDirs     []string
 	MetadataDir string // the directory with __cluster_metadata-0
@@ -128,7 +129,7 @@ func (n *Node) BrokerListeners(v *configs.Values) ([]configs.Endpoint, error) {
 
 // UsesTLS reports whether a listener of the node has TLS.
 func (n *Node) UsesTLS() bool {
-	return n.UsesHTTPS() || slices.ContainsFunc(slices.Concat(n.Listeners, n.ControllerListeners), func(e configs.Endpoint) bool { return strings.HasSuffix(e.Protocol, "SSL") })
+	return n.UsesHTTPS() || n.Registry.TLS || slices.ContainsFunc(slices.Concat(n.Listeners, n.ControllerListeners), func(e configs.Endpoint) bool { return strings.HasSuffix(e.Protocol, "SSL") })
 }
 
 func (n *Node) isController(listener string) bool {

@@ -16,7 +16,8 @@ import (
 // refuse returns an error for each unsupported setting that would be dangerous to ignore. For example,
 // a port that should require authentication could be open to everybody. Each error has one line.
 func (n *Node) refuse() error {
-	return errors.Join(n.refuseListenerKeys(), n.refuseAuthorizer(), n.refuseClasses(), n.refuseMonitorPort(), n.refuseUnknownHosts(),
+	return errors.Join(n.refuseListenerKeys(), n.refuseAuthorizer(), n.refuseClasses(), n.refuseSharedPort(prop.GregorHTTPListener, n.Values.String(prop.GregorHTTPListener)),
+		n.refuseUnknownHosts(), n.readRegistry(),
 		RefuseOpenListeners(n.Values, slices.Concat(n.Listeners, n.ControllerListeners)), n.refuseAuditTopic(), n.refuseHTTPSecurity(), n.refuseGroupsClaim())
 }
 
@@ -56,10 +57,9 @@ func (n *Node) refuseGroupsClaim() error {
 	return nil
 }
 
-// refuseMonitorPort returns an error if the HTTP port is also the port of a listener.
-func (n *Node) refuseMonitorPort() error {
-	key := prop.GregorHTTPListener
-	host, text, err := net.SplitHostPort(n.Values.String(key))
+// refuseSharedPort returns an error if the HTTP port of a key is also the port of a listener.
+func (n *Node) refuseSharedPort(key prop.String, address string) error {
+	host, text, err := net.SplitHostPort(address)
 	port, numErr := strconv.Atoi(text)
 	if err != nil || numErr != nil || port == 0 {
 		return nil // another check has already refused an invalid address

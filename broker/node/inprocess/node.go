@@ -193,6 +193,9 @@ func (n *Node) release() error {
 // Addr returns the first advertised listener.
 func (n *Node) Addr() string { return n.addr }
 
+// RegistryURL returns the address of the schema registry, or "".
+func (n *Node) RegistryURL() string { return n.node.RegistryURL() }
+
 // HTTPAddr returns the address of the HTTP port, or "".
 func (n *Node) HTTPAddr() string { return n.node.HTTPAddr() }
 

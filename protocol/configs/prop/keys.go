@@ -25,6 +25,10 @@ var (
 	CompressionType                                      = String{"compression.type"}                                         // broker, topic
 	CompressionZstdLevel                                 = Int{"compression.zstd.level"}                                      // broker, topic
 	ConfigProviders                                      = List{"config.providers"}                                           // broker
+	ConfluentKeySchemaValidation                         = Bool{"confluent.key.schema.validation"}                            // topic
+	ConfluentKeySubjectNameStrategy                      = String{"confluent.key.subject.name.strategy"}                      // topic
+	ConfluentValueSchemaValidation                       = Bool{"confluent.value.schema.validation"}                          // topic
+	ConfluentValueSubjectNameStrategy                    = String{"confluent.value.subject.name.strategy"}                    // topic
 	ConnectionFailedAuthenticationDelayMs                = Int{"connection.failed.authentication.delay.ms"}                   // broker
 	ConnectionsMaxIdleMs                                 = Long{"connections.max.idle.ms"}                                    // broker
 	ConnectionsMaxReauthMs                               = Long{"connections.max.reauth.ms"}                                  // broker
@@ -100,11 +104,14 @@ var (
 	GregorHTTPPprofEnable                                = Bool{"gregor.http.pprof.enable"}                                   // broker
 	GregorHTTPSSLEnable                                  = Bool{"gregor.http.ssl.enable"}                                     // broker
 	GregorMetricsPartitionsMax                           = Int{"gregor.metrics.partitions.max"}                               // broker
+	GregorRegistryBrokerListenerName                     = String{"gregor.registry.broker.listener.name"}                     // broker
+	GregorRegistryListener                               = String{"gregor.registry.listener"}                                 // broker
 	GregorRemoteStorageCacheBytes                        = Long{"gregor.remote.storage.cache.bytes"}                          // broker
 	GregorRemoteStorageOrphanAgeMs                       = Long{"gregor.remote.storage.orphan.age.ms"}                        // broker
 	GregorRemoteStorageOwner                             = String{"gregor.remote.storage.owner"}                              // broker
 	GregorRemoteStorageURL                               = String{"gregor.remote.storage.url"}                                // broker
 	GregorRequireAuthentication                          = Bool{"gregor.require.authentication"}                              // broker
+	GregorSchemaPayloadValidation                        = Bool{"gregor.schema.payload.validation"}                           // topic
 	GregorShareDeadLettersTimeoutMs                      = Long{"gregor.share.dead.letters.timeout.ms"}                       // broker
 	GregorShareDeliverAtEnable                           = Bool{"gregor.share.deliver.at.enable"}                             // group
 	GregorShareDeliveryDelayMs                           = Int{"gregor.share.delivery.delay.ms"}                              // group

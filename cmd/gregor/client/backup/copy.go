@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 const (
@@ -70,6 +71,28 @@ func (j *job) copyAll(outer context.Context, copies []*partitionCopy) error {
 	for range buffers {
 		j.free <- nil
 	}
+	if i := slices.IndexFunc(copies, func(p *partitionCopy) bool { return p.key.Topic == ids.SchemasTopic }); i >= 0 {
+		// The schemas are last, and get a new end, so that the run has the schema of every record.
+		schemas := copies[i]
+		j.copyInParallel(ctx, dialer, slices.Concat(copies[:i], copies[i+1:]))
+		copies = nil
+		if schemas.start, schemas.end, err = schemas.leaders.Range(ctx, schemas.key.Partition, j.waitLimit()); err == nil {
+			copies = append(copies, schemas)
+		}
+		schemas.fail(err)
+	}
+	j.copyInParallel(ctx, dialer, copies)
+	if ctx.Err() != nil {
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), progressInterval)
+		defer cancel()
+		_ = j.saveProgress(last) // without it, the next run only copies more
+		return context.Cause(ctx)
+	}
+	j.run.Topics = slices.DeleteFunc(j.run.Topics, func(t *Topic) bool { return j.results[t.Name].Result == deleted })
+	return j.store.write(ctx, runsKey+j.run.Name+runSuffix, j.run)
+}
+
+func (j *job) copyInParallel(ctx context.Context, dialer *conn.Dialer, copies []*partitionCopy) {
 	var next atomic.Int64
 	ended, tick := make(chan struct{}), time.NewTicker(progressInterval)
 	defer tick.Stop()
@@ -89,18 +112,10 @@ func (j *job) copyAll(outer context.Context, copies []*partitionCopy) error {
 			running--
 		case <-tick.C:
 			if err := j.saveProgress(ctx); err != nil {
-				abort(err)
+				j.abort(err)
 			}
 		}
 	}
-	if ctx.Err() != nil {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), progressInterval)
-		defer cancel()
-		_ = j.saveProgress(last) // without it, the next run only copies more
-		return context.Cause(ctx)
-	}
-	j.run.Topics = slices.DeleteFunc(j.run.Topics, func(t *Topic) bool { return j.results[t.Name].Result == deleted })
-	return j.store.write(ctx, runsKey+j.run.Name+runSuffix, j.run)
 }
 
 func (j *job) saveProgress(ctx context.Context) error {

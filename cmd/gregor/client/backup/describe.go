@@ -73,7 +73,7 @@ func (j *job) describe(ctx context.Context, names []string) error {
 	for i, t := range j.run.Topics {
 		t.setOffsets(j.offsets[t.Name], before.Topic(t.Name))
 		j.results[t.Name] = &Result{Topic: t.Name, Partitions: len(t.Partitions), Result: possible}
-		if len(names) == 0 || slices.Contains(names, t.Name) {
+		if len(names) == 0 || slices.Contains(names, t.Name) || t.Name == ids.SchemasTopic { // records are unreadable without their schemas
 			t.Time = j.run.Time
 			continue
 		}

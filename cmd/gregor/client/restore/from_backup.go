@@ -98,6 +98,7 @@ func (f *flags) restoreBackup(cmd *cobra.Command, names []string, configs map[st
 	r.addTopics(names)
 	r.noteDeleted(ctx)
 	r.noteOlderTopics()
+	r.noteMissingSchemas(ctx)
 	r.eachTopic(ctx, Possible, r.planTopic)
 	r.eachPartition(ctx, r.checkObjects)
 	if f.execute {

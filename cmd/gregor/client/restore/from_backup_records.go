@@ -94,6 +94,9 @@ func (r *fromBackup) copyPartition(ctx context.Context, t *Copied, partition int
 		}
 	}
 	w.batches = backup.AppendEmpty(w.batches, w.next, p.End)
+	if err := r.skipSchemaIDs(ctx, t, w); err != nil {
+		return err
+	}
 	if err := w.flush(ctx); err != nil || p.Start == 0 {
 		return err
 	}

@@ -1,0 +1,101 @@
+package subjects
+
+import (
+	"encoding/json"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/gregorbroker/gregor/protocol/serde"
+)
+
+// Compaction removes all records of a permanently deleted schema, but topics may still have data with its id. So a record
+// of the type NOOP, which other registries skip, keeps the id in use.
+
+// usedIDName and an id form the subject in the key of that record.
+const usedIDName = "gregor.used.id."
+
+// usedID is the value of that record.
+type usedID struct {
+	ID     int32  `json:"id"`
+	Digest string `json:"sha256,omitempty"` // the same schema gets the id again
+}
+
+func (u usedID) subject(context string) string {
+	return join(context, usedIDName+strconv.Itoa(int(u.ID)))
+}
+
+func (u usedID) record(context string) Record {
+	return Record{Marshal(recordKey{Type: noopRecord, Subject: u.subject(context)}), Marshal(u)}
+}
+
+func (s *State) applyUsedID(subject string, value []byte) error {
+	context, name := Split(subject)
+	if !strings.HasPrefix(name, usedIDName) {
+		return nil
+	}
+	var u usedID
+	if err := json.Unmarshal(value, &u); err != nil {
+		return err
+	}
+	s.raiseHighestID(context, u.ID)
+	s.retiredIDs.Set(join(context, u.Digest), u.ID)
+	s.retiredDigests.Set(subject, u.Digest)
+	return nil
+}
+
+// raiseHighestID reports whether id is higher than all earlier ones of the context.
+func (s *State) raiseHighestID(context string, id int32) bool {
+	highest, _ := s.highestIDs.Get(context)
+	if id > highest {
+		s.highestIDs.Set(context, id)
+	}
+	return id > highest
+}
+
+// HighestID returns the id after which the new ids of a context begin.
+func (s *State) HighestID(context string) int32 {
+	own, _ := s.highestIDs.Get(context)
+	all, _ := s.highestIDs.Get(anyContext)
+	return max(own, all)
+}
+
+// KeepIDsOf keeps s from giving out the ids of another state, whose records the topic may have lost.
+func (s *State) KeepIDsOf(other *State) {
+	for context, id := range other.highestIDs.Scan {
+		s.raiseHighestID(context, id)
+	}
+}
+
+// SkipIDs returns records after which the next n ids of each context are never given out, also in contexts that s does not have.
+// It skips at most half of the remaining ids.
+func (s *State) SkipIDs(n int64) (records []Record) {
+	for _, context := range union(s.highestIDs.Keys(), []string{anyContext}) {
+		highest := s.HighestID(context)
+		records = append(records, usedID{ID: highest + int32(min(n, int64(math.MaxInt32-highest)/2))}.record(context))
+	}
+	return records
+}
+
+// Holder returns a version with an id, or nil.
+func (s *State) Holder(id serde.ID, context string) *Version { return first(s.InContext(id, context)) }
+
+// idFor returns the id that the schema of a new version has or had in its context, or else a new one.
+func (s *State) idFor(v *Version) (int32, error) {
+	context, digest := contextOf(v.Subject), v.digest()
+	for other := range s.InContext(serde.ID{GUID: v.GUID, IsGUID: true}, context) {
+		if other.Format == v.Format && other.digest() == digest {
+			return other.ID, nil
+		}
+	}
+	if id, retired := s.retiredIDs.Get(join(context, digest)); retired && s.Holder(serde.ID{Number: id}, context) == nil {
+		if last, _ := s.retiredDigests.Get(usedID{ID: id}.subject(context)); last == digest { // an import may have used the id since
+			return id, nil
+		}
+	}
+	highest := s.HighestID(context)
+	if highest == math.MaxInt32 {
+		return 0, Errorf(NotPermitted, "The context %s has used the highest possible id: use another context, or choose a free id in the mode IMPORT.", context)
+	}
+	return highest + 1, nil
+}

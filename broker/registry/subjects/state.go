@@ -1,0 +1,104 @@
+// Package subjects is the state machine of the schema registry. State.Apply reads the records of the topic _schemas, and each
+// decision returns the records that make its change. The package is pure.
+package subjects
+
+import (
+	"bytes"
+	"cmp"
+	"strings"
+
+	"github.com/tidwall/btree"
+)
+
+// State has the subjects and settings after some records. Only Apply, KeepIDsOf and Snapshot change it.
+type State struct {
+	bySubject, byID, byGUID *btree.BTreeG[*Version]
+	uses                    *btree.BTreeG[use]
+	configs, modes          *btree.Map[string, *setting]   // by scope
+	contexts                *btree.Map[string, recordKeys] // that have a CONTEXT record
+
+	highestIDs *btree.Map[string, int32] // by context; the entry of anyContext applies to all
+	// retiredIDs has the ids whose versions are all permanently deleted, by context and digest. retiredDigests is the reverse, by record.
+	retiredIDs     *btree.Map[string, int32]
+	retiredDigests *btree.Map[string, string]
+}
+
+// use says that a version is referenced by another one.
+type use struct {
+	subject string
+	number  int32
+	by      *Version
+}
+
+// NewState returns the state of an empty topic.
+func NewState() *State {
+	return &State{
+		bySubject: newTree(compareVersions),
+		byID: newTree(func(a, b *Version) int {
+			if a.ID != b.ID {
+				return cmp.Compare(a.ID, b.ID)
+			}
+			return compareInContexts(a, b)
+		}),
+		byGUID: newTree(func(a, b *Version) int {
+			if a.GUID != b.GUID {
+				return bytes.Compare(a.GUID[:], b.GUID[:])
+			}
+			return compareInContexts(a, b)
+		}),
+		uses: newTree(func(a, b use) int {
+			return cmp.Or(strings.Compare(a.subject, b.subject), cmp.Compare(a.number, b.number), compareVersions(a.by, b.by))
+		}),
+		configs: new(btree.Map[string, *setting]), modes: new(btree.Map[string, *setting]), contexts: new(btree.Map[string, recordKeys]),
+		highestIDs: new(btree.Map[string, int32]), retiredIDs: new(btree.Map[string, int32]), retiredDigests: new(btree.Map[string, string]),
+	}
+}
+
+func newTree[T any](compare func(a, b T) int) *btree.BTreeG[T] {
+	return btree.NewBTreeGOptions(func(a, b T) bool { return compare(a, b) < 0 }, btree.Options{NoLocks: true})
+}
+
+func compareVersions(a, b *Version) int {
+	return cmp.Or(strings.Compare(a.Subject, b.Subject), cmp.Compare(a.Number, b.Number))
+}
+
+// compareInContexts puts the default context first.
+func compareInContexts(a, b *Version) int {
+	return cmp.Or(strings.Compare(contextOf(a.Subject), contextOf(b.Subject)), compareVersions(a, b))
+}
+
+// Snapshot returns a copy in constant time. Any number of goroutines may read it while s changes.
+func (s *State) Snapshot() *State {
+	return &State{s.bySubject.Copy(), s.byID.Copy(), s.byGUID.Copy(), s.uses.Copy(), s.configs.Copy(), s.modes.Copy(), s.contexts.Copy(),
+		s.highestIDs.Copy(), s.retiredIDs.Copy(), s.retiredDigests.Copy()}
+}
+
+// Len returns the number of versions, with the soft-deleted ones.
+func (s *State) Len() int { return s.bySubject.Len() }
+
+// put adds a version or replaces it.
+func (s *State) put(v *Version) {
+	if old, replaced := s.bySubject.Set(v); replaced {
+		v.keys = old.keys.with(v.keys.last())
+		s.unindex(old)
+	}
+	s.byID.Set(v)
+	s.byGUID.Set(v)
+	for _, r := range v.References {
+		s.uses.Set(use{Qualify(r.Subject, v.Subject), r.Version, v})
+	}
+}
+
+func (s *State) remove(v *Version) {
+	if old, found := s.bySubject.Delete(v); found {
+		s.unindex(old)
+	}
+}
+
+func (s *State) unindex(v *Version) {
+	s.byID.Delete(v)
+	s.byGUID.Delete(v)
+	for _, r := range v.References {
+		s.uses.Delete(use{Qualify(r.Subject, v.Subject), r.Version, v})
+	}
+}

@@ -1,0 +1,109 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/broker/registry/subjects"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/protocol/serde"
+)
+
+// protections are the settings that the topic gets unless it has its own values. An id that is lost would be given out again.
+var protections = [][2]string{
+	{prop.FlushMessages.Name(), "1"},
+	{prop.UncleanLeaderElectionEnable.Name(), "false"},
+	{prop.GregorDeletionProtection.Name(), "true"}, // last, because a quorum with Apache Kafka refuses it
+}
+
+// createTopic returns a *subjects.Error if the controller refuses.
+func (s *Store) createTopic(ctx context.Context) error {
+	replicas := min(3, int(s.o.Config().Int(prop.OffsetsTopicReplicationFactor)))
+	t := kmsg.CreateTopicsRequestTopic{Topic: ids.SchemasTopic, NumPartitions: 1, ReplicationFactor: int16(replicas)}
+	for _, c := range append([][2]string{{prop.CleanupPolicy.Name(), "compact"}, {prop.CompressionType.Name(), "producer"},
+		{prop.MinInsyncReplicas.Name(), strconv.Itoa((replicas + 1) / 2)}, {prop.MaxMessageBytes.Name(), strconv.Itoa(8 * serde.MaxSchemaBytes)}}, protections...) {
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c[0], Value: &c[1]})
+	}
+	code, err := s.requestTopic(ctx, t, false)
+	if code == kerr.InvalidConfig.Code {
+		t.Configs = t.Configs[:len(t.Configs)-1]
+		code, err = s.requestTopic(ctx, t, false)
+	}
+	switch refusal := kerr.ErrorForCode(code); {
+	case refusal == nil || refusal == kerr.TopicAlreadyExists || kerr.IsRetriable(refusal):
+		return cmp.Or(err, refusal)
+	case refusal == kerr.InvalidReplicationFactor:
+		return subjects.Errorf(subjects.StoreFailed, "The topic %s needs %d brokers: start them, or lower %s.", ids.SchemasTopic, replicas, prop.OffsetsTopicReplicationFactor)
+	default:
+		return subjects.Errorf(subjects.StoreFailed, "The topic %s cannot be created: %v", ids.SchemasTopic, refusal)
+	}
+}
+
+func (s *Store) requestTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic, validateOnly bool) (code int16, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	answer, err := s.o.Controller.Do(ctx, &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{t},
+		TimeoutMillis: int32(requestTimeout.Milliseconds()), ValidateOnly: validateOnly})
+	if resp, ok := answer.(*kmsg.CreateTopicsResponse); ok && len(resp.Topics) == 1 {
+		return resp.Topics[0].ErrorCode, nil
+	}
+	return 0, fmt.Errorf("ask the controller: %w", cmp.Or(err, logread.ErrNoAnswer))
+}
+
+// confirmAbsence asks the active controller, because another broker may have created the topic and written to it already.
+func (s *Store) confirmAbsence() error {
+	code, err := s.requestTopic(s.ctx, kmsg.CreateTopicsRequestTopic{Topic: ids.SchemasTopic, NumPartitions: 1, ReplicationFactor: 1}, true)
+	if refusal := kerr.ErrorForCode(code); refusal == kerr.TopicAlreadyExists || refusal == kerr.TopicAuthorizationFailed || kerr.IsRetriable(refusal) {
+		return fmt.Errorf("this broker does not know the topic, and the controller answers %w", refusal)
+	}
+	return err
+}
+
+// protectTopic is for a topic that something else has created.
+func (s *Store) protectTopic() {
+	if err := s.requireCompaction(s.ctx); err != nil && s.ctx.Err() == nil {
+		s.o.Logger.Warn("Retention can delete the schemas of the registry", zap.Error(err))
+	}
+	for _, c := range protections {
+		if _, set := s.o.Image().Configs.Topic(ids.SchemasTopic)[c[0]]; !set {
+			_ = s.configureTopic(s.ctx, c[0], c[1]) // the reader tries again
+		}
+	}
+}
+
+func (s *Store) requireCompaction(ctx context.Context) error {
+	switch own := s.o.Image().Configs.Topic(ids.SchemasTopic); {
+	case isRestoring(own):
+		return errRestoring
+	case strings.TrimSpace(own[prop.CleanupPolicy.Name()]) == "compact":
+		return nil
+	}
+	return s.configureTopic(ctx, prop.CleanupPolicy.Name(), "compact")
+}
+
+// isRestoring reports whether the settings are those of a topic that gregor restore fills.
+func isRestoring(own map[string]string) bool { return own[prop.MaxMessageBytes.Name()] == "0" }
+
+func (s *Store) configureTopic(ctx context.Context, key, value string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	answer, err := s.o.Controller.Do(ctx, &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: ids.SchemasTopic, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}}}}})
+	if resp, ok := answer.(*kmsg.IncrementalAlterConfigsResponse); ok && len(resp.Resources) == 1 {
+		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+	}
+	if err != nil {
+		return fmt.Errorf("set %s=%s on %s: %w", key, value, ids.SchemasTopic, err)
+	}
+	s.o.Logger.Info("The schema registry has changed a setting of "+ids.SchemasTopic, zap.String(key, value))
+	return nil
+}

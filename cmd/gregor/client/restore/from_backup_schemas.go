@@ -1,0 +1,51 @@
+package restore
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/broker/registry/subjects"
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/remote"
+)
+
+// minSkippedIDs is the number of schema ids that the old cluster is assumed to have given out after the backup, plus one per second.
+// The seconds also keep a second restore of a run from repeating the ids of the first.
+const minSkippedIDs = 100_000
+
+// skipSchemaIDs adds a batch after the records of _schemas. Running clients may still use ids that the backup lacks, and
+// no other schema must get one of these.
+func (r *fromBackup) skipSchemaIDs(ctx context.Context, t *Copied, w *logWriter) error {
+	p := &t.source.Partitions[w.partition]
+	if t.Topic != ids.SchemasTopic || w.partition != 0 || w.next > p.End {
+		return nil
+	}
+	state, skipped := subjects.NewState(), minSkippedIDs+max(0, int64(time.Since(r.saved.Time).Seconds()))
+	for _, s := range p.Segments {
+		err := r.place.EachBatch(ctx, t.source.Key(0), s, func(v batch.View) error { return state.ApplyBatch(v, func(ids.Offset, error) {}) })
+		if remote.IsDamage(err) && r.skipDamaged {
+			skipped += s.End - s.Start
+		} else if err != nil {
+			return err
+		}
+	}
+	v, err := subjects.Batch(state.SkipIDs(skipped), ids.Offset(p.End), time.Now().UnixMilli())
+	w.batches = append(w.batches, v...)
+	r.note("The schema registry skips %d ids, because clients may still use those of schemas that are newer than the backup.", skipped)
+	return err
+}
+
+// noteMissingSchemas is for a restore of single topics into a cluster that has no schemas yet.
+func (r *fromBackup) noteMissingSchemas(ctx context.Context) {
+	if r.saved.Topic(ids.SchemasTopic) == nil || slices.ContainsFunc(r.topics, func(t *Copied) bool { return t.Topic == ids.SchemasTopic }) {
+		return
+	}
+	if found, err := client.FindTopics(ctx, r.cl, ids.SchemasTopic); err == nil && found[ids.SchemasTopic].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		r.note("The cluster lacks the schemas of the backup. Restore the topic %s too, before a producer registers a schema.", ids.SchemasTopic)
+	}
+}

@@ -1,0 +1,40 @@
+package partlog
+
+import (
+	"github.com/gregorbroker/gregor/protocol/batch"
+)
+
+// Inspection is the result of reading the records of a client's batch before its append, which then does not decompress them again.
+type Inspection struct {
+	// Refusal makes the append fail, unless the batch is a retry of a stored one. The caller may set it, with the causes in Records.
+	Refusal error
+	Records []RecordError
+
+	info batch.Info
+}
+
+// Inspect calls visit for each record of a client's batch, and takes no lock of the log. If slow is set, visit runs
+// without a slot for codecs, so the caller must limit the number of such calls.
+func (l *Log) Inspect(v batch.View, slow bool, visit batch.Visitor) *Inspection {
+	vd := validator{env: l.env, cfg: l.config.Load()}
+	if err := vd.size(v); err != nil {
+		return &Inspection{Refusal: err}
+	}
+	if v.Codec() != batch.None {
+		vd.takeSlot()
+		defer vd.releaseSlot()
+	}
+	it, release, err := vd.iterate(v)
+	if err != nil {
+		return &Inspection{Refusal: recordsErr(err)}
+	}
+	defer release()
+	if slow {
+		vd.releaseSlot()
+	}
+	info, err := it.Visit(visit)
+	if err != nil {
+		return &Inspection{Refusal: recordsErr(err)}
+	}
+	return &Inspection{info: info}
+}
