@@ -38,6 +38,7 @@ step helm
 check_values
 check_all_values
 check_voters
+check_peers
 check_warnings
 check_upgrade "$scratch"
 check_dependency "$scratch"

@@ -46,7 +46,7 @@ tls:
 
 auth:
   secret: "" # a Secret with a password for each user, and for the user "node". It turns on logins and ACLs, and needs TLS
-  superUsers: [admin]
+  superUsers: [admin] # names of users, or Group:NAME
 
 # A Service for each broker, for clients outside Kubernetes. Broker N has the port firstPort + N.
 external:
@@ -75,9 +75,13 @@ console:
 topics: [] # such as [{name: orders, partitions: 12, replicas: 3, config: {retention.ms: 86400000}}]
 acls: [] # such as [{principal: "User:alice", operations: [read, write], topic: orders}]
 
+metrics:
+  secret: "" # a Secret with the key "token", which requests of /metrics must then send. Restart the pods after you change it
+
 serviceMonitor:
   enabled: false # needs the Prometheus Operator
   labels: {}
+  endpoint: {} # more fields of its endpoint, such as {interval: 15s}
 
 # Of the nodes and the Jobs. It needs no rights in Kubernetes.
 serviceAccount:

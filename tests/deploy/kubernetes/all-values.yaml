@@ -10,9 +10,11 @@ affinity:
 brokers: {topologySpreadConstraints: [{topologyKey: rack}]}
 controllers: {replicas: 3}
 tls: {secret: tls}
-auth: {secret: users}
+auth: {secret: users, superUsers: [ann@example.com, "Group:/ops"]}
 external: {enabled: true, type: LoadBalancer, host: kafka-%d.example.com, loadBalancerSourceRanges: [10.0.0.0/8]}
-serviceMonitor: {enabled: true}
+metrics: {secret: scraper}
+config: {gregor.http.ssl.enable: true}
+serviceMonitor: {enabled: true, endpoint: {interval: 15s, relabelings: [{targetLabel: team, replacement: data}]}}
 serviceAccount: {create: true}
 extraEnv: [{name: EXTRA, value: "1"}]
 extraEnvFrom: [{configMapRef: {name: extra}}]

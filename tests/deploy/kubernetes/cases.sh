@@ -250,6 +250,10 @@ test_combined() {
   read_all_and_uninstall
 }
 
+create_authority() {
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=CA -keyout "$work/ca.key" -out "$work/ca.crt" 2>/dev/null
+}
+
 # issue_certificate SERIAL [SECRET NAMESPACE] writes a Secret, by default "tls", for the names in a namespace.
 issue_certificate() {
   local domain=${3:-$namespace}.svc.cluster.local
@@ -276,7 +280,7 @@ END
 test_split() {
   local before
   create_namespace split
-  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=CA -keyout "$work/ca.key" -out "$work/ca.crt" 2>/dev/null
+  create_authority
   issue_certificate 1
   k create secret generic users --from-literal={node=node,admin=admin}$'-password\r\n' --from-literal=alice=$'alice-password\n' >/dev/null
   log_in admin
@@ -306,6 +310,37 @@ test_split() {
   grow 5 --set controllers.replicas=5
   shrink --set controllers.replicas=3
   recover_quorum controller 0 1
+  read_all_and_uninstall
+}
+
+scrape() { curl -s -m 20 --noproxy '*' --cacert "$work/ca.crt" -o /dev/null -w '%{http_code}' "${@:2}" "$1://kafka.$namespace.svc.cluster.local:9404/metrics"; }
+declared_topics() { outside topic list | grep -c '^declared-'; }
+
+# The pods ask each other's HTTP port, although it has TLS and a token, and their variables name a proxy that is down.
+test_protected() {
+  create_namespace protected
+  create_authority
+  issue_certificate 1
+  k create secret generic users --from-literal={node=node,admin=admin}-password >/dev/null
+  k create secret generic scraper --from-literal=token=$'sesame\n' >/dev/null
+  log_in admin
+  install 3 $chart -f - <<END
+tls: {secret: tls}
+auth: {secret: users}
+metrics: {secret: scraper}
+config: {gregor.http.ssl.enable: true}
+extraEnv: [{name: http_proxy, value: "http://127.0.0.1:3128"}]
+topics: [$(seq -s , -f '{name: declared-%g}' 100)]
+END
+  is 100 declared_topics
+  is 403 scrape http --oauth2-bearer sesame
+  is 401 scrape https
+  is 200 scrape https --oauth2-bearer sesame
+  lose_voter kafka-broker-0 0
+  refused_upgrade 'add the key "token"' --set metrics.secret=users
+  upgrade --set-json 'topics=[{"name": "declared-7", "partitions": 2, "config": {"retention.ms": "2d"}}]'
+  await 60 describes declared-7 '^declared-7 .* 2 '
+  await 60 describes declared-7 '^retention.ms +172800000'
   read_all_and_uninstall
 }
 

@@ -13,7 +13,10 @@ check_values() {
   refuses 'set external.host' helm template $chart --set external.enabled=true,external.type=LoadBalancer
   refuses 'remove ssl.keystore.location' helm template $chart --set 'tls.secret=a,config.ssl\.keystore\.location=x'
   refuses 'remove metadata.log.dir' helm template $chart --set 'config.metadata\.log\.dir=/tmp/metadata'
-  refuses 'must read the metrics' helm template $chart --set 'config.gregor\.http\.metrics\.token=a'
+  helm template $chart --set 'config.gregor\.http\.metrics\.token=a' >/dev/null
+  refuses 'would lack the token' helm template $chart --set 'serviceMonitor.enabled=true,config.gregor\.http\.metrics\.token=a'
+  refuses 'needs a certificate' helm template $chart --set 'config.gregor\.http\.ssl\.enable=true'
+  refuses 'has a twice' helm template $chart --set 'topics[0].name=a,topics[1].name=a'
   refuses 'at most 45' helm template "$(name_of_length 46)" $chart
   refuses 'at most 41' helm template "$(name_of_length 42)" $chart --set controllers.replicas=3
   refuses 'no dot' helm template my.kafka $chart
@@ -53,6 +56,9 @@ check_all_values() {
     (.spec.containers[0].args | contains(["--login", "--read-only=true", "console.example.com"])))'
   has 'map(select(.spec.type == "LoadBalancer")) | every(.spec.loadBalancerSourceRanges == ["10.0.0.0/8"])'
   has 'file("server.properties") | contains("gregor.remote.storage.url=s3://bucket/prefix")'
+  has 'file("server.properties") | contains("super.users=User:node;User:ann@example.com;Group:/ops")'
+  has 'kind("ServiceMonitor") | every(.spec.endpoints[0] | .scheme == "https" and .tlsConfig.ca.secret.name == "tls" and
+    .authorization.credentials.name == "scraper" and .interval == "15s" and [.relabelings[].targetLabel] == ["job", "team"])'
   diff - <(jq -r '"apply() { local IFS=\\|; echo \"$*\"; }", (.[].data["declared.sh"] | values)' <<<"$objects" | bash) <<'END'
 gregor|acl|deny|--cluster=true|--|User:bob|alter
 gregor|acl|allow|--prefixed=true|--transactional-id=$HOME *|--|User:CN=O'Neil, O=Shop|write|describe
@@ -63,6 +69,23 @@ END
 check_voters() {
   render $chart --set brokers.replicas=7
   has '[file("voters"), file("brokers") | [scan("\n")] | length] == [5, 7]'
+}
+
+# metadata_end_with LIVEZ METRICS runs the function of start.sh against a peer with these pages. "" is an error.
+metadata_end_with() {
+  LIVEZ=$1 METRICS=$2 bash <<END
+http_get() { if [[ \$2 == metrics ]]; then grep . <<<"\$METRICS"; else grep . <<<"\$LIVEZ"; fi; }
+$(sed -n '/^metadata_end()/,/^}/p' $chart/files/start.sh)
+metadata_end peer
+END
+}
+
+check_peers() {
+  local name=kafka_server_raftmetrics_log_end_offset
+  is 0 metadata_end_with $'ok\n'"$name 0" ''
+  is 7 metadata_end_with ok "# TYPE $name gauge"$'\n'"$name 7" # an older image
+  is '' metadata_end_with ok ''
+  is '' metadata_end_with '' ''
 }
 
 warnings() {
@@ -88,7 +111,7 @@ check_upgrade() {
   is "$(identity $old_chart)" identity $chart --set commonLabels.a=b,podLabels.c=d
   cp -R $chart "$1/reused"
   helm show values $old_chart >"$1/reused/values.yaml"
-  for values in brokers.replicas=7 console.enabled=true,serviceAccount.create=true,tieredStorage.url=gs://a,jobs.annotations.a=b; do
+  for values in brokers.replicas=7 console.enabled=true,serviceAccount.create=true,tieredStorage.url=gs://a,jobs.annotations.a=b,serviceMonitor.enabled=true; do
     helm template $chart --set $values >"$1/wanted.yaml"
     helm template "$1/reused" --set $values | diff "$1/wanted.yaml" -
   done

@@ -10,6 +10,9 @@ fail() { echo "$*" >&2; exit 1; }
 ids() { cut -d' ' -f1 "/etc/gregor/$1"; }
 hosts() { cut -d' ' -f2 "/etc/gregor/$1"; }
 
+# http_get HOST PATH asks the HTTP port of a node. extraEnv may name a proxy, and busybox does not know no_proxy.
+http_get() { timeout 5 wget -q -Y off -O - "http://$1:9404/$2" 2>/dev/null; }
+
 # configure ID HOST ROLES prints the server.properties of a node.
 configure() {
   local host=$2 roles=$3 listeners=() advertised=() IFS=,
@@ -33,6 +36,7 @@ configure() {
   echo "advertised.listeners=${advertised[*]}"
   echo "controller.quorum.bootstrap.servers=$(hosts voters | sed 's/$/:9093/' | xargs | tr ' ' ,)"
   [[ ! -v RACK ]] || echo "broker.rack=${RACK:?the pod has no label with its zone: see racks in values.yaml}"
+  [[ -z $token ]] || echo "gregor.http.metrics.token=$token"
   [[ -z $login ]] || printf 'listener.name.%s.plain.sasl.jaas.config=%s\n' internal "$login" controller "$login"
 }
 
@@ -65,6 +69,11 @@ check_certificate() {
 
 mkdir -p /tmp/gregor
 cp /etc/gregor/client.properties /tmp/gregor/cluster.properties
+token=
+if [[ -d /etc/gregor-metrics ]]; then
+  token=$(tr -d '\r' </etc/gregor-metrics/token) || fail 'add the key "token" to the Secret of metrics.secret'
+  [[ $token =~ ^[-+/=._~[:alnum:]]+$ ]] || fail 'the token of metrics.secret must be one line of letters, digits and -+/=._~'
+fi
 login=
 if [[ -d /etc/gregor-users ]]; then
   password=$(tr -d '\r' </etc/gregor-users/node) || fail 'add the key "node" to the Secret of auth.secret'

@@ -13,8 +13,7 @@ voters() { gregor quorum | awk '$2 == "leader" || $2 == "follower" { print $1, $
 # surplus brokers|voters prints the nodes that the values do not ask for.
 surplus() { "$1" | awk 'NR == FNR { wanted[$1]; next } !($1 in wanted)' "/etc/gregor/${1/voters/possible-voters}" -; }
 
-# answers HOST PATH asks the HTTP port of a node.
-answers() { timeout 5 wget -q -O /dev/null "http://$1:9404/$2" 2>/dev/null; }
+answers() { http_get "$@" >/dev/null; }
 
 check_node() {
   configure "$@" >/tmp/server.properties
@@ -144,17 +143,30 @@ apply() {
   "$@" || fail "correct the values topics and acls, because this has failed: $*"
 }
 
+# The topics are listed only once, because a list for each topic takes quadratic time.
+declare -A partitions_of=()
+listed=
+list_topics() {
+  local list name partitions
+  list=$(gregor topic list | tail -n +2) || return
+  partitions_of=()
+  while read -r name partitions _ && [[ -n $name ]]; do partitions_of[$name]=$partitions; done <<<"$list"
+}
+
 # topic NAME PARTITIONS REPLICAS KEY=VALUE... creates a topic, or adds its missing partitions and settings. -1 is the default.
 topic() {
   local name=$1 partitions=$2 replicas=$3 present
   shift 3
-  present=$(gregor topic list | awk -v name="$name" 'NR > 1 && $1 == name "" { print $2 }') || return
+  [[ -n $listed ]] || list_topics || return
+  present=${partitions_of[$name]:-}
+  listed= # a failure may mean that a client has changed the topic meanwhile
   if [[ -z $present ]]; then
-    gregor topic create --partitions="$partitions" --replicas="$replicas" "${@/#/--config=}" -- "$name"
-    return
+    gregor topic create --partitions="$partitions" --replicas="$replicas" "${@/#/--config=}" -- "$name" || return
+  else
+    ((present >= partitions)) || gregor topic add-partitions --to "$partitions" -- "$name" || return
+    (($# == 0)) || gregor config set -- topic "$name" "$@" || return
   fi
-  ((present >= partitions)) || gregor topic add-partitions --to "$partitions" -- "$name" || return
-  (($# == 0)) || gregor config set -- topic "$name" "$@"
+  listed=yes
 }
 
 after() {

@@ -5,15 +5,22 @@
 host=$POD.$DOMAIN
 : "${ROLES:?}"
 
+# metadata_end HOST prints the end offset of a node's metadata log, or nothing. /livez needs no TLS and no token. An older
+# image has the offset only in /metrics, which it cannot protect.
+metadata_end() {
+  local name=kafka_server_raftmetrics_log_end_offset page
+  page=$(http_get "$1" 'livez?verbose') || return 0
+  if [[ $page == *$name* ]]; then echo "$page"; else http_get "$1" metrics; fi | sed -n "s/^$name //p"
+}
+
 # An empty volume does not show whether the cluster is new or the volume was lost, and a second quorum would split the
 # cluster. So the cluster is new only if every other node answers that it has no metadata.
 cluster_is_new() {
-  local peer end silent
+  local peer silent
   while :; do
     silent=
     for peer in $({ hosts voters && hosts brokers; } | sort -u | grep -vxF "$host"); do
-      end=$(timeout 5 wget -q -O - "http://$peer:9404/metrics" 2>/dev/null | awk '/^kafka_server_raftmetrics_log_end_offset / { print $2 }')
-      case $end in
+      case $(metadata_end "$peer") in
         0) ;;
         '') silent+=" $peer" ;;
         *) return 1 ;;

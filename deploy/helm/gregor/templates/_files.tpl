@@ -55,7 +55,7 @@ listener.name.controller.sasl.enabled.mechanisms=PLAIN
 sasl.mechanism.inter.broker.protocol=PLAIN
 sasl.mechanism.controller.protocol=PLAIN
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users=User:node{{ range .Values.auth.superUsers }};User:{{ . }}{{ end }}
+super.users=User:node{{ range .Values.auth.superUsers }};{{ if not (hasPrefix "Group:" .) }}User:{{ end }}{{ . }}{{ end }}
 {{- end }}
 {{- end }}
 

@@ -20,6 +20,9 @@
 {{ if .Values.auth.secret }}SASL_SSL{{ else if .Values.tls.secret }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
+{{/* Is not empty if the HTTP port has TLS. */}}
+{{- define "gregor.https" }}{{ if get .Values.config "gregor.http.ssl.enable" | toString | trim | lower | eq "true" }}true{{ end }}{{ end }}
+
 {{/* The ids of a pool's nodes begin at this number. */}}
 {{- define "gregor.firstId" }}{{ if eq . "controller" }}1000{{ else }}0{{ end }}{{ end }}
 
@@ -83,6 +86,9 @@ volumes:
   {{- with (.Values.tieredStorage).secret }}
   - {name: store, secret: {secretName: {{ quote . }}}}
   {{- end }}
+  {{- with (.Values.metrics).secret }}
+  - {name: metrics-token, secret: {secretName: {{ quote . }}}}
+  {{- end }}
   {{- range .Values.extraVolumes }}
   - {{ toJson . }}
   {{- end }}
@@ -118,6 +124,9 @@ volumeMounts:
   {{- end }}
   {{- if (.Values.tieredStorage).secret }}
   - {name: store, mountPath: /etc/gregor-store}
+  {{- end }}
+  {{- if (.Values.metrics).secret }}
+  - {name: metrics-token, mountPath: /etc/gregor-metrics}
   {{- end }}
   {{- range .Values.extraVolumeMounts }}
   - {{ toJson . }}

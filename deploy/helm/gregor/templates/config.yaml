@@ -36,14 +36,21 @@
 {{- end }}
 {{- $decided := list "node.id" "broker.id" "process.roles" "log.dir" "listeners" "advertised.listeners" "controller.quorum.voters" "controller.quorum.bootstrap.servers" "controller.quorum.auto.join.enable" "super.users" }}
 {{- if .Values.racks.enabled }}{{ $decided = append $decided "broker.rack" }}{{ end }}
+{{- if (.Values.metrics).secret }}{{ $decided = append $decided "gregor.http.metrics.token" }}{{ end }}
 {{- range include "gregor.ownProperties" . | splitList "\n" }}{{ $decided = splitList "=" . | first | append $decided }}{{ end }}
 {{- range $decided }}
 {{- if hasKey $.Values.config . }}{{ fail (printf "remove %s from config: the chart decides it" .) }}{{ end }}
 {{- end }}
-{{- range list "gregor.http.ssl.enable" "gregor.http.metrics.token" }}
-{{- if not (has (toString (get $.Values.config .)) (list "" "false")) }}
-{{- fail (printf "remove %s from config: a node with an empty volume must read the metrics of the others. Protect the port 9404 with a NetworkPolicy" .) }}
+{{- if and .Values.serviceMonitor.enabled (hasKey .Values.config "gregor.http.metrics.token") (not (.Values.serviceMonitor.endpoint).authorization) }}
+{{- fail "the ServiceMonitor would lack the token: move gregor.http.metrics.token from config to the Secret of metrics.secret" }}
 {{- end }}
+{{- if and (include "gregor.https" .) (not .Values.tls.secret) (not (contains "ssl.keystore." (keys .Values.config | join " "))) }}
+{{- fail "gregor.http.ssl.enable needs a certificate: set tls.secret" }}
+{{- end }}
+{{- $topics := dict }}
+{{- range .Values.topics }}
+{{- if hasKey $topics .name }}{{ fail (printf "topics has %s twice: keep one entry, or each upgrade would apply both in turn" .name) }}{{ end }}
+{{- $_ := set $topics .name true }}
 {{- end }}
 {{- with get .Values.config "metadata.log.dir" }}
 {{- if not (hasPrefix "/var/lib/gregor/" (toString .)) }}{{ fail "remove metadata.log.dir from config: only /var/lib/gregor is on the volume" }}{{ end }}

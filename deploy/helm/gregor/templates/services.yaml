@@ -61,8 +61,20 @@ metadata:
 spec:
   selector:
     matchLabels: {{- include "gregor.selector" . | nindent 6 }}
+  {{- $endpoint := dict "port" "http" }}
+  {{- with (.Values.metrics).secret }}
+  {{- $_ := set $endpoint "authorization" (dict "credentials" (dict "name" . "key" "token")) }}
+  {{- end }}
+  {{- if include "gregor.https" . }}
+  {{- $_ := set $endpoint "scheme" "https" }}
+  {{- /* Prometheus connects to the address of a pod, which is in no certificate. */}}
+  {{- with .Values.tls.secret }}
+  {{- $_ := set $endpoint "tlsConfig" (dict "serverName" (include "gregor.bootstrap" $) "ca" (dict "secret" (dict "name" . "key" "ca.crt"))) }}
+  {{- end }}
+  {{- end }}
+  {{- range $key, $value := .Values.serviceMonitor.endpoint }}{{ $_ := set $endpoint $key $value }}{{ end }}
+  {{- /* The boards and alerts tell clusters apart by this label. */}}
+  {{- $job := dict "action" "replace" "targetLabel" "job" "replacement" (print .Release.Namespace "/" (include "gregor.name" .)) }}
   endpoints:
-    - port: http
-      # The boards and alerts tell clusters apart by this label.
-      relabelings: [{action: replace, targetLabel: job, replacement: "{{ .Release.Namespace }}/{{ include "gregor.name" $ }}"}]
+    - {{ set $endpoint "relabelings" (prepend ($endpoint.relabelings | default list) $job) | toJson }}
 {{- end }}
