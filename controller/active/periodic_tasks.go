@@ -62,7 +62,7 @@ type periodicTask struct {
 }
 
 // periodicTasks holds the periodic tasks of the active controller.
-type periodicTasks struct{ balance, elect, expireTokens, purge, groups periodicTask }
+type periodicTasks struct{ balance, elect, expireTokens, purge, groups, rules periodicTask }
 
 // scheduleTasks schedules the periodic tasks of a new active controller. The election for
 // partitions without a leader runs at once, because the previous controller may have failed
@@ -80,6 +80,8 @@ func (c *core) scheduleTasks(now int64) {
 	}
 	c.tasks.groups = periodicTask{name: "update-groups-feature", decide: c.updateGroupsFeature, due: noDeadline}
 	c.checkGroupsSoon(now)
+	c.tasks.rules = periodicTask{name: "warn-of-ignored-rules", every: warningInterval, decide: decide.WarnOfIgnoredRules}
+	c.tasks.rules.schedule(now)
 }
 
 // checkGroupsSoon schedules updateGroupsFeature, if ACLs name groups or have named them.
@@ -89,13 +91,13 @@ func (c *core) checkGroupsSoon(now int64) {
 	}
 }
 
-// groupsInterval is the time in ms between two warnings about a node that ignores the ACLs of groups.
-const groupsInterval = 60_000
+// warningInterval is the time in ms between two warnings about a node that ignores the ACLs of groups, or topic rules.
+const warningInterval = 60_000
 
 func (c *core) updateGroupsFeature(e *decide.Env) (decide.Decision, bool) {
 	d := decide.UpdateGroupsFeature(e)
 	if c.tasks.groups.every = 0; d.Warning != "" {
-		c.tasks.groups.every = groupsInterval
+		c.tasks.groups.every = warningInterval
 	}
 	return d, false
 }
@@ -150,7 +152,7 @@ func (x *periodicTask) schedule(now int64) {
 // runTasks runs the tasks that are due and returns the time of the next run. If a task has not
 // finished its work, it is due again at once. Waiting requests are handled before the task continues.
 func (c *core) runTasks(now int64) (next int64) {
-	for _, x := range []*periodicTask{&c.tasks.balance, &c.tasks.elect, &c.tasks.expireTokens, &c.tasks.purge, &c.tasks.groups} {
+	for _, x := range []*periodicTask{&c.tasks.balance, &c.tasks.elect, &c.tasks.expireTokens, &c.tasks.purge, &c.tasks.groups, &c.tasks.rules} {
 		if x.due > now {
 			continue
 		}
@@ -167,7 +169,7 @@ func (c *core) runTasks(now int64) (next int64) {
 	if c.waiting.Partitions > 0 {
 		c.tasks.elect.due = min(c.tasks.elect.due, now+recoveryInterval)
 	}
-	return min(c.tasks.balance.due, c.tasks.elect.due, c.tasks.expireTokens.due, c.tasks.purge.due, c.tasks.groups.due)
+	return min(c.tasks.balance.due, c.tasks.elect.due, c.tasks.expireTokens.due, c.tasks.purge.due, c.tasks.groups.due, c.tasks.rules.due)
 }
 
 // noOp appends a NoOp record when nothing was appended for some time (KIP-835). From this record,

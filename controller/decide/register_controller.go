@@ -25,11 +25,14 @@ func RegisterController(e *Env, req *kmsg.ControllerRegistrationRequest) (Decisi
 	for _, f := range req.Features {
 		rec.Features = append(rec.Features, records.ControllerFeature{Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion})
 	}
+	reply := req.ResponseKind().(*kmsg.ControllerRegistrationResponse)
 	if claim := e.Image.Features.GroupsClaim(); claim != "" &&
 		!slices.ContainsFunc(rec.Features, func(f records.ControllerFeature) bool { return f.Name == image.GroupsFeature(claim) }) {
-		return Decision{}, errorf(kerr.UnsupportedVersion, "%s", ignoresGroups(rec.ControllerID, claim))
+		// The refused controller goes on serving, and an older one does not log the message.
+		reason := ignoresGroups(rec.ControllerID, claim)
+		reply.ErrorCode, reply.ErrorMessage = kerr.UnsupportedVersion.Code, &reason
+		return Decision{Reply: reply, Warning: reason + " Until then, clients of its controller listener may escape a DENY."}, nil
 	}
-	reply := req.ResponseKind().(*kmsg.ControllerRegistrationResponse)
 	reply.ErrorMessage = new(string) // Kafka sends an empty message here, not null
 	d := Decision{Atomic: true, Reply: reply}
 	d.add(rec, 0)
