@@ -129,6 +129,9 @@ func TestSettingsTakeUnits(t *testing.T) {
 	t.Parallel()
 	for pair, want := range map[string]string{"retention.ms=7 d": "604800000", "retention.ms=-1": "-1", "log.retention.hours=2d": "48", "retention.bytes=1.5 GiB": "1610612736",
 		"gregor.balance.auto.rate=50 MB/s": "50000000", "segment.ms=6m": "360000", "ssl.key.password=7d": "7d", "unknown.ms=7d": "7d",
+		"retention.bytes=no limit": "-1", "delete.retention.ms=no limit": "9223372036854775807", "ssl.key.password=no limit": "no limit",
+		"gregor.topic.rules.settings=retention.ms=1.5h..7d|no limit, segment.bytes=..5MB,min.cleanable.dirty.ratio=.1..0.5": "retention.ms=5400000..604800000|-1, segment.bytes=..5000000,min.cleanable.dirty.ratio=.1..0.5",
+		"gregor.topic.rules.settings=retention.ms=..6m":                                                                     "",
 		"retention.ms=6m": "", "retention.ms=1y": "", "retention.ms=1us": "", "retention.bytes=7d": "", "retention.bytes=1,5GB": ""} {
 		if _, got, err := config.ParsePair(pair); got != want || (err != nil) != (want == "") {
 			t.Errorf("%s: %q, %v; want %q", pair, got, err, want)

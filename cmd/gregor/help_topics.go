@@ -19,7 +19,9 @@ Without either, these commands only print their plan: backup, restore, cluster
 balance and drain, group reset, quorum recover, topic empty, set-replicas and undelete.
 The others make the change. One that destroys something asks first, if you have
 typed it at a terminal. It does not ask in a script, unless the script gives it a
-terminal of its own (docker -t, ssh -t) or runs in a console of Windows.`,
+terminal of its own (docker -t, ssh -t) or runs in a console of Windows: add
+--execute there. Without a yes within a minute, the command changes nothing and
+ends with 1. A prompt for a password has the same limit.`,
 		Example: "  gregor topic delete orders --dry-run\n  gregor topic delete orders --execute",
 	}, {
 		Use:   "input",
@@ -27,9 +29,11 @@ terminal of its own (docker -t, ssh -t) or runs in a console of Windows.`,
 		Long: `Numbers are decimal, also with leading zeros. Flags, 'config set' and --config take units:
   times  500ms, 30s, 15min, 2h, 7d, "3 h 20 min"
   sizes  800, 50MB, "1.5 GiB"; K is 1000, and Ki is 1024
+A setting also takes "no limit", as the console shows it.
 A command stops reading an input at its limit, also from a pipe:
   a password                               4 KiB
   properties, JAAS files, krb5.conf        1 MiB
+  the console's certificate and key        1 MiB
   JSON and CSV files of Kafka's scripts    64 MiB
   a line of an audit log                   64 MiB
   a line of produce                        the largest record, but at least 8 MiB

@@ -1,11 +1,13 @@
 package configs
 
+import "strings"
+
 // Nearest returns the key whose name is most similar to the given name, for "did you mean" messages.
 // It returns "" if more than a third of the letters differ.
 func Nearest(kind Kind, name string) string {
 	var names []string
 	for _, d := range All(kind) {
-		if !d.Internal {
+		if !d.Internal || strings.HasPrefix(d.Name, "gregor.") { // these are hidden only from DescribeConfigs
 			names = append(names, d.Name)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
@@ -186,6 +187,7 @@ func TestACLGroupsNeedAllNodes(t *testing.T) {
 		rig.Stop(t, c.controller)
 		rig.Must(t, c.controller.Start(groupsClaim+"="))
 		rig.AwaitLine(t, c.controller, "Could not register.*Node 9 ignores")
+		rig.AwaitLine(t, c.controller, "Node 9 ignores.*may escape a DENY")
 		for address, want := range map[string]string{c.broker.Addr(): "any own", c.controller.Controller(): "own"} {
 			s := rig.OpenSession(t, address)
 			rig.Must(t, c.logIn(s, map[string]any{"groups": "guests"}))
@@ -219,6 +221,20 @@ func TestACLGroupsThatAreOlderThanTheClaim(t *testing.T) {
 		rig.Stop(t, c.broker)
 		if err := c.broker.Start(); err == nil || !strings.Contains(c.broker.Output(), "lacks a feature") {
 			t.Errorf("a broker without the claim: %v", err)
+		}
+	})
+}
+
+func TestACLGroupsThatMatchNobody(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		for _, claim := range []string{"", "groups"} {
+			r := rig.Start(t, rig.Options{Nodes: 1, Properties: map[string]string{groupsClaim: claim, "super.users": "User:ANONYMOUS",
+				"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}})
+			for who, warns := range map[string]bool{"User:ann": false, "user:ann": true, "group:ops": true, "Group:ops": claim == ""} {
+				if out, err := r.CommandAt(1, acl.Command(), "deny", who, "read", "--topic", "t"); err != nil || strings.Contains(out, "matches nobody") != warns {
+					t.Errorf("%s with the claim %q: %v\n%s", who, claim, err, out)
+				}
+			}
 		}
 	})
 }

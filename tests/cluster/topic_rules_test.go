@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -135,6 +136,12 @@ func TestTopicRulesThatAreInvalid(t *testing.T) {
 			"settings=retention.ms=x..": "Not a number", "settings=cleanup.policy=compact..delete": "no number", "settings=compression.type=zip": "one of"} {
 			if err := setTopicRules(r, rule); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v, want %q", rule, err, want)
+			}
+		}
+		for pair, want := range map[string]string{"rule.min.replicas=2": "did you mean gregor.topic.rules.min.replicas?",
+			"rules.min.replicas=0": "INVALID_REQUEST: Invalid value 0", "rules.settings=retention.ms=1h..7d": "1 configuration changed"} {
+			if out, err := r.CommandAt(1, config.Command(), "set", "broker", "gregor.topic."+pair); !strings.Contains(fmt.Sprint(out, err), want) {
+				t.Errorf("%s: got %s%v, want %q", pair, out, err, want)
 			}
 		}
 		ofOne := []kadm.AlterConfig{{Name: "gregor.topic.rules.min.replicas", Value: new("2")}}

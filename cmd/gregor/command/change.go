@@ -2,11 +2,13 @@ package command
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -52,10 +54,13 @@ func Result(dryRun bool, done string) string {
 }
 
 // ErrDeclined means that the user has not answered a question with yes.
-var ErrDeclined = errors.New("nothing was changed; answer y, or add --execute")
+var ErrDeclined = errors.New("nothing was changed; answer y within a minute, or add --execute")
 
 // maxAnswerBytes is the length of a terminal's line on Linux. An unread rest of the line would go to the shell.
 const maxAnswerBytes = 4096
+
+// AnswerTimeout limits each wait for a person. Under docker exec -t or ssh -t, a script has a terminal at which nobody types.
+const AnswerTimeout = time.Minute
 
 // Confirm asks a question if the command was typed at a terminal without --execute. It returns nil if the command may go on.
 func Confirm(cmd *cobra.Command, question string) error {
@@ -63,9 +68,15 @@ func Confirm(cmd *cobra.Command, question string) error {
 	if isOn(cmd, "execute") || in == nil || out == nil || belongsToScript(in) {
 		return nil
 	}
+	return ask(cmd.Context(), in, out, question)
+}
+
+func ask(ctx context.Context, in io.Reader, out io.Writer, question string) error {
+	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
+	defer cancel()
 	fmt.Fprintf(out, "%s [y/N] ", Text(question))
-	answer, err := bufio.NewReader(io.LimitReader(Interruptible(cmd.Context(), in), maxAnswerBytes)).ReadString('\n')
-	if err != nil { // Ctrl-C or Ctrl-D
+	answer, err := bufio.NewReader(io.LimitReader(Interruptible(ctx, in), maxAnswerBytes)).ReadString('\n')
+	if err != nil { // Ctrl-C, Ctrl-D or the timeout
 		fmt.Fprintln(out)
 	} else if answer = strings.ToLower(strings.TrimSpace(answer)); answer == "y" || answer == "yes" {
 		return nil

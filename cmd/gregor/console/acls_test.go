@@ -43,6 +43,7 @@ func testACLPages(t *testing.T, c *gregor.Cluster) {
 	} {
 		add("Allow", fields...).is(http.StatusBadRequest).has(want)
 	}
+	add("Deny", "principal", "Group:ops").has("Group:ops matches nobody until")
 	add("Allow", "name", "orders*").has("Only the name * alone is a wildcard")
 	add("Allow", "describe", "on").has("adds 2 entries", principal+" allow read group "+group+" any host").confirm()
 	// These differ from the first entry in one part each, and must outlast its removal.
@@ -79,6 +80,12 @@ func testOwnRights(t *testing.T, c *gregor.Cluster) {
 	}
 	deny("User:*").has("takes away your own rights").lacks("cannot undo this")
 	deny("User:guest").lacks("takes away")
+	deny("Group:*").has("If you are in Group:*")
+	root := open(t, c, "root")
+	root.post("/acls/deny", "principal", "Group:*", "resource", "TOPIC", "name", "secret", "all", "on").confirm()
+	row := root.await("/acls?principal=Group:ops", "members of any group").inRow("Group:*")
+	alice.get("/acls?principal=User:guest").lacks("Group:*").click("ACLs of its groups").has("Group:*").lacks("User:alice allow")
+	row.click("Remove").confirm()
 	alice.get("/users").inRow("alice you").click("Delete").has("your own user")
 	alice.post("/users/password?user=alice", "password", "p", "repeat", "p").has("your own user")
 	// A console that has its login from a file does not know its principal.

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -21,6 +23,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
+	"github.com/gregorbroker/gregor/internal/textfile"
 )
 
 // flags are the flags of `gregor console`.
@@ -128,7 +131,7 @@ func (f *flags) server() (*Server, error) {
 	}
 	var present atomic.Pointer[tls.Config]
 	read := func() error {
-		pair, err := tls.LoadX509KeyPair(f.certificate, f.key)
+		pair, err := f.readKeyPair()
 		if err != nil {
 			return fmt.Errorf("--tls-cert and --tls-key: %w", err)
 		}
@@ -141,6 +144,23 @@ func (f *flags) server() (*Server, error) {
 		return present.Load()
 	}
 	return s, read()
+}
+
+func (f *flags) readKeyPair() (tls.Certificate, error) {
+	chain, chainErr := readPEM(f.certificate)
+	key, keyErr := readPEM(f.key)
+	if err := cmp.Or(chainErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(chain, key)
+}
+
+func readPEM(path string) ([]byte, error) {
+	raw, err := textfile.ReadBytes(path, textfile.MaxSettingsBytes)
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(textfile.NewReader(bytes.NewReader(raw)))
 }
 
 // connect checks that the cluster accepts the user of the file. The pages show commands with the same flags.

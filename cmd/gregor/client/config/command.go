@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
 // Command returns gregor config.
@@ -50,7 +51,7 @@ func Command() *cobra.Command {
 			RunE:    func(cmd *cobra.Command, args []string) error { return set(cmd, &o, args) },
 		}),
 		command.Acts(&cobra.Command{
-			Use: "unset KIND NAME KEY...", Short: "Remove configurations, so that the default counts; the name '' means all brokers", Args: atLeast(3, "gregor config unset KIND NAME KEY..."),
+			Use: "unset KIND NAME KEY...", Short: "Remove configurations, so that the default counts; the name '' means all brokers", Args: atLeast(3, "gregor config unset KIND NAME KEY..., with the name '' for all brokers"),
 			Example: "  gregor config unset topic orders retention.ms -b broker:9092",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				of, err := resource(args[:2])
@@ -122,8 +123,23 @@ func set(cmd *cobra.Command, o *client.Options, args []string) error {
 		if values[key], err = PlainValue(key, value); err != nil {
 			return command.AsUsage(err)
 		}
+		if of.Kind == Kinds["broker"] {
+			warnOfUnknownKey(cmd, key)
+		}
 	}
 	return change(cmd, o, of, values, nil)
+}
+
+// warnOfUnknownKey is for the keys of brokers. As in Kafka, a cluster accepts any of them, because a plug-in may read it.
+func warnOfUnknownKey(cmd *cobra.Command, key string) {
+	if _, known := configs.Lookup(configs.Broker, key); known {
+		return
+	}
+	hint := ""
+	if near := configs.Nearest(configs.Broker, key); near != "" {
+		hint = "; did you mean " + near + "?"
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "gregor: warning: %s is unknown, and may have no effect%s\n", command.Text(key), hint)
 }
 
 // Changed is a result of gregor config set or unset. Its JSON names must not change, because scripts use them. It

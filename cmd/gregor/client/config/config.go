@@ -55,6 +55,9 @@ func (e *Error) Error() string {
 	if text := e.Err.Error(); strings.HasSuffix(text, e.Message) { // brokers often send the description of the code
 		return text
 	}
+	if e.Err == kerr.InvalidRequest { // its description blames the client library, also for a mistyped value
+		return kerr.InvalidRequest.Message + ": " + e.Message
+	}
 	return fmt.Sprintf("%v %s", e.Err, e.Message)
 }
 

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path"
 	"regexp"
 	"slices"
@@ -12,9 +13,14 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
 
+// NoLimit stands for the value of a setting that turns its limit off.
+const NoLimit = "no limit"
+
 var (
+	retentionKey   = regexp.MustCompile(`^(log\.)?(local\.)?retention\.(ms|minutes|hours|bytes)$`)
 	numberWithUnit = regexp.MustCompile(`^\d.*\pL$`)
 	onlyMinutes    = regexp.MustCompile(`^[\d.]+ ?m$`)
 	timeUnits      = map[string]time.Duration{".ms": time.Millisecond, ".seconds": time.Second, ".minutes": time.Minute, ".hours": time.Hour}
@@ -30,11 +36,17 @@ func ParsePair(pair string) (key, value string, err error) {
 	return key, value, err
 }
 
-// PlainValue converts a time or a size, such as 7d or 1.5 GiB, to the number that brokers expect for a key. It returns
+// PlainValue converts a time or a size, such as 7d, 1.5 GiB or NoLimit, to the number that brokers expect for a key. It returns
 // other values unchanged.
 func PlainValue(key, value string) (_ string, err error) {
 	text, n := strings.TrimSpace(value), int64(0)
 	switch suffix := path.Ext(key); {
+	case key == prop.GregorTopicRulesSettings.Name():
+		return plainRules(value)
+	case text == NoLimit && retentionKey.MatchString(key):
+		n = -1
+	case text == NoLimit && isWholeNumber(key):
+		n = math.MaxInt64
 	case !numberWithUnit.MatchString(text) || !isWholeNumber(key):
 		return value, nil
 	case timeUnits[suffix] != 0:
@@ -50,6 +62,27 @@ func PlainValue(key, value string) (_ string, err error) {
 		return "", fmt.Errorf("%s=%s: %w", key, value, err)
 	}
 	return strconv.FormatInt(n, 10), nil
+}
+
+// ruleValue matches a value in a topic rule, or one end of a range. It also matches the two dots, so that ..5d differs from .5d.
+var ruleValue = regexp.MustCompile(`[^|.]+(\.[^|.]+)*|\.\.|\.[^|.]+`)
+
+// plainRules converts the values in rules such as retention.ms=1h..7d. The cluster checks their syntax.
+func plainRules(text string) (_ string, err error) {
+	rules := strings.Split(text, ",")
+	for i, rule := range rules {
+		if key, allowed, ok := strings.Cut(rule, "="); ok {
+			rules[i] = key + "=" + ruleValue.ReplaceAllStringFunc(allowed, func(value string) string {
+				plain, invalid := PlainValue(strings.TrimSpace(key), value)
+				err = errors.Join(err, invalid)
+				return plain
+			})
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	return strings.Join(rules, ","), nil
 }
 
 func parseTime(key, text string, unit time.Duration) (int64, error) {

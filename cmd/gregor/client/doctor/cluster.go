@@ -141,6 +141,11 @@ func (r *Report) fenced(ctx context.Context, v *visit) {
 		}
 		if b.IsFenced {
 			r.add(BrokerFenced, fmt.Sprintf("broker %d", b.NodeID), "it is fenced: it leads no partition, because it sends no heartbeats", "Start it, or read its log; unregister it if it is gone for good", b.NodeID)
+			for _, f := range r.Findings {
+				if f.State == NoConnection && f.Where == net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) { // a bootstrap address
+					r.Nodes[f] = []int32{b.NodeID}
+				}
+			}
 		}
 	}
 }

@@ -21,7 +21,8 @@ func Command() *cobra.Command {
 		Use: "doctor", Short: "Find out why clients cannot use a cluster", Args: command.NoArgs,
 		Long: `doctor connects as a client would, visits every address that the brokers advertise,
 and looks at controllers, brokers and partitions. It prints one line for each
-problem, with what cures it, and ends with exit code 1 if there is one.
+problem, with what cures it, and ends with exit code 1 if there is one. The effects of a
+broker that is down are indented below it.
 It finds wrong addresses, ports, passwords and certificates; certificates that expire soon;
 controllers, brokers and replicas that are missing; full and failed disks; moves that cannot
 end and forgotten throttles; transactions and dead letters that wait; streams groups that are not
@@ -55,9 +56,7 @@ func run(cmd *cobra.Command, o *client.Options) error {
 	if o.JSON() {
 		err = command.JSON(cmd.OutOrStdout(), r.Findings)
 	} else {
-		for _, f := range r.Findings {
-			fmt.Fprintln(cmd.OutOrStdout(), f)
-		}
+		_, err = fmt.Fprint(cmd.OutOrStdout(), r.text())
 	}
 	switch {
 	case err != nil:

@@ -277,6 +277,12 @@ func brokersStop(p *examined) {
 	p.must(p.c.Stop(2))
 	p.has(`leads 1 partition \(single\).* sync in 2 partitions \(lenient, strict\).*: 2\..*REPLICAS from 1 partition \(strict\)`,
 		BrokerFenced, MoveStuck, NoLeader, UnderReplicated, UnderMinISR)
+	text := Examine(p.ctx, p.dialer, []string{p.address, p.c.Addr(3)}, func(int) {}).text()
+	for _, cause := range []string{`broker 2: .*\n  .*no-leader]\n  .*strict\)\. .under-replicated]\n  .*under-min-isr]`, `broker 3: .*\n  .*no-connection]\n  .*move-stuck]`} {
+		if !regexp.MustCompile(cause).MatchString(text) {
+			p.Errorf("want %s in:\n%s", cause, text)
+		}
+	}
 }
 
 func controllersStop(p *examined) {

@@ -68,8 +68,10 @@ func passwordOf(r io.Reader) (string, error) {
 	}
 }
 
-// prompt reads a line from the terminal without showing it. After a signal it turns the echo on again.
+// prompt reads a line from the terminal without showing it. After a signal or the timeout it turns the echo on again.
 func prompt(ctx context.Context, w io.Writer, text string) (string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, command.AnswerTimeout, errors.New("nothing was changed; type the password within a minute, or give --password-file"))
+	defer cancel()
 	fd := int(os.Stdin.Fd())
 	before, err := term.GetState(fd)
 	if err != nil {

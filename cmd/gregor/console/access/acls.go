@@ -29,11 +29,13 @@ func listACLs(r *web.Request) (web.View, error) {
 		return web.View{}, web.Explained(r, "acl list", err)
 	}
 	all := rulesOf(entries)
+	hidesGroups := false
 	if principal := r.Param("principal"); principal != "" {
+		hidesGroups = slices.ContainsFunc(all, func(u rule) bool { return u.isForGroup() && !u.concerns(principal) })
 		all = slices.DeleteFunc(all, func(u rule) bool { return !u.concerns(principal) })
 	}
 	rows, paging := web.List(r, all, rule.searchText, ruleOrders)
-	return web.View{Title: "ACLs", Body: aclsPage(r, rows, paging)}, nil
+	return web.View{Title: "ACLs", Body: aclsPage(r, rows, paging, hidesGroups)}, nil
 }
 
 func resourceOptions() (options []web.Option) {
@@ -61,7 +63,7 @@ func typedRule(r *web.Request, verb string) (rule, error) {
 	_, notNetwork := netip.ParsePrefix(u.Host)
 	switch {
 	case kind == "" || name == "":
-		return u, web.Invalid("Write the principal with its type, such as User:alice. User:* means everybody.")
+		return u, web.Invalid("Write the principal with its type, such as User:alice or Group:ops. User:* means everybody.")
 	case !known:
 		return u, web.Invalid("Choose a type of resource.")
 	case u.Resource == "CLUSTER" && (u.Name != "" && u.Name != clusterName || u.Pattern != "LITERAL"):
@@ -108,7 +110,8 @@ func addACLs(verb, button string) web.Action {
 		if u.Host != "*" {
 			c = c.Flag("host", u.Host)
 		}
-		return web.Plan{Preview: addPreview(r, u), Commands: []web.Command{c}, Button: button, Next: web.URL(web.ACLs.URL, "principal", u.Principal)}, nil
+		preview := addPreview(r, u, acl.Ineffective(r.Context(), r.Client, u.Principal))
+		return web.Plan{Preview: preview, Commands: []web.Command{c}, Button: button, Next: web.URL(web.ACLs.URL, "principal", u.Principal)}, nil
 	}
 	return web.Action{Needs: web.OnCluster(kmsg.ACLOperationAlter), Form: form, Plan: plan}
 }

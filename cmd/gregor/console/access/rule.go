@@ -10,9 +10,13 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/protocol/principal"
 )
 
-const everybody = "User:*"
+const (
+	everybody = "User:*"
+	anyGroup  = "Group:*"
+)
 
 // resourceType is a type of resource of ACLs.
 type resourceType struct {
@@ -130,9 +134,12 @@ func (u rule) stored(ctx context.Context, cl *kgo.Client) (operations []string, 
 }
 
 // concerns reports whether the rule is for a principal.
-func (u rule) concerns(principal string) bool {
-	return u.Principal == principal || u.Principal == everybody
+func (u rule) concerns(who string) bool {
+	return u.Principal == who || u.Principal == everybody || u.Principal == anyGroup && principal.IsGroup(who)
 }
+
+// isForGroup reports whether the rule is for the members of a group. Only their access tokens say who they are.
+func (u rule) isForGroup() bool { return principal.IsGroup(u.Principal) }
 
 // hasFalseWildcard reports whether the name looks like a pattern, although Kafka compares it literally.
 func (u rule) hasFalseWildcard() bool { return u.Name != "*" && strings.Contains(u.Name, "*") }

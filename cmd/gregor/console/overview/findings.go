@@ -40,40 +40,23 @@ func findingsPart(w http.ResponseWriter, r *web.Request) {
 
 // grouped has the findings of a report, with one entry for each cause.
 type grouped struct {
-	causes []cause
+	causes []doctor.Cause
 	// ofOutage has the findings that follow from what the top of each page reports.
 	ofOutage []doctor.Finding
 }
 
-type cause struct {
-	doctor.Finding
-	effects []doctor.Finding
-}
-
-// byCause puts a finding below a fenced broker if all nodes that it blames are down.
+// byCause separates the effects of an outage from the other causes.
 func byCause(report *doctor.Report, s *health.State) (g grouped) {
-	fenced := map[int32]int{} // indexes in g.causes
-	for _, f := range report.Findings {
-		if f.State == doctor.BrokerFenced {
-			fenced[report.Nodes[f][0]] = len(g.causes)
-			g.causes = append(g.causes, cause{Finding: f})
-		}
-	}
-	isFenced := func(id int32) bool { _, ok := fenced[id]; return ok }
-	for _, f := range report.Findings {
-		nodes := report.Nodes[f]
-		allDown := len(nodes) > 0 && !slices.ContainsFunc(nodes, func(id int32) bool { return !isFenced(id) && !s.IsSilent(id) })
-		switch i := slices.IndexFunc(nodes, isFenced); {
-		case f.State == doctor.BrokerFenced:
-		case f.State == doctor.TransactionHanging && len(s.Silent) > 0: // its coordinator may be the broker that was not asked
-		case allDown && i >= 0:
-			c := &g.causes[fenced[nodes[i]]]
-			c.effects = append(c.effects, f)
-		case allDown, f.State == doctor.NoController && s.NoController, f.State == doctor.NoOffsetsTopic && len(s.Silent) > 0,
-			s.Unreachable && (f.State == doctor.NoConnection || f.State == doctor.AdvertisedAddress):
-			g.ofOutage = append(g.ofOutage, f)
+	for _, c := range report.ByCause(s.IsSilent) {
+		nodes := report.Nodes[c.Finding]
+		allSilent := len(nodes) > 0 && !slices.ContainsFunc(nodes, func(id int32) bool { return !s.IsSilent(id) })
+		switch {
+		case c.State == doctor.TransactionHanging && len(s.Silent) > 0: // its coordinator may be the broker that was not asked
+		case allSilent && c.State != doctor.BrokerFenced, c.State == doctor.NoController && s.NoController, c.State == doctor.NoOffsetsTopic && len(s.Silent) > 0,
+			s.Unreachable && (c.State == doctor.NoConnection || c.State == doctor.AdvertisedAddress):
+			g.ofOutage = append(g.ofOutage, c.Finding)
 		default:
-			g.causes = append(g.causes, cause{Finding: f})
+			g.causes = append(g.causes, c)
 		}
 	}
 	return g

@@ -348,7 +348,7 @@ func findings(r *web.Request, report *doctor.Report, g grouped, failed error) te
 						if templ_7745c5c3_Err != nil {
 							return templ_7745c5c3_Err
 						}
-						templ_7745c5c3_Err = effects("Effects", c.effects).Render(ctx, templ_7745c5c3_Buffer)
+						templ_7745c5c3_Err = effects("Effects", c.Effects).Render(ctx, templ_7745c5c3_Buffer)
 						if templ_7745c5c3_Err != nil {
 							return templ_7745c5c3_Err
 						}

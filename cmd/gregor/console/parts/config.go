@@ -92,17 +92,6 @@ func inheritedFrom(e config.Entry) string {
 	return ""
 }
 
-// WithoutWords returns the number for which pages show web.NoLimit, and other values unchanged.
-func WithoutWords(key, value string) string {
-	switch {
-	case value != web.NoLimit:
-		return value
-	case strings.Contains(key, "retention") && key != "delete.retention.ms":
-		return "-1"
-	}
-	return strconv.FormatInt(math.MaxInt64, 10)
-}
-
 // inUnits returns a time or size as people read it, or "" if the value is readable already.
 func inUnits(key, value string) string {
 	n, err := strconv.ParseInt(value, 10, 64)
@@ -110,7 +99,7 @@ func inUnits(key, value string) string {
 	case err != nil:
 		return ""
 	case n == math.MaxInt64, n == -1 && strings.Contains(key, "retention"):
-		return web.NoLimit
+		return config.NoLimit
 	case n < 1000:
 		return ""
 	case strings.HasSuffix(key, ".ms") && n <= math.MaxInt64/int64(time.Millisecond):

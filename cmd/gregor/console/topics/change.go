@@ -91,7 +91,7 @@ func planChange(r *web.Request) (web.Plan, error) {
 	if err != nil {
 		return web.Plan{}, err
 	}
-	if value, err = config.PlainValue(old.Key, parts.WithoutWords(old.Key, value)); err != nil {
+	if value, err = config.PlainValue(old.Key, value); err != nil {
 		return web.Plan{}, web.Invalid("%v", err)
 	}
 	next := config.Synonym{Value: &value, Source: "DYNAMIC_TOPIC_CONFIG"}

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
-	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -63,7 +62,7 @@ func configLines(text string) (pairs []string) {
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		if key, value, ok := strings.Cut(line, "="); ok {
-			line = strings.TrimSpace(key) + "=" + parts.WithoutWords(strings.TrimSpace(key), strings.TrimSpace(value))
+			line = strings.TrimSpace(key) + "=" + strings.TrimSpace(value)
 		}
 		if line != "" && line[0] != '#' {
 			pairs = append(pairs, line)
