@@ -468,8 +468,8 @@ roles_of() { k exec "$1" -- sed -n 's/^process.roles=//p' /tmp/server.properties
 # recipe TEXT EDIT runs the block of the guide that has the text, after an edit with sed.
 recipe() {
   local block
-  block=$(awk -v RS='```' -v text="$1" 'sub(/^sh\n/, "") && /kubectl/ && index($0, text)' docs/guide/lost.md)
-  [[ -n $block ]] || fail "docs/guide/lost.md has no block with $1"
+  block=$(awk -v RS='```' -v text="$1" 'sub(/^sh\n/, "") && /kubectl/ && index($0, text)' docs/reference/chart.md)
+  [[ -n $block ]] || fail "docs/reference/chart.md has no block with $1"
   sed -e "$2" -e "s/kubectl /&-n $namespace /" <<<"$block" >"$work/recipe.sh"
   bash -eo pipefail "$work/recipe.sh" >"$work/recipe.log" 2>&1 </dev/null || fail "$(cat "$work"/recipe.{sh,log})"
 }

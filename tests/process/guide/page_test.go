@@ -53,7 +53,7 @@ func guidePages(t *testing.T) []string {
 	for _, f := range files {
 		paths = append(paths, "docs/guide/"+filepath.Base(f))
 	}
-	for _, name := range []string{"command-details", "doctor", "monitoring-details", "moves", "object-stores", "queue-details", "recovery"} {
+	for _, name := range []string{"chart", "command-details", "doctor", "environment", "folder-copies", "monitoring-details", "moves", "object-stores", "queue-details", "recovery", "security"} {
 		paths = append(paths, "docs/reference/"+name+".md")
 	}
 	return paths
