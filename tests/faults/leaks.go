@@ -75,6 +75,10 @@ func (r *run) checkIdle(fresh history.Usage) error {
 	nodes := len(r.cluster.IDs())
 	links := nodes * (nodes + r.size[brokers]*r.size[logDirs])
 	limit := history.Usage{Goroutines: fresh.Goroutines + 8*links + 2*internal, Files: fresh.Files + 7*links + 12*internal, HeapBytes: fresh.HeapBytes + int64(nodes)<<22}
+	if r.has(schemasWorkload) { // a registry keeps two idle connections to each broker that has led its topic
+		idle := 2 * r.size[brokers] * r.size[brokers]
+		limit.Goroutines, limit.Files = limit.Goroutines+3*idle, limit.Files+2*idle
+	}
 	if r.size.on(memory) { // it keeps deleted files for a power loss, until their directory is synced
 		limit.HeapBytes = math.MaxInt64 / 2
 	}
