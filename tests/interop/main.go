@@ -142,6 +142,7 @@ func (s *suite) all() {
 	s.dirs()
 	s.transactions()
 	s.streamsGroups()
+	s.schemaRegistry()
 	s.objectStores()
 	s.tieredStorage()
 	s.roundTrips()

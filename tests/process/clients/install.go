@@ -11,7 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/apache"
 )
 
-//go:embed java python node
+//go:embed java python node serializers
 var programs embed.FS
 
 // Client is an installed client program. The program produces records, consumes a part of them, and
@@ -60,10 +60,14 @@ func Python(cache string) ([]Client, error) {
 // PythonInterpreter returns the interpreter of a virtual environment that has confluent-kafka and
 // aiokafka. If the environment does not exist yet, PythonInterpreter creates it.
 func PythonInterpreter(cache string) (string, error) {
+	return installPython(cache, "python")
+}
+
+func installPython(cache, folder string) (string, error) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		return "", Missing{"python3", "confluent-kafka and aiokafka are skipped"}
 	}
-	dir, err := unpack(cache, "python")
+	dir, err := unpack(cache, folder)
 	if err != nil {
 		return "", err
 	}
@@ -94,18 +98,33 @@ func Node(cache, name string) ([]Client, error) {
 // NodeModules installs the packages of the programs for Node.js, without compiled libraries, and
 // returns their folder.
 func NodeModules(cache string) (string, error) {
+	return installNode(cache, "node")
+}
+
+func installNode(cache, folder string) (string, error) {
 	for _, t := range []string{"node", "npm"} {
 		if _, err := exec.LookPath(t); err != nil {
 			return "", Missing{t, "kafkajs and @confluentinc/kafka-javascript are skipped"}
 		}
 	}
-	dir, err := unpack(cache, "node")
+	dir, err := unpack(cache, folder)
 	if err != nil {
 		return "", err
 	}
 	return dir, once(dir, "package-lock.json", func() error {
 		return download(dir, nil, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error")
 	})
+}
+
+// Serializers installs Confluent's serializers for Python and JavaScript, and returns the command of each one's program.
+// They have their own folder, because they need far more packages than the other clients.
+func Serializers(cache string) (python, javascript []string, _ error) {
+	py, err := installPython(cache, "serializers")
+	if err != nil {
+		return nil, nil, err
+	}
+	dir, err := installNode(cache, "serializers")
+	return []string{py, filepath.Join(dir, "serializers.py")}, []string{"node", filepath.Join(dir, "serializers.mjs")}, err
 }
 
 // nativePackages are the Debian packages that are needed to compile librdkafka.
