@@ -15,5 +15,7 @@ services:
       # For the web console on localhost:9080, add "127.0.0.1:9080:9080" to the ports, and:
       # KAFKA_GREGOR_CONSOLE_LISTENER: :9080
       # KAFKA_GREGOR_CONSOLE_ALLOW_ANONYMOUS: "true"
+      # For a schema registry on localhost:8081 and kafka:8081, add "127.0.0.1:8081:8081" to the ports, and:
+      # KAFKA_GREGOR_REGISTRY_LISTENER: :8081
 volumes:
   data:

@@ -61,6 +61,10 @@ tieredStorage:
   url: "" # such as s3://bucket/prefix?region=eu-west-1
   secret: "" # a Secret whose keys become variables, such as AWS_ACCESS_KEY_ID, and files in /etc/gregor-store
 
+# The schema registry, at port 8081 of the brokers. It has their certificate, users and ACLs.
+schemaRegistry:
+  enabled: false
+
 # The web console, in a pod of its own. With auth.secret, its users log in.
 console:
   enabled: false

@@ -35,6 +35,10 @@ listener.security.protocol.map=CLIENT:{{ $protocol }},EXTERNAL:{{ $protocol }},I
 {{- if .Values.racks.enabled }}
 replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector
 {{- end }}
+{{- if (.Values.schemaRegistry).enabled }}
+gregor.registry.listener=http{{ if .Values.tls.secret }}s{{ end }}://:8081
+gregor.registry.broker.listener.name=CLIENT
+{{- end }}
 {{- with (.Values.tieredStorage).url }}
 gregor.remote.storage.url={{ . }}
 {{- end }}

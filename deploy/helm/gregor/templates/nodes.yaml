@@ -54,6 +54,9 @@ spec:
           resources: {{ toJson $pool.resources }}
           ports:
             - {name: http, containerPort: 9404}
+            {{- if and $broker ($.Values.schemaRegistry).enabled }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
             {{- range $listener, $port := $ports }}
             - {name: {{ $listener }}, containerPort: {{ $port }}}
             {{- end }}

@@ -21,7 +21,7 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "gregor.selector" . | nindent 4 }}
     app.kubernetes.io/component: broker
-  ports: [{name: client, port: 9092}]
+  ports: [{name: client, port: 9092}{{ if (.Values.schemaRegistry).enabled }}, {name: registry, port: 8081}{{ end }}]
 {{- if .Values.external.enabled }}
 {{- range $i := until (int .Values.brokers.replicas) }}
 {{- $port := add $.Values.external.firstPort $i }}
