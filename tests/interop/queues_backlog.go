@@ -61,9 +61,19 @@ func orderedBacklog(t *c) {
 	r.checkBacklog()
 }
 
-// awaitLag waits until the group's lag is at most n.
+// maxStandstill is longer than a transaction's timeout and a lock together.
+const maxStandstill = 150 * time.Second
+
+// awaitLag waits until the group's lag is at most n. It fails with the unfinished jobs if the lag stops changing.
 func (r *jobRun) awaitLag(n int) {
-	for lag := -1; lag < 0 || lag > n; time.Sleep(time.Second) {
+	began := time.Now()
+	defer func() { fmt.Printf("    waited %v for a lag of %d\n", time.Since(began).Round(time.Second), n) }()
+	for lag, before, changed := -1, -1, began; lag < 0 || lag > n; time.Sleep(time.Second) {
+		if lag != before {
+			before, changed = lag, time.Now()
+		} else if time.Since(changed) > maxStandstill {
+			r.fatalf("the lag stays at %d\n%s%s", lag, r.mustRun("share jobs workers"), r.mustRun("txn list"))
+		}
 		r.check(r.ctx.Err())
 		if out, err := exec.Command(r.gregor(), "share", "list", "-b", r.srv.Addr()).Output(); err == nil {
 			words := strings.Fields(string(out))
