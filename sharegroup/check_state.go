@@ -2,6 +2,7 @@ package sharegroup
 
 import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -18,6 +19,7 @@ type stateCheck struct {
 	current map[string]bool // members that wait for the running check
 	next    map[string]bool // members that came after the running check had begun
 	usedAt  int64           // time of the last fetch, in ms
+	end     ids.Offset      // Partition.storedEnd when the running check began
 }
 
 func (c *stateCheck) delays(member string) bool { return c.current[member] || c.next[member] }
@@ -56,15 +58,25 @@ func (p *Partition) Current() *Partition {
 // checkState reads the stored state. The caller holds p.mu.
 func (p *Partition) checkState() {
 	c := &p.check
-	c.running, c.current, c.next = true, c.next, nil
+	c.running, c.current, c.next, c.end = true, c.next, nil, p.storedEnd
 	p.service.States.Read(p.key, p.leader, p.stateRead)
+}
+
+// endOf returns the offset after the last record that a state describes without its checkpoint, which Apache Kafka does not store.
+func endOf(s *sharestate.State) ids.Offset {
+	end := s.StartOffset
+	if n := len(s.Batches); n > 0 {
+		end = max(end, s.Batches[n-1].Last+1)
+	}
+	return end
 }
 
 // stateRead ends a check. If the coordinator is not available, the members continue with the window.
 func (p *Partition) stateRead(s sharestate.State, err *kerr.Error) {
 	p.mu.Lock()
-	// The epochs of a group that was deleted and created again may be the same as before, so the offset is compared too.
-	replaced := s.StateEpoch != p.stateEpoch || s.StartOffset < p.storedStart || s.StartOffset > p.window.Start()
+	// The epochs of a group that was deleted and created again may be the same as before, so the offsets are compared too.
+	// The start offset may also be the same, because a record that waits keeps it from moving.
+	replaced := s.StateEpoch != p.stateEpoch || s.StartOffset < p.storedStart || s.StartOffset > p.window.Start() || max(endOf(&s), s.Checkpoint.End) < p.check.end
 	p.mu.Unlock()
 	if err == nil && replaced || err != nil && err.Code == kerr.InvalidRequest.Code { // the state is deleted
 		err = kerr.FencedStateEpoch

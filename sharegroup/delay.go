@@ -8,10 +8,14 @@ import (
 // unusedCheckMs is how often a partition that is kept only for its retries checks that the group still has its offsets.
 const unusedCheckMs = 10_000
 
+// maxClockStepMs is how far the system clock may gain on the clock of locks before scheduled records are read again.
+const maxClockStepMs = 250
+
 // retryDelays is a partition's state for gregor.share.retry.backoff.ms.
 type retryDelays struct {
 	settings window.Settings // for which the timer was set
 	checkAt  int64           // time of the next check of the stored state, in ms; 0 if none is planned
+	clockMs  int64           // the least difference between the system time and the time of locks since the last step
 }
 
 // watchDelays is called when delays may have begun. It sets the timer to the end of the shortest possible one. The
@@ -30,6 +34,16 @@ func (p *Partition) noteDelays(s *window.Settings) {
 		}
 		d.settings = *s
 		p.setTimer(p.service.Clock())
+	}
+}
+
+// followClock ends the waits of scheduled records after the system clock was set forward, or the machine was suspended.
+// A step back only makes a fetch read them too early, and postpone them again. The caller holds p.mu.
+func (p *Partition) followClock() {
+	d, clockMs := &p.delays, p.service.Now().UnixMilli()-p.service.Clock()
+	if d.clockMs = min(d.clockMs, clockMs); clockMs-d.clockMs > maxClockStepMs {
+		d.clockMs = clockMs
+		p.window.Reschedule()
 	}
 }
 

@@ -87,7 +87,7 @@ func (s *Service) ChangeJob(k sharestate.Key, leader ids.LeaderEpoch, c JobChang
 		if err == nil && c.Action == SkipJob {
 			changes, err = p.window.Skip(c.Offset, settings)
 		} else if err == nil {
-			changes, err = p.window.Retry(c.Offset)
+			changes, err = p.window.Retry(c.Offset, settings)
 		}
 		if err != nil {
 			return func() { done(err) }

@@ -33,6 +33,8 @@ type Partition struct {
 	// acquiring is a mutex. It is locked while a member chooses an offset, reads the log and acquires the
 	// records. Two members thus do not read the same part of the log.
 	acquiring bubble.Mutex
+	// ReaderCache belongs to the functions with which Acquire reads the log. They run one at a time.
+	ReaderCache any
 
 	mu         bubble.Mutex
 	err        error // why the partition cannot be used; errLoading until it is loaded
@@ -43,6 +45,7 @@ type Partition struct {
 	refillAt   int64       // when a member must be woken for parked records, in ms, or math.MaxInt64
 
 	storedStart ids.Offset // the highest start offset that is known to be stored
+	storedEnd   ids.Offset // the highest result of endOf that is known to be stored
 	writes      int        // unfinished writes of the state
 	numbered    bool       // writes have a sequence, because the group has parked records at some time
 	sequence    int64      // of the loaded state
@@ -53,8 +56,9 @@ type Partition struct {
 	delays      retryDelays
 	// unanswered has the members of a group with options that have got records since their last acknowledgement, with
 	// the time, in ms, until which they count as occupied.
-	unanswered map[string]int64
-	movedAt    int64 // when the partition was loaded, a record was finished, or work began after a pause, in ms
+	unanswered  map[string]int64
+	discardedAt map[window.Cause]int64 // the last call of Options.Discarded, in ms
+	movedAt     int64                  // when the partition was loaded, a record was finished, or work began after a pause, in ms
 }
 
 // LogPart is a part of the log from which Acquire can acquire records.
@@ -111,7 +115,7 @@ func (p *Partition) open(state *sharestate.State, claimed []claims.Claim) {
 	p.mu.Lock()
 	if p.err == errLoading {
 		p.err, p.window, p.stateEpoch, p.storedStart = nil, window.New(state), state.StateEpoch, state.StartOffset
-		p.check.usedAt = p.service.Clock()
+		p.check.usedAt, p.storedEnd = p.service.Clock(), endOf(state)
 		p.sequence, p.numbered = state.Checkpoint.Sequence, state.Checkpoint != sharestate.Checkpoint{}
 		p.restoreClaims(claimed)
 		p.movedAt = p.check.usedAt
@@ -138,7 +142,7 @@ func (p *Partition) changed() {
 }
 
 // Acquire acquires records for a member. It calls read() to get the record batches in [from, to) that
-// the group may read. If no records can be acquired, the result `got` is empty. In this case, the
+// the group may read; for an empty range it needs only the log start. If no records can be acquired, the result `got` is empty. In this case, the
 // result `waits` is true if the member may get records after the next append to the log. Only a group
 // with the order window.ByKey or with scheduled records uses `keys`.
 func (p *Partition) Acquire(r *window.Request, read func(from, to ids.Offset) (LogPart, error), keys KeyReader) (got []window.Acquired, waits bool, err error) {
@@ -205,6 +209,9 @@ func (p *Partition) next(member string, count int32, s *window.Settings) (from, 
 		p.order = keyOrder{}
 		p.window.ForgetKeys()
 	}
+	if s.Schedule.On() {
+		p.followClock()
+	}
 	from, to = p.window.Next(count, s)
 	return from, to, nil
 }
@@ -225,6 +232,9 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 			p.movedAt = r.Now
 		}
 		got, skipped = p.window.Acquire(r, s, from, records.Batches)
+		if !s.DeadLetters {
+			p.reportDiscarded(records.Batches, skipped, r.Now)
+		}
 	}
 	if len(got) > 0 {
 		p.setTimer(r.Now + s.LockMs)
@@ -240,6 +250,29 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 		p.store(skipped, func(error) {})
 	}
 	return got, moved
+}
+
+// discardedIntervalMs is the least time between two calls of Options.Discarded for one partition and cause.
+const discardedIntervalMs = 60_000
+
+// reportDiscarded reports records that an acquisition has given up without a dead letter. The caller holds p.mu.
+func (p *Partition) reportDiscarded(read []window.Batch, skipped []sharestate.Batch, now int64) {
+	for _, b := range read {
+		for len(skipped) > 0 && skipped[0].Last < b.First {
+			skipped = skipped[1:]
+		}
+		if len(skipped) == 0 || p.service.Discarded == nil {
+			return
+		}
+		if at, before := p.discardedAt[b.GiveUp]; b.GiveUp == window.Unknown || skipped[0].First > b.Last || before && now-at < discardedIntervalMs {
+			continue
+		}
+		if p.discardedAt == nil {
+			p.discardedAt = map[window.Cause]int64{}
+		}
+		p.discardedAt[b.GiveUp] = now
+		go p.service.Discarded(p.key, max(b.First, skipped[0].First), b.GiveUp)
+	}
 }
 
 // truncate finishes the records before the start of the log, and reports whether the window has changed. The caller holds p.mu.
@@ -322,7 +355,7 @@ func (p *Partition) store(changes []sharestate.Batch, done func(error)) {
 	if state.StateEpoch, state.LeaderEpoch = p.stateEpoch, p.leader; p.numbered {
 		state.Checkpoint.Sequence = p.service.nextSequence(p.sequence)
 	}
-	start, checkpoint := state.StartOffset, state.Checkpoint.End > 0
+	start, end, checkpoint := state.StartOffset, endOf(&state), state.Checkpoint.End > 0
 	p.writes++
 	p.service.States.Write(p.key, state, func(err *kerr.Error) {
 		if err == nil {
@@ -333,7 +366,7 @@ func (p *Partition) store(changes []sharestate.Batch, done func(error)) {
 		}
 		p.mu.Lock()
 		if p.writes--; err == nil {
-			p.storedStart = start
+			p.storedStart, p.storedEnd = start, max(p.storedEnd, end)
 		} else if checkpoint {
 			p.window.CheckpointFailed()
 		}

@@ -17,10 +17,8 @@ const (
 func (p *Partition) refill(s *window.Settings, log KeyReader) (atEnd bool, err error) {
 	for range refillRounds {
 		work := p.unpark(s)
-		readOld, err := p.readTimes(work.Old, s, log)
-		if err != nil {
-			return false, err
-		}
+		// New records do not wait for old ones that cannot be read. The log reports the cause, and unpark plans the next attempt.
+		readOld, _ := p.readTimes(work.Old, s, log)
 		readNew, err := p.readTimes(work.New, s, log) // last, because a fetch waits for the end of the last read
 		if atEnd = work.New.From < work.New.To && !readNew; err != nil || !readOld && !readNew {
 			return atEnd, err

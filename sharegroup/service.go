@@ -28,7 +28,9 @@ type Options struct {
 	// Changed is called when one of the members that wait for records of a partition must try again.
 	Changed func(sharestate.Key)
 	// Deleted is called when the log has lost `count` unfinished offsets within a range. It may be nil.
-	Deleted     func(k sharestate.Key, within window.Range, count int64)
+	Deleted func(k sharestate.Key, within window.Range, count int64)
+	// Discarded is called for some of the records that the broker gives up in a group without dead letters. It may be nil.
+	Discarded   func(sharestate.Key, ids.Offset, window.Cause)
 	Peers       Peers            // nil if there are no other brokers
 	Now         func() time.Time // the system time, which the timestamps of records have
 	Clock       func() int64     // ms

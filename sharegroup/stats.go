@@ -14,6 +14,7 @@ type Stats struct {
 	TopicID      ids.TopicID `json:"topicId"`
 	Partition    int32       `json:"partition"`
 	Start        ids.Offset  `json:"start"` // all records before it are finished
+	End          ids.Offset  `json:"end"`   // the group has not looked at the records from here on
 	Available    int64       `json:"available"`
 	Acquired     int64       `json:"acquired"`
 	Acknowledged int64       `json:"acknowledged"`
@@ -79,7 +80,7 @@ func (p *Partition) stats() (Stats, bool) {
 	c := p.window.Count(&s)
 	x := p.counters.stats(p.key)
 	x.Start, x.Available, x.Acquired, x.Acknowledged, x.Archived = p.window.Start(), c.Available, c.Acquired, c.Acknowledged, c.Archived
-	x.Claimed, x.Delayed, x.Blocked = c.Claimed, c.Delayed, c.Blocked
+	x.End, x.Claimed, x.Delayed, x.Blocked = p.window.End(), c.Claimed, c.Delayed, c.Blocked
 	x.Scheduled, x.ScheduleFull = c.Scheduled, c.Scheduled > 0 && s.Schedule.ByHeader && p.window.Full(&s)
 	if x.Stopped = c.Stopped; c.Acquired+c.Claimed+c.Delayed > 0 {
 		x.StillMs = p.service.Clock() - p.movedAt

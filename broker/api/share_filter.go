@@ -37,30 +37,55 @@ func (p *sharePart) filter(covered ids.Offset, most int) {
 	if ids.Offset(p.count())*4 > covered*3 {
 		return
 	}
-	b, s := p.buffers(), &p.res.Slice
-	log := segment.NewReader(s.File, s.Off, s.Off+int64(s.Len), b.file)
+	b := p.buffers()
+	b.filtered = b.filtered[:0]
+	for i, wanted := 0, p.acquired; i < len(p.batches); i++ {
+		first, rest := i, wanted
+		for ; i < len(p.batches); i++ { // neighbouring batches with acquired records are read together
+			if wanted = acquiredFrom(wanted, p.batches[i].First); len(wanted) == 0 || wanted[0].First > p.batches[i].Last {
+				break
+			}
+		}
+		if first < i && !p.filterBatches(first, i, rest, most) {
+			return
+		}
+	}
+	p.filtered = b.filtered
+	p.release()
+}
+
+// filterBatches appends the copies of p.batches[from:to] to the buffer, and reports whether it has succeeded.
+func (p *sharePart) filterBatches(from, to int, wanted []window.Acquired, most int) bool {
+	b, s := p.keys, &p.res.Slice
+	pos := s.Off
+	if from > 0 {
+		pos += int64(p.ends[from-1])
+	}
+	log := segment.NewReader(s.File, pos, s.Off+int64(p.ends[to-1]), b.file)
 	log.ReadAhead = 128 << 10
 	defer func() { b.file = log.Buffer() }()
-	b.filtered = b.filtered[:0]
-	for wanted := p.acquired; len(b.filtered) <= most; {
+	for len(b.filtered) <= most {
 		h, v, _, err := log.Next()
-		if err == io.EOF {
-			p.filtered = b.filtered
-			p.release()
-		} else if errors.Is(err, segment.ErrCorrupt) { // the records are delivered when their locks have expired
+		if errors.Is(err, segment.ErrCorrupt) { // the records are delivered when their locks have expired
 			p.acquired, p.err = nil, p.replica.ReportDamage(err)
 			p.release()
 		}
 		if err != nil {
-			return
+			return err == io.EOF
 		}
-		for len(wanted) > 0 && wanted[0].Last < h.Base {
-			wanted = wanted[1:]
-		}
-		if len(wanted) > 0 && wanted[0].First <= h.Last && (h.Legacy || !b.appendFiltered(h.Base, v, wanted)) {
+		if wanted = acquiredFrom(wanted, h.Base); h.Legacy || !b.appendFiltered(h.Base, v, wanted) {
 			b.filtered = append(b.filtered, v...)
 		}
 	}
+	return false
+}
+
+// acquiredFrom removes the ranges that end before an offset.
+func acquiredFrom(list []window.Acquired, off ids.Offset) []window.Acquired {
+	for len(list) > 0 && list[0].Last < off {
+		list = list[1:]
+	}
+	return list
 }
 
 // appendFiltered appends a batch with only the wanted records, without compression. It appends nothing and returns false
@@ -77,16 +102,13 @@ func (b *keyBuffers) appendFiltered(base ids.Offset, v batch.View, wanted []wind
 		b.plain, records = plain, plain
 	}
 	out, count := append(b.filtered, v[:batch.HeaderSize]...), uint32(0)
-	for last := ids.Offset(-1); len(records) > 0 && len(wanted) > 0; {
+	for last := ids.Offset(-1); len(records) > 0 && len(wanted) > 0 && wanted[0].First <= v.LastOffset(); {
 		size, delta := recordSizeAndDelta(records)
 		if size == 0 || delta <= last {
 			return false
 		}
 		last = delta
-		for len(wanted) > 0 && wanted[0].Last < base+delta {
-			wanted = wanted[1:]
-		}
-		if len(wanted) > 0 && wanted[0].First <= base+delta {
+		if wanted = acquiredFrom(wanted, base+delta); len(wanted) > 0 && wanted[0].First <= base+delta {
 			out, count = append(out, records[:size]...), count+1
 		}
 		records = records[size:]

@@ -84,14 +84,14 @@ func (p *sharePart) readEach(from, to ids.Offset, each func(*keyBuffers, ids.Off
 	log.ReadAhead = 32 << 10
 	aborted := partlog.NewAbortedBatches(p.res.Aborted)
 	for b.keys, b.times = b.keys[:0], b.times[:0]; r.End < to && !b.full(); {
-		h, v, _, err := log.Next()
+		h, v, pos, err := log.Next()
 		if err == io.EOF {
 			break
 		}
 		if err != nil {
 			return r, p.replica.ReportDamage(err)
 		}
-		if aborted.Contain(&h) || h.Control() {
+		if p.rememberHeader(&h, pos); aborted.Contain(&h) || h.Control() {
 			r.End = h.Next()
 		} else {
 			r.End = b.add(&h, v, r.End, each)

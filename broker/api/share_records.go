@@ -12,7 +12,6 @@ import (
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/gregorbroker/gregor/storage/partlog"
-	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -196,6 +195,10 @@ func (p *sharePart) release() {
 // batch of an aborted transaction, it increases `to` by the number of offsets in this batch. A long
 // aborted transaction is therefore skipped in few calls.
 func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) {
+	if from == to { // a read would download the oldest waiting job from tiered storage
+		start, _, err := p.replica.ListOffset(replica.Earliest, replica.Uncommitted, p.options.CurrentEpoch)
+		return sharegroup.LogPart{LogStart: start.Offset}, err
+	}
 	p.release()
 	p.batches, p.ends, p.jobs.parts = p.batches[:0], p.ends[:0], p.jobs.parts[:0]
 	p.options.From = from
@@ -207,7 +210,7 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 	if err != nil || p.res.Slice.Len == 0 {
 		return r, err
 	}
-	s := segment.NewScanner(p.res.Slice.File, p.res.Slice.Off, p.res.Slice.Off+int64(p.res.Slice.Len))
+	s := newHeaderScanner(&p.res.Slice, p.share.ReaderCache)
 	defer s.Close()
 	aborted := partlog.NewAbortedBatches(p.res.Aborted)
 	for next := from; next < to; {
@@ -236,18 +239,22 @@ func (p *sharePart) read(from, to ids.Offset) (r sharegroup.LogPart, err error) 
 	return r, nil
 }
 
-// trim reduces the slice to the batches between the first and the last acquired record. It returns the number of their offsets.
+// trim reduces the slice, p.batches and p.ends to the batches between the first and the last acquired record. It returns the number of their offsets.
 func (p *sharePart) trim() ids.Offset {
 	first, last := p.acquired[0].First, p.acquired[len(p.acquired)-1].Last
 	start, i := 0, 0
 	for ; p.batches[i].Last < first; i++ {
 		start = p.ends[i]
 	}
-	base := p.batches[i].First
+	p.batches, p.ends, i = p.batches[i:], p.ends[i:], 0
 	for i+1 < len(p.batches) && p.batches[i+1].First <= last {
 		i++
 	}
 	p.res.Slice.Off += int64(start)
-	p.res.Slice.Len = p.ends[i] - start
-	return p.batches[i].Last + 1 - base
+	p.batches, p.ends = p.batches[:i+1], p.ends[:i+1]
+	for j := range p.ends {
+		p.ends[j] -= start
+	}
+	p.res.Slice.Len = p.ends[i]
+	return p.batches[i].Last + 1 - p.batches[0].First
 }

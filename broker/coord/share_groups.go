@@ -31,7 +31,7 @@ func NewShareGroups(b Broker, states sharestate.Persister, others *Claims, lette
 		MaxSessions: int(b.Config().Int(prop.GroupShareMaxShareSessions)),
 	}
 	if letters != nil {
-		o.WriteDeadLetters, o.Deleted = letters.Write, g.warnOfDeleted
+		o.WriteDeadLetters, o.Deleted, o.Discarded = letters.Write, g.warnOfDeleted, g.warnOfDiscarded
 	}
 	if others != nil {
 		o.Coordinators, o.Peers = others.Send, sharePeers{b, others.toCoordinators}
@@ -108,6 +108,14 @@ func (g shareGroups) warnOfDeleted(k sharestate.Key, within window.Range, count 
 		g.letters.Logger.Warn("records were deleted before a share group had finished them; raise the topic's retention, or add members",
 			zap.String("group", k.Group), zap.String("topic", t.Name), zap.Int32("partition", k.Partition),
 			zap.Int64("firstOffset", int64(within.First)), zap.Int64("lastOffset", int64(within.Last)), zap.Int64("offsets", count))
+	}
+}
+
+func (g shareGroups) warnOfDiscarded(k sharestate.Key, first ids.Offset, why window.Cause) {
+	if t := g.Image().Topics.ByID(k.TopicID); t != nil {
+		g.letters.Logger.Warn("a share group gives up records without a dead letter; keep them with 'gregor share create --dead-letter-topic'",
+			zap.String("group", k.Group), zap.String("topic", t.Name), zap.Int32("partition", k.Partition),
+			zap.Int64("firstOffset", int64(first)), zap.String("cause", causeTexts[why]))
 	}
 }
 

@@ -65,6 +65,7 @@ func (a *Ack) parts(start ids.Offset) iter.Seq[part] {
 // effective at once. Records before the window are ignored: they are finished, or were
 // removed from the log.
 func (w *Window) Acknowledge(member string, acks []Ack, s *Settings, now int64) ([]sharestate.Batch, error) {
+	acks = w.withoutRevoked(member, acks)
 	next := ids.Offset(0)
 	for i := range acks {
 		a := &acks[i]

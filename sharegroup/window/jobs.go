@@ -92,7 +92,7 @@ func (w *Window) blockedBy(s *Settings) map[ids.Offset]int64 {
 	if s.Order != ByKey {
 		return nil
 	}
-	w.markBusyKeys()
+	w.markBusyKeys(0)
 	first, later := map[uint64]ids.Offset{}, map[ids.Offset]int64{}
 	for _, k := range w.index.keys {
 		if at, ok := first[k.Hash]; ok {
@@ -143,7 +143,7 @@ func (w *Window) Skip(off ids.Offset, s *Settings) ([]sharestate.Batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.state != acquired {
+	if w.revoke(r); r.state != acquired {
 		r.state, r.member, r.deadline, r.unconfirmed, r.scheduled = acquired, unknownMember, 0, true, false
 	}
 	r.next = r.giveUp(Skipped, s)
@@ -153,13 +153,16 @@ func (w *Window) Skip(off ids.Offset, s *Settings) ([]sharestate.Batch, error) {
 }
 
 // Retry ends the lock or the delay of a record at once. A record at the delivery limit gets one more delivery.
-func (w *Window) Retry(off ids.Offset) ([]sharestate.Batch, error) {
+func (w *Window) Retry(off ids.Offset, s *Settings) ([]sharestate.Batch, error) {
 	r, err := w.movable(off)
 	if err != nil {
 		return nil, err
 	}
 	if r.scheduled {
 		return nil, ErrNotDue
+	}
+	if s.PerKey <= 1 { // otherwise the member may have later records of the key, which must come again too
+		w.revoke(r)
 	}
 	r.setState(available)
 	var out changes

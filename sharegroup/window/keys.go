@@ -85,15 +85,15 @@ func (w *Window) keysPerMember(count int32, s *Settings) int {
 		return math.MaxInt
 	}
 	members := max(1, w.index.members)
-	if share := (w.markBusyKeys() + members - 1) / members; share < int(count)/2 {
+	if share := (w.markBusyKeys(members*int(count/2)) + members - 1) / members; share < int(count)/2 {
 		return share
 	}
 	return math.MaxInt
 }
 
-// markBusyKeys marks the keys that a member or a transaction has as blocked, and the others as free. It removes the
-// keys of finished records, and returns the number of different keys.
-func (w *Window) markBusyKeys() (different int) {
+// markBusyKeys marks the keys that a member or a transaction has as blocked. It removes the keys of finished records, and
+// returns the number of different keys. It may stop counting at `enough`, so a free key need not have a slot.
+func (w *Window) markBusyKeys(enough int) (different int) {
 	x := &w.index
 	if size := 1 << bits.Len(uint(2*len(x.keys))); size > cap(x.marks) {
 		x.marks = make([]uint64, size)
@@ -103,7 +103,11 @@ func (w *Window) markBusyKeys() (different int) {
 	}
 	clear(x.taken)
 	kept, i, start := x.keys[:0], 0, w.Start()
-	for _, k := range x.keys {
+	for n, k := range x.keys {
+		if k.Offset >= w.end && different >= enough {
+			kept = append(kept, x.keys[n:]...)
+			break
+		}
 		mark := keyFree
 		if k.Offset < start {
 			continue
@@ -118,7 +122,9 @@ func (w *Window) markBusyKeys() (different int) {
 				mark = keyBlocked
 			}
 		}
-		kept = append(kept, k)
+		if kept = append(kept, k); mark == keyFree && different >= enough {
+			continue
+		}
 		s := x.slot(k.Hash)
 		if *s == 0 {
 			different++
@@ -135,6 +141,7 @@ func (x *keyIndex) collect(q *selection, keys []Key, from, to ids.Offset, retry 
 	for ; len(keys) > 0 && keys[0].Offset < to && q.wants(from); keys = keys[1:] {
 		k := keys[0]
 		s := x.slot(k.Hash)
+		*s = max(*s, k.Hash&^markBits|keyFree)
 		switch mark := *s & markBits; {
 		case k.Offset < from:
 			*s |= keyBlocked
@@ -169,7 +176,7 @@ func (x *keyIndex) take(hash uint64) int32 {
 func (w *Window) countBlocked(c *Count, s *Settings) {
 	end := w.end
 	if s.Order == ByKey {
-		w.markBusyKeys()
+		w.markBusyKeys(0)
 		end = max(end, w.index.end)
 	}
 	c.Blocked, c.Available = c.Available+int64(end-w.end), 0

@@ -320,10 +320,10 @@ func (m *queueModel) operate() {
 	}
 	change, j := m.w.Retry, &m.jobs[o]
 	if skip {
-		change = func(o ids.Offset) ([]sharestate.Batch, error) { return m.w.Skip(o, &m.s) }
+		change = m.w.Skip
 	}
 	waits := j.scheduled || m.parked(int(o)) && !m.unread(o)
-	switch changes, err := change(o); {
+	switch changes, err := change(o, &m.s); {
 	case (err == nil) != (j.state < claimed && j.next == j.state && (waits && skip || !waits && j.deliveries > 0)):
 		m.Fatalf("record %d is %+v: %v", o, *j, err)
 	case err != nil:

@@ -93,7 +93,7 @@ func (w *Window) Postpone(batches []Batch, s *Settings, now int64) (next int64) 
 	return next
 }
 
-// Reschedule is called when the Schedule has changed. The next fetches then read the scheduled records again.
+// Reschedule is called when the Schedule has changed, or the system clock was set. The next fetches then read the scheduled records again.
 func (w *Window) Reschedule() {
 	for i := range w.runs {
 		if r := &w.runs[i]; r.scheduled {

@@ -142,7 +142,9 @@ type Window struct {
 	overtaken bool     // the group has had options
 	parked    *parking // nil unless the group parks records, or still has parked ones
 	index     keyIndex
-	scratch   []Range // memory for the result of ready
+	revoked   []revokedLock // the oldest first
+	found     int           // the last result of find, whose callers mostly go through the offsets in order
+	scratch   []Range       // memory for the result of ready
 }
 
 // maxWaitingRuns limits the runs before Window.front. With more runs, the group waits for its dead
@@ -224,6 +226,9 @@ func (w *Window) Start() ids.Offset {
 	return w.runs[0].first
 }
 
+// End returns the offset after the last record of the window.
+func (w *Window) End() ids.Offset { return w.end }
+
 // Finished returns the number of finished records after the first unfinished record. Records whose
 // acknowledgement is being stored are included.
 func (w *Window) Finished() int32 {
@@ -268,7 +273,14 @@ func (w *Window) endOf(i int) ids.Offset {
 
 // find returns the index of the run that contains the offset.
 func (w *Window) find(off ids.Offset) int {
-	return sort.Search(len(w.runs), func(i int) bool { return w.runs[i].first > off }) - 1
+	for i := max(0, w.found); i < min(w.found+3, len(w.runs)) && w.runs[i].first <= off; i++ {
+		if off < w.endOf(i) {
+			w.found = i
+			return i
+		}
+	}
+	w.found = sort.Search(len(w.runs), func(i int) bool { return w.runs[i].first > off }) - 1
+	return w.found
 }
 
 // split ensures that a run begins at the offset, and returns the index of this run. The offset must be

@@ -160,3 +160,19 @@ func TestQueueGivesUpOldJobs(t *testing.T) {
 		c.awaitStats(func(s sharegroup.Stats) bool { return s.Start == 5 })
 	})
 }
+
+// The member answers for its whole poll, and does not know that an operator has moved two of the jobs.
+func TestQueueMovedJobDoesNotRepeatItsPoll(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		for _, order := range []string{"none", "key"} {
+			c := startOrder(t, rig.Options{}, orderSetting, order)
+			c.produce("abcde")
+			c.poll("x", 0, 1, 2, 3, 4)
+			c.share("skip workers jobs 0 1")
+			c.share("retry workers jobs 0 3")
+			c.poll("y", 3)
+			c.ack("x", kgo.AckAccept, 0, 1, 2, 3, 4)
+			c.awaitStats(func(s sharegroup.Stats) bool { return s.Start == 3 && s.Acquired == 1 })
+		}
+	})
+}

@@ -34,9 +34,14 @@ func startOrder(t testing.TB, o rig.Options, settings ...string) *orderCluster {
 	if o.Topics == nil {
 		o.Topics = []rig.Topic{{Name: "jobs", Partitions: 1}}
 	}
-	c := &orderCluster{Rig: rig.Start(t, o), group: "workers", epochs: map[string]int32{}, mode: 1}
+	return newOrderCluster(rig.Start(t, o), settings...)
+}
+
+// newOrderCluster creates the group in a cluster that has the topic.
+func newOrderCluster(r *rig.Rig, settings ...string) *orderCluster {
+	c := &orderCluster{Rig: r, group: "workers", epochs: map[string]int32{}, mode: 1}
 	c.Client = c.client()
-	topics, err := kmsg.NewPtrMetadataRequest().RequestWith(c.Ctx, c.Client)
+	topics, err := kmsg.NewPtrMetadataRequest().RequestWith(c.Ctx, c.Client.Broker(c.LeaderOf("jobs", 0)))
 	c.Must(err)
 	c.topic = topics.Topics[slices.IndexFunc(topics.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == "jobs" })].TopicID
 	c.ConfigureGroup(c.group, append(settings, "share.auto.offset.reset", "earliest")...)

@@ -248,3 +248,30 @@ func TestQueueIsNamedWhenPartitionsAreAdded(t *testing.T) {
 		}
 	})
 }
+
+// The leader remembers the positions of large batches, and compaction moves them.
+func TestQueueReadsBatchesThatCompactionHasMoved(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startOrder(t, rig.Options{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}, Topics: []rig.Topic{{Name: "jobs", Partitions: 1,
+			Configs: map[string]string{"cleanup.policy": "compact", "segment.ms": "5000", "min.cleanable.dirty.ratio": "0"}}}}, orderSetting, "key")
+		cl := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for i, r := range orderRecords("abcdec") {
+			r.Value = make([]byte, []int{3000, 10, 4000}[i%3])
+			c.Must(cl.ProduceSync(c.Ctx, r).FirstErr())
+		}
+		c.poll("x", 0, 1, 2, 3, 4)
+		c.leave("x")
+		time.Sleep(6 * time.Second)
+		c.produce("f")
+		time.Sleep(2 * time.Second) // for the cleaner
+		member, keys := c.client(kgo.ShareGroup(c.group), kgo.ConsumeTopics("jobs")), []byte{}
+		for len(keys) < 6 {
+			got := member.PollFetches(c.Ctx)
+			c.Must(got.Err())
+			got.EachRecord(func(r *kgo.Record) { keys = append(keys, r.Key...) })
+		}
+		if slices.Sort(keys); string(keys) != "abcdef" {
+			t.Fatalf("the member got the keys %s", keys)
+		}
+	})
+}

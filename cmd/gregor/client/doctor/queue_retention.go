@@ -85,7 +85,7 @@ func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []
 
 // hasOlderJobs does not use the coordinator's start offset, which may be that of a finished record.
 func (r *Report) hasOlderJobs(ctx context.Context, v *visit, b backlog, stats []sharegroup.Stats, beforeMs int64) bool {
-	young, ends := r.offsetsAt(ctx, v, b, beforeMs), r.offsetsAt(ctx, v, b, -1)
+	young, ends := r.offsetsAt(ctx, v, b.topic, b.lags, beforeMs), r.offsetsAt(ctx, v, b.topic, b.lags, -1)
 	for p, end := range ends {
 		first, ok := young[p]
 		begunBefore := func(s sharegroup.Stats) bool {
@@ -100,7 +100,7 @@ func (r *Report) hasOlderJobs(ctx context.Context, v *visit, b backlog, stats []
 
 // backlogBytes estimates the largest backlog in the partitions that a broker leads, from the mean size of their records.
 func (r *Report) backlogBytes(ctx context.Context, v *visit, b backlog) (most float64) {
-	starts, ends := r.offsetsAt(ctx, v, b, -2), r.offsetsAt(ctx, v, b, -1)
+	starts, ends := r.offsetsAt(ctx, v, b.topic, b.lags, -2), r.offsetsAt(ctx, v, b.topic, b.lags, -1)
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: b.topic}}
 	for p := range starts {
@@ -122,11 +122,11 @@ func (r *Report) backlogBytes(ctx context.Context, v *visit, b backlog) (most fl
 	return most
 }
 
-// offsetsAt returns the result of ListOffsets for those partitions of a backlog that a broker leads.
-func (r *Report) offsetsAt(ctx context.Context, v *visit, b backlog, timestamp int64) map[int32]int64 {
+// offsetsAt returns the result of ListOffsets for those keys of `partitions` that a broker leads.
+func (r *Report) offsetsAt(ctx context.Context, v *visit, topic string, partitions map[int32]int64, timestamp int64) map[int32]int64 {
 	req, out := kmsg.NewPtrListOffsetsRequest(), map[int32]int64{}
-	req.ReplicaID, req.Topics = -1, []kmsg.ListOffsetsRequestTopic{{Topic: b.topic}}
-	for p := range b.lags {
+	req.ReplicaID, req.Topics = -1, []kmsg.ListOffsetsRequestTopic{{Topic: topic}}
+	for p := range partitions {
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: timestamp})
 	}
 	if resp, err := ask[*kmsg.ListOffsetsResponse](ctx, v, req); r.answered(retentionCheck, err) && len(resp.Topics) == 1 {

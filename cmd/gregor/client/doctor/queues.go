@@ -50,6 +50,7 @@ func (r *Report) queues(ctx context.Context, brokers []*visit, now time.Time) {
 		r.deadLetters(group, byGroup[group])
 		r.standstill(group, byGroup[group])
 	}
+	r.queuesBeyondTheLog(ctx, brokers, backlogs, byGroup)
 	r.expiringJobs(ctx, brokers, backlogs, byGroup, now)
 }
 
