@@ -143,7 +143,7 @@ func (w *Window) Skip(off ids.Offset, s *Settings) ([]sharestate.Batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	if w.revoke(r); r.state != acquired {
+	if w.revoked.add(r); r.state != acquired {
 		r.state, r.member, r.deadline, r.unconfirmed, r.scheduled = acquired, unknownMember, 0, true, false
 	}
 	r.next = r.giveUp(Skipped, s)
@@ -162,7 +162,7 @@ func (w *Window) Retry(off ids.Offset, s *Settings) ([]sharestate.Batch, error) 
 		return nil, ErrNotDue
 	}
 	if s.PerKey <= 1 { // otherwise the member may have later records of the key, which must come again too
-		w.revoke(r)
+		w.revoked.add(r)
 	}
 	r.setState(available)
 	var out changes

@@ -15,13 +15,16 @@ type revokedLock struct {
 	member string
 }
 
-// maxRevoked limits Window.revoked, because a member may never answer.
+// revokedLocks has the oldest lock first.
+type revokedLocks []revokedLock
+
+// maxRevoked limits revokedLocks, because a member may never answer.
 const maxRevoked = 2000
 
-// revoke is called before an operator changes a run of one record.
-func (w *Window) revoke(r *run) {
+// add is called before an operator changes a run of one record.
+func (l *revokedLocks) add(r *run) {
 	if r.state == acquired {
-		w.revoked = append(w.revoked[max(0, len(w.revoked)+1-maxRevoked):], revokedLock{r.first, r.member})
+		*l = append((*l)[max(0, len(*l)+1-maxRevoked):], revokedLock{r.first, r.member})
 	}
 }
 

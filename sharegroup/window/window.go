@@ -142,9 +142,9 @@ type Window struct {
 	overtaken bool     // the group has had options
 	parked    *parking // nil unless the group parks records, or still has parked ones
 	index     keyIndex
-	revoked   []revokedLock // the oldest first
-	found     int           // the last result of find, whose callers mostly go through the offsets in order
-	scratch   []Range       // memory for the result of ready
+	revoked   revokedLocks
+	found     int     // the last result of find, whose callers mostly go through the offsets in order
+	scratch   []Range // memory for the result of ready
 }
 
 // maxWaitingRuns limits the runs before Window.front. With more runs, the group waits for its dead
