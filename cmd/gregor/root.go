@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
@@ -79,7 +80,7 @@ to 9094, and their metrics are on the next three ports.`,
 	}
 	add("Run a node:", newServerCommand(), newFormatCommand(), newRandomUUIDCommand(), newVersionCommand())
 	add(clientCommands, topic.Command(), produce.Command(), consume.Command(), group.Command(), share.Command(), txn.Command(), config.Command(), acl.Command(),
-		user.Command(), quota.Command(), logdir.Command(), backup.Command(), restore.Command(),
+		user.Command(), quota.Command(), schema.Command(), logdir.Command(), backup.Command(), restore.Command(),
 		clustercommand.Command(), newQuorumCommand(), bench.Command(), doctor.Command(), console.Command())
 	add("Examine files:", newDumpCommand(), newCheckCommand(), newAuditCommand())
 	root.AddCommand(helpTopics()...)

@@ -10,8 +10,9 @@ import (
 
 // Connection is the way to a cluster for one user. The console runs commands with it, in a process that is not theirs.
 type Connection struct {
-	Brokers []string
-	Dialer  *conn.Dialer
+	Brokers  []string
+	Dialer   *conn.Dialer
+	Registry Registry
 }
 
 // Open returns a client, which connects at its first request. It prints no notices.

@@ -34,7 +34,8 @@ func (c Connection) AvoidingHungBrokers() Connection {
 	}
 	watched := *c.Dialer
 	watched.Connect = d.connect
-	return Connection{c.Brokers, &watched}
+	c.Dialer, c.Registry.Connect = &watched, d.prober.Connect // a registry does not answer ApiVersions
+	return c
 }
 
 type hangDetector struct {

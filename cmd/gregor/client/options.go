@@ -35,6 +35,8 @@ type Options struct {
 	// Properties are Java client properties. They take precedence over the properties in the file.
 	Properties map[string]string
 	Output     string
+	// RegistryURL is the flag of RegisterRegistry.
+	RegistryURL string
 	// Controllers allows the addresses to be those of controllers.
 	Controllers bool
 

@@ -20,8 +20,9 @@ type flags struct {
 	from, keySeparator, share, group string
 	partitions                       []int32 // nil = all
 	timeout                          time.Duration
-	follow, committed                bool
+	follow, committed, decode        bool
 	count                            int64
+	decoding                         *decoding // nil without --decode
 }
 
 // Command returns gregor consume.
@@ -36,17 +37,26 @@ With --group it begins at the offsets of a consumer group, and commits what it h
 unless --dry-run is given.
 With --group and --follow it joins the group, and shares the partitions with its members.
 With --share it reads as a member of a share group, and accepts each record after it has printed it.
-It ends when no record is available. With --count it locks no more records than it prints.`,
+It ends when no record is available. With --count it locks no more records than it prints.
+With --decode a record that does not fit its schema is printed as stored, and the exit code is 1.
+If the registry fails, it stops before the record.`,
 		Example: `  gregor consume orders -b broker:9092
   gregor consume orders --from -10 --follow
   gregor consume orders --from 15m -o json | jq .value
+  gregor consume orders --decode | jq .total
   gregor consume orders --partition 2 --from 2026-01-31
   gregor consume orders --group export >> orders.txt
   gregor consume mails --share senders -n 10`,
 		Args: command.Named("name a topic: gregor consume TOPIC ('gregor topic list' shows them)"),
-		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if f.decode {
+				return f.whileDecoding(cmd.Context(), func() error { return f.run(cmd, args) })
+			}
+			return f.run(cmd, args)
+		},
 	}
 	f.Register(cmd)
+	f.RegisterRegistry()
 	cmd.ValidArgsFunction = client.Complete(&f.Options, client.Topics)
 	fl := cmd.Flags()
 	fl.StringVar(&f.from, "from", "start", "`position` to begin at: start or earliest, end or latest, an offset, -N for the last N records of each partition, a date like 2026-01-31, a time like 2026-01-31T12:00:00Z (UTC without a zone), or a duration like 15m or 2d before now")
@@ -58,6 +68,7 @@ It ends when no record is available. With --count it locks no more records than 
 	fl.BoolVar(&f.committed, "committed", false, "leave out records of transactions that are open or were aborted")
 	fl.StringVarP(&f.keySeparator, "key-separator", "k", "", "print the key too, and this `text` between key and value")
 	fl.StringVar(&f.share, "share", "", "take the records from this share `group`, so that no other member gets them")
+	fl.BoolVar(&f.decode, "decode", false, "print Avro, Protobuf and JSON Schema records as JSON, with the schemas of a registry")
 	return command.Acts(cmd)
 }
 
@@ -95,6 +106,8 @@ func (f *flags) run(cmd *cobra.Command, topics []string) error {
 	}
 	from, err := parsePosition(f.from)
 	switch given := cmd.Flags().Changed; {
+	case given("registry") && !f.decode:
+		return command.Usage("--registry needs --decode")
 	case f.timeout <= 0:
 		return command.Usage("--timeout %v: write a duration like 30s", f.timeout)
 	case command.DryRun(cmd) && (given("share") || f.group != "" && f.follow):

@@ -24,10 +24,13 @@ const (
 // ErrCutLine means that a signal has ended a blocked write of a line that is too long for one write to a pipe.
 var ErrCutLine = errors.New("the last line may be incomplete, because nothing read the output after the signal")
 
+// fallibleFormat appends the line of a record. After an error it has appended nothing.
+type fallibleFormat func(context.Context, *bytes.Buffer, *kgo.Record) error
+
 // Output prints records, and ends between two of them after a signal. It cannot be used after an error.
 type Output struct {
 	out        io.Writer
-	format     func(*bytes.Buffer, *kgo.Record)
+	format     fallibleFormat
 	pieceBytes int // a write of at most this size is not interrupted
 	buffer     bytes.Buffer
 	ends       []int // of the records in the buffer
@@ -35,7 +38,11 @@ type Output struct {
 
 // NewOutput returns an output that prints what format appends for each record.
 func NewOutput(out io.Writer, format func(*bytes.Buffer, *kgo.Record)) *Output {
-	o := &Output{out: out, format: format, pieceBytes: 512} // PIPE_BUF: a pipe takes such a write whole, or blocks
+	o := &Output{out: out, pieceBytes: 512} // PIPE_BUF: a pipe takes such a write whole, or blocks
+	o.format = func(_ context.Context, line *bytes.Buffer, r *kgo.Record) error {
+		format(line, r)
+		return nil
+	}
 	if runtime.GOOS == "linux" {
 		o.pieceBytes = 4096
 	}
@@ -49,11 +56,14 @@ func NewOutput(out io.Writer, format func(*bytes.Buffer, *kgo.Record)) *Output {
 
 // Print returns the number of records that it has printed whole. After a signal the error is that of ctx, or ErrCutLine.
 func (o *Output) Print(ctx context.Context, records []*kgo.Record) (printed int, _ error) {
-	for printed < len(records) {
+	var formatErr error
+	for printed < len(records) && formatErr == nil {
 		o.buffer.Reset()
 		o.ends = o.ends[:0]
 		for _, r := range records[printed:] {
-			o.format(&o.buffer, r)
+			if formatErr = o.format(ctx, &o.buffer, r); formatErr != nil {
+				break
+			}
 			if o.ends = append(o.ends, o.buffer.Len()); o.buffer.Len() >= outputBytes {
 				break
 			}
@@ -71,7 +81,7 @@ func (o *Output) Print(ctx context.Context, records []*kgo.Record) (printed int,
 		}
 		return printed, ctx.Err()
 	}
-	return printed, nil
+	return printed, formatErr
 }
 
 func (o *Output) startOf(record int) int {

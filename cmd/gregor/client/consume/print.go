@@ -14,6 +14,14 @@ import (
 
 // newOutput returns an output with one line per record. Pipes and files get the exact bytes of keys and values.
 func (f *flags) newOutput(out io.Writer) *Output {
+	o := f.plainOutput(out)
+	if f.decoding != nil {
+		o.format = f.decodingFormat(o.format)
+	}
+	return o
+}
+
+func (f *flags) plainOutput(out io.Writer) *Output {
 	if f.JSON() {
 		return NewOutput(out, FormatJSON)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
@@ -29,6 +30,7 @@ type flags struct {
 	partition                                          int32
 	timeout                                            time.Duration
 	keepPartitions                                     bool
+	key, value                                         partSchema
 }
 
 // Command returns gregor produce.
@@ -42,13 +44,14 @@ A record may be as large as the topic allows, unless the client's properties hav
 A line above 8 MiB is skipped as soon as it is too long for that.
 A key, and so its tombstone, must go to the partition that the topic's other producers choose:
 use --partitioner crc32 if they are built on librdkafka, as kcat and confluent-kafka are.
-With --key-separator or --input json it skips blank lines.
+With --key-separator, --schema or --input json it skips blank lines.
 --input json reads what 'gregor consume -o json' prints, and keeps keys, values, headers and
 timestamps, also binary ones and nulls.`,
 		Example: `  echo hello | gregor produce greetings -b broker:9092
   gregor produce users --file users.tsv --key-separator $'\t' --compression zstd
   echo hello | gregor produce greetings --partition 2 --header source=test
   echo ann:NULL | gregor produce users --key-separator : --null NULL --partitioner crc32
+  echo '{"id":7}' | gregor produce orders --schema orders-value
   gregor consume orders -o json | gregor produce copy --input json --keep-partitions`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -72,6 +75,9 @@ timestamps, also binary ones and nulls.`,
 	fl.StringVar(&f.acks, "acks", "all", "who must have a record: all, 1 (the leader) or 0")
 	fl.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	fl.DurationVar(&f.timeout, "timeout", 30*time.Second, "stop if a record is not acknowledged within this `duration`")
+	f.RegisterRegistry()
+	f.value.register(cmd, schema.Value, "schema")
+	f.key.register(cmd, schema.Key, "key-schema")
 	return command.Acts(cmd)
 }
 
@@ -107,6 +113,9 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
+	if err := f.loadSchemas(cmd); err != nil {
+		return err
+	}
 	w, options, err := NewWriter(settings)
 	if err != nil {
 		return err
@@ -130,7 +139,7 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 	}
 	client.WarnOfInternalTopics(cmd, topic)
 	input := withProgress(in)
-	outcome := w.Run(cmd.Context(), cl, Input{Reader: input, Parse: p.parse, isJSON: f.input == "json"})
+	outcome := w.Run(cmd.Context(), cl, Input{Reader: input, Parse: p.parse, isJSON: f.input == "json" || f.value.encoder != nil})
 	input.bar.End()
 	written := outcome.Written
 	if err = outcome.asError(topic); err != nil {

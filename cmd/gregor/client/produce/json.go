@@ -1,7 +1,7 @@
 package produce
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,41 +18,36 @@ type jsonRecord struct {
 	Offset    int64
 	Partition *int32
 	Timestamp *int64 // ms since 1970
-	Key       content
-	Value     content
+	Key       json.RawMessage
+	Value     json.RawMessage
 	Headers   []struct {
 		Key   string
-		Value content
+		Value json.RawMessage
 	}
 	Transaction string // the console's exports have it for a record that is not committed
+
+	KeySchema, ValueSchema *decodedFrom
+	KeyError, ValueError   string
 }
 
-// content is a key or a value: a string, null, or {"base64": …}.
-type content struct {
-	bytes []byte
-	given bool
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (c *content) UnmarshalJSON(raw []byte) error {
-	c.given = true
+// parseContent reads a key or a value without a schema: a string, null, or {"base64": …}.
+func parseContent(raw json.RawMessage) ([]byte, error) {
 	var text string
 	var binary map[string][]byte
 	switch {
-	case bytes.Equal(raw, []byte("null")):
+	case raw == nil || string(raw) == "null":
+		return nil, nil
 	case json.Unmarshal(raw, &text) == nil:
-		c.bytes = []byte(text)
+		return []byte(text), nil
 	case json.Unmarshal(raw, &binary) == nil && len(binary) == 1 && binary["base64"] != nil:
-		c.bytes = binary["base64"]
-	default:
-		return errors.New(`a key or a value must be a string, null or {"base64": "…"}`)
+		return binary["base64"], nil
 	}
-	return nil
+	return nil, errors.New(`a key or a value must be a string, null or {"base64": "…"}; other JSON needs --schema`)
 }
 
 // parseJSON returns the record of a line. Its partition is -1 if the line has none. Unknown fields and a missing value
 // are errors: other JSON would become records with null values, which delete keys in a compacted topic.
-func parseJSON(line string) (*kgo.Record, error) {
+func (f *flags) parseJSON(line string) (*kgo.Record, error) {
 	if !utf8.ValidString(line) {
 		return nil, errors.New("the text is not UTF-8; save it as UTF-8")
 	}
@@ -67,10 +62,15 @@ func parseJSON(line string) (*kgo.Record, error) {
 		return nil, errors.New("text follows the record; write one record per line")
 	case in.Transaction != "":
 		return nil, fmt.Errorf(`the transaction of the record is %.20q; export only committed records, or remove the field "transaction"`, in.Transaction)
-	case !in.Value.given:
+	case in.Value == nil:
 		return nil, errors.New(`the field "value" is missing; write "value":null for a record without one`)
 	}
-	r := &kgo.Record{Key: in.Key.bytes, Value: in.Value.bytes, Partition: -1}
+	key, badKey := f.key.fromJSON(in.Key, in.KeySchema, in.KeyError)
+	value, badValue := f.value.fromJSON(in.Value, in.ValueSchema, in.ValueError)
+	if err := cmp.Or(badKey, badValue); err != nil {
+		return nil, err
+	}
+	r := &kgo.Record{Key: key, Value: value, Partition: -1}
 	if in.Partition != nil {
 		r.Partition = *in.Partition
 	}
@@ -78,7 +78,11 @@ func parseJSON(line string) (*kgo.Record, error) {
 		r.Timestamp = time.UnixMilli(*in.Timestamp)
 	}
 	for _, h := range in.Headers {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value.bytes})
+		value, err := parseContent(h.Value)
+		if err != nil {
+			return nil, err
+		}
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: value})
 	}
 	return r, nil
 }

@@ -50,10 +50,12 @@ func (f *flags) newParser(topic string, hasPartition bool) (*parser, error) {
 func (p *parser) parse(line string) (r *kgo.Record, err error) {
 	key, value, separated := strings.Cut(line, p.keySeparator)
 	switch {
+	case p.value.encoder != nil && strings.TrimSpace(line) == "":
+		return nil, nil
 	case p.input == "text" && p.keySeparator == "":
-		r = &kgo.Record{Value: p.bytes(line)}
+		r, err = p.record(nil, p.bytes(line))
 	case p.input == "text" && separated:
-		r = &kgo.Record{Key: p.bytes(key), Value: p.bytes(value)}
+		r, err = p.record(p.bytes(key), p.bytes(value))
 	case strings.TrimSpace(line) == "":
 		return nil, nil
 	case p.input == "text" && p.keySeparator == `\t`:
@@ -61,18 +63,28 @@ func (p *parser) parse(line string) (r *kgo.Record, err error) {
 	case p.input == "text":
 		return nil, fmt.Errorf("there is no key separator %q in %.60q", p.keySeparator, line)
 	default:
-		if r, err = parseJSON(line); err != nil {
-			return nil, err
-		}
+		r, err = p.parseJSON(line)
 	}
 	switch {
+	case err != nil:
+		return nil, err
 	case !p.keepPartitions:
 		r.Partition = p.partition
 	case r.Partition < 0 || r.Partition >= p.partitions:
 		return nil, fmt.Errorf(`--keep-partitions needs a "partition" from 0 to %d, which topic %s has`, p.partitions-1, p.topic)
 	}
 	r.Topic, r.Headers = p.topic, append(r.Headers, p.common...)
+	p.key.dropOldID(r)
+	p.value.dropOldID(r)
 	return r, nil
+}
+
+func (p *parser) record(key, value []byte) (r *kgo.Record, err error) {
+	r = new(kgo.Record)
+	if r.Key, err = p.key.encode(key); err == nil {
+		r.Value, err = p.value.encode(value)
+	}
+	return r, err
 }
 
 func (p *parser) bytes(text string) []byte {

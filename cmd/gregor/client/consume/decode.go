@@ -1,0 +1,132 @@
+package consume
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
+	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/serde"
+)
+
+const (
+	maxDecodeNotices   = 10
+	registryRetryDelay = 500 * time.Millisecond
+)
+
+// DecodedRecord is a record whose key and value are JSON values if they have a schema. Its JSON names must not change.
+type DecodedRecord struct {
+	Record
+	Key         any          `json:"key"`
+	Value       any          `json:"value"`
+	Headers     []header     `json:"headers,omitempty"` // repeated to keep the order of the fields
+	KeySchema   *schemaLabel `json:"keySchema,omitempty"`
+	ValueSchema *schemaLabel `json:"valueSchema,omitempty"`
+	KeyError    string       `json:"keyError,omitempty"`
+	ValueError  string       `json:"valueError,omitempty"`
+}
+
+type schemaLabel struct {
+	ID      int32        `json:"id,omitempty"`
+	GUID    string       `json:"guid,omitempty"`
+	Type    serde.Format `json:"type"`
+	Message string       `json:"message,omitempty"`
+}
+
+// JSONDecoded returns the form of a decoded record that is written to JSON. A part that was not decoded is as in Record.
+func JSONDecoded(r *kgo.Record, key, value schema.Decoded) DecodedRecord {
+	out := DecodedRecord{Record: JSONRecord(r)}
+	out.Headers = out.Record.Headers
+	out.Key, out.KeySchema, out.KeyError = jsonPart(r.Key, key)
+	out.Value, out.ValueSchema, out.ValueError = jsonPart(r.Value, value)
+	return out
+}
+
+func jsonPart(raw content, d schema.Decoded) (value any, label *schemaLabel, problem string) {
+	if d.Err != nil {
+		return raw, nil, fmt.Sprintf("schema %v: %v", d.ID, d.Err)
+	} else if d.JSON == nil {
+		return raw, nil, ""
+	}
+	if label = (&schemaLabel{ID: d.ID.Number, Type: d.Type, Message: d.Message}); d.ID.IsGUID {
+		label.GUID = d.ID.String()
+	}
+	return json.RawMessage(d.JSON), label, ""
+}
+
+// decoding is the state of --decode.
+type decoding struct {
+	decoder  schema.Decoder
+	answered bool // the registry has delivered a schema, so its address is right
+	failures int
+}
+
+// whileDecoding calls read with f.decoding set. Its error also counts the parts that were printed raw.
+func (f *flags) whileDecoding(ctx context.Context, read func() error) error {
+	r, err := schema.OpenFor(ctx, &f.Options)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	f.decoding = &decoding{decoder: schema.Decoder{Open: func(context.Context) (*schema.Registry, error) { return r, nil }, Timeout: f.timeout, Convert: (*serde.Schema).Decode}}
+	if err := read(); err != nil || f.decoding.failures == 0 {
+		return err
+	}
+	return fmt.Errorf("%s not decoded, but printed as stored", client.Count(f.decoding.failures, "key or value was", "keys or values were"))
+}
+
+// decodingFormat returns a format that fails if the registry does, so that a group commits no record that it could decode later.
+func (f *flags) decodingFormat(plain fallibleFormat) fallibleFormat {
+	return func(ctx context.Context, line *bytes.Buffer, r *kgo.Record) (err error) {
+		var key, value schema.Decoded
+		if f.JSON() || f.keySeparator != "" {
+			if key, err = f.decoding.part(ctx, r, schema.Key, r.Key); err != nil {
+				return err
+			}
+		}
+		if value, err = f.decoding.part(ctx, r, schema.Value, r.Value); err != nil {
+			return err
+		}
+		if !f.JSON() {
+			return plain(ctx, line, &kgo.Record{Key: key.Or(r.Key), Value: value.Or(r.Value)})
+		}
+		encoder := json.NewEncoder(line)
+		encoder.SetEscapeHTML(false)
+		return encoder.Encode(JSONDecoded(r, key, value))
+	}
+}
+
+func (d *decoding) part(ctx context.Context, r *kgo.Record, part schema.Part, data []byte) (schema.Decoded, error) {
+	var header []byte
+	for _, h := range r.Headers {
+		if h.Key == part.Header() {
+			header = h.Value
+		}
+	}
+	out := d.decoder.Decode(ctx, r.Topic, part, data, header)
+	for since := time.Now(); schema.IsUnavailable(out.Err); out = d.decoder.Decode(ctx, r.Topic, part, data, header) {
+		status := schema.Status(out.Err)
+		mayPass := status == 0 && d.answered || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
+		if ctx.Err() == nil && (!mayPass || time.Since(since) > d.decoder.Timeout) {
+			return out, fmt.Errorf("stopped before offset %d of %s/%d: schema %v: %v", r.Offset, r.Topic, r.Partition, out.ID, out.Err)
+		}
+		select {
+		case <-time.After(registryRetryDelay):
+		case <-ctx.Done():
+			return out, ctx.Err()
+		}
+	}
+	if d.answered = d.answered || out.Type != ""; out.Err != nil {
+		if d.failures++; d.failures <= maxDecodeNotices {
+			command.Notice("the %v at offset %d of %s/%d is not decoded: schema %v: %s", part, r.Offset, r.Topic, r.Partition, out.ID, command.Text(out.Err.Error()))
+		}
+	}
+	return out, nil
+}
