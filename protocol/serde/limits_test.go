@@ -45,6 +45,8 @@ func TestBadSchemasAreRefused(t *testing.T) {
 		{Protobuf, `import "` + path + `";`, "no file is opened"},
 		{Protobuf, message("N n=1;"), "M.n: unknown type N"},
 		{Protobuf, message("bool a=1; bool b=1;"), "same tag"},
+		{Protobuf, message(repeat(1000, "M f%d=%d;", "") + "M again=1;"), "line 11, "}, // long lines are broken
+		{Protobuf, message("optional group G=1 {}"), "groups are not allowed"},
 		{Protobuf, strings.Repeat("message M {", 50_000), "nested deeper"},
 		{Protobuf, strings.Repeat(";", 300_000), "tokens"},
 	} {

@@ -1,10 +1,10 @@
 package protobuf
 
 import (
-	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -74,52 +74,79 @@ func (s *Schema) printDescriptor(path string, encoded []byte) (string, bool) {
 	return text, true
 }
 
-// checkLimits scans text without parsing it, and adds the number of its tokens to tokens.
-func checkLimits(text string, tokens *int) error {
-	depth, dots := 0, 0
-	for text != "" {
-		length := 1
-		switch c := text[0]; {
-		case c <= ' ':
-			*tokens--
-		case strings.HasPrefix(text, "//"):
-			_, rest, _ := strings.Cut(text, "\n")
-			length = len(text) - len(rest)
-		case strings.HasPrefix(text, "/*"):
-			_, rest, _ := strings.Cut(text[2:], "*/")
-			length = len(text) - len(rest)
-		case c == '"' || c == '\'':
-			for ; length < len(text) && text[length] != c && text[length] != '\n'; length++ {
-				if text[length] == '\\' {
+// split yields the words, strings, comments and other bytes of a text.
+func split(text string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for length := 1; text != ""; text, length = text[length:], 1 {
+			switch c := text[0]; {
+			case strings.HasPrefix(text, "//"):
+				line, _, _ := strings.Cut(text, "\n")
+				length = len(line)
+			case strings.HasPrefix(text, "/*"):
+				_, rest, _ := strings.Cut(text[2:], "*/")
+				length = len(text) - len(rest)
+			case c == '"' || c == '\'':
+				for ; length < len(text) && text[length] != c && text[length] != '\n'; length++ {
+					if text[length] == '\\' {
+						length++
+					}
+				}
+				length = min(length+1, len(text))
+			case isWordByte(c):
+				for length < len(text) && isWordByte(text[length]) {
 					length++
 				}
 			}
-			length = min(length+1, len(text))
-		case c == '{' || c == '[' || c == '<':
+			if !yield(text[:length]) {
+				return
+			}
+		}
+	}
+}
+
+// checkLimits scans text without parsing it, and adds the number of its tokens to tokens.
+func checkLimits(text string, tokens *int) error {
+	depth, dots := 0, 0
+	for token := range split(text) {
+		switch token {
+		case " ", "\t", "\r", "\n":
+			continue
+		case "{", "[", "<":
 			depth, dots = depth+1, 0
-		case c == '}' || c == ']' || c == '>':
+		case "}", "]", ">":
 			depth = max(0, depth-1)
-		case c == '.':
+		case ".":
 			dots++
-		case c == ';' || c == ',' || c == ':':
+		case ";", ",", ":":
 			dots = 0
-		default:
-			for isWordByte(c) && length < len(text) && isWordByte(text[length]) {
-				length++
-			}
-			if length > maxNameBytes {
-				return errLongName(text)
-			}
 		}
-		if *tokens++; *tokens > maxTokens {
+		switch *tokens++; {
+		case *tokens > maxTokens:
 			return fmt.Errorf("the schema and its references have more than %d tokens", maxTokens)
-		}
-		if depth > maxNesting || dots > 2*maxNesting {
+		case depth > maxNesting || dots > 2*maxNesting:
 			return fmt.Errorf("the schema is nested deeper than %d levels", maxNesting)
+		case len(token) > maxNameBytes && isWordByte(token[0]):
+			return errLongName(token)
 		}
-		text = text[length:]
 	}
 	return nil
+}
+
+// breakLongLines keeps the library's time linear: for each problem, also a tolerated one, it counts the columns of the line.
+func breakLongLines(text string) string {
+	const maxColumns = 1000
+	var out strings.Builder
+	column := 0
+	for token := range split(text) {
+		out.WriteString(token)
+		if column += len(token); token == "\n" {
+			column = 0
+		} else if column > maxColumns && strings.Contains(";,{}", token) {
+			out.WriteByte('\n')
+			column = 0
+		}
+	}
+	return out.String()
 }
 
 func errLongName(name string) error {
@@ -133,12 +160,12 @@ func isWordByte(c byte) bool {
 // Parts of the parser's messages. Confluent accepts the tolerated files, and prints map_entry itself.
 // The fatal ones leave the descriptor incomplete. Each other message is a flaw.
 var (
-	tolerated = []string{"map_entry option", "first value of enum", "already imported", "allow_alias", "at least one", "is using", "overlap", "not allowed in proto3"}
+	tolerated = []string{"map_entry option", "first value of enum", "already imported", "allow_alias", "at least one", "is using", "overlap", "default values are", "label 'required'"}
 	fatal     = []string{"syntax value", "edition", "tag number", "nesting", "range", "package"}
 )
 
 func parseText(path, text string) (*file, error) {
-	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+	tree, err := parser.Parse(path, strings.NewReader(breakLongLines(text)), reporter.NewHandler(nil))
 	if err != nil {
 		return nil, withLine(err)
 	}
@@ -148,7 +175,10 @@ func parseText(path, text string) (*file, error) {
 		if slices.ContainsFunc(tolerated, mentions) {
 			return nil
 		}
-		if f.flaw = cmp.Or(f.flaw, withLine(problem)); slices.ContainsFunc(fatal, mentions) {
+		if f.flaw == nil {
+			f.flaw = withLine(problem)
+		}
+		if slices.ContainsFunc(fatal, mentions) {
 			return problem
 		}
 		return nil

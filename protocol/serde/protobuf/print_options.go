@@ -14,6 +14,7 @@ import (
 // optionsMessage is FileOptions, FieldOptions or one of their siblings.
 type optionsMessage interface {
 	proto.Message
+	GetFeatures() *pb.FeatureSet
 	GetUninterpretedOption() []*pb.UninterpretedOption
 }
 
@@ -63,7 +64,7 @@ func (p *printer) statements(in scope, m optionsMessage) string {
 
 func (p *printer) options(in scope, m optionsMessage) (list []option) {
 	if p.source == nil {
-		p.hasUnknownOptions = p.hasUnknownOptions || len(m.ProtoReflect().GetUnknown()) > 0
+		p.hasUnknownOptions = p.hasUnknownOptions || len(m.ProtoReflect().GetUnknown())+len(m.GetFeatures().ProtoReflect().GetUnknown()) > 0
 		return decodedOptions(m.ProtoReflect())
 	}
 	for _, written := range m.GetUninterpretedOption() {
