@@ -133,6 +133,7 @@ func (s *suite) all() {
 	s.shareGroups()
 	s.queues()
 	s.assignors()
+	s.avro()
 	s.logs()
 	s.quorum()
 	s.replication()

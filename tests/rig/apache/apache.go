@@ -25,8 +25,8 @@ const Version = "4.3.1"
 
 const dependencyPlugin = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
 
-// copyDependencies is the goal that copies the jars.
-const copyDependencies = dependencyPlugin + ":copy-dependencies"
+// CopyDependencies is the goal that copies the jars.
+const CopyDependencies = dependencyPlugin + ":copy-dependencies"
 
 // Followed is the release whose protocol, disk format and configuration gregor has.
 const Followed = "4.4.0"
@@ -87,7 +87,7 @@ func (h Home) fetchJars(release string, pom []byte) error {
 		return err
 	}
 	err := Download(func() *exec.Cmd {
-		return Maven("-f", p, copyDependencies, "-DoutputDirectory="+h.Libs(), "-DincludeScope=runtime", "-Dkafka.version="+release)
+		return Maven("-f", p, CopyDependencies, "-DoutputDirectory="+h.Libs(), "-DincludeScope=runtime", "-Dkafka.version="+release)
 	})
 	if err != nil {
 		return err
