@@ -44,6 +44,9 @@ type Payload struct {
 	inHeader   bool
 }
 
+// Len returns the size of the payload in bytes.
+func (p Payload) Len() int { return len(p.data) }
+
 // Unframe splits a record's key or value into the schema id and the payload. header is the value of the record's last
 // KeyHeader or ValueHeader, or nil. The only error is ErrNoSchemaID. Unframe does not allocate.
 func Unframe(data, header []byte) (ID, Payload, error) {

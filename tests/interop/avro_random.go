@@ -34,8 +34,9 @@ func joinGiven(parts ...string) string {
 	return strings.Join(strings.FieldsFunc(strings.Join(parts, "\n"), func(c rune) bool { return c == '\n' }), ", ")
 }
 
+// object adds properties. Java refuses one with an integer of more than 64 bits, which gregor accepts.
 func (d avroDraw) object(members ...string) string {
-	members = append(members, d.pick("", "", `"doc":"\u00e9\n\u001f\/<"`, `"doc":""`), d.pick("", "", `"z":{"b":[1.50,1e7,-0,1e-4],"a":null}`), d.pick("", `"a":12345678901234567890`))
+	members = append(members, d.pick("", "", `"doc":"\u00e9\n\u001f\/<"`, `"doc":""`), d.pick("", "", `"z":{"b":[1.50,1e7,-0,1e-4],"a":null}`), d.pick("", `"a":9223372036854775807`))
 	d.own.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 	return "{" + joinGiven(members...) + "}"
 }
@@ -43,7 +44,7 @@ func (d avroDraw) object(members ...string) string {
 func (d avroDraw) name() (quoted, members string) {
 	id := d.shared.Uint32()
 	quoted = fmt.Sprintf(d.pick(`"A%d"`, `"A%d"`, `"x.y.A%d"`, `"B%d"`), id)
-	aliases := fmt.Sprintf(`"aliases":["B%d","x.y.A%[1]d",".A%[1]d"]`, id)
+	aliases := fmt.Sprintf(`"aliases":["B%d","x.y.A%[1]d"]`, id) // not ".A": Java prints it as "A", which is another alias
 	return quoted, joinGiven(`"name":`+quoted, d.pick("", "", `"namespace":"x.y"`, `"namespace":"z"`, `"namespace":""`), d.pick("", aliases))
 }
 
@@ -61,7 +62,7 @@ func (d avroDraw) record() string {
 			value = `"default":` + value
 		}
 		field := f.object(fmt.Sprintf(f.pick(`"name":"f%d"`, `"name":"g%d"`), i), `"type":`+typ, f.pick("", value),
-			f.pick("", fmt.Sprintf(`"aliases":["old","h%d"]`, i), fmt.Sprintf(`"aliases":["f%d"]`, i)), f.pick("", `"order":"ascending"`, `"order":"IGNORE"`))
+			f.pick("", fmt.Sprintf(`"aliases":["old","h%d"]`, i), fmt.Sprintf(f.pick(`"aliases":["f%d"]`, `"aliases":["e%d"]`), i)), f.pick("", `"order":"ascending"`, `"order":"IGNORE"`))
 		fields = append(fields, f.pick(field, field, ""))
 	}
 	return d.object(d.pick(`"type":"record"`, `"type":"record"`, `"type":"error"`), name, `"fields":[`+joinGiven(fields...)+`]`)

@@ -104,7 +104,7 @@ func (c comparison) field(f *field, w *node) {
 	for _, name := range append([]string{f.name}, f.aliases...) {
 		if i, ok := w.positions[name]; ok && written == nil {
 			written = w.fields[i]
-		} else if ok && written.name != name {
+		} else if ok { // Java also refuses an alias that repeats the field's name
 			c.Add("NAME_MISMATCH", "remove the alias or one of the fields", "the field matches both %s and %s in %s", written.name, name, c.Writer)
 		}
 	}

@@ -111,7 +111,7 @@ func (p *printer) node(n *node, space string) {
 	}
 	printAliases(p, n.aliases, func(alias fullName) {
 		if alias.space() == "" && n.name.space() != "" {
-			alias = "." + alias
+			alias = "." + alias // Java drops the dot, which changes the alias
 		}
 		p.quoted(alias.relativeTo(n.name.space()))
 	})
