@@ -81,6 +81,14 @@ func (c credentials) start(context.Context, string) (sasl.Client, error) {
 	return sasl.NewScramClient(c.mechanism, c.name, c.secret, c.method == byDelegationToken, rand.Reader), nil
 }
 
+// authorization returns the login as a header for the cluster's schema registry.
+func (c credentials) authorization(context.Context) (string, error) {
+	if c.method == byAccessToken {
+		return "Bearer " + c.secret, nil
+	}
+	return client.BasicAuthorization(c.name + ":" + c.secret), nil
+}
+
 // userName returns the name for pages and the log. No request returns a client's principal, so the name is only a label.
 func (c credentials) userName() string {
 	switch c.method {
@@ -123,7 +131,7 @@ func newAuthenticator(c client.Connection, mechanism string, brokers *health.Kno
 	if dialer.Security = new(conn.Security); usesTLS(c) {
 		dialer.Security.ClientTLS = c.Dialer.Security.ClientTLS
 	}
-	a := &authenticator{anonymous: client.Connection{Brokers: c.Brokers, Dialer: &dialer}, brokers: brokers, attempts: make(chan struct{}, maxAttempts)}
+	a := &authenticator{anonymous: client.Connection{Brokers: c.Brokers, Dialer: &dialer, Registry: c.Registry}, brokers: brokers, attempts: make(chan struct{}, maxAttempts)}
 	a.preferred.Store(&mechanism)
 	return a
 }
@@ -212,7 +220,9 @@ func (a *authenticator) connection(c credentials, refused func()) client.Connect
 		}
 		return nc, err
 	}}
-	return client.Connection{Brokers: a.anonymous.Brokers, Dialer: &dialer}
+	registry := a.anonymous.Registry
+	registry.ClusterLogin = c.authorization
+	return client.Connection{Brokers: a.anonymous.Brokers, Dialer: &dialer, Registry: registry}
 }
 
 // connect calls use with a connection to the first known address that answers.

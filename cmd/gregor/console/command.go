@@ -51,6 +51,7 @@ password or token. The file then gives only TLS and the mechanism to try first.`
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.cluster.Register(cmd)
+	f.cluster.RegisterRegistry()
 	set := cmd.Flags()
 	set.StringVar(&f.listen, "listen", "localhost:9095", "`address` of the console; if the default is taken, a free port is used")
 	set.BoolVar(&f.Logins, "login", false, "make each user log in with their own password or token")
@@ -178,7 +179,7 @@ func (f *flags) connect(ctx context.Context, o *Options) (err error) {
 		o.known = new(health.Known)
 		o.known.Learn(brokers)
 	}
-	if o.Connection.Dialer, err = f.cluster.Dialer(); err != nil {
+	if o.Connection, err = f.cluster.Connection(); err != nil {
 		return err
 	}
 	if f.cluster.Config != "" {
@@ -205,10 +206,9 @@ func (f *flags) connectWithLogins(ctx context.Context, o *Options) error {
 	mechanism, _ := f.cluster.Property("sasl.mechanism") // the file was just read
 	o.Mechanism = strings.ToUpper(mechanism)
 	f.cluster.Properties = map[string]string{"security.protocol": strings.TrimPrefix(strings.ToUpper(protocol), "SASL_")}
-	if o.Connection.Dialer, err = f.cluster.Dialer(); err != nil {
+	if o.Connection, err = f.cluster.Connection(); err != nil {
 		return err
 	}
-	o.Connection.Brokers = f.cluster.Brokers
 	if _, err := newAuthenticator(o.Connection, "", new(health.Known)).methods(ctx); err != nil {
 		return fmt.Errorf("--login: %w", err)
 	}

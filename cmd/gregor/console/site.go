@@ -19,6 +19,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/console/operations"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/overview"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/records"
+	"github.com/gregorbroker/gregor/cmd/gregor/console/schemas"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/topics"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
@@ -27,7 +28,7 @@ import (
 func newSite(settings web.Settings) *web.Site {
 	settings.Commands = commands
 	site := web.NewSite(settings)
-	for _, add := range []func(*web.Site){overview.Add, topics.Add, records.Add, groups.Add, operations.Add, access.Add} {
+	for _, add := range []func(*web.Site){overview.Add, topics.Add, records.Add, schemas.Add, groups.Add, operations.Add, access.Add} {
 		add(site)
 	}
 	return site

@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/serde"
 )
 
 // The actions on a record write to the record's own partition, because clients differ in the partition that they choose for a key.
@@ -40,7 +41,10 @@ func (p *pages) recordAction(title string, tombstone bool) web.Action {
 func planCopy(r *web.Request, rd *reader, record batch.Record, tombstone bool) (web.Plan, error) {
 	size := int(rd.iterator.Size()) + 16*len(record.Headers) // an empty header is long in JSON
 	if tombstone {
-		size, record.Value, record.Headers = len(record.Key), nil, nil
+		record.Headers = slices.DeleteFunc(slices.Clone(record.Headers), func(h batch.Header) bool { return string(h.Key) != serde.KeyHeader }) // readers of the key need it
+		if record.Value = nil; len(record.Headers) == 0 {
+			size = len(record.Key)
+		}
 	}
 	switch {
 	case tombstone && record.Key == nil:
@@ -56,8 +60,8 @@ func planCopy(r *web.Request, rd *reader, record batch.Record, tombstone bool) (
 		fields["headers"] = copied.Headers
 	}
 	line, _ := json.Marshal(fields) // every record can be encoded
-	topic, id, partition, key := rd.topic, rd.metadata.TopicID, web.ID(rd.partition), contentOf(record.Key, shownPartBytes)
-	preview := againPreview(partition, key, contentOf(record.Value, shownPartBytes), rd.transaction)
+	topic, id, partition, key := rd.topic, rd.metadata.TopicID, web.ID(rd.partition), contentOf(rd.readable.Key, shownPartBytes)
+	preview := againPreview(partition, key, contentOf(rd.readable.Value, shownPartBytes), rd.transaction)
 	if tombstone {
 		preview = tombstonePreview(partition, key, keepsAllValues(r, topic))
 	}

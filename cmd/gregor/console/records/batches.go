@@ -79,14 +79,15 @@ func (rd *reader) readBatch(ctx context.Context, c *cursor, v batch.View, s scan
 	if err == nil {
 		err = it.Reset(plain, 0)
 	}
-	defer func() { it.Release(); *record = batch.Record{} }()
+	defer func() { it.Release(); *record, rd.readable = batch.Record{}, batch.Record{} }()
 	for err == nil && !c.done && it.Next(record) && int64(record.Offset) < c.to {
 		if int64(record.Offset) < c.next {
 			continue
 		}
 		rd.records++
 		rd.count(c, int64(it.Size()))
-		matches := rd.isInPeriod(c, record) && rd.filter.matches(ctx, record)
+		rd.decode(ctx, record)
+		matches := rd.isInPeriod(c, record) && rd.filter.matches(ctx, &rd.readable)
 		if ctx.Err() != nil { // the filter may have stopped early
 			return ctx.Err()
 		}

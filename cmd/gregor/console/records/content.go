@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -30,6 +31,7 @@ const (
 type content struct {
 	start []byte
 	size  int // of the whole; -1 for null
+	origin
 }
 
 func contentOf(data []byte, limit int) (c content) {
@@ -65,7 +67,9 @@ func isBinary(data []byte) bool {
 // line returns the content as one line: text with escapes, or hex for binary data.
 func (c content) line() string {
 	text, isCut := web.Text(string(c.start)), c.isCut()
-	if isBinary(c.start) {
+	if words := c.words(); words != "" {
+		text = words
+	} else if isBinary(c.start) {
 		shown := c.start[:min(len(c.start), rowBytes/3)]
 		text, isCut = fmt.Sprintf("% x", shown), len(shown) < c.size
 	}
@@ -73,6 +77,16 @@ func (c content) line() string {
 		text += "…"
 	}
 	return text
+}
+
+// words returns the texts in binary data whose schema is not at hand, or "".
+func (c content) words() string {
+	const minBytes = 3 // shorter ones are mostly numbers
+	if c.err == nil || !isBinary(c.start) {
+		return ""
+	}
+	runs := strings.FieldsFunc(string(c.start), func(r rune) bool { return r == utf8.RuneError || !unicode.IsPrint(r) })
+	return web.Text(strings.Join(slices.DeleteFunc(runs, func(run string) bool { return len(run) < minBytes }), " · "))
 }
 
 // span is a part of a formatted value. Its class chooses the colour.

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/consume"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/batch"
 )
@@ -91,6 +92,10 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 	if err != nil {
 		return err
 	}
+	raw := r.Param("raw") != ""
+	if raw && v.filter == nil {
+		rd.decoder = nil
+	}
 	attach(w, contentType, v.topic+"."+extension)
 	response := &flushingWriter{w: w}
 	out := bufio.NewWriterSize(response, exportBufferBytes)
@@ -101,7 +106,14 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 		if int64(rd.iterator.Size()) > limit {
 			return web.Invalid("The record at offset %d of partition %d has more than %s. Export it with 'gregor consume -o json'.", found.Offset, c.id, web.Bytes(limit))
 		}
-		if rd.iterator.Size() > largeRecordBytes {
+		var key, value schema.Decoded
+		if !raw {
+			key, value = exported(rd.key), exported(rd.value)
+		}
+		if err := rd.undecoded(); err != nil {
+			return err
+		}
+		if int(rd.iterator.Size())+len(key.JSON)+len(value.JSON) > largeRecordBytes {
 			select {
 			case p.largeLine <- struct{}{}:
 				defer func() { line = bytes.Buffer{}; <-p.largeLine }()
@@ -110,11 +122,11 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 			}
 		}
 		line.Reset()
-		appendLine(&line, clientRecord(v.topic, c.id, found), rd.transaction)
+		appendLine(&line, clientRecord(v.topic, c.id, found), key, value, rd.transaction)
 		_, err := out.Write(line.Bytes())
 		return err
 	})
-	if err == nil {
+	if err = cmp.Or(err, rd.undecoded()); err == nil {
 		err = out.Flush()
 	}
 	if err != nil && response.written {
@@ -123,6 +135,14 @@ func (p *pages) export(w http.ResponseWriter, r *web.Request) error {
 		w.Header().Del("Content-Disposition")
 	}
 	return web.Explained(r, "consume", err)
+}
+
+// undecoded returns an error if the registry has failed. An export would then lack matches, or mix two forms.
+func (rd *reader) undecoded() error {
+	if rd.unavailable == nil {
+		return nil
+	}
+	return fmt.Errorf("%w. An export with raw=on and without a search needs no registry", rd.unavailable)
 }
 
 // clientRecord shares the bytes of the record.
@@ -135,13 +155,13 @@ func clientRecord(topic string, partition int32, r *batch.Record) *kgo.Record {
 }
 
 // appendJSON appends a line of gregor consume. gregor produce refuses a line with a transaction, which would become committed.
-func appendJSON(line *bytes.Buffer, r *kgo.Record, transaction string) {
+func appendJSON(line *bytes.Buffer, r *kgo.Record, key, value schema.Decoded, transaction string) {
 	encoder := json.NewEncoder(line)
 	encoder.SetEscapeHTML(false)
 	_ = encoder.Encode(struct { // every record can be encoded
-		consume.Record
+		consume.DecodedRecord
 		Transaction string `json:"transaction,omitempty"`
-	}{consume.JSONRecord(r), transaction})
+	}{consume.JSONDecoded(r, key, value), transaction})
 }
 
 // attach makes the browser save a response, and never show it.
@@ -153,13 +173,13 @@ func attach(w http.ResponseWriter, contentType, name string) {
 
 const csvHeading = "partition,offset,time,key,key_encoding,value,value_encoding,headers,transaction\r\n"
 
-func appendCSV(line *bytes.Buffer, r *kgo.Record, transaction string) {
+func appendCSV(line *bytes.Buffer, r *kgo.Record, decodedKey, decodedValue schema.Decoded, transaction string) {
 	var when string
 	if r.Timestamp.UnixMilli() >= 0 {
 		when = r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z")
 	}
-	key, keyEncoding := csvCell(r.Key)
-	value, valueEncoding := csvCell(r.Value)
+	key, keyEncoding := csvCell(decodedKey.Or(r.Key))
+	value, valueEncoding := csvCell(decodedValue.Or(r.Value))
 	var headers []byte
 	if len(r.Headers) > 0 {
 		headers, _ = json.Marshal(consume.JSONRecord(r).Headers) // all headers can be encoded

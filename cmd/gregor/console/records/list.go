@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -117,6 +118,10 @@ func (res result) isEmptyLog() bool {
 	return true
 }
 
+func (res result) hasDecoded() bool {
+	return slices.ContainsFunc(res.shown, func(r row) bool { return r.key.isDecoded() || r.value.isDecoded() })
+}
+
 // exportURL returns the address of the rows of the page, or of all records of the view.
 func (res result) exportURL(r *web.Request, format string, all bool) string {
 	if all {
@@ -136,7 +141,7 @@ func (v view) consumeCommand() web.Command {
 
 // command returns the command that is nearest to the page, and a note if it prints more.
 func (res result) command(r *web.Request) (_ web.Command, note string) {
-	c, paged := res.consumeCommand(), res.before != nil || res.after != nil
+	c, paged := withDecode(r, res.consumeCommand(), res.hasDecoded()), res.before != nil || res.after != nil
 	switch {
 	case res.filter != nil:
 		return c.Flag("from", r.Field("from")).Flag("output", "json"), "It does not search. Pipe it into grep or jq."

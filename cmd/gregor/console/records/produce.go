@@ -5,13 +5,21 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
-// newRecord is the input of gregor produce --input json.
+// newRecord is the input of the form.
 type newRecord struct {
-	Key     *string     `json:"key,omitempty"`
-	Value   *string     `json:"value"`
+	Key, Value *string
+	Headers    []newHeader
+	schemas    []schema.Version
+}
+
+// inputLine is the input of gregor produce --input json.
+type inputLine struct {
+	Key     any         `json:"key,omitempty"`
+	Value   any         `json:"value"`
 	Headers []newHeader `json:"headers,omitempty"`
 }
 
@@ -27,7 +35,7 @@ func produceForm(r *web.Request) (web.View, error) {
 	if !r.Site.HideRecords {
 		parents = append(parents, web.Link{Text: "Records", URL: recordsURL(topic)})
 	}
-	return web.View{Title: "Produce a record", Parents: parents, Body: produceFields(r, len(t.Partitions))}, err
+	return web.View{Title: "Produce a record", Parents: parents, Body: produceFields(r, len(t.Partitions), findSubjects(r, topic))}, err
 }
 
 func planProduce(r *web.Request) (web.Plan, error) {
@@ -47,11 +55,21 @@ func planProduce(r *web.Request) (web.Plan, error) {
 		}
 		partition = web.ID(id)
 	}
+	command, input := web.Gregor("produce", topic).Flag("input", "json").Flag("partition", partition), inputLine{Headers: record.Headers}
+	if input.Key, err = record.encodable(r, &command, "key-schema", record.Key); err == nil {
+		input.Value, err = record.encodable(r, &command, "schema", record.Value)
+	}
+	if err != nil {
+		return web.Plan{}, err
+	}
+	if record.schemas != nil {
+		command = command.WithRegistry(r)
+	}
 	var line strings.Builder
 	encoder := json.NewEncoder(&line)
 	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(record) // every record can be encoded
-	command := web.Gregor("produce", topic).Flag("input", "json").Flag("partition", partition).Input(strings.TrimSpace(line.String()), false)
+	_ = encoder.Encode(input) // every record can be encoded
+	command = command.Input(strings.TrimSpace(line.String()), false)
 	plan := web.Plan{Preview: producePreview(topic, partition, record), Commands: []web.Command{command}, Button: "Produce record", Next: recordsURL(topic)}
 	if r.Site.HideRecords {
 		plan.Next = web.TopicURL(topic)

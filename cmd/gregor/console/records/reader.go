@@ -82,6 +82,7 @@ type scanner interface {
 type reader struct {
 	view
 	timeouts
+	decoding
 	cl            *kgo.Client
 	monitor       *health.Monitor
 	largeBatch    chan struct{}
@@ -106,6 +107,9 @@ func (p *pages) open(r *web.Request, v view, t timeouts) (*reader, error) {
 	}
 	rd := &reader{view: v, timeouts: t, cl: r.Client, monitor: r.Monitor, largeBatch: p.largeBatch, metadata: metadata,
 		maxBatchBytes: r.Site.Fit(largeBatchBytes, smallBatchBytes)}
+	if !metadata.IsInternal { // the records of coordinators begin with a zero byte too
+		rd.decoder = p.newDecoder(r, t.request)
+	}
 	fetchBytes := int32(min(max(responseBytes/max(len(metadata.Partitions), 1), 16<<10), 256<<10))
 	for _, part := range metadata.Partitions {
 		if v.partition == allPartitions || v.partition == part.Partition {

@@ -24,6 +24,7 @@ type details struct {
 	key               content
 	valueSize         int // -1 for null
 	value             formatted
+	valueOrigin       origin
 	headers           []header
 	moreHeaders       int
 }
@@ -69,9 +70,14 @@ func (p *pages) withRecord(r *web.Request, use func(*reader, *batch.Record) erro
 
 func (p *pages) record(r *web.Request) (page web.View, _ error) {
 	err := p.withRecord(r, func(rd *reader, record *batch.Record) error {
+		shown, as := rd.readable.Value, r.Param("as")
+		if as == asText || as == asHex {
+			shown = record.Value
+		}
 		d := details{view: rd.view, transaction: rd.transaction, internal: rd.metadata.IsInternal,
-			offset: int64(record.Offset), timestamp: record.Timestamp, key: contentOf(record.Key, shownPartBytes),
-			valueSize: contentOf(record.Value, 0).size, value: format(record.Value, r.Param("as")), moreHeaders: len(record.Headers) - shownHeaders}
+			offset: int64(record.Offset), timestamp: record.Timestamp, key: contentOf(rd.readable.Key, shownPartBytes),
+			valueSize: contentOf(record.Value, 0).size, value: format(shown, as), moreHeaders: len(record.Headers) - shownHeaders}
+		d.key.origin, d.valueOrigin = originOf(rd.key), originOf(rd.value)
 		for _, h := range record.Headers[:min(len(record.Headers), shownHeaders)] {
 			d.headers = append(d.headers, header{contentOf(h.Key, rowBytes), contentOf(h.Value, shownPartBytes)})
 		}

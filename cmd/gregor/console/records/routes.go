@@ -22,11 +22,14 @@ type pages struct {
 	// largeBatch has an element while a reader holds a batch of more than smallBatchBytes.
 	largeBatch chan struct{}
 	largeLine  chan struct{} // the same for a line of an export
+	// converting has an element for each record that is being decoded, which can take many times its size.
+	converting chan struct{}
 }
 
 // Add adds the routes of this package.
 func Add(s *web.Site) {
 	p := &pages{largeBatch: make(chan struct{}, 1), largeLine: make(chan struct{}, 1)}
+	p.converting = make(chan struct{}, s.Fit(4, 1))
 	p.short.limit = int(s.Fit(readersPerConsole, 2))
 	p.long.limit = p.short.limit
 	p.short.what, p.long.what = "pages of records", "searches, live tails and exports"

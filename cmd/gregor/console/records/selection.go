@@ -35,8 +35,9 @@ type row struct {
 func (r *row) set(c *cursor, record *batch.Record, s *selection, rank int64) {
 	r.transaction, r.rank = s.transaction, rank
 	r.cursor, r.offset, r.timestamp, r.headers = c, int64(record.Offset), record.Timestamp, len(record.Headers)
-	r.key.copy(record.Key, rowBytes)
-	r.value.copy(record.Value, s.valueBytes)
+	r.key.copy(s.readable.Key, rowBytes)
+	r.value.copy(s.readable.Value, s.valueBytes)
+	r.key.origin, r.value.origin = originOf(s.key), originOf(s.value)
 }
 
 // share is the part of a selection that lies in one partition.

@@ -9,6 +9,7 @@ import (
 var (
 	Overview     = Link{"Overview", "/"}
 	Topics       = Link{"Topics", "/topics"}
+	Schemas      = Link{"Schemas", "/schemas"}
 	Groups       = Link{"Groups", "/groups"}
 	Queues       = Link{"Queues", "/queues"}
 	Transactions = Link{"Transactions", "/transactions"}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
@@ -48,9 +49,9 @@ func statusOf(err error) (status int, title string) {
 	status = http.StatusBadGateway
 	if own, ok := errors.AsType[statusError](err); ok {
 		status = own.status
-	} else if IsDenied(err) {
+	} else if refusal := schema.Status(err); IsDenied(err) || refusal == http.StatusForbidden || refusal == http.StatusUnauthorized {
 		status = http.StatusForbidden
-	} else if isAny(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound) {
+	} else if refusal == http.StatusNotFound || isAny(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound) {
 		status = http.StatusNotFound
 	} else if code, ok := errors.AsType[*kerr.Error](err); ok && !code.Retriable || errors.As(err, new(command.UsageError)) {
 		status = http.StatusBadRequest
