@@ -85,12 +85,13 @@ func folderWithControllers(t *testing.T) string {
 }
 
 func newChangeSite(t *testing.T, dir string) changeSite {
-	s := changeSite{rig.Start(t, rig.Options{Nodes: 2, Controllers: 1, LogDirs: 2, Properties: map[string]string{
+	s := changeSite{rig.Start(t, rig.Options{Nodes: 2, Controllers: 1, LogDirs: 2, SchemaRegistry: true, Properties: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
 		"default.replication.factor": "1", "min.insync.replicas": "1", "offsets.topic.replication.factor": "1",
 		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
 		"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
 	}}), map[string]string{"DIR": dir}}
+	s.Must(os.WriteFile(filepath.Join(dir, "s.avsc"), []byte(orderSchema), 0o600))
 	s.CreateTopic("jobs", nil, []int32{1})
 	s.CreateTopic("uneven", nil, slices.Repeat([][]int32{{1}}, 12)...)
 	s.Must(s.Client.ProduceSync(s.Ctx, &kgo.Record{Topic: "jobs"}, &kgo.Record{Topic: "jobs"}).FirstErr())
@@ -183,9 +184,15 @@ type changeRecorder struct {
 	names io.Writer
 }
 
+var changesRegistry = regexp.MustCompile(`^(PUT|DELETE|POST /subjects/[^/ ]+/versions)`)
+
 var onlyReads = regexp.MustCompile(`Describe|^List|^(ApiVersions|Fetch|OffsetFetch|OffsetForLeaderEpoch|FindCoordinator|GetTelemetrySubscriptions)$`)
 
 func (c changeRecorder) Write(frame []byte) (int, error) {
+	if frame[0] != 0 { // HTTP
+		fmt.Fprintf(c.names, "%s", changesRegistry.Find(frame))
+		return c.Conn.Write(frame)
+	}
 	header := kbin.Reader{Src: frame[4:]}
 	req := kmsg.RequestForKey(header.Int16())
 	req.SetVersion(header.Int16())

@@ -13,7 +13,7 @@ import (
 
 // withoutChanges has the commands that only read, and those that run a server.
 var withoutChanges = strings.Split("acl list,audit verify,audit verify-topic,check,cluster brokers,cluster features,cluster wait,config show,console,"+
-	"doctor,dump,group describe,group list,logdir list,quota list,random-uuid,server,share describe,share jobs,share list,"+
+	"doctor,dump,group describe,group list,logdir list,quota list,random-uuid,schema check,schema get,schema list,server,share describe,share jobs,share list,"+
 	"topic describe,topic list,txn describe,txn list,user list,version", ",")
 
 // conduct is what a command does without --dry-run and --execute. It must never change, because scripts rely on it.
@@ -58,6 +58,8 @@ var changes = []change{
 	{asks, "user delete ann"},
 	{acts, "quota set --user ann producer_byte_rate=1MB"},
 	{acts, "quota unset --user ann"},
+	{acts, "schema register s $DIR/s.avsc"},
+	{asks, "schema delete s"},
 	{acts, "share create idle jobs --max-age 7d"},
 	{asks, "share reset idle --to earliest"},
 	{asks, "share delete idle"},

@@ -128,7 +128,7 @@ func serve(ctx context.Context, cfg *config.Node, warnings []string, log node.Lo
 	if err != nil {
 		return err
 	}
-	web.startBeside(cfg.Advertised)
+	web.startBeside(cfg.Advertised, n.RegistryURL())
 	if web.development && cfg.Registry.Address != "" {
 		fmt.Fprintf(os.Stderr, "  The schema registry is at %s\n\n", n.RegistryURL())
 	}

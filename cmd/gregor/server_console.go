@@ -93,7 +93,7 @@ func (c *nodeConsole) reserve() error {
 }
 
 // start serves the console, and returns its address, or "" if it is off.
-func (c *nodeConsole) start(brokers ...string) string {
+func (c *nodeConsole) start(registryURL string, brokers ...string) string {
 	if c.server != nil && c.optional {
 		_ = c.tolerate(c.server.Listen(true)) // it returns nil for an optional console
 	}
@@ -103,18 +103,19 @@ func (c *nodeConsole) start(brokers ...string) string {
 	for _, warning := range c.warnings() {
 		c.log.Warn(warning)
 	}
+	c.server.UseRegistry(registryURL)
 	c.server.Start(brokers)
 	c.log.Info("Console", zap.String("url", c.server.URL()), zap.Strings("brokers", brokers))
 	return c.server.URL()
 }
 
 // startBeside starts the console of a node that has written its ports into `advertised`.
-func (c *nodeConsole) startBeside(advertised []configs.Endpoint) {
+func (c *nodeConsole) startBeside(advertised []configs.Endpoint, registryURL string) {
 	if c.server == nil {
 		return
 	}
 	e := advertised[c.listener]
-	if url := c.start(net.JoinHostPort(e.HostOrLocalhost(), strconv.Itoa(e.Port))); url != "" && c.development {
+	if url := c.start(registryURL, net.JoinHostPort(e.HostOrLocalhost(), strconv.Itoa(e.Port))); url != "" && c.development {
 		fmt.Fprintf(os.Stderr, "\n  The console is at %s\n\n", url)
 	}
 }

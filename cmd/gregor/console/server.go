@@ -90,6 +90,9 @@ func (s *Server) Warnings() []string {
 	return nil
 }
 
+// UseRegistry names the schema registry of the console's node, or "". It must be called before Start.
+func (s *Server) UseRegistry(url string) { s.options.Connection.Registry.OwnURL = url }
+
 // Start serves the console for the cluster with these bootstrap addresses.
 func (s *Server) Start(brokers []string) {
 	s.options.Connection.Brokers, s.options.Memory = brokers, memoryLimit()
