@@ -131,7 +131,10 @@ sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule require
 	s.run("", "schema get s --registry "+own, "error: ", "schema.registry.ssl.truststore.location")
 
 	const inherits, bob = "\nbasic.auth.credentials.source=SASL_INHERIT", "\nbasic.auth.user.info=bob:x"
-	const token = "\nsasl.mechanism=OAUTHBEARER\nsasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=\"ann\";"
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	rig.Must(t, os.WriteFile(tokenFile, []byte("eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbm4ifQ.c2ln"), 0o600))
+	token := "\nsasl.oauthbearer.token.endpoint.url=file:" + filepath.ToSlash(tokenFile) +
+		"\nsasl.mechanism=OAUTHBEARER\nsasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;"
 	named := "schema.registry.url=" + other.URL
 	for more, want := range map[string]string{"": "nobody", named: "nobody", inherits: "nobody", "schema.registry.url=" + own + bob: "nobody",
 		bob: "bob", named + inherits: "ann", named + inherits + token: "Bearer ey", "bearer.auth.token=t": "Bearer t"} {

@@ -53,6 +53,7 @@ func TestRecordsWithSchemas(t *testing.T) {
 			t.Errorf("%s lacks %s:\n%s", link, want, text)
 		}
 	}
+	b.get("/topics/t/records/0/0").click("AVRO schema " + first.GUID).has("t-value, version 1")
 	b.get("/topics/t/records/0/1").has("Not decoded: who: the data ends too early")
 	b.get("/topics/t/records/0/2").click("Hex").has("00 00 00 00 02").click("AVRO schema 2").click("t-value, version 2").has("BACKWARD")
 

@@ -119,7 +119,7 @@ func (r *Registry) Level(ctx context.Context, subject string) string {
 }
 
 // ByID returns the schema with an id. The registry prefers the context of subject, which may be "".
-// Older registries leave the subject and the version of the result empty.
+// The subject and the version of the result are empty if the registry does not name one.
 func (r *Registry) ByID(ctx context.Context, id serde.ID, subject string) (Version, error) {
 	s, path := sr.SubjectSchema{ID: int(id.Number)}, "/schemas/ids/"
 	if id.IsGUID {
@@ -129,7 +129,30 @@ func (r *Registry) ByID(ctx context.Context, id serde.ID, subject string) (Versi
 	if status := Status(err); subject != "" && (status == http.StatusNotFound || status == http.StatusForbidden) {
 		return r.ByID(ctx, id, "") // the subject need not be named after the topic
 	}
+	if err == nil && s.Subject == "" {
+		var place sr.SubjectVersion
+		place, err = r.locate(ctx, &s.ID, id, subject)
+		if s.Subject, s.Version = place.Subject, place.Version; len(s.References) == 0 || !IsUnavailable(err) {
+			err = nil // only references need the subject, for its context
+		}
+	}
 	return versionOf(s), err
+}
+
+// locate returns a version with this id, preferably of subject. For a GUID it also sets number.
+func (r *Registry) locate(ctx context.Context, number *int, id serde.ID, subject string) (sr.SubjectVersion, error) {
+	if id.IsGUID {
+		found, err := r.api.SchemaIDsByGUID(ctx, id.String())
+		if len(found) == 0 {
+			return sr.SubjectVersion{}, r.explain(err)
+		}
+		*number, subject = found[0].ID, ":"+found[0].Context+":"
+	}
+	places, err := r.api.SchemaVersionsByID(sr.WithParams(ctx, sr.Subject(subject), sr.ShowDeleted), *number)
+	if len(places) == 0 {
+		return sr.SubjectVersion{}, r.explain(err)
+	}
+	return places[max(0, slices.IndexFunc(places, func(p sr.SubjectVersion) bool { return p.Subject == subject }))], nil
 }
 
 // Parse fetches the references of v, and parses it.
