@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/serde"
@@ -101,9 +101,7 @@ func TestSchemaCommands(t *testing.T) {
 }
 
 func TestOnlyTheClustersRegistryGetsItsLogin(t *testing.T) {
-	c, err := gregor.StartCluster(t.Context(), gregor.ClusterOptions{Nodes: 1, InMemory: true, TLS: true, SchemaRegistry: true, Users: []gregor.User{{Name: "ann", Password: "secret", Super: true}}})
-	rig.Must(t, err)
-	defer c.Close()
+	c := rig.StartOnSockets(t, rig.Options{Nodes: 1, TLS: true, SchemaRegistry: true, Users: []cluster.User{{Name: "ann", Password: "secret", Super: true}}})
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/moved") {
 			http.Redirect(w, r, "/subjects", http.StatusFound)
@@ -121,10 +119,10 @@ ssl.truststore.type=PEM
 ssl.truststore.location=%s
 sasl.mechanism=SCRAM-SHA-256
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="secret";
-%s`, c.Addrs()[0], filepath.ToSlash(c.CAFile()), more), 0o600))
+%s`, c.Addr(1), filepath.ToSlash(c.CAFile()), more), 0o600))
 		return " --command-config " + path
 	}
-	s, own := commandRunner{T: t}, c.SchemaRegistryURL(1)
+	s, own := commandRunner{T: t}, c.Addresses(1).Registry
 	s.run(orderSchema, "schema register s -"+with(""), "id 1")
 	s.run("", "schema get s --registry "+own+with(""), "Order")
 	s.run("", "schema get s"+with("basic.auth.user.info=ann:wrong"), "error: ", "the login is missing or wrong")

@@ -221,7 +221,7 @@ job("create a user, and allow it to read", async (page) => {
 });
 
 job("see empty pages, and the plan to change replicas", async (page) => {
-  for (const name of ["transactions", "moves", "quotas"]) {
+  for (const name of ["transactions", "moves", "quotas", "schemas"]) {
     await page.goto(`/${name}`);
     await page.locator(".empty").first().waitFor();
     await inspect(page, name);

@@ -26,6 +26,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
@@ -96,10 +97,12 @@ var jsonCommands = []struct {
 	{"user delete", "json", user.User{}},
 }
 
-// jsonTypes are what the commands print that need a cluster of several nodes, remote storage, or a job in progress. The tests of cmd/gregor run them.
+// jsonTypes are what the commands print that need a cluster of several nodes, remote storage, a registry, or a job in progress. The tests of cmd/gregor run them.
 var jsonTypes = map[string]any{
 	"backup": backup.Result{}, "restore --from": restore.Copied{},
 	"restore": restore.Topic{}, "check --store": tiered.Finding{}, "check --store, totals": tiered.Totals{},
+	"schema list": schema.Version{}, "schema get": schema.Version{}, "schema delete": schema.Deletion{},
+	"schema register": schema.Outcome{}, "schema check": schema.Outcome{},
 	"share skip": share.MovedJob{}, "share retry": share.MovedJob{},
 	"topic list --deleted": topic.Deleted{},
 	"cluster drain":        moves.Entry{}, "cluster moves": clustercommand.Move{},
@@ -107,7 +110,7 @@ var jsonTypes = map[string]any{
 }
 
 // withoutJSON are the commands that accept --output, and print the same text with each value.
-var withoutJSON = []string{"acl", "cluster", "config", "group", "logdir", "quota", "share", "topic", "txn", "user"}
+var withoutJSON = []string{"acl", "cluster", "config", "group", "logdir", "quota", "schema", "share", "topic", "txn", "user"}
 
 // fields is a set of entries such as "topic describe: partitions[].leader number".
 type fields map[string]bool
