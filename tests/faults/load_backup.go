@@ -86,7 +86,7 @@ func (b *backups) command(ctx context.Context, cmd *cobra.Command, args ...strin
 }
 
 func (b *backups) save(ctx context.Context) error {
-	args := []string{"--to", b.folder}
+	args := []string{"--to", b.folder, "--no-secrets"} // without an authorizer, only super users may read the credentials
 	for _, s := range b.streams {
 		args = append(args, s.topic)
 	}
