@@ -25,6 +25,7 @@ type Options struct {
 type Node struct{ _ *int }
 
 func Start(ctx context.Context, o Options) (*Node, error) { panic(0) }
+func (n *Node) SchemaRegistryURL() string                 { panic(0) }
 func (n *Node) Addr() string                              { panic(0) }
 func (n *Node) HTTPAddr() string                          { panic(0) }
 func (n *Node) Reload()                                   { panic(0) }
@@ -41,6 +42,7 @@ type ClusterOptions struct {
 	Users           []User
 	ACLs            []ACL
 	TLS             bool
+	SchemaRegistry  bool
 	LogDirs         int
 	InMemory        bool
 	InMemoryNetwork bool
@@ -76,6 +78,7 @@ func StartCluster(ctx context.Context, o ClusterOptions) (*Cluster, error) { pan
 func (c *Cluster) Close() error                                            { panic(0) }
 func (c *Cluster) IDs() []int                                              { panic(0) }
 func (c *Cluster) Addrs() (addrs []string)                                 { panic(0) }
+func (c *Cluster) SchemaRegistryURL(id int) string                         { panic(0) }
 func (c *Cluster) Addr(id int) string                                      { panic(0) }
 func (c *Cluster) ControllerAddr(id int) string                            { panic(0) }
 func (c *Cluster) HTTPAddr(id int) string                                  { panic(0) }
