@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -34,6 +36,10 @@ func TestEveryCommandReportsMistakes(t *testing.T) {
 		return root.ExecuteContext(ctx)
 	}
 	isUsage := func(err error) bool { return errors.As(err, new(command.UsageError)) }
+	schemaFile := filepath.Join(t.TempDir(), "order.avsc")
+	if err := os.WriteFile(schemaFile, []byte(`"string"`), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	connected := 0
 	var walk func(*cobra.Command)
 	walk = func(cmd *cobra.Command) {
@@ -59,6 +65,9 @@ func TestEveryCommandReportsMistakes(t *testing.T) {
 			if err = execute(with(append(strings.Fields(args), "-b", address, "-p", "")...)...); !isUsage(err) {
 				break
 			}
+		}
+		if path[0] == "schema" && errors.Is(err, os.ErrNotExist) { // the command reads its file before it connects
+			err = execute(with("orders-value", schemaFile, "-b", address, "-p", "")...)
 		}
 		if isUsage(err) {
 			t.Logf("gregor %s accepts none of the arguments: %v", path, err)
