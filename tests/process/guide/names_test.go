@@ -103,7 +103,8 @@ var (
 		transaction.timeout.ms kraft.version broker.groups cluster.id max.poll.records fetch.min.bytes share.acquire.mode
 		share.acknowledgement.mode transaction.version dlq.mails.redriven values.yaml image.name external.host metrics.secret max.request.size
 		application.id application.server num.standby.replicas session.timeout.ms heartbeat.interval.ms client.tag.zone replication.factor
-		state.dir streams.version directory.id partition.metadata`)
+		state.dir streams.version directory.id partition.metadata
+		schema.registry.url basic.auth.user.info basic.auth.credentials.source bearer.auth.token`)
 )
 
 func isKey(name string) bool {
