@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -46,6 +47,17 @@ func TestANodeWithoutOptionsWorksAndLeavesNothing(t *testing.T) {
 	}
 	cl.Close()
 	must(t, before.awaitNoMore())
+}
+
+func TestANodeServesSchemas(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, gregor.Options{Properties: map[string]string{"gregor.registry.listener": "127.0.0.1:0"}})
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	resp, err := client.Post(n.SchemaRegistryURL()+"/subjects/t-value/versions", "application/json", strings.NewReader(`{"schema": "\"string\""}`))
+	must(t, err)
+	if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+		t.Errorf("the registration is answered with %s", resp.Status)
+	}
 }
 
 func TestANodeFormatsOnlyEmptyFolders(t *testing.T) {

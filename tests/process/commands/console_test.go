@@ -98,7 +98,7 @@ func mustGet[T any](value T, err error) func(*testing.T) T {
 // awaitConsole returns the address that a node or `gregor console` has printed.
 func awaitConsole(p *rig.Program) string {
 	p.T.Helper()
-	line := regexp.MustCompile(`(?:console is at |\bConsole\b.*"url": ?")(https?://[^"\s]+)`)
+	line := regexp.MustCompile(`(?:console is at |(?:\bConsole\b.*|^\{\s*)"url": ?")(https?://[^"\s]+)`)
 	rig.Until(p.T, "the address of the console", func() bool { return p.HasEnded() || line.MatchString(p.Stdout.String()) })
 	p.AwaitLine(line.String())
 	return line.FindStringSubmatch(p.Stdout.String())[1]
