@@ -27,7 +27,7 @@ type relay struct {
 
 // interceptor is called for each request, from several goroutines. If the second result is false, the
 // relay forwards the request to the node. Otherwise the relay sends the first result to the client. If the
-// first result is nil, the client gets no response.
+// first result is nil, the connection delivers no further request, because TCP cannot lose just one.
 type interceptor func(client string, req kmsg.Request) (kmsg.Response, bool)
 
 func newRelay(t *testing.T) *relay {
@@ -75,7 +75,10 @@ func (r *relay) forward(c net.Conn, address string) {
 			return
 		}
 		to, out := node, raw
-		if resp, taken := r.answer(raw[4:]); taken {
+		if resp, taken := r.answer(raw[4:]); taken && resp == nil {
+			_, _ = io.Copy(io.Discard, c)
+			return
+		} else if taken {
 			to, out = c, resp
 		}
 		if _, err := to.Write(out); err != nil {
