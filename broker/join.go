@@ -54,7 +54,7 @@ func askedSession(v *configs.Values) time.Duration {
 	case t.MetadataIdle == 0: // without NoOp records it answers until it resigns
 		return ms(v.Int(prop.BrokerSessionTimeoutMs))
 	}
-	excess := t.MetadataIdle - min(t.Session/8, 500*time.Millisecond)
+	excess := t.MetadataIdle - configs.ExpectedMetadataIdle(t.Session)
 	return t.Session + max(excess, 0)*8/3
 }
 

@@ -4,9 +4,11 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -116,9 +118,6 @@ func (l *Sessions) timeout(b *image.Broker) int64 {
 	return l.sessionMs
 }
 
-// defaultMaxIdle is the default of metadata.max.idle.interval.ms.
-const defaultMaxIdle = 500
-
 // Backdate lets a short session of the broker b, which may be nil, count from before this controller's election. The controller
 // in b's node has last answered this node at the time `fetched`, and may have answered heartbeats for two idle intervals more.
 // Its interval may be longer than this controller's maxIdle, if it has a longer gregor.failure.timeout.ms.
@@ -128,7 +127,8 @@ func (l *Sessions) Backdate(b *image.Broker, fetched, maxIdle int64) {
 		return
 	}
 	s, quarter := l.brokers[b.ID], l.timeout(b)/4
-	answered := fetched + 2*max(maxIdle, min(l.timeout(b)/8, defaultMaxIdle))
+	expected := configs.ExpectedMetadataIdle(time.Duration(l.timeout(b)) * time.Millisecond)
+	answered := fetched + 2*max(maxIdle, expected.Milliseconds())
 	s.contact = min(s.contact, max(answered-quarter, s.contact-3*quarter))
 }
 

@@ -42,6 +42,12 @@ func (v *Values) Timeouts() Timeouts {
 	}
 }
 
+// ExpectedMetadataIdle returns the metadata.max.idle.interval.ms that other controllers assume for a node whose broker has this
+// session. The lease of that broker is safe only if it assumes the same.
+func ExpectedMetadataIdle(session time.Duration) time.Duration {
+	return min(session/8, 500*time.Millisecond)
+}
+
 // Failure returns the time within which a broker must get past a silent connection or peer.
 func (t Timeouts) Failure() time.Duration {
 	return max(t.Session, leastFailureTimeoutMs*time.Millisecond)
