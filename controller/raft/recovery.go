@@ -5,7 +5,7 @@ import "github.com/gregorbroker/gregor/protocol/ids"
 // The recovery of a lost quorum adds an epoch without records to the history. It skips at least so many epochs and
 // offsets, because the lost end of the log may have used them. Other nodes recognize a recovery by both gaps together.
 const (
-	RecoveryEpochGap  ids.LeaderEpoch = 100_000
+	RecoveryEpochGap  ids.LeaderEpoch = ids.RecoveryEpochGap
 	RecoveryOffsetGap ids.Offset      = 1_000_000_000
 )
 

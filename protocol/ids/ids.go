@@ -22,6 +22,9 @@ type LeaderEpoch int32
 // NoEpoch means "unknown leader epoch" in requests and responses.
 const NoEpoch LeaderEpoch = -1
 
+// RecoveryEpochGap is the least by which gregor quorum recover raises the epochs of the quorum and of the partitions.
+const RecoveryEpochGap LeaderEpoch = 100_000
+
 // NodeID identifies a broker or controller within a cluster (node.id).
 type NodeID int32
 

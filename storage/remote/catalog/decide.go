@@ -216,7 +216,7 @@ func (r *Replica) Hides(s *Segment) bool {
 // on purpose. It shows as one step of the epochs. A larger step is a recovery of the quorum, and may or may not include a restore.
 func (r *Replica) restoredAfter(epoch ids.LeaderEpoch) bool {
 	for _, e := range append(slices.Clip(r.Epochs), epochs.Entry{Epoch: r.Epoch}) {
-		if step := e.Epoch - epoch; step >= RestoreEpochMargin && step < recoveryEpochGap {
+		if step := e.Epoch - epoch; step >= RestoreEpochMargin && step < ids.RecoveryEpochGap {
 			return true
 		}
 		epoch = max(epoch, e.Epoch)

@@ -58,9 +58,6 @@ func Started(s *Segment) Record { return Record{Kind: SegmentRecord, State: Copy
 // RestoreEpochMargin keeps the leader epochs of a restored topic above those that the old cluster has reached after its last segment.
 const RestoreEpochMargin = 1000
 
-// recoveryEpochGap is the least by which gregor quorum recover raises leader epochs (raft.RecoveryEpochGap).
-const recoveryEpochGap = 100_000
-
 // Recovered returns the records of a segment that was found in the store. Unless its producer ids are this cluster's own, they
 // name no broker. That keeps replicas from loading the segment's producers, whose ids the cluster gives to others.
 func Recovered(s *Segment, ownProducers bool, nowMs int64) []Record {
