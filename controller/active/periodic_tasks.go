@@ -12,7 +12,7 @@ import (
 )
 
 // tick runs all tasks that are due. It returns the time of the next call in ms. If no task is
-// scheduled, this time is the constant `never`.
+// scheduled, this time is noDeadline.
 func (c *core) tick(now int64) (next int64) {
 	c.maybeSnapshot(now)
 	next = c.snapshotDue()
@@ -163,7 +163,8 @@ func (x *periodicTask) schedule(now int64) {
 // runTasks runs the tasks that are due and returns the time of the next run. If a task has not
 // finished its work, it is due again at once. Waiting requests are handled before the task continues.
 func (c *core) runTasks(now int64) (next int64) {
-	for _, x := range []*periodicTask{&c.tasks.balance, &c.tasks.elect, &c.tasks.expireTokens, &c.tasks.purge, &c.tasks.groups, &c.tasks.rules} {
+	all := [...]*periodicTask{&c.tasks.balance, &c.tasks.elect, &c.tasks.expireTokens, &c.tasks.purge, &c.tasks.groups, &c.tasks.rules}
+	for _, x := range all {
 		if x.due > now {
 			continue
 		}
@@ -180,7 +181,11 @@ func (c *core) runTasks(now int64) (next int64) {
 	if c.waiting.Partitions > 0 {
 		c.tasks.elect.due = min(c.tasks.elect.due, now+recoveryInterval)
 	}
-	return min(c.tasks.balance.due, c.tasks.elect.due, c.tasks.expireTokens.due, c.tasks.purge.due, c.tasks.groups.due, c.tasks.rules.due)
+	next = noDeadline
+	for _, x := range all {
+		next = min(next, x.due)
+	}
+	return next
 }
 
 // noOp appends a NoOp record when nothing was appended for some time (KIP-835). From this record,
