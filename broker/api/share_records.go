@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
@@ -246,7 +247,7 @@ func (p *sharePart) trim() ids.Offset {
 	for ; p.batches[i].Last < first; i++ {
 		start = p.ends[i]
 	}
-	p.batches, p.ends, i = p.batches[i:], p.ends[i:], 0
+	p.batches, p.ends, i = slices.Delete(p.batches, 0, i), slices.Delete(p.ends, 0, i), 0
 	for i+1 < len(p.batches) && p.batches[i+1].First <= last {
 		i++
 	}
