@@ -142,29 +142,32 @@ func (c *Core) Step(m Message, now int64) {
 
 // stepReply handles the reply to a request of this node.
 func (c *Core) stepReply(m Message, now int64) {
+	used, before := true, c.role
 	switch b := m.Body.(type) {
 	case Unreachable:
 		c.stepUnreachable(m.From, b, now)
 	case VoteReply:
 		c.stepVoteReply(m.From, b, now)
 	case BeginEpochReply:
-		if !c.commonReply(b.LeaderInfo, now) && b.Err == None {
+		if used = !c.commonReply(b.LeaderInfo, now) && b.Err == None; used {
 			c.acknowledged(m.From)
 		}
 	case EndEpochReply:
-		if !c.commonReply(b.LeaderInfo, now) && b.Err == None {
-			if s, ok := c.role.(*resigned); ok {
-				s.acknowledgedBy(m.From)
-			}
+		used = !c.commonReply(b.LeaderInfo, now) && b.Err == None
+		if s, ok := c.role.(*resigned); ok && used {
+			s.acknowledgedBy(m.From)
 		}
 	case FetchReply:
-		c.stepFetchReply(m.From, b, now)
+		used = c.stepFetchReply(m.From, b, now)
 	case SnapshotReply:
-		c.stepSnapshotReply(b, now)
+		used = c.stepSnapshotReply(b, now)
 	case VersionsReply:
 		c.stepVersions(m.From, b, now)
 	case VoterReply:
 		c.stepVoterReply(b, now)
+	}
+	if !used && c.role == before { // the same request is due again, and would get the same reply
+		c.pauseRequests(m.From, now)
 	}
 }
 

@@ -173,9 +173,9 @@ func (c *Core) stepVoteReply(from ids.NodeID, r VoteReply, now int64) {
 		c.becomeCandidate("a voter knows no pre-votes", now)
 		return
 	}
-	if c.commonReply(r.LeaderInfo, now) {
+	if before := c.role; c.commonReply(r.LeaderInfo, now) {
 		// A voter that has lost its disk may be named as the leader. Without a pause it would ask again at once.
-		if r.Err == InvalidVoterKey || r.Err == BrokerNotAvailable || !c.consistent(r.Leader, r.Epoch) {
+		if c.role == before && r.Err != None || r.Err == InvalidVoterKey || !c.consistent(r.Leader, r.Epoch) {
 			c.pauseRequests(from, now)
 		}
 		return

@@ -140,3 +140,22 @@ func TestWhichEventLeadsToWhichRole(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusedRequestIsRepeatedAfterAPause(t *testing.T) {
+	for _, code := range []Code{InvalidVoterKey, BrokerNotAvailable, UnknownLeaderEpoch, InvalidRequest, UnsupportedVersion} {
+		info := LeaderInfo{Err: code, Leader: ids.NoNode, Epoch: 5}
+		for role, refusal := range map[Role]Body{
+			Leader: BeginEpochReply{LeaderInfo: info}, Resigned: EndEpochReply{LeaderInfo: info},
+			Follower: FetchReply{LeaderInfo: info}, Candidate: VoteReply{LeaderInfo: info},
+		} {
+			c, now := inRole(role)
+			if answer(c, 2, refusal, now); c.peer(2).call != 0 {
+				t.Errorf("%v asks again at once after the error %d", role, code)
+			}
+			answer(c, 3, refusal, now)
+			if c.Tick(now + c.cfg.RetryBackoff); c.peer(2).call == 0 {
+				t.Errorf("%v does not ask again after the error %d", role, code)
+			}
+		}
+	}
+}

@@ -172,16 +172,16 @@ func (s *follower) leaderAnswered(c *Core, now int64) {
 }
 
 // stepFetchReply appends the fetched records, truncates the log, or begins to download a snapshot.
-func (c *Core) stepFetchReply(from ids.NodeID, r FetchReply, now int64) {
+func (c *Core) stepFetchReply(from ids.NodeID, r FetchReply, now int64) (used bool) {
 	if c.commonReply(r.LeaderInfo, now) {
 		if r.Err != None {
 			c.pauseRequests(from, now)
 		}
-		return
+		return false
 	}
 	f, ok := c.role.(*follower)
 	if !ok || r.Err != None {
-		return
+		return false
 	}
 	if f.download != nil {
 		// This reply answers a fetch that was sent before the download began. Its records must not be
@@ -189,31 +189,29 @@ func (c *Core) stepFetchReply(from ids.NodeID, r FetchReply, now int64) {
 		// contain them.
 		c.note("a fetch is answered while snapshot %v is downloaded: ignored", f.download.id)
 		f.leaderAnswered(c, now)
-		if from != f.leader { // a bootstrap address, which is asked while requests to the leader are paused
-			c.pauseRequests(from, now)
-		}
-		return
+		return from == f.leader // a bootstrap address is asked while requests to the leader are paused
 	}
 	switch {
 	case r.Diverging != nil:
 		if !c.truncate(*r.Diverging) {
-			return
+			return false
 		}
 	case r.Snapshot != nil:
 		if r.Snapshot.Offset <= max(c.hw, 0) || r.Snapshot.Epoch < 0 {
 			c.note("the leader offers snapshot %v, committed is %d: ignored", *r.Snapshot, c.hw)
-			return
+			return false
 		}
 		f.download = &download{id: *r.Snapshot}
 	default:
 		if !c.appendFetched(r.Entries) {
-			return
+			return false
 		}
 		if hw := min(r.HighWatermark, c.log.End); hw > c.hw {
 			c.setHW(hw)
 		}
 	}
 	f.leaderAnswered(c, now)
+	return true
 }
 
 // truncate removes the records that diverge from the leader's log. It returns false if the request is
@@ -252,13 +250,13 @@ func (c *Core) appendFetched(entries []Entry) bool {
 }
 
 // stepSnapshotReply handles a part of the snapshot that is being downloaded.
-func (c *Core) stepSnapshotReply(r SnapshotReply, now int64) {
+func (c *Core) stepSnapshotReply(r SnapshotReply, now int64) (used bool) {
 	if c.commonReply(r.LeaderInfo, now) {
-		return
+		return false
 	}
 	f, ok := c.role.(*follower)
 	if !ok || f.download == nil {
-		return
+		return false
 	}
 	d := f.download
 	if r.Err != None {
@@ -266,17 +264,18 @@ func (c *Core) stepSnapshotReply(r SnapshotReply, now int64) {
 		invariant.CountState(true, "raft: a snapshot is gone while it is downloaded")
 		f.download = nil // the next fetch decides how to continue
 		f.leaderAnswered(c, now)
-		return
+		return r.Err == SnapshotNotFound
 	}
 	end := d.position + int64(len(r.Data))
 	if r.ID != d.id || r.Position != d.position || end > r.Size || len(r.Data) == 0 {
 		c.note("a piece of snapshot %v at %d arrived, wanted was %v at %d", r.ID, r.Position, d.id, d.position)
 		f.download = nil
-		return
+		return false
 	}
 	c.out.chunk = &SnapshotChunk{ID: d.id, Position: d.position, Data: r.Data, Last: end == r.Size}
 	d.position, d.complete = end, end == r.Size
 	f.leaderAnswered(c, now)
+	return true
 }
 
 // SnapshotInstalled informs the core that the driver has replaced the log by a downloaded snapshot. If

@@ -105,7 +105,7 @@ func (c *Core) outstandingUntil(now int64) int64 {
 	return until
 }
 
-// pauseRequests delays the next request to a node that has answered with an error.
+// pauseRequests delays the next request to a node whose reply was an error, or could not be used.
 func (c *Core) pauseRequests(id ids.NodeID, now int64) {
 	c.peer(id).backoffUntil = now + c.cfg.RetryBackoff
 }
