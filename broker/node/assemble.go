@@ -228,6 +228,7 @@ func (n *Node) securityPublisher() image.Publisher {
 // l.Leader is NoNode.
 func (n *Node) controllerChanged(l ids.LeaderAndEpoch) {
 	n.links.SetLeader(l)
+	n.leadsQuorum.Store(l.Leader == n.cfg.ID)
 	if n.broker != nil && l.Leader != ids.NoNode {
 		n.broker.ControllerChanged()
 	}

@@ -112,6 +112,10 @@ type Node struct {
 	ending  atomic.Bool
 	ended   chan struct{} // closed when endErr is set
 	endErr  error
+
+	leadsQuorum    atomic.Bool
+	mayHandOver    context.Context // ends when a controlled shutdown can no longer succeed
+	giveUpHandOver context.CancelCauseFunc
 }
 
 // Start starts a node. It reserves the ports and locks the directories before it writes anything. Then it starts the
@@ -123,6 +127,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n := &Node{o: o, cfg: o.Config, log: o.Log.Logger, ended: make(chan struct{})}
 	n.failure, n.fail = context.WithCancelCause(context.Background())
 	n.killed, n.kill = context.WithCancel(context.Background())
+	n.mayHandOver, n.giveUpHandOver = context.WithCancelCause(n.killed)
 	if err := n.start(ctx); err != nil {
 		_ = n.end(abandoned) // the first error says more
 		return nil, err

@@ -105,9 +105,18 @@ func (n *Node) runClosers(how ending) error {
 
 func (n *Node) handOver(how ending) error {
 	if how == stopped && n.cfg.Values.Bool(prop.ControlledShutdownEnable) {
-		n.broker.HandOver(n.killed)
+		n.broker.HandOver(n.mayHandOver)
 	}
 	return nil
+}
+
+// quorumFailed ends a node whose metadata log has failed. An active controller then never learns of its successor, so its
+// broker cannot hand over. The successor moves the leaderships as soon as the ports are closed.
+func (n *Node) quorumFailed(err error) {
+	if n.leadsQuorum.Load() {
+		n.giveUpHandOver(errors.New("the metadata log of this active controller has failed"))
+	}
+	n.fail(err)
 }
 
 // drainContext returns the time that requests get to finish.
