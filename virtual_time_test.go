@@ -1,6 +1,7 @@
 package gregor_test
 
 import (
+	"crypto/tls"
 	"errors"
 	"net/http"
 	"strings"
@@ -72,6 +73,48 @@ func TestVirtualRetryOvertakesAStalledWrite(t *testing.T) {
 		time.Sleep(6 * time.Minute)
 		produce(t, cl, 10, 11)
 		wantRecords(t, c.Addrs(), 11, kgo.Dialer(c.Dial))
+	})
+}
+
+// The links have no latency, so a request that is repeated without a pause stops the clock.
+func TestVirtualWipedVoterRejoins(t *testing.T) {
+	for id := 1; id <= 3; id++ {
+		inVirtualTime(t, func(t *testing.T, c *gregor.Cluster) {
+			must(t, errors.Join(c.Kill(id), c.WipeDisk(gregor.Disk{Node: id})))
+			time.Sleep(10 * time.Second)
+			must(t, errors.Join(c.Restart(id), c.WaitInSync(t.Context())))
+		})
+	}
+}
+
+func TestVirtualNodeEndsSoonAfterItsMetadataDisk(t *testing.T) {
+	for id := 1; id <= 3; id++ { // one is the active controller
+		inVirtualTime(t, func(t *testing.T, c *gregor.Cluster) {
+			cl := connect(t, c.Addrs(), kgo.Dialer(c.Dial))
+			produce(t, cl, 0, 10)
+			must(t, c.FailDisk(gregor.Disk{Node: id, LogDir: gregor.MetadataDir}))
+			if time.Sleep(3 * time.Second); c.Err(id) == nil {
+				t.Errorf("node %d still runs", id)
+			}
+			produce(t, cl, 10, 20)
+			wantRecords(t, c.Addrs(), 20, kgo.Dialer(c.Dial))
+		})
+	}
+}
+
+func TestTLSInMemoryNeedsNoServerName(t *testing.T) {
+	c := start(t, gregor.ClusterOptions{InMemory: true, InMemoryNetwork: true, TLS: true})
+	nc, err := c.Dial(t.Context(), "tcp", c.Addr(1))
+	must(t, err)
+	defer nc.Close()
+	must(t, tls.Client(nc, c.TLSConfig()).HandshakeContext(t.Context()))
+}
+
+func TestDialFromABubbleToTheOutsideIsRefused(t *testing.T) {
+	c := start(t, gregor.ClusterOptions{InMemory: true, InMemoryNetwork: true})
+	synctest.Test(t, func(t *testing.T) {
+		_, err := c.Dial(t.Context(), "tcp", c.Addr(1))
+		wantError(t, err, "in the same bubble")
 	})
 }
 

@@ -158,7 +158,11 @@ func (c *Cluster) TLSConfig() *tls.Config {
 	if c.authority == nil {
 		return nil
 	}
-	return c.authority.clientConfig()
+	config := c.authority.clientConfig()
+	if c.o.InMemoryNetwork { // its clients call tls.Client, which knows no address
+		config.ServerName = loopback
+	}
+	return config
 }
 
 // CAFile returns the file with the certificate of the authority, "" without TLS.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -34,6 +35,7 @@ const patience = time.Minute
 
 // Cluster is a running cluster.
 type Cluster struct {
+	inBubble     bool // it was started in a testing/synctest bubble
 	o            Options
 	folder       *folder
 	network      *faultnet.Network
@@ -62,9 +64,12 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	c := &Cluster{o: o, network: faultnet.New(), nodePassword: rand.Text()}
+	c := &Cluster{o: o, network: faultnet.New(), nodePassword: rand.Text(), inBubble: bubble.Inside()}
 	if o.InMemoryNetwork {
 		c.network = faultnet.NewInMemory()
+	}
+	if c.inBubble && !bubble.ClockPassesLocks { // no error, because tests without faults work
+		fmt.Fprintln(os.Stderr, "gregor: a fault can stop the clock of this synctest bubble: run go test with -tags synctests")
 	}
 	if c.folder, c.layout, err = openFolder(o); err != nil {
 		return nil, err
@@ -238,6 +243,9 @@ func (c *Cluster) IDs() (out []int) {
 
 // Dial connects a client to a node.
 func (c *Cluster) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if c.o.InMemoryNetwork && bubble.Inside() != c.inBubble { // the runtime would end the process
+		return nil, errors.New("a connection cannot leave a synctest bubble: start the cluster and its clients in the same bubble")
+	}
 	return c.network.Dial(ctx, address)
 }
 

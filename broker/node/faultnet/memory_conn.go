@@ -63,13 +63,31 @@ func join(a, b *memoryConn) {
 func (c *memoryConn) update() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.link, c.frozen = c.net.links[link{c.id, c.other.id}], c.host.is(frozen)
+	c.setLink(c.net.links[link{c.id, c.other.id}])
+	c.frozen = c.host.is(frozen)
 	c.blocked = c.frozen || c.other.host.is(frozen) || c.net.cuts[link{c.id, c.other.id}] || c.net.drops(c.dialed.from, c.dialed.to)
 	if c.host.is(closed) {
 		c.close()
 	}
 	c.wakeBoth()
 	return c.closed && c.other.closed
+}
+
+// setLink changes the link. The packets that still wait for the old rate are sent at the new one.
+func (c *memoryConn) setLink(l Link) {
+	old, now := c.link, time.Now()
+	if c.link = l; l.BytesPerSecond == old.BytesPerSecond || !c.sentAt.After(now) {
+		return
+	}
+	c.sentAt = now
+	for i, p := range c.packets {
+		if p.due.After(now.Add(old.Latency)) {
+			c.packets[i].due = c.send(len(p.data))
+		}
+	}
+	if c.closed {
+		c.closeDue = c.send(0)
+	}
 }
 
 func (c *memoryConn) wakeBoth() {

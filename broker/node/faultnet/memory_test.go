@@ -20,6 +20,10 @@ func TestWhenBytesInMemoryArrive(t *testing.T) {
 		"stall":               {func(n *Network) { n.Stall(time.Hour, 1, 2) }, time.Hour},
 		"cut":                 {func(n *Network) { n.CutOneWay(1, 2); time.AfterFunc(time.Minute, n.Heal) }, time.Minute},
 		"cut of the way back": {func(n *Network) { n.CutOneWay(2, 1) }, 0},
+		"end of a low rate": {func(n *Network) {
+			n.SetLink(Link{BytesPerSecond: 1}, 1, 2)
+			time.AfterFunc(time.Minute, func() { n.SetLink(Link{}, 1, 2) })
+		}, time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
