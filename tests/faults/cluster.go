@@ -132,8 +132,12 @@ func (r *run) drawLatencies() (err error) {
 		return nil
 	}
 	rnd := random(r.seed, "links")
+	instant := random(r.seed, "instant links").IntN(5) == 0 // a node that repeats a request without a pause then stops the clock
 	for _, a := range r.cluster.IDs() {
 		for b := faultnet.Clients; b < a; b++ {
+			if instant && b != faultnet.Clients {
+				continue
+			}
 			us := logUniform(rnd, max(r.size[latency]/10, 1), r.size[latency])
 			err = errors.Join(err, r.cluster.SetLink(a, b, faultnet.Link{Latency: time.Duration(us) * time.Microsecond, BytesPerSecond: 100 << 20}))
 		}
@@ -165,7 +169,9 @@ func (r *run) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	config.ServerName, _, _ = net.SplitHostPort(address) // Dial has accepted it
 	secure := tls.Client(nc, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(err, nc.Close())
+		err = errors.Join(err, nc.Close())
+		load.Pause(ctx, r.timeout/10) // franz-go would dial again at once, and handshakes would take most of a run's CPU
+		return nil, err
 	}
 	return secure, nil
 }

@@ -30,6 +30,9 @@ func spawn(p plan, dir string, patience time.Duration) (res result) {
 	args := append(p.args(), "-test.run", "^TestFaults$", "-test.v", "-test.timeout", (15 * patience).String(), "-patience", patience.String(), "-logs", dir)
 	cmd := exec.CommandContext(ctx, os.Args[0], args...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+data)
+	if p.size.on(virtual) && p.seed%4 != 0 { // one thread needs a third less CPU, but several find other races
+		cmd.Env = append(cmd.Env, "GOMAXPROCS=1")
+	}
 	output, failed := cmd.CombinedOutput()
 	_ = os.WriteFile(filepath.Join(dir, "output.txt"), output, 0o644) // it only helps to explain a failure
 	text, err := os.ReadFile(filepath.Join(dir, resultFile))
