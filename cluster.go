@@ -3,11 +3,14 @@ package gregor
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"log/slog"
 	"net"
+	"os"
 
 	"github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/broker/node/inprocess"
+	"github.com/gregorbroker/gregor/internal/bubble"
 )
 
 var (
@@ -117,6 +120,9 @@ type Cluster struct{ c *cluster.Cluster }
 // The context limits only the start; without a deadline the limit is a minute.
 // After an error nothing of the cluster is left.
 func StartCluster(ctx context.Context, o ClusterOptions) (*Cluster, error) {
+	if o.InMemoryNetwork && bubble.Inside() && !bubble.ClockPassesLocks { // no error, because tests without faults work
+		fmt.Fprintln(os.Stderr, "gregor: a fault can stop the clock of this synctest bubble: run go test with -tags synctests")
+	}
 	inner := cluster.Options{Nodes: o.Nodes, Controllers: o.Controllers, Properties: o.Properties, NodeProperties: o.NodeProperties, TLS: o.TLS, SchemaRegistry: o.SchemaRegistry,
 		LogDirs: o.LogDirs, InMemory: o.InMemory, InMemoryNetwork: o.InMemoryNetwork, Dir: o.Dir, Listen: o.Listen, Log: inprocess.SlogOutput(o.Logger), Version: inprocess.Version()}
 	for _, t := range o.Topics {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -67,9 +66,6 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	c := &Cluster{o: o, network: faultnet.New(), nodePassword: rand.Text(), inBubble: bubble.Inside()}
 	if o.InMemoryNetwork {
 		c.network = faultnet.NewInMemory()
-	}
-	if c.inBubble && !bubble.ClockPassesLocks { // no error, because tests without faults work
-		fmt.Fprintln(os.Stderr, "gregor: a fault can stop the clock of this synctest bubble: run go test with -tags synctests")
 	}
 	if c.folder, c.layout, err = openFolder(o); err != nil {
 		return nil, err
