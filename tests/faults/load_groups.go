@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,7 +72,8 @@ func (g *group) member(ctx context.Context) {
 			owner[p] = g.r.ids.Add(1)
 		}
 	})
-	id, cl := g.r.ids.Add(1), g.r.newClient(append([]kgo.Opt{assigned}, g.opts...)...)
+	var sent commitCounter
+	id, cl := g.r.ids.Add(1), g.r.newClient(append([]kgo.Opt{assigned, kgo.WithHooks(&sent)}, g.opts...)...)
 	defer cl.CloseAllowingRebalance()
 	pending := map[int32]*kgo.Record{} // the last record of each partition, until its offset is committed
 	owners := map[int32]int32{}        // the assignment in which it was read
@@ -88,22 +90,32 @@ func (g *group) member(ctx context.Context) {
 		})
 		mu.Unlock()
 		if len(pending) > 0 {
-			g.commit(cl, pending, owners)
+			g.commit(cl, &sent, pending, owners)
 			clear(pending)
 		}
 		cl.AllowRebalance()
 	}
 }
 
+// commitCounter counts the OffsetCommit requests of a client. A commit is also repeated when another request on its connection times out.
+type commitCounter struct{ atomic.Int64 }
+
+// OnBrokerWrite implements kgo.HookBrokerWrite.
+func (c *commitCounter) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.OffsetCommit.Int16() {
+		c.Add(1)
+	}
+}
+
 // commit commits the offsets after the given records once.
-func (g *group) commit(cl *kgo.Client, last map[int32]*kgo.Record, owners map[int32]int32) {
+func (g *group) commit(cl *kgo.Client, sent *commitCounter, last map[int32]*kgo.Record, owners map[int32]int32) {
 	offsets := map[int32]kgo.EpochOffset{}
 	for p, record := range last {
 		offsets[p] = kgo.EpochOffset{Epoch: record.LeaderEpoch, Offset: record.Offset + 1}
 	}
 	ctx, cancel := context.WithTimeout(g.r.reading, 2*g.r.timeout)
 	defer cancel()
-	begun, confirmed := g.r.now(), map[int32]bool{}
+	begun, before, confirmed := g.r.now(), sent.Load(), map[int32]bool{}
 	cl.CommitOffsetsSync(ctx, map[string]map[int32]kgo.EpochOffset{g.topic: offsets}, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
 		if err != nil {
 			return
@@ -119,7 +131,7 @@ func (g *group) commit(cl *kgo.Client, last map[int32]*kgo.Record, owners map[in
 	for p, record := range last {
 		// Even a refusal leaves the outcome unknown, because the client may have sent the request before.
 		c := history.Commit{Owner: owners[p], Offset: record.Offset + 1, Invoked: begun, Completed: g.r.now()}
-		c.Repeated = c.Completed-c.Invoked >= g.r.timeout.Microseconds()
+		c.Repeated = sent.Load() > before+1
 		if confirmed[p] {
 			c.Outcome = history.OK
 			g.committed[p].mark(g.r.at(record.Timestamp))
