@@ -185,9 +185,10 @@ scale: scale-nodes scale-tests ## three nodes with 15,000 PARTITIONS through res
 scale-nodes: program
 	$(GO) run ./tests/scale -binary $(PROGRAM) $(if $(PARTITIONS),-partitions $(PARTITIONS))
 
+SCALE = GREGOR_TEST_SCALE=1 GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -p 1 -timeout 40m -run '^TestScale' $(SELECT)
 scale-tests: program
-	GREGOR_TEST_SCALE=1 GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -p 1 -timeout 40m -run '^TestScale' $(SELECT) \
-	  $(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir='.?*' '^func TestScale' .)))
+	$(SCALE) $(filter-out ./tests/cluster/,$(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir='.?*' '^func TestScale' .))))
+	$(SCALE) $(SYNCTESTS) ./tests/cluster
 
 bench: build ## Apache Kafka and gregor in turn; writes docs/reference/benchmarks.md (BENCH=-resume continues a run)
 	$(GO) run ./tests/bench $(BENCH)
