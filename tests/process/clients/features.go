@@ -470,8 +470,10 @@ func (f *features) restart(ctx context.Context) error {
 	}
 	before, now := f.topics()+f.kept[strings.Index(f.kept, "\n"):], ""
 	err = rig.Poll(ctx, "what was there", func() (ok bool, err error) {
-		now, err = f.state(ctx)
-		return err == nil && now == before, nil
+		if now, err = f.state(ctx); err != nil {
+			now = "unknown: " + err.Error()
+		}
+		return now == before, nil
 	})
 	f.say("started again, everything is there: %v", err == nil)
 	if err != nil {
