@@ -147,7 +147,7 @@ func (c *Core) stepReply(m Message, now int64) {
 	case Unreachable:
 		c.stepUnreachable(m.From, b, now)
 	case VoteReply:
-		c.stepVoteReply(m.From, b, now)
+		used = c.stepVoteReply(m.From, b, now)
 	case BeginEpochReply:
 		if used = !c.commonReply(b.LeaderInfo, now) && b.Err == None; used {
 			c.acknowledged(m.From)

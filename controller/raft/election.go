@@ -167,22 +167,15 @@ func (c *Core) isSelf(voter ReplicaKey) bool {
 	return voter.ID < 0 || voter.ID == c.cfg.Self.ID && (voter.Directory.IsZero() || voter.Directory == c.cfg.Self.Directory)
 }
 
-func (c *Core) stepVoteReply(from ids.NodeID, r VoteReply, now int64) {
+func (c *Core) stepVoteReply(from ids.NodeID, r VoteReply, now int64) (used bool) {
 	if p, ok := c.role.(*prospective); ok && r.Err == UnsupportedVersion {
 		p.votes.record(from, true) // a voter that does not support pre-votes (before KIP-996) counts as granting its pre-vote
 		c.becomeCandidate("a voter knows no pre-votes", now)
-		return
+		return true
 	}
-	if before := c.role; c.commonReply(r.LeaderInfo, now) {
-		// A voter that has lost its disk may be named as the leader. Without a pause it would ask again at once.
-		if c.role == before && r.Err != None || r.Err == InvalidVoterKey || !c.consistent(r.Leader, r.Epoch) {
-			c.pauseRequests(from, now)
-		}
-		return
-	}
-	if r.Err != None {
-		c.pauseRequests(from, now)
-		return
+	if c.commonReply(r.LeaderInfo, now) || r.Err != None {
+		// A reply from an old epoch must not delay the next vote. A voter that has lost its disk may be named as the leader.
+		return r.Err == None && c.consistent(r.Leader, r.Epoch)
 	}
 	r.Granted = r.Granted && !c.wouldBeginAgain(c.log.End)
 	switch s := c.role.(type) {
@@ -203,6 +196,7 @@ func (c *Core) stepVoteReply(from ids.NodeID, r VoteReply, now int64) {
 			s.retrySooner(c, now)
 		}
 	}
+	return true
 }
 
 // electionBackoff is the pause before the next attempt after a lost election. It is random, so that
