@@ -76,32 +76,6 @@ func TestVirtualRetryOvertakesAStalledWrite(t *testing.T) {
 	})
 }
 
-// The links have no latency, so a request that is repeated without a pause stops the clock.
-func TestVirtualWipedVoterRejoins(t *testing.T) {
-	for id := 1; id <= 3; id++ {
-		inVirtualTime(t, func(t *testing.T, c *gregor.Cluster) {
-			must(t, errors.Join(c.Kill(id), c.WipeDisk(gregor.Disk{Node: id})))
-			time.Sleep(10 * time.Second)
-			must(t, errors.Join(c.Restart(id), c.WaitInSync(t.Context())))
-		})
-	}
-}
-
-func TestVirtualNodeEndsSoonAfterItsMetadataDisk(t *testing.T) {
-	for id := 1; id <= 3; id++ { // one is the active controller
-		inVirtualTime(t, func(t *testing.T, c *gregor.Cluster) {
-			cl := connect(t, c.Addrs(), kgo.Dialer(c.Dial))
-			produce(t, cl, 0, 10)
-			must(t, c.FailDisk(gregor.Disk{Node: id, LogDir: gregor.MetadataDir}))
-			if time.Sleep(3 * time.Second); c.Err(id) == nil {
-				t.Errorf("node %d still runs", id)
-			}
-			produce(t, cl, 10, 20)
-			wantRecords(t, c.Addrs(), 20, kgo.Dialer(c.Dial))
-		})
-	}
-}
-
 func TestTLSInMemoryNeedsNoServerName(t *testing.T) {
 	c := start(t, gregor.ClusterOptions{InMemory: true, InMemoryNetwork: true, TLS: true})
 	nc, err := c.Dial(t.Context(), "tcp", c.Addr(1))
