@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/node/format"
-	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -28,11 +27,11 @@ func (n *Node) refuseSecondRecovery() error {
 		return nil
 	}
 	var snapshot ids.OffsetAndEpoch
-	if _, err := fmt.Sscanf(entries[0].Name, "%d-%d.checkpoint", &snapshot.Offset, &snapshot.Epoch); err != nil || snapshot.Epoch < raft.RecoveryEpochGap {
+	if _, err := fmt.Sscanf(entries[0].Name, "%d-%d.checkpoint", &snapshot.Offset, &snapshot.Epoch); err != nil || snapshot.Epoch < ids.RecoveryEpochGap {
 		return nil
 	}
 	for _, v := range n.otherLeaders(context.Background()) {
-		if v.Epoch >= int32(raft.RecoveryEpochGap) {
+		if v.Epoch >= int32(ids.RecoveryEpochGap) {
 			return fmt.Errorf("this node was recovered, but controller %d at %s leads a recovered quorum already: to join it, move %s out of %s; to replace it, stop all its controllers first",
 				v.Leader, v.Address, format.MetadataFolder, n.cfg.MetadataDir)
 		}
@@ -51,7 +50,7 @@ func (n *Node) watchRivals(ctx context.Context) {
 		case <-time.After(rivalInterval):
 		}
 		var now []format.QuorumView
-		if term := n.controller.Leader(); term.Leader == n.cfg.ID && term.Epoch >= raft.RecoveryEpochGap {
+		if term := n.controller.Leader(); term.Leader == n.cfg.ID && term.Epoch >= ids.RecoveryEpochGap {
 			now = n.otherLeaders(ctx)
 		}
 		var lines []string

@@ -69,7 +69,7 @@ type periodicTask struct {
 	name   string
 	every  int64 // interval in ms; 0 = no interval, so each run is scheduled separately
 	decide func(*decide.Env) (d decide.Decision, more bool)
-	due    int64 // time of the next run in ms; if no run is scheduled, the constant `never`
+	due    int64 // time of the next run in ms, or noDeadline
 }
 
 // periodicTasks holds the periodic tasks of the active controller.

@@ -2,18 +2,15 @@ package raft
 
 import "github.com/gregorbroker/gregor/protocol/ids"
 
-// The recovery of a lost quorum adds an epoch without records to the history. It skips at least so many epochs and
-// offsets, because the lost end of the log may have used them. Other nodes recognize a recovery by both gaps together.
-const (
-	RecoveryEpochGap  ids.LeaderEpoch = ids.RecoveryEpochGap
-	RecoveryOffsetGap ids.Offset      = 1_000_000_000
-)
+// RecoveryOffsetGap is the least number of offsets that the recovery of a lost quorum skips, because the lost end of the log may have
+// used them. It does so in an epoch without records. Other nodes recognize a recovery by this gap together with ids.RecoveryEpochGap.
+const RecoveryOffsetGap ids.Offset = 1_000_000_000
 
 // recoveredAfter reports whether the history has a recovery in a later epoch than the given one.
 func (h History) recoveredAfter(epoch ids.LeaderEpoch) bool {
 	for i, end := len(h.Epochs)-1, h.End; i > 0 && h.Epochs[i].Epoch > epoch; i-- {
 		e := h.Epochs[i]
-		if e.Epoch-h.Epochs[i-1].Epoch >= RecoveryEpochGap && end-e.Start >= RecoveryOffsetGap {
+		if e.Epoch-h.Epochs[i-1].Epoch >= ids.RecoveryEpochGap && end-e.Start >= RecoveryOffsetGap {
 			return true
 		}
 		end = e.Start

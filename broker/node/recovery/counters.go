@@ -48,5 +48,5 @@ func nextCounters(copies []*logCopy, now time.Time) (counters, error) {
 	if epoch > maxEpochOfARecovery {
 		return counters{}, fmt.Errorf("a copy has the epoch %d, which cannot be raised: it is probably damaged, so use another one", epoch)
 	}
-	return counters{ids.LeaderEpoch(epoch) + raft.RecoveryEpochGap, offset + raft.RecoveryOffsetGap, producerID + producerIDGap}, nil
+	return counters{ids.LeaderEpoch(epoch) + ids.RecoveryEpochGap, offset + raft.RecoveryOffsetGap, producerID + producerIDGap}, nil
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 const (
@@ -102,7 +102,7 @@ func (r *Report) controllers(p *kmsg.DescribeQuorumResponseTopicPartition, began
 // brokers' files do.
 func (r *Report) missingVoters(ctx context.Context, brokers []*visit, resp *kmsg.DescribeQuorumResponse) {
 	p := &resp.Topics[0].Partitions[0]
-	if p.ErrorCode != 0 || p.LeaderEpoch < int32(raft.RecoveryEpochGap) || len(brokers) == 0 {
+	if p.ErrorCode != 0 || p.LeaderEpoch < int32(ids.RecoveryEpochGap) || len(brokers) == 0 {
 		return
 	}
 	servers, fixed := prop.ControllerQuorumBootstrapServers.Name(), prop.ControllerQuorumVoters.Name()
