@@ -40,6 +40,9 @@ func (m *Manager) copyNext(s *situation) error {
 	if !backlog.Stable { // the followers lack the end of the segment, or a transaction is open
 		return errLater
 	}
+	if s.replica.CheckLease() != nil { // a successor has other segments, and would delete the copy as needless
+		return errLater
+	}
 	m.mu.Lock()
 	paused := len(s.failed) >= maxFailed && time.Since(s.lastCopy) < failedPause
 	if !paused {
@@ -133,12 +136,17 @@ func (m *Manager) copySegment(s *situation, local catalog.Local, damaged bool) e
 	m.mu.Unlock()
 	if state != catalog.CopyFinished { // its deletion has begun meanwhile, and may have missed objects
 		m.deleteAbandoned(seg)
+		if now, _ := m.observe(s.task); now != nil && now.copied <= seg.Last {
+			return errCopyDeleted // the same copy is due again, and only an error makes it wait
+		}
 	} else if damaged {
 		m.o.Logger.Error("A damaged segment was copied to remote storage as it is, because it has no other replica. Consumers stop at the damage: "+
 			"find it with gregor check --store --deep", zap.Stringer("partition", s.id.TopicPartition), zap.Int64("segment", int64(seg.Start)))
 	}
 	return nil
 }
+
+var errCopyDeleted = errors.New("another broker has deleted the copy, and is probably the leader now")
 
 var errStalled = fmt.Errorf("a copy has made no progress for %v", stallAfter)
 

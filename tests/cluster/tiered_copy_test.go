@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/gregorbroker/gregor/broker/node/faultnet"
 	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
@@ -298,5 +299,32 @@ func TestFailedReadIsNotReportedLongAfterItsConsumerHasLeft(t *testing.T) {
 		if !rig.Within(3*time.Minute, func() bool { return c.Logged("Reading from remote storage no longer fails") > 0 }) {
 			t.Error("the failure is still reported")
 		}
+	})
+}
+
+// The successor deletes such a copy as needless while it is made, and the old leader would begin it again at once.
+func TestLeaderThatMayBeReplacedBeginsNoCopy(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTieredWith(t, rig.Options{Nodes: 3, Controllers: 1})
+		c.create("first", []int32{1, 2, 3})
+		c.produce("first", segmentRecords+1)
+		c.awaitSegments("first", 1)
+		next := c.LeaderOf("__remote_log_metadata", 0)
+		old, third := next%3+1, (next+1)%3+1
+		c.create("t", []int32{int32(old), int32(next), int32(third)}, "local.retention.bytes", "-2", "local.retention.ms", "40000")
+		c.produce("t", 1)
+		c.Must(c.Cut(old, 4))
+		c.Until("the successor leads", func() bool { s, _ := c.replica(next, "t"); return s.Leader })
+		c.Must(c.Cut(old, faultnet.Clients))
+		c.Client = c.NewClient(kgo.SeedBrokers(c.Addr(next)))
+		c.produce("t", segmentRecords)
+		c.awaitSegments("t", 1)
+
+		time.Sleep(time.Minute) // both leaders seal their last segment; that of the old one has one record
+		if n := c.Logged("Segments were deleted from remote storage"); n > 0 || len(c.objects("t")) != 2*3 {
+			t.Errorf("%d copies were deleted, and the store has %v", n, c.objects("t"))
+		}
+		c.Must(c.Heal())
+		c.expectRecords("t", 0)
 	})
 }
