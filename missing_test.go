@@ -111,12 +111,12 @@ func TestRemovedFilesComeBackFromAnotherReplica(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := startSegmented(t, map[string]string{"cleanup.policy": c.policy}, 1, 2)
-			whole := s.read(1, allSegments)
 			if c.kill {
 				s.stopLast(s.Kill, 2)
 			} else {
 				s.stopLast(s.Stop, 2)
 			}
+			whole := s.read(1, allSegments) // not earlier, because the cleaner renames the files
 			s.remove(1, c.leader...)
 			s.remove(2, c.follower...)
 			must(t, s.Restart(1))
