@@ -328,3 +328,16 @@ func TestLeaderThatMayBeReplacedBeginsNoCopy(t *testing.T) {
 		c.expectRecords("t", 0)
 	})
 }
+
+func TestCopyThatHangsIsReported(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTiered(t, 1)
+		c.create("t", []int32{1})
+		c.store.Set(objectstest.Fault{Op: objectstest.Put, Key: ".log", Hang: true})
+		c.produce("t", segmentRecords+1)
+		c.awaitStats(1, "t", "the report", func(s tier.PartitionStats) bool {
+			c.Must(c.AdvanceClock(time.Minute))
+			return strings.Contains(s.Error, "a copy has made no progress")
+		})
+	})
+}

@@ -77,7 +77,8 @@ func (r *run) watchStalls(ctx context.Context) {
 	for ; ctx.Err() == nil; load.Pause(ctx, stallLimit/10) {
 		resting, oldest := time.Now().UnixMilli() < r.quietUntil.Load(), -1
 		for i, p := range r.watched {
-			if mark := p.begun.Load(); mark != marks[i] || resting || since[i].IsZero() {
+			hangs := p.copies && r.faultyStore != nil && r.faultyStore.Hanging() > 0 // a broker reports that only after 5 minutes
+			if mark := p.begun.Load(); mark != marks[i] || resting || hangs || since[i].IsZero() {
 				marks[i], since[i] = mark, time.Now()
 			} else if oldest < 0 || since[i].Before(since[oldest]) {
 				oldest = i

@@ -78,7 +78,7 @@ func (r *run) newTieredStream(topic string, partitions int, configs ...string) (
 
 // watchLocalStart adds the progress that the records of the first partition are copied, and then leave the leader's disk.
 func (s *stream) watchLocalStart(position func(partition int32) int64) {
-	moved := s.r.watch(&progress{name: "the local start of " + s.parts[0].Name, controller: true, store: true})
+	moved := s.r.watch(&progress{name: "the local start of " + s.parts[0].Name, controller: true, store: true, copies: true})
 	s.r.write(func(ctx context.Context) {
 		begun, goal := s.r.now(), position(0)
 		s.r.every(ctx, 100*time.Millisecond, func(ctx context.Context) {

@@ -19,6 +19,7 @@ type progress struct {
 	controller bool         // it needs the active controller
 	healthy    bool         // it may need every node that runs
 	store      bool         // it needs the object store
+	copies     bool         // it is that of the copies to the store, for which no client waits
 	broker     int          // the only broker that it needs; 0 if other brokers can take the place of any one
 	begun      atomic.Int64 // when the latest successful operation began
 }
