@@ -85,6 +85,8 @@ type Manager struct {
 	lastCopies   lastCopies
 	// tieredLogged has the names of the tiered topics that were logged. Only Apply uses it.
 	tieredLogged map[string]bool
+	// outdatedLeaderless has the replicas for which outdatedReplicas waits for a leader. Only Apply uses it.
+	outdatedLeaderless map[stepKey]bool
 
 	mu     bubble.RWMutex // guards the maps and every topic.parts
 	byName map[string]*topic
@@ -122,7 +124,7 @@ func New(o Options) *Manager {
 		opts: o, log: o.Logger, workers: workers{ctx: ctx, cancel: cancel, stop: ctx.Done()}, caughtUp: make(chan struct{}),
 		leadership: map[string]func(int32, bool, ids.LeaderEpoch){}, watermarks: map[string]func(int32, ids.Offset){},
 		byName: map[string]*topic{}, byID: map[ids.TopicID]*topic{}, tieredLogged: map[string]bool{},
-		throughput: map[ids.TopicID]*topicCounters{},
+		throughput: map[ids.TopicID]*topicCounters{}, outdatedLeaderless: map[stepKey]bool{},
 	}
 	if m.log == nil {
 		m.log = zap.NewNop()

@@ -19,7 +19,7 @@ func (m *Manager) deleteOutdatedLogs(img *image.Image) {
 	deleted := 0
 	for _, tp := range m.opts.Logs.Unopened() {
 		reg := img.Topics.Partition(tp)
-		if !isBeingAdded(reg, m.opts.Node) {
+		if !isBeingAdded(reg, m.opts.Node) || !reg.HasLeader() {
 			continue
 		}
 		if p, err := m.Get(tp); err == nil && p.topic.settings().Log.Compact {
@@ -39,25 +39,35 @@ func (m *Manager) deleteOutdatedLogs(img *image.Image) {
 
 // outdatedReplicas returns the compacted replicas that may have left this broker and returned within one delta. That happens to a
 // running broker that was cut off. They must be removed before they are assigned again, as if there had been two deltas.
+//
+// Without a leader, such a log may be the last copy. It then stays until there is a leader, and so does that of a starting broker.
 func (m *Manager) outdatedReplicas(d *image.Delta, followers []image.LocalPartition) (outdated []image.LocalPartition) {
-	if m.replays() {
-		return nil
-	}
 	left := map[stepKey]bool{}
 	for _, r := range d.Removals() {
-		if r.Broker == m.opts.Node {
+		if r.Broker == m.opts.Node && !m.replays() {
 			left[stepKey{r.ID, r.Index}] = true
 		}
 	}
 	for _, l := range followers {
-		if l.Old != nil && (d.IsSnapshot() || left[stepKey{l.Topic.ID, l.Index}]) && isBeingAdded(l.New, m.opts.Node) && m.topicConfig(l.Topic.Name).Log.Compact {
+		key := stepKey{l.Topic.ID, l.Index}
+		returned := l.Old != nil && (d.IsSnapshot() || left[key] || m.outdatedLeaderless[key])
+		delete(m.outdatedLeaderless, key)
+		switch {
+		case isElectable(l.New, m.opts.Node) || !left[key] && !isBeingAdded(l.New, m.opts.Node):
+		case !l.New.HasLeader() && (returned || !m.hasCaughtUp()):
+			m.outdatedLeaderless[key] = true
+		case returned && !m.replays() && m.topicConfig(l.Topic.Name).Log.Compact:
 			outdated = append(outdated, l)
 		}
 	}
 	return outdated
 }
 
-// isBeingAdded reports whether a reassignment adds a replica that no election relies on, and whether a leader has its records.
+// isBeingAdded reports whether a reassignment adds a replica that no election relies on.
 func isBeingAdded(reg *image.Partition, id ids.NodeID) bool {
-	return reg != nil && reg.HasLeader() && slices.Contains(reg.Adding, id) && !slices.Contains(slices.Concat(reg.ISR, reg.ELR, reg.LastKnownELR), id)
+	return reg != nil && slices.Contains(reg.Adding, id) && !isElectable(reg, id)
+}
+
+func isElectable(reg *image.Partition, id ids.NodeID) bool {
+	return slices.Contains(reg.ISR, id) || slices.Contains(reg.ELR, id) || slices.Contains(reg.LastKnownELR, id)
 }

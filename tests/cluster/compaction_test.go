@@ -16,28 +16,49 @@ import (
 
 // A compacted partition is moved away from a broker that is absent, and back. The broker's old log must not bring a deleted key back.
 func TestDeletedKeyStaysDeletedWhenItsPartitionMovesBack(t *testing.T) {
-	t.Run("stopped", func(t *testing.T) {
-		moveAwayAndBack(t, func(c *rig.Rig) { c.Stop(3) }, func(c *rig.Rig) { c.Restart(3) })
-	})
-	t.Run("cut off", func(t *testing.T) {
-		moveAwayAndBack(t, func(c *rig.Rig) {
-			c.Must(errors.Join(c.Isolate(3), c.Cut(3, 0)))
-			c.Until("broker 3 is fenced", func() bool { return c.Logged("Fencing a broker") > 0 })
-			// franz-go would go on sending admin requests to broker 3, if it has cached that one as the controller.
-			c.Until("a new client does not know broker 3", func() bool {
-				c.Client = c.NewClient(kgo.SeedBrokers(c.Addr(1)))
-				c.Admin = kadm.NewClient(c.Client)
-				brokers, err := c.Admin.ListBrokers(c.Ctx)
-				c.Must(err)
-				return !slices.Contains(brokers.NodeIDs(), 3)
+	stop, restart := func(c *rig.Rig) { c.Stop(3) }, func(c *rig.Rig) { c.Restart(3) }
+	cut := func(c *rig.Rig) {
+		c.Must(errors.Join(c.Isolate(3), c.Cut(3, 0)))
+		c.Until("broker 3 is fenced", func() bool { return c.Logged("Fencing a broker") > 0 })
+		// franz-go would go on sending admin requests to broker 3, if it has cached that one as the controller.
+		c.Until("a new client does not know broker 3", func() bool {
+			c.Client = c.NewClient(kgo.SeedBrokers(c.Addr(1)))
+			c.Admin = kadm.NewClient(c.Client)
+			brokers, err := c.Admin.ListBrokers(c.Ctx)
+			c.Must(err)
+			return !slices.Contains(brokers.NodeIDs(), 3)
+		})
+	}
+	heal := func(c *rig.Rig) {
+		c.Must(c.Heal())
+		witness := kadm.NewClient(c.NewClient(kgo.SeedBrokers(c.Addr(5))))
+		c.Until("broker 3 is back", func() bool {
+			brokers, _ := witness.ListBrokers(c.Ctx)
+			return slices.Contains(brokers.NodeIDs(), 3)
+		})
+	}
+	for name, absence := range map[string]struct{ begin, end func(*rig.Rig) }{"stopped": {stop, restart}, "cut off": {cut, heal}} {
+		t.Run(name, func(t *testing.T) { moveAwayAndBack(t, absence.begin, absence.end) })
+		t.Run(name+" during a second move", func(t *testing.T) {
+			moveAwayAndBack(t, absence.begin, func(c *rig.Rig) {
+				resp, err := c.Admin.AlterPartitionAssignments(c.Ctx, kadm.AlterPartitionAssignmentsReq{"t": {0: {1, 5, 3}}})
+				c.Must(errors.Join(err, resp.Error()))
+				absence.end(c)
 			})
-		}, func(c *rig.Rig) { c.Must(c.Heal()) })
-	})
+		})
+		t.Run(name+" until there is no leader", func(t *testing.T) {
+			moveAwayAndBack(t, absence.begin, func(c *rig.Rig) {
+				c.Stop(1, 2, 4)
+				absence.end(c)
+				c.Restart(1, 2, 4)
+			})
+		})
+	}
 }
 
 func moveAwayAndBack(t *testing.T, leave, comeBack func(*rig.Rig)) {
 	rig.Run(t, func(t *testing.T) {
-		c := rig.Start(t, rig.Options{Nodes: 4, Controllers: 1, Properties: map[string]string{"log.cleaner.backoff.ms": "50"},
+		c := rig.Start(t, rig.Options{Nodes: 5, Controllers: 1, Properties: map[string]string{"log.cleaner.backoff.ms": "50"},
 			Topics: []rig.Topic{{Name: "t", Partitions: 1, Configs: map[string]string{
 				"cleanup.policy": "compact", "delete.retention.ms": "100", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}}}})
 		c.Client = c.NewClient(kgo.SeedBrokers(c.Addresses(1).Client))

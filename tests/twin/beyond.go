@@ -97,6 +97,7 @@ var beyond = []struct {
 		"The only plugin for descriptions of topologies (KIP-1331) is Kafka's InMemoryTopologyDescriptionPlugin, which is built in. With another class, a node warns and keeps no descriptions.",
 	}},
 	{aboutReplication, []string{
+		"If a second reassignment adds replicas, those of the first one stay in AddingReplicas if they [wait for their broker or a leader](../internals/replication.md#tombstones). A cancellation removes them too. Kafka treats them as old replicas.",
 		"A partition without a leader gets one as soon as its configuration allows an unclean election. Kafka waits up to unclean.leader.election.interval.ms.",
 		"After a crash of all replicas in sync, the controller [compares their logs or waits](../internals/replication.md#unclean-recovery). Kafka elects the last leader at once, even with an empty disk.",
 		"A preferred replica leads two seconds after it has joined the ISR. Kafka waits up to leader.imbalance.check.interval.seconds.",
