@@ -234,18 +234,9 @@ func (l *Log) producersAt(base ids.Offset) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range l.segs {
-		if from := st.End(); s.Base < base && l.nextBase(s) > from {
-			err := l.eachProducerBatch(s, from, func(b *producers.Batch) error {
-				st.Apply(b)
-				return nil
-			})
-			if err != nil {
-				return nil, err
-			}
-		}
+	if err := l.replayUpTo(st, base); err != nil {
+		return nil, err
 	}
-	st.SetEnd(base)
 	return st.Encode(), nil
 }
 

@@ -27,7 +27,8 @@ type detached struct {
 	list      listUpdate
 	// kept names the snapshot at the new local start and the recent batches, which must be durable first. They alone know the producers
 	// of the removed records, and no flush syncs them if the roll was at the recovery point.
-	kept []string
+	kept    []string
+	keptNew bool // their names may not be durable either
 	// unflushed: the segments have batches after the recovery point. If they came back incomplete, a recovery would remove
 	// all later segments. So a flush must wait until the files are renamed.
 	unflushed bool
@@ -58,7 +59,7 @@ func (l *Log) detachFront(n int) *detached {
 	}
 	d.unflushed = l.recovered < first
 	if slices.Contains(l.snapshots, first) {
-		d.kept = []string{l.snapshotName(first), l.recentName()}
+		d.kept, d.keptNew = []string{l.snapshotName(first), l.recentName()}, l.namesDirty()
 	}
 	// The newest snapshot before the new start is kept: the batches alone do not have the whole producer state.
 	if later, _ := slices.BinarySearch(l.snapshots, first+1); later > 1 {
@@ -90,6 +91,11 @@ func (d *detached) rename() error {
 	for _, name := range d.kept {
 		// A truncation may have removed the file. A lack of descriptors must not keep the segments, which have left the log.
 		if err := vfs.SyncFile(d.dir.FS, name); err != nil && !errors.Is(err, fs.ErrNotExist) && !FilesRanOut(err) {
+			return err
+		}
+	}
+	if d.keptNew {
+		if err := d.dir.FS.SyncDir(d.dir.Path); err != nil && !FilesRanOut(err) {
 			return err
 		}
 	}
