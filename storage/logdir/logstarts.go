@@ -19,7 +19,9 @@ func (s *Set) SaveLogStarts(partitions []ids.TopicPartition) error {
 	}
 	var errs []error
 	for d, list := range byDir {
-		if err := s.saveStarts(d, list); err != nil && !shortage(err) {
+		if err := s.saveStarts(d, list); shortage(err) {
+			s.saveSoon(d)
+		} else if err != nil {
 			if ioFailure(err) {
 				s.FailDir(d, err)
 			}

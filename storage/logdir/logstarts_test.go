@@ -11,10 +11,6 @@ import (
 // does not apply to the new log.
 func TestSaveLogStarts(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), "/a")
-	kill := func() {
-		n.s.CloseUnclean()
-		n.s = n.open("/a")
-	}
 	l := n.log(tp0, id1)
 	for range 3 {
 		n.must(n.append(l))
@@ -23,14 +19,14 @@ func TestSaveLogStarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.must(n.s.SaveLogStarts([]ids.TopicPartition{tp0}))
-	kill()
+	n.kill()
 	if start := n.log(tp0, id1).StartOffset(); start != 2 {
 		t.Errorf("after a kill the log starts at %d", start)
 	}
 
 	n.delete(tp0)
 	n.must(n.append(n.log(tp0, ids.TopicID{2})))
-	kill()
+	n.kill()
 	if l := n.log(tp0, ids.TopicID{2}); l.StartOffset() != 0 || l.EndOffset() != 1 {
 		t.Errorf("the new log has the offsets %d to %d", l.StartOffset(), l.EndOffset())
 	}

@@ -104,6 +104,8 @@ type Dir struct {
 	checkpointMu bubble.Mutex
 	// Entries of the checkpoint files, for partitions that are not open.
 	recovery, starts Offsets
+	listsRemoved     atomic.Bool // see unlistRemoved
+	savesWatermarks  bool        // the file may just be getting lines that Set.watermark lacks; guarded by Set.mu
 
 	removalMu bubble.Mutex // held while removals are done
 	removals  []removal    // guarded by Set.mu
@@ -318,6 +320,7 @@ func (s *Set) list(d *Dir) error {
 		}
 		if suffix != "" {
 			d.renamedAtStart = append(d.renamedAtStart, tp)
+			d.listsRemoved.Store(true)
 		}
 		switch suffix {
 		case "":

@@ -107,24 +107,12 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 		FS: d.fs, Dir: path, TP: tp, TopicID: id, OnDisk: onDisk, Config: c, Env: s.o.Env, Space: &d.space,
 		SaveRecoveryPoint: d.hooks.lowered, BeforeTruncate: d.hooks.truncated, OnFailure: d.hooks.failed, OnUse: d.hooks.woken,
 	}
-	d.checkpointMu.Lock()
-	_, noted := d.recovery[tp]
-	if _, started := d.starts[tp]; started {
-		noted = true
-	}
 	if lies {
+		d.checkpointMu.Lock()
 		o.LogStartOffset, o.RecoveryPoint, o.CleanShutdown = d.starts[tp], d.recovery[tp], d.clean
-	} else {
-		delete(d.recovery, tp)
-		delete(d.starts, tp)
-	}
-	d.checkpointMu.Unlock()
-	if !lies && noted {
-		// The checkpoints have the recovery point or the log start of an earlier partition with the same name.
-		// These offsets are wrong for the new partition.
-		if err := s.checkpointRecovery(d); err != nil {
-			return nil, s.openError(tp, d, err)
-		}
+		d.checkpointMu.Unlock()
+	} else if err := s.dropEntries(d, tp); err != nil {
+		return nil, s.openError(tp, d, err)
 	}
 	s.mu.Lock()
 	old := s.deleted[tp]

@@ -55,7 +55,7 @@ func (s *Set) RemovePartition(tp ids.TopicPartition, evidence ...Evidence) {
 		d, log = e.dir, e.log
 	}
 	if d != nil {
-		if _, saved := s.watermark[tp]; saved {
+		if _, saved := s.watermark[tp]; saved || d.savesWatermarks {
 			s.deleted[tp] = d
 		}
 		s.queueRemoval(d, removal{tp, d.Path + "/" + tp.String(), log, evidence, true, s.watermark[tp]})
@@ -209,6 +209,8 @@ func (s *Set) renameAll(d *Dir, list []removal) (done int, err error) {
 		}
 	}
 	if len(renames) > 0 {
+		d.listsRemoved.Store(true)
+		s.saveSoon(d) // an operator may remove the folders
 		if s.onRemoval != nil {
 			s.onRemoval(renames)
 		}
@@ -219,9 +221,6 @@ func (s *Set) renameAll(d *Dir, list []removal) (done int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.trash = append(s.trash, removed...)
-	if len(renames) > 0 { // an entry in the checkpoints without a folder would look like a loss
-		s.saved, d.unsaved = 0, true
-	}
 	return done, err
 }
 

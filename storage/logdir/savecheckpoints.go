@@ -62,6 +62,8 @@ func (s *Set) checkpoint(dirs []*Dir, all bool, hw HighWatermarks) error {
 		}
 		if err != nil && ioFailure(err) {
 			s.FailDir(d, err)
+		} else if err != nil {
+			s.saveSoon(d)
 		}
 		errs = append(errs, err)
 	}
@@ -69,8 +71,8 @@ func (s *Set) checkpoint(dirs []*Dir, all bool, hw HighWatermarks) error {
 }
 
 // checkpointRecovery saves the recovery points and log starts, including those of
-// copies.
-func (s *Set) checkpointRecovery(d *Dir) error {
+// copies. It leaves out the given partitions, which must not be open in d.
+func (s *Set) checkpointRecovery(d *Dir, without ...ids.TopicPartition) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	recovery, starts := Offsets{}, Offsets{}
@@ -102,6 +104,10 @@ func (s *Set) checkpointRecovery(d *Dir) error {
 		}
 	}
 	s.mu.Unlock()
+	for _, tp := range without {
+		delete(recovery, tp)
+		delete(starts, tp)
+	}
 	for _, e := range s.openLogs() {
 		if e.dir != d || !e.log.HasDirectory() {
 			continue
@@ -114,8 +120,44 @@ func (s *Set) checkpointRecovery(d *Dir) error {
 	if err := WriteOffsets(d.fs, d.Path, RecoveryFile, recovery); err != nil {
 		return err
 	}
-	d.recovery, d.starts = recovery, starts
-	return WriteOffsets(d.fs, d.Path, StartFile, starts)
+	d.recovery = recovery
+	if err := WriteOffsets(d.fs, d.Path, StartFile, starts); err != nil {
+		return err
+	}
+	d.starts = starts
+	return nil
+}
+
+// dropEntries takes the recovery point and the log start of an earlier partition with the same name out of the checkpoints. After a
+// crash they would apply to the new partition.
+func (s *Set) dropEntries(d *Dir, tp ids.TopicPartition) error {
+	d.checkpointMu.Lock()
+	_, flushed := d.recovery[tp]
+	_, started := d.starts[tp]
+	d.checkpointMu.Unlock()
+	if !flushed && !started {
+		return nil
+	}
+	return s.checkpointRecovery(d, tp)
+}
+
+// unlistRemoved takes the renamed partitions out of the checkpoints, and reports whether it has succeeded. Until then only their
+// folders show that they are not lost (findVanished).
+func (s *Set) unlistRemoved(d *Dir) bool {
+	d.removalMu.Lock()
+	defer d.removalMu.Unlock()
+	if d.listsRemoved.Swap(false) && s.checkpoint([]*Dir{d}, true, nil) != nil {
+		d.listsRemoved.Store(true)
+		return false
+	}
+	return true
+}
+
+// saveSoon lets the next SaveChangedCheckpoints write all checkpoints of d.
+func (s *Set) saveSoon(d *Dir) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.saved, d.unsaved = 0, true
 }
 
 // watermarkLine is a partition in the checkpoint of high watermarks.
@@ -145,13 +187,17 @@ func (s *Set) checkpointWatermarks(d *Dir, hw HighWatermarks) error {
 		}
 		b = appendOffset(b, l.tp, l.offset)
 	}
-	if err := partlog.ReplaceFile(d.fs, d.Path+"/"+ReplicationFile, b); err != nil {
-		return err
-	}
+	err := partlog.ReplaceFile(d.fs, d.Path+"/"+ReplicationFile, b)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if d.savesWatermarks = false; err != nil {
+		return err
+	}
 	for _, l := range lines {
-		if l.unsaved {
+		if !l.unsaved {
+			continue
+		}
+		if e := s.logs[l.tp]; e != nil && e.log == l.log { // it may have been deleted meanwhile
 			s.watermark[l.tp] = l.offset
 		}
 	}
@@ -168,6 +214,7 @@ func (s *Set) watermarkLines(d *Dir) (lines []watermarkLine, deleted map[ids.Top
 	lines = make([]watermarkLine, 0, max(d.partitions.Load(), 0))
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	d.savesWatermarks = true
 	for tp, e := range s.logs {
 		if e.dir == d {
 			off, saved := s.watermark[tp]

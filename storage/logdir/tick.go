@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -151,6 +152,7 @@ func (s *Set) emptyTrash(d *Dir, now int64) {
 	}
 	s.trash = keep
 	s.mu.Unlock()
+	unlisted := len(due) > 0 && d.Err() == nil && s.unlistRemoved(d)
 	until := s.o.Env.Clock() + trashBudgetMs
 	for i, t := range due {
 		if s.o.Env.Clock() > until {
@@ -166,14 +168,34 @@ func (s *Set) emptyTrash(d *Dir, now int64) {
 		if t.dir.Err() != nil {
 			continue
 		}
-		if err := deletion.RemoveAll(t.dir.fs, t.path, deletion.Marked); err != nil && ioFailure(err) {
+		var err error
+		if unlisted {
+			err = deletion.RemoveAll(d.fs, t.path, deletion.Marked)
+		} else {
+			err = d.emptyFolder(t.path)
+		}
+		if err != nil && ioFailure(err) {
 			s.FailDir(t.dir, err)
-		} else if err != nil { // no file could be opened; the next Tick tries again
+		} else if err != nil || !unlisted { // space or descriptors are short; the next Tick tries again
 			s.mu.Lock()
 			s.trash = append(s.trash, trash{dir: t.dir, path: t.path, at: t.at})
 			s.mu.Unlock()
 		}
 	}
+}
+
+// emptyFolder frees the space of a deleted partition whose folder must stay until unlistRemoved has succeeded.
+func (d *Dir) emptyFolder(path string) error {
+	entries, err := d.fs.ReadDir(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range entries {
+		if !e.IsDir { // a link may lead to a volume with other folders
+			err = cmp.Or(err, deletion.RemoveAll(d.fs, path+"/"+e.Name, deletion.Marked))
+		}
+	}
+	return err
 }
 
 // parallel calls f(0) … f(n-1). At most atOnce calls run at the same time.

@@ -296,8 +296,11 @@ func (w *Waiting) removeEarly(l *waitingLog) bool {
 		path = l.path
 	}
 	_ = d.fs.SyncDir(d.Path) // the space is needed in any case
-	if err := deletion.RemoveAll(d.fs, path, deletion.Marked); err != nil && ioFailure(err) {
+	if err := d.emptyFolder(path); err != nil && ioFailure(err) {
 		w.s.FailDir(d, err)
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	d.waiting.replaced = append(d.waiting.replaced, &waitingLog{dir: d, path: path})
 	return true
 }
