@@ -119,6 +119,7 @@ type memberMemory struct {
 	statuses            uint8          // one bit for each status code in the last answer
 	endpointsAt         int64          // ms, when the member last got the endpoints; 0: not from this coordinator
 	reports             modern.Reports // of active tasks
+	confirmed           bool           // the member has reported its assignment since it last gained a task, so it will start no other
 }
 
 func (s *memberState) equal(o *memberState) bool {

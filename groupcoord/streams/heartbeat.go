@@ -114,6 +114,9 @@ func (c *change) heartbeat(b *HeartbeatRequest) (Reply, *modern.Refusal) {
 			return Reply{}, bad
 		}
 	}
+	if reported != nil && r.MemberEpoch == d.epoch && d.status != unrevoked && !reported.differsFrom(was) {
+		d.confirmed = true
+	}
 	c.delayed = g.delayTimer.IsSet() || g.IsEmpty() && g.ownSettings().InitialDelay > 0
 	c.advance()
 	if bad := c.reconcile(b, reported); bad != nil {

@@ -56,6 +56,28 @@ func TestReportOfOtherTasksIsAnsweredWithTheAssignedOnes(t *testing.T) {
 	}
 }
 
+// The member's report equals its new assignment, but it is about to start the tasks of the former one.
+func TestLostRevocationOfUnstartedTasksIsRepeated(t *testing.T) {
+	w, a, b := newWorld(t, 2, 2), newThread("a", "pa"), newThread("b", "pb")
+	w.settings.Warmups = 0
+	w.rounds(5, a, b)
+	setStandbys := func(n int32) {
+		w.settings.Standbys = n
+		w.gs.SettingsChanged(w.now)
+		w.pass(1000)
+	}
+	setStandbys(1)
+	if w.beat(a, false); len(a.has) != 2 || len(a.wants) != 3 {
+		t.Fatal(a.has, a.wants)
+	}
+	setStandbys(0)
+	w.beat(a, true)
+	w.beat(a, true)
+	if w.beat(a, false); !a.wants.sameRoles(a.has) {
+		t.Fatalf("the member has %v, and will start %v", a.has, a.wants)
+	}
+}
+
 func TestWaitingMemberIsNotified(t *testing.T) {
 	w, a, b := newWorld(t, 2, 2), newThread("a", "pa"), newThread("b", "pb")
 	w.settings.Warmups = 0

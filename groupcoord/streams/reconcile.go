@@ -51,6 +51,9 @@ func (c *change) reconcile(b *HeartbeatRequest, reported *reportedTasks) *modern
 	if slices.ContainsFunc(next.assigned, func(h holding) bool { return h.role == active && !d.assigned.has(h.task, active) }) {
 		d.reports.Gained(d.assigned.count(active))
 	}
+	if slices.ContainsFunc(next.assigned, func(h holding) bool { _, had := d.assigned.find(h.task); return !had }) {
+		d.confirmed = false
+	}
 	for _, t := range blocked {
 		g.await(t, d.ID)
 	}

@@ -45,6 +45,8 @@ func (c *change) reply(b *HeartbeatRequest, was holdings) Reply {
 	// A member that reports other tasks than its own may have lost an answer. Kafka does not repeat the
 	// tasks then, and such a member misses them until its assignment changes again.
 	out.Assignment = r.MemberEpoch == modern.EpochJoin || !d.assigned.sameRoles(was) || !b.WasHeld && reportedBy(r).differsFrom(d.assigned)
+	// A report may also equal the assignment because the lost answer took back tasks that the member has yet to start.
+	out.Assignment = out.Assignment || !d.confirmed && !b.WasHeld && r.ActiveTasks != nil && r.MemberEpoch != d.epoch
 	told := d.statuses
 	d.statuses = 0
 	for _, s := range out.statuses {
