@@ -3,6 +3,9 @@ package clients
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -17,7 +20,7 @@ func TestLostRedundancyIsLogged(t *testing.T) {
 	w.Put(1, "t", 0, 10)
 	pause(t, w.Brokers[2])
 	end, _ := w.Latest(1, "t", 0)
-	w.Ask(1, w.ProduceRequest("t", 0, 1, 10))
+	rig.Must(t, kerr.ErrorForCode(w.Ask(1, w.ProduceRequest("t", 0, 1, 10)).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode))
 	rig.AwaitLine(t, w.Brokers[1], `WARN.*The ISR shrinks.*"t-0"`)
 	w.Configure(1, "t", "min.insync.replicas", "1")
 	rig.Until(t, "the waiting record", func() bool {
