@@ -163,6 +163,9 @@ func (r *run) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	defer cancel()
 	nc, err := r.cluster.Dial(ctx, address)
 	config := r.cluster.TLSConfig()
+	if err != nil { // franz-go repeats AddPartitionsToTxn without a pause, millions of times while a broker is down
+		load.Pause(ctx, tick)
+	}
 	if err != nil || config == nil {
 		return nc, err
 	}

@@ -71,14 +71,21 @@ func (r *run) awaitCleanReport() error {
 // stallLimit is the time for which a client may stand still while doctor finds nothing. Doctor waits a minute for a transaction.
 const stallLimit = 100 * time.Second
 
+// copyStallLimit is the time after which a broker reports a copy that hangs.
+const copyStallLimit = 5 * time.Minute
+
 // watchStalls checks that doctor finds something whenever a client makes no progress.
 func (r *run) watchStalls(ctx context.Context) {
 	marks, since := make([]int64, len(r.watched)), make([]time.Time, len(r.watched))
-	for ; ctx.Err() == nil; load.Pause(ctx, stallLimit/10) {
+	for answered := time.Now(); ctx.Err() == nil; load.Pause(ctx, stallLimit/10) {
 		resting, oldest := time.Now().UnixMilli() < r.quietUntil.Load(), -1
+		storeHangs := r.faultyStore != nil && r.faultyStore.Hanging() > 0
+		if !storeHangs || r.has("moves") { // each new leader begins a new copy
+			answered = time.Now()
+		}
+		copyMayHang := storeHangs && time.Since(answered) < copyStallLimit
 		for i, p := range r.watched {
-			hangs := p.copies && r.faultyStore != nil && r.faultyStore.Hanging() > 0 // a broker reports that only after 5 minutes
-			if mark := p.begun.Load(); mark != marks[i] || resting || hangs || since[i].IsZero() {
+			if mark := p.begun.Load(); mark != marks[i] || resting || p.copies && copyMayHang || since[i].IsZero() {
 				marks[i], since[i] = mark, time.Now()
 			} else if oldest < 0 || since[i].Before(since[oldest]) {
 				oldest = i

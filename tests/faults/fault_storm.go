@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -60,6 +61,9 @@ var stormFaults = []stormEvent{
 		d := cluster.Disk{Node: pick(rnd, r.brokers()...), LogDir: 1 + rnd.IntN(r.size[logDirs])}
 		f := pick(rnd, faultdisk.Fault{Hangs: true}, faultdisk.Fault{Full: true}, faultdisk.Fault{Delay: 30 * time.Millisecond})
 		r.logs.note(fmt.Sprintf("%+v: %+v", d, f))
+		if f.Full {
+			r.fullUntil.Store(math.MaxInt64)
+		}
 		return r.cluster.SetDiskFault(d, f)
 	}},
 	{"sick store", func(r *run, rnd *rand.Rand, _, _ int) error {
@@ -99,6 +103,7 @@ func (r *run) repairAll() (err error) {
 	for _, id := range r.cluster.IDs() {
 		err = errors.Join(err, r.repairDisk(cluster.Disk{Node: id}))
 	}
+	r.fullUntil.CompareAndSwap(math.MaxInt64, r.now())
 	return errors.Join(err, r.cluster.Heal(), r.cluster.Launch(r.cluster.IDs()))
 }
 

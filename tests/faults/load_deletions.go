@@ -36,7 +36,9 @@ func (s *stream) deleteRecords(pause time.Duration, offset func() int64) *progre
 			before.AddOffset(s.topic, 0, d.Before, -1)
 			resp, err := r.admin.DeleteRecords(ctx, before)
 			if d.Completed = r.now(); errors.Join(err, resp.Error()) == nil {
-				d.Outcome = history.OK
+				if d.Invoked > r.fullUntil.Load() { // a disk without any space cannot save the log start, and the storm may restart its broker
+					d.Outcome = history.OK
+				}
 				deleted.mark(d.Invoked)
 			}
 			s.edit(0, func(h *history.Partition) { h.Deletions[len(h.Deletions)-1] = d })

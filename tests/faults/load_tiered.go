@@ -76,6 +76,19 @@ func (r *run) newTieredStream(topic string, partitions int, configs ...string) (
 	return s, err
 }
 
+// isRemote reports whether an offset has left the leader's disk. Local retention passes a consumer that pauses for a few seconds.
+func (s *stream) isRemote(partition int32, offset int64) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), s.r.timeout)
+	defer cancel()
+	listed, _ := s.r.admin.ListLocalLogStartOffsets(ctx, s.topic)
+	start, ok := listed.Lookup(s.topic, partition)
+	if !ok || start.Err != nil || start.Offset <= offset {
+		return false
+	}
+	s.r.logs.note(fmt.Sprintf("the consumer of %s needs offset %d from the store", s.parts[partition].Name, offset))
+	return true
+}
+
 // watchLocalStart adds the progress that the records of the first partition are copied, and then leave the leader's disk.
 func (s *stream) watchLocalStart(position func(partition int32) int64) {
 	moved := s.r.watch(&progress{name: "the local start of " + s.parts[0].Name, controller: true, store: true, copies: true})

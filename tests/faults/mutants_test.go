@@ -146,7 +146,9 @@ var knownFaults = []knownFault{
 	{"a late marker ends the next transaction",
 		drawn(func(p *plan) bool {
 			return p.size.on(oldProtocol) && p.has("transactions") && p.redundant() && !p.strikes("disaster") &&
-				slices.ContainsFunc(p.steps, func(s step) bool { return s.name == "freeze" && s.long && s.node <= p.size[brokers] })
+				slices.ContainsFunc(p.steps, func(s step) bool {
+					return s.name == "freeze" && s.long && s.node <= p.size[brokers] && !(s.active && p.size.on(split))
+				})
 		}), `torn-txn|aborted-read|lost-txn`,
 		[]mutant.Edit{{File: "broker/replica/marker_fence.go",
 			Old: "	if f.Topic != p.topic.id ||",

@@ -19,6 +19,7 @@ type progress struct {
 	controller bool         // it needs the active controller
 	healthy    bool         // it may need every node that runs
 	store      bool         // it needs the object store
+	behind     func() bool  // reports whether it needs the store now; may be nil
 	copies     bool         // it is that of the copies to the store, for which no client waits
 	broker     int          // the only broker that it needs; 0 if other brokers can take the place of any one
 	begun      atomic.Int64 // when the latest successful operation began
@@ -40,7 +41,7 @@ type scope func(*progress) bool
 
 func everything(*progress) bool          { return true }
 func withoutController(p *progress) bool { return !p.controller }
-func withoutStore(p *progress) bool      { return !p.store }
+func withoutStore(p *progress) bool      { return !p.store && (p.behind == nil || !p.behind()) }
 func otherBrokers(p *progress) bool      { return p.broker != 0 }
 
 // goesOn returns a function that waits until everything in the scope has completed an operation that began after the
@@ -55,7 +56,7 @@ func (r *run) goesOn(in scope) func() error {
 			var names []string
 			for _, p := range r.watched {
 				excused := p.healthy && r.sick != 0 || p.broker != 0 && (p.broker == r.sick || p.broker == r.alsoSick || r.cluster.Err(p.broker) != nil)
-				if in(p) && !excused && p.begun.Load() < since {
+				if !excused && p.begun.Load() < since && in(p) {
 					if left++; left <= 8 {
 						names = append(names, p.name)
 					}

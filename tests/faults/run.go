@@ -71,6 +71,7 @@ type run struct {
 	values
 	ids        atomic.Int32 // of producers, consumers and owners
 	unanswered atomic.Int64 // records
+	fullUntil  atomic.Int64 // when the last full disk of a storm was repaired; math.MaxInt64 before that
 
 	mu sync.Mutex // guards result
 	result

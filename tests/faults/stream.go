@@ -113,8 +113,12 @@ func (s *stream) follow() (position func(partition int32) int64) {
 		s.edit(p.Partition, func(*history.Partition) { next[p.Partition] = last.Offset + 1 })
 		read[p.Partition].mark(s.r.at(last.Timestamp))
 	})
-	return func(p int32) (offset int64) {
+	position = func(p int32) (offset int64) {
 		s.edit(p, func(*history.Partition) { offset = next[p] })
 		return offset
 	}
+	for p := int32(0); s.tiered && int(p) < len(read); p++ {
+		read[p].behind = func() bool { return s.isRemote(p, position(p)) }
+	}
+	return position
 }
