@@ -59,7 +59,7 @@ func (m *Manager) Close() {
 func (m *Manager) maintainLogs() {
 	checkpoint := time.NewTicker(max(m.broker.Load().Time(prop.ReplicaHighWatermarkCheckpointIntervalMs, time.Millisecond), time.Millisecond))
 	defer checkpoint.Stop()
-	for {
+	for failing := false; ; {
 		next := time.NewTimer(m.tick())
 		select {
 		case <-m.workers.stop:
@@ -68,9 +68,11 @@ func (m *Manager) maintainLogs() {
 		case <-next.C:
 		case <-checkpoint.C:
 			next.Stop()
-			if err := m.opts.Logs.SaveChangedCheckpoints(m.Committed); err != nil {
+			err := m.opts.Logs.SaveChangedCheckpoints(m.Committed)
+			if err != nil && !failing {
 				m.log.Error("Cannot write the checkpoint files", zap.Error(err))
 			}
+			failing = err != nil
 		}
 	}
 }
