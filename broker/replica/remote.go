@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
@@ -90,6 +91,8 @@ type TierState struct {
 	LocalRetentionMs, LocalRetentionBytes int64
 	// A leader with a Doubt serves nobody until ContinueRemote is called.
 	Doubt Doubt
+	// LacksTransactions means that the replica needs a call of SetRemoteTransactions.
+	LacksTransactions bool
 
 	log         *partlog.Log
 	truncations int64
@@ -112,7 +115,7 @@ func (p *Partition) TierState() (s TierState, err error) {
 	if s.Segments, err = s.log.SegmentInfos(); err != nil {
 		return s, p.handleLogError(err)
 	}
-	s.End, s.Epochs = s.log.EndOffset(), s.log.EpochHistory()
+	s.End, s.Epochs, s.LacksTransactions = s.log.EndOffset(), s.log.EpochHistory(), s.log.Boundaries().LacksRemoteTransactions()
 	s.LocalRetentionMs, s.LocalRetentionBytes = s.log.Config().LocalRetentionMs, s.log.Config().LocalRetentionBytes
 	if s.log.TruncationCount() != s.truncations || p.role.Load().epoch != s.Epoch {
 		return s, fmt.Errorf("%w: the log or its leader has changed meanwhile", ErrNotLeader)
@@ -154,6 +157,11 @@ func (p *Partition) SetCopied(s *TierState, end, deletable ids.Offset) {
 	if s.log.SetCopied(deletable, s.truncations) {
 		p.copied.Store(&end)
 	}
+}
+
+// SetRemoteTransactions takes the transactions that are open at the local start of the log that s describes.
+func (s *TierState) SetRemoteTransactions(open []producers.Info) error {
+	return s.log.Boundaries().SetRemoteTransactions(s.LocalStart, s.truncations, open)
 }
 
 // AdvanceRemoteStart raises the log start offset on the leader of an epoch, and saves it.

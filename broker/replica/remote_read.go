@@ -61,6 +61,9 @@ func (p *Partition) addAborted(log *partlog.Log, from, localStart ids.Offset, b 
 	if !b.NeedsLocalAborts {
 		return nil
 	}
+	if log.Boundaries().LacksRemoteTransactions() {
+		return ErrRemoteNotReady
+	}
 	local, err := log.AbortedTxns(nil, from, b.End)
 	if err != nil {
 		return p.handleLogError(err)

@@ -30,7 +30,7 @@ const (
 
 // copyNext copies one segment, so that all partitions take turns. Its last record schedules the refresh, which schedules the next copy.
 func (m *Manager) copyNext(s *situation) error {
-	if s.awaitsRemote {
+	if s.awaitsRemote || s.state.LacksTransactions {
 		return nil
 	}
 	backlog := s.Backlog(s.copied, s.policy, m.nowMs())
@@ -98,6 +98,9 @@ func (m *Manager) copySegment(s *situation, local catalog.Local, damaged bool) e
 		return fmt.Errorf("%w: %w", errLocal, err)
 	}
 	defer files.Close()
+	if files.Size != local.Size { // its missing records have come back meanwhile
+		return errLater
+	}
 	seg := &catalog.Segment{Partition: s.id, Start: local.Base, Last: local.Next - 1, MaxTimestamp: local.Timestamp, Broker: m.o.Node, EventTime: m.nowMs(),
 		Epochs: catalog.EpochsOf(s.Epochs, local.Base, local.Next), Size: local.Size, NoAborts: len(files.TxnIndex) == 0}
 	if len(seg.Epochs) == 0 {

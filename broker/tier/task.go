@@ -199,7 +199,7 @@ func replicaOf(state *replica.TierState) catalog.Replica {
 		End: state.End, Epochs: state.Epochs, LocalMs: state.LocalRetentionMs, LocalBytes: state.LocalRetentionBytes,
 		Segments: make([]catalog.Local, len(state.Segments))}
 	for i, s := range state.Segments {
-		r.Segments[i] = catalog.Local{Base: s.Base, Next: s.Next, Size: s.Size, Timestamp: s.MaxTimestamp}
+		r.Segments[i] = catalog.Local{Base: s.Base, Next: s.Next, Size: s.Size, Timestamp: s.MaxTimestamp, Incomplete: s.Incomplete}
 	}
 	return r
 }
@@ -306,7 +306,7 @@ func (m *Manager) deletableEnd(s *situation) ids.Offset {
 	if m.store.err != nil {
 		return min(s.copied, s.LocalStart)
 	}
-	if s.verified = min(s.verified, due); due > max(s.verified, s.LocalStart) {
+	if s.verified = min(s.verified, due); due > max(s.verified, s.LocalStart) || s.state.LacksTransactions {
 		m.schedule(&s.verify)
 	}
 	return s.verified

@@ -24,6 +24,9 @@ func (m *Manager) verify(t *task) error {
 	if s == nil {
 		return err
 	}
+	if s.state.LacksTransactions {
+		return m.restoreTransactions(s)
+	}
 	m.mu.Lock()
 	from, to := max(t.verified, s.LocalStart), min(s.view.Copied(&s.Replica), s.LocallyExpired(m.nowMs()))
 	m.mu.Unlock()

@@ -5,15 +5,22 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/producers"
 )
 
-// The producer snapshot at a segment's base is all that remains of the earlier batches once retention has removed them. Without it, an
-// abort marker would seem to end no transaction, and consumers would get the aborted records from remote storage. A roll writes
-// this snapshot, but a recovery or a refill may drop it.
+// Boundaries keeps the producer snapshots between the segments of a log. A roll writes them, but a recovery or a refill may drop them.
+//
+// Such a snapshot is all that remains of the earlier batches once retention has removed them. Without it, an abort marker would seem
+// to end no transaction, and consumers would get the aborted records from remote storage.
+type Boundaries struct{ log *Log }
+
+// Boundaries returns the keeper of the log's snapshots.
+func (l *Log) Boundaries() Boundaries { return Boundaries{l} }
 
 // restoreSnapshot writes the snapshot at a segment's base again, without a sync. Callers hold mu.
-func (l *Log) restoreSnapshot(base ids.Offset, st *producers.State) error {
+func (b Boundaries) restoreSnapshot(base ids.Offset, st *producers.State) error {
+	l := b.log
 	if err := writeFile(l.dir.FS, l.snapshotName(base), st.Encode(), false); err != nil {
 		return err
 	}
@@ -26,7 +33,8 @@ func (l *Log) restoreSnapshot(base ids.Offset, st *producers.State) error {
 
 // replayIsExact reports whether the batches in [from, to) lead to the true producer state. `from` is the end of the state that
 // they are applied to. Callers hold mu.
-func (l *Log) replayIsExact(from, to ids.Offset) bool {
+func (b Boundaries) replayIsExact(from, to ids.Offset) bool {
+	l := b.log
 	if l.list != nil && slices.ContainsFunc(l.list.missing, func(m Missing) bool { return m.From < to && from < m.To }) {
 		return false
 	}
@@ -36,18 +44,19 @@ func (l *Log) replayIsExact(from, to ids.Offset) bool {
 
 // keepProducersBefore makes sure of the snapshot at an offset, before retention removes the segments below it. After an error they
 // must stay. Callers hold wmu and mu.
-func (l *Log) keepProducersBefore(base ids.Offset) error {
+func (b Boundaries) keepProducersBefore(base ids.Offset) error {
+	l := b.log
 	st, err := l.stateBefore(base)
-	if err == nil && st.End() < base && l.replayIsExact(st.End(), base) {
-		if err = l.replayUpTo(st, base); err == nil {
-			err = l.restoreSnapshot(base, st)
+	if err == nil && st.End() < base && b.replayIsExact(st.End(), base) {
+		if err = b.replayUpTo(st, base); err == nil {
+			err = b.restoreSnapshot(base, st)
 		}
 	}
 	if err == nil || indexMayBeWrong(err) || errors.Is(err, ErrMissing) { // damaged segments must expire too
 		return nil
 	}
 	err = l.failUnlessTemporary("write a producer snapshot", err)
-	if l.failed == nil && l.mayForget(st, base, err) {
+	if l.failed == nil && b.mayForget(st, base, err) {
 		return nil
 	}
 	return err
@@ -55,7 +64,8 @@ func (l *Log) keepProducersBefore(base ids.Offset) error {
 
 // mayForget reports whether retention goes on although a shortage has prevented the snapshot. Only retention may end that shortage,
 // so it stops only if readable records may belong to an open transaction.
-func (l *Log) mayForget(st *producers.State, base ids.Offset, shortage error) bool {
+func (b Boundaries) mayForget(st *producers.State, base ids.Offset, shortage error) bool {
+	l := b.log
 	if !l.config.Load().Tiered || l.logStart >= base {
 		return true
 	}
@@ -67,11 +77,12 @@ func (l *Log) mayForget(st *producers.State, base ids.Offset, shortage error) bo
 }
 
 // replayUpTo applies the batches between the end of a state and a segment's base. Callers hold mu.
-func (l *Log) replayUpTo(st *producers.State, base ids.Offset) error {
+func (b Boundaries) replayUpTo(st *producers.State, base ids.Offset) error {
+	l := b.log
 	for _, s := range l.segs {
 		if from := st.End(); s.Base < base && l.nextBase(s) > from {
-			err := l.eachProducerBatch(s, from, func(b *producers.Batch) error {
-				st.Apply(b)
+			err := l.eachProducerBatch(s, from, func(batch *producers.Batch) error {
+				st.Apply(batch)
 				return nil
 			})
 			if err != nil {
@@ -80,5 +91,52 @@ func (l *Log) replayUpTo(st *producers.State, base ids.Offset) error {
 		}
 	}
 	st.SetEnd(base)
+	return nil
+}
+
+// LacksRemoteTransactions reports whether the log does not know which transactions are open at its local start, for example because an
+// operator has removed the snapshots. Its transaction indexes may then be incomplete, until SetRemoteTransactions is called.
+func (b Boundaries) LacksRemoteTransactions() bool {
+	l := b.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return b.lacksRemoteTransactions()
+}
+
+func (b Boundaries) lacksRemoteTransactions() bool {
+	l := b.log
+	i := l.floor(l.start)
+	_, found := slices.BinarySearch(l.snapshots, l.start)
+	return l.logStart < l.start && !found && i >= 0 && l.segs[i].Base == l.start
+}
+
+// SetRemoteTransactions takes the transactions that are open at the local start from remote storage. It does nothing if the local start
+// or the TruncationCount has changed.
+func (b Boundaries) SetRemoteTransactions(start ids.Offset, truncations int64, open []producers.Info) error {
+	l := b.log
+	st, err := producers.Parse(producers.EncodeInfo(open), start)
+	if err != nil {
+		return err
+	}
+	l.wmu.Lock()
+	defer l.wmu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil || start != l.start || truncations != l.truncations || !b.lacksRemoteTransactions() {
+		return err
+	}
+	l.markUsed()
+	first := l.segs[l.floor(start)]
+	if err = b.restoreSnapshot(start, st); err == nil && len(open) > 0 && l.missingIn(first) == nil {
+		err = l.rebuildAfterGap(first)
+	}
+	if err == nil {
+		err = l.syncFiles([]string{l.snapshotName(start)})
+	}
+	if err != nil {
+		l.snapshots = slices.DeleteFunc(l.snapshots, func(off ids.Offset) bool { return off == start })
+		_ = deletion.Remove(l.dir.FS, l.snapshotName(start), deletion.NoRecords) // it may not have been created
+		return l.failUnlessTemporary("restore the open transactions", err)
+	}
 	return nil
 }

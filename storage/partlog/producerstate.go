@@ -252,8 +252,8 @@ func (l *Log) replayProducers(from ids.Offset) error {
 		if from >= l.end || i+1 < len(l.segs) && l.segs[i+1].Base <= from {
 			continue
 		}
-		if s.Base > from && l.replayIsExact(from, s.Base) {
-			_ = l.restoreSnapshot(s.Base, l.producers) // retention tries again, but must then read the segments again
+		if s.Base > from && l.Boundaries().replayIsExact(from, s.Base) {
+			_ = l.Boundaries().restoreSnapshot(s.Base, l.producers) // retention tries again, but must then read the segments again
 		}
 		if err := l.replaySegment(s, from); err != nil {
 			return err

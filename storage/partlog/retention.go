@@ -79,7 +79,7 @@ func (l *Log) detachExpired(now int64, hw ids.Offset) (*detached, error) {
 			return nil, err
 		}
 	}
-	if err := l.keepProducersBefore(l.nextBase(l.segs[n-1])); err != nil {
+	if err := l.Boundaries().keepProducersBefore(l.nextBase(l.segs[n-1])); err != nil {
 		return nil, err
 	}
 	return l.detachFront(n), nil

@@ -67,6 +67,7 @@ type SegmentInfo struct {
 	Size         int64
 	MaxTimestamp int64 // ms; the time of the last write if the records have none
 	Active       bool
+	Incomplete   bool // its size and timestamp change when Refill brings its records back
 }
 
 // sealedInfos keeps the descriptions of sealed segments, because each copy needs them all.
@@ -92,7 +93,7 @@ func (l *Log) SegmentInfos() ([]SegmentInfo, error) {
 		}
 		out = append(out, info)
 	}
-	if sealed := out[:len(out)-1]; len(sealed) > len(known.list) {
+	if sealed := out[:len(out)-1]; len(sealed) > len(known.list) && !slices.ContainsFunc(sealed, func(s SegmentInfo) bool { return s.Incomplete }) {
 		l.infos.Store(&sealedInfos{slices.Clone(sealed), known.truncations})
 	}
 	return out, nil
@@ -126,12 +127,16 @@ func (l *Log) segmentInfo(from ids.Offset) (info SegmentInfo, ok bool, err error
 	if info.Size, err = s.Size(); err == nil && info.Size > 0 {
 		info.MaxTimestamp, err = l.newest(s, l.config.Load())
 	}
+	if info.Incomplete = l.missingIn(s) != nil; info.Incomplete && err == nil {
+		info.MaxTimestamp, err = l.retainedSince(l.segs[i:], l.config.Load(), l.env.Clock())
+	}
 	return info, err == nil, err
 }
 
 // SealedFiles are the files of a sealed segment. They stay readable until Close is called, even if the segment is deleted.
 type SealedFiles struct {
 	Log                    io.ReaderAt
+	Size                   int64 // of Log
 	OffsetIndex, TimeIndex []byte
 	TxnIndex               []byte // nil if the segment aborts no transaction
 	Producers              []byte // the producer snapshot at the segment's end
@@ -217,13 +222,16 @@ func (l *Log) sealedFiles(base ids.Offset) (f SealedFiles, err error) {
 	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return f, err
 	}
+	if m := l.missingIn(s); m != nil { // opening the files may just have shown it
+		return f, m.err()
+	}
 	for _, t := range txns {
 		f.TxnIndex = segment.AppendAbortedTxn(f.TxnIndex, t)
 	}
 	history := *l.epochs
 	history.TruncateEnd(next)
 	f.OffsetIndex, f.TimeIndex, f.Producers, f.Epochs = slices.Clone(offsets), slices.Clone(times), state, history.Encode()
-	f.Log, f.release = file.Acquire(), file.Release
+	f.Log, f.Size, f.release = file.Acquire(), l.sizeOf(s), file.Release
 	return f, nil
 }
 
@@ -234,7 +242,7 @@ func (l *Log) producersAt(base ids.Offset) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := l.replayUpTo(st, base); err != nil {
+	if err := l.Boundaries().replayUpTo(st, base); err != nil {
 		return nil, err
 	}
 	return st.Encode(), nil
@@ -261,8 +269,8 @@ func (l *Log) RemotePart() (r RemotePart, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r = RemotePart{Start: l.logStart, End: l.start, Epochs: slices.Clip(l.epochs.Entries())}
-	if r.Start < r.End && len(l.segs) > 0 {
-		if r.Producers, err = l.producersAt(l.segs[0].Base); err != nil {
+	if r.Start < r.End && len(l.segs) > 0 && !l.Boundaries().lacksRemoteTransactions() {
+		if r.Producers, err = l.producersAt(l.start); err != nil {
 			return r, l.diskErr("read the producer state", err)
 		}
 	}

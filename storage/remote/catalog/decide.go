@@ -12,6 +12,7 @@ type Local struct {
 	Base, Next ids.Offset
 	Size       int64
 	Timestamp  int64 // the largest one, in ms; the time of the last write if the records have none
+	Incomplete bool  // its file was removed or shortened
 }
 
 // Replica is the state of a replica that decisions are based on.
@@ -24,13 +25,16 @@ type Replica struct {
 }
 
 // LocallyExpired returns the offset before which local retention would delete all sealed segments, if they were copied. A segment
-// with a timestamp in the future counts as expired, because the log goes by its last write.
+// with a timestamp in the future counts as expired, because the log goes by its last write. So does everything up to an incomplete
+// segment, whose readers need the copy.
 func (r *Replica) LocallyExpired(nowMs int64) ids.Offset {
 	var size int64
-	for _, s := range r.Segments {
-		size += s.Size
-	}
 	end := r.LocalStart
+	for _, s := range r.Segments {
+		if size += s.Size; s.Incomplete {
+			end = max(end, s.Next)
+		}
+	}
 	for _, s := range r.Segments[:max(len(r.Segments)-1, 0)] {
 		size -= s.Size
 		age := nowMs - s.Timestamp

@@ -37,7 +37,7 @@ func replica(logStart ids.Offset, bounds ...ids.Offset) *Replica {
 	end := bounds[len(bounds)-1]
 	r := &Replica{Epoch: 9, LogStart: logStart, LocalStart: bounds[0], LastStable: end, End: end, Epochs: []epochs.Entry{{Start: logStart}}}
 	for i, base := range bounds[:len(bounds)-1] {
-		r.Segments = append(r.Segments, Local{base, bounds[i+1], 100 * int64(bounds[i+1]-base), int64(bounds[i+1] - 1)})
+		r.Segments = append(r.Segments, Local{base, bounds[i+1], 100 * int64(bounds[i+1]-base), int64(bounds[i+1] - 1), false})
 	}
 	return r
 }

@@ -1,0 +1,94 @@
+package cluster
+
+import (
+	"errors"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/broker/node/cluster"
+	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/storage/objects/objectstest"
+	"github.com/gregorbroker/gregor/storage/vfs"
+	"github.com/gregorbroker/gregor/tests/rig"
+)
+
+// removeLocal removes files of t from a broker that is down.
+func (c *tieredCluster) removeLocal(node int, patterns ...string) {
+	c.T.Helper()
+	c.Must(c.WithFiles(cluster.Disk{Node: node, LogDir: 1}, func(fsys vfs.FS, dir string) error {
+		entries, err := fsys.ReadDir(dir + "/t-0")
+		for _, pattern := range patterns {
+			removed := errors.New("no file matches " + pattern)
+			for _, e := range entries {
+				if match, _ := filepath.Match(pattern, e.Name); match {
+					removed = fsys.Remove(dir + "/t-0/" + e.Name)
+				}
+			}
+			err = errors.Join(err, removed)
+		}
+		return err
+	}))
+}
+
+func TestRefilledSegmentIsCopiedWhole(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTieredWith(t, rig.Options{Nodes: 3, Controllers: 1})
+		c.store.Set(objectstest.Fault{Op: objectstest.Put, Key: ".log", Hang: true})
+		c.create("t", []int32{1, 2})
+		c.produce("t", 3*segmentRecords+1)
+		c.Stop(2)
+		c.removeLocal(2, "*04.log")
+		c.Must(c.Cut(1, 2))
+		c.Restart(2)
+		time.Sleep(time.Second) // broker 2 looks at its segments while one is missing
+		c.Must(c.Heal())
+		c.awaitInSync("t", 1, 2)
+		c.Until("the segment is back", func() bool { return c.Logged("Missing records were copied") > 0 })
+		c.moveTo("t", 2, 1)
+		c.store.Set()
+		c.awaitOffset("t", localStart, 12)
+		c.expectRecords("t", 0)
+	})
+}
+
+func TestRemovedLocalSegmentIsReadFromItsCopy(t *testing.T) {
+	for file, next := range map[string]int64{"*00.log": 4, "*04.log": 8} {
+		t.Run(file, func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				c := startTiered(t, 1)
+				c.create("t", []int32{1}, "local.retention.bytes", "-2")
+				c.produce("t", 2*segmentRecords+1)
+				c.awaitStats(1, "t", "the copies", func(s tier.PartitionStats) bool { return s.CopiedEnd == 8 })
+				c.Stop(1)
+				c.removeLocal(1, file)
+				c.store.Set(objectstest.Fault{Op: objectstest.Any, Key: ".rsm-manifest", Hang: true, Times: 1}) // retention is faster than the look at the copy
+				c.Restart(1)
+				c.awaitOffset("t", localStart, next)
+				c.expectRecords("t", 0)
+			})
+		})
+	}
+}
+
+func TestAbortOfRemoteRecordsSurvivesTheRemovalOfSnapshotsAndIndexes(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTiered(t, 1)
+		c.create("t", []int32{1})
+		c.produce("t", 1)
+		w := c.transactor()
+		w.begin(2 * segmentRecords)
+		w.end(kgo.TryAbort)
+		c.produce("t", 1)
+		c.awaitOffset("t", localStart, 8)
+		c.Stop(1)
+		c.removeLocal(1, "*.snapshot", "*index")
+		c.Restart(1)
+		c.expectCommitted(0, 10)
+		c.produce("t", segmentRecords)
+		c.awaitOffset("t", localStart, 13)
+		c.expectCommitted(0, 10)
+	})
+}
