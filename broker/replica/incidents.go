@@ -159,10 +159,8 @@ func (p *Partition) noteTruncationLocked(to, end ids.Offset) {
 			to = before
 		}
 	}
-	acknowledged := p.maybeAcknowledged
-	p.maybeAcknowledged = min(acknowledged, to)
 	add(committedRemoved, max(p.core.highWatermark, p.core.checkpointed))
-	add(acknowledgedRemoved, acknowledged)
+	add(acknowledgedRemoved, p.maybeAcknowledged)
 	add(unacknowledgedRemoved, end)
 }
 
