@@ -72,12 +72,40 @@ func (r *run) closeStore() {
 // objectsPerSegment counts the records, the indexes and the manifest.
 const objectsPerSegment = 3
 
-// checkStore waits until the store has the objects of the finished segments and no others, and until every other segment,
-// and each one below its log start, is deleted.
+// remoteSegment is the first record of a segment, with its latest state.
+type remoteSegment struct {
+	catalog.Record
+	deletedBySuccessor bool // another broker began the deletion before the copy was finished
+}
+
+// remoteSegments has the segments by their ids.
+type remoteSegments map[string]remoteSegment
+
+func (all remoteSegments) apply(change catalog.Record) {
+	s, known := all[change.ID.String()]
+	if !known {
+		s.Record = change
+	}
+	if s.State == catalog.CopyStarted && change.State == catalog.DeleteStarted {
+		s.deletedBySuccessor = change.Broker != s.Broker
+	}
+	s.State = max(s.State, change.State) // a deposed leader may finish a copy whose deletion has begun
+	all[change.ID.String()] = s
+}
+
+// isLateUpload reports whether a replaced leader may have uploaded the whole segment after its deletion. The brokers cannot tell it
+// from a segment whose record was lost, so they keep it until the log start passes it.
+func (s remoteSegment) isLateUpload(objects int, starts kadm.ListedOffsets) bool {
+	start, listed := starts.Lookup(s.Partition.Topic, s.Partition.Partition)
+	return s.deletedBySuccessor && s.State == catalog.DeleteFinished && objects == objectsPerSegment && listed && int64(s.Last) >= start.Offset
+}
+
+// checkStore waits until the store has the objects of the finished segments, and no others except for late uploads. Every other segment,
+// and each one below its log start, must be deleted.
 func (r *run) checkStore(starts kadm.ListedOffsets) error {
 	cl := r.newClient(kgo.ConsumeTopics(ids.RemoteMetadataTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer cl.Close()
-	segments := map[string]catalog.Record{} // by id
+	segments := remoteSegments{}
 	return r.await("the store to match "+ids.RemoteMetadataTopic, func(ctx context.Context) (int, error) {
 		ctx, cancel := context.WithTimeout(ctx, r.timeout/5)
 		defer cancel()
@@ -86,12 +114,7 @@ func (r *run) checkStore(starts kadm.ListedOffsets) error {
 			if err != nil {
 				r.violate("bad-remote-metadata: partition %d, offset %d: %v", record.Partition, record.Offset, err)
 			}
-			s, known := segments[change.ID.String()]
-			if !known {
-				s = change
-			}
-			s.State = max(s.State, change.State) // a deposed leader may finish a copy whose deletion has begun
-			segments[change.ID.String()] = s
+			segments.apply(change)
 		})
 		wrong := compareStore(r.segmentKeys(), segments, starts)
 		if r.store != nil && r.store.Uploads() > 0 {
@@ -108,11 +131,17 @@ func (r *run) segmentKeys() []string {
 	return slices.DeleteFunc(r.objects.Keys(), func(key string) bool { return strings.Contains(key, marksFolder) })
 }
 
-func compareStore(keys []string, segments map[string]catalog.Record, starts kadm.ListedOffsets) (wrong []error) {
-	stored := map[string]int{}
+func compareStore(keys []string, segments remoteSegments, starts kadm.ListedOffsets) (wrong []error) {
+	stored := map[string][]string{}
 	for _, key := range keys {
 		_, id, _ := strings.Cut(strings.TrimSuffix(path.Base(key), path.Ext(key)), "-")
-		if stored[id]++; segments[id].State != catalog.CopyFinished {
+		stored[id] = append(stored[id], key)
+	}
+	for _, id := range slices.Sorted(maps.Keys(stored)) {
+		if s := segments[id]; s.State == catalog.CopyFinished || s.isLateUpload(len(stored[id]), starts) {
+			continue
+		}
+		for _, key := range stored[id] {
 			wrong = append(wrong, fmt.Errorf("orphan: %s belongs to no finished segment", key))
 		}
 	}
@@ -124,8 +153,8 @@ func compareStore(keys []string, segments map[string]catalog.Record, starts kadm
 			wrong = append(wrong, fmt.Errorf("unfinished-segment: %s stays in %v", name, s.State))
 		case int64(s.Last) < start.Offset:
 			wrong = append(wrong, fmt.Errorf("undeleted-segment: %s is below the log start %d", name, start.Offset))
-		case stored[id] != objectsPerSegment:
-			wrong = append(wrong, fmt.Errorf("lost-object: %s has %d objects", name, stored[id]))
+		case len(stored[id]) != objectsPerSegment:
+			wrong = append(wrong, fmt.Errorf("lost-object: %s has %d objects", name, len(stored[id])))
 		}
 	}
 	return wrong
