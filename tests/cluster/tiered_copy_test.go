@@ -20,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
+	"github.com/gregorbroker/gregor/storage/remote/catalog"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -339,5 +340,34 @@ func TestCopyThatHangsIsReported(t *testing.T) {
 			c.Must(c.AdvanceClock(time.Minute))
 			return strings.Contains(s.Error, "a copy has made no progress")
 		})
+	})
+}
+
+// Only a failure makes the next attempt wait. The test writes the records of a successor that this leader does not know of.
+func TestCopyThatAnotherBrokerDeletesIsAFailure(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTiered(t, 1)
+		c.store.Set(objectstest.Fault{Op: objectstest.Put, Key: ".log", Hang: true})
+		c.create("t", []int32{1})
+		c.produce("t", segmentRecords+1)
+		c.Until("the upload hangs", func() bool { return c.store.Hanging() == 1 })
+		fetches := c.NewClient(kgo.ConsumeTopics(ids.RemoteMetadataTopic)).PollRecords(c.Ctx, 1)
+		c.Must(fetches.Err())
+		started, err := catalog.Decode(fetches.Records()[0].Value)
+		c.Must(err)
+		for _, state := range []catalog.State{catalog.DeleteStarted, catalog.DeleteFinished} {
+			r := catalog.Updated(&started.Segment, state, 2, started.EventTime)
+			c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: ids.RemoteMetadataTopic, Value: r.AppendTo(nil)}).FirstErr())
+		}
+
+		c.store.Set()
+		c.awaitOffset("t", localStart, segmentRecords)
+		if !strings.Contains(c.LogText(), "another broker has deleted the copy") {
+			t.Error("the deleted copy was not reported as a failure")
+		}
+		if len(c.objects("t")) != 3 {
+			t.Error("the store must have only the second copy")
+		}
+		c.expectRecords("t", 0)
 	})
 }
