@@ -50,10 +50,12 @@ func (m *Manager) outdatedReplicas(d *image.Delta, followers []image.LocalPartit
 	}
 	for _, l := range followers {
 		key := stepKey{l.Topic.ID, l.Index}
-		returned := l.Old != nil && (d.IsSnapshot() || left[key] || m.outdatedLeaderless[key])
+		// The entry also remains if this broker was elected. Its log is then no longer outdated.
+		waited := m.outdatedLeaderless[key] && l.Old != nil && !l.Old.HasLeader()
+		returned := l.Old != nil && (d.IsSnapshot() || left[key] || waited)
 		delete(m.outdatedLeaderless, key)
 		switch {
-		case isElectable(l.New, m.opts.Node) || !left[key] && !isBeingAdded(l.New, m.opts.Node):
+		case isElectable(l.New, m.opts.Node) || !left[key] && !waited && !isBeingAdded(l.New, m.opts.Node):
 		case !l.New.HasLeader() && (returned || !m.hasCaughtUp()):
 			m.outdatedLeaderless[key] = true
 		case returned && !m.replays() && m.topicConfig(l.Topic.Name).Log.Compact:
