@@ -55,7 +55,7 @@ func (m *Manager) outdatedReplicas(d *image.Delta, followers []image.LocalPartit
 		returned := l.Old != nil && (d.IsSnapshot() || left[key] || waited)
 		delete(m.outdatedLeaderless, key)
 		switch {
-		case isElectable(l.New, m.opts.Node) || !left[key] && !waited && !isBeingAdded(l.New, m.opts.Node):
+		case l.New.IsElectable(m.opts.Node) || !left[key] && !waited && !isBeingAdded(l.New, m.opts.Node):
 		case !l.New.HasLeader() && (returned || !m.hasCaughtUp()):
 			m.outdatedLeaderless[key] = true
 		case returned && !m.replays() && m.topicConfig(l.Topic.Name).Log.Compact:
@@ -67,9 +67,5 @@ func (m *Manager) outdatedReplicas(d *image.Delta, followers []image.LocalPartit
 
 // isBeingAdded reports whether a reassignment adds a replica that no election relies on.
 func isBeingAdded(reg *image.Partition, id ids.NodeID) bool {
-	return reg != nil && slices.Contains(reg.Adding, id) && !isElectable(reg, id)
-}
-
-func isElectable(reg *image.Partition, id ids.NodeID) bool {
-	return slices.Contains(reg.ISR, id) || slices.Contains(reg.ELR, id) || slices.Contains(reg.LastKnownELR, id)
+	return reg != nil && slices.Contains(reg.Adding, id) && !reg.IsElectable(id)
 }

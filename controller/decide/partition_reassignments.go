@@ -112,8 +112,7 @@ func (e *Env) retarget(c *change, want []ids.NodeID, allowFactorChange bool) *Er
 	c.removing = removed
 	if len(added) > 0 {
 		// Kafka forgets all earlier ones here. But only this list tells a returning broker that its compacted log is outdated.
-		waiting := slices.DeleteFunc(difference(c.adding, slices.Concat(c.p.ISR, c.p.ELR, c.p.LastKnownELR)),
-			func(r ids.NodeID) bool { return e.active(r) && c.p.HasLeader() })
+		waiting := slices.DeleteFunc(slices.Clone(c.adding), func(r ids.NodeID) bool { return c.p.IsElectable(r) || e.active(r) && c.p.HasLeader() })
 		c.adding = slices.Sorted(slices.Values(append(added, waiting...)))
 	}
 	return nil

@@ -38,6 +38,12 @@ func (p *Partition) IsEligible(broker ids.NodeID) bool {
 	return slices.Contains(p.ELR, broker) || !p.HasLeader() && !p.Recovering && slices.Contains(p.ISR, broker)
 }
 
+// IsElectable reports whether an election may rely on a replica's log: it is in the ISR, the ELR or the last known ELR.
+// Unlike an eligible replica, it may have lost records in a crash.
+func (p *Partition) IsElectable(broker ids.NodeID) bool {
+	return slices.Contains(p.ISR, broker) || slices.Contains(p.ELR, broker) || slices.Contains(p.LastKnownELR, broker)
+}
+
 // partitionOf converts a record to a partition. To save memory, partitions share equal lists. The
 // parameter `previous` is the topic's previous partition, which usually has the same lists. It may be
 // nil. Lists that differ are stored by the allocator m. If m is nil, the partition uses the slices of
