@@ -175,7 +175,14 @@ func (l *Log) fits(s *segment.Segment, pos int64, base ids.Offset, copied *segme
 	if err != nil {
 		return err
 	}
+	otherCRC, otherSize, err := compareHeader(f, pos, v)
+	if err != nil {
+		return err
+	}
 	if e, ok := l.epochs.ForOffset(copied.Last); ok && copied.Contradicts(e) {
+		if copied.Epoch < e && otherCRC { // after an unclean election, the old leader has other records until it truncates its log
+			return wrong("has another leader epoch")
+		}
 		// The history may have been built from the damaged log. The copy is right if both logs are known to match up to it.
 		if copied.Next() > l.committed && !slices.ContainsFunc(l.epochs.Entries(), func(e epochs.Entry) bool { return e.Epoch == copied.Epoch && copied.Base < e.Start && e.Start < l.end }) {
 			return wrong("has another leader epoch")
@@ -187,7 +194,8 @@ func (l *Log) fits(s *segment.Segment, pos int64, base ids.Offset, copied *segme
 		defer sc.Close()
 		h, _, err := sc.Next()
 		next = h.Base
-		if (errors.Is(err, segment.ErrCorrupt) || err == nil && next != copied.Next()) && base == copied.Base && !l.Config().Compact {
+		cleaned := l.Config().Compact && s != l.active() || otherCRC && otherSize // a cleaner may have changed either batch
+		if (errors.Is(err, segment.ErrCorrupt) || err == nil && next != copied.Next()) && base == copied.Base && !cleaned {
 			// A bad sector damages the next batch too. Then only the batches before it confirm the position.
 			x, err := s.Index(l.config.Load().IndexIntervalBytes)
 			if e, _ := x.ByPosition(s.Base, pos-1); err == nil {
@@ -196,7 +204,7 @@ func (l *Log) fits(s *segment.Segment, pos int64, base ids.Offset, copied *segme
 			if err != nil {
 				return l.reportDamageLocked(err)
 			}
-			if whole, err := wholeBatchBetween(f, pos, end, size, copied.Next()); err != nil || !whole {
+			if whole, err := wholeBatchBetween(f, pos, end, size, copied.Base); err != nil || !whole {
 				return err
 			}
 		}
@@ -219,6 +227,17 @@ func (l *Log) fits(s *segment.Segment, pos int64, base ids.Offset, copied *segme
 		return wrong("has other offsets")
 	}
 	return nil
+}
+
+// compareHeader compares the header at pos with that of the batch v. An unreadable header has no size, so otherSize is false.
+func compareHeader(f *segment.File, pos int64, v []byte) (otherCRC, otherSize bool, err error) {
+	const crcStart, crcEnd = 17, 21
+	b := make([]byte, batch.HeaderSize)
+	if _, err := f.ReadAt(b, pos); err != nil && err != io.EOF {
+		return false, false, err
+	}
+	h, reason := segment.ParseHeader(b)
+	return !bytes.Equal(b[crcStart:crcEnd], v[crcStart:crcEnd]), reason == "" && !h.Legacy && h.Size != len(v) && bytes.HasPrefix(v, b[:8]), nil
 }
 
 // wholeBatchBetween reports whether an undamaged batch from the offset `first` on begins in (from, to) of a file.

@@ -198,11 +198,14 @@ func (r *recovery) checkGap(rd *Reader, h *Header, pos int64) error {
 			next = after.Base
 		}
 	}
+	adjacent := pos == r.pos // otherwise the offsets of the gap belong to damaged batches that were skipped
 	switch {
-	case next == 0 && r.o.Gapless && h.Next() > max(r.o.FlushedEnd, r.o.DurableEnd):
+	case next == 0 && adjacent && r.o.Gapless && h.Next() > max(r.o.FlushedEnd, r.o.DurableEnd):
 		return &CorruptError{r.f.Name(), pos, "its offset does not follow the previous batch"}
 	case next > 0 && next >= r.out.Next && next < h.Next():
 		return &CorruptError{r.f.Name(), pos, "its offset is after that of the next batch"}
+	case adjacent && r.out.Next > r.s.Base:
+		r.o.Gapless = false // the log was compacted in the past
 	}
 	return nil
 }
