@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
@@ -165,7 +166,9 @@ func repairBatch(ctx context.Context, p *Partition, log *partlog.Log, reg *image
 		err = nil
 	}
 	if err != nil && (!unreached || base < log.LocalStartOffset()) && !p.m.workers.stopping() {
-		log.GiveUpRepair(base)
+		if log.GiveUpRepair(base); len(reg.Replicas) < 2 && replaceDeletedAlone(log, base) {
+			err = nil
+		}
 	}
 	if err == nil {
 		p.unrepaired.Store(false)
@@ -173,6 +176,19 @@ func repairBatch(ctx context.Context, p *Partition, log *partlog.Log, reg *image
 		p.m.log.Error("A damaged batch cannot be replaced", zap.Stringer("partition", p.TP()), zap.Int64("offset", int64(base)), zap.Error(err))
 	}
 	return err == nil
+}
+
+// replaceDeletedAlone overwrites a deleted batch of the only replica if its damage hides the producer state. It reports whether it did.
+func replaceDeletedAlone(log *partlog.Log, base ids.Offset) bool {
+	start := log.LocalStartOffset()
+	if base >= start {
+		return false
+	}
+	if _, err := log.ActiveProducers(); err == nil {
+		return false
+	}
+	// No replica supplies the first batch after the log start. Its offset is enough if an index entry lies between it and the damage.
+	return log.ReplaceDeleted(base, batch.Empty(start, start+1, ids.NoEpoch, batch.HeaderSize)) == nil
 }
 
 // replaceSegment copies the first damaged segment as a whole, if it is sealed. It is for damage that hides where a batch belongs.
