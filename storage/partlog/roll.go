@@ -65,7 +65,7 @@ func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment,
 		l.recovered = max(l.recovered, min(base, l.end))
 	} else if n > 1 && l.segs[n-2] == old {
 		if l.addToList(n-2, n-1); l.list != nil && l.recovered >= l.end {
-			l.list.version++ // no flush is due that would sync the entry, so Tick writes the list
+			l.list.awaitsTick = true
 		}
 	}
 	return s, nil

@@ -96,6 +96,8 @@ type segmentList struct {
 	last    listEntry // the latest entry of an active segment
 	missing []Missing
 	lostEnd [2]ids.Offset // see LostRecords
+	// awaitsTick: a segment was sealed after its flush, so no flush is due that would sync its entry.
+	awaitsTick bool
 
 	mu      bubble.Mutex // held while the file is written; no other lock is taken meanwhile
 	dir     segment.Dir
@@ -195,7 +197,14 @@ func (l *Log) updateList() error {
 	if l.list != nil && l.list.written.Load() != l.list.version && l.usable() == nil {
 		u = l.planList()
 	}
+	unsynced, dir := l.list != nil && l.list.awaitsTick && l.usable() == nil, l.dir
+	if unsynced {
+		l.list.awaitsTick = false
+	}
 	l.mu.Unlock()
+	if unsynced && vfs.SyncFile(dir.FS, dir.Path+"/"+SegmentListFile) == nil {
+		_ = dir.FS.SyncDir(dir.Path) // the next flush syncs both again, and reports a failure
+	}
 	return u.write()
 }
 
