@@ -97,11 +97,13 @@ func (p *Partition) ContinueRemote(epoch ids.LeaderEpoch, after partlog.RemotePa
 	defer p.Waiters.WakeAll()
 	var g progress
 	err = p.withLeaderLog(epoch, func(log *partlog.Log) (err error) {
+		// A transaction that began before the log start may go on: a leader that never had those records has copied without waiting for it.
+		from := log.StartOffset()
 		if replaced = p.waitsForRemote() && after.End > log.EndOffset(); replaced {
-			err = p.restartAfterLocked(log, after)
+			from, err = 0, p.restartAfterLocked(log, after)
 		}
 		if err == nil {
-			g, err = p.abortOpenLocked(log, after.End)
+			g, err = p.abortOpenLocked(log, from, after.End)
 		}
 		if err != nil {
 			return p.handleLogErrorLocked(err)
@@ -129,8 +131,8 @@ func (p *Partition) restartAfterLocked(log *partlog.Log, after partlog.RemotePar
 	return err
 }
 
-// abortOpenLocked aborts the open transactions that began before an offset.
-func (p *Partition) abortOpenLocked(log *partlog.Log, before ids.Offset) (g progress, _ error) {
+// abortOpenLocked aborts the open transactions that began in [from, before).
+func (p *Partition) abortOpenLocked(log *partlog.Log, from, before ids.Offset) (g progress, _ error) {
 	if first, open := log.FirstUnstableOffset(); !open || first >= before {
 		return g, nil
 	}
@@ -143,7 +145,7 @@ func (p *Partition) abortOpenLocked(log *partlog.Log, before ids.Offset) (g prog
 	}
 	bytes := 0
 	for _, s := range all {
-		if s.CurrentTxnStartOffset == ids.NoOffset || s.CurrentTxnStartOffset >= before {
+		if s.CurrentTxnStartOffset < from || s.CurrentTxnStartOffset >= before {
 			continue
 		}
 		var n int

@@ -78,10 +78,7 @@ func (m *Manager) needsStore(doubt replica.Doubt, s *situation) bool {
 
 // keepLog lets a leader serve the log that it has. Remote storage has its records before `copied`.
 func (m *Manager) keepLog(t *task, state *replica.TierState, copied ids.Offset) error {
-	if copied = max(copied, state.LocalStart); copied == state.LogStart { // DeleteRecords may have passed a transaction that goes on
-		copied = 0
-	}
-	if _, err := t.replica.ContinueRemote(state.Epoch, partlog.RemotePart{End: copied}); err != nil {
+	if _, err := t.replica.ContinueRemote(state.Epoch, partlog.RemotePart{End: max(copied, state.LocalStart)}); err != nil {
 		return errLater
 	}
 	m.served(t)

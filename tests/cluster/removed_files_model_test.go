@@ -32,7 +32,7 @@ const flipSeeds = 1_000_000
 
 // Two transactional producers and a plain one write to a partition, while one broker loses files that have another copy.
 func TestCommittedRecordsSurviveRemovedFiles(t *testing.T) {
-	seeds := []int{334, 470, 998, 1693, 1825, 2042, 2351, 2734, 3635} // these reach rare cases
+	seeds := []int{276, 334, 470, 739, 998, 1693, 1825, 2042, 2351, 2734, 3635} // these reach rare cases
 	for seed := range *removalSeeds {
 		seeds = append(seeds, seed)
 	}
