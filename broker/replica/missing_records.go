@@ -129,14 +129,15 @@ func (p *Partition) repairLosses(ctx context.Context, reg *image.Partition) (don
 		return false
 	}
 	p.mu.Lock()
-	learned := source.leaderLacks && !lost.leaderLacks
+	learned := (source.leaderLacks || errors.Is(err, partlog.ErrDiverged)) && !lost.leaderLacks
 	lost.leaderLacks = lost.leaderLacks || learned
 	p.mu.Unlock()
 	if learned { // the next fetch names another log start
 		p.m.fetchers.restart(p)
 	}
 	// The start of a log waits for the followers' next fetches, see acceptLostStart.
-	waits := source.unreached || errors.Is(err, errNoCopy) && !log.Config().Tiered && log.FirstStoredOffset() > log.StartOffset()
+	waits := source.unreached || errors.Is(err, partlog.ErrDiverged) && reg.Leader != p.m.opts.Node ||
+		errors.Is(err, errNoCopy) && !log.Config().Tiered && log.FirstStoredOffset() > log.StartOffset()
 	if !waits && !p.noCopy.Swap(true) {
 		p.m.incidents.add(refillFailed, p.TP(), 0, zap.Error(err))
 	}
@@ -189,14 +190,17 @@ func (p *Partition) recordLoss(from, to ids.Offset) {
 	}
 }
 
-// missingByDir returns the records that open logs lack before their last segments.
+// missingByDir returns the records that open logs lack before their last segments, and their damaged batches without a copy.
 func (m *Manager) missingByDir() map[*disk][]logdir.Loss {
 	out := map[*disk][]logdir.Loss{}
 	for p := range m.Each {
+		if log, d := p.log.Load(), p.home.Load(); log != nil && p.unrepaired.Load() && d != nil && !d.hangs.Load() {
+			out[d] = append(out[d], unreadableBatches(log)...)
+		}
 		if log, d := p.log.Load(), p.home.Load(); log != nil && p.lacksSegments.Load() && d != nil && !d.hangs.Load() {
 			for _, r := range log.Missing() {
 				list := out[d]
-				if n := len(list) - 1; n >= 0 && list[n].Topic == p.topic.name && list[n].Partition == p.index && list[n].To == r.From {
+				if n := len(list) - 1; n >= 0 && list[n].Topic == p.topic.name && list[n].Partition == p.index && list[n].To == r.From && !list[n].Damaged {
 					list[n].To = r.To
 				} else {
 					out[d] = append(list, logdir.Loss{Topic: p.topic.name, Partition: p.index, From: r.From, To: r.To})

@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -151,7 +152,7 @@ func repairBatch(ctx context.Context, p *Partition, log *partlog.Log, reg *image
 		if id == p.m.opts.Node || p.m.workers.stopping() {
 			continue
 		}
-		if err = p.copyBatch(ctx, log, id, base); err == nil {
+		if err = p.copyBatch(ctx, log, id, slices.Contains(reg.ISR, id), base); err == nil {
 			p.m.log.Warn("A damaged batch was replaced by the copy of another replica",
 				zap.Stringer("partition", p.TP()), zap.Int64("offset", int64(base)), zap.Int32("broker", int32(id)))
 			break
@@ -171,11 +172,27 @@ func repairBatch(ctx context.Context, p *Partition, log *partlog.Log, reg *image
 		}
 	}
 	if err == nil {
-		p.unrepaired.Store(false)
+		p.unrepaired.CompareAndSwap(true, log.DamageCount() > 0)
 	} else if !p.unrepaired.Swap(true) { // log only the first failure, because every read begins another attempt
 		p.m.log.Error("A damaged batch cannot be replaced", zap.Stringer("partition", p.TP()), zap.Int64("offset", int64(base)), zap.Error(err))
 	}
 	return err == nil
+}
+
+// unreadableBatches returns the offsets at which damage stops readers. A deleted batch counts if it hides the log start.
+func unreadableBatches(log *partlog.Log) (out []logdir.Loss) {
+	start := log.LocalStartOffset()
+	for _, base := range log.DamagedBatches() {
+		if base < start {
+			first, err := log.Read(start, 1, log.EndOffset(), true)
+			if first.Release(); err == nil {
+				continue
+			}
+			base = start
+		}
+		out = append(out, logdir.Loss{Topic: log.TP().Topic, Partition: log.TP().Partition, From: base, To: base + 1, Damaged: true})
+	}
+	return out
 }
 
 // replaceDeletedAlone overwrites a deleted batch of the only replica if its damage hides the producer state. It reports whether it did.
@@ -197,7 +214,9 @@ func replaceSegment(ctx context.Context, p *Partition, log *partlog.Log, reg *im
 	if base == next || next > p.HighWatermark() || log.Config().Compact { // see refillCompacted
 		return false
 	}
-	source := refillSource{p: p, ctx: ctx, reg: reg, peers: map[ids.NodeID]Peer{}}
+	inSync := *reg
+	inSync.Replicas = reg.ISR // others may have diverged
+	source := refillSource{p: p, ctx: ctx, reg: &inSync, peers: map[ids.NodeID]Peer{}}
 	defer source.close()
 	if log.Refill(base, source.fetch) != nil {
 		return false
@@ -211,7 +230,7 @@ func replaceSegment(ctx context.Context, p *Partition, log *partlog.Log, reg *im
 
 // copyBatch fetches a batch from another replica and overwrites the damaged batch with it. If the other
 // replica has deleted this batch, copyBatch overwrites it with a batch without records.
-func (p *Partition) copyBatch(ctx context.Context, log *partlog.Log, from ids.NodeID, base ids.Offset) error {
+func (p *Partition) copyBatch(ctx context.Context, log *partlog.Log, from ids.NodeID, inSync bool, base ids.Offset) error {
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	peer, err := p.m.opts.DialBroker(ctx, from)
@@ -227,6 +246,9 @@ func (p *Partition) copyBatch(ctx context.Context, log *partlog.Log, from ids.No
 	h, _, err := new(segment.Decoder).Next(b)
 	if err != nil {
 		return fmt.Errorf("broker %d: %w", from, err)
+	}
+	if e, ok := log.EpochForOffset(h.Last); ok && h.Contradicts(e) && !inSync {
+		return fmt.Errorf("broker %d is not in sync, and has a batch of another leader epoch", from)
 	}
 	v := b[:h.Size]
 	if base < start && h.Base > base {

@@ -23,6 +23,8 @@ type Loss struct {
 	To        ids.Offset `json:"to"`
 	// Final is set for a line of LossFile. Otherwise readers stop at From, and the broker still looks for a copy.
 	Final bool `json:"final"`
+	// Damaged means that a damaged batch begins at From. Its end is unknown.
+	Damaged bool `json:"damaged,omitempty"`
 }
 
 func (l Loss) String() string {

@@ -379,7 +379,7 @@ func (l *Log) ActiveProducers() ([]ProducerState, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.loadProducers(); err != nil {
-		return nil, l.errf("producer state", err)
+		return nil, l.errf("producer state", l.reportDamageLocked(err))
 	}
 	all := l.producers.All()
 	out := make([]ProducerState, len(all))

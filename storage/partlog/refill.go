@@ -14,6 +14,10 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
+// ErrDiverged is returned by Refill if the copy is newer than the end of the log, as after an unclean election. With that epoch in its
+// history, the log would seem to match the leader's, and would not be truncated.
+var ErrDiverged = errors.New("another replica has these offsets from a later leader epoch")
+
 // Fetch returns committed batches of another replica, beginning with the one that has the offset or follows it.
 type Fetch func(from ids.Offset) ([]byte, error)
 
@@ -119,6 +123,9 @@ func (r *refill) add(f vfs.File, b []byte) error {
 			return fmt.Errorf("another replica has a batch from offset %d to %d, which does not fit into the segment", h.Base, h.Last)
 		}
 		if e, ok := r.l.EpochForOffset(h.Last); h.Epoch >= 0 && (!ok || e != h.Epoch) {
+			if last, known := r.l.LatestEpoch(); known && h.Epoch > last {
+				return ErrDiverged
+			}
 			r.otherEpochs = true
 		}
 		n, r.next = n+h.Size, h.Next()

@@ -180,7 +180,8 @@ func (l *Log) fits(s *segment.Segment, pos int64, base ids.Offset, copied *segme
 		return err
 	}
 	if e, ok := l.epochs.ForOffset(copied.Last); ok && copied.Contradicts(e) {
-		if copied.Epoch < e && otherCRC { // after an unclean election, the old leader has other records until it truncates its log
+		// After an unclean election either replica may have other records, until it truncates its log.
+		if last, _ := l.epochs.Latest(); otherCRC && (copied.Epoch < e || copied.Epoch > last.Epoch) {
 			return wrong("has another leader epoch")
 		}
 		// The history may have been built from the damaged log. The copy is right if both logs are known to match up to it.

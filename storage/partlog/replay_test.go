@@ -87,3 +87,20 @@ func TestRecoveryKeepsNoRaisedOffsetOrEpoch(t *testing.T) {
 		}
 	}
 }
+
+func TestRepairHidesNoUncleanElection(t *testing.T) {
+	leader := flushedTieredLog(t)
+	must(t, leader.TruncateTo(0))
+	_, err := leader.AppendAsLeader(makeBatch(10, testNow+1, 5, 1, batch.Options{}), 9, Client, testNow)
+	must(t, err)
+	other := readAll(t, leader, 0, 1000)
+	l := flushedTieredLog(t)
+	l = afterStop(t, l, func() { changeSegment(t, l, 0, func(b []byte) { b[70] ^= 1 }) })
+	l.SetHighWatermark(40)
+	if _, err := l.Read(0, 1000, 40, true); err == nil || l.ReplaceDamaged(other) == nil {
+		t.Errorf("the batch was read or replaced: %v", err)
+	}
+	if err := l.Refill(0, func(ids.Offset) ([]byte, error) { return other, nil }); !errors.Is(err, ErrDiverged) {
+		t.Errorf("the refill says %v", err)
+	}
+}

@@ -69,7 +69,12 @@ func (r *Report) missingRecords(where string, d *kmsg.DescribeLogDirsResponseDir
 		return
 	}
 	byFinal := map[bool][]string{}
+	var damaged []string
 	for _, l := range all {
+		if l.Damaged {
+			damaged = append(damaged, fmt.Sprintf("offset %d of %s-%d", l.From, l.Topic, l.Partition))
+			continue
+		}
 		byFinal[l.Final] = append(byFinal[l.Final], l.String())
 	}
 	name := func(list []string) string {
@@ -77,6 +82,10 @@ func (r *Report) missingRecords(where string, d *kmsg.DescribeLogDirsResponseDir
 			return fmt.Sprintf("%s and %d more ranges", strings.Join(list[:maxNamedLosses], ", "), len(list)-maxNamedLosses)
 		}
 		return strings.Join(list, ", ")
+	}
+	if damaged != nil {
+		r.add(RecordsDamaged, where, fmt.Sprintf("segment files in %s are damaged, so readers stop at %s", d.Dir, name(damaged)),
+			"No other replica has supplied a copy. Start those that are down, or see 'Damaged files' on the troubleshooting page")
 	}
 	if list := byFinal[false]; list != nil {
 		r.add(RecordsMissing, where, fmt.Sprintf("segment files in %s were removed or shortened, so it lacks %s", d.Dir, name(list)),

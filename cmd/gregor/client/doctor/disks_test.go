@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/gregorbroker/gregor"
 )
 
@@ -38,4 +40,21 @@ func filesRemoved(p *examined) {
 	p.must(p.c.Restart(1))
 	p.has("it lacks offsets 1 to 1 of t-0", RecordsMissing)
 	p.has("went on without offsets 0 to 0 of u-0", RecordsMissing)
+}
+
+func fileDamaged(p *examined) {
+	dir := p.TempDir()
+	p.start(gregor.ClusterOptions{Dir: dir, Topics: []gregor.Topic{{Name: "t", Configs: map[string]string{"internal.segment.bytes": "100"}}}})
+	for range 3 {
+		p.produce(p.cl, "t", 1)
+	}
+	p.must(p.c.Stop(1))
+	name := filepath.Join(dir, "node-1", "log-1", "t-0", "00000000000000000001.log")
+	b, err := os.ReadFile(name)
+	p.must(err)
+	b[len(b)-1] ^= 1
+	p.must(os.WriteFile(name, b, 0o600))
+	p.must(p.c.Restart(1))
+	p.cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(1)}})
+	p.has("readers stop at offset 1 of t-0", RecordsDamaged)
 }

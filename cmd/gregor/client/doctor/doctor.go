@@ -40,6 +40,7 @@ const (
 	DiskFailed         State = "disk-failed"
 	DataSetAside       State = "data-set-aside"
 	RecordsMissing     State = "records-missing"
+	RecordsDamaged     State = "records-damaged"
 	NoOffsetsTopic     State = "no-offsets-topic"
 	TransactionStuck   State = "transaction-stuck"
 	TransactionHanging State = "transaction-hanging"

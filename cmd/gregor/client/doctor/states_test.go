@@ -53,6 +53,7 @@ var scenarios = map[string]struct {
 	"markers":      {markersWait, []State{TransactionStuck}},
 	"links":        {linkFails, []State{BrokerImpaired}},
 	"strays":       {unknownFolder, []State{DataSetAside}},
+	"damaged":      {fileDamaged, []State{RecordsDamaged}},
 	"missing":      {filesRemoved, []State{RecordsMissing}},
 	"letters":      {lettersWait, []State{DeadLettersWait}},
 	"queue":        {queueStandsStill, []State{QueueStandsStill, JobsExpire}},
