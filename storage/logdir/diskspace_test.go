@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -112,17 +113,18 @@ func TestFileSystemWithoutASizeIsNotFull(t *testing.T) {
 	n.must(n.append(l))
 }
 
-// A full disk fails the periodic work of every log in every round. One line a minute is enough.
-func TestFullDiskIsReportedOnceAMinute(t *testing.T) {
+// Both fail the periodic work in every round. One line a minute for each is enough.
+func TestFullDiskAndDamageAreReportedOnceAMinute(t *testing.T) {
 	n, warnings := newNode(t, vfs.NewMem(), "/d"), 0
 	n.s.o.Env.Warn = func(ids.TopicPartition, string, error) { warnings++ }
 	for range 2 {
 		for range 100 {
 			n.s.report(tp0, n.s.dirs[0], partlog.ErrDiskFull)
+			n.s.report(tp0, n.s.dirs[0], segment.ErrCorrupt)
 		}
-		n.now += shortageReportMs
+		n.now += repeatReportMs
 	}
-	if warnings != 2 {
+	if warnings != 4 {
 		t.Errorf("%d warnings", warnings)
 	}
 }

@@ -51,6 +51,7 @@ type Set struct {
 	inUse            logsInUse
 	descriptors      *vfs.Descriptors
 	shortageReported atomic.Int64 // ms, when a lack of space or file descriptors was reported last
+	damageReported   atomic.Int64 // the same for damaged or missing records
 
 	ticking sync.Map // has each *partlog.Log whose Tick runs on another goroutine
 }

@@ -19,8 +19,8 @@ import (
 
 const (
 	tickMs = 1000
-	// shortageReportMs is the time between two warnings about a lack of space or file descriptors.
-	shortageReportMs = 60_000
+	// repeatReportMs is the time between two warnings about shortages, or about damage. Both recur in every round.
+	repeatReportMs = 60_000
 	// trashBudgetMs is the time that one Tick may spend on removing deleted directories.
 	trashBudgetMs = tickMs / 2
 	// Tick waits logBudgetMs for a log that has work for largeBacklog segments or more.
@@ -125,15 +125,16 @@ func (s *Set) report(tp ids.TopicPartition, d *Dir, err error) {
 	if err == nil || errors.Is(err, partlog.ErrClosed) {
 		return
 	}
-	if errors.Is(err, partlog.ErrTooManyFiles) || errors.Is(err, partlog.ErrDiskFull) { // they strike every log in every round
-		now, last := s.o.Env.Clock(), s.shortageReported.Load()
-		if max(now-last, last-now) < shortageReportMs || !s.shortageReported.CompareAndSwap(last, now) {
-			return
-		}
-	}
 	if ioFailure(err) {
 		s.FailDir(d, err)
-	} else if s.o.Env.Warn != nil {
+		return
+	}
+	reported := &s.shortageReported
+	if errors.Is(err, segment.ErrCorrupt) || errors.Is(err, partlog.ErrMissing) { // each log has reported its own when it found it
+		reported = &s.damageReported
+	}
+	now, last := s.o.Env.Clock(), reported.Load()
+	if max(now-last, last-now) >= repeatReportMs && reported.CompareAndSwap(last, now) && s.o.Env.Warn != nil {
 		s.o.Env.Warn(tp, "periodic work on the log failed", err)
 	}
 }
