@@ -24,14 +24,18 @@ func clearThirdSector(c *tieredCluster, topic string) {
 	}))
 }
 
+func commitForG(c *tieredCluster, offset int64) {
+	var o kadm.Offsets
+	o.AddOffset("t", 0, offset, -1)
+	c.Await(func() error { return c.Admin.CommitAllOffsets(c.Ctx, "g", o) })
+}
+
 func TestBadSectorAmongCommittedOffsetsIsRepaired(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startTiered(t, 3, "offsets.topic.num.partitions", "1", "offsets.topic.replication.factor", "3")
 		c.create("t", []int32{1}, "remote.storage.enable", "false")
 		for i := range int64(200) {
-			var o kadm.Offsets
-			o.AddOffset("t", 0, i, -1)
-			c.Await(func() error { return c.Admin.CommitAllOffsets(c.Ctx, "g", o) })
+			commitForG(c, i)
 		}
 		c.Stop(1)
 		clearThirdSector(c, "__consumer_offsets")
@@ -40,6 +44,32 @@ func TestBadSectorAmongCommittedOffsetsIsRepaired(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		got, err := c.Admin.FetchOffsets(c.Ctx, "g")
 		if c.Must(err); got["t"][0].At != 199 {
+			t.Fatalf("the offsets are %v", got)
+		}
+	})
+}
+
+// DeleteRecords is refused for internal topics, so the guide has another fix for them.
+func TestGroupsContinueWithoutTheirOnlyDamagedReplica(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startTiered(t, 1, "offsets.topic.num.partitions", "1")
+		c.create("t", []int32{1}, "remote.storage.enable", "false")
+		for i := range int64(200) {
+			commitForG(c, i)
+		}
+		c.Stop(1)
+		clearThirdSector(c, "__consumer_offsets")
+		c.Restart(1)
+		if got, err := c.Admin.FetchOffsets(c.Ctx, "g"); err == nil {
+			t.Fatalf("a part of the log gives the offsets %v", got)
+		}
+		c.Await(func() error { return matchOutput(&c.Rig, 1, "doctor", `of __consumer_offsets-0.*records-damaged`) })
+		c.Stop(1)
+		c.Must(c.WithFiles(cluster.Disk{Node: 1, LogDir: 1}, func(fsys vfs.FS, dir string) error { return fsys.RemoveAll(dir + "/__consumer_offsets-0") }))
+		c.Restart(1)
+		commitForG(c, 150)
+		got, err := c.Admin.FetchOffsets(c.Ctx, "g")
+		if c.Must(err); got["t"][0].At != 150 {
 			t.Fatalf("the offsets are %v", got)
 		}
 	})
