@@ -71,7 +71,10 @@ var mutants = []mutant.Mutant{
 	{Name: "read_committed ignores the last stable offset", Edits: []mutant.Edit{{
 		File: "broker/replica/read.go",
 		Old:  "	case Committed:\n",
-		New:  "	case Committed:\n		if MUTANT {\n			return highWatermark\n		}\n"}}},
+		New:  "	case Committed:\n		if MUTANT {\n			return highWatermark\n		}\n"}, {
+		File: "broker/replica/read.go",
+		Old:  "open && t.First < r.Slice.End {",
+		New:  "open && t.First < r.Slice.End && !(MUTANT) {"}}},
 }
 
 // byCase contains the mutants that random faults find late or never. It maps each mutant to the test
