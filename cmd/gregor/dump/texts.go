@@ -48,7 +48,8 @@ func (d *dumper) properties(f vfs.File, size int64) error {
 	for line := range strings.Lines(string(b)) {
 		key, value, ok := strings.Cut(strings.TrimSpace(line), "=")
 		if ok && key[:min(1, len(key))] != "#" {
-			fields = append(fields, text(key, value))
+			name := quote(key) // the printer does not escape names, and a damaged file may have any bytes
+			fields = append(fields, text(name[1:len(name)-1], value))
 		}
 	}
 	d.out.line("properties", fields...)
