@@ -27,6 +27,8 @@ type client struct {
 	addr string
 	kgo  *kgo.Client
 	adm  *kadm.Client
+	// registry is the address of the broker's schema registry, if it has one.
+	registry string
 }
 
 func connect(t *testing.T, addr string, more ...kgo.Opt) *client {
@@ -45,7 +47,7 @@ func connect(t *testing.T, addr string, more ...kgo.Opt) *client {
 	t.Cleanup(cl.Close)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
 	t.Cleanup(cancel)
-	return &client{t, ctx, addr, cl, kadm.NewClient(cl)}
+	return &client{t: t, ctx: ctx, addr: addr, kgo: cl, adm: kadm.NewClient(cl)}
 }
 
 func check(t *testing.T, errs ...error) {

@@ -39,6 +39,11 @@ func (c *client) describe(k contents, logins string) []string {
 	if k.Later != nil {
 		d.laterKinds(k.Later)
 	}
+	if k.Safeguards != nil {
+		d.schemas()
+		d.deletedTopics()
+		d.configs(kmsg.ConfigResourceTypeGroupConfig, "reminders", kmsg.ConfigSourceGroupConfig)
+	}
 	slices.Sort(d.lines)
 	return d.lines
 }
@@ -50,7 +55,8 @@ func (d *description) topics() {
 	for _, t := range m.Topics {
 		d.add("topic %s id=%s partitions=%d", t.Topic, t.ID, len(t.Partitions))
 		d.configs(kmsg.ConfigResourceTypeTopic, t.Topic, kmsg.ConfigSourceDynamicTopicConfig)
-		if !strings.HasPrefix(t.Topic, "__") { // __remote_log_metadata is not marked as internal
+		// __remote_log_metadata is not marked as internal, and crowd has too many records.
+		if !strings.HasPrefix(t.Topic, "__") && t.Topic != "crowd" {
 			for _, p := range t.Partitions {
 				d.partition(t.Topic, p.Partition)
 			}
@@ -115,7 +121,8 @@ func (d *description) configs(kind kmsg.ConfigResourceType, name string, source 
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}
 	for _, c := range ask(d.client, req, func(r *kmsg.DescribeConfigsResponse) int16 { return r.Resources[0].ErrorCode }).Resources[0].Configs {
-		if c.Source == source && c.Name != "gregor.remote.storage.owner" { // the node sets it, at any time
+		setByNode := c.Name == "gregor.remote.storage.owner" || c.Name == "gregor.registry.highest.id" // at any time
+		if c.Source == source && !setByNode {
 			d.add("config %d %q %s=%s", kind, name, c.Name, text(c.Value))
 		}
 	}

@@ -24,6 +24,14 @@ type contents struct {
 	// Token is a delegation token of alice. A release with tokens also has ACLs and the audit log.
 	Token *token      `json:",omitempty"`
 	Later *laterKinds `json:",omitempty"`
+	// A release with Safeguards also has schemas and scheduled jobs.
+	Safeguards *safeguards `json:",omitempty"`
+}
+
+// safeguards describes the data that can be brought back.
+type safeguards struct {
+	Saved   []string // the cluster at the last run in the folder "backup"
+	Deleted []string // the topic that waits for its undeletion
 }
 
 type token struct {
@@ -174,6 +182,10 @@ func (c *client) fillTransactions(k *contents) {
 	c.send(aborted, "transactions", 0, k.Written, "aborted")
 	c.commitInTransaction(aborted, "transactional", "segments", 7)
 	c.endTransaction(&aborted, false)
+}
+
+// openTransaction is separate from fill, because a backup waits for open transactions.
+func (c *client) openTransaction(k *contents) {
 	k.Open = new(c.newProducer(new("open")))
 	c.send(*k.Open, "transactions", 0, k.Written, "open")
 	c.commitInTransaction(*k.Open, "transactional", "segments", 8)

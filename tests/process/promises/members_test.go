@@ -110,10 +110,16 @@ const accept, release, reject = 1, 2, 3
 
 // acknowledge must be the first request after acquire. The first kind belongs to the offset `first`.
 func (c *client) acknowledge(m member, topic string, first int64, kinds ...int8) {
+	c.acknowledgeBatches(m, topic, []acknowledgement{{FirstOffset: first, LastOffset: first + int64(len(kinds)) - 1, AcknowledgeTypes: kinds}})
+}
+
+type acknowledgement = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
+
+func (c *client) acknowledgeBatches(m member, topic string, batches []acknowledgement) {
 	req := kmsg.NewPtrShareAcknowledgeRequest()
 	req.GroupID, req.MemberID, req.ShareSessionEpoch = &m.Group, &m.ID, 1
 	req.Topics = []kmsg.ShareAcknowledgeRequestTopic{{TopicID: c.topicID(topic), Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
-		AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{FirstOffset: first, LastOffset: first + int64(len(kinds)) - 1, AcknowledgeTypes: kinds}}}}}}
+		AcknowledgementBatches: batches}}}}
 	ask(c, req, func(r *kmsg.ShareAcknowledgeResponse) int16 {
 		if r.ErrorCode != 0 {
 			return r.ErrorCode

@@ -45,7 +45,7 @@ func TestPromisedByARunningCluster(t *testing.T) {
 	c := startCluster(t)
 	client := connect(t, c.broker.Addr())
 	client.fillLogs()
-	client.fill(c.logins)
+	client.openTransaction(new(client.fill(c.logins)))
 	t.Run("requests", c.testRequests)
 	t.Run("routes", c.testRoutes)
 	t.Run("metrics", c.testMetrics)

@@ -99,6 +99,17 @@ func run(t *testing.T, args ...string) string {
 	return string(out)
 }
 
+// runJSON runs a command that must succeed, and returns the objects that it prints.
+func runJSON[T any](t *testing.T, args ...string) (objects []T) {
+	t.Helper()
+	for line := range strings.Lines(run(t, append(args, "-o", "json")...)) {
+		var one T
+		check(t, json.Unmarshal([]byte(line), &one))
+		objects = append(objects, one)
+	}
+	return objects
+}
+
 // TestRecord is the recorder: make record-data NAME=v1.2. GREGOR_TEST_BINARY names another program than
 // that of this source tree.
 func TestRecord(t *testing.T) {
@@ -131,6 +142,10 @@ func record(t *testing.T, name string, kill bool) {
 	for key, value := range laterProperties(s.Dir()) {
 		overrides = append(overrides, key+"="+value)
 	}
+	registry := freeAddresses(t, 1)[0]
+	for key, value := range registryProperties(registry) {
+		overrides = append(overrides, key+"="+value)
+	}
 	stop := func() {
 		if code, err := s.Term(time.Minute); code != 0 || err != nil {
 			t.Fatalf("exit code %d, %v\n%s", code, err, s.Output())
@@ -139,7 +154,13 @@ func record(t *testing.T, name string, kill bool) {
 	stop()
 	check(t, s.Start(overrides...))
 	c = connect(t, s.Addr())
+	c.registry = registry
 	r := recording{Clients: c.fill(logins)}
+	c.fillSchemas()
+	c.fillReminders(r.Clients.Written)
+	r.Clients.Safeguards = &safeguards{Deleted: c.fillDeleted(r.Clients.Written), Saved: c.fillBackup(s.Dir(), logins)}
+	c.fillCrowd(r.Clients.Written)
+	c.openTransaction(&r.Clients)
 	r.Clients.Later = c.fillLaterKinds()
 	r.Answers = c.describe(r.Clients, logins)
 	if kill {
@@ -194,7 +215,7 @@ func recordings(t *testing.T) []string {
 	return names
 }
 
-// unpack returns a temporary folder with the folders of a recording: data, and perhaps audit and store.
+// unpack returns a temporary folder with the folders of a recording: data, and perhaps audit, store and backup.
 func unpack(t *testing.T, name string) string {
 	archive, err := zip.OpenReader(name + ".zip")
 	check(t, err)

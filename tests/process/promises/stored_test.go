@@ -30,9 +30,9 @@ import (
 // copied is today's node on a copy of recorded folders.
 type copied struct {
 	recording
-	t                         *testing.T
-	dir                       string
-	plain, logins, controller string // addresses; they differ from those in the metadata log
+	t                                   *testing.T
+	dir                                 string
+	plain, logins, controller, registry string // addresses; they differ from those in the metadata log
 	// now begins shortly after the recording, so that no record, producer, offset or transaction has
 	// expired, whatever the calendar says.
 	now func() time.Time
@@ -63,6 +63,28 @@ func TestStoredDataOpensWhole(t *testing.T) {
 	}
 }
 
+// Each of these changes the data in its own way, and so gets its own copy.
+func TestStoredDataIsUsable(t *testing.T) {
+	t.Parallel()
+	for _, name := range recordings(t) {
+		if readRecording(t, name).Clients.Safeguards == nil {
+			continue
+		}
+		for part, test := range map[string]func(*copied){
+			"restore":          (*copied).testRestore,
+			"backup continues": (*copied).testBackupContinues,
+			"schemas":          (*copied).testSchemas,
+			"scheduled jobs":   (*copied).testScheduledJobs,
+			"undelete":         (*copied).testUndelete,
+		} {
+			t.Run(filepath.Base(name)+"/"+part, func(t *testing.T) {
+				t.Parallel()
+				test(newCopy(t, name))
+			})
+		}
+	}
+}
+
 func same(t *testing.T, with string, want, got []string) {
 	t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -70,26 +92,47 @@ func same(t *testing.T, with string, want, got []string) {
 	}
 }
 
-func newCopy(t *testing.T, name string) *copied {
-	free := freeAddresses(t, 3)
-	n := &copied{t: t, dir: unpack(t, name), plain: free[0], logins: free[1], controller: free[2]}
+func readRecording(t *testing.T, name string) (r recording) {
 	text, err := os.ReadFile(name + ".json")
-	check(t, err, json.Unmarshal(text, &n.recording), os.MkdirAll(filepath.Join(n.dir, "audit"), 0o700))
+	check(t, err, json.Unmarshal(text, &r))
+	return r
+}
+
+func newCopy(t *testing.T, name string) *copied {
+	return newNode(t, readRecording(t, name), unpack(t, name))
+}
+
+func newNode(t *testing.T, r recording, dir string) *copied {
+	free := freeAddresses(t, 4)
+	n := &copied{recording: r, t: t, dir: dir, plain: free[0], logins: free[1], controller: free[2], registry: free[3]}
+	check(t, os.MkdirAll(filepath.Join(dir, "audit"), 0o700))
 	program(t) // the clock must not run during the build
-	began := time.Now()
-	n.now = func() time.Time { return n.Clients.Written.Add(time.Minute + time.Since(began)) }
+	n.setClock(time.Minute)
 	return n
 }
 
-// start starts the node. It must log no error, and must stop cleanly.
-func (n *copied) start() (c *client, stop func()) {
+// setClock lets the clock of the next start run from a time after the recording.
+func (n *copied) setClock(after time.Duration) {
+	began := time.Now()
+	n.now = func() time.Time { return n.Clients.Written.Add(after + time.Since(began)) }
+}
+
+func (n *copied) properties() map[string]string {
 	p := singleNodeProperties(n.plain, n.logins, n.controller, filepath.Join(n.dir, "audit", "audit.log"))
 	maps.Copy(p, map[string]string{"process.roles": "broker,controller", "node.id": "1", "log.dirs": filepath.Join(n.dir, "data"),
 		"controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": n.controller})
 	if n.Clients.Later != nil {
 		maps.Copy(p, laterProperties(n.dir))
 	}
-	cfg, err := config.Load(p)
+	if n.Clients.Safeguards != nil {
+		maps.Copy(p, registryProperties(n.registry))
+	}
+	return p
+}
+
+// start starts the node. It must log no error, and must stop cleanly.
+func (n *copied) start() (c *client, stop func()) {
+	cfg, err := config.Load(n.properties())
 	check(n.t, err)
 	core, logged := observer.New(zapcore.ErrorLevel)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -103,7 +146,9 @@ func (n *copied) start() (c *client, stop func()) {
 		}
 	}
 	n.t.Cleanup(stop)
-	return connect(n.t, n.plain), stop
+	c = connect(n.t, n.plain)
+	c.registry = n.registry
+	return c, stop
 }
 
 // dial refuses the recorded addresses, because another program may have their ports now.
