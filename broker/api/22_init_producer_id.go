@@ -79,7 +79,7 @@ func (h initProducerID) handle(c *conn.Call, req *kmsg.InitProducerIDRequest, tw
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 	case !twoPhase && (req.TransactionTimeoutMillis <= 0 || req.TransactionTimeoutMillis > h.maxTxnTimeout()):
 		resp.ErrorCode = kerr.InvalidTransactionTimeout.Code
-	case h.transactions.MayBeLate(c.Conn.NoteArrival(), *req.TransactionalID, txnstate.Producer{ID: -1}): // it would fence any producer
+	case h.transactions.MayBeLate(c.Arrival(), *req.TransactionalID, txnstate.Producer{ID: -1}): // it would fence any producer
 		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 	default:
 		if twoPhase {

@@ -20,7 +20,7 @@ import (
 func newWriteTxnMarkers(t Transactions) Handle {
 	return Typed(func(c *conn.Call, req *kmsg.WriteTxnMarkersRequest) {
 		c.Exempt = true
-		arrival := c.Conn.NoteArrival()
+		arrival := c.Arrival()
 		w := &writingMarkers{c: c, resp: req.ResponseKind().(*kmsg.WriteTxnMarkersResponse), writes: map[ids.TopicPartition][]markerWrite{}, unfinished: 1}
 		for i := range req.Markers {
 			w.addToResponse(&req.Markers[i])

@@ -13,7 +13,7 @@ import (
 // GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH (KIP-1319).
 func newTxnOffsetCommit(t Transactions) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.TxnOffsetCommitRequest) {
-		arrival := c.Conn.NoteArrival()
+		arrival := c.Arrival()
 		c.Conn.Yield() // CommitOffsets may wait for the transaction coordinator
 		t.CommitOffsets(arrival, r, func(resp *kmsg.TxnOffsetCommitResponse) { c.Reply(resp) })
 	})

@@ -54,9 +54,6 @@ func memberCaller(c *conn.Call) groupcoord.Caller {
 	return who
 }
 
-// javaClient is the software name of Apache Kafka's own clients.
-const javaClient = "apache-kafka-java"
-
 // sendsPastHeartbeat reports whether a client can send other requests while the
 // response to a heartbeat is pending.
 func sendsPastHeartbeat(name, version, clientID string, p protocol) bool {
@@ -66,6 +63,6 @@ func sendsPastHeartbeat(name, version, clientID string, p protocol) bool {
 	case strings.Contains(name, "rdkafka") || strings.Contains(version, "rdkafka"):
 		return p == classicProtocol
 	default:
-		return p == consumerProtocol && name == "" && clientID != "kgo"
+		return p == consumerProtocol && name == "" && clientID != franzClient
 	}
 }

@@ -50,7 +50,7 @@ type ShareStates interface {
 func shareStatesFor(c *conn.Call, all ShareStates, access *Authorizer) sharestate.Persister {
 	if a := access.of(c); a.cluster(opClusterAction) {
 		c.Exempt = true
-		return all.For(c.Conn.NoteArrival())
+		return all.For(c.Arrival())
 	}
 	return refusedShareStates{}
 }

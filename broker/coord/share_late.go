@@ -23,7 +23,7 @@ type guardedStates struct {
 
 func (g guardedStates) admit(l *lateRequests[sharestate.Key], k sharestate.Key) bool {
 	if g.arrival.At.IsZero() {
-		l.note(k, time.Now())
+		l.note(k, admitted{time.Now(), noConnection})
 		return true
 	}
 	return l.admit(g.arrival, k, g.s.Persister.statePartition(k))
@@ -50,7 +50,7 @@ func (g guardedStates) Write(k sharestate.Key, u sharestate.State, done func(*ke
 	if g.admit(g.s.lateWrites, k) {
 		g.s.Write(k, u, done)
 	} else {
-		g.s.lateWrites.note(k, g.arrival.At)
+		g.s.lateWrites.note(k, admitted{g.arrival.At, noConnection})
 		g.s.WriteLate(k, u, done)
 	}
 }

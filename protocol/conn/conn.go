@@ -39,9 +39,10 @@ type Conn struct {
 	header    frame.Header // header of the last request; only the reader uses it
 	// software is the name and version that the client has sent (KIP-511); only the
 	// reader uses it.
-	software    [2]string
-	lastArrival time.Time // see NoteArrival; only the reader uses it
-	login       *login    // nil on listeners without SASL
+	software [2]string
+	// sentAfter is the earliest time at which the next request can have been sent, in ns since epoch; see Arrival.
+	sentAfter atomic.Int64
+	login     *login // nil on listeners without SASL
 	// authenticated is always true on listeners without authentication.
 	authenticated atomic.Bool
 	loginDue      int64                               // when the connection becomes slow if it is not authenticated, in ns since epoch

@@ -4,19 +4,38 @@ import (
 	"crypto/tls"
 	"net"
 	"time"
+
+	"github.com/gregorbroker/gregor/protocol/apikey"
 )
 
 // Arrival bounds the time at which a request was sent, however long the network has delayed it.
+//
+// A request was sent after its connection was accepted. An earlier request is no such bound, because clients send several
+// without waiting, and all of them can be late. Only a reaction to an answer is: see Confirm.
 type Arrival struct {
 	SentAfter, At time.Time
+	Key           apikey.Key
+	Connection    uint32 // see Conn.Number
+	// Read is equal for requests that the connection has received together. None of them reacts to the answer to another.
+	Read uint32
+
+	conn *Conn
 }
 
-// NoteArrival returns the Arrival of the current request. Handlers call it, before Yield, for the kinds of requests that clients
-// send one at a time. Such a request was sent after the previous one had arrived, or after the connection was accepted.
-func (c *Conn) NoteArrival() Arrival {
-	a := Arrival{SentAfter: c.lastArrival, At: time.Now()}
-	c.lastArrival = a.At
-	return a
+// Arrival returns the Arrival of the request. Only the goroutine of Handle may call it.
+func (c *Call) Arrival() Arrival {
+	now := time.Now()
+	age := time.Duration(sinceEpoch(now) - c.Conn.sentAfter.Load())
+	return Arrival{SentAfter: now.Add(-age), At: now, Key: c.Header.Key, Connection: c.Conn.number, Read: c.Conn.in.reads, conn: c.Conn}
+}
+
+// Confirm records that the request reacts to an answer that was given at the time t. So this request and all later ones
+// of its connection were sent after t.
+func (a *Arrival) Confirm(t time.Time) {
+	if a.conn != nil && t.After(a.SentAfter) {
+		a.SentAfter = t
+		a.conn.sentAfter.Store(sinceEpoch(t))
+	}
 }
 
 // Number is higher for a connection that was accepted later. It wraps.

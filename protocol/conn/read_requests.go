@@ -46,6 +46,8 @@ type input struct {
 	buf  []byte // allocated by the first read
 	r, w int    // buf[r:w] was received and not used yet
 	raw  rawReader
+	// reads counts the reads from the connection. It wraps.
+	reads uint32
 	// largest is the size of the largest frame received, rounded up. Frames that are too
 	// large for the buffer pool (maxClass) do not count.
 	largest int
@@ -286,6 +288,7 @@ func (c *Conn) readFull(p []byte) error {
 // read reads data from the connection into p. Before it waits for data, it sends the pending replies.
 func (c *Conn) read(p []byte) (int, error) {
 	c.Yield()
+	c.in.reads++
 	if c.raw != nil && c.tls == nil && len(p) <= peekLarge {
 		return c.in.raw.read(c.raw, p)
 	}

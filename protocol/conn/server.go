@@ -246,7 +246,8 @@ func (s *Server) startConn(ln *listener, nc net.Conn) {
 			tcp.SetReadBuffer(n)
 		}
 	}
-	c := &Conn{srv: s, number: uint32(s.counters.Accepted.Load()), ln: ln, nc: nc, raw: rawOf(nc), act: activity{slowAfter: s.slowAfter}, lastArrival: time.Now()}
+	c := &Conn{srv: s, number: uint32(s.counters.Accepted.Load()), ln: ln, nc: nc, raw: rawOf(nc), act: activity{slowAfter: s.slowAfter}}
+	c.sentAfter.Store(sinceEpoch(time.Now()))
 	if cfg := ln.options.Security.ServerTLS; cfg != nil {
 		c.transport = &tlsTransport{Conn: nc, act: &c.act}
 		config := cfg()
