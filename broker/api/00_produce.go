@@ -30,6 +30,7 @@ import (
 //     that waits for its transaction coordinator delays no other partition (deferred_appends.go).
 //   - A repeated batch of an idempotent producer succeeds with the offset of the first append. If that offset is
 //     no longer known, the answer is DUPLICATE_SEQUENCE_NUMBER, which clients report as a success.
+//   - The error code of a failed batch depends on what the client concludes from it (produce_errors.go).
 //
 // Versions: 3 record batches, 5 log start offset, 7 zstd allowed, 8 record errors (KIP-467), 9
 // flexible, 10 current leader (KIP-951), 12 implicit AddPartitionsToTxn (KIP-890), 13 topic ids
@@ -63,6 +64,8 @@ type produceCall struct {
 	req    *kmsg.ProduceRequest
 	resp   *kmsg.ProduceResponse
 	access access
+	// software is the name that the client has given itself, or empty.
+	software string
 	// unfinished is the number of partitions without a result. The number is one higher until all appends
 	// have been started, so that the reply is not sent too early. The goroutine that decrements unfinished
 	// to 0 sends the reply.
@@ -86,6 +89,7 @@ type produceCall struct {
 func (h *produce) handle(c *conn.Call, req *kmsg.ProduceRequest) {
 	mergeTopics(req)
 	p := &produceCall{h: h, c: c, req: req, resp: req.ResponseKind().(*kmsg.ProduceResponse), access: h.access.of(c)}
+	p.software, _ = c.Conn.Software()
 	n := p.prepare()
 	if err := p.validate(); err != nil {
 		p.failAll(err)
@@ -205,7 +209,9 @@ func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.Produc
 		seen, err = p.validateSchemas(part, v)
 	}
 	if err != nil {
-		p.recordRefusal(ids.TopicPartition{Topic: t.Topic, Partition: in.Partition}, t.TopicID, in.Records, err)
+		if refused, _, invalid := batch.Next(in.Records); invalid == nil {
+			p.recordFailure(ids.TopicPartition{Topic: t.Topic, Partition: in.Partition}, t.TopicID, replica.SequencesOf(refused), err)
+		}
 		p.finishPartition(n, out, replica.AppendResult{Err: err, AppendInfo: partlog.AppendInfo{LogStartOffset: p.logStart(part, err)}})
 		return
 	}
@@ -218,15 +224,18 @@ func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.Produc
 
 func (p *produceCall) appendBatch(b unconfirmed) {
 	n, part, out := b.n, b.part, b.out
-	o := replica.AppendOptions{Acks: p.req.Acks, Origin: partlog.Client, Epoch: ids.NoEpoch, Wakes: &p.wakes, Transaction: b.check, Inspection: b.seen}
-	stamp := b.batch.MaxTimestamp()
+	o := replica.AppendOptions{Acks: p.req.Acks, Origin: partlog.Client, Epoch: ids.NoEpoch, Wakes: &p.wakes, Transaction: b.check, Inspection: b.seen,
+		Connection: p.c.Conn.Number()}
+	// After an append, the request's memory may have been released.
+	stamp, sequences := b.batch.MaxTimestamp(), replica.SequencesOf(b.batch)
 	part.Append(b.batch, o, func(r replica.AppendResult) {
 		if errors.Is(r.Err, replica.ErrUnconfirmed) && b.asked < maxConfirmations {
 			p.unconfirmed = append(p.unconfirmed, b)
 			return
 		}
-		if r.Err != nil && r.Bytes == 0 && !r.Duplicate { // after an append, the request's memory may have been released
-			p.recordRefusal(part.TP(), part.TopicID(), b.batch, r.Err)
+		if r.Err != nil {
+			p.recordFailure(part.TP(), part.TopicID(), sequences, r.Err)
+			r.Err = p.errorForClient(&r)
 		}
 		if r.Duplicate && r.Err == nil && r.FirstOffset == ids.NoOffset {
 			r.Err = kerr.DuplicateSequenceNumber
@@ -238,13 +247,6 @@ func (p *produceCall) appendBatch(b unconfirmed) {
 		}
 		p.finishPartition(n, out, r)
 	})
-}
-
-// recordRefusal keeps later batches from overtaking one that the client will send again.
-func (p *produceCall) recordRefusal(tp ids.TopicPartition, topic ids.TopicID, records []byte, err error) {
-	if kerr.IsRetriable(kerr.ErrorForCode(Code(err))) && !errors.Is(err, replica.ErrMayOvertake) {
-		p.h.replicas.RecordRefusal(tp, topic, records)
-	}
 }
 
 // logStart returns the log start offset for an error response. It returns NoOffset for errors that
@@ -420,7 +422,7 @@ func (p *produceCall) reply() {
 				continue
 			}
 			failed = out.ErrorCode
-			if p.req.Version >= 10 && out.ErrorCode == kerr.NotLeaderForPartition.Code {
+			if p.req.Version >= leaderHintVersion && mayHaveNewLeader(out) {
 				l := p.h.leaders.of(t.Topic, ids.TopicID(t.TopicID), out.Partition)
 				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = int32(l.Leader), int32(l.Epoch)
 				p.addEndpoint(l.Leader)

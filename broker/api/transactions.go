@@ -81,6 +81,7 @@ func (p *produceCall) confirmProducer(list []unconfirmed) {
 	for i, code := range p.h.transactions.Admit(a) {
 		b := list[i]
 		if err := p.admission(code); err != nil {
+			p.recordFailure(b.part.TP(), b.part.TopicID(), replica.SequencesOf(b.batch), err)
 			p.finishPartition(b.n, b.out, replica.AppendResult{Err: err})
 			continue
 		}

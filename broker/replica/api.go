@@ -48,6 +48,8 @@ type AppendOptions struct {
 	Epoch ids.LeaderEpoch
 	// Transaction is set if a transactional producer appends, and nil otherwise.
 	Transaction *TransactionCheck
+	// Connection is the number of the client's connection.
+	Connection uint32
 	// Fence is set for the markers of gregor's coordinators.
 	Fence *MarkerFence
 	// At is the offset that the batch must get, or nil. If the log ends elsewhere, the error is partlog.ErrOffsetOutOfRange.

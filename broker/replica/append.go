@@ -82,7 +82,7 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 		}
 	}
 	if err == nil && o.Origin == partlog.Client {
-		err = p.checkFirstBatchLocked(log, batches)
+		err = p.checkOrderLocked(log, batches, o.Connection)
 	}
 	if err == nil && o.Fence != nil {
 		err = p.checkMarkerLocked(o.Fence)
@@ -92,11 +92,14 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 	}
 	if err == nil {
 		result.AppendInfo, err = log.AppendInspected(batches, p.core.role.epoch, o.Origin, p.m.opts.Clock(), o.Inspection) // not x.now, which ignores changes of the system time
-		if result.MayBeRetry {
+		if o.Origin == partlog.Client && (result.Duplicate || result.MayBeRetry) {
 			err = p.findRetriedLocked(log, batches, &result.AppendInfo, err)
 		}
 		p.noteFullDisk(err, o.Origin, len(batches))
 		result.LogStartOffset = log.StartOffset()
+	}
+	if isGap(err) && p.m.refused.explainsGap(p.TP(), p.TopicID(), batches) {
+		err = fmt.Errorf("%v: %w", err, ErrMayOvertake)
 	}
 	p.countAppend(len(batches), &result.AppendInfo, err)
 	if err != nil {
@@ -131,9 +134,11 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 	return result, g
 }
 
-// findRetriedLocked searches the log for a refused batch, and returns nil if it is stored. It releases p.mu meanwhile.
+// findRetriedLocked searches the log for a batch whose sequence numbers were used, and returns nil if it is stored.
+// It releases p.mu meanwhile.
 func (p *Partition) findRetriedLocked(log *partlog.Log, batch []byte, info *partlog.AppendInfo, refusal error) error {
 	epoch := p.core.role.epoch
+	*info = nothingAppended
 	p.mu.Unlock()
 	found, err := log.FindRetried(batch)
 	p.mu.Lock()
@@ -141,7 +146,7 @@ func (p *Partition) findRetriedLocked(log *partlog.Log, batch []byte, info *part
 		return cmp.Or(deposed, ErrNotLeader) // a follower may have truncated the batch
 	}
 	if !found.Duplicate {
-		return cmp.Or(err, refusal)
+		return cmp.Or(err, refusal, producers.ErrSequenceUsed)
 	}
 	*info = found
 	return nil

@@ -5,7 +5,7 @@
 //	high_watermark.go  pure decision: how far the high watermark advances
 //	partition.go       applies the decisions of core to a log and wakes the waiting requests
 //	append.go, read.go Produce and Fetch on a leader
-//	first_batch.go     keeps the first batch of a producer from being overtaken
+//	batch_order.go     keeps the batches of a producer from overtaking one that has failed
 //	flush.go           the flushes that flush.messages asks for, on leaders and followers
 //	fetcher_manager.go chooses the fetcher of each follower partition
 //	fetch_loop.go      sends the requests of a fetcher to one leader

@@ -17,8 +17,9 @@ import (
 // The bytes of the argument are changed: AppendAsLeader sets the offset, the leader epoch and, if the
 // topic uses LogAppendTime, the timestamps. A batch that must be recompressed is stored as a copy.
 //
-// A producer's retry of one of its last five batches is not an error: AppendInfo has the offsets
-// of the stored batch. For older ones see FindRetried. Errors are those of this package and of package producers. An I/O error is
+// A batch with the sequence numbers of one of its producer's last five batches is not an error: AppendInfo
+// has the offsets of the stored batch. FindRetried compares their records, and also finds older batches.
+// Errors are those of this package and of package producers. An I/O error is
 // wrapped in ErrFailed and stops the log, unless the log could be restored (disk full).
 //
 // No append flushes. A caller that acknowledges records must ask FlushDue first.

@@ -60,7 +60,7 @@ func sentBatch(buf []byte) (batch.View, producers.Batch, bool) {
 		return nil, producers.Batch{}, false
 	}
 	return v, producers.Batch{ProducerID: v.ProducerID(), Epoch: v.ProducerEpoch(), FirstSeq: v.BaseSequence(), LastSeq: v.LastSequence(),
-		BaseTimestamp: v.BaseTimestamp()}, true
+		BaseTimestamp: v.BaseTimestamp(), Transactional: v.IsTransactional()}, true
 }
 
 // storedBeforeRefusal is like isRecentRetry, for a client's batch that the validation has refused. Since the first
@@ -75,37 +75,44 @@ func (l *Log) storedBeforeRefusal(buf []byte, refusal error, info *AppendInfo) b
 	return l.usable() == nil && l.loadProducers() == nil && l.isRecentRetry(&b, info)
 }
 
-// FindRetried looks for a batch that AppendAsLeader has refused with AppendInfo.MayBeRetry. It reads the log, so the caller
-// should hold no lock. If the batch is stored, the result has Duplicate set.
+// FindRetried compares a client's batch with the stored one that has its sequence numbers. It is for a batch to which
+// AppendAsLeader has answered with Duplicate or MayBeRetry. If the batch is stored, the result has Duplicate set.
+// FindRetried reads the log, so the caller should hold no lock.
 //
-// The batch may have been deleted or compacted, or lie further back than the budget allows. The producer state
-// then decides: FirstOffset is NoOffset, and LastOffset is an upper limit.
+// The stored batch may be deleted, compacted or damaged, or lie further back than the budget allows. The producer state
+// then decides. For a batch before the last five, FirstOffset is then NoOffset, and LastOffset is an upper limit.
 func (l *Log) FindRetried(buf []byte) (AppendInfo, error) {
-	info := AppendInfo{FirstOffset: ids.NoOffset, LastOffset: ids.NoOffset, MaxTimestamp: batch.NoTimestamp, LogAppendTime: batch.NoTimestamp}
-	sent, b, _ := sentBatch(buf)
+	none := AppendInfo{FirstOffset: ids.NoOffset, LastOffset: ids.NoOffset, MaxTimestamp: batch.NoTimestamp, LogAppendTime: batch.NoTimestamp}
+	sent, b, valid := sentBatch(buf)
 	l.mu.Lock()
-	err := l.loadProducers()
-	older, ok := producers.OlderBatch{}, false
-	if err == nil && sent != nil {
-		older, ok = l.producers.Older(&b)
+	none.LogStartOffset = l.logStart
+	if err := l.loadProducers(); err != nil || !valid {
+		l.mu.Unlock()
+		return none, err
 	}
-	info.LogStartOffset = l.logStart
-	q := sequenceSearch{log: l, want: b, start: l.start, end: l.end, before: older.MaxOffset + 1}
+	info := none // what the producer state knows
+	recent := l.isRecentRetry(&b, &info)
+	if info.MayBeRetry {
+		older, _ := l.producers.Older(&b)
+		info.LastOffset, info.Duplicate, info.MayBeRetry = older.MaxOffset, older.Stored, false
+	}
+	q := sequenceSearch{log: l, want: b, start: l.start, end: l.end, before: info.LastOffset + 1}
 	l.mu.Unlock()
-	if !ok {
-		return info, err
-	}
-	switch err := q.run(); {
-	case q.found != nil && q.found.Count() > 0:
-		if info.Duplicate = l.isCopy(q.found, sent); info.Duplicate {
-			info.FirstOffset, info.LastOffset, info.MaxTimestamp = q.found.BaseOffset(), q.found.LastOffset(), q.found.MaxTimestamp()
+	err := q.run()
+	switch {
+	case q.found != nil && q.found.Count() > 0 && q.found.VerifyCRC() == nil:
+		if !l.isCopy(q.found, sent, recent) {
+			return none, nil
 		}
-	case older.Stored:
-		info.LastOffset, info.Duplicate = older.MaxOffset, true
-	case !errors.Is(err, ErrOffsetOutOfRange) && !errors.Is(err, ErrRemote): // retention may run meanwhile
-		return info, err
+		info.FirstOffset, info.LastOffset, info.MaxTimestamp = q.found.BaseOffset(), q.found.LastOffset(), q.found.MaxTimestamp()
+		info.Duplicate = true
+		return info, nil
+	case info.Duplicate:
+		return info, nil
+	case errors.Is(err, ErrOffsetOutOfRange) || errors.Is(err, ErrRemote): // retention may run meanwhile
+		return none, nil
 	}
-	return info, nil
+	return none, err
 }
 
 // sequenceSearch looks for the batch of a producer that has the last sequence number of `want`.
@@ -167,9 +174,10 @@ func (q *sequenceSearch) examine(s Slice) (next ids.Offset, _ error) {
 	}
 }
 
-// isCopy reports whether a stored batch is a copy of the sent one. Equal sequence numbers are no proof: some clients begin
-// again with 0 in the same epoch.
-func (l *Log) isCopy(stored, sent batch.View) bool {
+// isCopy reports whether a stored batch is a copy of the sent one. Equal sequence numbers are no proof: clients give
+// those of failed batches to other records, and some begin again with 0 in the same epoch. The timestamps of a recent
+// batch do not count, because KafkaJS sets them in each attempt.
+func (l *Log) isCopy(stored, sent batch.View, recent bool) bool {
 	if stored.BaseSequence() != sent.BaseSequence() || stored.LastSequence() != sent.LastSequence() {
 		return false
 	}
@@ -178,12 +186,12 @@ func (l *Log) isCopy(stored, sent batch.View) bool {
 	}
 	l.env.largeBatch.Lock() // both batches are decompressed
 	defer l.env.largeBatch.Unlock()
-	return sameRecords(stored, sent)
+	return sameRecords(stored, sent, recent || stored.TimestampType() == batch.LogAppendTime)
 }
 
 // sameRecords reports whether a stored batch has the records of the sent one. A leader may have changed its
 // compression or its timestamps, and compaction may have removed some of its records.
-func sameRecords(stored, sent batch.View) bool {
+func sameRecords(stored, sent batch.View, anyTimestamps bool) bool {
 	kept, err := stored.Iterate(maxRecordBytes)
 	if err != nil {
 		return false
@@ -201,8 +209,9 @@ func sameRecords(stored, sent batch.View) bool {
 		if a.OffsetDelta != b.OffsetDelta {
 			continue
 		}
-		if a.Timestamp != b.Timestamp && stored.TimestampType() != batch.LogAppendTime ||
-			!bytes.Equal(a.Key, b.Key) || !bytes.Equal(a.Value, b.Value) || !slices.EqualFunc(a.Headers, b.Headers, sameHeader) {
+		sameTime := anyTimestamps || a.Timestamp == b.Timestamp
+		sameValue := bytes.Equal(a.Value, b.Value) && (a.Value == nil) == (b.Value == nil)
+		if !sameTime || !sameValue || !bytes.Equal(a.Key, b.Key) || !slices.EqualFunc(a.Headers, b.Headers, sameHeader) {
 			return false
 		}
 		more = kept.Next(&a)

@@ -6,8 +6,9 @@
 // Apply updates the state. Recovery and followers only call Apply.
 //
 // Invariants:
-//   - The last five data batches of a producer's current epoch are known. A batch with
-//     the same sequences as one of them is a duplicate. Of older batches only the range of their sequences is known (run).
+//   - The last five data batches of a producer's current epoch are known. A batch with the same sequences as
+//     one of them may be a duplicate, unless its transaction has ended. Of older batches only the range of their
+//     sequences is known (run).
 //   - The next batch begins with the sequence after the last one. Sequences wrap from
 //     2^31−1 to 0. A new epoch begins with sequence 0.
 //   - A transaction is open from its first data batch to its marker. The last stable

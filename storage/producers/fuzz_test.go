@@ -90,7 +90,7 @@ func (m *naive) step(op byte) {
 		b = Batch{ProducerID: pid, Epoch: epoch + int16(n&1), First: m.end(), Last: m.end(), FirstSeq: -1, LastSeq: -1, Transactional: true, Marker: true, Abort: n&2 > 0}
 	case 3: // a batch that was sent before
 		if len(batches) > 0 {
-			m.again(batches, int(n))
+			m.again(batches, int(n), open)
 		}
 		return
 	}
@@ -134,14 +134,15 @@ func (m *naive) opened(pid int64) ids.Offset {
 }
 
 // again() looks up a batch that was sent before. Exactly the last five batches must be recognized as
-// duplicates.
-func (m *naive) again(batches []Batch, back int) {
+// duplicates, unless their transaction has ended.
+func (m *naive) again(batches []Batch, back int, open ids.Offset) {
 	i := len(batches) - 1 - back%8
 	if i < 0 {
 		return
 	}
 	first, last, _, ok := m.s.Duplicate(&batches[i])
-	if known := len(batches)-i <= window; ok != known || ok && (first != batches[i].First || last != batches[i].Last) {
+	ended := batches[i].Transactional && (open == ids.NoOffset || batches[i].First < open)
+	if known := len(batches)-i <= window && !ended; ok != known || ok && (first != batches[i].First || last != batches[i].Last) {
 		m.t.Fatalf("batch %d of %d again: %d-%d %v", i, len(batches), first, last, ok)
 	}
 }

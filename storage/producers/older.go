@@ -51,8 +51,9 @@ func (s *State) Older(b *Batch) (OlderBatch, bool) {
 		return OlderBatch{}, false
 	}
 	w := &p.ring[p.head]
-	return OlderBatch{
+	older := OlderBatch{
 		MaxOffset: w.last - ids.Offset(Distance(b.LastSeq, w.lastSeq)),
 		Stored:    Distance(b.FirstSeq, p.lastSeq()) < p.run.length && b.BaseTimestamp <= p.run.created,
-	}, Precedes(b.LastSeq, w.firstSeq())
+	}
+	return older, Precedes(b.LastSeq, w.firstSeq()) && p.mayRetry(b, older.MaxOffset)
 }

@@ -13,6 +13,8 @@ import (
 var (
 	// ErrOutOfOrderSequence: the batch does not continue the producer's sequence.
 	ErrOutOfOrderSequence = errors.New("out of order sequence number")
+	// ErrSequenceUsed is the ErrOutOfOrderSequence of a batch whose sequence numbers belong to other records.
+	ErrSequenceUsed = fmt.Errorf("%w: it was used before", ErrOutOfOrderSequence)
 	// ErrInvalidEpoch: the producer has written with a newer epoch.
 	ErrInvalidEpoch = errors.New("producer epoch is older than the last seen")
 	// ErrInvalidTxnState: the batch is not transactional, and the producer has an open
@@ -147,7 +149,8 @@ func (s *State) Knows(producerID int64) bool { return s.producers[producerID] !=
 func (s *State) Empty() bool { return len(s.producers) == 0 && len(s.undecidedTxns) == 0 }
 
 // Duplicate searches the last five batches of b's producer for a batch with the same sequences as b.
-// It returns the offsets and the timestamp of this batch. `ok` is false if there is no such batch.
+// It returns the offsets and the timestamp of this batch. `ok` is false if there is no such batch, or
+// if its transaction has ended.
 func (s *State) Duplicate(b *Batch) (first, last ids.Offset, timestamp int64, ok bool) {
 	p := s.producers[b.ProducerID]
 	if p == nil || p.epoch != b.Epoch {
@@ -155,11 +158,20 @@ func (s *State) Duplicate(b *Batch) (first, last ids.Offset, timestamp int64, ok
 	}
 	for i := range p.n {
 		w := &p.ring[(p.head+i)%window]
-		if w.lastSeq == b.LastSeq && w.firstSeq() == b.FirstSeq {
+		if w.lastSeq == b.LastSeq && w.firstSeq() == b.FirstSeq && p.mayRetry(b, w.last) {
 			return w.last - ids.Offset(w.delta), w.last, w.timestamp, true
 		}
 	}
 	return 0, 0, 0, false
+}
+
+// mayRetry reports whether b can be the retry of the producer's batch at the given offset. Retries end with their
+// transaction. After an abort, librdkafka gives the sequence numbers of unanswered batches to its next transaction.
+func (p *producer) mayRetry(b *Batch, stored ids.Offset) bool {
+	if !b.Transactional {
+		return true
+	}
+	return p.txnFirst != ids.NoOffset && stored >= p.txnFirst
 }
 
 // Check checks a batch before it is appended. It does not change the state.
@@ -198,7 +210,11 @@ func (p *producer) checkSequence(b *Batch) error {
 	case int64(b.FirstSeq) == int64(last)+1 || b.FirstSeq == 0 && last == 1<<31-1:
 		return nil
 	}
-	return fmt.Errorf("%w: producer %d, epoch %d: %d after %d", ErrOutOfOrderSequence, b.ProducerID, b.Epoch, b.FirstSeq, last)
+	err := ErrOutOfOrderSequence
+	if last != noSeq && !Precedes(last, b.FirstSeq) {
+		err = ErrSequenceUsed
+	}
+	return fmt.Errorf("%w: producer %d, epoch %d: %d after %d", err, b.ProducerID, b.Epoch, b.FirstSeq, last)
 }
 
 func (p *producer) checkMarker(b *Batch, r Rules) error {

@@ -41,6 +41,9 @@ var beyond = []struct {
 	{aboutRecords, []string{
 		"A Fetch whose response was cut off by a limit is answered at once, although it has less than MinBytes. Kafka waits if the limits of the partitions add up to less than MinBytes.",
 		"A Produce request that reaches a follower waits up to 100 ms, because the metadata that make the follower the leader may be a few milliseconds behind the client. Kafka answers NOT_LEADER_OR_FOLLOWER at once, and the client waits for its retry backoff.",
+		"A batch is a retry only if it has the stored batch's keys, values and headers. Otherwise it is [refused](../internals/producers.md). Kafka compares only the sequence numbers, and acknowledges other records without storing them.",
+		"A batch that leaves a gap because an earlier one has just failed is answered NOT_ENOUGH_REPLICAS. Kafka answers OUT_OF_ORDER_SEQUENCE_NUMBER, after which librdkafka stores records twice.",
+		"If the leader or its disk fails after an append, the answer is REQUEST_TIMED_OUT, except for Java and franz-go. Kafka answers NOT_LEADER_OR_FOLLOWER or KAFKA_STORAGE_ERROR, which librdkafka reports as not stored.",
 		"A waiting Fetch is answered at once when another request arrives on the same connection. In Kafka that request waits for the Fetch.",
 		"Stored messages from before Kafka 0.11 are [handled as in Kafka 4](../internals/formats.md#messages-of-the-formats-0-and-1).",
 		"A Fetch of a batch that is [known to be damaged](../internals/replication.md#repair-of-damaged-batches) is answered CORRUPT_MESSAGE, and the batches before it are returned. Kafka checks only the headers of batches: it returns damaged records with error code 0, and only clients that verify checksums notice.",
@@ -60,6 +63,8 @@ var beyond = []struct {
 	{aboutTransactions, []string{
 		"A transaction is aborted as soon as its timeout has passed. Kafka searches for such transactions every transaction.abort.timed.out.transaction.cleanup.interval.ms; if this key is set, gregor also waits that long between two searches.",
 		"Before transaction version 2, an EndTxn, TxnOffsetCommit or marker that [may be late](../internals/late-requests.md) gets a retriable error once. Kafka applies it to the producer's next transaction.",
+		"A batch with the sequence numbers of an ended transaction is answered UNKNOWN_PRODUCER_ID, or OUT_OF_ORDER_SEQUENCE_NUMBER for Java, so that its transaction is aborted. Kafka acknowledges it as a retry, and the transaction commits without it.",
+		"If librdkafka 2 or later aborts while no transaction is open, the abort succeeds. Kafka answers INVALID_TXN_STATE, which ends a producer whose AddPartitionsToTxn was lost.",
 		"A topic with flush.messages or flush.ms makes [the state of transactions durable](../guide/guarantees.md#transactions-and-power-cuts) too.",
 		"If a partition refuses a transaction marker with INVALID_PRODUCER_EPOCH, gregor's coordinator completes the transaction. Kafka's stops sending its markers, and the producer waits until the coordinator moves.",
 		"InitProducerId waits until the broker has a block of producer ids. Kafka answers COORDINATOR_LOAD_IN_PROGRESS until then.",
