@@ -1,5 +1,5 @@
 // Package faults is the seeded fault test of whole nodes. It starts a cluster of 1 to 9 nodes, runs workloads with
-// franz-go, strikes single parts with faults, and lets tests/history judge what the clients saw.
+// franz-go and with a model of librdkafka's producer, strikes single parts with faults, and lets tests/history judge what the clients saw.
 //
 //	go test ./tests/faults                                  a few small seeds
 //	go test ./tests/faults -v -seed 7                       one seed, in the process of the test

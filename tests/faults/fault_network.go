@@ -3,6 +3,7 @@ package faults
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -133,4 +134,20 @@ func (r *run) loseReplies() (err error) {
 		err = errors.Join(err, r.cluster.StallConnections(id, faultnet.Clients, 3*r.timeout))
 	}
 	return errors.Join(err, r.cluster.Heal())
+}
+
+// delayMetadata lets the brokers that a step does not strike learn of it up to a second later than the struck node.
+func (r *run) delayMetadata(s step) error {
+	active, err := r.activeController()
+	if err != nil {
+		return err
+	}
+	time.Sleep(busyTime / 4)
+	rnd := random(r.seed, fmt.Sprint("late metadata", r.now()))
+	for _, id := range r.brokers() {
+		if id != s.node && id != active {
+			err = errors.Join(err, r.cluster.StallConnections(active, id, time.Duration(logUniform(rnd, 200, 1000))*time.Millisecond))
+		}
+	}
+	return err
 }

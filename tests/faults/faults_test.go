@@ -36,7 +36,7 @@ var (
 
 // small are the runs of a plain `go test` and of `make race`, in real time. Together they have every workload that a seed may draw, and the faults that need no long timeout.
 var small = []request{
-	{1, "partitions=12,record-bytes=2000,clients=4,segment-bytes=16384,brokers=3,split=0,memory=1,tls=1,login=1", "records,probes,crowd,classic,metadata,once,growth", "kill,full-disk"},
+	{1, "partitions=12,record-bytes=2000,clients=4,segment-bytes=16384,brokers=3,split=0,memory=1,tls=1,login=1", "records,probes,crowd,classic,metadata,once,growth,librdkafka", "kill,full-disk"},
 	{2, "partitions=12,record-bytes=200,clients=2,segment-bytes=4096,brokers=3,split=0,tls=0,login=0,compact=1", "records,compaction,transactions,consumer", "power-all-wipe,isolate"},
 	{3, "partitions=40,record-bytes=100000,clients=1,brokers=4,log-dirs=2,split=0,tls=0,login=0", "records,share,deletions,topics,moves,idle", "failed-disk,power-all-unflushed"},
 	{4, "partitions=8,record-bytes=10,clients=2,brokers=3,log-dirs=1,split=0,memory=1,tls=0,login=0", "streams", "restart-each"},
@@ -45,12 +45,12 @@ var small = []request{
 
 // smallVirtual are the runs of `make test`. They have every workload too, and the faults that need virtual time.
 var smallVirtual = []request{
-	{1, few + "brokers=3,split=0,tls=1,login=1", "records,probes,crowd,classic,metadata,once,growth", "kill,full-disk"},
+	{1, few + "brokers=3,split=0,tls=1,login=1", "records,probes,crowd,classic,metadata,once,growth,librdkafka", "kill,full-disk"},
 	{2, few + "brokers=3,split=0,compact=1", "records,compaction,transactions,consumer", "power-all-wipe,isolate,removed-files"},
 	{3, few + "brokers=4,split=0,log-dirs=2", "records,share,deletions,topics,moves,idle", "failed-disk,power-all-unflushed"},
 	{4, few + "brokers=1,split=0", "streams,order,delay", "restart-each,storm"},
 	{8, few + "brokers=3,split=0", "schedule,blocked", "kill"},
-	{5, few + "brokers=4,split=0,old-protocol=1", "transactions", "freeze,late-bytes,old-copy"},
+	{5, few + "brokers=4,split=0,old-protocol=1", "transactions,librdkafka", "freeze,late-bytes,old-copy"},
 	{6, few + "brokers=2,split=0", "tiered", "store-away,wrong-store,disaster"},
 	{7, few + "brokers=3,split=1,old-protocol=0", "transactions,consumer", "cut-one-way,hung-disk,format-controllers,lost-quorum"},
 }
@@ -177,7 +177,7 @@ func inBubble(t *testing.T, f func(*testing.T)) {
 
 // runMany runs each request in a process of its own, and goes on after a failure.
 func runMany(t *testing.T, jobs int, requests iter.Seq[request]) {
-	total = &summary{begin: time.Now(), faults: map[string]int{}}
+	total = &summary{begin: time.Now(), faults: map[string]int{}, pauses: map[string]time.Duration{}}
 	var mu sync.Mutex
 	var running sync.WaitGroup
 	defer running.Wait()

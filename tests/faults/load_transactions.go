@@ -222,15 +222,24 @@ func (all transactors) all() (list []history.Transaction) {
 	return list
 }
 
-// judge waits until no transaction is open, checks what each replica shows to a read_committed consumer, and returns that.
-func (all transactors) judge() ([][]history.Log, error) {
-	s := all[0].stream
+// judgeTransactions waits until no transaction is open, checks what each replica shows to a read_committed consumer, and returns that.
+func (s *stream) judgeTransactions(list []history.Transaction) ([][]history.Log, error) {
 	logs, err := s.readReplicas(true)
 	if err != nil {
 		return nil, err
 	}
 	for n := range s.r.replicas() {
-		s.r.report(history.CheckTransactions(fmt.Sprintf("%s, replica number %d", s.topic, n+1), all.all(), valuesOf(logs, n)))
+		s.r.report(history.CheckTransactions(fmt.Sprintf("%s, replica number %d", s.topic, n+1), list, valuesOf(logs, n)))
+	}
+	return logs, nil
+}
+
+// judge is judgeTransactions, and also checks the committed offsets.
+func (all transactors) judge() ([][]history.Log, error) {
+	s := all[0].stream
+	logs, err := s.judgeTransactions(all.all())
+	if err != nil {
+		return nil, err
 	}
 	visible := valuesOf(logs, 0)
 	for _, t := range all {

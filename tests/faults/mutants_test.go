@@ -163,6 +163,40 @@ var knownFaults = []knownFault{
 			File: "storage/partlog/retries.go",
 			Old:  "		_, info.MayBeRetry = l.producers.Older(b)\n",
 			New:  "		_, info.MayBeRetry = l.producers.Older(b)\n info.MayBeRetry = info.MayBeRetry && !MUTANT\n"}}},
+	{"an aborted batch makes the next transaction's record look like a retry",
+		drawn(func(p *plan) bool {
+			return p.has(rdkafkaWorkload) && slices.ContainsFunc(p.steps, func(s step) bool { return s.lossy }) && !p.strikes("disaster")
+		}), `(torn|lost)-txn: rdkafka|rdkafka.*(torn|lost)-txn`,
+		[]mutant.Edit{{File: "storage/producers/state.go",
+			Old: "	if !b.Transactional {\n		return true",
+			New: "	if !b.Transactional || MUTANT {\n		return true"}, {
+			File: "broker/replica/append.go",
+			Old:  "(result.Duplicate || result.MayBeRetry)",
+			New:  "(result.Duplicate && !MUTANT || result.MayBeRetry)"}}},
+	{"a gap after a refused batch makes the producer begin again",
+		drawn(func(p *plan) bool {
+			handsOver := func(s step) bool {
+				return s.lagging && !s.lossy && (s.name == "stop" || s.name == "restart-each" || s.name == "kill" || s.name == "kill-in-turn")
+			}
+			return p.has(rdkafkaWorkload) && p.redundant() && slices.ContainsFunc(p.steps, handsOver) && !p.strikes("disaster")
+		}), `duplicate.*rdkafka|rdkafka.*duplicate`,
+		[]mutant.Edit{{File: "broker/replica/append.go",
+			Old: "	if isGap(err) &&",
+			New: "	if !MUTANT && isGap(err) &&"}}},
+	{"an appended batch is called not stored",
+		drawn(func(p *plan) bool {
+			return p.has(rdkafkaWorkload) && p.redundant() && (p.strikes("stop") || p.strikes("restart-each"))
+		}), `false-refusal`,
+		[]mutant.Edit{{File: "broker/api/produce_errors.go",
+			Old: "	case appended &&",
+			New: "	case !MUTANT && appended &&"}}},
+	{"a late request vouches for the next one of its connection",
+		drawn(func(p *plan) bool {
+			return p.has(rdkafkaWorkload) && (p.strikes("late-bytes") || p.strikes("freeze")) && !p.strikes("disaster")
+		}), `(torn|lost)-txn: rdkafka|rdkafka.*(torn|lost)-txn|librdkafka.*INVALID_TXN_STATE`,
+		[]mutant.Edit{{File: "protocol/conn/late_requests.go",
+			Old: "	return Arrival{SentAfter:",
+			New: "	if MUTANT {\n c.Conn.sentAfter.Store(sinceEpoch(now))\n}\n return Arrival{SentAfter:"}}},
 	{"an empty leader deletes the archive",
 		drawn(func(p *plan) bool { return p.hasStore() && (p.ends("wiped-logs") || p.ends("removed-topic")) }), `last-copy: tiered.* was in faults/`,
 		[]mutant.Edit{{File: "broker/replica/remote_resume.go",

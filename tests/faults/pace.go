@@ -97,5 +97,9 @@ func (p *pace) stretched(d time.Duration) time.Duration {
 
 // rest is the pause of a client that has no work in progress. It lasts until a quiet time has ended.
 func (p *pace) rest(ctx context.Context, d time.Duration) {
-	load.Pause(ctx, p.stretched(d)+max(time.Until(time.UnixMilli(p.quietUntil.Load())), 0))
+	load.Pause(ctx, p.restTime(d))
+}
+
+func (p *pace) restTime(d time.Duration) time.Duration {
+	return p.stretched(d) + max(time.Until(time.UnixMilli(p.quietUntil.Load())), 0)
 }

@@ -50,6 +50,7 @@ type step struct {
 	active      bool       // the active controller takes the place of node, and of broker if it is one
 	long        bool       // the fault remains for a while after the cluster has got past it
 	lossy       bool       // replies to clients are lost just before it
+	lagging     bool       // the other brokers get the metadata late when it begins
 	mistakes    []string   // of a disaster
 	rnd         *rand.Rand // for all else that the fault draws
 }
@@ -57,7 +58,8 @@ type step struct {
 func (s step) disk() cluster.Disk { return cluster.Disk{Node: s.broker, LogDir: s.logDir} }
 
 func (s step) String() string {
-	return fmt.Sprintf("%s (node %d, other %d, broker %d, log dir %d, active controller %v, long %v, lossy %v)", s.name, s.node, s.other, s.broker, s.logDir, s.active, s.long, s.lossy)
+	return fmt.Sprintf("%s (node %d, other %d, broker %d, log dir %d, active controller %v, long %v, lossy %v, lagging %v)",
+		s.name, s.node, s.other, s.broker, s.logDir, s.active, s.long, s.lossy, s.lagging)
 }
 
 func (p plan) String() string {
@@ -161,6 +163,7 @@ func (p *plan) drawSteps(chosen []fault) {
 			logDir: rnd.IntN(p.size[logDirs] + 1), active: rnd.IntN(3) == 0}
 		s.other = 1 + (s.node+rnd.IntN(max(nodes-1, 1)))%nodes
 		s.long, s.lossy, s.rnd = rnd.IntN(2) == 0, rnd.IntN(4) == 0 && p.size.on(virtual), rnd
+		s.lagging = random(p.seed, fmt.Sprint("lagging", i)).IntN(2) == 0 && p.size.on(virtual)
 		if i+1 == p.size[steps] && endings != nil && rnd.IntN(2) == 0 {
 			s.fault = endings[rnd.IntN(len(endings))]
 		}

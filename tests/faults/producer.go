@@ -55,8 +55,8 @@ func (p *producer) connect(opts ...kgo.Opt) {
 	p.cl = p.r.newClient(opts...)
 }
 
-// send sends the next record, and adds it to the history. It calls done with the answer.
-func (p *producer) send(partition int32, done func(history.Send, error)) history.Value {
+// newRecord returns the next record, and adds it to the history. The caller passes the answer to finish.
+func (p *producer) newRecord(partition int32) (_ *kgo.Record, finish func(offset int64, err error) history.Send) {
 	p.last.N++
 	record := &kgo.Record{Topic: p.topic, Partition: partition, Timestamp: time.Now(), Headers: identify(p.last), Value: p.r.value(p.rnd, p.valueBytes)}
 	if p.shape != nil {
@@ -66,14 +66,20 @@ func (p *producer) send(partition int32, done func(history.Send, error)) history
 	var index int
 	p.edit(partition, func(h *history.Partition) { index, h.Sends = len(h.Sends), append(h.Sends, s) }) // readers may see it before the answer
 	p.r.unanswered.Add(1)
-	p.cl.Produce(context.Background(), record, func(record *kgo.Record, err error) {
+	return record, func(offset int64, err error) history.Send {
 		if s.Completed = p.r.now(); err == nil && s.AcksAll { // the offset of a record with acks=1 may be given to another one
-			s.Outcome, s.Offset = history.OK, record.Offset
+			s.Outcome, s.Offset = history.OK, offset
 		}
 		p.edit(partition, func(h *history.Partition) { h.Sends[index] = s })
 		p.r.unanswered.Add(-1)
-		done(s, err)
-	})
+		return s
+	}
+}
+
+// send sends the next record. It calls done with the answer.
+func (p *producer) send(partition int32, done func(history.Send, error)) history.Value {
+	record, finish := p.newRecord(partition)
+	p.cl.Produce(context.Background(), record, func(record *kgo.Record, err error) { done(finish(record.Offset, err), err) })
 	return p.last
 }
 

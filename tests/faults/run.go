@@ -24,6 +24,7 @@ type result struct {
 	Troubled   time.Duration // from each strike until the cluster has recovered, without quiet times
 	Quiet      time.Duration
 	Records    int64
+	Pauses     map[string]time.Duration // by fault: the longest wait for a write of a client with default settings
 	Faults     map[string]int
 	Violations []string
 }
@@ -72,15 +73,17 @@ type run struct {
 	ids        atomic.Int32 // of producers, consumers and owners
 	unanswered atomic.Int64 // records
 	fullUntil  atomic.Int64 // when the last full disk of a storm was repaired; math.MaxInt64 before that
+	struckAt   atomic.Int64 // when the latest fault began
 
-	mu sync.Mutex // guards result
+	mu     sync.Mutex // guards result and latest
+	latest string     // the name of the latest fault
 	result
 }
 
 // execute runs a plan. The process must do nothing else meanwhile, because its goroutines and files are counted.
 func execute(p plan, dir string, patience time.Duration, out io.Writer) result {
 	before := measure()
-	res := (&run{plan: p, dir: dir, out: out, patience: patience, begin: time.Now(), result: result{Faults: map[string]int{}}}).all()
+	res := (&run{plan: p, dir: dir, out: out, patience: patience, begin: time.Now(), result: result{Faults: map[string]int{}, Pauses: map[string]time.Duration{}}}).all()
 	if len(res.Violations) == 0 {
 		if err := checkClosed(before, patience); err != nil {
 			res.Violations = append(res.Violations, err.Error())
@@ -199,7 +202,10 @@ func (r *run) strike(s step) error {
 		}
 	}
 	r.say("%v", s)
+	r.mu.Lock()
 	r.Faults[s.name]++
+	r.latest = s.name
+	r.mu.Unlock()
 	r.logs.explain(s.explains)
 	r.refill()
 	defer func(begin time.Time, quiet time.Duration) { r.Troubled += time.Since(begin) - (r.Quiet - quiet) }(time.Now(), r.Quiet)
@@ -208,6 +214,12 @@ func (r *run) strike(s step) error {
 	}
 	if s.lossy {
 		if err := r.loseReplies(); err != nil {
+			return err
+		}
+	}
+	r.struckAt.Store(r.now())
+	if s.lagging {
+		if err := r.delayMetadata(s); err != nil {
 			return err
 		}
 	}
@@ -242,6 +254,15 @@ func (r *run) read(f func(ctx context.Context))  { r.readers.Go(func() { f(r.rea
 func (r *run) now() int64 { return r.at(time.Now()) }
 
 func (r *run) at(t time.Time) int64 { return t.Sub(r.begin).Microseconds() }
+
+// notePause records how long a write has waited.
+func (r *run) notePause(d time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.latest != "" {
+		r.Pauses[r.latest] = max(r.Pauses[r.latest], d)
+	}
+}
 
 // say writes a line to the output, and to the log of the nodes.
 func (r *run) say(format string, args ...any) {

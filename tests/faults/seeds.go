@@ -55,6 +55,7 @@ type summary struct {
 	records           int64
 	duration          time.Duration
 	faults            map[string]int
+	pauses            map[string]time.Duration
 	failed            []uint64
 }
 
@@ -64,6 +65,9 @@ func (s *summary) add(seed uint64, res result) {
 	for name, n := range res.Faults {
 		s.faults[name] += n
 	}
+	for name, d := range res.Pauses {
+		s.pauses[name] = max(s.pauses[name], d)
+	}
 	if len(res.Violations) > 0 {
 		s.failed = append(s.failed, seed)
 	}
@@ -72,7 +76,11 @@ func (s *summary) add(seed uint64, res result) {
 func (s *summary) String() string {
 	var kinds []string
 	for _, name := range slices.Sorted(maps.Keys(s.faults)) {
-		kinds = append(kinds, fmt.Sprint(name, " ", s.faults[name]))
+		kind := fmt.Sprint(name, " ", s.faults[name])
+		if d, measured := s.pauses[name]; measured {
+			kind += fmt.Sprintf(" (longest pause %v)", d.Round(100*time.Millisecond))
+		}
+		kinds = append(kinds, kind)
 	}
 	return fmt.Sprintf("%d seeds in %v, %v of cluster time under faults, %d records, faults: %s; %d violations, failed seeds: %v",
 		s.seeds, time.Since(s.begin).Round(time.Second), s.duration.Round(time.Second), s.records, strings.Join(kinds, ", "), s.violations, s.failed)

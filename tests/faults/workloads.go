@@ -16,6 +16,7 @@ var workloads = []workload{
 	{"compaction", 0.5, startCompaction},
 	{"deletions", 0.4, startDeletions},
 	{"transactions", 0.95, startTransactions},
+	{rdkafkaWorkload, 0.9, startRdkafka},
 	{"classic", 0.4, startClassicGroup},
 	{"consumer", 0.4, startConsumerGroup},
 	{"streams", 0.4, startStreams},
