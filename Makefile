@@ -119,11 +119,11 @@ check-templates: ## the console's *_templ.go files are those of its *.templ file
 	  $(MAKE) -s templates || exit 1; \
 	  test "$$before" = "$$(sums)" || { echo 'make templates has changed files: commit them'; exit 1; }
 
-lint-python: ## ruff for the Python programs of `make scale` and tests/interop, and mypy for those with type hints
+lint-python: ## ruff for the Python programs of `make scale`, `make chaos` and tests/interop, and mypy for those with type hints
 	python3 -m venv .cache/lint
 	.cache/lint/bin/pip install -q -c tests/process/clients/python/requirements.txt ruff==0.17.8 mypy==2.5.0 confluent-kafka
-	.cache/lint/bin/ruff check --no-cache tests/scale tests/interop/python
-	.cache/lint/bin/mypy --strict --cache-dir .cache/mypy tests/interop/python
+	.cache/lint/bin/ruff check --no-cache tests/scale tests/chaos/python tests/interop/python
+	.cache/lint/bin/mypy --strict --cache-dir .cache/mypy tests/chaos/python tests/interop/python
 
 lint-deploy: ## shellcheck, helm, promtool, systemd-analyze and goreleaser check the files of deploy/
 	tests/deploy/lint.sh
@@ -164,8 +164,8 @@ ktls: ## the tests of kernel TLS, in a virtual machine with a kernel that has it
 upstream: ## what another release of Apache Kafka changes that gregor does not have yet; RELEASE=4.5.0 names it
 	$(GO) run ./tests/twin/upstream $(RELEASE)
 
-chaos: build ## three nodes under load while faults strike them, for DURATION (5m); SERVER=apache strikes Apache Kafka
-	$(GO) run ./tests/chaos $(if $(SERVER),-against $(SERVER)) $(if $(DURATION),-duration $(DURATION)) $(if $(SEED),-seed $(SEED))
+chaos: program ## six nodes and real clients while faults strike them, for DURATION (5m); ONLY= and SKIP= select faults; SERVER=apache strikes Apache Kafka
+	$(GO) run ./tests/chaos -binary $(PROGRAM) $(SELECT) $(if $(SERVER),-against $(SERVER)) $(if $(DURATION),-duration $(DURATION)) $(if $(SEED),-seed $(SEED))
 
 faults: ## new seeds of the fault test for DURATION (5m), or SEEDS=1-100; JOBS run at a time; VIRTUAL=0 uses real time, sockets and disks
 	@mkdir -p .cache && $(GO) test $(if $(filter 0,$(VIRTUAL)),,$(SYNCTESTS)) -c -o .cache/faults.test ./tests/faults

@@ -2,18 +2,22 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"os"
-	"os/signal"
-	"syscall"
+	"os/exec"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/history"
 	"github.com/gregorbroker/gregor/tests/process/clients"
 	"github.com/gregorbroker/gregor/tests/rig/load"
@@ -21,10 +25,11 @@ import (
 )
 
 const (
-	nodes   = 3
-	diskMB  = 1024 // size of the disk that each node has for itself
-	healing = load.Healing
-	secret  = load.Secret
+	brokers     = 3 // the first nodes
+	controllers = 3 // the last nodes
+	diskMB      = 1024
+	healing     = load.Healing
+	secret      = load.Secret
 )
 
 // properties are settings with which nodes notice failures within seconds and segments are rolled
@@ -38,108 +43,166 @@ var properties = map[string]string{
 	"transaction.state.log.min.isr":            "2",
 	"broker.heartbeat.interval.ms":             "500",
 	"replica.lag.time.max.ms":                  "4000",
-	"log.segment.bytes":                        "4194304",
+	"log.segment.bytes":                        "1048576",
 	"log.cleaner.backoff.ms":                   "1000",
 	"log.cleaner.dedupe.buffer.size":           "2097152", // the default is half of the heap of Apache Kafka
 }
 
-// authorizer makes the nodes check permissions: clients may do everything that no ACL entry forbids. Controllers
-// have to log in, because only super users may do anything before a controller knows the ACL entries.
-var authorizer = map[string]string{
-	"authorizer.class.name":                            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-	"allow.everyone.if.no.acl.found":                   "true",
-	"super.users":                                      "User:node",
-	"listener.security.protocol.map":                   "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
-	"sasl.mechanism.controller.protocol":               "PLAIN",
-	"listener.name.controller.sasl.enabled.mechanisms": "PLAIN",
-	"listener.name.controller.plain.sasl.jaas.config": fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required "+
-		"username=\"node\" password=%q user_node=%q;", secret, secret),
-}
-
-// cluster is three nodes, each in a network namespace and on a disk of its own if
-// the machine allows it.
+// cluster is three brokers and three controllers, in six nodes or in three. Each node is in a network namespace and on a
+// disk of its own if the machine allows it. The node with the index i has the id i+1.
 type cluster struct {
 	servers []*node.Server
 	// software has the programs that each node can run, one or two. A node starts with the first program.
-	software [nodes][]node.Software
+	software [][]node.Software
 	network  *node.Network // nil if there are no namespaces
+	relays   []*relay      // by broker
+	tls      *tls.Config
+	client   *kgo.Client // of the super user
 	admin    *kadm.Client
 	// metrics has the addresses of the nodes' metrics; nil unless all nodes run gregor.
 	metrics []string
 	idle    history.Usage // the highest usage of a node before the load
+	dir     string        // has the certificates, and the histories and logs of the clients
 	failed  bool          // if set, the folders are kept after the run
 }
 
-func newCluster(software []node.Software) (*cluster, error) {
-	c := &cluster{}
-	go c.closeOnInterrupt()
-	ports, err := node.FreePorts(nodes)
+// newCluster starts a cluster. The caller must call close, also after an error.
+func newCluster(software []node.Software, nodes int) (c *cluster, err error) {
+	c = &cluster{}
+	if c.dir, err = os.MkdirTemp("", "gregor-chaos-"); err != nil {
+		return c, err
+	}
+	hosts, err := c.makeNetwork(nodes)
 	if err != nil {
 		return c, err
 	}
-	own := len(software) == 1 && software[0].Name == "gregor"
-	if own {
-		maps.Copy(properties, authorizer)
+	extra, err := c.secure(hosts)
+	if err != nil {
+		return c, err
 	}
-	_ = clients.AptInstall("iproute2", "nftables") // the error is ignored, because MissingForNetwork reports missing programs
-	if why := node.MissingForNetwork(); why != "" {
-		fmt.Println("skipped: faults of networks and disks:", why)
-	} else {
-		if c.network, err = node.NewNetwork(nodes); err != nil {
+	maps.Copy(extra, properties)
+	if err := c.format(software[0], hosts, extra); err != nil {
+		return c, err
+	}
+	for i := range c.servers {
+		if err := c.equip(i, hosts[i], software); err != nil {
 			return c, err
 		}
 	}
-	places, each := make([]node.Place, nodes), make([]node.Software, nodes)
-	for i := range nodes {
-		places[i] = node.Place{ID: i + 1}
-		for _, sw := range software {
-			sw.Ready = healing // a node is ready only when a second node forms a quorum with it, and that node may start slowly
-			host := "127.0.0.1"
-			if c.network != nil {
-				host = c.network.Host(i)
-			}
-			if own {
-				c.metrics = append(c.metrics, fmt.Sprintf("%s:%d", host, ports[i]))
-				sw = withMetrics(sw, c.metrics[i])
-			}
-			if c.network != nil {
-				places[i].Host, sw = host, c.network.Inside(i, sw)
-			}
-			c.software[i] = append(c.software[i], sw)
-		}
-		each[i] = c.software[i][0]
-	}
-	if c.servers, err = node.NewQuorumAt(places, properties, each...); err != nil {
+	if err := c.start(c.servers...); err != nil {
 		return c, err
 	}
-	return c, c.start()
+	return c, c.prepare()
 }
 
-// start starts all nodes, which need each other to become ready, and creates the topics.
-func (c *cluster) start() error {
-	started := make(chan error, nodes)
-	var seeds []string
-	for _, s := range c.servers {
-		if c.network != nil {
-			if err := s.OwnDisk(diskMB); err != nil {
-				return err
-			}
-		}
-		seeds = append(seeds, s.Addr())
-		go func() { started <- s.Start() }()
+// makeNetwork returns the hosts of the nodes.
+func (c *cluster) makeNetwork(nodes int) (hosts []string, err error) {
+	_ = clients.AptInstall("iproute2", "nftables") // the error is ignored, because MissingForNetwork reports missing programs
+	if why := node.MissingForNetwork(); why != "" {
+		return slices.Repeat([]string{"127.0.0.1"}, nodes), skip("faults of disks and between nodes", errors.New(why))
 	}
-	var errs []error
-	for range c.servers {
-		errs = append(errs, <-started)
+	if c.network, err = node.NewNetwork(nodes); err != nil {
+		return nil, err
 	}
-	if err := errors.Join(errs...); err != nil {
+	for i := range nodes {
+		hosts = append(hosts, c.network.Host(i))
+	}
+	return hosts, nil
+}
+
+// format makes the folders of the nodes.
+func (c *cluster) format(sw node.Software, hosts []string, extra map[string]string) (err error) {
+	places := make([]node.Place, len(hosts))
+	for i := range places {
+		places[i] = node.Place{ID: i + 1, Host: hosts[i], TLS: c.tls}
+	}
+	first := len(hosts) - controllers
+	for i := range first {
+		places[i].Roles, places[first+i].Roles = "broker", "controller"
+	}
+	if c.servers, err = node.NewQuorumAt(places[first:], extra, sw, sw, sw); err != nil {
 		return err
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(100*time.Millisecond))
+	for i, place := range places[:first] {
+		place.Controller = c.servers[len(c.servers)-1]
+		s, err := node.NewAt(sw, place, extra)
+		if s != nil {
+			c.servers = slices.Insert(c.servers, i, s)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// equip gives the node i its programs, its disk, a port for metrics, and a listener behind a relay.
+func (c *cluster) equip(i int, host string, software []node.Software) error {
+	s := c.servers[i]
+	ports, err := node.FreePorts(3)
 	if err != nil {
 		return err
 	}
-	c.admin = kadm.NewClient(cl)
+	address := func(host string, port int) string { return net.JoinHostPort(host, fmt.Sprint(ports[port])) }
+	var overrides []string
+	if len(software) == 1 && software[0].Name == "gregor" {
+		c.metrics = append(c.metrics, address(host, 0))
+		overrides = append(overrides, "gregor.http.listener="+c.metrics[i])
+	}
+	if i < brokers {
+		r, err := startRelay(address("127.0.0.1", 1), address(host, 2))
+		if err != nil {
+			return err
+		}
+		c.relays = append(c.relays, r)
+		forNodes := "PLAINTEXT://" + s.Addr()
+		if i >= c.firstController() {
+			forNodes += ",CONTROLLER://" + s.Controller()
+		}
+		overrides = append(overrides, "listeners="+forNodes+",CLIENT://"+r.broker, "advertised.listeners="+forNodes+",CLIENT://"+r.address())
+	}
+	var programs []node.Software
+	for _, sw := range software {
+		server := sw.Server
+		sw.Server = func(config string, more ...string) *exec.Cmd { return server(config, append(more, overrides...)...) }
+		sw.Ready = healing // a node is ready only when there is a quorum, whose other nodes may start slowly
+		if c.network != nil {
+			sw = c.network.Inside(i, sw)
+		}
+		programs = append(programs, sw)
+	}
+	c.software = append(c.software, programs)
+	s.Become(programs[0])
+	if c.network == nil {
+		return nil
+	}
+	return s.OwnDisk(diskMB)
+}
+
+func (c *cluster) firstController() int { return len(c.servers) - controllers }
+
+// start starts nodes at the same time, because they may need each other to become ready.
+func (c *cluster) start(servers ...*node.Server) (err error) {
+	started := make(chan error)
+	for _, s := range servers {
+		go func() { started <- s.Start() }()
+	}
+	for range servers {
+		err = errors.Join(err, <-started)
+	}
+	return err
+}
+
+// prepare creates the ACLs and the topics.
+func (c *cluster) prepare() (err error) {
+	c.client, err = kgo.NewClient(append(c.login(superUser), kgo.SeedBrokers(c.seeds()...), kgo.MetadataMinAge(100*time.Millisecond))...)
+	if err != nil {
+		return err
+	}
+	c.admin = kadm.NewClient(c.client)
+	if err := c.grant(); err != nil {
+		return err
+	}
 	for _, t := range []struct {
 		name       string
 		partitions int32
@@ -149,7 +212,7 @@ func (c *cluster) start() error {
 			return err
 		}
 	}
-	if err := c.inSync(); err != nil {
+	if err := errors.Join(c.inSync(), c.allKnow(recreatedTopic)); err != nil {
 		return err
 	}
 	return c.measureIdle()
@@ -157,7 +220,7 @@ func (c *cluster) start() error {
 
 func (c *cluster) createTopic(name string, partitions int32, config map[string]*string) error {
 	return load.Await(healing, "create "+name, func(ctx context.Context) error {
-		_, err := c.admin.CreateTopic(ctx, partitions, nodes, config, name)
+		_, err := c.admin.CreateTopic(ctx, partitions, brokers, config, name)
 		if errors.Is(err, kerr.TopicAlreadyExists) { // the response to an earlier attempt was lost
 			return nil
 		}
@@ -165,9 +228,37 @@ func (c *cluster) createTopic(name string, partitions int32, config map[string]*
 	})
 }
 
+// allKnow waits until every broker knows a topic, and so also the metadata before it.
+func (c *cluster) allKnow(topic string) error {
+	req, t := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
+	t.Topic = &topic
+	req.Topics = append(req.Topics, t)
+	return load.Await(healing, "all brokers to know "+topic, func(ctx context.Context) error {
+		for _, broker := range c.client.SeedBrokers() {
+			resp, err := req.RequestWith(ctx, broker)
+			if err == nil {
+				err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// seeds returns the addresses at which clients reach the brokers without a relay.
 func (c *cluster) seeds() (addrs []string) {
-	for _, s := range c.servers {
+	for _, s := range c.servers[:brokers] {
 		addrs = append(addrs, s.Addr())
+	}
+	return addrs
+}
+
+// relayed returns the addresses of the relays.
+func (c *cluster) relayed() (addrs []string) {
+	for _, r := range c.relays {
+		addrs = append(addrs, r.address())
 	}
 	return addrs
 }
@@ -184,7 +275,7 @@ func (c *cluster) inSync() error {
 		}
 		for _, t := range topics {
 			for _, p := range t.Partitions {
-				if p.Leader < 0 || len(p.ISR) < len(p.Replicas) || len(p.Replicas) < nodes {
+				if p.Leader < 0 || len(p.ISR) < len(p.Replicas) || len(p.Replicas) < brokers {
 					return fmt.Errorf("%s-%d: leader %d, replicas %v, ISR %v", t.Topic, p.Partition, p.Leader, p.Replicas, p.ISR)
 				}
 			}
@@ -193,27 +284,57 @@ func (c *cluster) inSync() error {
 	})
 }
 
+// leader returns the index of the broker that leads a partition of `topic`.
+func (c *cluster) leader(partition int32) (i int, err error) {
+	err = load.Await(healing, "a leader", func(ctx context.Context) error {
+		topics, err := c.admin.ListTopics(ctx, topic)
+		if i = int(topics[topic].Partitions[partition].Leader) - 1; err == nil && i < 0 {
+			return kerr.LeaderNotAvailable
+		}
+		return err
+	})
+	return i, err
+}
+
+// activeController returns the index of the node that leads the quorum.
+func (c *cluster) activeController() (i int, err error) {
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: ids.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
+	err = load.Await(healing, "an active controller", func(ctx context.Context) error {
+		resp, err := req.RequestWith(ctx, c.client.SeedBrokers()[0])
+		if err != nil {
+			return err
+		}
+		for _, t := range resp.Topics {
+			if i = int(t.Partitions[0].LeaderID) - 1; i >= 0 {
+				return kerr.ErrorForCode(t.Partitions[0].ErrorCode)
+			}
+		}
+		return fmt.Errorf("DescribeQuorum names no leader: %+v", resp)
+	})
+	return i, err
+}
+
 func (c *cluster) close() {
 	if c.admin != nil {
 		c.admin.Close()
 	}
+	for _, r := range c.relays {
+		_ = r.listener.Close()
+	}
 	for _, s := range c.servers {
 		if c.failed {
 			s.Keep()
+			fmt.Printf("kept: node %d: %s\n", s.ID(), s.Dir())
 		}
 		s.Close()
 	}
 	if c.network != nil {
 		c.network.Close()
 	}
-}
-
-// closeOnInterrupt ends the run at the first SIGINT or SIGTERM. It removes the
-// namespaces and disks, which would otherwise stay.
-func (c *cluster) closeOnInterrupt() {
-	interrupted := make(chan os.Signal, 1)
-	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM)
-	<-interrupted
-	c.close()
-	os.Exit(130)
+	if c.failed {
+		fmt.Println("kept: the histories and logs of the clients:", c.dir)
+	} else {
+		_ = os.RemoveAll(c.dir)
+	}
 }

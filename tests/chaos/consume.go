@@ -26,7 +26,7 @@ func (l *traffic) consume() (*consumer, error) {
 		topic, p := place(i)
 		from[topic][p] = kgo.NewOffset().At(0)
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(l.seeds...), kgo.MetadataMinAge(250*time.Millisecond),
+	cl, err := l.connect(l.seeds(), kgo.MetadataMinAge(250*time.Millisecond),
 		kgo.ConsumePartitions(from), kgo.ConsumeResetOffset(kgo.NoResetOffset()))
 	if err != nil {
 		return nil, err
@@ -41,13 +41,9 @@ func (c *consumer) run() error {
 	var ends *[allPartitions]int64
 	for ends == nil || !c.reached(*ends) {
 		begin := time.Now()
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		fetches := c.cl.PollFetches(ctx)
-		cancel()
-		for _, e := range fetches.Errors() {
-			if e.Err != context.DeadlineExceeded {
-				return fmt.Errorf("the consumer of %s-%d: %w", e.Topic, e.Partition, e.Err)
-			}
+		fetches, err := poll(c.cl)
+		if err != nil {
+			return err
 		}
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if len(p.Records) > 0 {
@@ -61,6 +57,19 @@ func (c *consumer) run() error {
 		}
 	}
 	return nil
+}
+
+// poll waits up to a second for records.
+func poll(cl *kgo.Client) (kgo.Fetches, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	fetches := cl.PollFetches(ctx)
+	for _, e := range fetches.Errors() {
+		if e.Err != context.DeadlineExceeded {
+			return nil, fmt.Errorf("the consumer of %s-%d: %w", e.Topic, e.Partition, e.Err)
+		}
+	}
+	return fetches, nil
 }
 
 func (c *consumer) reached(ends [allPartitions]int64) bool {

@@ -12,7 +12,7 @@ import (
 
 // deleteRecords deletes the records of deletedTopic that the consumer has read, again and again until ctx ends.
 func (l *traffic) deleteRecords(ctx context.Context, admin *kadm.Client) {
-	tick := time.NewTicker(200 * time.Millisecond)
+	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		select {

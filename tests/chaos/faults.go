@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"regexp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,11 +13,12 @@ import (
 
 // A fault disturbs the cluster, for example by killing a node, and then repairs the damage. Before the
 // repair it waits, if possible, until every partition accepts records without the disturbed node.
-// `victim` and `other` are the indexes of two nodes.
 type fault struct {
 	name     string
+	victim   func(*strike) (int, error)
+	strike   func(*strike) error
 	isolated bool // needs network namespaces and disks
-	strike   func(c *cluster, l *traffic, victim, other int) error
+	again    int  // how often a round repeats the fault
 	// maxPause is the longest time for which a partition may acknowledge no record, if all nodes run gregor. It is 0
 	// if the fault has no such limit, for example because too few replicas remain.
 	maxPause time.Duration
@@ -31,145 +30,125 @@ const (
 	maxPauseOfStop = time.Second
 )
 
+var (
+	anyNode       = (*strike).anyNode
+	anyBroker     = (*strike).anyBroker
+	anyLeader     = (*strike).anyLeader
+	theController = (*strike).theController
+)
+
 var faults = []fault{
-	{"kill", false, (*cluster).kill, maxPauseOfKill},
-	{"kill-two", false, (*cluster).killTwo, 0},
-	{"kill-in-turn", false, (*cluster).killInTurn, 0},
-	{"kill-and-move", false, (*cluster).killAndMove, 0},
-	{"pause", false, (*cluster).pause, 0},
-	{"restart-each", false, (*cluster).restartEach, maxPauseOfStop},
-	{"restart-one", false, (*cluster).restartOne, maxPauseOfStop},
-	{"reassign", false, (*cluster).reassign, 0},
-	{"recreate", false, (*cluster).recreate, 0},
-	{"not-heard", true, (*cluster).dropOutgoing, 0},
-	{"does-not-hear", true, (*cluster).dropIncoming, 0},
-	{"disk-full", true, (*cluster).diskFull, 0},
+	{name: "kill-broker", victim: anyLeader, strike: (*strike).kill, maxPause: maxPauseOfKill},
+	{name: "kill-controller", victim: theController, strike: (*strike).kill, maxPause: maxPauseOfKill},
+	{name: "kill-two", victim: anyBroker, strike: (*strike).killTwo},
+	{name: "kill-in-turn", victim: anyNode, strike: (*strike).killInTurn},
+	{name: "kill-and-move", victim: anyBroker, strike: (*strike).killAndMove},
+	{name: "freeze-broker", victim: anyLeader, strike: (*strike).freeze, again: 1},
+	{name: "freeze-controller", victim: theController, strike: (*strike).freeze},
+	{name: "freeze-briefly", victim: anyNode, strike: (*strike).freezeBriefly, again: 1},
+	{name: "restart-each", victim: anyNode, strike: (*strike).restartEach, again: 1, maxPause: maxPauseOfStop},
+	{name: "restart-one", victim: anyLeader, strike: (*strike).restartOne, maxPause: maxPauseOfStop},
+	{name: "reassign", victim: anyBroker, strike: (*strike).reassign},
+	{name: "recreate", victim: anyBroker, strike: (*strike).recreate},
+	{name: "disk-full", victim: anyNode, strike: (*strike).diskFull, isolated: true},
+
+	{name: "not-heard-broker", victim: anyLeader, strike: (*strike).notHeard, isolated: true},
+	{name: "not-heard-controller", victim: theController, strike: (*strike).notHeard, isolated: true},
+	{name: "does-not-hear-broker", victim: anyLeader, strike: (*strike).doesNotHear, isolated: true},
+	{name: "does-not-hear-controller", victim: theController, strike: (*strike).doesNotHear, isolated: true},
+	{name: "cut-off", victim: anyLeader, strike: (*strike).cutOff, isolated: true},
+	{name: "cut-one-link", victim: anyNode, strike: (*strike).cutOneLink, isolated: true, again: 1},
+	{name: "late-metadata", victim: anyLeader, strike: (*strike).lateMetadata, isolated: true, again: 4},
+
+	{name: "lost-answers", victim: anyBroker, strike: (*strike).loseAnswers, again: 3},
+	{name: "lost-answers-and-kill", victim: anyBroker, strike: (*strike).loseAnswersAndKill, again: 1},
+	{name: "late-answers", victim: anyBroker, strike: (*strike).delayAnswers},
+	{name: "late-requests", victim: anyBroker, strike: (*strike).delayRequests, again: 1},
 }
 
-// strikeUntil uses the faults in random order until the deadline. It uses every fault once before it
-// repeats one. For each fault it prints how long acknowledgements paused, and fails if the fault's
-// limit is exceeded twice.
-func (c *cluster) strikeUntil(deadline time.Time, filter *regexp.Regexp, random *rand.Rand, l *traffic) error {
-	var chosen []fault
-	for _, f := range faults {
-		if filter.MatchString(f.name) && (!f.isolated || c.network != nil) {
-			chosen = append(chosen, f)
-		}
-	}
-	if len(chosen) == 0 {
-		return fmt.Errorf("no fault can be used: -run %q", filter)
-	}
-	for n := 0; time.Now().Before(deadline); n++ {
-		if n%len(chosen) == 0 {
-			random.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
-		}
-		f, victim := chosen[n%len(chosen)], random.IntN(nodes)
-		other := (victim + 1 + random.IntN(nodes-1)) % nodes
-		tooLong, err := c.strike(f, l, victim, other)
-		if err == nil && tooLong != nil { // a busy machine may have been the cause, but hardly twice
-			tooLong, err = c.strike(f, l, victim, other)
-		}
-		if err := errors.Join(err, tooLong); err != nil {
-			return fmt.Errorf("%s of node %d: %w", f.name, victim+1, err)
-		}
-	}
-	return nil
+// withoutVictim is the amount of load that each partition must accept while a fault lasts.
+const withoutVictim = 1500 * time.Millisecond
+
+func (s *strike) kill() error {
+	victim := s.servers[s.victim]
+	return errors.Join(victim.Kill(), s.load.accepted(withoutVictim), victim.Start())
 }
 
-// strike uses one fault, and waits until the cluster has recovered. The error tooLong says that the acknowledgements
-// paused for longer than the fault allows.
-func (c *cluster) strike(f fault, l *traffic, victim, other int) (tooLong, err error) {
-	begin := time.Now()
-	err = f.strike(c, l, victim, other)
-	if err == nil {
-		err = c.inSync()
-	}
-	if err == nil {
-		err = l.accepted(100)
-	}
-	pause, partition := l.longestPause(begin)
-	fmt.Printf("%-14s node %d  %5.1fs  longest pause of a partition %v (%s)\n", f.name, victim+1, time.Since(begin).Seconds(), pause, partition)
-	if c.metrics != nil && f.maxPause > 0 && pause > f.maxPause {
-		tooLong = fmt.Errorf("%s acknowledged no record for %v; the limit is %v", partition, pause, f.maxPause)
-	}
-	if err == nil {
-		err = c.observe(l)
-	}
-	return tooLong, err
-}
-
-// observe does what is only possible while all nodes are connected: it looks up offsets, reads the keys, and changes
-// settings and permissions.
-func (c *cluster) observe(l *traffic) error {
-	err := errors.Join(l.lookUp(c.admin), l.readKeys(c.admin), l.metadata.ChangeSettings())
-	if c.metrics != nil { // the nodes have an authorizer
-		err = errors.Join(err, l.metadata.ChangeAccess())
-	}
-	return err
-}
-
-func (c *cluster) kill(l *traffic, victim, _ int) error {
-	return errors.Join(c.servers[victim].Kill(), l.accepted(500), c.servers[victim].Start())
-}
-
-// killTwo kills two nodes. The remaining replica must not accept records alone.
-func (c *cluster) killTwo(_ *traffic, victim, other int) error {
-	err := errors.Join(c.servers[victim].Kill(), c.servers[other].Kill())
-	started := make(chan error, 2)
-	for _, i := range []int{victim, other} { // each of these nodes may need the other node for a quorum
-		go func() { started <- c.servers[i].Start() }()
-	}
-	return errors.Join(err, <-started, <-started)
+// killTwo kills two brokers. The remaining replica must not accept records alone.
+func (s *strike) killTwo() error {
+	victim, other := s.servers[s.victim], s.servers[s.other]
+	return errors.Join(victim.Kill(), other.Kill(), s.start(victim, other))
 }
 
 // killInTurn kills the nodes one after another. It kills the next node as soon as the previous one has
 // started again, and does not wait until the previous one is in sync.
-func (c *cluster) killInTurn(_ *traffic, _, _ int) error {
-	for _, s := range c.servers {
-		if err := errors.Join(s.Kill(), s.Start()); err != nil {
+func (s *strike) killInTurn() error {
+	for i := range s.servers {
+		server := s.servers[(s.victim+i)%len(s.servers)]
+		if err := errors.Join(server.Kill(), server.Start()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// killAndMove kills and restarts a node while its replicas are removed and added again.
-func (c *cluster) killAndMove(l *traffic, victim, other int) error {
+// killAndMove kills and restarts a broker while its replicas are removed and added again.
+func (s *strike) killAndMove() error {
 	moved := make(chan error, 1)
-	go func() { moved <- c.reassign(l, victim, other) }()
-	return errors.Join(c.servers[victim].Kill(), c.servers[victim].Start(), <-moved)
+	go func() { moved <- s.reassign() }()
+	return errors.Join(s.servers[s.victim].Kill(), s.servers[s.victim].Start(), <-moved)
 }
 
-func (c *cluster) pause(l *traffic, victim, _ int) error {
-	return errors.Join(c.servers[victim].Pause(), l.accepted(500), c.servers[victim].Resume())
+// freeze suspends a node until it is replaced.
+func (s *strike) freeze() error {
+	victim := s.servers[s.victim]
+	return errors.Join(victim.Pause(), s.outlast(), victim.Resume())
 }
 
-func (c *cluster) restartEach(l *traffic, _, other int) error {
-	for i := range nodes {
-		if err := errors.Join(c.restartOne(l, i, other), c.inSync()); err != nil {
+// outlast waits while a silent node is replaced, and until all partitions go on without it.
+func (s *strike) outlast() error {
+	time.Sleep(s.between(3000, 6000)) // the partitions do not wait for a controller
+	return s.load.accepted(withoutVictim)
+}
+
+// freezeBriefly suspends a node for about the time after which others give it up.
+func (s *strike) freezeBriefly() error {
+	err := s.servers[s.victim].Pause()
+	time.Sleep(s.between(500, 4500))
+	return errors.Join(err, s.servers[s.victim].Resume())
+}
+
+// restartEach is a rolling restart.
+func (s *strike) restartEach() error {
+	for i := range s.servers {
+		next := (s.victim + i) % len(s.servers)
+		if err := errors.Join(s.stop(next), s.servers[next].Start(), s.inSync()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// restartOne stops a node cleanly, and starts it again. If the node can run two programs, it changes
-// to the other program.
-func (c *cluster) restartOne(_ *traffic, victim, _ int) error {
-	s := c.servers[victim]
-	_, err := s.Term(time.Minute)
-	for _, sw := range c.software[victim] {
-		if sw.Name != s.Name() {
-			s.Become(sw)
+func (s *strike) restartOne() error {
+	return errors.Join(s.stop(s.victim), s.servers[s.victim].Start())
+}
+
+// stop stops the node i cleanly. If the node can run two programs, it changes to the other program.
+func (c *cluster) stop(i int) error {
+	server := c.servers[i]
+	_, err := server.Term(time.Minute)
+	for _, sw := range c.software[i] {
+		if sw.Name != server.Name() {
+			server.Become(sw)
 			break
 		}
 	}
-	return errors.Join(err, s.Start())
+	return err
 }
 
 // reassign removes one replica of every partition, and adds it again.
-func (c *cluster) reassign(l *traffic, victim, other int) error {
-	third := nodes - victim - other
+func (s *strike) reassign() error {
+	victim, other, third := s.victim, s.other, brokers-s.victim-s.other
 	for _, replicas := range [][]int32{{int32(other + 1), int32(third + 1)}, {int32(third + 1), int32(victim + 1), int32(other + 1)}} {
 		var req kadm.AlterPartitionAssignmentsReq
 		for i := range allPartitions {
@@ -177,17 +156,17 @@ func (c *cluster) reassign(l *traffic, victim, other int) error {
 			req.Assign(topic, p, replicas)
 		}
 		err := load.Await(healing, "the reassignment to be accepted", func(ctx context.Context) error {
-			r, err := c.admin.AlterPartitionAssignments(ctx, req)
+			r, err := s.admin.AlterPartitionAssignments(ctx, req)
 			return errors.Join(err, r.Error())
 		})
 		if err == nil {
-			err = load.Await(healing, "the reassignment to end", func(ctx context.Context) error { return c.reassigned(ctx, len(replicas)) })
+			err = load.Await(healing, "the reassignment to end", func(ctx context.Context) error { return s.reassigned(ctx, len(replicas)) })
 		}
-		if err := errors.Join(err, l.accepted(100)); err != nil {
+		if err := errors.Join(err, s.load.accepted(300*time.Millisecond)); err != nil {
 			return err
 		}
 	}
-	_, err := c.admin.ElectLeaders(context.Background(), kadm.ElectPreferredReplica, nil)
+	_, err := s.admin.ElectLeaders(context.Background(), kadm.ElectPreferredReplica, nil)
 	return err
 }
 
@@ -206,38 +185,11 @@ func (c *cluster) reassigned(ctx context.Context, replicas int) error {
 	return nil
 }
 
-// dropOutgoing drops all packets that a node sends to the other nodes. Clients still receive the packets
-// of this node.
-func (c *cluster) dropOutgoing(l *traffic, victim, _ int) error {
-	return c.cut(l, victim, func(f func(from, to int) error, other int) error { return f(victim, other) })
-}
-
-// dropIncoming drops all packets that the other nodes send to a node.
-func (c *cluster) dropIncoming(l *traffic, victim, _ int) error {
-	return c.cut(l, victim, func(f func(from, to int) error, other int) error { return f(other, victim) })
-}
-
-func (c *cluster) cut(l *traffic, victim int, direction func(f func(from, to int) error, other int) error) error {
-	var err error
-	for i := range nodes {
-		if i != victim {
-			err = errors.Join(err, direction(c.network.Drop, i))
-		}
-	}
-	err = errors.Join(err, l.accepted(500))
-	for i := range nodes {
-		if i != victim {
-			err = errors.Join(err, direction(c.network.Pass, i))
-		}
-	}
-	return err
-}
-
 // diskFull fills the disk of a node for a while. The node gives up its leaderships, or ends because it cannot write the
 // metadata log.
-func (c *cluster) diskFull(_ *traffic, victim, _ int) error {
-	s := c.servers[victim]
-	err := s.FillDisk()
-	load.Pause(context.Background(), 5*time.Second)
-	return errors.Join(err, s.FreeDisk(), s.Kill(), s.Start())
+func (s *strike) diskFull() error {
+	victim := s.servers[s.victim]
+	err := victim.FillDisk()
+	time.Sleep(5 * time.Second)
+	return errors.Join(err, victim.FreeDisk(), victim.Kill(), victim.Start())
 }

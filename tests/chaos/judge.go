@@ -17,40 +17,42 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
-// judge ends the load, reads what every replica stores, and returns the violations.
-func (c *cluster) judge(l *traffic) ([]string, error) {
-	if err := l.end(); err != nil {
-		return nil, err
+// judge ends the load, reads what every replica stores, and returns the violations. The faults took the given time.
+func (c *cluster) judge(l *traffic, length time.Duration) ([]string, error) {
+	err := l.end()
+	l.summarize()
+	found := append(l.violations, checkActivity(l.producers, length)...)
+	if err != nil {
+		return found, err
 	}
 	if err := c.inSync(); err != nil {
-		return []string{err.Error()}, nil
+		return append(found, err.Error()), nil
 	}
-	starts, err := c.offsets((*kadm.Client).ListStartOffsets)
+	starts, err := c.listOffsets((*kadm.Client).ListStartOffsets)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
-	ends, err := c.offsets((*kadm.Client).ListEndOffsets)
+	ends, err := c.listOffsets((*kadm.Client).ListEndOffsets)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	if err := l.consumer.finish(ends); err != nil {
-		return []string{err.Error()}, nil
+		return append(found, err.Error()), nil
 	}
-	var found []string
 	report := func(all []history.Violation, err error) {
 		if err != nil {
 			found = append(found, err.Error())
 		}
 		for _, v := range all {
-			found = append(found, v.String())
+			found = append(found, l.explain(v))
 		}
 	}
-	report(l.txns.judge(c.admin))
+	report(l.judgeTransactions())
 	report(l.metadata.Judge(), c.leaks())
 	report(l.checkKeys(), nil)
 	for _, s := range c.servers {
 		if err := s.Kill(); err != nil { // the last node of a quorum cannot stop cleanly
-			return nil, err
+			return found, err
 		}
 		report(history.CheckOutput(fmt.Sprintf("node %d", s.ID()), s.Output(), secret), nil)
 	}
@@ -59,19 +61,19 @@ func (c *cluster) judge(l *traffic) ([]string, error) {
 	for i := range l.partitions {
 		p := &l.partitions[i]
 		if err := c.readLogs(p, starts[i]); err != nil {
-			return nil, err
+			return found, err
 		}
 		report(p.Check(), nil)
 		records += len(p.Sends)
 	}
 	keys := &l.partitions[keysPartition]
 	fmt.Printf("%s keeps %d of %d records, %s begins at offset %d\n", keysTopic, len(keys.Logs[0].Records), len(keys.Sends), deletedTopic, starts[deletedPartition])
-	fmt.Printf("%d records sent, %d violations\n", records, len(found))
+	fmt.Printf("%d records sent, %d transactions\n", records, len(l.txns))
 	return found, nil
 }
 
-// offsets returns the offsets that a method of kadm.Client lists.
-func (c *cluster) offsets(list func(*kadm.Client, context.Context, ...string) (kadm.ListedOffsets, error)) (offsets [allPartitions]int64, err error) {
+// listOffsets returns the offsets that a method of kadm.Client lists.
+func (c *cluster) listOffsets(list func(*kadm.Client, context.Context, ...string) (kadm.ListedOffsets, error)) (offsets [allPartitions]int64, err error) {
 	err = load.Await(healing, "the offsets of all partitions", func(ctx context.Context) error {
 		listed, err := list(c.admin, ctx, topic, keysTopic, deletedTopic)
 		for i := range offsets {
@@ -85,7 +87,7 @@ func (c *cluster) offsets(list func(*kadm.Client, context.Context, ...string) (k
 
 // readLogs reads the log files of all replicas of a partition. The nodes must have been stopped.
 func (c *cluster) readLogs(p *history.Partition, start int64) error {
-	for _, s := range c.servers {
+	for _, s := range c.servers[:brokers] {
 		log, err := readLog(s, p.Name)
 		if err != nil {
 			return err

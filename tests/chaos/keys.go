@@ -35,7 +35,7 @@ func (l *traffic) readKeys(admin *kadm.Client) error {
 		return err
 	}
 	end, _ := listed.Lookup(keysTopic, 0)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(l.seeds...), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{keysTopic: {0: kgo.NewOffset().At(0)}}))
+	cl, err := l.connect(l.seeds(), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{keysTopic: {0: kgo.NewOffset().At(0)}}))
 	if err != nil {
 		return err
 	}

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -11,88 +14,93 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tests/history"
-	"github.com/gregorbroker/gregor/tests/rig/apache"
 	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
-// traffic holds the producers, the consumer, and the results that they saw. Times are in µs.
+// traffic holds the producers, the consumers, and the results that they saw. Times are in µs.
 type traffic struct {
-	seeds     []string
+	*cluster
 	stop      context.CancelFunc // ends the producers
-	producers sync.WaitGroup
+	running   sync.WaitGroup
 	programs  []*program
 	consumer  *consumer
-	txns      *transactions
+	committed *committedReader
 	metadata  *load.Metadata
 	keyReads  int32                // number of calls of readKeys
 	registers []history.RegisterOp // what readKeys read
 	stalls    load.Stalls
 
-	mu         sync.Mutex // guards the fields below
+	mu         sync.Mutex  // guards the fields below
+	producers  []*producer // by id, from 1; the list does not change after startLoad
 	partitions [allPartitions]history.Partition
 	acked      [allPartitions]int
-	more       chan struct{} // closed and replaced when acked grows
-	errs       []error
+	txns       []transaction
+	offsets    map[string][]history.CommittedOffset // by group
+	periods    []period
+	history    *bufio.Writer // a line for each fault, record, transaction and fetched offset
+	violations []string
+	errs       []error // of clients that cannot go on
 }
 
 // requestTimeout is shorter than usual. While a leader is paused, a producer waits for its response, and sends nothing
 // to the next leader. The pauses of the partitions would show the timeouts of the clients.
 const requestTimeout = 2 * time.Second
 
-// startLoad starts two producers in this process, producers in other languages if they can be
-// installed, and a consumer.
-func (c *cluster) startLoad(cache string, home apache.Home) (*traffic, error) {
+// startLoad starts the producers of franz-go and of the programs, and the consumers.
+func (c *cluster) startLoad(commands map[string][]string) (*traffic, error) {
+	file, err := os.Create(filepath.Join(c.dir, "history.txt"))
+	if err != nil {
+		return nil, err
+	}
+	l := &traffic{cluster: c, offsets: map[string][]history.CommittedOffset{}, history: bufio.NewWriter(file)}
 	ctx, stop := context.WithCancel(context.Background())
-	l := &traffic{seeds: c.seeds(), stop: stop, more: make(chan struct{})}
+	l.stop = stop
 	for i := range l.partitions {
 		topic, p := place(i)
 		l.partitions[i].Name = fmt.Sprintf("%s-%d", topic, p)
 	}
 	l.partitions[keysPartition].Compacted = true
 	go l.stalls.Watch(context.Background())
-	for id := int32(1); id <= 2; id++ {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(l.seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-			kgo.ProduceRequestTimeout(requestTimeout), kgo.RequestTimeoutOverhead(requestTimeout), kgo.ProducerLinger(5*time.Millisecond), kgo.MetadataMinAge(250*time.Millisecond), kgo.ProducerBatchCompression(kgo.SnappyCompression()))
-		if err != nil {
-			return l, err
-		}
-		l.producers.Go(func() {
-			defer cl.Close()
-			l.produce(ctx, cl, id)
-		})
-	}
-	l.txns = startTransactions(ctx, l.seeds)
-	if err := l.startPrograms(cache, home); err != nil {
+	if err := errors.Join(l.startFranzGo(ctx), l.startPrograms(commands)); err != nil {
 		return l, err
 	}
-	var err error
-	if l.metadata, err = load.WatchMetadata(c.admin, l.seeds, "ANONYMOUS", 50*time.Millisecond); err != nil {
+	if l.metadata, err = load.WatchMetadata(c.admin, c.seeds(), user, 200*time.Millisecond, c.login(user)...); err != nil {
 		return l, err
 	}
 	if l.consumer, err = l.consume(); err != nil {
 		return l, err
 	}
-	l.producers.Go(func() { l.deleteRecords(ctx, c.admin) })
-	return l, load.Await(healing, "the first records of all producers", func(context.Context) error { return l.begun(2 + len(l.programs)) })
+	if l.committed, err = l.readCommitted(); err != nil {
+		return l, err
+	}
+	l.running.Go(func() { l.deleteRecords(ctx, c.admin) })
+	if c.metrics != nil { // a coordinator of Apache Kafka that is cut off returns old offsets
+		l.running.Go(func() { l.watchOffsets(ctx) })
+	}
+	// The first fault must wait for the first records: if a leader changes between the first two batches of a producer, the next
+	// leader does not know the producer, and may accept the second batch first. It then refuses the first batch each time, as
+	// Apache Kafka does.
+	return l, l.goOn(healing)
 }
 
-// begun reports whether every partition of the topic has records of all producers. The first fault must wait for that: if
-// a leader changes between the first two batches of a producer, the next leader does not know the producer, and may
-// accept the second batch first. It then refuses the first batch each time, as Apache Kafka does.
-func (l *traffic) begun(producers int) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for p := range partitions {
-		begun := map[int32]bool{}
-		for _, s := range l.partitions[p].Sends {
-			if s.Outcome == history.OK {
-				begun[s.Producer] = true
-			}
+// startFranzGo starts a transactional producer and two idempotent ones. One of these uses no relay, so that the pauses of
+// the partitions are those of the cluster.
+func (l *traffic) startFranzGo(ctx context.Context) error {
+	for _, seeds := range [][]string{l.seeds(), l.relayed()} {
+		cl, err := l.connect(seeds, kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			kgo.ProduceRequestTimeout(requestTimeout), kgo.RequestTimeoutOverhead(requestTimeout), kgo.ProducerLinger(5*time.Millisecond),
+			kgo.MetadataMinAge(250*time.Millisecond), kgo.ProducerBatchCompression(kgo.SnappyCompression()))
+		if err != nil {
+			return err
 		}
-		if len(begun) < producers {
-			return errors.Join(errors.Join(l.errs...), fmt.Errorf("partition %d has records of %d of %d producers", p, len(begun), producers))
-		}
+		p := l.addProducer(franzGo, allPartitions)
+		l.running.Go(func() {
+			defer cl.Close()
+			l.produce(ctx, cl, p.id)
+		})
 	}
+	p := l.addTransactional(franzGo)
+	l.running.Go(func() { l.transact(ctx, p.id) })
 	return nil
 }
 
@@ -101,32 +109,32 @@ func (l *traffic) begun(producers int) error {
 func (l *traffic) end() error {
 	l.stop()
 	for _, p := range l.programs {
-		if err := p.input.Close(); err != nil {
-			return err
-		}
+		_ = p.input.Close() // it fails if the program has ended
 	}
-	l.producers.Wait()
-	late := time.After(healing)
+	l.running.Wait()
+	late, cancel := context.WithTimeout(context.Background(), healing)
+	defer cancel()
 	for _, p := range l.programs {
 		select {
 		case <-p.done:
-		case <-late:
-			l.fail(fmt.Errorf("%s has no answers after %v", p.name, healing))
+		case <-late.Done():
+			l.fail(fmt.Errorf("%s has no answers after %v", p.library, healing))
 			_ = p.cmd.Process.Kill()
 			<-p.done // when the program has ended, its error with the end of its log is in l.errs
 		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return errors.Join(l.errs...)
+	return errors.Join(errors.Join(l.errs...), l.history.Flush())
 }
 
 // produce sends -rate records per second until ctx ends, and waits for the answers.
 func (l *traffic) produce(ctx context.Context, cl *kgo.Client, id int32) {
-	tick := time.NewTicker(10 * time.Millisecond)
+	const ticks = 10 // per second
+	tick := time.NewTicker(time.Second / ticks)
 	defer tick.Stop()
 	for n := int64(1); ; {
-		for range *rate / 100 {
+		for range max(1, *rate/ticks) {
 			at := time.Now()
 			s := history.Send{Value: history.Value{Producer: id, N: n}, Invoked: at.UnixMicro()}
 			r := newRecord(s.Value, int(n%allPartitions), at)
@@ -159,10 +167,13 @@ func (l *traffic) addSend(partition int, s history.Send) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.partitions[partition].Sends = append(l.partitions[partition].Sends, s)
+	l.note("send", s.Invoked, s.Completed, s.Value, l.partitions[partition].Name, s.Offset)
+	p := l.producers[s.Producer-1]
+	p.outcomes[s.Outcome]++
+	l.waited(p, s.Invoked, s.Completed)
 	if s.Outcome == history.OK {
 		l.acked[partition]++
-		close(l.more)
-		l.more = make(chan struct{})
+		p.served[partition] = s.Invoked
 	}
 }
 
@@ -172,33 +183,23 @@ func (l *traffic) fail(err error) {
 	l.errs = append(l.errs, err)
 }
 
-// accepted waits until every partition has acknowledged n more records.
-func (l *traffic) accepted(n int) error {
-	late := time.After(healing)
+// accepted waits until every partition has acknowledged as many more records as the producers of franz-go send to it
+// in the given time.
+func (l *traffic) accepted(amount time.Duration) error {
+	want := int(amount.Seconds() * float64(2**rate) / allPartitions)
 	l.mu.Lock()
-	want := l.acked
-	for p := range want {
-		want[p] += n
-	}
-	for {
-		have, more, errs := l.acked, l.more, errors.Join(l.errs...)
-		l.mu.Unlock()
-		missing := -1
-		for p := range want {
-			if have[p] < want[p] {
-				missing = p
+	before := l.acked
+	l.mu.Unlock()
+	return load.Await(healing, "all partitions to accept records", func(context.Context) error {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for i, p := range l.partitions {
+			if have := l.acked[i] - before[i]; have < want {
+				return fmt.Errorf("%s accepted %d of %d records", p.Name, have, want)
 			}
 		}
-		if missing < 0 || errs != nil {
-			return errs
-		}
-		select {
-		case <-more:
-		case <-late:
-			return fmt.Errorf("partition %d accepted %d of %d records in %v", missing, have[missing]-want[missing]+n, n, healing)
-		}
-		l.mu.Lock()
-	}
+		return nil
+	})
 }
 
 // lookUp asks for the earliest and latest offsets and for the offsets at the time one second ago, and

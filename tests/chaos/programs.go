@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/gregorbroker/gregor/tests/history"
 	"github.com/gregorbroker/gregor/tests/process/clients"
@@ -19,48 +20,46 @@ import (
 //go:embed java python
 var sources embed.FS
 
-// program is a producer in a process of its own. Its arguments are the bootstrap servers, the topic,
-// the number of partitions, its producer id and the records per second. It sends records until its
-// input ends. The records have the values that the function payload returns. For each record the
-// program prints a line: partition, n, time of the send, time of the answer, and the offset or -1.
-// Times are in µs. The last line is "end".
+// program is a process with several producers of one library. They run until its input ends. Its arguments are:
+//
+//	SEED RATE PARTITIONS IDEMPOTENT TRANSACTIONAL SETTING=VALUE...
+//
+// IDEMPOTENT and TRANSACTIONAL are the ids of its producers, with commas between them. The records have the values that
+// the function payload returns, and each producer numbers them from 1. An idempotent producer sends RATE records per
+// second to `topic`. A transactional one writes to txnTopic, and some of its transactions commit the number of their
+// first record as the offset of a group (see txnName). The program prints these lines, with times in µs:
+//
+//	send ID PARTITION N BEGIN END OFFSET          OFFSET is -1 after an error
+//	txn ID N COUNT BEGIN END OUTCOME OPEN OFFSET  COUNT records from N on; OPEN were unanswered at an abort; OFFSET may be -1
+//	fatal ID TEXT                                 the program goes on with a new client
+//	end
 type program struct {
-	name  string
-	cmd   *exec.Cmd
-	input io.Closer
-	done  chan struct{} // closed when the program has ended
+	library string
+	cmd     *exec.Cmd
+	input   io.Closer
+	done    chan struct{} // closed when the program has ended
 }
 
-func (l *traffic) startPrograms(cache string, home apache.Home) error {
+// installPrograms returns the command of each library that the machine can run. home is "" if there is no Java.
+func installPrograms(cache string, home apache.Home) (map[string][]string, error) {
 	dir := filepath.Join(cache, "chaos")
 	if err := unpack(dir); err != nil {
-		return err
+		return nil, err
 	}
-	var commands []*exec.Cmd
+	commands := map[string][]string{}
 	if home != "" {
 		if err := home.Javac(filepath.Join(dir, "java", "Produce.java"), dir); err != nil {
-			return err
+			return nil, err
 		}
-		commands = append(commands, exec.Command("java", "-Xmx256M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-			"-Dlog4j2.configurationFile="+filepath.Join(string(home), "config", "tools-log4j2.xml"), "-cp", dir+":"+home.Classpath(), "Produce"))
+		commands[java] = []string{"java", "-Xmx256M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
+			"-Dlog4j2.configurationFile=" + filepath.Join(string(home), "config", "tools-log4j2.xml"), "-cp", dir + ":" + home.Classpath(), "Produce"}
 	}
-	var missing clients.Missing
 	python, err := clients.PythonInterpreter(cache)
-	if errors.As(err, &missing) {
-		fmt.Println("skipped: the librdkafka producer:", err)
-	} else if err != nil {
-		return err
-	} else {
-		commands = append(commands, exec.Command(python, filepath.Join(dir, "python", "produce.py")))
+	if errors.As(err, new(clients.Missing)) {
+		return commands, skip("the producers of librdkafka", err)
 	}
-	for i, cmd := range commands {
-		id := 3 + i
-		cmd.Args = append(cmd.Args, strings.Join(l.seeds, ","), topic, fmt.Sprint(partitions), fmt.Sprint(id), fmt.Sprint(*rate))
-		if err := l.startProgram(cmd, int32(id)); err != nil {
-			return err
-		}
-	}
-	return nil
+	commands[librdkafka] = []string{python, filepath.Join(dir, "python", "produce.py")}
+	return commands, err
 }
 
 func unpack(dir string) error {
@@ -70,7 +69,35 @@ func unpack(dir string) error {
 	return os.CopyFS(dir, sources)
 }
 
-func (l *traffic) startProgram(cmd *exec.Cmd, id int32) error {
+func (l *traffic) startPrograms(commands map[string][]string) error {
+	for _, p := range []struct {
+		library                   string
+		idempotent, transactional int
+		settings                  []string
+	}{{librdkafka, 4, 4, l.librdkafkaLogin()}, {java, 1, 2, l.javaLogin()}} {
+		command := commands[p.library]
+		if command == nil {
+			continue
+		}
+		var idempotent, transactional []string
+		for range p.idempotent {
+			idempotent = append(idempotent, fmt.Sprint(l.addProducer(p.library, partitions).id))
+		}
+		for range p.transactional {
+			transactional = append(transactional, fmt.Sprint(l.addTransactional(p.library).id))
+		}
+		cmd := exec.Command(command[0], command[1:]...)
+		cmd.Args = append(cmd.Args, fmt.Sprint(*seed>>1), fmt.Sprint(*rate), fmt.Sprint(partitions),
+			strings.Join(idempotent, ","), strings.Join(transactional, ","), "bootstrap.servers="+strings.Join(l.relayed(), ","))
+		cmd.Args = append(cmd.Args, p.settings...)
+		if err := l.startProgram(p.library, cmd); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *traffic) startProgram(library string, cmd *exec.Cmd) error {
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -79,42 +106,106 @@ func (l *traffic) startProgram(cmd *exec.Cmd, id int32) error {
 	if err != nil {
 		return err
 	}
-	var log strings.Builder
-	cmd.Stderr = &log
+	log, err := os.Create(filepath.Join(l.dir, library+".log"))
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	p := &program{name: filepath.Base(cmd.Path), cmd: cmd, input: input, done: make(chan struct{})}
+	p := &program{library: library, cmd: cmd, input: input, done: make(chan struct{})}
 	l.programs = append(l.programs, p)
 	go func() {
-		err := l.read(output, id)
-		if waitErr := cmd.Wait(); err != nil || waitErr != nil {
-			l.fail(fmt.Errorf("producer %d (%s): %w\n%s", id, p.name, errors.Join(err, waitErr), tail(log.String())))
+		err := l.read(output)
+		if err != nil {
+			_ = cmd.Process.Kill() // it would wait for a reader of its output
+		}
+		if err = errors.Join(err, cmd.Wait()); err != nil {
+			text, _ := os.ReadFile(log.Name())
+			l.fail(fmt.Errorf("the producers of %s: %w\n%s", library, err, text[max(0, len(text)-2000):]))
 		}
 		close(p.done)
 	}()
 	return nil
 }
 
-// tail returns the end of a program's log.
-func tail(s string) string { return s[max(0, len(s)-2000):] }
-
-func (l *traffic) read(output io.Reader, id int32) error {
+// read adds the output of a program to the history.
+func (l *traffic) read(output io.Reader) error {
 	lines := bufio.NewScanner(output)
 	for lines.Scan() {
 		if lines.Text() == "end" {
 			return nil
 		}
-		var partition int
-		s := history.Send{Value: history.Value{Producer: id}}
-		if _, err := fmt.Sscan(lines.Text(), &partition, &s.N, &s.Invoked, &s.Completed, &s.Offset); err != nil {
+		if err := l.readLine(lines.Text()); err != nil {
 			return fmt.Errorf("the line %q: %w", lines.Text(), err)
 		}
-		if s.Offset >= 0 {
-			s.Outcome = history.OK
-		}
-		s.Content = seen(0, s.Invoked/1000, nil, []byte(payload(s.Value)), nil).Content
-		l.addSend(partition, s)
 	}
 	return errors.Join(lines.Err(), errors.New("the output ended early"))
+}
+
+func (l *traffic) readLine(line string) error {
+	kind, fields, _ := strings.Cut(line, " ")
+	switch kind {
+	case "send":
+		return l.readSend(fields)
+	case "txn":
+		return l.readTransaction(fields)
+	case "fatal":
+		return l.readFatal(fields)
+	}
+	return errors.New("unknown kind")
+}
+
+func (l *traffic) readSend(fields string) error {
+	var partition int
+	var s history.Send
+	if _, err := fmt.Sscan(fields, &s.Producer, &partition, &s.N, &s.Invoked, &s.Completed, &s.Offset); err != nil {
+		return err
+	}
+	if s.Offset >= 0 {
+		s.Outcome = history.OK
+	}
+	s.Content = seen(0, s.Invoked/1000, nil, []byte(payload(s.Value)), nil).Content
+	l.addSend(partition, s)
+	return nil
+}
+
+// outcomes are the words for the outcomes of transactions. A transaction is "aborted" if the client confirmed an abort,
+// or was never asked for a commit.
+var outcomes = map[string]history.Outcome{"committed": history.OK, "aborted": history.Failed, "unknown": history.Unknown}
+
+func (l *traffic) readTransaction(fields string) error {
+	var t transaction
+	var first, count int64
+	var word string
+	if _, err := fmt.Sscan(fields, &t.producer, &first, &count, &t.invoked, &t.completed, &word, &t.open, &t.offset); err != nil {
+		return err
+	}
+	var known bool
+	if t.Outcome, known = outcomes[word]; !known {
+		return errors.New("unknown outcome")
+	}
+	for i := range count {
+		t.Values = append(t.Values, history.Value{Producer: t.producer, N: first + i})
+	}
+	l.addTransaction(t)
+	return nil
+}
+
+// readFatal reports a violation, because no two clients have the same transactional id at the same time.
+func (l *traffic) readFatal(fields string) error {
+	var id int
+	if _, err := fmt.Sscan(fields, &id); err != nil {
+		return err
+	}
+	_, text, _ := strings.Cut(fields, " ")
+	l.mu.Lock()
+	p := l.producers[id-1]
+	p.fatal++
+	fault := l.faultAt(time.Now().UnixMicro())
+	l.mu.Unlock()
+	l.violate("fatal-error: %v: %s (%s)", p, text, fault)
+	return nil
 }

@@ -20,9 +20,9 @@ const recreatedTopic = "chaos-recreated"
 
 // recreate deletes a topic while a node is down, and creates another topic with the same name. The node returns with
 // the records of the deleted topic. No replica of the new topic may contain them.
-func (c *cluster) recreate(_ *traffic, victim, _ int) error {
-	s := c.servers[victim]
-	if err := s.Kill(); err != nil {
+func (s *strike) recreate() error {
+	c, victim := s.cluster, s.servers[s.victim]
+	if err := victim.Kill(); err != nil {
 		return err
 	}
 	p := history.Partition{Name: recreatedTopic + "-0"}
@@ -30,7 +30,7 @@ func (c *cluster) recreate(_ *traffic, victim, _ int) error {
 	if err == nil {
 		err = load.Await(healing, "records in the new topic", func(ctx context.Context) error { return c.fill(ctx, &p) })
 	}
-	if err = errors.Join(err, s.Start()); err == nil {
+	if err = errors.Join(err, victim.Start()); err == nil {
 		err = c.inSync()
 	}
 	if err == nil {
@@ -45,13 +45,8 @@ func (c *cluster) recreate(_ *traffic, victim, _ int) error {
 // replaceTopic deletes recreatedTopic and creates it again. It names the deleted topic by its id, so that a delayed
 // request cannot delete the new topic.
 func (c *cluster) replaceTopic() error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...))
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
 	var old kadm.TopicDetail
-	err = load.Await(healing, "the id of "+recreatedTopic, func(ctx context.Context) error {
+	err := load.Await(healing, "the id of "+recreatedTopic, func(ctx context.Context) error {
 		topics, err := c.admin.ListTopics(ctx, recreatedTopic)
 		old = topics[recreatedTopic]
 		return errors.Join(err, old.Err)
@@ -63,7 +58,7 @@ func (c *cluster) replaceTopic() error {
 	t.TopicID = old.ID
 	req.Topics = append(req.Topics, t)
 	err = load.Await(healing, "delete "+recreatedTopic, func(ctx context.Context) error {
-		resp, err := req.RequestWith(ctx, cl)
+		resp, err := req.RequestWith(ctx, c.client)
 		if err != nil {
 			return err
 		}
@@ -80,7 +75,7 @@ func (c *cluster) replaceTopic() error {
 
 // fill writes some records with a new client, which does not know the deleted topic, and adds them to the history.
 func (c *cluster) fill(ctx context.Context, p *history.Partition) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...))
+	cl, err := c.connect(c.seeds())
 	if err != nil {
 		return err
 	}

@@ -7,23 +7,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os/exec"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/gregorbroker/gregor/tests/history"
 	"github.com/gregorbroker/gregor/tests/rig/load"
-	"github.com/gregorbroker/gregor/tests/rig/node"
 )
-
-// withMetrics returns software that serves gregor's metrics at an address.
-func withMetrics(sw node.Software, address string) node.Software {
-	server := sw.Server
-	sw.Server = func(config string, overrides ...string) *exec.Cmd {
-		return server(config, append(overrides, "gregor.http.listener="+address)...)
-	}
-	return sw
-}
 
 // usage reads from gregor's metrics what a node uses, after a garbage collection.
 func usage(ctx context.Context, address string) (u history.Usage, err error) {
@@ -78,7 +69,7 @@ func (c *cluster) measureIdle() error {
 	return nil
 }
 
-// leaks waits until the nodes use no more than before the load.
+// leaks waits until the nodes use no more than before the load. If a node does not, its stacks are kept.
 func (c *cluster) leaks() error {
 	for i, address := range c.metrics {
 		err := load.Await(healing, fmt.Sprintf("node %d to release its resources", i+1), func(ctx context.Context) error {
@@ -90,7 +81,8 @@ func (c *cluster) leaks() error {
 			return err
 		})
 		if err != nil {
-			return err
+			stacks, failed := get(context.Background(), address, "/debug/pprof/goroutine?debug=1")
+			return errors.Join(err, failed, os.WriteFile(filepath.Join(c.dir, "goroutines.txt"), []byte(stacks), 0o600))
 		}
 	}
 	return nil

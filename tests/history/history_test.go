@@ -340,3 +340,14 @@ func TestTransactionsAreWholeOrAbsent(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordsOfAProducerAreInOrder(t *testing.T) {
+	read := []Value{{1, 1}, {2, 7}, {1, 5}, {2, 8}}
+	if found := CheckProducerOrder("t", read); len(found) > 0 {
+		t.Errorf("%v: %v", read, found)
+	}
+	read = append(read, Value{1, 3})
+	if found := CheckProducerOrder("t", read); len(found) != 1 || found[0].Name != "reordered" {
+		t.Errorf("%v: %v, want reordered", read, found)
+	}
+}

@@ -53,3 +53,17 @@ func CheckTransactions(where string, list []Transaction, committed []Value) []Vi
 	}
 	return f.violations()
 }
+
+// CheckProducerOrder checks the values that a consumer has read from one partition. It reports the violation
+// reordered: a record follows a record that its producer sent later.
+func CheckProducerOrder(where string, read []Value) []Violation {
+	f := findings{where: where}
+	last := map[int32]Value{}
+	for _, v := range read {
+		if before, some := last[v.Producer]; some && v.N < before.N {
+			f.add("reordered", "%v was read after %v", v, before)
+		}
+		last[v.Producer] = v
+	}
+	return f.violations()
+}

@@ -1,54 +1,220 @@
-"""The producer of librdkafka; tests/chaos/programs.go describes its arguments and output."""
+"""The producers of librdkafka; tests/chaos/programs.go describes the arguments and the output."""
+
+import os
+import random
 import sys
 import threading
 import time
+import traceback
+from collections.abc import Callable
+from functools import partial
 
-from confluent_kafka import Producer
+from confluent_kafka import (
+    Consumer,
+    KafkaError,
+    KafkaException,
+    Message,
+    Producer,
+    TopicPartition,
+)
 
-bootstrap, topic, partitions, producer_id, rate = sys.argv[1], sys.argv[2], int(sys.argv[3]), sys.argv[4], int(sys.argv[5])
-padding = "x" * 80
+SEED, RATE, PARTITIONS = (int(argument) for argument in sys.argv[1:4])
+SETTINGS = dict(argument.split("=", 1) for argument in sys.argv[6:])
+TOPIC, TXN_TOPIC = "chaos", "chaos-txn"
+# Timeouts in seconds, after which a call is repeated. An abort purges the queued records once, and waits for the others. If
+# one of those then needs a retry, librdkafka neither sends nor purges it until the next call.
+CALL_TIMEOUT, ABORT_TIMEOUT = 30, 1
+
 ended = threading.Event()
+printing = threading.Lock()
 
 
-def micros():
+def micros() -> int:
     return time.time_ns() // 1000
 
 
-def wait_for_end():
-    sys.stdin.read()
-    ended.set()
+def report(*fields: object) -> None:
+    with printing:
+        print(" ".join(map(str, fields)).replace("\n", " "), flush=True)
 
 
-def send(producer, n):
-    sent = micros()
+def log(producer_id: int, text: object) -> None:
+    sys.stderr.write(f"{time.time():.3f} producer {producer_id}: {text}\n")
 
-    def answered(err, message):
-        print(n % partitions, n, sent, micros(), -1 if err else message.offset())
-        if err:
-            print(n, err, file=sys.stderr)
 
+def payload(producer_id: int, n: int) -> str:
+    return f"{producer_id}/{n}/{'x' * 80}"
+
+
+def repeat(call: Callable[[float], None], timeout: float = CALL_TIMEOUT) -> None:
+    """Makes a call of the transactional API until it succeeds, or fails with an error that is not retriable."""
     while True:
         try:
-            producer.produce(topic, f"{producer_id}/{n}/{padding}", partition=n % partitions, timestamp=sent // 1000, on_delivery=answered)
+            call(timeout)
             return
-        except BufferError:  # the queue is full
-            producer.poll(0.1)
+        except KafkaException as e:
+            if not e.args[0].retriable():
+                raise
 
 
-def main():
-    threading.Thread(target=wait_for_end, daemon=True).start()
-    producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "linger.ms": 5, "compression.type": "zstd",
-                         "message.timeout.ms": 600000, "topic.metadata.refresh.fast.interval.ms": 100})
-    n = 1
+class Idempotent:
+    """Sends records at a fixed rate, without waiting for their answers."""
+
+    def __init__(self, producer_id: int) -> None:
+        self.id = producer_id
+        self.n = 0
+        self.unanswered: dict[int, int] = {}  # the time of each send
+
+    def session(self) -> None:
+        producer = Producer({**SETTINGS, "client.id": f"chaos-{self.id}", "enable.idempotence": True, "compression.type": "zstd"})
+        try:
+            while not ended.is_set():
+                for _ in range(3):  # the pauses exceed linger.ms, so a partition has several batches in flight
+                    self.send(producer)
+                    time.sleep(0.007)
+                self.serve(producer, 3 / RATE - 0.021)
+            producer.flush()
+        finally:
+            for n in list(self.unanswered):
+                self.answer(n, -1)
+
+    def serve(self, producer: Producer, seconds: float) -> None:
+        until = time.monotonic() + seconds
+        producer.poll(0)
+        while (left := until - time.monotonic()) > 0.001:
+            producer.poll(left)
+
+    def send(self, producer: Producer) -> None:
+        self.n += 1
+        n, now = self.n, micros()
+        self.unanswered[n] = now
+        producer.produce(TOPIC, payload(self.id, n), partition=self.partition(n), timestamp=now // 1000, on_delivery=partial(self.delivered, n))
+
+    def partition(self, n: int) -> int:
+        return (n - 1) // 3 % PARTITIONS
+
+    def delivered(self, n: int, error: KafkaError | None, message: Message) -> None:
+        offset = message.offset()
+        if error or offset is None:
+            log(self.id, f"record {n} has no offset: {error}")
+        self.answer(n, -1 if error or offset is None else offset)
+
+    def answer(self, n: int, offset: int) -> None:
+        if n in self.unanswered:
+            report("send", self.id, self.partition(n), n, self.unanswered.pop(n), micros(), offset)
+
+
+class Transactional:
+    """Runs one transaction after another, and aborts some of them while their records have no answer."""
+
+    def __init__(self, producer_id: int) -> None:
+        self.id = producer_id
+        self.name = f"chaos-{producer_id}"
+        self.random = random.Random(SEED + producer_id)
+        self.n = 1  # of the next record
+        self.unanswered = 0
+        self.offset = -1  # that the current transaction has sent
+        member = Consumer({"group.id": self.name, "log_level": 0})
+        self.group = member.consumer_group_metadata()
+        member.close()
+
+    def session(self) -> None:
+        producer = Producer({**SETTINGS, "client.id": self.name, "transactional.id": self.name})
+        repeat(producer.init_transactions)
+        while not ended.is_set():
+            self.transaction(producer)
+            if self.random.random() < 0.6:  # the other transactions follow at once
+                time.sleep(self.random.uniform(0.05, 0.4))
+
+    def transaction(self, producer: Producer) -> None:
+        first, begin, outcome, open_writes = self.n, micros(), "aborted", 0
+        self.unanswered, self.offset = 0, -1
+        producer.begin_transaction()
+        try:
+            try:
+                if self.work(producer):
+                    outcome = "unknown"
+                    repeat(producer.commit_transaction)
+                    outcome = "committed"
+                    return
+            except KafkaException as e:
+                log(self.id, f"the transaction of record {first}: {e}")
+                # produce() reports only a wrong state if the transaction has failed. The abort tells whether that is fatal.
+                if not e.args[0].txn_requires_abort() and e.args[0].code() != KafkaError._STATE:
+                    raise
+            producer.poll(0)
+            open_writes = self.unanswered
+            self.abort(producer)
+            outcome = "aborted"
+        finally:
+            report("txn", self.id, first, self.n - first, begin, micros(), outcome, open_writes, self.offset)
+
+    def work(self, producer: Producer) -> bool:
+        """Sends the records and offsets of a transaction, and returns whether to commit it."""
+        first = self.n
+        for wave in range(self.random.choice([1, 1, 1, 2, 3])):
+            time.sleep(0.007 if wave else 0)
+            for partition in self.random.sample(range(PARTITIONS), self.random.randint(2, PARTITIONS)):
+                self.n += 1
+                producer.produce(TXN_TOPIC, payload(self.id, self.n - 1), partition=partition, on_delivery=self.delivered)
+                self.unanswered += 1
+        if self.random.random() < 0.2:
+            self.offset = first
+            repeat(partial(producer.send_offsets_to_transaction, [TopicPartition(TOPIC, 0, first)], self.group))
+        habit = self.random.random()
+        if habit < 0.2:  # the application fails in the middle of its work
+            time.sleep(self.random.uniform(0, 0.015))
+            return False
+        if habit < 0.4:  # the application leaves the waiting to the commit
+            return True
+        # The application has a deadline, so under a fault it aborts while batches wait for their retry.
+        deadline = time.monotonic() + self.random.uniform(0.2, 1)
+        while self.unanswered > 0 and (left := deadline - time.monotonic()) > 0:
+            producer.poll(left)
+        return self.unanswered == 0
+
+    def delivered(self, error: KafkaError | None, _: Message) -> None:
+        self.unanswered -= 1
+
+    def abort(self, producer: Producer) -> None:
+        while True:
+            try:
+                repeat(producer.abort_transaction, ABORT_TIMEOUT)
+                return
+            except KafkaException as e:
+                log(self.id, f"abort: {e}")
+                if not e.args[0].txn_requires_abort():
+                    raise
+                time.sleep(0.1)
+
+
+def run(client: Idempotent | Transactional) -> None:
+    """Runs a client, and replaces its producer after each error from which the producer cannot recover."""
     while not ended.is_set():
-        for _ in range(rate // 100):
-            send(producer, n)
-            n += 1
-        producer.poll(0.01)
-        sys.stdout.flush()
-        time.sleep(0.01)
-    producer.flush()
-    print("end", flush=True)
+        try:
+            client.session()
+        except KafkaException as e:
+            report("fatal", client.id, e)
+            time.sleep(1)
+
+
+def crash(failure: threading.ExceptHookArgs) -> None:
+    traceback.print_exception(failure.exc_value)
+    os._exit(1)
+
+
+def main() -> None:
+    threading.excepthook = crash
+    clients: list[Idempotent | Transactional] = [Idempotent(int(i)) for i in sys.argv[4].split(",")]
+    clients += [Transactional(int(i)) for i in sys.argv[5].split(",")]
+    threads = [threading.Thread(target=run, args=[client], daemon=True) for client in clients]
+    for thread in threads:
+        thread.start()
+    sys.stdin.read()
+    ended.set()
+    for thread in threads:
+        thread.join()
+    report("end")
 
 
 main()
