@@ -49,10 +49,10 @@ const requestTimeout = 2 * time.Second
 // startLoad starts the producers of franz-go and of the programs, and the consumers.
 func (c *cluster) startLoad(commands map[string][]string) (*traffic, error) {
 	file, err := os.Create(filepath.Join(c.dir, "history.txt"))
-	if err != nil {
-		return nil, err
-	}
 	l := &traffic{cluster: c, offsets: map[string][]history.CommittedOffset{}, history: bufio.NewWriter(file)}
+	if err != nil {
+		return l, err
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	for i := range l.partitions {
@@ -61,7 +61,7 @@ func (c *cluster) startLoad(commands map[string][]string) (*traffic, error) {
 	}
 	l.partitions[keysPartition].Compacted = true
 	go l.stalls.Watch(context.Background())
-	if err := errors.Join(l.startFranzGo(ctx), l.startPrograms(commands)); err != nil {
+	if err := errors.Join(l.startPrograms(commands), l.startFranzGo(ctx)); err != nil {
 		return l, err
 	}
 	if l.metadata, err = load.WatchMetadata(c.admin, c.seeds(), user, 200*time.Millisecond, c.login(user)...); err != nil {
@@ -89,7 +89,7 @@ func (l *traffic) startFranzGo(ctx context.Context) error {
 	for _, seeds := range [][]string{l.seeds(), l.relayed()} {
 		cl, err := l.connect(seeds, kgo.RecordPartitioner(kgo.ManualPartitioner()),
 			kgo.ProduceRequestTimeout(requestTimeout), kgo.RequestTimeoutOverhead(requestTimeout), kgo.ProducerLinger(5*time.Millisecond),
-			kgo.MetadataMinAge(250*time.Millisecond), kgo.ProducerBatchCompression(kgo.SnappyCompression()))
+			kgo.DialTimeout(requestTimeout), kgo.MetadataMinAge(250*time.Millisecond), kgo.ProducerBatchCompression(kgo.SnappyCompression()))
 		if err != nil {
 			return err
 		}
@@ -112,16 +112,10 @@ func (l *traffic) end() error {
 		_ = p.input.Close() // it fails if the program has ended
 	}
 	l.running.Wait()
-	late, cancel := context.WithTimeout(context.Background(), healing)
-	defer cancel()
+	late := time.AfterFunc(healing, l.killPrograms)
+	defer late.Stop()
 	for _, p := range l.programs {
-		select {
-		case <-p.done:
-		case <-late.Done():
-			l.fail(fmt.Errorf("%s has no answers after %v", p.library, healing))
-			_ = p.cmd.Process.Kill()
-			<-p.done // when the program has ended, its error with the end of its log is in l.errs
-		}
+		<-p.done // the error of a program that was killed is now in l.errs, with the end of its log
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

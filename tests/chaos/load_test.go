@@ -1,6 +1,9 @@
 package main
 
 import (
+	"bufio"
+	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,5 +54,32 @@ func TestLongestPauseIsWithoutStalls(t *testing.T) {
 	}
 	if pause, _ := l.longestPause(begin); pause != 800*time.Millisecond {
 		t.Errorf("the longest pause is %v, want 800ms", pause)
+	}
+}
+
+func TestLinesOfProgramsAreJudged(t *testing.T) {
+	l := &traffic{history: bufio.NewWriter(io.Discard), offsets: map[string][]history.CommittedOffset{}}
+	p := l.addTransactional(librdkafka)
+	err := l.read(strings.NewReader("txn 1 1 2 10 20 aborted 2 1\ntxn 1 3 2 30 40 committed 0 -1\nfatal 1 fenced\nend\n"))
+	if err != nil || p.open != 1 || p.fatal != 1 || len(l.violations) != 1 {
+		t.Fatalf("%v: %+v, violations %q", err, *p, l.violations)
+	}
+	read := [partitions][]history.Value{{{Producer: 1, N: 3}}}
+	if found := l.checkTransactions("t", read); len(found) != 1 || found[0].Name != "lost-txn" {
+		t.Errorf("half of a transaction was read: %v", found)
+	}
+	l.offsets[txnName(1)] = []history.CommittedOffset{{Offset: 1, Invoked: 50, Completed: 60}}
+	if found := l.checkOffsets(); len(found) != 1 || found[0].Name != "phantom-commit" {
+		t.Errorf("the offset of an aborted transaction was fetched: %v", found)
+	}
+}
+
+func TestHalfAnHourNeeds5000Transactions(t *testing.T) {
+	for commits, violations := range map[int]int{3999: 1, 4010: 0} {
+		p := &producer{library: librdkafka, transactional: true, open: 500}
+		p.outcomes = map[history.Outcome]int{history.OK: commits, history.Failed: 1000}
+		if found := checkActivity([]*producer{p}, 30*time.Minute); len(found) != violations {
+			t.Errorf("%d commits and 1000 aborts: %q", commits, found)
+		}
 	}
 }

@@ -41,11 +41,12 @@ var (
 	against  = flag.String("against", "gregor", "gregor, apache to test the harness, or both for a mixed cluster")
 	binary   = flag.String("binary", "", "gregor's binary (default bin/gregor)")
 	combined = flag.Bool("combined", false, "run three nodes that are broker and controller")
+	debug    = flag.String("debug", "", "what librdkafka logs, such as eos,protocol")
 	duration = flag.Duration("duration", 5*time.Minute, "no fault begins after this time")
 	only     = flag.String("run", "", "use the faults whose name matches this regular expression")
 	skipped  = flag.String("skip", "^$", "leave out the faults whose name matches this regular expression")
 	seed     = flag.Uint64("seed", uint64(time.Now().UnixNano()), "chooses the order of the faults and the nodes that they strike")
-	rate     = flag.Int("rate", 50, "records that each idempotent producer sends per second")
+	rate     = flag.Int("rate", 30, "records that each idempotent producer sends per second")
 )
 
 func main() {
@@ -128,6 +129,7 @@ func run() (violations int, err error) {
 		return 0, err
 	}
 	l, err := c.startLoad(commands)
+	defer l.killPrograms()
 	if err != nil {
 		return 0, err
 	}

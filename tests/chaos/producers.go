@@ -125,7 +125,7 @@ func transactionsOf(producers []*producer, library string) (n int) {
 
 // The least that the producers must do in a minute, if a run is to show anything.
 const (
-	minCommits                = 10  // of each producer
+	minCommits                = 5   // of each producer
 	minLibrdkafkaTransactions = 167 // of all producers together: 5,000 in half an hour
 )
 

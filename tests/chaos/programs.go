@@ -51,8 +51,7 @@ func installPrograms(cache string, home apache.Home) (map[string][]string, error
 		if err := home.Javac(filepath.Join(dir, "java", "Produce.java"), dir); err != nil {
 			return nil, err
 		}
-		commands[java] = []string{"java", "-Xmx256M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-			"-Dlog4j2.configurationFile=" + filepath.Join(string(home), "config", "tools-log4j2.xml"), "-cp", dir + ":" + home.Classpath(), "Produce"}
+		commands[java] = javaCommand(home, dir)
 	}
 	python, err := clients.PythonInterpreter(cache)
 	if errors.As(err, new(clients.Missing)) {
@@ -60,6 +59,18 @@ func installPrograms(cache string, home apache.Home) (map[string][]string, error
 	}
 	commands[librdkafka] = []string{python, filepath.Join(dir, "python", "produce.py")}
 	return commands, err
+}
+
+// javaCommand has only the jars that a producer needs, because the JVM takes seconds of CPU to search all of them.
+func javaCommand(home apache.Home, classes string) []string {
+	classpath := []string{classes}
+	for _, name := range []string{"kafka-clients", "lz4", "slf4j-api", "log4j-api", "log4j-core", "log4j-slf4j"} {
+		jars, _ := filepath.Glob(filepath.Join(home.Libs(), name+"-*.jar")) // the pattern is valid
+		classpath = append(classpath, jars...)
+	}
+	return []string{"java", "-Xmx256M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.disableJmx=true",
+		"-Dlog4j2.configurationFile=" + filepath.Join(string(home), "config", "tools-log4j2.xml"),
+		"-cp", strings.Join(classpath, ":"), "Produce"}
 }
 
 func unpack(dir string) error {
@@ -70,11 +81,15 @@ func unpack(dir string) error {
 }
 
 func (l *traffic) startPrograms(commands map[string][]string) error {
+	rdSettings := l.librdkafkaLogin()
+	if *debug != "" {
+		rdSettings = append(rdSettings, "debug="+*debug)
+	}
 	for _, p := range []struct {
 		library                   string
 		idempotent, transactional int
 		settings                  []string
-	}{{librdkafka, 4, 4, l.librdkafkaLogin()}, {java, 1, 2, l.javaLogin()}} {
+	}{{java, 1, 2, l.javaLogin()}, {librdkafka, 4, 4, rdSettings}} {
 		command := commands[p.library]
 		if command == nil {
 			continue
@@ -91,6 +106,9 @@ func (l *traffic) startPrograms(commands map[string][]string) error {
 			strings.Join(idempotent, ","), strings.Join(transactional, ","), "bootstrap.servers="+strings.Join(l.relayed(), ","))
 		cmd.Args = append(cmd.Args, p.settings...)
 		if err := l.startProgram(p.library, cmd); err != nil {
+			return err
+		}
+		if err := l.goOn(healing); err != nil { // on a busy machine, a JVM needs minutes to start beside the other load
 			return err
 		}
 	}
@@ -129,6 +147,13 @@ func (l *traffic) startProgram(library string, cmd *exec.Cmd) error {
 		close(p.done)
 	}()
 	return nil
+}
+
+// killPrograms ends the programs that still run. Without brokers, they would retry for minutes.
+func (l *traffic) killPrograms() {
+	for _, p := range l.programs {
+		_ = p.cmd.Process.Kill() // it fails if the program has ended
+	}
 }
 
 // read adds the output of a program to the history.

@@ -56,6 +56,7 @@ public class Produce {
 
     private static void report(Object... fields) {
         System.out.println(Arrays.stream(fields).map(String::valueOf).collect(Collectors.joining(" ")).replace('\n', ' '));
+        if (System.out.checkError()) Runtime.getRuntime().halt(1); // the parent has ended
     }
 
     /** Makes a call of the transactional API again after a timeout, as its documentation demands. */
@@ -153,7 +154,7 @@ public class Produce {
             repeat(producer::initTransactions);
             while (!ended) {
                 transaction(producer);
-                if (random.nextDouble() < 0.6) Thread.sleep(random.nextInt(50, 400)); // the other transactions follow at once
+                if (random.nextDouble() < 0.6) Thread.sleep(random.nextInt(100, 700)); // the other transactions follow at once
             }
         }
 

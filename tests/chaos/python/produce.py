@@ -1,5 +1,6 @@
 """The producers of librdkafka; tests/chaos/programs.go describes the arguments and the output."""
 
+import faulthandler
 import os
 import random
 import sys
@@ -46,7 +47,7 @@ def payload(producer_id: int, n: int) -> str:
     return f"{producer_id}/{n}/{'x' * 80}"
 
 
-def repeat(call: Callable[[float], None], timeout: float = CALL_TIMEOUT) -> None:
+def repeat(producer_id: int, call: Callable[[float], None], timeout: float = CALL_TIMEOUT) -> None:
     """Makes a call of the transactional API until it succeeds, or fails with an error that is not retriable."""
     while True:
         try:
@@ -55,6 +56,7 @@ def repeat(call: Callable[[float], None], timeout: float = CALL_TIMEOUT) -> None
         except KafkaException as e:
             if not e.args[0].retriable():
                 raise
+            log(producer_id, f"repeating a call: {e}")
 
 
 class Idempotent:
@@ -120,11 +122,11 @@ class Transactional:
 
     def session(self) -> None:
         producer = Producer({**SETTINGS, "client.id": self.name, "transactional.id": self.name})
-        repeat(producer.init_transactions)
+        repeat(self.id, producer.init_transactions)
         while not ended.is_set():
             self.transaction(producer)
             if self.random.random() < 0.6:  # the other transactions follow at once
-                time.sleep(self.random.uniform(0.05, 0.4))
+                time.sleep(self.random.uniform(0.1, 0.5))
 
     def transaction(self, producer: Producer) -> None:
         first, begin, outcome, open_writes = self.n, micros(), "aborted", 0
@@ -134,7 +136,7 @@ class Transactional:
             try:
                 if self.work(producer):
                     outcome = "unknown"
-                    repeat(producer.commit_transaction)
+                    repeat(self.id, producer.commit_transaction)
                     outcome = "committed"
                     return
             except KafkaException as e:
@@ -160,7 +162,7 @@ class Transactional:
                 self.unanswered += 1
         if self.random.random() < 0.2:
             self.offset = first
-            repeat(partial(producer.send_offsets_to_transaction, [TopicPartition(TOPIC, 0, first)], self.group))
+            repeat(self.id, partial(producer.send_offsets_to_transaction, [TopicPartition(TOPIC, 0, first)], self.group))
         habit = self.random.random()
         if habit < 0.2:  # the application fails in the middle of its work
             time.sleep(self.random.uniform(0, 0.015))
@@ -179,7 +181,7 @@ class Transactional:
     def abort(self, producer: Producer) -> None:
         while True:
             try:
-                repeat(producer.abort_transaction, ABORT_TIMEOUT)
+                repeat(self.id, producer.abort_transaction, ABORT_TIMEOUT)
                 return
             except KafkaException as e:
                 log(self.id, f"abort: {e}")
@@ -212,6 +214,7 @@ def main() -> None:
         thread.start()
     sys.stdin.read()
     ended.set()
+    faulthandler.dump_traceback_later(60)  # shows the call in which a producer hangs
     for thread in threads:
         thread.join()
     report("end")
