@@ -48,7 +48,9 @@ func (c *cluster) judge(l *traffic, length time.Duration) ([]string, error) {
 		}
 	}
 	report(l.judgeTransactions())
-	report(l.metadata.Judge(), c.leaks())
+	report(l.metadata.Judge(), nil)
+	c.admin.Close() // its connections would count as leaks
+	report(nil, c.leaks())
 	report(l.checkKeys(), nil)
 	for _, s := range c.servers {
 		if err := s.Kill(); err != nil { // the last node of a quorum cannot stop cleanly

@@ -124,7 +124,7 @@ func run() (violations int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	round, err := c.chooseFaults(selected, excluded)
+	chosen, err := c.chooseFaults(selected, excluded)
 	if err != nil {
 		return 0, err
 	}
@@ -134,7 +134,7 @@ func run() (violations int, err error) {
 		return 0, err
 	}
 	begin := time.Now()
-	if err := c.strikeUntil(begin.Add(*duration), round, l); err != nil {
+	if err := c.strikeUntil(begin.Add(*duration), chosen, l); err != nil {
 		l.violate("%v", err)
 	}
 	found, err := c.judge(l, time.Since(begin))

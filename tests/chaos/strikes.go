@@ -23,28 +23,41 @@ func (s *strike) between(min, max int) time.Duration {
 	return time.Duration(min+s.random.IntN(max-min+1)) * time.Millisecond
 }
 
-// chooseFaults returns the faults of one round.
-func (c *cluster) chooseFaults(only, skip *regexp.Regexp) (round []fault, err error) {
+// chooseFaults returns the faults that the flags select and the machine allows.
+func (c *cluster) chooseFaults(only, skip *regexp.Regexp) (chosen []fault, err error) {
 	for _, f := range faults {
 		if only.MatchString(f.name) && !skip.MatchString(f.name) && (!f.isolated || c.network != nil) {
-			round = append(round, slices.Repeat([]fault{f}, 1+f.again)...)
+			chosen = append(chosen, f)
 		}
 	}
-	if len(round) == 0 {
+	if len(chosen) == 0 {
 		return nil, fmt.Errorf("no fault can be used with -run %q and -skip %q", only, skip)
 	}
-	return round, nil
+	return chosen, nil
 }
 
-// strikeUntil uses the faults of a round in random order, again and again until the deadline. It returns an error if
-// the cluster or a client has not recovered. It is a violation if a fault exceeds its limit of pauses twice.
-func (c *cluster) strikeUntil(deadline time.Time, round []fault, l *traffic) error {
+// drawRound returns the faults in random order, followed by their repetitions. So a short run has as many kinds as it can.
+func drawRound(chosen []fault, random *rand.Rand) []fault {
+	once := slices.Clone(chosen)
+	var again []fault
+	for _, f := range chosen {
+		again = append(again, slices.Repeat([]fault{f}, f.again)...)
+	}
+	for _, part := range [][]fault{once, again} {
+		random.Shuffle(len(part), func(i, j int) { part[i], part[j] = part[j], part[i] })
+	}
+	return append(once, again...)
+}
+
+// strikeUntil uses one round of faults after another until the deadline. It returns an error if the cluster or a client
+// has not recovered. It is a violation if a fault exceeds its limit of pauses twice.
+func (c *cluster) strikeUntil(deadline time.Time, chosen []fault, l *traffic) error {
 	random := rand.New(rand.NewPCG(*seed, 0))
-	for n := 0; time.Now().Before(deadline); n++ {
-		if n%len(round) == 0 {
-			random.Shuffle(len(round), func(i, j int) { round[i], round[j] = round[j], round[i] })
+	for round := []fault(nil); time.Now().Before(deadline); round = round[1:] {
+		if len(round) == 0 {
+			round = drawRound(chosen, random)
 		}
-		f, own := round[n%len(round)], random.Uint64()
+		f, own := round[0], random.Uint64()
 		tooLong, err := c.strike(f, l, own)
 		if err == nil && tooLong != nil { // a busy machine may have been the cause, but hardly twice
 			tooLong, err = c.strike(f, l, own)

@@ -50,10 +50,10 @@ func get(ctx context.Context, address, path string) (string, error) {
 	return string(body), errors.Join(err, resp.Body.Close())
 }
 
-// A node may use a little more after the load than before: it leads other partitions, coordinates transactions, and
-// knows the state of producers.
+// A node may use a little more after the load than before: it leads other partitions, has started the workers of its
+// coordinators, keeps connections to all other nodes, and knows the state of producers.
 const (
-	margin     = 10      // goroutines and files
+	margin     = 30      // goroutines and files
 	heapMargin = 8 << 20 // bytes
 )
 

@@ -162,7 +162,7 @@ class Transactional:
                 self.unanswered += 1
         if self.random.random() < 0.2:
             self.offset = first
-            repeat(self.id, partial(producer.send_offsets_to_transaction, [TopicPartition(TOPIC, 0, first)], self.group))
+            repeat(self.id, partial(self.send_offsets, producer))
         habit = self.random.random()
         if habit < 0.2:  # the application fails in the middle of its work
             time.sleep(self.random.uniform(0, 0.015))
@@ -174,6 +174,25 @@ class Transactional:
         while self.unanswered > 0 and (left := deadline - time.monotonic()) > 0:
             producer.poll(left)
         return self.unanswered == 0
+
+    def send_offsets(self, producer: Producer, timeout: float) -> None:
+        """Reports a fatal error if the call ignores its timeout, as it does when librdkafka gives up finding the coordinator."""
+        errors: list[KafkaException] = []
+        offsets = [TopicPartition(TOPIC, 0, self.offset)]
+
+        def call() -> None:
+            try:
+                producer.send_offsets_to_transaction(offsets, self.group, timeout)
+            except KafkaException as e:
+                errors.append(e)
+
+        thread = threading.Thread(target=call, daemon=True)
+        thread.start()
+        thread.join(timeout + 15)
+        if thread.is_alive():
+            raise KafkaException(KafkaError(KafkaError._TIMED_OUT, "send_offsets_to_transaction hangs", fatal=True))
+        if errors:
+            raise errors[0]
 
     def delivered(self, error: KafkaError | None, _: Message) -> None:
         self.unanswered -= 1
