@@ -1,5 +1,8 @@
 # Alerts for gregor. All nodes of a cluster must have the same label job, and other clusters another.
 # The annotation runbook names the cure: a page of the source tree, which the packages install in /usr/share/doc/gregor.
+#
+# increase() misses what a process counts before its first scrape. So a rule for a rare event has three parts: the counter
+# has grown, it differs from the last value of its series or is new, or it is above 0 in a process that has just started.
 groups:
   - name: gregor-nodes
     rules:
@@ -11,6 +14,16 @@ groups:
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.instance }}."
           runbook: docs/guide/troubleshooting.md#the-node-does-not-start
+      # A target that service discovery has dropped has no series up. After a day, only the loss of all clusters is reported.
+      - alert: GregorTargetsGone
+        expr: |
+          group by (job) (last_over_time(gregor_build_info[1d])) unless on (job) up
+          or absent(last_over_time(gregor_build_info[1d]))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus finds no node of {{ or $labels.job `gregor` }}."
+          runbook: docs/guide/troubleshooting.md#no-metrics
       - alert: GregorNodeRestartsOften
         expr: changes(process_start_time_seconds[15m]) > 2 and on (job, instance) gregor_build_info
         labels: {severity: warning}
@@ -62,6 +75,25 @@ groups:
         annotations:
           summary: "{{ $labels.job }} does not have exactly one active controller."
           runbook: docs/guide/troubleshooting.md#controllers
+      # Only voters are followers. This also holds if the target of the missing controller is gone.
+      - alert: GregorControllerMissing
+        expr: |
+          count by (job) (kafka_server_raftmetrics_current_state{current_state=~"leader|follower"})
+          < max by (job) (kafka_server_raftmetrics_number_of_voters)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A voter of {{ $labels.job }} is down, or takes no part in the quorum."
+          runbook: docs/guide/troubleshooting.md#controllers
+      - alert: GregorControllerWithoutVote
+        expr: |
+          group by (job, instance) (kafka_server_raftmetrics_current_state{current_state="observer"})
+          and on (job, instance) kafka_controller_kafkacontroller_activecontrollercount
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The controller {{ $labels.instance }} is no voter."
+          runbook: docs/guide/troubleshooting.md#controllers
       - alert: GregorElectionDoesNotEnd
         expr: group by (job, instance) (kafka_server_raftmetrics_current_state{current_state=~"candidate|prospective.*|unattached.*"})
         for: 2m
@@ -77,7 +109,12 @@ groups:
           summary: "{{ $labels.instance }} has applied no metadata for minutes."
           runbook: docs/guide/troubleshooting.md#controllers
       - alert: GregorMetadataErrors
-        expr: increase(kafka_controller_kafkacontroller_metadataerrorcount[10m]) > 0
+        expr: |
+          increase(kafka_controller_kafkacontroller_metadataerrorcount[10m]) > 0
+          or max_over_time(kafka_controller_kafkacontroller_metadataerrorcount[10m]) > 0
+            unless max_over_time(kafka_controller_kafkacontroller_metadataerrorcount[10m])
+              == last_over_time(kafka_controller_kafkacontroller_metadataerrorcount[1h] offset 10m)
+          or kafka_controller_kafkacontroller_metadataerrorcount > 0 and on (job, instance) time() - process_start_time_seconds < 600
         labels: {severity: warning}
         annotations:
           summary: "A decision of the controller {{ $labels.instance }} has failed."
@@ -92,7 +129,12 @@ groups:
           summary: "Partitions of {{ $labels.job }} have no leader."
           runbook: docs/guide/troubleshooting.md#a-partition-has-no-leader
       - alert: GregorLeadersLost
-        expr: increase(gregor_controller_leaders_lost_total[10m]) > 0
+        expr: |
+          increase(gregor_controller_leaders_lost_total[10m]) > 0
+          or max_over_time(gregor_controller_leaders_lost_total[10m]) > 0
+            unless max_over_time(gregor_controller_leaders_lost_total[10m])
+              == last_over_time(gregor_controller_leaders_lost_total[1h] offset 10m)
+          or gregor_controller_leaders_lost_total > 0 and on (job, instance) time() - process_start_time_seconds < 600
         labels: {severity: warning}
         annotations:
           summary: "A failure has left partitions of {{ $labels.job }} without a leader."
@@ -119,19 +161,34 @@ groups:
           summary: "{{ $labels.instance }} cannot reach the leader of some partitions."
           runbook: docs/guide/troubleshooting.md#replication
       - alert: GregorUncleanElection
-        expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m]) > 0
+        expr: |
+          increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m]) > 0
+          or max_over_time(kafka_controller_controllerstats_uncleanleaderelections_total[10m]) > 0
+            unless max_over_time(kafka_controller_controllerstats_uncleanleaderelections_total[10m])
+              == last_over_time(kafka_controller_controllerstats_uncleanleaderelections_total[1h] offset 10m)
+          or kafka_controller_controllerstats_uncleanleaderelections_total > 0 and on (job, instance) time() - process_start_time_seconds < 600
         labels: {severity: critical}
         annotations:
           summary: "A new leader in {{ $labels.job }} may lack records."
           runbook: docs/guide/troubleshooting.md#replication
       - alert: GregorRecordsTruncated
-        expr: increase(gregor_replica_truncated_records_total{state!="unacknowledged"}[10m]) > 0
+        expr: |
+          increase(gregor_replica_truncated_records_total{state!="unacknowledged"}[10m]) > 0
+          or max_over_time(gregor_replica_truncated_records_total{state!="unacknowledged"}[10m]) > 0
+            unless max_over_time(gregor_replica_truncated_records_total{state!="unacknowledged"}[10m])
+              == last_over_time(gregor_replica_truncated_records_total{state!="unacknowledged"}[1h] offset 10m)
+          or gregor_replica_truncated_records_total{state!="unacknowledged"} > 0 and on (job, instance) time() - process_start_time_seconds < 600
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has removed records that were or may have been acknowledged."
           runbook: docs/guide/troubleshooting.md#replication
       - alert: GregorLogDropped
-        expr: increase(gregor_replica_dropped_logs_total[10m]) > 0
+        expr: |
+          increase(gregor_replica_dropped_logs_total[10m]) > 0
+          or max_over_time(gregor_replica_dropped_logs_total[10m]) > 0
+            unless max_over_time(gregor_replica_dropped_logs_total[10m])
+              == last_over_time(gregor_replica_dropped_logs_total[1h] offset 10m)
+          or gregor_replica_dropped_logs_total > 0 and on (job, instance) time() - process_start_time_seconds < 600
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has dropped the log of a replica."
@@ -169,11 +226,43 @@ groups:
           summary: "The share group {{ $labels.sharegroup }} cannot write its dead letters."
           runbook: docs/guide/troubleshooting.md#groups-and-queues
       - alert: GregorDeadLettersLost
-        expr: sum by (job, sharegroup) (increase(gregor_sharegroup_dead_letters_lost_total[10m])) > 0
+        expr: |
+          sum by (job, sharegroup) (
+            increase(gregor_sharegroup_dead_letters_lost_total[10m]) > 0
+            or max_over_time(gregor_sharegroup_dead_letters_lost_total[10m]) > 0
+              unless max_over_time(gregor_sharegroup_dead_letters_lost_total[10m])
+                == last_over_time(gregor_sharegroup_dead_letters_lost_total[1h] offset 10m)
+            or gregor_sharegroup_dead_letters_lost_total > 0 and on (job, instance) time() - process_start_time_seconds < 600
+          )
         labels: {severity: critical}
         annotations:
           summary: "The share group {{ $labels.sharegroup }} has given up dead letters."
           runbook: docs/guide/troubleshooting.md#groups-and-queues
+  - name: gregor-tiered-storage
+    rules:
+      # A failure may be missing from some scrapes, and moves with the leader.
+      - alert: GregorRemoteStorageFails
+        expr: max by (job, activity) (max_over_time(gregor_remote_failing_partitions[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The activity {{ $labels.activity }} fails in the tiered storage of {{ $labels.job }}."
+          runbook: docs/guide/troubleshooting.md#tiered-storage
+      # Leave out the topics that delay their copies with remote.copy.lag.ms and remote.copy.lag.bytes.
+      - alert: GregorRemoteCopiesBehind
+        expr: max by (job, topic) (gregor_remote_oldest_uncopied_seconds{topic!=""}) > 900
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Segments of {{ $labels.topic }} wait for their copy to tiered storage."
+          runbook: docs/guide/troubleshooting.md#tiered-storage
+      - alert: GregorRemoteDeletesBehind
+        expr: sum by (job) (kafka_server_brokertopicmetrics_remotedeletelagsegments{topic=""}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Remote segments of {{ $labels.job }} wait for their deletion."
+          runbook: docs/guide/troubleshooting.md#tiered-storage
   - name: gregor-security
     rules:
       - alert: GregorCertificateExpires

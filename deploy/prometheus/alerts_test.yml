@@ -15,6 +15,32 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, instance: node1, severity: critical}
             exp_annotations: {summary: "Prometheus cannot scrape node1.", runbook: "docs/guide/troubleshooting.md#the-node-does-not-start"}
+  - name: GregorTargetsGone
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bad",instance="node1"}', values: 1x5 stale}
+      - {series: 'gregor_build_info{job="bad",instance="node1"}', values: 1x5 stale}
+      - {series: 'up{job="good",instance="node1"}', values: 1x5 stale}
+      - {series: 'gregor_build_info{job="good",instance="node1"}', values: 1x5 stale}
+      - {series: 'up{job="good",instance="node2"}', values: _x8 1x20}
+      - {series: 'gregor_build_info{job="good",instance="node2"}', values: _x8 1x20}
+      - {series: 'up{job="other",instance="node1"}', values: 1x5 stale}
+    alert_rule_test:
+      - alertname: GregorTargetsGone
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "Prometheus finds no node of bad.", runbook: "docs/guide/troubleshooting.md#no-metrics"}
+  - name: no node was ever scraped
+    interval: 1m
+    input_series:
+      - {series: 'up{job="other",instance="node1"}', values: 1x30}
+    alert_rule_test:
+      - alertname: GregorTargetsGone
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: "Prometheus finds no node of gregor.", runbook: "docs/guide/troubleshooting.md#no-metrics"}
   - name: GregorNodeRestartsOften
     interval: 1m
     input_series:
@@ -108,6 +134,41 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, severity: critical}
             exp_annotations: {summary: "bad does not have exactly one active controller.", runbook: "docs/guide/troubleshooting.md#controllers"}
+  - name: GregorControllerMissing
+    interval: 1m
+    input_series:
+      - {series: 'kafka_server_raftmetrics_number_of_voters{job="bad",instance="node1"}', values: 3x30}
+      - {series: 'kafka_server_raftmetrics_current_state{job="bad",instance="node1",current_state="leader"}', values: 1x30}
+      - {series: 'kafka_server_raftmetrics_current_state{job="bad",instance="node2",current_state="follower"}', values: 1x30}
+      - {series: 'kafka_server_raftmetrics_current_state{job="bad",instance="node3",current_state="follower"}', values: 1x5 stale}
+      - {series: 'kafka_server_raftmetrics_current_state{job="bad",instance="broker",current_state="observer"}', values: 1x30}
+      - {series: 'kafka_server_raftmetrics_number_of_voters{job="good",instance="node1"}', values: 3x30}
+      - {series: 'kafka_server_raftmetrics_current_state{job="good",instance="node1",current_state="leader"}', values: 1x30}
+      - {series: 'kafka_server_raftmetrics_current_state{job="good",instance="node2",current_state="follower"}', values: 1x30}
+      - {series: 'kafka_server_raftmetrics_current_state{job="good",instance="node3",current_state="follower"}', values: 1x16 stale}
+      - {series: 'kafka_server_raftmetrics_current_state{job="good",instance="replaced",current_state="follower"}', values: _x21 1x9}
+    alert_rule_test:
+      - alertname: GregorControllerMissing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "A voter of bad is down, or takes no part in the quorum.", runbook: "docs/guide/troubleshooting.md#controllers"}
+  - name: GregorControllerWithoutVote
+    interval: 1m
+    input_series:
+      - {series: 'kafka_server_raftmetrics_current_state{job="bad",instance="node1",current_state="observer"}', values: 1x30}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="bad",instance="node1"}', values: 0x30}
+      - {series: 'kafka_server_raftmetrics_current_state{job="good",instance="node1",current_state="follower"}', values: 1x30}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="good",instance="node1"}', values: 0x30}
+      - {series: 'kafka_server_raftmetrics_current_state{job="good",instance="broker",current_state="observer"}', values: 1x30}
+      - {series: 'kafka_server_raftmetrics_current_state{job="good",instance="joining",current_state="observer"}', values: _x17 1x5}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="good",instance="joining"}', values: _x17 0x12}
+    alert_rule_test:
+      - alertname: GregorControllerWithoutVote
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, severity: warning}
+            exp_annotations: {summary: "The controller node1 is no voter.", runbook: "docs/guide/troubleshooting.md#controllers"}
   - name: GregorElectionDoesNotEnd
     interval: 1m
     input_series:
@@ -290,6 +351,47 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, sharegroup: senders, severity: critical}
             exp_annotations: {summary: "The share group senders has given up dead letters.", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
+  - name: GregorRemoteStorageFails
+    interval: 1m
+    input_series:
+      - {series: 'gregor_remote_failing_partitions{job="bad",instance="node1",activity="copy"}', values: 1x14 0x15}
+      - {series: 'gregor_remote_failing_partitions{job="bad",instance="node2",activity="copy"}', values: 0x14 1x15}
+      - {series: 'gregor_remote_failing_partitions{job="bad",instance="node1",activity="delete"}', values: 2x30}
+      - {series: 'gregor_remote_failing_partitions{job="bad",instance="node1",activity="read"}', values: 1x2 0x2 1x2 0x2 1x2 0x2 1x2}
+      - {series: 'gregor_remote_failing_partitions{job="good",instance="node1",activity="copy"}', values: 0x16 1x2 0x10}
+    alert_rule_test:
+      - alertname: GregorRemoteStorageFails
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, activity: copy, severity: warning}
+            exp_annotations: {summary: "The activity copy fails in the tiered storage of bad.", runbook: "docs/guide/troubleshooting.md#tiered-storage"}
+          - exp_labels: {job: bad, activity: delete, severity: warning}
+            exp_annotations: {summary: "The activity delete fails in the tiered storage of bad.", runbook: "docs/guide/troubleshooting.md#tiered-storage"}
+          - exp_labels: {job: bad, activity: read, severity: warning}
+            exp_annotations: {summary: "The activity read fails in the tiered storage of bad.", runbook: "docs/guide/troubleshooting.md#tiered-storage"}
+  - name: GregorRemoteCopiesBehind
+    interval: 1m
+    input_series:
+      - {series: 'gregor_remote_oldest_uncopied_seconds{job="bad",instance="node1",topic="orders"}', values: 800+60x30}
+      - {series: 'gregor_remote_oldest_uncopied_seconds{job="bad",instance="node1"}', values: 800+60x30}
+      - {series: 'gregor_remote_oldest_uncopied_seconds{job="good",instance="node1",topic="orders"}', values: 0x18 86400x2 0x9}
+    alert_rule_test:
+      - alertname: GregorRemoteCopiesBehind
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, topic: orders, severity: warning}
+            exp_annotations: {summary: "Segments of orders wait for their copy to tiered storage.", runbook: "docs/guide/troubleshooting.md#tiered-storage"}
+  - name: GregorRemoteDeletesBehind
+    interval: 1m
+    input_series:
+      - {series: 'kafka_server_brokertopicmetrics_remotedeletelagsegments{job="bad",instance="node1"}', values: 4x80}
+      - {series: 'kafka_server_brokertopicmetrics_remotedeletelagsegments{job="good",instance="node1"}', values: 4x30 0 4x50}
+    alert_rule_test:
+      - alertname: GregorRemoteDeletesBehind
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations: {summary: "Remote segments of bad wait for their deletion.", runbook: "docs/guide/troubleshooting.md#tiered-storage"}
   - name: GregorCertificateExpires
     interval: 1m
     input_series:
@@ -347,3 +449,136 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations: {summary: "bad denies more than one request a second.", runbook: "docs/guide/troubleshooting.md#certificates-and-logins"}
+  # What increase() misses. Each alert ends after ten minutes.
+  - name: a replaced pod has counted before its first scrape
+    interval: 1m
+    input_series:
+      - {series: 'kafka_controller_kafkacontroller_metadataerrorcount{job="bad",instance="node1"}', values: _x30 3x30}
+      - {series: 'gregor_controller_leaders_lost_total{job="bad",instance="node1"}', values: _x30 3x30}
+      - {series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="bad",instance="node1"}', values: _x30 3x30}
+      - {series: 'gregor_replica_truncated_records_total{job="bad",instance="node1",state="committed"}', values: _x30 3x30}
+      - {series: 'gregor_replica_dropped_logs_total{job="bad",instance="node1"}', values: _x30 3x30}
+      - {series: 'gregor_sharegroup_dead_letters_lost_total{job="bad",instance="node1",sharegroup="senders"}', values: _x30 3x30}
+    alert_rule_test:
+      - alertname: GregorMetadataErrors
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, severity: warning}
+            exp_annotations: {summary: "A decision of the controller node1 has failed.", runbook: "docs/guide/troubleshooting.md#controllers"}
+      - {alertname: GregorMetadataErrors, eval_time: 45m}
+      - alertname: GregorLeadersLost
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, severity: warning}
+            exp_annotations: {summary: "A failure has left partitions of bad without a leader.", runbook: "docs/guide/troubleshooting.md#a-partition-has-no-leader"}
+      - {alertname: GregorLeadersLost, eval_time: 45m}
+      - alertname: GregorUncleanElection
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, severity: critical}
+            exp_annotations: {summary: "A new leader in bad may lack records.", runbook: "docs/guide/troubleshooting.md#replication"}
+      - {alertname: GregorUncleanElection, eval_time: 45m}
+      - alertname: GregorRecordsTruncated
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, state: committed, severity: critical}
+            exp_annotations: {summary: "node1 has removed records that were or may have been acknowledged.", runbook: "docs/guide/troubleshooting.md#replication"}
+      - {alertname: GregorRecordsTruncated, eval_time: 45m}
+      - alertname: GregorLogDropped
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, severity: warning}
+            exp_annotations: {summary: "node1 has dropped the log of a replica.", runbook: "docs/guide/troubleshooting.md#replication"}
+      - {alertname: GregorLogDropped, eval_time: 45m}
+      - alertname: GregorDeadLettersLost
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, sharegroup: senders, severity: critical}
+            exp_annotations: {summary: "The share group senders has given up dead letters.", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
+      - {alertname: GregorDeadLettersLost, eval_time: 45m}
+  - name: a series has one sample
+    interval: 1m
+    input_series:
+      - {series: 'gregor_replica_truncated_records_total{job="bad",instance="node1",state="committed"}', values: _x30 3 stale}
+    alert_rule_test:
+      - alertname: GregorRecordsTruncated
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, state: committed, severity: critical}
+            exp_annotations: {summary: "node1 has removed records that were or may have been acknowledged.", runbook: "docs/guide/troubleshooting.md#replication"}
+      - {alertname: GregorRecordsTruncated, eval_time: 45m}
+  - name: a restarted process has counted as much as the one before
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="bad",instance="node1"}', values: 0x29 1790x30}
+      - {series: 'kafka_controller_kafkacontroller_metadataerrorcount{job="bad",instance="node1"}', values: 3x60}
+      - {series: 'gregor_controller_leaders_lost_total{job="bad",instance="node1"}', values: 3x60}
+      - {series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="bad",instance="node1"}', values: 3x60}
+      - {series: 'gregor_replica_truncated_records_total{job="bad",instance="node1",state="committed"}', values: 3x60}
+      - {series: 'gregor_replica_dropped_logs_total{job="bad",instance="node1"}', values: 3x60}
+      - {series: 'gregor_sharegroup_dead_letters_lost_total{job="bad",instance="node1",sharegroup="senders"}', values: 3x60}
+    alert_rule_test:
+      - alertname: GregorMetadataErrors
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, severity: warning}
+            exp_annotations: {summary: "A decision of the controller node1 has failed.", runbook: "docs/guide/troubleshooting.md#controllers"}
+      - {alertname: GregorMetadataErrors, eval_time: 45m}
+      - alertname: GregorLeadersLost
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, severity: warning}
+            exp_annotations: {summary: "A failure has left partitions of bad without a leader.", runbook: "docs/guide/troubleshooting.md#a-partition-has-no-leader"}
+      - {alertname: GregorLeadersLost, eval_time: 45m}
+      - alertname: GregorUncleanElection
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, severity: critical}
+            exp_annotations: {summary: "A new leader in bad may lack records.", runbook: "docs/guide/troubleshooting.md#replication"}
+      - {alertname: GregorUncleanElection, eval_time: 45m}
+      - alertname: GregorRecordsTruncated
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, state: committed, severity: critical}
+            exp_annotations: {summary: "node1 has removed records that were or may have been acknowledged.", runbook: "docs/guide/troubleshooting.md#replication"}
+      - {alertname: GregorRecordsTruncated, eval_time: 45m}
+      - alertname: GregorLogDropped
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, severity: warning}
+            exp_annotations: {summary: "node1 has dropped the log of a replica.", runbook: "docs/guide/troubleshooting.md#replication"}
+      - {alertname: GregorLogDropped, eval_time: 45m}
+      - alertname: GregorDeadLettersLost
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, sharegroup: senders, severity: critical}
+            exp_annotations: {summary: "The share group senders has given up dead letters.", runbook: "docs/guide/troubleshooting.md#groups-and-queues"}
+      - {alertname: GregorDeadLettersLost, eval_time: 45m}
+  - name: a counter has grown while scrapes failed
+    interval: 1m
+    input_series:
+      - {series: 'gregor_replica_truncated_records_total{job="bad",instance="node1",state="committed"}', values: 3x10 stale _x18 4x30}
+    alert_rule_test:
+      - alertname: GregorRecordsTruncated
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, state: committed, severity: critical}
+            exp_annotations: {summary: "node1 has removed records that were or may have been acknowledged.", runbook: "docs/guide/troubleshooting.md#replication"}
+      - {alertname: GregorRecordsTruncated, eval_time: 45m}
+  - name: an old count stays quiet after failed scrapes
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="good",instance="node1"}', values: 0x60}
+      - {series: 'kafka_controller_kafkacontroller_metadataerrorcount{job="good",instance="node1"}', values: 3x20 stale _x8 3x30}
+      - {series: 'gregor_controller_leaders_lost_total{job="good",instance="node1"}', values: 3x20 stale _x8 3x30}
+      - {series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="good",instance="node1"}', values: 3x20 stale _x8 3x30}
+      - {series: 'gregor_replica_truncated_records_total{job="good",instance="node1",state="committed"}', values: 3x20 stale _x8 3x30}
+      - {series: 'gregor_replica_dropped_logs_total{job="good",instance="node1"}', values: 3x20 stale _x8 3x30}
+      - {series: 'gregor_sharegroup_dead_letters_lost_total{job="good",instance="node1",sharegroup="senders"}', values: 3x20 stale _x8 3x30}
+    alert_rule_test:
+      - {alertname: GregorMetadataErrors, eval_time: 35m}
+      - {alertname: GregorLeadersLost, eval_time: 35m}
+      - {alertname: GregorUncleanElection, eval_time: 35m}
+      - {alertname: GregorRecordsTruncated, eval_time: 35m}
+      - {alertname: GregorLogDropped, eval_time: 35m}
+      - {alertname: GregorDeadLettersLost, eval_time: 35m}

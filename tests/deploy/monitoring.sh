@@ -7,16 +7,21 @@
 if ! isolated; then
   install_packages curl jq openssl
   install_prometheus
-  CGO_ENABLED=0 go build -tags disable_grpc_modules,grpcnotrace -trimpath -o "$cache/monitoring/gregor" ./cmd/gregor
+  if [[ -n ${BINARY:-} ]]; then
+    install -D "$BINARY" "$cache/monitoring/gregor"
+  else
+    CGO_ENABLED=0 go build -tags disable_grpc_modules,grpcnotrace -trimpath -o "$cache/monitoring/gregor" ./cmd/gregor
+  fi
   isolate 600 "$@"
 fi
 PATH=$cache/monitoring:$PATH
 nodes=()
 
-# The nodes have a certificate, logins and an authorizer, because some metrics exist only with them.
+# The nodes have a certificate, logins, an authorizer and a store, because some metrics exist only with them.
 start_cluster() {
   local id cluster
   cluster=$(gregor random-uuid)
+  mkdir "$work/store"
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj /CN=localhost \
     -addext subjectAltName=DNS:localhost -keyout "$work/key.pem" -out "$work/ca.pem" 2>/dev/null
   cat "$work/key.pem" "$work/ca.pem" >"$work/node.pem"
@@ -40,6 +45,8 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
 listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
+gregor.remote.storage.url=file://$work/store
+rlmm.config.remote.log.metadata.topic.num.partitions=3
 CONF
     gregor format -c "$work/$id.properties" -t "$cluster" >/dev/null
     gregor server "$work/$id.properties" >"$work/$id.log" 2>&1 &
@@ -52,6 +59,7 @@ client() { gregor "$@" -b localhost:9192; }
 
 start_load() {
   client topic create orders --partitions 6 --config max.message.bytes=10000
+  client topic create archive --config remote.storage.enable=true
   await 60 client share create senders orders --from earliest --dead-letter-topic dlq.orders
   while sleep 0.5; do
     seq -f %060g 100 | client produce orders || true
@@ -99,7 +107,7 @@ queries_of() {
 # A rule for a bad state matches nothing in a healthy cluster, so only the label of the state must exist.
 selectors_of_alerts() {
   api rules | jq -r '.data.groups[].rules[].query' | grep -oE '\b(up\b|(kafka|gregor|process)_\w+)(\{[^}]*\})?' |
-    sed 's/current_state=~"[^"]*"/current_state="leader"/' | sort -u
+    sed -E 's/current_state=~?"[^"]*"/current_state="leader"/' | sort -u
 }
 
 # all_have_data checks the queries in a file.
@@ -131,4 +139,6 @@ await 60 no_alert
 
 step 'the loss of a node makes alerts pending'
 kill -9 "${nodes[2]}"
-for alert in GregorNodeDown GregorBrokerFenced GregorUnderReplicated; do await 90 has_data "ALERTS{alertname=\"$alert\"}"; done
+for alert in GregorNodeDown GregorBrokerFenced GregorUnderReplicated GregorControllerMissing; do
+  await 90 has_data "ALERTS{alertname=\"$alert\"}"
+done

@@ -58,7 +58,7 @@ check_all_values() {
   has 'file("server.properties") | contains("gregor.remote.storage.url=s3://bucket/prefix")'
   has 'file("server.properties") | contains("super.users=User:node;User:ann@example.com;Group:/ops")'
   has 'kind("ServiceMonitor") | every(.spec.endpoints[0] | .scheme == "https" and .tlsConfig.ca.secret.name == "tls" and
-    .authorization.credentials.name == "scraper" and .interval == "15s" and [.relabelings[].targetLabel] == ["job", "team"])'
+    .authorization.credentials.name == "scraper" and .interval == "15s" and [.relabelings[].targetLabel] == ["job", "instance", "team"])'
   diff - <(jq -r '"apply() { local IFS=\\|; echo \"$*\"; }", (.[].data["declared.sh"] | values)' <<<"$objects" | bash) <<'END'
 gregor|acl|deny|--cluster=true|--|User:bob|alter
 gregor|acl|allow|--prefixed=true|--transactional-id=$HOME *|--|User:CN=O'Neil, O=Shop|write|describe

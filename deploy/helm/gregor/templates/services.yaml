@@ -75,6 +75,8 @@ spec:
   {{- range $key, $value := .Values.serviceMonitor.endpoint }}{{ $_ := set $endpoint $key $value }}{{ end }}
   {{- /* The boards and alerts tell clusters apart by this label. */}}
   {{- $job := dict "action" "replace" "targetLabel" "job" "replacement" (print .Release.Namespace "/" (include "gregor.name" .)) }}
+  {{- /* With the pod's address, each replaced pod would begin new series, and alerts would not count its restarts. */}}
+  {{- $instance := dict "action" "replace" "targetLabel" "instance" "sourceLabels" (list "__meta_kubernetes_pod_name") }}
   endpoints:
-    - {{ set $endpoint "relabelings" (prepend ($endpoint.relabelings | default list) $job) | toJson }}
+    - {{ set $endpoint "relabelings" (concat (list $job $instance) ($endpoint.relabelings | default list)) | toJson }}
 {{- end }}
