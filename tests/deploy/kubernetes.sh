@@ -2,15 +2,15 @@
 # Runs the Helm chart on a real Kubernetes, under the policy "restricted". A client writes during each step, and
 # every acknowledged record is read at the end.
 #
-#   tests/deploy/kubernetes.sh [combined] [split] [protected] [small] [extras] [spread] [old] [recovery]
+#   tests/deploy/kubernetes.sh [upgrade] [combined] [split] [protected] [small] [extras] [spread] [old] [recovery]
 # shellcheck source=tests/deploy/lib.sh
 . "$(dirname "$0")/lib.sh"
 if ! isolated; then
   install_podman
-  install_packages containerd containernetworking-plugins openssl curl
+  install_packages containerd containernetworking-plugins openssl curl jq
   install_conda kubernetes kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns
   prepare_image
-  isolate 3600 "$@"
+  isolate 10800 "$@"
 fi
 # shellcheck source=tests/deploy/kubernetes/cluster.sh
 . tests/deploy/kubernetes/cluster.sh
@@ -25,5 +25,5 @@ start_kubernetes
 ctr -n k8s.io images import "$work/image.tar" >/dev/null
 ctr -n k8s.io images tag "$image" "$image-next" >/dev/null
 trap '(($? == 0)) || show_state' EXIT
-(($# > 0)) || set -- combined split protected small extras spread old recovery
+(($# > 0)) || set -- upgrade combined split protected small extras spread old recovery
 for name; do "test_$name"; done

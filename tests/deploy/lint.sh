@@ -5,6 +5,8 @@
 . tests/deploy/host_tools.sh
 # shellcheck source=tests/deploy/kubernetes/rendered.sh
 . tests/deploy/kubernetes/rendered.sh
+# shellcheck source=tests/deploy/kubernetes/rollout.sh
+. tests/deploy/kubernetes/rollout.sh
 
 install_tools() {
   install_packages shellcheck systemd jq yq
@@ -37,11 +39,13 @@ shellcheck --external-sources --source-path=SCRIPTDIR "${scripts[@]}"
 step helm
 check_values
 check_all_values
+check_dns_wait
 check_voters
 check_peers
 check_warnings
 check_upgrade "$scratch"
 check_dependency "$scratch"
+check_rollouts "$scratch"
 
 step alerts
 rules=deploy/prometheus/alerts.yml cases=deploy/prometheus/alerts_test.yml

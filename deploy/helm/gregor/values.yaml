@@ -109,6 +109,7 @@ fullnameOverride: ""
 
 clusterId: "" # "" derives it from the namespace and the name. It cannot change later
 clusterDomain: cluster.local
+dnsCacheSeconds: 30 # a replaced pod waits this long before its node starts, until clients and nodes resolve its new address
 hookTimeoutSeconds: 3600 # limits the Jobs before and after an upgrade, and so a drain
 affinity: {} # is merged with the preference for different machines and zones
 priorityClassName: ""

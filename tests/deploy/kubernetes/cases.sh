@@ -65,11 +65,15 @@ settle() {
   await 180 has_grown "$(wc -l <"$work/acknowledged")"
 }
 
-# roll restarts all pods, and watches that at most one broker at a time is not ready.
+# roll restarts all pods. At most one broker at a time may be unready, and writes must pause for less than 2 s.
 roll() {
-  local before watch
+  local before watch writer pause
   step "$namespace: rolling upgrade"
   before=$(pod_ids)
+  await 60 outside topic create times --partitions 12 --config message.timestamp.type=LogAppendTime
+  rm -f "$work/rolled"
+  write_times >/dev/null &
+  writer=$!
   kubectl -n "$namespace" get pods -l app.kubernetes.io/component=broker --watch \
     -o jsonpath='{.metadata.name} {.status.conditions[?(@.type=="Ready")].status}{.metadata.deletionTimestamp}{"\n"}' >"$work/states" &
   watch=$!
@@ -78,6 +82,26 @@ roll() {
   kill $watch
   [[ -z $(comm -12 <(echo "$before") <(pod_ids)) ]] || fail 'a pod was not replaced'
   is 1 most_brokers_down
+  touch "$work/rolled"
+  wait $writer
+  pause=$(longest_pause)
+  step "$namespace: writes paused for at most $pause ms"
+  ((pause < 2000)) || fail 'writes have paused for 2 s or more'
+}
+
+# The records have the time at which they were sent. The keys spread them over all partitions.
+write_times() {
+  local key=0
+  until [[ -e $work/rolled ]]; do
+    echo "$((key++))=$((${EPOCHREALTIME/[.,]/} / 1000))"
+    sleep 0.05
+  done | outside produce times -k = --timeout 5m
+}
+
+# longest_pause prints the longest time, in ms, from sending a record to its append. The producer sends no record
+# while an earlier one lacks its acknowledgement, so this includes the waits for those.
+longest_pause() {
+  outside consume times -o json | jq -s 'if length < 100 then error("too few records") else map(.timestamp - (.value | tonumber)) | max end'
 }
 
 most_brokers_down() {
@@ -222,6 +246,35 @@ read_all_and_uninstall() {
   step "$namespace: $(wc -l <"$work/acknowledged") records acknowledged, $lost of them lost"
   ((lost == 0)) || fail 'acknowledged records are lost'
   helm uninstall kafka -n "$namespace" --wait --timeout 10m >/dev/null
+}
+
+is_ready() { k get pod "$1" -o jsonpath='{.status.conditions[?(@.type=="Ready")].status}'; }
+is_behind() { ! k exec "$1" -- wget -q -O - http://127.0.0.1:9404/insyncz; }
+
+# The client uses the names of the pods, so it has the same stale addresses as the nodes.
+test_upgrade() {
+  local frozen
+  create_namespace upgrade
+  client=(-b "kafka.$namespace.svc.cluster.local:9092")
+  install 3 $chart
+  roll
+  step "$namespace: without a controller, a running pod stays ready"
+  frozen=("$(pid_of kafka-broker-1)" "$(pid_of kafka-broker-2)")
+  kill -STOP "${frozen[@]}"
+  await 60 is_behind kafka-broker-0
+  for _ in {1..25}; do
+    is True is_ready kafka-broker-0
+    sleep 1
+  done
+  kill -CONT "${frozen[@]}"
+  settle
+  step "$namespace: the only node that is not in sync becomes unready"
+  frozen=("$(pid_of kafka-broker-1)")
+  kill -STOP "${frozen[@]}"
+  await 120 is False is_ready kafka-broker-1
+  kill -CONT "${frozen[@]}"
+  settle
+  read_all_and_uninstall
 }
 
 test_combined() {

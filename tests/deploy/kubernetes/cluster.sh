@@ -43,7 +43,16 @@ END
   await 300 kubectl get --raw /readyz
   daemon kube-controller-manager --kubeconfig "$KUBECONFIG" --secure-port 0 --leader-elect=false --node-monitor-grace-period 10m
   daemon kube-scheduler --kubeconfig "$KUBECONFIG" --secure-port 0 --leader-elect=false
-  printf '.:53 {\n kubernetes cluster.local {\n  kubeconfig %s\n }\n}\n' "$KUBECONFIG" >"$work/Corefile"
+  # As in many clusters, a name may have its former address for 30 s.
+  cat >"$work/Corefile" <<END
+.:53 {
+  kubernetes cluster.local {
+    kubeconfig $KUBECONFIG
+    ttl 30
+  }
+  cache 30
+}
+END
   daemon coredns -conf "$work/Corefile"
   # The zeros keep kube-proxy from changing the connection tracking of the whole kernel.
   daemon kube-proxy --kubeconfig "$KUBECONFIG" --hostname-override node --oom-score-adj 0 --conntrack-max-per-core 0 \

@@ -66,6 +66,13 @@ topic|orders|12|-1|cleanup.policy=compact,delete|retention.ms=86400000
 END
 }
 
+check_dns_wait() {
+  render $chart
+  has 'file("dns-cache-seconds") == "30"'
+  render $chart --set dnsCacheSeconds=0
+  has 'file("dns-cache-seconds") == "0"'
+}
+
 check_voters() {
   render $chart --set brokers.replicas=7
   has '[file("voters"), file("brokers") | [scan("\n")] | length] == [5, 7]'

@@ -79,13 +79,16 @@ all_may_restart() {
   gregor cluster brokers | awk 'NR > 1 { print $1, $2 }' | may_restart && voters | cut -d' ' -f1,2 | may_restart
 }
 
+# Kubernetes 1.37 replaces all unready pods at once, and ready.sh makes a pod ready only 15 s after it is in sync.
+all_are_ready() { all_may_restart && sleep 20 && all_may_restart; }
+
 before() {
   local all leaving
   check_values
   check_passwords
   if no_broker_exists; then return; fi
   check_cluster_id # also fails at once if TLS or the login differs from the running cluster's
-  until all_may_restart; do
+  until all_are_ready; do
     ((SECONDS < 300)) || fail 'refused: the cluster has not come into sync within 5 minutes'
     sleep 2
   done

@@ -44,7 +44,27 @@ is_only_broker() {
   [[ -f $mark ]]
 }
 
+others_serve() {
+  local peer peers list=brokers
+  [[ $ROLES != controller ]] || list=voters
+  peers=$(hosts $list | grep -vxF "$host") || return
+  for peer in $peers; do http_get "$peer" readyz >/dev/null || return; done
+}
+
+# A node leads partitions again seconds after its start. Clients whose DNS still has the pod's former address would then
+# wait for it. So the node starts later, unless the cluster needs it. Kubernetes takes a moment to publish the address.
+await_dns_caches() {
+  local seconds
+  seconds=$(</etc/gregor/dns-cache-seconds)
+  ((seconds > 0)) && others_serve || return 0
+  echo "Waiting $seconds s, until DNS caches have the address of this pod (dnsCacheSeconds)."
+  while ((SECONDS < seconds + 3)) && others_serve; do sleep 1; done
+}
+
 trap 'exit 1' TERM # process 1 ignores the signals that it does not handle
+[[ -f /tmp/readiness ]] || await_dns_caches # a restarted container has the same address
+cp /etc/gregor/ready.sh /tmp # a rollback changes the ConfigMap under the running pods
+echo starting >/tmp/readiness
 if [[ $ROLES == broker,controller ]] && ((INDEX >= 5)) && is_only_broker; then ROLES=broker; fi
 configure $((FIRST_ID + INDEX)) "$host" "$ROLES" >/tmp/server.properties
 if [[ -d /etc/gregor-tls ]]; then

@@ -66,7 +66,8 @@ super.users=User:node{{ range .Values.auth.superUsers }};{{ if not (hasPrefix "G
 {{/* The files of /etc/gregor whose change restarts the nodes. */}}
 {{- define "gregor.files" -}}
 {{- $protocol := include "gregor.protocol" . -}}
-{{ (.Files.Glob "files/{common,start}.sh").AsConfig }}
+{{ (.Files.Glob "files/{common,ready,start}.sh").AsConfig }}
+dns-cache-seconds: {{ hasKey .Values "dnsCacheSeconds" | ternary .Values.dnsCacheSeconds 30 | quote }}
 server.properties: |
   {{- range $key, $value := include "gregor.internalTopics" . | fromYaml | merge (deepCopy .Values.config) }}
   {{ $key }}={{ include "gregor.value" (list $key $value) }}

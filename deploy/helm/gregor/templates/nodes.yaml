@@ -27,7 +27,9 @@ metadata:
 spec:
   replicas: {{ $pool.replicas }}
   serviceName: {{ include "gregor.name" $ }}-nodes
-  podManagementPolicy: Parallel # no node is ready without a majority of the controllers. Upgrades still go pod by pod
+  # No node is ready without a majority of the controllers, so all pods start together. files/ready.sh paces upgrades.
+  # minReadySeconds is unsafe with this policy: Kubernetes 1.37 replaces all pods at once that have been ready for less.
+  podManagementPolicy: Parallel
   selector: {{ toJson $selector }}
   template:
     metadata:
@@ -73,7 +75,7 @@ spec:
           startupProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 1800}
           livenessProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
           # Upgrades and evictions wait for ready pods. The Services ignore readiness, because a broker that is not in sync still serves.
-          readinessProbe: {httpGet: {path: /insyncz, port: http}, periodSeconds: 2, timeoutSeconds: 5, successThreshold: 2}
+          readinessProbe: {exec: {command: [bash, /tmp/ready.sh]}, periodSeconds: 2, timeoutSeconds: 30}
   volumeClaimTemplates:
     # The API server adds the first two fields, and GitOps tools would report their absence as a difference.
     - apiVersion: v1
