@@ -94,6 +94,8 @@ type TransactionLogValue struct {
 	TransactionLastUpdateTimestampMs int64
 	TransactionStartTimestampMs      int64
 	ClientTransactionVersion         int16 // versions 1, tag 2
+	// Only gregor writes this field. It is the epoch before the last raise, while its producer may lack the answer.
+	LastProducerEpoch int16 // versions 1, tag 10000, default -1
 }
 
 // Default sets every field to its default value. Records of versions without a field have this value.
@@ -102,6 +104,7 @@ func (v *TransactionLogValue) Default() {
 		PreviousProducerID: -1,
 		NextProducerID:     -1,
 		NextProducerEpoch:  -1,
+		LastProducerEpoch:  -1,
 	}
 }
 
@@ -153,6 +156,12 @@ func (v *TransactionLogValue) appendTags(dst []byte, version int16) []byte {
 			return wire.AppendInt16(dst, v.NextProducerEpoch)
 		})
 	}
+	if version >= 1 && v.LastProducerEpoch != -1 {
+		dst[count]++
+		dst = wire.AppendTag(dst, 10000, func(dst []byte) []byte {
+			return wire.AppendInt16(dst, v.LastProducerEpoch)
+		})
+	}
 	return dst
 }
 
@@ -176,6 +185,8 @@ func (v *TransactionLogValue) read(r *wire.Reader, version int16) {
 				v.ClientTransactionVersion = r.Int16()
 			case tag == 3 && version >= 1:
 				v.NextProducerEpoch = r.Int16()
+			case tag == 10000 && version >= 1:
+				v.LastProducerEpoch = r.Int16()
 			default:
 				return false
 			}

@@ -117,6 +117,9 @@ func (w *jsonWriter) object(v reflect.Value, fields []schema.Field) {
 	comma := ""
 	for i := range fields {
 		f := &fields[i]
+		if f.Name == "LastProducerEpoch" { // kafka-dump-log skips this private tag
+			continue
+		}
 		if value := v.FieldByName(f.Name); f.Versions.Has(w.version) && !(f.TaggedIn(w.version) && isDefault(value, f)) {
 			w.WriteString(comma + `"` + memberName(f.Name) + `":`)
 			w.value(value, f)

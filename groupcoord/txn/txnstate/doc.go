@@ -20,9 +20,12 @@
 // because of the timeout. When the epochs of a producer id are used up, the next transaction gets
 // another producer id.
 //
+// The record of a raise has the former epoch, unless another producer has taken the transactional id. Every
+// coordinator can therefore tell a repeated request from that of a fenced producer.
+//
 // # Invariants
 //
-//   - The state is the replay of the log, except Transaction.LastEpoch and Transaction.fenced.
+//   - The state is the replay of the log, except Transaction.abortedBy.
 //   - The pair (producer id, epoch) of a transactional id never repeats.
 //   - Store.timeouts contains exactly the transactions that are Ongoing and have a timeout.
 package txnstate

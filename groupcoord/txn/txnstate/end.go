@@ -26,17 +26,27 @@ func (s *Store) End(id string, p Producer, commit bool, x Context) Decision {
 	case t.Value.ProducerID != p.ID && !rotated:
 		return refuse(kerr.InvalidProducerIDMapping)
 	case t.Status() == Ongoing && t.Value.ProducerEpoch == p.Epoch:
-		return s.prepare(t, commit, 2, x)
+		return s.endAndRaise(t, commit, x)
 	case t.Value.ProducerEpoch != p.Epoch && (!repeated || t.Status() == Ongoing || t.Status() == Empty):
 		return refuse(kerr.ProducerFenced)
 	case repeated && t.ended(commit):
 		return Decision{Producer: t.Producer()}
-	case repeated && t.fenced != nil && *t.fenced == p:
-		return refuse(kerr.ProducerFenced) // Kafka Streams recovers from it, but not from INVALID_TXN_STATE (KAFKA-20785)
+	case repeated && commit && (t.abortedBy == nil || *t.abortedBy != p):
+		// A coordinator has aborted the transaction. Kafka Streams recovers from this error, but not from
+		// INVALID_TXN_STATE (KAFKA-20785).
+		return refuse(kerr.ProducerFenced)
 	case repeated || commit:
 		return refuse(kerr.InvalidTxnState)
 	}
-	return s.prepare(t, false, 2, x)
+	return s.endAndRaise(t, false, x)
+}
+
+// endAndRaise ends a transaction at the request of its producer.
+func (s *Store) endAndRaise(t *Transaction, commit bool, x Context) Decision {
+	if !commit {
+		t.abortedBy = new(t.Producer())
+	}
+	return s.prepareWithEpoch(t, commit, t.Value.ProducerEpoch, x)
 }
 
 // EndWithoutEpoch returns the decision for an EndTxn of transaction versions 0 and 1 (EndTxn up to
@@ -54,7 +64,7 @@ func (s *Store) EndWithoutEpoch(id string, p Producer, commit bool, x Context) D
 	case t.isCompleting():
 		return stillCompleting
 	case t.Status() == Ongoing:
-		return s.prepare(t, commit, 0, x)
+		return s.prepared(t, new(t.Value), commit, 0, &x)
 	case t.ended(commit):
 		return Decision{Producer: t.Producer()}
 	}
@@ -70,30 +80,36 @@ func (t *Transaction) ended(commit bool) bool {
 	return t.Status() == CompleteAbort
 }
 
-// Fence decides to abort an Ongoing transaction, because another producer uses the transactional id or
-// the timeout has passed. The producer of the aborted transaction can no longer use its epoch.
+// Fence decides to abort an Ongoing transaction whose timeout has passed. Its producer can no longer use its
+// epoch. With transaction version 2 it may ask for the next one.
 func (s *Store) Fence(t *Transaction, x Context) Decision {
-	t.fenced = new(t.Producer())
 	if x.Version >= 2 {
-		return s.prepare(t, false, 2, x)
+		return s.abort(t, t.Value.ProducerEpoch, x)
 	}
-	next := t.Value
-	next.ProducerEpoch = raised(next.ProducerEpoch)
-	return s.prepared(t, &next, false, noEpoch, 0, &x)
+	return s.abort(t, noEpoch, x)
 }
 
-func (s *Store) prepare(t *Transaction, commit bool, version int16, x Context) Decision {
-	next, last := t.Value, t.LastEpoch
-	if version >= 2 {
-		if t.epochsUsedUp() {
-			if x.FreshID == noProducer {
-				return Decision{NeedsID: true}
-			}
-			next.NextProducerID = x.FreshID
-		}
-		next.ProducerEpoch, last = raised(t.Value.ProducerEpoch), t.Value.ProducerEpoch
+// abort ends an Ongoing transaction and raises the epoch. The producer with the epoch `last` may go on.
+func (s *Store) abort(t *Transaction, last int16, x Context) Decision {
+	if x.Version >= 2 {
+		return s.prepareWithEpoch(t, false, last, x)
 	}
-	return s.prepared(t, &next, commit, last, version, &x)
+	next := t.Value
+	next.ProducerEpoch, next.LastProducerEpoch = raised(next.ProducerEpoch), last
+	return s.prepared(t, &next, false, 0, &x)
+}
+
+// prepareWithEpoch ends a transaction as transaction version 2 does.
+func (s *Store) prepareWithEpoch(t *Transaction, commit bool, last int16, x Context) Decision {
+	next := t.Value
+	if t.epochsUsedUp() {
+		if x.FreshID == noProducer {
+			return Decision{NeedsID: true}
+		}
+		next.NextProducerID = x.FreshID
+	}
+	next.ProducerEpoch, next.LastProducerEpoch = raised(next.ProducerEpoch), last
+	return s.prepared(t, &next, commit, 2, &x)
 }
 
 func raised(epoch int16) int16 {
@@ -105,7 +121,7 @@ func raised(epoch int16) int16 {
 
 // prepared() returns the decision to end the transaction. After the record of the decision is
 // committed, the outcome can no longer change.
-func (s *Store) prepared(t *Transaction, next *staterecords.TransactionLogValue, commit bool, last, version int16, x *Context) Decision {
+func (s *Store) prepared(t *Transaction, next *staterecords.TransactionLogValue, commit bool, version int16, x *Context) Decision {
 	if t.Status() != Ongoing { // the producer aborts although there is no transaction
 		next.TransactionPartitions, next.TransactionStartTimestampMs = []topicPartitions{}, x.Now
 	}
@@ -113,7 +129,7 @@ func (s *Store) prepared(t *Transaction, next *staterecords.TransactionLogValue,
 	if commit {
 		next.TransactionStatus = int8(PrepareCommit)
 	}
-	d := Decision{Producer: afterCompletion(next), Records: []runtime.Record{s.write(t.ID, next, last, x)}}
+	d := Decision{Producer: afterCompletion(next), Records: []runtime.Record{s.write(t.ID, next, x)}}
 	d.Markers = markersOf(&Transaction{ID: t.ID, Value: *next})
 	return d
 }
@@ -156,5 +172,5 @@ func (s *Store) Complete(m *Markers, x Context) Decision {
 	if m.Commit {
 		next.TransactionStatus = int8(CompleteCommit)
 	}
-	return Decision{Records: []runtime.Record{s.write(t.ID, &next, t.LastEpoch, &x)}}
+	return Decision{Records: []runtime.Record{s.write(t.ID, &next, &x)}}
 }

@@ -10,87 +10,63 @@ import (
 // request may use the transactional id. The parameter `expected`, if not nil, is the producer id and
 // epoch that the producer has used so far (KIP-360). If another producer has used the transactional id
 // since then, the request is refused. If a transaction is Ongoing, Init aborts it, and the producer
-// must send the request again.
+// must send the request again. A producer that repeats a raise gets the same epoch again.
 func (s *Store) Init(id string, timeoutMs int32, expected *Producer, x Context) Decision {
-	t := s.byID[id]
+	t, sender := s.byID[id], Producer{noProducer, noEpoch}
+	if expected != nil {
+		sender = *expected
+	}
+	if t == nil {
+		return s.renew(id, timeoutMs, sender, x)
+	}
+	repeated := t.wasRaisedFrom(sender)
 	switch {
-	case t == nil:
-		return s.create(id, timeoutMs, x)
 	case t.isCompleting():
 		return stillCompleting
-	case expected != nil && !t.accepts(*expected):
+	case expected != nil && sender != t.Producer() && !repeated:
 		return refuse(kerr.ProducerFenced)
 	case t.Status() == Ongoing:
-		d := s.Fence(t, x)
+		d := s.abort(t, sender.Epoch, x)
 		d.Err = kerr.ConcurrentTransactions
 		return d
-	case t.epochsUsedUp() && (expected == nil || expected.Epoch == t.Value.ProducerEpoch):
-		return s.rotate(t, timeoutMs, expected != nil, x)
+	case repeated && t.Value.ProducerEpoch <= lastEpoch:
+		if timeoutMs != t.Value.TransactionTimeoutMs {
+			return s.initialized(id, t.Producer(), timeoutMs, sender, &x)
+		}
+		return Decision{Producer: t.Producer()} // another record would overwrite the previous producer id
+	case t.epochsUsedUp():
+		return s.renew(id, timeoutMs, sender, x)
 	}
-	return s.raise(t, timeoutMs, expected, x)
+	return s.initialized(id, Producer{t.Value.ProducerID, t.Value.ProducerEpoch + 1}, timeoutMs, sender, &x)
 }
 
-func (s *Store) create(id string, timeoutMs int32, x Context) Decision {
+// renew gives the transactional id a new producer id.
+func (s *Store) renew(id string, timeoutMs int32, sender Producer, x Context) Decision {
 	if x.FreshID == noProducer {
 		return Decision{NeedsID: true}
 	}
-	next := idle(Producer{x.FreshID, 0}, timeoutMs)
-	next.PreviousProducerID = x.FreshID
-	return s.initialized(id, next, noEpoch, &x)
+	return s.initialized(id, Producer{x.FreshID, 0}, timeoutMs, sender, &x)
 }
 
-// idle() returns the log value of a transactional id that has no transaction.
-func idle(p Producer, timeoutMs int32) *staterecords.TransactionLogValue {
-	v := &staterecords.TransactionLogValue{}
-	v.Default()
-	v.ProducerID, v.ProducerEpoch, v.TransactionTimeoutMs = p.ID, p.Epoch, timeoutMs
-	v.TransactionStartTimestampMs = -1
-	return v
-}
-
-func (s *Store) initialized(id string, next *staterecords.TransactionLogValue, last int16, x *Context) Decision {
-	return Decision{Producer: Producer{next.ProducerID, next.ProducerEpoch}, Records: []runtime.Record{s.write(id, next, last, x)}}
-}
-
-// accepts() returns true if a producer may continue to use the transactional id. The producer must
-// have the current producer id. The previous producer id is also accepted if its epochs are used up,
-// because the producer may be repeating the request that has replaced this id.
-func (t *Transaction) accepts(p Producer) bool {
-	return p.ID == t.Value.ProducerID || p.ID == t.Value.PreviousProducerID && p.Epoch >= lastEpoch
-}
-
-// rotate gives the transactional id a new producer id.
-func (s *Store) rotate(t *Transaction, timeoutMs int32, same bool, x Context) Decision {
-	if x.FreshID == noProducer {
-		return Decision{NeedsID: true}
+// initialized returns the decision that gives p to the sender of an InitProducerId.
+func (s *Store) initialized(id string, p Producer, timeoutMs int32, sender Producer, x *Context) Decision {
+	next := &staterecords.TransactionLogValue{}
+	next.Default()
+	next.ProducerID, next.ProducerEpoch, next.TransactionTimeoutMs = p.ID, p.Epoch, timeoutMs
+	next.PreviousProducerID, next.LastProducerEpoch, next.TransactionStartTimestampMs = p.ID, sender.Epoch, -1
+	if t := s.byID[id]; t != nil {
+		next.ClientTransactionVersion = t.Value.ClientTransactionVersion
+	} else if sender.ID != noProducer { // the transactional id has expired
+		next.PreviousProducerID = sender.ID
 	}
-	last := int16(noEpoch)
-	if same {
-		last = t.Value.ProducerEpoch
-	}
-	return s.initialized(t.ID, s.idleAgain(t, Producer{x.FreshID, 0}, timeoutMs), last, &x)
+	return Decision{Producer: p, Records: []runtime.Record{s.write(id, next, x)}}
 }
 
-// raise gives the producer the next epoch. If the producer repeats a request because the answer was
-// lost, it gets the current epoch again.
-func (s *Store) raise(t *Transaction, timeoutMs int32, expected *Producer, x Context) Decision {
-	next, last := t.Producer(), int16(noEpoch)
-	switch {
-	case expected == nil:
-		next.Epoch++
-	case expected.Epoch == t.Value.ProducerEpoch:
-		last = next.Epoch
-		next.Epoch++
-	case expected.Epoch == t.LastEpoch:
-		last = t.LastEpoch
-	default:
-		return refuse(kerr.ProducerFenced)
+// wasRaisedFrom reports whether the current epoch is meant for p, which may have missed the answer.
+func (t *Transaction) wasRaisedFrom(p Producer) bool {
+	last := Producer{t.Value.ProducerID, t.Value.LastProducerEpoch}
+	if last.Epoch >= t.Value.ProducerEpoch { // the raise has begun a new producer id
+		last.ID = t.Value.PreviousProducerID
 	}
-	return s.initialized(t.ID, s.idleAgain(t, next, timeoutMs), last, &x)
-}
-
-func (s *Store) idleAgain(t *Transaction, p Producer, timeoutMs int32) *staterecords.TransactionLogValue {
-	v := idle(p, timeoutMs)
-	v.ClientTransactionVersion = t.Value.ClientTransactionVersion
-	return v
+	return last.Epoch != noEpoch && p == last
 }

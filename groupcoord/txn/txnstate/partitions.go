@@ -29,8 +29,9 @@ func (s *Store) Add(id string, p Producer, partitions []ids.TopicPartition, vers
 		return Decision{}
 	}
 	next.TransactionStatus, next.ClientTransactionVersion = int8(Ongoing), version
+	next.LastProducerEpoch = noEpoch // the producer has received its epoch
 	next.TransactionPartitions = union(next.TransactionPartitions, partitions)
-	return Decision{Records: []runtime.Record{s.write(id, &next, t.LastEpoch, &x)}}
+	return Decision{Records: []runtime.Record{s.write(id, &next, &x)}}
 }
 
 // owns() returns an error unless p may use the transactional id.

@@ -95,12 +95,11 @@ func (s *Store) Replay(key, value []byte) error {
 		return nil
 	}
 	if t == nil {
-		t = &Transaction{ID: id, lastEpochDecided: noEpoch}
+		t = &Transaction{ID: id}
 		t.timeout.Value = t
 		s.byID[id] = t
 	}
 	t.Value = *v.(*staterecords.TransactionLogValue)
-	t.LastEpoch, t.lastEpochDecided = t.lastEpochDecided, noEpoch
 	normalize(t.Value.TransactionPartitions)
 	if t.Status() == Ongoing && t.Value.TransactionTimeoutMs != NoTimeout {
 		s.timeouts.Set(&t.timeout, t.Value.TransactionStartTimestampMs+int64(t.Value.TransactionTimeoutMs))
@@ -110,17 +109,16 @@ func (s *Store) Replay(key, value []byte) error {
 	return nil
 }
 
-// write returns the record with the next state of a transactional id. The next value of
-// Transaction.LastEpoch is passed separately, because it is not part of the record.
-func (s *Store) write(id string, next *staterecords.TransactionLogValue, last int16, x *Context) runtime.Record {
+// write returns the record with the next state of a transactional id.
+func (s *Store) write(id string, next *staterecords.TransactionLogValue, x *Context) runtime.Record {
 	if t := s.byID[id]; t != nil {
 		next.PreviousProducerID = t.Value.ProducerID
-		t.lastEpochDecided = last
 	}
 	next.TransactionLastUpdateTimestampMs = x.Now
 	version := int16(0)
-	if x.Version >= 1 || next.NextProducerID != noProducer || next.PreviousProducerID != next.ProducerID {
-		version = 1 // version 0 has no fields for a change of the producer id
+	changesID := next.NextProducerID != noProducer || next.PreviousProducerID != next.ProducerID
+	if x.Version >= 1 || changesID || next.LastProducerEpoch != noEpoch {
+		version = 1 // version 0 has no tagged fields
 	}
 	return runtime.Record{Key: keyOf(id), Value: next.AppendTo(wire.AppendInt16(nil, version), version)}
 }

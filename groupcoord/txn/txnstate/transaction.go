@@ -63,13 +63,9 @@ type Transaction struct {
 	ID string
 	// Value is the state as it is in the log. Topics and partitions are in order.
 	Value staterecords.TransactionLogValue
-	// LastEpoch is the previous epoch if it belongs to the same producer as the current epoch. Otherwise,
-	// LastEpoch is -1. It is used to recognize repeated requests, and is not stored in the log.
-	LastEpoch int16
 
-	fenced           *Producer // the last producer whose transaction this coordinator has aborted
-	lastEpochDecided int16     // the next value of LastEpoch, which takes effect when the appended record is replayed
-	timeout          timer.Timer[*Transaction]
+	abortedBy *Producer // the last producer that has asked this coordinator for an abort
+	timeout   timer.Timer[*Transaction]
 }
 
 // Status is the state of the transactional id.
