@@ -69,7 +69,7 @@ func (b *consumerHeartbeat) refuse(bad *modern.Refusal) {
 	b.send(r)
 }
 
-func (b *consumerHeartbeat) answer(*shard, int64) {
+func (b *consumerHeartbeat) answer(sh *shard, _ int64) {
 	a, r := &b.reply, kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	r.Version, r.MemberID, r.MemberEpoch, r.HeartbeatIntervalMillis = b.Req.Version, &a.MemberID, a.Epoch, a.Interval
 	if a.Assignment {
@@ -80,6 +80,7 @@ func (b *consumerHeartbeat) answer(*shard, int64) {
 			list.Topics = append(list.Topics, t)
 		}
 		r.Assignment = &list
+		sh.consumer.AssignmentSent(b.Req.Group, a.MemberID, b.Connection)
 	}
 	b.send(r)
 }

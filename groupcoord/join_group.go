@@ -34,7 +34,7 @@ func (s *Service) JoinGroup(c Caller, req *kmsg.JoinGroupRequest, reply func(*km
 		if !sh.metadataFits(req.Protocols) {
 			return sh.refuseLargeMetadata(c, req, answer)
 		}
-		j := classic.JoinRequest{Req: req, ClientID: c.ClientID, Host: c.Host}
+		j := classic.JoinRequest{Req: req, ClientID: c.ClientID, Host: c.Host, Connection: c.Connection}
 		if req.MemberID == "" {
 			j.Suffix = s.uuid()
 		}

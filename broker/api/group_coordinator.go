@@ -50,7 +50,7 @@ type Groups interface {
 
 // caller returns the client id and host of a request, which the coordinator stores.
 func caller(c *conn.Call) groupcoord.Caller {
-	return groupcoord.Caller{ClientID: c.Header.ClientID, Host: javaHost(c.Conn.RemoteAddr())}
+	return groupcoord.Caller{ClientID: c.Header.ClientID, Host: javaHost(c.Conn.RemoteAddr()), Connection: c.Conn.Number()}
 }
 
 // javaHost formats an address as Java does, because Kafka stores and displays the

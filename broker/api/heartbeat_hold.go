@@ -46,7 +46,6 @@ func mayHold(c *conn.Call, p protocol) bool {
 // memberCaller returns the Caller of a heartbeat to a consumer, share or streams group.
 func memberCaller(c *conn.Call) groupcoord.Caller {
 	who := caller(c)
-	who.Connection = c.Conn.Number()
 	if mayHold(c, consumerProtocol) {
 		name, _ := c.Conn.Software()
 		who.Hold, who.Paced = c.Hold, name == javaClient

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/groupcoord/rebalance"
+	"github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/groupcoord/timer"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,6 +25,8 @@ type Group struct {
 	members   memberList
 	instances map[string]*Member
 	pending   map[string]*pendingMember // member ids that were assigned and have not joined yet
+	// pending ids for which a rebalance waits
+	awaitedIDs int
 	// number of members that support each protocol
 	supported map[string]int
 	// members with a waiting JoinGroup
@@ -36,11 +39,14 @@ type Group struct {
 	joinTimer timer.Timer[timerTarget]
 	syncTimer timer.Timer[timerTarget]
 	history   rebalance.History
+	stored    *records.GroupMetadataValue // the last record, if it has static members
 }
 
 // pendingMember is a member id that was assigned with MEMBER_ID_REQUIRED.
 type pendingMember struct {
 	id           string
+	session      int64 // ms for which the id is valid
+	awaited      bool  // see pendingWait
 	sessionTimer timer.Timer[timerTarget]
 }
 
@@ -117,7 +123,6 @@ func (g *Group) add(m *Member, kind string, ticket Ticket) {
 	g.members.add(m)
 	g.countProtocols(m, 1)
 	g.setHeldJoin(m, ticket)
-	delete(g.pending, m.ID)
 }
 
 // dropMember removes a member. The caller must first answer the member's waiting requests and stop its
@@ -189,7 +194,7 @@ func (g *Group) setTerms(m *Member, protocols []kmsg.JoinGroupRequestProtocol, r
 
 // allJoined reports whether every member has joined the current rebalance.
 func (g *Group) allJoined() bool {
-	return g.awaiting == g.members.len() && len(g.pending) == 0
+	return g.awaiting == g.members.len() && g.awaitedIDs == 0
 }
 
 // rebalanceTimeout returns the longest rebalance timeout of all members, in ms.

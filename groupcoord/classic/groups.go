@@ -111,6 +111,7 @@ const (
 	writeEmpty                       // the group has no members any more
 	writeAssignment                  // the leader sent the assignment
 	writeStatic                      // a static member rejoined with a new id
+	writeIDs                         // static members got new ids during a rebalance
 )
 
 // Rebalances returns the number of completed rebalances.

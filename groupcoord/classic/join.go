@@ -9,10 +9,11 @@ import (
 
 // JoinRequest is one JoinGroup request.
 type JoinRequest struct {
-	Req      *kmsg.JoinGroupRequest
-	Ticket   Ticket
-	ClientID string
-	Host     string
+	Req        *kmsg.JoinGroupRequest
+	Ticket     Ticket
+	ClientID   string
+	Host       string
+	Connection uint32 // later connections have higher numbers
 	// Suffix is a new random UUID. If the coordinator has to create a member id, the id ends with this
 	// UUID.
 	Suffix string
@@ -39,7 +40,7 @@ func (gs *Groups) Join(j JoinRequest, now int64) Effects {
 		g.written = false
 	}
 	switch {
-	case !gs.hasCapacity(g, j.Req.MemberID):
+	case !gs.hasCapacity(g, j.Req):
 		j.refuse(&e, "", kerr.GroupMaxSizeReached)
 		gs.evict(g, j.Req.MemberID)
 		gs.maybeComplete(g, now, &e) // the rebalance may have waited only for the evicted member
@@ -75,11 +76,18 @@ func shortened(text string) string { return fmt.Sprintf("%.255s", text) }
 
 // hasCapacity reports whether the group's maximum size allows the member to join. In the state
 // PreparingRebalance it counts the waiting JoinGroups instead of the members. If a group has too many
-// members, the members that join last are therefore refused.
-func (gs *Groups) hasCapacity(g *Group, memberID string) bool {
-	m := g.members.byID[memberID]
+// members, the members that join last are therefore refused. Static members keep their places while they
+// restart, and return without a member id.
+func (gs *Groups) hasCapacity(g *Group, r *kmsg.JoinGroupRequest) bool {
+	m := g.members.byID[r.MemberID]
+	if m == nil && r.InstanceID != nil {
+		m = g.instances[*r.InstanceID]
+	}
 	switch g.state {
 	case PreparingRebalance:
+		if m == nil && g.members.len() >= gs.cfg.MaxSize {
+			return g.awaiting+g.absentStatics() < gs.cfg.MaxSize
+		}
 		return m != nil && m.heldJoin != 0 || g.awaiting < gs.cfg.MaxSize
 	case CompletingRebalance, Stable:
 		return m != nil || g.members.len() < gs.cfg.MaxSize
@@ -104,7 +112,27 @@ func (gs *Groups) dropPending(g *Group, memberID string) bool {
 	}
 	gs.timers.Cancel(&p.sessionTimer)
 	delete(g.pending, memberID)
+	if p.awaited {
+		g.awaitedIDs--
+	}
 	return true
+}
+
+// pendingWait is how long, in ms, a rebalance waits for a client to join with its new member id. Clients do so
+// at once. A client that has missed the answer gets another id, and nobody ever uses the first one.
+const pendingWait = 2000
+
+// pendingDue ends the wait of rebalances for a member id, and later the id itself.
+func (gs *Groups) pendingDue(g *Group, p *pendingMember, now int64, e *Effects) {
+	if p.awaited && p.session > pendingWait {
+		p.awaited = false
+		g.awaitedIDs--
+		gs.timers.Set(&p.sessionTimer, now+p.session-pendingWait)
+		gs.maybeComplete(g, now, e)
+		return
+	}
+	gs.dropPending(g, p.id)
+	gs.memberLost(g, "", now, e)
 }
 
 // longestID is the largest length of a string, in bytes, in the protocol and in records.
@@ -135,10 +163,11 @@ func (gs *Groups) joinNew(g *Group, j *JoinRequest, now int64, e *Effects) {
 	if g.pending == nil {
 		g.pending = map[string]*pendingMember{}
 	}
-	p := &pendingMember{id: id}
+	p := &pendingMember{id: id, session: int64(j.Req.SessionTimeoutMillis), awaited: true}
 	p.sessionTimer.Value = timerTarget{kind: pendingTimer, group: g, pending: p}
 	g.pending[id] = p
-	gs.timers.Set(&p.sessionTimer, now+int64(j.Req.SessionTimeoutMillis))
+	g.awaitedIDs++
+	gs.timers.Set(&p.sessionTimer, now+min(p.session, pendingWait))
 	j.refuse(e, id, kerr.MemberIDRequired)
 }
 
@@ -197,7 +226,7 @@ func (gs *Groups) addMember(g *Group, id string, j *JoinRequest, now int64, e *E
 	m := &Member{
 		ID: id, InstanceID: j.Req.InstanceID, ClientID: j.ClientID, Host: j.Host,
 		RebalanceTimeout: j.Req.RebalanceTimeoutMillis, SessionTimeout: j.Req.SessionTimeoutMillis,
-		Protocols: j.Req.Protocols, isNew: true, Assignment: []byte{},
+		Protocols: j.Req.Protocols, isNew: true, Assignment: []byte{}, joinedOn: j.Connection,
 	}
 	if g.state == PreparingRebalance && g.previous == Empty {
 		g.delay.newMember = true

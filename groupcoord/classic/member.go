@@ -26,6 +26,8 @@ type Member struct {
 	heldSync     Ticket // waiting SyncGroup
 	isNew        bool   // its first JoinGroup is not answered yet; the member may expire although this request waits
 	unsynced     bool   // has not sent SyncGroup in this generation
+	joinedOn     uint32 // the connection of the JoinGroup that has created the member id
+	refusedOn    uint32 // an older connection whose JoinGroup was taken for a late copy
 	sessionTimer timer.Timer[timerTarget]
 
 	prev, next *Member // in the order of joining

@@ -93,7 +93,7 @@ func (gs *Groups) newFailed(g *Group, w *PendingWrite, code int16, appended bool
 }
 
 // Replay applies a group's record; a nil value deletes the group. If this coordinator wrote the
-// record, the group already has this state, and Replay does nothing. There are two exceptions:
+// record, the group already has this state, and Replay only keeps the record. There are two exceptions:
 // deletions, and groups that were converted from the consumer protocol.
 func (gs *Groups) Replay(id string, v *records.GroupMetadataValue, loading bool, now int64) {
 	old := gs.byID[id]
@@ -104,6 +104,7 @@ func (gs *Groups) Replay(id string, v *records.GroupMetadataValue, loading bool,
 		return
 	}
 	if !loading && old != nil && !old.IsSimple() {
+		old.keepRecord(v)
 		return
 	}
 	if old != nil {
@@ -117,6 +118,7 @@ func (gs *Groups) Replay(id string, v *records.GroupMetadataValue, loading bool,
 		g.state = Empty
 	}
 	gs.byID[id] = g
+	g.keepRecord(v)
 	for i := range v.Members {
 		g.addLoaded(&v.Members[i])
 	}

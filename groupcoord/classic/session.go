@@ -108,8 +108,7 @@ func (gs *Groups) Expire(now int64) Effects {
 	case sessionTimer:
 		gs.sessionDue(d.group, d.member, now, &e)
 	case pendingTimer:
-		delete(d.group.pending, d.pending.id)
-		gs.memberLost(d.group, "", now, &e)
+		gs.pendingDue(d.group, d.pending, now, &e)
 	case joinTimer:
 		gs.joinDue(d.group, now, &e)
 	case syncTimer:

@@ -1,6 +1,10 @@
 package classic
 
 import (
+	"bytes"
+	"slices"
+
+	"github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -20,13 +24,20 @@ type staticSwap struct {
 // replaceStatic assigns a new member id to a static member that has rejoined (KIP-345). A stable group
 // needs no rebalance if its protocol does not change.
 func (gs *Groups) replaceStatic(g *Group, old *Member, id string, j *JoinRequest, now int64, e *Effects) {
+	// The member's first JoinGroup may arrive after its retry, and would fence it. A client that still waits
+	// repeats the request on the same connection, and is admitted.
+	if older := int32(j.Connection-old.joinedOn) < 0; older && old.refusedOn != j.Connection {
+		old.refusedOn = j.Connection
+		j.refuse(e, "", kerr.CoordinatorLoadInProgress)
+		return
+	}
 	swap := &staticSwap{
 		oldID: old.ID, leader: g.leader, protocols: old.Protocols,
 		rebalance: old.RebalanceTimeout, session: old.SessionTimeout,
 		skipAssignment: j.Req.Version >= versionSkipAssignment,
 	}
 	m := gs.swap(g, old, id, now, e)
-	swap.member = m
+	swap.member, m.joinedOn = m, j.Connection
 	g.update(m, j.Req, j.Ticket)
 	reason := "static member " + id + " replaced " + swap.oldID + "; client reason: " + j.reason()
 	switch g.state {
@@ -97,6 +108,59 @@ func (gs *Groups) staticWritten(g *Group, w *PendingWrite, code int16, now int64
 	}
 	g.answerJoin(m, resp, e)
 	gs.restartSession(g, m, now)
+}
+
+// absentStatics returns the number of static members that have not joined the current rebalance.
+func (g *Group) absentStatics() (n int) {
+	for _, m := range g.instances {
+		if m.heldJoin == 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// keepRecord keeps a copy of the group's last record for recordWithNewIDs.
+func (g *Group) keepRecord(v *records.GroupMetadataValue) {
+	g.stored = nil
+	if !slices.ContainsFunc(v.Members, func(m records.MemberMetadata) bool { return m.GroupInstanceID != nil }) {
+		return
+	}
+	g.stored = new(*v)
+	g.stored.Members = slices.Clone(v.Members)
+	for i := range g.stored.Members {
+		m := &g.stored.Members[i]
+		m.Subscription, m.Assignment = bytes.Clone(m.Subscription), bytes.Clone(m.Assignment)
+	}
+}
+
+// recordWithNewIDs returns the group's last record with the current ids of its static members, or nil if they
+// have not changed. The record of the next generation is written only with its assignment. A coordinator that
+// is elected before that would know a static member's former id, and fence the new one.
+func (g *Group) recordWithNewIDs() *PendingWrite {
+	if g.stored == nil {
+		return nil
+	}
+	v, changed := *g.stored, false
+	v.Members = slices.Clone(v.Members)
+	for i := range v.Members {
+		old := &v.Members[i]
+		if old.GroupInstanceID == nil {
+			continue
+		}
+		m := g.instances[*old.GroupInstanceID]
+		if m == nil || m.ID == old.MemberID {
+			continue
+		}
+		if v.Leader != nil && *v.Leader == old.MemberID {
+			v.Leader = &m.ID
+		}
+		old.MemberID, changed = m.ID, true
+	}
+	if !changed {
+		return nil
+	}
+	return &PendingWrite{Key: groupKey(g.ID), Value: records.AppendValue(nil, &v, recordVersion), group: g, kind: writeIDs}
 }
 
 // assignments returns the current assignments by member id.

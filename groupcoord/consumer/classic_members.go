@@ -45,7 +45,7 @@ func (gs *Groups) JoinClassic(g *Group, j *JoinClassic, ctx modern.DecisionConte
 	if id == "" {
 		id = j.NewID
 	}
-	switch full := g.CheckSize(id); {
+	switch full := g.CheckSize(id, r.InstanceID); {
 	case !gs.cfg.Upgrade && !gs.cfg.Downgrade:
 		return Joined{}, Decision{}, newRefusal(kerr.InconsistentGroupProtocol, "")
 	case full != nil:

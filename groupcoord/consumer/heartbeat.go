@@ -78,11 +78,13 @@ func (gs *Groups) Heartbeat(g *Group, b *HeartbeatRequest, before []runtime.Reco
 	r := b.Req
 	m := g.Member(r.MemberID)
 	if m != nil && !b.WasHeld {
-		if bad := m.reports.Admit(b.Connection, m.Status == MemberUnrevoked && !b.reported().intersects(m.Revoking)); bad != nil {
+		revoked := m.Status == MemberUnrevoked && !b.reported().intersects(m.Revoking)
+		if bad := m.reports.Admit(b.Connection, revoked || r.MemberEpoch == modern.EpochJoin); bad != nil {
 			return Reply{}, Decision{}, bad
 		}
 	}
-	if m != nil && idle(g, m, b) {
+	missed := m != nil && m.mayLackAssignment(b)
+	if m != nil && !missed && idle(g, m, b) {
 		if !b.WasHeld {
 			m.RestartSession(ctx.Now)
 		}
@@ -107,7 +109,22 @@ func (gs *Groups) Heartbeat(g *Group, b *HeartbeatRequest, before []runtime.Reco
 	g.setDescribes(d.regex(), b, ctx.Now)
 	out := c.decision()
 	out.Split = len(before) == 0
+	d.remind = d.remind || missed
 	return c.reply(d, &was, r), out, nil
+}
+
+// mayLackAssignment reports whether the answer with the member's assignment may have been lost. franz-go and
+// librdkafka then repeat the same heartbeat on a new connection, without asking for the assignment.
+func (m *Member) mayLackAssignment(b *HeartbeatRequest) bool {
+	confirmed := m.reports.Started && m.Status != MemberUnrevoked
+	return b.Req.MemberEpoch != m.Epoch || !confirmed && m.sentOn != b.Connection
+}
+
+// AssignmentSent must be called when an answer with a member's assignment is sent.
+func (gs *Groups) AssignmentSent(group, member string, connection uint32) {
+	if g := gs.Get(group); g != nil && g.Member(member) != nil {
+		g.Member(member).sentOn = connection
+	}
 }
 
 // reported returns the partitions that the member reports now.
@@ -183,7 +200,7 @@ func idle(g *Group, m *Member, b *HeartbeatRequest) bool {
 func (c *change) admit(b *HeartbeatRequest) (*draft, *modern.Refusal) {
 	r, g := b.Req, c.g
 	id := r.MemberID
-	if bad := g.CheckSize(id); bad != nil {
+	if bad := g.CheckSize(id, r.InstanceID); bad != nil {
 		return nil, bad
 	}
 	if id == "" {
@@ -197,7 +214,7 @@ func (c *change) admit(b *HeartbeatRequest) (*draft, *modern.Refusal) {
 		return nil, bad
 	}
 	// The member may send its previous epoch if the answer with the new epoch was lost. All partitions
-	// that it reports must then still be assigned to it.
+	// that it reports must then still be assigned to it. Without a report, it has what it had when the epoch began.
 	lost := r.MemberEpoch < m.Epoch && r.MemberEpoch == m.Previous && ReportedPartitions(r.Topics).subsetOf(m.Assigned)
 	if r.MemberEpoch != m.Epoch && !lost {
 		return nil, g.Fenced(r.MemberEpoch, m.Epoch)
@@ -214,16 +231,20 @@ func draftOf(id string, m *Member) *draft {
 }
 
 // join returns a draft of a member that joins. A static member replaces the previous member with its
-// instance id. If both members use the consumer protocol, the previous member must have left.
+// instance id. If both members use the consumer protocol, the previous member must have left. A join with that
+// member's own id comes from the same client, which has missed the answer or was fenced.
 func (c *change) join(id string, instance *string, classic bool) (*draft, *modern.Refusal) {
 	if instance == nil || c.g.Static(*instance) == nil {
 		return draftOf(id, c.g.Member(id)), nil
 	}
 	m := c.g.Static(*instance)
-	if !classic && m.Classic == nil && m.Epoch != modern.EpochLeaveStatic {
-		return nil, m.Unreleased(id)
+	switch {
+	case classic || m.Classic != nil || m.Epoch == modern.EpochLeaveStatic:
+		return c.replace(m, id), nil
+	case m.ID == id:
+		return draftOf(id, m), nil
 	}
-	return c.replace(m, id), nil
+	return nil, m.Unreleased(id)
 }
 
 // replace returns a draft for a client that has rejoined with the instance id of the static member m.

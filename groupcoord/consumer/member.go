@@ -88,6 +88,7 @@ type Member struct {
 	// not changed since its last heartbeat.
 	settled bool
 	reports modern.Reports
+	sentOn  uint32 // the connection of the last answer with the assignment; 0 if it has changed since
 }
 
 // reconciledTo reports whether the member has reached the epoch and its target assignment.

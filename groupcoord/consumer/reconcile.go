@@ -35,9 +35,6 @@ func (c ReportedPartitions) intersects(o Ownership) bool {
 
 // subsetOf reports whether o contains all reported partitions.
 func (c ReportedPartitions) subsetOf(o Ownership) bool {
-	if c == nil {
-		return false
-	}
 	for i := range c {
 		w := o.topic(c[i].TopicID)
 		if w == nil {

@@ -346,6 +346,9 @@ func (g *Group) setMemberState(m *Member, to MemberState) {
 			g.History.MemberReady(m.ID)
 		}
 	}
+	if !to.Assigned.equal(old.Assigned) {
+		m.sentOn = 0
+	}
 	m.MemberState, m.settled = to, false
 	disown := func(tp ids.TopicIDPartition) {
 		if p := g.partitions[tp]; p.owner == m {

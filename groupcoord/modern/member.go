@@ -35,10 +35,15 @@ func (m *Member) Label(clientID, host string) string {
 	return out + " (client " + clientID + " at " + host + ")"
 }
 
-// CheckSize returns an error if the group is full and has no member with this id.
-func (g *Group[M]) CheckSize(id string) *Refusal {
+// CheckSize returns an error if the group is full, and has no member with this id or instance id. A static
+// member that restarts has a new member id, but needs no further place.
+func (g *Group[M]) CheckSize(id string, instance *string) *Refusal {
 	rules := &g.table.rules
-	if _, known := g.byID[id]; known || len(g.List) < rules.MaxSize {
+	_, known := g.byID[id]
+	if !known && instance != nil {
+		_, known = g.statics[*instance]
+	}
+	if known || len(g.List) < rules.MaxSize {
 		return nil
 	}
 	return Refuse(kerr.GroupMaxSizeReached, "The %s group has reached its maximum capacity of %d members.", rules.Name, rules.MaxSize)

@@ -56,8 +56,9 @@ func (r *Reports) Delays(n int, now int64, rebalanceTimeout int32) (waits, begin
 	return now < r.delayedUntil, begins
 }
 
-// Admit refuses a heartbeat that would acknowledge a revocation, if the member has used a newer connection: the network may
-// have delayed the heartbeat. A member that has really returned to this connection repeats it, and is admitted.
+// Admit refuses a heartbeat that would acknowledge a revocation, as a join does too, if the member has used a newer
+// connection: the network may have delayed the heartbeat. A member that has really returned to this connection
+// repeats it, and is admitted.
 func (r *Reports) Admit(connection uint32, acknowledges bool) *Refusal {
 	if older := int32(connection-r.connection) < 0; older && !acknowledges {
 		return nil

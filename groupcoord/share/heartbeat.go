@@ -80,7 +80,7 @@ func (gs *Groups) Heartbeat(b *HeartbeatRequest, ctx modern.DecisionContext) (Re
 // admit returns an error if the member may not join the group, or if the request has a wrong member
 // epoch.
 func (g *Group) admit(r *kmsg.ShareGroupHeartbeatRequest) *modern.Refusal {
-	if bad := g.CheckSize(r.MemberID); bad != nil || r.MemberEpoch == modern.EpochJoin {
+	if bad := g.CheckSize(r.MemberID, nil); bad != nil || r.MemberEpoch == modern.EpochJoin {
 		return bad
 	}
 	switch m, bad := g.Sender(r.MemberID, nil); {
@@ -142,6 +142,7 @@ func (c *change) heartbeat(d *draft, r *kmsg.ShareGroupHeartbeatRequest) Reply {
 		c.log("member %s subscribes to other topics", d.ID)
 	}
 	before := d.Assigned
+	missed := r.MemberEpoch != d.Epoch // the answer with its epoch was lost
 	movedRack := c.gs.cfg.RackAware && d.old != nil && !modern.Same(d.old.Rack, d.Rack)
 	to := c.advance(d, subscribed || movedRack || d.old.absent)
 	c.reconcile(d, to)
@@ -150,7 +151,7 @@ func (c *change) heartbeat(d *draft, r *kmsg.ShareGroupHeartbeatRequest) Reply {
 	if c.initialize != nil {
 		out.Interval = c.g.RebalanceInterval()
 	}
-	if r.MemberEpoch == modern.EpochJoin || r.SubscribedTopicNames != nil || !d.Assigned.Equal(before) {
+	if r.MemberEpoch == modern.EpochJoin || missed || r.SubscribedTopicNames != nil || !d.Assigned.Equal(before) {
 		out.Assigned, out.Assignment = d.Assigned, true
 	}
 	out.Idle = len(c.out) == 0 && !out.Assignment && r.MemberEpoch == d.Epoch

@@ -58,6 +58,11 @@ func (gs *Groups) Heartbeat(b *HeartbeatRequest, before []runtime.Record, ctx mo
 func (c *change) admit(b *HeartbeatRequest) (bad *modern.Refusal) {
 	r, g := b.Req, c.g
 	if r.MemberEpoch == modern.EpochJoin {
+		if m := g.Member(r.MemberID); m != nil {
+			if bad = m.reports.Admit(b.Connection, true); bad != nil {
+				return bad
+			}
+		}
 		return c.join(r)
 	}
 	if c.old, bad = g.Sender(r.MemberID, r.InstanceID); bad != nil {
@@ -83,15 +88,19 @@ func (c *change) admit(b *HeartbeatRequest) (bad *modern.Refusal) {
 }
 
 // join admits a member that joins. A static member takes over the tasks of the previous member with its
-// instance id, which must have left.
+// instance id, which must have left. A join with that member's own id comes from the same client, which has
+// missed the answer or was fenced.
 func (c *change) join(r *kmsg.StreamsGroupHeartbeatRequest) *modern.Refusal {
 	g := c.g
-	if r.InstanceID == nil || g.Static(*r.InstanceID) == nil {
+	var m *Member
+	if r.InstanceID != nil {
+		m = g.Static(*r.InstanceID)
+	}
+	if m == nil || m.ID == r.MemberID && m.epoch != modern.EpochLeaveStatic {
 		c.old = g.Member(r.MemberID)
 		c.draft = draftOf(r.MemberID, c.old)
-		return g.CheckSize(r.MemberID)
+		return g.CheckSize(r.MemberID, r.InstanceID)
 	}
-	m := g.Static(*r.InstanceID)
 	if other := g.Member(r.MemberID); m.epoch != modern.EpochLeaveStatic || other != nil && other != m {
 		return m.Unreleased(r.MemberID)
 	}
