@@ -133,6 +133,7 @@ for board in deploy/grafana/*.json; do
 done
 
 step 'the metrics of the alerts exist, and a healthy cluster has no alert'
+client consume orders --share senders --follow >/dev/null 2>&1 & # the slow member may have left by now
 selectors_of_alerts >"$work/queries"
 all_have_data "$work/queries"
 await 60 no_alert
