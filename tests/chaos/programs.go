@@ -32,6 +32,7 @@ var sources embed.FS
 //	send ID PARTITION N BEGIN END OFFSET          OFFSET is -1 after an error
 //	txn ID N COUNT BEGIN END OUTCOME OPEN OFFSET  COUNT records from N on; OPEN were unanswered at an abort; OFFSET may be -1
 //	fatal ID TEXT                                 the program goes on with a new client
+//	hung ID                                       likewise, after a call that a bug of the library does not end
 //	end
 type program struct {
 	library string
@@ -179,6 +180,8 @@ func (l *traffic) readLine(line string) error {
 		return l.readTransaction(fields)
 	case "fatal":
 		return l.readFatal(fields)
+	case "hung":
+		return l.readHung(fields)
 	}
 	return errors.New("unknown kind")
 }
@@ -216,6 +219,18 @@ func (l *traffic) readTransaction(fields string) error {
 		t.Values = append(t.Values, history.Value{Producer: t.producer, N: first + i})
 	}
 	l.addTransaction(t)
+	return nil
+}
+
+func (l *traffic) readHung(fields string) error {
+	var id int
+	if _, err := fmt.Sscan(fields, &id); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.producers[id-1].hung++
+	l.note("hung", time.Now().UnixMicro(), id)
 	return nil
 }
 

@@ -24,7 +24,7 @@ SETTINGS = dict(argument.split("=", 1) for argument in sys.argv[6:])
 TOPIC, TXN_TOPIC = "chaos", "chaos-txn"
 # Timeouts in seconds, after which a call is repeated. An abort purges the queued records once, and waits for the others. If
 # one of those then needs a retry, librdkafka neither sends nor purges it until the next call.
-CALL_TIMEOUT, ABORT_TIMEOUT = 30, 1
+CALL_TIMEOUT, OFFSETS_TIMEOUT, ABORT_TIMEOUT = 30, 4, 1
 
 ended = threading.Event()
 printing = threading.Lock()
@@ -57,6 +57,10 @@ def repeat(producer_id: int, call: Callable[[float], None], timeout: float = CAL
             if not e.args[0].retriable():
                 raise
             log(producer_id, f"repeating a call: {e}")
+
+
+class HungCall(Exception):
+    """A call did not return, so its producer is given up."""
 
 
 class Idempotent:
@@ -162,7 +166,7 @@ class Transactional:
                 self.unanswered += 1
         if self.random.random() < 0.2:
             self.offset = first
-            repeat(self.id, partial(self.send_offsets, producer))
+            repeat(self.id, partial(self.send_offsets, producer), OFFSETS_TIMEOUT)
         habit = self.random.random()
         if habit < 0.2:  # the application fails in the middle of its work
             time.sleep(self.random.uniform(0, 0.015))
@@ -176,7 +180,11 @@ class Transactional:
         return self.unanswered == 0
 
     def send_offsets(self, producer: Producer, timeout: float) -> None:
-        """Reports a fatal error if the call ignores its timeout, as it does when librdkafka gives up finding the coordinator."""
+        """Raises HungCall if the call ignores its timeout.
+
+        librdkafka 2.16 may wait for a cached coordinator that it has dropped, because the broker was absent from the metadata.
+        It also stops looking for a coordinator after three refusals. It goes on only when one of its connections changes.
+        """
         errors: list[KafkaException] = []
         offsets = [TopicPartition(TOPIC, 0, self.offset)]
 
@@ -188,9 +196,9 @@ class Transactional:
 
         thread = threading.Thread(target=call, daemon=True)
         thread.start()
-        thread.join(timeout + 15)
+        thread.join(timeout + 2)
         if thread.is_alive():
-            raise KafkaException(KafkaError(KafkaError._TIMED_OUT, "send_offsets_to_transaction hangs", fatal=True))
+            raise HungCall
         if errors:
             raise errors[0]
 
@@ -214,6 +222,8 @@ def run(client: Idempotent | Transactional) -> None:
     while not ended.is_set():
         try:
             client.session()
+        except HungCall:
+            report("hung", client.id)
         except KafkaException as e:
             report("fatal", client.id, e)
             time.sleep(1)
