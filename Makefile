@@ -12,7 +12,7 @@ APIDIFF     := golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 # Packages and functions that exist for tests: the file system in memory with its faults, the
 # generator's primitives, one replica without a node around it. Everything else that only a test
 # calls is a function that the server lost, or never had.
-FOR_TESTS := ^(storage/vfs/|protocol/schema/|controller/raftio/simulated_replica.go|broker/node/cluster/operator.go)|func: (HandlerFunc.Handle|(Cluster|Network).Firewall|Reached|driver.turn|EndTxnMarker.(Type|AppendTo))$$
+FOR_TESTS := ^(storage/vfs/|protocol/schema/|controller/raftio/simulated_replica.go|broker/node/cluster/operator.go)|func: (HandlerFunc.Handle|(Cluster|Network).(Firewall|BreakDials)|Reached|driver.turn|EndTxnMarker.(Type|AppendTo))$$
 
 export CGO_ENABLED = 0
 # These tags leave out parts of Google's SDK that gregor does not use (decision 11). Another -tags replaces them.

@@ -25,6 +25,11 @@ func (c *Cluster) Firewall(id int) error {
 	return c.changeMemoryLink(id, faultnet.Clients, func() { c.network.Firewall(id) })
 }
 
+// BreakDials stops the new connections of other nodes to a node, until Heal.
+func (c *Cluster) BreakDials(id int, f faultnet.DialFault) error {
+	return c.changeLink(id, faultnet.Clients, func() { c.network.BreakDials(id, f) })
+}
+
 // StallConnections stalls the open connections of a link.
 func (c *Cluster) StallConnections(a, b int, d time.Duration) error {
 	if d < 0 {
@@ -119,13 +124,13 @@ func setFault(disks []*faultdisk.Disk, f faultdisk.Fault) {
 func (c *Cluster) WipeDisk(d Disk) error {
 	ctx, cancel := context.WithTimeout(c.closed, 2*time.Second)
 	defer cancel()
-	_ = c.confirmVoters(ctx) // mayLoseVoter reports the result
+	_ = c.confirmVoters(ctx) // mayLoseVote reports the result
 	return c.changeDisks(d, func(m *member, disks []*faultdisk.Disk) error {
 		if !m.run.Load().hasEnded() {
 			return fmt.Errorf("node %d is running: call Kill or Stop before its disk is wiped", m.ID)
 		}
 		if m.isController() && disks[0] == m.disks[0] {
-			if err := c.mayLoseVoter(m); err != nil {
+			if err := m.mayLoseVote(len(c.controllers), c.all()); err != nil {
 				return err
 			}
 			m.outsideQuorum.Store(true)
@@ -139,12 +144,12 @@ func (c *Cluster) WipeDisk(d Disk) error {
 	})
 }
 
-// mayLoseVoter returns an error if the quorum might never recover from the loss of m's metadata log.
-func (c *Cluster) mayLoseVoter(m *member) error {
-	if len(c.controllers) < 3 {
+// mayLoseVote returns an error if the quorum might never recover from the loss of m's metadata log.
+func (m *member) mayLoseVote(controllers int, all []*member) error {
+	if controllers < 3 {
 		return fmt.Errorf("without the metadata log of node %d, the quorum has no majority that could replace it: start three controllers, or wipe only a LogDir", m.ID)
 	}
-	for _, other := range c.all() {
+	for _, other := range all {
 		if other != m && other.outsideQuorum.Load() {
 			return fmt.Errorf("node %d has not rejoined the quorum since it was wiped: call Restart and WaitInSync before node %d loses its metadata log", other.ID, m.ID)
 		}

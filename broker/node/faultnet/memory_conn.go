@@ -187,8 +187,14 @@ func (c *memoryConn) take(p []byte) (n int) {
 	return n
 }
 
-// packetBytes bounds a packet, so that a slow link delivers a large write gradually.
-const packetBytes = 64 << 10
+// packetBytes bounds a packet, so that a slow link delivers a large write gradually: about ten times a second.
+func (l Link) packetBytes() int {
+	const least, most = 1460, 64 << 10
+	if l.BytesPerSecond == 0 {
+		return most
+	}
+	return min(max(l.BytesPerSecond/10, least), most)
+}
 
 // Write implements net.Conn.
 func (c *memoryConn) Write(p []byte) (n int, _ error) {
@@ -210,7 +216,7 @@ func (c *memoryConn) Write(p []byte) (n int, _ error) {
 		case c.frozen || c.unread >= window:
 			c.wait(writing, at)
 		default:
-			size := min(len(p)-n, window-c.unread, packetBytes)
+			size := min(len(p)-n, window-c.unread, c.link.packetBytes())
 			c.packets = append(c.packets, packet{bytes.Clone(p[n : n+size]), c.send(size)})
 			c.unread, n = c.unread+size, n+size
 			c.other.changed.Broadcast()

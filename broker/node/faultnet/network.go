@@ -34,7 +34,8 @@ type Network struct {
 	mu         sync.Mutex // locked before the mutex of a connection
 	ports      map[string]*Port
 	cuts       map[link]bool
-	firewalled map[int]bool       // see Firewall
+	firewalled map[int]bool // see Firewall
+	dialFaults map[int]DialFault
 	conns      map[*Conn]struct{} // also those whose close waits for the end of a cut
 	changed    chan struct{}      // closed and replaced by wake
 	// Only a network in memory uses these fields.
@@ -47,7 +48,7 @@ type Network struct {
 // New returns a network without ports. It must be closed.
 func New() *Network {
 	return &Network{ports: map[string]*Port{}, cuts: map[link]bool{}, firewalled: map[int]bool{}, conns: map[*Conn]struct{}{}, changed: make(chan struct{}),
-		links: map[link]Link{}, listening: map[int]*memoryPort{}, ends: map[*memoryConn]struct{}{}}
+		dialFaults: map[int]DialFault{}, links: map[link]Link{}, listening: map[int]*memoryPort{}, ends: map[*memoryConn]struct{}{}}
 }
 
 // Cut stops the traffic between node a and each of the others.
@@ -69,11 +70,40 @@ func (n *Network) Firewall(node int) { n.change(func() { n.firewalled[node] = tr
 // drops reports whether a Firewall stops a connection that one node opens to another. Callers hold mu.
 func (n *Network) drops(from, to int) bool { return n.firewalled[to] && from > Clients && from != to }
 
-// Heal ends all cuts and firewalls.
+// DialFault is a fault that spares the open connections.
+type DialFault int
+
+const (
+	DialsFail DialFault = iota + 1 // as without DNS
+	DialsHang                      // as with a name that leads to a former address. They go on hanging after Heal
+)
+
+var errNoSuchHost = errors.New("no such host")
+
+// BreakDials stops the new connections of other nodes to a node, until Heal.
+func (n *Network) BreakDials(node int, f DialFault) { n.change(func() { n.dialFaults[node] = f }) }
+
+// applyDialFault returns an error if BreakDials stops a connection.
+func (n *Network) applyDialFault(ctx context.Context, from, to int) error {
+	n.mu.Lock()
+	fault := n.dialFaults[to]
+	n.mu.Unlock()
+	switch {
+	case fault == 0 || from <= Clients || from == to:
+		return nil
+	case fault == DialsFail:
+		return errNoSuchHost
+	}
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// Heal ends all cuts, firewalls and faults of dials.
 func (n *Network) Heal() {
 	n.change(func() {
 		clear(n.cuts)
 		clear(n.firewalled)
+		clear(n.dialFaults)
 	})
 }
 
@@ -227,6 +257,9 @@ func (textAddr) Network() string  { return "tcp" }
 func (a textAddr) String() string { return string(a) }
 
 func (n *Network) awaitLink(ctx context.Context, h *Host, from, to int, p *Port) error {
+	if err := n.applyDialFault(ctx, from, to); err != nil {
+		return err
+	}
 	for {
 		n.mu.Lock()
 		crashed, blocked, changed := h.is(closed), h.is(frozen) || n.isCut(from, to) || n.drops(from, to) || p != nil && p.opening, n.changed
