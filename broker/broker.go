@@ -200,6 +200,7 @@ func (b *Broker) Publish(d *image.Delta, img *image.Image) {
 	defer b.progress.begin()()
 	b.config.Update(img) // before the image, because responses are cached by image
 	b.image.Store(img)
+	b.reach.publish(d, img)
 	b.replicas.Apply(d, img)
 	b.groups.Apply(d, img)
 	b.shares.Apply(d, img)

@@ -24,10 +24,10 @@ func (b *Broker) newLifecycle() *lifecycle.Manager {
 		HeartbeatTimeout:    v.Timeouts().Session / 2,
 		RegistrationTimeout: ms(v.Int(prop.InitialBrokerRegistrationTimeoutMs)),
 		DirectoryTimeout:    v.Time(prop.LogDirFailureTimeoutMs, time.Millisecond),
-		Controller:          b.o.Links.Reports, Logs: b.replicas, Answered: b.replicas.HeartbeatAnswered, Logger: b.o.Logger,
+		Controller:          b.o.Links.Reports, Logs: b.replicas, Answered: b.heartbeatAnswered, Logger: b.o.Logger,
 		MetadataStandsStill: b.replicas.MetadataStandsStill,
 		Connected:           b.o.Links.Reports.Connected,
-		Unreachable:         b.reach.unreachable,
+		Links:               b.reach.report,
 		Impaired:            b.replicas.Impairments.Set,
 		CordonedDirs:        b.cordoned(),
 	}
@@ -41,6 +41,11 @@ func (b *Broker) newLifecycle() *lifecycle.Manager {
 		o.Directories = append(o.Directories, d.Meta.DirectoryID)
 	}
 	return lifecycle.New(o)
+}
+
+func (b *Broker) heartbeatAnswered(ago time.Duration, fenced bool, offset int64) {
+	b.replicas.HeartbeatAnswered(ago, fenced, offset)
+	b.reach.heartbeatAnswered()
 }
 
 // askedSession returns the session that outlasts the lease of this broker. A controller in the same node that is cut off renews

@@ -15,37 +15,46 @@ import (
 
 // dialBroker connects to another broker to copy partitions from it.
 func (b *Broker) dialBroker(ctx context.Context, id ids.NodeID) (replica.Peer, error) {
-	buffer := 0
-	if size := prop.ReplicaSocketReceiveBufferBytes; b.o.Config.IsSet(size) { // if it is not set, the system adjusts the buffer size automatically; a fixed size, such as Kafka's default, would prevent this
-		buffer = int(b.o.Config.Int(size))
+	dial := func(ctx context.Context) (net.Conn, error) {
+		b.reach.dials(id, false)
+		return b.connect(ctx, id, b.fetchBuffer())
 	}
-	nc, err := b.connect(ctx, id, buffer)
+	x, err := b.reach.silence(id, prop.ReplicaSocketTimeoutMs).Exchange(ctx, dial, b.clientID("fetcher"))
 	if err != nil {
 		return nil, err
 	}
-	x, err := conn.NewNodeExchange(ctx, nc, fmt.Sprintf("broker-%d-fetcher", b.o.ID))
-	if err != nil {
-		return nil, err
-	}
-	if b.reach.reached(id); !b.o.Config.IsSet(prop.ReplicaSocketTimeoutMs) {
-		x.Watch(b.reach.silence(id))
-	}
+	b.reach.reached(id)
 	return x, nil
+}
+
+// fetchBuffer returns the receive buffer of a fetcher. Without the property it is 0: the system then adjusts the size, which a fixed
+// one, such as Kafka's default, would prevent.
+func (b *Broker) fetchBuffer() int {
+	if size := prop.ReplicaSocketReceiveBufferBytes; b.o.Config.IsSet(size) {
+		return int(b.o.Config.Int(size))
+	}
+	return 0
 }
 
 // dialCoordinator returns a function that connects to another broker for the requests of one kind of coordinator.
 func (b *Broker) dialCoordinator(kind string) coord.DialPeer {
 	return func(ctx context.Context, id ids.NodeID) (coord.Peer, error) {
-		c, err := conn.DialNode(ctx, func(ctx context.Context) (net.Conn, error) { return b.connect(ctx, id, 0) }, fmt.Sprintf("broker-%d-%s", b.o.ID, kind))
+		dial := func(ctx context.Context) (net.Conn, error) {
+			if !coord.CanDoWithout(ctx) {
+				b.reach.dials(id, false)
+			}
+			return b.connect(ctx, id, 0)
+		}
+		c, err := b.reach.silence(id, prop.RequestTimeoutMs).Client(ctx, dial, b.clientID(kind))
 		if err != nil {
 			return nil, err
 		}
-		if b.reach.reached(id); !b.o.Config.IsSet(prop.RequestTimeoutMs) {
-			c.Watch(b.reach.silence(id))
-		}
+		b.reach.reached(id)
 		return c, nil
 	}
 }
+
+func (b *Broker) clientID(kind string) string { return fmt.Sprintf("broker-%d-%s", b.o.ID, kind) }
 
 // connect makes a connection to another broker's inter-broker listener. receiveBuffer is the size of the socket's buffer,
 // in bytes; 0 = chosen by the system.
@@ -58,7 +67,6 @@ func (b *Broker) connect(ctx context.Context, id ids.NodeID, receiveBuffer int) 
 	if !ok {
 		return nil, fmt.Errorf("broker %d has no listener %s, the inter-broker listener here", id, b.o.InterBroker)
 	}
-	b.reach.dials(id, peer.Epoch)
 	d := conn.Dialer{Security: b.o.Security, Connect: b.reach.opener(id), Timeout: ms(b.o.Config.Int(prop.ReplicaSocketTimeoutMs)), ReceiveBuffer: receiveBuffer}
 	return d.Dial(ctx, net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port))))
 }

@@ -6,76 +6,151 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// probeInterval is the pause between two attempts to connect to an unreachable broker.
-const probeInterval = time.Second
+// The pause between two attempts to connect to a broker doubles from firstProbePause to longestProbePause. A broker opens its
+// ports a moment after it is unfenced.
+const firstProbePause, longestProbePause = 10 * time.Millisecond, time.Second
 
 // handshakeTrips is the number of round trips that TLS, a login and the exchange of versions may take together.
 const handshakeTrips = 12
 
 // reach finds the brokers to which this one cannot connect. Only a failed handshake counts, so a slow link or disk does not.
 type reach struct {
-	b    *Broker
-	ctx  context.Context
-	stop context.CancelFunc
+	b       *Broker
+	failure time.Duration // configs.Timeouts.Failure
+	ctx     context.Context
+	stop    context.CancelFunc
 
-	mu       sync.Mutex // guards the maps, attempt.overdue and attempt.grace; no other lock is taken while it is held
-	silences map[ids.NodeID]*conn.Silence
-	attempts map[ids.NodeID]*attempt
+	mu         sync.Mutex // guards the fields below and those of the attempts; no other lock is taken while it is held
+	silences   map[silenceKey]*conn.Silence
+	attempts   map[ids.NodeID]*attempt
+	checked    int64     // see records.HealthReport
+	answeredAt time.Time // of the latest heartbeat
 }
 
-// attempt lasts from the first dial of a broker until any connection to it works, or its process is replaced.
+// silenceKey identifies the connections to a broker that may be silent for the same time.
+type silenceKey struct {
+	id    ids.NodeID
+	limit time.Duration
+}
+
+// attempt lasts from the first dial of a broker until any new connection to it works, or its process is replaced.
 type attempt struct {
-	epoch   int64
-	overdue bool
-	grace   time.Duration // is added to the limits, for the handshake on a long link
-	end     context.CancelFunc
+	epoch      int64
+	pendingAt  time.Time // from when it is reported as pending
+	overdueAt  time.Time
+	grace      time.Duration // is added to these times, for the handshake on a long link
+	onlySpares bool          // it also ends when a silent connection delivers again
+	reported   bool          // the controller must be told of its end
+	end        context.CancelFunc
 }
 
 func newReach(b *Broker) *reach {
-	r := &reach{b: b, silences: map[ids.NodeID]*conn.Silence{}, attempts: map[ids.NodeID]*attempt{}}
+	r := &reach{b: b, failure: b.o.Config.Timeouts().Failure(), silences: map[silenceKey]*conn.Silence{}, attempts: map[ids.NodeID]*attempt{}}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	return r
 }
 
-// silence returns the watch over all connections to a broker.
-func (r *reach) silence(id ids.NodeID) *conn.Silence {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.silences[id] == nil {
-		r.silences[id] = conn.NewSilence(r.b.o.Config.Timeouts().Failure() / 2)
+// timeout returns the value of a property if it is set, and otherwise the given time.
+func (r *reach) timeout(key prop.Int, otherwise time.Duration) time.Duration {
+	if v := r.b.o.Config; v.IsSet(key) {
+		return ms(v.Int(key))
 	}
-	return r.silences[id]
+	return otherwise
 }
 
-// limit returns the time after which an attempt that begins now is overdue.
-func (r *reach) limit(id ids.NodeID) time.Duration {
-	switch v := r.b.o.Config; {
-	case v.IsSet(prop.ReplicaSocketTimeoutMs):
-		return ms(v.Int(prop.ReplicaSocketTimeoutMs))
-	case r.silence(id).JustEnded(): // the first half has passed
-		return v.Timeouts().Failure() / 4
-	default:
-		return v.Timeouts().Failure() * 3 / 4
-	}
-}
-
-// dials is called before each connection to the broker with this epoch.
-func (r *reach) dials(id ids.NodeID, epoch int64) {
-	limit := r.limit(id)
+// silence returns the watch over the connections to a broker whose timeout is the given property.
+func (r *reach) silence(id ids.NodeID, timeout prop.Int) *conn.Silence {
+	key := silenceKey{id, r.timeout(timeout, r.failure/2)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if a := r.attempts[id]; a != nil && a.epoch >= epoch {
+	if r.silences[key] == nil {
+		dialSpare := func(ctx context.Context) (net.Conn, error) {
+			r.dials(id, true)
+			return r.b.connect(ctx, id, r.b.fetchBuffer())
+		}
+		r.silences[key] = conn.NewSilence(key.limit, dialSpare, func() { r.resumed(id) })
+	}
+	return r.silences[key]
+}
+
+// dials is called before a connection to a broker is opened. A spare connection is for one that has been silent.
+func (r *reach) dials(id ids.NodeID, spare bool) {
+	reg := r.b.Image().Cluster.Broker(id)
+	if reg == nil {
 		return
 	}
-	ctx, end := context.WithCancel(r.ctx)
-	a := &attempt{epoch: epoch, end: end}
-	r.attempts[id] = a
-	go r.probe(ctx, id, a, limit)
+	limit := r.failure * 3 / 4
+	if spare { // the first half has passed
+		limit = r.failure / 4
+	}
+	limit = r.timeout(prop.ReplicaSocketTimeoutMs, limit)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if a := r.attempts[id]; a != nil && a.epoch >= reg.Epoch {
+		a.onlySpares = a.onlySpares && spare
+		return
+	}
+	now := time.Now()
+	a := attempt{epoch: reg.Epoch, pendingAt: now.Add(r.failure / 8), overdueAt: now.Add(limit), onlySpares: spare}
+	r.beginLocked(id, a, min(limit/2, longestProbePause))
+}
+
+// publish connects to each broker that was unfenced. Its name may still lead to its former address, and no fetcher would notice
+// that before the broker leads again.
+func (r *reach) publish(d *image.Delta, img *image.Image) {
+	now, limit := time.Now(), r.timeout(prop.ReplicaSocketTimeoutMs, r.failure*3/4)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.checked = int64(img.Provenance.Last.Offset)
+	if d.Cluster() == nil {
+		return
+	}
+	for _, c := range d.Cluster().Brokers {
+		unfenced := c.New != nil && !c.New.Fenced && (c.Old == nil || c.Old.Fenced || c.Old.Epoch != c.New.Epoch)
+		if unfenced && c.New.ID != r.b.o.ID {
+			r.beginLocked(c.New.ID, attempt{epoch: c.New.Epoch, overdueAt: now.Add(limit), reported: true}, 0)
+		}
+	}
+}
+
+// beginLocked replaces the attempt for a broker, and probes that broker after a pause.
+func (r *reach) beginLocked(id ids.NodeID, a attempt, pause time.Duration) {
+	if old := r.attempts[id]; old != nil {
+		old.end()
+		a.reported = a.reported || old.reported
+	}
+	var ctx context.Context
+	ctx, a.end = context.WithCancel(r.ctx)
+	r.attempts[id] = &a
+	go r.probe(ctx, id, &a, pause)
+}
+
+// cutOffLocked reports whether the controller has not answered for so long that this broker may have lost all its links.
+func (r *reach) cutOffLocked(now time.Time) bool {
+	return now.Sub(r.answeredAt) > r.b.o.Config.Timeouts().Heartbeat+r.failure/2
+}
+
+// heartbeatAnswered repeats all attempts after this broker was cut off. Their failures say nothing about the other brokers.
+func (r *reach) heartbeatAnswered() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	if r.cutOffLocked(now) {
+		for id, a := range r.attempts {
+			again := *a
+			again.overdueAt = now.Add(max(a.overdueAt.Sub(now), r.failure/4))
+			r.beginLocked(id, again, 0)
+		}
+	}
+	r.answeredAt = now
 }
 
 // opener returns a function that opens a TCP connection to a broker. That takes one round trip, which shows how long the handshake may take.
@@ -87,7 +162,7 @@ func (r *reach) opener(id ids.NodeID) conn.ConnectFunc {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		began := time.Now()
 		nc, err := connect(ctx, address)
-		grace := min(handshakeTrips*time.Since(began), 2*r.b.o.Config.Timeouts().Failure()) // a lost packet looks like a long link
+		grace := min(handshakeTrips*time.Since(began), 2*r.failure) // a lost packet looks like a long link
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if a := r.attempts[id]; a != nil && err == nil {
@@ -104,71 +179,85 @@ func (r *reach) grace(a *attempt) time.Duration {
 }
 
 // reached is called when a broker has answered on a new connection.
-func (r *reach) reached(id ids.NodeID) {
+func (r *reach) reached(id ids.NodeID) { r.finishIf(id, func(*attempt) bool { return true }) }
+
+// resumed is called when a silent connection to a broker delivers again.
+func (r *reach) resumed(id ids.NodeID) { r.finishIf(id, func(a *attempt) bool { return a.onlySpares }) }
+
+// finishIf ends the attempt for a broker if the condition holds, which it calls with mu.
+func (r *reach) finishIf(id ids.NodeID, condition func(*attempt) bool) {
 	r.mu.Lock()
 	a := r.attempts[id]
-	r.mu.Unlock()
-	if a != nil {
-		r.finish(id, a)
+	if a == nil || !condition(a) {
+		r.mu.Unlock()
+		return
 	}
-}
-
-func (r *reach) finish(id ids.NodeID, a *attempt) {
-	a.end()
-	r.mu.Lock()
-	current, reported := r.attempts[id] == a, a.overdue
-	if current {
-		delete(r.attempts, id)
-	}
+	delete(r.attempts, id)
 	r.mu.Unlock()
-	if current && reported {
+	if a.end(); a.reported {
 		r.b.lifecycle.HeartbeatNow()
 	}
 }
 
-// probe goes on connecting when no fetcher does, because the broker has lost its partitions. It must not get them back before it is reachable.
-func (r *reach) probe(ctx context.Context, id ids.NodeID, a *attempt, limit time.Duration) {
-	defer r.finish(id, a)
-	overdue := time.AfterFunc(limit, func() {
+// probe goes on connecting when no fetcher does, because the broker has no partitions. It must not get them before it is reachable.
+func (r *reach) probe(ctx context.Context, id ids.NodeID, a *attempt, pause time.Duration) {
+	defer r.finishIf(id, func(current *attempt) bool { return current == a })
+	overdue := time.AfterFunc(time.Until(a.overdueAt), func() {
 		select {
 		case <-ctx.Done():
-			return
 		case <-time.After(r.grace(a)):
+			r.b.lifecycle.HeartbeatNow()
 		}
-		r.mu.Lock()
-		a.overdue = true
-		r.mu.Unlock()
-		r.b.lifecycle.HeartbeatNow()
 	})
 	defer overdue.Stop()
-	for pause := min(limit/2, probeInterval); ; pause = probeInterval {
+	for failures := 1; ; failures++ {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(pause):
 		}
 		reg := r.b.Image().Cluster.Broker(id)
-		if reg == nil || reg.Epoch != a.epoch {
+		if reg == nil || reg.Epoch != a.epoch || !reg.Fenced && r.answers(ctx, id, r.failure+r.grace(a)) {
 			return
 		}
-		if !reg.Fenced {
-			once, cancel := context.WithTimeout(ctx, r.b.o.Config.Timeouts().Failure()+r.grace(a))
-			if peer, err := r.b.dialBroker(once, id); err == nil {
-				_ = peer.Close() // it has carried no request
-			}
-			cancel()
-		}
+		pause = max(pause, backoff.Delay(firstProbePause, longestProbePause, failures))
 	}
 }
 
-// unreachable returns records.HealthReport.Unreachable.
-func (r *reach) unreachable() map[ids.NodeID]int64 {
+// answers reports whether a broker completes a handshake in time.
+func (r *reach) answers(ctx context.Context, id ids.NodeID, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	c, err := conn.DialNode(ctx, func(ctx context.Context) (net.Conn, error) { return r.b.connect(ctx, id, 0) }, r.b.clientID("probe"))
+	if err == nil {
+		c.Close()
+	}
+	return err == nil
+}
+
+// report returns what this broker knows about its links.
+func (r *reach) report() records.HealthReport {
+	out := records.HealthReport{Unreachable: map[ids.NodeID]int64{}, Pending: map[ids.NodeID]int64{}}
+	silences := map[*conn.Silence]ids.NodeID{}
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	out := map[ids.NodeID]int64{}
+	now := time.Now()
+	out.Checked = r.checked
 	for id, a := range r.attempts {
-		if a.overdue {
-			out[id] = a.epoch
+		switch {
+		case !now.Before(a.overdueAt.Add(a.grace)) && !r.cutOffLocked(now):
+			out.Unreachable[id], a.reported = a.epoch, true
+		case !now.Before(a.pendingAt.Add(a.grace)):
+			out.Pending[id], a.reported = a.epoch, true
+		}
+	}
+	for key, s := range r.silences {
+		silences[s] = key.id
+	}
+	r.mu.Unlock()
+	for s, id := range silences {
+		_, unreachable := out.Unreachable[id]
+		if reg := r.b.Image().Cluster.Broker(id); reg != nil && !unreachable && s.FetchIsLate() {
+			out.Pending[id] = reg.Epoch
 		}
 	}
 	return out

@@ -50,7 +50,8 @@ func (b *Broker) Ready(behind func() error) error {
 	return nil
 }
 
-// InSync returns nil if each replica of this broker is in the ISR of the image, which may be newer than the broker's.
+// InSync returns nil if each replica of this broker is in the ISR of the image, which may be newer than the broker's, and
+// the other brokers have connected to it. A follower needs only its own connections, so the ISRs do not show that.
 func (b *Broker) InSync(img *image.Image) error {
 	if dir := b.replicas.Disks().HungDir(); dir != "" { // the ISRs show this only later
 		return fmt.Errorf("the log directory %s does not answer", dir)
@@ -58,7 +59,15 @@ func (b *Broker) InSync(img *image.Image) error {
 	if n, first := outOfSync(img, b.o.ID); n > 0 {
 		return fmt.Errorf("%d replicas of this broker are not in sync, among them %v", n, first)
 	}
-	return nil
+	switch reached, awaited := b.lifecycle.Reached(); {
+	case reached || img.Cluster.Brokers() == 1:
+		return nil
+	case len(awaited) == 0:
+		return errors.New("the controller has not confirmed yet that the other brokers can connect to this one")
+	default:
+		return fmt.Errorf("the brokers %v have not connected to this one yet: its name may still lead to its former address; "+
+			"if this lasts, check advertised.listeners, the firewalls and the certificates", awaited)
+	}
 }
 
 // outOfSync counts the replicas of a broker that are not in the ISR, or whose partition has no leader. Replicas that a

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -36,7 +37,7 @@ type leaderWatch struct {
 // The caller must call stop.
 func watchLeader(img func() *image.Image, node ids.NodeID, partitions []ids.TopicPartition, timeout time.Duration,
 	moved func([]ids.TopicPartition)) (context.Context, *leaderWatch) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := conn.WithSilenceTimeout(context.Background(), timeout)
 	w := &leaderWatch{image: img, node: node, brokerEpoch: brokerEpoch(img(), node), moved: moved, cancel: cancel, waiting: partitions}
 	w.mu.Lock()
 	defer w.mu.Unlock()

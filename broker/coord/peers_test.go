@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -52,4 +53,34 @@ func TestForgottenConnectionsCostOneTimeout(t *testing.T) {
 			t.Errorf("the requests end with %v and %v; the old connections are %v, %v and %v", first, second, old[0], old[1], old[2])
 		}
 	})
+}
+
+func TestOpenConnectionServesWhileNoNewOneWorks(t *testing.T) {
+	for _, hangs := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			only := &forgettablePeer{}
+			p := newPeers(func(ctx context.Context, _ ids.NodeID) (Peer, error) {
+				if !CanDoWithout(ctx) {
+					return only, nil
+				}
+				if hangs {
+					<-ctx.Done()
+				}
+				return nil, errors.New("no such host")
+			})
+			defer p.close()
+			_, _ = p.use(t.Context(), 1, nil, func(Peer) (kmsg.Response, error) { return nil, conn.ErrUnanswered })
+			var requests sync.WaitGroup
+			for i := range int32(3) {
+				requests.Go(func() {
+					if _, err := p.do(t.Context(), 1, nil, ids.TopicPartition{Partition: i}); err != nil {
+						t.Errorf("request %d: %v", i, err)
+					}
+				})
+			}
+			if requests.Wait(); only.closed {
+				t.Error("the only connection was closed")
+			}
+		})
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -52,6 +53,8 @@ type Client struct {
 	changed           chan struct{} // closed when leader changes or the client is closed
 	peer              Peer          // nil if there is no connection
 	peerOf            ids.LeaderAndEpoch
+	term              context.Context // ends the pending requests when the node of peer no longer leads
+	endTerm           context.CancelFunc
 	closed            bool
 	link, connections int64 // see records.Stamp
 	clockAheadMs      int64 // how far the controller's clock is ahead of this node's
@@ -65,8 +68,10 @@ func New(o Options) *Client {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	return &Client{o: o, dialLock: make(chan struct{}, 1), changed: make(chan struct{}), link: rand.Int64(),
+	c := &Client{o: o, dialLock: make(chan struct{}, 1), changed: make(chan struct{}), link: rand.Int64(),
 		leader: ids.LeaderAndEpoch{Leader: ids.NoNode, Epoch: ids.NoEpoch}}
+	c.term, c.endTerm = context.WithCancel(context.Background())
+	return c
 }
 
 // SetLeader sets the leader of the metadata quorum.
@@ -89,14 +94,18 @@ func (c *Client) SetLeader(l ids.LeaderAndEpoch) {
 // be sent to the new leader.
 const formerGrace = 100 * time.Millisecond
 
-// leaveFormer closes a connection to a node that no longer leads.
+// leaveFormer ends the requests to a node that no longer leads. Its connection stays open until the next leader has one,
+// because the same node may be elected again while new connections are impossible.
 func (c *Client) leaveFormer() {
 	c.mu.Lock()
-	peer := c.peer
-	former := peer != nil && c.peerOf.Leader != c.leader.Leader
+	end := c.endTerm
+	former := c.peer != nil && c.peerOf.Leader != c.leader.Leader
+	if former {
+		c.term, c.endTerm = context.WithCancel(context.Background())
+	}
 	c.mu.Unlock()
 	if former {
-		c.drop(peer)
+		end()
 	}
 }
 
@@ -148,10 +157,20 @@ func (c *Client) try(ctx context.Context, req kmsg.Request) (kmsg.Response, <-ch
 	if err != nil {
 		return nil, changed, err
 	}
-	if !c.stamp(req, peer) {
-		return nil, changed, errors.New("the connection to the controller was closed")
+	term := c.stamp(req, peer)
+	if term == nil {
+		return nil, changed, errors.New("the connection to the controller is no longer in use")
 	}
-	resp, err := peer.Do(ctx, req)
+	sending, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(term, cancel)()
+	resp, err := peer.Do(sending, req)
+	if err != nil && term.Err() != nil && ctx.Err() == nil {
+		if !errors.Is(err, conn.ErrUnanswered) {
+			c.drop(peer)
+		}
+		return nil, changed, kerr.NotController
+	}
 	if err == nil && notController(resp) {
 		c.adjustClock(resp)
 		// The connection stays open. A node also returns NOT_CONTROLLER until it has finished its election,
@@ -159,9 +178,8 @@ func (c *Client) try(ctx context.Context, req kmsg.Request) (kmsg.Response, <-ch
 		return nil, changed, kerr.NotController
 	}
 	if err != nil {
-		// Close the connection after an error or a timeout. Keep the connection if the caller has cancelled
-		// the request.
-		if !errors.Is(ctx.Err(), context.Canceled) {
+		// The connection stays open if the caller has cancelled the request, or until a better one replaces it.
+		if !errors.Is(ctx.Err(), context.Canceled) && !errors.Is(err, conn.ErrUnanswered) {
 			c.drop(peer)
 		}
 		return nil, changed, err
@@ -169,12 +187,15 @@ func (c *Client) try(ctx context.Context, req kmsg.Request) (kmsg.Response, <-ch
 	return resp, changed, nil
 }
 
-// stamp lets the controller recognize this copy of a request if it arrives late. It returns false if peer is no longer in use.
-func (c *Client) stamp(req kmsg.Request, peer Peer) bool {
+// stamp lets the controller recognize this copy of a request if it arrives late. It returns c.term, or nil if peer is no longer in use.
+func (c *Client) stamp(req kmsg.Request, peer Peer) context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	records.Stamp{Sent: time.Now().UnixMilli() + c.clockAheadMs, Epoch: c.leader.Epoch, Link: c.link, Connection: c.connections}.Set(req)
-	return c.peer == peer
+	if c.peer != peer || c.peerOf.Leader != c.leader.Leader {
+		return nil
+	}
+	return c.term
 }
 
 // adjustClock takes the controller's time from the refusal of a stamp.

@@ -109,7 +109,7 @@ var ErrIgnoresGroups = errors.New("the active controller is Apache Kafka or an o
 	"run this version of gregor on all nodes, or remove gregor.acl.groups.claim")
 
 func (c *Client) envelope(ctx context.Context, data []byte, from Origin) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.o.RequestTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(ctx, c.o.RequestTimeout)
 	defer cancel()
 	req := &kmsg.EnvelopeRequest{RequestData: data, RequestPrincipal: from.Principal.Bytes(), ClientHostAddress: from.hostBytes()}
 	resp, err := c.Do(ctx, req)

@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 	"time"
@@ -12,7 +11,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 const (
@@ -22,6 +24,8 @@ const (
 	// startRetry is the maximum time before a failed heartbeat is repeated, while the broker starts or
 	// stops.
 	startRetry = 100 * time.Millisecond
+	// firstReachPoll is the time after which a broker asks again whether the others have connected to it. It doubles each time.
+	firstReachPoll = 5 * time.Millisecond
 )
 
 // run is the goroutine that owns the state.
@@ -66,6 +70,7 @@ type loop struct {
 	leaving          bool // a heartbeat has asked whether the broker may stop
 	released         bool // the controller allows the broker to stop
 	prompts          int  // value of mailbox.prompts when the last heartbeat was sent
+	reachPolls       int  // number of responses in a row that have named brokers which have not connected to this one
 	// directoriesAdded is true when the controller has accepted the broker's log directories, but the
 	// metadata does not contain them yet.
 	directoriesAdded bool
@@ -86,6 +91,8 @@ func (l *loop) applyMailbox() bool {
 	}
 	if caughtUp && mail.fenced != l.fenced {
 		l.fenced, l.unfenceRequested = mail.fenced, false
+		l.setReached(false, nil)
+		l.due = l.due || !mail.fenced && l.o.Links != nil // asks whether the other brokers have connected
 		if mail.fenced && !mail.stopping {
 			l.o.Logger.Warn("the controller has fenced this broker: it missed heartbeats or was replaced")
 		}
@@ -110,7 +117,7 @@ func (l *loop) sendHeartbeat() time.Duration {
 	l.leaving = mail.stopping
 	l.unfenceRequested = l.unfenceRequested || !req.WantFence
 	sent := time.Now()
-	ctx, cancel := context.WithTimeout(l.ctx, l.heartbeatTimeout())
+	ctx, cancel := conn.WithSilenceTimeout(l.ctx, l.heartbeatTimeout())
 	defer cancel()
 	resp, err := l.send(ctx, req)
 	if err == nil {
@@ -135,6 +142,8 @@ func (l *loop) sendHeartbeat() time.Duration {
 		return shutdownPoll
 	case l.unfenceRefused:
 		return l.retryAfter()
+	case l.reachPolls > 0:
+		return backoff.Delay(firstReachPoll, l.o.HeartbeatInterval, l.reachPolls)
 	}
 	return l.o.HeartbeatInterval
 }
@@ -162,8 +171,10 @@ func (l *loop) heartbeat(mail *mailbox) *kmsg.BrokerHeartbeatRequest {
 	if len(mail.incomplete)+len(mail.logEnds) > 0 {
 		req.UnknownTags.Set(extensions.LogEndsTag, slices.Concat(mail.incomplete, mail.logEnds))
 	}
-	if l.State() == Running && l.o.Unreachable != nil {
-		records.SetHealth(&req.UnknownTags, records.HealthReport{IntervalMs: l.o.HeartbeatInterval.Milliseconds(), Unreachable: l.o.Unreachable()})
+	if l.State() == Running && l.o.Links != nil {
+		report := l.o.Links()
+		report.IntervalMs = l.o.HeartbeatInterval.Milliseconds()
+		records.SetHealth(&req.UnknownTags, report)
 	}
 	return req
 }
@@ -191,11 +202,26 @@ func (l *loop) receive(resp kmsg.Response, sent *mailbox) error {
 	l.mail.offlineReported = max(l.mail.offlineReported, len(sent.offline))
 	l.mail.cordonedChanged = l.mail.cordonedChanged && !slices.Equal(l.mail.cordoned, sent.cordoned)
 	l.mu.Unlock()
+	impaired, _ := records.HealthIn[[]records.Impairment](&r.UnknownTags)
+	impaired, awaited := records.CutAwaited(impaired)
 	if l.o.Impaired != nil {
-		impaired, _ := records.HealthIn[[]records.Impairment](&r.UnknownTags)
 		l.o.Impaired(impaired)
 	}
+	l.noteAwaited(awaited, r.IsFenced)
 	l.released = l.leaving && r.ShouldShutdown
 	l.unfenceRefused = r.IsFenced && l.unfenceRequested
 	return nil
+}
+
+// noteAwaited takes the brokers that have not connected to this one. When there were none, a new controller cannot change that.
+func (l *loop) noteAwaited(awaited []ids.NodeID, fenced bool) {
+	polls := l.reachPolls
+	l.reachPolls = 0
+	if reached, _ := l.Reached(); reached || fenced || l.fenced {
+		return
+	}
+	l.setReached(len(awaited) == 0, awaited)
+	if len(awaited) > 0 {
+		l.reachPolls = polls + 1
+	}
 }

@@ -76,10 +76,10 @@ type Options struct {
 	MetadataStandsStill func() bool
 	// Connected reports whether Controller has an open connection. It may be nil.
 	Connected func() bool
-	// Unreachable returns that part of a records.HealthReport, and Impaired gets the controller's answer. Both may be nil.
-	Unreachable func() map[ids.NodeID]int64
-	Impaired    func([]records.Impairment)
-	Logger      *zap.Logger
+	// Links returns a report without its interval, and Impaired gets the controller's answer. Both may be nil.
+	Links    func() records.HealthReport
+	Impaired func([]records.Impairment)
+	Logger   *zap.Logger
 }
 
 // Manager drives a broker through its states. Its methods are safe for concurrent use.
@@ -96,8 +96,10 @@ type Manager struct {
 	epoch atomic.Int64 // -1 before the registration
 	state atomic.Int32
 
-	mu   sync.Mutex
-	mail mailbox
+	mu      sync.Mutex
+	mail    mailbox
+	reached bool // see Reached
+	awaited []ids.NodeID
 }
 
 // mailbox holds the events that other goroutines report to the goroutine that owns the state.
@@ -149,6 +151,20 @@ func (m *Manager) Epoch() int64 { return m.epoch.Load() }
 
 // State returns the broker's state.
 func (m *Manager) State() State { return State(m.state.Load()) }
+
+// Reached reports whether all other brokers have connected to this one since it was unfenced. If not, it returns those
+// that the controller has named. Apache Kafka and older controllers name none, so their first answer counts.
+func (m *Manager) Reached() (reached bool, awaited []ids.NodeID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.reached, m.awaited
+}
+
+func (m *Manager) setReached(reached bool, awaited []ids.NodeID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.reached, m.awaited = reached, awaited
+}
 
 // CaughtUp returns a channel that is closed when the broker's metadata contains its registration.
 func (m *Manager) CaughtUp() <-chan struct{} { return m.caughtUp }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -138,7 +139,7 @@ func (l *loop) changeEndpoints() bool {
 // send calls Controller.Do. The time limit is half of the session timeout, so that the next heartbeat arrives
 // before the session ends, even if this one is not answered. Shutdown cancels the call.
 func (m *Manager) send(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, m.o.SessionTimeout/2)
+	ctx, cancel := conn.WithSilenceTimeout(ctx, m.o.SessionTimeout/2)
 	defer cancel()
 	m.mu.Lock()
 	if !m.mail.stopping {

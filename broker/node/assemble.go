@@ -66,11 +66,17 @@ func (n *Node) assemble() error {
 		return err
 	}
 	if n.controllers != nil {
-		if err := n.controllers.open(n.cfg, n.security, n.ports.controller, n.controller.Handler()); err != nil {
+		handler := n.controller.Handler()
+		if n.broker == nil {
+			n.greetings = newGreetings(handler)
+			handler = n.greetings
+		}
+		if err := n.controllers.open(n.cfg, n.security, n.ports.controller, handler); err != nil {
 			return err
 		}
 		n.background(n.watchRivals)
 	}
+	n.background(n.greeter.run)
 	n.background(certs.watch) // a broker with a wrong certificate cannot join until it gets a new one
 	n.background(func(ctx context.Context) { n.folders.disk.watch(ctx, n.fail) })
 	return serveHTTP()
@@ -140,7 +146,7 @@ func (n *Node) assembleRoles(users *login.Users) error {
 			n.authorizer.Auditor = n.audit
 		}
 	}
-	n.linkSilence = conn.NewSilence(v.Timeouts().Failure() * 2 / 5) // before a heartbeat times out, so that the idle links are closed too
+	n.greeter = greeter{n: n, changed: make(chan struct{}, 1)}
 	n.links = forward.NewLinks(forward.Options{Dial: n.dialController, RequestTimeout: ms(v.Int(prop.RequestTimeoutMs)), Logger: n.log.Named(brokerLogger)})
 	var publish image.Publisher
 	if n.cfg.Broker {
@@ -157,7 +163,7 @@ func (n *Node) assembleRoles(users *login.Users) error {
 	}
 	o := controller.Options{
 		Raft: n.quorumOptions(), Config: v,
-		Publishers: []image.Publisher{users.Publish}, Local: n.certificates.publishAfter(publish), LeaderChanged: n.controllerChanged,
+		Publishers: []image.Publisher{users.Publish, n.greeter.publish}, Local: n.certificates.publishAfter(publish), LeaderChanged: n.controllerChanged,
 		BootstrapPath: filepath.Join(n.cfg.MetadataDir, format.BootstrapFile),
 		Incarnation:   incarnation, Endpoints: endpoints(n.cfg.ControllerAdvertised),
 		Loggers: n.o.Log.levels, Active: n.links.Reports, Probe: n.o.Dial, AskBroker: n.askBroker,

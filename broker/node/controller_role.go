@@ -67,22 +67,26 @@ func (n *Node) quorumOptions() raftio.Options {
 
 // dialController connects to the active controller: in memory if it is in this node, and otherwise through the network.
 func (n *Node) dialController(ctx context.Context, id ids.NodeID) (forward.Peer, error) {
-	var dial conn.DialFunc
 	if id == n.cfg.ID && n.controllers != nil {
-		dial = n.controllers.pipe
-	} else if address := n.controller.LeaderAddress(); address != "" {
-		dial = func(ctx context.Context) (net.Conn, error) {
-			return n.dialer(n.cfg.ControllerNames[0], dialTimeout).Dial(ctx, address)
-		}
-	} else {
+		return conn.DialNode(ctx, n.controllers.pipe, n.linkClientID())
+	}
+	address := n.controller.LeaderAddress()
+	if address == "" {
 		return nil, fmt.Errorf("the address of controller %d is not known", id)
 	}
-	c, err := conn.DialNode(ctx, dial, "gregor-broker-"+strconv.Itoa(int(n.cfg.ID)))
-	if err == nil && id != n.cfg.ID {
-		c.Watch(n.linkSilence)
-	}
-	return c, err
+	dial := n.controllerDial(address)
+	limit := n.cfg.Values.Timeouts().Failure() * 2 / 5 // before a heartbeat times out, so that the idle links are closed too
+	silence, _ := n.linkSilences.LoadOrStore(address, conn.NewSilence(limit, dial, nil))
+	return silence.(*conn.Silence).Client(ctx, dial, n.linkClientID())
 }
+
+func (n *Node) controllerDial(address string) conn.DialFunc {
+	return func(ctx context.Context) (net.Conn, error) {
+		return n.dialer(n.cfg.ControllerNames[0], dialTimeout).Dial(ctx, address)
+	}
+}
+
+func (n *Node) linkClientID() string { return linkClientID + strconv.Itoa(int(n.cfg.ID)) }
 
 // controllerServer serves the controller listeners. It also serves in-memory connections from a broker
 // in the same node.

@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -94,7 +95,9 @@ type Node struct {
 	audit        *audit.Log      // nil without gregor.audit.log.file
 	authorizer   *api.Authorizer // of the broker's requests, but it also counts the controller's decisions; nil without authorizer.class.name
 	links        forward.Links
-	linkSilence  *conn.Silence
+	linkSilences sync.Map // the *conn.Silence of the links to each address
+	greeter      greeter
+	greetings    *greetings // nil unless the node has only the controller role
 	controller   *controller.Controller
 	controllers  *controllerServer // nil without the controller role
 	broker       *broker.Broker    // nil without the broker role

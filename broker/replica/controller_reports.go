@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -212,7 +213,7 @@ func (r *reporter) dequeue(s *partitionReport) {
 // send sends the requests for the reports. Errors of single partitions are stored in the
 // reports. The returned error concerns a whole request.
 func (r *reporter) send(ctx context.Context, reports []*partitionReport) error {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(ctx, reportTimeout)
 	defer cancel()
 	if err := r.sendDirectories(ctx, reports); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,6 +24,7 @@ type fetchLoop struct {
 	cancel context.CancelFunc
 	wake   chan struct{} // capacity 1
 	link   linkEstimate
+	outage outage
 	sentAt int64 // when the latest request or attempt to connect began, in ms
 
 	peerMu bubble.Mutex
@@ -65,13 +67,15 @@ func (l *fetchLoop) run() {
 	defer l.cancel()
 	defer l.disconnect()
 	l.m.opts.Tasks.Sleep(l.ctx.Done(), l.m.caughtUp, 0)
-	inARow, failures := 0, outage{}
-	defer failures.end(l.m)
+	defer l.outage.close(l.m)
+	inARow := 0
 	for l.ctx.Err() == nil {
 		var err error
 		l.sentAt = l.m.opts.Monotonic()
 		if inARow > 0 {
-			err = l.reconnect()
+			// The next request names all partitions. Building it for each attempt to reach a dead leader would take
+			// the CPU that the failover needs.
+			_, err = l.connect()
 		}
 		if l.wantsStream() {
 			err = l.runStream()
@@ -85,7 +89,7 @@ func (l *fetchLoop) run() {
 		}
 		if err == nil {
 			inARow = 0
-			failures.end(l.m)
+			l.outage.end(l.m)
 			continue
 		}
 		l.disconnect()
@@ -95,7 +99,7 @@ func (l *fetchLoop) run() {
 		}
 		inARow++
 		delay, isLongest := l.m.fetchBackoff(inARow)
-		failures.failed(l.m, l.leader, l.sentAt, isLongest, err)
+		l.outage.failed(l.m, l.leader, l.sentAt, isLongest, err)
 		l.sleep(delay)
 	}
 }
@@ -126,13 +130,18 @@ func (l *fetchLoop) disconnect() {
 }
 
 // connect returns the connection to the leader. It opens one if there is none.
-func (l *fetchLoop) connect(ctx context.Context) (Peer, error) {
+func (l *fetchLoop) connect() (Peer, error) {
 	if l.peer != nil { // no lock is needed, because only this goroutine changes l.peer
 		return l.peer, nil
 	}
+	ctx, cancel := context.WithTimeout(l.ctx, time.Duration(l.m.broker.Load().Int(prop.ReplicaSocketTimeoutMs))*time.Millisecond)
+	defer cancel()
 	peer, err := l.m.opts.DialBroker(ctx, l.leader)
 	if err != nil {
 		return nil, err
+	}
+	if x, ok := peer.(*conn.Exchange); ok {
+		x.OnOverdue(l.reportSilence)
 	}
 	l.peerMu.Lock()
 	l.peer = peer
@@ -144,28 +153,19 @@ func (l *fetchLoop) connect(ctx context.Context) (Peer, error) {
 	return peer, nil
 }
 
-// reconnect connects to the leader after a failure, before the next request is built. That request names all partitions,
-// and building it for each attempt to reach a dead leader would take the CPU that the failover needs.
-func (l *fetchLoop) reconnect() error {
-	ctx, cancel := l.withTimeout()
-	defer cancel()
-	_, err := l.connect(ctx)
-	return err
+// reportSilence is called by another goroutine while the loop waits for a response that is overdue.
+func (l *fetchLoop) reportSilence(silent time.Duration) {
+	l.outage.failed(l.m, l.leader, l.m.opts.Monotonic()-silent.Milliseconds(), false, conn.ErrSilent)
 }
 
-func (l *fetchLoop) withTimeout() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(l.ctx, time.Duration(l.m.broker.Load().Int(prop.ReplicaSocketTimeoutMs))*time.Millisecond)
-}
-
-// exchange sends a fetch request and handles the response.
+// exchange sends a fetch request and handles the response. That has no time limit, because a response may be too large for
+// any: the connection ends when it is silent and another one works.
 func (l *fetchLoop) exchange(req *kmsg.FetchRequest) error {
-	ctx, cancel := l.withTimeout()
-	defer cancel()
-	peer, err := l.connect(ctx)
+	peer, err := l.connect()
 	if err != nil {
 		return err
 	}
-	resp, err := peer.Do(ctx, req)
+	resp, err := peer.Do(l.ctx, req)
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (l *fetchLoop) exchange(req *kmsg.FetchRequest) error {
 	if err := l.handle(fetched); err != nil {
 		l.m.log.Debug("The leader refused the fetch session; starting a new one", zap.Int32("leader", int32(l.leader)), zap.Error(err))
 	}
-	return l.resolve(ctx, peer)
+	return l.resolve(l.ctx, peer)
 }
 
 // resolve asks the leader where the partitions continue whose fetch offset it does not have.

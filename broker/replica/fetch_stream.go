@@ -4,9 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
-	"time"
 
-	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -106,7 +104,7 @@ func (l *fetchLoop) wantsStream() bool {
 func (l *fetchLoop) runStream() error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
-	s := l.peer.(*conn.Exchange).Stream(ctx, time.Duration(l.m.broker.Load().Int(prop.ReplicaSocketTimeoutMs))*time.Millisecond)
+	s := l.peer.(*conn.Exchange).Stream(ctx)
 	l.stream.open, l.stream.used = true, true
 	defer func() { l.stream.open = false }()
 	for version := l.m.fetchRequest().Version; l.wantsStream(); {
@@ -127,9 +125,7 @@ func (l *fetchLoop) runStream() error {
 	if err != io.EOF {
 		return err
 	}
-	limited, stop := l.withTimeout()
-	defer stop()
-	return l.resolve(limited, l.peer)
+	return l.resolve(l.ctx, l.peer)
 }
 
 // streamStep sends a request, and handles all responses that arrive together, so that they share one flush.
@@ -157,6 +153,7 @@ func (l *fetchLoop) streamStep(s *conn.Stream, req *kmsg.FetchRequest, handled i
 func (l *fetchLoop) receive(s *conn.Stream, wake <-chan struct{}) error {
 	resp, later, err := s.Receive(wake)
 	if fetched, ok := resp.(*kmsg.FetchResponse); ok && err == nil {
+		l.outage.end(l.m)
 		l.observe(fetched)
 		l.handleStreamed(fetched, l.stream.requests-later)
 	}

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -302,7 +303,7 @@ func (s *refillSource) fetch(from ids.Offset) ([]byte, error) {
 }
 
 func (s *refillSource) fetchFrom(id ids.NodeID, from ids.Offset) (b []byte, err error) {
-	ctx, cancel := context.WithTimeout(s.ctx, repairTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(s.ctx, repairTimeout)
 	defer cancel()
 	peer, dialed := s.peers[id]
 	if b := s.p.m.Image().Cluster.Broker(id); !dialed && b != nil && !b.Fenced {

@@ -11,6 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -32,7 +33,7 @@ type repairer struct {
 }
 
 const (
-	repairTimeout = 10 * time.Second // maximum time of one fetch
+	repairTimeout = 10 * time.Second // for which one fetch may be silent
 	// repairPause is the time between two rounds of repairs. It is needed because every read of a damaged
 	// batch requests another round.
 	repairPause = time.Second
@@ -231,7 +232,7 @@ func replaceSegment(ctx context.Context, p *Partition, log *partlog.Log, reg *im
 // copyBatch fetches a batch from another replica and overwrites the damaged batch with it. If the other
 // replica has deleted this batch, copyBatch overwrites it with a batch without records.
 func (p *Partition) copyBatch(ctx context.Context, log *partlog.Log, from ids.NodeID, inSync bool, base ids.Offset) error {
-	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(ctx, repairTimeout)
 	defer cancel()
 	peer, err := p.m.opts.DialBroker(ctx, from)
 	if err != nil {

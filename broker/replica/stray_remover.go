@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/segment"
@@ -127,7 +128,7 @@ func (c *comparison) run(leader ids.NodeID) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(c.m.workers.ctx, repairTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(c.m.workers.ctx, repairTimeout)
 	defer cancel()
 	if c.peer, err = c.m.opts.DialBroker(ctx, leader); err != nil {
 		return err
@@ -207,7 +208,7 @@ func (c *comparison) compare(h segment.Header, stored *io.SectionReader) error {
 
 // fetch reads at least one batch from the offset on, or learns that the leader's log begins after it.
 func (c *comparison) fetch(offset ids.Offset) error {
-	ctx, cancel := context.WithTimeout(c.m.workers.ctx, repairTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(c.m.workers.ctx, repairTimeout)
 	defer cancel()
 	for c.m.workers.pause(strayFetchPause) && ctx.Err() == nil {
 		got, err := consume(ctx, c.peer, c.m.Image(), c.topic.ID, ids.TopicPartition{Topic: c.topic.Name, Partition: c.stray.Partition}, offset, strayFetchBytes)

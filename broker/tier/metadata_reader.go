@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
@@ -51,7 +52,7 @@ type position struct {
 func (p position) current() bool { return !p.dropped && p.leader == p.of && p.catalog.Next == p.from }
 
 func (m *Manager) fetchOnce(node ids.NodeID, r *reader) (goOn bool) {
-	ctx, cancel := context.WithTimeout(m.ctx, fetchWait+requestTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(m.ctx, fetchWait+requestTimeout)
 	defer cancel()
 	m.mu.Lock()
 	r.interrupt = cancel

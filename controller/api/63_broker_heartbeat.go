@@ -17,7 +17,7 @@ func (s *Server) brokerHeartbeat() handle {
 		report, reports := records.HealthIn[records.HealthReport](&req.UnknownTags)
 		recovered := s.parts.Heartbeats != nil && e.Sessions.Observe(e.Image, ids.NodeID(req.BrokerID), req.BrokerEpoch, report, e.Now)
 		d, err := decide.BrokerHeartbeat(e, req)
-		if impaired := e.Sessions.Impaired(); err == nil && reports && len(impaired) > 0 {
+		if impaired := e.Sessions.Answer(ids.NodeID(req.BrokerID)); err == nil && reports && len(impaired) > 0 {
 			records.SetHealth(records.StampedTags(d.Reply), impaired)
 		}
 		d.Recovered = recovered

@@ -22,6 +22,7 @@ type Sessions struct {
 
 	sessionMs int64
 	impaired  []records.Impairment
+	outageAt  int64 // when so many links last failed that they singled out no broker, in ms
 	brokers   map[ids.NodeID]*session
 	// inherited is set if brokers had registered before this controller became active.
 	inherited bool
@@ -189,6 +190,7 @@ func (l *Sessions) Apply(t *SessionUpdate, previous, last ids.Offset) {
 	switch {
 	case t.Heartbeat && !t.Fenced:
 		s.fencedAt, s.applied = notFenced, t.MetadataOffset
+		s.unfencedAt = min(s.unfencedAt, int64(last))
 	case t.Fenced && (!t.Heartbeat || t.Gone) && !t.Registered:
 		s.fencedAt = min(s.fencedAt, int64(last))
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/gregorbroker/gregor/controller/image"
@@ -24,6 +25,8 @@ const (
 	flappingTime = 120_000
 	// lastResortAfter is the time after which a broker on probation takes partitions that no other replica can take.
 	lastResortAfter = 10_000
+	// recoveryTime and one session pass after an outage of many links before a single one counts. Links recover one after another.
+	recoveryTime = 1000
 )
 
 // health is what the heartbeats of all brokers show about one of them. Times are in ms.
@@ -37,6 +40,10 @@ type health struct {
 	impairedAt, probation int64
 	stalls                bool // lasts until the probation ends
 	passedOver            bool // BalanceLeaders gives the broker no partition
+	// unfencedAt is the offset of the decision that has unfenced the broker: 0 if another controller has made it, and MaxInt64 before it.
+	unfencedAt int64
+	reached    bool         // all other brokers have connected to the broker since then
+	awaited    []ids.NodeID // those that have not
 }
 
 func (h *health) onProbation(now int64) bool { return now < h.impairedAt+h.probation }
@@ -84,23 +91,58 @@ func (l *Sessions) Observe(img *image.Image, id ids.NodeID, epoch int64, report 
 	if late || b.Fenced && s.report.IntervalMs > 0 {
 		s.absentAt = now
 	}
-	if late && (s.stalls || (s.mostlyLate(now) || s.flaps(l.timeout(b), now)) && l.stallsAlone(img, s)) {
+	if late && (s.stalls || (s.mostlyLate(now) || s.flaps(l.timeout(b), now)) && l.stallsAlone(img, s, now)) {
 		s.stalls = true
 		s.impair(now)
 	}
 	s.report, s.beatAt = report, now
-	links := l.brokenLinks(img)
+	links := l.links(img, func(r *records.HealthReport) map[ids.NodeID]int64 { return r.Unreachable })
 	l.findImpaired(img, links, now)
 	for id, s := range l.brokers {
+		l.checkReached(img, id)
 		was := s.passedOver
-		s.passedOver = s.onProbation(now) || slices.ContainsFunc(links, func(k link) bool { return k.to == id && !l.brokers[k.from].onProbation(now) })
+		unreachable := slices.ContainsFunc(links, func(k link) bool { return k.to == id && l.rank(k.from) < 0 })
+		available := s.reached && !unreachable && !l.overdue(img.Cluster.Broker(id), now)
+		s.passedOver = !available || s.onProbation(now) || l.rank(id) >= 0
 		recovered = recovered || was && !s.passedOver
 	}
 	return recovered
 }
 
-// Impaired returns the result of the latest Observe.
-func (l *Sessions) Impaired() []records.Impairment { return l.impaired }
+// Answer returns the result of the latest Observe, for the response to a broker's heartbeat.
+func (l *Sessions) Answer(id ids.NodeID) []records.Impairment {
+	if s := l.brokers[id]; s != nil && s.report.Checked > 0 && len(s.awaited) > 0 {
+		return append(slices.Clip(l.impaired), records.Impairment{Broker: id, Awaited: s.awaited})
+	}
+	return l.impaired
+}
+
+// checkReached finds the brokers that have not connected to the given one since it was unfenced. An impaired broker may never
+// do that, and Apache Kafka and older releases do not try.
+func (l *Sessions) checkReached(img *image.Image, id ids.NodeID) {
+	s, b := l.brokers[id], img.Cluster.Broker(id)
+	fenced := b == nil || b.Fenced
+	if fenced {
+		s.reached, s.unfencedAt = false, math.MaxInt64
+	}
+	if s.reached {
+		return
+	}
+	s.awaited = nil
+	for other, o := range l.brokers {
+		if reg := img.Cluster.Broker(other); o == s || reg == nil || !reg.Active() || l.rank(other) >= 0 {
+			continue
+		}
+		_, pending := o.report.Pending[id]
+		_, unreachable := o.report.Unreachable[id]
+		unaware := o.beatAt == 0 || o.report.Checked > 0 && o.report.Checked < s.unfencedAt
+		if pending || unreachable || unaware {
+			s.awaited = append(s.awaited, other)
+		}
+	}
+	slices.Sort(s.awaited)
+	s.reached = !fenced && len(s.awaited) == 0
+}
 
 // overdue reports whether the next heartbeat of a broker is late. A long session allows longer stalls.
 func (l *Sessions) overdue(b *image.Broker, now int64) bool {
@@ -113,14 +155,15 @@ func (l *Sessions) overdue(b *image.Broker, now int64) bool {
 // A third is rounded to the nearest number, so that it covers the smaller one of any two of three zones.
 func (l *Sessions) mostImpaired() int { return max(1, (len(l.brokers)+1)/3) }
 
-// stallsAlone reports whether most other brokers were on time meanwhile. Otherwise this controller may be the slow one.
-func (l *Sessions) stallsAlone(img *image.Image, s *session) bool {
+// stallsAlone reports whether most other brokers were on time meanwhile. Otherwise this controller may be the slow one, or all
+// links have failed, and those brokers are fenced or yet to be heard.
+func (l *Sessions) stallsAlone(img *image.Image, s *session, now int64) bool {
 	var others, punctual, stalling int
 	for id, o := range l.brokers {
 		if o.stalls {
 			stalling++
-		} else if b := img.Cluster.Broker(id); o != s && b != nil && !b.Fenced {
-			if others++; o.late[2].to <= s.late[0].from {
+		} else if b := img.Cluster.Broker(id); o != s && b != nil && (!b.Fenced || o.beatAt > s.late[0].from) {
+			if others++; o.late[2].to <= s.late[0].from && !b.Fenced && !l.overdue(b, now) {
 				punctual++
 			}
 		}
@@ -131,10 +174,10 @@ func (l *Sessions) stallsAlone(img *image.Image, s *session) bool {
 // link is the direction in which one broker cannot connect to another.
 type link struct{ from, to ids.NodeID }
 
-// brokenLinks returns the links that unfenced brokers report, sorted.
-func (l *Sessions) brokenLinks(img *image.Image) (links []link) {
+// links returns the links in one part of the reports of unfenced brokers, sorted.
+func (l *Sessions) links(img *image.Image, part func(*records.HealthReport) map[ids.NodeID]int64) (links []link) {
 	for from, s := range l.brokers {
-		for to, epoch := range s.report.Unreachable {
+		for to, epoch := range part(&s.report) {
 			if b, o := img.Cluster.Broker(from), l.brokers[to]; b != nil && b.Active() && o != nil && o != s && o.epoch == epoch {
 				links = append(links, link{from, to})
 			}
@@ -150,9 +193,20 @@ func (l *Sessions) findImpaired(img *image.Image, links []link, now int64) {
 		b, s := img.Cluster.Broker(id), l.brokers[id]
 		return b != nil && b.Active() && !s.stalls && !l.overdue(b, now) && now-s.absentAt > l.timeout(b)
 	}
-	l.impaired = l.explain(slices.DeleteFunc(slices.Clone(links), func(k link) bool { return !present(k.from) || !present(k.to) }))
+	explained := func(k link) bool { return !present(k.from) || !present(k.to) }
+	broken := slices.DeleteFunc(slices.Clone(links), explained)
+	// When all links fail, their reports arrive one after another. The first ones would single out a broker.
+	pending := l.links(img, func(r *records.HealthReport) map[ids.NodeID]int64 { return r.Pending })
+	if len(broken) > 0 && l.explain(append(slices.DeleteFunc(pending, explained), broken...)) == nil {
+		l.outageAt = now
+	}
+	l.impaired = slices.DeleteFunc(l.explain(broken), func(i records.Impairment) bool {
+		return l.rank(i.Broker) < 0 && l.outageAt > 0 && now-l.outageAt <= l.timeout(img.Cluster.Broker(i.Broker))+recoveryTime
+	})
 	for _, i := range l.impaired {
-		l.brokers[i.Broker].impair(now)
+		if s := l.brokers[i.Broker]; s.reached { // it is no relapse if the name of a restarted broker is outdated
+			s.impair(now)
+		}
 	}
 	for id, s := range l.brokers {
 		if s.stalls = s.stalls && s.onProbation(now); s.stalls {

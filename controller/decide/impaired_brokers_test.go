@@ -40,7 +40,7 @@ func TestImpairedBrokers(t *testing.T) {
 				}
 			}
 		}
-		if got := l.Impaired(); !slices.EqualFunc(got, c.want, func(i records.Impairment, id ids.NodeID) bool { return i.Broker == id }) {
+		if got := l.Answer(1); !slices.EqualFunc(got, c.want, func(i records.Impairment, id ids.NodeID) bool { return i.Broker == id }) {
 			t.Errorf("%s: %v are impaired, want %v", name, got, c.want)
 		}
 	}

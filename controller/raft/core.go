@@ -129,6 +129,8 @@ func (c *Core) Step(m Message, now int64) {
 		c.stepRemoveVoter(m.Call, b, now)
 	case UpdateVoterRequest:
 		c.reply(m.Call, c.stepUpdateVoter(b, now))
+	case Receiving:
+		c.stepReceiving(m, now)
 	default:
 		if c.expected(m, now) && !c.refusesReply(m, now) {
 			c.stepReply(m, now)

@@ -188,6 +188,9 @@ type VersionsReply struct {
 // no process listens on the port: the peer's process has ended, but its host still runs.
 type Unreachable struct{ Refused bool }
 
+// Receiving is passed to the core from time to time while a reply arrives slowly. The request stays outstanding.
+type Receiving struct{}
+
 // OtherHistory answers any request from a node that has another history of the metadata.
 type OtherHistory struct{}
 
@@ -209,3 +212,4 @@ func (VoterReply) body()         {}
 func (VersionsRequest) body()    {}
 func (VersionsReply) body()      {}
 func (Unreachable) body()        {}
+func (Receiving) body()          {}

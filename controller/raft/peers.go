@@ -10,8 +10,8 @@ import (
 // peer is the state of the requests to another node. At most one request is outstanding. When this
 // node's role changes, the state is reset, and replies to earlier requests are ignored.
 type peer struct {
-	call         uint64 // number of the outstanding request; 0 = none
-	sentAt       int64
+	call         uint64              // number of the outstanding request; 0 = none
+	sentAt       int64               // or when the last part of a slow reply arrived
 	logEnd       ids.OffsetAndEpoch  // of this node, when the request was sent
 	probe        *ids.OffsetAndEpoch // the record that the request asks for if it is a probe
 	searches     bool                // the request is one of searchLeader, and delays no other request
@@ -87,6 +87,18 @@ func (c *Core) expected(m Message, now int64) bool {
 	p.failures = min(p.failures+1, maxBackoffSteps)
 	p.backoffUntil = now + c.cfg.RetryBackoff<<(p.failures-1)
 	return true
+}
+
+// stepReceiving restarts the timeouts that a large reply on a slow link would never meet.
+func (c *Core) stepReceiving(m Message, now int64) {
+	p := c.peers[m.From]
+	if p == nil || p.call != m.Call || m.Call == 0 {
+		return
+	}
+	p.sentAt = now
+	if f, ok := c.role.(*follower); ok && f.leader == m.From && !f.suspected {
+		f.fetchDeadline = max(f.fetchDeadline, now+c.cfg.FetchTimeout)
+	}
 }
 
 // maxBackoffSteps limits the backoff after several failures in a row. The backoff doubles with each

@@ -19,6 +19,7 @@ func (o Options) withDefaults() Options {
 	c.FetchTimeout = cmp.Or(c.FetchTimeout, 2*time.Second)
 	c.ElectionBackoff = cmp.Or(c.ElectionBackoff, time.Second)
 	c.RequestTimeout = cmp.Or(c.RequestTimeout, 2*time.Second)
+	c.Silence = cmp.Or(c.Silence, c.RequestTimeout)
 	c.RetryBackoff = cmp.Or(c.RetryBackoff, 20*time.Millisecond)
 	c.SegmentBytes = min(cmp.Or(c.SegmentBytes, 1<<30), math.MaxInt32)
 	c.SegmentMs = cmp.Or(c.SegmentMs, 7*24*time.Hour.Milliseconds())

@@ -25,6 +25,8 @@ type network struct {
 	node *Node
 	mu   sync.Mutex
 	line map[lineKey]*line
+	// silences has the watch over the connections to each address.
+	silences map[string]*conn.Silence
 	// warnedAddresses contains the addresses at which a node of another cluster answered. A warning was already
 	// logged for each of them.
 	warnedAddresses map[string]bool
@@ -45,12 +47,13 @@ type line struct {
 	mu      bubble.Mutex
 	addr    string
 	client  *conn.Client
-	silence *conn.Silence // of both lines to the node; may be nil
-	opened  uint64        // number of connections so far
+	opened  uint64 // number of connections so far
+	replies replyLimit
 }
 
 func newNetwork(n *Node) *network {
-	return &network{node: n, line: map[lineKey]*line{}, warnedAddresses: map[string]bool{}, lastSecurityErrors: map[string]string{}}
+	return &network{node: n, line: map[lineKey]*line{}, silences: map[string]*conn.Silence{},
+		warnedAddresses: map[string]bool{}, lastSecurityErrors: map[string]string{}}
 }
 
 // send sends one request and queues the reply. If the node does not reply, send queues a message of
@@ -76,7 +79,7 @@ func peerRefused(err error) bool {
 }
 
 func (w *network) exchange(m raft.Message) (reply raft.Message, err error) {
-	ctx, cancel := context.WithTimeout(w.node.ctx, w.node.o.Config.RequestTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(w.node.ctx, w.node.o.Config.RequestTimeout)
 	defer cancel()
 	for { // a connection that was lost silently must not cause an election
 		if reply, err = w.attempt(ctx, m); !errors.Is(err, conn.ErrSilent) {
@@ -97,12 +100,17 @@ func (w *network) attempt(ctx context.Context, m raft.Message) (reply raft.Messa
 	if _, ok := m.Body.(raft.VersionsRequest); ok {
 		return raft.Message{Body: versionsReply(client.Versions())}, nil
 	}
-	req, refused := encodeRequest(m.Body, &w.node.o, client.Versions())
+	req, refused := encodeRequest(l.replies.apply(m.Body), &w.node.o, client.Versions())
 	if refused != nil {
 		return raft.Message{Body: refused}, nil
 	}
 	attachHistory(req, m)
+	stop := w.reportProgress(client, m)
 	resp, err := client.Do(ctx, req)
+	slow := stop()
+	if errors.Is(err, conn.ErrUnanswered) {
+		return reply, err
+	}
 	if err != nil {
 		l.drop(client)
 		if again := w.reconnect(ctx, addr, err); again != nil {
@@ -119,6 +127,7 @@ func (w *network) attempt(ctx context.Context, m raft.Message) (reply raft.Messa
 		return raft.Message{Body: raft.OtherHistory{}, History: history}, nil
 	}
 	body, err := decodeResponse(resp)
+	l.replies.adjust(body, slow)
 	return raft.Message{Body: body, History: history, Connection: connection}, err
 }
 
@@ -186,14 +195,18 @@ func (w *network) lineTo(k lineKey) *line {
 	l := w.line[k]
 	if l == nil {
 		l = &line{}
-		if other := w.line[lineKey{k.id, !k.fetches}]; other != nil {
-			l.silence = other.silence
-		} else if limit := w.node.o.Config.Silence; limit > 0 {
-			l.silence = conn.NewSilence(limit)
-		}
 		w.line[k] = l
 	}
 	return l
+}
+
+func (w *network) silence(addr string, dial conn.DialFunc) *conn.Silence {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.silences[addr] == nil {
+		w.silences[addr] = conn.NewSilence(w.node.o.Config.Silence, dial, nil)
+	}
+	return w.silences[addr]
 }
 
 // open returns an open connection to addr, and its number.
@@ -207,11 +220,11 @@ func (l *line) open(ctx context.Context, n *Node, addr string) (*conn.Client, ui
 	if l.client != nil {
 		return l.client, l.opened, nil
 	}
-	c, err := conn.DialNode(ctx, func(ctx context.Context) (net.Conn, error) { return n.dial(ctx, addr) }, clientID(n.o.NodeID))
+	dial := func(ctx context.Context) (net.Conn, error) { return n.dial(ctx, addr) }
+	c, err := n.net.silence(addr, dial).Client(ctx, dial, clientID(n.o.NodeID))
 	if err != nil {
 		return nil, 0, fmt.Errorf("dial %s: %w", addr, err)
 	}
-	c.Watch(l.silence)
 	c.CountIn(&n.net.traffic)
 	l.addr, l.client = addr, c
 	l.opened++

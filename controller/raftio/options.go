@@ -77,7 +77,7 @@ type Options struct {
 // Config holds the quorum's properties of server.properties. The value 0 selects Kafka's default. The
 // defaults are listed in brackets.
 type Config struct {
-	// Silence is the time after which an overdue request is repeated on a new connection, if no byte arrives; 0 = never.
+	// Silence is the time after which an overdue request is repeated on a new connection, if no byte arrives; 0 = RequestTimeout.
 	Silence time.Duration
 
 	ElectionTimeout  time.Duration // controller.quorum.election.timeout.ms (1 s)

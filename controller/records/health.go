@@ -15,6 +15,11 @@ type HealthReport struct {
 	IntervalMs int64 `json:"intervalMs"` // the time after which the next heartbeat is due
 	// Unreachable has the brokers to which the sender cannot connect, with their broker epochs.
 	Unreachable map[ids.NodeID]int64 `json:"unreachable,omitempty"`
+	// Pending has the brokers whose answer is late, but not yet for long enough. It also has each newly unfenced broker until the
+	// sender has connected to it.
+	Pending map[ids.NodeID]int64 `json:"pending,omitempty"`
+	// Checked is the metadata offset up to which Pending has the unfenced brokers. It is 0 if the sender does not connect to them.
+	Checked int64 `json:"checked,omitempty"`
 }
 
 // Impairment describes a broker that sends heartbeats, but delays or stops the writes of its partitions.
@@ -23,6 +28,17 @@ type Impairment struct {
 	Stalls          bool         `json:"stalls,omitempty"`
 	UnreachableFrom []ids.NodeID `json:"unreachableFrom,omitempty"`
 	CannotReach     []ids.NodeID `json:"cannotReach,omitempty"`
+	// Awaited has the brokers that have not connected to this one since it was unfenced. An entry with this field is no
+	// impairment: it ends the response to that broker's own heartbeat, if its report has the field Checked.
+	Awaited []ids.NodeID `json:"awaited,omitempty"`
+}
+
+// CutAwaited separates the impairments in the response to a heartbeat from Impairment.Awaited.
+func CutAwaited(all []Impairment) (_ []Impairment, awaited []ids.NodeID) {
+	if last := len(all) - 1; last >= 0 && len(all[last].Awaited) > 0 {
+		return all[:last], all[last].Awaited
+	}
+	return all, nil
 }
 
 // Problem returns the main reason, for a person.

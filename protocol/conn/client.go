@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,10 @@ type DialFunc func(ctx context.Context) (net.Conn, error)
 
 // ErrClientClosed is the error of requests after Close.
 var ErrClientClosed = errors.New("client closed")
+
+// ErrUnanswered is a part of the error of a request whose context has ended, if the owner must keep the connection: a Silence
+// watches it, and the request can do no harm if it arrives late.
+var ErrUnanswered = errors.New("no answer")
 
 // maxResponse is the largest size of a response, in bytes. Responses come from nodes of the
 // same cluster, so the limit only detects peers that do not speak the protocol.
@@ -40,11 +45,14 @@ type Client struct {
 	// order in which they were sent.
 	writing chan struct{}
 	out     []byte
+	next    int32
 
 	mu      sync.Mutex // guards the fields below; never held while blocking
 	pending []*exchange
-	next    int32
-	err     error // the reason why the connection ended
+	// abandoned is the latest request whose time limit has passed. The next one is not written before its response, so that
+	// outdated requests do not pile up on a silent connection.
+	abandoned *exchange
+	err       error // the reason why the connection ended
 }
 
 // Traffic counts the messages of any number of Clients. The bytes are those of the protocol, without TLS.
@@ -55,8 +63,8 @@ func (c *Client) CountIn(t *Traffic) { c.traffic = t }
 
 // exchange is a request that waits for its response.
 type exchange struct {
-	correlation int32
-	hold        time.Duration // see answerTime
+	correlation int32 // 0 until the request is written
+	expected    expectation
 	frame       []byte
 	done        chan struct{}
 	err         error
@@ -68,9 +76,13 @@ func Dial(ctx context.Context, dial DialFunc, clientID string) (*Client, error) 
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{nc: nc, in: watchedReader{Reader: nc}, clientID: clientID, done: make(chan struct{}), writing: make(chan struct{}, 1)}
+	c := newClient(nc, clientID)
 	go c.read()
 	return c, nil
+}
+
+func newClient(nc net.Conn, clientID string) *Client {
+	return &Client{nc: nc, in: watchedReader{Reader: nc}, clientID: clientID, done: make(chan struct{}), writing: make(chan struct{}, 1)}
 }
 
 // DialNode is like Dial, and also asks the node for its versions. The version of each request is then an upper limit: Do
@@ -101,14 +113,15 @@ func (c *Client) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error
 }
 
 func (c *Client) do(ctx context.Context, req kmsg.Request, send func(context.Context, *exchange, kmsg.Request) error) (kmsg.Response, error) {
-	x := &exchange{done: make(chan struct{}), hold: answerTime(req, c.versions)}
+	x := &exchange{done: make(chan struct{}), expected: expectation{hold: answerTime(req, c.versions)}}
+	noteRequest(ctx, &c.in, 0)
 	if err := send(ctx, x, req); err != nil {
-		return nil, err
+		return nil, c.abandon(x, err)
 	}
 	select {
 	case <-x.done:
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, c.abandon(x, ctx.Err())
 	}
 	if x.err != nil {
 		return nil, x.err
@@ -120,12 +133,49 @@ func (c *Client) do(ctx context.Context, req kmsg.Request, send func(context.Con
 	return frame.DecodeResponse(req, x.frame)
 }
 
+// abandon returns the error for a request that is no longer awaited. After a timeout, the Silence replaces the connection as soon as it can.
+func (c *Client) abandon(x *exchange, err error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	mayDoHarm := x.correlation != 0 && x.expected.hold == unwatched
+	if c.in.silence == nil || c.err != nil || mayDoHarm {
+		return err
+	}
+	if errors.Is(err, context.DeadlineExceeded) && len(c.pending) > 0 {
+		c.in.abandon()
+		if slices.Contains(c.pending, x) {
+			c.abandoned = x
+		}
+	}
+	return fmt.Errorf("%w: %w", ErrUnanswered, err)
+}
+
+// awaitAbandoned waits until c.abandoned is answered or the connection has ended. It returns the error of ctx.
+func (c *Client) awaitAbandoned(ctx context.Context) error {
+	c.mu.Lock()
+	x := c.abandoned
+	c.mu.Unlock()
+	if x != nil {
+		select {
+		case <-x.done:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// Receiving reports whether a response is not complete, and bytes of it have arrived within the given time.
+func (c *Client) Receiving(within time.Duration) bool { return time.Since(c.in.lastPart()) < within }
+
 func (c *Client) send(ctx context.Context, x *exchange, req kmsg.Request) error {
 	select {
 	case c.writing <- struct{}{}:
 		defer func() { <-c.writing }()
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+	if err := c.awaitAbandoned(ctx); err != nil {
+		return err
 	}
 	if s := sessionOf(c.nc); s.isDue() {
 		if err := s.run(ctx, func(req kmsg.Request) (kmsg.Response, error) { return c.do(ctx, req, c.post) }); err != nil {
@@ -138,18 +188,20 @@ func (c *Client) send(ctx context.Context, x *exchange, req kmsg.Request) error 
 
 // post writes a request. The caller must hold the lock c.writing.
 func (c *Client) post(ctx context.Context, x *exchange, req kmsg.Request) error {
+	c.next++
+	c.out = frame.AppendRequest(c.out[:0], req, c.next, c.clientID)
+	x.expected.send = sendTime(len(c.out))
+	noteRequest(ctx, &c.in, x.expected.send)
 	c.mu.Lock()
 	if err := c.err; err != nil {
 		c.mu.Unlock()
 		return err
 	}
-	c.next++
 	x.correlation = c.next
 	if c.pending = append(c.pending, x); len(c.pending) == 1 {
 		c.awaitOldest()
 	}
 	c.mu.Unlock()
-	c.out = frame.AppendRequest(c.out[:0], req, x.correlation, c.clientID)
 	if err := c.write(ctx); err != nil {
 		c.end(fmt.Errorf("write %s request: %w", kmsg.NameForKey(req.Key()), err))
 		return err
@@ -231,6 +283,9 @@ func (c *Client) deliver(raw []byte) error {
 	x := c.pending[0]
 	c.pending[0] = nil
 	c.pending = c.pending[1:]
+	if c.abandoned == x {
+		c.abandoned = nil
+	}
 	c.awaitOldest()
 	c.mu.Unlock()
 	x.frame = raw
@@ -241,9 +296,9 @@ func (c *Client) deliver(raw []byte) error {
 // awaitOldest begins the wait for the next response. Callers hold mu.
 func (c *Client) awaitOldest() {
 	if len(c.pending) == 0 {
-		c.in.await(unwatched)
+		c.in.await(noResponse)
 	} else {
-		c.in.await(c.pending[0].hold)
+		c.in.await(c.pending[0].expected)
 	}
 }
 
@@ -262,7 +317,7 @@ func (c *Client) endIf(err error, condition func() bool) {
 	lost := c.pending
 	c.pending = nil
 	c.awaitOldest()
-	c.in.silence.forget(c)
+	c.in.silence.forget(&c.in)
 	c.mu.Unlock()
 	if len(lost) > 0 {
 		discardUnsent(c.nc)

@@ -62,20 +62,27 @@ func (x *Exchange) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 	stop := context.AfterFunc(ctx, func() { x.nc.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	if s := sessionOf(x.nc); s.isDue() {
-		if err := s.run(ctx, func(req kmsg.Request) (kmsg.Response, error) { return x.do(req, false) }); err != nil {
+		login, cancel := context.WithTimeout(ctx, searchTime)
+		defer cancel()
+		if err := s.run(login, func(req kmsg.Request) (kmsg.Response, error) { return x.do(ctx, req, false) }); err != nil {
 			return nil, fmt.Errorf("log in again: %w", err)
 		}
 	}
-	return x.do(req, true)
+	return x.do(ctx, req, true)
 }
 
 // do sends req and waits for the response. Hurry has an effect only if mayHurry is set.
-func (x *Exchange) do(req kmsg.Request, mayHurry bool) (kmsg.Response, error) {
-	x.in.await(answerTime(req, x.versions))
-	defer x.in.await(unwatched)
+func (x *Exchange) do(ctx context.Context, req kmsg.Request, mayHurry bool) (kmsg.Response, error) {
+	defer x.in.await(noResponse)
 	sent := time.Now()
 	x.mu.Lock()
-	correlation, err := x.sendLocked(req, mayHurry)
+	correlation, expected := x.encodeLocked(req)
+	x.in.await(expected)
+	noteRequest(ctx, &x.in, expected.send)
+	if mayHurry {
+		x.held.Store(correlation)
+	}
+	_, err := x.nc.Write(x.out)
 	x.mu.Unlock()
 	if err != nil {
 		return nil, fmt.Errorf("write %s request: %w", kmsg.NameForKey(req.Key()), err)
@@ -109,19 +116,17 @@ func (x *Exchange) Hurry() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		if x.next == held { // a later request may be part of a login, which allows no other request
-			_, _ = x.sendLocked(kmsg.NewPtrApiVersionsRequest(), false) // Do returns the error too
+			x.encodeLocked(kmsg.NewPtrApiVersionsRequest())
+			_, _ = x.nc.Write(x.out) // Do returns the error too
 		}
 	}()
 }
 
-func (x *Exchange) sendLocked(req kmsg.Request, mayHurry bool) (correlation int32, err error) {
+// encodeLocked puts the next request into x.out.
+func (x *Exchange) encodeLocked(req kmsg.Request) (correlation int32, _ expectation) {
 	x.next++
 	x.out = frame.AppendRequest(x.out[:0], req, x.next, x.clientID)
-	if mayHurry {
-		x.held.Store(x.next)
-	}
-	_, err = x.nc.Write(x.out)
-	return x.next, err
+	return x.next, expectation{hold: answerTime(req, x.versions), send: sendTime(len(x.out))}
 }
 
 // receiveSize reads the size of the next frame.
@@ -153,4 +158,11 @@ func (x *Exchange) receive(sent time.Time) ([]byte, error) {
 }
 
 // Close closes the connection. If a call of Do is waiting, it fails.
-func (x *Exchange) Close() error { return x.nc.Close() }
+func (x *Exchange) Close() error {
+	x.in.silence.forget(&x.in)
+	return x.nc.Close()
+}
+
+// OnOverdue makes another goroutine call f from time to time while a response is overdue, and no other connection works.
+// It must be called before the first request.
+func (x *Exchange) OnOverdue(f func(silent time.Duration)) { x.in.report = f }

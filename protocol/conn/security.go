@@ -64,7 +64,7 @@ func (d *Dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if connect == nil {
 		connect = TCP
 	}
-	nc, err := connect(ctx, address)
+	nc, err := connectRepeatedly(ctx, connect, address)
 	if err != nil {
 		return nil, err
 	}
@@ -94,8 +94,7 @@ func (e *SecurityError) Unwrap() error { return e.err }
 // refusalOf returns err as a SecurityError. If the connection was only closed or too slow, it returns
 // err unchanged.
 func refusalOf(err error) error {
-	var slow net.Error
-	if isDisconnect(err) || errors.Is(err, context.Canceled) || errors.As(err, &slow) && slow.Timeout() {
+	if isDisconnect(err) || errors.Is(err, context.Canceled) || isTimeout(err) {
 		return err
 	}
 	return &SecurityError{err}

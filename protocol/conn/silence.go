@@ -1,189 +1,215 @@
 package conn
 
 import (
+	"context"
 	"errors"
-	"io"
+	"maps"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/gregorbroker/gregor/internal/backoff"
 )
 
-// ErrSilent ends a connection on which an answer is overdue and no byte arrives. The request may still be executed.
+// ErrSilent ends a connection on which an answer is overdue, when a new connection works. The request may still be executed.
 var ErrSilent = errors.New("the other node has sent nothing for too long")
 
-// slowPeriod is the time after the last slow answer at which a raised limit returns to its first value.
-const slowPeriod = time.Minute
+const (
+	// leastSilence keeps a property with the value 0 from replacing connections in a loop.
+	leastSilence = 10 * time.Millisecond
+	// The delay between two attempts to open a spare connection doubles from firstSpareDelay to longestSpareDelay.
+	firstSpareDelay, longestSpareDelay = 50 * time.Millisecond, time.Second
+	// spareTimeout limits one such attempt.
+	spareTimeout = 10 * time.Second
+	// spareLifetime is the time for which a spare connection waits for its user.
+	spareLifetime = 2 * time.Second
+)
 
-// Silence ends the connections to one node that have stopped delivering, such as those that a firewall has forgotten. Each byte
-// restarts the time, so a slow link goes on. A node that is only slow to answer looks the same, so the next
-// connections get twice the time. A nil Silence ends no connection.
+// Silence replaces the connections to one node that have stopped delivering, such as those that a firewall has forgotten.
+//
+// When an answer is overdue, Silence opens a spare connection, and ends the old one only when the spare one has answered. New
+// connections may be impossible for hours, without DNS or with an expired certificate, while the old ones still work.
+//
+// Each byte restarts the time, so a slow link goes on. A node that is only slow to answer looks silent, so the next
+// connections get twice the time.
 type Silence struct {
-	limit time.Duration
+	limit   time.Duration
+	dial    DialFunc
+	resumed func()
 
 	mu      sync.Mutex // guards the fields below; no other lock is taken while it is held
-	clients map[*Client]struct{}
-	endedAt time.Time     // when a connection was last ended
-	waited  time.Duration // the limit of that connection
+	watched map[*watchedReader]struct{}
+	// overdue has the limit that each overdue connection has exceeded, or 0 if only its caller has stopped waiting.
+	overdue    map[*watchedReader]time.Duration
+	stopSearch context.CancelFunc // nil while no connection is overdue
+	spare      *Exchange
+	endedAt    time.Time     // when a connection that had exceeded its limit was last ended
+	waited     time.Duration // that limit
 }
 
-// NewSilence returns a Silence that lets an answer be overdue for the given time.
-func NewSilence(limit time.Duration) *Silence {
-	return &Silence{limit: limit, clients: map[*Client]struct{}{}}
+// NewSilence returns a Silence that lets an answer be overdue for the given time, and then calls dial for a spare
+// connection. It calls resumed, which may be nil, when an overdue connection delivers again.
+func NewSilence(limit time.Duration, dial DialFunc, resumed func()) *Silence {
+	return &Silence{limit: max(limit, leastSilence), dial: dial, resumed: resumed,
+		watched: map[*watchedReader]struct{}{}, overdue: map[*watchedReader]time.Duration{}}
 }
 
-// JustEnded reports whether a connection was ended a moment ago, so that the node has been silent for some time already.
-func (s *Silence) JustEnded() bool {
+// Client is like DialNode, for a connection that s watches. It takes the spare connection if there is one.
+func (s *Silence) Client(ctx context.Context, dial DialFunc, clientID string) (*Client, error) {
+	x, err := s.connect(ctx, dial, clientID)
+	if err != nil {
+		return nil, err
+	}
+	c := newClient(x.nc, clientID)
+	c.versions = x.versions
+	c.in.watch(s, clientID, func(alsoBusy bool) {
+		c.endIf(ErrSilent, func() bool { return alsoBusy || len(c.pending) == 0 })
+	})
+	go c.read()
+	return c, nil
+}
+
+// Exchange is like Client, for an Exchange.
+func (s *Silence) Exchange(ctx context.Context, dial DialFunc, clientID string) (*Exchange, error) {
+	x, err := s.connect(ctx, dial, clientID)
+	if err != nil {
+		return nil, err
+	}
+	x.in.fetches = true
+	x.in.watch(s, clientID, func(alsoBusy bool) {
+		if alsoBusy {
+			x.in.expired.Store(true)
+			discardUnsent(x.nc)
+			x.nc.Close()
+		}
+	})
+	return x, nil
+}
+
+// connect returns the spare connection or a new one, with the versions of the node.
+func (s *Silence) connect(ctx context.Context, dial DialFunc, clientID string) (*Exchange, error) {
+	s.mu.Lock()
+	x := s.spare
+	s.spare = nil
+	s.mu.Unlock()
+	if x == nil {
+		return dialExchange(ctx, dial, clientID)
+	}
+	x.clientID = clientID
+	return x, nil
+}
+
+func dialExchange(ctx context.Context, dial DialFunc, clientID string) (*Exchange, error) {
+	nc, err := dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return NewNodeExchange(ctx, nc, clientID)
+}
+
+// FetchIsLate reports whether an Exchange has used up half of the limit. Other requests may wait for a third node.
+func (s *Silence) FetchIsLate() bool {
+	s.mu.Lock()
+	all := slices.Collect(maps.Keys(s.watched))
+	s.mu.Unlock()
+	return slices.ContainsFunc(all, func(w *watchedReader) bool { return w.fetches && w.isLateBy(s.limit/2) })
+}
+
+// add returns the limit for a new connection, and the time from which it applies for slowPeriod.
+func (s *Silence) add(w *watchedReader) (raised time.Duration, since time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Since(s.endedAt) < s.limit/2
+	s.watched[w] = struct{}{}
+	return max(s.limit, 2*s.waited), s.endedAt
 }
 
-// expire also closes the idle connections: if they are dead too, each would cost its next request the same time.
-func (s *Silence) expire(waited time.Duration) {
-	s.mu.Lock()
-	s.endedAt, s.waited = time.Now(), waited
-	var all []*Client
-	for c := range s.clients {
-		all = append(all, c)
-	}
-	s.mu.Unlock()
-	for _, c := range all {
-		c.endIf(ErrSilent, func() bool { return len(c.pending) == 0 })
-	}
-}
-
-func (s *Silence) forget(c *Client) {
+func (s *Silence) forget(w *watchedReader) {
 	if s != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		delete(s.clients, c)
+		delete(s.watched, w)
 	}
 }
 
-// Watch subjects the connection to s. It must be called before the first request.
-func (c *Client) Watch(s *Silence) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if s == nil || c.err != nil {
-		return
-	}
-	c.in.watch(s, func() { c.end(ErrSilent) })
+// suspect records an overdue connection, and begins the search for a spare one.
+func (s *Silence) suspect(w *watchedReader, exceeded time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.clients[c] = struct{}{}
-}
-
-// Watch subjects the connection to s. It must be called before the first request.
-func (x *Exchange) Watch(s *Silence) {
-	if s != nil {
-		x.in.watch(s, func() {
-			discardUnsent(x.nc)
-			x.nc.Close()
-		})
+	s.overdue[w] = exceeded
+	if s.stopSearch == nil {
+		var ctx context.Context
+		ctx, s.stopSearch = context.WithCancel(context.Background())
+		go s.search(ctx, w.clientID)
 	}
 }
 
-// unwatched is the answerTime of a request that is never given up because of silence.
-const unwatched time.Duration = -1
-
-// answerTime returns the time for which a healthy node may hold a request. Only requests whose late and repeated copies do no harm
-// have one (docs/internals/late-requests.md).
-func answerTime(req kmsg.Request, peer *Versions) time.Duration {
-	switch r := req.(type) {
-	case *kmsg.FetchRequest:
-		return time.Duration(max(r.MaxWaitMillis, 0)) * time.Millisecond
-	case *kmsg.FetchSnapshotRequest, *kmsg.VoteRequest, *kmsg.BeginQuorumEpochRequest, *kmsg.EndQuorumEpochRequest:
-		return 0
-	case *kmsg.BrokerHeartbeatRequest, *kmsg.AlterPartitionRequest, *kmsg.AllocateProducerIDsRequest:
-		return 0
-	case *kmsg.WriteTxnMarkersRequest, *kmsg.AddPartitionsToTxnRequest, *kmsg.ReadShareGroupStateRequest, *kmsg.WriteShareGroupStateRequest:
-		if peer != nil && peer.FencesMarkers { // other brokers do not recognize late copies
-			return 0
-		}
-	}
-	return unwatched
-}
-
-// watchedReader reads the responses of one connection, and ends the connection when they are overdue.
-type watchedReader struct {
-	io.Reader
-	expired atomic.Bool
-
-	mu        sync.Mutex // guards the fields below; locked after Client.mu
-	silence   *Silence   // nil = not watched
-	end       func()
-	raised    time.Duration // the limit until slowPeriod after slowAt
-	slowAt    time.Time
-	hold      time.Duration // answerTime of the awaited response
-	heard     time.Time     // of the last byte, or of the start of the wait
-	timer     *time.Timer
-	scheduled bool // the timer runs. It is not stopped after each response, which would cost more than its rare calls
-}
-
-func (w *watchedReader) watch(s *Silence, end func()) {
+// clear undoes suspect.
+func (s *Silence) clear(w *watchedReader) {
 	s.mu.Lock()
-	raised, slowAt := max(s.limit, 2*s.waited), s.endedAt
-	s.mu.Unlock()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.silence, w.end, w.raised, w.slowAt, w.hold = s, end, raised, slowAt, unwatched
+	defer s.mu.Unlock()
+	delete(s.overdue, w)
+	if len(s.overdue) == 0 && s.stopSearch != nil {
+		s.stopSearch()
+		s.stopSearch = nil
+	}
 }
 
-func (w *watchedReader) Read(p []byte) (int, error) {
-	n, err := w.Reader.Read(p)
-	if err != nil && w.expired.Load() {
-		return n, ErrSilent
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.silence != nil && w.hold != unwatched {
-		now := time.Now()
-		if now.Sub(w.heard) > w.hold+w.silence.limit {
-			w.slowAt = now
+// search tries to open a spare connection, until no connection is overdue.
+func (s *Silence) search(ctx context.Context, clientID string) {
+	for attempt := 1; ; attempt++ {
+		once, cancel := context.WithTimeout(ctx, max(spareTimeout, s.limit))
+		x, err := dialExchange(once, s.dial, clientID)
+		cancel()
+		if err == nil {
+			s.replace(ctx, x)
+			return
 		}
-		w.heard = now
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(backoff.Delay(firstSpareDelay, longestSpareDelay, attempt)):
+		}
 	}
-	return n, err
 }
 
-// await begins the wait for a response with the given answerTime. The value `unwatched` ends the wait.
-func (w *watchedReader) await(hold time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.hold = hold; w.silence == nil || hold == unwatched {
+// replace ends the overdue connections, unless the search has been stopped. If one has exceeded its limit, replace also
+// ends the idle ones: if they are dead too, each would cost its next request the same time.
+func (s *Silence) replace(search context.Context, spare *Exchange) {
+	s.mu.Lock()
+	if search.Err() != nil {
+		s.mu.Unlock()
+		spare.Close()
 		return
 	}
-	if w.timer == nil {
-		w.timer = time.AfterFunc(w.silence.limit, w.check)
-	} else if !w.scheduled {
-		w.timer.Reset(w.silence.limit)
+	s.stopSearch()
+	overdue, unused := s.overdue, s.spare
+	s.overdue, s.stopSearch, s.spare = map[*watchedReader]time.Duration{}, nil, spare
+	var others []*watchedReader
+	if exceeded := slices.Max(slices.Collect(maps.Values(overdue))); exceeded > 0 {
+		s.endedAt, s.waited = time.Now(), exceeded
+		others = slices.Collect(maps.Keys(s.watched))
 	}
-	w.heard, w.scheduled = time.Now(), true
+	s.mu.Unlock()
+	if unused != nil {
+		unused.Close()
+	}
+	for _, w := range others {
+		w.end(false)
+	}
+	for w := range overdue {
+		w.end(true)
+	}
+	time.AfterFunc(spareLifetime, func() { s.closeSpare(spare) })
 }
 
-func (w *watchedReader) check() {
-	if limit, over := w.overdue(); over {
-		w.expired.Store(true)
-		w.silence.expire(limit)
-		w.end()
+func (s *Silence) closeSpare(x *Exchange) {
+	s.mu.Lock()
+	unused := s.spare == x
+	if unused {
+		s.spare = nil
 	}
-}
-
-// overdue reports whether the limit has passed. If it has not, and a response is awaited, overdue starts the timer again.
-func (w *watchedReader) overdue() (limit time.Duration, over bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.scheduled = w.hold != unwatched; !w.scheduled {
-		return 0, false
+	s.mu.Unlock()
+	if unused {
+		x.Close()
 	}
-	if limit = w.silence.limit; w.heard.Sub(w.slowAt) < slowPeriod {
-		limit = w.raised
-	}
-	left := w.hold + limit - time.Since(w.heard)
-	if left > 0 {
-		w.timer.Reset(min(left, w.silence.limit))
-	}
-	return limit, left <= 0
 }

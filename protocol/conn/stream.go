@@ -32,14 +32,14 @@ const streamDepth = 128
 // Stream uses the connection of an Exchange for requests of one key and version. One goroutine calls its methods. Another one reads the
 // responses meanwhile, so that the two nodes never both wait in a write. After an error the Exchange must be closed.
 type Stream struct {
-	x       *Exchange
-	timeout time.Duration
-	frames  chan streamFrame
-	end     atomic.Pointer[int32] // the correlation id of the request that End has sent
-	detach  func() bool
+	x      *Exchange
+	frames chan streamFrame
+	end    atomic.Pointer[int32] // the correlation id of the request that End has sent
+	detach func() bool
 
 	latest      kmsg.Request
 	correlation int32 // of latest
+	expected    expectation
 	sentAt      [streamDepth]time.Time
 	inUse       *block
 	sent        int64 // number of requests
@@ -60,9 +60,8 @@ func (x *Exchange) MayStream() bool {
 func (x *Exchange) ResponseTime() time.Duration { return x.responseTime }
 
 // Stream begins a stream. Do must not be called until Receive has returned io.EOF. If ctx ends before that, the connection is closed.
-// The stream fails if the timeout passes after a request.
-func (x *Exchange) Stream(ctx context.Context, timeout time.Duration) *Stream {
-	s := &Stream{x: x, timeout: timeout, frames: make(chan streamFrame, streamDepth)}
+func (x *Exchange) Stream(ctx context.Context) *Stream {
+	s := &Stream{x: x, frames: make(chan streamFrame, streamDepth)}
 	s.detach = context.AfterFunc(ctx, func() { x.nc.Close() })
 	go s.read(ctx)
 	return s
@@ -96,17 +95,24 @@ func (s *Stream) read(ctx context.Context) {
 func (f streamFrame) correlation() int32 { return int32(binary.BigEndian.Uint32(f.mem)) }
 
 // Send writes a request, and does not wait for a response.
-func (s *Stream) Send(req kmsg.Request) (err error) {
+func (s *Stream) Send(req kmsg.Request) error {
 	if err := s.x.versions.lower(req); err != nil {
 		return err
 	}
 	now := time.Now()
-	s.x.nc.SetDeadline(now.Add(s.timeout))
 	s.x.mu.Lock()
 	defer s.x.mu.Unlock()
-	s.correlation, err = s.x.sendLocked(req, false)
+	s.correlation, s.expected = s.x.encodeLocked(req)
 	s.latest, s.sentAt[uint32(s.correlation)%streamDepth] = req, now
 	s.sent++
+	return s.writeLocked()
+}
+
+// writeLocked writes the encoded request. That blocks if the peer takes no bytes, so the Silence watches it.
+func (s *Stream) writeLocked() error {
+	s.x.in.await(s.expected)
+	defer s.x.in.await(noResponse)
+	_, err := s.x.nc.Write(s.x.out)
 	return err
 }
 
@@ -114,9 +120,9 @@ func (s *Stream) Send(req kmsg.Request) (err error) {
 func (s *Stream) End() error {
 	s.x.mu.Lock()
 	defer s.x.mu.Unlock()
-	s.end.Store(new(s.x.next + 1))
-	_, err := s.x.sendLocked(kmsg.NewPtrApiVersionsRequest(), false)
-	return err
+	correlation, _ := s.x.encodeLocked(kmsg.NewPtrApiVersionsRequest())
+	s.end.Store(&correlation)
+	return s.writeLocked()
 }
 
 // Buffered returns the number of responses that have arrived.
@@ -127,8 +133,8 @@ func (s *Stream) Buffered() int { return len(s.frames) }
 func (s *Stream) Receive(wake <-chan struct{}) (resp kmsg.Response, later int64, err error) {
 	s.inUse.free()
 	s.inUse = nil
-	s.x.in.await(answerTime(s.latest, s.x.versions))
-	defer s.x.in.await(unwatched)
+	s.x.in.await(s.expected)
+	defer s.x.in.await(noResponse)
 	for {
 		select {
 		case <-wake:
@@ -139,7 +145,6 @@ func (s *Stream) Receive(wake <-chan struct{}) (resp kmsg.Response, later int64,
 			}
 			if f.err == io.EOF {
 				s.detach()
-				s.x.nc.SetDeadline(time.Time{})
 			}
 			if f.err != nil {
 				return nil, 0, f.err

@@ -32,7 +32,7 @@ func TestRefusingProxyFencesNobody(t *testing.T) {
 		for id := 1; id <= 2; id++ {
 			b := rig.StartAt(t, node.Place{ID: id, Roles: "broker", Controller: w.Controller}, with("advertised.listeners", "PLAINTEXT://"+address(id)))
 			p := rig.NewTCPProxy(t, address(id), b.Addr())
-			rig.Until(t, "the controller's probe", func() bool { return p.Made() > 0 })
+			rig.Until(t, "the probes of the controller and the other broker", func() bool { return p.Made() >= id })
 			w.Brokers[int32(id)], proxies = b, append(proxies, p)
 		}
 		for _, p := range proxies {
