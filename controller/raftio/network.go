@@ -100,6 +100,9 @@ func (w *network) attempt(ctx context.Context, m raft.Message) (reply raft.Messa
 	if _, ok := m.Body.(raft.VersionsRequest); ok {
 		return raft.Message{Body: versionsReply(client.Versions())}, nil
 	}
+	if err := w.awaitSlowReply(ctx, client, m.Body); err != nil {
+		return reply, err
+	}
 	req, refused := encodeRequest(l.replies.apply(m.Body), &w.node.o, client.Versions())
 	if refused != nil {
 		return raft.Message{Body: refused}, nil
@@ -107,7 +110,7 @@ func (w *network) attempt(ctx context.Context, m raft.Message) (reply raft.Messa
 	attachHistory(req, m)
 	stop := w.reportProgress(client, m)
 	resp, err := client.Do(ctx, req)
-	slow := stop()
+	periods := stop()
 	if errors.Is(err, conn.ErrUnanswered) {
 		return reply, err
 	}
@@ -127,7 +130,7 @@ func (w *network) attempt(ctx context.Context, m raft.Message) (reply raft.Messa
 		return raft.Message{Body: raft.OtherHistory{}, History: history}, nil
 	}
 	body, err := decodeResponse(resp)
-	l.replies.adjust(body, slow)
+	l.replies.adjust(body, periods)
 	return raft.Message{Body: body, History: history, Connection: connection}, err
 }
 

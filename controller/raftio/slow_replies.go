@@ -1,6 +1,7 @@
 package raftio
 
 import (
+	"context"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -10,14 +11,34 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
-// reportProgress sends raft.Receiving to the core while the reply to m arrives. The result ends this, and reports whether
-// the reply was slow.
-func (w *network) reportProgress(c *conn.Client, m raft.Message) (stop func() (slow bool)) {
-	period := min(w.node.o.Config.RequestTimeout, w.node.o.Config.FetchTimeout)/4 + time.Millisecond
+// progressPeriod returns the time between two looks at a reply that is arriving.
+func (w *network) progressPeriod() time.Duration {
+	return min(w.node.o.Config.RequestTimeout, w.node.o.Config.FetchTimeout)/4 + time.Millisecond
+}
+
+// awaitSlowReply delays a request for records while an earlier reply arrives. The core asks again after each change of its role,
+// and on a slow link the large replies to outdated requests would pile up.
+func (w *network) awaitSlowReply(ctx context.Context, c *conn.Client, request raft.Body) error {
+	_, snapshot := request.(raft.SnapshotRequest)
+	_, fetch := request.(raft.FetchRequest)
+	for period := w.progressPeriod(); (fetch || snapshot) && c.Receiving(period); {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(period / 10):
+		}
+	}
+	return nil
+}
+
+// reportProgress sends raft.Receiving to the core while the reply to m arrives. The result ends this, and returns the
+// number of periods that the reply has taken.
+func (w *network) reportProgress(c *conn.Client, m raft.Message) (stop func() (periods int32)) {
+	period := w.progressPeriod()
 	var (
 		mu      sync.Mutex // guards the variables below
 		timer   *time.Timer
-		reports int
+		reports int32
 		stopped bool
 	)
 	mu.Lock()
@@ -36,12 +57,12 @@ func (w *network) reportProgress(c *conn.Client, m raft.Message) (stop func() (s
 			timer.Reset(period)
 		}
 	})
-	return func() bool {
+	return func() int32 {
 		mu.Lock()
 		defer mu.Unlock()
 		stopped = true
 		timer.Stop()
-		return reports > 1 // one report may meet a fast reply by chance
+		return reports
 	}
 }
 
@@ -71,7 +92,7 @@ func (l *replyLimit) apply(request raft.Body) raft.Body {
 }
 
 // adjust lowers the limit after a slow reply, and raises it after a fast one that has used most of it.
-func (l *replyLimit) adjust(reply raft.Body, slow bool) {
+func (l *replyLimit) adjust(reply raft.Body, periods int32) {
 	var size int32
 	switch r := reply.(type) {
 	case raft.FetchReply:
@@ -79,8 +100,8 @@ func (l *replyLimit) adjust(reply raft.Body, slow bool) {
 	case raft.SnapshotReply:
 		size = int32(len(r.Data))
 	}
-	if limit := l.bytes.Load(); slow {
-		l.bytes.Store(max(size/4, leastReplyBytes))
+	if limit := l.bytes.Load(); periods > 1 { // a fast reply may be seen once by chance
+		l.bytes.Store(max(size/periods, leastReplyBytes))
 	} else if limit > 0 && size > limit/2 {
 		l.bytes.Store(2 * min(limit, math.MaxInt32/2))
 	}
