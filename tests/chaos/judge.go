@@ -65,6 +65,7 @@ func (c *cluster) judge(l *traffic, length time.Duration) ([]string, error) {
 		if err := c.readLogs(p, starts[i]); err != nil {
 			return found, err
 		}
+		report(findOffsets(p), nil)
 		report(p.Check(), nil)
 		records += len(p.Sends)
 	}
@@ -72,6 +73,24 @@ func (c *cluster) judge(l *traffic, length time.Duration) ([]string, error) {
 	fmt.Printf("%s keeps %d of %d records, %s begins at offset %d\n", keysTopic, len(keys.Logs[0].Records), len(keys.Sends), deletedTopic, starts[deletedPartition])
 	fmt.Printf("%d records sent, %d transactions\n", records, len(l.txns))
 	return found, nil
+}
+
+// findOffsets gives each record that was acknowledged without an offset its offset in the log, so that the other checks
+// apply to it. It returns a violation for each one that is not there.
+func findOffsets(p *history.Partition) (lost []history.Violation) {
+	stored := p.Logs[0].Records
+	for i, s := range p.Sends {
+		if s.Offset != noOffset {
+			continue
+		}
+		if at := slices.IndexFunc(stored, func(r history.Record) bool { return r.Value == s.Value }); at >= 0 {
+			p.Sends[i].Offset = stored[at].Offset
+		} else {
+			evidence := fmt.Sprintf("record %v was acknowledged without an offset, and is not stored", s.Value)
+			lost = append(lost, history.Violation{Name: "lost-write", Where: p.Name, Evidence: evidence})
+		}
+	}
+	return lost
 }
 
 // listOffsets returns the offsets that a method of kadm.Client lists.

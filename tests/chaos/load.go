@@ -137,6 +137,8 @@ func (l *traffic) produce(ctx context.Context, cl *kgo.Client, id int32) {
 				s.Completed, s.Offset = time.Now().UnixMicro(), r.Offset
 				if err == nil {
 					s.Outcome = history.OK
+				} else {
+					l.sendFailed(id, fmt.Sprintf("record %d: %v", s.N, err))
 				}
 				l.addSend(numberOf(r.Topic, r.Partition), s)
 			})

@@ -83,3 +83,14 @@ func TestHalfAnHourNeeds5000Transactions(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordsWithoutAnOffsetMustBeStored(t *testing.T) {
+	stored, lost := history.Value{Producer: 1, N: 1}, history.Value{Producer: 1, N: 2}
+	p := history.Partition{
+		Sends: []history.Send{{Value: stored, Offset: noOffset}, {Value: lost, Offset: noOffset}},
+		Logs:  []history.Log{{Records: []history.Record{{Offset: 7, Value: stored}}}},
+	}
+	if found := findOffsets(&p); len(found) != 1 || p.Sends[0].Offset != 7 {
+		t.Errorf("violations %v, sends %+v", found, p.Sends)
+	}
+}

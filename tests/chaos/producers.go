@@ -36,6 +36,7 @@ type producer struct {
 	// The longest time that a record waited for its answer, or between two commits: in the run, and in the current fault.
 	longest, longestInFault time.Duration
 	longestFault            string
+	failedIn                string // the latest fault in which a record failed
 }
 
 func (p *producer) String() string { return fmt.Sprintf("producer %d (%s)", p.id, p.library) }
@@ -61,6 +62,18 @@ func (l *traffic) waited(p *producer, from, to int64) {
 	p.longestInFault = max(p.longestInFault, d)
 	if d > p.longest && l.periods != nil { // before the first fault, the clients start
 		p.longest, p.longestFault = d, l.faultAt(to)
+	}
+}
+
+// sendFailed prints the first error of an idempotent producer in each fault. The record may be stored or not.
+func (l *traffic) sendFailed(id int32, text string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	l.note("failed", now.UnixMicro(), id, text)
+	if p, fault := l.producers[id-1], l.faultAt(now.UnixMicro()); p.failedIn != fault {
+		p.failedIn = fault
+		fmt.Printf("%s %v has no acknowledgement of %s\n", clock(now), p, text)
 	}
 }
 

@@ -29,7 +29,8 @@ var sources embed.FS
 // second to `topic`. A transactional one writes to txnTopic, and some of its transactions commit the number of their
 // first record as the offset of a group (see txnName). The program prints these lines, with times in µs:
 //
-//	send ID PARTITION N BEGIN END OFFSET          OFFSET is -1 after an error
+//	send ID PARTITION N BEGIN END OFFSET          OFFSET is -1 after an error, or noOffset
+//	failed ID TEXT                                the error of such a record
 //	txn ID N COUNT BEGIN END OUTCOME OPEN OFFSET  COUNT records from N on; OPEN were unanswered at an abort; OFFSET may be -1
 //	fatal ID TEXT                                 the program goes on with a new client
 //	hung ID                                       likewise, after a call that a bug of the library does not end
@@ -176,6 +177,8 @@ func (l *traffic) readLine(line string) error {
 	switch kind {
 	case "send":
 		return l.readSend(fields)
+	case "failed":
+		return l.readFailure(fields)
 	case "txn":
 		return l.readTransaction(fields)
 	case "fatal":
@@ -186,18 +189,30 @@ func (l *traffic) readLine(line string) error {
 	return errors.New("unknown kind")
 }
 
+// noOffset stands for an acknowledgement without an offset, as when librdkafka concludes it from that of a later batch.
+const noOffset = -2
+
 func (l *traffic) readSend(fields string) error {
 	var partition int
 	var s history.Send
 	if _, err := fmt.Sscan(fields, &s.Producer, &partition, &s.N, &s.Invoked, &s.Completed, &s.Offset); err != nil {
 		return err
 	}
-	if s.Offset >= 0 {
+	if s.Offset >= 0 || s.Offset == noOffset {
 		s.Outcome = history.OK
 	}
 	s.Content = seen(0, s.Invoked/1000, nil, []byte(payload(s.Value)), nil).Content
 	l.addSend(partition, s)
 	return nil
+}
+
+func (l *traffic) readFailure(fields string) error {
+	var id int32
+	_, err := fmt.Sscan(fields, &id)
+	if _, text, _ := strings.Cut(fields, " "); err == nil {
+		l.sendFailed(id, text)
+	}
+	return err
 }
 
 // outcomes are the words for the outcomes of transactions. A transaction is "aborted" if the client confirmed an abort,

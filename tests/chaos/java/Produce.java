@@ -132,7 +132,7 @@ public class Produce {
             long sent = micros();
             producer.send(new ProducerRecord<>(TOPIC, partition, sent / 1000, null, payload(n)), (answer, e) -> {
                 report("send", id, partition, n, sent, micros(), e == null ? answer.offset() : -1);
-                if (e != null) log("record " + n + ": " + e);
+                if (e != null) report("failed", id, "record " + n + ": " + e);
             });
         }
     }

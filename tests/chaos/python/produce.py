@@ -22,6 +22,7 @@ from confluent_kafka import (
 SEED, RATE, PARTITIONS = (int(argument) for argument in sys.argv[1:4])
 SETTINGS = dict(argument.split("=", 1) for argument in sys.argv[6:])
 TOPIC, TXN_TOPIC = "chaos", "chaos-txn"
+FAILED, NO_OFFSET = -1, -2
 # Timeouts in seconds, after which a call is repeated. An abort purges the queued records once, and waits for the others. If
 # one of those then needs a retry, librdkafka neither sends nor purges it until the next call.
 CALL_TIMEOUT, OFFSETS_TIMEOUT, ABORT_TIMEOUT = 30, 4, 1
@@ -82,7 +83,7 @@ class Idempotent:
             producer.flush()
         finally:
             for n in list(self.unanswered):
-                self.answer(n, -1)
+                self.answer(n, FAILED)
 
     def serve(self, producer: Producer, seconds: float) -> None:
         until = time.monotonic() + seconds
@@ -101,9 +102,11 @@ class Idempotent:
 
     def delivered(self, n: int, error: KafkaError | None, message: Message) -> None:
         offset = message.offset()
-        if error or offset is None:
-            log(self.id, f"record {n} has no offset: {error}")
-        self.answer(n, -1 if error or offset is None else offset)
+        if error:
+            report("failed", self.id, f"record {n}: {error}")
+            self.answer(n, FAILED)
+        else:
+            self.answer(n, NO_OFFSET if offset is None or offset < 0 else offset)
 
     def answer(self, n: int, offset: int) -> None:
         if n in self.unanswered:
