@@ -16,11 +16,12 @@ const rdkafkaWorkload = "librdkafka"
 // startRdkafka writes with the habits of librdkafka. The first producer of each kind has its default timeouts, and the
 // others give up their connections sooner.
 func startRdkafka(r *run) (func() error, error) {
-	plain, err := r.newStreamOf("rdkafka", r.size[brokers], smallValue)
+	valueBytes := min(r.size[recordBytes], smallValue)
+	plain, err := r.newStreamOf("rdkafka", r.size[brokers], valueBytes)
 	if err != nil {
 		return nil, err
 	}
-	txns, err := r.newStreamOf("rdkafka-transactions", r.size[brokers], smallValue)
+	txns, err := r.newStreamOf("rdkafka-transactions", r.size[brokers], valueBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +132,7 @@ func (k *rdkafka) transact(txn *history.Transaction, mayGiveUp bool) bool {
 		}
 		k.runFor(time.Duration(k.rnd.Int64N(int64(r.stretched(tick)))), nil)
 	}
-	if !k.flush(r.timeout) {
+	if !k.flush(r.timeout / 2) {
 		return k.abort()
 	}
 	txn.Outcome = history.Unknown

@@ -166,7 +166,7 @@ var knownFaults = []knownFault{
 	{"an aborted batch makes the next transaction's record look like a retry",
 		drawn(func(p *plan) bool {
 			return p.has(rdkafkaWorkload) && slices.ContainsFunc(p.steps, func(s step) bool { return s.lossy }) && !p.strikes("disaster")
-		}), `(torn|lost)-txn: rdkafka|rdkafka.*(torn|lost)-txn`,
+		}), `(torn|lost)-txn: rdkafka`,
 		[]mutant.Edit{{File: "storage/producers/state.go",
 			Old: "	if !b.Transactional {\n		return true",
 			New: "	if !b.Transactional || MUTANT {\n		return true"}, {
@@ -176,10 +176,11 @@ var knownFaults = []knownFault{
 	{"a gap after a refused batch makes the producer begin again",
 		drawn(func(p *plan) bool {
 			handsOver := func(s step) bool {
-				return s.lagging && !s.lossy && (s.name == "stop" || s.name == "restart-each" || s.name == "kill" || s.name == "kill-in-turn")
+				ends := s.name == "stop" || s.name == "kill" || s.name == "power-one"
+				return ends && s.lagging && !s.lossy && !s.active && s.node <= p.size[brokers]
 			}
-			return p.has(rdkafkaWorkload) && p.redundant() && slices.ContainsFunc(p.steps, handsOver) && !p.strikes("disaster")
-		}), `duplicate.*rdkafka|rdkafka.*duplicate`,
+			return p.has(rdkafkaWorkload) && p.redundant() && slices.ContainsFunc(p.steps, handsOver)
+		}), `start-again|duplicate: rdkafka`,
 		[]mutant.Edit{{File: "broker/replica/append.go",
 			Old: "	if isGap(err) &&",
 			New: "	if !MUTANT && isGap(err) &&"}}},
@@ -193,7 +194,7 @@ var knownFaults = []knownFault{
 	{"a late request vouches for the next one of its connection",
 		drawn(func(p *plan) bool {
 			return p.has(rdkafkaWorkload) && (p.strikes("late-bytes") || p.strikes("freeze")) && !p.strikes("disaster")
-		}), `(torn|lost)-txn: rdkafka|rdkafka.*(torn|lost)-txn|librdkafka.*INVALID_TXN_STATE`,
+		}), `(torn|lost)-txn: rdkafka|librdkafka.*INVALID_TXN_STATE`,
 		[]mutant.Edit{{File: "protocol/conn/late_requests.go",
 			Old: "	return Arrival{SentAfter:",
 			New: "	if MUTANT {\n c.Conn.sentAfter.Store(sinceEpoch(now))\n}\n return Arrival{SentAfter:"}}},

@@ -257,6 +257,8 @@ func (k *rdkafka) handleAnswer(o *outbox, b *openBatch, answer *kmsg.ProduceResp
 	case kerr.OutOfOrderSequenceNumber:
 		if b.sequence <= o.nextAck {
 			k.fatal = err
+		} else if k.txnID == nil {
+			k.r.violate("start-again: %s: sequence number %d is out of order, so all unacknowledged batches are sent as new ones", k.name, b.sequence)
 		}
 		k.needsEpoch = true
 		k.txn.fail(err)
