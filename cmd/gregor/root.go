@@ -86,5 +86,6 @@ to 9094, and their metrics are on the next three ports.`,
 	root.AddCommand(helpTopics()...)
 	markUsageErrors(root)
 	command.ReadNumbersAsShown(root)
+	repeatNamingFlags(root)
 	return root
 }

@@ -123,8 +123,10 @@ func newAddCommand(o *client.Options, permission kmsg.ACLPermissionType, verb, s
 				return err
 			}
 			ask := func(ctx context.Context, cl *kgo.Client) ([]Entry, error) {
-				if warning := Ineffective(ctx, cl, args[0]); warning != "" {
-					fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning:", command.Text(warning))
+				for _, warning := range []string{Ineffective(ctx, cl, args[0]), misleadingName(&entries[0])} {
+					if warning != "" {
+						fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning:", command.Text(warning))
+					}
 				}
 				if command.DryRun(cmd) {
 					return planAdd(ctx, cl, entries)

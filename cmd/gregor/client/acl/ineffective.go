@@ -3,6 +3,7 @@ package acl
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,6 +26,22 @@ func Ineffective(ctx context.Context, cl *kgo.Client, who string) string {
 		return who + " matches nobody: begin it with exactly User: or Group:"
 	case v[prop.GregorACLGroupsClaim.Name()] == "":
 		return fmt.Sprintf("%s matches nobody until all nodes run gregor with %s", who, prop.GregorACLGroupsClaim)
+	}
+	return ""
+}
+
+var topicCharacters = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+
+// misleadingName returns a warning if the name in an entry looks like a list or a pattern, or if no topic can have it.
+func misleadingName(e *kmsg.CreateACLsRequestCreation) string {
+	const cure = "repeat the flag for several names, and use --prefixed without * for their beginning"
+	name := e.ResourceName
+	switch {
+	case name == "*" && e.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral:
+	case e.ResourceType == kmsg.ACLResourceTypeTopic && !topicCharacters.MatchString(name):
+		return fmt.Sprintf("%s matches no topic: %s", name, cure)
+	case strings.ContainsAny(name, ",*") && e.ResourceType != kmsg.ACLResourceTypeUser: // the name of a certificate has commas
+		return fmt.Sprintf("%s matches only these very characters: %s", name, cure)
 	}
 	return ""
 }
