@@ -25,7 +25,7 @@ func startRdkafka(r *run) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
-	lists := make([][]history.Transaction, 4)
+	lists := make([][]history.Transaction, 7)
 	for i := range lists {
 		timeout, name := r.timeout, fmt.Sprint("librdkafka-", i)
 		if i == 0 && r.size.on(virtual) {
@@ -86,7 +86,7 @@ func writeLikeRdkafka(p *producer, name string, timeout time.Duration) {
 	})
 }
 
-// transactLikeRdkafka starts a transactional producer, which begins again with a new client after its transaction has timed out.
+// transactLikeRdkafka starts a transactional producer, which begins again with a new client after the fatal errors that librdkafka has too.
 func transactLikeRdkafka(p *producer, name string, timeout time.Duration, list *[]history.Transaction) {
 	r := p.r
 	commits := r.watch(&progress{name: "the commits of " + name, controller: true})
@@ -108,7 +108,9 @@ func transactLikeRdkafka(p *producer, name string, timeout time.Duration, list *
 			}
 		}
 		fenced := errors.Is(k.fatal, kerr.ProducerFenced) || errors.Is(k.fatal, kerr.InvalidProducerEpoch)
-		if !fenced || time.Since(begun) < transactionTimeout {
+		timedOut := fenced && time.Since(begun) >= transactionTimeout
+		abortedNothing := errors.Is(k.fatal, kerr.InvalidTxnState) && !k.txn.isOpen // the coordinator cannot tell it from an abort after a commit
+		if !timedOut && !abortedNothing {
 			r.unexpected(name, k.fatal)
 		}
 	}

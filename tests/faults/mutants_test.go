@@ -176,8 +176,7 @@ var knownFaults = []knownFault{
 	{"a gap after a refused batch makes the producer begin again",
 		drawn(func(p *plan) bool {
 			handsOver := func(s step) bool {
-				ends := s.name == "stop" || s.name == "kill" || s.name == "power-one"
-				return ends && s.lagging && !s.lossy && !s.active && s.node <= p.size[brokers]
+				return s.name == "stop" && s.lagging && !s.lossy && !s.active && s.node <= p.size[brokers]
 			}
 			return p.has(rdkafkaWorkload) && p.redundant() && slices.ContainsFunc(p.steps, handsOver)
 		}), `start-again|duplicate: rdkafka`,
@@ -193,7 +192,8 @@ var knownFaults = []knownFault{
 			New: "	case !MUTANT && appended &&"}}},
 	{"a late request vouches for the next one of its connection",
 		drawn(func(p *plan) bool {
-			return p.has(rdkafkaWorkload) && (p.strikes("late-bytes") || p.strikes("freeze")) && !p.strikes("disaster")
+			stalls := func(s step) bool { return s.name == "freeze" && !s.active && s.node <= p.size[brokers] }
+			return p.has(rdkafkaWorkload) && slices.ContainsFunc(p.steps, stalls) && !p.strikes("disaster")
 		}), `(torn|lost)-txn: rdkafka|librdkafka.*INVALID_TXN_STATE`,
 		[]mutant.Edit{{File: "protocol/conn/late_requests.go",
 			Old: "	return Arrival{SentAfter:",

@@ -263,7 +263,7 @@ func (k *rdkafka) handleAnswer(o *outbox, b *openBatch, answer *kmsg.ProduceResp
 		k.needsEpoch = true
 		k.txn.fail(err)
 	default:
-		if k.txnID == nil || err == kerr.InvalidProducerEpoch {
+		if k.txnID == nil || err != kerr.UnknownProducerID { // librdkafka would abort after some of them, but no fault explains them
 			k.fatal = err
 		}
 		k.needsEpoch = k.needsEpoch || err == kerr.UnknownProducerID

@@ -14,6 +14,7 @@ type transactionState struct {
 	added       map[int32]bool // the partitions of the open transaction; nil between transactions and during an abort
 	adding      bool           // AddPartitionsToTxn is in flight, or waits for its retry
 	mayBeOpen   bool           // AddPartitionsToTxn was sent, so an abort must send EndTxn
+	isOpen      bool           // AddPartitionsToTxn has succeeded
 	abortable   error
 }
 
@@ -50,7 +51,7 @@ func (k *rdkafka) stepTransaction() {
 			k.after(5*retryBackoff, func() { t.adding = false })
 			return
 		}
-		t.adding = false
+		t.adding, t.isOpen = false, true
 		for _, partition := range missing {
 			added[partition] = true
 		}
@@ -119,7 +120,7 @@ func (k *rdkafka) initProducer() bool {
 }
 
 func (k *rdkafka) begin() {
-	k.txn.added, k.txn.mayBeOpen, k.txn.abortable = map[int32]bool{}, false, nil
+	k.txn.added, k.txn.mayBeOpen, k.txn.isOpen, k.txn.abortable = map[int32]bool{}, false, false, nil
 }
 
 // flush waits until all batches are acknowledged, and reports whether they are.
