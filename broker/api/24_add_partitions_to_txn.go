@@ -43,6 +43,7 @@ func (h addPartitionsToTxn) handle(c *conn.Call, req *kmsg.AddPartitionsToTxnReq
 			c.Reply(refused(req, kerr.TransactionalIDAuthorizationFailed))
 			return
 		}
+		c.Conn.InTransaction = true
 		if h.transactions.MayBeLate(c.Arrival(), req.TransactionalID, txnstate.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}) {
 			c.Reply(refused(req, kerr.CoordinatorLoadInProgress))
 			return

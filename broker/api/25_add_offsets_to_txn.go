@@ -13,6 +13,7 @@ import (
 // v2: the error PRODUCER_FENCED. v3: flexible. v4: the error TRANSACTION_ABORTABLE.
 func newAddOffsetsToTxn(t Transactions, g Groups) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.AddOffsetsToTxnRequest) {
+		c.Conn.InTransaction = true
 		if t.MayBeLate(c.Arrival(), r.TransactionalID, txnstate.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch}) {
 			c.Reply(refused(r, kerr.CoordinatorLoadInProgress))
 			return

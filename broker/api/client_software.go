@@ -1,9 +1,6 @@
 package api
 
-import (
-	"strconv"
-	"strings"
-)
+import "strings"
 
 // The names that clients give their software in ApiVersions (KIP-511).
 const (
@@ -12,15 +9,7 @@ const (
 	gregorClient = "gregor"
 )
 
-// librdkafkaMajor returns the major version of librdkafka in a client, or 0 if it has none or does not say. Confluent's
-// bindings append this version to their own, or have the same one.
-func librdkafkaMajor(name, version string) int {
-	if _, library, found := strings.Cut(version, "rdkafka-"); found {
-		version = library
-	} else if name != "librdkafka" && !strings.HasPrefix(name, "confluent-kafka-") {
-		return 0
-	}
-	major, _, _ := strings.Cut(strings.TrimPrefix(version, "v"), ".")
-	n, _ := strconv.Atoi(major) // 0 for other text
-	return n
+// isLibrdkafka reports whether a client's software is librdkafka, or one of its bindings that say so.
+func isLibrdkafka(name, version string) bool {
+	return strings.Contains(name, "rdkafka") || strings.Contains(version, "rdkafka") || strings.HasPrefix(name, "confluent-kafka-")
 }

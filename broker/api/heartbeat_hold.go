@@ -1,8 +1,6 @@
 package api
 
 import (
-	"strings"
-
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
@@ -59,7 +57,7 @@ func sendsPastHeartbeat(name, version, clientID string, p protocol) bool {
 	switch {
 	case name == javaClient:
 		return true
-	case strings.Contains(name, "rdkafka") || strings.Contains(version, "rdkafka"):
+	case isLibrdkafka(name, version):
 		return p == classicProtocol
 	default:
 		return p == consumerProtocol && name == "" && clientID != franzClient

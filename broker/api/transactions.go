@@ -22,6 +22,7 @@ type Transactions interface {
 	VerifyPartitions(txn.Addition, func(code int16, has []bool))
 	AddOffsets(*kmsg.AddOffsetsToTxnRequest, int32, func(*kmsg.AddOffsetsToTxnResponse))
 	EndTxn(*kmsg.EndTxnRequest, func(*kmsg.EndTxnResponse))
+	AbortIfAny(req *kmsg.EndTxnRequest, sentNoCommit bool, reply func(*kmsg.EndTxnResponse))
 	// MayBeLate reports whether a producer's request must be refused, because its own retry may have overtaken it.
 	MayBeLate(a conn.Arrival, id string, p txnstate.Producer) bool
 	Describe(id string, reply func(kmsg.DescribeTransactionsResponseTransactionState))

@@ -115,6 +115,25 @@ const EndWithEpoch = 5
 
 // EndTxn handles versions 0 to 5.
 func (s *Service) EndTxn(req *kmsg.EndTxnRequest, reply func(*kmsg.EndTxnResponse)) {
+	s.end(req, reply, func(store *txnstate.Store, p txnstate.Producer, x txnstate.Context) txnstate.Decision {
+		if req.Version >= EndWithEpoch {
+			return store.End(req.TransactionalID, p, req.Commit, x)
+		}
+		return store.EndWithoutEpoch(req.TransactionalID, p, req.Commit, x)
+	})
+}
+
+// AbortIfAny handles an abort before version 5 as txnstate.Store.AbortIfAny does.
+func (s *Service) AbortIfAny(req *kmsg.EndTxnRequest, sentNoCommit bool, reply func(*kmsg.EndTxnResponse)) {
+	s.end(req, reply, func(store *txnstate.Store, p txnstate.Producer, x txnstate.Context) txnstate.Decision {
+		return store.AbortIfAny(req.TransactionalID, p, sentNoCommit, x)
+	})
+}
+
+// endFunc decides on an EndTxn.
+type endFunc func(*txnstate.Store, txnstate.Producer, txnstate.Context) txnstate.Decision
+
+func (s *Service) end(req *kmsg.EndTxnRequest, reply func(*kmsg.EndTxnResponse), decide endFunc) {
 	answer := func(d txnstate.Decision, err error) {
 		r := kmsg.NewPtrEndTxnResponse()
 		r.Version, r.ProducerID, r.ProducerEpoch = req.Version, -1, -1
@@ -128,10 +147,5 @@ func (s *Service) EndTxn(req *kmsg.EndTxnRequest, reply func(*kmsg.EndTxnRespons
 		return
 	}
 	p := txnstate.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
-	s.run(req.TransactionalID, func(store *txnstate.Store, x txnstate.Context) txnstate.Decision {
-		if req.Version >= EndWithEpoch {
-			return store.End(req.TransactionalID, p, req.Commit, x)
-		}
-		return store.EndWithoutEpoch(req.TransactionalID, p, req.Commit, x)
-	}, answer)
+	s.run(req.TransactionalID, func(store *txnstate.Store, x txnstate.Context) txnstate.Decision { return decide(store, p, x) }, answer)
 }

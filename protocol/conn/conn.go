@@ -25,6 +25,10 @@ const (
 
 // Conn is one accepted connection.
 type Conn struct {
+	// InTransaction is for handlers: the client has tried to add to a transaction, and has sent no commit since. Only the
+	// goroutine of Handle may use it.
+	InTransaction bool
+
 	srv    *Server
 	number uint32 // selects the counters for the requests of this connection
 	ln     *listener

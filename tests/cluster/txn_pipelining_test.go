@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
@@ -305,18 +306,28 @@ func TestLateRequestDoesNotVouchForTheNext(t *testing.T) {
 	})
 }
 
-// librdkafka also aborts a transaction whose AddPartitionsToTxn has not arrived.
+// librdkafka also aborts a transaction whose AddPartitionsToTxn was refused, and one whose commit has no answer.
 func TestAbortWithoutATransaction(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		p := newOldProducer(t)
-		pipelineTo(p.Ward, 1, librdkafka).want("the first transaction", nil, p.endRequest(false))
 		p.write(1)
-		askUntilAccepted(p.Ward, 1, p.endRequest(true))
-		askUntilAccepted(p.Ward, 1, p.endRequest(true)) // it waits until the commit is complete
-		for software, want := range map[string]error{librdkafka: nil, "librdkafka 2.3.0": nil, "confluent-kafka-javascript 1.0.0-librdkafka-2.6.1": nil,
-			"librdkafka 1.9.2": kerr.InvalidTxnState, java: kerr.InvalidTxnState} {
-			pipelineTo(p.Ward, 1, software).want(software, want, p.endRequest(false))
+		refused, other, committing := pipelineTo(p.Ward, 1, librdkafka), pipelineTo(p.Ward, 1, java), pipelineTo(p.Ward, 1, librdkafka)
+		abort, commit := p.endRequest(false), p.endRequest(true)
+		askUntilAccepted(p.Ward, 1, commit)
+		askUntilAccepted(p.Ward, 1, commit) // it waits until the commit is complete
+		for c, want := range map[pipelined]error{refused: nil, other: kerr.InvalidTxnState} {
+			c.want("a connection that may be late", kerr.CoordinatorLoadInProgress, p.addRequest(), abort)
+			c.want("the abort after a refusal", want, abort)
 		}
+		pipelineTo(p.Ward, 1, librdkafka).want("an abort that may follow a commit", kerr.InvalidTxnState, abort)
+		committing.want("a connection that may be late", kerr.CoordinatorLoadInProgress, p.addRequest(), commit)
+		committing.want("the commit", nil, commit)
+		committing.want("an abort after the commit", kerr.InvalidTxnState, abort)
+
+		electLeader(p.Ward, 2, ids.TransactionsTopic)
+		askUntilAccepted(p.Ward, 2, commit) // it waits until the coordinator has loaded its state
+		pipelineTo(p.Ward, 2, librdkafka).want("an abort at the next coordinator", nil, abort)
+		electLeader(p.Ward, 1, ids.TransactionsTopic)
 		p.write(2)
 		p.abortSecond()
 	})

@@ -64,7 +64,7 @@ var beyond = []struct {
 		"A transaction is aborted as soon as its timeout has passed. Kafka searches for such transactions every transaction.abort.timed.out.transaction.cleanup.interval.ms; if this key is set, gregor also waits that long between two searches.",
 		"Before transaction version 2, an EndTxn, TxnOffsetCommit or marker that [may be late](../internals/late-requests.md) gets a retriable error once. Kafka applies it to the producer's next transaction.",
 		"A batch with the sequence numbers of an ended transaction is answered UNKNOWN_PRODUCER_ID, or OUT_OF_ORDER_SEQUENCE_NUMBER for Java, so that its transaction is aborted. Kafka acknowledges it as a retry, and the transaction commits without it.",
-		"If librdkafka 2 or later aborts while no transaction is open, the abort succeeds. Kafka answers INVALID_TXN_STATE, which ends a producer whose AddPartitionsToTxn was lost.",
+		"If librdkafka aborts a transaction whose first request has failed, the abort [mostly succeeds](../internals/producers.md#aborts-without-a-transaction). Kafka answers INVALID_TXN_STATE, which ends the producer.",
 		"A [repeated InitProducerId](../internals/late-requests.md#repeated-requests-of-clients) gets the first answer, also from a new coordinator and after the transactional id has expired. Kafka answers PRODUCER_FENCED then.",
 		"A topic with flush.messages or flush.ms makes [the state of transactions durable](../guide/guarantees.md#transactions-and-power-cuts) too.",
 		"If a partition refuses a transaction marker with INVALID_PRODUCER_EPOCH, gregor's coordinator completes the transaction. Kafka's stops sending its markers, and the producer waits until the coordinator moves.",

@@ -71,6 +71,23 @@ func (s *Store) EndWithoutEpoch(id string, p Producer, commit bool, x Context) D
 	return refuse(kerr.InvalidTxnState)
 }
 
+// AbortIfAny is the abort of EndWithoutEpoch, for a client that also aborts a transaction which has never begun here. That
+// succeeds, unless the client may mean the last commit and lack its answer. The caller may know that it has sent no commit.
+//
+// A coordinator answers a commit before it completes it. So the answer of an earlier coordinator was lost only if the
+// client's link has failed too.
+func (s *Store) AbortIfAny(id string, p Producer, sentNoCommit bool, x Context) Decision {
+	d := s.EndWithoutEpoch(id, p, false, x)
+	if d.Err != kerr.InvalidTxnState {
+		return d
+	}
+	t := s.byID[id]
+	if t.Status() == CompleteCommit && t.completedHere && !sentNoCommit {
+		return d
+	}
+	return Decision{Producer: t.Producer()}
+}
+
 // ended() returns true if the last transaction had the given outcome: committed if `commit` is true,
 // aborted if it is false.
 func (t *Transaction) ended(commit bool) bool {
@@ -164,6 +181,7 @@ func (s *Store) Complete(m *Markers, x Context) Decision {
 	if t == nil || !t.isCompleting() || t.Producer() != m.Producer {
 		return Decision{}
 	}
+	t.completedHere = true
 	next := t.Value
 	p := afterCompletion(&next)
 	next.ProducerID, next.ProducerEpoch, next.NextProducerID = p.ID, p.Epoch, noProducer

@@ -65,7 +65,9 @@ type Transaction struct {
 	Value staterecords.TransactionLogValue
 
 	abortedBy *Producer // the last producer that has asked this coordinator for an abort
-	timeout   timer.Timer[*Transaction]
+	// completedHere is false while the last transaction is one that an earlier coordinator has completed.
+	completedHere bool
+	timeout       timer.Timer[*Transaction]
 }
 
 // Status is the state of the transactional id.
