@@ -49,6 +49,7 @@ var codes = []struct {
 	{sharegroup.ErrSessionLimit, kerr.ShareSessionLimitReached},
 	{window.ErrRecordState, kerr.InvalidRecordState},
 	{window.ErrNotDelivered, kerr.InvalidRequest},
+	{producers.ErrSequenceUsed, kerr.OutOfOrderSequenceNumber}, // but see errorForClient
 	{producers.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
 	{producers.ErrInvalidEpoch, kerr.InvalidProducerEpoch},
 	{producers.ErrInvalidTxnState, kerr.InvalidTxnState},
