@@ -14,7 +14,8 @@
 //
 // librdkafka, Kafka's Java client and franz-go each have idempotent and transactional producers. Those of librdkafka and
 // Java have default settings, except for compression. They send offsets in some transactions, abort others while writes
-// are open, and go on after abortable errors. A fatal error is a violation; a call in which librdkafka hangs is only counted.
+// are open, and go on after abortable errors. A fatal error is a violation. Two limits of librdkafka are only counted: a call
+// that hangs, and the abort of a transaction whose first request was lost.
 // They reach the brokers through relays, which lose answers and delay requests.
 //
 // After each fault all replicas must return to the ISR, and every producer must go on. While one node at a time is killed

@@ -32,7 +32,7 @@ type producer struct {
 	outcomes   map[history.Outcome]int // of records or transactions
 	open       int                     // the number of transactions that were aborted with unanswered records
 	fatal      int                     // the number of fatal errors
-	hung       int                     // the number of clients that were given up in a call that did not return
+	replaced   int                     // the number of clients that were given up at a known limit of librdkafka
 	// The longest time that a record waited for its answer, or between two commits: in the run, and in the current fault.
 	longest, longestInFault time.Duration
 	longestFault            string
@@ -121,8 +121,8 @@ func (l *traffic) summarize() {
 			done = fmt.Sprintf("%d transactions committed, %d aborted (%d with open writes), %d unknown",
 				p.outcomes[history.OK], p.outcomes[history.Failed], p.open, p.outcomes[history.Unknown])
 		}
-		fmt.Printf("%-25s %s; %d fatal errors, %d hung calls; longest pause %v (%s)\n",
-			p.String()+":", done, p.fatal, p.hung, p.longest, p.longestFault)
+		fmt.Printf("%-25s %s; %d fatal errors, %d replaced clients; longest pause %v (%s)\n",
+			p.String()+":", done, p.fatal, p.replaced, p.longest, p.longestFault)
 	}
 	for _, library := range libraries {
 		fmt.Printf("%s: %d transactions\n", library, transactionsOf(l.producers, library))

@@ -33,7 +33,7 @@ var sources embed.FS
 //	failed ID TEXT                                the error of such a record
 //	txn ID N COUNT BEGIN END OUTCOME OPEN OFFSET  COUNT records from N on; OPEN were unanswered at an abort; OFFSET may be -1
 //	fatal ID TEXT                                 the program goes on with a new client
-//	hung ID                                       likewise, after a call that a bug of the library does not end
+//	replaced ID                                   likewise, after a limit of librdkafka that the manual names
 //	end
 type program struct {
 	library string
@@ -183,8 +183,8 @@ func (l *traffic) readLine(line string) error {
 		return l.readTransaction(fields)
 	case "fatal":
 		return l.readFatal(fields)
-	case "hung":
-		return l.readHung(fields)
+	case "replaced":
+		return l.readReplaced(fields)
 	}
 	return errors.New("unknown kind")
 }
@@ -237,15 +237,15 @@ func (l *traffic) readTransaction(fields string) error {
 	return nil
 }
 
-func (l *traffic) readHung(fields string) error {
+func (l *traffic) readReplaced(fields string) error {
 	var id int
 	if _, err := fmt.Sscan(fields, &id); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.producers[id-1].hung++
-	l.note("hung", time.Now().UnixMicro(), id)
+	l.producers[id-1].replaced++
+	l.note("replaced", time.Now().UnixMicro(), id)
 	return nil
 }
 

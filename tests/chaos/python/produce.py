@@ -60,8 +60,8 @@ def repeat(producer_id: int, call: Callable[[float], None], timeout: float = CAL
             log(producer_id, f"repeating a call: {e}")
 
 
-class HungCall(Exception):
-    """A call did not return, so its producer is given up."""
+class KnownLimit(Exception):
+    """The producer is given up for a reason that the manual names, and that no broker can prevent."""
 
 
 class Idempotent:
@@ -183,7 +183,7 @@ class Transactional:
         return self.unanswered == 0
 
     def send_offsets(self, producer: Producer, timeout: float) -> None:
-        """Raises HungCall if the call ignores its timeout.
+        """Raises KnownLimit if the call ignores its timeout.
 
         librdkafka 2.16 may wait for a cached coordinator that it has dropped, because the broker was absent from the metadata.
         It also stops looking for a coordinator after three refusals. It goes on only when one of its connections changes.
@@ -201,7 +201,7 @@ class Transactional:
         thread.start()
         thread.join(timeout + 2)
         if thread.is_alive():
-            raise HungCall
+            raise KnownLimit
         if errors:
             raise errors[0]
 
@@ -215,6 +215,8 @@ class Transactional:
                 return
             except KafkaException as e:
                 log(self.id, f"abort: {e}")
+                if e.args[0].code() == KafkaError.INVALID_TXN_STATE and e.args[0].fatal():  # the transaction never began
+                    raise KnownLimit from e
                 if not e.args[0].txn_requires_abort():
                     raise
                 time.sleep(0.1)
@@ -225,8 +227,8 @@ def run(client: Idempotent | Transactional) -> None:
     while not ended.is_set():
         try:
             client.session()
-        except HungCall:
-            report("hung", client.id)
+        except KnownLimit:
+            report("replaced", client.id)
         except KafkaException as e:
             report("fatal", client.id, e)
             time.sleep(1)
