@@ -141,6 +141,7 @@ type operation struct {
 	// waits is the longest time, in ms, that the operation may wait for a transaction to complete.
 	waits int64
 	hold  func(release func()) bool // Addition.Hold
+	own   bool                      // it is no client's request, so it needs no lease
 }
 
 // run calls the function `decide` on the shard of a transactional id, and replies when the records of
@@ -160,7 +161,13 @@ func (s *Service) start(o *operation) {
 	o.post()
 }
 
-func (o *operation) post() { o.s.rt.Do(o.partition, o.id, o.perform, o.fail) }
+func (o *operation) post() {
+	if o.own {
+		o.s.rt.Do(o.partition, o.id, o.perform, o.fail)
+	} else {
+		o.s.rt.Serve(o.partition, o.id, o.perform, o.fail)
+	}
+}
 
 func (o *operation) fail(err error) { o.reply(txnstate.Decision{}, err) }
 

@@ -185,12 +185,12 @@ func (sh *shard) abort(t *txnstate.Transaction, now int64) {
 	producer := t.Producer()
 	sh.s.o.Logger.Info("aborting a transaction that timed out", zap.String("transactionalId", t.ID), zap.Int64("producerId", producer.ID),
 		zap.Int64("openMs", now-t.Value.TransactionStartTimestampMs), zap.Int32("timeoutMs", t.Value.TransactionTimeoutMs))
-	sh.s.run(t.ID, func(store *txnstate.Store, x txnstate.Context) txnstate.Decision {
+	sh.s.start(&operation{id: t.ID, own: true, decide: func(store *txnstate.Store, x txnstate.Context) txnstate.Decision {
 		if now := store.Get(t.ID); now == nil || now.Status() != txnstate.Ongoing || now.Producer() != producer {
 			return txnstate.Decision{}
 		}
 		return store.Fence(t, x)
-	}, func(d txnstate.Decision, err error) {
+	}, reply: func(d txnstate.Decision, err error) {
 		if codeOf(d, err) == 0 || errors.Is(err, runtime.ErrCommitTimeout) {
 			return
 		}
@@ -198,7 +198,7 @@ func (sh *shard) abort(t *txnstate.Transaction, now int64) {
 			now.store.Postpone(t, at+retryAfter)
 			return runtime.Outcome{}
 		}, func(error) {})
-	})
+	}})
 }
 
 // ShiftDeadlines implements runtime.Machine.
