@@ -34,7 +34,7 @@ import (
 //     would be slower, because Apache Kafka's followers pause for a second after an error.
 //   - Records in remote storage are downloaded while the request waits, also after it has ended (KIP-405).
 //   - A follower of gregor may ask for a stream of responses (fetch_stream.go).
-//   - Followers serve consumers from version 11 on (KIP-392).
+//   - Followers serve consumers from version 11 on (KIP-392). So does a leader that may have been replaced.
 //
 // Versions: 4 isolation, 5 log start offset, 7 sessions (KIP-227), 9 leader epoch (KIP-320), 10 zstd,
 // 11 rack and preferred replica (KIP-392), 12 flexible and diverging epoch (KIP-595), 13 topic ids
@@ -63,11 +63,12 @@ type fetch struct {
 	access     *Authorizer
 	quotas     *quota.Service
 	followers  followerConns
+	referrals  *referrals
 	waitMemory *semaphore.Weighted // nil without FetchConfig.WaitingBytes
 }
 
 func newFetch(p Parts) Handle {
-	h := &fetch{p.Replicas, p.Sessions, leaderHints{p.Replicas}, p.Fetch, p.Authorizer, p.Quotas, followerConns{replicas: p.Replicas}, nil}
+	h := &fetch{p.Replicas, p.Sessions, leaderHints{p.Replicas}, p.Fetch, p.Authorizer, p.Quotas, followerConns{replicas: p.Replicas}, p.referrals, nil}
 	if n := h.config.WaitingBytes; n > 0 {
 		h.waitMemory = semaphore.New(n)
 	}
@@ -346,7 +347,9 @@ func (f *fetchCall) readOne(r *read, i int, left int, first bool) {
 		if r.preferred = f.preferred(r.part, p.Offset); r.preferred != ids.NoNode {
 			r.options.MaxBytes, r.options.MinOneBatch = 0, false
 		}
-		r.res, err = r.part.Read(r.options)
+		if r.res, err = r.part.Read(r.options); r.res.WithoutLease {
+			f.h.referrals.served(f.c.Conn)
+		}
 	}
 	missing := errors.Is(err, replica.ErrUnknownPartition) || errors.Is(err, replica.ErrUnknownTopicID)
 	r.known = r.known || !missing

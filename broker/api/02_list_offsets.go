@@ -32,10 +32,12 @@ type listOffsets struct {
 	authorizer *Authorizer
 	backlogs   *backlog.Counter
 	times      *backlog.RecordTimes
+	referrals  *referrals
 }
 
 func newListOffsets(p Parts) Handle {
-	return Typed(listOffsets{p.Replicas, p.Authorizer, backlog.NewCounter(p.Replicas), backlog.NewRecordTimes(p.Replicas)}.handle)
+	h := listOffsets{p.Replicas, p.Authorizer, backlog.NewCounter(p.Replicas), backlog.NewRecordTimes(p.Replicas), p.referrals}
+	return Typed(h.handle)
 }
 
 func (h listOffsets) handle(c *conn.Call, req *kmsg.ListOffsetsRequest) {
@@ -74,7 +76,22 @@ func (h listOffsets) handle(c *conn.Call, req *kmsg.ListOffsetsRequest) {
 		h.searchRemote(req, resp, searches)
 	}
 	h.answerTags(c, req, resp)
+	if !h.replicas.HasLease() && hasOffset(resp) {
+		h.referrals.served(c.Conn)
+	}
 	c.Reply(resp)
+}
+
+// hasOffset reports whether any partition is answered without an error.
+func hasOffset(resp *kmsg.ListOffsetsResponse) bool {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // remoteSearch is a partition that may need remote storage, with the indexes of its place in the response.

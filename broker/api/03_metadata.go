@@ -29,14 +29,15 @@ import (
 // flexible. v10: topic ids in responses. v11: the authorized operations on the cluster were removed.
 // v12: topics can be requested by id. v13: an error code for the whole response.
 type metadata struct {
-	cluster *Cluster
-	config  *liveconfig.Config
-	creator *forward.TopicCreator
-	access  *Authorizer
+	cluster   *Cluster
+	config    *liveconfig.Config
+	creator   *forward.TopicCreator
+	access    *Authorizer
+	referrals *referrals
 }
 
-func metadataHandler(cluster *Cluster, config *liveconfig.Config, creator *forward.TopicCreator, access *Authorizer) Handle {
-	m := &metadata{cluster, config, creator, access}
+func metadataHandler(p Parts) Handle {
+	m := &metadata{p.Cluster, p.Config, p.Topics, p.Authorizer, p.referrals}
 	return Typed(m.handle)
 }
 
@@ -46,13 +47,14 @@ func (m *metadata) handle(c *conn.Call, r *kmsg.MetadataRequest) {
 		return
 	}
 	img := m.cluster.Image()
-	v := m.cluster.view(img, c.Listener)
+	shared := m.cluster.view(img, c.Listener)
+	v := m.referrals.viewFor(c.Conn, shared)
 	a := m.access.of(c)
 	withOps, clusterOps := r.Version >= 8 && r.IncludeTopicAuthorizedOperations, int32(noOperations)
 	if r.Version >= 8 && r.IncludeClusterAuthorizedOperations {
 		clusterOps = a.clusterOperations()
 	}
-	if wantsAllTopics(r) {
+	if wantsAllTopics(r) && v == shared {
 		key := fullKey{listener: c.Listener, version: r.Version, withOps: withOps, clusterOps: clusterOps}
 		if !a.isSuperUser() {
 			key.rules, key.client = a.rules, a.rules.Subject(&a.client)
@@ -65,10 +67,14 @@ func (m *metadata) handle(c *conn.Call, r *kmsg.MetadataRequest) {
 	w.b = frame.AppendResponseHeader(nil, apikey.Metadata, r.Version, c.Header.CorrelationID)
 	w.brokers(m.cluster.ID)
 	w.controller(v.randomAliveBroker())
-	if byID := requestedIDs(r); len(byID) > 0 {
+	switch byID := requestedIDs(r); {
+	case wantsAllTopics(r):
+		w.access = a.quiet()
+		w.visibleTopics(img)
+	case len(byID) > 0:
 		r.Topics = nil // a request can have 300,000 ids
 		writeByID(w, img, byID)
-	} else {
+	default:
 		m.writeByName(w, img, c, r)
 	}
 	w.end(clusterOps)

@@ -28,15 +28,17 @@ const (
 // TRANSACTION_ABORTABLE. v6: share partitions, with keys of the form group:topicID:partition.
 //
 // If the internal topic does not exist, the broker starts to create it. Until the topic exists, the
-// response is COORDINATOR_NOT_AVAILABLE, and clients ask again.
+// response is COORDINATOR_NOT_AVAILABLE, and clients ask again. The same holds if this broker is the coordinator
+// according to its metadata, but may have been replaced.
 type findCoordinator struct {
-	cluster *Cluster
-	creator *forward.TopicCreator
-	access  *Authorizer
+	cluster   *Cluster
+	creator   *forward.TopicCreator
+	access    *Authorizer
+	referrals *referrals
 }
 
-func findCoordinatorHandler(cluster *Cluster, creator *forward.TopicCreator, access *Authorizer) Handle {
-	f := &findCoordinator{cluster, creator, access}
+func findCoordinatorHandler(p Parts) Handle {
+	f := &findCoordinator{p.Cluster, p.Topics, p.Authorizer, p.referrals}
 	return Typed(f.handle)
 }
 
@@ -124,9 +126,9 @@ func (f *findCoordinator) find(a *access, listener string, r *kmsg.FindCoordinat
 		f.creator.Create([]string{name}, nil)
 		return nil, kerr.CoordinatorNotAvailable
 	}
-	partition := topic.Partitions[groupcoord.PartitionFor(key, int32(len(topic.Partitions)))]
-	n := f.cluster.view(img, listener).aliveNode(partition.Leader)
-	if n == nil {
+	partition := groupcoord.PartitionFor(key, int32(len(topic.Partitions)))
+	n := f.cluster.view(img, listener).aliveNode(topic.Partitions[partition].Leader)
+	if n == nil || f.referrals.refuses(topic, partition) {
 		return nil, kerr.CoordinatorNotAvailable
 	}
 	return n, nil

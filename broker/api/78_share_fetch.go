@@ -335,14 +335,14 @@ func (f *shareFetchCall) confirm() {
 	for i := range f.parts {
 		if p := &f.parts[i]; len(p.acquired) > 0 {
 			f.unfinished.Add(1)
-			p.share.Confirm(f.member, p.acquired, func(ok bool) {
+			p.share.Confirm(f.member, p.acquired, unlessCutOff(f.h.mayBeReplaced(p.TopicIDPartition), false, func(ok bool) {
 				if !ok {
 					p.acquired, p.filtered = nil, nil
 					p.release()
 					p.releaseKeys()
 				}
 				f.finish()
-			})
+			}))
 		}
 	}
 }

@@ -41,6 +41,7 @@ type Server struct {
 	replicas   *replica.Manager
 	groups     Groups
 	deferred   deferredAppends
+	referrals  *referrals
 }
 
 // New returns a server with the handlers of table.go, or an error if a part is missing.
@@ -50,7 +51,9 @@ func New(p Parts) (*Server, error) {
 	}
 	s := &Server{handles: make([]Handle, len(apikey.All())), unstable: p.UnstableVersions, authorizer: p.Authorizer, auditor: p.Auditor, replicas: p.Replicas, groups: p.Groups}
 	s.image = p.Cluster.Image
-	p.record, p.deferred = s.recordRequest, &s.deferred
+	s.referrals = &referrals{node: p.Node, replicas: p.Replicas}
+	p.record, p.deferred, p.referrals = s.recordRequest, &s.deferred, s.referrals
+	p.ProducerIDs = leasedProducerIDs{p.ProducerIDs, p.Replicas}
 	for _, r := range routes(p) {
 		e, ok := apikey.Lookup(r.key)
 		if !ok || !e.Served(apikey.Broker) || s.handles[r.key] != nil {
@@ -78,6 +81,9 @@ func (s *Server) Handle(c *conn.Call) {
 	}
 	if e.Key != apikey.Produce && e.Key != apikey.Metadata {
 		s.deferred.await(c.Conn, 0) // the request may depend on earlier appends, as EndTxn does
+	}
+	if s.referrals.observe(c) {
+		defer c.Conn.CloseAfterReplies()
 	}
 	forward.Overlap(c)
 	if s.auditor != nil && (changedHere[e.Key] || isAdminCommit(c)) {

@@ -60,12 +60,20 @@ func (h *shareFetch) acknowledge(access *access, group, member string, list []*s
 			continue
 		}
 		open.Add(1)
-		p.Acknowledge(member, a.batches, func(err error) {
+		p.Acknowledge(member, a.batches, unlessCutOff(h.mayBeReplaced(a.TopicIDPartition), replica.ErrNotLeader, func(err error) {
 			a.err = err
 			finish()
-		})
+		}))
 	}
 	finish()
+}
+
+// mayBeReplaced returns a function that reports whether a partition may have a leader of which this broker does not know.
+func (h *shareFetch) mayBeReplaced(tp ids.TopicIDPartition) func() bool {
+	return func() bool {
+		p, err := h.replicas.GetByID(tp.Topic, tp.Partition)
+		return err == nil && p.CheckLease() != nil
+	}
 }
 
 // acknowledgeable returns the share partition whose records the client may acknowledge. A broker that

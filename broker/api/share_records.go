@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"slices"
@@ -58,7 +59,7 @@ func (f *shareFetchCall) find() {
 			continue
 		}
 		epoch := p.replica.Leader().Epoch
-		if p.err = p.replica.CheckLeader(epoch); p.err != nil {
+		if p.err = cmp.Or(p.replica.CheckLeader(epoch), p.replica.CheckLease()); p.err != nil {
 			continue
 		}
 		p.options = replica.ReadOptions{CurrentEpoch: epoch, LastFetchedEpoch: ids.NoEpoch, Remote: true}

@@ -54,8 +54,9 @@ type Parts struct {
 	// CheckConfig returns an error if a changed configuration has listeners, certificates or logins that cannot be used.
 	CheckConfig func(*configs.Values) error
 
-	record   recordRequest    // set by New
-	deferred *deferredAppends // set by New
+	record    recordRequest    // set by New
+	deferred  *deferredAppends // set by New
+	referrals *referrals       // set by New
 }
 
 // missing returns the names of the required parts that are nil. An interface that holds a nil pointer counts as nil.
@@ -106,10 +107,10 @@ func routes(p Parts) []route {
 		{apikey.Produce, newProduce(p)},
 		{apikey.Fetch, newFetch(p)},
 		{apikey.ListOffsets, newListOffsets(p)},
-		{apikey.Metadata, metadataHandler(p.Cluster, p.Config, p.Topics, p.Authorizer)},
+		{apikey.Metadata, metadataHandler(p)},
 		{apikey.OffsetCommit, newOffsetCommit(p.Groups)},
 		{apikey.OffsetFetch, newOffsetFetch(p.Groups)},
-		{apikey.FindCoordinator, findCoordinatorHandler(p.Cluster, p.Topics, p.Authorizer)},
+		{apikey.FindCoordinator, findCoordinatorHandler(p)},
 		{apikey.JoinGroup, newJoinGroup(p.Groups)},
 		{apikey.Heartbeat, newHeartbeat(p.Groups)},
 		{apikey.LeaveGroup, newLeaveGroup(p.Groups)},

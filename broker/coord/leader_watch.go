@@ -29,7 +29,8 @@ type leaderWatch struct {
 	seen    *image.Image // of the last check
 	timer   *time.Timer
 	stopped bool
-	pinned  bool // see ignoreElections
+	pinned  bool        // see ignoreElections
+	useless func() bool // see endWhen; may be nil
 }
 
 // watchLeader returns a context for a request to the leader of partitions. The context ends after the timeout, or when
@@ -71,6 +72,13 @@ func (w *leaderWatch) ignoreElections(n int) bool {
 	return len(w.waiting) == n
 }
 
+// endWhen also ends the context when useless() is true. A broker that is cut off learns of no election.
+func (w *leaderWatch) endWhen(useless func() bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.useless = useless
+}
+
 func (w *leaderWatch) check() {
 	if moved := w.takeMoved(); len(moved) > 0 && w.moved != nil {
 		w.moved(moved)
@@ -97,7 +105,7 @@ func (w *leaderWatch) takeMoved() (moved []ids.TopicPartition) {
 			return gone
 		})
 	}
-	if len(w.waiting) == 0 {
+	if len(w.waiting) == 0 || w.useless != nil && w.useless() {
 		w.cancel()
 	} else {
 		w.timer.Reset(leaderCheckInterval)

@@ -1,6 +1,9 @@
 package coord
 
 import (
+	"slices"
+
+	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -11,6 +14,14 @@ var _ runtime.Lease = (*log)(nil)
 func (l *log) MayBeReplaced(partition int32) bool {
 	p, err := l.replicas.Get(l.tp(partition))
 	return err != nil || p.CheckLeader(ids.NoEpoch) != nil || p.CheckLease() != nil
+}
+
+// lacksLease reports whether this broker may have been replaced as the leader of one of the partitions.
+func lacksLease(replicas *replica.Manager, partitions []ids.TopicPartition) bool {
+	return !replicas.HasLease() && slices.ContainsFunc(partitions, func(tp ids.TopicPartition) bool {
+		p, err := replicas.Get(tp)
+		return err == nil && p.CheckLease() != nil
+	})
 }
 
 // Stalled implements runtime.Lease.

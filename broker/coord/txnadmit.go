@@ -73,10 +73,12 @@ func VerifiedCodes(code int16, has []bool, out []int16) []int16 {
 // admitThere sends the request to a coordinator on another broker. If the previous transaction does not
 // complete within a few ms, or if other requests wait on the connection, the coordinator returns an error.
 // Apache Kafka's coordinator returns this error at once. admitThere then repeats the request for up to
-// add.partitions.to.txn.retry.backoff.max.ms. It gives up when the coordinator's partition `state` gets another leader.
+// add.partitions.to.txn.retry.backoff.max.ms. It gives up when the coordinator's partition `state` gets another leader,
+// or when a partition of the producer may have one.
 func (t *Transactions) admitThere(node ids.NodeID, state ids.TopicPartition, a txn.Addition, all func(int16) []int16) []int16 {
 	ctx, watch := watchLeader(t.image, node, []ids.TopicPartition{state}, time.Duration(t.broker.Int(prop.RequestTimeoutMs))*time.Millisecond, nil)
 	defer watch.stop()
+	watch.endWhen(func() bool { return lacksLease(t.replicas, a.Partitions) })
 	most := time.Duration(t.broker.Int(prop.AddPartitionsToTxnRetryBackoffMs)) * time.Millisecond
 	until := time.Now().Add(time.Duration(t.broker.Int(prop.AddPartitionsToTxnRetryBackoffMaxMs)) * time.Millisecond)
 	for attempt := 1; ; attempt++ {

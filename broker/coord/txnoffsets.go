@@ -67,6 +67,9 @@ func (t *Transactions) confirmOffsets(tp ids.TopicPartition, req *kmsg.TxnOffset
 		if confirmed() == nil {
 			return confirmed, 0
 		}
+		if part.CheckLease() != nil { // the producer must look for the next group coordinator
+			return nil, kerr.NotCoordinator.Code
+		}
 		if code := offsetsRefusal(t.Admit(a)[0], req.Version); code != 0 {
 			return nil, code
 		}

@@ -172,8 +172,10 @@ type ReadResult struct {
 	Diverging ids.OffsetAndEpoch
 	// Pending says that the records are being downloaded. The partition wakes the waiters for wait.Download
 	// when they are there.
-	Pending   bool
-	downloads uint32 // Partition.downloads before the read
+	Pending bool
+	// WithoutLease says that the leader may have been replaced. Its successor may have a higher high watermark.
+	WithoutLease bool
+	downloads    uint32 // Partition.downloads before the read
 }
 
 // Special timestamps of ListOffsets.

@@ -107,6 +107,15 @@ func (s *fetcherManager) interruptFetch(p *Partition) {
 	}
 }
 
+// disconnected reports whether p has a fetcher that lacks a connection to the leader.
+func (s *fetcherManager) disconnected(p *Partition) bool {
+	s.mu.Lock()
+	id, follows := s.assignments[p]
+	l := s.loops[id]
+	s.mu.Unlock()
+	return follows && !l.connected()
+}
+
 // fetcherIndex returns the index of p's fetcher. The partitions of one leader are distributed over
 // num.replica.fetchers fetchers.
 func (s *fetcherManager) fetcherIndex(p *Partition) uint32 {

@@ -218,6 +218,22 @@ func (m *Manager) Isolated() bool {
 	return !m.HasLease() && !m.fetches.anySteady(m.opts.Monotonic(), m.lease.silence)
 }
 
+// MayBeOutdated reports whether this broker has no lease, and another broker may have newer metadata. It also returns the
+// time since the end of the lease. If all other brokers keep fetching from this one, only the controllers are away.
+func (m *Manager) MayBeOutdated() (withoutLease time.Duration, outdated bool) {
+	now, until := m.opts.Monotonic(), m.lease.until.Load()
+	if now < until {
+		return 0, false
+	}
+	behind := m.MetadataBehind()
+	m.Image().Cluster.EachBroker(func(b *image.Broker) bool {
+		isPeer := b.ID != m.opts.Node && !b.Fenced
+		outdated = isPeer && (behind || !m.fetches.steady(b.ID, now, m.lease.silence))
+		return !outdated
+	})
+	return time.Duration(now-until) * time.Millisecond, outdated
+}
+
 // FollowerWait limits the time for which the fetch of a follower may wait. When the lease nears its end, the fetches
 // must come often enough to show that the follower has no other leader.
 func (m *Manager) FollowerWait(asked time.Duration) time.Duration {
@@ -246,6 +262,13 @@ func (p *Partition) CheckLease() error {
 			zap.Stringer("first partition", p.TP()), zap.Bool("metadata stands still", behind))
 	}
 	return errMayBeReplaced
+}
+
+// onlyLacksLease reports whether a reader was refused by CheckLease, but may get what a follower would give it: a successor
+// has the same committed records. The reader must have named the leader epoch. It then knows of no successor, and compares
+// its position with the successor's log later (KIP-320).
+func onlyLacksLease(refusal error, current ids.LeaderEpoch) bool {
+	return errors.Is(refusal, errMayBeReplaced) && current != ids.NoEpoch
 }
 
 // replaceable reports whether replicas that this leader does not hear could have elected a leader and committed records.

@@ -39,7 +39,7 @@ func (m *Manager) RemoteSearchTimeout() time.Duration {
 // ListOffsetWithin is ListOffset with a context, which limits the wait for remote storage.
 func (p *Partition) ListOffsetWithin(ctx context.Context, ts int64, iso Isolation, current ids.LeaderEpoch) (res partlog.TimestampOffset, found bool, err error) {
 	r := p.role.Load()
-	if err := p.checkLeaderFor(iso, current); err != nil {
+	if err := p.checkLeaderFor(iso, current); err != nil && !(ts == Earliest && onlyLacksLease(err, current)) {
 		return res, false, err
 	}
 	log, err := p.opened()

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
@@ -24,11 +25,49 @@ func (m *Manager) Read(tp ids.TopicPartition, o ReadOptions) (ReadResult, error)
 
 // Read does the same as Manager.Read, for this partition. If the error is ErrOffsetOutOfRange, the
 // offsets in the result are valid: the reader needs them to reset its position.
+//
+// A replica that may lack committed records serves those that it has, and then refuses the consumer. An empty result
+// would keep the consumer here, and ErrOffsetOutOfRange would make it reset a valid position.
 func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
-	res := ReadResult{Diverging: noDivergence, HighWatermark: ids.NoOffset, LastStable: ids.NoOffset, LogStart: ids.NoOffset}
-	if err := p.checkReadable(&o); err != nil {
-		return res, err
+	refusal := p.checkReadable(&o)
+	if refusal != nil && !(o.AnyReplica && onlyLacksLease(refusal, o.CurrentEpoch)) {
+		return noRecords, refusal
 	}
+	res, err := readLog(p, &o)
+	hasRecords := err == nil && res.Diverging == noDivergence && o.From < res.Limit
+	switch {
+	case hasRecords:
+		res.WithoutLease = refusal != nil
+	case refusal != nil:
+		res.release()
+		return noRecords, refusal
+	case o.AnyReplica && isCutOffFollower(p):
+		res.release()
+		return noRecords, errLeaderUnreachable
+	}
+	return res, err
+}
+
+// noRecords is the result of a read that was refused.
+var noRecords = ReadResult{Diverging: noDivergence, HighWatermark: ids.NoOffset, LastStable: ids.NoOffset, LogStart: ids.NoOffset}
+
+var errLeaderUnreachable = fmt.Errorf("%w: this follower cannot reach the leader", ErrNotLeader)
+
+// isCutOffFollower reports whether p is a follower without a connection to its leader, which may go on without it.
+func isCutOffFollower(p *Partition) bool {
+	if p.role.Load().leads {
+		return false
+	}
+	reg := p.m.Image().Topics.Partition(p.TP())
+	if p.m.HasLease() && reg != nil && slices.Contains(reg.ISR, p.m.opts.Node) {
+		return false
+	}
+	return p.m.fetchers.disconnected(p)
+}
+
+// readLog does the work of Read for a reader that may read from this replica.
+func readLog(p *Partition, o *ReadOptions) (ReadResult, error) {
+	res := noRecords
 	log, err := p.openedUnlessStalled()
 	if err != nil {
 		return res, err
@@ -40,7 +79,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	res.HighWatermark = p.HighWatermark()
 	res.LogStart = log.StartOffset()
 	if o.LastFetchedEpoch != ids.NoEpoch {
-		diverging, err := p.divergence(log, o, res.LogStart)
+		diverging, err := p.divergence(log, *o, res.LogStart)
 		if err != nil || diverging != noDivergence {
 			res.Diverging = diverging
 			return res, err
@@ -59,7 +98,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	case err == partlog.ErrRemote && o.Follower != nil:
 		return res, ErrMovedToRemote
 	case err == partlog.ErrRemote && o.Remote && p.m.remote != nil:
-		err = p.readRemote(log, &o, &res)
+		err = p.readRemote(log, o, &res)
 		return res, err
 	default:
 		return res, p.handleLogError(err)
@@ -72,7 +111,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	}
 	res.More = max(o.Start(), res.Slice.End) < res.Limit
 	if o.Follower != nil && o.Follower.FirstRead {
-		if err := p.recordFetch(log, &o, res.Slice.Len > 0); err != nil {
+		if err := p.recordFetch(log, o, res.Slice.Len > 0); err != nil {
 			res.release()
 			return res, err
 		}
@@ -162,7 +201,11 @@ func limitOf(i Isolation, log *partlog.Log, lastStable, highWatermark ids.Offset
 // if more records are readable, or if this broker no longer serves the read.
 func (p *Partition) Moved(o *ReadOptions, res *ReadResult) bool {
 	log := p.log.Load()
-	return log == nil || p.readLimit(o.Isolation, log) != res.Limit || p.checkReadable(o) != nil || res.Pending && p.downloads.Load() != res.downloads
+	if log == nil || p.readLimit(o.Isolation, log) != res.Limit || res.Pending && p.downloads.Load() != res.downloads {
+		return true
+	}
+	err := p.checkReadable(o)
+	return err != nil && !(res.WithoutLease && errors.Is(err, errMayBeReplaced))
 }
 
 // divergence compares the reader's log with this log (KIP-595). It returns the end of their common
@@ -195,7 +238,8 @@ func (p *Partition) endOfEpoch(log *partlog.Log, epoch ids.LeaderEpoch) ids.Offs
 
 // EndOfEpoch returns the result of OffsetForLeaderEpoch.
 func (p *Partition) EndOfEpoch(epoch, current ids.LeaderEpoch) (ids.OffsetAndEpoch, error) {
-	if err := p.checkLeaderFor(Uncommitted, current); err != nil {
+	err := p.checkLeaderFor(Uncommitted, current)
+	if err != nil && !(epoch <= current && onlyLacksLease(err, current)) { // only a successor knows a later epoch
 		return noDivergence, err
 	}
 	log, err := p.opened()

@@ -153,6 +153,10 @@ func (c *Conn) rejectFrame(err error) error {
 	return c.closeAfterReplies(err)
 }
 
+// CloseAfterReplies closes the connection when all requests have their replies, and logs nothing. Later requests
+// are not handled. Only the goroutine of Handle may call it.
+func (c *Conn) CloseAfterReplies() { _ = c.closeAfterReplies(errClosing) }
+
 // closeAfterReplies closes the connection when all requests have their replies.
 func (c *Conn) closeAfterReplies(err error) error {
 	if call := (&Call{Listener: c.ln.name, Conn: c}); c.enqueue(call) {
