@@ -18,6 +18,7 @@ func Complete(o *Options, names func(context.Context, *kgo.Client) ([]string, er
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(context.Background(), completeTimeout)
 		defer cancel()
+		o.SkipQuorumCheck = true
 		cl, err := o.open(ctx)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveError

@@ -42,6 +42,10 @@ type connector struct {
 	controllers bool // the addresses may be those of controllers
 	silent      bool // it prints no notices
 
+	// checkQuorum sets these two, before any client exists.
+	seeds  []string // the addresses at which clients start
+	outage *outage  // nil unless the quorum was missing
+
 	checking sync.Map // addresses for which a recheck is pending
 	told     sync.Map // addresses about which a notice was printed
 }
@@ -56,7 +60,7 @@ func (e dialError) Error() string { return e.text }
 func (e dialError) Unwrap() error { return e.cause }
 
 func newConnector(d *conn.Dialer, bootstrap []string, controllers bool) *connector {
-	c := &connector{dialer: *d, bootstrap: bootstrap, controllers: controllers}
+	c := &connector{dialer: *d, bootstrap: bootstrap, seeds: bootstrap, controllers: controllers}
 	c.dialer.Connect = func(ctx context.Context, address string) (net.Conn, error) {
 		defer c.noticeIfSlow(address).Stop()
 		return conn.TCP(ctx, address)
@@ -86,7 +90,13 @@ func (c *connector) describe(address, problem, cure string) string {
 
 // dial is the dialer of kgo.
 func (c *connector) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	if err := c.outage.refuse(address); err != nil {
+		return nil, err
+	}
 	nc, err := c.dialer.Dial(ctx, address)
+	if err == nil && c.outage.lasts() {
+		nc = outageConn{nc, c.outage}
+	}
 	if err == nil || ctx.Err() != nil {
 		return nc, err
 	}
@@ -110,85 +120,114 @@ func (c *connector) recheck(address string) {
 		return
 	}
 	time.AfterFunc(recheckDelay, func() {
-		if err := c.greet(context.Background(), address); err != nil {
+		g, err := c.greet(context.Background(), address)
+		if err != nil {
 			problem, cure := Explain(context.Background(), &c.dialer, address, err)
 			c.notice(address, c.describe(address, problem, cure))
 			return // the entry stays, because one notice is enough
 		}
+		g.nc.Close()
 		c.checking.Delete(address)
 	})
 }
 
-// check returns nil as soon as one bootstrap address serves this client. Otherwise its error has one line with the
+// check returns as soon as one bootstrap address serves this client. Otherwise its error has one line with the
 // causes and their cures.
-func (c *connector) check(ctx context.Context) error {
+func (c *connector) check(ctx context.Context) (*greeting, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
-		index int
-		text  string // "" means success
+		index    int
+		greeting *greeting
+		text     string // "" means success
 	}
-	results, texts := make(chan result, len(c.bootstrap)), make([]string, len(c.bootstrap))
+	results, texts := make(chan result), make([]string, len(c.bootstrap))
 	for started, ended := 0, 0; ended < len(c.bootstrap); {
 		var next <-chan time.Time
 		if i := started; i < len(c.bootstrap) {
 			started, next = i+1, time.After(nextAddressDelay)
-			go func() { results <- result{i, c.checkAddress(ctx, c.bootstrap[i])} }()
+			go func() {
+				g, text := c.checkAddress(ctx, c.bootstrap[i])
+				select {
+				case results <- result{i, g, text}:
+				case <-ctx.Done():
+					if g != nil {
+						g.nc.Close()
+					}
+				}
+			}()
 		}
 		select {
 		case r := <-results:
 			if r.text == "" {
-				return nil
+				return r.greeting, nil
 			}
 			texts[r.index], ended = r.text, ended+1
 		case <-next:
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			return nil, context.Cause(ctx)
 		}
 	}
 	if ctx.Err() != nil {
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
 	if len(slices.Compact(slices.Clone(texts))) == 1 {
-		return fmt.Errorf("%s: %s", strings.Join(c.bootstrap, ","), texts[0])
+		return nil, fmt.Errorf("%s: %s", strings.Join(c.bootstrap, ","), texts[0])
 	}
 	for i, address := range c.bootstrap {
 		texts[i] = address + ": " + texts[i]
 	}
-	return errors.New(strings.Join(texts, "; "))
+	return nil, errors.New(strings.Join(texts, "; "))
 }
 
-// checkAddress returns why an address does not serve this client, with the cure, or "" if it does.
-func (c *connector) checkAddress(ctx context.Context, address string) string {
+// checkAddress greets an address. If it does not serve this client, checkAddress returns why, with the cure.
+func (c *connector) checkAddress(ctx context.Context, address string) (*greeting, string) {
 	if command.IsTerminal(os.Stderr) { // a busy broker may be as slow, and that is no matter for the log of a script
 		defer c.noticeIfSlow(address).Stop()
 	}
-	err := c.greet(ctx, address)
+	g, err := c.greet(ctx, address)
 	if err == nil {
-		return ""
+		return g, ""
 	}
 	problem, cure := Explain(ctx, &c.dialer, address, err)
-	return problem + ". " + cure
+	return nil, problem + ". " + cure
 }
 
-// greet sends ApiVersions, which needs no login, and then a small request that needs one.
-func (c *connector) greet(ctx context.Context, address string) error {
+// greeting is an open connection to an address that serves this client.
+type greeting struct {
+	address  string
+	nc       net.Conn
+	exchange *conn.Exchange
+	forwards bool // it is a broker of a KRaft cluster
+	brokers  []kmsg.MetadataResponseBroker
+}
+
+// greet connects to an address. The caller must close the connection of the result.
+func (c *connector) greet(ctx context.Context, address string) (*greeting, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.dialer.Timeout)
 	defer cancel()
 	nc, err := c.dialer.Dial(ctx, address)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer nc.Close()
-	exchange := conn.NewExchange(nc, checkClientID)
-	resp, err := exchange.Do(ctx, kmsg.NewPtrApiVersionsRequest())
+	g := &greeting{address: address, nc: nc, exchange: conn.NewExchange(nc, checkClientID)}
+	if err := g.ask(ctx, c.controllers); err != nil {
+		nc.Close()
+		return nil, err
+	}
+	return g, nil
+}
+
+// ask sends ApiVersions, which needs no login, and then a small request that needs one.
+func (g *greeting) ask(ctx context.Context, mayBeController bool) error {
+	resp, err := g.exchange.Do(ctx, kmsg.NewPtrApiVersionsRequest())
 	if err != nil {
 		return fmt.Errorf("%w%w", ErrAccepted, err)
 	}
 	versions := resp.(*kmsg.ApiVersionsResponse)
 	var second kmsg.Request = &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}} // nil would ask for all topics
 	if isController(versions) {
-		if !c.controllers {
+		if !mayBeController {
 			return errControllerPort
 		}
 		second = &kmsg.DescribeClusterRequest{EndpointType: 2}
@@ -198,9 +237,12 @@ func (c *connector) greet(ctx context.Context, address string) error {
 			continue
 		}
 		second.SetVersion(min(k.MaxVersion, second.MaxVersion()))
-		if _, err := exchange.Do(ctx, second); err != nil {
+		if resp, err = g.exchange.Do(ctx, second); err != nil {
 			return fmt.Errorf("%w%w", ErrAccepted, err)
 		}
+	}
+	if m, ok := resp.(*kmsg.MetadataResponse); ok {
+		g.forwards, g.brokers = serves(versions, kmsg.DescribeQuorum), m.Brokers
 	}
 	return nil
 }

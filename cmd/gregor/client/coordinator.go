@@ -23,9 +23,13 @@ const coordinatorLimit = 10 * time.Second
 // Coordinator returns the node id of the broker that coordinates a group. The first question for a
 // group makes a new cluster create the topic __consumer_offsets, and there are no coordinators until
 // this topic exists and the coordinator has loaded its partition. So Coordinator asks again for up to
-// 10 s.
+// 10 s, but not for longer than the client repeats requests.
 func Coordinator(ctx context.Context, cl *kgo.Client, group string) (int32, error) {
-	for end := time.Now().Add(coordinatorLimit); ; {
+	limit := coordinatorLimit
+	if retry, ok := cl.OptValue(kgo.RetryTimeoutFn).(func(int16) time.Duration); ok {
+		limit = min(limit, max(retry(kmsg.FindCoordinator.Int16()), RetryWithoutQuorum))
+	}
+	for end := time.Now().Add(limit); ; {
 		found := kadm.NewClient(cl).FindGroupCoordinators(ctx, group)[group]
 		err := found.Err
 		if err == nil {

@@ -28,8 +28,10 @@ const firewallCure = "Look for a firewall between here and the broker, or a brok
 var errControllerPort = errors.New("this is the port of a controller, which serves no clients")
 
 // isController reports whether a port belongs to a controller. Only controllers take part in elections.
-func isController(versions *kmsg.ApiVersionsResponse) bool {
-	return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == int16(kmsg.Vote) })
+func isController(versions *kmsg.ApiVersionsResponse) bool { return serves(versions, kmsg.Vote) }
+
+func serves(versions *kmsg.ApiVersionsResponse, key kmsg.Key) bool {
+	return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
 }
 
 // Explain returns the reason why a connection to an address has failed with err, and a remedy. It may connect again,

@@ -5,8 +5,10 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +41,8 @@ type Options struct {
 	RegistryURL string
 	// Controllers allows the addresses to be those of controllers.
 	Controllers bool
+	// SkipQuorumCheck keeps Open from looking for the active controller, for a caller that has a time limit of its own.
+	SkipQuorumCheck bool
 
 	cmd       *cobra.Command
 	connector *connector // set when a bootstrap address has answered
@@ -74,7 +78,8 @@ func CompleteFlags(cmd *cobra.Command) {
 func (o *Options) JSON() bool { return o.Output == "json" }
 
 // Open checks the flags and returns a client. The first call connects to the cluster, so that a wrong address or
-// password is an error at once, with its cure. A signal ends that wait.
+// password is an error at once, with its cure. It also looks for the active controller: without one, the client fails
+// where it would wait for it. A signal ends these waits.
 func (o *Options) Open(more ...kgo.Opt) (*kgo.Client, error) {
 	if c, ok := o.given(); ok {
 		o.Brokers = c.Brokers
@@ -95,14 +100,22 @@ func (o *Options) open(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error
 			return nil, err
 		}
 		c := newConnector(d, o.Brokers, o.Controllers)
-		if err := c.check(ctx); err != nil {
+		g, err := c.check(ctx)
+		if err != nil {
 			return nil, err
+		}
+		defer g.nc.Close()
+		if g.forwards && !o.SkipQuorumCheck {
+			c.checkQuorum(ctx, g)
+		}
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
 		}
 		o.connector = c
 	}
-	options := []kgo.Opt{kgo.SeedBrokers(o.Brokers...), kgo.ClientID("gregor-cli"), kgo.RetryTimeout(askTimeout), kgo.Dialer(o.connector.dial), kgo.WithHooks(o.connector),
+	options := []kgo.Opt{kgo.SeedBrokers(o.connector.seeds...), kgo.ClientID("gregor-cli"), kgo.RetryTimeout(askTimeout), kgo.Dialer(o.connector.dial), kgo.WithHooks(o.connector),
 		kgo.AlwaysRetryEOF()} // the check has shown that TLS and the login are right
-	cl, err := kgo.NewClient(append(options, more...)...)
+	cl, err := kgo.NewClient(slices.Concat(options, o.connector.outage.options(), more)...)
 	if err != nil {
 		return nil, command.AsUsage(err)
 	}
@@ -134,7 +147,10 @@ func (o *Options) Dialer() (*conn.Dialer, error) {
 	return &conn.Dialer{Security: security, Timeout: DialTimeout}, nil
 }
 
-// Error adds the addresses of the brokers to an error.
+// Error adds the addresses of the brokers to an error. It names a missing quorum, because that is the likely cause.
 func (o *Options) Error(err error) error {
+	if o.LacksQuorum() && !strings.Contains(err.Error(), errNoQuorum.Error()) {
+		err = errors.Join(err, errNoQuorum)
+	}
 	return fmt.Errorf("%s: %w", strings.Join(o.Brokers, ","), err)
 }

@@ -60,6 +60,7 @@ writes nevertheless.`,
 			if _, err := o.Dialer(); err != nil { // waiting does not repair a file
 				return err
 			}
+			o.SkipQuorumCheck = true
 			w := &waiter{options: o, log: cmd.ErrOrStderr()}
 			defer w.close()
 			found, err := w.wait(cmd.Context(), timeout)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
@@ -29,6 +30,9 @@ const (
 	leaderlessNoticeDelay = time.Second
 	// noEnd is the end of a partition with --follow.
 	noEnd = math.MaxInt64
+	// unknownEnd is the end of a partition whose leader serves its records, but may have been replaced. It is never
+	// reached, so the partition ends with an error.
+	unknownEnd = noEnd - 1
 )
 
 // partition identifies a partition.
@@ -143,7 +147,7 @@ func (r *reader) ask(ctx context.Context) {
 		for _, c := range cursors {
 			r.cursors[c.partition].asked = true
 		}
-		req := request{logread.Reader{Send: r.cl.Broker(int(broker)).Request, Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}, cursors}
+		req := request{logread.Reader{Send: r.cl.Broker(int(broker)).Request, Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}, cursors, r.LacksQuorum() && r.offsets == nil}
 		go func() {
 			limited, cancel := context.WithTimeout(ctx, r.timeout)
 			defer cancel()
@@ -249,7 +253,7 @@ func (r *reader) begin(c *cursor, offset, logEnd int64) {
 	c.next, c.end, c.search, c.started, c.listed = offset, max(logEnd, offset), nil, true, true
 	if r.follow {
 		c.end = noEnd
-	} else {
+	} else if c.end != unknownEnd {
 		r.total += c.end - c.next
 		r.bar.SetTotal(r.total + 1) // a full bar ends, but other brokers may still answer
 	}
@@ -301,6 +305,14 @@ func (r *reader) printRecords(ctx context.Context, res *result) error {
 	return err
 }
 
+// failureLimit returns the time after which a partition that fails is given up.
+func (r *reader) failureLimit() time.Duration {
+	if r.LacksQuorum() {
+		return min(r.timeout, client.RetryWithoutQuorum)
+	}
+	return r.timeout
+}
+
 // fail makes a partition wait for its next attempt, or gives it up.
 func (r *reader) fail(c *cursor, since time.Time, err error) {
 	if c.failingSince.IsZero() {
@@ -309,7 +321,7 @@ func (r *reader) fail(c *cursor, since time.Time, err error) {
 	failing := time.Since(c.failingSince)
 	c.retryAt = time.Now().Add(retryDelay)
 	switch {
-	case !logread.IsTemporary(err) || !r.follow && failing >= r.timeout:
+	case !logread.IsTemporary(err) || !r.follow && failing >= r.failureLimit():
 		what := "was not read"
 		if c.started {
 			what = fmt.Sprintf("was not read from offset %d on", c.next)

@@ -3,9 +3,11 @@ package consume
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
@@ -22,6 +24,8 @@ const (
 type request struct {
 	logread.Reader
 	cursors []cursor // either all are listed, or none
+	// endIsOptional lets a partition be read from its start although its leader does not know the end.
+	endIsOptional bool
 }
 
 // reply has a result for each partition of a request.
@@ -64,6 +68,10 @@ func (q request) list(ctx context.Context, positions []logread.Position, results
 	}
 	for i, l := range q.List(ctx, positions, timestamps...) {
 		results[i].offsets, results[i].err = logOffsets{start: l.Offsets[0], end: l.Offsets[1], atTime: l.Offsets[len(timestamps)-1]}, l.Err
+		lacksOnlyEnd := l.Offsets[0] >= 0 && errors.Is(l.Err, kerr.NotLeaderForPartition)
+		if c := q.cursors[i]; lacksOnlyEnd && q.endIsOptional && c.from.kind == atStart && !c.started {
+			results[i].offsets.end, results[i].err = unknownEnd, nil
+		}
 	}
 	if q.Committed && slices.ContainsFunc(q.cursors, func(c cursor) bool { return c.from.kind == atOffset }) {
 		q.Committed = false

@@ -55,7 +55,12 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 	if first.metadata.ClusterID != nil {
 		r.Cluster = *first.metadata.ClusterID
 	}
-	answering := r.brokers(ctx, d, first, func() { visited(len(bootstrap) + len(first.metadata.Brokers)) })
+	search := findController(ctx, d, first)
+	if search.Via != "" && search.Via != first.address {
+		first, search.Silent = r.leaveCutOff(ctx, d, first, search.Via), nil
+		defer first.nc.Close()
+	}
+	answering := r.brokers(ctx, d, first, search.Silent, func() { visited(len(bootstrap) + len(first.metadata.Brokers)) })
 	for _, v := range answering {
 		defer v.nc.Close()
 		r.certificate(v, now)
@@ -67,8 +72,12 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 	}
 	r.queues(ctx, answering, now)
 	r.streamsGroups(ctx, answering)
-	r.quorum(ctx, d, first, answering)
 	r.fenced(ctx, first)
+	if search.Via == "" {
+		r.withoutQuorum(ctx, first, answering)
+	} else {
+		r.quorum(ctx, d, first, answering)
+	}
 	r.impaired(ctx, answering)
 	moving := r.partitionsAndMoves(ctx, first)
 	if len(answering) > 0 {
@@ -77,7 +86,7 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 		r.slowMoves(ctx, answering, moving)
 		r.restores(ctx, answering[0])
 		r.throttles(ctx, answering, moving)
-		r.transactions(ctx, d, answering[0], now)
+		r.transactions(ctx, avoiding(d, search.Silent), answering[0], now)
 	}
 	return r
 }
@@ -100,11 +109,16 @@ func (r *Report) partitionsAndMoves(ctx context.Context, v *visit) moves {
 	return moving
 }
 
-// brokers visits the advertised addresses, and returns the brokers that answer there.
-func (r *Report) brokers(ctx context.Context, d *conn.Dialer, first *visit, visited func()) (answering []*visit) {
+// brokers visits the advertised addresses, and returns the brokers that answer there. It waits only briefly for
+// the addresses that are known to be silent.
+func (r *Report) brokers(ctx context.Context, patient *conn.Dialer, first *visit, silent map[string]bool, visited func()) (answering []*visit) {
 	for _, b := range first.metadata.Brokers {
 		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 		where := fmt.Sprintf("broker %d advertises %s", b.NodeID, address)
+		d := new(*patient)
+		if silent[address] {
+			d.Timeout /= 10
+		}
 		v, err := connect(ctx, d, address)
 		visited()
 		if err != nil {

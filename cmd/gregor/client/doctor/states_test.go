@@ -45,6 +45,7 @@ var scenarios = map[string]struct {
 	"busy":         {busyCluster, nil},
 	"brokers":      {brokersStop, []State{BrokerFenced, NoLeader, UnderReplicated, UnderMinISR, MoveStuck, ThrottleForgotten}},
 	"controllers":  {controllersStop, []State{ClocksDiffer, ControllerBehind, NoController}},
+	"votes":        {controllersLoseVotes, []State{ControllerWithoutVote, ControllerBehind}},
 	"histories":    {oldControllerReturns, []State{HistoriesDiffer, NoController, NoConnection}},
 	"disks":        {disksFail, []State{DiskFull, DiskFailed, NoLeader}},
 	"certificates": {certificatesEnd, []State{CertificateExpires, AdvertisedAddress, NoConnection}},

@@ -1,0 +1,77 @@
+package commands
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+)
+
+// startThreeCombined starts a cluster whose topic t has one record in a partition of node 1, and one partition on node 2.
+func startThreeCombined(t *testing.T) *rig.Rig {
+	c := rig.StartOnSockets(t, rig.Options{Nodes: 3, Properties: map[string]string{"min.insync.replicas": "2"}})
+	c.CreateTopic("t", nil, []int32{1, 2, 3}, []int32{2, 3, 1})
+	writer := c.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	c.Must(writer.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Value: []byte("committed")}).FirstErr())
+	return c
+}
+
+func TestCommandsWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	c := startThreeCombined(t)
+	c.Kill(2, 3)
+	c.Until("the end of the lease", func() bool { return c.Logged("refuses clients where another leader may have been elected") > 0 })
+	cases := []struct {
+		line string
+		code int
+		want string // a regular expression for the standard output
+	}{
+		{"topic list", 1, `\nt +2 +3 `},
+		{"topic describe t", 1, `\n0 +1 +1,2,3 `},
+		{"topic create refused", 1, `^$`},
+		{"cluster brokers", 1, `(?s)\n1 .*\n2 .*\n3 `},
+		{"group list", 1, ``},
+		{"quorum", 1, `^$`},
+		{"consume t", 1, `^committed\n$`},
+		{"config show topic t --all", 0, `retention.ms`},
+		{"doctor", 1, `(?s)no controller is active.*\[no-controller].*: 2\. \[no-leader].*: 2, 3\. \[under-min-isr]`},
+	}
+	var running []*rig.Program
+	for _, x := range cases {
+		running = append(running, rig.Launch(t, append(strings.Fields(x.line), "-b", c.Addr(1))...))
+	}
+	for i, x := range cases {
+		p := running[i]
+		all := p.AwaitExit(x.code)
+		blamesSurvivor := strings.Contains(all, c.Addr(1)+" does not answer")
+		if !regexp.MustCompile(x.want).MatchString(p.Stdout.String()) || !strings.Contains(all, "quorum") || blamesSurvivor {
+			t.Errorf("%s prints:\n%s", x.line, all)
+		}
+	}
+
+	c.Restart(2, 3)
+	c.Must(c.WaitInSync(c.Ctx))
+	if all := rig.Launch(t, "topic", "list", "-b", c.Addr(1)).AwaitExit(0); strings.Contains(all, "refused") {
+		t.Errorf("a command that has failed took effect later:\n%s", all)
+	}
+}
+
+func TestCommandsLeaveACutOffBroker(t *testing.T) {
+	t.Parallel()
+	c := startThreeCombined(t)
+	c.Must(c.Isolate(1))
+	c.Until("another leader", func() bool {
+		id, _ := c.Leader("t", 0)
+		return id > 1
+	})
+	describe, doctor := rig.Launch(t, "topic", "describe", "t", "-b", c.Addr(1)), rig.Launch(t, "doctor", "-b", c.Addr(1))
+	if all := describe.AwaitExit(0); !strings.Contains(all, "reaches no controller") || !regexp.MustCompile(`\n0 +[23] `).MatchString(all) {
+		t.Errorf("topic describe prints:\n%s", all)
+	}
+	if all := doctor.AwaitExit(1); !strings.Contains(all, "this broker reaches no controller") || strings.Contains(all, "[no-controller]") {
+		t.Errorf("doctor prints:\n%s", all)
+	}
+}
