@@ -2,10 +2,13 @@ package api
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/gregorbroker/gregor/broker/forward"
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -28,8 +31,7 @@ const (
 // TRANSACTION_ABORTABLE. v6: share partitions, with keys of the form group:topicID:partition.
 //
 // If the internal topic does not exist, the broker starts to create it. Until the topic exists, the
-// response is COORDINATOR_NOT_AVAILABLE, and clients ask again. The same holds if this broker is the coordinator
-// according to its metadata, but may have been replaced.
+// response is COORDINATOR_NOT_AVAILABLE, and clients ask again.
 type findCoordinator struct {
 	cluster   *Cluster
 	creator   *forward.TopicCreator
@@ -127,11 +129,26 @@ func (f *findCoordinator) find(a *access, listener string, r *kmsg.FindCoordinat
 		return nil, kerr.CoordinatorNotAvailable
 	}
 	partition := groupcoord.PartitionFor(key, int32(len(topic.Partitions)))
-	n := f.cluster.view(img, listener).aliveNode(topic.Partitions[partition].Leader)
-	if n == nil || f.referrals.refuses(topic, partition) {
+	coordinator := topic.Partitions[partition].Leader
+	if f.referrals.refuses(topic, partition) {
+		coordinator = possibleSuccessor(topic.Partitions[partition])
+	}
+	n := f.cluster.view(img, listener).aliveNode(coordinator)
+	if n == nil {
 		return nil, kerr.CoordinatorNotAvailable
 	}
 	return n, nil
+}
+
+// possibleSuccessor returns a random follower in the ISR, or NoNode. A coordinator that may have been replaced names it instead
+// of itself. If the guess is wrong, the client gets NOT_COORDINATOR and asks again. An error would not do: a transactional
+// producer of librdkafka that has no topic yet asks only this broker, also after its connection was closed.
+func possibleSuccessor(p *image.Partition) ids.NodeID {
+	followers := slices.DeleteFunc(slices.Clone(p.ISR), func(id ids.NodeID) bool { return id == p.Leader })
+	if len(followers) == 0 {
+		return ids.NoNode
+	}
+	return followers[rand.IntN(len(followers))]
 }
 
 // shareCoordinatorKey parses "group:topicId:partition" and returns the key in canonical form. The hash

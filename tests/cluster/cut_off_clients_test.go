@@ -197,9 +197,17 @@ func TestCutOffCoordinatorSendsItsClientsOn(t *testing.T) {
 		old := -1
 		c.Until("a coordinator", func() bool { old = newStickyClient(c, 1).coordinator("g"); return old > 0 })
 		c.Must(c.Isolate(old))
-		c.Until("the old coordinator does not name itself", func() bool { return newStickyClient(c, old).coordinator("g") < 0 })
-		member := newStickyClient(c, old)
-		if !repeats(20*time.Second, func() bool { return member.coordinator("g") > 0 }) {
+		commits := func() bool {
+			member := newStickyClient(c, old) // it always returns to the old coordinator
+			next := member.coordinator("g")
+			if next < 0 || next == old {
+				return false
+			}
+			resp, ok := member.send(next, &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1,
+				Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}}).(*kmsg.OffsetCommitResponse)
+			return ok && resp.Topics[0].Partitions[0].ErrorCode == 0
+		}
+		if !repeats(20*time.Second, commits) {
 			t.Error("the member finds no coordinator")
 		}
 	})
