@@ -24,12 +24,16 @@ type Cluster struct {
 	OtherHistory func() error
 	// Impaired returns the impaired brokers. It may be nil.
 	Impaired func() []records.Impairment
+	// HasLease reports whether the image is known to be current. If HasLease is nil, it always is.
+	HasLease func() bool
 	// AsServed returns a topic as this broker's clients must see it; nil = as in the image.
 	AsServed func(*image.Topic) *image.Topic
 
 	views sync.Map // listener → *view
 	full  atomic.Pointer[fullAnswers]
 }
+
+func (c *Cluster) hasLease() bool { return c.HasLease == nil || c.HasLease() }
 
 // view is the cluster as the clients of one listener see it. It is immutable.
 type view struct {

@@ -4,7 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -45,7 +44,7 @@ func unlessCutOff[T any](cutOff func() bool, refusal T, done func(T)) func(T) {
 // leasedProducerIDs ends the wait for the controller's next block of producer ids when the broker has no lease.
 type leasedProducerIDs struct {
 	ids      ProducerIDs
-	replicas *replica.Manager
+	hasLease func() bool
 }
 
 // Next implements ProducerIDs. An id that arrives too late is never used.
@@ -54,7 +53,7 @@ func (p leasedProducerIDs) Next(done func(id int64, err error)) {
 		id  int64
 		err error
 	}
-	lacksLease := func() bool { return !p.replicas.HasLease() }
+	lacksLease := func() bool { return !p.hasLease() }
 	finish := unlessCutOff(lacksLease, outcome{-1, kerr.CoordinatorLoadInProgress}, func(o outcome) { done(o.id, o.err) })
 	p.ids.Next(func(id int64, err error) { finish(outcome{id, err}) })
 }

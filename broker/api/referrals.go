@@ -25,6 +25,7 @@ import (
 type referrals struct {
 	node     ids.NodeID
 	replicas *replica.Manager
+	hasLease func() bool
 	clients  sync.Map // *conn.Conn → *lookups; only connections that were used without a lease
 }
 
@@ -67,7 +68,7 @@ func (l *lookups) add(now time.Time, withoutLease time.Duration) bool {
 
 // observe records a request, and reports whether its connection must be closed after the reply.
 func (r *referrals) observe(c *conn.Call) bool {
-	if r.replicas.HasLease() {
+	if r.hasLease() {
 		return false
 	}
 	known, found := r.clients.Load(c.Conn)
@@ -121,7 +122,7 @@ func (r *referrals) served(c *conn.Conn) {
 
 // refuses reports whether this broker leads a partition according to its metadata, but may have been replaced.
 func (r *referrals) refuses(topic *image.Topic, partition int32) bool {
-	if topic.Partitions[partition].Leader != r.node || r.replicas.HasLease() {
+	if topic.Partitions[partition].Leader != r.node || r.hasLease() {
 		return false
 	}
 	p, err := r.replicas.GetByID(topic.ID, partition)
@@ -131,7 +132,7 @@ func (r *referrals) refuses(topic *image.Topic, partition int32) bool {
 // viewFor returns the view for a Metadata request. If the client has been refused as a writer or reader, the view has no leader
 // for the partitions that this broker refuses. Other clients, such as tools, get the last known state.
 func (r *referrals) viewFor(c *conn.Conn, v *view) *view {
-	if r.replicas.HasLease() {
+	if r.hasLease() {
 		return v
 	}
 	if l, found := r.clients.Load(c); !found || !l.(*lookups).wantsLeader.Load() {

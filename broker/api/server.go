@@ -51,9 +51,9 @@ func New(p Parts) (*Server, error) {
 	}
 	s := &Server{handles: make([]Handle, len(apikey.All())), unstable: p.UnstableVersions, authorizer: p.Authorizer, auditor: p.Auditor, replicas: p.Replicas, groups: p.Groups}
 	s.image = p.Cluster.Image
-	s.referrals = &referrals{node: p.Node, replicas: p.Replicas}
+	s.referrals = &referrals{node: p.Node, replicas: p.Replicas, hasLease: p.Cluster.hasLease}
 	p.record, p.deferred, p.referrals = s.recordRequest, &s.deferred, s.referrals
-	p.ProducerIDs = leasedProducerIDs{p.ProducerIDs, p.Replicas}
+	p.ProducerIDs = leasedProducerIDs{p.ProducerIDs, p.Cluster.hasLease}
 	for _, r := range routes(p) {
 		e, ok := apikey.Lookup(r.key)
 		if !ok || !e.Served(apikey.Broker) || s.handles[r.key] != nil {

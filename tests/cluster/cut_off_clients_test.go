@@ -58,6 +58,7 @@ func (s *stickyClient) send(broker int, req kmsg.Request) kmsg.Response {
 }
 
 func (s *stickyClient) lookUp(req kmsg.Request) kmsg.Response {
+	time.Sleep(300 * time.Millisecond) // the backoff of real clients
 	resp := s.send(s.at, req)
 	if resp == nil {
 		s.at = s.at%3 + 1
@@ -87,10 +88,14 @@ func (s *stickyClient) writeAt(broker int, topic string) bool {
 	b.Length, b.CRC = int32(len(raw)-12), int32(crc32.Checksum(raw[21:], crc32.MakeTable(crc32.Castagnoli)))
 	resp, ok := s.send(broker, &kmsg.ProduceRequest{Version: 10, Acks: -1, TimeoutMillis: 20_000,
 		Topics: []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.AppendTo(nil)}}}}}).(*kmsg.ProduceResponse)
-	if ok && resp.Topics[0].Partitions[0].CurrentLeader.LeaderID == int32(broker) {
+	if !ok {
+		return false
+	}
+	got := resp.Topics[0].Partitions[0]
+	if got.ErrorCode == kerr.NotLeaderForPartition.Code && got.CurrentLeader.LeaderID == int32(broker) {
 		s.T.Errorf("broker %d refuses a write and names itself, after which librdkafka looks for no leader", broker)
 	}
-	return ok && resp.Topics[0].Partitions[0].ErrorCode == 0
+	return got.ErrorCode == 0
 }
 
 // readAt returns the bytes of records from an offset on.
@@ -124,16 +129,6 @@ func (s *stickyClient) coordinator(group string) int {
 		return -1
 	}
 	return int(resp.NodeID)
-}
-
-// repeats calls try at the pace of a real client, and reports whether it succeeds within the limit.
-func repeats(limit time.Duration, try func() bool) bool {
-	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(300 * time.Millisecond) {
-		if try() {
-			return true
-		}
-	}
-	return false
 }
 
 // startWithRecord starts three brokers. The first leads the topic t, which has one record on all of them, and the topic sole.
@@ -174,15 +169,15 @@ func TestCutOffLeaderSendsItsClientsOn(t *testing.T) {
 					for _, other := range c.IDs()[1:] {
 						c.Must(cut(c, other))
 					}
-					if !repeats(30*time.Second, func() bool { return producer.write("t") }) {
+					if !rig.Within(30*time.Second, func() bool { return producer.write("t") }) {
 						t.Fatal("the producer stays at the old leader")
 					}
-					if !repeats(30*time.Second, consumes) {
+					if !rig.Within(30*time.Second, consumes) {
 						t.Error("the consumer stays at the old leader")
 					}
 					time.Sleep(time.Minute)
 					late := newStickyClient(c, 1)
-					if !repeats(20*time.Second, func() bool { return late.write("t") }) {
+					if !rig.Within(20*time.Second, func() bool { return late.write("t") }) {
 						t.Error("a producer that starts at the old leader stays there")
 					}
 				})
@@ -207,7 +202,7 @@ func TestCutOffCoordinatorSendsItsClientsOn(t *testing.T) {
 				Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}}).(*kmsg.OffsetCommitResponse)
 			return ok && resp.Topics[0].Partitions[0].ErrorCode == 0
 		}
-		if !repeats(20*time.Second, commits) {
+		if !rig.Within(20*time.Second, commits) {
 			t.Error("the member finds no coordinator")
 		}
 	})
@@ -288,14 +283,14 @@ func TestCutOffBystanderSendsItsClientsOn(t *testing.T) {
 		c.Must(c.Isolate(3))
 		c.Stop(1)
 		producer, idempotent := newStickyClient(c, 3), newStickyClient(c, 3)
-		if !repeats(20*time.Second, func() bool { return producer.write("u") }) {
+		if !rig.Within(20*time.Second, func() bool { return producer.write("u") }) {
 			t.Error("the producer does not learn of the new leader")
 		}
 		hasID := func() bool {
 			resp, ok := idempotent.lookUp(&kmsg.InitProducerIDRequest{Version: 2}).(*kmsg.InitProducerIDResponse)
 			return ok && resp.ErrorCode == 0
 		}
-		if !repeats(20*time.Second, hasID) {
+		if !rig.Within(20*time.Second, hasID) {
 			t.Error("the producer gets no id")
 		}
 	})
@@ -361,7 +356,6 @@ func TestSurvivorServesWhatIsSafe(t *testing.T) {
 				written++
 			}
 			mixed.leader("t")
-			time.Sleep(300 * time.Millisecond)
 		}
 		if written < 98 || mixed.closed > 2 {
 			t.Errorf("%d of 100 writes to the only replica succeed, and %d connections are closed", written, mixed.closed)
@@ -382,7 +376,6 @@ func TestClientsStayWhileOnlyControllersAreAway(t *testing.T) {
 		s, leaders := newStickyClient(c, 1), []int{}
 		for range 30 {
 			leaders = append(leaders, s.leader("t"))
-			time.Sleep(300 * time.Millisecond)
 		}
 		if s.closed > 0 || !slices.Equal(slices.Compact(leaders), []int{1}) || !s.write("t") {
 			t.Errorf("%d connections were closed, and the leaders were %v", s.closed, leaders)

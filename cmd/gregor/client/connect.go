@@ -43,7 +43,7 @@ type connector struct {
 	silent      bool // it prints no notices
 
 	// checkQuorum sets these two, before any client exists.
-	seeds  []string // the addresses at which clients start
+	seeds  []string // replace the bootstrap addresses, unless they are nil
 	outage *outage  // nil unless the quorum was missing
 
 	checking sync.Map // addresses for which a recheck is pending
@@ -60,7 +60,7 @@ func (e dialError) Error() string { return e.text }
 func (e dialError) Unwrap() error { return e.cause }
 
 func newConnector(d *conn.Dialer, bootstrap []string, controllers bool) *connector {
-	c := &connector{dialer: *d, bootstrap: bootstrap, seeds: bootstrap, controllers: controllers}
+	c := &connector{dialer: *d, bootstrap: bootstrap, controllers: controllers}
 	c.dialer.Connect = func(ctx context.Context, address string) (net.Conn, error) {
 		defer c.noticeIfSlow(address).Stop()
 		return conn.TCP(ctx, address)

@@ -113,7 +113,11 @@ func (o *Options) open(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error
 		}
 		o.connector = c
 	}
-	options := []kgo.Opt{kgo.SeedBrokers(o.connector.seeds...), kgo.ClientID("gregor-cli"), kgo.RetryTimeout(askTimeout), kgo.Dialer(o.connector.dial), kgo.WithHooks(o.connector),
+	seeds := o.Brokers
+	if o.connector.seeds != nil {
+		seeds = o.connector.seeds
+	}
+	options := []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.ClientID("gregor-cli"), kgo.RetryTimeout(askTimeout), kgo.Dialer(o.connector.dial), kgo.WithHooks(o.connector),
 		kgo.AlwaysRetryEOF()} // the check has shown that TLS and the login are right
 	cl, err := kgo.NewClient(slices.Concat(options, o.connector.outage.options(), more)...)
 	if err != nil {
