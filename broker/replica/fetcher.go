@@ -28,6 +28,8 @@ import (
 type fetcher struct {
 	m      *Manager
 	leader ids.NodeID
+	// heardAt is the time of the leader's latest response, in ms.
+	heardAt atomic.Int64
 
 	mu     sync.Mutex // guards the five fields below; no other lock is acquired while mu is held
 	parts  map[partitionKey]*fetchedPartition
@@ -290,6 +292,7 @@ func (f *fetcher) handle(resp *kmsg.FetchResponse) error {
 
 // handlePartitions applies the partitions of a response. If `accept` is not nil, it gets each with its index, and may skip it.
 func (f *fetcher) handlePartitions(resp *kmsg.FetchResponse, accept func(int, *fetchedPartition, *kmsg.FetchResponseTopicPartition) bool) {
+	f.heardAt.Store(f.m.opts.Monotonic())
 	var quotaDelay time.Duration
 	before := 0
 	for i := range resp.Topics {

@@ -107,13 +107,17 @@ func (s *fetcherManager) interruptFetch(p *Partition) {
 	}
 }
 
-// disconnected reports whether p has a fetcher that lacks a connection to the leader.
-func (s *fetcherManager) disconnected(p *Partition) bool {
+// leaderIsSilent reports whether p has a fetcher that lacks a connection to the leader, or whose response is overdue.
+func (s *fetcherManager) leaderIsSilent(p *Partition) bool {
 	s.mu.Lock()
 	id, follows := s.assignments[p]
 	l := s.loops[id]
 	s.mu.Unlock()
-	return follows && !l.connected()
+	if !follows {
+		return false
+	}
+	limit := int64(s.m.broker.Load().Int(prop.ReplicaFetchWaitMaxMs)) + s.m.lease.silence
+	return !l.connected() || s.m.opts.Monotonic()-l.heardAt.Load() > limit
 }
 
 // fetcherIndex returns the index of p's fetcher. The partitions of one leader are distributed over

@@ -53,7 +53,7 @@ var noRecords = ReadResult{Diverging: noDivergence, HighWatermark: ids.NoOffset,
 
 var errLeaderUnreachable = fmt.Errorf("%w: this follower cannot reach the leader", ErrNotLeader)
 
-// isCutOffFollower reports whether p is a follower without a connection to its leader, which may go on without it.
+// isCutOffFollower reports whether p is a follower that does not hear its leader, which may go on without it.
 func isCutOffFollower(p *Partition) bool {
 	if p.role.Load().leads {
 		return false
@@ -62,7 +62,7 @@ func isCutOffFollower(p *Partition) bool {
 	if p.m.HasLease() && reg != nil && slices.Contains(reg.ISR, p.m.opts.Node) {
 		return false
 	}
-	return p.m.fetchers.disconnected(p)
+	return p.m.fetchers.leaderIsSilent(p)
 }
 
 // readLog does the work of Read for a reader that may read from this replica.

@@ -24,7 +24,8 @@ type stickyClient struct {
 	*rig.Rig
 	at     int
 	open   map[int]*conn.Exchange
-	closed int // connections that a broker has ended
+	closed int  // connections that a broker has ended
+	hinted bool // the last write was refused by a broker that named itself as the leader
 }
 
 func newStickyClient(c *rig.Rig, bootstrap int) *stickyClient {
@@ -92,9 +93,11 @@ func (s *stickyClient) writeAt(broker int, topic string) bool {
 		return false
 	}
 	got := resp.Topics[0].Partitions[0]
-	if got.ErrorCode == kerr.NotLeaderForPartition.Code && got.CurrentLeader.LeaderID == int32(broker) {
-		s.T.Errorf("broker %d refuses a write and names itself, after which librdkafka looks for no leader", broker)
+	hinted := got.CurrentLeader.LeaderID == int32(broker)
+	if hinted && s.hinted { // the first write may have arrived before the end of the lease
+		s.T.Errorf("broker %d keeps naming itself in refusals, after which librdkafka looks for no leader", broker)
 	}
+	s.hinted = hinted
 	return got.ErrorCode == 0
 }
 
