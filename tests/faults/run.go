@@ -76,7 +76,7 @@ type run struct {
 	struckAt   atomic.Int64 // when the latest fault began
 
 	mu     sync.Mutex // guards result and latest
-	latest string     // the name of the latest fault
+	latest string     // the name of the latest fault; empty if lost replies have added to its pauses
 	result
 }
 
@@ -205,6 +205,9 @@ func (r *run) strike(s step) error {
 	r.mu.Lock()
 	r.Faults[s.name]++
 	r.latest = s.name
+	if s.lossy {
+		r.latest = ""
+	}
 	r.mu.Unlock()
 	r.logs.explain(s.explains)
 	r.refill()
