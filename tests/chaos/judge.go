@@ -95,15 +95,23 @@ func findOffsets(p *history.Partition) (lost []history.Violation) {
 
 // listOffsets returns the offsets that a method of kadm.Client lists.
 func (c *cluster) listOffsets(list func(*kadm.Client, context.Context, ...string) (kadm.ListedOffsets, error)) (offsets [allPartitions]int64, err error) {
-	err = load.Await(healing, "the offsets of all partitions", func(ctx context.Context) error {
-		listed, err := list(c.admin, ctx, topic, keysTopic, deletedTopic)
-		for i := range offsets {
-			o, _ := listed.Lookup(place(i))
-			offsets[i] = o.Offset
-		}
+	listed, err := awaitOffsets(func(ctx context.Context) (kadm.ListedOffsets, error) {
+		return list(c.admin, ctx, topic, keysTopic, deletedTopic)
+	})
+	for i := range offsets {
+		o, _ := listed.Lookup(place(i))
+		offsets[i] = o.Offset
+	}
+	return offsets, err
+}
+
+// awaitOffsets calls list until all partitions have an answer. A preferred leader that has just returned refuses for a moment.
+func awaitOffsets(list func(context.Context) (kadm.ListedOffsets, error)) (listed kadm.ListedOffsets, _ error) {
+	failed := load.Await(healing, "the offsets of all partitions", func(ctx context.Context) (err error) {
+		listed, err = list(ctx)
 		return errors.Join(err, listed.Error())
 	})
-	return offsets, err
+	return listed, failed
 }
 
 // readLogs reads the log files of all replicas of a partition. The nodes must have been stopped.

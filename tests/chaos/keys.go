@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -30,8 +29,8 @@ func (l *traffic) readKeys(admin *kadm.Client) error {
 	ctx, cancel := context.WithTimeout(context.Background(), healing)
 	defer cancel()
 	begin := time.Now().UnixMicro()
-	listed, err := admin.ListEndOffsets(ctx, keysTopic)
-	if err := errors.Join(err, listed.Error()); err != nil {
+	listed, err := awaitOffsets(func(ctx context.Context) (kadm.ListedOffsets, error) { return admin.ListEndOffsets(ctx, keysTopic) })
+	if err != nil {
 		return err
 	}
 	end, _ := listed.Lookup(keysTopic, 0)

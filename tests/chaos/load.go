@@ -202,22 +202,19 @@ func (l *traffic) accepted(amount time.Duration) error {
 // records the answers. It must be called only while all nodes are connected, because a leader that is cut
 // off may return an old offset.
 func (l *traffic) lookUp(admin *kadm.Client) error {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
 	for _, kind := range []history.LookupKind{history.Earliest, history.Latest, history.ByTime} {
 		at := time.Now()
 		since := at.Add(-time.Second).UnixMilli()
-		var listed kadm.ListedOffsets
-		var err error
-		switch kind {
-		case history.Earliest:
-			listed, err = admin.ListStartOffsets(ctx, topic, keysTopic, deletedTopic)
-		case history.Latest:
-			listed, err = admin.ListEndOffsets(ctx, topic, keysTopic, deletedTopic)
-		case history.ByTime:
-			listed, err = admin.ListOffsetsAfterMilli(ctx, since, topic, keysTopic, deletedTopic)
-		}
-		if err := errors.Join(err, listed.Error()); err != nil {
+		listed, err := awaitOffsets(func(ctx context.Context) (kadm.ListedOffsets, error) {
+			switch kind {
+			case history.Earliest:
+				return admin.ListStartOffsets(ctx, topic, keysTopic, deletedTopic)
+			case history.Latest:
+				return admin.ListEndOffsets(ctx, topic, keysTopic, deletedTopic)
+			}
+			return admin.ListOffsetsAfterMilli(ctx, since, topic, keysTopic, deletedTopic)
+		})
+		if err != nil {
 			return err
 		}
 		l.mu.Lock()
