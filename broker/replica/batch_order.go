@@ -107,9 +107,7 @@ func (t *refusedBatches) deleteLocked(keys ...refusalKey) {
 	}
 }
 
-func (t *refusedBatches) add(k refusalKey, latest Refusal, now int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (t *refusedBatches) addLocked(k refusalKey, latest Refusal, now int64) {
 	r, ok := t.getLocked(k)
 	if !ok || !r.blocks(latest.first, now) {
 		r.oldest, r.oldestAtMs = latest.first, now
@@ -133,6 +131,7 @@ func (t *refusedBatches) admitFirst(tp ids.TopicPartition, topic ids.TopicID, s 
 		r, ok := t.getLocked(byID)
 		retried := ok && r.oldest == s.first
 		if emptyLog && !retried || ok && r.blocks(s.first, now) {
+			t.addLocked(byID, Refusal{Sequences: s}, now)
 			return false
 		}
 	}
@@ -196,11 +195,12 @@ func (m *Manager) RecordRefusal(tp ids.TopicPartition, topic ids.TopicID, r Refu
 			k.name = strings.Clone(tp.Topic) // the name may point into the request
 		}
 	}
-	m.refused.add(k, r, m.opts.Monotonic())
+	m.refused.mu.Lock()
+	defer m.refused.mu.Unlock()
+	m.refused.addLocked(k, r, m.opts.Monotonic())
 }
 
-// checkOrderLocked returns an error if a client's batch must not be stored before an earlier one. The caller reports the
-// error to RecordRefusal.
+// checkOrderLocked returns an error if a client's batch must not be stored before an earlier one.
 func (p *Partition) checkOrderLocked(log *partlog.Log, records []byte, connection uint32) error {
 	v, _, invalid := batch.Next(records)
 	if invalid != nil || !v.HasProducerID() {
