@@ -64,6 +64,7 @@ func TestLeadersMoveBackToThePreferredReplica(t *testing.T) {
 	if r := do[*kmsg.AlterPartitionResponse](p.node, req); r.ErrorCode != 0 || r.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Fatalf("AlterPartition: %+v", r)
 	}
+	p.setFenced(2, false) // at a heartbeat, the controller checks whether the other brokers reach this one
 	p.waitForLeader(2)
 }
 
