@@ -89,9 +89,10 @@ func (g *Group) enter(to State, now int64) {
 }
 
 // check returns an error if the group has no member with this id, or if the given instance id does not
-// belong to this member.
+// belong to this member. A static member without an id is not fenced: librdkafka drops its id when the
+// coordinator is silent for a session, and must join again.
 func (g *Group) check(memberID string, instance *string) *kerr.Error {
-	if instance != nil {
+	if instance != nil && memberID != "" {
 		static := g.instances[*instance]
 		if static == nil {
 			return kerr.UnknownMemberID

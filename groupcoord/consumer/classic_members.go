@@ -196,7 +196,7 @@ func (g *Group) classicMember(id string, instance *string) (*Member, *kerr.Error
 		m = g.Static(*instance)
 	}
 	switch {
-	case m == nil:
+	case m == nil || id == "": // a static member that has dropped its id must join again
 		return nil, kerr.UnknownMemberID
 	case m.ID != id:
 		return nil, kerr.FencedInstanceID

@@ -53,7 +53,7 @@ func (g *Group[M]) CheckSize(id string, instance *string) *Refusal {
 // dynamic member.
 func (g *Group[M]) Sender(id string, instance *string) (M, *Refusal) {
 	var none M
-	if instance == nil {
+	if instance == nil || id == "" { // a static member that has dropped its id must join again
 		if m, ok := g.byID[id]; ok {
 			return m, nil
 		}

@@ -33,6 +33,14 @@ var repeatsOfClassicMembers = map[string]func(*repeater){
 		c.ask(c.sync(old, i), kerr.FencedInstanceID)
 		c.ask(c.join("", new("other")), kerr.GroupMaxSizeReached)
 	},
+	"classic: static member drops its id while the coordinator is silent": func(c *repeater) {
+		i := new("i")
+		m := c.ask(c.join("", i)).(*kmsg.JoinGroupResponse)
+		c.ask(c.sync(m, i))
+		c.reconnect()
+		c.ask(&kmsg.HeartbeatRequest{Version: 3, Group: c.name, InstanceID: i, Generation: m.Generation}, kerr.UnknownMemberID)
+		c.ask(c.sync(c.ask(c.join("", i)).(*kmsg.JoinGroupResponse), i))
+	},
 	"classic: static member restarts in a rebalance": func(c *repeater) {
 		i := new("i")
 		old := c.ask(c.join("", i)).(*kmsg.JoinGroupResponse)

@@ -80,6 +80,7 @@ var beyond = []struct {
 		"A rebalance waits at most 2 s for a client that has received MEMBER_ID_REQUIRED. Kafka waits for its session timeout.",
 		"The id that a static member gets during a classic rebalance is stored before the JoinGroup is answered. Kafka stores it with the assignment, and a coordinator that is elected in between fences the member.",
 		"The JoinGroup of a static member is answered COORDINATOR_LOAD_IN_PROGRESS once if its connection is older than that of the member which it would replace.",
+		"A request with a `group.instance.id` and an empty member id is answered UNKNOWN_MEMBER_ID, except for a join or a leave. Kafka answers FENCED_INSTANCE_ID, which ends a static member of librdkafka whose coordinator was silent for a session.",
 		"When a member is refused with GROUP_MAX_SIZE_REACHED, the rebalance can complete at once. Kafka waits for the rebalance timeout.",
 		"If a member leaves while its SyncGroup waits, the SyncGroup is answered UNKNOWN_MEMBER_ID. Kafka never answers it.",
 		"If members of a group vote for several assignment protocols equally often, the preference of the oldest member decides. In Kafka the order of a hash map decides.",
