@@ -348,8 +348,11 @@ func TestSilentLeaderRefusesBeforeItIsReplaced(t *testing.T) {
 					c.Await(func() error { return c.write(victim-1, 1, time.Second) })
 					c.Must(c.Isolate(victim))
 					began := time.Now()
-					if err := c.write(victim-1, 1, time.Minute); !errors.Is(err, kerr.NotLeaderForPartition) || c.elections() > 0 {
+					if err := c.write(victim-1, 1, time.Minute); !errors.Is(err, kerr.RequestTimedOut) || c.elections() > 0 {
 						t.Errorf("the write ends after %v and %d elections with %v", time.Since(began), c.elections(), err)
+					}
+					if err := c.write(victim-1, 1, time.Minute); !errors.Is(err, kerr.NotLeaderForPartition) {
+						t.Errorf("the next write gets %v", err)
 					}
 					c.Until("an election", func() bool { return c.elections() > 0 })
 					if d := time.Since(began); d < x.from*time.Second || d > x.to*time.Second {
