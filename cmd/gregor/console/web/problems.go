@@ -56,7 +56,7 @@ var (
 	ofPartition = regexp.MustCompile(`^([\w.-]+-\d+): (.+)$`)
 	ofTimeout   = regexp.MustCompile(`did not answer in time|does not answer`)
 	// A leader that reaches neither its followers nor a controller stops serving.
-	ofNoController = regexp.MustCompile(health.ErrNoController.Error() + `|NOT_LEADER_FOR_PARTITION|NOT_COORDINATOR`)
+	ofNoController = regexp.MustCompile(health.ErrNoController.Error() + `|NOT_LEADER_FOR_PARTITION|LEADER_NOT_AVAILABLE|NOT_COORDINATOR`)
 	ofLostBroker   = regexp.MustCompile(`does not exist, or is down|broker list|connection to a broker was lost`)
 )
 
