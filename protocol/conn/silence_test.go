@@ -14,6 +14,8 @@ import (
 
 // slowPeer returns a connection whose peer answers ApiVersions at once, and pauses before each byte of its responses to req.
 func slowPeer(t *testing.T, req kmsg.Request, pause time.Duration) DialFunc {
+	// The client sets the version of req while the peer runs.
+	version, flexible, body := req.GetVersion(), req.IsFlexible(), req.ResponseKind().AppendTo(nil)
 	return func(context.Context) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		t.Cleanup(func() { theirs.Close() })
@@ -24,15 +26,15 @@ func slowPeer(t *testing.T, req kmsg.Request, pause time.Duration) DialFunc {
 					return
 				}
 				if kmsg.Key(binary.BigEndian.Uint16(raw)) == kmsg.ApiVersions {
-					keys := []kmsg.ApiVersionsResponseApiKey{{ApiKey: req.Key(), MaxVersion: req.GetVersion()}}
+					keys := []kmsg.ApiVersionsResponseApiKey{{ApiKey: req.Key(), MaxVersion: version}}
 					theirs.Write(framed((&kmsg.ApiVersionsResponse{Version: 4, ApiKeys: keys}).AppendTo(raw[4:8])))
 					continue
 				}
 				header := raw[4:8]
-				if req.IsFlexible() {
+				if flexible {
 					header = append(header, 0)
 				}
-				for _, b := range framed(req.ResponseKind().AppendTo(header)) {
+				for _, b := range framed(append(header, body...)) {
 					select {
 					case <-time.After(pause):
 						theirs.Write([]byte{b})
