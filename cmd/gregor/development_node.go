@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"github.com/gregorbroker/gregor/broker/node"
 	devcluster "github.com/gregorbroker/gregor/broker/node/cluster"
@@ -106,6 +108,21 @@ func runDev(ctx context.Context, o devOptions) error {
 		return err
 	}
 	return serve(ctx, cfg, config.Warnings(props), log, node.Start, web)
+}
+
+// printGreeting writes to a stream other than the log, which may be JSON or have a higher level.
+func printGreeting(w io.Writer, cfg *config.Node, registryURL, consoleURL string) {
+	var lines strings.Builder
+	for _, e := range cfg.Advertised {
+		fmt.Fprintf(&lines, "  Kafka clients connect to %s\n", clientAddress(e))
+	}
+	if consoleURL != "" {
+		fmt.Fprintf(&lines, "  The console is at %s\n", consoleURL)
+	}
+	if cfg.Registry.Address != "" {
+		fmt.Fprintf(&lines, "  The schema registry is at %s\n", registryURL)
+	}
+	fmt.Fprintf(w, "\n%s\n", &lines)
 }
 
 // formatIfEmpty formats the directory of a development node if it is new, empty or left from an interrupted

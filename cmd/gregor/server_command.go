@@ -128,9 +128,9 @@ func serve(ctx context.Context, cfg *config.Node, warnings []string, log node.Lo
 	if err != nil {
 		return err
 	}
-	web.startBeside(cfg.Advertised, n.RegistryURL())
-	if web.development && cfg.Registry.Address != "" {
-		fmt.Fprintf(os.Stderr, "  The schema registry is at %s\n\n", n.RegistryURL())
+	consoleURL := web.startBeside(cfg.Advertised, n.RegistryURL())
+	if web.development {
+		printGreeting(os.Stderr, cfg, n.RegistryURL(), consoleURL)
 	}
 	go reloadOnHangup(ctx, hangup, n.Reload, web.reload)
 	var failed error

@@ -3,10 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"net"
-	"os"
 	"strconv"
 	"time"
 
@@ -109,15 +107,16 @@ func (c *nodeConsole) start(registryURL string, brokers ...string) string {
 	return c.server.URL()
 }
 
-// startBeside starts the console of a node that has written its ports into `advertised`.
-func (c *nodeConsole) startBeside(advertised []configs.Endpoint, registryURL string) {
+// startBeside is start for a node that has written its ports into `advertised`.
+func (c *nodeConsole) startBeside(advertised []configs.Endpoint, registryURL string) string {
 	if c.server == nil {
-		return
+		return ""
 	}
-	e := advertised[c.listener]
-	if url := c.start(registryURL, net.JoinHostPort(e.HostOrLocalhost(), strconv.Itoa(e.Port))); url != "" && c.development {
-		fmt.Fprintf(os.Stderr, "\n  The console is at %s\n\n", url)
-	}
+	return c.start(registryURL, clientAddress(advertised[c.listener]))
+}
+
+func clientAddress(e configs.Endpoint) string {
+	return net.JoinHostPort(e.HostOrLocalhost(), strconv.Itoa(e.Port))
 }
 
 func (c *nodeConsole) usesTLS() bool { return c.server != nil && c.server.UsesTLS() }

@@ -10,7 +10,8 @@ type Port interface {
 	Close() error
 }
 
-// ReservePort calls ReserveOneFamily if oneFamily is true, and otherwise Reserve.
+// ReservePort calls ReserveOneFamily if oneFamily is true, and otherwise Reserve. The host localhost means both
+// 127.0.0.1 and ::1.
 func ReservePort(address string, oneFamily bool) (Port, error) {
 	reserve := Reserve
 	if oneFamily {
@@ -20,5 +21,5 @@ func ReservePort(address string, oneFamily bool) (Port, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r, nil
+	return withOtherLoopback(address, r), nil
 }

@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"encoding/json"
+	"net"
 	"net/http"
 	"path/filepath"
 	"regexp"
@@ -94,5 +95,31 @@ func TestClusterStartsAlthoughItsRegistryPortWasTakenMeanwhile(t *testing.T) {
 	resp, err := http.Get(c.Addresses(1).Registry + "/subjects")
 	if c.Must(err); resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
 		t.Fatal(resp.Status)
+	}
+}
+
+func TestLocalhostMeansBothLoopbackAddresses(t *testing.T) {
+	t.Parallel()
+	six, err := net.Listen("tcp", "[::1]:0")
+	if err != nil {
+		t.Skip("this machine has no IPv6")
+	}
+	six.Close()
+	for nodes, greeting := range map[string]string{"1": "Kafka clients connect to localhost:", "3": "bootstrap.servers=localhost:"} {
+		p := rig.Launch(t, "--nodes", nodes, "--data", t.TempDir(), "--listen", "localhost:0")
+		p.AwaitIn(&p.Stderr, greeting)
+		port := regexp.MustCompile(greeting + `(\d+)`).FindStringSubmatch(p.Stderr.String())[1]
+		for _, host := range []string{"127.0.0.1", "::1"} {
+			cl, err := kgo.NewClient(kgo.SeedBrokers(net.JoinHostPort(host, port)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := cl.Ping(t.Context()); err != nil {
+				t.Errorf("%s nodes, at %s: %v", nodes, host, err)
+			}
+			cl.Close()
+		}
+		p.Send(syscall.SIGINT)
+		p.AwaitExit(0)
 	}
 }
