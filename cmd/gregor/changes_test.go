@@ -42,6 +42,9 @@ var changes = []change{
 	{asks, "group delete readers"},
 	{acts, "config set topic new segment.bytes=1.5GiB"},
 	{asks, "config set topic new retention.ms=2d"},
+	{acts, "config set topic new retention.ms=3d"},
+	{acts, "config unset topic new retention.ms"},
+	{acts, "config set topic new retention.ms=30d cleanup.policy=delete"},
 	{asks, "config unset topic new retention.ms"},
 	{asks, "txn abort open"},
 	{previews, "backup new --to $DIR/backup"},
@@ -52,7 +55,7 @@ var changes = []change{
 	{asks, "topic delete new --purge"},
 	{acts, "acl allow User:ann read --topic other"},
 	{acts, "acl deny User:ann write --topic other"},
-	{asks, "acl remove User:ann --topic other"},
+	{acts, "acl remove User:ann --topic other"},
 	{acts, "user create ann"},
 	{acts, "user set-password ann"},
 	{asks, "user delete ann"},
@@ -74,9 +77,9 @@ var changes = []change{
 	{previews, "cluster drain 2"},
 	{acts, "logdir uncordon --broker 2"},
 	{previews, "topic set-replicas jobs 2"},
-	{asks, "cluster moves --cancel"},
-	{asks, "cluster set-feature share.version=1"},
-	{asks, "cluster unregister-controller 9"},
+	{acts, "cluster moves --cancel"},
+	{acts, "cluster set-feature share.version=1"},
+	{acts, "cluster unregister-controller 9"},
 	{asks, "cluster unregister 2 --force"},
 	{asks, "topic delete __consumer_offsets"},
 }
@@ -124,6 +127,25 @@ func TestEveryFlagReadsNumbersAsShown(t *testing.T) {
 				t.Errorf("%s --%s: %q or 0x10 gives %v, %v; want %s and an error", cmd.CommandPath(), f.Name, typed, f.Value, err, want)
 			}
 		})
+	}
+}
+
+func TestOnlySomeValuesCanDeleteRecords(t *testing.T) {
+	t.Parallel()
+	for change, want := range map[string]bool{ // a key, its old and its new value; ? is not known
+		"retention.ms 5 4": true, "retention.ms 5 5": false, "retention.ms 5 6": false, "retention.ms 5 -1": false,
+		"retention.bytes -1 9": true, "log.retention.ms ? 9": true, "log.retention.ms ? -1": false, "retention.ms 5 ?": true,
+		"local.retention.ms 5 4": false, "gregor.topic.undelete.ms 5 0": true, "segment.ms 5 ?": false,
+		"gregor.share.max.age.ms 0 9": true, "gregor.share.max.age.ms 9 0": false,
+		"cleanup.policy compact delete": true, "cleanup.policy delete compact,delete": true, "cleanup.policy compact,delete compact": false,
+		"remote.storage.enable false true": false, "remote.storage.enable true false": true, "remote.storage.enable false false": false,
+		"unclean.leader.election.enable false true": true, "unclean.leader.election.enable true false": false,
+	} {
+		words := strings.Fields(change)
+		value := func(i int) *string { return map[bool]*string{true: &words[i]}[words[i] != "?"] }
+		if got := config.CanDeleteRecords(config.Entry{Key: words[0], Value: value(1)}, value(2)); got != want {
+			t.Errorf("%s: %v", change, got)
+		}
 	}
 }
 

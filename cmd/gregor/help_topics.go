@@ -17,11 +17,11 @@ func helpTopics() []*cobra.Command {
   --execute  makes the change, and asks no question
 Without either, these commands only print their plan: backup, restore, cluster
 balance and drain, group reset, quorum recover, topic empty, set-replicas and undelete.
-The others make the change. One that destroys something asks first, if you have
-typed it at a terminal. It does not ask in a script, unless the script gives it a
-terminal of its own (docker -t, ssh -t) or runs in a console of Windows: add
---execute there. Without a yes within a minute, the command changes nothing and
-ends with 1. A prompt for a password has the same limit.`,
+The others make the change. One that destroys data asks first, if you have typed it
+at a terminal. Without a yes within a minute, it changes nothing and ends with 1.
+A prompt for a password has the same limit.
+A command in a script does not ask. If the script gives it a terminal without input
+(docker exec -t, ssh -tt), it goes on after 6 seconds; --execute saves that time.`,
 		Example: "  gregor topic delete orders --dry-run\n  gregor topic delete orders --execute",
 	}, {
 		Use:   "input",

@@ -1,18 +1,6 @@
 package command
 
-import (
-	"bufio"
-	"context"
-	"errors"
-	"fmt"
-	"io"
-	"os"
-	"strings"
-	"time"
-
-	"github.com/spf13/cobra"
-	"golang.org/x/term"
-)
+import "github.com/spf13/cobra"
 
 // previewsKey is the annotation of a command that changes nothing without --execute.
 const previewsKey = "previews"
@@ -51,43 +39,4 @@ func Result(dryRun bool, done string) string {
 		return "would be " + done
 	}
 	return done
-}
-
-// ErrDeclined means that the user has not answered a question with yes.
-var ErrDeclined = errors.New("nothing was changed; answer y within a minute, or add --execute")
-
-// maxAnswerBytes is the length of a terminal's line on Linux. An unread rest of the line would go to the shell.
-const maxAnswerBytes = 4096
-
-// AnswerTimeout limits each wait for a person. Under docker exec -t or ssh -t, a script has a terminal at which nobody types.
-const AnswerTimeout = time.Minute
-
-// Confirm asks a question if the command was typed at a terminal without --execute. It returns nil if the command may go on.
-func Confirm(cmd *cobra.Command, question string) error {
-	in, out := asTerminal(cmd.InOrStdin()), asTerminal(cmd.ErrOrStderr())
-	if isOn(cmd, "execute") || in == nil || out == nil || belongsToScript(in) {
-		return nil
-	}
-	return ask(cmd.Context(), in, out, question)
-}
-
-func ask(ctx context.Context, in io.Reader, out io.Writer, question string) error {
-	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
-	defer cancel()
-	fmt.Fprintf(out, "%s [y/N] ", Text(question))
-	answer, err := bufio.NewReader(io.LimitReader(Interruptible(ctx, in), maxAnswerBytes)).ReadString('\n')
-	if err != nil { // Ctrl-C, Ctrl-D or the timeout
-		fmt.Fprintln(out)
-	} else if answer = strings.ToLower(strings.TrimSpace(answer)); answer == "y" || answer == "yes" {
-		return nil
-	}
-	return ErrDeclined
-}
-
-// asTerminal returns nil for anything but a terminal, also for /dev/null.
-func asTerminal(stream any) *os.File {
-	if f, ok := stream.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		return f
-	}
-	return nil
 }

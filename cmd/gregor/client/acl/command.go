@@ -202,8 +202,7 @@ func newRemoveCommand(o *client.Options) *cobra.Command {
 				}
 				return Remove(ctx, cl, filters)
 			}
-			question := fmt.Sprintf("Remove entries of %s for %s?", args[0], *f.ResourceName)
-			return client.Show(cmd, o, client.Destructive(cmd, o, question, ask), printCount(cmd, "removed"))
+			return client.Show(cmd, o, client.Destructive(cmd, o, "", ask), printCount(cmd, "removed"))
 		},
 	}
 	r.register(cmd.Flags())

@@ -71,7 +71,7 @@ func newUpgradeCommand(o *client.Options) *cobra.Command {
 				how = SafeDowngrade
 			}
 			return o.Run(func(cl *kgo.Client) error {
-				if err := o.Confirm(cmd.Context(), cmd, cl, "Set "+strings.Join(args, ", ")+"? Many levels cannot be lowered again."); err != nil {
+				if err := o.Confirm(cmd.Context(), cmd, cl, ""); err != nil {
 					return err
 				}
 				if err := UpdateFeatures(cmd.Context(), cl, levels, how, dryRun); err != nil {

@@ -59,7 +59,7 @@ The flags change only those throttles that gregor's commands have set.`,
 			}
 			ask := c.run
 			if c.cancel {
-				ask = client.Destructive(cmd, o, "Cancel the moves, and discard what they have copied?", ask)
+				ask = client.Destructive(cmd, o, "", ask)
 			}
 			return client.Show(cmd, o, ask, printMoves)
 		},

@@ -30,7 +30,11 @@ func newUnregisterCommand(o *client.Options) *cobra.Command {
 		Args:    command.Named("name the broker: gregor cluster unregister ID"),
 		Example: "  gregor cluster unregister 4 -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return unregisterEach(cmd, o, args, "broker", func(ctx context.Context, cl *kgo.Client, id int32) error {
+			question := ""
+			if force {
+				question = "Remove broker " + strings.Join(args, ", ") + ", and give up the records that only it has?"
+			}
+			return unregisterEach(cmd, o, args, "broker", question, func(ctx context.Context, cl *kgo.Client, id int32) error {
 				if !force {
 					if err := checkRemovable(ctx, cl, id); err != nil {
 						return err
@@ -53,7 +57,7 @@ func newUnregisterControllerCommand(o *client.Options) *cobra.Command {
 		Args:    command.Named("name the controller: gregor cluster unregister-controller ID"),
 		Example: "  gregor cluster unregister-controller 4 -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return unregisterEach(cmd, o, args, "controller", func(ctx context.Context, cl *kgo.Client, id int32) error {
+			return unregisterEach(cmd, o, args, "controller", "", func(ctx context.Context, cl *kgo.Client, id int32) error {
 				if command.DryRun(cmd) {
 					return nil // brokers do not list the registered controllers
 				}
@@ -63,7 +67,7 @@ func newUnregisterControllerCommand(o *client.Options) *cobra.Command {
 	})
 }
 
-func unregisterEach(cmd *cobra.Command, o *client.Options, args []string, kind string, unregister func(context.Context, *kgo.Client, int32) error) error {
+func unregisterEach(cmd *cobra.Command, o *client.Options, args []string, kind, question string, unregister func(context.Context, *kgo.Client, int32) error) error {
 	ids := map[string]int32{}
 	for _, text := range args {
 		var err error
@@ -77,7 +81,7 @@ func unregisterEach(cmd *cobra.Command, o *client.Options, args []string, kind s
 		}
 		return Unregistered{ids[text], kind}, nil
 	})
-	question, result := fmt.Sprintf("Remove %s %s from the cluster?", kind, strings.Join(args, ", ")), "is no longer registered"
+	result := "is no longer registered"
 	if command.DryRun(cmd) {
 		if result = "would be unregistered"; kind == "controller" {
 			result += ", if it is registered and the quorum allows it"

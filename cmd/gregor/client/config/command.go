@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -149,16 +148,28 @@ type Changed struct {
 	Result string `json:"result"` // set or unset
 }
 
-// canDeleteRecords reports whether a new value of a key can make the brokers delete or give up records.
-var canDeleteRecords = regexp.MustCompile(`retention\.(ms|minutes|hours|bytes)$|cleanup\.policy$|delete\.on\.disable$|^remote\.storage\.enable$|^unclean\..*enable$|undelete\.ms$|share\.max\.age\.ms$`).MatchString
+// questionBefore returns the question before a change, or "" if the change destroys nothing.
+func questionBefore(ctx context.Context, cl *kgo.Client, of Resource, set map[string]string, remove []string) string {
+	keys := deletingKeys(ctx, cl, of, set, remove)
+	if len(keys) == 0 {
+		return ""
+	}
+	return "Change " + strings.Join(keys, ", ") + "? That can delete records."
+}
 
 func change(cmd *cobra.Command, o *client.Options, of Resource, set map[string]string, remove []string) error {
-	dryRun, question := command.DryRun(cmd), ""
-	isInternal := of.Kind == Kinds["topic"] && client.WarnOfInternalTopics(cmd, of.Name)
-	if keys := append(slices.Sorted(maps.Keys(set)), remove...); isInternal || slices.ContainsFunc(keys, canDeleteRecords) {
-		question = "Change " + strings.Join(keys, ", ") + "? That can delete records."
+	dryRun := command.DryRun(cmd)
+	if of.Kind == Kinds["topic"] {
+		client.WarnOfInternalTopics(cmd, of.Name)
 	}
 	ask := func(ctx context.Context, cl *kgo.Client) (out []Changed, _ error) {
+		question := ""
+		if command.Asks(cmd) {
+			question = questionBefore(ctx, cl, of, set, remove)
+		}
+		if err := o.Confirm(ctx, cmd, cl, question); err != nil {
+			return nil, err
+		}
 		if err := Alter(ctx, cl, of, set, remove, dryRun); err != nil {
 			return nil, of.failed(err)
 		}
@@ -170,7 +181,7 @@ func change(cmd *cobra.Command, o *client.Options, of Resource, set map[string]s
 		}
 		return out, nil
 	}
-	return client.Show(cmd, o, client.Destructive(cmd, o, question, ask), func(t io.Writer, list []Changed) {
+	return client.Show(cmd, o, ask, func(t io.Writer, list []Changed) {
 		fmt.Fprintln(t, client.Count(len(list), "configuration", "configurations"), command.Result(dryRun, "changed"))
 	})
 }

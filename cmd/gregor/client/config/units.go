@@ -86,7 +86,7 @@ func plainRules(text string) (_ string, err error) {
 }
 
 func parseTime(key, text string, unit time.Duration) (int64, error) {
-	if canDeleteRecords(key) && onlyMinutes.MatchString(text) {
+	if limitsRecords(key) && onlyMinutes.MatchString(text) {
 		return 0, errors.New("m could mean months: write min for minutes, or d for days")
 	}
 	d, err := command.ParseDuration(text)

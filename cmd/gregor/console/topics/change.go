@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -112,17 +110,4 @@ func inherited(e config.Entry) config.Synonym {
 		}
 	}
 	return config.Synonym{Source: parts.FromBrokers}
-}
-
-// canDeleteRecords reports whether a change can make the brokers delete records. The new value is nil if it is not known.
-func canDeleteRecords(old config.Entry, next *string) bool {
-	if !strings.HasPrefix(old.Key, "retention.") {
-		return old.Key == "cleanup.policy" || old.Key == "remote.storage.enable"
-	}
-	if next == nil {
-		return true
-	}
-	before, _ := strconv.ParseInt(valueOf(old), 10, 64)
-	after, _ := strconv.ParseInt(*next, 10, 64)
-	return after >= 0 && (before < 0 || after < before)
 }

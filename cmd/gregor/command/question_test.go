@@ -14,7 +14,7 @@ func TestQuestionWithoutAnAnswerFails(t *testing.T) {
 		defer keyboard.Close()
 		for name, in := range map[string]io.Reader{"silence": silent, "no input": strings.NewReader(""),
 			"half an answer": io.MultiReader(strings.NewReader("y"), silent), "the script's next line": strings.NewReader("yes | true\n")} {
-			if err := ask(t.Context(), in, io.Discard, "Delete?"); !errors.Is(err, ErrDeclined) {
+			if err := readAnswer(t.Context(), in, io.Discard); !errors.Is(err, ErrDeclined) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

@@ -1,0 +1,75 @@
+package command
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+)
+
+// ErrDeclined means that the user has not answered a question with yes.
+var ErrDeclined = errors.New("nothing was changed; answer y within a minute, or add --execute")
+
+// maxAnswerBytes is the length of a terminal's line on Linux. An unread rest of the line would go to the shell.
+const maxAnswerBytes = 4096
+
+// AnswerTimeout limits each wait for a person.
+const AnswerTimeout = time.Minute
+
+// Asks reports whether Confirm would ask: the command was typed at a terminal, without --execute.
+func Asks(cmd *cobra.Command) bool {
+	in, out := asTerminal(cmd.InOrStdin()), asTerminal(cmd.ErrOrStderr())
+	return !isOn(cmd, "execute") && in != nil && out != nil && !belongsToScript(in)
+}
+
+// Confirm asks a question before a command destroys data. It returns nil if the command may go on.
+func Confirm(cmd *cobra.Command, question string) error {
+	if !Asks(cmd) {
+		return nil
+	}
+	in, out := asTerminal(cmd.InOrStdin()), cmd.ErrOrStderr()
+	fmt.Fprintf(out, "%s [y/N] ", Text(question))
+	typed, err := awaitKeyboard(cmd.Context(), in, out)
+	if errors.Is(err, errNoKeyboard) {
+		fmt.Fprintln(out, "yes")
+		return nil
+	}
+	if err != nil {
+		fmt.Fprintln(out)
+		return ErrDeclined
+	}
+	return readAnswer(cmd.Context(), io.MultiReader(strings.NewReader(typed), in), out)
+}
+
+// errNoKeyboard means that no input reaches a terminal. A script has such a terminal under docker exec -t and ssh -tt.
+var errNoKeyboard = errors.New("the terminal has no input")
+
+func readAnswer(ctx context.Context, in io.Reader, out io.Writer) error {
+	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
+	defer cancel()
+	answer, err := bufio.NewReader(io.LimitReader(Interruptible(ctx, in), maxAnswerBytes)).ReadString('\n')
+	if err != nil { // Ctrl-C, Ctrl-D or the timeout
+		fmt.Fprintln(out)
+		return ErrDeclined
+	}
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	if answer == "y" || answer == "yes" {
+		return nil
+	}
+	return ErrDeclined
+}
+
+// asTerminal returns nil for anything but a terminal, also for /dev/null.
+func asTerminal(stream any) *os.File {
+	if f, ok := stream.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		return f
+	}
+	return nil
+}
