@@ -18,29 +18,45 @@ export CGO_ENABLED = 0
 # These tags leave out parts of Google's SDK that gregor does not use (decision 11). Another -tags replaces them.
 TAGS := disable_grpc_modules,grpcnotrace
 SYNCTESTS := -tags $(TAGS),synctests
-export GOFLAGS := -tags=$(TAGS) $(shell $(GO) env GOFLAGS)
+RELEASE_GOFLAGS := -tags=$(TAGS) $(shell $(GO) env GOFLAGS)
+
+# The targets for development have the same flags, so they share their compiled packages. They leave out debug
+# information. A few cores are busy with several packages, so a compiler with several threads would only cost CPU there.
+GCFLAGS := -dwarf=false $(if $(filter 1 2 3 4,$(shell getconf _NPROCESSORS_ONLN)),-c=1)
+# Inlining takes up to half of the compiler's time. These trees of packages do no work for each record.
+NOT_INLINED := cloud.google.com go.opentelemetry.io $(addprefix google.golang.org/,api genproto grpc) golang.org/x/net golang.org/x/oauth2 \
+  $(addprefix github.com/,aws Azure AzureAD bufbuild felixge go-jose google/s2a-go googleapis jcmturner prometheus spf13 twmb/franz-go/pkg/kadm) \
+  $(addprefix github.com/gregorbroker/gregor/,cmd/gregor/console cmd/gregor/scripts tests/cluster tests/process tests/twin \
+    $(addprefix cmd/gregor/client/,acl cluster config doctor group logdir moves quota share topic txn user))
+export GOFLAGS := '-gcflags=all=$(GCFLAGS)' $(foreach tree,$(NOT_INLINED),'-gcflags=$(tree)/...=$(GCFLAGS) -l') $(RELEASE_GOFLAGS)
+build image packages bench pgo deploy-test: export GOFLAGS := $(RELEASE_GOFLAGS)
+TOOLEXEC := -toolexec '"$(CURDIR)/tests/rig/gotest/tool"'
 
 # Under CI, a test fails if it is skipped for a reason that .ci/skips does not list.
-GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off -toolexec '"$(CURDIR)/tests/rig/gotest/tool"'
-# The program for tests has the default flags of go, so it shares its compiled packages with them.
+GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off $(TOOLEXEC)
 PROGRAM := $(CURDIR)/.cache/gregor
 # ONLY and SKIP are regular expressions that select cases.
 SELECT  = $(if $(ONLY),-run '$(ONLY)') $(if $(SKIP),-skip '$(SKIP)')
 
-.PHONY: help build program run image deploy-test test test-costly test-all race race-nodes race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
+.PHONY: help build program run install image deploy-test test test-costly test-all race race-nodes race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
 
 # The profile is not named default.pgo, because `go test` would then compile all packages a second time.
-build: ## bin/gregor, one static binary
+build: ## bin/gregor as in a release: one static binary, optimized with a profile
 	$(GO) build -trimpath -pgo=cmd/gregor/cpu.pgo -ldflags '$(LDFLAGS)' -o bin/gregor ./cmd/gregor
 
 program:
-	GOGC=400 $(GO) build -ldflags=-w -o $(PROGRAM) ./cmd/gregor
+	@test -x $(PROGRAM) || echo 'Building gregor. The first build takes a few minutes on two cores; later ones take seconds.'
+	@$(GO) build $(TOOLEXEC) -ldflags '$(LDFLAGS)' -o $(PROGRAM) ./cmd/gregor
 
-run: build ## a development node on localhost:9092, data in ./gregor-data
-	./bin/gregor
+run: program ## a development node on localhost:9092, data in ./gregor-data
+	@$(PROGRAM)
+
+install: ## put the program of `make run` into Go's bin folder, or into GOBIN
+	@$(GO) install $(TOOLEXEC) -ldflags '$(LDFLAGS)' ./cmd/gregor
+	@echo "Installed $$($(GO) list -f '{{.Target}}' ./cmd/gregor)"
 
 image: ## the container image localhost/gregor:dev, with podman or Docker; TAG= and ARCH=amd64|arm64 change it
 	GO='$(GO)' GO_LDFLAGS='$(LDFLAGS)' deploy/image/build
@@ -55,8 +71,6 @@ TESTED  = $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{en
 # packages begin first, and more packages and tests run than there are cores, because many wait. `make check` runs vet.
 # tests/process has real timeouts, so it runs last, with few tests at a time.
 test test-costly: export RAPID_SEED ?= 1
-# Several packages are compiled at once, so a compiler with several threads only costs CPU.
-test: export GO19CONCURRENTCOMPILATION = 0
 test: program ## the tests that need nothing but Go
 	$(QUICK) -p 3 -parallel 8 ./tests/sim/... ./tests/twin $$($(TESTED) | grep -vE '/tests/(cluster|faults|process)')
 	$(QUICK) $(SYNCTESTS) ./tests/cluster ./tests/faults
@@ -101,7 +115,7 @@ record-data: ## at a release: add data folders of this source tree to tests/proc
 check: export GOGC = 400
 check: export GOMEMLIMIT = 4GiB
 check: check-api check-templates ## formatting, vet, staticcheck, the Go API, the console's templates, and functions that nothing calls
-	@files="$$(gofmt -l *.go testdata internal cmd protocol storage controller groupcoord sharegroup broker tests)"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
+	@files="$$(gofmt -l *.go gregortest testdata internal cmd protocol storage controller groupcoord sharegroup broker tests)"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
 	$(GO) vet ./...
 	$(GO) run $(STATICCHECK) ./...
 	$(GO) run $(STATICCHECK) -tags synctests ./internal/bubble
@@ -110,9 +124,9 @@ check: check-api check-templates ## formatting, vet, staticcheck, the Go API, th
 	  dead="$$dead$$(echo "$$server" | grep -vE '$(FOR_TESTS)')"; \
 	  test -z "$$dead" || { echo "$$dead"; echo 'only tests call these functions, or nothing does: call them, or remove them'; exit 1; }
 
-check-api: ## the root package has exactly the API of testdata/promised
-	@changes="$$($(GO) run $(APIDIFF) ./testdata/promised .)" || exit 1; \
-	  test -z "$$changes" || { echo "$$changes"; echo 'the Go API may only grow: undo incompatible changes, and add compatible ones to testdata/promised/api.go'; exit 1; }
+check-api: ## the root package and gregortest have exactly the API of testdata/promised
+	@changes="$$(for package in . gregortest; do $(GO) run $(APIDIFF) ./testdata/promised/$$package ./$$package || exit 1; done)" || exit 1; \
+	  test -z "$$changes" || { echo "$$changes"; echo 'the Go API may only grow: undo incompatible changes, and add compatible ones to testdata/promised'; exit 1; }
 
 check-templates: ## the console's *_templ.go files are those of its *.templ files
 	@sums() { find cmd/gregor/console -name '*templ*' -type f | sort | xargs cksum; }; before="$$(sums)"; \
