@@ -5,24 +5,25 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // patternList has the patterns of one resource type and pattern type, by name. Versions of a list share the
 // nodes of their trees, so a change copies only one path.
-type patternList struct{ byName btree.Map[string, *pattern] }
+type patternList struct {
+	byName sortedmap.Map[string, *pattern]
+}
 
 // pattern has the entries of one resource pattern.
 type pattern struct {
 	name string
 	// entries has the name of the principal as its key. The slices are read-only.
-	entries btree.Map[string, []entry]
+	entries sortedmap.Map[string, []entry]
 	// groups is like entries, for the principals that are groups.
-	groups btree.Map[string, []entry]
+	groups sortedmap.Map[string, []entry]
 }
 
 // entry is an access control entry, prepared for comparisons.
@@ -51,13 +52,14 @@ type verdict struct {
 // operation.
 func (v *verdict) add(p *pattern) bool {
 	v.found = true
-	return v.addOf(p, &everyone) || v.addOf(p, &v.client.Principal) || p.groups.Len() > 0 && v.addGroups(p)
+	return v.addOf(p, &everyone) || v.addOf(p, &v.client.Principal) || sortedmap.Read(p.groups).Len() > 0 && v.addGroups(p)
 }
 
 // addGroups collects the entries that the pattern has for the client's groups. Group:* matches the members of any group.
 func (v *verdict) addGroups(p *pattern) bool {
+	groups := sortedmap.Read(p.groups)
 	if v.groups == principal.UnknownGroups {
-		p.groups.Scan(func(_ string, entries []entry) bool {
+		groups.Scan(func(_ string, entries []entry) bool {
 			if trial := *v; trial.addEntries(entries, principal.Group) { // only an entry that denies counts
 				v.by, v.denied = trial.by, true
 			}
@@ -65,24 +67,24 @@ func (v *verdict) addGroups(p *pattern) bool {
 		})
 		return v.denied
 	}
-	ofAny, _ := p.groups.Get("*")
+	ofAny, _ := groups.Get("*")
 	return v.groups.Any(func(name string) bool {
-		entries, _ := p.groups.Get(name)
+		entries, _ := groups.Get(name)
 		return v.addEntries(ofAny, principal.Group) || v.addEntries(entries, principal.Group)
 	})
 }
 
 // entriesOf returns the tree that has the entries of a principal.
-func (p *pattern) entriesOf(who *principal.Principal) *btree.Map[string, []entry] {
+func (p *pattern) entriesOf(who *principal.Principal) sortedmap.Map[string, []entry] {
 	if who.Type == principal.Group {
-		return &p.groups
+		return p.groups
 	}
-	return &p.entries
+	return p.entries
 }
 
 // addOf collects the entries that the pattern has for one principal.
 func (v *verdict) addOf(p *pattern, who *principal.Principal) bool {
-	entries, _ := p.entriesOf(who).Get(who.Name)
+	entries, _ := sortedmap.Read(p.entriesOf(who)).Get(who.Name)
 	return v.addEntries(entries, who.Type)
 }
 
@@ -102,7 +104,7 @@ func (v *verdict) addEntries(entries []entry, principalType string) bool {
 
 // lastUpTo returns the last pattern whose name does not sort after the given name, or nil.
 func (l *patternList) lastUpTo(name string) (last *pattern) {
-	l.byName.Descend(name, func(_ string, p *pattern) bool {
+	sortedmap.Read(l.byName).Descend(name, func(_ string, p *pattern) bool {
 		last = p
 		return false
 	})
@@ -111,7 +113,7 @@ func (l *patternList) lastUpTo(name string) (last *pattern) {
 
 // find returns the pattern with the given name, or nil.
 func (l *patternList) find(name string) *pattern {
-	p, _ := l.byName.Get(name)
+	p, _ := sortedmap.Read(l.byName).Get(name)
 	return p
 }
 
@@ -203,7 +205,7 @@ func (r *Rules) Apply(changes []image.Change[*image.ACL]) *Rules {
 	next.loaded = true
 	for t := range next.lists {
 		l, was := &next.lists[t], &r.lists[t]
-		l.literal.byName, l.prefixed.byName = *was.literal.byName.Copy(), *was.prefixed.byName.Copy()
+		l.literal.byName, l.prefixed.byName = sortedmap.Copy(was.literal.byName), sortedmap.Copy(was.prefixed.byName)
 	}
 	copied := map[*pattern]bool{}
 	for _, c := range changes {
@@ -256,20 +258,21 @@ func (r *Rules) edit(a *image.ACL, copied map[*pattern]bool, change func(old []e
 		return
 	}
 	p := l.find(a.ResourceName)
-	if old := p; !copied[p] {
-		p = &pattern{name: a.ResourceName}
-		if old != nil {
-			p.entries, p.groups = *old.entries.Copy(), *old.groups.Copy()
-		}
+	if !copied[p] {
+		old := cmp.Or(p, &pattern{})
+		p = &pattern{name: a.ResourceName, entries: sortedmap.Copy(old.entries), groups: sortedmap.Copy(old.groups)}
 		copied[p] = true
-		l.byName.Set(p.name, p)
+		sortedmap.Write(l.byName).Set(p.name, p)
 	}
 	who, _ := parsePrincipal(a.Principal)
-	tree := p.entriesOf(&who)
+	tree := sortedmap.Write(p.entriesOf(&who))
 	old, _ := tree.Get(who.Name)
 	if entries := change(old); len(entries) > 0 {
 		tree.Set(who.Name, entries)
-	} else if tree.Delete(who.Name); p.entries.Len()+p.groups.Len() == 0 {
-		l.byName.Delete(p.name)
+		return
+	}
+	tree.Delete(who.Name)
+	if sortedmap.Read(p.entries).Len()+sortedmap.Read(p.groups).Len() == 0 {
+		sortedmap.Write(l.byName).Delete(p.name)
 	}
 }

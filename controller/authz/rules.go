@@ -24,6 +24,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -165,7 +166,7 @@ func (r *Rules) AllowsAny(c *Client, op kmsg.ACLOperation, t kmsg.ACLResourceTyp
 	}
 	found := false
 	for _, list := range []*patternList{&lists.literal, &lists.prefixed} {
-		list.byName.Scan(func(_ string, p *pattern) bool {
+		sortedmap.Read(list.byName).Scan(func(_ string, p *pattern) bool {
 			v := verdict{client: c, groups: r.groupsOf(c), bit: 1 << op}
 			found = found || !v.add(p) && v.by != nil && !lists.prefixed.eachPrefixOf(p.name, &v)
 			return !found

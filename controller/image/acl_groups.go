@@ -3,6 +3,7 @@ package image
 import (
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
@@ -40,8 +41,8 @@ func (a *ACLs) HasPrincipalType(kind string) bool {
 }
 
 // firstWithPrefix returns the rest of the first key that has a prefix.
-func firstWithPrefix[V any](m sortedMap[string, V], prefix string) (rest string, found bool) {
-	readable(m).Ascend(prefix, func(key string, _ V) bool {
+func firstWithPrefix[V any](m sortedmap.Map[string, V], prefix string) (rest string, found bool) {
+	sortedmap.Read(m).Ascend(prefix, func(key string, _ V) bool {
 		if found = strings.HasPrefix(key, prefix); found {
 			rest = key[len(prefix):]
 		}

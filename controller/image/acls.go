@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -21,20 +22,20 @@ type ACL struct {
 
 // ACLs holds all access control entries. The zero value is empty.
 type ACLs struct {
-	byID sortedMap[string, *ACL]
+	byID sortedmap.Map[string, *ACL]
 	// byResource and byPrincipal have the same entries, with the keys of resourceKey and principalKey.
-	byResource, byPrincipal sortedMap[string, *ACL]
+	byResource, byPrincipal sortedmap.Map[string, *ACL]
 }
 
 // Get returns the entry with the given id, or nil.
 func (a *ACLs) Get(id ids.UUID) *ACL {
-	e, _ := readable(a.byID).Get(string(id[:]))
+	e, _ := sortedmap.Read(a.byID).Get(string(id[:]))
 	return e
 }
 
 // Each calls f for all entries, sorted by id, until f returns false.
 func (a *ACLs) Each(f func(*ACL) bool) {
-	readable(a.byID).Scan(func(_ string, e *ACL) bool { return f(e) })
+	sortedmap.Read(a.byID).Scan(func(_ string, e *ACL) bool { return f(e) })
 }
 
 // EachWith calls f for the entries with the given resource name, principal and host, until f returns false.
@@ -53,7 +54,7 @@ func (a *ACLs) EachWith(name, principal, host *string, f func(*ACL) bool) {
 	default:
 		tree = a.byID
 	}
-	readable(tree).Ascend(prefix, func(k string, e *ACL) bool { return strings.HasPrefix(k, prefix) && f(e) })
+	sortedmap.Read(tree).Ascend(prefix, func(k string, e *ACL) bool { return strings.HasPrefix(k, prefix) && f(e) })
 }
 
 func joinKey(parts ...string) string { return strings.Join(parts, "\x00") + "\x00" }
@@ -66,23 +67,23 @@ func (a *ACL) principalKey() string { return joinKey(a.Principal, string(a.ID[:]
 
 // applyACLs returns the entries after the delta.
 func (d *Delta) applyACLs() *ACLs {
-	next := &ACLs{byResource: copyOf(d.base.ACLs.byResource), byPrincipal: copyOf(d.base.ACLs.byPrincipal)}
+	next := &ACLs{byResource: sortedmap.Copy(d.base.ACLs.byResource), byPrincipal: sortedmap.Copy(d.base.ACLs.byPrincipal)}
 	next.byID, d.other.acls = applyEdit(d.acls, sameIf[*ACL](d.snapshot))
 	for _, c := range d.other.acls {
 		if c.Old != nil {
-			writable(next.byResource).Delete(c.Old.resourceKey())
-			writable(next.byPrincipal).Delete(c.Old.principalKey())
+			sortedmap.Write(next.byResource).Delete(c.Old.resourceKey())
+			sortedmap.Write(next.byPrincipal).Delete(c.Old.principalKey())
 		}
 		if c.New != nil {
-			writable(next.byResource).Set(c.New.resourceKey(), c.New)
-			writable(next.byPrincipal).Set(c.New.principalKey(), c.New)
+			sortedmap.Write(next.byResource).Set(c.New.resourceKey(), c.New)
+			sortedmap.Write(next.byPrincipal).Set(c.New.principalKey(), c.New)
 		}
 	}
 	return next
 }
 
 // Len returns the number of entries.
-func (a *ACLs) Len() int { return readable(a.byID).Len() }
+func (a *ACLs) Len() int { return sortedmap.Read(a.byID).Len() }
 
 func (d *Delta) replayACL(r *records.AccessControlEntryRecord) error {
 	d.acls.set(string(r.ID[:]), &ACL{

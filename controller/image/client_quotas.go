@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 )
 
 // QuotaEntityPart is one part of a quota entity. Type is "user", "client-id" or "ip". A nil
@@ -26,12 +27,12 @@ type Quota struct {
 
 // ClientQuotas holds all client quotas. The zero value is empty.
 type ClientQuotas struct {
-	byEntity sortedMap[string, *Quota]
+	byEntity sortedmap.Map[string, *Quota]
 }
 
 // Of returns the quotas that are set for exactly this entity, or nil.
 func (c *ClientQuotas) Of(e QuotaEntity) map[string]float64 {
-	if q, ok := readable(c.byEntity).Get(e.key()); ok {
+	if q, ok := sortedmap.Read(c.byEntity).Get(e.key()); ok {
 		return q.Values
 	}
 	return nil
@@ -39,11 +40,11 @@ func (c *ClientQuotas) Of(e QuotaEntity) map[string]float64 {
 
 // Each calls f for all entities until f returns false.
 func (c *ClientQuotas) Each(f func(*Quota) bool) {
-	readable(c.byEntity).Scan(func(_ string, q *Quota) bool { return f(q) })
+	sortedmap.Read(c.byEntity).Scan(func(_ string, q *Quota) bool { return f(q) })
 }
 
 // Len returns the number of entities with at least one quota.
-func (c *ClientQuotas) Len() int { return readable(c.byEntity).Len() }
+func (c *ClientQuotas) Len() int { return sortedmap.Read(c.byEntity).Len() }
 
 // key returns a string that is different for different entities. Each text is preceded by its
 // length, and a 0 stands for the default entity.

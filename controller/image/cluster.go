@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -91,38 +92,38 @@ type Controller struct {
 
 // Cluster holds the registered nodes. The zero value is empty.
 type Cluster struct {
-	brokers     sortedMap[ids.NodeID, *Broker]
-	controllers sortedMap[ids.NodeID, *Controller]
+	brokers     sortedmap.Map[ids.NodeID, *Broker]
+	controllers sortedmap.Map[ids.NodeID, *Controller]
 }
 
 // Broker returns the registration of a broker, or nil.
 func (c *Cluster) Broker(id ids.NodeID) *Broker {
-	b, _ := readable(c.brokers).Get(id)
+	b, _ := sortedmap.Read(c.brokers).Get(id)
 	return b
 }
 
 // Controller returns the registration of a controller, or nil.
 func (c *Cluster) Controller(id ids.NodeID) *Controller {
-	b, _ := readable(c.controllers).Get(id)
+	b, _ := sortedmap.Read(c.controllers).Get(id)
 	return b
 }
 
 // EachBroker calls f for all registered brokers, including fenced ones, sorted by id, until f
 // returns false.
 func (c *Cluster) EachBroker(f func(*Broker) bool) {
-	readable(c.brokers).Scan(func(_ ids.NodeID, b *Broker) bool { return f(b) })
+	sortedmap.Read(c.brokers).Scan(func(_ ids.NodeID, b *Broker) bool { return f(b) })
 }
 
 // EachController calls f for all registered controllers, sorted by id, until f returns false.
 func (c *Cluster) EachController(f func(*Controller) bool) {
-	readable(c.controllers).Scan(func(_ ids.NodeID, b *Controller) bool { return f(b) })
+	sortedmap.Read(c.controllers).Scan(func(_ ids.NodeID, b *Controller) bool { return f(b) })
 }
 
 // Brokers returns the number of registered brokers.
-func (c *Cluster) Brokers() int { return readable(c.brokers).Len() }
+func (c *Cluster) Brokers() int { return sortedmap.Read(c.brokers).Len() }
 
 // Controllers returns the number of registered controllers.
-func (c *Cluster) Controllers() int { return readable(c.controllers).Len() }
+func (c *Cluster) Controllers() int { return sortedmap.Read(c.controllers).Len() }
 
 // IsEmpty reports whether no node is registered.
 func (c *Cluster) IsEmpty() bool { return c.Brokers() == 0 && c.Controllers() == 0 }

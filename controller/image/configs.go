@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
@@ -29,12 +30,12 @@ func resourceOf(key string) Resource { return Resource{Type: int8(key[0]), Name:
 
 // Configs holds the dynamic configurations of all resources. The zero value is empty.
 type Configs struct {
-	byResource sortedMap[string, map[string]string]
+	byResource sortedmap.Map[string, map[string]string]
 }
 
 // Of returns the dynamic configuration of a resource, or nil. The map is read-only.
 func (c *Configs) Of(r Resource) map[string]string {
-	m, _ := readable(c.byResource).Get(r.key())
+	m, _ := sortedmap.Read(c.byResource).Get(r.key())
 	return m
 }
 
@@ -46,12 +47,12 @@ func (c *Configs) Topic(name string) map[string]string {
 // Each calls f for all resources that have a configuration, sorted by type and name, until f
 // returns false.
 func (c *Configs) Each(f func(Resource, map[string]string) bool) {
-	readable(c.byResource).Scan(func(k string, m map[string]string) bool { return f(resourceOf(k), m) })
+	sortedmap.Read(c.byResource).Scan(func(k string, m map[string]string) bool { return f(resourceOf(k), m) })
 }
 
 // EachOf calls f for all resources of a type that have a configuration, sorted by name.
 func (c *Configs) EachOf(typ int8, f func(name string, values map[string]string)) {
-	readable(c.byResource).Ascend(Resource{Type: typ}.key(), func(k string, m map[string]string) bool {
+	sortedmap.Read(c.byResource).Ascend(Resource{Type: typ}.key(), func(k string, m map[string]string) bool {
 		r := resourceOf(k)
 		if r.Type != typ {
 			return false
@@ -62,7 +63,7 @@ func (c *Configs) EachOf(typ int8, f func(name string, values map[string]string)
 }
 
 // Len returns the number of resources that have a configuration.
-func (c *Configs) Len() int { return readable(c.byResource).Len() }
+func (c *Configs) Len() int { return sortedmap.Read(c.byResource).Len() }
 
 // replayConfig sets or removes one value. It accepts unknown keys, because another version of gregor
 // or Kafka may have written them.
@@ -71,7 +72,7 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) error {
 	m, ours := d.values.edited(k)
 	if !ours {
 		m = map[string]string{}
-		if old, ok := readable(d.base.Configs.byResource).Get(k); ok && !d.snapshot && !d.values.touched(k) {
+		if old, ok := sortedmap.Read(d.base.Configs.byResource).Get(k); ok && !d.snapshot && !d.values.touched(k) {
 			m = maps.Clone(old)
 		}
 		d.values.set(k, m)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 )
 
 // Token is a delegation token. It does not contain the password: every node computes the password from
@@ -23,22 +24,22 @@ func (t *Token) MayRenew(who string) bool { return who == t.Owner || slices.Cont
 
 // Tokens holds all delegation tokens. The zero value is empty.
 type Tokens struct {
-	byID sortedMap[string, *Token]
+	byID sortedmap.Map[string, *Token]
 }
 
 // Get returns a token, or nil.
 func (t *Tokens) Get(id string) *Token {
-	x, _ := readable(t.byID).Get(id)
+	x, _ := sortedmap.Read(t.byID).Get(id)
 	return x
 }
 
 // Each calls f for all tokens, sorted by id, until f returns false.
 func (t *Tokens) Each(f func(*Token) bool) {
-	readable(t.byID).Scan(func(_ string, x *Token) bool { return f(x) })
+	sortedmap.Read(t.byID).Scan(func(_ string, x *Token) bool { return f(x) })
 }
 
 // Len returns the number of tokens.
-func (t *Tokens) Len() int { return readable(t.byID).Len() }
+func (t *Tokens) Len() int { return sortedmap.Read(t.byID).Len() }
 
 func (d *Delta) replayToken(r *records.DelegationTokenRecord) error {
 	d.tokens.set(r.TokenID, &Token{

@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -165,8 +166,8 @@ func (d *Delta) applyConfigs(next *Image) {
 		}
 		configs.byResource, _ = applyEdit(d.values, same)
 		for _, k := range sortedKeys(d.values.to) {
-			old, _ := readable(d.base.Configs.byResource).Get(k)
-			now, _ := readable(configs.byResource).Get(k)
+			old, _ := sortedmap.Read(d.base.Configs.byResource).Get(k)
+			now, _ := sortedmap.Read(configs.byResource).Get(k)
 			if old == nil && now == nil || d.snapshot && maps.Equal(old, now) {
 				continue
 			}

@@ -2,12 +2,13 @@ package image
 
 import (
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // Features holds the finalized feature levels. The zero value is empty.
 type Features struct {
-	levels sortedMap[string, int16]
+	levels sortedmap.Map[string, int16]
 	// Changed is the last offset of the delta that most recently changed a feature level. It is 0 if no
 	// level has changed.
 	Changed ids.Offset
@@ -15,7 +16,7 @@ type Features struct {
 
 // Level returns the finalized level of a feature, or 0.
 func (f *Features) Level(name string) int16 {
-	l, _ := readable(f.levels).Get(name)
+	l, _ := sortedmap.Read(f.levels).Get(name)
 	return l
 }
 
@@ -26,10 +27,10 @@ func (f *Features) MetadataVersion() MetadataVersion {
 
 // Each calls fn for all finalized features, including metadata.version, sorted by name, until fn
 // returns false.
-func (f *Features) Each(fn func(name string, level int16) bool) { readable(f.levels).Scan(fn) }
+func (f *Features) Each(fn func(name string, level int16) bool) { sortedmap.Read(f.levels).Scan(fn) }
 
 // IsEmpty reports whether no feature is finalized.
-func (f *Features) IsEmpty() bool { return readable(f.levels).Len() == 0 }
+func (f *Features) IsEmpty() bool { return sortedmap.Read(f.levels).Len() == 0 }
 
 // ELR reports whether eligible leader replicas are enabled.
 func (f *Features) ELR() bool { return f.Level(ELRVersionFeature) >= 1 }

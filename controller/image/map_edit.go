@@ -3,19 +3,21 @@ package image
 import (
 	"cmp"
 	"slices"
+
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 )
 
 // Change holds a value before and after a delta. If the value did not exist before, Old is the zero
 // value (nil, or level 0). If the delta removed the value, New is the zero value.
 type Change[V any] struct{ Old, New V }
 
-// key is the constraint for keys of sortedMap.
+// key is the constraint for keys of sortedmap.Map.
 type key interface{ ~int32 | ~string }
 
 // mapEdit collects changes to one map of the image. It never changes a value in place, because other
 // goroutines may be reading the same value in the base image.
 type mapEdit[K key, V any] struct {
-	base sortedMap[K, V]
+	base sortedmap.Map[K, V]
 	old  mapReader[K, V] // the tree of base
 	to   map[K]slot[V]
 }
@@ -30,8 +32,8 @@ type slot[V any] struct {
 	present bool
 }
 
-func newMapEdit[K key, V any](base sortedMap[K, V]) *mapEdit[K, V] {
-	return &mapEdit[K, V]{base: base, old: readable(base), to: map[K]slot[V]{}}
+func newMapEdit[K key, V any](base sortedmap.Map[K, V]) *mapEdit[K, V] {
+	return &mapEdit[K, V]{base: base, old: sortedmap.Read(base), to: map[K]slot[V]{}}
 }
 
 func (e *mapEdit[K, V]) get(k K) (V, bool) {
@@ -71,8 +73,8 @@ func (e *mapEdit[K, V]) removeUnseen() {
 // applyEdit returns the next map and the changes, sorted by key. The parameter `same` is a function that
 // compares the old and the new value of a change. If it returns true, it omits the change. If
 // `same` is nil, it returns all changes.
-func applyEdit[K key, V any](e *mapEdit[K, V], same func(a, b V) bool) (sortedMap[K, V], []Change[V]) {
-	next := copyOf(e.base)
+func applyEdit[K key, V any](e *mapEdit[K, V], same func(a, b V) bool) (sortedmap.Map[K, V], []Change[V]) {
+	next := sortedmap.Copy(e.base)
 	var changes []Change[V]
 	for _, k := range sortedKeys(e.to) {
 		old, had := e.old.Get(k)
@@ -81,9 +83,9 @@ func applyEdit[K key, V any](e *mapEdit[K, V], same func(a, b V) bool) (sortedMa
 		case !s.present && !had, s.present && had && same != nil && same(old, s.v):
 			continue
 		case !s.present:
-			writable(next).Delete(k)
+			sortedmap.Write(next).Delete(k)
 		default:
-			writable(next).Set(k, s.v)
+			sortedmap.Write(next).Set(k, s.v)
 		}
 		changes = append(changes, Change[V]{old, s.v})
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 )
 
 // SCRAM mechanisms in the Kafka protocol.
@@ -25,24 +26,24 @@ type ScramCredential struct {
 
 // Scram holds all SCRAM credentials. The zero value is empty.
 type Scram struct {
-	byUser sortedMap[string, *ScramCredential]
+	byUser sortedmap.Map[string, *ScramCredential]
 }
 
 func scramKey(mechanism int8, user string) string { return string([]byte{byte(mechanism)}) + user }
 
 // Get returns a credential, or nil.
 func (s *Scram) Get(mechanism int8, user string) *ScramCredential {
-	c, _ := readable(s.byUser).Get(scramKey(mechanism, user))
+	c, _ := sortedmap.Read(s.byUser).Get(scramKey(mechanism, user))
 	return c
 }
 
 // Each calls f for all credentials, sorted by mechanism and user, until f returns false.
 func (s *Scram) Each(f func(*ScramCredential) bool) {
-	readable(s.byUser).Scan(func(_ string, c *ScramCredential) bool { return f(c) })
+	sortedmap.Read(s.byUser).Scan(func(_ string, c *ScramCredential) bool { return f(c) })
 }
 
 // Len returns the number of credentials.
-func (s *Scram) Len() int { return readable(s.byUser).Len() }
+func (s *Scram) Len() int { return sortedmap.Read(s.byUser).Len() }
 
 func (d *Delta) replayScram(r *records.UserScramCredentialRecord) error {
 	if r.Mechanism != ScramSHA256 && r.Mechanism != ScramSHA512 {

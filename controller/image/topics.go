@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/sortedmap"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -74,14 +75,14 @@ func IsInternalTopic(name string) bool {
 
 // Topics holds all topics. The zero value is empty.
 type Topics struct {
-	byName sortedMap[string, *Topic]
+	byName sortedmap.Map[string, *Topic]
 	// byID has a 64-bit hash of the topic id as its key, because a hash is faster to compare than 16
 	// bytes. The value is a slice, because several topics can have the same hash. Nearly always, this
 	// slice has only one topic.
-	byID sortedMap[uint64, []*Topic]
+	byID sortedmap.Map[uint64, []*Topic]
 	// folded finds topics by their name in metrics, where '.' is replaced by '_'. Several topics can have
 	// the same name in metrics; see Colliding.
-	folded     sortedMap[string, []string]
+	folded     sortedmap.Map[string, []string]
 	partitions int
 }
 
@@ -91,13 +92,13 @@ func foldID(id ids.TopicID) uint64 {
 
 // ByName returns the topic with the given name, or nil.
 func (t *Topics) ByName(name string) *Topic {
-	topic, _ := readable(t.byName).Get(name)
+	topic, _ := sortedmap.Read(t.byName).Get(name)
 	return topic
 }
 
 // ByID returns the topic with the given id, or nil.
 func (t *Topics) ByID(id ids.TopicID) *Topic {
-	bucket, _ := readable(t.byID).Get(foldID(id))
+	bucket, _ := sortedmap.Read(t.byID).Get(foldID(id))
 	for _, topic := range bucket {
 		if topic.ID == id {
 			return topic
@@ -116,16 +117,16 @@ func (t *Topics) Partition(tp ids.TopicPartition) *Partition {
 
 // Each calls f for all topics, sorted by name, until f returns false.
 func (t *Topics) Each(f func(*Topic) bool) {
-	readable(t.byName).Scan(func(_ string, topic *Topic) bool { return f(topic) })
+	sortedmap.Read(t.byName).Scan(func(_ string, topic *Topic) bool { return f(topic) })
 }
 
 // EachFrom is like Each, but begins at a given name: it skips the topics that sort before this name.
 func (t *Topics) EachFrom(from string, f func(*Topic) bool) {
-	readable(t.byName).Ascend(from, func(_ string, topic *Topic) bool { return f(topic) })
+	sortedmap.Read(t.byName).Ascend(from, func(_ string, topic *Topic) bool { return f(topic) })
 }
 
 // Len returns the number of topics.
-func (t *Topics) Len() int { return readable(t.byName).Len() }
+func (t *Topics) Len() int { return sortedmap.Read(t.byName).Len() }
 
 // PartitionCount returns the number of partitions of all topics.
 func (t *Topics) PartitionCount() int { return t.partitions }
@@ -133,11 +134,11 @@ func (t *Topics) PartitionCount() int { return t.partitions }
 // copy returns a copy in constant time: both copies share the nodes of the trees. A shared node is
 // copied only when one of the two trees changes it.
 func (t *Topics) copy() *Topics {
-	return &Topics{byName: copyOf(t.byName), byID: copyOf(t.byID), folded: copyOf(t.folded), partitions: t.partitions}
+	return &Topics{byName: sortedmap.Copy(t.byName), byID: sortedmap.Copy(t.byID), folded: sortedmap.Copy(t.folded), partitions: t.partitions}
 }
 
 func (t *Topics) set(topic *Topic) {
-	old, replaced := writable(t.byName).Set(topic.Name, topic)
+	old, replaced := sortedmap.Write(t.byName).Set(topic.Name, topic)
 	t.partitions += len(topic.Partitions)
 	switch {
 	case replaced && old.ID == topic.ID:
@@ -147,27 +148,27 @@ func (t *Topics) set(topic *Topic) {
 		t.dropID(old)
 	case nameMayCollide(topic.Name):
 		k := foldName(topic.Name)
-		names, _ := readable(t.folded).Get(k)
-		writable(t.folded).Set(k, append(names[:len(names):len(names)], topic.Name))
+		names, _ := sortedmap.Read(t.folded).Get(k)
+		sortedmap.Write(t.folded).Set(k, append(names[:len(names):len(names)], topic.Name))
 	}
 	key := foldID(topic.ID)
-	bucket, _ := readable(t.byID).Get(key)
-	writable(t.byID).Set(key, append(bucket[:len(bucket):len(bucket)], topic))
+	bucket, _ := sortedmap.Read(t.byID).Get(key)
+	sortedmap.Write(t.byID).Set(key, append(bucket[:len(bucket):len(bucket)], topic))
 }
 
 // replaceID replaces a topic in byID by its new state.
 func (t *Topics) replaceID(old, topic *Topic) {
 	t.partitions -= len(old.Partitions)
 	key := foldID(topic.ID)
-	bucket, _ := readable(t.byID).Get(key)
+	bucket, _ := sortedmap.Read(t.byID).Get(key)
 	bucket = slices.Clone(bucket)
 	bucket[slices.Index(bucket, old)] = topic
-	writable(t.byID).Set(key, bucket)
+	sortedmap.Write(t.byID).Set(key, bucket)
 }
 
 func (t *Topics) remove(topic *Topic) {
-	if cur, ok := readable(t.byName).Get(topic.Name); ok && cur.ID == topic.ID {
-		writable(t.byName).Delete(topic.Name)
+	if cur, ok := sortedmap.Read(t.byName).Get(topic.Name); ok && cur.ID == topic.ID {
+		sortedmap.Write(t.byName).Delete(topic.Name)
 		t.dropID(cur)
 		t.dropFolded(topic.Name)
 	}
@@ -175,7 +176,7 @@ func (t *Topics) remove(topic *Topic) {
 
 func (t *Topics) dropID(topic *Topic) {
 	key := foldID(topic.ID)
-	bucket, _ := readable(t.byID).Get(key)
+	bucket, _ := sortedmap.Read(t.byID).Get(key)
 	var rest []*Topic
 	for _, other := range bucket {
 		if other.ID != topic.ID {
@@ -183,9 +184,9 @@ func (t *Topics) dropID(topic *Topic) {
 		}
 	}
 	if len(rest) == 0 {
-		writable(t.byID).Delete(key)
+		sortedmap.Write(t.byID).Delete(key)
 	} else {
-		writable(t.byID).Set(key, rest)
+		sortedmap.Write(t.byID).Set(key, rest)
 	}
 	t.partitions -= len(topic.Partitions)
 }
@@ -201,7 +202,7 @@ func (t *Topics) Colliding(name string) (string, bool) {
 	if !nameMayCollide(name) {
 		return "", false
 	}
-	names, _ := readable(t.folded).Get(foldName(name))
+	names, _ := sortedmap.Read(t.folded).Get(foldName(name))
 	if len(names) == 0 {
 		return "", false
 	}
@@ -213,11 +214,11 @@ func (t *Topics) dropFolded(name string) {
 		return
 	}
 	k := foldName(name)
-	names, _ := readable(t.folded).Get(k)
+	names, _ := sortedmap.Read(t.folded).Get(k)
 	rest := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == name })
 	if len(rest) == 0 {
-		writable(t.folded).Delete(k)
+		sortedmap.Write(t.folded).Delete(k)
 	} else {
-		writable(t.folded).Set(k, rest)
+		sortedmap.Write(t.folded).Set(k, rest)
 	}
 }

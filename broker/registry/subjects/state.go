@@ -6,23 +6,21 @@ import (
 	"bytes"
 	"cmp"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // State has the subjects and settings after some records. Only Apply, KeepIDsOf and Snapshot change it.
 type State struct {
-	bySubject, byID, byGUID *btree.BTreeG[*Version]
-	uses                    *btree.BTreeG[use]
-	configs, modes          *btree.Map[string, *setting]   // by scope
-	contexts                *btree.Map[string, recordKeys] // that have a CONTEXT record
+	bySubject, byID, byGUID tree[*Version]
+	uses                    tree[use]
+	configs, modes          table[*setting]   // by scope
+	contexts                table[recordKeys] // that have a CONTEXT record
 
-	highestIDs *btree.Map[string, int32] // by context; the entry of anyContext applies to all
+	highestIDs table[int32] // by context; the entry of anyContext applies to all
 	// highestStored is the highest id of all contexts in the applied records. KeepIDsOf does not raise it.
 	highestStored int32
 	// retiredIDs has the ids whose versions are all permanently deleted, by context and digest. retiredDigests is the reverse, by record.
-	retiredIDs     *btree.Map[string, int32]
-	retiredDigests *btree.Map[string, string]
+	retiredIDs     table[int32]
+	retiredDigests table[string]
 }
 
 // use says that a version is referenced by another one.
@@ -51,13 +49,9 @@ func NewState() *State {
 		uses: newTree(func(a, b use) int {
 			return cmp.Or(strings.Compare(a.subject, b.subject), cmp.Compare(a.number, b.number), compareVersions(a.by, b.by))
 		}),
-		configs: new(btree.Map[string, *setting]), modes: new(btree.Map[string, *setting]), contexts: new(btree.Map[string, recordKeys]),
-		highestIDs: new(btree.Map[string, int32]), retiredIDs: new(btree.Map[string, int32]), retiredDigests: new(btree.Map[string, string]),
+		configs: newTable[*setting](), modes: newTable[*setting](), contexts: newTable[recordKeys](),
+		highestIDs: newTable[int32](), retiredIDs: newTable[int32](), retiredDigests: newTable[string](),
 	}
-}
-
-func newTree[T any](compare func(a, b T) int) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(func(a, b T) bool { return compare(a, b) < 0 }, btree.Options{NoLocks: true})
 }
 
 func compareVersions(a, b *Version) int {
@@ -71,8 +65,12 @@ func compareInContexts(a, b *Version) int {
 
 // Snapshot returns a copy in constant time. Any number of goroutines may read it while s changes.
 func (s *State) Snapshot() *State {
-	return &State{s.bySubject.Copy(), s.byID.Copy(), s.byGUID.Copy(), s.uses.Copy(), s.configs.Copy(), s.modes.Copy(), s.contexts.Copy(),
-		s.highestIDs.Copy(), s.highestStored, s.retiredIDs.Copy(), s.retiredDigests.Copy()}
+	return &State{
+		bySubject: copyTree(s.bySubject), byID: copyTree(s.byID), byGUID: copyTree(s.byGUID), uses: copyTree(s.uses),
+		configs: copyTable(s.configs), modes: copyTable(s.modes), contexts: copyTable(s.contexts),
+		highestIDs: copyTable(s.highestIDs), highestStored: s.highestStored,
+		retiredIDs: copyTable(s.retiredIDs), retiredDigests: copyTable(s.retiredDigests),
+	}
 }
 
 // Len returns the number of versions, with the soft-deleted ones.

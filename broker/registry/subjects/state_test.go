@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
@@ -23,7 +24,7 @@ func compacted(log []Record) (out []Record) {
 }
 
 func describe(s *State) string {
-	return string(Marshal([]any{s.bySubject.Items(), s.byID.Items(), s.byGUID.Items(), s.uses.Len(), s.configs.Values(), s.modes.Values(), s.Contexts(), s.highestIDs.Values()}))
+	return string(Marshal([]any{slices.Collect(s.bySubject.Scan), slices.Collect(s.byID.Scan), slices.Collect(s.byGUID.Scan), s.uses.Len(), maps.Collect(s.configs.Scan), maps.Collect(s.modes.Scan), s.Contexts(), maps.Collect(s.highestIDs.Scan)}))
 }
 
 func TestCompactionChangesNothingAndFreesNoID(t *testing.T) {
