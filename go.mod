@@ -1,6 +1,6 @@
 module github.com/gregorbroker/gregor
 
-go 1.26.8
+go 1.26.0
 
 // Java accepts certificates with a negative serial number.
 godebug x509negativeserial=1

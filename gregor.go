@@ -1,10 +1,13 @@
 // Package gregor runs the gregor server, a Kafka broker and KRaft controller, inside a Go program.
 //
-// [StartCluster] starts several nodes for a test, and strikes them with faults: crashes, power cuts, cut links, bad disks
-// and bad certificates. [Start] starts one node from Kafka's properties, for a program that embeds it. Both run the
-// same code as the gregor binary, on real TCP ports, so every Kafka client works with them.
+// [Start] starts one node from Kafka's properties, for a program that embeds it. [StartCluster] starts several nodes, and
+// strikes them with faults. Both run the same code as the gregor binary, on real TCP ports, so every Kafka client works
+// with them.
 //
-// This package is the only stable Go API of the module: it is only added to. All other packages may change in any
+// This package links the SDKs of three clouds, for tiered storage. A test that needs none of them builds much faster with
+// package [gregortest], which has the same cluster.
+//
+// These two packages are the only stable Go API of the module: they are only added to. All others may change in any
 // release. Write option structs with field names, because they will get more fields.
 //
 // A node installs no signal handler and never calls os.Exit. If it finds one of its invariants broken, it ends with

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 // patience is the limit of each wait. It is long, because the machine may be busy.
@@ -119,10 +120,7 @@ func start(t *testing.T, o gregor.ClusterOptions) *gregor.Cluster {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
-	c, err := gregor.StartCluster(t.Context(), o)
-	must(t, err)
-	t.Cleanup(func() { must(t, c.Close()) })
-	return c
+	return gregortest.Start(t, o)
 }
 
 // orders is a topic with one partition on up to three brokers.

@@ -50,7 +50,7 @@ func Open(o Options) (Store, error) {
 		s.Boolean("overwrite.enabled", false) // the plugin accepts this key and always overwrites
 		store = Folder(o.FS, s.required("root"))
 	case open == nil:
-		return nil, fmt.Errorf("this program was built without %s://: import the package storage/objects/cloud", s.backend.scheme)
+		return nil, fmt.Errorf("this program was built without %s://: import the package github.com/gregorbroker/gregor", s.backend.scheme)
 	default:
 		store = open(s)
 	}

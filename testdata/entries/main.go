@@ -6,9 +6,11 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 func main() {
 	fmt.Println(gregor.Start(context.Background(), gregor.Options{})) // a value in an interface keeps its exported methods
 	fmt.Println(gregor.StartCluster(context.Background(), gregor.ClusterOptions{}))
+	fmt.Println(gregortest.Start(nil, gregortest.ClusterOptions{}))
 }

@@ -7,14 +7,14 @@ import (
 	"log"
 	"time"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func main() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	c, err := gregor.StartCluster(ctx, gregor.ClusterOptions{Nodes: 3})
+	c, err := gregortest.StartCluster(ctx, gregortest.ClusterOptions{Nodes: 3})
 	check(err)
 	defer c.Close()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(50*time.Millisecond))

@@ -35,14 +35,15 @@ var allowed = []struct {
 	{"broker/node", []string{"broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "a node connects a broker and a controller"},
 	{"broker", []string{"broker", "sharegroup", "groupcoord", "storage", "controller/image", "controller/authz", "controller/records", "protocol"}, "broker uses the controller's image only"},
 	{"internal", nil, "internal has only leaves"},
-	{".", []string{"broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
+	{"gregortest", []string{"broker/node"}, "gregortest has only the signatures of a cluster"},
+	{".", []string{"gregortest", "broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
 	{"cmd/gregor/console", []string{"cmd/gregor/console", "cmd/gregor/client", "cmd/gregor/command", "controller/audit", "protocol"}, "the console is a client, because a call of the server would pass the authorizer"},
 	{"cmd", []string{".", "cmd", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "cmd connects the packages"},
 	{"tests", []string{""}, "tests may import anything"},
 }
 
 // leaves are packages that import only other leaves. A package may import them, unless it may import nothing.
-var leaves = []string{"protocol/extensions", "internal/backoff", "internal/balance", "internal/bubble", "internal/tokens", "internal/semaphore", "internal/textfile"}
+var leaves = []string{"protocol/extensions", "internal/backoff", "internal/balance", "internal/bubble", "internal/tokens", "internal/lazyregexp", "internal/semaphore", "internal/sortedmap", "internal/textfile"}
 
 func TestImportsFollowTheArrows(t *testing.T) {
 	for _, s := range load(t) {

@@ -7,11 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
-func testACLPages(t *testing.T, c *gregor.Cluster) {
+func testACLPages(t *testing.T, c *gregortest.Cluster) {
 	const principal, group = "User:CN=a b,OU=" + markup, "-g, " + markup
 	b, cl := open(t, c, "root"), kafkaClient(t, c, "root")
 	stored := func(want ...string) {
@@ -72,7 +72,7 @@ func testACLPages(t *testing.T, c *gregor.Cluster) {
 	b.await("/acls", `"User:blank "`).inRow("User:blank").click("Remove").finish().has("1 entry removed")
 }
 
-func testOwnRights(t *testing.T, c *gregor.Cluster) {
+func testOwnRights(t *testing.T, c *gregortest.Cluster) {
 	alice := openAccessAs(t, c, "alice")
 	alice.get("/acls").inRow("User:alice").click("Remove").has("takes away your own rights", "cannot undo this")
 	deny := func(principal string) *page {

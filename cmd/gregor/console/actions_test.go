@@ -12,15 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 func TestActionsOnARecordKeepItsPartitionAndBytes(t *testing.T) {
 	t.Parallel()
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t", Partitions: 2, Configs: map[string]string{"cleanup.policy": "compact"}}, {Name: "plain"}}}, "")
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t", Partitions: 2, Configs: map[string]string{"cleanup.policy": "compact"}}, {Name: "plain"}}}, "")
 	b := open(t, c, "")
 	for partition := range int32(2) { // the key's hash names only one of them
 		writeRecords(t, cl, "t", &kgo.Record{Partition: partition, Key: []byte{0xff}, Value: []byte{}, Headers: []kgo.RecordHeader{{Key: "h"}}})
@@ -42,9 +42,9 @@ func TestActionsOnARecordKeepItsPartitionAndBytes(t *testing.T) {
 
 func TestButtonsFollowThePermissions(t *testing.T) {
 	t.Parallel()
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t"}}, Properties: map[string]string{"offsets.topic.num.partitions": "1"},
-		Users: []gregor.User{{Name: "admin", Super: true}, {Name: "viewer"}, {Name: "owner"}},
-		ACLs: []gregor.ACL{{User: "viewer", Operation: "Read", Resource: "Topic", Name: "t"}, {User: "viewer", Operation: "DescribeConfigs", Resource: "Topic", Name: "t"},
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}, Properties: map[string]string{"offsets.topic.num.partitions": "1"},
+		Users: []gregortest.User{{Name: "admin", Super: true}, {Name: "viewer"}, {Name: "owner"}},
+		ACLs: []gregortest.ACL{{User: "viewer", Operation: "Read", Resource: "Topic", Name: "t"}, {User: "viewer", Operation: "DescribeConfigs", Resource: "Topic", Name: "t"},
 			{User: "viewer", Operation: "Describe", Resource: "Group", Name: "*"}, {User: "viewer", Operation: "Describe", Resource: "Cluster", Name: "kafka-cluster"},
 			{User: "viewer", Operation: "DescribeConfigs", Resource: "Cluster", Name: "kafka-cluster"}, {User: "owner", Operation: "All", Resource: "Topic", Name: "t"}}}, "admin")
 	writeRecords(t, cl, "t", kgo.KeyStringRecord("k", "v"))
@@ -70,7 +70,7 @@ func TestButtonsFollowThePermissions(t *testing.T) {
 
 func TestEmptyingKeepsLaterRecords(t *testing.T) {
 	t.Parallel()
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t", Partitions: 2},
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t", Partitions: 2},
 		{Name: "compacted", Configs: map[string]string{"cleanup.policy": "compact"}}, {Name: "protected", Configs: map[string]string{"gregor.deletion.protection": "true"}}}}, "")
 	b := open(t, c, "")
 	writeRecords(t, cl, "t", numberedRecords(3, 2)...)
@@ -90,7 +90,7 @@ func TestEmptyingKeepsLaterRecords(t *testing.T) {
 
 func TestFormsAcceptWhatPagesShow(t *testing.T) {
 	t.Parallel()
-	b := open(t, startCluster(t, gregor.ClusterOptions{Properties: map[string]string{"offsets.topic.num.partitions": "1"}}), "")
+	b := open(t, startCluster(t, gregortest.ClusterOptions{Properties: map[string]string{"offsets.topic.num.partitions": "1"}}), "")
 	b.post("/new-topic", "name", "t", "partitions", "1,000").has("--partitions 1000")
 	b.post("/new-topic", "name", "t", "configs", "retention.ms = 7 d\r\nretention.bytes = no limit").has("604800000 7 d", "-1 no limit").confirm()
 	for key, shown := range map[string]string{"retention.ms": "3 h 20 min", "segment.ms": "1,000 d", "segment.bytes": "1.07 GB", "flush.ms": "no limit"} {
@@ -116,7 +116,7 @@ func (e *endless) Read(p []byte) (int, error) {
 
 func TestInputsFitTheMemory(t *testing.T) {
 	t.Parallel()
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t"}, {Name: "packed"}}}, "")
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}, {Name: "packed"}}}, "")
 	o := console.Options{Connection: connection(t, c, ""), Memory: 100e6}
 	handler, b := console.New(o), openWith(t, o)
 	defer handler.Close()

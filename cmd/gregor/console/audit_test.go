@@ -9,19 +9,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 func TestAuditLogAndRightsToRecords(t *testing.T) {
 	t.Parallel()
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{
 		Properties: map[string]string{"gregor.audit.log.file": filepath.Join(t.TempDir(), "audit.log"), "gregor.audit.log.topic": "trail"},
-		Users:      []gregor.User{{Name: "root", Super: true}, {Name: "auditor"}},
-		ACLs: []gregor.ACL{{User: "auditor", Operation: "Read", Resource: "Topic", Name: "trail"},
+		Users:      []gregortest.User{{Name: "root", Super: true}, {Name: "auditor"}},
+		ACLs: []gregortest.ACL{{User: "auditor", Operation: "Read", Resource: "Topic", Name: "trail"},
 			{User: "auditor", Operation: "Describe", Resource: "Topic", Name: "orders"}},
-		Topics: []gregor.Topic{{Name: "orders", Partitions: 2, Configs: map[string]string{"retention.bytes": "9007199254740993"}}, {Name: "private"}, {Name: "old"}},
+		Topics: []gregortest.Topic{{Name: "orders", Partitions: 2, Configs: map[string]string{"retention.bytes": "9007199254740993"}}, {Name: "private"}, {Name: "old"}},
 	}, "root")
 	root, auditor := open(t, c, "root"), open(t, c, "auditor")
 	hiding := openWith(t, console.Options{Connection: connection(t, c, "root"), HideRecords: true})
@@ -61,6 +61,6 @@ func TestAuditLogAndRightsToRecords(t *testing.T) {
 	hiding.await("/audit?event=change", "retention.bytes").lacks("Show the whole entry")
 }
 
-func testAuditLogIsOff(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
+func testAuditLogIsOff(t *testing.T, c *gregortest.Cluster, _ *kgo.Client) {
 	open(t, c, "").await("/audit", "No broker sends its audit log", "gregor.audit.log.topic=audit")
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/net/html"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/broker/node/login"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
@@ -29,13 +29,13 @@ const markup = `=1+1"'></a></td></textarea><x-markup onfocus=alert(1)>&amp;/../?
 const patience = 2 * time.Minute
 
 // startCluster starts a cluster in memory. A user's password is the name with "-secret".
-func startCluster(t testing.TB, o gregor.ClusterOptions) *gregor.Cluster {
+func startCluster(t testing.TB, o gregortest.ClusterOptions) *gregortest.Cluster {
 	t.Helper()
 	o.InMemory = true
 	for i := range o.Users {
 		o.Users[i].Password = o.Users[i].Name + "-secret"
 	}
-	c, err := gregor.StartCluster(context.Background(), o)
+	c, err := gregortest.StartCluster(context.Background(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func startCluster(t testing.TB, o gregor.ClusterOptions) *gregor.Cluster {
 }
 
 // connection returns the way to a cluster for a user, or without a login for "".
-func connection(t testing.TB, c *gregor.Cluster, user string) client.Connection {
+func connection(t testing.TB, c *gregortest.Cluster, user string) client.Connection {
 	t.Helper()
 	props := map[string]string{}
 	if user != "" {
@@ -59,7 +59,7 @@ func connection(t testing.TB, c *gregor.Cluster, user string) client.Connection 
 }
 
 // kafkaClient returns a client with which a test prepares and checks the cluster.
-func kafkaClient(t testing.TB, c *gregor.Cluster, user string, opts ...kgo.Opt) *kgo.Client {
+func kafkaClient(t testing.TB, c *gregortest.Cluster, user string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	cl, err := connection(t, c, user).Open(append([]kgo.Opt{kgo.MetadataMinAge(10 * time.Millisecond)}, opts...)...)
 	if err != nil {
@@ -77,7 +77,7 @@ type browser struct {
 }
 
 // open starts a console that has the rights of one user.
-func open(t testing.TB, c *gregor.Cluster, user string) *browser {
+func open(t testing.TB, c *gregortest.Cluster, user string) *browser {
 	return openWith(t, console.Options{Connection: connection(t, c, user)})
 }
 

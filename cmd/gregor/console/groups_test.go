@@ -16,25 +16,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/groups"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig/streamsmember"
 )
 
 // groupCluster prepares and checks the groups of a cluster.
 type groupCluster struct {
-	*gregor.Cluster
+	*gregortest.Cluster
 	t     *testing.T
 	ctx   context.Context
 	admin string
 	cl    *kgo.Client
 }
 
-func startGroupCluster(t *testing.T, o gregor.ClusterOptions) *groupCluster {
+func startGroupCluster(t *testing.T, o gregortest.ClusterOptions) *groupCluster {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*patience)
 	t.Cleanup(cancel)
 	c := &groupCluster{t: t, ctx: ctx}
@@ -101,9 +101,9 @@ func groupPath(path, name string) string { return web.URL(path, "name", name) }
 
 var keptForever = map[string]string{"retention.ms": "-1"}
 
-func allowedOnAll(user, resource string, operations ...string) (acls []gregor.ACL) {
+func allowedOnAll(user, resource string, operations ...string) (acls []gregortest.ACL) {
 	for _, op := range operations {
-		acls = append(acls, gregor.ACL{User: user, Operation: op, Resource: resource, Name: "*"})
+		acls = append(acls, gregortest.ACL{User: user, Operation: op, Resource: resource, Name: "*"})
 	}
 	return acls
 }
@@ -111,9 +111,9 @@ func allowedOnAll(user, resource string, operations ...string) (acls []gregor.AC
 // The super user gets the timestamps from the broker, and the reader fetches them, as from Apache Kafka.
 func TestGroupsShowTheSameLagToAllWhoMayKnowIt(t *testing.T) {
 	t.Parallel()
-	c := startGroupCluster(t, gregor.ClusterOptions{
-		Topics: []gregor.Topic{{Name: "orders", Partitions: 2, Configs: keptForever}, {Name: "paid", Partitions: 1, Configs: keptForever}, {Name: "unread"}},
-		Users:  []gregor.User{{Name: "admin", Super: true}, {Name: "reader"}, {Name: "watcher"}, {Name: "nobody"}},
+	c := startGroupCluster(t, gregortest.ClusterOptions{
+		Topics: []gregortest.Topic{{Name: "orders", Partitions: 2, Configs: keptForever}, {Name: "paid", Partitions: 1, Configs: keptForever}, {Name: "unread"}},
+		Users:  []gregortest.User{{Name: "admin", Super: true}, {Name: "reader"}, {Name: "watcher"}, {Name: "nobody"}},
 		ACLs: slices.Concat(allowedOnAll("reader", "Topic", "Read"), allowedOnAll("reader", "Group", "Describe"),
 			allowedOnAll("watcher", "Topic", "Describe"), allowedOnAll("watcher", "Group", "Describe"))})
 	c.write(c.cl, "orders", 0, strings.Repeat("x", 100_000), 9, 8, 7, 6) // too large for the first fetch
@@ -167,7 +167,7 @@ func TestGroupsShowTheSameLagToAllWhoMayKnowIt(t *testing.T) {
 
 func TestGroupsAreResetExactlyAsPreviewed(t *testing.T) {
 	t.Parallel()
-	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders", Partitions: 2, Configs: keptForever}}})
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders", Partitions: 2, Configs: keptForever}}})
 	b, name := open(t, c.Cluster, ""), "-"+markup
 	b.get("/groups").has("No groups yet")
 	c.write(c.cl, "orders", 0, "secret", 9, 7, 5, 3)
@@ -214,7 +214,7 @@ func TestGroupsAreResetExactlyAsPreviewed(t *testing.T) {
 
 func TestGroupsOfAllKindsShowTheirMembers(t *testing.T) {
 	t.Parallel()
-	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders", Partitions: 2}}})
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders", Partitions: 2}}})
 	b := open(t, c.Cluster, "")
 	c.commit("old", "orders", 0, 0)
 	outdated := b.get(groupPath("/group/reset", "old")).submit("to", "latest")
@@ -250,7 +250,7 @@ func TestGroupsOfAllKindsShowTheirMembers(t *testing.T) {
 
 func TestGroupsStayVisibleWithoutALeader(t *testing.T) {
 	t.Parallel()
-	c := startGroupCluster(t, gregor.ClusterOptions{Nodes: 3, Topics: []gregor.Topic{{Name: "single", Partitions: 1, Replicas: 1}, {Name: "safe", Partitions: 1, Configs: keptForever}}})
+	c := startGroupCluster(t, gregortest.ClusterOptions{Nodes: 3, Topics: []gregortest.Topic{{Name: "single", Partitions: 1, Replicas: 1}, {Name: "safe", Partitions: 1, Configs: keptForever}}})
 	c.write(c.cl, "safe", 0, "small", 2)
 	c.commit("both", "single", 0)
 	c.commit("both", "safe", 0)
@@ -300,9 +300,9 @@ func TestScaleListsOfGroups(t *testing.T) {
 		t.Skip("set GREGOR_TEST_SCALE=1")
 	}
 	const topics, groupCount = 10_000, 5_000
-	var o gregor.ClusterOptions
+	var o gregortest.ClusterOptions
 	for i := range topics {
-		o.Topics = append(o.Topics, gregor.Topic{Name: fmt.Sprint("topic-", i), Partitions: 1})
+		o.Topics = append(o.Topics, gregortest.Topic{Name: fmt.Sprint("topic-", i), Partitions: 1})
 	}
 	c := startGroupCluster(t, o)
 	for i := range topics {
@@ -334,7 +334,7 @@ func TestScaleListsOfGroups(t *testing.T) {
 
 func TestGroupThatHasMissedRecordsIsWarned(t *testing.T) {
 	t.Parallel()
-	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders"}}})
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders"}}})
 	c.write(c.cl, "orders", 0, "x", 5, 4, 3, 2, 1)
 	adm, b := kadm.NewClient(c.cl), open(t, c.Cluster, "")
 	c.must(adm.CommitAllOffsets(c.ctx, "late", kadm.Offsets{"orders": {0: {At: 1, LeaderEpoch: -1}}}))
@@ -357,7 +357,7 @@ func TestLargeResetFitsIntoArguments(t *testing.T) {
 
 func TestGroupIsNotCaughtUpWhereItsLagIsUnknown(t *testing.T) {
 	t.Parallel()
-	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders", Partitions: 2, Configs: keptForever}}})
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders", Partitions: 2, Configs: keptForever}}})
 	c.write(c.cl, "orders", 0, "read", 1)
 	c.write(c.cl, "orders", 1, "never committed", 1)
 	c.commit("ahead", "orders", 1, 50)
@@ -376,7 +376,7 @@ func TestGroupIsNotCaughtUpWhereItsLagIsUnknown(t *testing.T) {
 // A blank after group.id in a properties file makes another group.
 func TestGroupsWithSimilarNamesLookDifferent(t *testing.T) {
 	t.Parallel()
-	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders", Partitions: 1}}})
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders", Partitions: 1}}})
 	for _, name := range []string{"billing", "billing ", "billing\u200b", " "} {
 		c.commit(name, "orders", 0)
 	}
@@ -388,7 +388,7 @@ func TestGroupsWithSimilarNamesLookDifferent(t *testing.T) {
 
 func TestFormsReadNumbersAsDecimal(t *testing.T) {
 	t.Parallel()
-	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders", Partitions: 11}}})
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders", Partitions: 11}}})
 	c.commit("billing", "orders", make([]int64, 11)...)
 	b := open(t, c.Cluster, "")
 	b.await("/topics/orders", "Records 0")

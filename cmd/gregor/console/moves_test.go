@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 // placement returns the replicas of the partitions of a topic as all brokers show them, or nil while they differ.
@@ -53,7 +53,7 @@ func planMoves(form *page, fields ...string) *page {
 
 func TestMovesArePlannedAndRun(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, gregor.ClusterOptions{Nodes: 2, Topics: []gregor.Topic{{Name: "orders", Partitions: 30, Replicas: 1}},
+	c := startCluster(t, gregortest.ClusterOptions{Nodes: 2, Topics: []gregortest.Topic{{Name: "orders", Partitions: 30, Replicas: 1}},
 		NodeProperties: map[int]map[string]string{1: {"broker.rack": markup}, 2: {"broker.rack": "b"}}})
 	b, cl := open(t, c, ""), kafkaClient(t, c, "")
 	b.get("/acls").has("The cluster has no authorizer", "authorizer.class.name=")
@@ -91,7 +91,7 @@ func TestMovesArePlannedAndRun(t *testing.T) {
 func TestRunningMovesAreShownAndCancelled(t *testing.T) {
 	t.Parallel()
 	// Each fetch copies one batch, and the throttle then pauses for 10 s. So the move would take minutes.
-	c := startCluster(t, gregor.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregor.Topic{{Name: "orders", Partitions: 1, Replicas: 1}},
+	c := startCluster(t, gregortest.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregortest.Topic{{Name: "orders", Partitions: 1, Replicas: 1}},
 		Properties: map[string]string{"replica.fetch.max.bytes": "1000", "replica.fetch.response.max.bytes": "1000"}})
 	b, cl := open(t, c, ""), kafkaClient(t, c, "", kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 20 {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -35,8 +35,8 @@ func succeed(t *testing.T, errs ...error) {
 
 func TestPagesWithoutAQuorumShowWhatIsStale(t *testing.T) {
 	t.Parallel()
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Nodes: 3, Controllers: 1, Topics: []gregor.Topic{{Name: "orders", Partitions: 3}},
-		Users: []gregor.User{{Name: "admin", Super: true}, {Name: "guest"}}, ACLs: []gregor.ACL{{User: "guest", Operation: "Describe", Resource: "Topic", Name: "orders"}}}, "admin")
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Nodes: 3, Controllers: 1, Topics: []gregortest.Topic{{Name: "orders", Partitions: 3}},
+		Users: []gregortest.User{{Name: "admin", Super: true}, {Name: "guest"}}, ACLs: []gregortest.ACL{{User: "guest", Operation: "Describe", Resource: "Topic", Name: "orders"}}}, "admin")
 	writeRecords(t, cl, "orders", numberedRecords(3, 3)...)
 	openVia3 := func(user string) *browser {
 		o := console.Options{Connection: connection(t, c, user)}
@@ -48,7 +48,7 @@ func TestPagesWithoutAQuorumShowWhatIsStale(t *testing.T) {
 	succeed(t, c.Kill(controller))
 	guest.await("/topics", "No controller answers.", "orders Unknown 3 3 3")
 
-	succeed(t, c.Kill(3), c.Cut(2, gregor.Clients)) // nobody removes them from the metadata
+	succeed(t, c.Kill(3), c.Cut(2, gregortest.Clients)) // nobody removes them from the metadata
 	const cause = "Brokers 2, 3 do not answer, and no controller answers."
 	for path, texts := range map[string][]string{
 		"/topics": {"orders 2 unreachable 3 3 – –"}, "/topics/orders": {"Broker 2 No answer", "1 unknown"}, "/topics/orders/config": {"retention.ms"},
@@ -71,13 +71,13 @@ func TestPagesWithoutAQuorumShowWhatIsStale(t *testing.T) {
 
 func TestTransactionsOfASilentCoordinatorDoNotSeemToHang(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, gregor.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregor.Topic{{Name: "t", Partitions: 2}},
+	c := startCluster(t, gregortest.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregortest.Topic{{Name: "t", Partitions: 2}},
 		Properties: map[string]string{"transaction.state.log.num.partitions": "1"}})
 	cl := kafkaClient(t, c, "", kgo.TransactionalID("w"), kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	succeed(t, cl.BeginTransaction())
 	writeRecords(t, cl, "t", slices.Concat(stamped(0, "", 1, time.Hour, 0), stamped(1, "", 1, time.Hour, 0))...)
 	coordinator, err := c.Leader(ids.TransactionsTopic, 0)
-	succeed(t, err, c.Cut(coordinator, gregor.Clients))
+	succeed(t, err, c.Cut(coordinator, gregortest.Clients))
 	o := console.Options{Connection: connection(t, c, "")}
 	o.Connection.Dialer.Timeout = 10 * time.Second
 	b, cause := openWith(t, o), fmt.Sprintf("because broker %d does not answer", coordinator)
@@ -87,7 +87,7 @@ func TestTransactionsOfASilentCoordinatorDoNotSeemToHang(t *testing.T) {
 
 func TestLoginsOutliveTheBootstrapAddress(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, gregor.ClusterOptions{Nodes: 2, Controllers: 1, Users: []gregor.User{{Name: "admin", Super: true}}})
+	c := startCluster(t, gregortest.ClusterOptions{Nodes: 2, Controllers: 1, Users: []gregortest.User{{Name: "admin", Super: true}}})
 	o := console.Options{Connection: connection(t, c, ""), Logins: true}
 	o.Connection.Brokers = []string{c.Addr(2)}
 	b := openWith(t, o)
@@ -98,7 +98,7 @@ func TestLoginsOutliveTheBootstrapAddress(t *testing.T) {
 
 func TestAQuotaIsNamedAsTheCause(t *testing.T) {
 	t.Parallel()
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t"}}}, "")
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}}, "")
 	writeRecords(t, cl, "t", kgo.SliceRecord(noise(500_000)))
 	b := open(t, c, "")
 	b.post("/quotas/add", "client-id", "gregor-console", "consumer_byte_rate", "1000").confirm()

@@ -9,13 +9,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 func TestOverviewShowsTheClusterAndItsProblems(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, gregor.ClusterOptions{Nodes: 3, Topics: []gregor.Topic{{Name: "orders", Partitions: 3}},
+	c := startCluster(t, gregortest.ClusterOptions{Nodes: 3, Topics: []gregortest.Topic{{Name: "orders", Partitions: 3}},
 		NodeProperties: map[int]map[string]string{1: {"broker.rack": markup}, 2: {"broker.rack": "b"}, 3: {"broker.rack": "c"}}})
 	b := open(t, c, "")
 	b.await("/", "No problems found. Checked: 3 brokers and 3 partitions", "Topics 1", "Under-replicated 0", "No record has a timestamp in the last hour",
@@ -45,7 +45,7 @@ func TestOverviewShowsTheClusterAndItsProblems(t *testing.T) {
 
 func TestThroughputComesFromTheTimestamps(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "a", Partitions: 3}, {Name: "b"}}})
+	c := startCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "a", Partitions: 3}, {Name: "b"}}})
 	var records []*kgo.Record
 	now := time.Now()
 	add := func(topic string, n int, age time.Duration) {
@@ -74,7 +74,7 @@ func TestThroughputComesFromTheTimestamps(t *testing.T) {
 
 func TestABrokerThatHangsLeavesTheOthersVisible(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, gregor.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregor.Topic{{Name: "solo", Partitions: 2, Replicas: 1}}})
+	c := startCluster(t, gregortest.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregortest.Topic{{Name: "solo", Partitions: 2, Replicas: 1}}})
 	cl := kafkaClient(t, c, "", kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "solo"}, &kgo.Record{Topic: "solo", Partition: 1}).FirstErr(); err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestABrokerThatHangsLeavesTheOthersVisible(t *testing.T) {
 	o.Connection.Dialer.Timeout = 1500 * time.Millisecond
 	b := openWith(t, o)
 	b.await("/topics/solo", "Records 2", "On disk 136 B")
-	if err := c.Cut(2, gregor.Clients); err != nil {
+	if err := c.Cut(2, gregortest.Clients); err != nil {
 		t.Fatal(err)
 	}
 	const because = "because broker 2 does not answer"

@@ -12,14 +12,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 func TestTheConsoleWorksBelowAPath(t *testing.T) {
 	t.Parallel()
 	const prefix, value = "/tools/kafka", `<a href="/x">`
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t"}}, Users: []gregor.User{{Name: "admin", Super: true}}}, "admin")
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}, Users: []gregortest.User{{Name: "admin", Super: true}}}, "admin")
 	writeRecords(t, cl, "t", kgo.StringRecord(value))
 	b := openWith(t, console.Options{Connection: connection(t, c, ""), Logins: true})
 	target, _ := url.Parse(b.base)

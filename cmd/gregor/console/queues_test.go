@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 // work joins a queue, and gets n records. It answers by their values, and holds those for which it has no answer.
@@ -32,7 +32,7 @@ func (c *groupCluster) work(queue string, n int, answers map[string]kgo.AckStatu
 
 func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 	t.Parallel()
-	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "mails", Partitions: 1, Configs: keptForever}}})
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "mails", Partitions: 1, Configs: keptForever}}})
 	b := open(t, c.Cluster, "")
 	for i, value := range []string{"good", "bad secret", "worse secret", "later", "held"} {
 		c.write(c.cl, "mails", 0, value, 9-i)
@@ -103,8 +103,8 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 
 func TestQueueIsResetAndDeletedByThoseWhoMay(t *testing.T) {
 	t.Parallel()
-	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "mails", Partitions: 2, Configs: keptForever}},
-		Users: []gregor.User{{Name: "admin", Super: true}, {Name: "watcher"}, {Name: "nobody"}},
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "mails", Partitions: 2, Configs: keptForever}},
+		Users: []gregortest.User{{Name: "admin", Super: true}, {Name: "watcher"}, {Name: "nobody"}},
 		ACLs:  slices.Concat(allowedOnAll("watcher", "Topic", "Describe"), allowedOnAll("watcher", "Group", "Describe"))})
 	c.write(c.cl, "mails", 0, "small", 9, 7, 5)
 	c.write(c.cl, "mails", 1, "small", 3)
@@ -139,7 +139,7 @@ func TestQueueIsResetAndDeletedByThoseWhoMay(t *testing.T) {
 
 func TestQueueJobsAreRetriedAndSkipped(t *testing.T) {
 	t.Parallel()
-	c := startGroupCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "mails", Partitions: 1}}})
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "mails", Partitions: 1}}})
 	c.must(c.cl.ProduceSync(c.ctx, &kgo.Record{Topic: "mails", Key: []byte("secret"), Value: []byte("later")}).FirstErr())
 	b, page := open(t, c.Cluster, ""), groupPath("/queue/jobs", markup)
 	b.get("/queues/create").submit("queue", markup, "topics", "mails", "from", "earliest", "retry-delay", "10m").confirm()

@@ -5,11 +5,11 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
-func testQuotaPages(t *testing.T, c *gregor.Cluster) {
+func testQuotaPages(t *testing.T, c *gregortest.Cluster) {
 	b, cl, name, named := open(t, c, "root"), kafkaClient(t, c, "root"), markup, "(default)"
 	stored := func(e quota.Entity, want map[string]float64) {
 		t.Helper()

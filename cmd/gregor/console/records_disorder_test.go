@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 // stamped returns n records whose timestamps begin `age` ago.
@@ -29,7 +29,7 @@ func TestDisorderlyTimestampsHideNoPartition(t *testing.T) {
 	const ms, hour = time.Millisecond, time.Hour
 	idle, fresh := func() []*kgo.Record { return stamped(1, "idle", 200, 3*hour, ms) }, func(n int) []*kgo.Record { return stamped(0, "fresh", n, time.Minute, ms) }
 	late := func(n int) []*kgo.Record { return stamped(0, "late", n, 24*hour, ms) }
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{}, "")
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{}, "")
 	b := open(t, c, "")
 	for name, test := range map[string]struct {
 		writes      [][]*kgo.Record
@@ -64,7 +64,7 @@ func TestDisorderlyTimestampsHideNoPartition(t *testing.T) {
 
 func TestAFastClockDrawsNoOutage(t *testing.T) {
 	t.Parallel()
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "past"}, {Name: "future"}}}, "")
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "past"}, {Name: "future"}}}, "")
 	for topic, ahead := range map[string]time.Duration{"past": 20 * time.Minute, "future": time.Hour} {
 		records := stamped(0, "", 10*3600, time.Hour, 100*time.Millisecond)
 		records[10_000].Timestamp = records[10_000].Timestamp.Add(ahead)

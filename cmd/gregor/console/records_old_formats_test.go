@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 // Package protocol/batch describes the 36 records.
@@ -23,7 +23,7 @@ func TestRecordsOfOldFormats(t *testing.T) {
 	old, err := os.ReadFile("../../../protocol/batch/testdata/legacy.segment")
 	must(err)
 	dir := t.TempDir()
-	c, err := gregor.StartCluster(t.Context(), gregor.ClusterOptions{Nodes: 1, Dir: dir, Properties: map[string]string{"log.retention.ms": "-1"}})
+	c, err := gregortest.StartCluster(t.Context(), gregortest.ClusterOptions{Nodes: 1, Dir: dir, Properties: map[string]string{"log.retention.ms": "-1"}})
 	must(err)
 	t.Cleanup(func() { c.Close() })
 	cl := kafkaClient(t, c, "")

@@ -25,12 +25,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/records"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
 )
 
@@ -108,7 +108,7 @@ func (b *browser) searched(path string) *page {
 }
 
 // openProxied starts a console whose connections pass a proxy.
-func openProxied(t *testing.T, c *gregor.Cluster) (*browser, *faultproxy.Proxy) {
+func openProxied(t *testing.T, c *gregortest.Cluster) (*browser, *faultproxy.Proxy) {
 	proxy, through := faultproxy.Start(t, c.Addrs()...), connection(t, c, "")
 	through.Brokers = proxy.Addrs()
 	return openWith(t, console.Options{Connection: through}), proxy
@@ -116,16 +116,16 @@ func openProxied(t *testing.T, c *gregor.Cluster) (*browser, *faultproxy.Proxy) 
 
 func TestRecordStreams(t *testing.T) {
 	t.Parallel()
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "search"}, {Name: "tail", Partitions: 2}, {Name: "idle"},
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "search"}, {Name: "tail", Partitions: 2}, {Name: "idle"},
 		{Name: "export", Partitions: 2}, {Name: "copy", Partitions: 2}, {Name: "large"}, {Name: "packed"}}}, "")
-	for name, test := range map[string]func(*testing.T, *gregor.Cluster, *kgo.Client){
+	for name, test := range map[string]func(*testing.T, *gregortest.Cluster, *kgo.Client){
 		"search": testSearch, "tail": testLiveTail, "slots": testReaderSlots, "export": testExport, "faults": testStreamFaults, "packed": testPackedBatches,
 	} {
 		t.Run(name, func(t *testing.T) { t.Parallel(); test(t, c, cl) })
 	}
 }
 
-func testSearch(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
+func testSearch(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	b := open(t, c, "")
 	writeRecords(t, cl, "search",
 		kgo.KeyStringRecord("Alpha", `{"id":9007199254740993,"items":[{"n":"a"},{"n":"b]\""}],"a.b":null}`),
@@ -158,7 +158,7 @@ func testSearch(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 	b.searched("/topics/search/records?q=needle&max-time=1ns").has("Stopped at the time limit", "Continue").lacks("100 %")
 }
 
-func testLiveTail(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
+func testLiveTail(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	b := open(t, c, "")
 	writeRecords(t, cl, "tail", kgo.StringRecord("earlier 1"))
 	address := b.records("/topics/tail/records?live=on").has("--from end --follow").eventsURL()
@@ -190,7 +190,7 @@ func testLiveTail(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 	p.has("does not exist")
 }
 
-func testReaderSlots(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
+func testReaderSlots(t *testing.T, c *gregortest.Cluster, _ *kgo.Client) {
 	site := web.NewSite(web.Settings{})
 	records.Add(site)
 	var users []*browser
@@ -215,7 +215,7 @@ func testReaderSlots(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
 	users[3].searched("/topics/idle/records?q=a").has("Nothing matches")
 }
 
-func testExport(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
+func testExport(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	b, records := open(t, c, ""), numberedRecords(70, 2)
 	for i, value := range [][]byte{[]byte(markup), nil, {}, {0xf8, 0}, []byte(" \ufeff@SUM(1)"), []byte("a,\"b\"\n;c")} {
 		records[i].Key, records[i].Value = value, value
@@ -269,7 +269,7 @@ func noise(n int) []byte {
 	return data
 }
 
-func testStreamFaults(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
+func testStreamFaults(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	b, proxy := openProxied(t, c)
 	for range 4 {
 		writeRecords(t, cl, "large", kgo.SliceRecord(noise(200_000)))
@@ -313,7 +313,7 @@ func testStreamFaults(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 }
 
 // writePacked writes batches that have `size` bytes each, and next to none after compression.
-func writePacked(t *testing.T, c *gregor.Cluster, topic string, partitions, batches, size int) {
+func writePacked(t *testing.T, c *gregortest.Cluster, topic string, partitions, batches, size int) {
 	cl := kafkaClient(t, c, "", kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.ZstdCompression()),
 		kgo.ProducerBatchMaxBytes(100<<20), kgo.BrokerMaxWriteBytes(200<<20), kgo.ProducerLinger(0))
 	value := append(bytes.Repeat([]byte("a"), size), "last word"...)
@@ -322,7 +322,7 @@ func writePacked(t *testing.T, c *gregor.Cluster, topic string, partitions, batc
 	}
 }
 
-func testPackedBatches(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
+func testPackedBatches(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	writePacked(t, c, "packed", 1, 2, 4_300_000)
 	// One response has both batches, and the limit applies between them.
 	open(t, c, "").searched("/topics/packed/records?q=last+word&from=start&max-bytes=1MB").has("1 match in 1 record, 4.3 MB (50 %)", "Stopped at the limit of 1 MB")
@@ -360,8 +360,8 @@ func TestScaleRecords(t *testing.T) {
 	if os.Getenv("GREGOR_TEST_SCALE") == "" {
 		t.Skip("set GREGOR_TEST_SCALE=1")
 	}
-	topics := []gregor.Topic{{Name: "big", Partitions: 12, Replicas: 1}, {Name: "packed", Partitions: 12, Replicas: 1}, {Name: "wide", Partitions: 1000, Replicas: 1}, {Name: "huge", Replicas: 1}}
-	c, err := gregor.StartCluster(t.Context(), gregor.ClusterOptions{Nodes: 6, Controllers: 1, Topics: topics, Properties: map[string]string{"log.retention.ms": "-1"}})
+	topics := []gregortest.Topic{{Name: "big", Partitions: 12, Replicas: 1}, {Name: "packed", Partitions: 12, Replicas: 1}, {Name: "wide", Partitions: 1000, Replicas: 1}, {Name: "huge", Replicas: 1}}
+	c, err := gregortest.StartCluster(t.Context(), gregortest.ClusterOptions{Nodes: 6, Controllers: 1, Topics: topics, Properties: map[string]string{"log.retention.ms": "-1"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,17 +16,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/net/html"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 // recordsEpoch is the time from which the records of these tests are stamped.
 var recordsEpoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // startRecordsCluster returns a cluster that keeps old records, and a client that writes to the partition of a record.
-func startRecordsCluster(t *testing.T, o gregor.ClusterOptions, user string) (*gregor.Cluster, *kgo.Client) {
+func startRecordsCluster(t *testing.T, o gregortest.ClusterOptions, user string) (*gregortest.Cluster, *kgo.Client) {
 	t.Helper()
 	if o.Properties == nil {
 		o.Properties = map[string]string{}
@@ -119,10 +119,10 @@ func (b *browser) download(path string) (*http.Response, string) {
 func TestRecordPages(t *testing.T) {
 	t.Parallel()
 	compact := map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"}
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Properties: map[string]string{"log.cleaner.backoff.ms": "20"}, Topics: []gregor.Topic{
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Properties: map[string]string{"log.cleaner.backoff.ms": "20"}, Topics: []gregortest.Topic{
 		{Name: "plain", Partitions: 3}, {Name: "disorder", Partitions: 4}, {Name: "txn"}, {Name: "compact", Configs: compact},
 		{Name: "truncated", Partitions: 2}, {Name: "content"}, {Name: "typed", Partitions: 11}}}, "")
-	for name, test := range map[string]func(*testing.T, *gregor.Cluster, *kgo.Client){
+	for name, test := range map[string]func(*testing.T, *gregortest.Cluster, *kgo.Client){
 		"positions": testRecordPositions, "disorder": testRecordsInDisorder, "transactions": testRecordsOfTransactions,
 		"compacted": testCompactedRecords, "truncated": testTruncatedRecords, "content": testRecordContent, "produce": testProduceRecord, "no audit log": testAuditLogIsOff,
 	} {
@@ -133,7 +133,7 @@ func TestRecordPages(t *testing.T) {
 	}
 }
 
-func testRecordPositions(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
+func testRecordPositions(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	b := open(t, c, "")
 	b.records("/topics/plain/records").has("No records", "gregor produce plain")
 	writeRecords(t, cl, "plain", numberedRecords(120, 3)...)
@@ -156,7 +156,7 @@ func testRecordPositions(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 }
 
 // Timestamps that repeat and go backward must not cause gaps or repeats, also when limits end the pages.
-func testRecordsInDisorder(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
+func testRecordsInDisorder(t *testing.T, c *gregortest.Cluster, _ *kgo.Client) {
 	b, random, records := open(t, c, ""), rand.New(rand.NewPCG(1, 2)), numberedRecords(230, 1)
 	var sevens []string
 	for _, r := range records {
@@ -195,7 +195,7 @@ func testRecordsInDisorder(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
 	}
 }
 
-func testRecordsOfTransactions(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
+func testRecordsOfTransactions(t *testing.T, c *gregortest.Cluster, _ *kgo.Client) {
 	b, cl := open(t, c, ""), kafkaClient(t, c, "", kgo.TransactionalID("writer"), kgo.TransactionTimeout(10*time.Minute), kgo.ProducerLinger(0))
 	write := func(records ...*kgo.Record) {
 		if err := cl.BeginTransaction(); err != nil {
@@ -244,7 +244,7 @@ func testRecordsOfTransactions(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
 	}
 }
 
-func testCompactedRecords(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
+func testCompactedRecords(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	b, records := open(t, c, ""), numberedRecords(1001, 1)
 	for i, r := range records {
 		r.Key = fmt.Append(nil, i == 0, i == 1000)
@@ -257,7 +257,7 @@ func testCompactedRecords(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 	b.records("/topics/compact/records?from=5").hasValues("999", "1000").follow("Older").hasValues("0")
 }
 
-func testTruncatedRecords(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
+func testTruncatedRecords(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	b := open(t, c, "")
 	writeRecords(t, cl, "truncated", numberedRecords(60, 2)...)
 	older := b.records("/topics/truncated/records").link("Older")
@@ -284,7 +284,7 @@ func (p *page) preformatted() (text string) {
 	return text
 }
 
-func testRecordContent(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
+func testRecordContent(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	b, large, deep := open(t, c, ""), strings.Repeat("ä", 40_000)+"the end", strings.Repeat("[", 5000)+strings.Repeat("]", 5000)
 	headers := []kgo.RecordHeader{{Key: "z", Value: []byte("1")}, {Key: markup, Value: []byte(markup)}, {Key: "z"}, {Key: "z", Value: []byte{}}, {Key: "b", Value: []byte{0xff}}}
 	writeRecords(t, cl, "content", &kgo.Record{Key: []byte(markup), Value: []byte(markup + "\n\tb\r\u202e"), Headers: headers},
@@ -319,7 +319,7 @@ func testRecordContent(t *testing.T, c *gregor.Cluster, cl *kgo.Client) {
 	b.records("/topics/content/records/0/2/raw").is(http.StatusNotFound)
 }
 
-func testProduceRecord(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
+func testProduceRecord(t *testing.T, c *gregortest.Cluster, _ *kgo.Client) {
 	b := open(t, c, "")
 	form := b.records("/topics/typed/records").click("Produce a record")
 	form.submit("headers", "a=1\r\nb").is(http.StatusBadRequest).has("line 2")
@@ -353,7 +353,7 @@ func testProduceRecord(t *testing.T, c *gregor.Cluster, _ *kgo.Client) {
 
 func TestRecordsOfDeadBroker(t *testing.T) {
 	t.Parallel()
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregor.Topic{{Name: "t", Partitions: 2, Replicas: 1}}}, "")
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregortest.Topic{{Name: "t", Partitions: 2, Replicas: 1}}}, "")
 	b := open(t, c, "")
 	writeRecords(t, cl, "t", numberedRecords(4, 2)...)
 	dead, err := c.Leader("t", 1)

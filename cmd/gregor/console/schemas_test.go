@@ -10,17 +10,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/protocol/serde"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 func TestRecordsWithSchemas(t *testing.T) {
 	t.Parallel()
-	c, cl := startRecordsCluster(t, gregor.ClusterOptions{Nodes: 1, SchemaRegistry: true, Topics: []gregor.Topic{{Name: "t", Partitions: 1}},
-		Users: []gregor.User{{Name: "admin", Super: true}, {Name: "ann"}}, ACLs: []gregor.ACL{{User: "ann", Operation: "All", Resource: "Topic", Name: "t"}}}, "admin")
+	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Nodes: 1, SchemaRegistry: true, Topics: []gregortest.Topic{{Name: "t", Partitions: 1}},
+		Users: []gregortest.User{{Name: "admin", Super: true}, {Name: "ann"}}, ACLs: []gregortest.ACL{{User: "ann", Operation: "All", Resource: "Topic", Name: "t"}}}, "admin")
 	api, err := sr.NewClient(sr.URLs(c.SchemaRegistryURL(1)), sr.BasicAuth("admin", "admin-secret"), sr.HTTPClient(&http.Client{Timeout: patience}))
 	rig.Must(t, err)
 	for _, s := range [][2]string{{"t-value", "int"}, {"t-value", "long"}, {"secret-value", "float"}} {

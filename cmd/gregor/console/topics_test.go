@@ -13,13 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 func TestTopicsAreCreatedChangedAndDeleted(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, gregor.ClusterOptions{Properties: map[string]string{"log.retention.hours": "48"}})
+	c := startCluster(t, gregortest.ClusterOptions{Properties: map[string]string{"log.retention.hours": "48"}})
 	b, adm := open(t, c, ""), kadm.NewClient(kafkaClient(t, c, ""))
 	exists := func() bool {
 		topics, err := adm.ListTopics(t.Context())
@@ -72,7 +72,7 @@ func TestTopicsAreCreatedChangedAndDeleted(t *testing.T) {
 
 func TestDeletedTopicReturns(t *testing.T) {
 	t.Parallel()
-	b := open(t, startCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders"}}}), "")
+	b := open(t, startCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders"}}}), "")
 	b.get("/topics").click("Recently deleted").has("No deleted topic can return")
 	b.await("/topics/orders/delete", "On disk").confirm("confirm", "orders")
 	b.await("/deleted-topics", "orders").click("Undelete").submit("as", "again").has("returns as again").confirm()
@@ -81,8 +81,8 @@ func TestDeletedTopicReturns(t *testing.T) {
 
 func TestDeletionOfATieredTopicNamesTheStore(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, gregor.ClusterOptions{Properties: map[string]string{"gregor.remote.storage.url": "file://" + t.TempDir()},
-		Topics: []gregor.Topic{{Name: "local"}, {Name: "tiered", Configs: map[string]string{"remote.storage.enable": "true"}}}})
+	c := startCluster(t, gregortest.ClusterOptions{Properties: map[string]string{"gregor.remote.storage.url": "file://" + t.TempDir()},
+		Topics: []gregortest.Topic{{Name: "local"}, {Name: "tiered", Configs: map[string]string{"remote.storage.enable": "true"}}}})
 	b := open(t, c, "")
 	b.await("/topics/tiered", "In tiered storage").click("Delete topic").has("In tiered storage", "deleted too")
 	b.await("/topics/local/delete", "On disk").lacks("In tiered storage")
@@ -90,11 +90,11 @@ func TestDeletionOfATieredTopicNamesTheStore(t *testing.T) {
 
 func TestTopicListIsFilteredSortedAndPaged(t *testing.T) {
 	t.Parallel()
-	var topics []gregor.Topic
+	var topics []gregortest.Topic
 	for i := range 60 {
-		topics = append(topics, gregor.Topic{Name: fmt.Sprintf("Topic-%02d", i), Partitions: 1})
+		topics = append(topics, gregortest.Topic{Name: fmt.Sprintf("Topic-%02d", i), Partitions: 1})
 	}
-	c := startCluster(t, gregor.ClusterOptions{Topics: topics})
+	c := startCluster(t, gregortest.ClusterOptions{Topics: topics})
 	if err := kafkaClient(t, c, "").ProduceSync(t.Context(), &kgo.Record{Topic: "Topic-57", Value: []byte("x")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
@@ -109,9 +109,9 @@ func TestTopicListIsFilteredSortedAndPaged(t *testing.T) {
 
 func TestTopicsFollowThePermissionsOfTheUser(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "open"}, {Name: "secret"}},
-		Users: []gregor.User{{Name: "admin", Super: true}, {Name: "guest"}},
-		ACLs:  []gregor.ACL{{User: "guest", Operation: "Describe", Resource: "Topic", Name: "open"}}})
+	c := startCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "open"}, {Name: "secret"}},
+		Users: []gregortest.User{{Name: "admin", Super: true}, {Name: "guest"}},
+		ACLs:  []gregortest.ACL{{User: "guest", Operation: "Describe", Resource: "Topic", Name: "open"}}})
 	guest := open(t, c, "guest")
 	guest.await("/topics", "open In sync 1 1 0 –").lacks("secret", "AUTHORIZATION")
 	guest.get("/").has("Not checked, because you have no permission", "Topics 1", "CLUSTER_AUTHORIZATION_FAILED", "Broker 1 Running")
@@ -134,11 +134,11 @@ func TestScaleListsOfTopics(t *testing.T) {
 	if os.Getenv("GREGOR_TEST_SCALE") == "" {
 		t.Skip("make scale runs it")
 	}
-	var topics []gregor.Topic
+	var topics []gregortest.Topic
 	for i := range 10_000 {
-		topics = append(topics, gregor.Topic{Name: fmt.Sprintf("topic-%05d", i), Partitions: 3})
+		topics = append(topics, gregortest.Topic{Name: fmt.Sprintf("topic-%05d", i), Partitions: 3})
 	}
-	b := open(t, startCluster(t, gregor.ClusterOptions{Topics: topics}), "")
+	b := open(t, startCluster(t, gregortest.ClusterOptions{Topics: topics}), "")
 	for path, text := range map[string]string{"/topics": "1–50 of 10,000", "/topics?q=topic-09&sort=-size": "of 1,000", "/topics/topic-00007": "Partitions 3",
 		"/brokers/1": "of 30,000", "/overview/findings": "No problems", "/overview/totals": "10,000", "/overview/brokers": "30,000", "/overview/throughput": "No record"} {
 		var times []time.Duration

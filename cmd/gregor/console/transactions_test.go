@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 func beginTransaction(t *testing.T, cl *kgo.Client, topic string) {
@@ -30,7 +30,7 @@ func beginTransaction(t *testing.T, cl *kgo.Client, topic string) {
 }
 
 // hangTransaction writes a transactional batch that the coordinator does not know of, and returns its producer.
-func hangTransaction(t *testing.T, c *gregor.Cluster, id, topic string) int64 {
+func hangTransaction(t *testing.T, c *gregortest.Cluster, id, topic string) int64 {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 11) // later versions add the partition to the transaction
 	cl := kafkaClient(t, c, "root", kgo.TransactionalID(id), kgo.MaxVersions(versions))
@@ -55,9 +55,9 @@ func hangTransaction(t *testing.T, c *gregor.Cluster, id, topic string) int64 {
 
 func TestTransactions(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, gregor.ClusterOptions{Users: []gregor.User{{Name: "root", Super: true}, {Name: "guest"}, {Name: "viewer"}},
-		ACLs:       []gregor.ACL{{User: "viewer", Operation: "Describe", Resource: "TransactionalId", Name: "*"}},
-		Topics:     []gregor.Topic{{Name: "orders", Partitions: 1}, {Name: "stuck", Partitions: 1}},
+	c := startCluster(t, gregortest.ClusterOptions{Users: []gregortest.User{{Name: "root", Super: true}, {Name: "guest"}, {Name: "viewer"}},
+		ACLs:       []gregortest.ACL{{User: "viewer", Operation: "Describe", Resource: "TransactionalId", Name: "*"}},
+		Topics:     []gregortest.Topic{{Name: "orders", Partitions: 1}, {Name: "stuck", Partitions: 1}},
 		Properties: map[string]string{"transaction.partition.verification.enable": "false"}})
 	b, cl, id := open(t, c, "root"), kafkaClient(t, c, "root"), "z"+markup
 	b.get("/transactions").has("No transactions", "No transaction hangs")

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 const scaleEntries = 5000
@@ -33,7 +33,7 @@ func TestScaleListsOfAccessAndTransactions(t *testing.T) {
 	if os.Getenv("GREGOR_TEST_SCALE") == "" {
 		t.Skip("make scale runs it")
 	}
-	c := startCluster(t, gregor.ClusterOptions{Users: []gregor.User{{Name: "root", Super: true}}, Topics: []gregor.Topic{{Name: "orders", Partitions: 1}}})
+	c := startCluster(t, gregortest.ClusterOptions{Users: []gregortest.User{{Name: "root", Super: true}}, Topics: []gregortest.Topic{{Name: "orders", Partitions: 1}}})
 	b, cl := open(t, c, "root"), kafkaClient(t, c, "root")
 	users, quotas := kmsg.NewPtrAlterUserSCRAMCredentialsRequest(), kmsg.NewPtrAlterClientQuotasRequest()
 	var entries []kmsg.CreateACLsRequestCreation
@@ -81,13 +81,13 @@ func TestScaleListOfMoves(t *testing.T) {
 	if os.Getenv("GREGOR_TEST_SCALE") == "" {
 		t.Skip("make scale runs it")
 	}
-	var topics []gregor.Topic
+	var topics []gregortest.Topic
 	targets := map[moves.Key][]int32{}
 	for i := range scaleEntries {
-		topics = append(topics, gregor.Topic{Name: fmt.Sprintf("topic-%04d", i), Partitions: 1, Replicas: 1})
+		topics = append(topics, gregortest.Topic{Name: fmt.Sprintf("topic-%04d", i), Partitions: 1, Replicas: 1})
 		targets[moves.Key{Topic: topics[i].Name}] = []int32{1, 2}
 	}
-	c := startCluster(t, gregor.ClusterOptions{Topics: topics})
+	c := startCluster(t, gregortest.ClusterOptions{Topics: topics})
 	if id, err := c.AddBroker(); err != nil || c.Kill(id) != nil || c.WaitInSync(t.Context()) != nil { // moves to it cannot end
 		t.Fatal("no second broker that is down:", err)
 	}

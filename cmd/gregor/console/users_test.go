@@ -13,14 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"golang.org/x/net/html"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/access"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 // openAccessAs serves the pages of package access as they appear after a user's login. It cannot run jobs.
-func openAccessAs(t *testing.T, c *gregor.Cluster, name string) *browser {
+func openAccessAs(t *testing.T, c *gregortest.Cluster, name string) *browser {
 	site, u := web.NewSite(web.Settings{}), web.NewUser(name, connection(t, c, name))
 	access.Add(site)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { site.Serve(w, r, u) }))
@@ -63,7 +63,7 @@ func waitUntil(t testing.TB, what string, check func() bool) {
 	}
 }
 
-func scramLogin(t *testing.T, c *gregor.Cluster, name, password string) bool {
+func scramLogin(t *testing.T, c *gregortest.Cluster, name, password string) bool {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.RequestRetries(0), kgo.SASL(scram.Auth{User: name, Pass: password}.AsSha512Mechanism()))
 	if err != nil {
 		t.Fatal(err)
@@ -76,8 +76,8 @@ func scramLogin(t *testing.T, c *gregor.Cluster, name, password string) bool {
 // TestAccess has one cluster for the pages of users, ACLs and quotas.
 func TestAccess(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, gregor.ClusterOptions{Users: []gregor.User{{Name: "root", Super: true}, {Name: "alice"}, {Name: "guest"}},
-		ACLs: []gregor.ACL{{User: "alice", Operation: "Alter", Resource: "Cluster"}}})
+	c := startCluster(t, gregortest.ClusterOptions{Users: []gregortest.User{{Name: "root", Super: true}, {Name: "alice"}, {Name: "guest"}},
+		ACLs: []gregortest.ACL{{User: "alice", Operation: "Alter", Resource: "Cluster"}}})
 	t.Run("users", func(t *testing.T) { testUserPages(t, c) })
 	t.Run("acls", func(t *testing.T) { testACLPages(t, c) })
 	t.Run("own rights", func(t *testing.T) { testOwnRights(t, c) })
@@ -101,7 +101,7 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-func testUserPages(t *testing.T, c *gregor.Cluster) {
+func testUserPages(t *testing.T, c *gregortest.Cluster) {
 	const first, second = ` hush0 "a" 'ü' 密 `, "\tHUSH0 $x\\ "
 	b, name := open(t, c, "root"), "-"+markup+", b"
 	secretFree := func(p *page) *page {

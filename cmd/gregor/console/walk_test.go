@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/net/html"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 // walk follows links, regions and streams from the start addresses, and returns the responses by address. It visits one
@@ -67,8 +67,8 @@ func (b *browser) bodyOf(address string, readsAll bool) string {
 func TestNoPageIgnoresReadOnlyOrHiddenRecords(t *testing.T) {
 	t.Parallel()
 	const secret, actionForm = "confidential", `class="card action`
-	c := startCluster(t, gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "orders", Partitions: 1}},
-		Users: []gregor.User{{Name: "admin", Super: true}}, Properties: map[string]string{"offsets.topic.num.partitions": "1"}})
+	c := startCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders", Partitions: 1}},
+		Users: []gregortest.User{{Name: "admin", Super: true}}, Properties: map[string]string{"offsets.topic.num.partitions": "1"}})
 	cl := kafkaClient(t, c, "admin", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
 	record := &kgo.Record{Topic: "orders", Key: []byte(secret), Value: []byte(`{"user":"` + secret + `"}`), Headers: []kgo.RecordHeader{{Key: secret, Value: []byte(secret)}}}
 	if err := cl.ProduceSync(t.Context(), record).FirstErr(); err != nil {

@@ -7,13 +7,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 // unknownFolder starts a broker with the records of a partition that the metadata lacks.
 func unknownFolder(p *examined) {
 	dir := p.TempDir()
-	p.start(gregor.ClusterOptions{Dir: dir, Topics: []gregor.Topic{{Name: "t"}}})
+	p.start(gregortest.ClusterOptions{Dir: dir, Topics: []gregortest.Topic{{Name: "t"}}})
 	p.produce(p.cl, "t", 1)
 	p.must(p.c.Stop(1))
 	p.must(filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
@@ -29,7 +29,7 @@ func unknownFolder(p *examined) {
 // filesRemoved removes a segment of one partition and the folder of another one. No client uses them afterwards.
 func filesRemoved(p *examined) {
 	dir := p.TempDir()
-	p.start(gregor.ClusterOptions{Dir: dir, Topics: []gregor.Topic{{Name: "t", Configs: map[string]string{"internal.segment.bytes": "100"}}, {Name: "u"}}})
+	p.start(gregortest.ClusterOptions{Dir: dir, Topics: []gregortest.Topic{{Name: "t", Configs: map[string]string{"internal.segment.bytes": "100"}}, {Name: "u"}}})
 	for _, topic := range []string{"t", "t", "t", "u"} {
 		p.produce(p.cl, topic, 1)
 	}
@@ -44,7 +44,7 @@ func filesRemoved(p *examined) {
 
 func fileDamaged(p *examined) {
 	dir := p.TempDir()
-	p.start(gregor.ClusterOptions{Dir: dir, Topics: []gregor.Topic{{Name: "t", Configs: map[string]string{"internal.segment.bytes": "100"}}}})
+	p.start(gregortest.ClusterOptions{Dir: dir, Topics: []gregortest.Topic{{Name: "t", Configs: map[string]string{"internal.segment.bytes": "100"}}}})
 	for range 3 {
 		p.produce(p.cl, "t", 1)
 	}

@@ -11,13 +11,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 // oldControllerReturns puts an old copy of the controller's metadata back, and then follows the cure.
 func oldControllerReturns(p *examined) {
 	dir, backup := p.TempDir(), p.TempDir()
-	p.start(gregor.ClusterOptions{Nodes: 1, Controllers: 1, Dir: dir, Properties: map[string]string{"gregor.http.listener": "127.0.0.1:0"}})
+	p.start(gregortest.ClusterOptions{Nodes: 1, Controllers: 1, Dir: dir, Properties: map[string]string{"gregor.http.listener": "127.0.0.1:0"}})
 	logs, err := filepath.Glob(filepath.Join(dir, "*", "*", "__cluster_metadata-0"))
 	p.must(err)
 	ofBroker, ofController := logs[0], logs[1]

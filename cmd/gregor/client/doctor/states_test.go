@@ -22,12 +22,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
 	"github.com/gregorbroker/gregor/controller/decide"
+	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -110,7 +110,7 @@ func TestPageAndCodeHaveTheSameStates(t *testing.T) {
 type examined struct {
 	*testing.T
 	ctx     context.Context
-	c       *gregor.Cluster
+	c       *gregortest.Cluster
 	cl      *kgo.Client
 	address string
 	dialer  *conn.Dialer
@@ -118,10 +118,10 @@ type examined struct {
 	found   map[State]bool
 }
 
-func (p *examined) start(o gregor.ClusterOptions) {
+func (p *examined) start(o gregortest.ClusterOptions) {
 	var err error
 	o.InMemory = o.Dir == ""
-	p.c, err = gregor.StartCluster(p.ctx, o)
+	p.c, err = gregortest.StartCluster(p.ctx, o)
 	p.must(err)
 	p.Cleanup(func() { _ = p.c.Close() })
 	p.address = p.c.Addr(1)
@@ -220,7 +220,7 @@ func (p *examined) move(topic string, replicas ...int32) {
 
 // Transactions begin and end all the time, and a group reads them.
 func busyCluster(p *examined) {
-	p.start(gregor.ClusterOptions{Nodes: 3, Controllers: 1, Topics: []gregor.Topic{{Name: "t", Partitions: 3}}})
+	p.start(gregortest.ClusterOptions{Nodes: 3, Controllers: 1, Topics: []gregortest.Topic{{Name: "t", Partitions: 3}}})
 	ctx, stop := context.WithCancel(p.ctx)
 	var working sync.WaitGroup
 	defer working.Wait()
@@ -252,7 +252,7 @@ func busyCluster(p *examined) {
 }
 
 func brokersStop(p *examined) {
-	p.start(gregor.ClusterOptions{Nodes: 3, Controllers: 1, Properties: map[string]string{"offsets.topic.replication.factor": "1"}})
+	p.start(gregortest.ClusterOptions{Nodes: 3, Controllers: 1, Properties: map[string]string{"offsets.topic.replication.factor": "1"}})
 	p.create("moving", "2", 1) // it accepts writes, because it has fewer replicas than min.insync.replicas
 	p.run(config.Command, "set topic moving leader.replication.throttled.replicas=0:1 follower.replication.throttled.replicas=*")
 	p.has("")
@@ -289,7 +289,7 @@ func brokersStop(p *examined) {
 }
 
 func controllersStop(p *examined) {
-	p.start(gregor.ClusterOptions{Nodes: 1, Controllers: 3})
+	p.start(gregortest.ClusterOptions{Nodes: 1, Controllers: 3})
 	p.has("")
 	p.must(p.c.Stop(4))
 	p.must(p.c.AdvanceClock(time.Hour))
@@ -300,9 +300,9 @@ func controllersStop(p *examined) {
 }
 
 func disksFail(p *examined) {
-	p.start(gregor.ClusterOptions{LogDirs: 2, Topics: []gregor.Topic{{Name: "t", Partitions: 2}}})
+	p.start(gregortest.ClusterOptions{LogDirs: 2, Topics: []gregortest.Topic{{Name: "t", Partitions: 2}}})
 	p.has("")
-	disk := gregor.Disk{Node: 1, LogDir: 2}
+	disk := gregortest.Disk{Node: 1, LogDir: 2}
 	p.must(p.c.FillDisk(disk))
 	p.has(`broker 1: .* is full \(0 B of `, DiskFull)
 	p.must(p.c.RepairDisk(disk))
@@ -312,7 +312,7 @@ func disksFail(p *examined) {
 }
 
 func certificatesEnd(p *examined) {
-	p.start(gregor.ClusterOptions{Nodes: 2, Controllers: 1, TLS: true})
+	p.start(gregortest.ClusterOptions{Nodes: 2, Controllers: 1, TLS: true})
 	p.has("the port expects TLS", NoConnection)
 	p.dialer.Security = &conn.Security{ClientTLS: func(host string) *tls.Config {
 		c := p.c.TLSConfig()
@@ -329,12 +329,12 @@ func certificatesEnd(p *examined) {
 	p.later = left - 3*24*time.Hour
 	p.has("broker 1: its certificate expires in 3 days", CertificateExpires)
 	p.later = 0
-	p.must(p.c.SetCertificate(2, gregor.WrongHostCertificate))
+	p.must(p.c.SetCertificate(2, gregortest.WrongHostCertificate))
 	p.has("broker 2 advertises .* is for wrong-host.invalid", AdvertisedAddress)
 }
 
 func tooFewBrokers(p *examined) {
-	p.start(gregor.ClusterOptions{Properties: map[string]string{"offsets.topic.replication.factor": "2"}})
+	p.start(gregortest.ClusterOptions{Properties: map[string]string{"offsets.topic.replication.factor": "2"}})
 	p.has("is 2, but only 1 broker can", NoOffsetsTopic)
 	_, err := p.c.AddBroker()
 	p.must(err)
@@ -344,7 +344,7 @@ func tooFewBrokers(p *examined) {
 }
 
 func transactionsBlock(p *examined) {
-	p.start(gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t"}}, Properties: map[string]string{"transaction.partition.verification.enable": "false"}})
+	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}, Properties: map[string]string{"transaction.partition.verification.enable": "false"}})
 	cl := p.client(kgo.TransactionalID("idle\n"), kgo.TransactionTimeout(10*time.Minute))
 	p.must(cl.BeginTransaction())
 	p.produce(cl, "t", 1)
@@ -402,7 +402,7 @@ func (p *examined) hang(id *string) int64 {
 }
 
 func queueStandsStill(p *examined) {
-	p.start(gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t"}}})
+	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
 	p.run(share.Command, "create g t --order partition --block-key --delivery-limit 2")
 	p.produce(p.cl, "t", 1)
 	cl := p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
@@ -416,7 +416,7 @@ func queueStandsStill(p *examined) {
 }
 
 func lettersWait(p *examined) {
-	p.start(gregor.ClusterOptions{Topics: []gregor.Topic{{Name: "t"}}})
+	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
 	p.run(share.Command, "create g t")
 	p.run(config.Command, "set group g errors.deadletterqueue.topic.name=dlq.absent")
 	p.produce(p.cl, "t", 1)
@@ -430,7 +430,7 @@ func lettersWait(p *examined) {
 
 // A cluster in this process has neither an old release nor a disk that is partly full, so a proxy changes its answers.
 func changedAnswers(p *examined) {
-	p.start(gregor.ClusterOptions{})
+	p.start(gregortest.ClusterOptions{})
 	proxy := faultproxy.Start(p, p.address)
 	p.address = proxy.Addr(1)
 	withSpace := func(free, total int64) {
@@ -471,9 +471,9 @@ func storeFails(p *examined) {
 		p.must(os.Rename(store+".new", store))
 	}
 	leadTo(folder)
-	p.start(gregor.ClusterOptions{NodeProperties: map[int]map[string]string{1: {"gregor.remote.storage.url": "file://" + store,
+	p.start(gregortest.ClusterOptions{NodeProperties: map[int]map[string]string{1: {"gregor.remote.storage.url": "file://" + store,
 		"remote.log.manager.task.interval.ms": "100", "remote.log.manager.task.retry.backoff.max.ms": "500", "rlmm.config.remote.log.metadata.topic.num.partitions": "1"}},
-		Topics: []gregor.Topic{{Name: "t", Configs: map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "1024"}}}})
+		Topics: []gregortest.Topic{{Name: "t", Configs: map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "1024"}}}})
 	p.has("")
 	leadTo(os.DevNull)
 	cl := p.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -501,7 +501,7 @@ func storeFails(p *examined) {
 }
 
 func restoreEnds(p *examined) {
-	p.start(gregor.ClusterOptions{})
+	p.start(gregortest.ClusterOptions{})
 	req, t := kmsg.NewPtrCreateTopicsRequest(), kmsg.CreateTopicsRequestTopic{Topic: "half", NumPartitions: 1, ReplicationFactor: 1}
 	t.UnknownTags.Set(extensions.RestoreTag, decide.Identity{ID: ids.TopicID{1}, Epoch: catalog.RestoreEpochMargin}.Bytes())
 	for key, value := range backup.Restoring {
@@ -515,7 +515,7 @@ func restoreEnds(p *examined) {
 
 func topicIsLost(p *examined) {
 	store := p.TempDir()
-	p.start(gregor.ClusterOptions{Properties: map[string]string{"gregor.remote.storage.url": "file://" + store, "remote.log.manager.task.interval.ms": "100",
+	p.start(gregortest.ClusterOptions{Properties: map[string]string{"gregor.remote.storage.url": "file://" + store, "remote.log.manager.task.interval.ms": "100",
 		"offsets.topic.replication.factor": "1", "rlmm.config.remote.log.metadata.topic.num.partitions": "1"}})
 	seg := &catalog.Segment{ID: ids.UUID{1}, Epochs: []epochs.Entry{{}}}
 	seg.Partition.TopicID, seg.Partition.Topic = ids.TopicID{2}, "lost"
@@ -532,10 +532,10 @@ func topicIsLost(p *examined) {
 
 func storesDiffer(p *examined) {
 	store := "file://" + p.TempDir()
-	p.start(gregor.ClusterOptions{Nodes: 2, NodeProperties: map[int]map[string]string{2: {"rsm.config.key.prefix": "other/"}},
+	p.start(gregortest.ClusterOptions{Nodes: 2, NodeProperties: map[int]map[string]string{2: {"rsm.config.key.prefix": "other/"}},
 		Properties: map[string]string{"gregor.remote.storage.url": store, "remote.log.manager.task.interval.ms": "100", "log.retention.check.interval.ms": "100",
 			"log.initial.task.delay.ms": "0", "rlmm.config.remote.log.metadata.topic.num.partitions": "1"},
-		Topics: []gregor.Topic{{Name: "t", Replicas: 1, Configs: map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "1024", "local.retention.bytes": "1"}}}})
+		Topics: []gregortest.Topic{{Name: "t", Replicas: 1, Configs: map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "1024", "local.retention.bytes": "1"}}}})
 	p.has(`on broker 1; folder .* with the prefix other/ on broker 2`, StoresDiffer)
 
 	cl := p.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -560,7 +560,7 @@ func storesDiffer(p *examined) {
 }
 
 func linkFails(p *examined) {
-	p.start(gregor.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregor.Topic{{Name: "t", Partitions: 2, Replicas: 2}},
+	p.start(gregortest.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregortest.Topic{{Name: "t", Partitions: 2, Replicas: 2}},
 		Properties: map[string]string{"replica.socket.timeout.ms": "1000", "replica.lag.time.max.ms": "600000"}})
 	p.must(p.c.Cut(1, 2))
 	p.has(`broker [12]: .*cannot connect`, BrokerImpaired)

@@ -8,14 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
+	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
 	"github.com/gregorbroker/gregor/tests/rig/streamsmember"
 )
 
 func streamsGroups(p *examined) {
-	p.start(gregor.ClusterOptions{Properties: map[string]string{"group.streams.initial.rebalance.delay.ms": "0", "group.streams.assignment.interval.ms": "0",
+	p.start(gregortest.ClusterOptions{Properties: map[string]string{"group.streams.initial.rebalance.delay.ms": "0", "group.streams.assignment.interval.ms": "0",
 		"gregor.group.heartbeat.hold.max.ms": "0", "group.streams.num.warmup.replicas": "0"}})
 	join := func(id string) {
 		leave, err := streamsmember.Member{Group: "app", ID: id, Topology: streamsmember.Counter("app", "in")}.Start(p.c.Addr(1))

@@ -5,12 +5,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 // markersWait cuts the link between two brokers that share no partition, so that nothing else looks wrong.
 func markersWait(p *examined) {
-	p.start(gregor.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregor.Topic{{Name: "t", Partitions: 2, Replicas: 1}},
+	p.start(gregortest.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregortest.Topic{{Name: "t", Partitions: 2, Replicas: 1}},
 		Properties: map[string]string{"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1", "gregor.fast.fencing.enable": "false"}})
 	cl := p.client(kgo.TransactionalID("x"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	p.must(cl.BeginTransaction())

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/gregortest"
 )
 
 func (p *examined) removeVoter(id int32) {
@@ -28,17 +28,17 @@ func (p *examined) removeVoter(id int32) {
 }
 
 func controllersLoseVotes(p *examined) {
-	p.start(gregor.ClusterOptions{Nodes: 3})
+	p.start(gregortest.ClusterOptions{Nodes: 3})
 	p.has("")
 	p.removeVoter(3)
 	p.has(`controller 3: it has the controller role, but no vote; the quorum has 2 of 2 voters, and stops if one more fails.*add-controller`, ControllerWithoutVote)
 	p.must(p.c.Close())
 
-	p.start(gregor.ClusterOptions{Nodes: 1, Controllers: 3, Properties: map[string]string{"controller.quorum.auto.join.enable": "false"}})
+	p.start(gregortest.ClusterOptions{Nodes: 1, Controllers: 3, Properties: map[string]string{"controller.quorum.auto.join.enable": "false"}})
 	p.has("")
 	p.must(p.c.Stop(4))
 	p.has(`controller 4: it does not follow.*2 of 3 voters, and stops`, ControllerBehind)
-	p.must(p.c.WipeDisk(gregor.Disk{Node: 4}))
+	p.must(p.c.WipeDisk(gregortest.Disk{Node: 4}))
 	p.must(p.c.Restart(4))
 	p.has(`controller 4: .*its disk was replaced.*remove-controller --controller-id 4 --controller-directory-id [\w-]{22}'`, ControllerWithoutVote)
 	p.removeVoter(4)

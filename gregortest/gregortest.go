@@ -1,0 +1,44 @@
+// Package gregortest runs a real Kafka cluster inside a Go test, and strikes it with faults: crashes, power cuts, cut
+// links, bad disks and bad certificates. The nodes run the same code as the gregor binary, on real TCP ports, so every
+// Kafka client works with them.
+//
+//	func TestOrders(t *testing.T) {
+//		c := gregortest.Start(t, gregortest.ClusterOptions{Nodes: 3})
+//		client, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...))
+//		…
+//	}
+//
+// With the option InMemoryNetwork, a cluster also runs in the virtual time of a testing/synctest bubble.
+//
+// The package imports no SDK of a cloud, so tiered storage works only with a folder. For S3, Google Cloud Storage or
+// Azure, also import github.com/gregorbroker/gregor. That package has the same types under the same names.
+//
+// This API is stable: it is only added to. Write option structs with field names, because they will get more fields.
+package gregortest
+
+import "context"
+
+// TB is the part of testing.TB that [Start] uses.
+type TB interface {
+	Helper()
+	Context() context.Context
+	Cleanup(func())
+	Errorf(format string, args ...any)
+	Fatalf(format string, args ...any)
+}
+
+// Start is [StartCluster] for a test. It fails the test if the cluster does not start, and closes the cluster when the
+// test ends.
+func Start(t TB, o ClusterOptions) *Cluster {
+	t.Helper()
+	c, err := StartCluster(t.Context(), o)
+	if err != nil {
+		t.Fatalf("gregortest: cannot start the cluster: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Errorf("gregortest: cannot close the cluster: %v", err)
+		}
+	})
+	return c
+}
