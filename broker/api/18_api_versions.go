@@ -1,10 +1,9 @@
 package api
 
 import (
-	"regexp"
-
 	"github.com/gregorbroker/gregor/broker/telemetry"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -52,7 +51,7 @@ func apiVersionsHandler(cluster *Cluster, node ids.NodeID, unstable bool, t *tel
 }
 
 // softwareName matches the client software names and versions that KIP-511 allows.
-var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?$`)
+var softwareName = lazyregexp.New(`^[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?$`)
 
 func (a *apiVersions) handle(c *conn.Call, r *kmsg.ApiVersionsRequest) {
 	resp := r.ResponseKind().(*kmsg.ApiVersionsResponse)

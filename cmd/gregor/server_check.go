@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 
 	"go.uber.org/zap"
@@ -16,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/broker/node/config/variables"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
@@ -75,7 +75,7 @@ func (s settings) describe() checkedConfiguration {
 	return c
 }
 
-var loginInURL = regexp.MustCompile(`://[^/,]*@`)
+var loginInURL = lazyregexp.New(`://[^/,]*@`)
 
 // withoutSecret returns a value for printing. An unknown key may be a mistyped password, so its value is hidden too.
 func withoutSecret(key, value string) string {

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/broker/node/config/variables"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
@@ -60,7 +60,7 @@ func (f serverFlags) readSettings(file string) (s settings, err error) {
 	return s, err
 }
 
-var propertyName = regexp.MustCompile(`[a-z][a-z0-9_-]*(\.[a-z0-9_-]+)*`)
+var propertyName = lazyregexp.New(`[a-z][a-z0-9_-]*(\.[a-z0-9_-]+)*`)
 
 // check returns the configuration and the console of a node, or the reasons why it cannot start. It opens no log directory and no port.
 // After an error of the store or the console, the configuration is returned too.

@@ -1,16 +1,15 @@
 package api
 
 import (
-	"regexp"
-
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // software matches valid names and versions of client software.
-var software = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
+var software = lazyregexp.New(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 // apiVersions returns the supported API versions of this listener and the features of the cluster. The
 // epoch of the features is the offset of their latest change. Brokers return a different epoch: the

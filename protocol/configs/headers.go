@@ -3,12 +3,13 @@ package configs
 import (
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
-var headerName = regexp.MustCompile("^[-!#$%&'*+.^_`|~0-9A-Za-z]+$")
+var headerName = lazyregexp.New("^[-!#$%&'*+.^_`|~0-9A-Za-z]+$")
 
 // ParseHeaders reads HTTP headers in the form of OTEL_EXPORTER_OTLP_HEADERS: name=value pairs with commas
 // between them, whose values may have escapes such as %2C. Its error does not contain the text.

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
 
@@ -32,9 +32,9 @@ func (e Endpoint) String() string {
 var SecurityProtocols = map[string]int16{"PLAINTEXT": 0, "SSL": 1, "SASL_PLAINTEXT": 2, "SASL_SSL": 3}
 
 var (
-	endpointURI   = regexp.MustCompile(`^(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?[0-9]+)$`)
-	hostPort      = regexp.MustCompile(`^(?:[0-9a-zA-Z\-%._]*://)?\[?([0-9a-zA-Z\-%._:]*)\]?:([0-9]+)$`)
-	hostCharacter = regexp.MustCompile(`^[0-9a-zA-Z\-%._:]*$`)
+	endpointURI   = lazyregexp.New(`^(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?[0-9]+)$`)
+	hostPort      = lazyregexp.New(`^(?:[0-9a-zA-Z\-%._]*://)?\[?([0-9a-zA-Z\-%._:]*)\]?:([0-9]+)$`)
+	hostCharacter = lazyregexp.New(`^[0-9a-zA-Z\-%._:]*$`)
 )
 
 // ParseListeners parses NAME://host:port entries. The map `protocols` contains the security protocol

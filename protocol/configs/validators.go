@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // validator checks a parsed value. Its errors are *InvalidError.
@@ -145,7 +146,7 @@ func (gzipLevel) check(name string, value any) error {
 	return nil
 }
 
-var throttledReplica = regexp.MustCompile(`^([0-9]+:[0-9]+)?$`)
+var throttledReplica = lazyregexp.New(`^([0-9]+:[0-9]+)?$`)
 
 // throttledReplicas accepts partition:broker pairs, or a single *.
 type throttledReplicas struct{}
@@ -165,7 +166,7 @@ func (throttledReplicas) check(name string, value any) error {
 }
 
 // isoDuration matches the durations that Java's Duration accepts, except negative ones.
-var isoDuration = regexp.MustCompile(`(?i)^P(?:\d+D)?(?:T(?:\d+H)?(?:\d+M)?(?:\d+(?:[.,]\d{0,9})?S)?)?$`)
+var isoDuration = lazyregexp.New(`(?i)^P(?:\d+D)?(?:T(?:\d+H)?(?:\d+M)?(?:\d+(?:[.,]\d{0,9})?S)?)?$`)
 
 // offsetReset accepts earliest, latest and by_duration:<ISO 8601 duration>.
 type offsetReset struct{}

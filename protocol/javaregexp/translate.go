@@ -3,14 +3,15 @@ package javaregexp
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // inlineFlags matches the flags after an opening parenthesis, as in (?i) and (?i-s:X).
-var inlineFlags = regexp.MustCompile(`^\?([a-zA-Z]*)(?:-([a-zA-Z]*))?([:)])`)
+var inlineFlags = lazyregexp.New(`^\?([a-zA-Z]*)(?:-([a-zA-Z]*))?([:)])`)
 
 // translator converts a pattern from the syntax of Java to that of regexp2.
 type translator struct {
@@ -52,7 +53,7 @@ func (t *translator) element() string {
 }
 
 // quotation matches \Q…\E, or any other escape.
-var quotation = regexp.MustCompile(`(?s)\\Q(.*?)(?:\\E|$)|\\.`)
+var quotation = lazyregexp.New(`(?s)\\Q(.*?)(?:\\E|$)|\\.`)
 
 // unquote replaces the characters between \Q and \E by escapes.
 func unquote(pattern string) string {
@@ -246,4 +247,4 @@ func (t *translator) member() (text string, isClass bool) {
 }
 
 // characterCode matches an escape with the number of a character.
-var characterCode = regexp.MustCompile(`^\\(?:x\{[0-9a-fA-F]+\}|x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4})`)
+var characterCode = lazyregexp.New(`^\\(?:x\{[0-9a-fA-F]+\}|x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4})`)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/javaregexp"
 )
 
@@ -119,7 +120,7 @@ func (r *rule) apply(n name) (user string, applies bool, err error) {
 	return user, true, err
 }
 
-var reference = regexp.MustCompile(`\$\d*`)
+var reference = lazyregexp.New(`\$\d*`)
 
 // expand replaces $0 with the realm of a principal, and $1 and $2 with its components.
 func expand(format string, n name) (out string, err error) {

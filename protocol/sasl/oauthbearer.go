@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // TokenValidator returns the client that an access token identifies. Its second argument is the
@@ -57,7 +58,7 @@ func (o *oauthBearer) Step(now int64, message []byte) ([]byte, *Identity, error)
 }
 
 var (
-	gs2Header     = regexp.MustCompile(`^n,(?:a=(` + saslName + `))?,$`)
+	gs2Header     = lazyregexp.New(`^n,(?:a=(` + saslName + `))?,$`)
 	errBearerForm = errors.New("invalid OAUTHBEARER message")
 )
 
@@ -89,7 +90,7 @@ func parseBearer(message string) (authzid, token string, err error) {
 	return unescape(m[1]), token, nil
 }
 
-var extensionForm = regexp.MustCompile(`^[A-Za-z]+=[\x21-\x7e \t\r\n]+$`)
+var extensionForm = lazyregexp.New(`^[A-Za-z]+=[\x21-\x7e \t\r\n]+$`)
 
 // Extensions returns the SASL extensions (KIP-342) in the options extension_NAME of a login module, as NAME=VALUE.
 func Extensions(options map[string]string) (extensions []string, _ error) {

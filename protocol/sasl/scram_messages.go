@@ -3,8 +3,9 @@ package sasl
 import (
 	"encoding/base64"
 	"errors"
-	"regexp"
 	"strings"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // Kafka uses the grammar of RFC 5802, without channel binding.
@@ -17,9 +18,9 @@ const (
 )
 
 var (
-	clientFirstForm = regexp.MustCompile(`^(n,(?:a=(` + saslName + `))?,)((?:m=` + value + `,)?n=(` + saslName + `),r=(` + printable + `)(` + extension + `))$`)
-	clientFinalForm = regexp.MustCompile(`^(c=(` + base64Set + `),r=(` + printable + `)` + extension + `),p=(` + base64Set + `)$`)
-	serverFirstForm = regexp.MustCompile(`^(?:m=` + value + `,)?r=(` + printable + `),s=(` + base64Set + `),i=([0-9]{1,9})` + extension + `$`)
+	clientFirstForm = lazyregexp.New(`^(n,(?:a=(` + saslName + `))?,)((?:m=` + value + `,)?n=(` + saslName + `),r=(` + printable + `)(` + extension + `))$`)
+	clientFinalForm = lazyregexp.New(`^(c=(` + base64Set + `),r=(` + printable + `)` + extension + `),p=(` + base64Set + `)$`)
+	serverFirstForm = lazyregexp.New(`^(?:m=` + value + `,)?r=(` + printable + `),s=(` + base64Set + `),i=([0-9]{1,9})` + extension + `$`)
 
 	errScramForm = errors.New("invalid SCRAM message")
 )

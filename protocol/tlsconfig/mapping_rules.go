@@ -2,9 +2,9 @@ package tlsconfig
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/javaregexp"
 )
 
@@ -18,9 +18,9 @@ type mappingRule struct {
 
 var (
 	// nextRule matches the first rule of a text, and the comma after this rule.
-	nextRule = regexp.MustCompile(`^\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?)|)\s*(?:,|$)`)
+	nextRule = lazyregexp.New(`^\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?)|)\s*(?:,|$)`)
 	// groupReference matches an escaped character in a replacement, or the first digit of a reference to a group.
-	groupReference = regexp.MustCompile(`\\.|\$[0-9]`)
+	groupReference = lazyregexp.New(`\\.|\$[0-9]`)
 )
 
 // parseMappingRules parses ssl.principal.mapping.rules.

@@ -7,12 +7,13 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // pemLine matches the first and the last line of a PEM block.
-var pemLine = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
+var pemLine = lazyregexp.New(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
 
 // pemBlocks returns the blocks whose type ends with kind. All blocks may be in a single line, because
 // a Java properties file joins lines that end with a backslash (KIP-651).

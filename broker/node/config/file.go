@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/internal/textfile"
 )
 
@@ -25,7 +25,7 @@ func ReadFile(path string) (map[string]string, error) {
 }
 
 // exported matches a property that is written like a variable of the shell.
-var exported = regexp.MustCompile(`(?m)^[ \t]*export[ \t]+([\w.]+=)(?:"([^"\n]*)"[ \t\r]*$|'([^'\n]*)'[ \t\r]*$)?`)
+var exported = lazyregexp.New(`(?m)^[ \t]*export[ \t]+([\w.]+=)(?:"([^"\n]*)"[ \t\r]*$|'([^'\n]*)'[ \t\r]*$)?`)
 
 // ReadClientFile is like ReadFile, but also reads lines such as `export key="value"`.
 func ReadClientFile(path string) (map[string]string, error) {

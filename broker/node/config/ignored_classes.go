@@ -2,10 +2,10 @@ package config
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
@@ -29,7 +29,7 @@ func ClassWarning(key, value string) string {
 }
 
 // classKeys matches the keys whose values are Java classes. Many of them do not have the type configs.Class.
-var classKeys = regexp.MustCompile(`(\.class|\.class\.name|\.reporters|^security\.providers)$`)
+var classKeys = lazyregexp.New(`(\.class|\.class\.name|\.reporters|^security\.providers)$`)
 
 func isPolicy(def *configs.Def) bool {
 	return def.Name == prop.CreateTopicPolicyClassName.Name() || def.Name == prop.AlterConfigPolicyClassName.Name()

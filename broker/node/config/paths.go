@@ -2,21 +2,22 @@ package config
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // pathKey matches the keys whose values are paths, also with the prefix of a listener.
-var pathKey = regexp.MustCompile(`(^|\.)log\.dirs?$|\.(location|file)$`)
+var pathKey = lazyregexp.New(`(^|\.)log\.dirs?$|\.(location|file)$`)
 
 // pathMistakes are habits from the shell. A properties file takes them literally, as Kafka does.
 var pathMistakes = []struct {
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 	text    string
 }{
-	{regexp.MustCompile(`\s#`), "the comment is part of the path; write it on a line of its own"},
-	{regexp.MustCompile(`(^|,)\s*["'“‘]|["'”’]$`), "the quotes are part of the path; remove them"},
-	{regexp.MustCompile(`(^|,)\s*~`), "~ is the name of a folder here, not the home directory; write the whole path"},
+	{lazyregexp.New(`\s#`), "the comment is part of the path; write it on a line of its own"},
+	{lazyregexp.New(`(^|,)\s*["'“‘]|["'”’]$`), "the quotes are part of the path; remove them"},
+	{lazyregexp.New(`(^|,)\s*~`), "~ is the name of a folder here, not the home directory; write the whole path"},
 }
 
 // PathWarnings returns a warning for each path with quotes, a leading ~ or a trailing comment.

@@ -9,10 +9,10 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -28,7 +28,7 @@ type provider func(path, key string) (string, error)
 type Providers map[string]provider
 
 // placeholder matches ${provider:[path:]key}.
-var placeholder = regexp.MustCompile(`\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`)
+var placeholder = lazyregexp.New(`\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`)
 
 // providerClasses maps the names of Kafka's classes to functions that create the provider from its
 // parameters.

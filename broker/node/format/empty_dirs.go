@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/controller/raftio"
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -60,7 +60,7 @@ func emptyDirsOf(fsys vfs.FS, n *config.Node, allowOtherFiles bool) (empty []str
 	return empty, nil
 }
 
-var partitionSuffix = regexp.MustCompile(`.-(\d+|delete|stray|future)$`)
+var partitionSuffix = lazyregexp.New(`.-(\d+|delete|stray|future)$`)
 
 // IsPartitionFolder reports whether a node may take a folder with this name for the log of a partition.
 func IsPartitionFolder(name string) bool { return partitionSuffix.MatchString(name) }

@@ -2,14 +2,14 @@ package login
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
 // propertyReference matches ${name}. It also matches ${{text}}, which Java leaves as it is.
-var propertyReference = regexp.MustCompile(`\$\{\{.*?(?:\}\}|$)|\$\{[^}]*\}`)
+var propertyReference = lazyregexp.New(`\$\{\{.*?(?:\}\}|$)|\$\{[^}]*\}`)
 
 // expandJavaProperties replaces the references to Java's system properties in the values of options.
 func expandJavaProperties(section []sasl.LoginModule, system map[string]string) error {

@@ -1,20 +1,20 @@
 package monitor
 
 import (
-	"regexp"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/gregorbroker/gregor/broker/telemetry"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // clientMetricName matches the names of the metrics of Kafka's clients (KIP-714). Metrics with other
 // names are not shown, because they could have the same names as metrics of the broker.
-var clientMetricName = regexp.MustCompile(`^org\.apache\.kafka\.[a-zA-Z0-9_.-]+$`)
+var clientMetricName = lazyregexp.New(`^org\.apache\.kafka\.[a-zA-Z0-9_.-]+$`)
 
 // labelName matches names that Prometheus accepts as labels.
-var labelName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_]*$`)
+var labelName = lazyregexp.New(`^[a-zA-Z][a-zA-Z0-9_]*$`)
 
 // ClientMetrics returns the metrics that clients have sent to this broker. They have the names that OpenTelemetry's
 // exporter for Prometheus gives them, such as org_apache_kafka_producer_connection_creation_total.

@@ -3,10 +3,11 @@ package client
 import (
 	"context"
 	"errors"
-	"regexp"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // WithCures returns the text of an error of a command such as "group delete". It replaces the general descriptions of
@@ -34,11 +35,11 @@ func WithCures(ctx context.Context, command string, err error) string {
 
 // These match kgo's and Go's errors at the end of a line.
 var (
-	unknownBroker  = regexp.MustCompile(`(?m)(^|: )unknown broker$`)
-	timedOut       = regexp.MustCompile(`(?m)(?:read|write) tcp \S+->(\S+): i/o timeout$`)
-	connectionDied = regexp.MustCompile(`the broker connection has died and the request will be retried on a new connection`)
-	canceled       = regexp.MustCompile(`(?m)(^|: )context canceled$`)
-	noAnswer       = regexp.MustCompile(`(?m)(^|: )context (canceled|deadline exceeded)$`)
+	unknownBroker  = lazyregexp.New(`(?m)(^|: )unknown broker$`)
+	timedOut       = lazyregexp.New(`(?m)(?:read|write) tcp \S+->(\S+): i/o timeout$`)
+	connectionDied = lazyregexp.New(`the broker connection has died and the request will be retried on a new connection`)
+	canceled       = lazyregexp.New(`(?m)(^|: )context canceled$`)
+	noAnswer       = lazyregexp.New(`(?m)(^|: )context (canceled|deadline exceeded)$`)
 )
 
 // PlainWords replaces the errors of the client library in a text by the cause and the cure. ctx is the context of the

@@ -3,8 +3,9 @@ package client
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // profileFolder is the folder with one file of client properties for each cluster.
@@ -29,7 +30,7 @@ func Profiles() []string {
 }
 
 // pathInValue matches the paths within a value: in a login module, in a placeholder, and in a file URL.
-var pathInValue = regexp.MustCompile(`((?:keyTab|ticketCache)\s*=\s*")([^"$]+)|(\$\{(?:file|dir|directory):)([^:}]+)|(^file:)([^/$].*)`)
+var pathInValue = lazyregexp.New(`((?:keyTab|ticketCache)\s*=\s*")([^"$]+)|(\$\{(?:file|dir|directory):)([^:}]+)|(^file:)([^/$].*)`)
 
 // resolvePaths makes the paths in the properties of a profile independent of the working directory.
 func resolvePaths(props map[string]string, profile string) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
@@ -85,8 +86,8 @@ func (o *Options) chooseBrokers(props map[string]string, unknown []string) (err 
 }
 
 var (
-	listenerPrefix = regexp.MustCompile(`^[\w.-]+://`)
-	hostName       = regexp.MustCompile(`^[\pL\d_.:%-]*$`)
+	listenerPrefix = lazyregexp.New(`^[\w.-]+://`)
+	hostName       = lazyregexp.New(`^[\pL\d_.:%-]*$`)
 )
 
 // parseAddresses returns each address of a list as host:port. Like a Java client, it ignores a listener's name
@@ -113,7 +114,7 @@ func parseAddresses(list string) (addresses []string, _ error) {
 }
 
 // looksLikeKey matches what may be printed. A line that has lost its backslash may be a part of a password or a key.
-var looksLikeKey = regexp.MustCompile(`^[A-Za-z]+([._][A-Za-z]+)*$`)
+var looksLikeKey = lazyregexp.New(`^[A-Za-z]+([._][A-Za-z]+)*$`)
 
 // unknownKeys describes each key that no Java client has. A node's own file, which add-controller needs, has no such key.
 func unknownKeys(props map[string]string) (out []string) {

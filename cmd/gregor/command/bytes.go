@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // Bytes returns a size with three digits and a decimal unit, such as "1.25 GB".
@@ -18,7 +19,7 @@ func Bytes(n int64) string {
 	return fmt.Sprintf("%.3g %s", size, units[0])
 }
 
-var bytesText = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([KMGTPE])(I?))?B?$`)
+var bytesText = lazyregexp.New(`^(\d+(?:\.\d+)?) ?(?:([KMGTPE])(I?))?B?$`)
 
 // ParseBytes parses a size such as 800, 50MB or 1.5GiB. K is 1000, and Ki is 1024. It refuses Mb, which means bits.
 func ParseBytes(text string) (int64, error) {

@@ -4,18 +4,19 @@ import (
 	"cmp"
 	"errors"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 var (
-	durationPart  = regexp.MustCompile(`^(\d+\.?\d*|\.\d+) ?(\pL+) ?`)
-	groupedDays   = regexp.MustCompile(`^([1-9]\d{0,2}),(\d{3} d)`) // as the console shows them
+	durationPart  = lazyregexp.New(`^(\d+\.?\d*|\.\d+) ?(\pL+) ?`)
+	groupedDays   = lazyregexp.New(`^([1-9]\d{0,2}),(\d{3} d)`) // as the console shows them
 	durationWords = map[string]string{"day": "d", "days": "d", "hour": "h", "hours": "h", "min": "m", "minute": "m", "minutes": "m", "second": "s", "seconds": "s"}
 	errDuration   = errors.New("write a duration with a unit, such as 500ms, 30s, 15min, 2h or 7d, of at most 292 years")
 )
@@ -87,7 +88,7 @@ func (v convertedValue) Set(text string) error {
 	return err
 }
 
-var decimalText = regexp.MustCompile(`^([+-]?)[0_]*(\d+(?:_\d+)*)$`)
+var decimalText = lazyregexp.New(`^([+-]?)[0_]*(\d+(?:_\d+)*)$`)
 
 func decimal(text string) (string, error) {
 	parts := decimalText.FindStringSubmatch(strings.TrimSpace(text))

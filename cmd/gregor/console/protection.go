@@ -5,10 +5,10 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
@@ -60,7 +60,7 @@ func (o *Options) allowsHost(host string) bool {
 	return slices.ContainsFunc(o.AllowedHosts, func(allowed string) bool { return strings.EqualFold(strings.TrimSuffix(allowed, "."), host) })
 }
 
-var hostName = regexp.MustCompile(`^[\w.-]+$`)
+var hostName = lazyregexp.New(`^[\w.-]+$`)
 
 func checkHosts(hosts []string) error {
 	for _, host := range hosts {

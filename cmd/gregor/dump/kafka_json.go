@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"strings"
 	"sync"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/records"
 	groups "github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/groupcoord/staterecords"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/schema"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -34,7 +34,7 @@ var fieldsByType = sync.OnceValue(func() map[string][]schema.Field {
 	return out
 })
 
-var wordStart = regexp.MustCompile(`([a-z])([A-Z])`)
+var wordStart = lazyregexp.New(`([a-z])([A-Z])`)
 
 // decodeAsKafka returns the texts that kafka-dump-log prints for a record of an internal topic. A text is empty if
 // nothing is printed for it. Both are empty for the decoder Plain.

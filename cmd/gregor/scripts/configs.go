@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 var configs = Script{name: "kafka-configs", summary: "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, client-metrics or group", run: runConfigs, options: append([]option{
@@ -174,8 +174,8 @@ func runConfigs(ctx context.Context, c *call) error {
 }
 
 var (
-	configPair = regexp.MustCompile(`^\s*([^=]*?)\s*=\s*(.*?)\s*$`)
-	configName = regexp.MustCompile(`^[$a-zA-Z0-9._-]*$`)
+	configPair = lazyregexp.New(`^\s*([^=]*?)\s*=\s*(.*?)\s*$`)
+	configName = lazyregexp.New(`^[$a-zA-Z0-9._-]*$`)
 )
 
 // configChanges parses --add-config, --add-config-file and --delete-config.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // quotaTypes maps entity types to their names in quota requests and in the output of the script.
@@ -132,7 +132,7 @@ func changeQuotas(ctx context.Context, cl *kgo.Client, types, names []string, se
 	return err
 }
 
-var scramValue = regexp.MustCompile(`^(?:iterations=(-?[0-9]*),)?password=(.*)$`)
+var scramValue = lazyregexp.New(`^(?:iterations=(-?[0-9]*),)?password=(.*)$`)
 
 func scramChanges(user string, set map[string]string, remove []string) (upserts []kadm.UpsertSCRAM, deletes []kadm.DeleteSCRAM, _ error) {
 	for key, value := range set {

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -128,7 +128,7 @@ func partitionFilter(c *call) (func(topic string, partition int32) bool, error) 
 	}, nil
 }
 
-var partitionRule = regexp.MustCompile(`^([^:,]*)(?::(?:([0-9]*)|(?:([0-9]*)-([0-9]*))))?$`)
+var partitionRule = lazyregexp.New(`^([^:,]*)(?::(?:([0-9]*)|(?:([0-9]*)-([0-9]*))))?$`)
 
 // partitionRules parses rules such as topic:0-3. The upper bound is not included.
 func partitionRules(text string) (func(topic string, partition int32) bool, error) {

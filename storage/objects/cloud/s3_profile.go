@@ -8,7 +8,6 @@ import (
 	"maps"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/aws/smithy-go/logging"
 	"github.com/aws/smithy-go/middleware"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/storage/objects"
 )
@@ -71,7 +71,7 @@ func (p awsProfile) read() awsProfile {
 	return p
 }
 
-var iniComment = regexp.MustCompile(`(^|\s)[#;].*`)
+var iniComment = lazyregexp.New(`(^|\s)[#;].*`)
 
 // readLines is for profiles that the SDK skips or refuses: after a byte order mark, without the word "profile" in the
 // config file, or with an option of another tool such as retry_mode=legacy.

@@ -2,10 +2,10 @@ package variables
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
@@ -17,11 +17,11 @@ const (
 
 var (
 	// notProperty matches the variables for Java, for the scripts of Kafka and for those of the images.
-	notProperty = regexp.MustCompile(`^KAFKA_(.*_OPTS|OPTS|VERSION|HOME|DEBUG|USER|GROUP|DAEMON_.*|JMX_.*|LOG4J_.*|TOOLS_LOG4J_.*|` +
+	notProperty = lazyregexp.New(`^KAFKA_(.*_OPTS|OPTS|VERSION|HOME|DEBUG|USER|GROUP|DAEMON_.*|JMX_.*|LOG4J_.*|TOOLS_LOG4J_.*|` +
 		`(BASE|VOLUME|DATA|CONF|MOUNTED_CONF|CERTS|INITSCRIPTS)_DIR|CONF_FILE|ENABLE_KRAFT|EXTRA_FLAGS|SKIP_KRAFT_STORAGE_INIT|` +
 		`INIT_MAX_TIMEOUT|ZOOKEEPER_(PROTOCOL|USER|PASSWORD|TLS_.*)|REST_.*|CONFLUENT_.*)$`)
 	// serviceLink matches the variables that Kubernetes sets for each Service whose name begins with kafka.
-	serviceLink = regexp.MustCompile(`_SERVICE_(HOST|PORT(_.+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_[A-Z]+)?$`)
+	serviceLink = lazyregexp.New(`_SERVICE_(HOST|PORT(_.+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_[A-Z]+)?$`)
 
 	unescape = strings.NewReplacer("___", "-", "__", "_", "_", ".")
 	escape   = strings.NewReplacer("-", "___", "_", "__", ".", "_")

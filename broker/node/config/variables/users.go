@@ -2,9 +2,10 @@ package variables
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // bitnamiUsers are the users in the variables of Bitnami's image. A user that is not set has no name.
@@ -15,7 +16,7 @@ type bitnamiUsers struct {
 
 const clientUsers = "KAFKA_CLIENT_USERS"
 
-var scramUserVariable = regexp.MustCompile(`^(GREGOR_SCRAM_USER_.+)_(NAME|PASSWORD)(_FILE)?$`)
+var scramUserVariable = lazyregexp.New(`^(GREGOR_SCRAM_USER_.+)_(NAME|PASSWORD)(_FILE)?$`)
 
 func (t *translation) readUsers() bitnamiUsers {
 	for _, name := range t.names() {

@@ -3,13 +3,13 @@ package acl
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/principal"
 )
@@ -30,7 +30,7 @@ func Ineffective(ctx context.Context, cl *kgo.Client, who string) string {
 	return ""
 }
 
-var topicCharacters = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+var topicCharacters = lazyregexp.New(`^[a-zA-Z0-9._-]+$`)
 
 // misleadingName returns a warning if the name in an entry looks like a list or a pattern, or if no topic can have it.
 func misleadingName(e *kmsg.CreateACLsRequestCreation) string {

@@ -12,12 +12,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/objects"
@@ -40,7 +40,7 @@ const (
 // ErrDamaged is wrapped by the error for a run that cannot be decoded.
 var ErrDamaged = errors.New("it is damaged")
 
-var mistypedURL = regexp.MustCompile(`^[a-z][a-z0-9]+:/?[^/]`)
+var mistypedURL = lazyregexp.New(`^[a-z][a-z0-9]+:/?[^/]`)
 
 // Store is the place of a backup.
 type Store struct {

@@ -4,19 +4,20 @@ import (
 	"context"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // limitsRecords reports whether a key is an age or a size at which the brokers delete records, or give them up.
-var limitsRecords = regexp.MustCompile(`retention\.(ms|minutes|hours|bytes)$|undelete\.ms$|share\.max\.age\.ms$`).MatchString
+var limitsRecords = lazyregexp.New(`retention\.(ms|minutes|hours|bytes)$|undelete\.ms$|share\.max\.age\.ms$`).MatchString
 
 // allowsDeletion reports whether the value true of a key lets the brokers delete records.
-var allowsDeletion = regexp.MustCompile(`delete\.on\.disable$|^unclean\..*enable$`).MatchString
+var allowsDeletion = lazyregexp.New(`delete\.on\.disable$|^unclean\..*enable$`).MatchString
 
 // CanDeleteRecords reports whether a new value can make the brokers delete records that they keep today. A value is nil
 // if it is not known.

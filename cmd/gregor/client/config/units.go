@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"math"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
@@ -20,9 +20,9 @@ import (
 const NoLimit = "no limit"
 
 var (
-	retentionKey   = regexp.MustCompile(`^(log\.)?(local\.)?retention\.(ms|minutes|hours|bytes)$`)
-	numberWithUnit = regexp.MustCompile(`^\d.*\pL$`)
-	onlyMinutes    = regexp.MustCompile(`^[\d.]+ ?m$`)
+	retentionKey   = lazyregexp.New(`^(log\.)?(local\.)?retention\.(ms|minutes|hours|bytes)$`)
+	numberWithUnit = lazyregexp.New(`^\d.*\pL$`)
+	onlyMinutes    = lazyregexp.New(`^[\d.]+ ?m$`)
 	timeUnits      = map[string]time.Duration{".ms": time.Millisecond, ".seconds": time.Second, ".minutes": time.Minute, ".hours": time.Hour}
 )
 
@@ -65,7 +65,7 @@ func PlainValue(key, value string) (_ string, err error) {
 }
 
 // ruleValue matches a value in a topic rule, or one end of a range. It also matches the two dots, so that ..5d differs from .5d.
-var ruleValue = regexp.MustCompile(`[^|.]+(\.[^|.]+)*|\.\.|\.[^|.]+`)
+var ruleValue = lazyregexp.New(`[^|.]+(\.[^|.]+)*|\.\.|\.[^|.]+`)
 
 // plainRules converts the values in rules such as retention.ms=1h..7d. The cluster checks their syntax.
 func plainRules(text string) (_ string, err error) {

@@ -3,12 +3,12 @@ package group
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -18,7 +18,7 @@ const ExactOffsetsHelp = "`list` with an offset for each partition, instead of t
 // ExactOffsets is the value of the flag --offsets.
 type ExactOffsets map[ids.TopicPartition]int64
 
-var exactOffset = regexp.MustCompile(`^([^:]+):(\d+)=(\d+)$`)
+var exactOffset = lazyregexp.New(`^([^:]+):(\d+)=(\d+)$`)
 
 // ParseExactOffsets returns at least one offset, or an error.
 func ParseExactOffsets(lists ...string) (ExactOffsets, error) {

@@ -3,7 +3,6 @@ package share
 import (
 	"encoding/json"
 	"hash/maphash"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // letterHeaders is the prefix of the headers that say where a dead letter is from (KIP-1191).
@@ -96,7 +96,7 @@ func (f *letterFilter) selectsKey(r *kgo.Record) bool {
 	return key == *f.key || command.Text(key) == *f.key || json.Valid(r.Key) && withUniformEscapes(key) == withUniformEscapes(*f.key)
 }
 
-var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+var jsonString = lazyregexp.New(`"(?:[^"\\]|\\.)*"`)
 
 // withUniformEscapes decodes each string of a JSON text, and encodes it again.
 func withUniformEscapes(text string) string {

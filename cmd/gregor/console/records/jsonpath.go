@@ -5,19 +5,19 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // maxSteps limits a path. Each step reads a document at most once.
 const maxSteps = 16
 
 var (
-	stepSyntax       = regexp.MustCompile(`^(?:\.([^\s.\[\]=!<>~()|&"']+)|\[(\d{1,9}|\*)\]|\[("(?:[^"\\]|\\.)*")\]|\['([^']*)'\])`)
-	comparisonSyntax = regexp.MustCompile(`^\s*(==|!=|<=|>=|=|<|>)\s*("(?:[^"\\]|\\.)*"|'[^']*'|[^\s"'=<>~\[{][^\s"']*)$`)
+	stepSyntax       = lazyregexp.New(`^(?:\.([^\s.\[\]=!<>~()|&"']+)|\[(\d{1,9}|\*)\]|\[("(?:[^"\\]|\\.)*")\]|\['([^']*)'\])`)
+	comparisonSyntax = lazyregexp.New(`^\s*(==|!=|<=|>=|=|<|>)\s*("(?:[^"\\]|\\.)*"|'[^']*'|[^\s"'=<>~\[{][^\s"']*)$`)
 	errPathSyntax    = web.Invalid(`Search: write a JSON path of at most %d steps, such as $.items[*].id, and perhaps one comparison, such as == "a" or >= 10.`, maxSteps)
 )
 

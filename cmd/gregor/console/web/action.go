@@ -3,12 +3,13 @@ package web
 import (
 	"context"
 	"net/http"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/a-h/templ"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // planTimeout limits the time for a preview. A plan of moves reads the whole cluster.
@@ -112,7 +113,7 @@ func (a Action) step(w http.ResponseWriter, r *Request) (View, error) {
 // Field returns the input of a field without surrounding blanks.
 func (r *Request) Field(name string) string { return strings.TrimSpace(r.FormValue(name)) }
 
-var groupedNumber = regexp.MustCompile(`^-?[1-9]\d{0,2}(,\d{3})+$`)
+var groupedNumber = lazyregexp.New(`^-?[1-9]\d{0,2}(,\d{3})+$`)
 
 // NumberField is like Field, but removes the commas of a number as [Number] shows it.
 func (r *Request) NumberField(name string) string {

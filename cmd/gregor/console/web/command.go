@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // Command is a command line of gregor. Its methods return a changed copy. No value can become a flag.
@@ -84,7 +84,7 @@ func (s *Site) Line(c Command) string {
 	return line
 }
 
-var plainWord = regexp.MustCompile(`^[\w@%+:,./-][\w@%+=:,./-]*$`)
+var plainWord = lazyregexp.New(`^[\w@%+:,./-][\w@%+=:,./-]*$`)
 
 func quote(arg string) string {
 	switch {

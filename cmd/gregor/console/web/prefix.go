@@ -3,14 +3,15 @@ package web
 import (
 	"context"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/a-h/templ"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // prefixSyntax allows no character that has a meaning in HTML, in a cookie or in an address.
-var prefixSyntax = regexp.MustCompile(`^(/[\w~-][\w.~-]{0,63}){0,8}$`)
+var prefixSyntax = lazyregexp.New(`^(/[\w~-][\w.~-]{0,63}){0,8}$`)
 
 // prefixWriter is the response to a proxy that serves the console below a path.
 type prefixWriter struct {

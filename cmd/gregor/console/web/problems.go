@@ -2,13 +2,13 @@ package web
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 const (
@@ -53,11 +53,11 @@ func sentence(clause string) string { return strings.ToUpper(clause[:1]) + claus
 
 // These match the lines of errors. Only the text is left of an error with cures, and kgo exports few of its errors.
 var (
-	ofPartition = regexp.MustCompile(`^([\w.-]+-\d+): (.+)$`)
-	ofTimeout   = regexp.MustCompile(`did not answer in time|does not answer`)
+	ofPartition = lazyregexp.New(`^([\w.-]+-\d+): (.+)$`)
+	ofTimeout   = lazyregexp.New(`did not answer in time|does not answer`)
 	// A leader that reaches neither its followers nor a controller stops serving.
-	ofNoController = regexp.MustCompile(health.ErrNoController.Error() + `|NOT_LEADER_FOR_PARTITION|LEADER_NOT_AVAILABLE|NOT_COORDINATOR`)
-	ofLostBroker   = regexp.MustCompile(`does not exist, or is down|broker list|connection to a broker was lost`)
+	ofNoController = lazyregexp.New(health.ErrNoController.Error() + `|NOT_LEADER_FOR_PARTITION|LEADER_NOT_AVAILABLE|NOT_COORDINATOR`)
+	ofLostBroker   = lazyregexp.New(`does not exist, or is down|broker list|connection to a broker was lost`)
 )
 
 // causeOf returns the cause at the top of the page from which a line of an error follows, or "".
