@@ -20,25 +20,17 @@ TAGS := disable_grpc_modules,grpcnotrace
 SYNCTESTS := -tags $(TAGS),synctests
 RELEASE_GOFLAGS := -tags=$(TAGS) $(shell $(GO) env GOFLAGS)
 
-# The targets for development have the same flags, so they share their compiled packages. They leave out debug
-# information. A few cores are busy with several packages, so a compiler with several threads would only cost CPU there.
-GCFLAGS := -dwarf=false $(if $(filter 1 2 3 4,$(shell getconf _NPROCESSORS_ONLN)),-c=1)
-# Inlining takes up to half of the compiler's time. These trees of packages do no work for each record.
-NOT_INLINED := cloud.google.com go.opentelemetry.io $(addprefix google.golang.org/,api genproto grpc) golang.org/x/net golang.org/x/oauth2 \
-  $(addprefix github.com/,aws Azure AzureAD bufbuild felixge go-jose google/s2a-go googleapis jcmturner prometheus spf13 twmb/franz-go/pkg/kadm) \
-  $(addprefix github.com/gregorbroker/gregor/,cmd/gregor/console cmd/gregor/scripts tests/cluster tests/process tests/twin \
-    $(addprefix cmd/gregor/client/,acl cluster config doctor group logdir moves quota share topic txn user))
-export GOFLAGS := '-gcflags=all=$(GCFLAGS)' $(foreach tree,$(NOT_INLINED),'-gcflags=$(tree)/...=$(GCFLAGS) -l') $(RELEASE_GOFLAGS)
+# The targets for development have the same flags, so they share their compiled packages.
+export GOFLAGS := '-toolexec="$(CURDIR)/cmd/toolexec"' $(RELEASE_GOFLAGS)
 build image packages bench pgo deploy-test: export GOFLAGS := $(RELEASE_GOFLAGS)
-TOOLEXEC := -toolexec '"$(CURDIR)/tests/rig/gotest/tool"'
 
 # Under CI, a test fails if it is skipped for a reason that .ci/skips does not list.
-GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off $(TOOLEXEC)
+GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off
 PROGRAM := $(CURDIR)/.cache/gregor
 # ONLY and SKIP are regular expressions that select cases.
 SELECT  = $(if $(ONLY),-run '$(ONLY)') $(if $(SKIP),-skip '$(SKIP)')
 
-.PHONY: help build program run install image deploy-test test test-costly test-all race race-nodes race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
+.PHONY: help build program run install image deploy-test test test-costly seeds test-all race race-nodes race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -49,13 +41,13 @@ build: ## bin/gregor as in a release: one static binary, optimized with a profil
 
 program:
 	@test -x $(PROGRAM) || echo 'Building gregor. The first build takes a few minutes on two cores; later ones take seconds.'
-	@$(GO) build $(TOOLEXEC) -ldflags '$(LDFLAGS)' -o $(PROGRAM) ./cmd/gregor
+	@GOGC=400 $(GO) build -ldflags '$(LDFLAGS)' -o $(PROGRAM) ./cmd/gregor
 
 run: program ## a development node on localhost:9092, data in ./gregor-data
 	@$(PROGRAM)
 
 install: ## put the program of `make run` into Go's bin folder, or into GOBIN
-	@$(GO) install $(TOOLEXEC) -ldflags '$(LDFLAGS)' ./cmd/gregor
+	@$(GO) install -ldflags '$(LDFLAGS)' ./cmd/gregor
 	@echo "Installed $$($(GO) list -f '{{.Target}}' ./cmd/gregor)"
 
 image: ## the container image localhost/gregor:dev, with podman or Docker; TAG= and ARCH=amd64|arm64 change it
@@ -63,29 +55,34 @@ image: ## the container image localhost/gregor:dev, with podman or Docker; TAG= 
 
 # These tests build another program, repeat many seeds, or have thousands of topics. A share of .ci/shares runs them.
 COSTLY := Test(AProgramInAnotherModule|Version|BrokenDisksAreFound|ARingKeepsItsLeader|Case2And4Blackout|DecisionsOfTheAuthorizer)
-QUICK   = GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -skip '^$(COSTLY)$$' -timeout 40m
+QUICK   = GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -short -skip '^$(COSTLY)$$' -timeout 40m
 # `go test` would compile the packages without tests too, which `make check` does.
 TESTED  = $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...
 
-# The random tests repeat the same cases; `make soak` tries new ones. The slowest
+# The random tests repeat their first cases (-short); `make seeds` runs all, and `make soak` tries new ones. The slowest
 # packages begin first, and more packages and tests run than there are cores, because many wait. `make check` runs vet.
 # tests/process has real timeouts, so it runs last, with few tests at a time.
-test test-costly: export RAPID_SEED ?= 1
+test test-costly seeds: export RAPID_SEED ?= 1
 test: program ## the tests that need nothing but Go
-	$(QUICK) -p 3 -parallel 8 ./tests/sim/... ./tests/twin $$($(TESTED) | grep -vE '/tests/(cluster|faults|process)')
-	$(QUICK) $(SYNCTESTS) ./tests/cluster ./tests/faults
+	GOGC=400 $(QUICK) -p 3 -parallel 8 ./tests/sim/... ./tests/twin $$($(TESTED) | grep -vE '/tests/(cluster|faults|process)')
+	GOGC=400 $(QUICK) $(SYNCTESTS) ./tests/cluster ./tests/faults
 	$(QUICK) -p 2 -parallel 6 ./tests/process/...
 
 test-costly: program ## the few tests that `make test` leaves out for their CPU time
 	GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -p 2 -timeout 40m -run '^$(COSTLY)$$' \
 	  $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' '^func $(COSTLY)\>' .)))
 
+RANDOM_TESTS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' 'testing\.Short|testseed\.Count|net/rapid"' .)))
+seeds: program ## the random tests with all their cases, of which `make test` runs the first
+	GOGC=400 GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -skip '^$(COSTLY)$$' -timeout 40m $(filter-out ./tests/cluster/,$(RANDOM_TESTS))
+	GOGC=400 $(GOTEST) $(SYNCTESTS) -run '^TestCommittedRecordsSurviveRemovedFiles$$' ./tests/cluster
+
 test-all: ## all steps of .ci/shares, of which .ci/run takes only a part; it needs hours
 	CI='$(CI)' SHARE=all .ci/run
 
 # Every package of the server that starts goroutines.
 CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude='*_test.go' '^\s*go [[:alpha:]]|\.Go\>' ./*/ | grep -vE '^\./(cmd|tests)/')))
-RACE       = $(GOTEST) -race -p 3 -parallel 4 -timeout 40m
+RACE       = GOGC=400 $(GOTEST) -race -short -p 3 -parallel 4 -timeout 40m
 race-nodes race-packages: export CGO_ENABLED = 1
 race-nodes race-packages: export RAPID_SEED ?= 1
 race-nodes race-packages: export GORACE ?= atexit_sleep_ms=0

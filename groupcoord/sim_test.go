@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
 var (
@@ -235,7 +237,7 @@ func TestSimulation(t *testing.T) {
 		return
 	}
 	hits := map[string]int{}
-	for seed := uint64(1); seed <= *simSeeds; seed++ {
+	for seed := uint64(1); seed <= testseed.Count(*simSeeds); seed++ {
 		s := simRun(t, seed, simMutant{})
 		if s.broken != "" {
 			t.Fatalf("seed %d: %s", seed, s.broken)

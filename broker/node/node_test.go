@@ -263,7 +263,8 @@ func TestAnUnformattedNodeIsToldToUseTheIDOfItsCluster(t *testing.T) {
 }
 
 func TestRequestsAreNotAwaitedLongWhenNobodyCanFinishThem(t *testing.T) {
-	n, _ := mustStart(t, Options{Config: load(t, noEnvironment), FS: formatted(t)})
+	started, _ := mustStart(t, Options{Config: load(t, noEnvironment), FS: formatted(t)})
+	n := started.(*Node)
 	ctx, cancel := n.drainContext(stoppedWithCluster)
 	defer cancel()
 	if end, _ := ctx.Deadline(); time.Until(end) > time.Second {

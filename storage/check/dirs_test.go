@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/vfs"
+	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
 // forge changes a byte of a producer snapshot and corrects the checksum.
@@ -133,7 +134,7 @@ func TestSetAside(t *testing.T) {
 func TestNeverFails(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	files := allFiles(t, kafkas(t), "/d")
-	for range 150 {
+	for range testseed.Count(150) {
 		d := kafkas(t)
 		name := files[rnd.IntN(len(files))]
 		n := len(d.read(name))

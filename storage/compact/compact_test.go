@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
+	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
 const start = 1_760_000_000_000
@@ -204,10 +205,7 @@ func (w *walk) read() map[ids.Offset]string {
 // TestAgainstModel compacts random logs repeatedly, with restarts and power cuts, and
 // compares them with the model.
 func TestAgainstModel(t *testing.T) {
-	n := uint64(150)
-	if testing.Short() {
-		n = 20
-	}
+	n := testseed.Count[uint64](150)
 	for seed := range n {
 		w := newWalk(t, seed)
 		for range 6 {

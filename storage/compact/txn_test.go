@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/vfs"
+	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
 // written is a batch of the model. The model computes what readers may see from the list of all
@@ -381,10 +382,7 @@ func (w *txnWalk) consume(from, lso ids.Offset) map[ids.Offset]string {
 // with the model: the records that a read_committed consumer gets, the last stable offset, duplicates,
 // refused batches and the producer state.
 func TestTransactions(t *testing.T) {
-	n := uint64(240)
-	if testing.Short() {
-		n = 20
-	}
+	n := testseed.Count[uint64](240)
 	shards := uint64(runtime.GOMAXPROCS(0))
 	for shard := range shards {
 		t.Run(strconv.FormatUint(shard, 10), func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/vfs"
+	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
 var (
@@ -365,9 +366,7 @@ func seeds(t *testing.T, n int, f func(t *testing.T, seed uint64)) {
 	if *seedsFlag != 0 {
 		n = *seedsFlag
 	}
-	if testing.Short() {
-		n = n/10 + 1
-	}
+	n = testseed.Count(n)
 	shards := runtime.GOMAXPROCS(0)
 	for shard := range shards {
 		t.Run(strconv.Itoa(shard), func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
+	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
 // TestReplaceDamagedBatch flips a random bit of a log and replaces the damaged batch by the copy of
@@ -20,7 +21,7 @@ func TestReplaceDamagedBatch(t *testing.T) {
 	t.Parallel()
 	var replaced atomic.Int32
 	t.Cleanup(func() { // runs after the parallel subtests
-		if n := replaced.Load(); n < 50 {
+		if n := replaced.Load(); int(n) < testseed.Count(50) {
 			t.Errorf("only %d batches were replaced", n)
 		}
 	})

@@ -16,11 +16,12 @@ import (
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
+	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
 const quickSeeds = 24
 
-func TestReadsAgreeWithANaiveModel(t *testing.T) { runModel(t, 0, quickSeeds) }
+func TestReadsAgreeWithANaiveModel(t *testing.T) { runModel(t, 0, testseed.Count[uint64](quickSeeds)) }
 
 // In two of these cases, a reader waits for a transaction index that is rebuilt from blocks, and the cache is too small for both.
 func TestRebuiltIndexGetsMemory(t *testing.T) { runModel(t, 200, 205) }

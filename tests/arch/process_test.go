@@ -10,7 +10,7 @@ import (
 // processWide has the names that belong to the whole process, with the files below cmd's level that may use each.
 var processWide = map[string][]string{
 	"os.Exit": nil, "signal.Notify": nil, "signal.NotifyContext": nil, "signal.Ignore": nil, "debug.SetMemoryLimit": nil,
-	"os.Stdout": nil, "os.Stderr": nil, "os.Setenv": nil, "os.Getenv": nil, "os.Environ": nil, "os.Chdir": nil, "http.DefaultClient": nil,
+	"os.Stdout": nil, "os.Stderr": {"gregortest/cluster.go"}, "os.Setenv": nil, "os.Getenv": nil, "os.Environ": nil, "os.Chdir": nil, "http.DefaultClient": nil,
 	"os.LookupEnv": {"protocol/configs/environment.go", "broker/node/config/node.go", "broker/node/config/providers.go", "tests/rig/testseed/testseed.go"},
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
 var removalSeeds = flag.Int("seeds", 24, "the number of seeds of TestCommittedRecordsSurviveRemovedFiles")
@@ -33,7 +34,7 @@ const flipSeeds = 1_000_000
 // Two transactional producers and a plain one write to a partition, while one broker loses files that have another copy.
 func TestCommittedRecordsSurviveRemovedFiles(t *testing.T) {
 	seeds := []int{276, 334, 470, 739, 998, 1693, 1825, 2042, 2351, 2734, 3635} // these reach rare cases
-	for seed := range *removalSeeds {
+	for seed := range testseed.Count(*removalSeeds) {
 		seeds = append(seeds, seed)
 	}
 	for _, seed := range []int{33, 81, 162, 188, 245, 299, 655, 997, 1317, 1371, 1418, 1472, 2443, 2660, 2737, 4934, 5961} {

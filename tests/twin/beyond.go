@@ -138,6 +138,7 @@ var beyond = []struct {
 		"If a configuration provider has no value for a placeholder, a node warns and uses the placeholder as the value, as Kafka does. There are two exceptions, because anybody could guess the placeholder. In `sasl.jaas.config` a random text takes its place, so that nobody can log in with this password. In `delegation.token.secret.key` it turns delegation tokens off. In the dynamic configuration, only passwords can refer to providers, and only to those of server.properties, so that a client cannot read files of the node.",
 	}},
 	{aboutListeners, []string{
+		"A listener on localhost is open on both 127.0.0.1 and ::1, because librdkafka picks one of them at random. Kafka opens only the first address of the name.",
 		"An invalid value of a key with the prefix of a listener that the node does not have causes a warning; Kafka ignores it silently. This listener cannot be added until the key has a valid value.",
 		"A listener that is added while the broker runs is refused if its certificates or its SASL settings cannot be used. Kafka accepts it, does not open its port, and logs an error.",
 		"A listener that was added while the broker ran is advertised to clients after the next start, unless `advertised.listeners` is set. Kafka does this only if the metadata snapshot on its disk contains the change.",

@@ -144,7 +144,7 @@ func TestKeysExist(t *testing.T) {
 // TestGoCodeOfReadmeIsAnExample checks that the statements in README.md are those of an example, which go test runs.
 // README.md leaves out the handling of errors.
 func TestGoCodeOfReadmeIsAnExample(t *testing.T) {
-	example, err := os.ReadFile(filepath.Join(root, "example_test.go"))
+	example, err := os.ReadFile(filepath.Join(root, "gregortest", "example_test.go"))
 	if err != nil {
 		t.Fatal(err)
 	}

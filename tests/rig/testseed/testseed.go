@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"strconv"
+	"testing"
 )
 
 // Get returns the number in RAPID_SEED, the variable that also chooses the cases of package rapid. Without a number,
@@ -15,4 +16,12 @@ func Get() uint64 {
 		return seed
 	}
 	return rand.Uint64()
+}
+
+// Count returns how many of a test's seeds run: a fifth with the flag -short, which `make test` sets, and otherwise all.
+func Count[N int | uint64](all N) N {
+	if testing.Short() {
+		return (all + 4) / 5
+	}
+	return all
 }

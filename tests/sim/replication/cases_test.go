@@ -5,13 +5,14 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tests/rig/testseed"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // runCase runs a script instead of random faults, in several clusters.
 func runCase(t *testing.T, script func(*simulation)) {
 	t.Helper()
-	for seed := range uint64(8) {
+	for seed := range testseed.Count[uint64](8) {
 		if _, err := Run(Config{Seed: 1000 + seed, Script: func(s *simulation) { s.wait(2000); script(s) }}); err != nil {
 			t.Error(err)
 		}

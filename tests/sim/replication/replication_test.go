@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
 var (
@@ -31,6 +33,7 @@ func TestReplicationSurvivesFaults(t *testing.T) {
 	if *seeds == 0 {
 		*seeds = enough
 	}
+	count := testseed.Count(*seeds)
 	var next, events, acked atomic.Uint64
 	var stop atomic.Bool
 	var mu sync.Mutex
@@ -38,7 +41,7 @@ func TestReplicationSurvivesFaults(t *testing.T) {
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
-			for s := next.Add(1); s <= *seeds && !stop.Load(); s = next.Add(1) {
+			for s := next.Add(1); s <= count && !stop.Load(); s = next.Add(1) {
 				res, err := Run(Config{Seed: s})
 				if err != nil {
 					t.Error(err)
@@ -60,10 +63,10 @@ func TestReplicationSurvivesFaults(t *testing.T) {
 		})
 	}
 	workers.Wait()
-	t.Logf("%d seeds: %d events, %d batches acknowledged", *seeds, events.Load(), acked.Load())
+	t.Logf("%d seeds: %d events, %d batches acknowledged", count, events.Load(), acked.Load())
 	for f, n := range faults {
 		t.Logf("%9d %v", n, Fault(f))
-		if n == 0 && *seeds >= enough {
+		if n == 0 && count >= enough {
 			t.Errorf("never happened: %v", Fault(f))
 		}
 	}
@@ -71,7 +74,7 @@ func TestReplicationSurvivesFaults(t *testing.T) {
 
 // TestTransactionsSurviveFaults also runs transactions, in a few seeds.
 func TestTransactionsSurviveFaults(t *testing.T) {
-	for s := range uint64(12) {
+	for s := range testseed.Count[uint64](12) {
 		if _, err := Run(Config{Seed: s + 1, Transactions: true}); err != nil {
 			t.Error(err)
 		}
