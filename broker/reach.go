@@ -114,8 +114,11 @@ func (r *reach) publish(d *image.Delta, img *image.Image) {
 		return
 	}
 	for _, c := range d.Cluster().Brokers {
-		unfenced := c.New != nil && !c.New.Fenced && (c.Old == nil || c.Old.Fenced || c.Old.Epoch != c.New.Epoch)
-		if unfenced && c.New.ID != r.b.o.ID {
+		if c.New == nil || c.New.Fenced || c.New.ID == r.b.o.ID {
+			continue
+		}
+		wasUnfenced := c.Old != nil && !c.Old.Fenced && c.Old.Epoch == c.New.Epoch
+		if !wasUnfenced {
 			r.beginLocked(c.New.ID, attempt{epoch: c.New.Epoch, overdueAt: now.Add(limit), reported: true}, 0)
 		}
 	}
@@ -194,7 +197,8 @@ func (r *reach) finishIf(id ids.NodeID, condition func(*attempt) bool) {
 	}
 	delete(r.attempts, id)
 	r.mu.Unlock()
-	if a.end(); a.reported {
+	a.end()
+	if a.reported {
 		r.b.lifecycle.HeartbeatNow()
 	}
 }
@@ -217,7 +221,10 @@ func (r *reach) probe(ctx context.Context, id ids.NodeID, a *attempt, pause time
 		case <-time.After(pause):
 		}
 		reg := r.b.Image().Cluster.Broker(id)
-		if reg == nil || reg.Epoch != a.epoch || !reg.Fenced && r.answers(ctx, id, r.failure+r.grace(a)) {
+		if reg == nil || reg.Epoch != a.epoch {
+			return
+		}
+		if !reg.Fenced && r.answers(ctx, id, r.failure+r.grace(a)) {
 			return
 		}
 		pause = max(pause, backoff.Delay(firstProbePause, longestProbePause, failures))

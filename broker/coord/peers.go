@@ -97,7 +97,8 @@ func (p *peers) use(ctx context.Context, node ids.NodeID, waitsFor []ids.TopicPa
 		return nil, fmt.Errorf("connect to broker %d: %w", node, err)
 	}
 	resp, err := send(l.peer)
-	if p.release(node, l, err); err != nil {
+	p.release(node, l, err)
+	if err != nil {
 		return nil, fmt.Errorf("broker %d: %w", node, err)
 	}
 	return resp, nil

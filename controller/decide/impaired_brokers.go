@@ -91,7 +91,9 @@ func (l *Sessions) Observe(img *image.Image, id ids.NodeID, epoch int64, report 
 	if late || b.Fenced && s.report.IntervalMs > 0 {
 		s.absentAt = now
 	}
-	if late && (s.stalls || (s.mostlyLate(now) || s.flaps(l.timeout(b), now)) && l.stallsAlone(img, s, now)) {
+	oftenLate := late && (s.mostlyLate(now) || s.flaps(l.timeout(b), now))
+	stallsAgain := late && s.stalls
+	if stallsAgain || oftenLate && l.stallsAlone(img, s, now) {
 		s.stalls = true
 		s.impair(now)
 	}
