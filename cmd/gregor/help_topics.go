@@ -20,8 +20,9 @@ balance and drain, group reset, quorum recover, topic empty, set-replicas and un
 The others make the change. One that destroys data asks first, if you have typed it
 at a terminal. Without a yes within a minute, it changes nothing and ends with 1.
 A prompt for a password has the same limit.
-A command in a script does not ask. If the script gives it a terminal without input
-(docker exec -t, ssh -tt), it goes on after 6 seconds; --execute saves that time.`,
+A command does not ask in a script, under xargs or timeout, or if its standard error
+is redirected. If a script gives it a terminal without input (docker exec -t, ssh -tt),
+it goes on after 6 seconds; --execute saves that time.`,
 		Example: "  gregor topic delete orders --dry-run\n  gregor topic delete orders --execute",
 	}, {
 		Use:   "input",

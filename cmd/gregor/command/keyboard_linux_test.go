@@ -1,35 +1,52 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 )
 
 func TestQuestionEndsWithoutAPerson(t *testing.T) {
-	const silent = "unless a key is pressed"
+	const silent, statusReply = "unless a key is pressed", "\x1b[0n"
 	for name, c := range map[string]struct {
-		after, input string // the input arrives when the output has this text
+		after, input string // the input arrives when the output has this text, or for "" before the question
 		want         error
 	}{
-		"nobody can type":             {silent, "", nil},
-		"a terminal and yes":          {statusQuery, statusReply + "y\r", nil},
-		"a terminal and Enter":        {statusQuery, statusReply + "\r", ErrDeclined},
-		"Ctrl-C before the reply":     {statusQuery, "\x03", ErrDeclined},
-		"a simple terminal and yes":   {silent, "y\r", nil},
-		"a simple terminal and no":    {silent, "n\r", ErrDeclined},
-		"a slow terminal, and no yes": {silent, statusReply + "\r", ErrDeclined},
+		"nobody can type":              {silent, "", nil},
+		"a terminal and yes":           {statusQuery, statusReply + "y\r", nil},
+		"yes before the reply":         {statusQuery, "y" + statusReply + "\r", nil},
+		"an erased yes":                {silent, "y\x7f\r", ErrDeclined},
+		"half an answer":               {statusQuery, statusReply + "y", ErrDeclined},
+		"a person who has left":        {statusQuery, statusReply, ErrDeclined},
+		"the script's next line":       {"", "yes | true\n", ErrDeclined},
+		"the script's input has ended": {"", "\x04", nil},
+		"a terminal and Enter":         {statusQuery, statusReply + "\r", ErrDeclined},
+		"Ctrl-C before the reply":      {statusQuery, "\x03", ErrDeclined},
+		"a simple terminal and yes":    {silent, "y\r", nil},
+		"a simple terminal and no":     {silent, "n\r", ErrDeclined},
+		"a slow terminal, and no yes":  {silent, statusReply + "\r", ErrDeclined},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			outside, terminal := openTerminal(t)
 			cmd := Acts(&cobra.Command{})
-			cmd.SetContext(t.Context())
+			ctx, cancel := context.WithTimeout(t.Context(), replyTimeout+keyTimeout+2*time.Second) // instead of AnswerTimeout
+			if c.want == nil {
+				ctx = t.Context()
+			}
+			defer cancel()
+			cmd.SetContext(ctx)
+			if c.after == "" {
+				fmt.Fprint(outside, c.input)
+				c.input = ""
+			}
 			cmd.SetIn(terminal)
 			cmd.SetErr(terminal)
 			result := make(chan error)

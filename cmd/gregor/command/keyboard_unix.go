@@ -8,18 +8,14 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 )
 
-// A terminal answers statusQuery with statusReply (ECMA-48, device status report), on the path that its keys take.
-const (
-	statusQuery = "\x1b[5n"
-	statusReply = "\x1b[0n"
-)
+// statusQuery asks a terminal for its status (ECMA-48). The reply takes the path of its keys.
+const statusQuery = "\x1b[5n"
 
 const (
 	replyTimeout = time.Second
@@ -28,11 +24,13 @@ const (
 	pollPeriod = 100 * time.Millisecond
 )
 
-// awaitKeyboard waits until any input shows that a person can type at a terminal. It returns the keys that it has read.
-func awaitKeyboard(ctx context.Context, in *os.File, out io.Writer) (typed string, err error) {
+// readAnswer returns the line that a person types. It returns errNoKeyboard if no input shows that anybody can.
+func readAnswer(ctx context.Context, in *os.File, out io.Writer) (string, error) {
 	fd := int(in.Fd())
-	if err := awaitInput(ctx, fd, 0); !errors.Is(err, errNoKeyboard) { // a whole line was typed ahead
-		return "", err
+	if awaitInput(ctx, fd, 0) == nil { // a line was typed ahead, or the input of a script has ended
+		if line, err := readLine(ctx, in); !errors.Is(err, io.EOF) {
+			return line, err
+		}
 	}
 	former, err := term.MakeRaw(fd) // the reply ends no line
 	if err != nil {
@@ -48,20 +46,11 @@ func awaitKeyboard(ctx context.Context, in *os.File, out io.Writer) (typed strin
 	if err != nil {
 		return "", err
 	}
-	input := make([]byte, maxAnswerBytes)
-	n, err := in.Read(input)
-	if err != nil {
-		return "", err
-	}
-	typed = strings.NewReplacer(statusReply, "", "\r", "\n").Replace(string(input[:n]))
-	if strings.ContainsAny(typed, "\x00\x03\x04") { // in raw mode, Ctrl-C and Ctrl-D are only bytes
-		return "", ErrDeclined
-	}
-	fmt.Fprint(out, Text(strings.TrimSpace(typed)))
-	if strings.Contains(typed, "\n") {
-		fmt.Fprint(out, "\r\n")
-	}
-	return typed, nil
+	editor := term.NewTerminal(struct { // it passes over the reply, as over other unknown keys
+		io.Reader
+		io.Writer
+	}{Interruptible(ctx, in), out}, "")
+	return editor.ReadLine()
 }
 
 // awaitInput returns errNoKeyboard if nothing can be read within the timeout. It uses select, because macOS cannot poll

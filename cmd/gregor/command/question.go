@@ -36,34 +36,27 @@ func Confirm(cmd *cobra.Command, question string) error {
 	}
 	in, out := asTerminal(cmd.InOrStdin()), cmd.ErrOrStderr()
 	fmt.Fprintf(out, "%s [y/N] ", Text(question))
-	typed, err := awaitKeyboard(cmd.Context(), in, out)
-	if errors.Is(err, errNoKeyboard) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), AnswerTimeout)
+	defer cancel()
+	answer, err := readAnswer(ctx, in, out)
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	switch {
+	case errors.Is(err, errNoKeyboard):
 		fmt.Fprintln(out, "yes")
 		return nil
-	}
-	if err != nil {
+	case err != nil: // Ctrl-C, Ctrl-D or the timeout
 		fmt.Fprintln(out)
-		return ErrDeclined
+	case answer == "y" || answer == "yes":
+		return nil
 	}
-	return readAnswer(cmd.Context(), io.MultiReader(strings.NewReader(typed), in), out)
+	return ErrDeclined
 }
 
 // errNoKeyboard means that no input reaches a terminal. A script has such a terminal under docker exec -t and ssh -tt.
 var errNoKeyboard = errors.New("the terminal has no input")
 
-func readAnswer(ctx context.Context, in io.Reader, out io.Writer) error {
-	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
-	defer cancel()
-	answer, err := bufio.NewReader(io.LimitReader(Interruptible(ctx, in), maxAnswerBytes)).ReadString('\n')
-	if err != nil { // Ctrl-C, Ctrl-D or the timeout
-		fmt.Fprintln(out)
-		return ErrDeclined
-	}
-	answer = strings.ToLower(strings.TrimSpace(answer))
-	if answer == "y" || answer == "yes" {
-		return nil
-	}
-	return ErrDeclined
+func readLine(ctx context.Context, in io.Reader) (string, error) {
+	return bufio.NewReader(io.LimitReader(Interruptible(ctx, in), maxAnswerBytes)).ReadString('\n')
 }
 
 // asTerminal returns nil for anything but a terminal, also for /dev/null.

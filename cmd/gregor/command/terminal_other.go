@@ -11,5 +11,7 @@ import (
 // belongsToScript returns false, because only process groups show that.
 func belongsToScript(*os.File) bool { return false }
 
-// awaitKeyboard assumes that a person can type, because this system cannot wait for input without reading it.
-func awaitKeyboard(context.Context, *os.File, io.Writer) (typed string, err error) { return "", nil }
+// readAnswer assumes that a person can type, because this system cannot wait for input without reading it.
+func readAnswer(ctx context.Context, in *os.File, _ io.Writer) (string, error) {
+	return readLine(ctx, in)
+}
