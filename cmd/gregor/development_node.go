@@ -11,12 +11,14 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/gregorbroker/gregor/broker/node"
 	devcluster "github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/broker/node/format"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -78,7 +80,26 @@ func devProperties(o devOptions) (map[string]string, error) {
 	return props, config.Override(props, o.overrides)
 }
 
+// warnOfOtherServer is for a port of localhost that is in use only on ::1. The node then starts on 127.0.0.1 alone.
+func (o devOptions) warnOfOtherServer() {
+	host, port, err := o.hostAndPort()
+	if err != nil || port == 0 || !strings.EqualFold(host, "localhost") {
+		return
+	}
+	isInUse := func(ip string) bool {
+		free, err := conn.Reserve(net.JoinHostPort(ip, strconv.Itoa(port)))
+		if err == nil {
+			_ = free.Close() // it has carried no data
+		}
+		return errors.Is(err, syscall.EADDRINUSE)
+	}
+	if isInUse("::1") && !isInUse("127.0.0.1") {
+		command.Notice("warning: another program listens on [::1]:%d, and clients of localhost may reach it instead: stop it, or change --listen", port)
+	}
+}
+
 func runDev(ctx context.Context, o devOptions) error {
+	o.warnOfOtherServer()
 	if o.nodes != 1 {
 		return runDevCluster(ctx, o)
 	}

@@ -104,7 +104,11 @@ func TestLocalhostMeansBothLoopbackAddresses(t *testing.T) {
 	if err != nil {
 		t.Skip("this machine has no IPv6")
 	}
-	six.Close()
+	defer six.Close()
+	_, taken, _ := net.SplitHostPort(six.Addr().String())
+	beside := rig.Launch(t, "--data", t.TempDir(), "--listen", "localhost:"+taken)
+	beside.AwaitIn(&beside.Stderr, "another program listens on [::1]:"+taken)
+	beside.Kill()
 	for nodes, greeting := range map[string]string{"1": "Kafka clients connect to localhost:", "3": "bootstrap.servers=localhost:"} {
 		p := rig.Launch(t, "--nodes", nodes, "--data", t.TempDir(), "--listen", "localhost:0")
 		p.AwaitIn(&p.Stderr, greeting)
