@@ -18,15 +18,16 @@ export CGO_ENABLED = 0
 # These tags leave out parts of Google's SDK that gregor does not use (decision 11). Another -tags replaces them.
 TAGS := disable_grpc_modules,grpcnotrace
 SYNCTESTS := -tags $(TAGS),synctests
-RELEASE_GOFLAGS := -tags=$(TAGS) $(shell $(GO) env GOFLAGS)
+COMMON_GOFLAGS := -tags=$(TAGS) $(shell $(GO) env GOFLAGS)
 
 # The targets for development have the same flags, so they share their compiled packages.
-export GOFLAGS := '-toolexec="$(CURDIR)/cmd/toolexec"' $(RELEASE_GOFLAGS)
-build image packages bench pgo deploy-test: export GOFLAGS := $(RELEASE_GOFLAGS)
+export GOFLAGS := '-toolexec="$(CURDIR)/cmd/toolexec"' $(COMMON_GOFLAGS)
+# The others must not inherit that script, for example from `make test-all`.
+build image packages bench pgo deploy-test: export GOFLAGS := $(COMMON_GOFLAGS) -toolexec=
 
 # Under CI, a test fails if it is skipped for a reason that .ci/skips does not list.
 GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off
-PROGRAM := $(CURDIR)/.cache/gregor
+PROGRAM := '$(CURDIR)/.cache/gregor'
 # ONLY and SKIP are regular expressions that select cases.
 SELECT  = $(if $(ONLY),-run '$(ONLY)') $(if $(SKIP),-skip '$(SKIP)')
 

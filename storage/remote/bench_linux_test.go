@@ -72,7 +72,7 @@ func startBenchServer(b *testing.B) (*benchServer, objects.Store) {
 		Plugin: map[string]string{"storage.aws.access.key.id": "test", "storage.aws.secret.access.key": "test"}})
 	b.Cleanup(server.Close)
 	if err != nil {
-		b.Skipf("this benchmark needs -tags cloudbench: %v", err)
+		b.Skipf("this benchmark needs -overlay storage/remote/testdata/s3.json: %v", err)
 	}
 	b.Cleanup(store.Close)
 	return s, store

@@ -106,7 +106,7 @@ func TestFewPackagesImportTheCloudStores(t *testing.T) {
 	may := []string{".", "cmd/gregor", "storage/objects/cloud", "tests/bench/kbench", "tests/faults", "tests/interop"}
 	for _, s := range load(t) {
 		for _, imp := range s.file.Imports {
-			if imp.Path.Value == strconv.Quote(module+"/storage/objects/cloud") && !slices.Contains(may, s.pkg) && s.path != "storage/remote/bench_cloud_test.go" {
+			if imp.Path.Value == strconv.Quote(module+"/storage/objects/cloud") && !slices.Contains(may, s.pkg) {
 				t.Errorf("%s imports storage/objects/cloud: call objects.Open, and test with a folder or a store in memory", s.path)
 			}
 		}
