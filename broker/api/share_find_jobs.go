@@ -13,7 +13,7 @@ import (
 // offsets without a record, but not every client answers for them, and in an ordered partition they block all others.
 type jobFinder struct {
 	on       bool
-	parked   bool // all records that wait are parked, so a read need not pass over them
+	parks    bool // as window.Settings.Parks
 	schedule window.Schedule
 	now      int64 // ms since 1970
 	maxAgeMs int64 // 0 for no limit
@@ -25,7 +25,7 @@ const maxLookAhead = 2000
 
 func (j *jobFinder) begin(f *shareFetchCall) {
 	if j.on, j.schedule, j.maxAgeMs = f.settings.HasOptions(), f.settings.Schedule, int64(f.settings.MaxAgeMs); j.on {
-		j.now, j.parked = f.h.groups.Now().UnixMilli(), f.settings.Parks() && j.schedule.DelayMs == 0
+		j.now, j.parks = f.h.groups.Now().UnixMilli(), f.settings.Parks()
 	}
 }
 
@@ -56,7 +56,9 @@ func (p *sharePart) findJobs(whole window.Batch, h *segment.Header, pos int64, f
 				continue
 			}
 			part := j.partOf(r)
-			if j.add(part); (part.WaitMs > 0 && !j.parked || part.GiveUp != window.Unknown) && to-from < maxLookAhead {
+			j.add(part)
+			isPassedOver := part.GiveUp != window.Unknown || part.WaitMs > 0 && !j.isParked(r)
+			if isPassedOver && to-from < maxLookAhead {
 				to++
 			}
 			if r.Offset >= to {
@@ -70,6 +72,15 @@ func (p *sharePart) findJobs(whole window.Batch, h *segment.Header, pos int64, f
 		j.parts = append(j.parts, whole)
 	}
 	return to, nil
+}
+
+// isParked reports whether a record that is not due is parked, so that a read need not pass over it.
+func (j *jobFinder) isParked(r *batch.Record) bool {
+	if !j.parks {
+		return false
+	}
+	ms, ok := window.HeaderTime(r)
+	return ok && ms > j.now
 }
 
 func (j *jobFinder) partOf(r *batch.Record) window.Batch {

@@ -71,10 +71,10 @@ func (f *future) add(v batch.View, q *Query, ranges *rangeCursor) bool {
 			}
 			f.timed.add(d)
 		}
-		if hasTime && f.schedule.ByHeader {
+		due, _ := f.schedule.Due(r)
+		if hasTime && f.schedule.ByHeader && due == ms {
 			continue
 		}
-		due, _ := f.schedule.Due(r)
 		due -= due % 1000
 		switch n := len(f.ranges); {
 		case due <= q.NowMs:

@@ -27,7 +27,7 @@ const (
 var causeTexts = map[window.Cause]string{
 	window.Rejected: "Offset rejected by client.", window.Undeliverable: "Offset delivery count exceeded the threshold.",
 	window.TooOld: "The record is older than gregor.share.max.age.ms.", window.Skipped: "An operator has skipped the record.",
-	window.BadTime: "The header gregor-deliver-at is neither milliseconds since 1970 as text, nor a time of RFC 3339."}
+	window.BadTime: "The header gregor-deliver-at is neither a number since 1970, nor a date with an offset from UTC."}
 
 var errRecordGone = errors.New("the record was deleted from its topic before it could be copied")
 

@@ -2,8 +2,6 @@ package window
 
 import (
 	"slices"
-	"strconv"
-	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 )
@@ -15,7 +13,7 @@ const (
 	deliverAtHeader = "gregor-deliver-at"
 	// scheduleStepMs rounds times up, so that neighbouring records share a run and a timer.
 	scheduleStepMs = 100
-	// lastDueMs is the end of the year 9999. A larger number is probably in µs or ns.
+	// lastDueMs is the end of the year 9999.
 	lastDueMs = 253_402_300_799_999
 )
 
@@ -40,11 +38,11 @@ func (s Schedule) Due(r *batch.Record) (ms int64, ok bool) {
 	return min(r.Timestamp, lastDueMs) + int64(s.DelayMs), true
 }
 
-// HeaderTime returns the time in the header of a record, if it has one that can be read. The result for a record must
-// never change, because stored checkpoints depend on it.
+// HeaderTime returns the time for which a record is parked. The result for a record must never change, because stored
+// checkpoints depend on it. So records with the other spellings of Due are not parked, and wait in the window.
 func HeaderTime(r *batch.Record) (ms int64, ok bool) {
 	if text, found := deliverAt(r); found {
-		return parseDue(string(text))
+		return parseCanonicalDue(string(text))
 	}
 	return 0, false
 }
@@ -56,17 +54,6 @@ func deliverAt(r *batch.Record) (text []byte, found bool) {
 		}
 	}
 	return nil, false
-}
-
-func parseDue(text string) (ms int64, ok bool) {
-	if n, err := strconv.ParseUint(text, 10, 63); err == nil && n <= lastDueMs {
-		return int64(n), true
-	}
-	t, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return 0, false
-	}
-	return t.Add(time.Millisecond - 1).UnixMilli(), true
 }
 
 // Postpone delays the available records that are not due, as far as the window has room. It must be called before Acquire

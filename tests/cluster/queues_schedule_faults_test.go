@@ -111,7 +111,7 @@ func TestQueueWarnsOfJobsThatNobodySees(t *testing.T) {
 		}
 		c.Until("a warning for each cause", func() bool {
 			log := c.LogText()
-			return c.Logged("without a dead letter") == 2 && strings.Contains(log, "RFC 3339") && strings.Contains(log, "is older than")
+			return c.Logged("without a dead letter") == 2 && strings.Contains(log, "offset from UTC") && strings.Contains(log, "is older than")
 		})
 	})
 }

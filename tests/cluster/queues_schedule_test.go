@@ -80,7 +80,7 @@ func TestQueueScheduleMeetsOrder(t *testing.T) {
 		c.share("create workers jobs --scheduled --order key --records-per-key 5 --dead-letter-topic dlq.jobs")
 		c.produceAt("ab", "9999-01-01T00:00:00Z")
 		c.produceAt("c", "tomorrow")
-		c.produceAt("d", time.Now().UnixMicro())
+		c.produceAt("d", "2030-01-01 10:00:00")
 		c.produce("abc")
 		c.wantLag(5)
 		c.poll("x", 6)
