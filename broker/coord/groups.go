@@ -68,7 +68,7 @@ func NewGroups(o GroupOptions) *Groups {
 		Share: groupcoord.ShareOptions{
 			Partitions:    topics{o.Image}.keptPartitions,
 			Enabled:       func() bool { return o.Image().Features.Level(image.ShareVersionFeature) >= 1 },
-			Settings:      settings{o.Config, o.Image, shareSettings}.of,
+			Settings:      shareGroups{Broker: o.Broker}.coordinatorSettings,
 			States:        o.States,
 			Transactional: o.transactional,
 			Leaders:       o.Claims,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -79,6 +80,12 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 		s.MaxBackoffMs = groupInt(own, prop.GregorShareRetryBackoffMaxMs)
 	}
 	return s
+}
+
+func (g shareGroups) coordinatorSettings(group string) modern.Settings {
+	out, ofLeaders := settings{g.Config, g.Image, shareSettings}.of(group), g.settings(group)
+	out.HasQueueOptions = ofLeaders.HasOptions()
+	return out
 }
 
 func scheduleOf(own map[string]string) window.Schedule {

@@ -10,7 +10,7 @@ import (
 // this rack subscribes to the topic, any subscriber may get the partition. A member gets nothing if all
 // partitions have subscribers in other racks. The function rackOf returns "" for a partition without a
 // rack. The other parameters and the result are those of Simple.
-func RackAware(members []Member, assignable func(ids.TopicID) []int32, rackOf func(ids.TopicID, int32) string) []Assignment {
+func RackAware(members []Member, assignable func(ids.TopicID) []int32, rackOf func(ids.TopicID, int32) string, overlap Overlap) []Assignment {
 	racks := groupByRack(members)
 	for _, topic := range racks[0].topics {
 		for _, p := range assignable(topic) {
@@ -22,7 +22,7 @@ func RackAware(members []Member, assignable func(ids.TopicID) []int32, rackOf fu
 	}
 	own := make([][]ids.TopicIDPartition, len(members))
 	for _, r := range racks {
-		for i, list := range divide(r.members, func(topic ids.TopicID) []int32 { return r.partitions[topic] }) {
+		for i, list := range divide(r.members, func(topic ids.TopicID) []int32 { return r.partitions[topic] }, overlap) {
 			own[r.indexes[i]] = append(own[r.indexes[i]], list...)
 		}
 	}

@@ -29,7 +29,7 @@ func TestRackAwareKeepsPartitionsInTheirRacks(t *testing.T) {
 			}
 		}
 		assign := func() []Assignment {
-			return RackAware(members, func(id ids.TopicID) []int32 { return partitions[id] }, func(id ids.TopicID, p int32) string { return racks[id][p] })
+			return RackAware(members, func(id ids.TopicID) []int32 { return partitions[id] }, func(id ids.TopicID, p int32) string { return racks[id][p] }, Narrow)
 		}
 		out := assign()
 		checkSimple(t, seed, members, out, partitions, false)

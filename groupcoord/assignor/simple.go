@@ -13,16 +13,36 @@ import (
 // As in Kafka, all partitions are divided together if all members have the same subscription. If
 // subscriptions differ, each topic is divided separately. Every partition gets at least one member.
 // Partitions move only if the members would otherwise have different loads.
-func Simple(members []Member, assignable func(ids.TopicID) []int32) []Assignment {
-	return packAll(members, divide(members, assignable))
+func Simple(members []Member, assignable func(ids.TopicID) []int32, overlap Overlap) []Assignment {
+	return packAll(members, divide(members, assignable, overlap))
 }
 
+// Overlap says how many members get each partition of a share group.
+type Overlap bool
+
+const (
+	// Narrow is Kafka's rule: members share a partition only if there are more members than partitions.
+	Narrow Overlap = false
+	// Wide lets other members take the records of one that is busy or hangs. All members get all partitions if that makes
+	// at most widePairs pairs. Otherwise each partition gets an equal part of these, and at least minWideReaders members.
+	Wide Overlap = true
+)
+
+const (
+	widePairs      = 4096
+	minWideReaders = 8
+)
+
 // divide returns the partitions of each member.
-func divide(members []Member, assignable func(ids.TopicID) []int32) [][]ids.TopicIDPartition {
+func divide(members []Member, assignable func(ids.TopicID) []int32, overlap Overlap) [][]ids.TopicIDPartition {
 	own := make([][]ids.TopicIDPartition, len(members))
 	for _, p := range pools(members, assignable) {
+		p.setLimits(overlap)
 		p.keepOwned(members)
 		p.assignRest()
+		if overlap == Wide {
+			p.completeReaders()
+		}
 		for i, m := range p.members {
 			own[m] = append(own[m], p.own[i]...)
 		}
@@ -76,18 +96,17 @@ func pools(members []Member, assignable func(ids.TopicID) []int32) []*pool {
 			last.partitions = append(last.partitions, ids.TopicIDPartition{Topic: t, Partition: p})
 		}
 	}
-	out = slices.DeleteFunc(out, func(p *pool) bool { return len(p.partitions) == 0 })
-	for _, p := range out {
-		p.setLimits()
-	}
-	return out
+	return slices.DeleteFunc(out, func(p *pool) bool { return len(p.partitions) == 0 })
 }
 
 // setLimits computes how many members each partition should have, and how many partitions each member
 // should have.
-func (p *pool) setLimits() {
+func (p *pool) setLimits(overlap Overlap) {
 	n := len(p.members)
 	p.sharing = (n + len(p.partitions) - 1) / len(p.partitions)
+	if overlap == Wide {
+		p.sharing = min(n, max(p.sharing, minWideReaders, widePairs/len(p.partitions)))
+	}
 	p.readers, p.own, p.limits = make([][]int, len(p.partitions)), make([][]ids.TopicIDPartition, n), make([]int, n)
 	total := p.sharing * len(p.partitions)
 	upTo := func(member int) int { return (total*member + n - 1) / n }
@@ -142,6 +161,21 @@ func (p *pool) assignRest() {
 					next = free
 				}
 			}
+		}
+	}
+}
+
+// completeReaders gives members more than their limits, if only these members lack a partition that has too few.
+func (p *pool) completeReaders() {
+	all := make([]int, len(p.members))
+	for i := range all {
+		all[i] = i
+	}
+	next := 0
+	for at := range p.partitions {
+		for len(p.readers[at]) < p.sharing {
+			next = p.firstWithout(at, all, next+1)
+			p.give(at, next)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package assignor
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -35,12 +36,12 @@ func TestSimpleAssignsEverything(t *testing.T) {
 		}
 		assignable := func(id ids.TopicID) []int32 { return partitions[id] }
 		for range 4 {
-			out := Simple(members, assignable)
+			out := Simple(members, assignable, Narrow)
 			checkSimple(t, seed, members, out, partitions, same)
 			for i := range members {
 				members[i].Owned = out[i]
 			}
-			for i, again := range Simple(members, assignable) {
+			for i, again := range Simple(members, assignable, Narrow) {
 				if len(again) > 0 && &again[0] != &out[i][0] {
 					t.Fatalf("seed %d: member %d: %v becomes %v without a reason", seed, i, out[i], again)
 				}
@@ -86,6 +87,33 @@ func eachPartition(a Assignment, f func(ids.TopicIDPartition)) {
 	for _, t := range a {
 		for _, p := range t.Partitions {
 			f(ids.TopicIDPartition{Topic: t.Topic, Partition: p})
+		}
+	}
+}
+
+// Members join and leave one by one, so that earlier assignments are kept.
+func TestWideAssignmentsOverlapWithinALimit(t *testing.T) {
+	topic := ids.TopicID{1}
+	for _, c := range []struct{ members, partitions, readers int }{{2, 2, 2}, {30, 100, 30}, {100, 6, 100}, {100, 100, 40}, {1000, 1000, 8}, {9, 5000, 8}} {
+		var partitions []int32
+		for p := range int32(c.partitions) {
+			partitions = append(partitions, p)
+		}
+		members := make([]Member, c.members)
+		for i := range members {
+			members[i] = Member{ID: fmt.Sprint(i), Topics: []ids.TopicID{topic}}
+		}
+		for round := range 4 {
+			readers, pairs := map[ids.TopicIDPartition]int{}, 0
+			for i, a := range Simple(members, func(ids.TopicID) []int32 { return partitions }, Wide) {
+				members[i].Owned, pairs = a, pairs+a.Count()
+				eachPartition(a, func(tp ids.TopicIDPartition) { readers[tp]++ })
+			}
+			least := slices.Min(slices.Collect(maps.Values(readers)))
+			if len(readers) != c.partitions || least < c.readers || pairs > max(widePairs, minWideReaders*c.partitions) {
+				t.Errorf("%+v, round %d: %d pairs, and a partition with %d members", c, round, pairs, least)
+			}
+			members = append(members[1:], Member{ID: fmt.Sprint("new", round), Topics: []ids.TopicID{topic}})
 		}
 	}
 }

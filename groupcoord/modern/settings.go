@@ -7,6 +7,8 @@ type Settings struct {
 	// AssignmentInterval is the least time between two assignments; −1: computed from the size
 	// of the group.
 	AssignmentInterval int32
+	// HasQueueOptions is true for a share group with one of gregor's options.
+	HasQueueOptions bool
 }
 
 // EarliestAssignment returns when the next target assignment of a group may be computed. assignedAt is

@@ -134,10 +134,11 @@ func (c *change) runAssignor(members []assignor.Member) []assignor.Assignment {
 		t, _ := c.ctx.Image.TopicByID(id)
 		return c.g.states.assignable(t)
 	}
+	c.g.overlap = c.g.wantedOverlap()
 	if c.gs.cfg.RackAware {
-		return assignor.RackAware(members, assignable, c.preferredRack)
+		return assignor.RackAware(members, assignable, c.preferredRack, c.g.overlap)
 	}
-	return assignor.Simple(members, assignable)
+	return assignor.Simple(members, assignable, c.g.overlap)
 }
 
 // preferredRack returns the first rack among a partition's replicas, or "". If all brokers have racks,

@@ -3,6 +3,7 @@ package share
 import (
 	"fmt"
 
+	"github.com/gregorbroker/gregor/groupcoord/assignor"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 )
 
@@ -43,6 +44,9 @@ func (gs *Groups) Failed(d Decision, now int64) {
 	g := gs.Get(d.Group)
 	if g == nil {
 		return
+	}
+	if d.Regrouped {
+		g.overlap = assignor.Narrow // as after a load
 	}
 	if d.requested != nil {
 		for _, tp := range d.requested.Partitions {

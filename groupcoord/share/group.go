@@ -16,6 +16,7 @@ type Group struct {
 	targets map[string]assignor.Assignment
 	names   map[string]int // for each subscribed topic: the number of members that subscribe to it
 	states  partitionStates
+	overlap assignor.Overlap // of the targets. It is not stored, so a loaded group with options is assigned again
 
 	absentAt int64 // ms; from then on, members without a heartbeat since the load count as absent
 }
@@ -58,11 +59,18 @@ func (g *Group) State() string {
 // Subscribed reports whether a member subscribes to the topic.
 func (g *Group) Subscribed(topic string) bool { return g.names[topic] > 0 }
 
+func (g *Group) wantedOverlap() assignor.Overlap {
+	return assignor.Overlap(g.Settings().HasQueueOptions)
+}
+
 // assignmentDiffers compares the partitions in the target assignments with the initialized partitions of
-// the subscribed topics. It returns true if they differ.
+// the subscribed topics. It returns true if they differ, or if the group needs another overlap.
 func (g *Group) assignmentDiffers(subscribed []modern.Topic) bool {
 	if len(g.List) == 0 || len(g.states.initialized) == 0 {
 		return false
+	}
+	if g.overlap != g.wantedOverlap() {
+		return true
 	}
 	assigned := map[ids.TopicID]map[int32]struct{}{}
 	for id, target := range g.targets {

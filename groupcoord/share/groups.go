@@ -72,10 +72,10 @@ func (gs *Groups) Shift(ms int64) {
 }
 
 // SettingsChanged makes all groups read their settings again. A group that waits for its next assignment
-// is examined at once, because the assignment interval may be shorter now.
+// is examined at once, because the assignment interval may be shorter now. So is one that has got or lost its options.
 func (gs *Groups) SettingsChanged(now int64) {
 	gs.ForgetSettings()
-	for _, g := range gs.Select(func(g *Group) bool { return g.Epoch > g.AssignmentEpoch }) {
+	for _, g := range gs.Select(func(g *Group) bool { return g.Epoch > g.AssignmentEpoch || g.overlap != g.wantedOverlap() }) {
 		g.Wake(now)
 	}
 }
