@@ -55,6 +55,7 @@ type Service struct {
 	counters   map[sharestate.Key]*counters
 	conns      map[Conn]bool // connections that must close sessions when they end
 	turns      map[Member]*turn
+	reports    reports
 	sessions   int
 	partitions int // of all sessions
 }

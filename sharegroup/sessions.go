@@ -40,6 +40,7 @@ type session struct {
 	conn       Conn
 	epoch      int32 // expected in the next request
 	partitions []SessionPartition
+	pace
 }
 
 // SessionPartition is a partition of a session.

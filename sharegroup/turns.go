@@ -38,12 +38,16 @@ type Pause struct {
 	Member
 	From ids.NodeID `json:"from"`
 	End  bool       `json:"end"`
+	// Progress makes the request a report instead. It names no member and has End, so that older brokers ignore it.
+	Progress []Progress `json:"progress,omitempty"`
 }
 
 // Peers are the other brokers.
 type Peers interface {
-	// Self returns the id of this broker, and whether there are others.
-	Self() (id ids.NodeID, others bool)
+	// Self returns the id of this broker, and the number of the others.
+	Self() (id ids.NodeID, others int)
+	// Report calls Service.Progressed on all of them, and does not wait.
+	Report([]Progress)
 	// Pause calls Service.Pause on all of them. It reports whether the member is free on all that answer in time.
 	Pause(Pause) (free bool)
 }
@@ -108,9 +112,9 @@ func (s *Service) free(m Member, t *turn) bool {
 	return t.fetching == 0
 }
 
-func (s *Service) self() (id ids.NodeID, others bool) {
+func (s *Service) self() (id ids.NodeID, others int) {
 	if s.Peers == nil {
-		return ids.NoNode, false
+		return ids.NoNode, 0
 	}
 	return s.Peers.Self()
 }
@@ -131,7 +135,7 @@ func (s *Service) BeginFetch(m Member, alone bool) Permit {
 		return AnyRecords
 	}
 	t.wantedUntil = now + pauseMs
-	if _, others := s.self(); others && t.grantedUntil <= now || !s.free(m, t) {
+	if _, others := s.self(); others > 0 && t.grantedUntil <= now || !s.free(m, t) {
 		return NoRecords
 	}
 	t.fetching, t.alone = 1, true
@@ -154,7 +158,7 @@ func (s *Service) watchTurn(m Member, round int) {
 	began := s.Clock()
 	t := s.turnOf(m, began)
 	needed := t.alone || t.wantedUntil != 0 && s.free(m, t)
-	send := others && (needed || t.asked)
+	send := others > 0 && (needed || t.asked)
 	if t.asked = needed; !needed {
 		t.grantedUntil = 0
 	}

@@ -27,6 +27,7 @@ import (
 //   - As in Fetch, the records are sent from the file to the socket without a copy. For a group with
 //     an order by key, each batch is also read once for its keys (share_keys.go). For a group with any of
 //     gregor's options, small parts of batches are copied (share_filter.go).
+//   - In a group with options, librdkafka waits less, because it asks one broker at a time.
 //   - With an order, the reply also waits until the deliveries are stored.
 //   - The first batch in the response is complete, even if it exceeds MaxBytes.
 //   - If several members wait for the same partition, a change wakes only one of them. If this
@@ -90,6 +91,7 @@ func (h *shareFetch) handle(c *conn.Call, req *kmsg.ShareFetchRequest) {
 		return
 	}
 	f.unfinished.Store(2)
+	h.reportAnswers(c.Conn, f.group, f.member, acks)
 	h.acknowledge(&f.access, f.group, f.member, acks, f.finish)
 	f.deadline = c.Received.Add(time.Duration(req.MaxWaitMillis) * time.Millisecond)
 	f.last.Store(req.MaxWaitMillis <= 0)
@@ -228,6 +230,8 @@ func (f *shareFetchCall) fetch() {
 		f.finishFetch()
 	case paused:
 		f.awaitTurn()
+	case f.shortenWait():
+		f.finishFetch()
 	default:
 		f.park()
 	}
@@ -317,6 +321,9 @@ func (f *shareFetchCall) finishFetch() {
 	bytes := 0
 	for i := range f.parts {
 		bytes += f.parts[i].size()
+	}
+	if bytes > 0 && f.asksInTurn() {
+		f.h.groups.Delivered(sharegroup.Member{Group: f.group, ID: f.member})
 	}
 	f.pause = f.h.quotas.ShareFetched(f.c, bytes) // before the next member is woken, which may share the quota
 	for i := range f.parts {

@@ -40,6 +40,7 @@ func (h *shareFetch) handleAcknowledge(c *conn.Call, req *kmsg.ShareAcknowledgeR
 			list = append(list, newShareAck(ids.TopicIDPartition{Topic: t.TopicID, Partition: p.Partition}, batches, req.Version, req.IsRenewAck))
 		}
 	}
+	h.reportAnswers(c.Conn, *req.GroupID, *req.MemberID, list)
 	h.acknowledge(&access, *req.GroupID, *req.MemberID, list, func() {
 		if req.ShareSessionEpoch == sharegroup.FinalEpoch {
 			h.groups.Close(*req.GroupID, *req.MemberID)

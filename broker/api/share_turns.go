@@ -49,6 +49,39 @@ func (f *shareFetchCall) awaitTurn() {
 	f.start(wait.New(1, f.wake), min(turnWait, time.Until(f.deadline)))
 }
 
+// asksInTurn reports whether the member asks no other broker until this fetch is answered (sharegroup/progress.go).
+func (f *shareFetchCall) asksInTurn() bool {
+	return f.settings.HasOptions() && isLibrdkafka(f.c.Conn.Software())
+}
+
+// shortenWait is called before a fetch waits. It reports whether the fetch must be answered at once instead.
+func (f *shareFetchCall) shortenWait() bool {
+	if f.waiter.Load() != nil || !f.asksInTurn() {
+		return false
+	}
+	limit := f.h.groups.LimitWait(sharegroup.Member{Group: f.group, ID: f.member}, time.Until(f.deadline), f.endWait)
+	f.deadline = time.Now().Add(limit)
+	return limit <= 0
+}
+
+// endWait may be called before the fetch has begun to wait, and after it was answered.
+func (f *shareFetchCall) endWait() {
+	f.last.Store(true)
+	if w := f.waiter.Load(); w != nil {
+		w.Fire(wait.Enough)
+	}
+}
+
+// reportAnswers tells the other brokers that a member is ready for the next response in its buffer (sharegroup/progress.go).
+func (h *shareFetch) reportAnswers(c *conn.Conn, group, member string, acks []*shareAck) {
+	if software, _ := c.Software(); len(acks) == 0 || software != javaClient {
+		return
+	}
+	if s := h.groups.Settings(group); s.HasOptions() {
+		h.groups.Answered(sharegroup.Member{Group: group, ID: member})
+	}
+}
+
 // receivePause handles a broker's ReadShareGroupStateSummary that carries a sharegroup.Pause. It returns false if the
 // request has none.
 func receivePause(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest, groups *sharegroup.Service) bool {
@@ -62,7 +95,9 @@ func receivePause(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest, gro
 		return true
 	}
 	resp := req.ResponseKind().(*kmsg.ReadShareGroupStateSummaryResponse)
-	if !groups.Pause(r) {
+	if len(r.Progress) > 0 {
+		groups.Progressed(r.Progress)
+	} else if !groups.Pause(r) {
 		resp.UnknownTags.Set(extensions.TurnTag, nil)
 	}
 	c.Reply(resp)

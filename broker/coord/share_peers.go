@@ -24,30 +24,50 @@ type sharePeers struct {
 	links *peers
 }
 
-func (p sharePeers) Self() (ids.NodeID, bool) { return p.Node, p.Image().Cluster.Brokers() > 1 }
+func (p sharePeers) Self() (ids.NodeID, int) { return p.Node, max(0, p.Image().Cluster.Brokers()-1) }
+
+// others returns the brokers that understand extensions.TurnTag.
+func (p sharePeers) others() (list []ids.NodeID) {
+	p.Image().Cluster.EachBroker(func(b *image.Broker) bool {
+		if b.ID != p.Node && !b.Fenced && b.Incarnation.KeepsQueueSettings() {
+			list = append(list, b.ID)
+		}
+		return true
+	})
+	return list
+}
 
 func (p sharePeers) Pause(r sharegroup.Pause) bool {
 	text, _ := json.Marshal(r) // it cannot fail for this type
-	ctx, cancel := context.WithTimeout(context.Background(), pauseTimeout)
-	defer cancel()
 	var occupied atomic.Bool
 	var asking sync.WaitGroup
-	p.Image().Cluster.EachBroker(func(b *image.Broker) bool {
-		if b.ID == p.Node || b.Fenced || !b.Incarnation.KeepsQueueSettings() {
-			return true
-		}
+	for _, id := range p.others() {
 		asking.Go(func() {
-			req := encodeReadSummary(r.Group, nil)
-			req.UnknownTags.Set(extensions.TurnTag, text)
-			resp, _ := p.links.do(ctx, b.ID, req)
-			if resp, ok := resp.(*kmsg.ReadShareGroupStateSummaryResponse); ok {
-				if _, found := conn.TagValue(&resp.UnknownTags, extensions.TurnTag); found {
-					occupied.Store(true)
-				}
+			if p.send(id, r.Group, text) {
+				occupied.Store(true)
 			}
 		})
-		return true
-	})
+	}
 	asking.Wait()
 	return !occupied.Load()
+}
+
+func (p sharePeers) Report(list []sharegroup.Progress) {
+	text, _ := json.Marshal(sharegroup.Pause{From: p.Node, End: true, Progress: list}) // it cannot fail for this type
+	for _, id := range p.others() {
+		go p.send(id, list[0].Group, text)
+	}
+}
+
+// send reports whether a broker has answered that the member is not free.
+func (p sharePeers) send(to ids.NodeID, group string, pause []byte) (occupied bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), pauseTimeout)
+	defer cancel()
+	req := encodeReadSummary(group, nil)
+	req.UnknownTags.Set(extensions.TurnTag, pause)
+	resp, _ := p.links.do(ctx, to, req)
+	if resp, ok := resp.(*kmsg.ReadShareGroupStateSummaryResponse); ok {
+		_, occupied = conn.TagValue(&resp.UnknownTags, extensions.TurnTag)
+	}
+	return occupied
 }

@@ -24,7 +24,7 @@ const (
 	// 1970), and why (text). It is sent unasked, if markers have failed or are slow.
 	MarkerWaitTag = 1_000_006
 	// TurnTag of ReadShareGroupStateSummary has a sharegroup.Pause as JSON, and the request has no topics. The response has
-	// the empty field if the member is not free.
+	// the empty field if the member is not free. The same JSON also carries the reports of sharegroup.Progress.
 	TurnTag = 1_000_007
 	// JobsTag in DescribeShareGroupOffsets has a sharegroup.JobQuery as JSON, and in AlterShareGroupOffsets a
 	// sharegroup.JobChange. Both requests then have no topics, and their responses have a sharegroup.JobList.

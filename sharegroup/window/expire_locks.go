@@ -2,6 +2,7 @@ package window
 
 import (
 	"math"
+	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 )
@@ -43,4 +44,27 @@ func (w *Window) releaseIf(f func(*record) bool, s *Settings, now int64) (out ch
 		}
 	}
 	return out
+}
+
+// Overdue returns the members whose locks the next call of Expire would end.
+func (w *Window) Overdue(now int64) (members []string) {
+	for i := range w.runs {
+		if r := &w.runs[i]; r.locked() && r.deadline <= now {
+			members = append(members, r.member)
+		}
+	}
+	slices.Sort(members)
+	return slices.Compact(members)
+}
+
+// Prolong gives the overdue locks of a member a later deadline, unless they were prolonged `most` times.
+func (w *Window) Prolong(member string, now, deadline int64, most int) {
+	for i := range w.runs {
+		r := &w.runs[i]
+		isOverdue := r.locked() && r.member == member && r.deadline <= now
+		if isOverdue && !r.unconfirmed && int(r.prolonged) < min(most, math.MaxUint8) {
+			r.deadline = deadline
+			r.prolonged++
+		}
+	}
 }

@@ -97,8 +97,9 @@ type record struct {
 	merged     bool // the record is finished, and Merge has returned it
 	// unconfirmed is true for a lock that no member may have. The end of such a lock never gives the record up.
 	unconfirmed bool
-	scheduled   bool // the record is delayed until its deadline, because it is not due
-	implied     bool // the state is acknowledged, but the record may be parked
+	scheduled   bool  // the record is delayed until its deadline, because it is not due
+	prolonged   uint8 // how often Prolong has moved the deadline
+	implied     bool  // the state is acknowledged, but the record may be parked
 }
 
 func (r *record) storing() bool  { return r.next != r.state }

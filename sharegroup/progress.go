@@ -1,0 +1,184 @@
+package sharegroup
+
+import (
+	"time"
+
+	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/sharegroup/window"
+)
+
+// A member works for several brokers, and each sees only its part. In a group with options, the brokers therefore report
+// a member's progress to each other:
+//
+//   - librdkafka asks one broker at a time. While it gets records elsewhere, a broker without records answers at once.
+//   - Java asks all brokers at once, and gives their responses to separate polls. While it answers for the records of other
+//     brokers, those of this broker may still wait in its buffer, so their locks begin again.
+//
+// A lost, late or repeated report only costs time.
+
+const (
+	// The least pauses between two reports. Only deliveries are urgent.
+	deliveriesInterval = 10 * time.Millisecond
+	answersInterval    = 100 * time.Millisecond
+	// The wait of a member that asks in turn doubles from firstWait on, until all brokers together hold it for idleRound.
+	firstWait = time.Millisecond
+	idleRound = 600 * time.Millisecond
+	// Each so many sessions add an idleRound, which limits the CPU for idle members.
+	sessionsPerRound = 32
+)
+
+// Progress says what a member has done on one broker since its last report.
+type Progress struct {
+	Member
+	Deliveries int  `json:"deliveries,omitempty"` // responses with records
+	Answered   bool `json:"answered,omitempty"`
+}
+
+// pace is the state of a session for the reports of other brokers. Service.mu guards it.
+type pace struct {
+	freeRounds int    // for how many rounds through its brokers the member is expected to find records elsewhere
+	freeAsks   int    // fetches of the current such round that are answered at once
+	emptyWaits int    // since the member has last got records anywhere
+	endWait    func() // answers the fetch that waits
+	answeredAt int64  // of the last answer to another broker, in ms; 0 if there was none
+}
+
+// reports is the progress that the other brokers do not know yet. Service.mu guards it.
+type reports struct {
+	pending map[Member]Progress
+	timer   *time.Timer
+	sentAt  time.Time
+	sendAt  time.Time // zero if nothing is pending
+}
+
+// Delivered is called when a member that asks its brokers in turn has got records.
+func (s *Service) Delivered(m Member) {
+	s.report(Progress{Member: m, Deliveries: 1}, deliveriesInterval)
+}
+
+// Answered is called when a member that buffers the responses of several brokers has answered for records.
+func (s *Service) Answered(m Member) { s.report(Progress{Member: m, Answered: true}, answersInterval) }
+
+func (s *Service) report(p Progress, interval time.Duration) {
+	if _, others := s.self(); others == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if x := s.sessionOf(p.Member); x != nil {
+		x.emptyWaits = 0
+	}
+	r := &s.reports
+	if r.pending == nil {
+		r.pending = map[Member]Progress{}
+	}
+	earlier := r.pending[p.Member]
+	r.pending[p.Member] = Progress{p.Member, earlier.Deliveries + p.Deliveries, earlier.Answered || p.Answered}
+	at := r.sentAt.Add(interval)
+	if r.timer != nil && !at.Before(r.sendAt) {
+		return
+	}
+	if r.timer != nil {
+		r.timer.Stop()
+	}
+	r.sendAt, r.timer = at, time.AfterFunc(time.Until(at), s.sendReports)
+}
+
+func (s *Service) sendReports() {
+	s.mu.Lock()
+	var list []Progress
+	for _, p := range s.reports.pending {
+		list = append(list, p)
+	}
+	s.reports = reports{sentAt: time.Now()}
+	s.mu.Unlock()
+	if len(list) > 0 {
+		s.Peers.Report(list)
+	}
+}
+
+// Progressed handles the report of another broker.
+func (s *Service) Progressed(list []Progress) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range list {
+		x := s.sessionOf(p.Member)
+		if x == nil {
+			continue
+		}
+		if p.Answered {
+			x.answeredAt = s.Clock()
+		}
+		if p.Deliveries == 0 {
+			continue
+		}
+		x.freeRounds, x.emptyWaits = 2*p.Deliveries, 0 // twice as many, so that the rate can grow until the next report
+		if x.endWait != nil {
+			go x.endWait()
+			x.endWait = nil
+		}
+	}
+}
+
+// LimitWait returns how long a fetch without records may wait, if its member asks its brokers in turn. The function
+// endWait is called if the member gets records elsewhere meanwhile, and may also be called later.
+func (s *Service) LimitWait(m Member, wait time.Duration, endWait func()) time.Duration {
+	_, others := s.self()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x := s.sessionOf(m)
+	if x == nil || others == 0 {
+		return wait
+	}
+	if x.freeAsks == 0 && x.freeRounds > 0 {
+		x.freeRounds--
+		x.freeAsks = len(x.partitions) // librdkafka goes through its partitions, and asks the leader of each
+	}
+	if x.freeAsks > 0 {
+		x.freeAsks--
+		return 0
+	}
+	x.emptyWaits++
+	x.endWait = endWait
+	round := idleRound * time.Duration(1+s.sessions/sessionsPerRound)
+	return min(wait, backoff.Delay(firstWait, round/time.Duration(others+1), x.emptyWaits))
+}
+
+// sessionOf returns the session of a member, or nil. The caller holds s.mu.
+func (s *Service) sessionOf(m Member) *session {
+	if g := s.groups[m.Group]; g != nil {
+		return g.sessions[m.ID]
+	}
+	return nil
+}
+
+func (s *Service) lastAnswerElsewhere(m Member) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if x := s.sessionOf(m); x != nil {
+		return x.answeredAt
+	}
+	return 0
+}
+
+// prolongLocks is called before locks expire. A lock begins again at its member's last answer to another broker, at
+// most once for each of them. The caller holds no lock.
+func (p *Partition) prolongLocks(s *window.Settings, now int64) {
+	_, others := p.service.self()
+	if others == 0 || !s.HasOptions() {
+		return
+	}
+	var members []string
+	p.mu.Lock()
+	if p.err == nil {
+		members = p.window.Overdue(now)
+	}
+	p.mu.Unlock()
+	for _, member := range members {
+		if at := p.service.lastAnswerElsewhere(Member{p.key.Group, member}); at > 0 {
+			p.mu.Lock()
+			p.window.Prolong(member, now, at+s.LockMs, others)
+			p.mu.Unlock()
+		}
+	}
+}
