@@ -74,7 +74,11 @@ partitions that have no offset yet. Partitions that were added to a topic start 
 			if c.set, err = settingsOf(cmd.Flags()); err != nil {
 				return err
 			}
-			return client.Show(cmd, o, client.Each(args[:1], named(c.run)), printCreated)
+			err = client.Show(cmd, o, client.Each(args[:1], named(c.run)), printCreated)
+			for _, warning := range c.warnings {
+				fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning:", command.Text(warning))
+			}
+			return err
 		},
 	}
 	f := cmd.Flags()
@@ -124,6 +128,8 @@ type creation struct {
 	from   position
 	set    map[string]string
 	dryRun bool
+
+	warnings []string // run sets them
 }
 
 // run checks all that it can before the first change. It sets the offsets last, because they create the group.
@@ -163,6 +169,7 @@ func (c *creation) run(ctx context.Context, cl *kgo.Client, g *group) (*Created,
 			return nil, err
 		}
 	}
+	c.warnings = c.findWarnings(ctx, cl, out.Settings)
 	if !g.exists {
 		out.Result = "created"
 	} else if differs || out.LetterTopicResult != "" || len(starts) > 0 {
