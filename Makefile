@@ -31,7 +31,7 @@ PROGRAM := '$(CURDIR)/.cache/gregor'
 # ONLY and SKIP are regular expressions that select cases.
 SELECT  = $(if $(ONLY),-run '$(ONLY)') $(if $(SKIP),-skip '$(SKIP)')
 
-.PHONY: help build program run install image deploy-test test test-costly seeds test-all race race-nodes race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
+.PHONY: help build program run install image deploy-test test test-costly seeds test-all race race-nodes race-faults race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -84,16 +84,20 @@ test-all: ## all steps of .ci/shares, of which .ci/run takes only a part; it nee
 # Every package of the server that starts goroutines.
 CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude='*_test.go' '^\s*go [[:alpha:]]|\.Go\>' ./*/ | grep -vE '^\./(cmd|tests)/')))
 RACE       = GOGC=400 $(GOTEST) -race -short -p 3 -parallel 4 -timeout 40m
-race-nodes race-packages: export CGO_ENABLED = 1
-race-nodes race-packages: export RAPID_SEED ?= 1
-race-nodes race-packages: export GORACE ?= atexit_sleep_ms=0
+race-nodes race-faults race-packages: export CGO_ENABLED = 1
+race-nodes race-faults race-packages: export RAPID_SEED ?= 1
+race-nodes race-faults race-packages: export GORACE ?= atexit_sleep_ms=0
 NEEDS_CC = cc=$$($(GO) env CC); command -v $${cc%% *} >/dev/null || { echo "the race detector needs a C compiler, and $$cc is missing: install gcc, or set CC"; exit 1; }
-race: race-nodes race-packages ## the race detector on whole nodes and on the packages with goroutines; ALL=1 on everything but the simulations
+race: race-nodes race-faults race-packages ## the race detector on whole nodes and on the packages with goroutines; ALL=1 on everything but the simulations
 
 race-nodes:
 	@$(NEEDS_CC)
-	$(RACE) ./tests/faults .
+	$(RACE) .
 	$(RACE) -run '^Test(Metrics|LagInSeconds|Throughput|SumsByTopic|AgeOfTheSnapshot|FreedMemoryIsNotRead)' ./tests/cluster
+
+race-faults:
+	@$(NEEDS_CC)
+	$(RACE) ./tests/faults
 
 race-packages:
 	@$(NEEDS_CC)
