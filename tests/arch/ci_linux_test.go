@@ -34,8 +34,10 @@ func TestEveryShareCoversFilesThatExist(t *testing.T) {
 
 // The scripts of .ci run in a repository of their own, with a make that only prints its target.
 func TestCITakesTheSharesOfTheChangeFirst(t *testing.T) {
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is missing")
+	for _, tool := range []string{"git", "bash"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skip(tool, "is missing")
+		}
 	}
 	dir := t.TempDir()
 	if err := os.CopyFS(filepath.Join(dir, ".ci"), os.DirFS("../../.ci")); err != nil {
