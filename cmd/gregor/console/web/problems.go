@@ -56,7 +56,7 @@ var (
 	ofPartition = lazyregexp.New(`^([\w.-]+-\d+): (.+)$`)
 	ofTimeout   = lazyregexp.New(`did not answer in time|does not answer`)
 	// A leader that reaches neither its followers nor a controller stops serving.
-	ofNoController = lazyregexp.New(health.ErrNoController.Error() + `|NOT_LEADER_FOR_PARTITION|LEADER_NOT_AVAILABLE|NOT_COORDINATOR`)
+	ofNoController = lazyregexp.New(health.ErrNoController.Error() + `|NOT_LEADER_FOR_PARTITION|LEADER_NOT_AVAILABLE|NOT_COORDINATOR|has no leader for`)
 	ofLostBroker   = lazyregexp.New(`does not exist, or is down|broker list|connection to a broker was lost`)
 )
 
