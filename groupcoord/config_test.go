@@ -16,9 +16,9 @@ import (
 // TestEveryKeyOfGroupsHasAnEffect in broker/coord checks that every configuration key sets a field.
 func TestEveryFieldOfTheConfigurationIsRead(t *testing.T) {
 	for folder, kinds := range map[string][]reflect.Type{
-		".":        {reflect.TypeFor[Config]()},
-		"consumer": {reflect.TypeFor[consumer.Config]()},
-		"[cm]o*":   {reflect.TypeFor[modern.Settings]()}, // the packages consumer and modern
+		".":          {reflect.TypeFor[Config]()},
+		"consumer":   {reflect.TypeFor[consumer.Config]()},
+		"[cms][oh]*": {reflect.TypeFor[modern.Settings]()}, // the packages consumer, modern and share
 	} {
 		files, err := filepath.Glob(filepath.Join(folder, "*.go"))
 		if err != nil {

@@ -413,15 +413,14 @@ func (p *Partition) setTimer(at int64) {
 // expire releases the records whose lock has expired, ends delays, and sets the timer for the remaining ones.
 func (p *Partition) expire() {
 	s := p.service.Settings(p.key.Group).Settings
-	now := p.service.Clock()
-	p.prolongLocks(&s, now)
+	grace := p.service.graceOf(p.key.Group)
 	p.mu.Lock()
 	p.timerAt = math.MaxInt64
 	var expired []sharestate.Batch
 	var due bool
 	if p.err == nil {
 		var next int64
-		if expired, due, next = p.window.Expire(now, &s); len(expired) > 0 {
+		if expired, due, next = p.window.Expire(p.service.Clock(), &s, grace); len(expired) > 0 {
 			p.store(expired, func(error) {})
 		}
 		if p.refillAt <= p.service.Clock() {

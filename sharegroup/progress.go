@@ -40,7 +40,6 @@ type pace struct {
 	freeAsks   int    // fetches of the current such round that are answered at once
 	emptyWaits int    // since the member has last got records anywhere
 	endWait    func() // answers the fetch that waits
-	answeredAt int64  // of the last answer to another broker, in ms; 0 if there was none
 }
 
 // reports is the progress that the other brokers do not know yet. Service.mu guards it.
@@ -107,7 +106,7 @@ func (s *Service) Progressed(list []Progress) {
 			continue
 		}
 		if p.Answered {
-			x.answeredAt = s.Clock()
+			s.answeredAt.Store(p.Member, s.Clock())
 		}
 		if p.Deliveries == 0 {
 			continue
@@ -152,33 +151,12 @@ func (s *Service) sessionOf(m Member) *session {
 	return nil
 }
 
-func (s *Service) lastAnswerElsewhere(m Member) int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if x := s.sessionOf(m); x != nil {
-		return x.answeredAt
-	}
-	return 0
-}
-
-// prolongLocks is called before locks expire. A lock begins again at its member's last answer to another broker, at
-// most once for each of them. The caller holds no lock.
-func (p *Partition) prolongLocks(s *window.Settings, now int64) {
-	_, others := p.service.self()
-	if others == 0 || !s.HasOptions() {
-		return
-	}
-	var members []string
-	p.mu.Lock()
-	if p.err == nil {
-		members = p.window.Overdue(now)
-	}
-	p.mu.Unlock()
-	for _, member := range members {
-		if at := p.service.lastAnswerElsewhere(Member{p.key.Group, member}); at > 0 {
-			p.mu.Lock()
-			p.window.Prolong(member, now, at+s.LockMs, others)
-			p.mu.Unlock()
-		}
-	}
+// graceOf lets each lock of a group begin again once for each other broker.
+func (s *Service) graceOf(group string) window.Grace {
+	_, others := s.self()
+	return window.Grace{Times: others, AnsweredAt: func(member string) (int64, bool) {
+		at, _ := s.answeredAt.Load(Member{group, member})
+		ms, ok := at.(int64)
+		return ms, ok
+	}}
 }

@@ -1,6 +1,7 @@
 package sharegroup
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,6 +50,8 @@ type Service struct {
 	Options
 	acknowledged [window.Renew + 1]atomic.Int64 // records, by the type of their acknowledgement
 	sequence     atomic.Int64                   // the last result of nextSequence
+	// answeredAt has the time, in ms, at which a Member with a session has last answered another broker. Locked partitions read it.
+	answeredAt sync.Map
 
 	mu         bubble.Mutex // guards the fields below and all sessions; must not be locked while a Partition is locked
 	groups     map[string]*group

@@ -223,6 +223,7 @@ func (s *Service) closeIf(name, member string, release bool, f func(*session) bo
 	}
 	s.partitions -= len(g.sessions[member].partitions)
 	delete(g.sessions, member)
+	s.answeredAt.Delete(Member{name, member})
 	s.sessions--
 	s.removeIfEmpty(name, g)
 	partitions := slices.Collect(maps.Values(g.partitions))

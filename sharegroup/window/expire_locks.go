@@ -2,7 +2,6 @@ package window
 
 import (
 	"math"
-	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 )
@@ -16,8 +15,8 @@ func (w *Window) Release(member string, s *Settings, now int64) []sharestate.Bat
 
 // Expire releases the records whose lock has expired, and ends the delays that have passed. The result `due` is true if
 // a delay has ended. The result `next` is the time of the next such event, or math.MaxInt64. Times are in ms.
-func (w *Window) Expire(now int64, s *Settings) (expired []sharestate.Batch, due bool, next int64) {
-	expired, next = w.releaseIf(func(r *record) bool { return r.deadline <= now }, s, now), math.MaxInt64
+func (w *Window) Expire(now int64, s *Settings, g Grace) (expired []sharestate.Batch, due bool, next int64) {
+	expired, next = w.releaseIf(func(r *record) bool { return r.deadline <= now && !g.prolong(r, s, now) }, s, now), math.MaxInt64
 	for i := range w.runs {
 		switch r := &w.runs[i]; {
 		case r.locked():
@@ -46,25 +45,22 @@ func (w *Window) releaseIf(f func(*record) bool, s *Settings, now int64) (out ch
 	return out
 }
 
-// Overdue returns the members whose locks the next call of Expire would end.
-func (w *Window) Overdue(now int64) (members []string) {
-	for i := range w.runs {
-		if r := &w.runs[i]; r.locked() && r.deadline <= now {
-			members = append(members, r.member)
-		}
-	}
-	slices.Sort(members)
-	return slices.Compact(members)
+// Grace lets locks begin again when their member answers another broker. The zero value never does.
+type Grace struct {
+	AnsweredAt func(member string) (ms int64, ok bool)
+	Times      int // for each lock
 }
 
-// Prolong gives the overdue locks of a member a later deadline, unless they were prolonged `most` times.
-func (w *Window) Prolong(member string, now, deadline int64, most int) {
-	for i := range w.runs {
-		r := &w.runs[i]
-		isOverdue := r.locked() && r.member == member && r.deadline <= now
-		if isOverdue && !r.unconfirmed && int(r.prolonged) < min(most, math.MaxUint8) {
-			r.deadline = deadline
-			r.prolonged++
-		}
+// prolong reports whether a lock whose deadline has passed gets a later one.
+func (g Grace) prolong(r *record, s *Settings, now int64) bool {
+	if r.unconfirmed || int(r.prolonged) >= min(g.Times, math.MaxUint8) {
+		return false
 	}
+	at, ok := g.AnsweredAt(r.member)
+	if !ok || at+s.LockMs <= now {
+		return false
+	}
+	r.deadline = at + s.LockMs
+	r.prolonged++
+	return true
 }

@@ -372,7 +372,7 @@ func TestWindowFollowsTheNaiveModel(t *testing.T) {
 			case n < 95:
 				m.archive()
 			case n < 98:
-				expired, _, _ := m.w.Expire(m.now, &m.s)
+				expired, _, _ := m.w.Expire(m.now, &m.s, Grace{})
 				m.store(expired)
 				m.release(func(r *modelRecord) bool { return r.deadline <= m.now })
 			case n == 98:

@@ -362,7 +362,7 @@ func (m *queueModel) pass() {
 	left := m.name("-----abc")
 	m.now += int64(m.n(30))
 	m.store(m.w.Release(left, &m.s, m.now))
-	expired, _, next := m.w.Expire(m.now, &m.s)
+	expired, _, next := m.w.Expire(m.now, &m.s, Grace{})
 	m.store(expired)
 	want := int64(math.MaxInt64)
 	for i := range m.jobs {

@@ -98,7 +98,7 @@ type record struct {
 	// unconfirmed is true for a lock that no member may have. The end of such a lock never gives the record up.
 	unconfirmed bool
 	scheduled   bool  // the record is delayed until its deadline, because it is not due
-	prolonged   uint8 // how often Prolong has moved the deadline
+	prolonged   uint8 // how often a Grace has moved the deadline
 	implied     bool  // the state is acknowledged, but the record may be parked
 }
 

@@ -114,7 +114,7 @@ func TestWaitingRecordsAreBounded(t *testing.T) {
 	if c := w.Count(s); c.Delayed != maxUnfinished {
 		t.Fatalf("the group stops with %+v", c)
 	}
-	w.Expire(1001, s)
+	w.Expire(1001, s, Grace{})
 	if from, to := w.Next(1, s); from != 0 || to != 1 {
 		t.Fatalf("after the delay the next records are [%d, %d)", from, to)
 	}
