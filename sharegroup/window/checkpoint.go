@@ -41,9 +41,9 @@ func (w *Window) CheckpointFailed() {
 func (w *Window) checkpoint(complete bool) ([]sharestate.Batch, sharestate.Checkpoint) {
 	p := w.parked
 	w.implyFinished()
-	out := w.batches(complete)
+	out := p.batches(&w.runList, complete)
 	if complete && len(out) > maxCheckpointBatches {
-		out, complete = w.batches(false), false
+		out, complete = p.batches(&w.runList, false), false
 	}
 	p.unstored, p.partial = 0, p.loading() || !complete && p.count > maxUnfinished/2
 	return out, sharestate.Checkpoint{End: p.end, Mark: p.mark}
@@ -52,7 +52,7 @@ func (w *Window) checkpoint(complete bool) ([]sharestate.Batch, sharestate.Check
 // implyFinished adds the finished runs to the implied ones, unless a record in them may be after the mark.
 func (w *Window) implyFinished() {
 	p := w.parked
-	w.pruneExceptions()
+	p.pruneExceptions(&w.runList)
 	kept := []Range{{p.end, math.MaxInt64}}
 	if p.loading() {
 		kept = append(kept, Range{p.unread.From, p.unread.To - 1})
@@ -75,10 +75,9 @@ func (w *Window) implyFinished() {
 }
 
 // batches returns the runs in their stored form. It includes changes that are being stored, because it replaces their writes.
-func (w *Window) batches(complete bool) (out changes) {
-	p := w.parked
-	for i := range w.runs {
-		switch r, to := &w.runs[i], w.endOf(i); {
+func (p *parking) batches(l *runList, complete bool) (out changes) {
+	for i := range l.runs {
+		switch r, to := &l.runs[i], l.endOf(i); {
 		case !r.finished():
 			out.add(r.first, to, r.next, r.deliveries)
 		case !r.implied:

@@ -14,7 +14,7 @@ type Count struct {
 
 // Count counts the records of the window.
 func (w *Window) Count(s *Settings) (c Count) {
-	c.Scheduled, c.Acknowledged = w.parkedCount(), -w.parkedCount()
+	c.Scheduled, c.Acknowledged = w.parked.size(), -w.parked.size()
 	for i := range w.runs {
 		r := &w.runs[i]
 		n := int64(w.endOf(i) - r.first)

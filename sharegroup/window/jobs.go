@@ -47,7 +47,7 @@ func (w *Window) Jobs(most int, s *Settings, now int64) (out []Job, more int64) 
 			more += int64(w.endOf(i) - j.Offset)
 		}
 	}
-	more += w.parkedCount()
+	more += w.parked.size()
 	for from := w.Start(); w.parked != nil && len(out) < most; more-- {
 		d, found := w.parked.first(from, w.end)
 		if !found {
@@ -134,11 +134,11 @@ func (w *Window) movable(off ids.Offset) (*run, error) {
 func (w *Window) Skip(off ids.Offset, s *Settings) ([]sharestate.Batch, error) {
 	r, err := w.movable(off)
 	if err == ErrNotDue {
-		if w.pruneExceptions(); len(w.parked.exceptions) >= maxExceptions {
+		if w.parked.pruneExceptions(&w.runList); len(w.parked.exceptions) >= maxExceptions {
 			return nil, ErrCancelled
 		}
 		d, _ := w.parked.first(off, off+1)
-		r, err = w.unpark(d), nil
+		r, err = w.parked.unpark(&w.runList, d), nil
 	}
 	if err != nil {
 		return nil, err

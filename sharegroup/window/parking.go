@@ -53,11 +53,11 @@ var impliedRecord = record{state: acknowledged, next: acknowledged, merged: true
 func (s *Settings) Parks() bool { return s.Schedule.ByHeader && s.Order == Unordered }
 
 // HasParked reports whether records are parked, or may be.
-func (w *Window) HasParked() bool { return w.firstParked() != math.MaxInt64 }
+func (w *Window) HasParked() bool { return w.parked.firstOffset() != math.MaxInt64 }
 
-// firstParked returns the first offset that may be parked, or math.MaxInt64.
-func (w *Window) firstParked() ids.Offset {
-	p, first := w.parked, ids.Offset(math.MaxInt64)
+// firstOffset returns the first offset that may be parked, or math.MaxInt64. p may be nil.
+func (p *parking) firstOffset() ids.Offset {
+	first := ids.Offset(math.MaxInt64)
 	if p != nil && p.count > 0 {
 		first = p.pages[0].records[0].Offset
 	}
@@ -67,11 +67,12 @@ func (w *Window) firstParked() ids.Offset {
 	return first
 }
 
-func (w *Window) parkedCount() int64 {
-	if w.parked == nil {
+// size returns the number of records in the timetable. p may be nil.
+func (p *parking) size() int64 {
+	if p == nil {
 		return 0
 	}
-	return int64(w.parked.count)
+	return int64(p.count)
 }
 
 func (p *parking) loading() bool { return p.unread.From < p.unread.To }
@@ -101,15 +102,15 @@ func (w *Window) Unpark(s *Settings, systemMs, now int64) (r Refill) {
 		w.parked, w.overtaken = &parking{}, true
 	}
 	p := w.parked
-	p.clockMs, p.end = systemMs-now, w.passFinished(p.end, w.end)
+	p.clockMs, p.end = systemMs-now, p.passFinished(&w.runList, p.end, w.end)
 	if p.loading() {
-		p.unread.From = w.passFinished(p.unread.From, p.unread.To)
+		p.unread.From = p.passFinished(&w.runList, p.unread.From, p.unread.To)
 		r.Old = sharestate.Range{From: p.unread.From, To: min(p.unread.To, p.unread.From+MaxKeys)}
 	}
 	if s.Order == Unordered && slices.ContainsFunc(w.runs, func(r run) bool { return r.free() && r.first < p.end }) {
 		return r
 	}
-	if r.Returned = w.unparkDue(s, systemMs); r.Returned {
+	if r.Returned = p.unparkDue(&w.runList, s, systemMs); r.Returned {
 		w.ForgetKeys() // the order was set after these records were parked
 	}
 	if s.Parks() && !w.Full(s) {
@@ -130,9 +131,8 @@ func (w *Window) endParking() {
 }
 
 // unparkDue makes due records available, moves the mark after them, and reports whether there were any.
-func (w *Window) unparkDue(s *Settings, systemMs int64) (returned bool) {
-	p := w.parked
-	room, _ := w.parkingRoom(s)
+func (p *parking) unparkDue(l *runList, s *Settings, systemMs int64) (returned bool) {
+	room, _ := p.room(l, s)
 	for room = min(room, refillRecords); p.count > 0 && (p.earliest.Ms <= systemMs || !s.Schedule.ByHeader); room-- {
 		if room <= 0 || p.loading() && len(p.exceptions) >= maxExceptions {
 			return returned
@@ -140,7 +140,7 @@ func (w *Window) unparkDue(s *Settings, systemMs int64) (returned bool) {
 		if !p.loading() {
 			p.mark = p.earliest
 		}
-		w.unpark(p.earliest)
+		p.unpark(l, p.earliest)
 		returned = true
 	}
 	if now := (sharestate.Due{Ms: systemMs, Offset: math.MaxInt64}); !p.loading() && now.After(p.mark) {
@@ -150,36 +150,35 @@ func (w *Window) unparkDue(s *Settings, systemMs int64) (returned bool) {
 }
 
 // unpark makes a parked record available.
-func (w *Window) unpark(d sharestate.Due) *run {
-	p := w.parked
+func (p *parking) unpark(l *runList, d sharestate.Due) *run {
 	if p.remove(d.Offset, d.Offset+1); d.After(p.mark) {
 		p.exceptions = append(p.exceptions, exception{Range{d.Offset, d.Offset}, d})
 	}
-	r := &w.runsBetween(d.Offset, d.Offset+1)[0]
+	r := &l.runsBetween(d.Offset, d.Offset+1)[0]
 	r.record = record{}
 	return r
 }
 
 // NextParked returns the time of locks at which the next parked record is due.
 func (w *Window) NextParked() (ms int64, ok bool) {
-	if w.parkedCount() == 0 {
+	if w.parked.size() == 0 {
 		return 0, false
 	}
 	return w.parked.earliest.Ms - w.parked.clockMs, true
 }
 
-// parkingRoom returns how many more records may be unfinished in the runs before parking.end, and how many may be parked.
-func (w *Window) parkingRoom(s *Settings) (unfinished, parked ids.Offset) {
-	p, unfinished := w.parked, maxUnfinished
-	for i := 0; i < len(w.runs) && w.runs[i].first < p.end; i++ {
-		if w.runs[i].state == archiving {
+// room returns how many more records may be unfinished in the runs before parking.end, and how many may be parked.
+func (p *parking) room(l *runList, s *Settings) (unfinished, parked ids.Offset) {
+	unfinished = maxUnfinished
+	for i := 0; i < len(l.runs) && l.runs[i].first < p.end; i++ {
+		if l.runs[i].state == archiving {
 			unfinished--
-		} else if !w.runs[i].finished() {
-			unfinished -= min(w.endOf(i), p.end) - w.runs[i].first
+		} else if !l.runs[i].finished() {
+			unfinished -= min(l.endOf(i), p.end) - l.runs[i].first
 		}
 	}
 	if p.loading() { // the finished runs in the unread range also need stored batches
-		unfinished = min(unfinished, ids.Offset(maxCheckpointBatches+maxUnmerged-len(w.runs)))
+		unfinished = min(unfinished, ids.Offset(maxCheckpointBatches+maxUnmerged-len(l.runs)))
 	}
 	if s.OlderBrokers {
 		return unfinished, unfinished - ids.Offset(p.count)
@@ -188,13 +187,13 @@ func (w *Window) parkingRoom(s *Settings) (unfinished, parked ids.Offset) {
 }
 
 // passFinished returns the next offset whose time must be read, which is at most `to`.
-func (w *Window) passFinished(from, to ids.Offset) ids.Offset {
-	if from = max(from, w.Start()); from >= to {
+func (p *parking) passFinished(l *runList, from, to ids.Offset) ids.Offset {
+	if from = max(from, l.Start()); from >= to {
 		return to
 	}
-	p, i := w.parked, w.find(from)
-	end := min(w.endOf(i), to)
-	if r := &w.runs[i]; !r.finished() || r.implied || end-from < longRun || len(p.exceptions) >= maxExceptions/3 {
+	i := l.find(from)
+	end := min(l.endOf(i), to)
+	if r := &l.runs[i]; !r.finished() || r.implied || end-from < longRun || len(p.exceptions) >= maxExceptions/3 {
 		return from
 	}
 	p.exceptions = append(p.exceptions, exception{Range{from, end - 1}, sharestate.Due{Ms: math.MaxInt64}})
@@ -205,7 +204,7 @@ func (w *Window) passFinished(from, to ids.Offset) ids.Offset {
 // and `to` may be before or after its end.
 func (w *Window) AddTimes(times []sharestate.Due, from, to ids.Offset, s *Settings) {
 	if p := w.parked; from >= p.unread.To {
-		w.addNewTimes(times, to, s)
+		p.addNewTimes(&w.runList, times, to, s)
 	} else {
 		p.unread.From = min(to, p.unread.To)
 		for _, d := range times {
@@ -223,10 +222,9 @@ func (w *Window) AddTimes(times []sharestate.Due, from, to ids.Offset, s *Settin
 }
 
 // addNewTimes moves parking.end towards `to`, as far as there is room.
-func (w *Window) addNewTimes(times []sharestate.Due, to ids.Offset, s *Settings) {
-	p := w.parked
-	room, parkable := w.parkingRoom(s)
-	room, p.end = min(room, refillRecords), max(p.end, w.Start())
+func (p *parking) addNewTimes(l *runList, times []sharestate.Due, to ids.Offset, s *Settings) {
+	room, parkable := p.room(l, s)
+	room, p.end = min(room, refillRecords), max(p.end, l.Start())
 	for p.end < to && room > 0 && parkable > 0 {
 		for len(times) > 0 && (times[0].Offset < p.end || !times[0].After(p.mark)) {
 			times = times[1:]
@@ -235,11 +233,11 @@ func (w *Window) addNewTimes(times []sharestate.Due, to ids.Offset, s *Settings)
 		if len(times) > 0 {
 			next = max(times[0].Offset, p.end+1)
 		}
-		w.extend(min(next, p.end+room), record{})
-		i := w.find(p.end)
-		r := &w.runs[i]
-		if next = min(next, w.endOf(i)); timed && r.deliveries == 0 && r.state <= delayed {
-			w.park(times[0], i)
+		l.extend(min(next, p.end+room), record{})
+		i := l.find(p.end)
+		r := &l.runs[i]
+		if next = min(next, l.endOf(i)); timed && r.deliveries == 0 && r.state <= delayed {
+			p.park(l, times[0], i)
 			p.end, parkable = next, parkable-1
 			continue
 		}
@@ -255,13 +253,13 @@ func (w *Window) addNewTimes(times []sharestate.Due, to ids.Offset, s *Settings)
 }
 
 // park parks a record of the i-th run.
-func (w *Window) park(d sharestate.Due, i int) {
-	w.parked.add(d)
-	w.parked.unstored++
-	if r := &w.runs[i]; i == 0 || r.first < d.Offset || !w.runs[i-1].implied {
-		w.runsBetween(d.Offset, d.Offset+1)[0].record = impliedRecord
-	} else if r.first++; r.first == w.endOf(i) {
-		w.runs = slices.Delete(w.runs, i, i+1)
+func (p *parking) park(l *runList, d sharestate.Due, i int) {
+	p.add(d)
+	p.unstored++
+	if r := &l.runs[i]; i == 0 || r.first < d.Offset || !l.runs[i-1].implied {
+		l.runsBetween(d.Offset, d.Offset+1)[0].record = impliedRecord
+	} else if r.first++; r.first == l.endOf(i) {
+		l.runs = slices.Delete(l.runs, i, i+1)
 	}
 }
 
@@ -279,22 +277,21 @@ func (p *parking) except(d sharestate.Due, r *run) {
 }
 
 // pruneExceptions removes the exceptions that the mark or the start of the window has passed.
-func (w *Window) pruneExceptions() {
-	p := w.parked
-	p.exceptions = slices.DeleteFunc(p.exceptions, func(e exception) bool { return !e.latest.After(p.mark) || e.Last < w.Start() })
+func (p *parking) pruneExceptions(l *runList) {
+	p.exceptions = slices.DeleteFunc(p.exceptions, func(e exception) bool { return !e.latest.After(p.mark) || e.Last < l.Start() })
 }
 
-// truncateParked is the part of Truncate for parked records. Deleted records that were not read again cannot be counted,
+// truncate is the part of Truncate for parked records. Deleted records that were not read again cannot be counted,
 // except the one that has kept the start offset from moving.
-func (w *Window) truncateParked(start ids.Offset) (changed bool, lost int64) {
-	p := w.parked
-	if p != nil {
-		p.end = max(p.end, start)
-	}
-	if w.firstParked() >= start {
+func (p *parking) truncate(l *runList, start ids.Offset) (changed bool, lost int64) {
+	if p == nil {
 		return false, 0
 	}
-	if lost = int64(p.remove(0, start)); p.loading() && p.unread.From == w.Start() && w.runs[0].implied {
+	p.end = max(p.end, start)
+	if p.firstOffset() >= start {
+		return false, 0
+	}
+	if lost = int64(p.remove(0, start)); p.loading() && p.unread.From == l.Start() && l.runs[0].implied {
 		lost++
 	}
 	p.unread.From = min(max(p.unread.From, start), p.unread.To)

@@ -93,7 +93,7 @@ func (w *Window) Reschedule() {
 // Full reports whether the window of a group with options has no room for more records.
 func (w *Window) Full(s *Settings) bool {
 	if s.Parks() && w.parked != nil {
-		unfinished, parked := w.parkingRoom(s)
+		unfinished, parked := w.parked.room(&w.runList, s)
 		return min(unfinished, parked) <= 0
 	}
 	_, end := w.limits(s)

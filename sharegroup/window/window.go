@@ -49,8 +49,6 @@ package window
 
 import (
 	"math"
-	"slices"
-	"sort"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -133,8 +131,7 @@ type run struct {
 
 // Window has the records in flight of one partition and group. The zero value is not usable.
 type Window struct {
-	runs []run // sorted by offset, without gaps; the first record is not finished, or may be parked
-	end  ids.Offset
+	runList
 	// front is the offset from which records count for Settings.MaxRecords. The records before it are
 	// finished or archiving.
 	front  ids.Offset
@@ -144,7 +141,6 @@ type Window struct {
 	parked    *parking // nil unless the group parks records, or still has parked ones
 	index     keyIndex
 	revoked   revokedLocks
-	found     int     // the last result of find, whose callers mostly go through the offsets in order
 	scratch   []Range // memory for the result of ready
 }
 
@@ -191,7 +187,7 @@ const (
 // New returns the window for a stored state. Records between the stored batches were acquired when the
 // state was stored. In the new window they are available, unless the checkpoint describes them.
 func New(s *sharestate.State) *Window {
-	w, c := &Window{end: s.StartOffset}, s.Checkpoint
+	w, c := &Window{runList: runList{end: s.StartOffset}}, s.Checkpoint
 	if c.End > max(0, w.end) {
 		w.parked, w.overtaken = &parking{end: c.End, mark: c.Mark, unread: sharestate.Range{From: w.end, To: c.End}, partial: true}, true
 	}
@@ -219,21 +215,10 @@ func New(s *sharestate.State) *Window {
 	return w
 }
 
-// Start returns the offset of the first unfinished record.
-func (w *Window) Start() ids.Offset {
-	if len(w.runs) == 0 {
-		return w.end
-	}
-	return w.runs[0].first
-}
-
-// End returns the offset after the last record of the window.
-func (w *Window) End() ids.Offset { return w.end }
-
 // Finished returns the number of finished records after the first unfinished record. Records whose
 // acknowledgement is being stored are included.
 func (w *Window) Finished() int32 {
-	n := -ids.Offset(w.parkedCount())
+	n := -ids.Offset(w.parked.size())
 	for i := range w.runs {
 		if w.runs[i].next >= acknowledged {
 			n += w.endOf(i) - w.runs[i].first
@@ -248,7 +233,7 @@ func (w *Window) Truncate(start ids.Offset) (changed bool, lost int64) {
 	if start <= w.Start() {
 		return false, 0
 	}
-	changed, lost = w.truncateParked(start)
+	changed, lost = w.parked.truncate(&w.runList, start)
 	w.extend(start, record{})
 	runs := w.runsBetween(w.Start(), start)
 	for i := range runs {
@@ -264,75 +249,11 @@ func (w *Window) Truncate(start ids.Offset) (changed bool, lost int64) {
 	return changed, lost
 }
 
-// endOf returns the offset after the i-th run.
-func (w *Window) endOf(i int) ids.Offset {
-	if i+1 < len(w.runs) {
-		return w.runs[i+1].first
-	}
-	return w.end
-}
-
-// find returns the index of the run that contains the offset.
-func (w *Window) find(off ids.Offset) int {
-	for i := max(0, w.found); i < min(w.found+3, len(w.runs)) && w.runs[i].first <= off; i++ {
-		if off < w.endOf(i) {
-			w.found = i
-			return i
-		}
-	}
-	w.found = sort.Search(len(w.runs), func(i int) bool { return w.runs[i].first > off }) - 1
-	return w.found
-}
-
-// split ensures that a run begins at the offset, and returns the index of this run. The offset must be
-// in the window or at its end.
-func (w *Window) split(off ids.Offset) int {
-	if off == w.end {
-		return len(w.runs)
-	}
-	i := w.find(off)
-	if w.runs[i].first == off {
-		return i
-	}
-	w.runs = slices.Insert(w.runs, i+1, run{off, w.runs[i].record})
-	return i + 1
-}
-
-// runsBetween returns the runs of the offsets in [from, to). The window may contain only a part of this
-// range.
-func (w *Window) runsBetween(from, to ids.Offset) []run {
-	from, to = max(from, w.Start()), min(to, w.end)
-	if from >= to {
-		return nil
-	}
-	i := w.split(from)
-	j := w.split(to)
-	return w.runs[i:j]
-}
-
-// unavailable reports whether one run that is not available has all offsets in [from, to). A caller that only changes
-// available records then need not split it.
-func (w *Window) unavailable(from, to ids.Offset) bool {
-	i := w.find(from)
-	return i >= 0 && to <= w.endOf(i) && !w.runs[i].free()
-}
-
-// extend adds records to the end of the window. All new records get the state r.
-func (w *Window) extend(to ids.Offset, r record) {
-	if to <= w.end {
-		return
-	}
-	if n := len(w.runs); n == 0 || w.runs[n-1].record != r {
-		w.runs = append(w.runs, run{w.end, r})
-	}
-	w.end = to
-}
-
 // settle joins neighbouring runs whose records have the same state. It removes the finished records at
 // the start of the window, and sets w.front.
 func (w *Window) settle() {
 	kept, waiting := w.runs[:0], 0
-	parked := w.firstParked()
+	parked := w.parked.firstOffset()
 	if w.front = w.end; w.parked != nil {
 		w.front = 0 // checkpoints join the finished runs
 	}
