@@ -28,6 +28,19 @@ const (
 	abandonTimeout = 10 * time.Second
 )
 
+// copies is the state of a leader's copies.
+type copies struct {
+	failed     map[ids.UUID]bool // those that this broker has given up, until they are deleted
+	lastBegan  time.Time
+	progressAt int64 // of the present copy, in ms; 0 if there is none
+	sawDamage  bool  // in the last copy; only that job uses it
+}
+
+// paused reports whether too many failed copies wait for their deletion.
+func (c *copies) paused(now time.Time) bool {
+	return len(c.failed) >= maxFailed && now.Sub(c.lastBegan) < failedPause
+}
+
 // copyNext copies one segment, so that all partitions take turns. Its last record schedules the refresh, which schedules the next copy.
 func (m *Manager) copyNext(s *situation) error {
 	if s.awaitsRemote || s.state.LacksTransactions {
@@ -44,9 +57,9 @@ func (m *Manager) copyNext(s *situation) error {
 		return errLater
 	}
 	m.mu.Lock()
-	paused := len(s.failed) >= maxFailed && time.Since(s.lastCopy) < failedPause
+	paused := s.copies.paused(time.Now())
 	if !paused {
-		s.lastCopy, s.progressAt = time.Now(), m.nowMs()
+		s.copies.lastBegan, s.copies.progressAt = time.Now(), m.nowMs()
 	}
 	m.mu.Unlock()
 	if paused {
@@ -54,19 +67,20 @@ func (m *Manager) copyNext(s *situation) error {
 	}
 	damaged, err := m.checkDamage(s, backlog.Oldest.Base)
 	if err == nil {
-		err = m.checkOwner(s.role, s.shard, s.id)
+		err = m.store.checkOwner(s.ctx, s.shard, s.id)
 	}
 	if err == nil {
 		err = m.copySegment(s, backlog.Oldest, damaged)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s.progressAt = 0
-	s.sawDamage = errors.Is(err, remote.ErrLocalDamage) || errors.Is(err, partlog.ErrCorrupt) && errors.Is(err, errLocal)
-	m.countLocked(s.id.Topic, func(c *Counters) {
-		if c.CopyRequests++; err == nil {
+	s.copies.progressAt = 0
+	s.copies.sawDamage = errors.Is(err, remote.ErrLocalDamage) || errors.Is(err, partlog.ErrCorrupt) && errors.Is(err, errLocal)
+	m.counters.add(s.id.Topic, func(c *Counters) {
+		c.CopyRequests++
+		if err == nil {
 			c.CopyBytes += backlog.Oldest.Size
-		} else if s.role.Err() == nil && !errors.Is(err, errLater) {
+		} else if s.ctx.Err() == nil && !errors.Is(err, errLater) {
 			c.CopyErrors++
 		}
 	})
@@ -76,7 +90,7 @@ func (m *Manager) copyNext(s *situation) error {
 // checkDamage starts the repair after a copy has met an invalid batch, and fails until the repair has ended. Without another
 // replica it returns true: the segment is then copied as it is, because it would keep all later ones on the disk.
 func (m *Manager) checkDamage(s *situation, base ids.Offset) (beyondRepair bool, err error) {
-	if !s.sawDamage {
+	if !s.copies.sawDamage {
 		return false, nil
 	}
 	found, err := s.replica.FindDamage(base)
@@ -109,21 +123,21 @@ func (m *Manager) copySegment(s *situation, local catalog.Local, damaged bool) e
 	if seg.ID, err = ids.RandomUUID(rand.Reader); err != nil {
 		return err
 	}
-	if err = m.write(s.role, s.shard, catalog.Started(seg)); err != nil {
+	if err = s.shard.write(s.ctx, catalog.Started(seg)); err != nil {
 		return err
 	}
-	custom, err := m.o.Storage.Upload(s.role, seg, remote.Files{Log: files.Log, OffsetIndex: files.OffsetIndex, TimeIndex: files.TimeIndex,
+	custom, err := m.o.Storage.Upload(s.ctx, seg, remote.Files{Log: files.Log, OffsetIndex: files.OffsetIndex, TimeIndex: files.TimeIndex,
 		TxnIndex: files.TxnIndex, Producers: files.Producers, Epochs: files.Epochs, Damaged: damaged},
 		func(ctx context.Context, bytes int) error { return m.pace(ctx, s.task, bytes) })
 	if err == nil {
-		err = m.checkStore(s.role, false) // a mount may have gone during the upload
+		err = m.store.check(s.ctx, false) // a mount may have gone during the upload
 	}
 	if err == nil {
-		err = m.recordOwner(s.role)
+		err = m.store.recordOwner(s.ctx)
 	}
 	if err == nil {
 		// A follower truncates its log. If the replica has led all the time, the uploaded bytes are those that the record describes.
-		err = errors.Join(s.replica.CheckLeader(s.Epoch), s.role.Err())
+		err = errors.Join(s.replica.CheckLeader(s.Epoch), s.ctx.Err())
 	}
 	if err != nil {
 		m.giveUp(s, seg)
@@ -131,7 +145,7 @@ func (m *Manager) copySegment(s *situation, local catalog.Local, damaged bool) e
 	}
 	finished := catalog.Updated(seg, catalog.CopyFinished, m.o.Node, m.nowMs())
 	finished.Custom = custom
-	if err = m.write(s.role, s.shard, finished); err != nil {
+	if err = s.shard.write(s.ctx, finished); err != nil {
 		return err // the record may still take effect, so the objects must stay
 	}
 	m.mu.Lock()
@@ -155,24 +169,24 @@ var errStalled = fmt.Errorf("a copy has made no progress for %v", stallAfter)
 
 // checkStall reports a copy that hangs. The caller holds mu.
 func (m *Manager) checkStall(t *task) {
-	if t.copy.running && t.progressAt != 0 && m.nowMs()-t.progressAt > stallAfter.Milliseconds() {
-		m.report(&t.copy.outcome, errStalled)
+	if t.copy.running && t.copies.progressAt != 0 && m.nowMs()-t.copies.progressAt > stallAfter.Milliseconds() {
+		t.copy.report(errStalled)
 	}
 }
 
 // giveUp has a copy deleted that will never be finished.
 func (m *Manager) giveUp(s *situation, seg *catalog.Segment) {
-	if s.role.Err() != nil || s.replica.CheckLeader(s.Epoch) != nil {
+	if s.ctx.Err() != nil || s.replica.CheckLeader(s.Epoch) != nil {
 		m.deleteAbandoned(seg) // the next leader may have deleted it while the upload went on
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if s.failed == nil {
-		s.failed = map[ids.UUID]bool{}
+	if s.copies.failed == nil {
+		s.copies.failed = map[ids.UUID]bool{}
 	}
-	s.failed[seg.ID] = true
-	m.schedule(&s.refresh)
+	s.copies.failed[seg.ID] = true
+	s.refresh.schedule()
 }
 
 func (m *Manager) deleteAbandoned(seg *catalog.Segment) {
@@ -182,5 +196,5 @@ func (m *Manager) deleteAbandoned(seg *catalog.Segment) {
 		m.o.Logger.Debug("An abandoned copy is left to the leader", zap.Stringer("partition", seg.Partition.TopicPartition), zap.Error(err))
 		return
 	}
-	m.logDeleted([]*catalog.Segment{seg}, deletion.Unfinished)
+	m.store.logDeleted([]*catalog.Segment{seg}, deletion.Unfinished)
 }

@@ -1,21 +1,26 @@
 // Package tier runs tiered storage (KIP-405) on a broker: it copies sealed segments to the remote store, expires them, and
 // gives the replicas their remote logs. Package catalog makes the decisions.
 //
-//	manager.go            the tiered replicas of this broker, and the one timer
-//	jobs.go               bounded pools of workers, and retries
-//	metadata.go           the partitions of __remote_log_metadata that this broker follows; writes to them
-//	metadata_reader.go    fetches their records
-//	metadata_snapshot.go  keeps their state on the local disk
+// Manager has a task for each tiered replica. These files have the jobs of a task:
+//
 //	task.go               tells a replica what is copied, and starts the jobs of a leader
 //	resume.go             a leader whose log may end before the store
-//	owner.go              recognizes the store, and shows that the cluster runs
-//	own_disks.go          tells a restart from the start of a backup
-//	copy.go, expire.go    copies; retention, and the deletion of segments
+//	copy.go, expire.go    copies; retention
 //	verify.go             looks for the objects of a segment before local retention deletes it
-//	purge.go, sweep.go    deleted topics and disabled storage; objects without a record
-//	deleted_topics.go     the records of deletions, and topics that have left without one
+//	sweep.go              objects without a record
 //	read.go, quota.go     the calls of the replicas; the limits for copies and fetches
-//	health.go, stats.go   log lines about failures; metrics
+//	missing_records.go    PURE. What a task knows about missing records, and whether its leader must wait
+//	policy.go             PURE. A replica and its settings, as package catalog takes them
+//
+// The tasks use parts with a state of their own. All share the lock and the options in env.go.
+//
+//	metadata   follows the partitions of __remote_log_metadata: metadata.go, shard.go, metadata_reader.go
+//	snapshot   keeps their state on the local disk: metadata_snapshot.go
+//	store      recognizes the store, shows that the cluster runs, and deletes objects: owner.go, objects.go
+//	disks      tells a restart from the start of a backup: own_disks.go
+//	purger     deleted topics and disabled storage: purge.go, deleted_topics.go, kept_topics.go
+//	pools      bounded pools of workers, and retries: jobs.go
+//	health     log lines about failures: health.go; stats.go has the metrics
 //
 // These rules keep records from being lost:
 //  1. A replica is told only what it has read from the metadata topic, never what this broker has merely written there.

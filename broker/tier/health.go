@@ -15,6 +15,7 @@ import (
 // activity is a kind of work that can fail for many partitions at once. The log gets one line when the first partition fails,
 // and one when none fails any more.
 type activity struct {
+	env    *env
 	name   string
 	effect string    // of a failure
 	failed int       // number of outcomes with an error
@@ -33,17 +34,22 @@ type outcome struct {
 
 type health struct{ copy, verify, delete, sweep, read, metadata, resume, store activity }
 
-func newHealth() health {
-	return health{
-		copy:     activity{name: "Copying to remote storage", effect: "Segments stay on the local disk, which fills up"},
-		verify:   activity{name: "Finding the copies of local segments", effect: "Segments stay on the local disk"},
-		delete:   activity{name: "Deleting from remote storage", effect: "Expired segments stay in the store"},
-		sweep:    activity{name: "Cleaning remote storage", effect: "The remains of failed uploads stay in the store"},
-		read:     activity{name: "Reading from remote storage", effect: "Consumers of old records wait", pause: time.Minute},
-		resume:   activity{name: "Comparing a new leader's log with remote storage", effect: "Partitions that may have lost records are not served"},
-		store:    activity{name: "Recognizing the remote store", effect: "Nothing is copied or deleted"},
-		metadata: activity{name: "Reading " + ids.RemoteMetadataTopic, effect: "Remote segments are not copied or deleted, and some cannot be read"},
+func newHealth(e *env) health {
+	of := func(name, effect string) activity { return activity{env: e, name: name, effect: effect} }
+	h := health{
+		copy:   of("Copying to remote storage", "Segments stay on the local disk, which fills up"),
+		verify: of("Finding the copies of local segments", "Segments stay on the local disk"),
+		delete: of("Deleting from remote storage", "Expired segments stay in the store"),
+		sweep:  of("Cleaning remote storage", "The remains of failed uploads stay in the store"),
+		read:   of("Reading from remote storage", "Consumers of old records wait"),
+		store:  of("Recognizing the remote store", "Nothing is copied or deleted"),
+		resume: of("Comparing a new leader's log with remote storage",
+			"Partitions that may have lost records are not served"),
+		metadata: of("Reading "+ids.RemoteMetadataTopic,
+			"Remote segments are not copied or deleted, and some cannot be read"),
 	}
+	h.read.pause = time.Minute
+	return h
 }
 
 // Causes of failures other than the store.
@@ -76,9 +82,10 @@ func cureOf(err error) string {
 }
 
 // report records the result of an attempt. The caller holds mu.
-func (m *Manager) report(o *outcome, err error) {
+func (o *outcome) report(err error) {
 	a, failed := o.activity, o.err != nil
-	switch o.err = err; {
+	o.err = err
+	switch {
 	case err != nil && !failed:
 		a.failed++
 	case err == nil && failed:
@@ -91,10 +98,11 @@ func (m *Manager) report(o *outcome, err error) {
 		if o.partition.Topic == "" {
 			first = zap.Skip()
 		}
-		m.o.Logger.Error(a.name+" fails, and is tried again. "+a.effect+": "+cureOf(err), first, zap.Error(err))
+		a.env.o.Logger.Error(a.name+" fails, and is tried again. "+a.effect+": "+cureOf(err), first, zap.Error(err))
 	case a.failed == 0 && a.logged:
-		if a.logged = false; m.ctx.Err() == nil {
-			m.o.Logger.Info(a.name+" no longer fails", zap.Duration("after", time.Since(a.since).Round(time.Second)))
+		a.logged = false
+		if a.env.ctx.Err() == nil {
+			a.env.o.Logger.Info(a.name+" no longer fails", zap.Duration("after", time.Since(a.since).Round(time.Second)))
 		}
 	}
 }

@@ -12,15 +12,32 @@ import (
 
 // pool runs jobs in the order of their arrival. It has no goroutine while it has no job.
 type pool struct {
+	*env
 	size    prop.Int
 	queue   []*job
 	workers int
 }
 
+type pools struct {
+	followers, copies, expiry pool
+	resumes                   pool // of its own, because producers wait for it
+}
+
+func newPools(e *env) pools {
+	return pools{
+		followers: pool{env: e, size: prop.RemoteLogManagerFollowerThreadPoolSize},
+		copies:    pool{env: e, size: prop.RemoteLogManagerCopierThreadPoolSize},
+		expiry:    pool{env: e, size: prop.RemoteLogManagerExpirationThreadPoolSize},
+		resumes:   pool{env: e, size: prop.RemoteLogReaderThreads},
+	}
+}
+
+func (p *pool) maxWorkers() int { return int(p.o.Config().Int(p.size)) }
+
 // job is one kind of work for one partition. It never runs twice at the same time.
 type job struct {
 	pool *pool
-	run  func() error // is called without Manager.mu
+	run  func() error // is called without mu
 	outcome
 
 	queued, running bool
@@ -39,8 +56,10 @@ func newJob(p *pool, a *activity, of catalog.Partition, run func() error) job {
 var errLater = errors.New("not yet possible")
 
 // schedule makes a job run soon, unless it pauses after a failure. The caller holds mu.
-func (m *Manager) schedule(j *job) {
-	if j.again = j.running; j.running || j.queued || j.ended || j.retry != nil && j.waits == 0 {
+func (j *job) schedule() {
+	j.again = j.running
+	pausesAfterFailure := j.retry != nil && j.waits == 0
+	if j.running || j.queued || j.ended || pausesAfterFailure {
 		return
 	}
 	if j.retry != nil {
@@ -48,50 +67,53 @@ func (m *Manager) schedule(j *job) {
 		j.retry = nil
 	}
 	p := j.pool
-	j.queued, p.queue = true, append(p.queue, j)
-	if p.workers < int(m.o.Config().Int(p.size)) {
+	j.queued = true
+	p.queue = append(p.queue, j)
+	if p.workers < p.maxWorkers() {
 		p.workers++
-		m.spawn(func() { m.work(p) })
+		p.spawn(p.work)
 	}
 }
 
-func (m *Manager) work(p *pool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for len(p.queue) > 0 && m.ctx.Err() == nil && p.workers <= int(m.o.Config().Int(p.size)) {
+func (p *pool) work() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.queue) > 0 && p.ctx.Err() == nil && p.workers <= p.maxWorkers() {
 		j := p.queue[0]
 		p.queue[0], p.queue = nil, p.queue[1:]
-		if j.queued = false; j.ended {
+		j.queued = false
+		if j.ended {
 			continue
 		}
 		j.running = true
-		m.mu.Unlock()
+		p.mu.Unlock()
 		err := j.run()
-		m.mu.Lock()
+		p.mu.Lock()
 		j.running = false
-		m.finish(j, err)
+		j.finish(err)
 	}
 	p.workers--
 }
 
-func (m *Manager) finish(j *job, err error) {
-	if j.ended || m.ctx.Err() != nil {
+func (j *job) finish(err error) {
+	p := j.pool
+	if j.ended || p.ctx.Err() != nil {
 		return
 	}
 	var pause time.Duration
 	switch {
 	case errors.Is(err, errLater):
 		j.waits++
-		pause = backoff.Delay(firstPause, m.interval(), j.waits)
+		pause = backoff.Delay(firstPause, p.interval(), j.waits)
 	case err != nil:
 		j.failures, j.waits = j.failures+1, 0
-		pause = max(m.pauseAfter(j.failures), j.leastPause)
-		m.report(&j.outcome, err)
+		pause = max(p.pauseAfter(j.failures), j.leastPause)
+		j.report(err)
 	default:
-		m.reset(j)
+		j.reset()
 	}
 	if j.again && (err == nil || j.waits > 0) {
-		m.schedule(j)
+		j.schedule()
 		return
 	}
 	if err == nil {
@@ -99,27 +121,35 @@ func (m *Manager) finish(j *job, err error) {
 	}
 	var timer *time.Timer
 	timer = time.AfterFunc(pause, func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
+		p.mu.Lock()
+		defer p.mu.Unlock()
 		if j.retry == timer {
 			j.retry = nil
-			m.schedule(j)
+			j.schedule()
 		}
 	})
 	j.retry = timer
 }
 
-func (m *Manager) pauseAfter(failures int) time.Duration {
-	v := m.o.Config()
-	d := backoff.Delay(v.Time(prop.RemoteLogManagerTaskRetryBackoffMs, time.Millisecond), v.Time(prop.RemoteLogManagerTaskRetryBackoffMaxMs, time.Millisecond), failures)
+func (p *pool) pauseAfter(failures int) time.Duration {
+	v := p.o.Config()
+	first := v.Time(prop.RemoteLogManagerTaskRetryBackoffMs, time.Millisecond)
+	longest := v.Time(prop.RemoteLogManagerTaskRetryBackoffMaxMs, time.Millisecond)
+	d := backoff.Delay(first, longest, failures)
 	return d - time.Duration(float64(d)*v.Double(prop.RemoteLogManagerTaskRetryJitter)*rand.Float64())
 }
 
 // reset ends the pause of a job, and forgets its failures.
-func (m *Manager) reset(j *job) {
+func (j *job) reset() {
 	if j.retry != nil {
 		j.retry.Stop()
 	}
 	j.retry, j.failures, j.waits = nil, 0, 0
-	m.report(&j.outcome, nil)
+	j.report(nil)
+}
+
+// end keeps a job from running again. The caller holds mu.
+func (j *job) end() {
+	j.ended = true
+	j.reset()
 }

@@ -1,9 +1,6 @@
 package tier
 
 import (
-	"context"
-	"math"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -37,51 +34,39 @@ type Options struct {
 	Logger         *zap.Logger
 }
 
-// Manager implements replica.Remote. It is safe for concurrent use.
+// Manager implements replica.Remote. It has a task for each tiered replica, and the parts that the tasks use. It is
+// safe for concurrent use.
 type Manager struct {
-	o                 Options
-	ctx               context.Context // ends in Close
-	stop              context.CancelFunc
-	workers           sync.WaitGroup
-	requests, fetches *coord.Leaders
-	wake              chan struct{} // makes the main loop scan the replicas
-	started           atomic.Bool
+	*env
+	wake    chan struct{} // makes the main loop scan the replicas
+	started atomic.Bool
 
-	// mu guards the fields below, and those of all tasks, purges, jobs and shards. Replicas call Changed with their locks,
-	// so no method of a replica is called with mu, except those that return its id.
-	mu                        sync.Mutex
-	tasks                     map[*replica.Partition]*task
-	purges                    map[ids.TopicIDPartition]*purge
-	deleted                   deletedTopics
-	kept                      map[ids.TopicID]*keptTopic
-	scans                     int64 // begun so far
-	review                    bool  // the next scan also looks for segments to purge
-	metadata                  metadata
-	followers, copies, expiry pool
-	resumes                   pool // of its own, because producers wait for it
-	store                     ownership
-	ownDisks, copiedDisks     bool // see own_disks.go
-	health                    health
-	counters                  map[string]*Counters // by topic; "" for the broker
-	copyQuota, fetchQuota     quota
+	metadata *metadata
+	disks    *disks
+	store    *store
+	purger   *purger
+
+	// env.mu guards the fields below.
+	tasks                 map[*replica.Partition]*task
+	scans                 int64 // begun so far
+	review                bool  // the next scan also looks for segments to purge
+	copyQuota, fetchQuota quota
 }
 
 // New returns a Manager that does nothing until Start.
 func New(o Options) *Manager {
-	m := &Manager{o: o, requests: coord.NewLeaders(o.Dial, o.Image), fetches: coord.NewLeaders(o.Dial, o.Image), wake: make(chan struct{}, 1),
-		tasks: map[*replica.Partition]*task{}, purges: map[ids.TopicIDPartition]*purge{}, counters: map[string]*Counters{"": {}},
-		metadata:   metadata{readers: map[ids.NodeID]*reader{}},
-		followers:  pool{size: prop.RemoteLogManagerFollowerThreadPoolSize},
-		resumes:    pool{size: prop.RemoteLogReaderThreads},
-		copies:     pool{size: prop.RemoteLogManagerCopierThreadPoolSize},
-		expiry:     pool{size: prop.RemoteLogManagerExpirationThreadPoolSize},
+	e := newEnv(o)
+	m := &Manager{
+		env:        e,
+		wake:       make(chan struct{}, 1),
+		disks:      &disks{env: e},
+		tasks:      map[*replica.Partition]*task{},
 		copyQuota:  quota{key: prop.RemoteLogManagerCopyMaxBytesPerSecond},
 		fetchQuota: quota{key: prop.RemoteLogManagerFetchMaxBytesPerSecond},
-		kept:       map[ids.TopicID]*keptTopic{},
-		health:     newHealth(),
 	}
-	m.store.activity, m.store.needed = &m.health.store, make(chan struct{})
-	m.ctx, m.stop = context.WithCancel(context.Background())
+	m.metadata = newMetadata(e, m.requestReview)
+	m.store = newStore(e, m.metadata, m.disks, func() bool { return len(m.tasks) > 0 })
+	m.purger = newPurger(e, m.metadata, m.store)
 	return m
 }
 
@@ -92,14 +77,7 @@ func (m *Manager) Start() {
 	m.started.Store(true)
 	m.review = true
 	m.spawn(m.run)
-	m.spawn(m.renewMarks)
-}
-
-// spawn starts a goroutine for which Close waits. The caller holds mu.
-func (m *Manager) spawn(f func()) {
-	if m.ctx.Err() == nil {
-		m.workers.Go(f)
-	}
+	m.spawn(m.store.renewMarks)
 }
 
 // Stop ends all work, and waits for it.
@@ -107,15 +85,15 @@ func (m *Manager) Stop() {
 	m.mu.Lock()
 	m.stop()
 	for _, t := range m.tasks {
-		if t.forgetRead != nil { // it would keep the manager in memory
-			t.forgetRead.Stop()
-		}
+		t.reads.stopTimer()
 	}
 	m.mu.Unlock()
-	m.requests.Close()
-	m.fetches.Close()
+	m.metadata.close()
 	m.workers.Wait()
 }
+
+// SaveSnapshot writes what this broker has read of the metadata topic to the first log directory.
+func (m *Manager) SaveSnapshot() { m.metadata.snapshot.save() }
 
 // Apply must be called after the replicas have applied an image.
 func (m *Manager) Apply(d *image.Delta, img *image.Image) {
@@ -125,22 +103,19 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.deleted.add(d, img)
+	m.purger.deleted.add(d, img)
 	if !m.started.Load() { // the deltas are history: a topic that one of them deletes may have been restored since
 		return
 	}
-	if topics != nil {
-		for _, t := range topics.Deleted {
-			if m.deleted.has(t.ID) && img.Deleted(t.ID) == nil {
-				m.deleted.set(t.ID, math.MaxInt32) // the request is newer than all segments
-				m.topicDeleted(t.ID, t.Name, d.Base().Configs.Topic(t.Name), len(t.Partitions), func(i int) ids.NodeID { return t.Partitions[i].Leader })
-			}
-		}
-	}
-	for _, t := range d.Purged(img) {
-		m.topicDeleted(t.ID, t.Name, t.Settings(), t.Partitions, func(i int) ids.NodeID { return t.Partition(i).Leader })
-	}
-	m.review = m.review || d.Configs() != nil || topics != nil && len(topics.Deleted) > 0
+	m.purger.purgeDeleted(d, img)
+	deletesTopics := topics != nil && len(topics.Deleted) > 0
+	m.review = m.review || d.Configs() != nil || deletesTopics
+	m.requestScan()
+}
+
+// requestReview has the next scan look for segments to purge. The caller holds mu.
+func (m *Manager) requestReview() {
+	m.review = true
 	m.requestScan()
 }
 
@@ -155,7 +130,7 @@ func (m *Manager) requestScan() {
 func (m *Manager) Changed(p *replica.Partition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.schedule(&m.taskOf(p).refresh)
+	m.taskOf(p).refresh.schedule()
 }
 
 const (
@@ -166,20 +141,21 @@ const (
 )
 
 func (m *Manager) run() {
-	m.checkDisks()
-	m.loadSnapshot()
-	m.loadStoreFile()
+	m.disks.check()
+	m.metadata.snapshot.load()
+	m.store.loadFile()
 	tick := time.NewTicker(m.interval())
 	defer tick.Stop()
 	for periodic := false; ; {
 		var again <-chan time.Time
 		if missing, needed := m.scan(periodic); missing {
-			if m.o.CreateTopic(needed); needed {
+			m.o.CreateTopic(needed)
+			if needed {
 				again = time.After(createPause)
 			}
 		}
 		if periodic {
-			m.saveSnapshotIfDue()
+			m.metadata.snapshot.saveIfDue()
 		}
 		sleep(m.ctx, scanPause)
 		periodic = false
@@ -194,7 +170,8 @@ func (m *Manager) run() {
 	}
 }
 
-// scan makes the tasks and the shards match the metadata. It reports whether the metadata topic is missing, and whether replicas wait for it.
+// scan makes the tasks and the shards match the metadata. It reports whether the metadata topic is missing, and
+// whether replicas wait for it.
 func (m *Manager) scan(periodic bool) (missing, needed bool) {
 	m.mu.Lock()
 	m.scans++
@@ -208,7 +185,7 @@ func (m *Manager) scan(periodic bool) (missing, needed bool) {
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.followTopic(img.Topics.ByName(ids.RemoteMetadataTopic))
+	m.metadata.follow(img.Topics.ByName(ids.RemoteMetadataTopic))
 	for p, t := range m.tasks {
 		if _, tiered := roles[p]; !tiered && t.createdIn < m.scans {
 			m.endTask(t)
@@ -216,42 +193,36 @@ func (m *Manager) scan(periodic bool) (missing, needed bool) {
 	}
 	for p, epoch := range roles {
 		t := m.taskOf(p)
-		if epoch > t.epoch {
-			t.endRole() // at once, because the refresh may wait for a disk
+		if epoch > t.role.epoch {
+			t.role.end() // at once, because the refresh may wait for a disk
 		}
 		m.checkStall(t)
-		if periodic || epoch != t.epoch || t.ctx == nil {
-			m.schedule(&t.refresh)
+		if periodic || epoch != t.role.epoch || t.role.ctx == nil {
+			t.refresh.schedule()
 		}
 	}
 	if img.Provenance.Last.Offset >= m.o.Image().Provenance.Last.Offset { // otherwise replicas may be missing
 		m.claimDisksIfCompared()
 	}
 	if review {
-		m.findPurges(img)
+		m.purger.find(img)
 	}
 	if periodic {
-		m.checkMetadata()
-		m.forgetCounters(img)
+		m.metadata.reportFailures()
+		m.counters.forgetDeleted(img)
 	}
 	return m.metadata.topic == nil, len(roles) > 0
 }
 
-func (m *Manager) interval() time.Duration {
-	return m.o.Config().Time(prop.RemoteLogManagerTaskIntervalMs, time.Millisecond)
-}
-
-func (m *Manager) nowMs() int64 { return m.o.Now().UnixMilli() }
-
-// sleep returns false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d > 0 {
-		timer := time.NewTimer(d)
-		defer timer.Stop()
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
+// claimDisksIfCompared must be called with mu, when there is a task for each tiered replica.
+func (m *Manager) claimDisksIfCompared() {
+	if m.disks.own {
+		return
+	}
+	for p := range m.tasks {
+		if !p.Compared() {
+			return
 		}
 	}
-	return ctx.Err() == nil
+	m.disks.claim()
 }

@@ -22,18 +22,18 @@ type reader struct {
 
 const (
 	fetchWait  = 10 * time.Second
-	fetchBytes = 1 << 20 // per shard; they are applied with the Manager's lock
+	fetchBytes = 1 << 20 // per shard; they are applied with mu
 )
 
 // interruptReader makes the reader of a broker notice a new shard. The caller holds mu.
-func (m *Manager) interruptReader(node ids.NodeID) {
-	switch r := m.metadata.readers[node]; {
+func (md *metadata) interruptReader(node ids.NodeID) {
+	switch r := md.readers[node]; {
 	case node == ids.NoNode:
 	case r == nil:
 		r = &reader{}
-		m.metadata.readers[node] = r
-		m.spawn(func() {
-			for m.fetchOnce(node, r) {
+		md.readers[node] = r
+		md.spawn(func() {
+			for md.fetchOnce(node, r) {
 			}
 		})
 	case r.interrupt != nil:
@@ -51,39 +51,39 @@ type position struct {
 // current reports whether the answer for the position still matters. The caller holds mu.
 func (p position) current() bool { return !p.dropped && p.leader == p.of && p.catalog.Next == p.from }
 
-func (m *Manager) fetchOnce(node ids.NodeID, r *reader) (goOn bool) {
-	ctx, cancel := conn.WithSilenceTimeout(m.ctx, fetchWait+requestTimeout)
+func (md *metadata) fetchOnce(node ids.NodeID, r *reader) (goOn bool) {
+	ctx, cancel := conn.WithSilenceTimeout(md.ctx, fetchWait+requestTimeout)
 	defer cancel()
-	m.mu.Lock()
+	md.mu.Lock()
 	r.interrupt = cancel
-	asked, positions, wait, leads := m.dueShards(node)
+	asked, positions, wait, leads := md.dueShards(node)
 	if !leads {
-		delete(m.metadata.readers, node)
+		delete(md.readers, node)
 	}
-	m.mu.Unlock()
+	md.mu.Unlock()
 	if !leads {
 		return false
 	}
 	if len(asked) == 0 {
 		sleep(ctx, wait)
-		return m.ctx.Err() == nil
+		return md.ctx.Err() == nil
 	}
 	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		return m.fetches.Do(ctx, node, req)
+		return md.fetches.Do(ctx, node, req)
 	}
 	answers, _ := logread.Reader{Send: send, MaxBytes: 16 * fetchBytes, Wait: wait}.Fetch(ctx, positions...)
 	for i, a := range answers {
 		if a.Err == nil || a.ErrorCode != 0 || !errors.Is(ctx.Err(), context.Canceled) { // an interruption is no failure
-			m.takeAnswer(asked[i], &a)
+			md.takeAnswer(asked[i], &a)
 		}
 	}
-	return m.ctx.Err() == nil
+	return md.ctx.Err() == nil
 }
 
 // dueShards returns the shards of a leader, except those that pause after a failure. `wait` is no longer than their pause.
-func (m *Manager) dueShards(node ids.NodeID) (asked []position, positions []logread.Position, wait time.Duration, leads bool) {
+func (md *metadata) dueShards(node ids.NodeID) (asked []position, positions []logread.Position, wait time.Duration, leads bool) {
 	wait = fetchWait
-	for _, s := range m.metadata.shards {
+	for _, s := range md.shards {
 		if s == nil || s.leader.Leader != node {
 			continue
 		}
@@ -93,26 +93,27 @@ func (m *Manager) dueShards(node ids.NodeID) (asked []position, positions []logr
 			continue
 		}
 		asked = append(asked, position{s, s.leader, s.catalog.Next})
-		positions = append(positions, logread.Position{Topic: s.tp.Topic, TopicID: s.topic, Partition: s.tp.Partition, LeaderEpoch: int32(s.leader.Epoch),
-			Offset: int64(s.catalog.Next), MaxBytes: fetchBytes, LastEpoch: new(int32(s.catalog.Epoch))})
+		positions = append(positions, logread.Position{Topic: s.tp.Topic, TopicID: s.topic, Partition: s.tp.Partition,
+			LeaderEpoch: int32(s.leader.Epoch), Offset: int64(s.catalog.Next), MaxBytes: fetchBytes,
+			LastEpoch: new(int32(s.catalog.Epoch))})
 	}
 	return asked, positions, wait, leads
 }
 
-func (m *Manager) takeAnswer(p position, a *logread.Answer) {
+func (md *metadata) takeAnswer(p position, a *logread.Answer) {
 	next, err := ids.Offset(a.DivergingEpoch.EndOffset), a.Err
 	if err == kerr.OffsetOutOfRange {
-		next, err = m.listOffset(p.tp, p.of, logread.Start)
+		next, err = md.listOffset(p.tp, p.of, logread.Start)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	md.mu.Lock()
+	defer md.mu.Unlock()
 	switch {
 	case !p.current():
 		return
 	case err == nil && next >= 0:
-		m.skipTo(p.shard, next)
+		p.shard.skipTo(next)
 	case err == nil && len(a.RecordBatches) > 0:
-		err = m.applyBatches(p.shard, a)
+		err = p.shard.applyBatches(a)
 	}
 	if err != nil {
 		p.fail(err)
@@ -122,33 +123,35 @@ func (m *Manager) takeAnswer(p position, a *logread.Answer) {
 }
 
 // skipTo continues at another offset, because the leader has lost records. The segments that are known are kept.
-func (m *Manager) skipTo(s *shard, next ids.Offset) {
+func (s *shard) skipTo(next ids.Offset) {
 	c := s.catalog
-	m.logLoss(s, "Retention, DeleteRecords or an unclean election has removed records of "+ids.RemoteMetadataTopic,
+	s.logLoss("Retention, DeleteRecords or an unclean election has removed records of "+ids.RemoteMetadataTopic,
 		zap.Int64("offset", int64(c.Next)), zap.Int64("continues at", int64(next)))
 	c.Next, c.Epoch, c.Incomplete = next, ids.NoEpoch, true
 	for t := range s.tasks { // the end of the last barrier may no longer exist, and old records may be applied again
-		t.endRole()
-		t.readable = false
-		m.schedule(&t.refresh)
+		t.role.end()
+		t.reads.readable = false
+		t.refresh.schedule()
 	}
-	m.askBarrier(s)
-	m.advanced(s, nil)
+	s.askBarrier()
+	s.advanced(nil)
 }
 
-func (m *Manager) applyBatches(s *shard, a *logread.Answer) error {
+func (s *shard) applyBatches(a *logread.Answer) error {
 	changed, before := map[ids.TopicIDPartition]bool{}, s.catalog.Next
 	defer func() {
-		m.metadata.saved.behind += int64(s.catalog.Next - before)
-		m.advanced(s, changed)
+		s.metadata.snapshot.behind += int64(s.catalog.Next - before)
+		s.advanced(changed)
 	}()
 	for v, err := range a.Batches(0) {
 		if err != nil {
 			return err
 		}
 		complete := !s.catalog.Incomplete
-		if err = s.catalog.ApplyBatch(v.View, m.o.ClusterID, func(p ids.TopicIDPartition) { changed[p] = true }); complete && s.catalog.Incomplete {
-			m.logLoss(s, "A record of "+ids.RemoteMetadataTopic+" is missing or unreadable", zap.Int64("offset", int64(v.BaseOffset())), zap.Error(err))
+		err = s.catalog.ApplyBatch(v.View, s.o.ClusterID, func(p ids.TopicIDPartition) { changed[p] = true })
+		if complete && s.catalog.Incomplete {
+			s.logLoss("A record of "+ids.RemoteMetadataTopic+" is missing or unreadable",
+				zap.Int64("offset", int64(v.BaseOffset())), zap.Error(err))
 		}
 	}
 	if s.catalog.Next == before {

@@ -26,6 +26,7 @@ const (
 
 // snapshot has the catalogs of all shards, including those that were loaded from the disk and are not needed yet.
 type snapshot struct {
+	*env
 	topic    ids.TopicID
 	catalogs map[int32]*catalog.Catalog
 	behind   int64 // records that were applied since the file was written
@@ -43,55 +44,64 @@ func (s *snapshot) catalog(topic ids.TopicID, partition int32) *catalog.Catalog 
 	return s.catalogs[partition]
 }
 
-// loadSnapshot must be called before the first shard exists.
-func (m *Manager) loadSnapshot() {
-	for _, dir := range m.o.Dirs() {
-		var s snapshot
+// load must be called before the first shard exists.
+func (s *snapshot) load() {
+	for _, dir := range s.o.Dirs() {
 		name := filepath.Join(dir, SnapshotFile)
-		data, err := vfs.ReadFile(m.o.FS, name, maxSnapshotBytes)
+		err := s.loadFile(name)
 		if err == nil {
-			s.topic, s.catalogs, err = catalog.DecodeSnapshot(data)
-		}
-		if err == nil {
-			m.mu.Lock()
-			m.metadata.saved = s
-			m.mu.Unlock()
 			return
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
-			m.o.Logger.Warn("The snapshot of remote segments is ignored, and "+ids.RemoteMetadataTopic+" is read from its start", zap.String("file", name), zap.Error(err))
+			s.o.Logger.Warn("The snapshot of remote segments is ignored, and "+ids.RemoteMetadataTopic+
+				" is read from its start", zap.String("file", name), zap.Error(err))
 		}
 	}
 }
 
-func (m *Manager) saveSnapshotIfDue() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if s := &m.metadata.saved; s.behind >= snapshotRecords && time.Since(s.at) >= snapshotPause {
+func (s *snapshot) loadFile(name string) error {
+	data, err := vfs.ReadFile(s.o.FS, name, maxSnapshotBytes)
+	if err != nil {
+		return err
+	}
+	topic, catalogs, err := catalog.DecodeSnapshot(data)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.topic, s.catalogs = topic, catalogs
+	return nil
+}
+
+func (s *snapshot) saveIfDue() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.behind >= snapshotRecords && time.Since(s.at) >= snapshotPause {
 		s.at = time.Now()
-		m.spawn(m.SaveSnapshot) // the main loop must not wait for a disk
+		s.spawn(s.save) // the main loop must not wait for a disk
 	}
 }
 
-// SaveSnapshot writes what this broker has read of the metadata topic to the first log directory, unless that has it already.
-func (m *Manager) SaveSnapshot() {
-	dirs := m.o.Dirs()
-	m.mu.Lock()
-	s := &m.metadata.saved
+// save writes what this broker has read of the metadata topic to the first log directory, unless that has it already.
+func (s *snapshot) save() {
+	dirs := s.o.Dirs()
+	s.mu.Lock()
 	if s.behind == 0 || len(dirs) == 0 {
-		m.mu.Unlock()
+		s.mu.Unlock()
 		return
 	}
 	data, records := catalog.EncodeSnapshot(s.topic, s.catalogs), s.behind
 	s.behind = 0
-	m.mu.Unlock()
-	err := partlog.ReplaceFile(m.o.FS, filepath.Join(dirs[0], SnapshotFile), data)
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	s.mu.Unlock()
+	err := partlog.ReplaceFile(s.o.FS, filepath.Join(dirs[0], SnapshotFile), data)
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if err != nil && !s.failed {
-		m.o.Logger.Warn("The snapshot of remote segments was not saved, so the next start takes longer", zap.Error(err))
+		s.o.Logger.Warn("The snapshot of remote segments was not saved, so the next start takes longer", zap.Error(err))
 	}
-	if s.failed = err != nil; s.failed {
+	s.failed = err != nil
+	if s.failed {
 		s.behind += records
 	}
 }

@@ -14,9 +14,9 @@ import (
 func (m *Manager) restoreTransactions(s *situation) error {
 	state, err := m.remoteProducers(s)
 	if remote.IsDamage(err) {
-		state, err = partlog.RemoteProducers{Lost: true}, m.checkStore(s.role, false)
+		state, err = partlog.RemoteProducers{Lost: true}, m.store.check(s.ctx, false)
 	}
-	if s.role.Err() != nil {
+	if s.ctx.Err() != nil {
 		return nil
 	} else if err != nil {
 		return err
@@ -40,10 +40,10 @@ func (m *Manager) remoteProducers(s *situation) (r partlog.RemoteProducers, err 
 	}
 	// The whole snapshot also has the sequence numbers. A segment without a broker has the producer ids of another cluster.
 	if last := pieces[len(pieces)-1]; last.Last+1 == s.LocalStart && last.Broker != ids.NoNode {
-		if r.Snapshot, _, err = m.o.Storage.StateAfter(s.role, last.Segment); !remote.IsDamage(err) {
+		if r.Snapshot, _, err = m.o.Storage.StateAfter(s.ctx, last.Segment); !remote.IsDamage(err) {
 			return r, err
 		}
 	}
-	open, err := m.o.Storage.OpenTransactions(s.role, pieces)
+	open, err := m.o.Storage.OpenTransactions(s.ctx, pieces)
 	return partlog.RemoteProducers{Snapshot: producers.EncodeInfo(open)}, err
 }

@@ -22,26 +22,36 @@ const comparedFile = "gregor-remote-compared"
 var errCopiedDisks = errors.New("the log directories are new or a copy, so leaders need the store " +
 	"(to serve without it, and perhaps use its offsets again, empty the file " + comparedFile + " in each and restart)")
 
-// checkDisks sets ownDisks if all log directories have the comparedFile that this broker has written, and copiedDisks if one has a copy.
-func (m *Manager) checkDisks() {
+// disks is what this broker knows about the origin of its log directories. mu guards the fields.
+type disks struct {
+	*env
+	own    bool // all have the comparedFile that this broker has written, or it has compared all its replicas since
+	copied bool // one had a copy of that file at the start
+}
+
+// check reads the files at the start.
+func (d *disks) check() {
 	all, copied := true, false
-	for _, dir := range m.o.Dirs() {
-		own, err := m.isOwn(filepath.Join(dir, comparedFile))
-		all, copied = all && own, copied || !own && err == nil
+	for _, dir := range d.o.Dirs() {
+		own, err := d.isOwn(filepath.Join(dir, comparedFile))
+		isCopy := !own && err == nil
+		all = all && own
+		copied = copied || isCopy
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.copiedDisks = copied; all {
-		m.claimDisks()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.copied = copied
+	if all {
+		d.claim()
 	}
 }
 
-func (m *Manager) isOwn(name string) (bool, error) {
-	text, err := vfs.ReadFile(m.o.FS, name, 4<<10)
+func (d *disks) isOwn(name string) (bool, error) {
+	text, err := vfs.ReadFile(d.o.FS, name, 4<<10)
 	if err != nil {
 		return false, err
 	}
-	f, err := m.o.FS.OpenFile(name, os.O_RDONLY)
+	f, err := d.o.FS.OpenFile(name, os.O_RDONLY)
 	if err != nil {
 		return false, err
 	}
@@ -49,35 +59,22 @@ func (m *Manager) isOwn(name string) (bool, error) {
 	return len(text) == 0 || string(text) == vfs.Identity(f), nil
 }
 
-// claimDisksIfCompared must be called with mu, when there is a task for each tiered replica.
-func (m *Manager) claimDisksIfCompared() {
-	if m.ownDisks {
-		return
-	}
-	for p := range m.tasks {
-		if !p.Compared() {
-			return
-		}
-	}
-	m.claimDisks()
-}
-
-// claimDisks must be called with mu.
-func (m *Manager) claimDisks() {
-	m.ownDisks = true
-	m.spawn(func() {
-		for _, dir := range m.o.Dirs() {
-			if err := m.writeCompared(dir); err != nil {
-				m.o.Logger.Warn("After the next start, the leaders of tiered topics may wait for the remote store", zap.Error(err))
+// claim must be called with mu.
+func (d *disks) claim() {
+	d.own = true
+	d.spawn(func() {
+		for _, dir := range d.o.Dirs() {
+			if err := d.writeCompared(dir); err != nil {
+				d.o.Logger.Warn("After the next start, the leaders of tiered topics may wait for the remote store", zap.Error(err))
 			}
 		}
 	})
 }
 
-func (m *Manager) writeCompared(dir string) error {
+func (d *disks) writeCompared(dir string) error {
 	name := filepath.Join(dir, comparedFile)
-	_ = deletion.Remove(m.o.FS, name+".tmp", deletion.NoRecords) // a crash may have left it; the next call reports any other failure
-	f, err := m.o.FS.OpenFile(name+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL)
+	_ = deletion.Remove(d.o.FS, name+".tmp", deletion.NoRecords) // a crash may have left it; the next call reports any other failure
+	f, err := d.o.FS.OpenFile(name+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return err
 	}
@@ -85,5 +82,5 @@ func (m *Manager) writeCompared(dir string) error {
 	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return cmp.Or(m.o.FS.Rename(name+".tmp", name), m.o.FS.SyncDir(dir))
+	return cmp.Or(d.o.FS.Rename(name+".tmp", name), d.o.FS.SyncDir(dir))
 }

@@ -39,8 +39,13 @@ var (
 	errTakenOver  = errors.New("another cluster has restored the topic")
 )
 
-// ownership is what this broker knows about its store.
-type ownership struct {
+// store is the remote store, and what this broker knows about its owner. mu guards the fields.
+type store struct {
+	*env
+	metadata *metadata
+	disks    *disks
+	hasTasks func() bool // reports whether the broker has tiered replicas; is called with mu
+
 	outcome        // has errWrongStore, or no error
 	saved   string // the content of storeFile
 	// recorded is the last owner that this process has set as gregor.remote.storage.owner, or was refused to.
@@ -50,101 +55,110 @@ type ownership struct {
 	leads  bool
 }
 
+func newStore(e *env, md *metadata, d *disks, hasTasks func() bool) *store {
+	return &store{env: e, metadata: md, disks: d, hasTasks: hasTasks,
+		outcome: outcome{activity: &e.health.store}, needed: make(chan struct{})}
+}
+
 // owner returns the cluster's remote.OwnerName, or "" while there is no metadata topic.
-func (m *Manager) owner() string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.metadata.topic == nil {
+func (st *store) owner() string {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if st.metadata.topic == nil {
 		return ""
 	}
-	return remote.OwnerName(m.o.ClusterID, m.metadata.topic.ID)
+	return remote.OwnerName(st.o.ClusterID, st.metadata.topic.ID)
 }
 
 // checkOwner must succeed before objects of a partition are written or deleted.
-func (m *Manager) checkOwner(ctx context.Context, s *shard, p catalog.Partition) error {
-	if err := m.checkStore(ctx, true); err != nil {
+func (st *store) checkOwner(ctx context.Context, s *shard, p catalog.Partition) error {
+	if err := st.check(ctx, true); err != nil {
 		return err
 	}
-	m.mu.Lock()
+	st.mu.Lock()
 	restored := s.catalog.Log(p.Key()).JustRestored()
-	m.mu.Unlock()
-	switch owner, err := m.o.Storage.TopicOwner(ctx, p.TopicID); {
-	case err != nil || owner == m.owner():
+	st.mu.Unlock()
+	switch owner, err := st.o.Storage.TopicOwner(ctx, p.TopicID); {
+	case err != nil || owner == st.owner():
 		return err
 	case restored:
-		return m.o.Storage.TakeTopic(ctx, p.TopicID, m.owner())
+		return st.o.Storage.TakeTopic(ctx, p.TopicID, st.owner())
 	case owner != "":
-		return fmt.Errorf("%w: the object %s names %q", errTakenOver, m.o.Storage.TopicOwnerKey(p.TopicID), owner)
+		return fmt.Errorf("%w: the object %s names %q", errTakenOver, st.o.Storage.TopicOwnerKey(p.TopicID), owner)
 	}
 	return nil
 }
 
-// checkStore returns errWrongStore if the cluster's segments are elsewhere. With `claim`, it marks the right store if necessary.
-func (m *Manager) checkStore(ctx context.Context, claim bool) error {
-	owner := m.owner()
+// check returns errWrongStore if the cluster's segments are elsewhere. With `claim`, it marks the right store if necessary.
+func (st *store) check(ctx context.Context, claim bool) error {
+	owner := st.owner()
 	if owner == "" {
 		return errDropped
 	}
-	err := m.o.Storage.FindMark(ctx, owner)
+	err := st.o.Storage.FindMark(ctx, owner)
 	if errors.Is(err, objects.ErrNotFound) {
-		if err = m.checkUnmarked(ctx, owner, claim); err == nil && claim {
-			err = m.o.Storage.WriteMark(ctx, owner, m.newMark())
+		err = st.checkUnmarked(ctx, owner, claim)
+		if err == nil && claim {
+			err = st.o.Storage.WriteMark(ctx, owner, st.newMark())
 		} else if errors.Is(err, errWrongStore) {
-			if m.o.Storage.FindMark(ctx, owner) == nil { // the first copy was made meanwhile
+			if st.o.Storage.FindMark(ctx, owner) == nil { // the first copy was made meanwhile
 				err = nil
 			}
 		}
 	}
 	if err == nil || errors.Is(err, errWrongStore) {
-		m.mu.Lock()
-		m.report(&m.store.outcome, err)
-		m.mu.Unlock()
+		st.mu.Lock()
+		st.report(err)
+		st.mu.Unlock()
 	}
 	return err
 }
 
 // checkUnmarked judges a store by its segments. With `thorough`, it reads all shards if those of this broker have no segment.
-func (m *Manager) checkUnmarked(ctx context.Context, owner string, thorough bool) error {
-	probes := m.probes()
+func (st *store) checkUnmarked(ctx context.Context, owner string, thorough bool) error {
+	probes := st.probes()
 	if len(probes) == 0 && thorough {
-		if err := m.readAllShards(ctx); err != nil {
+		if err := st.metadata.readAll(ctx); err != nil {
 			return err
 		}
-		probes = m.probes()
+		probes = st.probes()
 	}
 	for _, seg := range probes {
-		if has, err := m.o.Storage.Has(ctx, seg); has || err != nil {
+		if has, err := st.o.Storage.Has(ctx, seg); has || err != nil {
 			return err
 		}
 	}
-	m.mu.Lock()
-	used := len(probes) > 0 || m.store.saved == owner || m.o.Config().String(prop.GregorRemoteStorageOwner) == owner
-	backup := !m.ownDisks && m.copiedDisks
-	m.mu.Unlock()
+	st.mu.Lock()
+	used := len(probes) > 0 || st.saved == owner || st.o.Config().String(prop.GregorRemoteStorageOwner) == owner
+	backup := !st.disks.own && st.disks.copied
+	st.mu.Unlock()
 	if !used && !backup {
 		return nil
 	}
 	if !used { // a backup from before the first copy may lack the metadata topic, and then the owner's name has changed
-		if has, err := m.o.Storage.HasMarkOf(ctx, m.o.ClusterID); has || err != nil {
+		if has, err := st.o.Storage.HasMarkOf(ctx, st.o.ClusterID); has || err != nil {
 			return err
 		}
 	}
-	return fmt.Errorf("%w: %s has neither its segments nor the object %s", errWrongStore, m.o.Storage, m.o.Storage.MarkKey(owner))
+	return fmt.Errorf("%w: %s has neither its segments nor the object %s",
+		errWrongStore, st.o.Storage, st.o.Storage.MarkKey(owner))
 }
 
 // probes returns some finished segments that the right store has.
-func (m *Manager) probes() (out []*catalog.Segment) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, s := range m.metadata.shards {
+func (st *store) probes() (out []*catalog.Segment) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	for _, s := range st.metadata.shards {
 		if s == nil || s.reached == 0 {
 			continue
 		}
 		for _, l := range s.catalog.Logs() {
-			if l.Witnessed() == ids.NoOffset && m.o.Image().Topics.ByID(l.Partition.TopicID) == nil { // of a restore that has not ended
+			beingRestored := l.Witnessed() == ids.NoOffset && st.o.Image().Topics.ByID(l.Partition.TopicID) == nil
+			if beingRestored {
 				continue
 			}
-			if out = append(out, l.LastFinished(2)...); len(out) >= maxProbes {
+			out = append(out, l.LastFinished(2)...)
+			if len(out) >= maxProbes {
 				return out
 			}
 		}
@@ -152,103 +166,93 @@ func (m *Manager) probes() (out []*catalog.Segment) {
 	return out
 }
 
-func (m *Manager) readAllShards(ctx context.Context) error {
-	barriers := map[*shard]int64{}
-	m.mu.Lock()
-	for i := range m.metadata.shards {
-		s := m.shardAt(int32(i))
-		barriers[s] = m.askBarrier(s)
-	}
-	m.mu.Unlock()
-	for s, barrier := range barriers {
-		if err := m.await(ctx, s, func() bool { return s.reached >= barrier }); err != nil {
-			return err
-		}
-	}
-	return nil
+func (st *store) markPeriod() time.Duration {
+	return min(max(st.interval(), minMarkPeriod), maxMarkPeriod)
 }
 
-func (m *Manager) markPeriod() time.Duration {
-	return min(max(m.interval(), minMarkPeriod), maxMarkPeriod)
-}
-
-func (m *Manager) newMark() remote.Mark {
-	return remote.Mark{Broker: m.o.Node, TimeMs: m.nowMs(), PeriodMs: m.markPeriod().Milliseconds()}
+func (st *store) newMark() remote.Mark {
+	return remote.Mark{Broker: st.o.Node, TimeMs: st.nowMs(), PeriodMs: st.markPeriod().Milliseconds()}
 }
 
 // needsMark is called by leaders. The store is marked before the first copy, so that each backup with tiered records can insist on
 // the mark. The caller holds mu.
-func (m *Manager) needsMark() {
-	if !m.store.leads {
-		m.store.leads = true
-		close(m.store.needed)
+func (st *store) needsMark() {
+	if !st.leads {
+		st.leads = true
+		close(st.needed)
 	}
 }
 
-func (m *Manager) usesStore() bool {
-	m.mu.Lock()
-	leads := m.store.leads && len(m.tasks) > 0
-	m.mu.Unlock()
-	return leads || len(m.probes()) > 0
+func (st *store) isUsed() bool {
+	st.mu.Lock()
+	leads := st.leads && st.hasTasks()
+	st.mu.Unlock()
+	return leads || len(st.probes()) > 0
 }
 
 // renewMarks shows gregor restore that the cluster runs. A broker writes only if no other one has since its last look, so
 // usually one of them does. Failures are left to the jobs that need the store.
-func (m *Manager) renewMarks() {
+func (st *store) renewMarks() {
 	var seen remote.Mark
-	for pause, needed := minMarkPeriod, m.store.needed; ; {
+	for pause, needed := minMarkPeriod, st.needed; ; {
 		select {
 		case <-needed:
 			needed = nil
 		case <-time.After(pause):
-		case <-m.ctx.Done():
+		case <-st.ctx.Done():
 		}
-		if m.ctx.Err() != nil {
+		if st.ctx.Err() != nil {
 			break
 		}
-		owner := m.owner()
-		if owner == "" || !m.usesStore() {
+		owner := st.owner()
+		if owner == "" || !st.isUsed() {
 			continue
 		}
-		pause = m.markPeriod()
-		if m.checkStore(m.ctx, true) != nil {
+		pause = st.markPeriod()
+		if st.check(st.ctx, true) != nil {
 			continue
 		}
-		mark, err := m.o.Storage.ReadMark(m.ctx, owner)
-		if err == nil && (mark == seen || mark.Broker == m.o.Node || seen == remote.Mark{}) {
-			mark = m.newMark()
-			_ = m.o.Storage.WriteMark(m.ctx, owner, mark)
+		mark, err := st.o.Storage.ReadMark(st.ctx, owner)
+		if err == nil && (mark == seen || mark.Broker == st.o.Node || seen == remote.Mark{}) {
+			mark = st.newMark()
+			_ = st.o.Storage.WriteMark(st.ctx, owner, mark)
 		}
-		if seen = mark; len(m.probes()) > 0 {
-			m.saveStoreFile(owner)
-			_ = m.recordOwner(m.ctx)
+		seen = mark
+		if len(st.probes()) > 0 {
+			st.saveFile(owner)
+			_ = st.recordOwner(st.ctx)
 		}
 	}
-	if owner := m.owner(); m.o.Image().Cluster.Brokers() == 1 && m.usesStore() { // a restore then need not wait
+	if owner := st.owner(); st.o.Image().Cluster.Brokers() == 1 && st.isUsed() { // a restore then need not wait
 		ctx, cancel := context.WithTimeout(context.Background(), minMarkPeriod)
 		defer cancel()
-		if m.o.Storage.FindMark(ctx, owner) == nil {
-			_ = m.o.Storage.WriteMark(ctx, owner, remote.Mark{Broker: m.o.Node, TimeMs: m.nowMs()})
+		if st.o.Storage.FindMark(ctx, owner) == nil {
+			_ = st.o.Storage.WriteMark(ctx, owner, remote.Mark{Broker: st.o.Node, TimeMs: st.nowMs()})
 		}
 	}
 }
 
 // recordOwner notes in the cluster's metadata that a marked store has segments. Brokers that have lost all their disks then still
 // recognize a wrong store. A refusal is no error, because the brokers of earlier releases needed no such permission.
-func (m *Manager) recordOwner(ctx context.Context) error {
-	owner, key := m.owner(), prop.GregorRemoteStorageOwner
-	m.mu.Lock()
-	done := m.store.recorded == owner
-	m.mu.Unlock()
-	if done || m.o.Config().String(key) == owner {
+func (st *store) recordOwner(ctx context.Context) error {
+	owner, key := st.owner(), prop.GregorRemoteStorageOwner
+	st.mu.Lock()
+	done := st.recorded == owner
+	st.mu.Unlock()
+	if done || st.o.Config().String(key) == owner {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Version, req.Resources = 1, []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key.Name(), Op: kmsg.IncrementalAlterConfigOpSet, Value: &owner}}}}
-	resp, err := m.o.Controller.Do(ctx, req)
+	req.Version = 1
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: key.Name(), Op: kmsg.IncrementalAlterConfigOpSet, Value: &owner},
+		},
+	}}
+	resp, err := st.o.Controller.Do(ctx, req)
 	answer, _ := resp.(*kmsg.IncrementalAlterConfigsResponse)
 	if err != nil || answer == nil || len(answer.Resources) != 1 {
 		return fmt.Errorf("%w: %w", errController, cmp.Or(err, logread.ErrNoAnswer))
@@ -256,38 +260,39 @@ func (m *Manager) recordOwner(ctx context.Context) error {
 	if err = kerr.ErrorForCode(answer.Resources[0].ErrorCode); kerr.IsRetriable(err) {
 		return fmt.Errorf("%w: %w", errController, err)
 	} else if err != nil {
-		m.o.Logger.Warn("Brokers that lose their disks will take an empty store for the right one, because the controller refuses to set "+key.Name()+
-			": set it for all brokers with gregor config", zap.String("value", owner), zap.Error(err))
+		st.o.Logger.Warn("Brokers that lose their disks will take an empty store for the right one, "+
+			"because the controller refuses to set "+key.Name()+": set it for all brokers with gregor config",
+			zap.String("value", owner), zap.Error(err))
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.store.recorded = owner
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.recorded = owner
 	return nil
 }
 
-func (m *Manager) loadStoreFile() {
-	for _, dir := range m.o.Dirs() {
-		if text, err := vfs.ReadFile(m.o.FS, filepath.Join(dir, storeFile), 4<<10); err == nil {
-			m.mu.Lock()
-			m.store.saved = string(text)
-			m.mu.Unlock()
+func (st *store) loadFile() {
+	for _, dir := range st.o.Dirs() {
+		if text, err := vfs.ReadFile(st.o.FS, filepath.Join(dir, storeFile), 4<<10); err == nil {
+			st.mu.Lock()
+			st.saved = string(text)
+			st.mu.Unlock()
 			return
 		}
 	}
 }
 
-// saveStoreFile lets a later process recognize a wrong store although all segments have expired, or their records are lost.
-func (m *Manager) saveStoreFile(owner string) {
-	dirs := m.o.Dirs()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.store.saved == owner || len(dirs) == 0 {
+// saveFile lets a later process recognize a wrong store although all segments have expired, or their records are lost.
+func (st *store) saveFile(owner string) {
+	dirs := st.o.Dirs()
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if st.saved == owner || len(dirs) == 0 {
 		return
 	}
-	m.store.saved = owner
-	m.spawn(func() { // the marks must not wait for a disk
-		if err := partlog.ReplaceFile(m.o.FS, filepath.Join(dirs[0], storeFile), []byte(owner)); err != nil {
-			m.o.Logger.Warn("The next start recognizes the remote store only by its segments", zap.Error(err))
+	st.saved = owner
+	st.spawn(func() { // the marks must not wait for a disk
+		if err := partlog.ReplaceFile(st.o.FS, filepath.Join(dirs[0], storeFile), []byte(owner)); err != nil {
+			st.o.Logger.Warn("The next start recognizes the remote store only by its segments", zap.Error(err))
 		}
 	})
 }

@@ -2,6 +2,7 @@ package tier
 
 import (
 	"errors"
+	"math"
 	"time"
 
 	"go.uber.org/zap"
@@ -14,6 +15,23 @@ import (
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
+
+// purger deletes the remote segments of deleted topics, and of topics whose remote storage was turned off. mu guards
+// the fields.
+type purger struct {
+	*env
+	metadata *metadata
+	store    *store
+	purges   map[ids.TopicIDPartition]*purge
+	deleted  deletedTopics
+	kept     keptTopics
+}
+
+func newPurger(e *env, md *metadata, st *store) *purger {
+	pr := &purger{env: e, metadata: md, store: st, purges: map[ids.TopicIDPartition]*purge{}}
+	pr.kept = keptTopics{env: e, store: st, deleted: &pr.deleted, topics: map[ids.TopicID]*keptTopic{}}
+	return pr
+}
 
 // purge deletes all remote segments of a partition whose topic was deleted, or whose remote storage was turned off (KIP-950).
 //
@@ -35,207 +53,264 @@ type purge struct {
 // The leader of the shard and the other brokers wait for so many task intervals before they purge a deleted topic.
 const shardLeaderWaits, othersWait = 1, 20
 
-func (m *Manager) purgeOf(id catalog.Partition, intervals int) *purge {
-	p := m.purges[id.Key()]
+func (pr *purger) purgeOf(id catalog.Partition, intervals int) *purge {
+	p := pr.purges[id.Key()]
 	if p == nil {
-		p = &purge{id: id, notBefore: time.Now().Add(time.Duration(intervals) * min(m.interval(), time.Hour))}
-		p.job = newJob(&m.expiry, &m.health.delete, id, func() error { return m.purge(p) })
-		m.purges[id.Key()] = p
+		p = &purge{id: id, notBefore: time.Now().Add(time.Duration(intervals) * min(pr.interval(), time.Hour))}
+		p.job = newJob(&pr.pools.expiry, &pr.health.delete, id, func() error { return pr.purge(p) })
+		pr.purges[id.Key()] = p
 	}
 	if intervals == 0 || !time.Now().Before(p.notBefore) {
-		m.schedule(&p.job)
+		p.schedule()
 	}
 	return p
 }
 
+// isMarking reports whether a purge may be about to delete the segments of a partition. The caller holds mu.
+func (pr *purger) isMarking(id ids.TopicIDPartition) bool {
+	p := pr.purges[id]
+	return p != nil && p.marking
+}
+
+// purgeDeleted begins to purge the topics that a delta deletes for good. The caller holds mu.
+func (pr *purger) purgeDeleted(d *image.Delta, img *image.Image) {
+	if topics := d.Topics(); topics != nil {
+		for _, t := range topics.Deleted {
+			if pr.deleted.has(t.ID) && img.Deleted(t.ID) == nil {
+				pr.deleted.set(t.ID, math.MaxInt32) // the request is newer than all segments
+				leader := func(i int) ids.NodeID { return t.Partitions[i].Leader }
+				pr.topicDeleted(t.ID, t.Name, d.Base().Configs.Topic(t.Name), len(t.Partitions), leader)
+			}
+		}
+	}
+	for _, t := range d.Purged(img) {
+		leader := func(i int) ids.NodeID { return t.Partition(i).Leader }
+		pr.topicDeleted(t.ID, t.Name, t.Settings(), t.Partitions, leader)
+	}
+}
+
 // topicDeleted begins to purge the partitions that this broker has led. The topic can no longer return.
-func (m *Manager) topicDeleted(id ids.TopicID, name string, settings map[string]string, partitions int, leader func(int) ids.NodeID) {
-	if v := configs.ResolveDefaults(configs.Topic, m.o.Config()).Overlay(settings); !v.Bool(prop.RemoteStorageEnable) && !v.Bool(prop.RemoteLogDeleteOnDisable) {
+func (pr *purger) topicDeleted(id ids.TopicID, name string, settings map[string]string, partitions int,
+	leader func(int) ids.NodeID) {
+	v := configs.ResolveDefaults(configs.Topic, pr.o.Config()).Overlay(settings)
+	if !v.Bool(prop.RemoteStorageEnable) && !v.Bool(prop.RemoteLogDeleteOnDisable) {
 		return
 	}
 	for i := range partitions {
-		if leader(i) == m.o.Node {
-			m.purgeOf(catalog.Partition{TopicID: id, TopicPartition: ids.TopicPartition{Topic: name, Partition: int32(i)}}, 0).sawDeletion = true
+		if leader(i) == pr.o.Node {
+			tp := ids.TopicPartition{Topic: name, Partition: int32(i)}
+			p := pr.purgeOf(catalog.Partition{TopicID: id, TopicPartition: tp}, 0)
+			p.sawDeletion = true
 		}
 	}
 }
 
 // disabled reports whether the remote segments of a topic that exists must be deleted.
-func (m *Manager) disabled(img *image.Image, topic string) bool {
+func (pr *purger) disabled(img *image.Image, topic string) bool {
 	if _, set := img.Configs.Topic(topic)[prop.RemoteLogDeleteOnDisable.Name()]; !set {
 		return false
 	}
-	v := m.topicConfig(img, topic)
+	v := pr.topicConfig(img, topic)
 	return v.Bool(prop.RemoteLogDeleteOnDisable) && !v.Bool(prop.RemoteStorageEnable)
 }
 
-// findPurges starts the purges that the image suggests. Each checks its reason again before it deletes.
-func (m *Manager) findPurges(img *image.Image) {
-	if m.metadata.topic == nil {
+// find starts the purges that the image suggests. Each checks its reason again before it deletes.
+func (pr *purger) find(img *image.Image) {
+	if pr.metadata.topic == nil {
 		return
 	}
 	img.Configs.EachOf(image.TopicResource, func(name string, _ map[string]string) {
-		if !m.disabled(img, name) || img.Topics.ByName(name) == nil {
+		if !pr.disabled(img, name) || img.Topics.ByName(name) == nil {
 			return
 		}
 		t := img.Topics.ByName(name)
 		for i, p := range t.Partitions {
-			if p.Leader != m.o.Node {
+			if p.Leader != pr.o.Node {
 				continue
 			}
 			key := ids.TopicIDPartition{Topic: t.ID, Partition: int32(i)}
-			if s := m.shardOf(key); s.asked == 0 {
-				m.askBarrier(s)
+			if s := pr.metadata.shardOf(key); s.asked == 0 {
+				s.askBarrier()
 			} else if l := s.catalog.Log(key); l != nil {
-				m.purgeOf(l.Partition, 0)
+				pr.purgeOf(l.Partition, 0)
 			}
 		}
 	})
-	for _, s := range m.metadata.shards {
+	pr.kept.scans++
+	for _, s := range pr.metadata.shards {
 		if s == nil || s.reached == 0 {
 			continue
 		}
 		for _, l := range s.catalog.Logs() {
+			id := l.Partition.TopicID
 			switch {
-			case img.Topics.ByID(l.Partition.TopicID) != nil || img.Deleted(l.Partition.TopicID) != nil || l.JustRestored():
-			case !isGone(img, l.Partition, l.Witnessed()) || !m.deleted.has(l.Partition.TopicID, l.LastFinished(1)...) && len(onlyMarked(l.Entries())) == 0:
-				m.noteKept(l)
-			case s.leader.Leader == m.o.Node:
-				m.purgeOf(l.Partition, shardLeaderWaits)
+			case img.Topics.ByID(id) != nil || img.Deleted(id) != nil || l.JustRestored():
+			case !isGone(img, l.Partition, l.Witnessed()) || !pr.deletionIsKnown(l):
+				pr.kept.note(l)
+			case s.leader.Leader == pr.o.Node:
+				pr.purgeOf(l.Partition, shardLeaderWaits)
 			default:
-				m.purgeOf(l.Partition, othersWait)
+				pr.purgeOf(l.Partition, othersWait)
 			}
 		}
 	}
-	m.forgetKept()
-	for _, p := range m.purges { // another broker may have done it, and then the job only ends itself
+	pr.kept.forgetUnseen()
+	for _, p := range pr.purges { // another broker may have done it, and then the job only ends itself
 		if !time.Now().Before(p.notBefore) {
-			m.schedule(&p.job)
+			p.schedule()
 		}
 	}
+}
+
+// deletionIsKnown reports whether a record has deleted the topic of a log, or has begun to delete its segments.
+func (pr *purger) deletionIsKnown(l *catalog.Log) bool {
+	return pr.deleted.has(l.Partition.TopicID, l.LastFinished(1)...) || len(onlyMarked(l.Entries())) > 0
 }
 
 // isGone reports whether the image lacks a topic that has existed at an earlier offset.
 func isGone(img *image.Image, p catalog.Partition, witnessed ids.Offset) bool {
-	return witnessed != ids.NoOffset && witnessed <= img.Provenance.Last.Offset && img.Topics.ByID(p.TopicID) == nil && img.Deleted(p.TopicID) == nil
+	existed := witnessed != ids.NoOffset && witnessed <= img.Provenance.Last.Offset
+	return existed && img.Topics.ByID(p.TopicID) == nil && img.Deleted(p.TopicID) == nil
 }
 
-func (m *Manager) purge(p *purge) error {
-	m.mu.Lock()
-	s, sawDeletion := m.shardOf(p.id.Key()), p.sawDeletion
-	m.mu.Unlock()
+func (pr *purger) purge(p *purge) error {
+	pr.mu.Lock()
+	s, sawDeletion := pr.metadata.shardOf(p.id.Key()), p.sawDeletion
+	pr.mu.Unlock()
 	if s == nil {
-		m.endPurge(p, sawDeletion)
+		pr.endPurge(p, sawDeletion)
 		return nil
 	}
-	deleted, err := m.decidePurge(p, s, sawDeletion)
+	deleted, err := pr.decidePurge(p, s, sawDeletion)
 	if err == nil {
-		err = m.markDeleted(m.ctx, s, p.doomed)
+		err = s.markDeleted(pr.ctx, p.doomed)
 	}
 	if err != nil && p.doomed != nil {
 		return err // the records may still take effect
 	}
-	m.mu.Lock()
+	pr.mu.Lock()
 	marked := p.doomed
 	p.marking, p.doomed = false, nil
-	m.advanced(s, map[ids.TopicIDPartition]bool{p.id.Key(): true})
-	m.mu.Unlock()
+	s.advanced(map[ids.TopicIDPartition]bool{p.id.Key(): true})
+	pr.mu.Unlock()
 	if err != nil {
 		return err
 	}
 	if len(marked) == 0 {
-		m.endPurge(p, sawDeletion)
+		pr.endPurge(p, sawDeletion)
 		return nil
 	}
-	err = m.purgeMarked(s, p.id, marked, deleted)
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	err = pr.purgeMarked(s, p.id, marked, deleted)
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
 	p.sawDeletion = p.sawDeletion && !sawDeletion // the records are the proof now
-	m.schedule(&p.job)
+	p.schedule()
 	return err
 }
 
 // purgeMarked deletes the first deleteBatch of the segments. If another cluster has taken them over, it only ends their records.
-func (m *Manager) purgeMarked(s *shard, p catalog.Partition, marked []catalog.Entry, topicDeleted bool) error {
+func (pr *purger) purgeMarked(s *shard, p catalog.Partition, marked []catalog.Entry, topicDeleted bool) error {
 	some, why := marked[:min(len(marked), deleteBatch)], deletion.Requested
-	if err := m.checkOwner(m.ctx, s, p); errors.Is(err, errTakenOver) {
+	if err := pr.store.checkOwner(pr.ctx, s, p); errors.Is(err, errTakenOver) {
 		var records []catalog.Record
 		for _, e := range some {
-			records = append(records, catalog.Updated(e.Segment, catalog.DeleteFinished, m.o.Node, m.nowMs()))
+			records = append(records, catalog.Updated(e.Segment, catalog.DeleteFinished, pr.o.Node, pr.nowMs()))
 		}
-		m.o.Logger.Info("Segments stay in remote storage", zap.Stringer("partition", p.TopicPartition), zap.Error(err))
-		return m.write(m.ctx, s, records...)
+		pr.o.Logger.Info("Segments stay in remote storage", zap.Stringer("partition", p.TopicPartition), zap.Error(err))
+		return s.write(pr.ctx, records...)
 	} else if err != nil {
 		return err
 	}
-	if m.o.Image().Topics.ByID(p.TopicID) == nil {
+	if pr.o.Image().Topics.ByID(p.TopicID) == nil {
 		why = deletion.Marked
 	}
 	if topicDeleted {
-		if why = deletion.TopicDeleted; len(some) == len(marked) { // before the last record, which ends all knowledge of the partition
-			m.sweepDeleted(s, p)
+		why = deletion.TopicDeleted
+		if len(some) == len(marked) { // before the last record, which ends all knowledge of the partition
+			pr.sweepDeleted(s, p)
 		}
 	}
-	return m.deleteMarked(m.ctx, s, some, func(catalog.Entry) deletion.Reason { return why })
+	return pr.store.deleteMarked(pr.ctx, s, some, func(catalog.Entry) deletion.Reason { return why })
 }
 
 // decidePurge sets p.doomed, and reports whether the topic was deleted. It takes the segments before the image, so the image is
 // newer than each of them.
-func (m *Manager) decidePurge(p *purge, s *shard, sawDeletion bool) (deleted bool, err error) {
-	if err := m.catchUp(m.ctx, s); err != nil {
+func (pr *purger) decidePurge(p *purge, s *shard, sawDeletion bool) (deleted bool, err error) {
+	if err := s.catchUp(pr.ctx); err != nil {
 		return false, err
 	}
-	m.mu.Lock()
+	pr.mu.Lock()
 	l := s.catalog.Log(p.id.Key())
 	segments, witnessed, last := l.Entries(), l.Witnessed(), l.LastFinished(1)
 	p.marking = true
-	m.mu.Unlock()
+	pr.mu.Unlock()
 	if len(segments) == 0 {
 		p.doomed = nil
 		return false, nil
 	}
-	img, err := m.currentImage(m.ctx)
+	img, err := pr.currentImage(pr.ctx)
 	if err != nil {
 		return false, err
 	}
 	t := img.Topics.ByID(p.id.TopicID)
-	gone := isGone(img, p.id, witnessed)
-	m.mu.Lock()
-	deleted = (t == nil && sawDeletion && img.Deleted(p.id.TopicID) == nil || gone) && m.deleted.has(p.id.TopicID, last...)
-	m.mu.Unlock()
-	leads := t != nil && t.Partition(p.id.Partition) != nil && t.Partition(p.id.Partition).Leader == m.o.Node
-	switch {
-	case deleted || leads && witnessed <= img.Provenance.Last.Offset && m.disabled(img, t.Name):
-		p.doomed = segments
-	case gone:
-		p.doomed = onlyMarked(segments)
-	case !leads:
-		p.doomed = nil
+	facts := purgeFacts{
+		sawDeletion: sawDeletion && t == nil && img.Deleted(p.id.TopicID) == nil,
+		gone:        isGone(img, p.id, witnessed),
+		leads:       t != nil && t.Partition(p.id.Partition) != nil && t.Partition(p.id.Partition).Leader == pr.o.Node,
+		disabled:    t != nil && witnessed <= img.Provenance.Last.Offset && pr.disabled(img, t.Name),
 	}
-	return deleted, nil
+	pr.mu.Lock()
+	facts.hasRecord = pr.deleted.has(p.id.TopicID, last...)
+	pr.mu.Unlock()
+	p.doomed = facts.doomed(segments, p.doomed)
+	return facts.deleted(), nil
+}
+
+// purgeFacts is what a current image says about a partition with remote segments.
+type purgeFacts struct {
+	sawDeletion bool // this broker has applied the deletion of the topic, which has not returned and cannot
+	gone        bool // see isGone
+	hasRecord   bool // a record has deleted the topic after its last segment was written
+	leads       bool // this broker leads the partition
+	disabled    bool // a setting that is newer than all segments asks for their deletion
+}
+
+func (f purgeFacts) deleted() bool { return (f.sawDeletion || f.gone) && f.hasRecord }
+
+// doomed returns the segments to delete. `earlier` are those of an attempt whose records may still take effect.
+func (f purgeFacts) doomed(segments, earlier []catalog.Entry) []catalog.Entry {
+	switch {
+	case f.deleted(), f.leads && f.disabled:
+		return segments
+	case f.gone:
+		return onlyMarked(segments)
+	case f.leads:
+		return earlier
+	}
+	return nil
 }
 
 // sweepDeleted removes the orphans of a deleted topic. A failure does not keep the segments, because the broker may lack the
 // permission to list objects.
-func (m *Manager) sweepDeleted(s *shard, p catalog.Partition) {
-	unknown, err := m.objectsIn(m.ctx, s, p, catalog.DeleteFinished)
+func (pr *purger) sweepDeleted(s *shard, p catalog.Partition) {
+	unknown, err := pr.store.objectsIn(pr.ctx, s, p, catalog.DeleteFinished)
 	if err == nil {
-		err = m.removeOrphans(m.ctx, p, unknown, m.o.Now(), func(o remote.Stored) (deletion.Reason, bool) {
+		err = pr.store.removeOrphans(pr.ctx, p, unknown, pr.o.Now(), func(o remote.Stored) (deletion.Reason, bool) {
 			return deletion.TopicDeleted, !o.Uploaded || s.catalog.Recorded(o.Modified.UnixMilli())
 		})
 	}
 	if err != nil {
-		m.o.Logger.Debug("The remains of failed copies of a deleted topic may stay in remote storage", zap.Stringer("partition", p.TopicPartition), zap.Error(err))
+		pr.o.Logger.Debug("The remains of failed copies of a deleted topic may stay in remote storage",
+			zap.Stringer("partition", p.TopicPartition), zap.Error(err))
 	}
 }
 
 // endPurge removes a purge, unless the topic was deleted since its job has begun.
-func (m *Manager) endPurge(p *purge, sawDeletion bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (pr *purger) endPurge(p *purge, sawDeletion bool) {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
 	if p.sawDeletion == sawDeletion {
-		p.ended = true
-		m.reset(&p.job)
-		delete(m.purges, p.id.Key())
+		p.end()
+		delete(pr.purges, p.id.Key())
 	}
 }

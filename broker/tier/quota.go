@@ -52,7 +52,7 @@ func (m *Manager) pace(ctx context.Context, t *task, bytes int) error {
 	upTo := m.copyQuota.charge(bytes)
 	for {
 		pause := m.pauseFor(&m.copyQuota, upTo)
-		t.progressAt = m.nowMs()
+		t.copies.progressAt = m.nowMs()
 		m.mu.Unlock()
 		if !sleep(ctx, pause) || pause == 0 {
 			return ctx.Err()

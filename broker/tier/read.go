@@ -26,24 +26,45 @@ var errDeleted = fmt.Errorf("%w: the segment was deleted during the read", repli
 
 var errLoading = fmt.Errorf("%w: %s is not read to its end", replica.ErrRemoteNotReady, ids.RemoteMetadataTopic)
 
+// reads is the state of the remote reads of a replica.
+type reads struct {
+	// readable says that the first barrier was passed. Reads need no later one, because the replica deletes local
+	// segments only after this shard has shown their copies.
+	readable bool
+	loaded   chan struct{} // closed when readable is set; nil if nobody waits
+	wakes    []func()      // of reads that wait for readable
+
+	outcome
+	forget        *time.Timer // ends the failure in the outcome; nil before the first one
+	checksMissing bool        // see reportIfKept
+}
+
+// stopTimer must be called at the end, because the timer would keep the Manager in memory.
+func (r *reads) stopTimer() {
+	if r.forget != nil {
+		r.forget.Stop()
+	}
+}
+
 // viewOf must be called with mu, for a task that is readable.
 func (t *task) viewOf(history []epochs.Entry) *catalog.View {
 	t.view = t.shard.catalog.Log(t.id.Key()).View(history, t.view)
 	return t.view
 }
 
-func (m *Manager) wakeReads(t *task) {
-	if t.loaded != nil {
-		close(t.loaded)
+// wake ends the wait of all reads for `readable`.
+func (r *reads) wake() {
+	if r.loaded != nil {
+		close(r.loaded)
 	}
-	if wakes := t.wakes; len(wakes) > 0 {
+	if wakes := r.wakes; len(wakes) > 0 {
 		go func() {
 			for _, wake := range wakes {
 				wake()
 			}
 		}()
 	}
-	t.loaded, t.wakes = nil, nil
+	r.loaded, r.wakes = nil, nil
 }
 
 // Read implements replica.Remote.
@@ -54,13 +75,13 @@ func (m *Manager) Read(p *replica.Partition, o remote.ReadOptions) (remote.Batch
 	}
 	m.mu.Lock()
 	t := m.taskOf(p)
-	if !t.readable {
+	if !t.reads.readable {
 		defer m.mu.Unlock()
-		if len(t.wakes) >= maxWakes {
+		if len(t.reads.wakes) >= maxWakes {
 			return remote.Batches{}, errLoading
 		}
 		if o.Wake != nil {
-			t.wakes = append(t.wakes, o.Wake)
+			t.reads.wakes = append(t.reads.wakes, o.Wake)
 		}
 		return remote.Batches{Pending: true}, nil
 	}
@@ -94,8 +115,10 @@ func (m *Manager) readDone(t *task, bytes int, err error) error {
 		return errDeleted
 	}
 	m.fetchQuota.charge(bytes)
-	m.countLocked(t.id.Topic, func(c *Counters) {
-		if c.FetchRequests, c.FetchBytes = c.FetchRequests+1, c.FetchBytes+int64(bytes); err != nil {
+	m.counters.add(t.id.Topic, func(c *Counters) {
+		c.FetchRequests++
+		c.FetchBytes += int64(bytes)
+		if err != nil {
 			c.FetchErrors++
 		}
 	})
@@ -124,16 +147,17 @@ func (m *Manager) reportRead(t *task, err error) {
 	if t.refresh.ended || m.ctx.Err() != nil || errors.Is(err, context.Canceled) {
 		return
 	}
-	switch m.report(&t.reads, err); {
+	t.reads.report(err)
+	switch {
 	case err == nil:
-	case t.forgetRead != nil:
-		t.forgetRead.Reset(readFailureAge)
+	case t.reads.forget != nil:
+		t.reads.forget.Reset(readFailureAge)
 	default:
-		t.forgetRead = time.AfterFunc(readFailureAge, func() {
+		t.reads.forget = time.AfterFunc(readFailureAge, func() {
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			if !remote.IsDamage(t.reads.err) {
-				m.report(&t.reads, nil)
+				t.reads.report(nil)
 			}
 		})
 	}
@@ -142,16 +166,17 @@ func (m *Manager) reportRead(t *task, err error) {
 // reportIfKept reports a missing object after the metadata is read to its end, because another broker may just have deleted
 // the segment. The caller holds mu.
 func (m *Manager) reportIfKept(t *task, segment ids.UUID, err error) {
-	if t.checksMissing {
+	if t.reads.checksMissing {
 		return
 	}
-	t.checksMissing = true
+	t.reads.checksMissing = true
 	s := t.shard
 	m.spawn(func() {
-		current := m.catchUp(m.ctx, s) == nil // the shard reports its own failures
+		current := s.catchUp(m.ctx) == nil // the shard reports its own failures
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if t.checksMissing = false; current && t.keeps(segment) {
+		t.reads.checksMissing = false
+		if current && t.keeps(segment) {
 			m.reportRead(t, err)
 		}
 	})
@@ -162,11 +187,11 @@ func (m *Manager) whenReadable(ctx context.Context, p *replica.Partition, f func
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t := m.taskOf(p)
-	if !t.readable {
-		if t.loaded == nil {
-			t.loaded = make(chan struct{})
+	if !t.reads.readable {
+		if t.reads.loaded == nil {
+			t.reads.loaded = make(chan struct{})
 		}
-		loaded := t.loaded
+		loaded := t.reads.loaded
 		m.mu.Unlock()
 		select {
 		case <-loaded:
@@ -175,7 +200,7 @@ func (m *Manager) whenReadable(ctx context.Context, p *replica.Partition, f func
 		}
 		m.mu.Lock()
 	}
-	if !t.readable {
+	if !t.reads.readable {
 		return nil, errLoading
 	}
 	f(t)
@@ -226,7 +251,7 @@ func (m *Manager) StateBefore(ctx context.Context, p *replica.Partition, offset 
 	if err != nil {
 		return 0, nil, nil, err
 	}
-	if err := m.catchUp(ctx, s); err != nil { // the leader may have read more of the shard than this broker
+	if err := s.catchUp(ctx); err != nil { // the leader may have read more of the shard than this broker
 		return 0, nil, nil, fmt.Errorf("%w: %w", replica.ErrRemoteNotReady, err)
 	}
 	m.mu.Lock()
@@ -240,8 +265,9 @@ func (m *Manager) StateBefore(ctx context.Context, p *replica.Partition, offset 
 	if stored == nil { // the records of the segments have their epochs too
 		_, stored = s.catalog.Log(t.id.Key()).Lineage(seg, nil)
 	}
-	m.countLocked(t.id.Topic, func(c *Counters) {
-		if c.FollowerStarts++; err != nil {
+	m.counters.add(t.id.Topic, func(c *Counters) {
+		c.FollowerStarts++
+		if err != nil {
 			c.FollowerStartErrors++
 		}
 	})

@@ -26,11 +26,19 @@ var (
 	errWaits = errors.New("the leader does not serve before it has compared its log with remote storage")
 )
 
+// leaderWait is the state of a leader that compares its log with the store before it serves.
+type leaderWait struct {
+	epoch       ids.LeaderEpoch
+	since       time.Time  // zero if the leader serves
+	setAsideEnd ids.Offset // keeps a repeated job from copying the log again
+	adopted     bool       // this broker has written records that the catalog had lost
+}
+
 // refreshWaiting is the refresh of a leader with a replica.Doubt, and of any replica whose catalog is not read. Then `s` is nil.
 func (m *Manager) refreshWaiting(t *task, s *situation) error {
 	if s != nil {
 		m.mu.Lock()
-		m.schedule(&t.resume)
+		t.resume.schedule()
 		m.mu.Unlock()
 		return m.limitWait(t, &s.state, s)
 	}
@@ -44,19 +52,25 @@ func (m *Manager) refreshWaiting(t *task, s *situation) error {
 	return m.limitWait(t, &state, nil)
 }
 
-// limitWait lets a leader with a replica.Doubt serve after restartWait, unless it needs the store or is known to be short.
+// limitWait lets a leader with a replica.Doubt serve when waitFacts.mustWait allows it.
 func (m *Manager) limitWait(t *task, state *replica.TierState, s *situation) error {
 	m.mu.Lock()
-	if t.waitsSince.IsZero() || t.waitsIn != state.Epoch {
-		t.waitsSince, t.waitsIn = time.Now(), state.Epoch
+	if t.wait.since.IsZero() || t.wait.epoch != state.Epoch {
+		t.wait.since, t.wait.epoch = time.Now(), state.Epoch
 		time.AfterFunc(restartWait, func() {
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			m.schedule(&t.refresh)
+			t.refresh.schedule()
 		})
 	}
-	waits := time.Since(t.waitsSince) < restartWait || t.short || m.needsStore(state.Doubt, s) || s != nil && s.EndsBefore(s.log().Newest())
-	t.uncompared = !waits
+	waits := waitFacts{
+		doubt:           state.Doubt,
+		waited:          time.Since(t.wait.since),
+		short:           t.missing.short || s != nil && s.EndsBefore(s.log().Newest()),
+		ownDisks:        m.disks.own,
+		catalogComplete: s != nil && !s.shard.catalog.Incomplete,
+	}.mustWait()
+	t.missing.uncompared = !waits
 	m.mu.Unlock()
 	if waits {
 		return nil
@@ -66,14 +80,6 @@ func (m *Manager) limitWait(t *task, state *replica.TierState, s *situation) err
 		copied = s.copied
 	}
 	return m.keepLog(t, state, copied)
-}
-
-// needsStore reports whether only the store can end a doubt. `s` is nil if the catalog is not read. The caller holds mu.
-func (m *Manager) needsStore(doubt replica.Doubt, s *situation) bool {
-	if doubt == replica.Empty || !m.ownDisks {
-		return true
-	}
-	return doubt != replica.Restarted && (s == nil || s.shard.catalog.Incomplete)
 }
 
 // keepLog lets a leader serve the log that it has. Remote storage has its records before `copied`.
@@ -89,8 +95,9 @@ func (m *Manager) keepLog(t *task, state *replica.TierState, copied ids.Offset) 
 func (m *Manager) served(t *task) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t.waitsSince = time.Time{}
-	if m.schedule(&t.refresh); !m.ownDisks {
+	t.wait.since = time.Time{}
+	t.refresh.schedule()
+	if !m.disks.own {
 		m.requestScan()
 	}
 }
@@ -99,12 +106,12 @@ func (m *Manager) served(t *task) {
 // the metadata topic too.
 func (m *Manager) resume(s *situation) error {
 	if !s.awaitsRemote { // the wait has ended first. The job goes on until the store answers, and the sweep then compares
-		return m.checkStore(s.role, false)
+		return m.store.check(s.ctx, false)
 	}
 	if s.replica.CheckLease() != nil { // the role may be from before the broker's start
 		return errLater
 	}
-	if err := m.checkStore(s.role, false); err != nil {
+	if err := m.store.check(s.ctx, false); err != nil {
 		return m.explainWait(err)
 	}
 	m.mu.Lock()
@@ -113,7 +120,7 @@ func (m *Manager) resume(s *situation) error {
 	var found []remote.Stored
 	if !restored { // otherwise the command has chosen the segments
 		var err error
-		if found, err = m.objectsIn(s.role, s.shard, s.id, catalog.DeleteFinished, catalog.CopyStarted); err != nil {
+		if found, err = m.store.objectsIn(s.ctx, s.shard, s.id, catalog.DeleteFinished, catalog.CopyStarted); err != nil {
 			return err
 		}
 	}
@@ -128,14 +135,17 @@ func (m *Manager) resume(s *situation) error {
 	}
 	short := s.EndsBefore(last)
 	m.mu.Lock()
-	s.short, s.adopted = short, s.adopted || lost != nil
-	s.uncompared = s.uncompared || unknown && lost == nil
+	s.missing.short, s.wait.adopted = short, s.wait.adopted || lost != nil
+	if unknown && lost == nil {
+		s.missing.uncompared = true
+	}
 	m.mu.Unlock()
 	switch {
 	case !short:
 		return m.keepLog(s.task, &s.state, s.copied)
 	case last.LastEpoch() > s.Epoch:
-		return fmt.Errorf("%w, which ends at offset %d in leader epoch %d: they end at offset %d in epoch %d", errAhead, s.End, s.Epoch, last.Last+1, last.LastEpoch())
+		return fmt.Errorf("%w, which ends at offset %d in leader epoch %d: they end at offset %d in epoch %d",
+			errAhead, s.End, s.Epoch, last.Last+1, last.LastEpoch())
 	}
 	if err := m.adopt(s, lost); err != nil {
 		return err
@@ -147,7 +157,7 @@ func (m *Manager) resume(s *situation) error {
 func (m *Manager) explainWait(err error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.ownDisks || errors.Is(err, errWrongStore) {
+	if m.disks.own || errors.Is(err, errWrongStore) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", errCopiedDisks, err)
@@ -160,9 +170,11 @@ func (m *Manager) lostSegments(s *situation, found []remote.Stored) (lost []*cat
 	for len(found) > 0 && s.log().State(found[len(found)-1].ID) == catalog.CopyStarted { // its broker may still abandon it
 		found = found[:len(found)-1]
 	}
-	s.short = s.short || len(found) > 0 && found[len(found)-1].Start >= s.End // reading all manifests may take longer than restartWait
+	if len(found) > 0 && found[len(found)-1].Start >= s.End { // reading all manifests may take longer than restartWait
+		s.missing.short = true
+	}
 	m.mu.Unlock()
-	segments, errs := m.o.Storage.Describe(s.role, s.id, found)
+	segments, errs := m.o.Storage.Describe(s.ctx, s.id, found)
 	for i, err := range errs {
 		switch {
 		case err == nil && segments[i].Last >= s.LogStart && len(segments[i].Epochs) > 0:
@@ -191,7 +203,7 @@ func (m *Manager) adopt(s *situation, lost []*catalog.Segment) error {
 			own := !s.mayBeBackup() && s.Epoch-seg.LastEpoch() < catalog.RestoreEpochMargin
 			records = append(records, catalog.Recovered(seg, own, m.nowMs())...)
 		}
-		if err := m.write(s.role, s.shard, records...); err != nil {
+		if err := s.shard.write(s.ctx, records...); err != nil {
 			return err
 		}
 	}
@@ -210,7 +222,7 @@ func (m *Manager) continueAfter(s *situation, id ids.UUID, found []remote.Stored
 	if newest == nil || newest.ID != id {
 		return errLater
 	}
-	snapshot, stored, err := m.stateAfter(s.role, s.shard, newest)
+	snapshot, stored, err := m.stateAfter(s.ctx, s.shard, newest)
 	if err != nil && !remote.IsDamage(err) {
 		return err
 	}
@@ -231,10 +243,10 @@ func (m *Manager) continueAfter(s *situation, id ids.UUID, found []remote.Stored
 	restored := s.log().JustRestored()
 	m.mu.Unlock()
 	// A first segment without its manifest must become a gap, which is reported. Below the log start, it could never return.
-	if s.adopted && len(found) > 0 {
+	if s.wait.adopted && len(found) > 0 {
 		after.Start = min(after.Start, max(found[0].Start, deletedBefore))
 	} else if restored && deletedBefore < after.Start {
-		first, err := m.o.Storage.FirstUnreadable(s.role, s.id, after.Start)
+		first, err := m.o.Storage.FirstUnreadable(s.ctx, s.id, after.Start)
 		if err != nil {
 			return err
 		}
@@ -291,15 +303,15 @@ func (s *situation) setAside(stored []epochs.Entry) error {
 	if len(stored) > 0 {
 		from = max(from, stored[0].Start)
 	}
-	if !s.adopted { // after a return to a backup, equal epochs do not prove equal records
+	if !s.wait.adopted { // after a return to a backup, equal epochs do not prove equal records
 		from = s.view.CoveredUntil(from)
 	}
-	if from >= s.End || s.setAsideEnd == s.End {
+	if from >= s.End || s.wait.setAsideEnd == s.End {
 		return nil
 	}
 	err := s.replica.SetAside(from)
 	if err == nil {
-		s.setAsideEnd = s.End
+		s.wait.setAsideEnd = s.End
 	}
 	return err
 }

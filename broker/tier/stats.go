@@ -63,22 +63,26 @@ type Stats struct {
 	Storage remote.Stats
 }
 
-func (m *Manager) count(topic string, add func(*Counters)) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.countLocked(topic, add)
+// counters has the Counters by topic, and those of the broker under "".
+type counters map[string]*Counters
+
+// count is counters.add for callers without mu.
+func (e *env) count(topic string, add func(*Counters)) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.counters.add(topic, add)
 }
 
-func (m *Manager) countLocked(topic string, add func(*Counters)) {
-	if m.counters[topic] == nil {
-		m.counters[topic] = &Counters{}
+func (c counters) add(topic string, add func(*Counters)) {
+	if c[topic] == nil {
+		c[topic] = &Counters{}
 	}
-	add(m.counters[topic])
-	add(m.counters[""])
+	add(c[topic])
+	add(c[""])
 }
 
-func (m *Manager) forgetCounters(img *image.Image) {
-	maps.DeleteFunc(m.counters, func(topic string, _ *Counters) bool { return topic != "" && img.Topics.ByName(topic) == nil })
+func (c counters) forgetDeleted(img *image.Image) {
+	maps.DeleteFunc(c, func(topic string, _ *Counters) bool { return topic != "" && img.Topics.ByName(topic) == nil })
 }
 
 // Stats returns the current figures.
@@ -95,14 +99,15 @@ func (m *Manager) Stats() Stats {
 	for topic, c := range m.counters {
 		out.Counters[topic] = *c
 	}
-	for id, k := range m.kept {
+	for id, k := range m.purger.kept.topics {
 		if k.stored {
 			out.Kept = append(out.Kept, KeptTopic{k.partition.Topic, id.String()})
 		}
 	}
 	h := &m.health
 	out.Store = m.o.Storage.String()
-	out.Failing = map[string]int{"copy": h.copy.failed + h.verify.failed, "delete": h.delete.failed, "clean": h.sweep.failed, "read": h.read.failed + h.resume.failed, "metadata": h.metadata.failed}
+	out.Failing = map[string]int{"copy": h.copy.failed + h.verify.failed, "delete": h.delete.failed,
+		"clean": h.sweep.failed, "read": h.read.failed + h.resume.failed, "metadata": h.metadata.failed}
 	return out
 }
 
@@ -115,7 +120,7 @@ func (t *task) statsAt(nowMs int64, wrongStore error) PartitionStats {
 	if t.shard != nil {
 		err = cmp.Or(t.shard.outcome.err, err)
 	}
-	if err == nil && !t.waitsSince.IsZero() && time.Since(t.waitsSince) > 2*restartWait { // a store that hangs gives no error for minutes
+	if err == nil && !t.wait.since.IsZero() && time.Since(t.wait.since) > 2*restartWait { // a store that hangs gives no error for minutes
 		err = errWaits
 	}
 	if err != nil {

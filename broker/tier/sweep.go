@@ -1,40 +1,34 @@
 package tier
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
-func (m *Manager) orphanAge() time.Duration {
-	return m.o.Config().Time(prop.GregorRemoteStorageOrphanAgeMs, time.Millisecond)
-}
-
 // sweep lists the objects of a partition. It reports segments that no record names, and removes the old remains of failed copies.
 func (m *Manager) sweep(s *situation) error {
 	if s.awaitsRemote {
 		return nil
 	}
-	if err := m.checkStore(s.role, false); err != nil {
+	if err := m.store.check(s.ctx, false); err != nil {
 		return err
 	}
-	unknown, err := m.objectsIn(s.role, s.shard, s.id, catalog.DeleteFinished)
+	unknown, err := m.store.objectsIn(s.ctx, s.shard, s.id, catalog.DeleteFinished)
 	if err == nil && len(unknown) > 0 {
-		err = m.checkOwner(s.role, s.shard, s.id)
+		err = m.store.checkOwner(s.ctx, s.shard, s.id)
 	}
 	if err != nil {
 		return err
 	}
-	if _, err := m.currentImage(s.role); err != nil {
+	if _, err := m.currentImage(s.ctx); err != nil {
 		return err
 	}
 	if err := s.replica.CheckLeader(s.Epoch); err != nil {
@@ -56,7 +50,7 @@ func (m *Manager) sweep(s *situation) error {
 	if err != nil {
 		return err
 	}
-	err = m.removeOrphans(s.role, s.id, unknown, m.o.Now().Add(-m.orphanAge()), func(o remote.Stored) (deletion.Reason, bool) {
+	err = m.store.removeOrphans(s.ctx, s.id, unknown, m.o.Now().Add(-m.orphanAge()), func(o remote.Stored) (deletion.Reason, bool) {
 		why := deletion.Copied
 		if o.Start < s.LogStart {
 			why = deletion.Retention
@@ -69,12 +63,12 @@ func (m *Manager) sweep(s *situation) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s.sweepAt, s.uncompared = m.nowMs()+m.orphanAge().Milliseconds()/2, false
-	if s.hidden > 0 { // the finding must end soon after its cure
+	s.sweepAt, s.missing.uncompared = m.nowMs()+m.orphanAge().Milliseconds()/2, false
+	if s.missing.hidden > 0 { // the finding must end soon after its cure
 		s.sweepAt = min(s.sweepAt, m.nowMs()+(10*time.Minute).Milliseconds())
 	}
 	if first > s.LogStart {
-		m.schedule(&s.refresh)
+		s.refresh.schedule()
 	}
 	return nil
 }
@@ -82,7 +76,7 @@ func (m *Manager) sweep(s *situation) error {
 // reportUnknown logs uploaded segments that the log lacks. It returns the offset after each uploaded segment that is readable.
 func (m *Manager) reportUnknown(s *situation, unknown []remote.Stored) (ends map[ids.UUID]ids.Offset, _ error) {
 	uploaded := slices.DeleteFunc(slices.Clone(unknown), func(o remote.Stored) bool { return !o.Uploaded })
-	segments, errs := m.o.Storage.Describe(s.role, s.id, uploaded)
+	segments, errs := m.o.Storage.Describe(s.ctx, s.id, uploaded)
 	var hidden, lost []remote.Stored
 	ends = map[ids.UUID]ids.Offset{}
 	for i, seg := range segments {
@@ -91,7 +85,8 @@ func (m *Manager) reportUnknown(s *situation, unknown []remote.Stored) (ends map
 		} else if errs[i] != nil {
 			return nil, errs[i]
 		}
-		if ends[seg.ID] = seg.Last + 1; s.Hides(seg) {
+		ends[seg.ID] = seg.Last + 1
+		if s.Hides(seg) {
 			hidden = append(hidden, uploaded[i])
 		} else if s.view.Missing(max(seg.Start, s.LogStart), min(seg.Last+1, s.LocalStart)) > 0 {
 			lost = append(lost, uploaded[i])
@@ -108,7 +103,7 @@ func (m *Manager) reportUnknown(s *situation, unknown []remote.Stored) (ends map
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s.hidden, s.stats.HiddenSegments = len(hidden), len(hidden)
+	s.missing.hidden, s.stats.HiddenSegments = len(hidden), len(hidden)
 	return ends, nil
 }
 
@@ -120,7 +115,7 @@ func (m *Manager) correctLogStart(s *situation, first ids.Offset, unknown []remo
 	gap := c.Incomplete || c.Next == 0 || slices.ContainsFunc(unknown, func(o remote.Stored) bool {
 		return o.Start < first && (o.Uploaded || restored || !c.Recorded(o.Modified.UnixMilli()))
 	})
-	s.gapChecked = s.gapChecked || gap
+	s.missing.gapChecked = s.missing.gapChecked || gap
 	m.mu.Unlock()
 	if !gap {
 		if err := s.replica.AdvanceRemoteStart(s.Epoch, first); err != nil {
@@ -128,43 +123,4 @@ func (m *Manager) correctLogStart(s *situation, first ids.Offset, unknown []remo
 		}
 	}
 	return nil
-}
-
-// objectsIn returns the segments in the store that have one of the given states; DeleteFinished stands for no record. A record
-// precedes each upload, so the catalog is read to its end after the listing.
-func (m *Manager) objectsIn(ctx context.Context, s *shard, p catalog.Partition, states ...catalog.State) (found []remote.Stored, err error) {
-	other := func(o remote.Stored) bool {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		return !slices.Contains(states, s.catalog.Log(p.Key()).State(o.ID))
-	}
-	err = m.o.Storage.Stored(ctx, p, func(o remote.Stored) error {
-		if !other(o) {
-			found = append(found, o)
-		}
-		return nil
-	})
-	if err == nil && len(found) > 0 {
-		err = m.catchUp(ctx, s)
-	}
-	return slices.DeleteFunc(found, other), err
-}
-
-// removeOrphans removes unfinished uploads, and the objects for which `reason` returns true, if they are older than `before`. It
-// calls that function with mu.
-func (m *Manager) removeOrphans(ctx context.Context, p catalog.Partition, unknown []remote.Stored, before time.Time, reason func(remote.Stored) (deletion.Reason, bool)) error {
-	for _, o := range unknown {
-		m.mu.Lock()
-		why, orphan := reason(o)
-		m.mu.Unlock()
-		if !orphan || !o.Modified.Before(before) {
-			continue
-		}
-		if err := m.o.Storage.Remove(ctx, o, why); err != nil {
-			return err
-		}
-		m.count(p.Topic, func(c *Counters) { c.Orphans++ })
-		m.o.Logger.Info("The remains of a failed copy were removed from remote storage", zap.Stringer("reason", why), zap.Strings("objects", o.Keys), zap.Int64("bytes", o.Bytes))
-	}
-	return m.o.Storage.AbortUploads(ctx, p, before)
 }

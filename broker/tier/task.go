@@ -6,63 +6,41 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
-	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 
-// task is the state of one tiered replica.
+// task is the state of one tiered replica. mu guards it.
 type task struct {
 	replica   *replica.Partition
 	id        catalog.Partition
 	createdIn int64 // Manager.scans at that time
 	shard     *shard
+	view      *catalog.View // the last one of the shard's catalog
 
-	// The role lasts for one leader epoch.
+	role    role
+	reads   reads
+	wait    leaderWait
+	copies  copies
+	missing missingRecords
+
+	verified ids.Offset // the store was seen to have the local records before it; see verify.go
+	sweepAt  int64      // ms
+	stats    PartitionStats
+
+	// refresh never waits for the store or another broker, so that a failing store delays no follower.
+	refresh, resume, copy, verify, expire, sweep job
+}
+
+// role is that of a leader or a follower in one leader epoch.
+type role struct {
 	epoch   ids.LeaderEpoch
 	leads   bool
 	ctx     context.Context // ends with the role; nil if there is none
 	cancel  context.CancelFunc
 	barrier int64 // of the shard; nothing is decided for the role before it is passed
-
-	// readable says that the first barrier was passed. Reads need no later one, because the replica deletes local
-	// segments only after this shard has shown their copies.
-	readable bool
-	loaded   chan struct{} // closed when readable is set; nil if nobody waits
-	wakes    []func()      // of reads that wait for readable
-	view     *catalog.View
-	reads    outcome
-	// forgetRead ends the failure in `reads`; nil before the first one.
-	forgetRead *time.Timer
-
-	checksMissing bool // see reportIfKept
-
-	// See resume.go.
-	waitsIn     ids.LeaderEpoch
-	waitsSince  time.Time  // zero if the leader serves
-	short       bool       // the store was seen to end after the log
-	uncompared  bool       // the leader serves, but the store may have segments that it lacks; the next sweep is due
-	setAsideEnd ids.Offset // keeps a repeated job from copying the log again
-	adopted     bool       // this broker has written records that the catalog had lost
-
-	// See verify.go.
-	verified ids.Offset       // the store was seen to have the local records before it
-	lost     *catalog.Segment // is finished, and lacks an object
-
-	// refresh never waits for the store or another broker, so that a failing store delays no follower.
-	refresh, resume, copy, verify, expire, sweep job
-
-	failed     map[ids.UUID]bool // copies that this broker has given up, until they are deleted
-	lastCopy   time.Time         // when the last one began
-	progressAt int64             // of the present copy, in ms; 0 if there is none
-	sweepAt    int64             // ms
-	gapChecked bool              // see sweep
-	sawDamage  bool              // in the last copy; only that job uses it
-	hidden     int               // see PartitionStats.HiddenSegments
-	stats      PartitionStats
 }
 
 // taskOf returns the task of a replica, which it creates if necessary. The caller holds mu.
@@ -70,17 +48,17 @@ func (m *Manager) taskOf(p *replica.Partition) *task {
 	if t := m.tasks[p]; t != nil {
 		return t
 	}
-	t := &task{replica: p, id: p.RemoteID(), createdIn: m.scans, epoch: ids.NoEpoch}
-	t.reads = outcome{activity: &m.health.read, partition: t.id.TopicPartition}
-	t.refresh = newJob(&m.followers, &m.health.copy, t.id, func() error { return m.refresh(t) })
-	t.resume = newJob(&m.resumes, &m.health.resume, t.id, m.asLeader(t, m.resume))
-	t.copy = newJob(&m.copies, &m.health.copy, t.id, m.asLeader(t, m.copyNext))
-	t.verify = newJob(&m.expiry, &m.health.verify, t.id, func() error { return m.verify(t) })
-	t.expire = newJob(&m.expiry, &m.health.delete, t.id, m.asLeader(t, m.expire))
-	t.sweep = newJob(&m.expiry, &m.health.sweep, t.id, m.asLeader(t, m.sweep))
+	t := &task{replica: p, id: p.RemoteID(), createdIn: m.scans, role: role{epoch: ids.NoEpoch}}
+	t.reads.outcome = outcome{activity: &m.health.read, partition: t.id.TopicPartition}
+	t.refresh = newJob(&m.pools.followers, &m.health.copy, t.id, func() error { return m.refresh(t) })
+	t.resume = newJob(&m.pools.resumes, &m.health.resume, t.id, m.asLeader(t, m.resume))
+	t.copy = newJob(&m.pools.copies, &m.health.copy, t.id, m.asLeader(t, m.copyNext))
+	t.verify = newJob(&m.pools.expiry, &m.health.verify, t.id, func() error { return m.verify(t) })
+	t.expire = newJob(&m.pools.expiry, &m.health.delete, t.id, m.asLeader(t, m.expire))
+	t.sweep = newJob(&m.pools.expiry, &m.health.sweep, t.id, m.asLeader(t, m.sweep))
 	t.sweep.leastPause = m.orphanAge() / 100
 	m.tasks[p] = t
-	m.schedule(&t.refresh)
+	t.refresh.schedule()
 	m.requestScan()
 	return t
 }
@@ -90,39 +68,38 @@ func (t *task) jobs() []*job {
 }
 
 func (m *Manager) endTask(t *task) {
-	t.endRole()
+	t.role.end()
 	for _, j := range t.jobs() {
-		j.ended = true
-		m.reset(j)
+		j.end()
 	}
 	if t.shard != nil {
 		delete(t.shard.tasks, t)
 	}
-	if m.report(&t.reads, nil); t.forgetRead != nil {
-		t.forgetRead.Stop()
-	}
-	m.wakeReads(t)
+	t.reads.report(nil)
+	t.reads.stopTimer()
+	t.reads.wake()
 	delete(m.tasks, t.replica)
 }
 
-func (t *task) endRole() {
-	if t.ctx != nil {
-		t.cancel()
-		t.ctx = nil
+func (r *role) end() {
+	if r.ctx != nil {
+		r.cancel()
+		r.ctx = nil
 	}
 }
 
 func (m *Manager) beginRole(t *task, epoch ids.LeaderEpoch, leads bool) {
-	t.endRole()
-	t.ctx, t.cancel = context.WithCancel(m.ctx)
-	t.epoch, t.leads, t.barrier = epoch, leads, m.askBarrier(t.shard)
-	t.stats, t.gapChecked, t.short = PartitionStats{}, false, false
-	if t.verified = 0; t.waitsIn != epoch {
-		t.waitsSince = time.Time{}
+	t.role.end()
+	t.role = role{epoch: epoch, leads: leads, barrier: t.shard.askBarrier()}
+	t.role.ctx, t.role.cancel = context.WithCancel(m.ctx)
+	t.stats, t.verified = PartitionStats{}, 0
+	t.missing.beginRole()
+	if t.wait.epoch != epoch {
+		t.wait.since = time.Time{}
 	}
 	t.sweepAt = m.nowMs() + m.orphanAge().Milliseconds()/24
 	for _, j := range t.jobs() {
-		m.reset(j)
+		j.reset()
 	}
 }
 
@@ -131,14 +108,14 @@ type situation struct {
 	*task
 	catalog.Replica
 	state        replica.TierState
-	role         context.Context
+	ctx          context.Context // ends with the role
 	leader       bool
 	awaitsRemote bool
 	policy       catalog.Policy
 	shard        *shard
 	view         *catalog.View
 	copied       ids.Offset
-	replaced     *catalog.Segment // task.lost, if other segments have all its records
+	replaced     *catalog.Segment // missingRecords.lost, if other segments have all its records
 }
 
 // log must be called and used with mu.
@@ -159,73 +136,34 @@ func (m *Manager) observe(t *task) (*situation, error) {
 		return nil, nil
 	}
 	v := m.topicConfig(img, topic.Name)
-	s := &situation{task: t, state: state, Replica: replicaOf(&state), leader: state.Leads, awaitsRemote: state.Doubt != replica.NoDoubt, policy: policyOf(v)}
+	s := &situation{task: t, state: state, Replica: replicaOf(&state), leader: state.Leads,
+		awaitsRemote: state.Doubt != replica.NoDoubt, policy: policyOf(v)}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if t.refresh.ended || !v.Bool(prop.RemoteStorageEnable) || state.Epoch < t.epoch {
+	if t.refresh.ended || !v.Bool(prop.RemoteStorageEnable) || state.Epoch < t.role.epoch {
 		return nil, nil
 	}
 	if t.shard == nil {
-		if t.shard = m.shardOf(t.id.Key()); t.shard == nil {
+		t.shard = m.metadata.shardOf(t.id.Key())
+		if t.shard == nil {
 			return nil, nil
 		}
 		t.shard.tasks[t] = struct{}{}
 	}
-	if t.ctx == nil || state.Epoch != t.epoch || state.Leads != t.leads {
+	if t.role.ctx == nil || state.Epoch != t.role.epoch || state.Leads != t.role.leads {
 		m.beginRole(t, state.Epoch, state.Leads)
 	}
-	if p := m.purges[t.id.Key()]; t.shard.reached < t.barrier || p != nil && p.marking {
+	if t.shard.reached < t.role.barrier || m.purger.isMarking(t.id.Key()) {
 		return nil, nil
 	}
-	t.readable = true
-	m.wakeReads(t)
-	s.role, s.shard = t.ctx, t.shard
+	t.reads.readable = true
+	t.reads.wake()
+	s.ctx, s.shard = t.role.ctx, t.shard
 	t.view = s.log().View(s.Epochs, t.view)
-	s.view, s.copied = t.view, t.view.Copied(&s.Replica)
-	if t.lost != nil && (s.log().State(t.lost.ID) != catalog.CopyFinished || t.lost.Last < s.LogStart) {
-		t.lost = nil
-	}
-	if t.lost != nil && max(t.lost.Start, s.LogStart) >= s.LocalStart {
-		if s.copied = t.view.Without(t.lost).Copied(&s.Replica); s.copied > t.lost.Last {
-			s.replaced = t.lost
-		}
-	}
+	s.view = t.view
+	s.copied, s.replaced = t.missing.copiedEnd(s.log(), s.view, &s.Replica)
 	return s, nil
-}
-
-func replicaOf(state *replica.TierState) catalog.Replica {
-	r := catalog.Replica{Epoch: state.Epoch, LogStart: state.LogStart, LocalStart: state.LocalStart, LastStable: state.LastStable,
-		End: state.End, Epochs: state.Epochs, LocalMs: state.LocalRetentionMs, LocalBytes: state.LocalRetentionBytes,
-		Segments: make([]catalog.Local, len(state.Segments))}
-	for i, s := range state.Segments {
-		r.Segments[i] = catalog.Local{Base: s.Base, Next: s.Next, Size: s.Size, Timestamp: s.MaxTimestamp, Incomplete: s.Incomplete}
-	}
-	return r
-}
-
-func (m *Manager) topicConfig(img *image.Image, topic string) *configs.Values {
-	return configs.ResolveDefaults(configs.Topic, m.o.Config()).Overlay(img.Configs.Topic(topic))
-}
-
-func policyOf(v *configs.Values) catalog.Policy {
-	// lag returns the copy lag, of which −1 means the local retention. That in turn is −2 for the total retention.
-	lag := func(lag, local, total prop.Long) int64 {
-		switch {
-		case v.Long(lag) != -1:
-			return v.Long(lag)
-		case v.Long(local) != -2:
-			return v.Long(local)
-		}
-		return v.Long(total)
-	}
-	p := catalog.Policy{RetentionMs: v.Long(prop.RetentionMs), RetentionBytes: v.Long(prop.RetentionBytes), CopyDisabled: v.Bool(prop.RemoteLogCopyDisable),
-		CopyLagMs:    lag(prop.RemoteCopyLagMs, prop.LocalRetentionMs, prop.RetentionMs),
-		CopyLagBytes: lag(prop.RemoteCopyLagBytes, prop.LocalRetentionBytes, prop.RetentionBytes)}
-	if len(v.List(prop.CleanupPolicy)) == 0 { // such a topic keeps all records
-		p.RetentionMs, p.RetentionBytes = -1, -1
-	}
-	return p
 }
 
 // asLeader returns the function of a job that only a leader does. The end of the role is no failure.
@@ -236,7 +174,7 @@ func (m *Manager) asLeader(t *task, do func(*situation) error) func() error {
 			return err
 		}
 		switch err := do(s); {
-		case err == nil || s.role.Err() != nil || t.replica.CheckLeader(s.Epoch) != nil:
+		case err == nil || s.ctx.Err() != nil || t.replica.CheckLeader(s.Epoch) != nil:
 			return nil
 		case errors.Is(err, errLocal) && errors.Is(err, replica.ErrNotLeader): // the broker is cut off, and has logged that
 			return errLater
@@ -269,8 +207,9 @@ func (m *Manager) refresh(t *task) error {
 		t.stats = stats
 		return nil
 	}
-	if ms := m.topicConfig(m.o.Image(), ids.RemoteMetadataTopic).Long(prop.RetentionMs); ms >= 0 && (s.policy.RetentionMs < 0 || ms < s.policy.RetentionMs) {
-		stats.Error = "the records of " + ids.RemoteMetadataTopic + " expire before the segments that they name: set its retention.ms to -1"
+	if isShorter(m.topicConfig(m.o.Image(), ids.RemoteMetadataTopic).Long(prop.RetentionMs), s.policy.RetentionMs) {
+		stats.Error = "the records of " + ids.RemoteMetadataTopic + " expire before the segments that they name: " +
+			"set its retention.ms to -1"
 	}
 	backlog, expires := s.Backlog(s.copied, s.policy, now), s.view.Retain(&s.Replica, s.policy, now) > s.LogStart
 	stats.CopyLagSegments, stats.CopyLagBytes, stats.oldestUncopied = backlog.Segments, backlog.Bytes, backlog.Oldest.Timestamp
@@ -280,20 +219,23 @@ func (m *Manager) refresh(t *task) error {
 	for _, e := range s.garbage() {
 		stats.DeleteLagSegments, stats.DeleteLagBytes = stats.DeleteLagSegments+1, stats.DeleteLagBytes+e.Size
 	}
-	stats.Records, stats.HiddenSegments = s.log().Len(), t.hidden
+	stats.Records, stats.HiddenSegments = s.log().Len(), t.missing.hidden
 	first := s.log().FirstKept(&s.Replica)
-	if stats.MissingOffsets = s.view.Missing(first, s.LocalStart); t.gapChecked { // otherwise the log start may only be stale
+	stats.MissingOffsets = s.view.Missing(first, s.LocalStart)
+	if t.missing.gapChecked { // otherwise the log start may only be stale
 		stats.MissingOffsets += int64(first - s.LogStart)
 	}
 	t.stats = stats
-	if m.needsMark(); backlog.Due {
-		m.schedule(&t.copy)
+	m.store.needsMark()
+	if backlog.Due {
+		t.copy.schedule()
 	}
 	if expires || stats.DeleteLagSegments > 0 || s.unwitnessed() != nil {
-		m.schedule(&t.expire)
+		t.expire.schedule()
 	}
-	if now >= t.sweepAt || t.uncompared && t.resume.err == nil && !t.resume.running || !t.gapChecked && first > s.LogStart {
-		m.schedule(&t.sweep)
+	storeAnswers := t.resume.err == nil && !t.resume.running
+	if now >= t.sweepAt || t.missing.needsSweep(storeAnswers, first > s.LogStart) {
+		t.sweep.schedule()
 	}
 	return nil
 }
@@ -306,8 +248,9 @@ func (m *Manager) deletableEnd(s *situation) ids.Offset {
 	if m.store.err != nil {
 		return min(s.copied, s.LocalStart)
 	}
-	if s.verified = min(s.verified, due); due > max(s.verified, s.LocalStart) || s.state.LacksTransactions {
-		m.schedule(&s.verify)
+	s.verified = min(s.verified, due)
+	if due > max(s.verified, s.LocalStart) || s.state.LacksTransactions {
+		s.verify.schedule()
 	}
 	return s.verified
 }

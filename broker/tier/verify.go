@@ -34,22 +34,23 @@ func (m *Manager) verify(t *task) error {
 		if max(p.From, from) >= to {
 			break
 		}
-		ctx, cancel := context.WithTimeout(s.role, verifyTimeout)
+		ctx, cancel := context.WithTimeout(s.ctx, verifyTimeout)
 		err := m.o.Storage.Verify(ctx, p.Segment, false)
 		cancel()
 		if remote.IsDamage(err) {
 			return m.noteLost(s, p.Segment, err)
 		}
 		m.mu.Lock()
-		if err != nil && t.lost != nil && t.lost.Last >= from { // an outage does not bring it back
+		if err != nil && t.missing.lost != nil && t.missing.lost.Last >= from { // an outage does not bring it back
 			m.mu.Unlock()
 			return errLater
 		}
-		if s.role.Err() == nil {
-			if t.verified, t.lost = p.To, nil; err != nil {
+		if s.ctx.Err() == nil {
+			t.verified, t.missing.lost = p.To, nil
+			if err != nil {
 				t.verified = to
 			}
-			m.schedule(&t.refresh)
+			t.refresh.schedule()
 		}
 		m.mu.Unlock()
 		if err != nil {
@@ -61,15 +62,15 @@ func (m *Manager) verify(t *task) error {
 
 // noteLost has a segment copied again, unless the store is the wrong one or the segment was just deleted.
 func (m *Manager) noteLost(s *situation, seg *catalog.Segment, cause error) error {
-	if m.checkStore(s.role, false) != nil || m.catchUp(s.role, s.shard) != nil {
+	if m.store.check(s.ctx, false) != nil || s.shard.catchUp(s.ctx) != nil {
 		return errLater
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if s.role.Err() != nil || s.log().State(seg.ID) != catalog.CopyFinished {
+	if s.ctx.Err() != nil || s.log().State(seg.ID) != catalog.CopyFinished {
 		return errLater
 	}
-	s.task.lost = seg
-	m.schedule(&s.refresh)
+	s.missing.lost = seg
+	s.refresh.schedule()
 	return fmt.Errorf("%w: %w", errLostCopy, cause)
 }

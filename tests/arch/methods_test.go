@@ -18,7 +18,6 @@ const (
 var largeTypes = map[string]int{
 	"storage/partlog.Log":      280,
 	"broker/replica.Partition": 154,
-	"broker/tier.Manager":      128,
 	"controller/raft.Core":     125,
 	"broker/replica.Manager":   100,
 	"storage/logdir.Set":       91,

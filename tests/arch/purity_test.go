@@ -15,6 +15,7 @@ var pure = []string{
 	"groupcoord/classic", "groupcoord/consumer", "groupcoord/modern", "groupcoord/share", "groupcoord/streams", "groupcoord/offsets", "groupcoord/assignor", "groupcoord/txn/txnstate", "groupcoord/sharestate", "groupcoord/claims",
 	"groupcoord/streams/topology", "groupcoord/streams/sticky",
 	"sharegroup/window", "broker/backlog/spans.go",
+	"broker/tier/missing_records.go", "broker/tier/policy.go",
 	"protocol/sasl", "internal/backoff", "internal/balance", "internal/tokens",
 	"storage/epochs", "storage/producers",
 	"broker/replica/core.go", "broker/replica/high_watermark.go", "broker/replica/isr.go",
