@@ -34,6 +34,7 @@
 //	hung_disk.go, steps.go
 //	                   keep a disk that does not answer from stopping the rest
 //	full_disk.go       takes the replicas on a full disk out of leadership and ISR
+//	peer_reader.go     reads from other replicas, for repairs and for the comparison of strays
 //	repairer.go        replaces damaged batches by the copies of other replicas
 //	missing_records.go copies segments whose files are gone, and notes what is lost
 //

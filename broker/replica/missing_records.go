@@ -3,14 +3,12 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/broker/replica/integrity"
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -27,10 +25,10 @@ import (
 //
 // Records that a leader goes on without are noted in logdir.LossFile.
 
-// refillBytes is the size of one fetch of missing records.
-const refillBytes = 4 << 20
-
-var errRefilling = errors.New("the replica first copies the segments that it has lost")
+var (
+	errRefilling    = errors.New("the replica first copies the segments that it has lost")
+	errNotCommitted = errors.New("the missing records are not known to be committed yet")
+)
 
 // lostRecords is the state of a partition whose log has lacked records. It is guarded by Partition.mu.
 type lostRecords struct {
@@ -121,23 +119,23 @@ func (p *Partition) repairLosses(ctx context.Context, reg *image.Partition) (don
 	if len(log.Missing()) == 0 {
 		return done
 	}
-	source := refillSource{p: p, ctx: ctx, reg: reg, peers: map[ids.NodeID]Peer{}}
+	source := newCopySource(ctx, p, log, reg, integrity.MissingSegment)
 	defer source.close()
-	if err = source.refill(log); err == nil || p.acceptLostStart(log) && len(log.Missing()) == 0 {
+	if err = source.refill(p, log); err == nil || p.acceptLostStart(log) && len(log.Missing()) == 0 {
 		return done
 	}
 	if errors.Is(err, errNotCommitted) || !reg.HasLeader() || errors.Is(err, segment.ErrCorrupt) && log.DamageCount() > 0 && !p.unrepaired.Load() {
 		return false
 	}
 	p.mu.Lock()
-	learned := (source.leaderLacks || errors.Is(err, partlog.ErrDiverged)) && !lost.leaderLacks
+	learned := (source.answers.Has(integrity.LeaderLacks) || errors.Is(err, errDiverged)) && !lost.leaderLacks
 	lost.leaderLacks = lost.leaderLacks || learned
 	p.mu.Unlock()
 	if learned { // the next fetch names another log start
 		p.m.fetchers.restart(p)
 	}
 	// The start of a log waits for the followers' next fetches, see acceptLostStart.
-	waits := source.unreached || errors.Is(err, partlog.ErrDiverged) && reg.Leader != p.m.opts.Node ||
+	waits := source.answers.Has(integrity.Unreached) || errors.Is(err, errDiverged) && reg.Leader != p.m.opts.Node ||
 		errors.Is(err, errNoCopy) && !log.Config().Tiered && log.FirstStoredOffset() > log.StartOffset()
 	if !waits && !p.noCopy.Swap(true) {
 		p.m.incidents.add(refillFailed, p.TP(), 0, zap.Error(err))
@@ -212,42 +210,27 @@ func (m *Manager) missingByDir() map[*disk][]logdir.Loss {
 	return out
 }
 
-// refillSource fetches from the other replicas of a partition, during one attempt.
-type refillSource struct {
-	p     *Partition
-	ctx   context.Context
-	reg   *image.Partition
-	peers map[ids.NodeID]Peer // nil for a broker that was not reached
-	// These fields describe the fetches that no replica could answer.
-	leaderLacks, unreached bool
-}
-
-var (
-	errNotCommitted = errors.New("the missing records are not known to be committed yet")
-	errNoCopy       = errors.New("no other replica returns the records")
-)
-
 // refill replaces the incomplete segments, as far as other replicas have their records.
-func (s *refillSource) refill(log *partlog.Log) (err error) {
+func (s *copySource) refill(p *Partition, log *partlog.Log) (err error) {
 	missing := log.Missing()
 	if len(missing) == 0 {
 		return nil
 	}
-	if missing[0].To > s.p.HighWatermark() {
+	if missing[0].To > p.HighWatermark() {
 		return errNotCommitted
 	}
-	if err := s.refillCompacted(log, missing); err != nil {
+	if err := s.refillCompacted(p, log, missing); err != nil {
 		return err
 	}
 	for _, m := range missing {
 		failed := errNotCommitted
-		if m.To <= s.p.HighWatermark() {
-			failed = log.Refill(m.Segment, s.fetch)
+		if m.To <= p.HighWatermark() {
+			failed = log.Refill(m.Segment, s)
 		}
 		if failed == nil {
-			s.p.m.incidents.add(segmentsRefilled, s.p.TP(), int64(m.To-m.From))
-			publishRebuilt(s.p, log)
-			s.p.tierChanged()
+			p.m.incidents.add(segmentsRefilled, p.TP(), int64(m.To-m.From))
+			publishRebuilt(p, log)
+			p.tierChanged()
 		} else if err == nil {
 			err = failed
 		}
@@ -257,71 +240,26 @@ func (s *refillSource) refill(log *partlog.Log) (err error) {
 
 // refillCompacted replaces the complete segments of a compacted log that lie before a missing one, or were cleaned. One replica may
 // have dropped a tombstone whose key is still in the other's segments, so a mixture of both would bring that key back.
-func (s *refillSource) refillCompacted(log *partlog.Log, missing []partlog.Missing) error {
-	d := s.p.disk()
+func (s *copySource) refillCompacted(p *Partition, log *partlog.Log, missing []partlog.Missing) error {
+	d := p.disk()
 	if !log.Config().Compact || d == nil {
 		return nil
 	}
-	if !slices.ContainsFunc(missing, func(m partlog.Missing) bool { _, err := s.fetch(m.From); return err == nil }) {
+	if !slices.ContainsFunc(missing, func(m partlog.Missing) bool { _, err := s.Fetch(m.From); return err == nil }) {
 		return errNoCopy
 	}
 	segments, err := log.SegmentInfos()
-	end := max(missing[len(missing)-1].To, d.CleanerOffset(s.p.TP()))
+	end := max(missing[len(missing)-1].To, d.CleanerOffset(p.TP()))
 	for _, seg := range slices.Backward(segments) { // each one lowers the cleaner's offset, from which a later attempt continues
-		if seg.Active || seg.Base >= end || seg.Next <= log.LocalStartOffset() || seg.Next > s.p.HighWatermark() ||
+		if seg.Active || seg.Base >= end || seg.Next <= log.LocalStartOffset() || seg.Next > p.HighWatermark() ||
 			slices.ContainsFunc(missing, func(m partlog.Missing) bool { return m.Segment == seg.Base }) {
 			continue
 		}
-		lacked := s.leaderLacks
-		if err := log.Refill(seg.Base, s.fetch); err != nil && (s.unreached || !errors.Is(err, errNoCopy)) {
+		lacked := s.answers & integrity.LeaderLacks
+		if err := log.Refill(seg.Base, s); err != nil && (s.answers.Has(integrity.Unreached) || !errors.Is(err, errNoCopy)) {
 			return err
 		}
-		s.leaderLacks = lacked
+		s.answers = s.answers&^integrity.LeaderLacks | lacked
 	}
 	return err
-}
-
-// fetch implements partlog.Fetch. It asks the leader first, which knows best what is committed.
-func (s *refillSource) fetch(from ids.Offset) ([]byte, error) {
-	var errs []error
-	leaderLacks, unreached := false, false
-	for i, id := range slices.Concat([]ids.NodeID{s.reg.Leader}, s.reg.Replicas) {
-		if id == ids.NoNode || id == s.p.m.opts.Node || i > 0 && id == s.reg.Leader {
-			continue
-		}
-		b, err := s.fetchFrom(id, from)
-		if len(b) > 0 {
-			return b, nil
-		}
-		answered := err == nil || errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, kerr.CorruptMessage) || errors.Is(err, kerr.KafkaStorageError) ||
-			errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.OffsetNotAvailable)
-		leaderLacks, unreached = leaderLacks || answered && i == 0, unreached || !answered
-		errs = append(errs, err)
-	}
-	s.leaderLacks, s.unreached = s.leaderLacks || leaderLacks, s.unreached || unreached
-	return nil, errors.Join(append([]error{fmt.Errorf("%w at offset %d", errNoCopy, from)}, errs...)...)
-}
-
-func (s *refillSource) fetchFrom(id ids.NodeID, from ids.Offset) (b []byte, err error) {
-	ctx, cancel := conn.WithSilenceTimeout(s.ctx, repairTimeout)
-	defer cancel()
-	peer, dialed := s.peers[id]
-	if b := s.p.m.Image().Cluster.Broker(id); !dialed && b != nil && !b.Fenced {
-		if peer, err = s.p.m.opts.DialBroker(ctx, id); err != nil {
-			peer = nil
-		}
-		s.peers[id] = peer
-	}
-	if peer == nil {
-		return nil, fmt.Errorf("broker %d cannot be reached", id)
-	}
-	return s.p.fetchAsConsumer(ctx, peer, id, from, refillBytes)
-}
-
-func (s *refillSource) close() {
-	for _, peer := range s.peers {
-		if peer != nil {
-			_ = peer.Close()
-		}
-	}
 }

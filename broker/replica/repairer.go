@@ -2,23 +2,19 @@ package replica
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
+	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/broker/replica/integrity"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/batch"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
-	"github.com/gregorbroker/gregor/storage/segment"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
 )
 
 // repairer replaces damaged batches by the copies of other replicas. The ISR does not change: the log
@@ -33,7 +29,6 @@ type repairer struct {
 }
 
 const (
-	repairTimeout = 10 * time.Second // for which one fetch may be silent
 	// repairPause is the time between two rounds of repairs. It is needed because every read of a damaged
 	// batch requests another round.
 	repairPause = time.Second
@@ -147,23 +142,14 @@ func (p *Partition) repair(ctx context.Context) (done bool) {
 
 // repairBatch reports whether it has replaced a damaged batch.
 func repairBatch(ctx context.Context, p *Partition, log *partlog.Log, reg *image.Partition, base ids.Offset) bool {
-	err := errors.New("there is no other replica")
-	var unfit, unreached bool
-	for _, id := range reg.Replicas { // also replicas outside the ISR: a batch of the same leader epoch is the same on all replicas
-		if id == p.m.opts.Node || p.m.workers.stopping() {
-			continue
-		}
-		if err = p.copyBatch(ctx, log, id, slices.Contains(reg.ISR, id), base); err == nil {
-			p.m.log.Warn("A damaged batch was replaced by the copy of another replica",
-				zap.Stringer("partition", p.TP()), zap.Int64("offset", int64(base)), zap.Int32("broker", int32(id)))
-			break
-		}
-		if errors.Is(err, segment.ErrCorrupt) || errors.Is(err, partlog.ErrCorrupt) || errors.Is(err, partlog.ErrOffsetOutOfRange) {
-			unfit = true
-		} else if !errors.Is(err, kerr.CorruptMessage) {
-			unreached = true
-		}
+	source := newCopySource(ctx, p, log, reg, integrity.DamagedBatch)
+	defer source.close()
+	err := source.replaceBatch(base)
+	if err == nil {
+		p.m.log.Warn("A damaged batch was replaced by the copy of another replica",
+			zap.Stringer("partition", p.TP()), zap.Int64("offset", int64(base)), zap.Int32("broker", int32(source.asked)))
 	}
+	unfit, unreached := source.answers.Has(integrity.Unfit), source.answers.Has(integrity.Unreached|integrity.Lacks)
 	if err != nil && (!slices.Contains(log.DamagedBatches(), base) || unfit && replaceSegment(ctx, p, log, reg)) {
 		err = nil
 	}
@@ -215,11 +201,9 @@ func replaceSegment(ctx context.Context, p *Partition, log *partlog.Log, reg *im
 	if base == next || next > p.HighWatermark() || log.Config().Compact { // see refillCompacted
 		return false
 	}
-	inSync := *reg
-	inSync.Replicas = reg.ISR // others may have diverged
-	source := refillSource{p: p, ctx: ctx, reg: &inSync, peers: map[ids.NodeID]Peer{}}
+	source := newCopySource(ctx, p, log, reg, integrity.DamagedSegment)
 	defer source.close()
-	if log.Refill(base, source.fetch) != nil {
+	if log.Refill(base, source) != nil {
 		return false
 	}
 	p.m.log.Warn("A damaged segment was replaced by the copy of another replica", zap.Stringer("partition", p.TP()), zap.Int64("offset", int64(base)))
@@ -229,61 +213,7 @@ func replaceSegment(ctx context.Context, p *Partition, log *partlog.Log, reg *im
 	return true
 }
 
-// copyBatch fetches a batch from another replica and overwrites the damaged batch with it. If the other
-// replica has deleted this batch, copyBatch overwrites it with a batch without records.
-func (p *Partition) copyBatch(ctx context.Context, log *partlog.Log, from ids.NodeID, inSync bool, base ids.Offset) error {
-	ctx, cancel := conn.WithSilenceTimeout(ctx, repairTimeout)
-	defer cancel()
-	peer, err := p.m.opts.DialBroker(ctx, from)
-	if err != nil {
-		return err
-	}
-	defer peer.Close()
-	start := log.LocalStartOffset() // the other replicas have deleted the batches before it
-	b, err := p.fetchAsConsumer(ctx, peer, from, max(base, start), 1)
-	if err != nil {
-		return err
-	}
-	h, _, err := new(segment.Decoder).Next(b)
-	if err != nil {
-		return fmt.Errorf("broker %d: %w", from, err)
-	}
-	if e, ok := log.EpochForOffset(h.Last); ok && h.Contradicts(e) && !inSync {
-		return fmt.Errorf("broker %d is not in sync, and has a batch of another leader epoch", from)
-	}
-	v := b[:h.Size]
-	if base < start && h.Base > base {
-		return log.ReplaceDeleted(base, v)
-	}
-	return log.ReplaceDamaged(v)
-}
-
-// fetchAsConsumer returns committed batches of another replica; the first one also if it is larger than maxBytes. Both leaders and
-// followers serve consumers.
-func (p *Partition) fetchAsConsumer(ctx context.Context, peer Peer, id ids.NodeID, offset ids.Offset, maxBytes int32) ([]byte, error) {
-	got, err := consume(ctx, peer, p.m.Image(), p.topic.id, p.TP(), offset, maxBytes)
-	if err != nil {
-		return nil, fmt.Errorf("broker %d: %w", id, err)
-	}
-	return got.RecordBatches, nil
-}
-
-// consume sends the Fetch of a consumer, which does not wait for records.
-func consume(ctx context.Context, peer Peer, img *image.Image, topic ids.TopicID, tp ids.TopicPartition, offset ids.Offset, maxBytes int32) (*kmsg.FetchResponseTopicPartition, error) {
-	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.SessionEpoch, req.MaxBytes = fetchVersion(img.Features.MetadataVersion()), -1, -1, max(maxBytes, 1<<20)
-	t, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = tp.Partition, int64(offset), maxBytes
-	t.Topic, t.TopicID, t.Partitions = tp.Topic, topic, append(t.Partitions, part)
-	req.Topics = append(req.Topics, t)
-	resp, err := peer.Do(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	r, ok := resp.(*kmsg.FetchResponse)
-	if !ok || r.ErrorCode != 0 || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return nil, errors.New("it does not return the batch")
-	}
-	got := &r.Topics[0].Partitions[0]
-	return got, kerr.ErrorForCode(got.ErrorCode)
+func newCopySource(ctx context.Context, p *Partition, log *partlog.Log, reg *image.Partition, need integrity.Need) *copySource {
+	replicas := integrity.Replicas{Self: p.m.opts.Node, Leader: reg.Leader, All: reg.Replicas, InSync: reg.ISR}
+	return &copySource{peerReader: p.m.newPeerReader(p.TopicID(), p.TP()), ctx: ctx, log: log, need: need, replicas: replicas}
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/controller/image"
@@ -109,7 +108,8 @@ type comparison struct {
 	topic *image.Topic
 	stray logdir.StrayReplica
 
-	peer          Peer
+	peers         *peerReader
+	leader        ids.NodeID
 	start         ids.Offset // of the leader's log
 	fetched, own  []byte
 	decoder       segment.Decoder
@@ -128,12 +128,14 @@ func (c *comparison) run(leader ids.NodeID) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := conn.WithSilenceTimeout(c.m.workers.ctx, repairTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(c.m.workers.ctx, peerTimeout)
 	defer cancel()
-	if c.peer, err = c.m.opts.DialBroker(ctx, leader); err != nil {
+	c.leader = leader
+	c.peers = c.m.newPeerReader(c.topic.ID, ids.TopicPartition{Topic: c.topic.Name, Partition: c.stray.Partition})
+	defer c.peers.close()
+	if _, err := c.peers.connect(ctx, leader); err != nil {
 		return err
 	}
-	defer c.peer.Close()
 	config := c.m.topicConfig(c.topic.Name).Log
 	if c.compacted = config.Compact; config.Delete && config.RetentionMs >= 0 {
 		c.expired = c.m.opts.Clock() - config.RetentionMs
@@ -208,10 +210,11 @@ func (c *comparison) compare(h segment.Header, stored *io.SectionReader) error {
 
 // fetch reads at least one batch from the offset on, or learns that the leader's log begins after it.
 func (c *comparison) fetch(offset ids.Offset) error {
-	ctx, cancel := conn.WithSilenceTimeout(c.m.workers.ctx, repairTimeout)
+	ctx, cancel := conn.WithSilenceTimeout(c.m.workers.ctx, peerTimeout)
 	defer cancel()
 	for c.m.workers.pause(strayFetchPause) && ctx.Err() == nil {
-		got, err := consume(ctx, c.peer, c.m.Image(), c.topic.ID, ids.TopicPartition{Topic: c.topic.Name, Partition: c.stray.Partition}, offset, strayFetchBytes)
+		got := c.peers.read(ctx, c.leader, offset, strayFetchBytes)
+		err := got.Err
 		if errors.Is(err, kerr.OffsetOutOfRange) || err == nil && got.HighWatermark <= int64(offset) {
 			if err = c.readStart(ctx); err == nil && c.start <= offset {
 				err = fmt.Errorf("%w at offset %d", errLeaderEnds, offset)
@@ -232,18 +235,9 @@ func (c *comparison) fetch(offset ids.Offset) error {
 }
 
 func (c *comparison) readStart(ctx context.Context) error {
-	const earliest = -2
-	req, part := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
-	req.Version, req.ReplicaID, part.Partition, part.Timestamp = 7, -1, c.stray.Partition, earliest
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: c.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}}}
-	resp, err := c.peer.Do(ctx, req)
-	if err != nil {
-		return err
+	start, err := c.peers.logStart(ctx, c.leader)
+	if err == nil {
+		c.start, c.fetched = start, nil
 	}
-	r, ok := resp.(*kmsg.ListOffsetsResponse)
-	if !ok || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return errors.New("the leader does not return its first offset")
-	}
-	c.start, c.fetched = ids.Offset(r.Topics[0].Partitions[0].Offset), nil
-	return kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode)
+	return err
 }

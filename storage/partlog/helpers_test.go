@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -91,3 +92,16 @@ func readAll(t testing.TB, l *Log, from ids.Offset, max int) []byte {
 	}
 	return out
 }
+
+// otherReplica is a Source. It admits no batch if it has a refusal.
+type otherReplica struct {
+	t       *testing.T
+	log     *Log
+	refusal error
+}
+
+func (r otherReplica) Fetch(from ids.Offset) ([]byte, error) {
+	return readAll(r.t, r.log, from, 1000), nil
+}
+
+func (r otherReplica) Admit(*segment.Header) error { return r.refusal }

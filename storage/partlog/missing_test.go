@@ -74,7 +74,7 @@ func TestRefillOfAMarker(t *testing.T) {
 		if first, open := l.FirstUnstableOffset(); open {
 			t.Errorf("clean %v: a transaction seems open at %d", clean, first)
 		}
-		if err := l.Refill(2, func(from ids.Offset) ([]byte, error) { return readAll(t, whole, from, 1000), nil }); err != nil {
+		if err := l.Refill(2, otherReplica{t: t, log: whole}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 {
@@ -161,7 +161,7 @@ func TestRefilledCommitMarkerCorrectsLaterAborts(t *testing.T) {
 	}
 	l = mustOpen(t, o)
 	_, _ = l.AbortedTxns(nil, 2, 5) // builds the later indexes across the gap
-	if err = errors.Join(err, l.Refill(1, func(from ids.Offset) ([]byte, error) { return readAll(t, whole, from, 1000), nil })); err != nil {
+	if err = errors.Join(err, l.Refill(1, otherReplica{t: t, log: whole})); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := l.AbortedTxns(nil, 0, 5); err != nil || !slices.Equal(got, []AbortedTxn{{1, 2}}) {

@@ -14,19 +14,20 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// ErrDiverged is returned by Refill if the copy is newer than the end of the log, as after an unclean election. With that epoch in its
-// history, the log would seem to match the leader's, and would not be truncated.
-var ErrDiverged = errors.New("another replica has these offsets from a later leader epoch")
-
-// Fetch returns committed batches of another replica, beginning with the one that has the offset or follows it.
-type Fetch func(from ids.Offset) ([]byte, error)
+// Source has the committed batches of other replicas.
+type Source interface {
+	// Fetch returns batches, beginning with the one that has the offset or follows it.
+	Fetch(from ids.Offset) ([]byte, error)
+	// Admit is called for each batch before it is written. Its error ends the copy.
+	Admit(*segment.Header) error
+}
 
 // Refill replaces a sealed segment by the batches of other replicas. The segment must be committed, so that all replicas have
 // the same history up to its end. Appends and reads continue meanwhile. After an error the segment is unchanged.
-func (l *Log) Refill(base ids.Offset, fetch Fetch) error {
+func (l *Log) Refill(base ids.Offset, source Source) error {
 	l.mu.Lock()
 	s, err := l.sealed(base)
-	r := refill{l: l, fetch: fetch, base: base, next: max(base, l.start), partial: 0 < base && base < l.logStart}
+	r := refill{l: l, source: source, base: base, next: max(base, l.start), partial: 0 < base && base < l.logStart}
 	was := Sealed{generation: l.truncations}
 	if err == nil {
 		r.end = l.nextBase(s)
@@ -52,7 +53,7 @@ func (l *Log) Refill(base ids.Offset, fetch Fetch) error {
 // refill is the state of one call of Refill.
 type refill struct {
 	l               *Log
-	fetch           Fetch
+	source          Source
 	base, next, end ids.Offset
 	size            int64
 	partial         bool // the log starts inside the segment, whose first batches stay missing
@@ -93,7 +94,7 @@ func (r *refill) write(dir *segment.Dir) error {
 		return err
 	}
 	for r.next < r.end {
-		b, err := r.fetch(r.next)
+		b, err := r.source.Fetch(r.next)
 		if err == nil {
 			err = r.add(f, b)
 		}
@@ -122,10 +123,10 @@ func (r *refill) add(f vfs.File, b []byte) error {
 		case h.Last < r.next || h.Base < r.base || h.Next() > r.end || h.Base < r.next && r.size+int64(n) > 0:
 			return fmt.Errorf("another replica has a batch from offset %d to %d, which does not fit into the segment", h.Base, h.Last)
 		}
+		if err := r.source.Admit(&h); err != nil {
+			return err
+		}
 		if e, ok := r.l.EpochForOffset(h.Last); h.Epoch >= 0 && (!ok || e != h.Epoch) {
-			if last, known := r.l.LatestEpoch(); known && h.Epoch > last {
-				return ErrDiverged
-			}
 			r.otherEpochs = true
 		}
 		n, r.next = n+h.Size, h.Next()

@@ -100,7 +100,11 @@ func TestRepairHidesNoUncleanElection(t *testing.T) {
 	if _, err := l.Read(0, 1000, 40, true); err == nil || l.ReplaceDamaged(other) == nil {
 		t.Errorf("the batch was read or replaced: %v", err)
 	}
-	if err := l.Refill(0, func(ids.Offset) ([]byte, error) { return other, nil }); !errors.Is(err, ErrDiverged) {
+	diverged := errors.New("diverged")
+	if err := l.Refill(0, otherReplica{t, leader, diverged}); !errors.Is(err, diverged) {
 		t.Errorf("the refill says %v", err)
+	}
+	if _, err := l.Read(0, 1000, 40, true); err == nil {
+		t.Error("the segment was replaced")
 	}
 }

@@ -313,7 +313,7 @@ func TestRefillFromTheLogStartLeavesNoTransactionOpen(t *testing.T) {
 	whole, l := write(), write()
 	l = afterStop(t, l, func() { removeEach(t, l, segment.LogSuffix, 20) })
 	_, err := l.AdvanceStartOffset(21)
-	must(t, errors.Join(err, l.Refill(20, func(from ids.Offset) ([]byte, error) { return readAll(t, whole, from, 1000), nil })))
+	must(t, errors.Join(err, l.Refill(20, otherReplica{t: t, log: whole})))
 	if first, open := l.FirstUnstableOffset(); open {
 		t.Fatalf("a transaction is open since %d", first)
 	}

@@ -56,7 +56,6 @@ var unanswered = map[string]string{
 	"partlog.ErrOutOfOrder": "an append of a follower, not of a client",
 	"partlog.ErrMetadata":   "occurs while a log is opened: the partition is offline then",
 	"partlog.ErrChanged":    "occurs in the cleaner only",
-	"partlog.ErrDiverged":   "occurs in the repairer only",
 	"producers.ErrSnapshot": "occurs while a log is opened: the state is rebuilt from the log then",
 }
 
