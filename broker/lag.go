@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -28,7 +28,7 @@ func (b *Broker) ShareBacklogs(list []sharestate.Backlog) []groupcoord.LogEnd {
 
 // RecordAges returns the age, in ms, of the first record at or after each position, as far as the leaders answer in time.
 // The age is 0 if there is no such record, or if its timestamp is in the future.
-func (b *Broker) RecordAges(list []backlog.Position) map[backlog.Position]int64 {
+func (b *Broker) RecordAges(list []extensions.Position) map[extensions.Position]int64 {
 	ctx, cancel := context.WithTimeout(context.Background(), endsTimeout)
 	defer cancel()
 	ages := b.groups.RecordTimes(ctx, list)

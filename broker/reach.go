@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -31,7 +31,7 @@ type reach struct {
 	mu         sync.Mutex // guards the fields below and those of the attempts; no other lock is taken while it is held
 	silences   map[silenceKey]*conn.Silence
 	attempts   map[ids.NodeID]*attempt
-	checked    int64     // see records.HealthReport
+	checked    int64     // see extensions.HealthReport
 	answeredAt time.Time // of the latest heartbeat
 }
 
@@ -243,8 +243,8 @@ func (r *reach) answers(ctx context.Context, id ids.NodeID, limit time.Duration)
 }
 
 // report returns what this broker knows about its links.
-func (r *reach) report() records.HealthReport {
-	out := records.HealthReport{Unreachable: map[ids.NodeID]int64{}, Pending: map[ids.NodeID]int64{}}
+func (r *reach) report() extensions.HealthReport {
+	out := extensions.HealthReport{Unreachable: map[ids.NodeID]int64{}, Pending: map[ids.NodeID]int64{}}
 	silences := map[*conn.Silence]ids.NodeID{}
 	r.mu.Lock()
 	now := time.Now()

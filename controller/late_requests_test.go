@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/principal"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -19,11 +19,11 @@ func TestLateRequestsChangeNothing(t *testing.T) {
 	epoch := n.join(9)
 	do[*kmsg.CreateTopicsResponse](n, createRequest(0, 1, 1))
 	topic := createRequest(0, 1, 1).Topics[0].Topic
-	fresh := func() records.Stamp {
-		return records.Stamp{Sent: time.Now().UnixMilli(), Epoch: 1, Link: 7, Connection: 2}
+	fresh := func() extensions.Stamp {
+		return extensions.Stamp{Sent: time.Now().UnixMilli(), Epoch: 1, Link: 7, Connection: 2}
 	}
-	refused := func(req kmsg.Request, s records.Stamp) bool {
-		s.Set(req)
+	refused := func(req kmsg.Request, s extensions.Stamp) bool {
+		extensions.StampTag.Set(extensions.StampedTags(req), s)
 		var code int16
 		switch r := do[kmsg.Response](n, req).(type) {
 		case *kmsg.EnvelopeResponse:
@@ -49,10 +49,10 @@ func TestLateRequestsChangeNothing(t *testing.T) {
 	}
 	deletion := &kmsg.EnvelopeRequest{RequestPrincipal: principal.Anonymous.Bytes(), ClientHostAddress: []byte{127, 0, 0, 1},
 		RequestData: frame.AppendRequest(nil, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{topic}, TimeoutMillis: 60_000}, 1, "admin")[4:]}
-	for name, change := range map[string]func(*records.Stamp){
-		"a minute old":             func(s *records.Stamp) { s.Sent -= 60_000 },
-		"for an earlier epoch":     func(s *records.Stamp) { s.Epoch-- },
-		"on an earlier connection": func(s *records.Stamp) { s.Connection-- },
+	for name, change := range map[string]func(*extensions.Stamp){
+		"a minute old":             func(s *extensions.Stamp) { s.Sent -= 60_000 },
+		"for an earlier epoch":     func(s *extensions.Stamp) { s.Epoch-- },
+		"on an earlier connection": func(s *extensions.Stamp) { s.Connection-- },
 	} {
 		for _, req := range []kmsg.Request{deletion, &kmsg.BrokerHeartbeatRequest{BrokerID: 1, BrokerEpoch: epoch, WantFence: true},
 			&kmsg.BrokerRegistrationRequest{}, &kmsg.AlterPartitionRequest{Version: 3}, &kmsg.AssignReplicasToDirsRequest{}} {
@@ -63,7 +63,7 @@ func TestLateRequestsChangeNothing(t *testing.T) {
 			}
 		}
 	}
-	earlier := records.Stamp{Sent: fresh().Sent - 1, Epoch: 1, Link: 8}
+	earlier := extensions.Stamp{Sent: fresh().Sent - 1, Epoch: 1, Link: 8}
 	if accept(&kmsg.BrokerRegistrationRequest{BrokerID: 2}); !refused(&kmsg.BrokerRegistrationRequest{BrokerID: 2}, earlier) {
 		t.Error("the registration of an earlier process is accepted")
 	}

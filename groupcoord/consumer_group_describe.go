@@ -1,9 +1,11 @@
 package groupcoord
 
 import (
-	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/frame"
 )
 
 // ConsumerGroupDescribe handles versions 0–1.
@@ -41,8 +43,8 @@ func (s *Service) ConsumerGroupDescribe(req *kmsg.ConsumerGroupDescribeRequest, 
 					return out
 				}
 				out := g.Describe(sh.image())
-				if wantsRebalances(&req.UnknownTags) {
-					setRebalances(&out.UnknownTags, g.Rebalances())
+				if extensions.RebalancesTag.In(&req.UnknownTags) {
+					extensions.RebalancesTag.Set(&out.UnknownTags, g.Rebalances())
 				}
 				return out
 			},

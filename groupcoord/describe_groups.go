@@ -1,9 +1,11 @@
 package groupcoord
 
 import (
-	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/frame"
 )
 
 // DescribeGroups handles versions 0–6.
@@ -27,8 +29,8 @@ func (s *Service) DescribeGroups(req *kmsg.DescribeGroupsRequest, reply func(*km
 		readGroup(s, id,
 			func(sh *shard) kmsg.DescribeGroupsResponseGroup {
 				out := sh.describe(id, req.Version)
-				if g := sh.classic.Get(id); g != nil && wantsRebalances(&req.UnknownTags) {
-					setRebalances(&out.UnknownTags, g.Rebalances())
+				if g := sh.classic.Get(id); g != nil && extensions.RebalancesTag.In(&req.UnknownTags) {
+					extensions.RebalancesTag.Set(&out.UnknownTags, g.Rebalances())
 				}
 				return out
 			},

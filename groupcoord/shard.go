@@ -1,12 +1,14 @@
 package groupcoord
 
 import (
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"go.uber.org/zap"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // shard is the machine of one partition of __consumer_offsets: its groups and their
@@ -55,7 +57,7 @@ func (s *shard) context(now int64) modern.DecisionContext {
 }
 
 // rebalanceFields returns the log fields of a rebalance that has ended. It returns nil if r is nil.
-func rebalanceFields(r *Rebalance) []zap.Field {
+func rebalanceFields(r *extensions.Rebalance) []zap.Field {
 	if r == nil {
 		return nil
 	}

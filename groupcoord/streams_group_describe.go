@@ -1,10 +1,12 @@
 package groupcoord
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/modern"
-	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/frame"
 )
 
 // StreamsGroupDescribe handles versions 0–1.
@@ -30,8 +32,8 @@ func (s *Service) StreamsGroupDescribe(req *kmsg.StreamsGroupDescribeRequest, re
 				return out
 			}
 			out := g.Describe(sh.image(), req.IncludeTopologyDescription)
-			if wantsRebalances(&req.UnknownTags) {
-				setRebalances(&out.UnknownTags, g.Rebalances())
+			if extensions.RebalancesTag.In(&req.UnknownTags) {
+				extensions.RebalancesTag.Set(&out.UnknownTags, g.Rebalances())
 			}
 			return out
 		}

@@ -191,11 +191,11 @@ const magicAt = 16
 // append starts writing the records of one partition to the log. n is the index of the partition in
 // the request. The result may arrive after append() has returned.
 func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.ProduceRequestTopicPartition, out *kmsg.ProduceResponseTopicPartition) {
-	if batches, restores := conn.TagValue(&in.UnknownTags, extensions.RestoredBatchesTag); restores {
+	if batches, restores := extensions.RestoredBatchesTag.Get(&in.UnknownTags); restores {
 		p.appendRestored(n, t, batches, out)
 		return
 	}
-	if records, ok := conn.TagValue(&in.UnknownTags, extensions.SchemasBatchTag); ok {
+	if records, ok := extensions.SchemasBatchTag.Get(&in.UnknownTags); ok {
 		p.appendSchemas(n, t, records, out)
 		return
 	}

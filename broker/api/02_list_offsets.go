@@ -122,28 +122,24 @@ func (h listOffsets) searchRemote(req *kmsg.ListOffsetsRequest, resp *kmsg.ListO
 	_ = all.Wait() // each error is in the response
 }
 
-// answerTags answers the fields extensions.BacklogTag and extensions.RecordTimesTag, if another broker has sent them.
+// answerTags answers extensions.BacklogTag and extensions.PositionsTag, if another broker has sent them.
 func (h listOffsets) answerTags(c *conn.Call, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
-	req.UnknownTags.Each(func(tag uint32, text []byte) {
-		if tag != extensions.BacklogTag && tag != extensions.RecordTimesTag {
-			return
-		}
+	mayAsk := func() bool {
+		access := h.authorizer.of(c)
+		return access.cluster(opClusterAction)
+	}
+	if text, ok := conn.TagValue(&req.UnknownTags, extensions.BacklogTag); ok && mayAsk() {
 		var queries []backlog.Query
-		var positions []backlog.Position
-		var numbers []int64
-		switch a := h.authorizer.of(c); {
-		case !a.cluster(opClusterAction):
-			return
-		case tag == extensions.BacklogTag && json.Unmarshal(text, &queries) == nil:
-			numbers = h.backlogs.Count(queries)
-		case tag == extensions.RecordTimesTag && json.Unmarshal(text, &positions) == nil:
-			numbers = h.times.Find(positions)
-		default:
-			return
+		if json.Unmarshal(text, &queries) == nil {
+			answer, _ := json.Marshal(h.backlogs.Count(queries)) // cannot fail for numbers
+			resp.UnknownTags.Set(extensions.BacklogTag, answer)
 		}
-		answer, _ := json.Marshal(numbers) // cannot fail for numbers
-		resp.UnknownTags.Set(tag, answer)
-	})
+	}
+	if extensions.PositionsTag.In(&req.UnknownTags) && mayAsk() {
+		if positions, ok := extensions.PositionsTag.Get(&req.UnknownTags); ok {
+			extensions.RecordTimesTag.Set(&resp.UnknownTags, h.times.Find(positions))
+		}
+	}
 }
 
 // occurrence is how often a request contains a partition.

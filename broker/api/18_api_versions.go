@@ -72,11 +72,7 @@ func (a *apiVersions) handle(c *conn.Call, r *kmsg.ApiVersionsRequest) {
 		c.Conn.SetSoftware(r.ClientSoftwareName, r.ClientSoftwareVersion)
 		a.features(resp)
 	}
-	for _, tag := range []uint32{extensions.MarkerFenceTag, extensions.StreamTag, extensions.RestoredBatchesTag} {
-		if _, asks := conn.TagValue(&r.UnknownTags, tag); asks {
-			resp.UnknownTags.Set(tag, nil)
-		}
-	}
+	extensions.Announce(r, resp)
 	c.Reply(resp)
 }
 

@@ -5,11 +5,13 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/broker/coord"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // WriteTxnMarkers, versions 1 and 2: a transaction coordinator ends transactions in partitions that
@@ -75,10 +77,15 @@ func (w *writingMarkers) addWrites(m *kmsg.WriteTxnMarkersRequestMarker, out *km
 		CoordinatorEpoch: m.CoordinatorEpoch, TransactionVersion: int16(m.TransactionVersion)}
 	for i := range out.Topics {
 		topic := &out.Topics[i]
+		fence, fenced := extensions.MarkerFenceTag.Get(&m.Topics[i].UnknownTags)
+		fenced = fenced && len(fence.LeaderEpochs) >= len(topic.Partitions)
 		for j := range topic.Partitions {
 			p := &topic.Partitions[j]
 			tp := ids.TopicPartition{Topic: topic.Topic, Partition: p.Partition}
-			marker.Attempt = coord.MarkerAttemptOf(&m.Topics[i], j)
+			marker.Attempt = ids.MarkerAttempt{}
+			if fenced {
+				marker.Attempt = ids.MarkerAttempt{Number: fence.Attempt, Topic: fence.Topic, LeaderEpoch: fence.LeaderEpochs[j]}
+			}
 			w.writes[tp] = append(w.writes[tp], markerWrite{marker, &p.ErrorCode})
 		}
 	}

@@ -1,16 +1,16 @@
 package api
 
 import (
-	"encoding/json"
 	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
 )
 
 // AlterReplicaLogDirs (v1–v2)
@@ -39,11 +39,9 @@ func newAlterReplicaLogDirs(p Parts) Handle {
 
 func (h alterReplicaLogDirs) handle(c *conn.Call, req *kmsg.AlterReplicaLogDirsRequest) {
 	resp := req.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == extensions.DeletedMarkerTag {
-			resp.UnknownTags.Set(tag, []byte(h.writeMarker(value)))
-		}
-	})
+	if extensions.DeletedMarkerTag.In(&req.UnknownTags) {
+		extensions.MarkerErrorTag.Set(&resp.UnknownTags, h.writeMarker(req))
+	}
 	var dirs lastPerPartition[string]
 	for _, d := range req.Dirs {
 		for _, t := range d.Topics {
@@ -74,9 +72,9 @@ func (h alterReplicaLogDirs) alter(tp ids.TopicPartition, dir string) int16 {
 }
 
 // writeMarker ends a transaction in a log of a deleted topic. It returns the text of an error, or "".
-func (h alterReplicaLogDirs) writeMarker(field []byte) string {
-	var marker replica.DeletedMarker
-	if json.Unmarshal(field, &marker) != nil {
+func (h alterReplicaLogDirs) writeMarker(req *kmsg.AlterReplicaLogDirsRequest) string {
+	marker, ok := extensions.DeletedMarkerTag.Get(&req.UnknownTags)
+	if !ok {
 		return "the marker is invalid"
 	}
 	if err := h.replicas.Deleted.WriteMarker(marker); err != nil {

@@ -4,15 +4,15 @@ import (
 	"encoding/json"
 	"sort"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/tier"
-	"github.com/gregorbroker/gregor/internal/balance"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // DescribeLogDirs (v1–v5)
@@ -22,7 +22,7 @@ import (
 // the new copy is marked as future. A failed directory has the error KAFKA_STORAGE_ERROR. The lag of a
 // replica is the distance from its log end to the high watermark. The lag of a future copy is the
 // distance from its log end to the log end of the current copy. A request with extensions.StraysTag also gets the stray folders and missing records,
-// one with extensions.VolumeTag the file systems, and one with extensions.TierStatsTag the remote logs. extensions.DeletedTopicsTag asks for the deleted topics.
+// one with extensions.VolumeTag the file systems, and one with extensions.StoreStatsTag the remote logs. extensions.DeletedTopicsTag asks for the deleted topics.
 //
 // Versions: 2 flexible, 3 error code, 4 space (KIP-827), 5 cordoned (KIP-1066).
 
@@ -37,20 +37,17 @@ func newDescribeLogDirs(p Parts) Handle {
 
 func (h describeLogDirs) handle(c *conn.Call, req *kmsg.DescribeLogDirsRequest) {
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
-	withStrays := false
+	if value, ok := conn.TagValue(&req.UnknownTags, extensions.DeletedTopicsTag); ok {
+		var id ids.TopicID
+		copy(id[:], value)
+		text, _ := json.Marshal(h.replicas.Deleted.Describe(id)) // numbers and texts cannot fail
+		resp.UnknownTags.Set(extensions.DeletedTopicsTag, text)
+	}
 	var remote tier.Stats
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		withStrays = withStrays || tag == extensions.StraysTag
-		if tag == extensions.DeletedTopicsTag {
-			var id ids.TopicID
-			copy(id[:], value)
-			text, _ := json.Marshal(h.replicas.Deleted.Describe(id)) // numbers and texts cannot fail
-			resp.UnknownTags.Set(tag, text)
-		}
-		if tag == extensions.TierStatsTag && h.tier != nil {
-			remote = h.tier.Stats()
-		}
-	})
+	if extensions.StoreStatsTag.In(&req.UnknownTags) && h.tier != nil {
+		remote = h.tier.Stats()
+	}
+	withStrays := extensions.StraysTag.In(&req.UnknownTags)
 	var missing map[string][]logdir.Loss
 	if withStrays {
 		missing = h.replicas.MissingRecords()
@@ -61,20 +58,16 @@ func (h describeLogDirs) handle(c *conn.Call, req *kmsg.DescribeLogDirsRequest) 
 		if d.Offline {
 			out.ErrorCode = kerr.KafkaStorageError.Code
 		} else if withStrays {
-			text, _ := json.Marshal(d.Strays) // two numbers cannot fail
-			out.UnknownTags.Set(extensions.StraysTag, text)
+			extensions.StraysTag.Set(&out.UnknownTags, d.Strays)
 		}
-		if _, asked := conn.TagValue(&req.UnknownTags, extensions.VolumeTag); asked {
-			text, _ := json.Marshal(balance.VolumeInfo{ID: d.Volume, Freeing: d.Freeing}) // a text and a number cannot fail
-			out.UnknownTags.Set(extensions.VolumeTag, text)
+		if extensions.VolumeTag.In(&req.UnknownTags) {
+			extensions.VolumeTag.Set(&out.UnknownTags, extensions.VolumeInfo{ID: d.Volume, Freeing: d.Freeing})
 		}
 		if list := missing[d.Path]; len(list) > 0 {
-			text, _ := json.Marshal(list) // numbers and texts cannot fail
-			out.UnknownTags.Set(extensions.LossesTag, text)
+			extensions.LossesTag.Set(&out.UnknownTags, list)
 		}
 		if remote.Store != "" {
-			text, _ := json.Marshal(remote.StoreStats) // numbers and texts cannot fail
-			out.UnknownTags.Set(extensions.TierStatsTag, text)
+			extensions.StoreStatsTag.Set(&out.UnknownTags, remote.StoreStats)
 		}
 		out.Topics = logDirTopics(d.Partitions, remote.Partitions)
 		resp.Dirs = append(resp.Dirs, out)
@@ -112,8 +105,7 @@ func logDirTopics(parts []replica.LogDirPartition, remote map[ids.TopicPartition
 		r := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 		r.Partition, r.Size, r.OffsetLag, r.IsFuture = p.TP.Partition, p.Size, p.Lag, p.Future
 		if stats, ok := remote[p.TP]; ok && !p.Future {
-			text, _ := json.Marshal(stats) // numbers and a text cannot fail
-			r.UnknownTags.Set(extensions.TierStatsTag, text)
+			extensions.RemoteLogTag.Set(&r.UnknownTags, stats.RemoteLog)
 		}
 		last := &out[len(out)-1]
 		last.Partitions = append(last.Partitions, r)

@@ -3,13 +3,13 @@ package api
 import (
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Endpoint types of DescribeCluster.
@@ -45,14 +45,14 @@ func describeCluster(cluster *Cluster, listener string, r *kmsg.DescribeClusterR
 	if r.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = a.clusterOperations()
 	}
-	if _, asked := records.ConflictsIn(&r.UnknownTags); asked && cluster.OtherHistory != nil {
+	if extensions.ConflictsTag.In(&r.UnknownTags) && cluster.OtherHistory != nil {
 		if err := cluster.OtherHistory(); err != nil && a.cluster(opDescribe) {
-			resp.UnknownTags.Set(extensions.ConflictsTag, []byte(err.Error()))
+			extensions.ConflictsTag.Set(&resp.UnknownTags, []string{err.Error()})
 		}
 	}
-	if _, asked := conn.TagValue(&r.UnknownTags, extensions.HealthTag); asked && cluster.Impaired != nil {
+	if extensions.ImpairmentsTag.In(&r.UnknownTags) && cluster.Impaired != nil {
 		if all := cluster.Impaired(); len(all) > 0 && a.cluster(opDescribe) {
-			records.SetHealth(&resp.UnknownTags, all)
+			extensions.ImpairmentsTag.Set(&resp.UnknownTags, all)
 		}
 	}
 	img := cluster.Image()

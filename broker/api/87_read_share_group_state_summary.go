@@ -1,11 +1,13 @@
 package api
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // ReadShareGroupStateSummary, versions 0 and 1: the group coordinator reads the start offset of a
@@ -16,7 +18,7 @@ func newReadShareGroupStateSummary(parts Parts) Handle {
 	return Typed(func(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest) {
 		resp := req.ResponseKind().(*kmsg.ReadShareGroupStateSummaryResponse)
 		g, states := gatherShareStates(c, resp), shareStatesFor(c, parts.ShareStates, parts.Authorizer)
-		if hasLetterTag(&req.UnknownTags) && c.Exempt { // only the request of a broker is exempt
+		if extensions.LetterTag.In(&req.UnknownTags) && c.Exempt { // only the request of a broker is exempt
 			resumeDeadLetters(&parts, req)
 			g.done()
 			return

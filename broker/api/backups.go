@@ -1,8 +1,6 @@
 package api
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -42,8 +40,7 @@ func (p *produceCall) appendRestored(n int, t *kmsg.ProduceRequestTopic, batches
 }
 
 func asksForKeys(r *kmsg.DescribeUserSCRAMCredentialsRequest) bool {
-	_, asks := conn.TagValue(&r.UnknownTags, extensions.CredentialTag)
-	return asks
+	return extensions.CredentialTag.In(&r.UnknownTags)
 }
 
 func describeScramPermission(a *authorization) kmsg.Response {
@@ -69,7 +66,8 @@ func addKeys(resp *kmsg.DescribeUserSCRAMCredentialsResponse, known map[string][
 				return
 			}
 			c := known[r.User][i]
-			r.CredentialInfos[i].UnknownTags.Set(extensions.CredentialTag, slices.Concat(c.StoredKey, c.ServerKey, c.Salt))
+			keys := extensions.JoinScramKeys(c.StoredKey, c.ServerKey, c.Salt)
+			extensions.CredentialTag.Set(&r.CredentialInfos[i].UnknownTags, keys)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -23,7 +23,7 @@ type Cluster struct {
 	// OtherHistory returns an error while this node refuses the metadata of the controllers. It may be nil.
 	OtherHistory func() error
 	// Impaired returns the impaired brokers. It may be nil.
-	Impaired func() []records.Impairment
+	Impaired func() []extensions.Impairment
 	// HasLease reports whether the image is known to be current. If HasLease is nil, it always is.
 	HasLease func() bool
 	// AsServed returns a topic as this broker's clients must see it; nil = as in the image.

@@ -1,21 +1,16 @@
 package api
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // hasDeadLetters reports whether a broker has sent the request to write dead letters. Like the fetch of a follower,
 // such a request counts for no quota, and needs CLUSTER_ACTION.
 func (p *produceCall) hasDeadLetters() bool {
-	return p.req.UnknownTags.Len() > 0 && hasLetterTag(&p.req.UnknownTags) && p.access.quiet().cluster(opClusterAction)
-}
-
-func hasLetterTag(tags *kmsg.Tags) (found bool) {
-	_, found = conn.TagValue(tags, extensions.LetterTag)
-	return found
+	return extensions.LetterTag.In(&p.req.UnknownTags) && p.access.quiet().cluster(opClusterAction)
 }
 
 // resumeDeadLetters loads the share partitions of which a share-state coordinator says that their dead letters wait.

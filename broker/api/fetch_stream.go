@@ -1,17 +1,16 @@
 package api
 
 import (
-	"encoding/binary"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/broker/fetchsession"
 	"github.com/gregorbroker/gregor/broker/wait"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/schema/wire"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // fetchStream is the state of a follower's request that gets responses until the next request arrives.
@@ -32,10 +31,13 @@ func (f *fetchCall) streamEnd() time.Time {
 
 // readStreamTags adds the flow and the probes of a follower's request to r.
 func readStreamTags(tags *kmsg.Tags, r *fetchsession.Request) {
-	flow, _ := conn.TagValue(tags, extensions.StreamTag)
-	r.Flow = fetchsession.DecodeFlow(flow)
-	for probes, _ := conn.TagValue(tags, extensions.ProbesTag); len(probes) >= 4; probes = probes[4:] {
-		if i := binary.BigEndian.Uint32(probes); i < uint32(len(r.Partitions)) {
+	r.Flow = nil
+	if flow, ok := extensions.StreamTag.Get(tags); ok {
+		r.Flow = new(flow)
+	}
+	probes, _ := extensions.ProbesTag.Get(tags)
+	for _, i := range probes {
+		if i < uint32(len(r.Partitions)) {
 			r.Partitions[i].Probe = true
 		}
 	}
@@ -95,7 +97,7 @@ func (f *fetchCall) parkStream(need int, urgent bool, notBefore time.Time) {
 
 // streamTag encodes the tags of a response in a stream: the offset at which each of its partitions was read.
 func (e *fetchEncoder) streamTag() {
-	e.dst = wire.AppendTag(append(e.dst, 1), extensions.StreamTag, func(b []byte) []byte {
+	e.dst = wire.AppendTag(append(e.dst, 1), extensions.ReadOffsetsTag.Number(), func(b []byte) []byte {
 		for i := e.next(0); i < len(e.include); i = e.next(i + 1) {
 			b = wire.AppendInt64(b, int64(e.f.reads[i].options.Start()))
 		}

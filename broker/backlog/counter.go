@@ -16,14 +16,12 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
-
-// Unknown is the count or timestamp of a backlog whose log cannot be read on this broker.
-const Unknown = -1
 
 // The work of one call is measured in steps. A step is one batch header, or stepBytes of a batch, because the
 // operating system reads ahead.
@@ -86,11 +84,11 @@ func (c *Counter) Count(queries []Query) []int64 {
 func (c *Counter) countOne(q *Query, steps int) int64 {
 	p, err := c.replicas.GetByID(q.TopicID, q.Partition)
 	if err != nil || p.Stalled() {
-		return Unknown
+		return extensions.Unknown
 	}
 	start, end, epoch, err := bounds(p)
 	if err != nil {
-		return Unknown
+		return extensions.Unknown
 	}
 	ranges := clip(q.Ranges, start, end)
 	c.mu.Lock()

@@ -1,18 +1,15 @@
 package backlog
 
 import (
-	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
-
-// NoRecord is the timestamp of a position that has no record before the high watermark.
-const NoRecord = math.MaxInt64
 
 // Limits of one call of Find.
 const (
@@ -26,12 +23,6 @@ const (
 	generationSize = 1 << 16
 	generationTime = 5 * time.Minute
 )
-
-// Position is an offset in a partition.
-type Position struct {
-	ids.TopicPartition
-	Offset ids.Offset
-}
 
 // RecordTimes finds the timestamp of the first record at or after a position, in the partitions that this broker
 // leads. It remembers the results, so a group that does not advance causes no reads. It is safe for concurrent use.
@@ -62,7 +53,7 @@ func NewRecordTimes(replicas *replica.Manager) *RecordTimes {
 
 // Find returns a timestamp in ms, NoRecord or Unknown for each position. The timestamp is that of the first record in
 // the position's batch. Transaction markers are skipped. Positions beyond the limits of a call are Unknown.
-func (r *RecordTimes) Find(positions []Position) []int64 {
+func (r *RecordTimes) Find(positions []extensions.Position) []int64 {
 	out, reads, began := make([]int64, len(positions)), readsPerCall, time.Now()
 	for _, i := range rand.Perm(len(positions)) { // so that the limits do not always exclude the same positions
 		if time.Since(began) > timePerCall {
@@ -73,23 +64,23 @@ func (r *RecordTimes) Find(positions []Position) []int64 {
 	return out
 }
 
-func (r *RecordTimes) findOne(at Position, reads *int) int64 {
+func (r *RecordTimes) findOne(at extensions.Position, reads *int) int64 {
 	p, err := r.replicas.Get(at.TopicPartition)
 	if err != nil || p.Stalled() {
-		return Unknown
+		return extensions.Unknown
 	}
 	start, end, epoch, err := bounds(p)
 	if err != nil {
-		return Unknown
+		return extensions.Unknown
 	}
 	key := timeKey{p.TopicID(), at.Partition, epoch, max(at.Offset, start)}
 	if key.offset >= end {
-		return NoRecord
+		return extensions.NoRecord
 	}
 	t, ok := r.recall(key)
-	if !ok || t.timestamp == NoRecord && t.end != end {
-		if t = (recordTime{readTimestamp(p, key, end, reads), end}); t.timestamp == Unknown {
-			return Unknown
+	if !ok || t.timestamp == extensions.NoRecord && t.end != end {
+		if t = (recordTime{readTimestamp(p, key, end, reads), end}); t.timestamp == extensions.Unknown {
+			return extensions.Unknown
 		}
 	}
 	r.remember(key, t)
@@ -104,31 +95,31 @@ func readTimestamp(p *replica.Partition, key timeKey, end ids.Offset, reads *int
 		*reads--
 		res, err := p.Read(o)
 		if err != nil {
-			return Unknown
+			return extensions.Unknown
 		}
 		if res.Slice.Len == 0 { // compaction has removed the rest
 			res.Slice.Release()
-			return NoRecord
+			return extensions.NoRecord
 		}
 		_, err = res.Slice.ReadAt(header[:min(len(header), res.Slice.Len)], 0)
 		res.Slice.Release()
 		switch {
 		case err != nil:
-			return Unknown
+			return extensions.Unknown
 		case batch.IsLegacy(header):
 			m, _ := batch.ParseLegacy(header) // the read has checked it
-			return max(m.Timestamp, Unknown)
+			return max(m.Timestamp, extensions.Unknown)
 		case header.IsControl() || header.Count() == 0:
 			if o.From = header.NextOffset(); o.From >= end {
-				return NoRecord
+				return extensions.NoRecord
 			}
 		case header.TimestampType() == batch.LogAppendTime || header.HasDeleteHorizon(): // the base timestamp is not that of a record
-			return max(header.MaxTimestamp(), Unknown)
+			return max(header.MaxTimestamp(), extensions.Unknown)
 		default:
-			return max(header.BaseTimestamp(), Unknown)
+			return max(header.BaseTimestamp(), extensions.Unknown)
 		}
 	}
-	return Unknown
+	return extensions.Unknown
 }
 
 func (r *RecordTimes) recall(key timeKey) (recordTime, bool) {

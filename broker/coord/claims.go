@@ -69,7 +69,9 @@ func (c *Claims) Send(r claims.Request, done func(claims.Reply)) {
 	}
 }
 
-func ignoresClaims(b *image.Broker) bool { return b != nil && !b.Incarnation.KeepsQueueSettings() }
+func ignoresClaims(b *image.Broker) bool {
+	return b != nil && !extensions.Supports(b.Registration(), extensions.QueueTransactions)
+}
 
 // route returns the partition whose leader receives a request. Its topic is empty if it does not exist.
 func (c *Claims) route(img *image.Image, r claims.Request) (tp ids.TopicPartition, _ *peers) {

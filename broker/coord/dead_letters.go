@@ -149,7 +149,7 @@ func (d *DeadLetters) send(k sharestate.Key, name string, batch []byte) error {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = 9, -1, int32(letterTimeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: tp.Partition, Records: batch}}}}
-	req.UnknownTags.Set(extensions.LetterTag, nil)
+	extensions.LetterTag.Set(&req.UnknownTags)
 	ctx, watch := watchLeader(d.Image, node, []ids.TopicPartition{tp}, letterTimeout, nil)
 	defer watch.stop()
 	resp, err := d.peers.do(ctx, node, req, tp)

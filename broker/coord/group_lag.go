@@ -2,14 +2,11 @@ package coord
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/broker/replica"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -22,8 +19,8 @@ func (g *Groups) HighWatermarks(ctx context.Context, list []ids.TopicPartition) 
 
 // RecordTimes asks the leaders of partitions for the timestamps at positions, see backlog.RecordTimes. The result lacks
 // the positions whose timestamp is not known when ctx ends.
-func (g *Groups) RecordTimes(ctx context.Context, list []backlog.Position) map[backlog.Position]int64 {
-	return askLeaders(ctx, g.ends, list, func(p backlog.Position) ids.TopicPartition { return p.TopicPartition }, g.ends.recordTimes)
+func (g *Groups) RecordTimes(ctx context.Context, list []extensions.Position) map[extensions.Position]int64 {
+	return askLeaders(ctx, g.ends, list, func(p extensions.Position) ids.TopicPartition { return p.TopicPartition }, g.ends.recordTimes)
 }
 
 // askLeaders calls ask for all leaders at the same time, and merges the results that arrive before ctx ends. It does not
@@ -78,16 +75,16 @@ func (l *logEnds) highWatermarks(ctx context.Context, leader ids.NodeID, list []
 	return found
 }
 
-func (l *logEnds) recordTimes(ctx context.Context, leader ids.NodeID, list []backlog.Position) map[backlog.Position]int64 {
+func (l *logEnds) recordTimes(ctx context.Context, leader ids.NodeID, list []extensions.Position) map[extensions.Position]int64 {
 	var times []int64
 	if leader == l.Node {
 		times = l.times.Find(list)
 	} else {
 		times = l.requestTimes(ctx, leader, list)
 	}
-	found := make(map[backlog.Position]int64, len(times))
+	found := make(map[extensions.Position]int64, len(times))
 	for i, t := range times {
-		if t != backlog.Unknown {
+		if t != extensions.Unknown {
 			found[list[i]] = t
 		}
 	}
@@ -95,16 +92,15 @@ func (l *logEnds) recordTimes(ctx context.Context, leader ids.NodeID, list []bac
 }
 
 // requestTimes returns a timestamp for each position, or nil. Apache Kafka answers without the field.
-func (l *logEnds) requestTimes(ctx context.Context, leader ids.NodeID, list []backlog.Position) (times []int64) {
+func (l *logEnds) requestTimes(ctx context.Context, leader ids.NodeID, list []extensions.Position) (times []int64) {
 	req := latestOffsetsRequest(nil)
-	text, _ := json.Marshal(list) // cannot fail for this type
-	req.UnknownTags.Set(extensions.RecordTimesTag, text)
+	extensions.PositionsTag.Set(&req.UnknownTags, list)
 	resp, err := l.peers.do(ctx, leader, req)
 	if err != nil {
 		return nil
 	}
-	text, _ = conn.TagValue(&resp.(*kmsg.ListOffsetsResponse).UnknownTags, extensions.RecordTimesTag)
-	if json.Unmarshal(text, &times) != nil || len(times) != len(list) {
+	times, _ = extensions.RecordTimesTag.Get(&resp.(*kmsg.ListOffsetsResponse).UnknownTags)
+	if len(times) != len(list) {
 		return nil
 	}
 	return times

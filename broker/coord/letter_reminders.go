@@ -21,7 +21,7 @@ func (p *SharePersister) remindLeaders(keys []sharestate.Key) {
 	}
 	for r, list := range routes {
 		req := encodeReadSummary(r.group, list)
-		req.UnknownTags.Set(extensions.LetterTag, nil)
+		extensions.LetterTag.Set(&req.UnknownTags)
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), p.timeout)
 			defer cancel()

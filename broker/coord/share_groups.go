@@ -5,16 +5,18 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/sharegroup/window"
-	"go.uber.org/zap"
 )
 
 // shareGroups connects the share groups of this broker with its replicas and settings.
@@ -72,7 +74,7 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 	s.MaxAgeMs, s.Schedule = groupInt(own, prop.GregorShareMaxAgeMs), scheduleOf(own)
 	if s.Schedule.ByHeader {
 		g.Image().Cluster.EachBroker(func(b *image.Broker) bool {
-			s.OlderBrokers = !b.Incarnation.KeepsSchedules()
+			s.OlderBrokers = !extensions.Supports(b.Registration(), extensions.QueueSchedules)
 			return !s.OlderBrokers
 		})
 	}

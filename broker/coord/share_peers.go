@@ -29,7 +29,7 @@ func (p sharePeers) Self() (ids.NodeID, int) { return p.Node, max(0, p.Image().C
 // others returns the brokers that understand extensions.TurnTag.
 func (p sharePeers) others() (list []ids.NodeID) {
 	p.Image().Cluster.EachBroker(func(b *image.Broker) bool {
-		if b.ID != p.Node && !b.Fenced && b.Incarnation.KeepsQueueSettings() {
+		if b.ID != p.Node && !b.Fenced && extensions.Supports(b.Registration(), extensions.QueuePauses) {
 			list = append(list, b.ID)
 		}
 		return true

@@ -2,21 +2,17 @@ package coord
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// attemptHeader is the size of the attempt's number and the topic id in the tagged field of a topic. The leader epoch of each
-// partition follows.
-const attemptHeader = 8 + 16
 
 // markerRequest returns the WriteTxnMarkers for partitions that exist in the image, and are sorted by topic.
 func markerRequest(img *image.Image, m runtime.Marker, list []ids.TopicPartition) *kmsg.WriteTxnMarkersRequest {
@@ -26,32 +22,23 @@ func markerRequest(img *image.Image, m runtime.Marker, list []ids.TopicPartition
 	for len(list) > 0 {
 		t := img.Topics.ByName(list[0].Topic)
 		topic := kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: t.Name}
-		field := append(binary.BigEndian.AppendUint64(nil, uint64(m.Attempt.Number)), t.ID[:]...)
+		fence := extensions.MarkerFence{Attempt: m.Attempt.Number, Topic: t.ID}
 		for ; len(list) > 0 && list[0].Topic == t.Name; list = list[1:] {
 			topic.Partitions = append(topic.Partitions, list[0].Partition)
-			field = binary.BigEndian.AppendUint32(field, uint32(t.Partitions[list[0].Partition].LeaderEpoch))
+			fence.LeaderEpochs = append(fence.LeaderEpochs, t.Partitions[list[0].Partition].LeaderEpoch)
 		}
-		topic.UnknownTags.Set(extensions.MarkerFenceTag, field)
+		extensions.MarkerFenceTag.Set(&topic.UnknownTags, fence)
 		marker.Topics = append(marker.Topics, topic)
 	}
 	return &kmsg.WriteTxnMarkersRequest{Version: 2, Markers: []kmsg.WriteTxnMarkersRequestMarker{marker}}
-}
-
-// MarkerAttemptOf returns the attempt for t.Partitions[i], or zero if the sender names none.
-func MarkerAttemptOf(t *kmsg.WriteTxnMarkersRequestMarkerTopic, i int) ids.MarkerAttempt {
-	field, _ := conn.TagValue(&t.UnknownTags, extensions.MarkerFenceTag)
-	if len(field) < attemptHeader+4*len(t.Partitions) {
-		return ids.MarkerAttempt{}
-	}
-	return ids.MarkerAttempt{Number: int64(binary.BigEndian.Uint64(field)), Topic: ids.TopicID(field[8:]),
-		LeaderEpoch: ids.LeaderEpoch(binary.BigEndian.Uint32(field[attemptHeader+4*i:]))}
 }
 
 // refusesLateCopy reports whether a broker refuses the marker after its transaction is complete. Apache Kafka does so only
 // for transaction version 2, and only if the request can name this version (KIP-1228).
 func refusesLateCopy(v *conn.Versions, req *kmsg.WriteTxnMarkersRequest) bool {
 	highest, _ := v.Highest(req)
-	return v.FencesMarkers || highest >= 2 && req.Markers[0].TransactionVersion >= 2
+	namesVersion2 := highest >= 2 && req.Markers[0].TransactionVersion >= 2
+	return namesVersion2 || extensions.Supports(v.Peer, extensions.MarkerFences)
 }
 
 // request sends one WriteTxnMarkers to the watched broker, and returns the error codes of the partitions.

@@ -1,14 +1,13 @@
 package coord
 
 import (
-	"encoding/binary"
 	"fmt"
 	"time"
 
-	"github.com/gregorbroker/gregor/groupcoord/txn"
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // markerWarningInterval is the shortest time between two warnings about markers that wait.
@@ -30,7 +29,7 @@ func (t *Transactions) Describe(id string, reply func(kmsg.DescribeTransactionsR
 			task := v.(*markerTask)
 			if waited := time.Since(task.began); waited > time.Second || task.failure.Load() != nil {
 				since := t.markers.now().Add(-waited).UnixMilli()
-				s.UnknownTags.Set(extensions.MarkerWaitTag, append(binary.BigEndian.AppendUint64(nil, uint64(since)), task.cause()...))
+				extensions.MarkerWaitTag.Set(&s.UnknownTags, extensions.MarkerWait{SinceMs: since, Cause: task.cause()})
 			}
 		}
 		reply(s)
@@ -47,7 +46,7 @@ func (t *markerTask) cause() string {
 // warnIfLate logs that the task has waited for long, unless the writer has logged this recently.
 func (t *markerTask) warnIfLate() {
 	waited := time.Since(t.began)
-	if last := t.w.warned.Load(); waited < txn.LongMarkerWait || last != nil && time.Since(*last) < markerWarningInterval || !t.w.warned.CompareAndSwap(last, new(time.Now())) {
+	if last := t.w.warned.Load(); waited < extensions.LongMarkerWait || last != nil && time.Since(*last) < markerWarningInterval || !t.w.warned.CompareAndSwap(last, new(time.Now())) {
 		return
 	}
 	left := t.unmarked()

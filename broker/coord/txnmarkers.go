@@ -8,19 +8,20 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/replica"
-	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/txn"
-	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
-	"github.com/gregorbroker/gregor/internal/backoff"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/partlog"
-	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
+	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/producers"
 )
 
 // Delays before markers are sent again to partitions that did not accept them.
@@ -50,7 +51,7 @@ func (w *markerWriter) WriteMarkers(m *txnstate.Markers, epoch ids.LeaderEpoch, 
 	t := &markerTask{w: w, id: m.TransactionalID, active: active, done: done, left: len(m.Partitions), began: time.Now(),
 		partitions: m.Partitions, marked: make([]bool, len(m.Partitions)),
 		marker: runtime.Marker{ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, CoordinatorEpoch: int32(epoch), Commit: m.Commit, TransactionVersion: m.Version}}
-	t.warning = time.AfterFunc(txn.LongMarkerWait, t.warnIfLate) // an attempt may wait for replicas without failing
+	t.warning = time.AfterFunc(extensions.LongMarkerWait, t.warnIfLate) // an attempt may wait for replicas without failing
 	w.tasks.Store(t.id, t)
 	t.send(m.Partitions, 1)
 	return t.unmarked

@@ -31,6 +31,7 @@ import (
 	"sync"
 
 	"github.com/gregorbroker/gregor/protocol/distinct"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // Errors of Open and Reply.
@@ -86,7 +87,7 @@ type Request struct {
 	Privileged bool // the client is a follower
 	Partitions []Partition
 	Forgotten  []Key
-	Flow       *Flow // nil unless a follower asks for a stream
+	Flow       *extensions.Flow // nil unless a follower asks for a stream
 }
 
 // Open applies a request to its session and returns the partitions to read. The error is

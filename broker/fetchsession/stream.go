@@ -1,9 +1,9 @@
 package fetchsession
 
 import (
-	"encoding/binary"
 	"time"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -18,30 +18,6 @@ const (
 	// largeResponse is the size from which a response needs no gap, because a larger one would save no CPU time.
 	largeResponse = 256 << 10
 )
-
-// Flow is the part of a request that continues a stream.
-type Flow struct {
-	Handled int // responses since the previous request. The offsets of this request include their records
-	// AheadBytes is the amount of unconfirmed records from which each partition waits for the confirmation of its last ones.
-	AheadBytes int
-	Gap        time.Duration // between small responses
-}
-
-// Encode returns the value of extensions.StreamTag.
-func (f Flow) Encode() []byte {
-	b := binary.BigEndian.AppendUint32(make([]byte, 0, 12), uint32(f.Handled))
-	b = binary.BigEndian.AppendUint32(b, uint32(f.AheadBytes))
-	return binary.BigEndian.AppendUint32(b, uint32(f.Gap.Microseconds()))
-}
-
-// DecodeFlow returns nil if b is too short.
-func DecodeFlow(b []byte) *Flow {
-	if len(b) < 12 {
-		return nil
-	}
-	at := func(i int) int { return max(int(int32(binary.BigEndian.Uint32(b[i:]))), 0) }
-	return &Flow{at(0), at(4), time.Duration(at(8)) * time.Microsecond}
-}
 
 // window has the responses that the follower has not confirmed.
 type window struct {
@@ -60,7 +36,7 @@ func (w *window) confirm(n int) {
 }
 
 // open applies a request. A follower ends a stream only after its last response.
-func (w *window) open(flow *Flow) {
+func (w *window) open(flow *extensions.Flow) {
 	if flow == nil {
 		w.confirm(len(w.sizes))
 	} else {

@@ -9,13 +9,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/controller/records"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // ErrClosed is the error of every request after Close.
@@ -56,7 +56,7 @@ type Client struct {
 	term              context.Context // ends the pending requests when the node of peer no longer leads
 	endTerm           context.CancelFunc
 	closed            bool
-	link, connections int64 // see records.Stamp
+	link, connections int64 // see extensions.Stamp
 	clockAheadMs      int64 // how far the controller's clock is ahead of this node's
 }
 
@@ -191,7 +191,10 @@ func (c *Client) try(ctx context.Context, req kmsg.Request) (kmsg.Response, <-ch
 func (c *Client) stamp(req kmsg.Request, peer Peer) context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	records.Stamp{Sent: time.Now().UnixMilli() + c.clockAheadMs, Epoch: c.leader.Epoch, Link: c.link, Connection: c.connections}.Set(req)
+	if tags := extensions.StampedTags(req); tags != nil {
+		sent := time.Now().UnixMilli() + c.clockAheadMs
+		extensions.StampTag.Set(tags, extensions.Stamp{Sent: sent, Epoch: c.leader.Epoch, Link: c.link, Connection: c.connections})
+	}
 	if c.peer != peer || c.peerOf.Leader != c.leader.Leader {
 		return nil
 	}
@@ -200,7 +203,7 @@ func (c *Client) stamp(req kmsg.Request, peer Peer) context.Context {
 
 // adjustClock takes the controller's time from the refusal of a stamp.
 func (c *Client) adjustClock(resp kmsg.Response) {
-	if theirs, ok := records.NumberIn(records.StampedTags(resp), extensions.ClockTag); ok {
+	if theirs, ok := extensions.ClockTag.Get(extensions.StampedTags(resp)); ok {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.clockAheadMs = theirs - time.Now().UnixMilli()

@@ -10,23 +10,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 func TestStampsFollowTheConnectionAndTheControllersClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var stamps []records.Stamp
+		var stamps []extensions.Stamp
 		c := &cluster{do: func(_ context.Context, _ ids.NodeID, req kmsg.Request) (kmsg.Response, error) {
-			s, _ := records.StampOf(req)
+			s, _ := extensions.StampTag.Get(extensions.StampedTags(req))
 			if stamps = append(stamps, s); len(stamps) == 1 {
 				return nil, io.EOF
 			}
 			resp := &kmsg.BrokerHeartbeatResponse{}
 			if now := time.Now().Add(time.Hour).UnixMilli(); s.Sent != now {
 				resp.ErrorCode = kerr.NotController.Code
-				records.SetNumber(&resp.UnknownTags, extensions.ClockTag, now)
+				extensions.ClockTag.Set(&resp.UnknownTags, now)
 			}
 			return resp, nil
 		}}

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -125,7 +124,7 @@ func (l *loop) sendHeartbeat() time.Duration {
 	}
 	if err == nil && l.o.Answered != nil {
 		r := resp.(*kmsg.BrokerHeartbeatResponse)
-		offset, named := records.NumberIn(&r.UnknownTags, extensions.MetadataOffsetTag)
+		offset, named := extensions.MetadataOffsetTag.Get(&r.UnknownTags)
 		if !named {
 			offset = -1
 		}
@@ -169,12 +168,12 @@ func (l *loop) heartbeat(mail *mailbox) *kmsg.BrokerHeartbeatRequest {
 		req.CordonedLogDirs = rawDirs(mail.cordoned)
 	}
 	if len(mail.incomplete)+len(mail.logEnds) > 0 {
-		req.UnknownTags.Set(extensions.LogEndsTag, slices.Concat(mail.incomplete, mail.logEnds))
+		extensions.LogEndsTag.Set(&req.UnknownTags, slices.Concat(mail.incomplete, mail.logEnds))
 	}
 	if l.State() == Running && l.o.Links != nil {
 		report := l.o.Links()
 		report.IntervalMs = l.o.HeartbeatInterval.Milliseconds()
-		records.SetHealth(&req.UnknownTags, report)
+		extensions.HealthTag.Set(&req.UnknownTags, report)
 	}
 	return req
 }
@@ -202,8 +201,8 @@ func (l *loop) receive(resp kmsg.Response, sent *mailbox) error {
 	l.mail.offlineReported = max(l.mail.offlineReported, len(sent.offline))
 	l.mail.cordonedChanged = l.mail.cordonedChanged && !slices.Equal(l.mail.cordoned, sent.cordoned)
 	l.mu.Unlock()
-	impaired, _ := records.HealthIn[[]records.Impairment](&r.UnknownTags)
-	impaired, awaited := records.CutAwaited(impaired)
+	impaired, _ := extensions.ImpairmentsTag.Get(&r.UnknownTags)
+	impaired, awaited := extensions.CutAwaited(impaired)
 	if l.o.Impaired != nil {
 		l.o.Impaired(impaired)
 	}

@@ -1,18 +1,17 @@
 package lifecycle
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // Logs describes this broker's logs for the controller's elections. *replica.Manager implements it.
 type Logs interface {
-	IncompleteLogs() []records.LogEnd
-	LogEnds() (ends []records.LogEnd, all bool)
+	IncompleteLogs() []extensions.LogEnd
+	LogEnds() (ends []extensions.LogEnd, all bool)
 }
 
 // logEndsRetry is the time after which a log that could not be read is read again.
@@ -42,13 +41,12 @@ func (m *Manager) watchLogEnds() {
 }
 
 // setLogEnds sends a heartbeat at once if there are new log ends.
-func (m *Manager) setLogEnds(ends []records.LogEnd) {
-	encoded := records.EncodeLogEnds(ends)
+func (m *Manager) setLogEnds(ends []extensions.LogEnd) {
 	m.mu.Lock()
-	if len(encoded) > 0 && !bytes.Equal(encoded, m.mail.logEnds) {
+	if len(ends) > 0 && !slices.Equal(ends, m.mail.logEnds) {
 		m.mail.prompts++
 	}
-	m.mail.logEnds = encoded
+	m.mail.logEnds = ends
 	m.mu.Unlock()
 	m.notify()
 }

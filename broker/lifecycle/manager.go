@@ -9,11 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // State is a broker's state between start and stop.
@@ -77,8 +78,8 @@ type Options struct {
 	// Connected reports whether Controller has an open connection. It may be nil.
 	Connected func() bool
 	// Links returns a report without its interval, and Impaired gets the controller's answer. Both may be nil.
-	Links    func() records.HealthReport
-	Impaired func([]records.Impairment)
+	Links    func() extensions.HealthReport
+	Impaired func([]extensions.Impairment)
 	Logger   *zap.Logger
 }
 
@@ -120,8 +121,8 @@ type mailbox struct {
 	// directoriesMissing is true if the metadata version supports log directories, but the registration
 	// contains none (KIP-858).
 	directoriesMissing bool
-	// incomplete and logEnds are the encoded results of Options.Logs. incomplete is sent until the broker is unfenced.
-	incomplete, logEnds []byte
+	// incomplete and logEnds are the results of Options.Logs. incomplete is sent until the broker is unfenced.
+	incomplete, logEnds []extensions.LogEnd
 	// prompts counts the events after which a heartbeat is sent at once: another broker has entered
 	// controlled shutdown or was fenced, there are new log ends, or HeartbeatNow was called.
 	prompts int
@@ -216,9 +217,9 @@ func (m *Manager) othersShutDown(d *image.Delta) bool {
 // ReadyToUnfence must be called when all other parts of the broker are ready to serve clients.
 // It must be called once.
 func (m *Manager) ReadyToUnfence() {
-	var incomplete []byte
+	var incomplete []extensions.LogEnd
 	if m.o.Logs != nil {
-		incomplete = records.EncodeLogEnds(m.o.Logs.IncompleteLogs())
+		incomplete = m.o.Logs.IncompleteLogs()
 		m.readLogEnds()
 		go m.watchLogEnds()
 	}

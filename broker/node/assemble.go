@@ -22,6 +22,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/remote"
 )
@@ -132,7 +133,7 @@ func (n *Node) dialer(listener string, timeout time.Duration) *conn.Dialer {
 // it. It looks up the controller only when it opens a connection or answers a request.
 func (n *Node) assembleRoles(users *login.Users) error {
 	v := n.cfg.Values
-	incarnation, err := ids.RandomIncarnation(rand.Reader)
+	incarnation, err := extensions.NewIncarnation(rand.Reader)
 	if err != nil {
 		return err
 	}

@@ -112,7 +112,7 @@ func (s *Store) append(ctx context.Context, v *view, b batch.View) error {
 	b = slices.Clone(b)
 	b.SetLeaderEpoch(v.leader.Epoch)
 	p := kmsg.ProduceRequestTopicPartition{Records: []byte{}}
-	p.UnknownTags.Set(extensions.SchemasBatchTag, b)
+	extensions.SchemasBatchTag.Set(&p.UnknownTags, b)
 	req := &kmsg.ProduceRequest{Version: 13, Acks: -1, TimeoutMillis: int32(requestTimeout.Milliseconds() / 2),
 		Topics: []kmsg.ProduceRequestTopic{{Topic: ids.SchemasTopic, TopicID: v.topic, Partitions: []kmsg.ProduceRequestTopicPartition{p}}}}
 	answer, err := s.leaders.DoWhileLeader(ctx, v.leader.Leader, partition, requestTimeout, req)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -36,16 +37,6 @@ type DeletedTopic struct {
 	ID ids.TopicID
 	image.DeletedTopic
 	ReturnedAs string
-}
-
-// DeletedMarker ends the transaction that begins at the offset First of a waiting log.
-type DeletedMarker struct {
-	ID            ids.TopicID
-	LeaderEpoch   ids.LeaderEpoch // of the image.DeletedTopic
-	Partition     int32
-	First         ids.Offset
-	ProducerEpoch int16
-	Commit        bool
 }
 
 func (x DeletedLogs) status(key ids.TopicIDPartition) logdir.Status {
@@ -127,7 +118,7 @@ func (x DeletedLogs) Describe(id ids.TopicID) DeletedReport {
 
 // WriteMarker appends a marker to a waiting log, unless the transaction has ended. Each replica uses a leader epoch of its own.
 // So it truncates the marker like any follower if the topic returns from another replica.
-func (x DeletedLogs) WriteMarker(m DeletedMarker) error {
+func (x DeletedLogs) WriteMarker(m extensions.DeletedMarker) error {
 	t := x.m.Image().Deleted(m.ID)
 	if t == nil || t.LeaderEpoch != m.LeaderEpoch {
 		return errors.New("the topic no longer waits")

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/fetchsession"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 const (
@@ -49,6 +49,6 @@ func (e *linkEstimate) observe(now int64, responseTime time.Duration, bytes int)
 
 func (e *linkEstimate) roundTrip() time.Duration { return min(e.fastest[0], e.fastest[1]) }
 
-func (e *linkEstimate) flow(handled int) fetchsession.Flow {
-	return fetchsession.Flow{Handled: handled, AheadBytes: max(e.bytes[0]+e.bytes[1], minAheadBytes), Gap: min(e.roundTrip()/responsesPerRoundTrip, maxGap)}
+func (e *linkEstimate) flow(handled int) extensions.Flow {
+	return extensions.Flow{Handled: handled, AheadBytes: max(e.bytes[0]+e.bytes[1], minAheadBytes), Gap: min(e.roundTrip()/responsesPerRoundTrip, maxGap)}
 }

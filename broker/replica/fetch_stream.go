@@ -2,13 +2,13 @@ package replica
 
 import (
 	"context"
-	"encoding/binary"
 	"io"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Over a long link a fetcher asks for a stream, in which the leader sends records without waiting for the next request
@@ -32,10 +32,10 @@ type probeState struct {
 
 // markProbes adds the list of probes to a request that names these partitions. A throttled replica must get only what it asks for.
 func (f *fetcher) markProbes(req *kmsg.FetchRequest, named []*fetchedPartition) {
-	var probes []byte
+	var probes []uint32
 	for i, fp := range named {
 		if f.stream.used && fp.probe.due || f.stream.open && (fp.at.offset < fp.probe.until || fp.p.followerThrottles()) {
-			probes, fp.probe.request = binary.BigEndian.AppendUint32(probes, uint32(i)), f.stream.requests
+			probes, fp.probe.request = append(probes, uint32(i)), f.stream.requests
 			if f.stream.open && fp.failures > 0 {
 				req.MaxWaitMillis = 0 // only the first read of a request verifies records that are fetched repeatedly
 			}
@@ -43,15 +43,15 @@ func (f *fetcher) markProbes(req *kmsg.FetchRequest, named []*fetchedPartition) 
 		fp.probe.due = false
 	}
 	if probes != nil {
-		req.UnknownTags.Set(extensions.ProbesTag, probes)
+		extensions.ProbesTag.Set(&req.UnknownTags, probes)
 	}
 }
 
 // handleStreamed processes a response to the request with the given number.
 func (f *fetcher) handleStreamed(resp *kmsg.FetchResponse, request int64) {
 	f.stream.handled++
-	starts, tagged := conn.TagValue(&resp.UnknownTags, extensions.StreamTag)
-	if partitions, _ := measure(resp); f.epoch == 0 || resp.ErrorCode != 0 || !tagged || len(starts) != 8*partitions {
+	starts, tagged := extensions.ReadOffsetsTag.Get(&resp.UnknownTags)
+	if partitions, _ := measure(resp); f.epoch == 0 || resp.ErrorCode != 0 || !tagged || len(starts) != partitions {
 		f.endSession()
 		return
 	}
@@ -61,7 +61,7 @@ func (f *fetcher) handleStreamed(resp *kmsg.FetchResponse, request int64) {
 		}
 		// A log accepts gaps, so only this check keeps records from being left out. The leader continues at a higher
 		// offset after compacted or damaged batches.
-		if len(r.RecordBatches) > 0 && ids.Offset(binary.BigEndian.Uint64(starts[8*i:])) != fp.at.offset {
+		if len(r.RecordBatches) > 0 && starts[i] != fp.at.offset {
 			fp.probe.due, fp.probe.until, f.named[fp.key] = true, ids.Offset(r.HighWatermark), fp
 			return false
 		}
@@ -138,7 +138,7 @@ func (l *fetchLoop) streamStep(s *conn.Stream, req *kmsg.FetchRequest, handled i
 			wake = nil
 		}
 	}
-	req.UnknownTags.Set(extensions.StreamTag, l.link.flow(handled).Encode())
+	extensions.StreamTag.Set(&req.UnknownTags, l.link.flow(handled))
 	l.nextEpoch(l.session)
 	err := s.Send(req)
 	if err == nil {

@@ -1,18 +1,18 @@
 package replica
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // batchAt returns a batch with one record, encoded as a leader sends it.
@@ -200,7 +200,7 @@ func TestStreamLeavesNoRecordsOut(t *testing.T) {
 	deliver := func(what string, request int64, readAt, base, wantEnd ids.Offset) {
 		t.Helper()
 		resp := fetched(7, batchAt(base))
-		resp.UnknownTags.Set(extensions.StreamTag, binary.BigEndian.AppendUint64(nil, uint64(readAt)))
+		extensions.ReadOffsetsTag.Set(&resp.UnknownTags, []ids.Offset{ids.Offset(readAt)})
 		if f.handleStreamed(resp, request); p.log.Load().EndOffset() != wantEnd {
 			t.Fatalf("%s: the log ends at %d, want %d", what, p.log.Load().EndOffset(), wantEnd)
 		}

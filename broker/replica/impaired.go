@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
@@ -19,7 +19,7 @@ type Impairments struct {
 }
 
 type impairedBrokers struct {
-	all       []records.Impairment
+	all       []extensions.Impairment
 	followers []ids.NodeID // see conditions.impaired
 }
 
@@ -30,7 +30,7 @@ func newImpairments(m *Manager) *Impairments {
 }
 
 // Set takes the list in the response to a heartbeat.
-func (w *Impairments) Set(all []records.Impairment) {
+func (w *Impairments) Set(all []extensions.Impairment) {
 	next := &impairedBrokers{all: all}
 	if !w.m.broker.Load().IsSet(prop.ReplicaLagTimeMaxMs) {
 		next.followers = impairedFollowers(all, w.m.opts.Node)
@@ -44,10 +44,10 @@ func (w *Impairments) Set(all []records.Impairment) {
 }
 
 // All returns the latest argument of Set.
-func (w *Impairments) All() []records.Impairment { return w.latest.Load().all }
+func (w *Impairments) All() []extensions.Impairment { return w.latest.Load().all }
 
 // impairedFollowers returns the brokers that cannot keep up with a leader. A leader that is impaired itself keeps all followers.
-func impairedFollowers(all []records.Impairment, leader ids.NodeID) (followers []ids.NodeID) {
+func impairedFollowers(all []extensions.Impairment, leader ids.NodeID) (followers []ids.NodeID) {
 	for _, i := range all {
 		if i.Broker == leader {
 			return nil

@@ -4,14 +4,14 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // IncompleteLogs returns the replicas that the controller regards as complete, but whose logs end before
 // their stored high watermarks or recovery points: files were removed or restored while the broker was stopped. It also returns
 // those whose logs have later epochs than the metadata.
-func (m *Manager) IncompleteLogs() (ends []records.LogEnd) {
+func (m *Manager) IncompleteLogs() (ends []extensions.LogEnd) {
 	m.eachReplicated(func(p *Partition, reg *image.Partition) {
 		if !reg.IsEligible(m.opts.Node) || m.opts.Logs.HighWatermark(p.TP()) == 0 && p.lostEnd() == 0 {
 			return
@@ -27,7 +27,7 @@ func (m *Manager) IncompleteLogs() (ends []records.LogEnd) {
 // LogEnds returns the ends of the logs that the controller may have to compare: those of partitions
 // without a leader, for which this broker is not eligible. It opens these logs. The bool is false if a
 // log is missing from the result, and a later call may include it.
-func (m *Manager) LogEnds() (ends []records.LogEnd, all bool) {
+func (m *Manager) LogEnds() (ends []extensions.LogEnd, all bool) {
 	all = true
 	m.eachReplicated(func(p *Partition, reg *image.Partition) {
 		if reg.HasLeader() || reg.IsEligible(m.opts.Node) || p.offline.Load() {
@@ -44,18 +44,18 @@ func (m *Manager) LogEnds() (ends []records.LogEnd, all bool) {
 
 // logEnd describes the log. The bool is false until the partition has the given leader epoch, because the
 // log may still grow in an earlier one.
-func (p *Partition) logEnd(epoch ids.LeaderEpoch) (records.LogEnd, bool) {
+func (p *Partition) logEnd(epoch ids.LeaderEpoch) (extensions.LogEnd, bool) {
 	hw := p.m.opts.Logs.HighWatermark(p.TP())
 	log, err := p.opened()
 	if err != nil {
-		return records.LogEnd{}, false
+		return extensions.LogEnd{}, false
 	}
 	final := p.role.Load().epoch == epoch
 	end := ids.OffsetAndEpoch{Offset: log.EndOffset(), Epoch: ids.NoEpoch}
 	if last, ok := log.EpochForOffset(end.Offset - 1); ok && end.Offset > log.StartOffset() {
 		end.Epoch = last
 	}
-	return records.LogEnd{Topic: p.TopicID(), Partition: p.index, LeaderEpoch: epoch, End: end, Incomplete: end.Offset < max(hw, p.lostEnd())}, final
+	return extensions.LogEnd{Topic: p.TopicID(), Partition: p.index, LeaderEpoch: epoch, End: end, Incomplete: end.Offset < max(hw, p.lostEnd())}, final
 }
 
 // eachReplicated calls f for the partitions of this broker that have other replicas too, or are being undeleted, sorted by topic.

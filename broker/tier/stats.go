@@ -6,44 +6,15 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/remote"
 )
 
-// PartitionStats describes the remote log of a replica. The lags are known only on the leader.
+// PartitionStats describes the remote log of a replica.
 type PartitionStats struct {
-	Loaded            bool   `json:"loaded"` // if false, the numbers are unknown
-	Leader            bool   `json:"leader"`
-	Bytes             int64  `json:"bytes"` // of the log files of the finished segments, before compression
-	Segments          int    `json:"segments"`
-	Records           int    `json:"records"`   // segments in any state, of any lineage; on the leader
-	CopiedEnd         int64  `json:"copiedEnd"` // the first offset that is not copied
-	CopyLagBytes      int64  `json:"copyLagBytes"`
-	CopyLagSegments   int    `json:"copyLagSegments"`
-	CopyLagMs         int64  `json:"copyLagMs"` // age of the newest record of the oldest sealed segment that is not copied
-	DeleteLagBytes    int64  `json:"deleteLagBytes"`
-	DeleteLagSegments int    `json:"deleteLagSegments"`
-	MissingOffsets    int64  `json:"missingOffsets"`  // offsets of the log that neither tier has; on the leader
-	Error             string `json:"error,omitempty"` // of the last attempt to copy, delete, read or clean, with its cure
-	// HiddenSegments counts the segments without a record whose offsets the log uses for other records; on the leader.
-	HiddenSegments int `json:"hiddenSegments,omitempty"`
-
+	extensions.RemoteLog
 	oldestUncopied int64 // timestamp
-}
-
-// StoreStats describes the remote store of a broker.
-type StoreStats struct {
-	Store string `json:"store"` // without secrets
-	// Failing has the number of partitions whose last attempt has failed, for copy, delete, clean, read and metadata.
-	Failing map[string]int `json:"failing"`
-	// Kept has the topics that have remote segments, and have left the metadata without a record of their deletion.
-	Kept []KeptTopic `json:"kept,omitempty"`
-}
-
-// KeptTopic names a topic that the cluster no longer has.
-type KeptTopic struct {
-	Topic string `json:"topic"`
-	ID    string `json:"id"`
 }
 
 // Counters count the work for a topic, or for all topics, since the broker's start.
@@ -59,7 +30,7 @@ type Counters struct {
 type Stats struct {
 	Partitions map[ids.TopicPartition]PartitionStats
 	Counters   map[string]Counters // by topic; "" for the broker
-	StoreStats
+	extensions.StoreStats
 	Storage remote.Stats
 }
 
@@ -101,7 +72,7 @@ func (m *Manager) Stats() Stats {
 	}
 	for id, k := range m.purger.kept.topics {
 		if k.stored {
-			out.Kept = append(out.Kept, KeptTopic{k.partition.Topic, id.String()})
+			out.Kept = append(out.Kept, extensions.KeptTopic{Topic: k.partition.Topic, ID: id.String()})
 		}
 	}
 	h := &m.health

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -199,7 +200,7 @@ func (m *Manager) refresh(t *task) error {
 		}
 	}
 	t.replica.SetCopied(&s.state, s.copied, m.deletableEnd(s))
-	now, stats := m.nowMs(), PartitionStats{Loaded: true, Leader: s.leader, CopiedEnd: int64(s.copied)}
+	now, stats := m.nowMs(), PartitionStats{RemoteLog: extensions.RemoteLog{Loaded: true, Leader: s.leader, CopiedEnd: int64(s.copied)}}
 	stats.Segments, stats.Bytes = s.view.Size(s.LogStart)
 	if !s.leader {
 		m.mu.Lock()

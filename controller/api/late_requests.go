@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/controller/decide"
-	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
@@ -22,14 +21,14 @@ var errLate = &decide.Error{Code: kerr.NotController.Code, Message: "The request
 // admit refuses a request that is old, or was meant for an earlier epoch of the quorum. The refusal has this node's time,
 // so the clocks of the nodes need not agree.
 func (s *Server) admit(r *request) bool {
-	stamp, stamped := records.StampOf(r.body)
+	stamp, stamped := extensions.StampTag.Get(extensions.StampedTags(r.body))
 	if !stamped || r.forwarded {
 		return true
 	}
 	now := time.Now()
 	if now.Sub(time.UnixMilli(stamp.Sent)).Abs() > maxTransit || stamp.Epoch < s.parts.Active.Leader().Epoch {
 		resp := errorResponse(r.body, errLate)
-		records.SetNumber(records.StampedTags(resp), extensions.ClockTag, now.UnixMilli())
+		extensions.ClockTag.Set(extensions.StampedTags(resp), now.UnixMilli())
 		r.reply(resp)
 		return false
 	}

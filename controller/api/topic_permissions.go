@@ -36,12 +36,12 @@ func removeDenied[T any, N comparable](list *[]T, name func(*T) N, refuse func(*
 func createTopicsPermission(r *request) *decide.Error {
 	req := r.body.(*kmsg.CreateTopicsRequest)
 	for i := range req.Topics {
-		_, undeletes := decide.Field(&req.Topics[i].UnknownTags, extensions.UndeleteTag)
-		if _, restores := decide.Field(&req.Topics[i].UnknownTags, extensions.RestoreTag); restores || undeletes { // a chosen id gives access to the records of a former topic
+		tags := &req.Topics[i].UnknownTags
+		if extensions.UndeleteTag.In(tags) || extensions.RestoreTag.In(tags) { // a chosen id gives access to the records of a former topic
 			if err := onCluster(kmsg.ACLOperationAlter)(r); err != nil {
 				return err
 			}
-			r.mayDelete = r.allowsDelete // see decide.Undeletion.Replaces
+			r.mayDelete = r.allowsDelete // see extensions.Undeletion.Replaces
 			break
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -21,7 +20,7 @@ type Sessions struct {
 	Fixed bool
 
 	sessionMs int64
-	impaired  []records.Impairment
+	impaired  []extensions.Impairment
 	outageAt  int64 // when so many links last failed that they singled out no broker, in ms
 	brokers   map[ids.NodeID]*session
 	// inherited is set if brokers had registered before this controller became active.
@@ -46,7 +45,7 @@ type session struct {
 	// offline are the log directories that the latest heartbeat reported as failed.
 	offline [][16]byte
 	// logEnds are the log ends in the latest heartbeat.
-	logEnds map[partitionKey]records.LogEnd
+	logEnds map[partitionKey]extensions.LogEnd
 	// firstHeard is the time of the first heartbeat of the current process, in ms; valid if heard is set.
 	firstHeard int64
 	// fencedAt is the offset of the record that fenced the broker: beforeActive if an earlier controller
@@ -80,7 +79,7 @@ type SessionUpdate struct {
 	Heartbeat      bool
 	MetadataOffset int64
 	OfflineDirs    [][16]byte
-	LogEnds        []records.LogEnd
+	LogEnds        []extensions.LogEnd
 	Fenced         bool
 	// ShuttingDown is set if the broker enters controlled shutdown. The offset of the decision's last
 	// record is then stored in the field shutdownOffset of the broker's session.
@@ -205,10 +204,10 @@ func (l *Sessions) Apply(t *SessionUpdate, previous, last ids.Offset) {
 	}
 }
 
-func (s *session) setLogEnds(ends []records.LogEnd) {
+func (s *session) setLogEnds(ends []extensions.LogEnd) {
 	s.logEnds = nil
 	if len(ends) > 0 {
-		s.logEnds = make(map[partitionKey]records.LogEnd, len(ends))
+		s.logEnds = make(map[partitionKey]extensions.LogEnd, len(ends))
 	}
 	for _, e := range ends {
 		s.logEnds[partitionKey{e.Topic, e.Partition}] = e
@@ -217,13 +216,13 @@ func (s *session) setLogEnds(ends []records.LogEnd) {
 
 // HasNewLogEnds reports whether an update has a log end that the broker's session lacks.
 func (l *Sessions) HasNewLogEnds(t *SessionUpdate) bool {
-	return t != nil && slices.ContainsFunc(t.LogEnds, func(e records.LogEnd) bool {
+	return t != nil && slices.ContainsFunc(t.LogEnds, func(e extensions.LogEnd) bool {
 		known, _ := l.logEnd(t.Broker, partitionKey{e.Topic, e.Partition})
 		return known != e
 	})
 }
 
-func (l *Sessions) logEnd(id ids.NodeID, key partitionKey) (end records.LogEnd, ok bool) {
+func (l *Sessions) logEnd(id ids.NodeID, key partitionKey) (end extensions.LogEnd, ok bool) {
 	if s := l.brokers[id]; s != nil {
 		end, ok = s.logEnds[key]
 	}

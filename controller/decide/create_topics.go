@@ -20,10 +20,9 @@ import (
 func CreateTopics(e *Env, req *kmsg.CreateTopicsRequest) (Decision, error) {
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	d := Decision{Atomic: true, Reply: resp}
-	if len(req.Topics) == 1 { // among others, the topic is refused because it has no partitions
-		if field, ok := Field(&req.Topics[0].UnknownTags, extensions.UndeleteTag); ok {
-			return e.deleted().undelete(req, field), nil
-		}
+	// Among other topics, one that should return is refused because it has no partitions.
+	if len(req.Topics) == 1 && extensions.UndeleteTag.In(&req.Topics[0].UnknownTags) {
+		return e.deleted().undelete(req), nil
 	}
 	topics, duplicates := splitDuplicates(req.Topics, func(t *kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	if err := e.checkTotal(topics); err != nil {

@@ -2,15 +2,15 @@ package decide
 
 import (
 	"cmp"
-	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // DeleteTopics deletes topics by name or by id. A topic that occurs twice in the request is not
@@ -25,13 +25,13 @@ func DeleteTopics(e *Env, req *kmsg.DeleteTopicsRequest) (Decision, error) {
 	w := deletion{env: e, resp: req.ResponseKind().(*kmsg.DeleteTopicsResponse)}
 	names, topicIDs := w.read(req)
 	d, deleted := Decision{Reply: w.resp}, 0
-	epoch, purge := Field(&req.UnknownTags, extensions.PurgeTag)
-	if len(epoch) > 0 {
+	meant, purge := extensions.PurgeTag.Get(&req.UnknownTags)
+	if meant.Deleted {
 		if len(topicIDs) > MaxRecords {
 			return Decision{}, errTooManyRecords()
 		}
 		for _, id := range topicIDs {
-			w.purge(&d, id, string(epoch))
+			w.purge(&d, id, meant.LeaderEpoch)
 		}
 		topicIDs = nil // a late request must not delete a topic that has returned
 	}
@@ -56,7 +56,7 @@ func DeleteTopics(e *Env, req *kmsg.DeleteTopicsRequest) (Decision, error) {
 
 // purge gives up a deleted topic. One that the client may not delete is unknown to it.
 // The epoch keeps a late request from purging a topic that has returned and was deleted again.
-func (w *deletion) purge(d *Decision, id ids.TopicID, epoch string) {
+func (w *deletion) purge(d *Decision, id ids.TopicID, epoch ids.LeaderEpoch) {
 	t := w.env.Image.Deleted(id)
 	if t == nil && w.env.MayDelete == nil && w.env.Image.Topics.ByID(id) == nil {
 		// Apache Kafka 4.3 and later leave the description out of their snapshots, so other nodes may still have it.
@@ -65,7 +65,7 @@ func (w *deletion) purge(d *Decision, id ids.TopicID, epoch string) {
 		w.answer(nil, id, nil)
 		return
 	}
-	if t == nil || strconv.Itoa(int(t.LeaderEpoch)) != epoch || w.env.MayDelete != nil && !w.env.MayDelete(t.Name) {
+	if t == nil || t.LeaderEpoch != epoch || w.env.MayDelete != nil && !w.env.MayDelete(t.Name) {
 		w.answer(nil, id, errorf(kerr.UnknownTopicID, "No deleted topic that the client may delete has this id."))
 		return
 	}

@@ -20,7 +20,7 @@ import (
 const maxDeletedTopics, maxDeletedPartitions = 5000, 50_000
 
 // maxReturningPartitions is the size of the largest topic that is kept. Its return must fit into one batch of 8 MiB.
-const maxReturningPartitions = 20_000
+const maxReturningPartitions = extensions.MaxReturningPartitions
 
 // deletedTopics has the decisions that protect topics, keep deleted ones and bring them back.
 type deletedTopics struct{ *Env }
@@ -42,7 +42,8 @@ func (e deletedTopics) keepDeleted(d *Decision, t *image.Topic, purge bool) bool
 		x.Leader, kept.PartitionEpoch = p.Leader, max(kept.PartitionEpoch, p.PartitionEpoch+1)
 		for _, id := range p.Replicas {
 			b, inSync := e.Image.Cluster.Broker(id), p.IsEligible(id) || p.HasLeader() && slices.Contains(p.ISR, id)
-			if keeps = keeps && (b == nil || b.Incarnation.KeepsDeletedTopics()); inSync {
+			keeps = keeps && (b == nil || extensions.Supports(b.Registration(), extensions.Undelete))
+			if inSync {
 				x.InSync = append(x.InSync, id)
 			}
 			if inSync || !p.HasLeader() || !slices.Contains(p.Adding, id) { // an unfinished move is cancelled
@@ -133,18 +134,8 @@ func (e deletedTopics) checkProtectionSetting(resourceType int8, name string, va
 	if resourceType != image.TopicResource {
 		return errorf(kerr.InvalidConfig, "%s protects only a topic that has it: set it on each topic, or start the controllers with delete.topic.enable=false.", name)
 	}
-	if id := e.voterWithoutUndelete(); id != ids.NoNode {
+	if id := voterWithout(e.Env, extensions.Undelete); id != ids.NoNode {
 		return errorf(kerr.InvalidConfig, "%s cannot be set, because controller %d is Apache Kafka or an older gregor and would ignore it: restart it with this version of gregor.", name, id)
 	}
 	return nil
-}
-
-// voterWithoutUndelete returns a voter that is registered as Apache Kafka or an older gregor, or NoNode.
-func (e deletedTopics) voterWithoutUndelete() ids.NodeID {
-	for _, id := range e.Voters {
-		if c := e.Image.Cluster.Controller(id); id != e.ID && c != nil && !c.Incarnation.KeepsDeletedTopics() {
-			return id
-		}
-	}
-	return ids.NoNode
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -31,7 +31,7 @@ const (
 
 // health is what the heartbeats of all brokers show about one of them. Times are in ms.
 type health struct {
-	report records.HealthReport
+	report extensions.HealthReport
 	beatAt int64 // of the latest heartbeat
 	// late has the last gaps between heartbeats that were too long, oldest first.
 	late [3]struct{ from, to int64 }
@@ -78,7 +78,7 @@ func (h *health) flaps(session, now int64) bool {
 
 // Observe takes the report in a heartbeat, which may be empty, and finds the impaired brokers again. It is called before the
 // decision on the heartbeat, and reports whether a broker may now get its preferred partitions back.
-func (l *Sessions) Observe(img *image.Image, id ids.NodeID, epoch int64, report records.HealthReport, now int64) (recovered bool) {
+func (l *Sessions) Observe(img *image.Image, id ids.NodeID, epoch int64, report extensions.HealthReport, now int64) (recovered bool) {
 	s, b := l.brokers[id], img.Cluster.Broker(id)
 	if s == nil || b == nil || s.epoch != epoch {
 		return false
@@ -98,7 +98,7 @@ func (l *Sessions) Observe(img *image.Image, id ids.NodeID, epoch int64, report 
 		s.impair(now)
 	}
 	s.report, s.beatAt = report, now
-	links := l.links(img, func(r *records.HealthReport) map[ids.NodeID]int64 { return r.Unreachable })
+	links := l.links(img, func(r *extensions.HealthReport) map[ids.NodeID]int64 { return r.Unreachable })
 	l.findImpaired(img, links, now)
 	for id, s := range l.brokers {
 		l.checkReached(img, id)
@@ -112,9 +112,9 @@ func (l *Sessions) Observe(img *image.Image, id ids.NodeID, epoch int64, report 
 }
 
 // Answer returns the result of the latest Observe, for the response to a broker's heartbeat.
-func (l *Sessions) Answer(id ids.NodeID) []records.Impairment {
+func (l *Sessions) Answer(id ids.NodeID) []extensions.Impairment {
 	if s := l.brokers[id]; s != nil && s.report.Checked > 0 && len(s.awaited) > 0 {
-		return append(slices.Clip(l.impaired), records.Impairment{Broker: id, Awaited: s.awaited})
+		return append(slices.Clip(l.impaired), extensions.Impairment{Broker: id, Awaited: s.awaited})
 	}
 	return l.impaired
 }
@@ -177,7 +177,7 @@ func (l *Sessions) stallsAlone(img *image.Image, s *session, now int64) bool {
 type link struct{ from, to ids.NodeID }
 
 // links returns the links in one part of the reports of unfenced brokers, sorted.
-func (l *Sessions) links(img *image.Image, part func(*records.HealthReport) map[ids.NodeID]int64) (links []link) {
+func (l *Sessions) links(img *image.Image, part func(*extensions.HealthReport) map[ids.NodeID]int64) (links []link) {
 	for from, s := range l.brokers {
 		for to, epoch := range part(&s.report) {
 			if b, o := img.Cluster.Broker(from), l.brokers[to]; b != nil && b.Active() && o != nil && o != s && o.epoch == epoch {
@@ -198,11 +198,11 @@ func (l *Sessions) findImpaired(img *image.Image, links []link, now int64) {
 	explained := func(k link) bool { return !present(k.from) || !present(k.to) }
 	broken := slices.DeleteFunc(slices.Clone(links), explained)
 	// When all links fail, their reports arrive one after another. The first ones would single out a broker.
-	pending := l.links(img, func(r *records.HealthReport) map[ids.NodeID]int64 { return r.Pending })
+	pending := l.links(img, func(r *extensions.HealthReport) map[ids.NodeID]int64 { return r.Pending })
 	if len(broken) > 0 && l.explain(append(slices.DeleteFunc(pending, explained), broken...)) == nil {
 		l.outageAt = now
 	}
-	l.impaired = slices.DeleteFunc(l.explain(broken), func(i records.Impairment) bool {
+	l.impaired = slices.DeleteFunc(l.explain(broken), func(i extensions.Impairment) bool {
 		return l.rank(i.Broker) < 0 && l.outageAt > 0 && now-l.outageAt <= l.timeout(img.Cluster.Broker(i.Broker))+recoveryTime
 	})
 	for _, i := range l.impaired {
@@ -212,27 +212,27 @@ func (l *Sessions) findImpaired(img *image.Image, links []link, now int64) {
 	}
 	for id, s := range l.brokers {
 		if s.stalls = s.stalls && s.onProbation(now); s.stalls {
-			l.impaired = append(l.impaired, records.Impairment{Broker: id, Stalls: true})
+			l.impaired = append(l.impaired, extensions.Impairment{Broker: id, Stalls: true})
 		}
 	}
-	slices.SortFunc(l.impaired, func(a, b records.Impairment) int { return cmp.Compare(a.Broker, b.Broker) })
+	slices.SortFunc(l.impaired, func(a, b extensions.Impairment) int { return cmp.Compare(a.Broker, b.Broker) })
 }
 
 // explain returns a few brokers that are an end of all links, or nil if that needs too many. The other brokers reach each
 // other, which coordinators and leaders need. Of two equal ends it takes the one that it took last, so that the choice is stable.
-func (l *Sessions) explain(links []link) (found []records.Impairment) {
+func (l *Sessions) explain(links []link) (found []extensions.Impairment) {
 	for len(links) > 0 {
 		if len(found) == l.mostImpaired() {
 			return nil
 		}
-		ends := map[ids.NodeID]records.Impairment{}
+		ends := map[ids.NodeID]extensions.Impairment{}
 		for _, k := range links {
 			from, to := ends[k.from], ends[k.to]
 			from.Broker, from.CannotReach = k.from, append(from.CannotReach, k.to)
 			to.Broker, to.UnreachableFrom = k.to, append(to.UnreachableFrom, k.from)
 			ends[k.from], ends[k.to] = from, to
 		}
-		worst := slices.MaxFunc(slices.Collect(maps.Values(ends)), func(a, b records.Impairment) int {
+		worst := slices.MaxFunc(slices.Collect(maps.Values(ends)), func(a, b extensions.Impairment) int {
 			return cmp.Or(cmp.Compare(len(a.CannotReach)+len(a.UnreachableFrom), len(b.CannotReach)+len(b.UnreachableFrom)),
 				cmp.Compare(l.rank(a.Broker), l.rank(b.Broker)), cmp.Compare(len(a.UnreachableFrom), len(b.UnreachableFrom)), cmp.Compare(a.Broker, b.Broker))
 		})
@@ -244,7 +244,7 @@ func (l *Sessions) explain(links []link) (found []records.Impairment) {
 
 // rank returns the index of a broker in l.impaired, or -1.
 func (l *Sessions) rank(id ids.NodeID) int {
-	return slices.IndexFunc(l.impaired, func(i records.Impairment) bool { return i.Broker == id })
+	return slices.IndexFunc(l.impaired, func(i extensions.Impairment) bool { return i.Broker == id })
 }
 
 func (l *Sessions) passesOver(id ids.NodeID) bool {

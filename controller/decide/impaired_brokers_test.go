@@ -36,11 +36,11 @@ func TestImpairedBrokers(t *testing.T) {
 		for now := int64(1e6); now <= 1e6+60_000; now += 2000 {
 			for id := ids.NodeID(1); id <= 4; id++ {
 				if now%4000 == 0 || !slices.Contains(c.stall, id) {
-					l.Observe(img, id, 7, records.HealthReport{IntervalMs: 2000, Unreachable: c.unreachable[id]}, now)
+					l.Observe(img, id, 7, extensions.HealthReport{IntervalMs: 2000, Unreachable: c.unreachable[id]}, now)
 				}
 			}
 		}
-		if got := l.Answer(1); !slices.EqualFunc(got, c.want, func(i records.Impairment, id ids.NodeID) bool { return i.Broker == id }) {
+		if got := l.Answer(1); !slices.EqualFunc(got, c.want, func(i extensions.Impairment, id ids.NodeID) bool { return i.Broker == id }) {
 			t.Errorf("%s: %v are impaired, want %v", name, got, c.want)
 		}
 	}

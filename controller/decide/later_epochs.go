@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // raiseLeaderEpochs moves the leader epochs of partitions past those in a broker's logs. A log has later epochs if the metadata has
 // gone back to a copy. Its leader would then append records with lower epochs, and no follower could compare its log with that one.
-func (e *Env) raiseLeaderEpochs(d *Decision, id ids.NodeID, ends []records.LogEnd) {
+func (e *Env) raiseLeaderEpochs(d *Decision, id ids.NodeID, ends []extensions.LogEnd) {
 	var raised map[partitionKey]bool
 	for _, end := range ends {
 		key, t := partitionKey{end.Topic, end.Partition}, e.Image.Topics.ByID(end.Topic)

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // Any broker may come to lead a partition of a share group. A broker that does not know the group's order, delay or
@@ -16,13 +18,18 @@ import (
 
 func isQueueSetting(name string) bool { return strings.HasPrefix(name, "gregor.share.") }
 
-// mayIgnore reports whether the broker with this incarnation id may not know a setting of a group.
-func mayIgnore(incarnation ids.UUID, name string) bool {
+// mayIgnore reports whether a broker may not know a setting of a group.
+func mayIgnore(broker extensions.Registration, name string) bool {
+	needs := extensions.QueueLimits
 	switch name {
-	case prop.GregorShareOrder.Name(), prop.GregorShareRetryBackoffMs.Name(), prop.GregorShareRetryBackoffMaxMs.Name(), prop.GregorShareTransactionsEnable.Name():
-		return !incarnation.KeepsQueueSettings()
+	case prop.GregorShareOrder.Name(), prop.GregorShareRetryBackoffMs.Name(), prop.GregorShareRetryBackoffMaxMs.Name():
+		needs = extensions.QueueOrder
+	case prop.GregorShareTransactionsEnable.Name():
+		needs = extensions.QueueTransactions
+	case prop.GregorShareDeliverAtEnable.Name(), prop.GregorShareDeliveryDelayMs.Name():
+		needs = extensions.QueueSchedules
 	}
-	return isQueueSetting(name) && !incarnation.KeepsSchedules()
+	return isQueueSetting(name) && !extensions.Supports(broker, needs)
 }
 
 // checkQueueSetting refuses to set such a key while a broker that ignores it is registered. A fenced broker counts,
@@ -32,7 +39,7 @@ func (e *Env) checkQueueSetting(res image.Resource, s setting) (err *Error) {
 		return nil
 	}
 	e.Image.Cluster.EachBroker(func(b *image.Broker) bool {
-		if mayIgnore(b.Incarnation, s.name) {
+		if mayIgnore(b.Registration(), s.name) {
 			err = errorf(kerr.InvalidConfig, "%s cannot be set, because broker %d is Apache Kafka or an older gregor and may ignore it: "+
 				"restart that broker with this version of gregor, or unregister it if it is gone (kafka-cluster.sh unregister)", s.name, b.ID)
 		}
@@ -49,11 +56,15 @@ func noteFormerClaimer(d *Decision, res image.Resource, s setting) {
 }
 
 // queueWarning returns a warning if a broker registers that ignores settings of groups, and "" otherwise.
-func (e *Env) queueWarning(broker ids.NodeID, incarnation ids.UUID) string {
+func (e *Env) queueWarning(req *kmsg.BrokerRegistrationRequest) string {
+	broker := extensions.Registration{Incarnation: req.IncarnationID}
+	for _, f := range req.Features {
+		broker.Features = append(broker.Features, f.Name)
+	}
 	var groups []string
 	e.Image.Configs.EachOf(image.GroupResource, func(group string, values map[string]string) {
 		for _, name := range sortedNames(values) {
-			if mayIgnore(incarnation, name) {
+			if mayIgnore(broker, name) {
 				groups = append(groups, group)
 				return
 			}
@@ -63,5 +74,5 @@ func (e *Env) queueWarning(broker ids.NodeID, incarnation ids.UUID) string {
 		return ""
 	}
 	return fmt.Sprintf("Broker %d is Apache Kafka or an older gregor, and may ignore the gregor.share.* settings of %d groups, such as %q: "+
-		"their order, delays and exactly-once processing are at risk; run this version of gregor on that broker, or delete the settings", broker, len(groups), groups[0])
+		"their order, delays and exactly-once processing are at risk; run this version of gregor on that broker, or delete the settings", req.BrokerID, len(groups), groups[0])
 }

@@ -32,7 +32,7 @@ func RegisterBroker(e *Env, req *kmsg.BrokerRegistrationRequest) (Decision, erro
 		rec.BrokerEpoch, rec.Fenced = int64(e.NextOffset), true
 		clean := req.Version >= 3 && existing != nil && req.PreviousBrokerEpoch == existing.Epoch
 		e.removeFromISRs(&d, rec.BrokerID, clean)
-		d.Orderly, d.Warning = clean, e.queueWarning(rec.BrokerID, req.IncarnationID)
+		d.Orderly, d.Warning = clean, e.queueWarning(req)
 		// If the broker led very many partitions, the records do not fit into one batch. Then the decision
 		// cannot be atomic.
 		d.Atomic = len(d.Records) < MaxRecords

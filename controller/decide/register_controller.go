@@ -1,13 +1,12 @@
 package decide
 
 import (
-	"slices"
-
-	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/controller/records"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // RegisterController records a controller's listeners and features (KIP-919).
@@ -22,12 +21,13 @@ func RegisterController(e *Env, req *kmsg.ControllerRegistrationRequest) (Decisi
 		}
 		rec.EndPoints = append(rec.EndPoints, records.ControllerEndpoint{Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol})
 	}
+	node := extensions.Registration{Incarnation: req.IncarnationID}
 	for _, f := range req.Features {
+		node.Features = append(node.Features, f.Name)
 		rec.Features = append(rec.Features, records.ControllerFeature{Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion})
 	}
 	reply := req.ResponseKind().(*kmsg.ControllerRegistrationResponse)
-	if claim := e.Image.Features.GroupsClaim(); claim != "" &&
-		!slices.ContainsFunc(rec.Features, func(f records.ControllerFeature) bool { return f.Name == image.GroupsFeature(claim) }) {
+	if claim := e.Image.Features.GroupsClaim(); claim != "" && !extensions.Supports(node, extensions.ACLGroups(claim)) {
 		// The refused controller goes on serving, and an older one does not log the message.
 		reason := ignoresGroups(rec.ControllerID, claim)
 		reply.ErrorCode, reply.ErrorMessage = kerr.UnsupportedVersion.Code, &reason
@@ -54,4 +54,15 @@ func UnregisterController(e *Env, req *kmsg.UnregisterControllerRequest) (Decisi
 	d := Decision{Atomic: true, Reply: req.ResponseKind()}
 	d.add(&records.UnregisterControllerRecord{ControllerID: id}, 0)
 	return d, nil
+}
+
+// voterWithout returns another voter that is registered without a capability, or ids.NoNode.
+func voterWithout(e *Env, capability extensions.Capability[extensions.Registration]) ids.NodeID {
+	for _, id := range e.Voters {
+		c := e.Image.Cluster.Controller(id)
+		if id != e.ID && c != nil && !extensions.Supports(c.Registration(), capability) {
+			return id
+		}
+	}
+	return ids.NoNode
 }

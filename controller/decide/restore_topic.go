@@ -1,37 +1,26 @@
 package decide
 
 import (
-	"encoding/binary"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // maxFirstEpoch leaves a restored partition enough epochs for its elections.
 const maxFirstEpoch = 1 << 30
 
-// Identity is the id of a new topic, and the first leader epoch of its partitions.
-type Identity struct {
-	ID    ids.TopicID
-	Epoch ids.LeaderEpoch
-}
-
-// Bytes returns the value of the field extensions.RestoreTag.
-func (i Identity) Bytes() []byte { return binary.BigEndian.AppendUint32(i.ID[:], uint32(i.Epoch)) }
-
 // requestedIdentity returns the zero value for a topic without extensions.RestoreTag. `taken` has the ids of the request's
 // earlier topics.
-func (e *Env) requestedIdentity(t *kmsg.CreateTopicsRequestTopic, taken map[ids.TopicID]bool) (Identity, *Error) {
-	b, ok := Field(&t.UnknownTags, extensions.RestoreTag)
-	if !ok {
-		return Identity{}, nil
+func (e *Env) requestedIdentity(t *kmsg.CreateTopicsRequestTopic, taken map[ids.TopicID]bool) (extensions.Identity, *Error) {
+	i, found, err := extensions.RestoreTag.Read(&t.UnknownTags)
+	if !found {
+		return i, nil
 	}
-	if len(b) != 16+4 {
-		return Identity{}, errorf(kerr.InvalidRequest, "The id and leader epoch of a restored topic must have 20 bytes, not %d.", len(b))
+	if err != nil {
+		return i, errorf(kerr.InvalidRequest, "The id and leader epoch of a restored topic %v.", err)
 	}
-	i := Identity{ids.TopicID(b[:16]), ids.LeaderEpoch(binary.BigEndian.Uint32(b[16:]))}
 	switch other := e.Image.Topics.ByID(i.ID); {
 	case i.ID == ids.TopicID{15: i.ID[15]}:
 		return i, errorf(kerr.InvalidRequest, "The topic id %s is reserved.", i.ID)

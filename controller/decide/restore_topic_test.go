@@ -11,28 +11,31 @@ import (
 
 func TestRestoredTopicKeepsItsIdentity(t *testing.T) {
 	e, existing := threeBrokers(t, false)
-	old := Identity{ids.TopicID{1, 2, 3}, 7}
+	old := extensions.Identity{ID: ids.TopicID{1, 2, 3}, Epoch: 7}
 	cases := []struct {
 		name  string
-		field []byte
+		field extensions.Identity
 		want  *kerr.Error
 	}{
-		{"restored", old.Bytes(), nil},
-		{"twice", old.Bytes(), kerr.InvalidRequest},
-		{"t", Identity{ids.TopicID{4}, 1}.Bytes(), kerr.TopicAlreadyExists},
-		{"taken", Identity{existing, 1}.Bytes(), kerr.TopicAlreadyExists},
-		{"zero", Identity{ids.TopicID{}, 1}.Bytes(), kerr.InvalidRequest},
-		{"metadata", Identity{ids.TopicID{15: 1}, 1}.Bytes(), kerr.InvalidRequest},
-		{"first", Identity{ids.TopicID{5}, 0}.Bytes(), kerr.InvalidRequest},
-		{"last", Identity{ids.TopicID{6}, maxFirstEpoch + 1}.Bytes(), kerr.InvalidRequest},
-		{"short", []byte{}, kerr.InvalidRequest},
+		{"restored", old, nil},
+		{"twice", old, kerr.InvalidRequest},
+		{"t", extensions.Identity{ID: ids.TopicID{4}, Epoch: 1}, kerr.TopicAlreadyExists},
+		{"taken", extensions.Identity{ID: existing, Epoch: 1}, kerr.TopicAlreadyExists},
+		{"zero", extensions.Identity{ID: ids.TopicID{}, Epoch: 1}, kerr.InvalidRequest},
+		{"metadata", extensions.Identity{ID: ids.TopicID{15: 1}, Epoch: 1}, kerr.InvalidRequest},
+		{"first", extensions.Identity{ID: ids.TopicID{5}, Epoch: 0}, kerr.InvalidRequest},
+		{"last", extensions.Identity{ID: ids.TopicID{6}, Epoch: maxFirstEpoch + 1}, kerr.InvalidRequest},
+		{"short", extensions.Identity{}, kerr.InvalidRequest},
 	}
 	for _, validateOnly := range []bool{true, false} {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.ValidateOnly = validateOnly
 		for _, c := range cases {
 			spec := topic(c.name, 2, 3)
-			spec.UnknownTags.Set(extensions.RestoreTag, c.field)
+			extensions.RestoreTag.Set(&spec.UnknownTags, c.field)
+			if c.name == "short" {
+				extensions.RestoreTag.Ask(&spec.UnknownTags)
+			}
 			req.Topics = append(req.Topics, spec)
 		}
 		d, err := CreateTopics(e, req)

@@ -3,14 +3,14 @@ package decide
 import (
 	"crypto/sha256"
 	"crypto/sha512"
-	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/sasl"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // scramAlteration sets one credential. If the field `up` is nil, it deletes the credential.
@@ -106,7 +106,7 @@ func (a *scramAlteration) record() records.Record {
 
 // restored returns the credential in extensions.CredentialTag, or nil if there is no valid one. It needs no further right,
 // because the client could set any password.
-func (a *scramAlteration) restored() (r *records.UserScramCredentialRecord) {
+func (a *scramAlteration) restored() *records.UserScramCredentialRecord {
 	if a.up == nil || -a.up.Iterations < sasl.MinIterations || -a.up.Iterations > sasl.MaxIterations {
 		return nil
 	}
@@ -114,11 +114,11 @@ func (a *scramAlteration) restored() (r *records.UserScramCredentialRecord) {
 	if a.mech == image.ScramSHA512 {
 		n = sha512.Size
 	}
-	a.up.UnknownTags.Each(func(tag uint32, b []byte) {
-		if tag == extensions.CredentialTag && len(b) >= 2*n {
-			b = slices.Clone(b)
-			r = &records.UserScramCredentialRecord{Name: a.user, Mechanism: a.mech, Iterations: -a.up.Iterations, StoredKey: b[:n], ServerKey: b[n : 2*n], Salt: b[2*n:]}
-		}
-	})
-	return r
+	keys, _ := extensions.CredentialTag.Get(&a.up.UnknownTags)
+	stored, server, salt, ok := keys.Split(n)
+	if !ok {
+		return nil
+	}
+	return &records.UserScramCredentialRecord{Name: a.user, Mechanism: a.mech, Iterations: -a.up.Iterations,
+		StoredKey: stored, ServerKey: server, Salt: salt}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -159,7 +160,7 @@ func checkRuleSetting(e *Env, res image.Resource, s setting) *Error {
 		return nil
 	}
 	key := definition(res.Type, s.name)
-	switch id := voterWithoutRules(e); {
+	switch id := voterWithout(e, extensions.TopicRules); {
 	case key == nil:
 		return errorf(kerr.InvalidConfig, "%s is no topic rule: the keys end with name.pattern, min.replicas, max.partitions, settings and exempt.pattern.", s.name)
 	case res.Name != "":
@@ -173,24 +174,13 @@ func checkRuleSetting(e *Env, res image.Resource, s setting) *Error {
 	return nil
 }
 
-// voterWithoutRules returns a voter that would ignore the rules as the active controller, or ids.NoNode. The rules have
-// no mark of their own in incarnation ids: they came with scheduled jobs.
-func voterWithoutRules(e *Env) ids.NodeID {
-	for _, id := range e.Voters {
-		if c := e.Image.Cluster.Controller(id); id != e.ID && c != nil && !c.Incarnation.KeepsSchedules() {
-			return id
-		}
-	}
-	return ids.NoNode
-}
-
 func (r *topicRules) exist() bool {
 	return r.names != nil || len(r.settings) > 0 || r.values.Int(prop.GregorTopicRulesMinReplicas) > 1 || r.values.Int(prop.GregorTopicRulesMaxPartitions) < math.MaxInt32
 }
 
 // WarnOfIgnoredRules covers what checkRuleSetting cannot refuse: rules in server.properties, and a voter that comes later.
 func WarnOfIgnoredRules(e *Env) (d Decision, more bool) {
-	if id := voterWithoutRules(e); id != ids.NoNode && rulesOf(e).exist() {
+	if id := voterWithout(e, extensions.TopicRules); id != ids.NoNode && rulesOf(e).exist() {
 		d.Warning = fmt.Sprintf("Controller %d is Apache Kafka or an older gregor, and will ignore gregor.topic.rules.* if it becomes active: restart it with this version of gregor.", id)
 	}
 	return d, false

@@ -192,7 +192,7 @@ func (c *change) recordDisqualification(r *records.PartitionChangeRecord) {
 }
 
 // disqualifyIncomplete disqualifies the replicas that a broker reports as incomplete.
-func (e *Env) disqualifyIncomplete(d *Decision, id ids.NodeID, ends []records.LogEnd) {
+func (e *Env) disqualifyIncomplete(d *Decision, id ids.NodeID, ends []extensions.LogEnd) {
 	done := map[partitionKey]bool{}
 	for _, end := range ends {
 		key, t := partitionKey{end.Topic, end.Partition}, e.Image.Topics.ByID(end.Topic)
@@ -210,12 +210,8 @@ func (e *Env) disqualifyIncomplete(d *Decision, id ids.NodeID, ends []records.Lo
 }
 
 // logEndsOf returns the log ends in a heartbeat.
-func logEndsOf(req *kmsg.BrokerHeartbeatRequest) (ends []records.LogEnd) {
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == extensions.LogEndsTag {
-			ends = records.DecodeLogEnds(value)
-		}
-	})
+func logEndsOf(req *kmsg.BrokerHeartbeatRequest) []extensions.LogEnd {
+	ends, _ := extensions.LogEndsTag.Get(&req.UnknownTags)
 	return ends
 }
 

@@ -45,9 +45,9 @@ func eachCrash(t *testing.T, replicas int, outlived bool, f func(c crashedCluste
 
 // report sends a heartbeat with the end of a broker's log.
 func (c crashedCluster) report(id int32, epoch ids.LeaderEpoch, end ids.Offset, incomplete bool) {
-	e := records.LogEnd{Topic: c.Image.Topics.ByName("t").ID, LeaderEpoch: c.partition().LeaderEpoch, End: ids.OffsetAndEpoch{Offset: end, Epoch: epoch}, Incomplete: incomplete}
+	e := extensions.LogEnd{Topic: c.Image.Topics.ByName("t").ID, LeaderEpoch: c.partition().LeaderEpoch, End: ids.OffsetAndEpoch{Offset: end, Epoch: epoch}, Incomplete: incomplete}
 	c.heartbeat(c.t, id, c.Image.Cluster.Broker(ids.NodeID(id)).Epoch, func(r *kmsg.BrokerHeartbeatRequest) {
-		r.UnknownTags.Set(extensions.LogEndsTag, records.EncodeLogEnds([]records.LogEnd{e}))
+		extensions.LogEndsTag.Set(&r.UnknownTags, []extensions.LogEnd{e})
 	})
 }
 

@@ -1,44 +1,22 @@
 package decide
 
 import (
-	"encoding/json"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// Undeletion asks for the return of a deleted topic. The client has compared the logs of its replicas.
-type Undeletion struct {
-	ID ids.TopicID
-	// LeaderEpoch is that of the image.DeletedTopic, so that a late request cannot undo a later deletion.
-	LeaderEpoch ids.LeaderEpoch
-	// Sources has one element for each partition. If it names no broker, the partition elects the longest of all its logs.
-	Sources []image.Source
-	// Replaces is the topic that may have the name. It is deleted in the same batch, so no client can create it again in between.
-	Replaces ids.TopicID
-}
-
-// Field returns the value of a tagged field, and reports whether it is there.
-func Field(tags *kmsg.Tags, tag uint32) (value []byte, ok bool) {
-	tags.Each(func(t uint32, b []byte) {
-		if t == tag {
-			value, ok = b, true
-		}
-	})
-	return value, ok
-}
-
 // undelete answers a request for one topic that has an Undeletion.
-func (e deletedTopics) undelete(req *kmsg.CreateTopicsRequest, field []byte) Decision {
+func (e deletedTopics) undelete(req *kmsg.CreateTopicsRequest) Decision {
 	resp, result := req.ResponseKind().(*kmsg.CreateTopicsResponse), kmsg.NewCreateTopicsResponseTopic()
 	d := Decision{Atomic: true, Reply: resp}
 	result.Topic = req.Topics[0].Topic
-	err := e.undeleteTopic(&d, field, &result)
+	err := e.undeleteTopic(&d, &req.Topics[0].UnknownTags, &result)
 	if err != nil {
 		result = topicFailure(result.Topic, err)
 	}
@@ -69,16 +47,16 @@ func (e deletedTopics) freeName(d *Decision, name string, replaces ids.TopicID) 
 
 // undeleteTopic creates a topic with its former id, settings and replicas. The partitions have no leaders: a broker may have
 // given up its log since the client has seen it, so returnedLeader waits until the log is open.
-func (e deletedTopics) undeleteTopic(d *Decision, field []byte, result *kmsg.CreateTopicsResponseTopic) *Error {
-	var u Undeletion
-	if len(field) > 256*maxReturningPartitions || json.Unmarshal(field, &u) != nil {
+func (e deletedTopics) undeleteTopic(d *Decision, tags *kmsg.Tags, result *kmsg.CreateTopicsResponseTopic) *Error {
+	u, ok := extensions.UndeleteTag.Get(tags)
+	if !ok {
 		return errorf(kerr.InvalidRequest, "The description of the topic to undelete is invalid.")
 	}
 	t, name := e.Image.Deleted(u.ID), result.Topic
 	if t == nil || t.LeaderEpoch != u.LeaderEpoch || len(u.Sources) != t.Partitions {
 		return errorf(kerr.UnknownTopicID, "The deleted topic %s has returned or was given up, or this controller has lost it while it ran Apache Kafka.", u.ID)
 	}
-	if id := max(e.Image.Cluster.WithoutUndelete(), e.voterWithoutUndelete()); id != ids.NoNode {
+	if id := max(e.Image.Cluster.WithoutUndelete(), voterWithout(e.Env, extensions.Undelete)); id != ids.NoNode {
 		return errorf(kerr.PolicyViolation, "Node %d is Apache Kafka or an older gregor, where a deleted topic cannot return: restart it with this version of gregor, or unregister it.", id)
 	}
 	settings, partitions := t.Settings(), make([]image.DeletedPartition, t.Partitions)

@@ -1,8 +1,6 @@
 package decide
 
 import (
-	"encoding/json"
-	"fmt"
 	"slices"
 	"testing"
 
@@ -36,8 +34,8 @@ func TestUndeleteInAMixedCluster(t *testing.T) {
 	d, _ := DeleteTopics(e, remove)
 	e.apply(t, d)
 	kept, req := e.Image.Deleted(id), &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t"}}}
-	field, _ := json.Marshal(Undeletion{ID: id, LeaderEpoch: kept.LeaderEpoch, Sources: make([]image.Source, kept.Partitions)})
-	req.Topics[0].UnknownTags.Set(extensions.UndeleteTag, field)
+	field := extensions.Undeletion{ID: id, LeaderEpoch: kept.LeaderEpoch, Sources: make([]image.Source, kept.Partitions)}
+	extensions.UndeleteTag.Set(&req.Topics[0].UnknownTags, field)
 	undelete := func(want *kerr.Error) {
 		t.Helper()
 		d, _ := CreateTopics(e, req)
@@ -67,7 +65,7 @@ func TestUndeleteInAMixedCluster(t *testing.T) {
 	latePurge := func() {
 		t.Helper()
 		purge := &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}}
-		purge.UnknownTags.Set(extensions.PurgeTag, fmt.Append(nil, int(kept.LeaderEpoch)))
+		extensions.PurgeTag.Set(&purge.UnknownTags, extensions.Purge{Deleted: true, LeaderEpoch: kept.LeaderEpoch})
 		if d, _ := DeleteTopics(e, purge); len(d.Records) > 0 {
 			t.Error("the purge of an earlier deletion has an effect")
 		}
@@ -111,9 +109,10 @@ func TestUndeleteOfTheLargestTopic(t *testing.T) {
 	x.Partitions = x.Partitions[1:]
 	e.deleted().keepDeleted(&d, &x, false)
 	e.apply(t, d)
-	field, _ := json.Marshal(Undeletion{x.ID, e.Image.Deleted(x.ID).LeaderEpoch, slices.Repeat([]image.Source{{Brokers: brokers, End: 1e12}}, len(x.Partitions)), id})
+	field := extensions.Undeletion{ID: x.ID, LeaderEpoch: e.Image.Deleted(x.ID).LeaderEpoch, Replaces: id,
+		Sources: slices.Repeat([]image.Source{{Brokers: brokers, End: 1e12}}, len(x.Partitions))}
 	req := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t"}}}
-	req.Topics[0].UnknownTags.Set(extensions.UndeleteTag, field)
+	extensions.UndeleteTag.Set(&req.Topics[0].UnknownTags, field)
 	d, err := CreateTopics(e, req)
 	var batch []byte
 	for _, r := range d.Records {
@@ -130,7 +129,7 @@ func TestPurgeOfATopicThatOnlyOtherNodesDescribe(t *testing.T) {
 	req := &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}}
 	d, _ := DeleteTopics(other, req)
 	other.apply(t, d)
-	req.UnknownTags.Set(extensions.PurgeTag, fmt.Append(nil, int(other.Image.Deleted(id).LeaderEpoch)))
+	extensions.PurgeTag.Set(&req.UnknownTags, extensions.Purge{Deleted: true, LeaderEpoch: other.Image.Deleted(id).LeaderEpoch})
 	active := kafkaLike(t)
 	d, _ = DeleteTopics(active, req)
 	active.apply(t, d)

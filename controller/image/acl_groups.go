@@ -8,7 +8,7 @@ import (
 )
 
 // GroupsFeature returns the feature of the nodes that read the groups of clients from a claim.
-func GroupsFeature(claim string) string { return extensions.GroupsFeaturePrefix + claim }
+func GroupsFeature(claim string) string { return extensions.ACLGroups(claim).Feature() }
 
 // RegisteredFeatures returns the features in the registration of a node with this value of gregor.acl.groups.claim.
 func RegisteredFeatures(claim string) []VersionRange {

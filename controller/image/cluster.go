@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/internal/sortedmap"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -88,6 +89,24 @@ type Controller struct {
 	ZKMigrationReady bool
 	Endpoints        []Endpoint
 	Features         []VersionRange
+}
+
+// Registration returns the argument of extensions.Supports.
+func (b *Broker) Registration() extensions.Registration {
+	return registration(b.Incarnation, b.Features)
+}
+
+// Registration returns the argument of extensions.Supports.
+func (c *Controller) Registration() extensions.Registration {
+	return registration(c.Incarnation, c.Features)
+}
+
+func registration(incarnation ids.UUID, features []VersionRange) extensions.Registration {
+	names := make([]string, len(features))
+	for i, f := range features {
+		names[i] = f.Feature
+	}
+	return extensions.Registration{Incarnation: incarnation, Features: names}
 }
 
 // Cluster holds the registered nodes. The zero value is empty.

@@ -42,11 +42,8 @@ type DeletedPartition struct {
 	Source
 }
 
-// Source names the replicas that may lead a partition after its return, if their logs still end at End.
-type Source struct {
-	Brokers []ids.NodeID `json:"from,omitempty"`
-	End     ids.Offset   `json:"end,omitempty"`
-}
+// Source names the replicas that may lead a partition after its return.
+type Source = extensions.Source
 
 // DeletedResource returns the resource that describes a deleted topic.
 func DeletedResource(id ids.TopicID) Resource {
@@ -154,7 +151,7 @@ func ReturnEpoch(partitions []*Partition) (epoch ids.LeaderEpoch) {
 func (c *Cluster) WithoutUndelete() ids.NodeID {
 	id := ids.NoNode
 	c.EachBroker(func(b *Broker) bool {
-		if !b.Incarnation.KeepsDeletedTopics() {
+		if !extensions.Supports(b.Registration(), extensions.Undelete) {
 			id = b.ID
 		}
 		return id == ids.NoNode

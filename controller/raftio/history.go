@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,6 +16,10 @@ import (
 
 // The sizes of the end offset and of one epoch in an encoded history.
 const historyHead, originSize = 8, 20
+
+var historyTag = extensions.Bind(extensions.HistoryTag,
+	func(h *raft.History) []byte { return encodeHistory(*h) },
+	func(b []byte) (*raft.History, error) { return decodeHistory(b), nil })
 
 func encodeHistory(h raft.History) []byte {
 	b := kbin.AppendInt64(make([]byte, 0, historyHead+originSize*len(h.Epochs)), int64(h.End))
@@ -73,23 +76,18 @@ func tagsOf(message any) *kmsg.Tags {
 // attachHistory adds the history of m to its request or response.
 func attachHistory(encoded any, m raft.Message) {
 	if tags := tagsOf(encoded); tags != nil && m.History != nil {
-		tags.Set(extensions.HistoryTag, encodeHistory(*m.History))
+		historyTag.Set(tags, m.History)
 		if _, refused := m.Body.(raft.OtherHistory); refused {
-			tags.Set(extensions.OtherHistoryTag, nil)
+			extensions.OtherHistoryTag.Set(tags)
 		}
 	}
 }
 
 // historyIn returns the history in a request or response, or nil, and whether the response is a refusal.
 func historyIn(encoded any) (h *raft.History, refused bool) {
-	if tags := tagsOf(encoded); tags != nil {
-		tags.Each(func(tag uint32, value []byte) {
-			if refused = refused || tag == extensions.OtherHistoryTag; tag == extensions.HistoryTag {
-				h = decodeHistory(value)
-			}
-		})
-	}
-	return h, refused && h != nil
+	tags := tagsOf(encoded)
+	h, _ = historyTag.Get(tags)
+	return h, h != nil && extensions.OtherHistoryTag.In(tags)
 }
 
 // joinOrigins combines the epochs that a snapshot names with those that were found in the log.
@@ -130,7 +128,7 @@ func (n *Node) SetRivals(lines []string) { n.rivals.Store(&lines) }
 
 // describeConflicts adds the conflicts to a response, if the request asks for them. Callers hold mu.
 func (n *Node) describeConflicts(req *kmsg.DescribeQuorumRequest, resp *kmsg.DescribeQuorumResponse) {
-	if _, asked := records.ConflictsIn(&req.UnknownTags); asked {
+	if extensions.ConflictsTag.In(&req.UnknownTags) {
 		var lines []string
 		if rivals := n.rivals.Load(); rivals != nil {
 			lines = slices.Clone(*rivals)
@@ -138,6 +136,6 @@ func (n *Node) describeConflicts(req *kmsg.DescribeQuorumRequest, resp *kmsg.Des
 		for _, x := range n.driver.core.Conflicts(n.now()) {
 			lines = append(lines, x.Text)
 		}
-		resp.UnknownTags.Set(extensions.ConflictsTag, []byte(strings.Join(lines, "\n")))
+		extensions.ConflictsTag.Set(&resp.UnknownTags, lines)
 	}
 }

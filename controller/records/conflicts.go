@@ -1,13 +1,6 @@
 package records
 
-import (
-	"strings"
-
-	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/twmb/franz-go/pkg/kmsg"
-)
-
-// ConflictsCure follows the description of such a conflict.
+// ConflictsCure follows the description of a conflict in extensions.ConflictsTag.
 const ConflictsCure = "Controllers were formatted again or restored from an old copy: stop them, and start them with their latest folders, or run " +
 	"gregor quorum recover with the newest __cluster_metadata-0 of the other nodes. To give up a node's metadata instead, stop it and move this folder out of its log directory " +
 	`(see "Two histories of the metadata" in the troubleshooting guide)`
@@ -18,13 +11,3 @@ const (
 	SecondQuorumCure = "Several controllers were recovered, or old ones have returned: keep the recovered quorum that most brokers follow. Stop the nodes of the other, " +
 		`move their __cluster_metadata-0 out of their log directories, and let them join (see "When things are lost" in the guide)`
 )
-
-// ConflictsIn returns the lines in extensions.ConflictsTag, and whether the field is present.
-func ConflictsIn(tags *kmsg.Tags) (lines []string, present bool) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == extensions.ConflictsTag {
-			lines, present = strings.FieldsFunc(string(value), func(r rune) bool { return r == '\n' }), true
-		}
-	})
-	return lines, present
-}

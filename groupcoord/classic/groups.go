@@ -1,9 +1,10 @@
 package classic
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/rebalance"
-	"github.com/gregorbroker/gregor/groupcoord/timer"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/groupcoord/timer"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // Config is the broker's configuration of classic groups. Times are in ms.
@@ -72,7 +73,7 @@ type LogEvent struct {
 	Generation int32
 	State      State
 	Text       string
-	Rebalance  *rebalance.Rebalance // the rebalance that ended with the event, or nil
+	Rebalance  *extensions.Rebalance // the rebalance that ended with the event, or nil
 }
 
 func (e *Effects) log(g *Group, text string) {

@@ -3,14 +3,14 @@ package classic
 import (
 	"fmt"
 
-	"github.com/gregorbroker/gregor/groupcoord/rebalance"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // maxListedMembers is the largest number of members that waitedFor lists by name.
 const maxListedMembers = 10
 
 // Rebalances returns the last rebalances of the group, the newest last.
-func (g *Group) Rebalances() []rebalance.Rebalance {
+func (g *Group) Rebalances() []extensions.Rebalance {
 	return g.history.Rebalances(g.waitedFor())
 }
 

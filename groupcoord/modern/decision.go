@@ -3,10 +3,11 @@ package modern
 import (
 	"fmt"
 
-	"github.com/gregorbroker/gregor/groupcoord/rebalance"
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // DecisionContext is the time and the metadata image that a decision is based on.
@@ -33,8 +34,8 @@ type LogEvent struct {
 	Group     string
 	Epoch     int32 // the group epoch after the decision; 0: not given
 	Text      string
-	Warning   bool                 // somebody should act
-	Rebalance *rebalance.Rebalance // the rebalance that ended with the event, or nil
+	Warning   bool                  // somebody should act
+	Rebalance *extensions.Rebalance // the rebalance that ended with the event, or nil
 }
 
 // Reply is the part of the answer to a heartbeat that all kinds have.

@@ -5,8 +5,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor/groupcoord/rebalance"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/groupcoord/rebalance"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // FirstEpoch is the epoch of a new group and of its assignment.
@@ -161,7 +163,7 @@ const waitersShown = 20
 
 // ListRebalances returns the last rebalances of the group, the newest last. pending() names a member and
 // what it still has to do, or returns "" if the member has its target assignment.
-func (g *Group[M]) ListRebalances(pending func(M) string) []rebalance.Rebalance {
+func (g *Group[M]) ListRebalances(pending func(M) string) []extensions.Rebalance {
 	if !g.History.Running() {
 		return g.History.Rebalances(nil)
 	}

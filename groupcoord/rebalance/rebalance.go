@@ -6,6 +6,8 @@ package rebalance
 import (
 	"slices"
 	"strconv"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // MaxKept is the number of rebalances kept per group.
@@ -15,22 +17,9 @@ const MaxKept = 8
 // thousand members join, they all have the same reason.
 const maxReasons = 4
 
-// Rebalance is one rebalance. Epochs are group epochs of consumer groups and generations
-// of classic groups.
-type Rebalance struct {
-	From   int32  `json:"from"`
-	To     int32  `json:"to"`
-	Reason string `json:"reason"`
-	Began  int64  `json:"began"` // ms since 1970
-	Ended  int64  `json:"ended"` // ms since 1970; 0 while it runs
-	// WaitingFor lists the members for which the rebalance still waits: they have not yet rejoined, or not
-	// yet revoked their partitions. When the rebalance has ended, it lists the members that were last.
-	WaitingFor []string `json:"waitingFor,omitempty"`
-}
-
 // History is the list of one group's rebalances. The zero value is empty.
 type History struct {
-	list    []Rebalance
+	list    []extensions.Rebalance
 	reasons int // number of reasons of the current rebalance
 	next    []string
 }
@@ -50,7 +39,7 @@ func (s *History) Begin(from, to int32, why string, now int64) {
 		if len(s.list) == MaxKept {
 			s.list = append(s.list[:0], s.list[1:]...)
 		}
-		s.list = append(s.list, Rebalance{From: from, Began: now})
+		s.list = append(s.list, extensions.Rebalance{From: from, Began: now})
 		s.reasons = 0
 	}
 	r := &s.list[len(s.list)-1]
@@ -64,7 +53,7 @@ func (s *History) Begin(from, to int32, why string, now int64) {
 	}
 }
 
-func (s *History) add(r *Rebalance, why string) {
+func (s *History) add(r *extensions.Rebalance, why string) {
 	s.reasons++
 	switch {
 	case s.reasons == 1:
@@ -95,7 +84,7 @@ func (s *History) MemberReady(member string) {
 }
 
 // End ends the current rebalance and returns it.
-func (s *History) End(now int64) Rebalance {
+func (s *History) End(now int64) extensions.Rebalance {
 	r := &s.list[len(s.list)-1]
 	r.Ended = max(now, r.Began, 1)
 	if more := s.reasons - maxReasons; more > 0 {
@@ -106,8 +95,8 @@ func (s *History) End(now int64) Rebalance {
 
 // Rebalances returns the rebalances, the newest last. The caller passes the members that the current
 // rebalance waits for.
-func (s *History) Rebalances(waiting []string) []Rebalance {
-	out := append([]Rebalance{}, s.list...)
+func (s *History) Rebalances(waiting []string) []extensions.Rebalance {
+	out := append([]extensions.Rebalance{}, s.list...)
 	if s.Running() {
 		out[len(out)-1].WaitingFor = waiting
 	}

@@ -3,10 +3,11 @@ package streams
 import (
 	"fmt"
 
-	"github.com/gregorbroker/gregor/groupcoord/modern"
-	"github.com/gregorbroker/gregor/groupcoord/rebalance"
-	"github.com/gregorbroker/gregor/groupcoord/streams/topology"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/groupcoord/streams/topology"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // Describe returns the group's entry for StreamsGroupDescribe.
@@ -54,7 +55,7 @@ func (g *Group) Listed() kmsg.ListGroupsResponseGroup {
 }
 
 // Rebalances returns the last rebalances of the group, the newest last.
-func (g *Group) Rebalances() []rebalance.Rebalance {
+func (g *Group) Rebalances() []extensions.Rebalance {
 	return g.ListRebalances(func(m *Member) string {
 		if m.reconciledTo(g.AssignmentEpoch) {
 			return ""

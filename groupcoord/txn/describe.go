@@ -4,18 +4,15 @@ import (
 	"regexp"
 	"slices"
 	"sync/atomic"
-	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/pattern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// LongMarkerWait is the time after which markers that wait are reported. It is longer than a failover with default settings.
-const LongMarkerWait = 15 * time.Second
 
 // Describe handles one transactional id of DescribeTransactions, version 0.
 func (s *Service) Describe(id string, reply func(kmsg.DescribeTransactionsResponseTransactionState)) {

@@ -1,7 +1,6 @@
 package balance
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,12 +33,6 @@ type Dir struct {
 	reported int64  // the part of Freeing that the broker has named
 }
 
-// VolumeInfo is the value of extensions.VolumeTag.
-type VolumeInfo struct {
-	ID      string `json:"id"` // of the file system; "" = not known
-	Freeing int64  `json:"freeing"`
-}
-
 // LogDirs is the answer of one broker to DescribeLogDirs.
 type LogDirs struct {
 	Logs      map[Key]Log
@@ -52,7 +45,7 @@ type LogDirs struct {
 func DescribeRequest() *kmsg.DescribeLogDirsRequest {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Version = req.MaxVersion()
-	req.UnknownTags.Set(extensions.VolumeTag, nil)
+	extensions.VolumeTag.Ask(&req.UnknownTags)
 	return req
 }
 
@@ -71,12 +64,8 @@ func ReadLogDirs(resp *kmsg.DescribeLogDirsResponse) (LogDirs, error) {
 			return LogDirs{}, kerr.ErrorForCode(d.ErrorCode)
 		}
 		online := Dir{Path: d.Dir, Disk: Disk{d.TotalBytes, d.UsableBytes}, Cordoned: d.IsCordoned}
-		d.UnknownTags.Each(func(tag uint32, value []byte) {
-			var v VolumeInfo
-			if tag == extensions.VolumeTag && json.Unmarshal(value, &v) == nil {
-				online.Volume, online.Freeing, online.reported = v.ID, v.Freeing, v.Freeing
-			}
-		})
+		volume, _ := extensions.VolumeTag.Get(&d.UnknownTags)
+		online.Volume, online.Freeing, online.reported = volume.ID, volume.Freeing, volume.Freeing
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
 				k := Key{t.Topic, p.Partition}

@@ -9,8 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/frame"
 )
 
 // In a stream, a request has any number of responses, all with its correlation id. The next request ends it.
@@ -53,7 +55,7 @@ type streamFrame struct {
 
 // MayStream reports whether the peer knows streams of Fetch responses, and no login is due, which only Do performs.
 func (x *Exchange) MayStream() bool {
-	return x.versions != nil && x.versions.streamsFetches && !sessionOf(x.nc).isDue()
+	return x.versions != nil && extensions.Supports(x.versions.Peer, extensions.FetchStreams) && !sessionOf(x.nc).isDue()
 }
 
 // ResponseTime returns the time from a request to the first byte of the response that was returned last.

@@ -11,10 +11,9 @@ import (
 
 // Versions describes what another node supports. That node may be an older gregor or Apache Kafka. Versions is immutable.
 type Versions struct {
-	Features       []kmsg.ApiVersionsResponseSupportedFeature
-	FencesMarkers  bool // see extensions.MarkerFenceTag
-	streamsFetches bool // see extensions.StreamTag
-	keys           map[int16]kmsg.ApiVersionsResponseApiKey
+	Features []kmsg.ApiVersionsResponseSupportedFeature
+	Peer     extensions.Peer
+	keys     map[int16]kmsg.ApiVersionsResponseApiKey
 }
 
 // askVersions sends ApiVersions. Versions before 4 omit features whose lowest level is 0, such as kraft.version, so
@@ -22,8 +21,7 @@ type Versions struct {
 func askVersions(ctx context.Context, do func(context.Context, kmsg.Request) (kmsg.Response, error)) (*Versions, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "gregor", "1"
-	req.UnknownTags.Set(extensions.MarkerFenceTag, nil)
-	req.UnknownTags.Set(extensions.StreamTag, nil)
+	extensions.Ask(req, extensions.MarkerFences, extensions.LateCopies, extensions.FetchStreams)
 	resp, err := do(ctx, req)
 	if err == nil && resp.(*kmsg.ApiVersionsResponse).ErrorCode == kerr.UnsupportedVersion.Code {
 		req.Version = 3
@@ -36,12 +34,11 @@ func askVersions(ctx context.Context, do func(context.Context, kmsg.Request) (km
 	if err != nil {
 		return nil, fmt.Errorf("ApiVersions: %w", err)
 	}
-	v := &Versions{Features: r.SupportedFeatures, keys: make(map[int16]kmsg.ApiVersionsResponseApiKey, len(r.ApiKeys))}
+	v := &Versions{Features: r.SupportedFeatures, Peer: extensions.PeerOf(r)}
+	v.keys = make(map[int16]kmsg.ApiVersionsResponseApiKey, len(r.ApiKeys))
 	for _, k := range r.ApiKeys {
 		v.keys[k.ApiKey] = k
 	}
-	_, v.FencesMarkers = TagValue(&r.UnknownTags, extensions.MarkerFenceTag)
-	_, v.streamsFetches = TagValue(&r.UnknownTags, extensions.StreamTag)
 	return v, nil
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // olderNode returns a connection to a node that knows ApiVersions up to the given version. It stores the version of each request.
@@ -40,7 +42,7 @@ func TestVersionsAreNegotiated(t *testing.T) {
 	var received int16
 	c, err := DialNode(t.Context(), func(context.Context) (net.Conn, error) { return olderNode(t, 4, &received), nil }, "test")
 	x, exchangeErr := NewNodeExchange(t.Context(), olderNode(t, 3, &received), "test")
-	if err != nil || exchangeErr != nil || c.Versions().FencesMarkers {
+	if err != nil || exchangeErr != nil || extensions.Supports(c.Versions().Peer, extensions.MarkerFences) {
 		t.Fatal(err, exchangeErr)
 	}
 	offsets := func(timestamp int64) kmsg.Request {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 const (
@@ -35,7 +37,7 @@ func answerTime(req kmsg.Request, peer *Versions) time.Duration {
 	case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest:
 		return searchTime
 	case *kmsg.WriteTxnMarkersRequest, *kmsg.AddPartitionsToTxnRequest, *kmsg.ReadShareGroupStateRequest, *kmsg.WriteShareGroupStateRequest:
-		if peer != nil && peer.FencesMarkers { // other brokers do not recognize late copies
+		if peer != nil && extensions.Supports(peer.Peer, extensions.LateCopies) {
 			return 0
 		}
 	}

@@ -4,8 +4,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
-
-	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // UUID is an id of 16 bytes. As text it is unpadded URL-safe base64 with 22 characters, as in
@@ -27,7 +25,7 @@ var (
 
 // FullDir is the directory that gregor reports for a replica while its disk is full. No broker registers this
 // directory, so Apache Kafka treats the replica as offline too. gregor also reports it for replicas of tiered topics.
-var FullDir = DirectoryID([]byte(extensions.FullDirectory))
+var FullDir = DirectoryID([]byte("gregor:disk-full"))
 
 func (u UUID) String() string        { return base64.RawURLEncoding.EncodeToString(u[:]) }
 func (t TopicID) String() string     { return UUID(t).String() }

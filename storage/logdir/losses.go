@@ -7,29 +7,17 @@ import (
 	"os"
 	"strings"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
+// Loss describes offsets of a partition that are missing, although nobody has deleted them.
+type Loss = extensions.Loss
+
 // LossFile names the records that a partition has gone on without, until the operator deletes the file. Each line has
 // the topic, the partition, the first lost offset, and the offset after the last one.
 const LossFile = "gregor-lost-records"
-
-// Loss describes the offsets [From, To) of a partition, which are missing although nobody has deleted them.
-type Loss struct {
-	Topic     string     `json:"topic"`
-	Partition int32      `json:"partition"`
-	From      ids.Offset `json:"from"`
-	To        ids.Offset `json:"to"`
-	// Final is set for a line of LossFile. Otherwise readers stop at From, and the broker still looks for a copy.
-	Final bool `json:"final"`
-	// Damaged means that a damaged batch begins at From. Its end is unknown.
-	Damaged bool `json:"damaged,omitempty"`
-}
-
-func (l Loss) String() string {
-	return fmt.Sprintf("offsets %d to %d of %s-%d", l.From, l.To-1, l.Topic, l.Partition)
-}
 
 // RecordLoss adds a line to LossFile, durably.
 func (d *Dir) RecordLoss(tp ids.TopicPartition, from, to ids.Offset) error {

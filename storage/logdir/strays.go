@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -17,12 +18,6 @@ const (
 	// strayBudgetMs is the time that one MeasureStrays may spend on the new stray directories of a log directory.
 	strayBudgetMs = 100
 )
-
-// Strays counts the stray directories in a log directory. No log uses them.
-type Strays struct {
-	Folders int   `json:"folders"`
-	Bytes   int64 `json:"bytes"`
-}
 
 // strayList has the stray directories of a log directory. Their files do not change, so each is measured once.
 type strayList struct {
@@ -109,3 +104,6 @@ func (d *Dir) sizeOf(path string) (bytes int64) {
 	}
 	return bytes
 }
+
+// Strays counts the stray directories in a log directory.
+type Strays = extensions.Strays

@@ -16,8 +16,8 @@ var allowed = []struct {
 	why    string
 }{
 	{"internal/balance", []string{"protocol/extensions"}, "the commands and the controller plan alike"},
-	{"protocol/extensions", nil, "it has only constants"},
-	{"protocol/ids", []string{"protocol/extensions"}, "identifiers have no logic"},
+	{"protocol/extensions", []string{"protocol/ids"}, "payloads are values and bytes"},
+	{"protocol/ids", nil, "identifiers have no logic"},
 	{"protocol/invariant", nil, "invariants import nothing"},
 	{"protocol", []string{"protocol"}, "protocol is bytes on a connection, without topics and disks"},
 	{"storage/vfs", []string{"protocol/invariant", "protocol/netpoll"}, "the file system does not depend on logs"},
@@ -42,7 +42,7 @@ var allowed = []struct {
 	{"tests", []string{""}, "tests may import anything"},
 }
 
-// leaves are packages that import only other leaves. A package may import them, unless it may import nothing.
+// leaves are packages that import only other leaves and protocol/ids. A package may import them, unless it may import nothing.
 var leaves = []string{"protocol/extensions", "internal/backoff", "internal/balance", "internal/bubble", "internal/tokens", "internal/lazyregexp", "internal/semaphore", "internal/sortedmap", "internal/textfile"}
 
 func TestImportsFollowTheArrows(t *testing.T) {

@@ -222,7 +222,7 @@ func (c *backedUp) sendRestored(batches []byte) error {
 	found, err := client.FindTopics(c.Ctx, cl, "t")
 	c.Must(err)
 	req, p := kmsg.NewPtrProduceRequest(), kmsg.ProduceRequestTopicPartition{}
-	p.UnknownTags.Set(extensions.RestoredBatchesTag, batches)
+	extensions.RestoredBatchesTag.Set(&p.UnknownTags, batches)
 	req.Topics = []kmsg.ProduceRequestTopic{{TopicID: found["t"].TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{p}}}
 	resp, err := req.RequestWith(c.Ctx, cl.Broker(c.LeaderOf("t", 0)))
 	c.Must(err)

@@ -5,7 +5,6 @@ package cluster
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -331,19 +330,11 @@ func (c defectCluster) startAfter(topic string, offset int64, code int16) int64 
 func (c defectCluster) findings() map[string][]string {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{}
-	req.UnknownTags.Set(extensions.StraysTag, nil)
+	extensions.StraysTag.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(c.Ctx, c.Client.Broker(1))
 	c.Must(err)
-	var losses []struct {
-		Topic          string
-		From, To       int64
-		Final, Damaged bool
-	}
-	resp.Dirs[0].UnknownTags.Each(func(tag uint32, text []byte) {
-		if tag == extensions.LossesTag {
-			c.Must(json.Unmarshal(text, &losses))
-		}
-	})
+	losses, _, err := extensions.LossesTag.Read(&resp.Dirs[0].UnknownTags)
+	c.Must(err)
 	found := map[string][]string{}
 	for _, l := range losses {
 		what := cmp.Or(map[bool]string{true: "lost"}[l.Final], map[bool]string{true: "damaged"}[l.Damaged], "missing")

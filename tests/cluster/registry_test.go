@@ -223,7 +223,7 @@ func TestRegistryIgnoresLateWrites(t *testing.T) {
 			c.Must(err)
 			b.SetLeaderEpoch(ids.LeaderEpoch(topic.Partitions[0].LeaderEpoch + x.laterEpoch))
 			p := kmsg.ProduceRequestTopicPartition{Records: []byte{}}
-			p.UnknownTags.Set(extensions.SchemasBatchTag, b)
+			extensions.SchemasBatchTag.Set(&p.UnknownTags, b)
 			req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{p}}}}
 			resp, err := req.RequestWith(c.Ctx, c.Client.Broker(1))
 			c.Must(err)

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/tests/rig"
@@ -130,20 +128,21 @@ func (c *tieredCluster) awaitOffset(topic string, which, want int64) {
 }
 
 // replica returns what a broker says about its replica: the remote log, and the local bytes.
-func (c *tieredCluster) replica(node int, topic string) (stats tier.PartitionStats, localBytes int64) {
+func (c *tieredCluster) replica(node int, topic string) (stats extensions.RemoteLog, localBytes int64) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: topic, Partitions: []int32{0}}}
-	req.UnknownTags.Set(extensions.TierStatsTag, nil)
+	extensions.StoreStatsTag.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(c.Ctx, c.Client.Broker(node))
 	if err != nil || len(resp.Dirs[0].Topics) == 0 {
 		return stats, -1
 	}
 	p := resp.Dirs[0].Topics[0].Partitions[0]
-	p.UnknownTags.Each(func(_ uint32, text []byte) { c.Must(json.Unmarshal(text, &stats)) })
+	stats, _, err = extensions.RemoteLogTag.Read(&p.UnknownTags)
+	c.Must(err)
 	return stats, p.Size
 }
 
-func (c *tieredCluster) awaitStats(node int, topic, what string, holds func(tier.PartitionStats) bool) {
+func (c *tieredCluster) awaitStats(node int, topic, what string, holds func(extensions.RemoteLog) bool) {
 	c.T.Helper()
 	c.Until(what, func() bool { s, _ := c.replica(node, topic); return s.Loaded && holds(s) })
 }

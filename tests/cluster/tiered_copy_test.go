@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gregorbroker/gregor/broker/node/faultnet"
-	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -63,7 +63,7 @@ func TestHungUploadIsVisibleAndEndsWithTheLeadership(t *testing.T) {
 
 		c.moveTo("t", 2, 1)
 		c.Until("the upload is cancelled", func() bool { return c.store.Hanging() == 0 })
-		c.awaitStats(2, "t", "only finished segments are left", func(s tier.PartitionStats) bool { return s.CopiedEnd >= 8 && s.Records == s.Segments })
+		c.awaitStats(2, "t", "only finished segments are left", func(s extensions.RemoteLog) bool { return s.CopiedEnd >= 8 && s.Records == s.Segments })
 		c.Until("the objects of the first attempt are deleted", func() bool { s, _ := c.replica(2, "t"); return len(c.objects("t")) == 3*s.Segments })
 		c.expectRecords("t", 0)
 	})
@@ -76,7 +76,7 @@ func TestFailingStoreKeepsLocalSegmentsAndIsLoggedOnce(t *testing.T) {
 		c.create("t", []int32{1}, "retention.bytes", "1")
 		c.produce("t", 2*segmentRecords+1)
 		c.Until("the copy is repeated", func() bool { return c.store.Count(objectstest.Put, ".rsm-manifest") >= 4 })
-		c.awaitStats(1, "t", "the error is shown", func(s tier.PartitionStats) bool { return strings.Contains(s.Error, objectstest.ErrInjected.Error()) })
+		c.awaitStats(1, "t", "the error is shown", func(s extensions.RemoteLog) bool { return strings.Contains(s.Error, objectstest.ErrInjected.Error()) })
 		c.expectRecords("t", 0)
 
 		c.store.Set()
@@ -151,7 +151,7 @@ func TestNewLeaderDeletesNothingWithinTheRetention(t *testing.T) {
 		c.produce("t", 3*segmentRecords+1) // all segments are in both tiers
 		c.awaitSegments("t", 3)
 		c.moveTo("t", 2, 1)
-		c.awaitStats(2, "t", "the new leader has decided", func(s tier.PartitionStats) bool { return s.Leader && s.CopiedEnd == 12 })
+		c.awaitStats(2, "t", "the new leader has decided", func(s extensions.RemoteLog) bool { return s.Leader && s.CopiedEnd == 12 })
 		c.expectRecords("t", 0)
 		c.produce("t", 3)
 		c.awaitOffset("t", logStart, 4)
@@ -196,7 +196,7 @@ func TestLossOfTheMetadataTopicKeepsTheObjects(t *testing.T) {
 		c.awaitOffset(ids.RemoteMetadataTopic, logStart, 4)
 		c.Kill(1) // without a snapshot
 		c.Restart(1)
-		c.awaitStats(1, "t", "the gap is counted", func(s tier.PartitionStats) bool { return s.MissingOffsets == 8 })
+		c.awaitStats(1, "t", "the gap is counted", func(s extensions.RemoteLog) bool { return s.MissingOffsets == 8 })
 		c.Until("the loss is logged", func() bool { return c.Logged("does not name, so consumers stop") > 0 })
 		if bytes, err := c.fetchFirst(1, "t"); bytes > 0 || !kerr.IsRetriable(err) {
 			t.Errorf("the fetch in the gap gets %d bytes and %v", bytes, err)
@@ -222,8 +222,8 @@ func TestQuotasAndCopyLag(t *testing.T) {
 		setQuota(fetchQuota, kadm.SetConfig)
 		c.create("slow", []int32{1})
 		c.produce("slow", segmentRecords+1)
-		c.awaitStats(1, "slow", "the copy has begun", func(s tier.PartitionStats) bool { return s.Records == 1 })
-		c.awaitStats(1, "late", "the segment waits", func(s tier.PartitionStats) bool { return s.CopyLagSegments == 1 })
+		c.awaitStats(1, "slow", "the copy has begun", func(s extensions.RemoteLog) bool { return s.Records == 1 })
+		c.awaitStats(1, "late", "the segment waits", func(s extensions.RemoteLog) bool { return s.CopyLagSegments == 1 })
 		if keys := append(c.objects("slow"), c.objects("late")...); len(keys) > 0 {
 			t.Errorf("the store has %v", keys)
 		}
@@ -294,7 +294,7 @@ func TestFailedReadIsNotReportedLongAfterItsConsumerHasLeft(t *testing.T) {
 		c.awaitOffset("t", localStart, 2*segmentRecords)
 		c.store.Set(objectstest.Fault{Op: objectstest.Get, Key: "/0/", Err: objectstest.ErrInjected})
 		reader := c.NewClient(kgo.ConsumeTopics("t"))
-		c.awaitStats(1, "t", "the error is shown", func(s tier.PartitionStats) bool { return s.Error != "" })
+		c.awaitStats(1, "t", "the error is shown", func(s extensions.RemoteLog) bool { return s.Error != "" })
 		reader.Close()
 		c.store.Set()
 		if !rig.Within(3*time.Minute, func() bool { return c.Logged("Reading from remote storage no longer fails") > 0 }) {
@@ -336,7 +336,7 @@ func TestCopyThatHangsIsReported(t *testing.T) {
 		c.create("t", []int32{1})
 		c.store.Set(objectstest.Fault{Op: objectstest.Put, Key: ".log", Hang: true})
 		c.produce("t", segmentRecords+1)
-		c.awaitStats(1, "t", "the report", func(s tier.PartitionStats) bool {
+		c.awaitStats(1, "t", "the report", func(s extensions.RemoteLog) bool {
 			c.Must(c.AdvanceClock(time.Minute))
 			return strings.Contains(s.Error, "a copy has made no progress")
 		})

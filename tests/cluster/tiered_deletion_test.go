@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
@@ -92,7 +92,7 @@ func TestRemoteStorageIsTurnedOffAndOn(t *testing.T) {
 
 		c.Must(c.alter("t", "remote.storage.enable", "true", "remote.log.copy.disable", "false", "local.retention.bytes", "1"))
 		c.awaitOffset("t", localStart, 16)
-		c.awaitStats(1, "t", "two segments are copied", func(s tier.PartitionStats) bool { return s.Segments == 2 })
+		c.awaitStats(1, "t", "two segments are copied", func(s extensions.RemoteLog) bool { return s.Segments == 2 })
 		c.expectRecords("t", 8)
 
 		c.Must(c.alter("t", "remote.log.copy.disable", "true", "local.retention.bytes", "-2"))

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
@@ -133,7 +133,7 @@ func TestFollowerWithAStaleLogStartSkipsNoRecords(t *testing.T) {
 
 		c.Must(c.Cut(1, 2))
 		c.Must(c.alter("t", "retention.bytes", "9000"))
-		c.awaitStats(2, "t", "the follower knows the deletion", func(s tier.PartitionStats) bool { return s.Segments == 2 })
+		c.awaitStats(2, "t", "the follower knows the deletion", func(s extensions.RemoteLog) bool { return s.Segments == 2 })
 		if bytes, err := c.fetchFirst(2, "t"); bytes > 0 || !kerr.IsRetriable(err) {
 			t.Errorf("the fetch of a deleted offset gets %d bytes and %v", bytes, err)
 		}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/tests/rig"
@@ -30,7 +30,7 @@ func uploadLate(t *testing.T, suffix string) (c *tieredCluster, late []string) {
 	c.produce("t", segmentRecords+1)
 	c.Until("the upload hangs", func() bool { return c.store.Hanging() == 1 })
 	c.Must(c.Cut(old, 4))
-	c.awaitStats(next, "t", "the successor has replaced the copy", func(s tier.PartitionStats) bool {
+	c.awaitStats(next, "t", "the successor has replaced the copy", func(s extensions.RemoteLog) bool {
 		return s.Leader && s.CopiedEnd == segmentRecords && s.Records == 1
 	})
 

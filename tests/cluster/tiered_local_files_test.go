@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig"
@@ -61,7 +61,7 @@ func TestRemovedLocalSegmentIsReadFromItsCopy(t *testing.T) {
 				c := startTiered(t, 1)
 				c.create("t", []int32{1}, "local.retention.bytes", "-2")
 				c.produce("t", 2*segmentRecords+1)
-				c.awaitStats(1, "t", "the copies", func(s tier.PartitionStats) bool { return s.CopiedEnd == 8 })
+				c.awaitStats(1, "t", "the copies", func(s extensions.RemoteLog) bool { return s.CopiedEnd == 8 })
 				c.Stop(1)
 				c.removeLocal(1, file)
 				c.store.Set(objectstest.Fault{Op: objectstest.Any, Key: ".rsm-manifest", Hang: true, Times: 1}) // retention is faster than the look at the copy
@@ -101,7 +101,7 @@ func TestCommitInARemovedSegmentStaysACommit(t *testing.T) {
 		w.begin(segmentRecords + 1)
 		w.end(kgo.TryCommit)
 		c.produce("t", segmentRecords)
-		c.awaitStats(1, "t", "the copies", func(s tier.PartitionStats) bool { return s.CopiedEnd == 9 })
+		c.awaitStats(1, "t", "the copies", func(s extensions.RemoteLog) bool { return s.CopiedEnd == 9 })
 		c.Stop(1)
 		c.removeLocal(1, "*04.log", "*.snapshot")
 		c.Restart(1)
@@ -142,7 +142,7 @@ func TestCopyIsFoundAfterItsSegmentAndTheEpochsWereRemoved(t *testing.T) {
 		c.produce("t", segmentRecords+1)
 		c.Restart(1)
 		c.produce("t", segmentRecords)
-		c.awaitStats(1, "t", "the copies", func(s tier.PartitionStats) bool { return s.CopiedEnd == 8 })
+		c.awaitStats(1, "t", "the copies", func(s extensions.RemoteLog) bool { return s.CopiedEnd == 8 })
 		for _, segment := range []string{"*04.log", "*00.log"} {
 			c.Stop(1)
 			c.removeLocal(1, segment, "leader-epoch-checkpoint")

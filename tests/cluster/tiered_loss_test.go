@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
@@ -96,7 +96,7 @@ func TestWipedBrokerFindsItsSegmentsInTheStore(t *testing.T) {
 		c.store.Set()
 		c.produce("t", 1)
 		c.produce("damaged", 1)
-		c.awaitStats(1, "damaged", "the gap is counted", func(s tier.PartitionStats) bool { return s.MissingOffsets == segmentRecords })
+		c.awaitStats(1, "damaged", "the gap is counted", func(s extensions.RemoteLog) bool { return s.MissingOffsets == segmentRecords })
 		c.expectRecords("t", 0)
 	})
 }
@@ -135,7 +135,7 @@ func TestWrongStoreGetsNoCopyAndNoDeletion(t *testing.T) {
 		c.Until("both fail", func() bool {
 			return c.Logged("Copying to remote storage fails") > 0 && c.Logged("Deleting from remote storage fails") > 0
 		})
-		c.awaitStats(1, "new", "the cause is shown", func(s tier.PartitionStats) bool { return strings.Contains(s.Error, "not the store") })
+		c.awaitStats(1, "new", "the cause is shown", func(s extensions.RemoteLog) bool { return strings.Contains(s.Error, "not the store") })
 		if keys := c.bucket.Keys(); len(keys) > 0 || c.store.Count(objectstest.Delete, "") > 0 {
 			t.Fatalf("the wrong store was used, and has %v", keys)
 		}
@@ -172,7 +172,7 @@ func TestMetadataTopicIsProtectedWhileTieredTopicsExist(t *testing.T) {
 		})
 		c.Must(c.alter(ids.RemoteMetadataTopic, "retention.ms", "3600000"))
 		c.create("later", []int32{1})
-		c.awaitStats(1, "later", "the retention is reported", func(s tier.PartitionStats) bool { return strings.Contains(s.Error, "expire before") })
+		c.awaitStats(1, "later", "the retention is reported", func(s extensions.RemoteLog) bool { return strings.Contains(s.Error, "expire before") })
 		c.deleteTopic("later")
 		c.deleteTopic(ids.RemoteMetadataTopic)
 	})

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/tests/rig"
@@ -87,7 +87,7 @@ func TestFollowerThatLacksADeletionReportsNoDamage(t *testing.T) {
 			t.Errorf("the fetch of a deleted offset gets %d bytes and %v", bytes, err)
 		}
 		c.Must(c.Heal())
-		c.awaitStats(2, "t", "the follower knows the deletion", func(s tier.PartitionStats) bool { return s.Segments == 2 })
+		c.awaitStats(2, "t", "the follower knows the deletion", func(s extensions.RemoteLog) bool { return s.Segments == 2 })
 		if c.Logged(damageLine) > 0 {
 			t.Error("damage is reported")
 		}
@@ -104,7 +104,7 @@ func TestLostObjectIsReported(t *testing.T) {
 		if bytes, err := c.fetchFirst(1, "t"); bytes > 0 || !kerr.IsRetriable(err) {
 			t.Errorf("the fetch gets %d bytes and %v", bytes, err)
 		}
-		c.awaitStats(1, "t", "the loss is reported", func(s tier.PartitionStats) bool { return strings.Contains(s.Error, damageLine) })
+		c.awaitStats(1, "t", "the loss is reported", func(s extensions.RemoteLog) bool { return strings.Contains(s.Error, damageLine) })
 		if n := c.Logged(damageLine); n != 1 {
 			t.Errorf("the log has %d lines about the loss", n)
 		}
@@ -116,7 +116,7 @@ func TestLocalSegmentWhoseCopyWasRemovedIsCopiedAgain(t *testing.T) {
 		c := startTiered(t, 2)
 		c.create("t", []int32{1, 2}, "local.retention.bytes", "-2")
 		c.produce("t", 4*segmentRecords+1)
-		c.awaitStats(2, "t", "all is copied", func(s tier.PartitionStats) bool { return s.Segments == 4 })
+		c.awaitStats(2, "t", "all is copied", func(s extensions.RemoteLog) bool { return s.Segments == 4 })
 		c.remove(0, ".log")
 		c.remove(8, ".rsm-manifest")
 		c.Must(c.alter("t", "local.retention.bytes", "1"))
@@ -141,11 +141,11 @@ func TestMountThatVanishesWhileTheBrokerRunsLosesNothing(t *testing.T) {
 		c := startTiered(t, 1)
 		c.create("t", []int32{1}, "local.retention.bytes", "-2")
 		c.produce("t", 2*segmentRecords+1)
-		c.awaitStats(1, "t", "all is copied", func(s tier.PartitionStats) bool { return s.Segments == 2 })
+		c.awaitStats(1, "t", "all is copied", func(s extensions.RemoteLog) bool { return s.Segments == 2 })
 		mount := c.unmount(c.bucket.Keys())
 		c.Must(c.alter("t", "local.retention.bytes", "1"))
 		c.produce("t", segmentRecords)
-		c.awaitStats(1, "t", "the cause is shown", func(s tier.PartitionStats) bool { return strings.Contains(s.Error, "not the store") })
+		c.awaitStats(1, "t", "the cause is shown", func(s extensions.RemoteLog) bool { return strings.Contains(s.Error, "not the store") })
 		if first, keys := c.offset("t", localStart), c.objects("t"); first != 0 || len(keys) > 0 {
 			t.Fatalf("the disk begins at offset %d, and the mount point has %v", first, keys)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
@@ -73,7 +73,7 @@ func TestOneThreadTellsAllFollowersOfTheCopies(t *testing.T) {
 			c.produce(topic, segmentRecords+1)
 		}
 		for _, topic := range topics {
-			c.awaitStats(2, topic, "the follower knows the copy", func(s tier.PartitionStats) bool { return s.CopiedEnd == segmentRecords })
+			c.awaitStats(2, topic, "the follower knows the copy", func(s extensions.RemoteLog) bool { return s.CopiedEnd == segmentRecords })
 		}
 	})
 }
@@ -84,7 +84,7 @@ func TestCopiesStayBehindByBytes(t *testing.T) {
 		c.create("t", []int32{1}, "local.retention.bytes", "-2")
 		c.produce("t", 3*segmentRecords+1)
 		c.awaitOffset("t", firstUncopied, segmentRecords)
-		c.awaitStats(1, "t", "two segments wait", func(s tier.PartitionStats) bool { return s.Records == 1 && s.CopyLagSegments == 2 })
+		c.awaitStats(1, "t", "two segments wait", func(s extensions.RemoteLog) bool { return s.Records == 1 && s.CopyLagSegments == 2 })
 		c.Must(c.alter("t", "remote.copy.lag.bytes", "1"))
 		c.awaitOffset("t", firstUncopied, 3*segmentRecords)
 	})
@@ -141,7 +141,7 @@ func TestSecondReaderDownloadsWhatTheCacheCannotHold(t *testing.T) {
 			}
 			c.next["t"] = int64(len(records))
 			c.Until("most records are only in the store", func() bool { return c.offset("t", localStart) > 2800 })
-			c.awaitStats(1, "t", "all is copied", func(s tier.PartitionStats) bool {
+			c.awaitStats(1, "t", "all is copied", func(s extensions.RemoteLog) bool {
 				return s.CopyLagSegments == 0 && s.CopiedEnd == c.offset("t", localStart)
 			})
 			c.expectRecords("t", 0)

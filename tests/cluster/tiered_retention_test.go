@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -26,7 +26,7 @@ func TestSegmentsAreCopiedAndExpire(t *testing.T) {
 		c.create("t", []int32{1})
 		c.produce("t", 6*segmentRecords+1)
 		c.awaitOffset("t", localStart, 24)
-		c.awaitStats(1, "t", "six segments are copied", func(s tier.PartitionStats) bool {
+		c.awaitStats(1, "t", "six segments are copied", func(s extensions.RemoteLog) bool {
 			return s.Segments == 6 && s.CopiedEnd == 24 && s.Bytes > 24*recordBytes && s.CopyLagSegments == 0
 		})
 		c.expectRecords("t", 0)

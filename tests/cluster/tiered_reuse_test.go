@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
@@ -146,7 +146,7 @@ func TestSegmentsWhoseOffsetsAreUsedAgainAreReported(t *testing.T) {
 		c.next["t"] = 5
 		c.produce("t", 1)
 		c.store.Set()
-		c.awaitStats(1, "t", "both are counted", func(s tier.PartitionStats) bool { return s.HiddenSegments == 2 })
+		c.awaitStats(1, "t", "both are counted", func(s extensions.RemoteLog) bool { return s.HiddenSegments == 2 })
 	})
 }
 
@@ -173,7 +173,7 @@ func TestHiddenSegmentIsReportedAfterARecoveryOfTheQuorum(t *testing.T) {
 			remote.Files{Log: strings.NewReader("x"), Verified: true}, nil)
 		c.Must(err)
 		c.Restart(1)
-		c.awaitStats(1, "t", "it is counted", func(s tier.PartitionStats) bool { return s.HiddenSegments == 1 })
+		c.awaitStats(1, "t", "it is counted", func(s extensions.RemoteLog) bool { return s.HiddenSegments == 1 })
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
@@ -122,7 +123,7 @@ func TestSingleNodeNeedsOnlyTheURL(t *testing.T) {
 	c := &tieredCluster{Rig: rig.Rig{T: t, Ctx: ctx, Client: client}, next: map[string]int64{}}
 	c.create("t", []int32{1})
 	c.produce("t", segmentRecords+1)
-	c.awaitStats(1, "t", "a segment is copied", func(s tier.PartitionStats) bool { return s.Segments == 1 })
+	c.awaitStats(1, "t", "a segment is copied", func(s extensions.RemoteLog) bool { return s.Segments == 1 })
 	if manifests, _ := filepath.Glob(filepath.Join(bucket, "t-*", "0", "*.rsm-manifest")); len(manifests) != 1 {
 		t.Errorf("the folder has the manifests %v", manifests)
 	}

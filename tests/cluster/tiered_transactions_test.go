@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/tier"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -169,7 +169,7 @@ func TestTransactionThatMayHaveEndedInAGapIsNotRead(t *testing.T) {
 		c.awaitOffset("t", localStart, 13)
 		c.remove(4, ".rsm-manifest")
 		c.wipe()
-		c.awaitStats(1, "t", "the gap is counted", func(s tier.PartitionStats) bool { return s.MissingOffsets > 0 })
+		c.awaitStats(1, "t", "the gap is counted", func(s extensions.RemoteLog) bool { return s.MissingOffsets > 0 })
 		c.expectCommitted(0)
 		if bytes, err := c.fetch(1, "t", func(req *kmsg.FetchRequest) {
 			req.IsolationLevel, req.Topics[0].Partitions[0].FetchOffset = 1, 1

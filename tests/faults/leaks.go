@@ -62,7 +62,7 @@ func (r *run) checkIdle(fresh history.Usage) error {
 		for _, name := range names {
 			req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
 		}
-		req.UnknownTags.Set(extensions.PurgeTag, nil)
+		extensions.PurgeTag.Set(&req.UnknownTags, extensions.Purge{})
 		_, err = req.RequestWith(ctx, r.client)
 		return errors.Join(err, fmt.Errorf("%d topics still exist", len(names)))
 	})

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/groupcoord"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -17,17 +17,17 @@ type Ends func([]ids.TopicPartition) map[ids.TopicPartition]ids.Offset
 
 // Ages returns the age, in ms, of the first record at or after each position. If an age is not known, the result
 // does not contain the position.
-type Ages func([]backlog.Position) map[backlog.Position]int64
+type Ages func([]extensions.Position) map[extensions.Position]int64
 
 // maxAges is the largest number of positions for whose age a request asks.
 const maxAges = 50_000
 
 // of returns the ages for the groups and positions that collect adds, or for a random sample if there are too many.
-func (a Ages) of(p *Page, collect func(add func(group string, at backlog.Position))) map[groupPartition]int64 {
+func (a Ages) of(p *Page, collect func(add func(group string, at extensions.Position))) map[groupPartition]int64 {
 	var groups []string
-	var sample []backlog.Position
+	var sample []extensions.Position
 	seen := 0
-	collect(func(group string, at backlog.Position) {
+	collect(func(group string, at extensions.Position) {
 		if seen++; seen <= maxAges {
 			groups, sample = append(groups, group), append(sample, at)
 		} else if i := rand.IntN(seen); i < maxAges {
@@ -129,8 +129,8 @@ func Lag(each func(func(groupcoord.GroupInfo)), ends Ends, ages Ages) Source {
 	}
 }
 
-func positionOf(o groupcoord.GroupOffset) backlog.Position {
-	return backlog.Position{TopicPartition: ids.TopicPartition{Topic: o.Topic, Partition: o.Partition}, Offset: o.Offset}
+func positionOf(o groupcoord.GroupOffset) extensions.Position {
+	return extensions.Position{TopicPartition: ids.TopicPartition{Topic: o.Topic, Partition: o.Partition}, Offset: o.Offset}
 }
 
 // ofAll returns the high watermarks of the partitions that collect adds. It asks for them once per
@@ -163,7 +163,7 @@ type lags struct {
 
 // askForAges returns the ages for the groups that have not read their partitions to the end.
 func (l *lags) askForAges(p *Page, each func(func(groupcoord.GroupInfo)), ages Ages) map[groupPartition]int64 {
-	return ages.of(p, func(add func(string, backlog.Position)) {
+	return ages.of(p, func(add func(string, extensions.Position)) {
 		each(func(g groupcoord.GroupInfo) {
 			for _, o := range g.Offsets {
 				at := positionOf(o)

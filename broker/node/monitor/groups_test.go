@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/groupcoord"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -30,7 +30,7 @@ func page(t *testing.T, sources ...Source) string {
 	return string(text)
 }
 
-func noAges([]backlog.Position) map[backlog.Position]int64 { return nil }
+func noAges([]extensions.Position) map[extensions.Position]int64 { return nil }
 
 func TestLagOfGroups(t *testing.T) {
 	each := func(f func(groupcoord.GroupInfo)) {

@@ -5,9 +5,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/sharegroup/window"
@@ -60,10 +60,10 @@ func ShareLag(each func(func(sharestate.Summary)), name func(ids.TopicID) (strin
 	return func(p *Page) {
 		lags := once(p, "share groups", func() map[groupPartition]shareLag { return askForShareLags(p, each, name, ends) })
 		oldest := once(p, "ages of share groups", func() map[groupPartition]int64 {
-			return ages.of(p, func(add func(string, backlog.Position)) {
+			return ages.of(p, func(add func(string, extensions.Position)) {
 				for at, l := range lags {
 					if l.records > 0 {
-						add(at.group, backlog.Position{TopicPartition: at.TopicPartition, Offset: l.first})
+						add(at.group, extensions.Position{TopicPartition: at.TopicPartition, Offset: l.first})
 					}
 				}
 			})

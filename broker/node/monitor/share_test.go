@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
 )
@@ -27,8 +27,8 @@ func TestLagOfShareGroups(t *testing.T) {
 	}
 	got := page(t, ShareLag(each, shareTopicName, func(list []sharestate.Backlog) []groupcoord.LogEnd {
 		return slices.Repeat([]groupcoord.LogEnd{{Offset: 10}}, len(list))
-	}, func([]backlog.Position) map[backlog.Position]int64 {
-		return map[backlog.Position]int64{{TopicPartition: ids.TopicPartition{Topic: "t"}, Offset: 4}: 2000}
+	}, func([]extensions.Position) map[extensions.Position]int64 {
+		return map[extensions.Position]int64{{TopicPartition: ids.TopicPartition{Topic: "t"}, Offset: 4}: 2000}
 	}))
 	if want := `gregor_sharegroup_oldest_unacknowledged_seconds{partition="0",sharegroup="g",topic="t"} 2`; !strings.Contains(got, want+"\n") {
 		t.Errorf("missing: %s", want)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -83,7 +84,9 @@ func (p *plan) brokers() (all, foreign []string) {
 	})
 	p.image.Cluster.EachBroker(func(b *image.Broker) bool {
 		id := strconv.Itoa(int(b.ID))
-		if all = append(all, id); compares[b.ID] && b.Incarnation != (ids.UUID{}) && !b.Incarnation.KeepsQueueSettings() {
+		all = append(all, id)
+		hasRun := b.Incarnation != ids.UUID{}
+		if compares[b.ID] && hasRun && !extensions.Supports(b.Registration(), extensions.LogEnds) {
 			foreign = append(foreign, id)
 		}
 		return true

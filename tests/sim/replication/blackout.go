@@ -3,7 +3,7 @@ package replication
 import (
 	"slices"
 
-	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // loss is what a broker lacks when it returns from a blackout.
@@ -48,11 +48,11 @@ func (n *node) crash(lost loss) {
 }
 
 // logEnds returns what broker/lifecycle adds to a heartbeat.
-func (n *node) logEnds() []byte {
-	var incomplete []records.LogEnd
+func (n *node) logEnds() []extensions.LogEnd {
+	var incomplete []extensions.LogEnd
 	if !n.open {
 		incomplete = n.replicas.IncompleteLogs()
 	}
 	ends, _ := n.replicas.LogEnds()
-	return records.EncodeLogEnds(slices.Concat(incomplete, ends))
+	return slices.Concat(incomplete, ends)
 }

@@ -302,7 +302,7 @@ func (n *node) heartbeat() {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.WantShutdown = int32(n.id), n.epoch, n.stopping
 	req.CurrentMetadataOffset = int64(n.replicas.Image().Provenance.Last.Offset)
-	req.UnknownTags.Set(extensions.LogEndsTag, n.logEnds())
+	extensions.LogEndsTag.Set(&req.UnknownTags, n.logEnds())
 	n.ask(req, func(resp kmsg.Response, err error) {
 		if r, ok := resp.(*kmsg.BrokerHeartbeatResponse); ok && err == nil && r.ShouldShutdown && n.stopping {
 			n.stopCleanly()

@@ -24,7 +24,6 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -226,7 +225,7 @@ func ACLs(ctx context.Context, cl kmsg.Requestor) (out []ACL, _ error) {
 // Credentials returns the credentials of all users.
 func Credentials(ctx context.Context, broker kmsg.Requestor) (out []Credential, _ error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	req.UnknownTags.Set(extensions.CredentialTag, nil)
+	extensions.CredentialTag.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
@@ -234,7 +233,7 @@ func Credentials(ctx context.Context, broker kmsg.Requestor) (out []Credential, 
 	for _, r := range resp.Results {
 		err = cmp.Or(err, kerr.ErrorForCode(r.ErrorCode))
 		for _, c := range r.CredentialInfos {
-			keys, ok := conn.TagValue(&c.UnknownTags, extensions.CredentialTag)
+			keys, ok := extensions.CredentialTag.Get(&c.UnknownTags)
 			if !ok {
 				return nil, logread.Permanent(errors.New("the brokers run Apache Kafka or an earlier gregor, which return no credentials"))
 			}

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,9 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	logdircommand "github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/storage/logdir"
 )
@@ -29,7 +26,7 @@ const maxNamedLosses = 5
 func (r *Report) disks(ctx context.Context, v *visit) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would ask for all partitions
-	req.UnknownTags.Set(extensions.StraysTag, nil)
+	extensions.StraysTag.Ask(&req.UnknownTags)
 	resp, err := ask[*kmsg.DescribeLogDirsResponse](ctx, v, req)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -42,7 +39,7 @@ func (r *Report) disks(ctx context.Context, v *visit) {
 	for _, d := range resp.Dirs {
 		reserve := logdir.Reserve(d.TotalBytes)
 		free := fmt.Sprintf("%s of %s are free", command.Bytes(d.UsableBytes), command.Bytes(d.TotalBytes))
-		if s := logdircommand.StraysOf(&d); s != nil && s.Folders > 0 {
+		if s, _ := extensions.StraysTag.Get(&d.UnknownTags); s.Folders > 0 {
 			free += fmt.Sprintf(", and the unused folders *-stray have %s", command.Bytes(s.Bytes))
 			r.add(DataSetAside, where, fmt.Sprintf("it has set %s aside in %s/*-stray, which may be the last copy of records", command.Bytes(s.Bytes), d.Dir),
 				"The broker's log says why. If the topics in the folders' names lack no records, delete the folders; otherwise see 'Stray folders' on the troubleshooting page")
@@ -64,10 +61,7 @@ func (r *Report) disks(ctx context.Context, v *visit) {
 
 // missingRecords reports the records that a log directory lacks: those that may still come back, and those that are lost.
 func (r *Report) missingRecords(where string, d *kmsg.DescribeLogDirsResponseDir) {
-	var all []logdir.Loss
-	if text, ok := conn.TagValue(&d.UnknownTags, extensions.LossesTag); !ok || json.Unmarshal(text, &all) != nil {
-		return
-	}
+	all, _ := extensions.LossesTag.Get(&d.UnknownTags)
 	byFinal := map[bool][]string{}
 	var damaged []string
 	for _, l := range all {

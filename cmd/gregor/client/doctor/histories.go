@@ -14,7 +14,7 @@ import (
 
 // conflicts reports the nodes with another history of the metadata that a response names.
 func (r *Report) conflicts(where string, tags *kmsg.Tags) {
-	lines, _ := records.ConflictsIn(tags)
+	lines, _ := extensions.ConflictsTag.Get(tags)
 	for _, line := range lines {
 		cure := records.ConflictsCure
 		if strings.Contains(line, records.SecondQuorum) {
@@ -27,7 +27,7 @@ func (r *Report) conflicts(where string, tags *kmsg.Tags) {
 // brokerHistory asks a broker whether it refuses the metadata of the controllers.
 func (r *Report) brokerHistory(ctx context.Context, where string, v *visit) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(extensions.ConflictsTag, nil)
+	extensions.ConflictsTag.Ask(&req.UnknownTags)
 	if resp, err := ask[*kmsg.DescribeClusterResponse](ctx, v, req); r.answered("history of the metadata", err) {
 		r.conflicts(where, &resp.UnknownTags)
 	}
@@ -57,6 +57,6 @@ func (r *Report) controllerHistory(ctx context.Context, d *conn.Dialer, address 
 func describeQuorum() *kmsg.DescribeQuorumRequest {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: ids.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
-	req.UnknownTags.Set(extensions.ConflictsTag, nil)
+	extensions.ConflictsTag.Ask(&req.UnknownTags)
 	return req
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -16,12 +15,12 @@ func (r *Report) impaired(ctx context.Context, brokers []*visit) {
 	named := map[ids.NodeID]bool{}
 	for _, v := range brokers {
 		req := kmsg.NewPtrDescribeClusterRequest()
-		req.UnknownTags.Set(extensions.HealthTag, nil)
+		extensions.ImpairmentsTag.Ask(&req.UnknownTags)
 		resp, err := ask[*kmsg.DescribeClusterResponse](ctx, v, req)
 		if !r.answered("impaired brokers", err) {
 			continue
 		}
-		all, _ := records.HealthIn[[]records.Impairment](&resp.UnknownTags)
+		all, _ := extensions.ImpairmentsTag.Get(&resp.UnknownTags)
 		for _, i := range all {
 			if !named[i.Broker] {
 				named[i.Broker] = true

@@ -12,11 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -76,10 +76,10 @@ func (r *Report) remoteStorage(ctx context.Context, brokers []*visit) {
 	}
 }
 
-func storeOf(ctx context.Context, v *visit) (tier.StoreStats, error) {
+func storeOf(ctx context.Context, v *visit) (extensions.StoreStats, error) {
 	resp, err := ask[*kmsg.DescribeLogDirsResponse](ctx, v, tiered.ReplicasRequest(nil))
 	if err != nil {
-		return tier.StoreStats{}, err
+		return extensions.StoreStats{}, err
 	}
 	return tiered.StoreOf(resp)
 }

@@ -26,7 +26,6 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
-	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
@@ -503,7 +502,7 @@ func storeFails(p *examined) {
 func restoreEnds(p *examined) {
 	p.start(gregortest.ClusterOptions{})
 	req, t := kmsg.NewPtrCreateTopicsRequest(), kmsg.CreateTopicsRequestTopic{Topic: "half", NumPartitions: 1, ReplicationFactor: 1}
-	t.UnknownTags.Set(extensions.RestoreTag, decide.Identity{ID: ids.TopicID{1}, Epoch: catalog.RestoreEpochMargin}.Bytes())
+	extensions.RestoreTag.Set(&t.UnknownTags, extensions.Identity{ID: ids.TopicID{1}, Epoch: catalog.RestoreEpochMargin})
 	for key, value := range backup.Restoring {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}

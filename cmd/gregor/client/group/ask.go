@@ -3,7 +3,6 @@ package group
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,8 +15,6 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/groupcoord"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -90,7 +87,7 @@ func failed(name string, err error) error {
 
 // describeMembers returns the report of a group without its partitions.
 func describeMembers(ctx context.Context, cl *kgo.Client, name string) (*Report, owners, error) {
-	r := &Report{Group: name, Epoch: -1, Partitions: []Partition{}, Members: []Member{}, Rebalances: []groupcoord.Rebalance{}}
+	r := &Report{Group: name, Epoch: -1, Partitions: []Partition{}, Members: []Member{}, Rebalances: []extensions.Rebalance{}}
 	own := owners{}
 	node, err := client.Coordinator(ctx, cl, name)
 	if err != nil {
@@ -121,7 +118,7 @@ var errUnsupported = errors.New("the broker does not describe consumer groups")
 func (r *Report) consumer(ctx context.Context, at *kgo.Broker, own owners) error {
 	req := kmsg.NewPtrConsumerGroupDescribeRequest()
 	req.Groups = []string{r.Group}
-	req.UnknownTags.Set(extensions.RebalancesTag, nil)
+	extensions.RebalancesTag.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, at)
 	switch {
 	case err != nil && ctx.Err() == nil:
@@ -162,7 +159,7 @@ func (r *Report) consumer(ctx context.Context, at *kgo.Broker, own owners) error
 func (r *Report) classic(ctx context.Context, at *kgo.Broker, own owners) error {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = []string{r.Group}
-	req.UnknownTags.Set(extensions.RebalancesTag, nil)
+	extensions.RebalancesTag.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, at)
 	if err != nil {
 		return err
@@ -194,9 +191,10 @@ func (r *Report) classic(ctx context.Context, at *kgo.Broker, own owners) error 
 
 // history reads the list of rebalances from a tagged field of the response. gregor adds this field if
 // the request asks for it.
-func (r *Report) history(tags *kmsg.Tags) (err error) {
-	if text, ok := conn.TagValue(tags, extensions.RebalancesTag); ok {
-		r.KeepsRebalances, err = true, json.Unmarshal(text, &r.Rebalances)
+func (r *Report) history(tags *kmsg.Tags) error {
+	list, found, err := extensions.RebalancesTag.Read(tags)
+	if found {
+		r.KeepsRebalances, r.Rebalances = true, list
 	}
 	return err
 }

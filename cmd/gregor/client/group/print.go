@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/groupcoord"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // printReports writes the tables of groups. The argument `all` prints the long tables of streams groups whole.
@@ -72,7 +72,7 @@ func cell(s string) string { return command.OrDash(command.Text(s)) }
 
 // took returns the duration of a rebalance as text. For a rebalance that has not ended yet, this is
 // the duration until now.
-func took(b groupcoord.Rebalance, now time.Time) string {
+func took(b extensions.Rebalance, now time.Time) string {
 	if b.Ended == 0 {
 		return (time.Duration(now.UnixMilli()-b.Began) * time.Millisecond).String() + " so far"
 	}

@@ -9,9 +9,7 @@
 // Reset and delete can also delete the internal topics of a streams group.
 package group
 
-import (
-	"github.com/gregorbroker/gregor/groupcoord"
-)
+import "github.com/gregorbroker/gregor/protocol/extensions"
 
 // Report is the state of a group. Its JSON names must not change, because scripts use them.
 type Report struct {
@@ -24,7 +22,7 @@ type Report struct {
 	Lag             int64                  `json:"lag"` // as Listed.Lag
 	Partitions      []Partition            `json:"partitions"`
 	Members         []Member               `json:"members"`
-	Rebalances      []groupcoord.Rebalance `json:"rebalances"`        // latest rebalances, the oldest first; empty if the server is not gregor
+	Rebalances      []extensions.Rebalance `json:"rebalances"`        // latest rebalances, the oldest first; empty if the server is not gregor
 	Streams         *Streams               `json:"streams,omitempty"` // only for a streams group
 	Protocol        string                 `json:"-"`                 // of a classic group, such as consumer or connect; empty if it has only offsets
 	KeepsRebalances bool                   `json:"-"`                 // the coordinator is gregor
@@ -33,7 +31,7 @@ type Report struct {
 }
 
 // Rebalance is one rebalance of a group.
-type Rebalance = groupcoord.Rebalance
+type Rebalance = extensions.Rebalance
 
 // Partition is the progress of a group in a partition. Committed and Lag are -1 if the group has no
 // committed offset.

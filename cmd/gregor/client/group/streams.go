@@ -39,7 +39,7 @@ func DescribeStreams(ctx context.Context, cl *kgo.Client, name string, withDescr
 func askStreams(ctx context.Context, cl *kgo.Client, node int32, name string, withDescription bool) (*StreamsGroup, error) {
 	req, at := kmsg.NewPtrStreamsGroupDescribeRequest(), cl.Broker(int(node))
 	req.Groups, req.IncludeTopologyDescription = []string{name}, withDescription
-	req.UnknownTags.Set(extensions.RebalancesTag, nil)
+	extensions.RebalancesTag.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, at)
 	if err != nil && lacksRequest(ctx, at, req.Key()) {
 		return nil, &config.Error{Err: kerr.UnsupportedVersion, Message: "The broker has no streams groups."}

@@ -5,7 +5,6 @@ package logdir
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,23 +17,21 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	stored "github.com/gregorbroker/gregor/storage/logdir"
 )
 
 // Dir is a log directory. Its JSON names must not change, because scripts use them.
 type Dir struct {
-	Broker     int32          `json:"broker"`
-	Path       string         `json:"path"`
-	Bytes      int64          `json:"bytes"`      // sum of the replicas
-	TotalBytes int64          `json:"totalBytes"` // of the file system; -1 if it is not known
-	FreeBytes  int64          `json:"freeBytes"`  // -1 if it is not known
-	Cordoned   bool           `json:"cordoned"`
-	Strays     *stored.Strays `json:"strays,omitempty"` // nil if the broker does not report them
-	Error      string         `json:"error,omitempty"`  // the text of Err
-	Replicas   []Replica      `json:"replicas"`         // sorted
-	Err        error          `json:"-"`                // kerr.KafkaStorageError if the directory has failed
+	Broker     int32              `json:"broker"`
+	Path       string             `json:"path"`
+	Bytes      int64              `json:"bytes"`      // sum of the replicas
+	TotalBytes int64              `json:"totalBytes"` // of the file system; -1 if it is not known
+	FreeBytes  int64              `json:"freeBytes"`  // -1 if it is not known
+	Cordoned   bool               `json:"cordoned"`
+	Strays     *extensions.Strays `json:"strays,omitempty"` // nil if the broker does not report them
+	Error      string             `json:"error,omitempty"`  // the text of Err
+	Replicas   []Replica          `json:"replicas"`         // sorted
+	Err        error              `json:"-"`                // kerr.KafkaStorageError if the directory has failed
 }
 
 // Replica is the log of a partition in a directory.
@@ -132,7 +129,7 @@ func fencedBrokers(ctx context.Context, cl *kgo.Client) (out []int32, _ error) {
 func describeBroker(ctx context.Context, cl *kgo.Client, id int32, partitions []kmsg.DescribeLogDirsRequestTopic, wanted map[string]bool) ([]Dir, error) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = partitions
-	req.UnknownTags.Set(extensions.StraysTag, nil)
+	extensions.StraysTag.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, cl.Broker(int(id)))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -146,7 +143,9 @@ func describeBroker(ctx context.Context, cl *kgo.Client, id int32, partitions []
 		if dir.Err != nil {
 			dir.Error = dir.Err.Error()
 		}
-		dir.Strays = StraysOf(&d)
+		if strays, ok := extensions.StraysTag.Get(&d.UnknownTags); ok {
+			dir.Strays = &strays
+		}
 		for _, t := range d.Topics {
 			if len(wanted) > 0 && !wanted[t.Topic] {
 				continue
@@ -162,14 +161,6 @@ func describeBroker(ctx context.Context, cl *kgo.Client, id int32, partitions []
 		out = append(out, dir)
 	}
 	return out, nil
-}
-
-// StraysOf returns the stray folders of a directory, or nil if the response does not have them.
-func StraysOf(d *kmsg.DescribeLogDirsResponseDir) (out *stored.Strays) {
-	if text, _ := conn.TagValue(&d.UnknownTags, extensions.StraysTag); json.Unmarshal(text, &out) != nil {
-		return nil
-	}
-	return out
 }
 
 // failure returns the error of the directory with its name, or nil.

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/forward"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -38,7 +37,7 @@ func checkBrokers(ctx context.Context, cl *kgo.Client) ([]*configs.Values, error
 
 func checkBroker(ctx context.Context, broker kmsg.Requestor, id int32) (*configs.Values, error) {
 	req := tiered.ReplicasRequest(nil)
-	req.UnknownTags.Set(extensions.StraysTag, nil) // only gregor answers it
+	extensions.StraysTag.Ask(&req.UnknownTags) // only gregor answers it
 	disks, err := req.RequestWith(ctx, broker)
 	if err == nil {
 		err = kerr.ErrorForCode(disks.ErrorCode)
@@ -47,7 +46,7 @@ func checkBroker(ctx context.Context, broker kmsg.Requestor, id int32) (*configs
 		return nil, err
 	}
 	for _, d := range disks.Dirs {
-		if d.ErrorCode == 0 && logdir.StraysOf(&d) == nil {
+		if d.ErrorCode == 0 && !extensions.StraysTag.In(&d.UnknownTags) {
 			return nil, errors.New("it runs Apache Kafka, which would begin a restored partition at offset 0; all brokers must run gregor")
 		}
 	}

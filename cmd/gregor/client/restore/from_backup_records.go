@@ -138,7 +138,7 @@ func (w *logWriter) flush(ctx context.Context) error {
 	defer func() { w.batches = w.batches[:0] }()
 	return w.leaders.Do(ctx, w.partition, w.waitLimit(), func(leader *kgo.Broker, at logread.Position) error {
 		req, p := kmsg.NewPtrProduceRequest(), kmsg.ProduceRequestTopicPartition{Partition: w.partition, Records: []byte{}}
-		p.UnknownTags.Set(extensions.RestoredBatchesTag, w.batches)
+		extensions.RestoredBatchesTag.Set(&p.UnknownTags, w.batches)
 		req.Acks, req.Topics = -1, []kmsg.ProduceRequestTopic{{Topic: at.Topic, TopicID: at.TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{p}}}
 		resp, err := req.RequestWith(ctx, leader)
 		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {

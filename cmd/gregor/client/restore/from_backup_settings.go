@@ -82,7 +82,7 @@ func (r *fromBackup) addUsers(ctx context.Context) (missing int, _ error) {
 		}
 		req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 		req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: c.User, Mechanism: c.Mechanism, Iterations: -c.Iterations}}
-		req.Upsertions[0].UnknownTags.Set(extensions.CredentialTag, c.Keys)
+		extensions.CredentialTag.Set(&req.Upsertions[0].UnknownTags, c.Keys)
 		resp, err := req.RequestWith(ctx, r.cl)
 		if err != nil || len(resp.Results) != 1 {
 			return 0, cmp.Or(err, offsets.ErrNoAnswer)

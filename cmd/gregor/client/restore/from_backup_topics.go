@@ -25,7 +25,6 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -41,12 +40,12 @@ func (r *fromBackup) readCluster(ctx context.Context) error {
 	for _, b := range cluster.Brokers {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor-restore", "1"
-		req.UnknownTags.Set(extensions.RestoredBatchesTag, nil)
+		extensions.Ask(req, extensions.RestoredBatches)
 		versions, err := req.RequestWith(ctx, r.cl.Broker(int(b.NodeID)))
 		if err != nil {
 			return fmt.Errorf("broker %d: %w", b.NodeID, err)
 		}
-		if _, ok := conn.TagValue(&versions.UnknownTags, extensions.RestoredBatchesTag); !ok {
+		if !extensions.Supports(extensions.PeerOf(versions), extensions.RestoredBatches) {
 			return logread.Permanent(fmt.Errorf("broker %d runs Apache Kafka or an earlier gregor, which cannot give records their old offsets; all brokers must run this release", b.NodeID))
 		}
 		resp, err := tiered.SettingsRequest(b.NodeID).RequestWith(ctx, r.cl.Broker(int(b.NodeID)))
@@ -74,7 +73,7 @@ func (r *fromBackup) readCluster(ctx context.Context) error {
 // leave topics that refuse producers.
 func (r *fromBackup) checkRights(ctx context.Context) error {
 	req := &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: rand.Text()}}}
-	req.UnknownTags.Set(extensions.CredentialTag, nil)
+	extensions.CredentialTag.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, r.cl)
 	if err != nil {
 		return err

@@ -17,7 +17,6 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
-	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -214,7 +213,7 @@ func (t *Topic) specification(replicas int16, configs map[string]string) kmsg.Cr
 	for _, key := range slices.Sorted(maps.Keys(configs)) {
 		out.Configs = append(out.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(configs[key])})
 	}
-	out.UnknownTags.Set(extensions.RestoreTag, decide.Identity{ID: t.id, Epoch: t.epoch + catalog.RestoreEpochMargin}.Bytes())
+	extensions.RestoreTag.Set(&out.UnknownTags, extensions.Identity{ID: t.id, Epoch: t.epoch + catalog.RestoreEpochMargin})
 	return out
 }
 

@@ -2,7 +2,6 @@ package tiered
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,11 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -73,14 +70,14 @@ func Values(r *kmsg.DescribeConfigsResponseResource) map[string]string {
 // Replica describes a replica of a tiered topic.
 type Replica struct {
 	LocalBytes int64
-	Remote     *tier.PartitionStats // nil if the broker is Apache Kafka
+	Remote     *extensions.RemoteLog // nil if the broker is Apache Kafka
 }
 
 // ReplicasRequest returns the request for a broker's replicas of some partitions, which are ordered by topic.
 func ReplicasRequest(partitions []ids.TopicPartition) *kmsg.DescribeLogDirsRequest {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would ask for all
-	req.UnknownTags.Set(extensions.TierStatsTag, nil)
+	extensions.StoreStatsTag.Ask(&req.UnknownTags)
 	for _, tp := range partitions {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
 			req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: tp.Topic})
@@ -109,7 +106,7 @@ func Replicas(partitions []ids.TopicPartition, ask func(*kmsg.DescribeLogDirsReq
 	return out, nil
 }
 
-// HiddenSegments asks the leaders of some partitions, which are ordered by topic, for tier.PartitionStats.HiddenSegments. It
+// HiddenSegments asks the leaders of some partitions, which are ordered by topic, for extensions.RemoteLog.HiddenSegments. It
 // finds none for a user who may not describe the cluster.
 func HiddenSegments(ctx context.Context, cl *kgo.Client, topics offsets.Topics, partitions []ids.TopicPartition) (map[ids.TopicPartition]int, error) {
 	out, byLeader := map[ids.TopicPartition]int{}, map[int32][]ids.TopicPartition{}
@@ -141,8 +138,8 @@ func addReplicas(out map[ids.TopicPartition]Replica, resp *kmsg.DescribeLogDirsR
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
 				r := Replica{LocalBytes: p.Size}
-				if text, ok := conn.TagValue(&p.UnknownTags, extensions.TierStatsTag); ok {
-					err = errors.Join(err, json.Unmarshal(text, &r.Remote))
+				if remote, found, malformed := extensions.RemoteLogTag.Read(&p.UnknownTags); found {
+					r.Remote, err = &remote, errors.Join(err, malformed)
 				}
 				if !p.IsFuture {
 					out[ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = r
@@ -154,11 +151,11 @@ func addReplicas(out map[ids.TopicPartition]Replica, resp *kmsg.DescribeLogDirsR
 }
 
 // StoreOf returns the store in an answer to ReplicasRequest, which is empty if the broker has none or is Apache Kafka.
-func StoreOf(resp *kmsg.DescribeLogDirsResponse) (stats tier.StoreStats, err error) {
+func StoreOf(resp *kmsg.DescribeLogDirsResponse) (stats extensions.StoreStats, err error) {
 	err = kerr.ErrorForCode(resp.ErrorCode)
 	for _, d := range resp.Dirs {
-		if text, ok := conn.TagValue(&d.UnknownTags, extensions.TierStatsTag); ok {
-			err = errors.Join(err, json.Unmarshal(text, &stats))
+		if store, found, malformed := extensions.StoreStatsTag.Read(&d.UnknownTags); found {
+			stats, err = store, errors.Join(err, malformed)
 		}
 	}
 	return stats, err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -64,15 +63,15 @@ If several topics have or had the name, choose one with --id.`,
 
 // Purge deletes a topic so that it cannot return. No other topic may ever get its name, because the request can arrive twice.
 func Purge(ctx context.Context, cl *kgo.Client, name string) error {
-	return sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{Topic: &name}, "")
+	return sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{Topic: &name}, extensions.Purge{})
 }
 
-func sendPurge(ctx context.Context, cl *kgo.Client, t kmsg.DeleteTopicsRequestTopic, deletedEpoch string) error {
+func sendPurge(ctx context.Context, cl *kgo.Client, t kmsg.DeleteTopicsRequestTopic, meant extensions.Purge) error {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	if req.Topics = append(req.Topics, t); t.Topic != nil {
 		req.TopicNames = []string{*t.Topic} // before version 6
 	}
-	req.UnknownTags.Set(extensions.PurgeTag, []byte(deletedEpoch))
+	extensions.PurgeTag.Set(&req.UnknownTags, meant)
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil || len(resp.Topics) != 1 {
 		return cmp.Or(err, offsets.ErrNoAnswer)
@@ -82,9 +81,9 @@ func sendPurge(ctx context.Context, cl *kgo.Client, t kmsg.DeleteTopicsRequestTo
 
 // purgeTarget is a topic that has or had a name.
 type purgeTarget struct {
-	id           ids.TopicID
-	deletedEpoch string // "" if the topic exists
-	state        string
+	id    ids.TopicID
+	purge extensions.Purge
+	state string
 }
 
 // purgeOne purges the only topic that has or had a name, or the one with the id. Clients often create a deleted topic again at once,
@@ -112,7 +111,7 @@ func purgeOne(ctx context.Context, cl *kgo.Client, name, id string, dryRun bool)
 	case list[0].id.IsZero(): // before Kafka 2.8
 		return Purge(ctx, cl, name)
 	}
-	err = sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: list[0].id}, list[0].deletedEpoch)
+	err = sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: list[0].id}, list[0].purge)
 	for until := time.Now().Add(settleTime); err == nil && time.Now().Before(until); time.Sleep(askAgainAfter) { // so that the next command does not find it
 		if left, _ := findPurgeTargets(ctx, cl, name); !slices.Contains(left, list[0]) {
 			break
@@ -145,7 +144,8 @@ func findPurgeTargets(ctx context.Context, cl *kgo.Client, name string) (list []
 	for _, t := range append(topics, all.newest.Topics...) {
 		if t.Name == name && t.ReturnedAs == "" {
 			list = slices.DeleteFunc(list, func(x purgeTarget) bool { return x.id == t.ID }) // the newest answer comes last
-			list = append(list, purgeTarget{t.ID, strconv.Itoa(int(t.LeaderEpoch)), "deleted " + deletedOf(t).DeletedAt.Format(time.RFC3339)})
+			purge := extensions.Purge{Deleted: true, LeaderEpoch: t.LeaderEpoch}
+			list = append(list, purgeTarget{t.ID, purge, "deleted " + deletedOf(t).DeletedAt.Format(time.RFC3339)})
 		}
 	}
 	return list, nil

@@ -3,7 +3,6 @@ package topic
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +17,6 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
@@ -117,13 +115,12 @@ var errNameTaken = errors.New("add --replace, or choose another name with --as")
 
 // create asks the controller for the topic.
 func (u *Undeletion) create(ctx context.Context, cl *kgo.Client, validateOnly bool) error {
-	field := decide.Undeletion{ID: u.topic.ID, LeaderEpoch: u.topic.LeaderEpoch, Sources: make([]image.Source, u.Partitions), Replaces: u.replaces}
+	field := extensions.Undeletion{ID: u.topic.ID, LeaderEpoch: u.topic.LeaderEpoch, Sources: make([]image.Source, u.Partitions), Replaces: u.replaces}
 	for i, log := range u.Logs {
 		field.Sources[i] = image.Source{Brokers: log.Brokers, End: log.End}
 	}
-	text, _ := json.Marshal(field) // numbers cannot fail
 	req, t := kmsg.NewPtrCreateTopicsRequest(), kmsg.CreateTopicsRequestTopic{Topic: u.As, ReplicationFactor: -1}
-	t.UnknownTags.Set(extensions.UndeleteTag, text)
+	extensions.UndeleteTag.Set(&t.UnknownTags, field)
 	req.Topics, req.ValidateOnly = append(req.Topics, t), validateOnly
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil || len(resp.Topics) != 1 {

@@ -3,7 +3,6 @@ package topic
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,13 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord/staterecords"
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -161,13 +158,12 @@ func (u *Undeletion) readStates(ctx context.Context, reader logread.Reader, from
 func (u *Undeletion) writeMarkers(ctx context.Context, cl *kgo.Client) error {
 	for _, t := range u.Transactions {
 		log, req := &u.Logs[t.Partition], kmsg.NewPtrAlterReplicaLogDirsRequest()
-		text, _ := json.Marshal(replica.DeletedMarker{ID: u.topic.ID, LeaderEpoch: u.topic.LeaderEpoch, // numbers cannot fail
+		extensions.DeletedMarkerTag.Set(&req.UnknownTags, extensions.DeletedMarker{ID: u.topic.ID, LeaderEpoch: u.topic.LeaderEpoch,
 			Partition: t.Partition, First: t.First, ProducerEpoch: t.markerEpoch, Commit: t.Outcome == committed})
-		req.UnknownTags.Set(extensions.DeletedMarkerTag, text)
 		resp, err := req.RequestWith(ctx, cl.Broker(int(log.Brokers[0])))
 		if err == nil {
-			if text, ok := conn.TagValue(&resp.UnknownTags, extensions.DeletedMarkerTag); !ok || len(text) > 0 {
-				err = errors.New(cmp.Or(string(text), "the request was not accepted"))
+			if text, ok := extensions.MarkerErrorTag.Get(&resp.UnknownTags); !ok || text != "" {
+				err = errors.New(cmp.Or(text, "the request was not accepted"))
 			}
 		}
 		if err != nil {

@@ -4,7 +4,6 @@ package txn
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,8 +16,6 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/groupcoord/txn"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -175,8 +172,8 @@ func newTransaction(d *kmsg.DescribeTransactionsResponseTransactionState, coordi
 	if !t.IsOpen() {
 		return t
 	}
-	if wait, _ := conn.TagValue(&d.UnknownTags, extensions.MarkerWaitTag); len(wait) > 8 {
-		t.MarkersSinceMs, t.MarkersCause = int64(binary.BigEndian.Uint64(wait)), command.Text(string(wait[8:]))
+	if wait, ok := extensions.MarkerWaitTag.Get(&d.UnknownTags); ok {
+		t.MarkersSinceMs, t.MarkersCause = wait.SinceMs, command.Text(wait.Cause)
 	}
 	for _, topic := range d.Topics {
 		for _, p := range topic.Partitions {
@@ -295,5 +292,5 @@ const abortLimit = 30 * time.Second
 
 // MarkersWait reports whether the transaction has ended, and its markers have waited for long.
 func (t *Transaction) MarkersWait(now time.Time) bool {
-	return t.MarkersCause != "" && now.Sub(time.UnixMilli(t.MarkersSinceMs)) > txn.LongMarkerWait
+	return t.MarkersCause != "" && now.Sub(time.UnixMilli(t.MarkersSinceMs)) > extensions.LongMarkerWait
 }

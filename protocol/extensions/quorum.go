@@ -1,33 +1,38 @@
-package records
+package extensions
 
 import (
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// SetNumber sets a tagged field to an int64.
-func SetNumber(tags *kmsg.Tags, tag uint32, n int64) { tags.Set(tag, kbin.AppendInt64(nil, n)) }
+const (
+	// HistoryTag of the quorum's requests and responses has the committed raft.History of the sender. Snapshots store the
+	// same bytes, so package raftio encodes them.
+	HistoryTag Unbound = 1_000_011
+	// OtherHistoryTag says that a request of the quorum was refused because of its history.
+	OtherHistoryTag Flag = 1_000_012
+)
 
-// NumberIn returns the value that SetNumber has set.
-func NumberIn(tags *kmsg.Tags, tag uint32) (n int64, ok bool) {
-	r := readTag(tags, tag)
-	n = r.Int64()
-	return n, r.Ok()
+// ConflictsTag asks DescribeQuorum, or DescribeCluster on brokers, for one line for each node whose history of the
+// metadata differs from that of the node that answers.
+var ConflictsTag = Tag[[]string]{1_000_013, encodeLines, decodeLines}
+
+func encodeLines(lines []string) []byte { return []byte(strings.Join(lines, "\n")) }
+
+func decodeLines(data []byte) ([]string, error) {
+	return strings.FieldsFunc(string(data), func(r rune) bool { return r == '\n' }), nil
 }
 
-func readTag(tags *kmsg.Tags, want uint32) (r kbin.Reader) {
-	if tags != nil {
-		tags.Each(func(tag uint32, value []byte) {
-			if tag == want {
-				r.Src = value
-			}
-		})
-	}
-	return r
-}
+var (
+	// StampTag is in those requests to the active controller that have StampedTags.
+	StampTag = Tag[Stamp]{1_000_015, encodeStamp, decodeStamp}
+	// ClockTag of the response to a request that was refused because of its stamp has the controller's time, in ms since 1970.
+	ClockTag = Tag[int64]{1_000_016, encodeInt64, decodeInt64}
+)
 
 // Stamp says when and how a node has sent a request. The controller recognizes a late copy by it.
 type Stamp struct {
@@ -37,19 +42,18 @@ type Stamp struct {
 	Link, Connection int64
 }
 
-// Set adds the stamp to a request, if this kind of request has one.
-func (s Stamp) Set(req kmsg.Request) {
-	if tags := StampedTags(req); tags != nil {
-		b := kbin.AppendInt32(kbin.AppendInt64(nil, s.Sent), int32(s.Epoch))
-		tags.Set(extensions.StampTag, kbin.AppendInt64(kbin.AppendInt64(b, s.Link), s.Connection))
-	}
+func encodeStamp(s Stamp) []byte {
+	b := kbin.AppendInt32(encodeInt64(s.Sent), int32(s.Epoch))
+	return kbin.AppendInt64(kbin.AppendInt64(b, s.Link), s.Connection)
 }
 
-// StampOf returns the stamp of a request.
-func StampOf(req kmsg.Request) (s Stamp, ok bool) {
-	r := readTag(StampedTags(req), extensions.StampTag)
-	s = Stamp{Sent: r.Int64(), Epoch: ids.LeaderEpoch(r.Int32()), Link: r.Int64(), Connection: r.Int64()}
-	return s, r.Ok()
+func decodeStamp(data []byte) (Stamp, error) {
+	r := kbin.Reader{Src: data}
+	s := Stamp{Sent: r.Int64(), Epoch: ids.LeaderEpoch(r.Int32()), Link: r.Int64(), Connection: r.Int64()}
+	if !r.Ok() {
+		return Stamp{}, errLength
+	}
+	return s, nil
 }
 
 // StampedTags returns the tagged fields of a request whose late copy could do harm, or of its response. Otherwise it returns nil.

@@ -1,0 +1,215 @@
+package extensions
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"maps"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// payload is one value of a tag with the bytes that releases have sent for it.
+type payload struct {
+	number uint32
+	bytes  string
+	value  any
+	get    func(*kmsg.Tags) (any, bool)
+	set    func(any, *kmsg.Tags)
+}
+
+func pin[T any](tag Tag[T], number uint32, value T, bytes string) payload {
+	return payload{number: number, bytes: bytes, value: value,
+		get: func(tags *kmsg.Tags) (any, bool) { return tag.Get(tags) },
+		set: func(value any, tags *kmsg.Tags) { tag.Set(tags, value.(T)) },
+	}
+}
+
+func unhex(text string) string {
+	b, err := hex.DecodeString(strings.ReplaceAll(text, " ", ""))
+	if err != nil {
+		panic(err)
+	}
+	return string(b)
+}
+
+const idJSON, idHex = "[1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,2]", "01000000000000000000000000000002"
+
+var id = ids.TopicID{1, 15: 2}
+
+// The bytes are those of released code. Add rows, but change none.
+var payloads = []payload{
+	pin(RebalancesTag, 1000001, []Rebalance{{From: 1, To: 2, Reason: "r", Began: 3, Ended: 4, WaitingFor: []string{"m"}}},
+		`[{"from":1,"to":2,"reason":"r","began":3,"ended":4,"waitingFor":["m"]}]`),
+	pin(MarkerFenceTag, 1000005, MarkerFence{Attempt: 3, Topic: id, LeaderEpochs: []ids.LeaderEpoch{4, 5}},
+		unhex("0000000000000003"+idHex+"00000004 00000005")),
+	pin(MarkerWaitTag, 1000006, MarkerWait{SinceMs: 1, Cause: "why"}, unhex("0000000000000001")+"why"),
+	pin(LogEndsTag, 1000010,
+		[]LogEnd{{Topic: id, Partition: 3, LeaderEpoch: 4, End: ids.OffsetAndEpoch{Offset: 5, Epoch: 6}, Incomplete: true}},
+		unhex(idHex+"00000003 00000004 00000006 0000000000000005 01")),
+	pin(LogEndsTag, 1000010, []LogEnd{{Topic: id, End: ids.OffsetAndEpoch{Epoch: ids.NoEpoch}}},
+		unhex(idHex+"00000000 00000000 ffffffff 0000000000000000 00")),
+	pin(ConflictsTag, 1000013, []string{"a b", "c"}, "a b\nc"),
+	pin(MetadataOffsetTag, 1000014, 1, unhex("0000000000000001")),
+	pin(StampTag, 1000015, Stamp{Sent: 1, Epoch: 2, Link: 3, Connection: 4},
+		unhex("0000000000000001 00000002 0000000000000003 0000000000000004")),
+	pin(ClockTag, 1000016, 2, unhex("0000000000000002")),
+	pin(HealthTag, 1000019,
+		HealthReport{IntervalMs: 1, Unreachable: map[ids.NodeID]int64{2: 3}, Pending: map[ids.NodeID]int64{4: 5}, Checked: 6},
+		`{"intervalMs":1,"unreachable":{"2":3},"pending":{"4":5},"checked":6}`),
+	pin(ImpairmentsTag, 1000019,
+		[]Impairment{{Broker: 1, Stalls: true, UnreachableFrom: []ids.NodeID{2}, CannotReach: []ids.NodeID{3}, Awaited: []ids.NodeID{4}}},
+		`[{"broker":1,"stalls":true,"unreachableFrom":[2],"cannotReach":[3],"awaited":[4]}]`),
+	pin(PositionsTag, 1000021, []Position{{TopicPartition: ids.TopicPartition{Topic: "t", Partition: 1}, Offset: 2}},
+		`[{"Topic":"t","Partition":1,"Offset":2}]`),
+	pin(RecordTimesTag, 1000021, []int64{1, Unknown, NoRecord}, `[1,-1,9223372036854775807]`),
+	pin(StreamTag, 1000023, Flow{Handled: 1, AheadBytes: 2, Gap: 3 * time.Microsecond}, unhex("00000001 00000002 00000003")),
+	pin(ReadOffsetsTag, 1000023, []ids.Offset{1, 2}, unhex("0000000000000001 0000000000000002")),
+	pin(ProbesTag, 1000024, []uint32{1, 2}, unhex("00000001 00000002")),
+	pin(RestoredBatchesTag, 1000025, []byte("batches"), "batches"),
+	pin(CredentialTag, 1000026, JoinScramKeys([]byte("ab"), []byte("cd"), []byte("salt")), "abcdsalt"),
+	pin(StraysTag, 1000030, Strays{Folders: 1, Bytes: 2}, `{"folders":1,"bytes":2}`),
+	pin(LossesTag, 1000031, []Loss{{Topic: "t", Partition: 1, From: 2, To: 3, Final: true, Damaged: true}},
+		`[{"topic":"t","partition":1,"from":2,"to":3,"final":true,"damaged":true}]`),
+	pin(VolumeTag, 1000037, VolumeInfo{ID: "v", Freeing: 1}, `{"id":"v","freeing":1}`),
+	pin(StoreStatsTag, 1000040, StoreStats{Store: "s", Failing: map[string]int{"copy": 1}, Kept: []KeptTopic{{Topic: "t", ID: "i"}}},
+		`{"store":"s","failing":{"copy":1},"kept":[{"topic":"t","id":"i"}]}`),
+	pin(RemoteLogTag, 1000040,
+		RemoteLog{Loaded: true, Leader: true, Bytes: 1, Segments: 2, Records: 3, CopiedEnd: 4, CopyLagBytes: 5, CopyLagSegments: 6,
+			CopyLagMs: 7, DeleteLagBytes: 8, DeleteLagSegments: 9, MissingOffsets: 10, Error: "e", HiddenSegments: 11},
+		`{"loaded":true,"leader":true,"bytes":1,"segments":2,"records":3,"copiedEnd":4,"copyLagBytes":5,"copyLagSegments":6,`+
+			`"copyLagMs":7,"deleteLagBytes":8,"deleteLagSegments":9,"missingOffsets":10,"error":"e","hiddenSegments":11}`),
+	pin(RestoreTag, 1000050, Identity{ID: id, Epoch: 3}, unhex(idHex+"00000003")),
+	pin(UndeleteTag, 1000060, Undeletion{ID: id, LeaderEpoch: 3, Sources: []Source{{Brokers: []ids.NodeID{4}, End: 5}}, Replaces: id},
+		`{"ID":`+idJSON+`,"LeaderEpoch":3,"Sources":[{"from":[4],"end":5}],"Replaces":`+idJSON+`}`),
+	pin(PurgeTag, 1000061, Purge{}, ""),
+	pin(PurgeTag, 1000061, Purge{Deleted: true, LeaderEpoch: 12}, "12"),
+	pin(DeletedMarkerTag, 1000063, DeletedMarker{ID: id, LeaderEpoch: 3, Partition: 4, First: 5, ProducerEpoch: 6, Commit: true},
+		`{"ID":`+idJSON+`,"LeaderEpoch":3,"Partition":4,"First":5,"ProducerEpoch":6,"Commit":true}`),
+	pin(MarkerErrorTag, 1000063, "failed", "failed"),
+	pin(SchemasBatchTag, 1000081, []byte("batch"), "batch"),
+}
+
+func field(number uint32, value string) *kmsg.Tags {
+	tags := new(kmsg.Tags)
+	tags.Set(number, []byte(value))
+	return tags
+}
+
+func contents(tags *kmsg.Tags) map[uint32]string {
+	out := map[uint32]string{}
+	tags.Each(func(number uint32, value []byte) { out[number] = string(value) })
+	return out
+}
+
+func TestPayloadsKeepTheirBytes(t *testing.T) {
+	for _, p := range payloads {
+		var written kmsg.Tags
+		p.set(p.value, &written)
+		if got := contents(&written); !maps.Equal(got, map[uint32]string{p.number: p.bytes}) {
+			t.Errorf("%T became %#v, want %q in tag %d", p.value, got, p.bytes, p.number)
+		}
+		if got, ok := p.get(field(p.number, p.bytes)); !ok || !reflect.DeepEqual(got, p.value) {
+			t.Errorf("tag %d became %+v, want %+v", p.number, got, p.value)
+		}
+		if _, ok := p.get(field(p.number+1, p.bytes)); ok {
+			t.Errorf("tag %d was read from another number", p.number)
+		}
+	}
+	if LetterTag != 1000003 || OtherHistoryTag != 1000012 {
+		t.Error("a flag has changed its number")
+	}
+}
+
+// If such a request were read as one without an epoch, it would delete a topic that has returned.
+func TestPurgeWithMalformedEpochMeansNoTopic(t *testing.T) {
+	for _, text := range []string{"x", "012", "+1", "4294967297"} {
+		if got, ok := PurgeTag.Get(field(1000061, text)); !ok || got != (Purge{Deleted: true, LeaderEpoch: ids.NoEpoch}) {
+			t.Errorf("%q became %+v", text, got)
+		}
+	}
+}
+
+// Produce looks for two tags in each partition.
+func TestAbsentTagCostsNoAllocation(t *testing.T) {
+	var tags kmsg.Tags
+	if n := testing.AllocsPerRun(10, func() { RestoredBatchesTag.Get(&tags) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
+func FuzzPayloads(f *testing.F) {
+	for i, p := range payloads {
+		f.Add(uint8(i), p.bytes)
+		f.Add(uint8(i), p.bytes[:len(p.bytes)/2])
+	}
+	f.Fuzz(func(t *testing.T, row uint8, data string) {
+		p := payloads[int(row)%len(payloads)]
+		value, ok := p.get(field(p.number, data))
+		if !ok {
+			return
+		}
+		var once, twice kmsg.Tags
+		p.set(value, &once)
+		value, ok = p.get(&once)
+		p.set(value, &twice)
+		if !ok || !maps.Equal(contents(&once), contents(&twice)) {
+			t.Errorf("%#v became %#v", contents(&once), contents(&twice))
+		}
+	})
+}
+
+func TestReleasesAnnounceTheirCapabilities(t *testing.T) {
+	current, err := NewIncarnation(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	releases := []struct {
+		prefix string
+		adds   []Capability[Registration]
+	}{
+		{"Apache Kafka", nil},
+		{"gregor\x81", []Capability[Registration]{LogEnds, QueueOrder, QueueTransactions, QueuePauses}},
+		{"gregor\x81u\x80", []Capability[Registration]{Undelete}},
+		{"gregor\x81u\x80s\x80", []Capability[Registration]{QueueSchedules, QueueLimits, TopicRules}},
+		{string(current[:]), nil},
+	}
+	for i, running := range releases {
+		var node Registration
+		copy(node.Incarnation[:], running.prefix)
+		for j, release := range releases {
+			for _, c := range release.adds {
+				if Supports(node, c) != (j <= i) {
+					t.Errorf("%q: wrong answer for %+v", running.prefix, c)
+				}
+			}
+		}
+	}
+
+	node := Registration{Incarnation: current, Features: []string{"gregor.acl.groups.teams"}}
+	if !Supports(node, ACLGroups("teams")) || Supports(node, ACLGroups("roles")) {
+		t.Error("wrong answer for the groups of a claim")
+	}
+
+	for _, want := range []struct {
+		capability Capability[Peer]
+		tag        uint32
+	}{{MarkerFences, 1000005}, {LateCopies, 1000005}, {FetchStreams, 1000023}, {RestoredBatches, 1000025}} {
+		req, resp := new(kmsg.ApiVersionsRequest), new(kmsg.ApiVersionsResponse)
+		Ask(req, want.capability)
+		byKafka := PeerOf(resp)
+		Announce(req, resp)
+		onlyTag := map[uint32]string{want.tag: ""}
+		if !maps.Equal(contents(&req.UnknownTags), onlyTag) || !maps.Equal(contents(&resp.UnknownTags), onlyTag) {
+			t.Errorf("tag %d: the request has %v, and the response %v", want.tag, req.UnknownTags, resp.UnknownTags)
+		}
+		if Supports(byKafka, want.capability) || !Supports(PeerOf(resp), want.capability) {
+			t.Errorf("wrong answer for tag %d", want.tag)
+		}
+	}
+}

@@ -1,0 +1,122 @@
+package extensions
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// MetadataOffsetTag of the response to a stamped BrokerHeartbeat has the offset of the last metadata record before it.
+var MetadataOffsetTag = Tag[int64]{1_000_014, encodeInt64, decodeInt64}
+
+// LogEndsTag of a BrokerHeartbeat request describes the logs whose ends the controller may need.
+var LogEndsTag = Tag[[]LogEnd]{1_000_010, encodeLogEnds, decodeLogEnds}
+
+// LogEnd describes a broker's log of a partition, so that the controller can elect the replica with
+// the most records (KIP-966). It is not stored in the metadata log.
+type LogEnd struct {
+	Topic     ids.TopicID
+	Partition int32
+	// LeaderEpoch is the partition's epoch in the broker's metadata. A log does not change during an
+	// epoch without a leader.
+	LeaderEpoch ids.LeaderEpoch
+	// End is the log end offset and the epoch of the last record, which is NoEpoch in an empty log.
+	End ids.OffsetAndEpoch
+	// Incomplete is set if the log ends before a high watermark that the broker has stored.
+	Incomplete bool
+}
+
+// logEndSize is the size of an encoded LogEnd in bytes.
+const logEndSize = 16 + 4 + 4 + 4 + 8 + 1
+
+func encodeLogEnds(ends []LogEnd) []byte {
+	b := make([]byte, 0, len(ends)*logEndSize)
+	for _, e := range ends {
+		b = append(b, e.Topic[:]...)
+		b = binary.BigEndian.AppendUint32(b, uint32(e.Partition))
+		b = binary.BigEndian.AppendUint32(b, uint32(e.LeaderEpoch))
+		b = binary.BigEndian.AppendUint32(b, uint32(e.End.Epoch))
+		b = binary.BigEndian.AppendUint64(b, uint64(e.End.Offset))
+		flags := byte(0)
+		if e.Incomplete {
+			flags = 1
+		}
+		b = append(b, flags)
+	}
+	return b
+}
+
+func decodeLogEnds(data []byte) ([]LogEnd, error) {
+	if len(data)%logEndSize != 0 {
+		return nil, errLength
+	}
+	ends, r := make([]LogEnd, len(data)/logEndSize), kbin.Reader{Src: data}
+	for i := range ends {
+		ends[i] = LogEnd{
+			Topic: r.Uuid(), Partition: r.Int32(), LeaderEpoch: ids.LeaderEpoch(r.Int32()),
+			End:        ids.OffsetAndEpoch{Epoch: ids.LeaderEpoch(r.Int32()), Offset: ids.Offset(r.Int64())},
+			Incomplete: r.Int8()&1 != 0,
+		}
+	}
+	return ends, nil
+}
+
+var (
+	// HealthTag is in the BrokerHeartbeat requests of a running broker.
+	HealthTag = Tag[HealthReport]{number: 1_000_019}
+	// ImpairmentsTag answers HealthTag if a broker is impaired. DescribeCluster on brokers can ask for it too.
+	ImpairmentsTag = Tag[[]Impairment]{number: HealthTag.number}
+)
+
+// HealthReport is the part of a heartbeat from which the controller finds impaired brokers.
+type HealthReport struct {
+	IntervalMs int64 `json:"intervalMs"` // the time after which the next heartbeat is due
+	// Unreachable has the brokers to which the sender cannot connect, with their broker epochs.
+	Unreachable map[ids.NodeID]int64 `json:"unreachable,omitempty"`
+	// Pending has the brokers whose answer is late, but not yet for long enough. It also has each newly unfenced broker until the
+	// sender has connected to it.
+	Pending map[ids.NodeID]int64 `json:"pending,omitempty"`
+	// Checked is the metadata offset up to which Pending has the unfenced brokers. It is 0 if the sender does not connect to them.
+	Checked int64 `json:"checked,omitempty"`
+}
+
+// Impairment describes a broker that sends heartbeats, but delays or stops the writes of its partitions.
+type Impairment struct {
+	Broker          ids.NodeID   `json:"broker"`
+	Stalls          bool         `json:"stalls,omitempty"`
+	UnreachableFrom []ids.NodeID `json:"unreachableFrom,omitempty"`
+	CannotReach     []ids.NodeID `json:"cannotReach,omitempty"`
+	// Awaited has the brokers that have not connected to this one since it was unfenced. An entry with this field is no
+	// impairment: it ends the response to that broker's own heartbeat, if its report has the field Checked.
+	Awaited []ids.NodeID `json:"awaited,omitempty"`
+}
+
+// CutAwaited separates the impairments in the response to a heartbeat from Impairment.Awaited.
+func CutAwaited(all []Impairment) (_ []Impairment, awaited []ids.NodeID) {
+	if last := len(all) - 1; last >= 0 && len(all[last].Awaited) > 0 {
+		return all[:last], all[last].Awaited
+	}
+	return all, nil
+}
+
+// Problem returns the main reason, for a person.
+func (i Impairment) Problem() string {
+	switch {
+	case i.Stalls:
+		return "it stalls most of the time"
+	case len(i.UnreachableFrom) >= len(i.CannotReach):
+		return fmt.Sprintf("the brokers %v cannot connect to it", i.UnreachableFrom)
+	}
+	return fmt.Sprintf("it cannot connect to the brokers %v", i.CannotReach)
+}
+
+// Cure returns what an operator should do.
+func (i Impairment) Cure() string {
+	if i.Stalls {
+		return "Check its CPU limit, its swapping and its network, or stop it"
+	}
+	return "Check the firewalls, advertised.listeners and the certificates of these brokers"
+}

@@ -1,0 +1,56 @@
+package extensions
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// A partition in Produce that has one of these fields has no other records, so Apache Kafka refuses it.
+var (
+	// RestoredBatchesTag has batches of a backup, which keep their offsets.
+	RestoredBatchesTag = Tag[[]byte]{1_000_025, encodeBytes[[]byte], decodeBytes[[]byte]}
+	// SchemasBatchTag has a batch for _schemas-0, which the leader appends only at its own base offset and leader epoch.
+	SchemasBatchTag = Tag[[]byte]{1_000_081, encodeBytes[[]byte], decodeBytes[[]byte]}
+)
+
+// CredentialTag asks DescribeUserScramCredentials for the keys of each credential. An upsertion of
+// AlterUserScramCredentials has the same bytes, and negated iterations, so Apache Kafka refuses it.
+var CredentialTag = Tag[ScramKeys]{1_000_026, encodeBytes[ScramKeys], decodeBytes[ScramKeys]}
+
+// ScramKeys has the stored key, the server key and the salt of a credential. Backups store these bytes.
+type ScramKeys []byte
+
+// JoinScramKeys is the inverse of ScramKeys.Split.
+func JoinScramKeys(stored, server, salt []byte) ScramKeys { return slices.Concat(stored, server, salt) }
+
+// Split returns copies of the parts. `size` is that of the mechanism's hash.
+func (k ScramKeys) Split(size int) (stored, server, salt []byte, ok bool) {
+	if len(k) < 2*size {
+		return nil, nil, nil, false
+	}
+	k = slices.Clone(k)
+	return k[:size], k[size : 2*size], k[2*size:], true
+}
+
+// RestoreTag of a topic in CreateTopics lets it continue records in remote storage. Apache Kafka answers with another topic id.
+var RestoreTag = Tag[Identity]{1_000_050, encodeIdentity, decodeIdentity}
+
+// Identity is the id of a new topic, and the first leader epoch of its partitions.
+type Identity struct {
+	ID    ids.TopicID
+	Epoch ids.LeaderEpoch
+}
+
+func encodeIdentity(i Identity) []byte { return kbin.AppendInt32(i.ID[:], int32(i.Epoch)) }
+
+func decodeIdentity(data []byte) (Identity, error) {
+	if len(data) != 16+4 {
+		return Identity{}, fmt.Errorf("must have 20 bytes, not %d", len(data))
+	}
+	return Identity{ids.TopicID(data), ids.LeaderEpoch(binary.BigEndian.Uint32(data[16:]))}, nil
+}
