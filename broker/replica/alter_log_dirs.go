@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 )
 
 // AlterLogDir starts to move a partition to the log directory at path (KIP-113). It cancels an
@@ -16,7 +17,7 @@ import (
 // is created later. The error is then ErrNotLeader or ErrUnknownPartition.
 // kafka-reassign-partitions.sh needs this: it chooses the directory before it adds the replica.
 func (m *Manager) AlterLogDir(tp ids.TopicPartition, path string) error {
-	if !logdir.FutureNameFits(tp) {
+	if !retired.FutureNameFits(tp) {
 		return fmt.Errorf("%w: %s", ErrNameTooLong, tp.Topic)
 	}
 	dir, err := m.opts.Logs.DirByPath(path)

@@ -42,7 +42,7 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 		m.announceLeaderships()
 	}
 	if c := d.Configs(); c != nil {
-		m.opts.Logs.Waiting.MetadataChanged()
+		m.opts.Logs.Retired.Waiting.MetadataChanged()
 		if slices.ContainsFunc(c.Changed, affectsCoordinatorFlushes) {
 			for _, name := range coordinatorTopics {
 				m.updateTopicConfig(name)
@@ -164,7 +164,7 @@ func (m *Manager) inBackground(work func()) {
 
 // finishRemovals renames the directories of deleted partitions.
 func (m *Manager) finishRemovals() {
-	if err := m.opts.Logs.FinishRemovals(); err != nil {
+	if err := m.opts.Logs.Retired.Finish(); err != nil {
 		m.log.Error("Cannot delete the logs of partitions", zap.Error(err))
 	}
 }

@@ -91,7 +91,7 @@ func (m *Manager) tick() time.Duration {
 	now := m.opts.Clock()
 	m.Deleted.review()
 	next := m.opts.Logs.Tick(now, m.Committed)
-	m.opts.Logs.MeasureStrays(now)
+	m.opts.Logs.Retired.MeasureStrays(now)
 	return min(max(time.Duration(next-now)*time.Millisecond, 100*time.Millisecond), time.Minute)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
@@ -39,15 +40,15 @@ type DeletedTopic struct {
 	ReturnedAs string
 }
 
-func (x DeletedLogs) status(key ids.TopicIDPartition) logdir.Status {
+func (x DeletedLogs) status(key ids.TopicIDPartition) retired.Status {
 	img := x.m.Image()
 	if t := img.Deleted(key.Topic); t != nil {
-		return logdir.Status{State: logdir.Waits, Before: t.LeaderEpoch, DeletedAt: t.At}
+		return retired.Status{State: retired.CanReturn, Before: t.LeaderEpoch, DeletedAt: t.At}
 	}
 	if t, now := img.Returned(key.Topic), img.Topics.ByID(key.Topic); t != nil && x.needs(now.Partition(key.Partition)) {
-		return logdir.Status{State: logdir.Returned, Name: now.Name, Before: t.LeaderEpoch, DeletedAt: t.At}
+		return retired.Status{State: retired.Returned, Name: now.Name, Before: t.LeaderEpoch, DeletedAt: t.At}
 	}
-	return logdir.Status{}
+	return retired.Status{}
 }
 
 // needs is false for a replica that has left this broker since the topic's return, also if it is coming back.
@@ -81,7 +82,7 @@ func (x DeletedLogs) review() {
 		return
 	}
 	var steps []step
-	for _, key := range x.m.opts.Logs.Waiting.Review() {
+	for _, key := range x.m.opts.Logs.Retired.Waiting.Review() {
 		if p, err := x.m.GetByID(key.Topic, key.Partition); err == nil && !errors.Is(p.refusal(), ErrOffline) {
 			steps = append(steps, p.step(func(p *Partition) {
 				if _, err := p.opened(); err == nil { // the next review tries again
@@ -111,7 +112,7 @@ func (x DeletedLogs) Describe(id ids.TopicID) DeletedReport {
 		for i := range t.Partitions {
 			r.Partitions = append(r.Partitions, t.Partition(i))
 		}
-		r.Copies, _ = unlessHangs(x.m.disks, nil, func() []*logdir.Copy { return x.m.opts.Logs.Waiting.Examine(id, t.Partitions) })
+		r.Copies, _ = unlessHangs(x.m.disks, nil, func() []*logdir.Copy { return x.m.opts.Logs.Retired.Waiting.Examine(id, t.Partitions) })
 	}
 	return r
 }
@@ -127,7 +128,7 @@ func (x DeletedLogs) WriteMarker(m extensions.DeletedMarker) error {
 	if rank < 0 {
 		return ErrUnknownPartition
 	}
-	return x.m.opts.Logs.Waiting.Change(ids.TopicIDPartition{Topic: t.ID, Partition: m.Partition}, func(log *partlog.Log) error {
+	return x.m.opts.Logs.Retired.Waiting.Change(ids.TopicIDPartition{Topic: t.ID, Partition: m.Partition}, func(log *partlog.Log) error {
 		all, err := log.ActiveProducers()
 		i := slices.IndexFunc(all, func(s partlog.ProducerState) bool { return s.CurrentTxnStartOffset == m.First })
 		if i < 0 || m.First < 0 {

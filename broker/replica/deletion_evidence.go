@@ -1,11 +1,13 @@
 package replica
 
 import (
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/logdir"
-	"go.uber.org/zap"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 )
 
 // A replica's directory is deleted only for a record of the metadata log. A snapshot that lacks the replica may belong to
@@ -39,7 +41,7 @@ func (m *Manager) departureOf(d *image.Delta, l image.LocalPartition) departure 
 // removeLog takes the log of a partition that has left out of the log directories.
 func (m *Manager) removeLog(p *Partition) {
 	if why := p.departure.why; why != 0 {
-		m.opts.Logs.RemovePartition(p.TP(), logdir.Evidence{Why: why, Topic: p.topic.id, Before: logdir.AnyEpoch})
+		m.opts.Logs.RemovePartition(p.TP(), retired.Evidence{Why: why, Topic: p.topic.id, Before: retired.AnyEpoch})
 	} else if !p.departure.replayed || p.log.Load() != nil {
 		m.opts.Logs.RemovePartition(p.TP())
 	}
@@ -55,11 +57,11 @@ func (m *Manager) collectEvidence(d *image.Delta) {
 		if r.Broker == m.opts.Node && !d.IsSnapshot() && !m.lastCopies.has(r.ID, r.Index) {
 			tp := ids.TopicPartition{Topic: r.Name, Partition: r.Index}
 			if committed := m.opts.Logs.HighWatermark(tp); committed > 0 || r.InSync {
-				m.opts.Logs.AddEvidence(tp, logdir.Evidence{Topic: r.ID, Before: r.Epoch, Committed: committed})
+				m.opts.Logs.Retired.AddEvidence(tp, retired.Evidence{Topic: r.ID, Before: r.Epoch, Committed: committed})
 			}
 		}
 		for i := range r.Partitions {
-			m.opts.Logs.AddEvidence(ids.TopicPartition{Topic: r.Name, Partition: i}, logdir.Evidence{Why: deletion.TopicDeleted, Topic: r.ID, Before: r.Epoch})
+			m.opts.Logs.Retired.AddEvidence(ids.TopicPartition{Topic: r.Name, Partition: i}, retired.Evidence{Why: deletion.TopicDeleted, Topic: r.ID, Before: r.Epoch})
 		}
 	}
 }
@@ -75,7 +77,7 @@ func (m *Manager) logRemovals(list []logdir.Removed) {
 		partitions = append(partitions, r.Partition.Partition)
 		if i+1 == len(list) || list[i+1].Partition.Topic != r.Partition.Topic || list[i+1].Why != r.Why {
 			m.log.Info("Replicas are deleted", zap.String("topic", r.Partition.Topic), zap.Int32s("partitions", partitions), zap.Stringer("reason", r.Why),
-				zap.Bool("keptForUndelete", r.Waits))
+				zap.Bool("keptForUndelete", r.Fate == retired.Wait))
 			partitions = nil
 		}
 	}

@@ -107,7 +107,7 @@ func folderAfter(t *testing.T, replayed, later []departureEvent) string {
 	w.applyEvents(later)
 	w.m.Close()
 	w.m.finishRemovals()
-	w.logs.MeasureStrays(0)
+	w.logs.Retired.MeasureStrays(0)
 	if deleted := lines.FilterFieldKey("reason").All(); len(deleted) > 0 {
 		return fmt.Sprint("deleted: ", deleted[0].ContextMap()["reason"])
 	}

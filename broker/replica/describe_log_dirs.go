@@ -90,9 +90,9 @@ type copyStatus struct {
 }
 
 func (m *Manager) describe(d *logdir.Dir, parts []LogDirPartition) LogDir {
-	out := LogDir{Path: d.Path, Volume: d.VolumeID(), Freeing: m.opts.Logs.Freeing(d), Total: -1, Free: -1, Strays: d.Strays(), Partitions: parts}
+	out := LogDir{Path: d.Path, Volume: d.VolumeID(), Freeing: m.opts.Logs.Retired.Freeing(d), Total: -1, Free: -1, Strays: d.Strays(), Partitions: parts}
 	if free, total, err := d.Space(); err == nil && total > 0 {
-		out.Free, out.Total = m.opts.Logs.Waiting.Usable(d, free, total), total
+		out.Free, out.Total = m.opts.Logs.Retired.Waiting.Usable(d, free, total), total
 	}
 	out.Cordoned = d.Cordoned() && m.Image().Features.MetadataVersion().SupportsCordonedDirs()
 	return out

@@ -130,10 +130,10 @@ func New(o Options) *Manager {
 		m.log = zap.NewNop()
 	}
 	m.incidents.log = m.log
-	o.Logs.OnRemoval(m.logRemovals)
+	o.Logs.Retired.OnRemoval(m.logRemovals)
 	m.Deleted = DeletedLogs{m}
 	m.Impairments = newImpairments(m)
-	o.Logs.Waiting.SetStatusSource(m.Deleted.status)
+	o.Logs.Retired.Waiting.SetStatusSource(m.Deleted.status)
 	if o.Tasks == nil {
 		m.opts.Tasks = goroutines{}
 	}
@@ -252,7 +252,7 @@ func (m *Manager) openLog(p *Partition) (*partlog.Log, ids.DirectoryID, error) {
 	if !m.nameIsFree(p) {
 		return nil, ids.UnassignedDir, errDiskHangs
 	}
-	if m.replays() && m.opts.Logs.Waiting.Has(ids.TopicIDPartition{Topic: p.topic.id, Partition: p.index}) {
+	if m.replays() && m.opts.Logs.Retired.Waiting.Has(ids.TopicIDPartition{Topic: p.topic.id, Partition: p.index}) {
 		return nil, ids.UnassignedDir, errWaits
 	}
 	var dir *logdir.Dir

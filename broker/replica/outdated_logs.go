@@ -3,11 +3,12 @@ package replica
 import (
 	"slices"
 
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
-	"github.com/gregorbroker/gregor/storage/logdir"
-	"go.uber.org/zap"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 )
 
 // deleteOutdatedLogs deletes the compacted logs of replicas that a reassignment is adding to this broker. The partition may have
@@ -23,9 +24,9 @@ func (m *Manager) deleteOutdatedLogs(img *image.Image) {
 			continue
 		}
 		if p, err := m.Get(tp); err == nil && p.topic.settings().Log.Compact {
-			var evidence []logdir.Evidence
+			var evidence []retired.Evidence
 			if !m.lastCopies.has(p.topic.id, p.index) {
-				evidence = []logdir.Evidence{{Why: deletion.Copied, Topic: p.topic.id, Before: reg.LeaderEpoch + 1}}
+				evidence = []retired.Evidence{{Why: deletion.Copied, Topic: p.topic.id, Before: reg.LeaderEpoch + 1}}
 			}
 			m.opts.Logs.RemovePartition(tp, evidence...)
 			deleted++

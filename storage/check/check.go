@@ -29,6 +29,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -170,7 +171,7 @@ func (c *checker) entry(dir string, e vfs.Entry, own *ownFiles) error {
 		}
 		return nil
 	}
-	tp, state, ok := logdir.ParseName(e.Name)
+	tp, state, ok := retired.ParseName(e.Name)
 	if ok && state != "" {
 		own.renamed[tp] = true
 	}
@@ -178,10 +179,10 @@ func (c *checker) entry(dir string, e vfs.Entry, own *ownFiles) error {
 	case !ok:
 		c.find(full, -1, "a stray folder: its name is not that of a partition")
 		return nil
-	case state == logdir.Deleted:
+	case state == retired.DeleteSuffix:
 		return nil // the broker removes this directory, or recovers it for gregor topic undelete
-	case state == logdir.Future || state == logdir.Stray:
-		return c.unusedDir(full, tp, state == logdir.Stray)
+	case state == retired.FutureSuffix || state == retired.StraySuffix:
+		return c.unusedDir(full, tp, state == retired.StraySuffix)
 	}
 	if other, ok := c.seen[tp]; ok {
 		c.find(full, -1, "the partition lies in %s too: Apache Kafka does not start with both, gregor takes the one that the metadata names and sets the other aside; move one of them away", other)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
@@ -112,18 +113,18 @@ func TestFolderThatCannotBeLocked(t *testing.T) {
 // TestSetAside: problems of an incomplete copy are repairable. No start repairs a stray.
 func TestSetAside(t *testing.T) {
 	d := kafkas(t)
-	for _, state := range []string{logdir.Future, logdir.Stray} {
+	for _, state := range []string{retired.FutureSuffix, retired.StraySuffix} {
 		dir := "/d/log-none-0." + strings.Repeat("b", 32) + state
 		d.must(d.MkdirAll(dir))
 		d.write(dir+"/00000000000000000000.log", d.read(noneLog)[:100])
 	}
-	d.write("/d/log-none-0."+strings.Repeat("b", 32)+logdir.Stray+"/00000000000000000000.from-byte-100.cut", d.read(noneLog)[100:])
+	d.write("/d/log-none-0."+strings.Repeat("b", 32)+retired.StraySuffix+"/00000000000000000000.from-byte-100.cut", d.read(noneLog)[100:])
 	list := d.found("/d")
 	if len(list) < 4 {
 		t.Fatal(list)
 	}
 	for _, f := range list {
-		if stray := strings.Contains(f.Path, logdir.Stray); f.Repairable == stray || f.SetAside != stray || stray && strings.Contains(f.String(), "repaired") {
+		if stray := strings.Contains(f.Path, retired.StraySuffix); f.Repairable == stray || f.SetAside != stray || stray && strings.Contains(f.String(), "repaired") {
 			t.Error(f)
 		}
 	}

@@ -44,7 +44,7 @@ func TestTopicIsDeletedDuringACleaning(t *testing.T) {
 			if batches++; batches == at+1 {
 				deleted = true
 				set.RemovePartition(tp)
-				if err := set.FinishRemovals(); err != nil {
+				if err := set.Retired.Finish(); err != nil {
 					t.Error(err)
 				}
 			}

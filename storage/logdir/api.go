@@ -9,9 +9,8 @@
 //
 // To move a partition to another directory, the broker first copies it. When the copy has all records,
 // it gets the partition's name (movedir.go). Free space is watched in diskspace.go. Periodic work
-// looks only at the logs that are in use (inuse.go). Many logs are saved together (savelogs.go), and deleted
-// partitions are renamed together (removals.go). Without evidence for their deletion (evidence.go) they become
-// stray. Stray directories are measured in strays.go. The replicas of deleted topics wait (waiting.go) and may return (undelete.go).
+// looks only at the logs that are in use (inuse.go). Many logs are saved together (savelogs.go).
+// The folders that no partition uses any more are in the Register (register.go), and package retired decides their fate.
 //
 // Invariants:
 //   - A directory with a clean-shutdown file has no records after its recovery points.

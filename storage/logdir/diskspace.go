@@ -3,7 +3,6 @@ package logdir
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -41,7 +40,7 @@ func (s *Set) watchSpace(d *Dir) {
 		}
 		return
 	}
-	d.lastSpace.Store(&spaceSample{s.Waiting.Usable(d, free, total), total})
+	d.lastSpace.Store(&spaceSample{s.Retired.Waiting.Usable(d, free, total), total})
 	if total <= 0 { // the size is unknown, so only a write that fails shows a full disk
 		free, total = math.MaxInt64, math.MaxInt64
 	}
@@ -74,17 +73,4 @@ func (s *Set) watchSpace(d *Dir) {
 	case partlog.SpaceForNone:
 		s.o.Env.Warn(ids.TopicPartition{}, "a log directory is full and refuses all records: delete topics or records, lower retention, or add space", cause)
 	}
-}
-
-// Freeing returns the size of the logs in d that were moved or deleted, and whose files wait for file.delete.delay.ms.
-func (s *Set) Freeing(d *Dir) (bytes int64) {
-	s.mu.Lock()
-	waiting := slices.Clone(s.trash)
-	s.mu.Unlock()
-	for _, t := range waiting {
-		if t.dir == d && t.log != nil {
-			bytes += t.log.Size()
-		}
-	}
-	return bytes
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -23,15 +24,15 @@ type named[T any] struct {
 }
 
 // The leader epochs before 5 are covered by the evidence with a limit, and by the deletion of a topic that waits.
-var evidenceCases = []named[[]Evidence]{
+var evidenceCases = []named[[]retired.Evidence]{
 	{"none", nil},
-	{"deleted", []Evidence{{Why: deletion.TopicDeleted, Topic: id1, Before: AnyEpoch}}},
-	{"deleted<5", []Evidence{{Why: deletion.TopicDeleted, Topic: id1, Before: 5}}},
-	{"namesake", []Evidence{{Why: deletion.TopicDeleted, Topic: ids.TopicID{2}, Before: AnyEpoch}}},
-	{"moved", []Evidence{{Why: deletion.Reassigned, Topic: id1, Before: AnyEpoch}}},
-	{"moved<5", []Evidence{{Topic: id1, Before: 5, Committed: 1}}},
-	{"copied<5", []Evidence{{Why: deletion.Copied, Topic: id1, Before: 5}}},
-	{"moved<5,deleted<7", []Evidence{{Topic: id1, Before: 5, Committed: 1}, {Why: deletion.TopicDeleted, Topic: id1, Before: 7}}},
+	{"deleted", []retired.Evidence{{Why: deletion.TopicDeleted, Topic: id1, Before: retired.AnyEpoch}}},
+	{"deleted<5", []retired.Evidence{{Why: deletion.TopicDeleted, Topic: id1, Before: 5}}},
+	{"namesake", []retired.Evidence{{Why: deletion.TopicDeleted, Topic: ids.TopicID{2}, Before: retired.AnyEpoch}}},
+	{"moved", []retired.Evidence{{Why: deletion.Reassigned, Topic: id1, Before: retired.AnyEpoch}}},
+	{"moved<5", []retired.Evidence{{Topic: id1, Before: 5, Committed: 1}}},
+	{"copied<5", []retired.Evidence{{Why: deletion.Copied, Topic: id1, Before: 5}}},
+	{"moved<5,deleted<7", []retired.Evidence{{Topic: id1, Before: 5, Committed: 1}, {Why: deletion.TopicDeleted, Topic: id1, Before: 7}}},
 }
 
 func folderCases() []named[func(*node)] {
@@ -76,15 +77,15 @@ func folderCases() []named[func(*node)] {
 }
 
 // fateOf removes a partition, and describes its folder then, and after the metadata has stopped needing it.
-func fateOf(n *node, evidence []Evidence, state State) string {
+func fateOf(n *node, evidence []retired.Evidence, state retired.State) string {
 	var out []string
-	n.s.Waiting.SetStatusSource(func(key ids.TopicIDPartition) Status {
-		if key.Topic != id1 || state == Unneeded {
-			return Status{}
+	n.s.Retired.Waiting.SetStatusSource(func(key ids.TopicIDPartition) retired.Status {
+		if key.Topic != id1 || state == retired.Unneeded {
+			return retired.Status{}
 		}
-		return Status{State: state, Before: 5, DeletedAt: 9}
+		return retired.Status{State: state, Before: 5, DeletedAt: 9}
 	})
-	n.s.OnRemoval(func(list []Removed) {
+	n.s.Retired.OnRemoval(func(list []Removed) {
 		for _, r := range list {
 			if r.Why != 0 {
 				out = append(out, fmt.Sprintf("(%v)", r.Why))
@@ -93,21 +94,21 @@ func fateOf(n *node, evidence []Evidence, state State) string {
 	})
 	describe := func() {
 		out = append(out, cmp.Or(strings.TrimPrefix(n.names("/d"), tp0.String()), "nothing"))
-		if l := n.s.Waiting.get(ids.TopicIDPartition{Topic: id1}); l != nil {
+		if l := n.s.Retired.Waiting.get(ids.TopicIDPartition{Topic: id1}); l != nil {
 			out = append(out, fmt.Sprintf("waits[end=%d certain=%v newer=%v]", l.end, l.certain, l.newer))
 		}
-		n.s.MeasureStrays(n.now)
+		n.s.Retired.MeasureStrays(n.now)
 		for _, r := range n.dir("/d").TakeStrayReplicas() {
 			out = append(out, fmt.Sprintf("compare[committed=%d]", r.Committed))
 		}
 	}
 	n.s.RemovePartition(tp0, evidence...)
-	n.must(n.s.FinishRemovals())
+	n.must(n.s.Retired.Finish())
 	describe()
 	out = append(out, "→")
-	state = Unneeded
-	n.s.Waiting.MetadataChanged()
-	n.s.Waiting.Review()
+	state = retired.Unneeded
+	n.s.Retired.Waiting.MetadataChanged()
+	n.s.Retired.Waiting.Review()
 	n.s.Tick(n.now+3_600_000, n.hw)
 	describe()
 	return strings.Join(out, " ")
@@ -115,7 +116,7 @@ func fateOf(n *node, evidence []Evidence, state State) string {
 
 func TestFatesOfFoldersAreAsRecorded(t *testing.T) {
 	var got strings.Builder
-	for _, status := range []named[State]{{"unknown", Unneeded}, {"waits", Waits}, {"returned", Returned}} {
+	for _, status := range []named[retired.State]{{"unknown", retired.Unneeded}, {"waits", retired.CanReturn}, {"returned", retired.Returned}} {
 		for _, evidence := range evidenceCases {
 			fmt.Fprintf(&got, "topic: %s; evidence: %s\n", status.name, evidence.name)
 			for _, folder := range folderCases() {

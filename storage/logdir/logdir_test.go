@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -126,28 +127,6 @@ func TestFilesOfKafka(t *testing.T) {
 	}
 }
 
-func TestNames(t *testing.T) {
-	for name, want := range map[string]string{
-		"my-topic-0": "", "a.b-12": "", "x-0.0123456789abcdef0123456789abcdef-delete": "-delete",
-		"x-1.0123456789abcdef0123456789abcdef-stray": "-stray", "x-1.0123456789abcdef0123456789abcdef-future": "-future", "t-delete-3": "",
-	} {
-		if _, suffix, ok := parseName(name); !ok || suffix != want {
-			t.Errorf("%s: %q %v", name, suffix, ok)
-		}
-	}
-	for _, name := range []string{"x", "-1", "x-", "x-01", "lost+found", "x-0-delete"} {
-		if tp, _, ok := parseName(name); ok {
-			t.Errorf("%s is %v", name, tp)
-		}
-	}
-	long := ids.TopicPartition{Topic: strings.Repeat("x", 249), Partition: 12345}
-	if n := renamed(long, deleteSuffix); len(n) > 255 {
-		t.Error(len(n))
-	} else if tp, suffix, ok := parseName(n); !ok || suffix != deleteSuffix || tp.Partition != 12345 {
-		t.Error(n)
-	}
-}
-
 func TestNothingOnDiskBeforeTheFirstAppend(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), "/d")
 	l := n.log(tp0, id1)
@@ -256,7 +235,7 @@ func TestDeleteAndCreateAgain(t *testing.T) {
 	n.s.Tick(n.now+61000, n.hw)
 	es, _ := n.fs.ReadDir("/d")
 	for _, e := range es {
-		if strings.HasSuffix(e.Name, deleteSuffix) {
+		if strings.HasSuffix(e.Name, retired.DeleteSuffix) {
 			t.Fatal(e.Name, "is still there")
 		}
 	}
@@ -289,7 +268,7 @@ func TestStrayOfAnotherTopicID(t *testing.T) {
 	}
 	es, _ := n.fs.ReadDir("/d")
 	for _, e := range es {
-		if strings.HasSuffix(e.Name, straySuffix) {
+		if strings.HasSuffix(e.Name, retired.StraySuffix) {
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
@@ -36,7 +37,7 @@ type future struct {
 func (s *Set) foundFuture(tp ids.TopicPartition, f *future) {
 	f.dir.partitions.Add(1)
 	if s.futures[tp] != nil {
-		s.queueRemoval(f.dir, removal{tp: tp, path: f.path})
+		s.Retired.queue(f.dir, removal{tp: tp, path: f.path})
 		return
 	}
 	s.futures[tp] = f
@@ -80,7 +81,7 @@ func (s *Set) OpenFuture(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *par
 		}
 	}
 	if f == nil {
-		f = &future{dir: dir, path: dir.Path + "/" + futureName(tp)}
+		f = &future{dir: dir, path: dir.Path + "/" + retired.FutureName(tp, newToken())}
 	}
 	if f.log == nil {
 		there := s.FutureDir(tp) != nil
@@ -112,9 +113,9 @@ func (s *Set) openError(tp ids.TopicPartition, d *Dir, err error) error {
 // becomes stray. It does nothing if there is no copy.
 func (s *Set) DropFuture(tp ids.TopicPartition) error {
 	s.mu.Lock()
-	f, evidence := s.futures[tp], slices.Clone(s.evidence[tp])
+	f, evidence := s.futures[tp], slices.Clone(s.Retired.evidence[tp])
 	if e := s.logs[tp]; e != nil {
-		evidence = append(evidence, Evidence{Why: deletion.Copied, Topic: e.log.TopicID(), Before: AnyEpoch})
+		evidence = append(evidence, retired.Evidence{Why: deletion.Copied, Topic: e.log.TopicID(), Before: retired.AnyEpoch})
 	}
 	delete(s.futures, tp)
 	s.mu.Unlock()
@@ -125,7 +126,7 @@ func (s *Set) DropFuture(tp ids.TopicPartition) error {
 	if f.dir.Err() != nil {
 		return nil // the copy remains in the offline directory
 	}
-	return s.discard(f.dir, tp, f.path, f.log, evidence...)
+	return s.Retired.discard(f.dir, tp, f.path, f.log, evidence...)
 }
 
 // Promote replaces the partition's log by its copy and returns the copy. The caller must prevent
@@ -156,7 +157,7 @@ func (s *Set) Promote(tp ids.TopicPartition) (*partlog.Log, *Dir, error) {
 	s.mu.Unlock()
 	e.dir.partitions.Add(-1)
 	if e.log.HasDirectory() {
-		_ = s.discard(e.dir, tp, "", e.log, Evidence{Why: deletion.Copied, Topic: e.log.TopicID(), Before: AnyEpoch})
+		_ = s.Retired.discard(e.dir, tp, "", e.log, retired.Evidence{Why: deletion.Copied, Topic: e.log.TopicID(), Before: retired.AnyEpoch})
 	}
 	_ = s.SaveLogStarts([]ids.TopicPartition{tp}) // an error has taken the directory offline
 	// Producers wait for Promote, so the recovery points are left to the next SaveChangedCheckpoints.
@@ -230,10 +231,10 @@ func (s *Set) pickDir(tp ids.TopicPartition, named *Dir) (*Dir, error) {
 	s.found[tp] = a
 	delete(s.secondDirs, tp)
 	b.partitions.Add(-1)
-	to := b.Path + "/" + renamed(tp, straySuffix)
+	to := b.newPath(tp, retired.StraySuffix)
 	if err := errors.Join(b.fs.Rename(b.Path+"/"+tp.String(), to), b.fs.SyncDir(b.Path)); err != nil {
 		s.FailDir(b, err)
 	}
-	b.strays.add(to)
+	b.retired.strays.add(to)
 	return a, nil
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -45,7 +46,7 @@ func (n *node) names(path string) string {
 	n.must(err)
 	var out []string
 	for _, e := range entries {
-		if _, suffix, ok := parseName(e.Name); ok && e.IsDir {
+		if _, suffix, ok := retired.ParseName(e.Name); ok && e.IsDir {
 			name, _, _ := strings.Cut(e.Name, ".")
 			out = append(out, name+suffix)
 		}
@@ -182,7 +183,7 @@ func TestPartitionInTwoDirectories(t *testing.T) {
 	n.s.CloseUnclean()
 	entries, _ := n.fs.ReadDir("/b")
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name, futureSuffix) {
+		if strings.HasSuffix(e.Name, retired.FutureSuffix) {
 			n.must(n.fs.Rename("/b/"+e.Name, "/b/my-topic-0"))
 		}
 	}
@@ -203,7 +204,7 @@ func TestSecondDirectoryOfADeletedTopic(t *testing.T) {
 	n.s.CloseUnclean()
 	entries, _ := n.fs.ReadDir("/b")
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name, futureSuffix) {
+		if strings.HasSuffix(e.Name, retired.FutureSuffix) {
 			n.must(n.fs.Rename("/b/"+e.Name, "/b/my-topic-0"))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -62,7 +63,7 @@ func TestDeletedPartitionDoesNotLookLost(t *testing.T) {
 	} {
 		n, disk := withSavedOffsets(t)
 		n.delete(tp0)
-		folder := n.s.trash[0].path
+		folder := n.s.dirs[0].retired.trash[0].path
 		before(n, disk)
 		n.s.Tick(n.s.o.Env.Clock()+hour, n.hw)
 		if files, _ := disk.ReadDir(folder); len(files) > 0 {
@@ -73,7 +74,7 @@ func TestDeletedPartitionDoesNotLookLost(t *testing.T) {
 		if lost := n.s.TakeVanished(); len(lost) > 0 {
 			t.Errorf("%s: %v counts as lost", name, lost)
 		}
-		if n.s.Tick(n.s.o.Env.Clock()+hour, n.hw); strings.Contains(n.names("/a"), deleteSuffix) {
+		if n.s.Tick(n.s.o.Env.Clock()+hour, n.hw); strings.Contains(n.names("/a"), retired.DeleteSuffix) {
 			t.Errorf("%s: the folders are %s", name, n.names("/a"))
 		}
 	}

@@ -13,13 +13,14 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // Set holds the data directories of a broker.
 type Set struct {
-	Waiting Waiting
+	Retired Register
 
 	o    Options
 	dirs []*Dir
@@ -32,19 +33,14 @@ type Set struct {
 	secondDirs map[ids.TopicPartition]*Dir
 	futures    map[ids.TopicPartition]*future
 	preferred  map[ids.TopicPartition]*Dir // where to create partitions that do not exist yet
-	trash      []trash
-	saved      int64   // ms, when recovery points were saved last
-	watermark  Offsets // the high watermarks in the checkpoint files
+	saved      int64                       // ms, when recovery points were saved last
+	watermark  Offsets                     // the high watermarks in the checkpoint files
 	// deleted holds the partitions that were deleted since the high watermarks of their directory were
 	// saved. The checkpoint file still has their high watermarks, which must not apply to a new partition
 	// of the same name.
-	deleted map[ids.TopicPartition]*Dir
-	// removing holds the directories in which a removal of the partition is queued.
-	removing  map[ids.TopicPartition][]*Dir
-	evidence  map[ids.TopicPartition][]Evidence    // see AddEvidence
-	vanished  map[ids.TopicPartition][2]ids.Offset // see TakeVanished
-	onRemoval func([]Removed)                      // may be nil
-	opened    bool                                 // set at the end of Open: from then on failures are reported
+	deleted  map[ids.TopicPartition]*Dir
+	vanished map[ids.TopicPartition][2]ids.Offset // see TakeVanished
+	opened   bool                                 // set at the end of Open: from then on failures are reported
 
 	keptClosed sync.Map // the names of the topics that were passed to KeepClosed
 
@@ -59,15 +55,6 @@ type Set struct {
 type entry struct {
 	log *partlog.Log
 	dir *Dir
-}
-
-// trash is a directory that will be removed. The field `log` is set if readers may still use the log
-// in this directory.
-type trash struct {
-	dir  *Dir
-	path string
-	at   int64
-	log  *partlog.Log
 }
 
 // Dir is one data directory.
@@ -86,8 +73,7 @@ type Dir struct {
 	savedTogether int64 // ms, when Tick last saved all idle logs together
 	space         partlog.DiskSpace
 	lastSpace     atomic.Pointer[spaceSample]
-	strays        strayList
-	waiting       waitingDir
+	retired       retiredFolders
 	cordoned      atomic.Bool
 	partitions    atomic.Int64 // number of partitions, including copies
 
@@ -107,9 +93,6 @@ type Dir struct {
 	recovery, starts Offsets
 	listsRemoved     atomic.Bool // see unlistRemoved
 	savesWatermarks  bool        // the file may just be getting lines that Set.watermark lacks; guarded by Set.mu
-
-	removalMu bubble.Mutex // held while removals are done
-	removals  []removal    // guarded by Set.mu
 
 	cleanerMu bubble.Mutex
 	cleaned   Offsets // nil until the file is read
@@ -156,16 +139,16 @@ func Open(o Options) (*Set, error) {
 	s := &Set{
 		o: o, logs: map[ids.TopicPartition]*entry{}, found: map[ids.TopicPartition]*Dir{}, secondDirs: map[ids.TopicPartition]*Dir{},
 		futures: map[ids.TopicPartition]*future{}, preferred: map[ids.TopicPartition]*Dir{}, watermark: Offsets{}, deleted: map[ids.TopicPartition]*Dir{},
-		descriptors: vfs.NewDescriptors(o.MaxOpenLogs), removing: map[ids.TopicPartition][]*Dir{}, saved: o.Env.Clock(),
-		evidence: map[ids.TopicPartition][]Evidence{}, vanished: map[ids.TopicPartition][2]ids.Offset{},
+		descriptors: vfs.NewDescriptors(o.MaxOpenLogs), saved: o.Env.Clock(),
+		vanished: map[ids.TopicPartition][2]ids.Offset{},
 	}
-	s.Waiting.s, s.Waiting.logs = s, map[ids.TopicIDPartition]*waitingLog{}
+	s.Retired.init(s)
 	for _, p := range o.Dirs {
 		watched := vfs.Watch(o.FS)
 		d := &Dir{Path: path.Clean(p), watched: watched, retained: o.Env.Clock()}
 		d.hooks = s.hooksOf(d)
 		d.space.Reclaim = func(bytes int) {
-			if s.Waiting.reclaim(d, bytes) {
+			if s.Retired.Waiting.reclaim(d, bytes) {
 				s.watchSpace(d)
 			}
 		}
@@ -190,7 +173,7 @@ func Open(o Options) (*Set, error) {
 		return nil, fmt.Errorf("%w: %w", ErrOffline, s.firstFailure())
 	}
 	for _, d := range s.OnlineDirs() {
-		s.Waiting.reclaim(d, 0)
+		s.Retired.Waiting.reclaim(d, 0)
 		s.watchSpace(d)
 	}
 	s.findVanished()
@@ -263,7 +246,7 @@ func (s *Set) openDir(d *Dir) error {
 			s.deleted[tp] = d
 		}
 	}
-	return s.Waiting.load(d)
+	return s.Retired.Waiting.load(d)
 }
 
 func (s *Set) checkOwner(d *Dir) error {
@@ -309,7 +292,7 @@ func (s *Set) list(d *Dir) error {
 		}
 	}
 	for _, e := range names {
-		tp, suffix, ok := parseName(e.Name)
+		tp, suffix, ok := retired.ParseName(e.Name)
 		if ok && !e.IsDir && suffix == "" {
 			// The target of a link may be on a disk that is not mounted. The partition must not count as empty.
 			if _, err := d.fs.Stat(d.Path + "/" + e.Name); err != nil {
@@ -331,11 +314,11 @@ func (s *Set) list(d *Dir) error {
 			} else {
 				s.found[tp] = d
 			}
-		case deleteSuffix:
-			s.trash = append(s.trash, trash{dir: d, path: d.Path + "/" + e.Name})
-		case straySuffix:
-			d.strays.add(d.Path + "/" + e.Name)
-		case futureSuffix:
+		case retired.DeleteSuffix:
+			d.retired.trash = append(d.retired.trash, trash{path: d.Path + "/" + e.Name})
+		case retired.StraySuffix:
+			d.retired.strays.add(d.Path + "/" + e.Name)
+		case retired.FutureSuffix:
 			s.foundFuture(tp, &future{dir: d, path: d.Path + "/" + e.Name})
 		}
 	}

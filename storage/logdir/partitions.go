@@ -42,12 +42,12 @@ func (s *Set) OpenPartition(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *
 	if err := s.checkMayOpen(tp); err != nil {
 		return nil, nil, err
 	}
-	if err := s.freeName(tp); err != nil {
+	if err := s.Retired.freeName(tp); err != nil {
 		return nil, nil, fmt.Errorf("partition %s: %w", tp, err)
 	}
 	lies, has, err := s.locate(tp, id, dir)
 	if err == nil && lies == nil {
-		lies, err = s.Waiting.takeBack(tp, id)
+		lies, err = s.Retired.Waiting.takeBack(tp, id)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -77,7 +77,7 @@ func (s *Set) OpenPartition(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *
 		in.partitions.Add(1)
 	}
 	delete(s.found, tp)
-	delete(s.evidence, tp)
+	delete(s.Retired.evidence, tp)
 	return log, in, nil
 }
 
@@ -96,7 +96,7 @@ func (s *Set) locate(tp ids.TopicPartition, id ids.TopicID, named *Dir) (lies *D
 	}
 	if !has.IsZero() && !id.IsZero() && has != id {
 		s.RemovePartition(tp)
-		return nil, ids.TopicID{}, s.freeName(tp)
+		return nil, ids.TopicID{}, s.Retired.freeName(tp)
 	}
 	return lies, has, nil
 }
@@ -159,42 +159,6 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 		}
 	}
 	return l, nil
-}
-
-// openLog opens a log, and adds what its recovery sets aside to the strays.
-func (d *Dir) openLog(o partlog.Options) (*partlog.Log, error) {
-	aside := ""
-	o.SetAside = func() string {
-		aside = d.Path + "/" + renamed(o.TP, straySuffix)
-		return aside
-	}
-	l, err := partlog.Open(o)
-	if aside != "" {
-		if _, err := d.fs.Stat(aside); err == nil {
-			d.strays.add(aside)
-		}
-	}
-	return l, err
-}
-
-// CopyAside is partlog.Log.CopyAside to a new stray, whose path it returns.
-func (d *Dir) CopyAside(l *partlog.Log, from ids.Offset) (string, error) {
-	aside := d.Path + "/" + renamed(l.TP(), straySuffix)
-	err := l.CopyAside(from, aside)
-	if _, missing := d.fs.Stat(aside); missing == nil {
-		d.strays.add(aside)
-	}
-	return aside, err
-}
-
-// TruncateAside is partlog.Log.TruncateAside with a new stray.
-func (d *Dir) TruncateAside(l *partlog.Log, to ids.Offset) error {
-	aside := d.Path + "/" + renamed(l.TP(), straySuffix)
-	err := l.TruncateAside(to, aside)
-	if _, missing := d.fs.Stat(aside); missing == nil {
-		d.strays.add(aside)
-	}
-	return err
 }
 
 // FoundDir returns the directory of a partition that is not open yet, or nil.

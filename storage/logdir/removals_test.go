@@ -8,16 +8,17 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // deleted is the evidence that the topics of the tests were deleted.
-var deleted = []Evidence{{Why: deletion.TopicDeleted, Topic: id1, Before: AnyEpoch}, {Why: deletion.TopicDeleted, Topic: ids.TopicID{2}, Before: AnyEpoch}}
+var deleted = []retired.Evidence{{Why: deletion.TopicDeleted, Topic: id1, Before: retired.AnyEpoch}, {Why: deletion.TopicDeleted, Topic: ids.TopicID{2}, Before: retired.AnyEpoch}}
 
 func (n *node) delete(tp ids.TopicPartition) {
 	n.t.Helper()
 	n.s.RemovePartition(tp, deleted...)
-	n.must(n.s.FinishRemovals())
+	n.must(n.s.Retired.Finish())
 }
 
 // countingSyncs is a file system that counts renames and all syncs of single files and directories.
@@ -57,8 +58,8 @@ func TestManyPartitionsAreDeletedWithFewSyncs(t *testing.T) {
 	if disk.syncs.Load() != syncs || disk.renames.Load() != renames {
 		t.Error("RemovePartition has used the disk")
 	}
-	n.must(n.s.FinishRemovals())
-	if got := disk.syncs.Load() - syncs; got > 3 || strings.Count(n.names("/d"), deleteSuffix) != logs {
+	n.must(n.s.Retired.Finish())
+	if got := disk.syncs.Load() - syncs; got > 3 || strings.Count(n.names("/d"), retired.DeleteSuffix) != logs {
 		t.Errorf("%d syncs; the directory has %s", got, n.names("/d"))
 	}
 }
@@ -80,7 +81,7 @@ func TestCreatedAgainBeforeTheRemoval(t *testing.T) {
 			l := n.log(tp0, ids.TopicID{2})
 			n.must(n.append(l))
 			n.must(l.Flush())
-			n.must(n.s.FinishRemovals())
+			n.must(n.s.Retired.Finish())
 		}
 		n = newNode(t, mem.CrashClone(0.5, rand.New(rand.NewPCG(seed, 1))), "/d")
 		if end, hw := n.log(tp0, ids.TopicID{2}).EndOffset(), n.s.HighWatermark(tp0); end != want || hw != 0 {
@@ -101,7 +102,7 @@ func TestRemovalIsRepeated(t *testing.T) {
 	}
 	faulty.Set()
 	n.s.Tick(n.now, n.hw)
-	if names := n.names("/d"); !strings.Contains(names, deleteSuffix) || n.log(tp0, ids.TopicID{2}).EndOffset() != 0 {
+	if names := n.names("/d"); !strings.Contains(names, retired.DeleteSuffix) || n.log(tp0, ids.TopicID{2}).EndOffset() != 0 {
 		t.Fatal(names)
 	}
 }

@@ -90,7 +90,7 @@ func (s *Set) checkpointRecovery(d *Dir, without ...ids.TopicPartition) error {
 			keep(tp)
 		}
 	}
-	for _, r := range d.removals { // a replica that will wait takes its entries along
+	for _, r := range d.retired.queue { // a replica that will wait takes its entries along
 		keep(r.tp)
 	}
 	for tp := range s.vanished {
@@ -144,8 +144,8 @@ func (s *Set) dropEntries(d *Dir, tp ids.TopicPartition) error {
 // unlistRemoved takes the renamed partitions out of the checkpoints, and reports whether it has succeeded. Until then only their
 // folders show that they are not lost (findVanished).
 func (s *Set) unlistRemoved(d *Dir) bool {
-	d.removalMu.Lock()
-	defer d.removalMu.Unlock()
+	d.retired.finishMu.Lock()
+	defer d.retired.finishMu.Unlock()
 	if d.listsRemoved.Swap(false) && s.checkpoint([]*Dir{d}, true, nil) != nil {
 		d.listsRemoved.Store(true)
 		return false

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
@@ -21,27 +22,26 @@ type StrayReplica struct {
 	Path      string
 	Topic     ids.TopicID
 	Partition int32
-	// Committed is its stored high watermark if this process has read the record of its move, and no unclean election before it. Otherwise it is 0.
-	Committed ids.Offset
+	Committed ids.Offset // see retired.Decision
 }
 
 // noteStrayReplica ignores the parts of logs that were set aside, which have no topic id.
 func (d *Dir) noteStrayReplica(folder string) {
-	noted, _ := d.strays.committed.LoadAndDelete(folder)
+	noted, _ := d.retired.strays.committed.LoadAndDelete(folder)
 	committed, _ := noted.(ids.Offset)
-	tp, _, named := parseName(path.Base(folder))
+	tp, _, named := retired.ParseName(path.Base(folder))
 	if id, err := partlog.ReadMetadata(d.fs, folder); named && err == nil && !id.IsZero() {
-		d.strays.mu.Lock()
-		defer d.strays.mu.Unlock()
-		d.strays.replicas = append(d.strays.replicas, StrayReplica{d, folder, id, tp.Partition, committed})
+		d.retired.strays.mu.Lock()
+		defer d.retired.strays.mu.Unlock()
+		d.retired.strays.replicas = append(d.retired.strays.replicas, StrayReplica{d, folder, id, tp.Partition, committed})
 	}
 }
 
 // TakeStrayReplicas returns those that MeasureStrays has found since the last call. It does no I/O.
 func (d *Dir) TakeStrayReplicas() (found []StrayReplica) {
-	d.strays.mu.Lock()
-	defer d.strays.mu.Unlock()
-	found, d.strays.replicas = d.strays.replicas, nil
+	d.retired.strays.mu.Lock()
+	defer d.retired.strays.mu.Unlock()
+	found, d.retired.strays.replicas = d.retired.strays.replicas, nil
 	return found
 }
 
@@ -106,9 +106,10 @@ func (r StrayReplica) SaveTails(tails []SegmentTail) (folder string, err error) 
 		}
 		room -= int64(len(contents[i]))
 	}
-	tp, _, _ := parseName(path.Base(r.Path))
-	draft := r.Dir.Path + "/" + renamed(tp, deleteSuffix) // the next start removes an incomplete copy
-	folder, err = r.Dir.Path+"/"+renamed(tp, straySuffix), r.Dir.fs.MkdirAll(draft)
+	tp, _, _ := retired.ParseName(path.Base(r.Path))
+	draft := r.Dir.newPath(tp, retired.DeleteSuffix) // the next start removes an incomplete copy
+	folder = r.Dir.newPath(tp, retired.StraySuffix)
+	err = r.Dir.fs.MkdirAll(draft)
 	for i := 0; i < len(tails) && err == nil; i++ {
 		err = partlog.ReplaceFile(r.Dir.fs, draft+"/"+path.Base(tails[i].Path), contents[i])
 	}
@@ -118,7 +119,7 @@ func (r StrayReplica) SaveTails(tails []SegmentTail) (folder string, err error) 
 	if err != nil {
 		return "", errors.Join(err, deletion.RemoveAll(r.Dir.fs, draft, deletion.Copied))
 	}
-	r.Dir.strays.add(folder)
+	r.Dir.retired.strays.add(folder)
 	return folder, r.Dir.fs.SyncDir(r.Dir.Path)
 }
 
@@ -140,8 +141,8 @@ func (r StrayReplica) readTail(t SegmentTail, limit int64) ([]byte, error) {
 
 // Delete removes the directory. It renames it first, so that the next start ends an interrupted removal.
 func (r StrayReplica) Delete() error {
-	tp, _, _ := parseName(path.Base(r.Path))
-	to := r.Dir.Path + "/" + renamed(tp, deleteSuffix)
+	tp, _, _ := retired.ParseName(path.Base(r.Path))
+	to := r.Dir.newPath(tp, retired.DeleteSuffix)
 	if err := r.Dir.fs.Rename(r.Path, to); err != nil {
 		return err
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
+	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
 const (
@@ -44,31 +46,68 @@ func (l *strayList) add(path string) {
 	l.unmeasured = append(l.unmeasured, path)
 }
 
+// setAside calls a function that may move or copy records to a new stray, whose path it gets from newPath. It returns
+// that path.
+func (d *Dir) setAside(tp ids.TopicPartition, write func(newPath func() string) error) (path string, err error) {
+	err = write(func() string {
+		path = d.newPath(tp, retired.StraySuffix)
+		return path
+	})
+	if path != "" {
+		if _, missing := d.fs.Stat(path); missing == nil {
+			d.retired.strays.add(path)
+		}
+	}
+	return path, err
+}
+
+// openLog opens a log, and adds what its recovery sets aside to the strays.
+func (d *Dir) openLog(o partlog.Options) (l *partlog.Log, err error) {
+	_, err = d.setAside(o.TP, func(newPath func() string) error {
+		o.SetAside = newPath
+		l, err = partlog.Open(o)
+		return err
+	})
+	return l, err
+}
+
+// CopyAside is partlog.Log.CopyAside to a new stray, whose path it returns.
+func (d *Dir) CopyAside(l *partlog.Log, from ids.Offset) (string, error) {
+	return d.setAside(l.TP(), func(newPath func() string) error { return l.CopyAside(from, newPath()) })
+}
+
+// TruncateAside is partlog.Log.TruncateAside with a new stray.
+func (d *Dir) TruncateAside(l *partlog.Log, to ids.Offset) error {
+	_, err := d.setAside(l.TP(), func(newPath func() string) error { return l.TruncateAside(to, newPath()) })
+	return err
+}
+
 // Strays returns the result of the latest MeasureStrays. It does no I/O.
 func (d *Dir) Strays() Strays {
-	d.strays.mu.Lock()
-	defer d.strays.mu.Unlock()
-	return d.strays.sum
+	d.retired.strays.mu.Lock()
+	defer d.retired.strays.mu.Unlock()
+	return d.retired.strays.sum
 }
 
 // MeasureStrays measures new stray directories and warns of them, and forgets those that were deleted. The goroutine
 // that calls Tick must call it, with the current time in ms.
-func (s *Set) MeasureStrays(now int64) {
-	dirs := slices.DeleteFunc(s.OnlineDirs(), func(d *Dir) bool {
-		d.strays.mu.Lock()
-		defer d.strays.mu.Unlock()
-		return d.strays.sum.Folders+len(d.strays.unmeasured) == 0
+func (g *Register) MeasureStrays(now int64) {
+	dirs := slices.DeleteFunc(g.s.OnlineDirs(), func(d *Dir) bool {
+		d.retired.strays.mu.Lock()
+		defer d.retired.strays.mu.Unlock()
+		return d.retired.strays.sum.Folders+len(d.retired.strays.unmeasured) == 0
 	})
-	s.eachWorking(dirs, func(d *Dir) { s.measureStraysIn(d, now) })
+	g.s.eachWorking(dirs, func(d *Dir) { g.measureStraysIn(d, now) })
 }
 
-func (s *Set) measureStraysIn(d *Dir, now int64) {
-	l := &d.strays
+func (g *Register) measureStraysIn(d *Dir, now int64) {
+	env := g.s.o.Env
+	l := &d.retired.strays
 	l.mu.Lock()
 	queued := l.unmeasured // others only append
 	l.mu.Unlock()
 	done := 0
-	for until := s.o.Env.Clock() + strayBudgetMs; done < len(queued) && s.o.Env.Clock() <= until; done++ {
+	for until := env.Clock() + strayBudgetMs; done < len(queued) && env.Clock() <= until; done++ {
 		l.measured = append(l.measured, stray{queued[done], d.sizeOf(queued[done])})
 		d.noteStrayReplica(queued[done])
 	}
@@ -86,8 +125,8 @@ func (s *Set) measureStraysIn(d *Dir, now int64) {
 	l.mu.Lock()
 	l.unmeasured, l.sum = l.unmeasured[done:], sum
 	l.mu.Unlock()
-	if done > 0 && done == len(queued) && sum.Folders > 0 && s.o.Env.Warn != nil {
-		s.o.Env.Warn(ids.TopicPartition{}, "a log directory has stray folders, which use space and are not served: "+
+	if done > 0 && done == len(queued) && sum.Folders > 0 && env.Warn != nil {
+		env.Warn(ids.TopicPartition{}, "a log directory has stray folders, which use space and are not served: "+
 			"if no records are missing in their topics, delete the folders that end in -stray; the broker may keep running",
 			fmt.Errorf("%s: folders: %d, bytes: %d", d.Path, sum.Folders, sum.Bytes))
 	}

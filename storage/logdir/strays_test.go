@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -23,7 +24,7 @@ func TestStraysAreMeasuredUntilTheyAreDeleted(t *testing.T) {
 		n.must(err)
 		n.must(f.Close())
 	}
-	old := "/d/" + renamed(tp1, straySuffix)
+	old := "/d/" + retired.Name(tp1, newToken(), retired.StraySuffix)
 	write(old, 100)
 	write("/d/"+tp0.String(), 23)
 	var warnings []string
@@ -39,7 +40,7 @@ func TestStraysAreMeasuredUntilTheyAreDeleted(t *testing.T) {
 	measure := func(want Strays) {
 		t.Helper()
 		n.now += strayCheckMs
-		s.MeasureStrays(n.now)
+		s.Retired.MeasureStrays(n.now)
 		if got := s.AllDirs()[0].Strays(); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}

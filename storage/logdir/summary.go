@@ -12,7 +12,7 @@ import (
 // error takes the directory offline.
 func (s *Set) Summarize(tp ids.TopicPartition, c *partlog.Config) (g partlog.Summary, in *Dir, ok bool) {
 	s.mu.Lock()
-	d, doubted := s.found[tp], len(s.evidence[tp]) > 0
+	d, doubted := s.found[tp], len(s.Retired.evidence[tp]) > 0
 	s.mu.Unlock()
 	if d == nil || d.Err() != nil || s.checkMayOpen(tp) != nil {
 		return g, nil, false

@@ -1,7 +1,6 @@
 package logdir
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,7 +11,6 @@ import (
 	"syscall"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
@@ -21,8 +19,6 @@ const (
 	tickMs = 1000
 	// repeatReportMs is the time between two warnings about shortages, or about damage. Both recur in every round.
 	repeatReportMs = 60_000
-	// trashBudgetMs is the time that one Tick may spend on removing deleted directories.
-	trashBudgetMs = tickMs / 2
 	// Tick waits logBudgetMs for a log that has work for largeBacklog segments or more.
 	largeBacklog = 16
 	logBudgetMs  = tickMs / 2
@@ -56,7 +52,7 @@ func shortage(err error) bool {
 func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
 	var adjusted atomic.Bool
 	s.eachWorking(s.OnlineDirs(), func(d *Dir) {
-		s.Waiting.reclaim(d, 0)
+		s.Retired.Waiting.reclaim(d, 0)
 		if s.watchSpace(d); !adjusted.Swap(true) {
 			s.descriptors.Adjust(d.watched, d.Path+"/"+MetaFile)
 		}
@@ -65,10 +61,10 @@ func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
 		s.closeIdle(d, awake, now)
 		s.applyRetention(d, now, hw)
 		if d.Err() == nil {
-			_ = s.finishRemovalsIn(d) // repeats those that lacked space; the first attempt has reported the error
-			s.Waiting.tick(d)
+			_ = s.Retired.finishIn(d) // repeats those that lacked space; the first attempt has reported the error
+			s.Retired.Waiting.tick(d)
 		}
-		s.emptyTrash(d, now)
+		s.Retired.emptyTrash(d, now)
 	})
 	return now + tickMs
 }
@@ -139,66 +135,6 @@ func (s *Set) report(tp ids.TopicPartition, d *Dir, err error) {
 	}
 }
 
-// emptyTrash removes the deleted directories in d whose planned time of removal has passed.
-func (s *Set) emptyTrash(d *Dir, now int64) {
-	s.mu.Lock()
-	var due []trash
-	keep := s.trash[:0]
-	for _, t := range s.trash {
-		if t.dir == d && t.at <= now {
-			due = append(due, t)
-		} else {
-			keep = append(keep, t)
-		}
-	}
-	s.trash = keep
-	s.mu.Unlock()
-	unlisted := len(due) > 0 && d.Err() == nil && s.unlistRemoved(d)
-	until := s.o.Env.Clock() + trashBudgetMs
-	for i, t := range due {
-		if s.o.Env.Clock() > until {
-			s.mu.Lock()
-			s.trash = append(s.trash, due[i:]...)
-			s.mu.Unlock()
-			return
-		}
-		if t.log != nil {
-			s.inUse.remove(t.log)
-			_ = t.log.Close(false)
-		}
-		if t.dir.Err() != nil {
-			continue
-		}
-		var err error
-		if unlisted {
-			err = deletion.RemoveAll(d.fs, t.path, deletion.Marked)
-		} else {
-			err = d.emptyFolder(t.path)
-		}
-		if err != nil && ioFailure(err) {
-			s.FailDir(t.dir, err)
-		} else if err != nil || !unlisted { // space or descriptors are short; the next Tick tries again
-			s.mu.Lock()
-			s.trash = append(s.trash, trash{dir: t.dir, path: t.path, at: t.at})
-			s.mu.Unlock()
-		}
-	}
-}
-
-// emptyFolder frees the space of a deleted partition whose folder must stay until unlistRemoved has succeeded.
-func (d *Dir) emptyFolder(path string) error {
-	entries, err := d.fs.ReadDir(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	for _, e := range entries {
-		if !e.IsDir { // a link may lead to a volume with other folders
-			err = cmp.Or(err, deletion.RemoveAll(d.fs, path+"/"+e.Name, deletion.Marked))
-		}
-	}
-	return err
-}
-
 // parallel calls f(0) … f(n-1). At most atOnce calls run at the same time.
 func parallel(atOnce, n int, f func(i int)) {
 	var next atomic.Int64
@@ -218,11 +154,11 @@ func parallel(atOnce, n int, f func(i int)) {
 // After an unclean start it first recovers the partitions that were never opened.
 func (s *Set) Close(brokerEpoch int64, hw HighWatermarks) error {
 	s.awaitWork()
-	removed := s.FinishRemovals()
+	removed := s.Retired.Finish()
 	s.recoverUnopened()
 	errs := append(s.closeAll(), removed, s.SaveCheckpoints(hw))
 	for _, d := range s.OnlineDirs() {
-		if d.dirty.Load() || s.hasRemovals(d) {
+		if d.dirty.Load() || s.Retired.hasQueued(d) {
 			continue
 		}
 		if err := writeClean(d.fs, d.Path, brokerEpoch); err != nil {
@@ -257,7 +193,7 @@ func (s *Set) recoverUnopened() {
 		if err == nil {
 			return
 		}
-		if d := s.foundIn(rest[i]); d != nil {
+		if d := s.FoundDir(rest[i]); d != nil {
 			d.dirty.Store(true)
 		}
 		if s.o.Env.Warn != nil && !errors.Is(err, ErrKeptClosed) {
@@ -270,12 +206,6 @@ func (s *Set) recoverUnopened() {
 			dir.dirty.Store(true)
 		}
 	})
-}
-
-func (s *Set) foundIn(tp ids.TopicPartition) *Dir {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.found[tp]
 }
 
 // CloseUnclean unlocks the directories without writing anything, like a kill of the

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
@@ -63,7 +64,7 @@ func (w *Waiting) examine(l *waitingLog, change func(*partlog.Log) error) error 
 		return nil
 	}
 	l.examined = nil
-	tp, _, _ := parseName(l.path[len(l.dir.Path)+1:])
+	tp, _, _ := retired.ParseName(l.path[len(l.dir.Path)+1:])
 	cfg := partlog.DefaultConfig()
 	cfg.Compact, cfg.Tiered = true, true // as in recoverUnopened
 	log, err := l.dir.openLog(partlog.Options{FS: l.dir.fs, Dir: l.path, TP: tp, TopicID: l.key.Topic, Config: &cfg, Env: w.s.o.Env,
@@ -104,7 +105,7 @@ func (w *Waiting) takeBack(tp ids.TopicPartition, id ids.TopicID) (*Dir, error) 
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w.status(l.key).State == Unneeded && !l.newer { // gregor restore has used the id again
+	if w.status(l.key).State == retired.Unneeded && !l.newer { // gregor restore has used the id again
 		return nil, nil
 	}
 	err := w.examine(l, nil)

@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -21,11 +23,6 @@ const WaitingFile = "gregor-deleted-replicas"
 // noFolder is the token of a replica that never had a record.
 const noFolder = "-"
 
-// waitingPrefix begins the token of a replica that waits. It tells such a folder from the trash if WaitingFile lacks its line.
-const waitingPrefix = "de1e7ed0"
-
-func waitingToken() string { return waitingPrefix + token()[len(waitingPrefix):] }
-
 // waitingLine is a line of WaitingFile.
 type waitingLine struct {
 	key                            ids.TopicIDPartition
@@ -34,8 +31,7 @@ type waitingLine struct {
 	start, flushed, watermark, end ids.Offset
 	// certain is set if `end` covers all that the replica has acknowledged. After a crash it is only a lower bound.
 	certain bool
-	// newer is set if the log has records from after the deletion that the metadata shows. It is never deleted.
-	newer bool
+	newer   bool // see retired.Decision
 }
 
 // waitingDir is the part of Waiting that belongs to one log directory.
@@ -47,93 +43,115 @@ type waitingDir struct {
 	reclaimMu  bubble.Mutex
 }
 
-// tokenOf returns the token in a result of renamed.
-func tokenOf(name string) string {
-	end := strings.LastIndexByte(name, '-')
-	return name[end-32 : end]
-}
-
-// save writes WaitingFile, with replicas that are about to be added. The caller holds d.removalMu. A full disk is no error,
+// save writes WaitingFile, with replicas that are about to be added. The caller holds d.retired.finishMu. A full disk is no error,
 // because deletions must remain possible there; the next Tick tries again.
 func (w *Waiting) save(d *Dir, more []*waitingLog) error {
-	d.waiting.unsaved.Store(false)
+	d.retired.waiting.unsaved.Store(false)
 	var b []byte
 	list := append(w.in(d), more...)
 	for _, l := range list {
-		b = fmt.Appendln(b, l.key.Topic, l.key.Partition, l.token, l.deletedAt, l.closedAt, int64(l.start), int64(l.flushed), int64(l.watermark), int64(l.end), l.certain, l.newer)
+		b = fmt.Appendln(b, l.key.Topic, l.key.Partition, l.token, l.deletedAt, l.closedAt,
+			int64(l.start), int64(l.flushed), int64(l.watermark), int64(l.end), l.certain, l.newer)
 	}
-	d.waiting.hasFolders.Store(slices.ContainsFunc(list, func(l *waitingLog) bool { return l.path != "" }))
+	d.retired.waiting.hasFolders.Store(slices.ContainsFunc(list, func(l *waitingLog) bool { return l.path != "" }))
 	err := partlog.ReplaceFile(d.fs, d.Path+"/"+WaitingFile, b)
 	if shortage(err) {
-		d.waiting.unsaved.Store(true)
+		d.retired.waiting.unsaved.Store(true)
 		return nil
 	}
 	return err
 }
 
-// load takes the waiting folders out of the trash and the strays of a set that is being opened. It ignores invalid lines of WaitingFile.
-func (w *Waiting) load(d *Dir) error {
-	b, err := vfs.ReadFile(d.fs, d.Path+"/"+WaitingFile, 1<<30)
-	incomplete := errors.Is(err, fs.ErrNotExist)
-	if incomplete {
-		err = nil
-	}
-	byToken := map[string]*waitingLog{}
-	for line := range strings.Lines(string(b)) {
-		l, text := &waitingLog{dir: d}, ""
-		_, short := fmt.Sscan(line, &text, &l.key.Partition, &l.token, &l.deletedAt, &l.closedAt, &l.start, &l.flushed, &l.watermark, &l.end, &l.certain, &l.newer)
-		id, invalid := ids.ParseUUID(text)
-		if l.key.Topic = ids.TopicID(id); short != nil || invalid != nil {
-			incomplete = true
+// parseWaitingFile returns the valid lines, and reports whether all are valid.
+func parseWaitingFile(text []byte) (lines []waitingLine, complete bool) {
+	complete = true
+	for line := range strings.Lines(string(text)) {
+		var l waitingLine
+		var topic string
+		_, short := fmt.Sscan(line, &topic, &l.key.Partition, &l.token, &l.deletedAt, &l.closedAt,
+			&l.start, &l.flushed, &l.watermark, &l.end, &l.certain, &l.newer)
+		id, invalid := ids.ParseUUID(topic)
+		if short != nil || invalid != nil {
+			complete = false
 			continue
 		}
-		if byToken[l.token] = l; l.token == noFolder {
+		l.key.Topic = ids.TopicID(id)
+		lines = append(lines, l)
+	}
+	return lines, complete
+}
+
+// load takes the waiting folders out of the trash and the strays of a directory that is being opened.
+func (w *Waiting) load(d *Dir) error {
+	text, err := vfs.ReadFile(d.fs, d.Path+"/"+WaitingFile, 1<<30)
+	lines, complete := parseWaitingFile(text)
+	if errors.Is(err, fs.ErrNotExist) {
+		err, complete = nil, false
+	}
+	byToken := map[string]*waitingLog{}
+	for _, line := range lines {
+		l := &waitingLog{dir: d, waitingLine: line}
+		byToken[l.token] = l
+		if l.token == noFolder {
 			w.add(l)
 		}
 	}
-	take := func(path string) bool {
-		l := byToken[tokenOf(path)]
-		if l == nil {
-			return false
-		}
+	take := func(l *waitingLog, path string) {
 		l.path = path
-		if name, marked := strings.CutSuffix(path, deleteSuffix); marked && l.newer { // as an older release has named it
-			l.path = name + straySuffix
+		if l.newer && strings.HasSuffix(path, retired.DeleteSuffix) { // as an older release has named it
+			l.path = retired.Renamed(path, l.token, retired.StraySuffix)
 			err = errors.Join(err, d.fs.Rename(path, l.path))
 		}
 		w.add(l)
-		d.waiting.hasFolders.Store(true)
-		return true
+		d.retired.waiting.hasFolders.Store(true)
 	}
-	w.s.trash = slices.DeleteFunc(w.s.trash, func(t trash) bool { return t.dir == d && (take(t.path) || w.keepUnlisted(d, t.path, incomplete)) })
-	d.strays.unmeasured = slices.DeleteFunc(d.strays.unmeasured, func(path string) bool {
-		l := byToken[tokenOf(path)]
-		return l != nil && l.newer && take(path) // the operator may have renamed another one, to keep it
-	})
+	var deleted []trash
+	for _, t := range d.retired.trash {
+		if l := byToken[retired.TokenOf(t.path)]; l != nil {
+			take(l, t.path)
+		} else if w.adoptUnlisted(d, t.path, complete) == retired.Delete {
+			deleted = append(deleted, t)
+		}
+	}
+	var strays []string
+	for _, path := range d.retired.strays.unmeasured {
+		// The operator may have renamed a folder that is not newer, to keep it.
+		if l := byToken[retired.TokenOf(path)]; l != nil && l.newer {
+			take(l, path)
+		} else {
+			strays = append(strays, path)
+		}
+	}
+	d.retired.trash, d.retired.strays.unmeasured = deleted, strays
 	return err
 }
 
-// keepUnlisted reports whether a folder without a line in WaitingFile must be kept. It then waits like the replica of a broker that has
-// crashed, until the metadata shows that it is not needed. `incomplete` is set if the file is missing or has invalid lines.
-func (w *Waiting) keepUnlisted(d *Dir, path string, incomplete bool) bool {
-	token := tokenOf(path)
-	if !strings.HasPrefix(token, waitingPrefix) {
-		return false
-	}
-	tp, _, _ := parseName(path[len(d.Path)+1:])
-	id, err := partlog.ReadMetadata(d.fs, path)
-	if err != nil || id.IsZero() {
-		// With a complete file, the removal of the folder was interrupted.
-		if stray := strings.TrimSuffix(path, deleteSuffix) + straySuffix; incomplete && d.fs.Rename(path, stray) == nil {
-			d.strays.add(stray)
+// adoptUnlisted returns the fate of a folder in the trash that has no line in WaitingFile, and takes it over unless that
+// is retired.Delete.
+func (w *Waiting) adoptUnlisted(d *Dir, path string, listComplete bool) retired.Fate {
+	topic := sync.OnceValue(func() ids.TopicID {
+		id, err := partlog.ReadMetadata(d.fs, path)
+		if err != nil {
+			return ids.TopicID{}
 		}
-		return incomplete
+		return id
+	})
+	token := retired.TokenOf(path)
+	fate := retired.Unlisted(path, topic, listComplete)
+	switch fate {
+	case retired.Keep:
+		stray := retired.Renamed(path, token, retired.StraySuffix)
+		if err := d.fs.Rename(path, stray); err == nil {
+			d.retired.strays.add(stray)
+		}
+	case retired.Wait:
+		tp, _, _ := retired.ParseName(path[len(d.Path)+1:])
+		key := ids.TopicIDPartition{Topic: topic(), Partition: tp.Partition}
+		w.add(&waitingLog{dir: d, path: path, waitingLine: waitingLine{key: key, token: token, closedAt: d.lastWrite(path)}})
+		d.retired.waiting.hasFolders.Store(true)
+		d.retired.waiting.unsaved.Store(true)
 	}
-	key := ids.TopicIDPartition{Topic: id, Partition: tp.Partition}
-	w.add(&waitingLog{dir: d, path: path, waitingLine: waitingLine{key: key, token: token, closedAt: d.lastWrite(path)}})
-	d.waiting.hasFolders.Store(true)
-	d.waiting.unsaved.Store(true)
-	return true
+	return fate
 }
 
 // lastWrite returns the time, in ms, at which a segment in a folder was last written, or 0 if that is unknown.

@@ -25,7 +25,6 @@ var largeTypes = map[string]int{
 	"broker/replica.Partition": 160,
 	"controller/raft.Core":     127,
 	"broker/replica.Manager":   117,
-	"storage/logdir.Set":       91,
 	"controller/decide.Env":    105,
 }
 

@@ -214,9 +214,9 @@ var knownFaults = []knownFault{
 			File: "controller/raft/conflicts.go",
 			Old:  "	own := c.Committed()\n	if h := m.History",
 			New:  "	if MUTANT {\n c.conflicts.resolve()\n return false\n}\n own := c.Committed()\n	if h := m.History"}, {
-			File: "storage/logdir/removals.go",
-			Old:  "		if why == 0 {\n			suffix = straySuffix",
-			New:  "		if why == 0 && !MUTANT {\n			suffix = straySuffix"}}},
+			File: "storage/logdir/retired/fate.go",
+			Old:  "	if d.Fate == Delete || d.Fate == Wait",
+			New:  "	if MUTANT && d.Fate != Wait || d.Fate == Delete || d.Fate == Wait"}}},
 }
 
 func mutants() (all []mutant.Mutant) {

@@ -19,6 +19,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -60,10 +61,13 @@ func emptyDirsOf(fsys vfs.FS, n *config.Node, allowOtherFiles bool) (empty []str
 	return empty, nil
 }
 
-var partitionSuffix = lazyregexp.New(`.-(\d+|delete|stray|future)$`)
+var partitionSuffix = lazyregexp.New(`.-\d+$`)
 
 // IsPartitionFolder reports whether a node may take a folder with this name for the log of a partition.
-func IsPartitionFolder(name string) bool { return partitionSuffix.MatchString(name) }
+func IsPartitionFolder(name string) bool {
+	rest, suffix := retired.CutSuffix(name)
+	return rest != "" && suffix != retired.InUse || partitionSuffix.MatchString(name)
+}
 
 // folderWithLogs returns the name of a partition's folder in dir, or of a log directory that is not among `own`, or "".
 // Such a dir has lost its meta.properties or is the parent of the right one, and a new cluster in it would hide the records.

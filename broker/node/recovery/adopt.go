@@ -12,7 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
@@ -35,8 +35,8 @@ func (p *plan) findUnknown(dir string, found map[string][]replica) error {
 	}
 	entries, err := p.FS.ReadDir(dir)
 	for _, e := range entries {
-		tp, state, ok := logdir.ParseName(e.Name)
-		if !ok || state != logdir.InUse || tp.Topic == ids.MetadataTopic || tp.Partition >= maxPartitions {
+		tp, state, ok := retired.ParseName(e.Name)
+		if !ok || state != retired.InUse || tp.Topic == ids.MetadataTopic || tp.Partition >= maxPartitions {
 			continue
 		}
 		id, err := partlog.ReadMetadata(p.FS, filepath.Join(dir, e.Name))

@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -13,13 +12,15 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 )
 
 func (p *plan) ownFolder() string { return filepath.Join(p.Config.MetadataDir, format.MetadataFolder) }
 
 // strayFolder returns a name that gregor and Apache Kafka accept in a log directory, and never delete.
 func (p *plan) strayFolder(id [16]byte) string {
-	return fmt.Sprintf("%s.%x%s", p.ownFolder(), id, logdir.Stray)
+	return filepath.Join(p.Config.MetadataDir,
+		retired.Name(ids.TopicPartition{Topic: ids.MetadataTopic}, retired.Token(id), retired.StraySuffix))
 }
 
 // stagingFolder has the new log until it is complete.

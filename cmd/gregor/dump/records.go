@@ -10,12 +10,14 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/staterecords"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 )
 
 // topicOf splits the name of a partition's directory, such as "topic-3" or "topic-3.<id>-delete", into
 // the topic and the remaining text.
 func topicOf(folder string) (topic, rest string) {
-	i := strings.LastIndexByte(strings.TrimSuffix(strings.TrimSuffix(strings.TrimSuffix(folder, "-delete"), "-stray"), "-future"), '-')
+	name, _ := retired.CutSuffix(folder)
+	i := strings.LastIndexByte(name, '-')
 	if i < 0 {
 		return folder, ""
 	}

@@ -1,0 +1,10 @@
+// Package retired decides what becomes of the folder of a replica that a broker no longer uses, and names such folders.
+// It is PURE. Package broker/replica finds the evidence in the metadata (departures.go), and logdir.Register carries
+// the decisions out (register.go).
+//
+//	fate.go   whether a folder is deleted, waits for an undelete, is compared with the leader, or is kept
+//	names.go  the names of the folders
+//
+// The rule behind all decisions: a folder is deleted only for a record of the metadata log that is newer than the
+// folder, or when another complete copy is known. That the metadata lacks a replica is no reason.
+package retired

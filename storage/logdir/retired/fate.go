@@ -1,0 +1,169 @@
+package retired
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
+)
+
+// Fate is what becomes of a folder.
+type Fate uint8
+
+const (
+	// Delete puts the folder in the trash. Its files are removed after file.delete.delay.ms.
+	Delete Fate = iota + 1
+	// Wait keeps it for gregor topic undelete, until the controller purges the topic or the disk needs the space.
+	Wait
+	// Compare makes it a stray, which is deleted if the leader turns out to have its records.
+	Compare
+	// Keep makes it a stray that only the operator deletes.
+	Keep
+)
+
+// Evidence is what allows the deletion of a partition's folder. Folders are found by name, and the name may have
+// passed to another topic or a later replica. So the evidence applies only if the folder's contents match it.
+type Evidence struct {
+	Why   deletion.Reason
+	Topic ids.TopicID
+	// Before limits the evidence to a log whose leader epochs are all lower. A log with a later epoch was written after
+	// the partition had come back. AnyEpoch sets no limit.
+	Before ids.LeaderEpoch
+	// Committed is set instead of Why if the folder must be compared first. See Decision.Committed.
+	Committed ids.Offset
+}
+
+// AnyEpoch is the value of Evidence.Before for a decision that is newer than the log.
+const AnyEpoch = ids.LeaderEpoch(math.MaxInt32)
+
+// Status is what the metadata says about the undeletion of a replica.
+type Status struct {
+	State State
+	Name  string // of a topic that has returned
+	// Before is above all leader epochs of a topic that waits. A log with such an epoch was written after the topic had
+	// returned.
+	Before    ids.LeaderEpoch
+	DeletedAt int64 // ms
+}
+
+// State says whether an undeletion needs the folder of a replica.
+type State uint8
+
+// The states.
+const (
+	Unneeded  State = iota
+	CanReturn       // the topic is deleted, and can return
+	Returned        // the topic has returned, and this broker has the replica
+)
+
+// Facts describe a replica at the moment when its folder gives up the partition's name.
+type Facts struct {
+	Evidence []Evidence
+	Status   Status
+
+	Topic ids.TopicID // in the folder; zero if that is unknown
+	// LastEpoch returns the newest leader epoch of the log, or AnyEpoch if it is unknown. It is a function because it
+	// may cost a read, which the deletion of a topic by a running broker does not need.
+	LastEpoch func() ids.LeaderEpoch
+	Watermark ids.Offset // in the checkpoint
+
+	HasFolder bool // false if the log never had a record
+	Open      bool // this process has opened the log
+	Original  bool // it is not the copy of a move
+	CleanStop bool // the broker's last stop was clean
+}
+
+// Decision is the fate of a folder, with what its later steps must know.
+type Decision struct {
+	Fate Fate
+	Why  deletion.Reason // for Delete and Wait
+	// Committed, for Compare, is the stored high watermark if this process has read the record of the replica's move,
+	// and no unclean election before it. Otherwise it is 0.
+	Committed ids.Offset
+	// Newer, for Wait, says that the log has records from after the deletion that the metadata shows.
+	Newer bool
+	// Certain, for Wait, says that the known end of the log covers all that the replica has acknowledged.
+	Certain bool
+}
+
+// Decide returns the fate of a folder.
+func Decide(f Facts) Decision {
+	why := f.reason()
+	undeletable := f.Original && f.Status.State != Unneeded && (why == 0 || why == deletion.TopicDeleted)
+	switch {
+	case undeletable && f.HasFolder:
+		d := Decision{Fate: Wait, Why: deletion.TopicDeleted, Certain: f.CleanStop}
+		d.Newer = !f.sawDeparture() && f.LastEpoch() >= f.Status.Before
+		if f.Open {
+			d.Certain = f.sawDeparture()
+		}
+		return d
+	case undeletable && f.sawDeparture() && f.Watermark <= 0: // the undeletion must know that the replica was empty
+		return Decision{Fate: Wait, Why: deletion.TopicDeleted, Certain: true}
+	case why != 0:
+		return Decision{Fate: Delete, Why: why}
+	case f.Topic.IsZero(): // no leader to compare it with
+		return Decision{Fate: Keep}
+	}
+	return Decision{Fate: Compare, Committed: f.committed()}
+}
+
+// reason returns why the folder may be deleted, or 0. What cannot be read matches no evidence.
+func (f Facts) reason() deletion.Reason {
+	if !f.Open && f.Topic.IsZero() {
+		return 0
+	}
+	for _, e := range f.Evidence {
+		if e.Why != 0 && e.Topic == f.Topic && (e.Before == AnyEpoch || f.LastEpoch() < e.Before) {
+			return e.Why
+		}
+	}
+	return 0
+}
+
+func (f Facts) committed() ids.Offset {
+	for _, e := range f.Evidence {
+		if e.Committed > 0 && e.Topic == f.Topic && f.LastEpoch() < e.Before {
+			return e.Committed
+		}
+	}
+	return 0
+}
+
+// sawDeparture reports whether the broker was running when the replica left.
+func (f Facts) sawDeparture() bool {
+	return slices.ContainsFunc(f.Evidence, func(e Evidence) bool { return e.Topic == f.Topic && e.Before == AnyEpoch })
+}
+
+// Suffix returns the end of the folder's new name. Apache Kafka and older releases know only the name, and remove a
+// waiting folder when they start. So one that is Newer waits under the name of a stray.
+func (d Decision) Suffix() string {
+	if d.Fate == Delete || d.Fate == Wait && !d.Newer {
+		return DeleteSuffix
+	}
+	return StraySuffix
+}
+
+// AfterWaiting returns the fate of a folder that no undeletion needs any more. See Decision.Newer.
+func AfterWaiting(newer bool) Fate {
+	if newer { // nobody has asked to delete these records
+		return Compare
+	}
+	return Delete
+}
+
+// Unlisted returns the fate of a folder with DeleteSuffix that a starting broker does not find in its list of waiting
+// replicas. `topic` returns Facts.Topic. `listComplete` is false if the list is missing or has invalid lines.
+func Unlisted(name string, topic func() ids.TopicID, listComplete bool) Fate {
+	switch {
+	case !strings.HasPrefix(TokenOf(name), waitingPrefix):
+		return Delete
+	case !topic().IsZero(): // like the replica of a broker that has crashed, until the metadata shows that it is not needed
+		return Wait
+	case listComplete: // its removal was interrupted
+		return Delete
+	}
+	return Keep
+}
