@@ -17,15 +17,15 @@ import (
 // image.Publisher. It leaves all work on files to other goroutines, because the next change may be a failover.
 func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 	retiered := m.recordTieredTopics(d, img)
-	m.lastCopies.add(d, img, m.opts.Node)
-	m.collectEvidence(d)
+	m.departures.addLastCopies(d, img)
+	m.departures.collectEvidence(d)
 	m.image.Store(img)
 	defer m.lease.metadataApplied(img)
 	if t := d.Topics(); t != nil {
 		local := t.Local(m.opts.Node)
-		local.Deleted = append(local.Deleted, m.outdatedReplicas(d, local.Followers)...)
+		local.Deleted = append(local.Deleted, m.departures.outdatedReplicas(d, local.Followers)...)
 		m.deletePartitions(d, local.Deleted)
-		m.lastCopies.drop(m.opts.Node, m.replays(), local.Leaders, local.Followers, local.Deleted)
+		m.departures.dropLastCopies(local.Leaders, local.Followers, local.Deleted)
 		m.dropCounters(t.Deleted)
 		if len(local.Deleted) > 0 {
 			m.inBackground(m.finishRemovals)
@@ -258,7 +258,7 @@ func (m *Manager) deletePartitions(d *image.Delta, deleted []image.LocalPartitio
 	m.markLeaving(d, deleted)
 	steps := make([]step, len(deleted))
 	for i, l := range deleted {
-		how := m.departureOf(d, l)
+		how := m.departures.departureOf(d, l)
 		m.mu.RLock()
 		t := m.byID[l.Topic.ID]
 		m.mu.RUnlock()
@@ -339,22 +339,4 @@ func (m *Manager) updateTopicConfig(name string) {
 		}))
 	}
 	m.queues.runSteps(steps)
-}
-
-// MarkStrays renames the directories of partitions that the metadata does not assign to this broker. Those whose
-// removal the broker has replayed are deleted, and the others become stray.
-// It must be called once, when a starting broker has caught up with the metadata. It compares topic
-// names only: a directory of an older topic with the same name is detected when the log is opened.
-func (m *Manager) MarkStrays() {
-	defer close(m.caughtUp)
-	m.straysSought.Store(true)
-	img := m.Image()
-	m.deleteOutdatedLogs(img)
-	m.noteVanished()
-	strays := slices.DeleteFunc(append(m.opts.Logs.Unopened(), m.opts.Logs.Futures()...), func(tp ids.TopicPartition) bool { return img.Topics.Partition(tp).Has(m.opts.Node) })
-	defer m.incidents.write(strayLog)
-	if err := m.opts.Logs.RemoveNow(strays...); err != nil {
-		m.log.Error("Cannot rename the directory of a stray partition", zap.Error(err))
-	}
-	m.Deleted.findShadowed(img)
 }

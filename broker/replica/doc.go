@@ -22,10 +22,9 @@
 //	apply_metadata.go  applies the metadata image to the partitions
 //	lease.go           refuses clients while another broker may have become the leader
 //	impaired.go        ends the waits for impaired followers, and at a leader without a lease
-//	deletion_evidence.go
-//	                   decides whether the log of a replica that leaves is deleted or set aside
-//	last_copies.go, stray_remover.go
-//	                   keep a replaced replica until the others are known to have its records
+//	departures.go, outdated_logs.go
+//	                   find the replicas that leave this broker; package retired decides the fate of their folders
+//	stray_remover.go   deletes a stray replica when the leader is known to have its records
 //	deleted_logs.go    the logs of deleted topics that can return
 //	incidents.go       logs and counts the loss of records and of redundancy
 //	cleaner.go, scrubber.go, log_dir_mover.go

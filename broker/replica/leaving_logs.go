@@ -27,7 +27,7 @@ func (m *Manager) markLeaving(d *image.Delta, deleted []image.LocalPartition) {
 		if p == nil || p.released || slices.Contains(all.byName[p.TP()], p) {
 			continue
 		}
-		p.departure = m.departureOf(d, l)
+		p.departure = m.departures.departureOf(d, l)
 		if all.byName == nil {
 			all.byName = map[ids.TopicPartition][]*Partition{}
 		}
@@ -51,7 +51,7 @@ func (m *Manager) releaseLogLocked(p *Partition) {
 	all, tp := &m.leaving, p.TP()
 	list := all.byName[tp]
 	if len(list) == 0 || list[0] == p { // otherwise the log of this name is that of an older partition
-		m.removeLog(p)
+		m.departures.removeLog(p)
 	}
 	if list = slices.DeleteFunc(list, func(other *Partition) bool { return other == p }); len(list) > 0 {
 		all.byName[tp] = list

@@ -82,11 +82,9 @@ type Manager struct {
 	registered atomic.Bool
 	// straysSought is set before MarkStrays reads the image.
 	straysSought atomic.Bool
-	lastCopies   lastCopies
+	departures   departures
 	// tieredLogged has the names of the tiered topics that were logged. Only Apply uses it.
 	tieredLogged map[string]bool
-	// outdatedLeaderless has the replicas for which outdatedReplicas waits for a leader. Only Apply uses it.
-	outdatedLeaderless map[stepKey]bool
 
 	mu     bubble.RWMutex // guards the maps and every topic.parts
 	byName map[string]*topic
@@ -124,13 +122,14 @@ func New(o Options) *Manager {
 		opts: o, log: o.Logger, workers: workers{ctx: ctx, cancel: cancel, stop: ctx.Done()}, caughtUp: make(chan struct{}),
 		leadership: map[string]func(int32, bool, ids.LeaderEpoch){}, watermarks: map[string]func(int32, ids.Offset){},
 		byName: map[string]*topic{}, byID: map[ids.TopicID]*topic{}, tieredLogged: map[string]bool{},
-		throughput: map[ids.TopicID]*topicCounters{}, outdatedLeaderless: map[stepKey]bool{},
+		throughput: map[ids.TopicID]*topicCounters{},
 	}
 	if m.log == nil {
 		m.log = zap.NewNop()
 	}
 	m.incidents.log = m.log
-	o.Logs.Retired.OnRemoval(m.logRemovals)
+	m.departures.m, m.departures.leaderless = m, map[stepKey]bool{}
+	o.Logs.Retired.OnRemoval(m.departures.logRemovals)
 	m.Deleted = DeletedLogs{m}
 	m.Impairments = newImpairments(m)
 	o.Logs.Retired.Waiting.SetStatusSource(m.Deleted.status)

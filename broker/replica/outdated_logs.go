@@ -7,7 +7,6 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 )
 
@@ -16,19 +15,17 @@ import (
 //
 // It must be called when a starting broker has caught up with the metadata: the broker is still fenced and has not fetched, so
 // these replicas cannot join the ISR meanwhile. The leader has a complete copy, unless the log is newer than the metadata.
-func (m *Manager) deleteOutdatedLogs(img *image.Image) {
-	deleted := 0
+func (x *departures) deleteOutdatedLogs(img *image.Image) {
+	m, deleted := x.m, 0
 	for _, tp := range m.opts.Logs.Unopened() {
 		reg := img.Topics.Partition(tp)
 		if !isBeingAdded(reg, m.opts.Node) || !reg.HasLeader() {
 			continue
 		}
 		if p, err := m.Get(tp); err == nil && p.topic.settings().Log.Compact {
-			var evidence []retired.Evidence
-			if !m.lastCopies.has(p.topic.id, p.index) {
-				evidence = []retired.Evidence{{Why: deletion.Copied, Topic: p.topic.id, Before: reg.LeaderEpoch + 1}}
-			}
-			m.opts.Logs.RemovePartition(tp, evidence...)
+			d := retired.Departure{Cause: retired.MovingBack, Topic: p.topic.id, Before: reg.LeaderEpoch + 1,
+				LastCopy: x.isLastCopy(p.topic.id, p.index)}
+			m.opts.Logs.RemovePartition(tp, d.Evidence()...)
 			deleted++
 		}
 	}
@@ -42,8 +39,8 @@ func (m *Manager) deleteOutdatedLogs(img *image.Image) {
 // running broker that was cut off. They must be removed before they are assigned again, as if there had been two deltas.
 //
 // Without a leader, such a log may be the last copy. It then stays until there is a leader, and so does that of a starting broker.
-func (m *Manager) outdatedReplicas(d *image.Delta, followers []image.LocalPartition) (outdated []image.LocalPartition) {
-	left := map[stepKey]bool{}
+func (x *departures) outdatedReplicas(d *image.Delta, followers []image.LocalPartition) (outdated []image.LocalPartition) {
+	m, left := x.m, map[stepKey]bool{}
 	for _, r := range d.Removals() {
 		if r.Broker == m.opts.Node && !m.replays() {
 			left[stepKey{r.ID, r.Index}] = true
@@ -52,13 +49,14 @@ func (m *Manager) outdatedReplicas(d *image.Delta, followers []image.LocalPartit
 	for _, l := range followers {
 		key := stepKey{l.Topic.ID, l.Index}
 		// The entry also remains if this broker was elected. Its log is then no longer outdated.
-		waited := m.outdatedLeaderless[key] && l.Old != nil && !l.Old.HasLeader()
+		waited := x.leaderless[key] && l.Old != nil && !l.Old.HasLeader()
 		returned := l.Old != nil && (d.IsSnapshot() || left[key] || waited)
-		delete(m.outdatedLeaderless, key)
+		delete(x.leaderless, key)
+		mayHaveLeft := left[key] || waited || isBeingAdded(l.New, m.opts.Node)
 		switch {
-		case l.New.IsElectable(m.opts.Node) || !left[key] && !waited && !isBeingAdded(l.New, m.opts.Node):
+		case l.New.IsElectable(m.opts.Node) || !mayHaveLeft:
 		case !l.New.HasLeader() && (returned || !m.hasCaughtUp()):
-			m.outdatedLeaderless[key] = true
+			x.leaderless[key] = true
 		case returned && !m.replays() && m.topicConfig(l.Topic.Name).Log.Compact:
 			outdated = append(outdated, l)
 		}

@@ -53,11 +53,17 @@ func bareDeletion(n ast.Node) string {
 	return ""
 }
 
+// reasonsOfCauses has the values of retired.Cause that can lead to a deletion.
+var reasonsOfCauses = map[string]string{"TopicDeleted": "TopicDeleted", "Moved": "Reassigned", "MovedWhileDown": "Copied", "MovingBack": "Copied"}
+
 // reasonOf returns the reason that a node of the syntax tree names or implies, or "".
 func reasonOf(n ast.Node) string {
 	use, ok := n.(*ast.SelectorExpr)
 	if !ok {
 		return ""
+	}
+	if pkg, ok := use.X.(*ast.Ident); ok && pkg.Name == "retired" && pkg.Obj == nil {
+		return reasonsOfCauses[use.Sel.Name]
 	}
 	switch use.Sel.Name {
 	case "TruncateTo", "TruncateFullyAndStartAt", "RestartAfter":

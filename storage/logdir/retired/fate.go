@@ -9,6 +9,9 @@ import (
 	"github.com/gregorbroker/gregor/storage/deletion"
 )
 
+// A folder's fate is decided in two steps. When the metadata takes a replica from the broker, Departure.Evidence says
+// what that proves. When the folder gives up its name, Decide compares all evidence with the folder's contents.
+
 // Fate is what becomes of a folder.
 type Fate uint8
 
@@ -22,6 +25,51 @@ const (
 	// Keep makes it a stray that only the operator deletes.
 	Keep
 )
+
+// Cause says why a replica leaves a broker.
+type Cause uint8
+
+// The causes.
+const (
+	NoRecord       Cause = iota // the metadata merely lacks it, as a snapshot of controllers that have lost data would
+	TopicDeleted                // a record deletes the topic
+	Moved                       // a record moves it away while the broker runs
+	MovedWhileDown              // a starting broker replays such a record
+	MovingBack                  // it is compacted, and a move adds it to a starting broker that has an old log of it
+)
+
+// Departure is what the metadata says about a replica that leaves.
+type Departure struct {
+	Cause  Cause
+	Topic  ids.TopicID
+	Before ids.LeaderEpoch // see Evidence
+	// LastCopy says that the replica may have committed records which its leader lacks. It has not been in sync since an
+	// unclean election, or since a snapshot, which may hide one.
+	LastCopy bool
+	// For MovedWhileDown: whether the replica was in the ISR, and its high watermark in the checkpoint.
+	InSync    bool
+	Watermark ids.Offset
+}
+
+// Evidence returns what the departure proves, which may be nothing.
+func (d Departure) Evidence() []Evidence {
+	e := Evidence{Topic: d.Topic, Before: d.Before}
+	switch {
+	case d.Cause == TopicDeleted:
+		e.Why = deletion.TopicDeleted
+	case d.LastCopy:
+		return nil
+	case d.Cause == Moved:
+		e.Why = deletion.Reassigned
+	case d.Cause == MovingBack:
+		e.Why = deletion.Copied
+	case d.Cause == MovedWhileDown && (d.Watermark > 0 || d.InSync):
+		e.Committed = d.Watermark // it is compared first, because the disks of its successors may have gone back too
+	default:
+		return nil
+	}
+	return []Evidence{e}
+}
 
 // Evidence is what allows the deletion of a partition's folder. Folders are found by name, and the name may have
 // passed to another topic or a later replica. So the evidence applies only if the folder's contents match it.
