@@ -18,6 +18,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
@@ -33,8 +34,8 @@ var (
 	errLeaderEnds  = errors.New("the leader has no committed record")
 )
 
-// strayRemover deletes the replicas that were replaced while this broker was away. It compares every batch with the leader's,
-// because neither the ISR nor leader epochs prove a copy after an unclean election, a recovery of the quorum, or old metadata.
+// strayRemover deletes the stray replicas whose records the leader has. It waits until all replicas are in sync, and
+// reads both logs. retired.Comparison decides.
 type strayRemover struct{ m *Manager }
 
 type strayCandidate struct {
@@ -87,12 +88,15 @@ func (r strayRemover) settle(s *strayCandidate) bool {
 	}
 	switch folder := zap.String("folder", s.Path); {
 	case err == nil && kept != "":
-		r.m.log.Warn("A stray replica is deleted, except for its last batches, which the leader lacks: unless the metadata went back, they were never committed or are compacted, and you may delete them", folder, zap.String("kept", kept))
+		r.m.log.Warn("A stray replica is deleted, except for its last batches, which the leader lacks: "+
+			"unless the metadata went back, they were never committed or are compacted, and you may delete them",
+			folder, zap.String("kept", kept))
 	case err == nil:
 		r.m.log.Info("A stray replica is deleted, because the replicas in sync have all its records", folder)
 	case errors.Is(err, fs.ErrNotExist): // the operator has deleted it
 	case errors.Is(err, errLeaderLacks), errors.Is(err, segment.ErrCorrupt), errors.Is(err, logdir.ErrLongTails):
-		r.m.log.Warn("A stray replica stays, because it may have the last copy of records: 'gregor dump FOLDER --records' prints them", folder, zap.Error(err))
+		r.m.log.Warn("A stray replica stays, because it may have the last copy of records: "+
+			"'gregor dump FOLDER --records' prints them", folder, zap.Error(err))
 	default:
 		s.failures++
 		s.due = r.m.opts.Monotonic() + backoff.Delay(strayInterval, strayRetry, s.failures).Milliseconds()
@@ -102,24 +106,20 @@ func (r strayRemover) settle(s *strayCandidate) bool {
 	return true
 }
 
-// comparison looks for the batches of one stray among the committed batches of a leader.
+// comparison reads the batches of one stray and the committed batches of a leader.
 type comparison struct {
 	m     *Manager
 	topic *image.Topic
 	stray logdir.StrayReplica
 
-	peers         *peerReader
-	leader        ids.NodeID
-	start         ids.Offset // of the leader's log
-	fetched, own  []byte
-	decoder       segment.Decoder
-	base          ids.Offset           // of the last batch that was read from the stray
-	read, settled int64                // the bytes of the current segment that were read, and those that need not be kept
-	tails         []logdir.SegmentTail // what must be kept
-	compacted     bool
-	matched       bool  // a batch is the same in both logs
-	expired       int64 // the topic's retention keeps no earlier timestamp
-	unexplained   bool  // a batch is before the leader's start, but has not expired
+	peers        *peerReader
+	leader       ids.NodeID
+	start        ids.Offset // of the leader's log
+	fetched, own []byte
+	decoder      segment.Decoder
+
+	rules retired.Comparison
+	tails []logdir.SegmentTail // what must be kept
 }
 
 // run returns nil if the stray has no record that the partition should have and lacks, except in its tails.
@@ -137,47 +137,42 @@ func (c *comparison) run(leader ids.NodeID) error {
 		return err
 	}
 	config := c.m.topicConfig(c.topic.Name).Log
-	if c.compacted = config.Compact; config.Delete && config.RetentionMs >= 0 {
-		c.expired = c.m.opts.Clock() - config.RetentionMs
+	c.rules = retired.Comparison{Committed: c.stray.Committed, Compacted: config.Compact}
+	if config.Delete && config.RetentionMs >= 0 {
+		c.rules.ExpiredMs = c.m.opts.Clock() - config.RetentionMs
 	}
 	for _, name := range segments {
 		if err := c.compareSegment(name); err != nil {
 			return err
 		}
 	}
-	// With a later batch in common, the leader's start is that of the same history, and a follower would adopt it too.
-	if c.unexplained && !c.matched && !c.movedCleanly() {
+	if !c.rules.StartIsExplained() {
 		return fmt.Errorf("its records have not expired, and end before the leader's first offset %d", c.start)
 	}
 	return nil
 }
 
-// compareSegment adds a tail for what the leader may rightly lack. If the metadata went back, acknowledged records look the same: the stored
-// high watermark lags, and a gap of the cleaner is known to be in the same history only if a later batch is in both logs.
 func (c *comparison) compareSegment(name string) error {
-	laterMatch := c.matched
-	c.fetched, c.read, c.settled = nil, 0, 0
+	c.fetched = nil
 	err := c.stray.EachBatch(name, c.compare)
-	uncommitted := c.base >= c.stray.Committed && (errors.Is(err, errLeaderLacks) || errors.Is(err, errLeaderEnds))
-	if err == nil && c.settled < c.read && !laterMatch || c.movedCleanly() && (uncommitted || errors.Is(err, segment.ErrCorrupt)) {
-		c.tails = append(c.tails, logdir.SegmentTail{Path: name, Position: c.settled})
+	how := retired.Failed
+	switch {
+	case err == nil:
+		how = retired.Complete
+	case errors.Is(err, errLeaderLacks), errors.Is(err, errLeaderEnds):
+		how = retired.LeaderLacks
+	case errors.Is(err, segment.ErrCorrupt):
+		how = retired.Torn
+	}
+	if from, hasTail := c.rules.EndSegment(how); hasTail {
+		c.tails = append(c.tails, logdir.SegmentTail{Path: name, Position: from})
 		return nil
 	}
 	return err
 }
 
-// movedCleanly reports whether the metadata says that the leader has all committed records. The comparison then only guards
-// against metadata that went back.
-func (c *comparison) movedCleanly() bool { return c.stray.Committed > 0 }
-
-// mayBeCompacted reports whether the cleaner explains that the leader has another batch in the place of the stray's.
-func (c *comparison) mayBeCompacted(own, theirs segment.Header) bool {
-	shrunk := theirs.Last == own.Last && theirs.Epoch == own.Epoch && theirs.ProducerID == own.ProducerID && (theirs.Count != own.Count || theirs.Attributes != own.Attributes)
-	return c.compacted && c.movedCleanly() && (theirs.Base > own.Last || shrunk)
-}
-
 func (c *comparison) compare(h segment.Header, stored *io.SectionReader) error {
-	c.base, c.read = h.Base, c.read+int64(h.Size)
+	c.rules.Begin(h)
 	for h.Last >= c.start {
 		theirs, _, err := c.decoder.Next(c.fetched)
 		if err != nil { // a response may end within a batch
@@ -186,11 +181,13 @@ func (c *comparison) compare(h segment.Header, stored *io.SectionReader) error {
 			}
 			continue
 		}
-		if c.mayBeCompacted(h, theirs) {
+		step := c.rules.Against(theirs)
+		if step == retired.SkipOwn {
 			return nil
 		}
 		next := c.fetched[:theirs.Size]
-		if c.fetched = c.fetched[theirs.Size:]; theirs.Last < h.Base { // the stray has compacted it
+		c.fetched = c.fetched[theirs.Size:]
+		if step == retired.SkipTheirs {
 			continue
 		}
 		c.own = slices.Grow(c.own[:0], len(next))[:min(len(next), h.Size)]
@@ -200,11 +197,10 @@ func (c *comparison) compare(h segment.Header, stored *io.SectionReader) error {
 		if !bytes.Equal(c.own, next) { // the bytes include the length
 			return fmt.Errorf("%w: offset %d", errLeaderLacks, h.Base)
 		}
-		c.matched, c.settled = true, c.read
+		c.rules.Equal()
 		return nil
 	}
-	c.settled = c.read
-	c.unexplained = c.unexplained || h.MaxTimestamp < 0 || h.MaxTimestamp >= c.expired
+	c.rules.BeforeStart()
 	return nil
 }
 
@@ -223,7 +219,8 @@ func (c *comparison) fetch(offset ids.Offset) error {
 		} else if err != nil {
 			return err
 		}
-		if c.fetched = got.RecordBatches; len(c.fetched) > 0 { // otherwise the leader is reading remote storage
+		c.fetched = got.RecordBatches
+		if len(c.fetched) > 0 { // otherwise the leader is reading remote storage
 			first, _, err := c.decoder.Next(c.fetched)
 			if err == nil && first.Last < offset {
 				err = fmt.Errorf("the leader returns no batch with offset %d", offset)

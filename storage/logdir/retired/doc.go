@@ -2,8 +2,9 @@
 // It is PURE. Package broker/replica finds the evidence in the metadata (departures.go), and logdir.Register carries
 // the decisions out (register.go).
 //
-//	fate.go   whether a folder is deleted, waits for an undelete, is compared with the leader, or is kept
-//	names.go  the names of the folders
+//	fate.go        whether a folder is deleted, waits for an undelete, is compared with the leader, or is kept
+//	comparison.go  whether the leader has the records of a stray
+//	names.go       the names of the folders
 //
 // The rule behind all decisions: a folder is deleted only for a record of the metadata log that is newer than the
 // folder, or when another complete copy is known. That the metadata lacks a replica is no reason.

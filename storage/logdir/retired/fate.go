@@ -20,7 +20,7 @@ const (
 	Delete Fate = iota + 1
 	// Wait keeps it for gregor topic undelete, until the controller purges the topic or the disk needs the space.
 	Wait
-	// Compare makes it a stray, which is deleted if the leader turns out to have its records.
+	// Compare makes it a stray, which is deleted if the leader turns out to have its records. See Comparison.
 	Compare
 	// Keep makes it a stray that only the operator deletes.
 	Keep
