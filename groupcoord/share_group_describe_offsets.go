@@ -1,8 +1,11 @@
 package groupcoord
 
 import (
+	"encoding/json"
+
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,6 +21,7 @@ type LogEnd struct {
 	// does not count them.
 	Records int64
 	Counted bool
+	Outlook *sharestate.Outlook // nil if the leader is Apache Kafka or an older gregor
 }
 
 // Lag returns the number of unfinished records of a share group. s.HasLag must be true.
@@ -42,7 +46,7 @@ func (s *Service) DescribeShareGroupOffsets(req *kmsg.DescribeShareGroupOffsetsR
 	named := frame.Repeats[string]{}
 	for i := range req.Groups {
 		g := &req.Groups[i]
-		answer := func(d *shareOffsets) { all.set(i, d.describe(g.GroupID)) }
+		answer := func(d *shareOffsets) { all.set(i, d.describe(g)) }
 		switch {
 		case !s.share.Enabled():
 			answer(&shareOffsets{bad: &modern.Refusal{Error: kerr.UnsupportedVersion}})
@@ -156,9 +160,11 @@ func (s *Service) readLogEnds(d *shareOffsets, done func(*shareOffsets)) {
 }
 
 // describe returns the group's entry in the response.
-func (d *shareOffsets) describe(group string) kmsg.DescribeShareGroupOffsetsResponseGroup {
+func (d *shareOffsets) describe(asked *kmsg.DescribeShareGroupOffsetsRequestGroup) kmsg.DescribeShareGroupOffsetsResponseGroup {
+	wantsOutlook := false
+	asked.UnknownTags.Each(func(tag uint32, _ []byte) { wantsOutlook = wantsOutlook || tag == extensions.ShareStatsTag })
 	r := kmsg.NewDescribeShareGroupOffsetsResponseGroup()
-	if r.GroupID = group; d.bad != nil {
+	if r.GroupID = asked.GroupID; d.bad != nil {
 		r.ErrorCode, r.ErrorMessage = d.bad.Code, textOf(d.bad)
 		return r
 	}
@@ -170,7 +176,12 @@ func (d *shareOffsets) describe(group string) kmsg.DescribeShareGroupOffsetsResp
 			r.Topics = append(r.Topics, t)
 		}
 		t := &r.Topics[len(r.Topics)-1]
-		t.Partitions = append(t.Partitions, p.describe())
+		entry := p.describe()
+		if wantsOutlook && p.end.Outlook != nil {
+			text, _ := json.Marshal(p.end.Outlook) // it cannot fail for this type
+			entry.UnknownTags.Set(extensions.ShareStatsTag, text)
+		}
+		t.Partitions = append(t.Partitions, entry)
 	}
 	return r
 }

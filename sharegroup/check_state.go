@@ -76,7 +76,7 @@ func (p *Partition) stateRead(s sharestate.State, err *kerr.Error) {
 	p.mu.Lock()
 	// The epochs of a group that was deleted and created again may be the same as before, so the offsets are compared too.
 	// The start offset may also be the same, because a record that waits keeps it from moving.
-	replaced := s.StateEpoch != p.stateEpoch || s.StartOffset < p.storedStart || s.StartOffset > p.window.Start() || max(endOf(&s), s.Checkpoint.End) < p.check.end
+	replaced := s.StateEpoch != p.stateEpoch || s.StartOffset < p.storedStart || s.StartOffset > p.window.Start() || max(endOf(&s), s.Checkpoint.Limit()) < p.check.end
 	p.mu.Unlock()
 	if err == nil && replaced || err != nil && err.Code == kerr.InvalidRequest.Code { // the state is deleted
 		err = kerr.FencedStateEpoch

@@ -8,6 +8,7 @@ import (
 	"weak"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
 // counterRetention is how long the counters of a share partition are kept while no member reads it. The broker
@@ -20,13 +21,58 @@ type counters struct {
 	deadLetters     atomic.Int64 // records that were written to the dead-letter topic
 	lostDeadLetters atomic.Int64 // records that could not be written to the dead-letter topic
 	deleted         atomic.Int64 // offsets that were deleted from the log before they were finished
+	givenUp         [window.NumCauses]atomic.Int64
+	// discardedAt is the last system time, in ms, at which records were discarded (window.GivenUp), and reportedAt that of
+	// the last call of Options.Discarded. Both are 0 before the first time.
+	discardedAt atomic.Int64
+	reportedAt  [window.NumCauses]atomic.Int64
 
 	expiry *time.Timer // nil while a Partition uses the counters; Service.mu guards it
 }
 
 func (c *counters) stats(k sharestate.Key) Stats {
-	return Stats{Group: k.Group, TopicID: k.TopicID, Partition: k.Partition,
+	x := Stats{Group: k.Group, TopicID: k.TopicID, Partition: k.Partition,
 		Redeliveries: c.redeliveries.Load(), DeadLetters: c.deadLetters.Load(), LostDeadLetters: c.lostDeadLetters.Load(), Deleted: c.deleted.Load()}
+	x.DiscardedAtMs = c.discardedAt.Load()
+	for why := range window.NumCauses {
+		if n := c.givenUp[why].Load(); n > 0 {
+			if x.GivenUp == nil {
+				x.GivenUp = map[string]int64{}
+			}
+			x.GivenUp[why.String()] = n
+		}
+	}
+	return x
+}
+
+func (c *counters) isZero() bool {
+	sum := c.redeliveries.Load() + c.deadLetters.Load() + c.lostDeadLetters.Load() + c.deleted.Load()
+	for why := range c.givenUp {
+		sum += c.givenUp[why].Load()
+	}
+	return sum == 0
+}
+
+// discardedIntervalMs is the least time between two calls of Options.Discarded for one partition and cause.
+const discardedIntervalMs = 60_000
+
+// countGivenUp counts the records that the window has given up, and reports discarded ones. The caller holds p.mu.
+func (p *Partition) countGivenUp() {
+	c := p.counters
+	for why, g := range p.window.TakeGivenUp() {
+		if g.Records > 0 {
+			c.givenUp[why].Add(g.Records)
+		}
+		if !g.Discarded {
+			continue
+		}
+		now := p.service.Now().UnixMilli()
+		c.discardedAt.Store(now)
+		if p.service.Discarded != nil && now-c.reportedAt[why].Load() >= discardedIntervalMs {
+			c.reportedAt[why].Store(now)
+			go p.service.Discarded(p.key, g.First, window.Cause(why))
+		}
+	}
 }
 
 func (c *counters) stopExpiry() {
@@ -50,7 +96,7 @@ func (s *Service) countersOf(k sharestate.Key) *counters {
 // releaseCounters is called when the Partition of a key is removed. The caller holds s.mu.
 func (s *Service) releaseCounters(k sharestate.Key) {
 	c := s.counters[k]
-	if c == nil || c.redeliveries.Load()+c.deadLetters.Load()+c.lostDeadLetters.Load()+c.deleted.Load() == 0 {
+	if c == nil || c.isZero() {
 		delete(s.counters, k)
 		return
 	}

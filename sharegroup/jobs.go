@@ -1,6 +1,8 @@
 package sharegroup
 
 import (
+	"math"
+
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
@@ -35,6 +37,41 @@ type JobChange struct {
 type JobList struct {
 	Jobs []window.Job `json:"jobs"`
 	More int64        `json:"more"` // jobs beyond the limit
+	// Incomplete is true if the leader has not searched the whole log for scheduled jobs.
+	Incomplete bool `json:"incomplete,omitempty"`
+}
+
+// WaitingReader reads a partition for an operator. It returns the records that are not due in a part of the log, which
+// begins at `from` or at the log start, and ends with the batch that has the offset to-1 or earlier. The result `next` is
+// the end of this part. It equals `from` at the end of the log.
+type WaitingReader func(from, to ids.Offset) (records []window.Waiting, next ids.Offset, err error)
+
+// maxJobReads limits the calls of a WaitingReader for one JobQuery.
+const maxJobReads = 64
+
+// addUnseen adds the scheduled jobs that no fetch has read.
+func (l *JobList) addUnseen(unseen *window.Unseen, read WaitingReader, limit int, s *window.Settings) {
+	from := unseen.Next(0)
+	for range maxJobReads {
+		records, next, err := read(from, math.MaxInt64)
+		if err != nil {
+			break
+		}
+		if next <= from {
+			return
+		}
+		for _, r := range records {
+			switch {
+			case !unseen.Has(r):
+			case len(l.Jobs) < limit:
+				l.Jobs = append(l.Jobs, r.Job(s))
+			default:
+				l.More++
+			}
+		}
+		from = unseen.Next(next)
+	}
+	l.Incomplete = true
 }
 
 // withLoaded calls f with the lock of a share partition whose load has ended, also if the group has no session. It calls
@@ -58,14 +95,23 @@ func (s *Service) withLoaded(k sharestate.Key, leader ids.LeaderEpoch, f func(*P
 }
 
 // Jobs answers a JobQuery. The parameter `leader` is the epoch in which this broker leads the partition.
-func (s *Service) Jobs(k sharestate.Key, leader ids.LeaderEpoch, limit int, done func(JobList, error)) {
+func (s *Service) Jobs(k sharestate.Key, leader ids.LeaderEpoch, limit int, read WaitingReader, done func(JobList, error)) {
+	limit = min(limit, MaxJobs)
 	list := func(p *Partition, settings *window.Settings) func() {
 		var out JobList
 		err := p.err
 		if err == nil {
-			out.Jobs, out.More = p.window.Jobs(min(limit, MaxJobs), settings, s.Clock())
+			out.Jobs, out.More = p.window.Jobs(limit, settings, s.Clock())
 		}
-		return func() { done(out, err) }
+		if err != nil || limit <= 0 || !settings.Schedule.On() {
+			return func() { done(out, err) }
+		}
+		unseen := p.window.Unseen()
+		search := func() {
+			out.addUnseen(&unseen, read, limit, settings)
+			done(out, nil)
+		}
+		return func() { go search() } // the caller may be a callback of the persister
 	}
 	s.States.ReadSummary(k, leader, func(state sharestate.State, err *kerr.Error) {
 		switch {
@@ -80,14 +126,26 @@ func (s *Service) Jobs(k sharestate.Key, leader ids.LeaderEpoch, limit int, done
 }
 
 // ChangeJob carries out a JobChange with a valid action, and calls done when the change is stored.
-func (s *Service) ChangeJob(k sharestate.Key, leader ids.LeaderEpoch, c JobChange, done func(error)) {
+func (s *Service) ChangeJob(k sharestate.Key, leader ids.LeaderEpoch, c JobChange, read WaitingReader, done func(error)) {
+	var inLog *window.Waiting
+	var unread error
+	if c.Offset >= 0 && s.Settings(k.Group).Schedule.On() {
+		var records []window.Waiting
+		records, _, unread = read(c.Offset, c.Offset+1)
+		if len(records) > 0 && records[0].Offset == c.Offset {
+			inLog = &records[0]
+		}
+	}
 	s.withLoaded(k, leader, func(p *Partition, settings *window.Settings) func() {
 		var changes []sharestate.Batch
 		err := p.err
 		if err == nil && c.Action == SkipJob {
-			changes, err = p.window.Skip(c.Offset, settings)
+			changes, err = p.window.Skip(c.Offset, inLog, settings)
 		} else if err == nil {
-			changes, err = p.window.Retry(c.Offset, settings)
+			changes, err = p.window.Retry(c.Offset, inLog, settings)
+		}
+		if err == window.ErrNotBegun && unread != nil {
+			err = unread
 		}
 		if err != nil {
 			return func() { done(err) }

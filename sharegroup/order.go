@@ -3,7 +3,6 @@ package sharegroup
 import (
 	"maps"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
@@ -23,7 +22,7 @@ type KeyReader interface {
 type LogKeys struct {
 	LogStart ids.Offset
 	Keys     []window.Key
-	Times    []sharestate.Due
+	Times    []window.Time
 	End      ids.Offset // after the records that were read; equal to `from` at the end of the log
 }
 

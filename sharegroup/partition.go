@@ -56,9 +56,8 @@ type Partition struct {
 	delays      retryDelays
 	// unanswered has the members of a group with options that have got records since their last acknowledgement, with
 	// the time, in ms, until which they count as occupied.
-	unanswered  map[string]int64
-	discardedAt map[window.Cause]int64 // the last call of Options.Discarded, in ms
-	movedAt     int64                  // when the partition was loaded, a record was finished, or work began after a pause, in ms
+	unanswered map[string]int64
+	movedAt    int64 // when the partition was loaded, a record was finished, or work began after a pause, in ms
 }
 
 // LogPart is a part of the log from which Acquire can acquire records.
@@ -232,9 +231,6 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 			p.movedAt = r.Now
 		}
 		got, skipped = p.window.Acquire(r, s, from, records.Batches)
-		if !s.DeadLetters {
-			p.reportDiscarded(records.Batches, skipped, r.Now)
-		}
 	}
 	if len(got) > 0 {
 		p.setTimer(r.Now + s.LockMs)
@@ -250,29 +246,6 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 		p.store(skipped, func(error) {})
 	}
 	return got, moved
-}
-
-// discardedIntervalMs is the least time between two calls of Options.Discarded for one partition and cause.
-const discardedIntervalMs = 60_000
-
-// reportDiscarded reports records that an acquisition has given up without a dead letter. The caller holds p.mu.
-func (p *Partition) reportDiscarded(read []window.Batch, skipped []sharestate.Batch, now int64) {
-	for _, b := range read {
-		for len(skipped) > 0 && skipped[0].Last < b.First {
-			skipped = skipped[1:]
-		}
-		if len(skipped) == 0 || p.service.Discarded == nil {
-			return
-		}
-		if at, before := p.discardedAt[b.GiveUp]; b.GiveUp == window.Unknown || skipped[0].First > b.Last || before && now-at < discardedIntervalMs {
-			continue
-		}
-		if p.discardedAt == nil {
-			p.discardedAt = map[window.Cause]int64{}
-		}
-		p.discardedAt[b.GiveUp] = now
-		go p.service.Discarded(p.key, max(b.First, skipped[0].First), b.GiveUp)
-	}
 }
 
 // truncate finishes the records before the start of the log, and reports whether the window has changed. The caller holds p.mu.
@@ -338,6 +311,7 @@ func (p *Partition) stored(changes []sharestate.Batch, ok bool) {
 	s := p.service.Settings(p.key.Group).Settings
 	p.mu.Lock()
 	p.window.Stored(changes, ok, &s, p.service.Clock())
+	p.countGivenUp()
 	p.watchDelays(&s)
 	if !ok {
 		p.setTimer(p.service.Clock()) // locks may have expired while the changes were being stored
@@ -351,11 +325,12 @@ func (p *Partition) store(changes []sharestate.Batch, done func(error)) {
 	if slices.ContainsFunc(changes, func(b sharestate.Batch) bool { return b.DeliveryState != sharestate.Available }) {
 		p.movedAt = p.service.Clock()
 	}
+	p.countGivenUp()
 	state := p.window.Update(changes)
 	if state.StateEpoch, state.LeaderEpoch = p.stateEpoch, p.leader; p.numbered {
 		state.Checkpoint.Sequence = p.service.nextSequence(p.sequence)
 	}
-	start, end, checkpoint := state.StartOffset, endOf(&state), state.Checkpoint.End > 0
+	start, end, checkpoint := state.StartOffset, endOf(&state), state.Checkpoint.Limit() > 0
 	p.writes++
 	p.service.States.Write(p.key, state, func(err *kerr.Error) {
 		if err == nil {

@@ -46,9 +46,17 @@ type Stats struct {
 	ScheduleFull bool  `json:"scheduleFull"`
 	// StillMs is the time for which records have been locked, claimed or delayed, and none was finished.
 	StillMs int64 `json:"stillMs"`
+	// GivenUp counts the records that were given up since this broker leads the partition, by the name of their window.Cause.
+	GivenUp map[string]int64 `json:"givenUp,omitempty"`
+	// DiscardedAtMs is the last time, since 1970, at which an option of the group gave up a record without a dead letter.
+	DiscardedAtMs int64 `json:"discardedAtMs,omitempty"`
 	// OnlyCounters is true if the share partition is not loaded. Only the counters are then valid.
-	OnlyCounters bool `json:"-"`
+	OnlyCounters bool `json:"onlyCounters,omitempty"`
 }
+
+// AlsoCounters is the value with which a request for Stats also asks for those with OnlyCounters. Older clients would
+// take them for loaded partitions.
+const AlsoCounters = "counters"
 
 // Each calls the function f for every share partition that members read from this broker, and for those that
 // only have counters.

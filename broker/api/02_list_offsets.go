@@ -131,7 +131,7 @@ func (h listOffsets) answerTags(c *conn.Call, req *kmsg.ListOffsetsRequest, resp
 	if text, ok := conn.TagValue(&req.UnknownTags, extensions.BacklogTag); ok && mayAsk() {
 		var queries []backlog.Query
 		if json.Unmarshal(text, &queries) == nil {
-			answer, _ := json.Marshal(h.backlogs.Count(queries)) // cannot fail for numbers
+			answer, _ := json.Marshal(h.backlogs.Count(queries)) // cannot fail for this type
 			resp.UnknownTags.Set(extensions.BacklogTag, answer)
 		}
 	}

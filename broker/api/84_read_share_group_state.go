@@ -31,9 +31,13 @@ func newReadShareGroupState(all ShareStates, access *Authorizer) Handle {
 				out.Default()
 				out.Partition = p.Partition
 				g.add()
+				_, knowsLongForm := conn.TagValue(&p.UnknownTags, extensions.CheckpointTag)
 				states.Read(k, ids.LeaderEpoch(p.LeaderEpoch), func(s sharestate.State, err *kerr.Error) {
 					if out.ErrorCode, out.ErrorMessage = codeAndMessage(err); err == nil {
 						out.StateEpoch, out.StartOffset, out.StateBatches = s.StateEpoch, int64(s.StartOffset), readBatches(s.Batches)
+						if !knowsLongForm { // the reader would miss the sequence, and its writes would be refused
+							s.Checkpoint.FullEnd = 0
+						}
 						if value := s.Checkpoint.Encode(); value != nil {
 							out.UnknownTags.Set(extensions.CheckpointTag, value)
 						}

@@ -33,7 +33,8 @@ func newDescribeShareGroupOffsets(p Parts) Handle {
 // addShareStats adds the statistics of the share partitions that this broker leads, if the
 // request has extensions.ShareStatsTag. It leaves out the topics for which visible() is false.
 func addShareStats(r *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse, readers *sharegroup.Service, visible func(ids.TopicID) bool) {
-	if _, wanted := conn.TagValue(&r.UnknownTags, extensions.ShareStatsTag); !wanted {
+	value, wanted := conn.TagValue(&r.UnknownTags, extensions.ShareStatsTag)
+	if !wanted {
 		return
 	}
 	groups := map[string]bool{}
@@ -42,7 +43,7 @@ func addShareStats(r *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.Describe
 	}
 	list := []sharegroup.Stats{}
 	readers.Each(func(s sharegroup.Stats) {
-		if groups[s.Group] && !s.OnlyCounters && visible(s.TopicID) {
+		if groups[s.Group] && (!s.OnlyCounters || string(value) == sharegroup.AlsoCounters) && visible(s.TopicID) {
 			list = append(list, s)
 		}
 	})

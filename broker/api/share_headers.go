@@ -28,10 +28,10 @@ type knownHeader struct {
 	segment.Header
 }
 
-// rememberHeader adds the header of a batch in p.res.Slice. It may only be called during p.share.Acquire.
+// rememberHeader adds the header of a batch in p.res.Slice. It may only be called during p.share.Acquire, or without p.share.
 func (p *sharePart) rememberHeader(h *segment.Header, pos int64) {
 	file, local := p.res.Slice.File.(*vfs.PooledFile)
-	if !local || h.Legacy || h.Size < minKnownBatch {
+	if p.share == nil || !local || h.Legacy || h.Size < minKnownBatch {
 		return
 	}
 	k, _ := p.share.ReaderCache.(*knownHeaders)

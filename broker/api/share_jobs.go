@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -27,6 +28,32 @@ func ledShare(p *Parts, group, topic string, partition int32) (sharestate.Key, i
 	return sharestate.Key{Group: group, TopicID: part.TopicID(), Partition: partition}, epoch, part.CheckLeader(epoch)
 }
 
+// waitingReader returns the reader with which an operator finds the scheduled jobs that no fetch has read.
+func waitingReader(p *Parts, k sharestate.Key, epoch ids.LeaderEpoch) sharegroup.WaitingReader {
+	return func(from, to ids.Offset) (records []window.Waiting, next ids.Offset, err error) {
+		log := sharePart{options: replica.ReadOptions{CurrentEpoch: epoch, LastFetchedEpoch: ids.NoEpoch, Remote: true}}
+		defer log.releaseKeys()
+		if log.replica, err = p.Replicas.GetByID(k.TopicID, k.Partition); err != nil {
+			return nil, from, err
+		}
+		settings, now := p.ShareGroups.Settings(k.Group), p.ShareGroups.Now().UnixMilli()
+		if settings.ReadCommitted {
+			log.options.Isolation = replica.Committed
+		}
+		part, err := log.readEach(from, to, func(b *keyBuffers, _ ids.Offset) {
+			t := window.HeaderTime(&b.record)
+			if due := settings.Schedule.DueWith(&b.record, t); due > now {
+				records = append(records, window.Waiting{Time: t, WaitMs: due - now})
+				b.times = append(b.times, t) // limits the records of one read
+			}
+		})
+		if err == nil && log.res.Pending {
+			err = kerr.OffsetNotAvailable // the download from tiered storage has begun
+		}
+		return records, max(part.End, part.LogStart), err
+	}
+}
+
 // listJobs answers a sharegroup.JobQuery. It needs DESCRIBE on the topic.
 func listJobs(p *Parts, c *conn.Call, r *kmsg.DescribeShareGroupOffsetsRequest, query []byte) {
 	group := r.Groups[0].GroupID
@@ -45,7 +72,7 @@ func listJobs(p *Parts, c *conn.Call, r *kmsg.DescribeShareGroupOffsetsRequest, 
 	} else if k, epoch, err := ledShare(p, group, q.Topic, q.Partition); err != nil {
 		reply(sharegroup.JobList{}, err)
 	} else {
-		p.ShareGroups.Jobs(k, epoch, q.Limit, reply)
+		p.ShareGroups.Jobs(k, epoch, q.Limit, waitingReader(p, k, epoch), reply)
 	}
 }
 
@@ -59,7 +86,8 @@ func jobChangeOf(r *kmsg.AlterShareGroupOffsetsRequest) (change sharegroup.JobCh
 }
 
 // jobRefusals are the errors whose texts an operator gets.
-var jobRefusals = []error{window.ErrFinished, window.ErrNotBegun, window.ErrNotDue, window.ErrInTransaction, window.ErrAnswered, window.ErrCancelled}
+var jobRefusals = []error{window.ErrFinished, window.ErrNotBegun, window.ErrNotDue, window.ErrInTransaction, window.ErrAnswered, window.ErrCancelled,
+	window.ErrFarAhead}
 
 // changeJob skips or retries a record. It needs READ on the topic, like a member that rejects or releases it.
 func changeJob(p *Parts, c *conn.Call, r *kmsg.AlterShareGroupOffsetsRequest, change sharegroup.JobChange) {
@@ -79,7 +107,7 @@ func changeJob(p *Parts, c *conn.Call, r *kmsg.AlterShareGroupOffsetsRequest, ch
 	} else if k, epoch, err := ledShare(p, r.GroupID, change.Topic, change.Partition); err != nil {
 		reply(err)
 	} else {
-		p.ShareGroups.ChangeJob(k, epoch, change, reply)
+		p.ShareGroups.ChangeJob(k, epoch, change, waitingReader(p, k, epoch), reply)
 	}
 }
 

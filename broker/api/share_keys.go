@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/gregorbroker/gregor/broker/replica"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
@@ -31,7 +30,7 @@ var keyDecoders = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 type keyBuffers struct {
 	file            []byte
 	keys            []window.Key
-	times           []sharestate.Due
+	times           []window.Time
 	record          batch.Record
 	plain, filtered []byte
 }
@@ -58,8 +57,9 @@ func (b *keyBuffers) addKey(off ids.Offset) {
 }
 
 func (b *keyBuffers) addTime(off ids.Offset) {
-	if ms, ok := window.HeaderTime(&b.record); ok {
-		b.times = append(b.times, sharestate.Due{Ms: ms, Offset: off})
+	if t := window.HeaderTime(&b.record); t.Ms >= 0 || t.CanonicalMs >= 0 {
+		t.Offset = off
+		b.times = append(b.times, t)
 	}
 }
 

@@ -1,6 +1,6 @@
 // Package backlog counts the records that a share group has not finished, on the leader of their partition.
 // Deleted records, transaction markers, batches that compaction has removed, and aborted records that the group
-// does not read are not counted. Neither are scheduled records that are not due.
+// does not read are not counted. Scheduled records that are not due are counted separately.
 //
 // A Counter reads batch headers and remembers the result, so an unchanged backlog is not read again. One call reads
 // a bounded number of headers, and the next call continues. A count is never too low.
@@ -9,6 +9,7 @@
 package backlog
 
 import (
+	"encoding/json"
 	"io"
 	"maps"
 	"sync"
@@ -41,6 +42,34 @@ type Query struct {
 	ReadCommitted bool
 	Schedule      window.Schedule
 	NowMs         int64 // for the Schedule
+	RetentionMs   int64 `json:",omitempty"` // of the topic, for the Schedule; 0 or less for no limit
+	// Outlook asks for a sharestate.Outlook. Older brokers do not set it, and can only read a plain number.
+	Outlook bool `json:",omitempty"`
+}
+
+// Result answers a Query. Without an Outlook, its JSON is only the number.
+type Result struct {
+	Records int64 // before the high watermark, or extensions.Unknown
+	Outlook *sharestate.Outlook
+}
+
+// resultFields is Result without its methods.
+type resultFields Result
+
+// MarshalJSON implements json.Marshaler.
+func (r Result) MarshalJSON() ([]byte, error) {
+	if r.Outlook == nil {
+		return json.Marshal(r.Records)
+	}
+	return json.Marshal(resultFields(r))
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *Result) UnmarshalJSON(text []byte) error {
+	if json.Unmarshal(text, &r.Records) == nil {
+		return nil
+	}
+	return json.Unmarshal(text, (*resultFields)(r))
 }
 
 // Counter counts backlogs in the partitions that this broker leads. It is safe for concurrent use.
@@ -66,9 +95,9 @@ func NewCounter(replicas *replica.Manager) *Counter {
 	return &Counter{replicas: replicas, known: map[sharestate.Key]counted{}}
 }
 
-// Count returns the number of records before the high watermark, or Unknown, for each query.
-func (c *Counter) Count(queries []Query) []int64 {
-	out := make([]int64, len(queries))
+// Count returns a result for each query.
+func (c *Counter) Count(queries []Query) []Result {
+	out := make([]Result, len(queries))
 	for i := range queries {
 		out[i] = c.countOne(&queries[i], max(stepsPerQuery, stepsPerCall/len(queries)))
 	}
@@ -81,14 +110,14 @@ func (c *Counter) Count(queries []Query) []int64 {
 	return out
 }
 
-func (c *Counter) countOne(q *Query, steps int) int64 {
+func (c *Counter) countOne(q *Query, steps int) Result {
 	p, err := c.replicas.GetByID(q.TopicID, q.Partition)
 	if err != nil || p.Stalled() {
-		return extensions.Unknown
+		return Result{Records: extensions.Unknown}
 	}
 	start, end, epoch, err := bounds(p)
 	if err != nil {
-		return extensions.Unknown
+		return Result{Records: extensions.Unknown}
 	}
 	ranges := clip(q.Ranges, start, end)
 	c.mu.Lock()
@@ -102,20 +131,38 @@ func (c *Counter) countOne(q *Query, steps int) int64 {
 	if q.ReadCommitted {
 		s.options.Isolation = replica.Committed
 	}
-	if times := s; len(ranges) > 0 && (q.Schedule.On() || q.Implied.End > ranges[0].From) {
+	if times := s; len(ranges) > 0 && (q.Schedule.On() || q.Implied.Limit() > ranges[0].From) {
 		x.future = x.future.update(&times, q, ranges)
 	} else {
 		x.future = future{}
 	}
-	implied := min(q.Implied.End, x.future.end, end) // records whose times were not read yet count as unfinished
+	implied := min(q.Implied.Limit(), x.future.end, end) // records whose times were not read yet count as unfinished
 	unfinished := append(clip(q.Listed, start, implied), clip(ranges, implied, end)...)
 	records, next := count(x.spans, unfinished, s.scan)
-	records = max(0, records-x.future.within(unfinished)+x.future.timed.correction(q, ranges, unfinished))
+	correction, outlook := x.future.examine(q, ranges, unfinished)
+	outlook.First = min(outlook.First, firstRecord(next, unfinished, end))
+	result := Result{Records: max(0, records+correction)}
+	if q.Outlook {
+		result.Outlook = &outlook
+	}
 	x.spans, x.usedAt = next, time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.known[q.Key] = x
-	return records
+	return result
+}
+
+// firstRecord returns the first offset in the ranges that may have a record, or `end`. The spans are the result of count.
+func firstRecord(counted spans, ranges []sharestate.Range, end ids.Offset) ids.Offset {
+	for _, r := range ranges {
+		for ; len(counted) > 0 && counted[0].from <= r.From && counted[0].empty(); counted = counted[1:] {
+			r.From = max(r.From, counted[0].to)
+		}
+		if r.From < r.To {
+			return r.From
+		}
+	}
+	return end
 }
 
 // clip returns the parts of sorted ranges in [from, to).

@@ -1,6 +1,7 @@
 package backlog
 
 import (
+	"math"
 	"slices"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
@@ -68,18 +69,35 @@ func (t *timed) add(d sharestate.Due) {
 	}
 }
 
-// correction returns what must be added to the number of records in `counted`, which is a part of `ranges`. Records in it
-// that are not due are subtracted. Due records outside it are added if the checkpoint says that they are unfinished.
-func (t timed) correction(q *Query, ranges, counted rangeCursor) (n int64) {
+// timedCount counts the unfinished records of a timed.
+type timedCount struct {
+	waiting        int64 // not due
+	waitingCounted int64 // those of them in the counted ranges
+	dueImplied     int64 // due, and outside the counted ranges
+	first          ids.Offset
+}
+
+// tally counts the records that are in `counted`, which is a part of `ranges`, and those in the other ranges that are
+// unfinished because of the checkpoint.
+func (t timed) tally(q *Query, ranges, counted rangeCursor) timedCount {
+	c := timedCount{first: math.MaxInt64}
 	for _, page := range t.pages {
 		for _, d := range page {
-			switch waits, in := q.Schedule.ByHeader && d.Ms > q.NowMs, counted.contains(d.Offset); {
-			case in && waits:
-				n--
-			case !in && !waits && d.After(q.Implied.Mark) && ranges.contains(d.Offset):
-				n++
+			in := counted.contains(d.Offset)
+			if !in && !(d.After(q.Implied.Mark) && ranges.contains(d.Offset)) {
+				continue
+			}
+			c.first = min(c.first, d.Offset)
+			switch waits := q.Schedule.ByHeader && d.Ms > q.NowMs; {
+			case waits && in:
+				c.waiting++
+				c.waitingCounted++
+			case waits:
+				c.waiting++
+			case !in:
+				c.dueImplied++
 			}
 		}
 	}
-	return n
+	return c
 }

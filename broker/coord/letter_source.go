@@ -23,12 +23,6 @@ const (
 	maxLetterBytes      = 256 << 20 // a log accepts no larger batch
 )
 
-// causeTexts are the values of the header __dlq.errors.message. The first two are Kafka's.
-var causeTexts = map[window.Cause]string{
-	window.Rejected: "Offset rejected by client.", window.Undeliverable: "Offset delivery count exceeded the threshold.",
-	window.TooOld: "The record is older than gregor.share.max.age.ms.", window.Skipped: "An operator has skipped the record.",
-	window.BadTime: "The header gregor-deliver-at is neither a number since 1970, nor a date with an offset from UTC."}
-
 var errRecordGone = errors.New("the record was deleted from its topic before it could be copied")
 
 // letter is the dead letter for one offset.
@@ -159,8 +153,11 @@ func (s *letterSource) origin(l *window.DeadLetter, at ids.Offset) []batch.Heade
 		header("topic", s.log.topic), header("partition", strconv.Itoa(int(s.key.Partition))), header("offset", strconv.FormatInt(int64(at), 10)),
 		header("group", s.key.Group), header("delivery.count", strconv.Itoa(int(l.Deliveries))),
 	}
-	if text := causeTexts[l.Cause]; text != "" {
+	if text := l.Cause.Message(); text != "" {
 		out = append(out, header("message", text))
+	}
+	if l.CauseStored { // the other letters are as in Kafka
+		out = append(out, header("cause", l.Cause.String()))
 	}
 	return out
 }

@@ -3,12 +3,15 @@ package coord
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 
 	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -48,8 +51,12 @@ func (l *logEnds) lookUp(ctx context.Context, backlogs []sharestate.Backlog) []g
 		leader := t.Partitions[b.Partition].Leader
 		q := byLeader[leader]
 		own := groups.own(b.Group)
-		q.queries = append(q.queries, backlog.Query{Backlog: b, ReadCommitted: own[prop.ShareIsolationLevel.Name()] == "read_committed",
-			Schedule: scheduleOf(own), NowMs: l.Now().UnixMilli()})
+		query := backlog.Query{Backlog: b, ReadCommitted: own[prop.ShareIsolationLevel.Name()] == "read_committed",
+			Schedule: scheduleOf(own), NowMs: l.Now().UnixMilli(), Outlook: true}
+		if query.Schedule.On() {
+			query.RetentionMs = l.retentionMs(img, t.Name)
+		}
+		q.queries = append(q.queries, query)
 		q.partitions, q.results = append(q.partitions, ids.TopicPartition{Topic: t.Name, Partition: b.Partition}), append(q.results, &out[i])
 		byLeader[leader] = q
 	}
@@ -65,6 +72,16 @@ func (l *logEnds) lookUp(ctx context.Context, backlogs []sharestate.Backlog) []g
 	}
 	all.Wait()
 	return out
+}
+
+// retentionMs returns the age at which a topic deletes its records, or -1.
+func (l *logEnds) retentionMs(img *image.Image, topic string) int64 {
+	own := img.Configs.Of(image.Resource{Type: image.TopicResource, Name: topic})
+	settings := configs.ResolveDefaults(configs.Topic, l.Config()).Overlay(own)
+	if !slices.Contains(settings.List(prop.CleanupPolicy), "delete") {
+		return -1
+	}
+	return settings.Long(prop.RetentionMs)
 }
 
 // awaitLocal calls readLocal, but sets no result if ctx ends first, because a disk may hang.
@@ -101,9 +118,9 @@ func (l *logEnds) readLocal(q leaderQueries) {
 	q.setCounts(l.counter.Count(q.queries))
 }
 
-func (q leaderQueries) setCounts(counts []int64) {
-	for i, n := range counts {
-		q.results[i].Records, q.results[i].Counted = n, n >= 0
+func (q leaderQueries) setCounts(counts []backlog.Result) {
+	for i, c := range counts {
+		q.results[i].Records, q.results[i].Counted, q.results[i].Outlook = c.Records, c.Records >= 0, c.Outlook
 	}
 }
 
@@ -150,7 +167,7 @@ func (l *logEnds) request(ctx context.Context, leader ids.NodeID, q leaderQuerie
 		}
 	}
 	text, _ = conn.TagValue(&resp.UnknownTags, extensions.BacklogTag)
-	var counts []int64
+	var counts []backlog.Result
 	if json.Unmarshal(text, &counts) == nil && len(counts) == len(q.queries) {
 		q.setCounts(counts)
 	}

@@ -69,6 +69,7 @@ func encodeRead(group string, list []*shareOperation) kmsg.Request {
 	for _, o := range list {
 		p := kmsg.NewReadShareGroupStateRequestTopicPartition()
 		p.Partition, p.LeaderEpoch = o.key.Partition, int32(o.state.LeaderEpoch)
+		p.UnknownTags.Set(extensions.CheckpointTag, nil)
 		req.Topics = append(req.Topics, kmsg.ReadShareGroupStateRequestTopic{TopicID: o.key.TopicID, Partitions: []kmsg.ReadShareGroupStateRequestTopicPartition{p}})
 	}
 	return req

@@ -16,7 +16,7 @@ type Range struct {
 type Backlog struct {
 	Key
 	Ranges []Range // ordered, without overlaps; the last one ends at the largest offset
-	// Before Implied.End, the Ranges also contain finished records. Only those in Listed are unfinished whatever their times.
+	// Before Implied.Limit, the Ranges also contain finished records. Only those in Listed are unfinished whatever their times.
 	Implied Checkpoint `json:",omitzero"`
 	Listed  []Range    `json:",omitempty"`
 	Epoch   int32      `json:",omitempty"` // of the state; finished records stay finished within an epoch
@@ -26,7 +26,7 @@ type Backlog struct {
 func (s *State) Backlog(k Key) Backlog {
 	out := Backlog{Key: k, Ranges: s.Unfinished(), Implied: s.Checkpoint, Epoch: s.StateEpoch}
 	for _, b := range s.Batches {
-		if b.First < s.Checkpoint.End && b.DeliveryState != Acknowledged && b.DeliveryState != Archived {
+		if b.First < s.Checkpoint.Limit() && b.DeliveryState != Acknowledged && b.DeliveryState != Archived {
 			out.Listed = append(out.Listed, Range{b.First, b.Last + 1})
 		}
 	}
@@ -47,4 +47,14 @@ func (s *State) Unfinished() (out []Range) {
 		at = b.Last + 1
 	}
 	return append(out, Range{at, math.MaxInt64})
+}
+
+// Outlook is what the leader of a partition finds in a Backlog besides the due records. Clients get it as JSON.
+type Outlook struct {
+	// First is the offset of the first unfinished record, which may be scheduled, or the end of the log. It may be too low
+	// while a large backlog is counted, and the counts may be too low then too.
+	First     ids.Offset `json:"first"`
+	Scheduled int64      `json:"scheduled"` // records that are not due
+	// Expiring are those of them whose wait, from their timestamp on, is longer than retention.ms.
+	Expiring int64 `json:"expiring"`
 }

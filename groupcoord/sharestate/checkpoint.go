@@ -17,16 +17,29 @@ func (d Due) After(other Due) bool {
 }
 
 // Checkpoint describes any number of scheduled records, and the finished ones between them, because the log has their
-// times. A record before End that no batch contains is unfinished if its Due is after Mark, and finished otherwise. A
+// times. A record before Limit that no batch contains is unfinished if its Due is after Mark, and finished otherwise. A
 // reader that ignores the checkpoint takes all these records as unfinished, so it loses none.
 //
-// A write with an End replaces the stored batches. Groups that never had scheduled records have the zero value.
+// A write with a Limit replaces the stored batches. Groups that never had scheduled records have the zero value.
 type Checkpoint struct {
 	// Sequence increases with each write. Such writes must not change their order, because they are not only merged.
 	Sequence int64
-	End      ids.Offset
-	Mark     Due
+	// End is the offset before which only whole milliseconds and RFC 3339 count as times.
+	End  ids.Offset
+	Mark Due
+	// FullEnd is 0 or after End. For the records in [End, FullEnd), all spellings count. Older versions of gregor lack this
+	// field. The checkpoint is also true without it, but then does not say that these records are finished.
+	FullEnd ids.Offset `json:",omitempty"`
 }
+
+// Limit returns the offset after the records that the checkpoint describes.
+func (c Checkpoint) Limit() ids.Offset { return max(c.End, c.FullEnd) }
+
+// The sizes of an encoded Checkpoint in bytes. Older versions of gregor ignore the long form.
+const (
+	shortCheckpoint = 4 * 8
+	longCheckpoint  = 5 * 8
+)
 
 // Encode returns the value for a tagged field, or nil for the zero value.
 func (c Checkpoint) Encode() (out []byte) {
@@ -36,14 +49,21 @@ func (c Checkpoint) Encode() (out []byte) {
 	for _, n := range [...]int64{c.Sequence, int64(c.End), c.Mark.Ms, int64(c.Mark.Offset)} {
 		out = wire.AppendInt64(out, n)
 	}
+	if c.FullEnd != 0 {
+		out = wire.AppendInt64(out, int64(c.FullEnd))
+	}
 	return out
 }
 
 // DecodeCheckpoint is the inverse of Encode. It returns the zero value for any other input.
 func DecodeCheckpoint(value []byte) Checkpoint {
-	if len(value) != 4*8 {
+	if len(value) != shortCheckpoint && len(value) != longCheckpoint {
 		return Checkpoint{}
 	}
 	r := wire.NewReader(value)
-	return Checkpoint{r.Int64(), ids.Offset(r.Int64()), Due{r.Int64(), ids.Offset(r.Int64())}}
+	c := Checkpoint{Sequence: r.Int64(), End: ids.Offset(r.Int64()), Mark: Due{r.Int64(), ids.Offset(r.Int64())}}
+	if len(value) == longCheckpoint {
+		c.FullEnd = ids.Offset(r.Int64())
+	}
+	return c
 }

@@ -22,7 +22,7 @@ func TestCheckpointRefusesLateWrites(t *testing.T) {
 	}
 	writes := []State{
 		{Batches: []Batch{{1, 1, Available, 1}}, Checkpoint: Checkpoint{Sequence: 1}},
-		{Checkpoint: Checkpoint{2, 10, Due{7, 3}}},
+		{Checkpoint: Checkpoint{2, 10, Due{7, 3}, 20}},
 		{Batches: []Batch{{5, 5, Acknowledged, 1}}, Checkpoint: Checkpoint{Sequence: 3}},
 	}
 	do(s.Initialize(k, 0, 0, 0), nil)
@@ -34,7 +34,7 @@ func TestCheckpointRefusesLateWrites(t *testing.T) {
 			}
 		}
 	}
-	if got := s.Read(k, 0, 0).State; len(got.Batches) != 1 || got.Batches[0].First != 5 || got.Checkpoint != (Checkpoint{3, 10, Due{7, 3}}) {
+	if got := s.Read(k, 0, 0).State; len(got.Batches) != 1 || got.Batches[0].First != 5 || got.Checkpoint != (Checkpoint{3, 10, Due{7, 3}, 20}) {
 		t.Fatalf("the state is %+v", got)
 	}
 	if do(s.Initialize(k, 1, 0, 0), nil); s.Read(k, 0, 0).State.Checkpoint != (Checkpoint{}) {

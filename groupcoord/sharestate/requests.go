@@ -97,7 +97,7 @@ func (s *Store) Write(k Key, u State, now int64) Decision {
 // change returns the record that merges u into a state: a snapshot if there have been
 // enough updates or u replaces the batches, otherwise an update.
 func (s *Store) change(x *stored, u State, now int64) runtime.Record {
-	if x.updates < s.maxUpdates && u.Checkpoint.End <= 0 {
+	if x.updates < s.maxUpdates && u.Checkpoint.Limit() <= 0 {
 		u.Batches = Combine(nil, u.Batches, u.StartOffset)
 		return x.update(u)
 	}

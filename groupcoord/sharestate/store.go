@@ -115,7 +115,7 @@ func (s *State) Apply(u State) {
 	if u.StartOffset != ids.NoOffset {
 		s.StartOffset = u.StartOffset
 	}
-	if u.Checkpoint.End > 0 {
+	if u.Checkpoint.Limit() > 0 {
 		s.Batches, s.Checkpoint = nil, u.Checkpoint
 	}
 	s.DeliveryCompleteCount, s.Checkpoint.Sequence = u.DeliveryCompleteCount, max(s.Checkpoint.Sequence, u.Checkpoint.Sequence)

@@ -7,7 +7,8 @@ const LetterTag Flag = 1_000_003
 // These fields are read with conn.TagValue.
 const (
 	// ShareStatsTag in DescribeShareGroupOffsets asks for []sharegroup.Stats as JSON, for the groups in the request and the
-	// partitions that the broker leads.
+	// partitions that the broker leads. With the value sharegroup.AlsoCounters, it also asks for those that are not loaded. In a
+	// group of that request, it asks the coordinator for a sharestate.Outlook as JSON in each partition of the response.
 	ShareStatsTag = 1_000_002
 	// ClaimsTag of ReadShareGroupStateSummary has a claims.Request, and a claims.Reply in the response. The request then
 	// has no topics.
@@ -19,7 +20,8 @@ const (
 	// sharegroup.JobChange. Both requests then have no topics, and their responses have a sharegroup.JobList.
 	JobsTag = 1_000_008
 	// CheckpointTag of a partition in WriteShareGroupState, and unasked in the response to ReadShareGroupState, has a
-	// sharestate.Checkpoint. Only groups with scheduled jobs have one.
+	// sharestate.Checkpoint. Only groups with scheduled jobs have one. Only a ReadShareGroupState with the empty field
+	// gets its long form.
 	CheckpointTag = 1_000_009
 	// BacklogTag of ListOffsets has []backlog.Query as JSON, and the result of backlog.Counter.Count in the response.
 	BacklogTag = 1_000_020

@@ -140,7 +140,7 @@ func (w *Window) acknowledge(member string, p part, s *Settings, now int64, out 
 		if i+1 < len(runs) {
 			to = runs[i+1].first
 		}
-		out.add(r.first, to, r.next, r.deliveries)
+		out.add(r.first, to, r.next, r.storedCount(r.next))
 	}
 }
 
@@ -150,15 +150,6 @@ func (r *record) afterRelease(s *Settings) state {
 		return r.giveUp(Undeliverable, s)
 	}
 	return available
-}
-
-// giveUp returns the next state of a record that no member shall get again.
-func (r *record) giveUp(why Cause, s *Settings) state {
-	if !s.DeadLetters {
-		return archived
-	}
-	r.cause = why
-	return archiving
 }
 
 // Stored completes acknowledgements. The parameter `changes` is the result of Acknowledge or Abort, and `ok` is
@@ -171,9 +162,10 @@ func (w *Window) Stored(changes []sharestate.Batch, ok bool, s *Settings, now in
 			switch r := &runs[i]; {
 			case !r.storing() || r.next.stored() != c.DeliveryState: // it was claimed while its release was being stored
 			case ok:
+				w.givenUp.add(r, w.endOf(w.find(r.first)), r.next)
 				r.unlock(r.next, s, now)
 			default:
-				r.next = r.state
+				r.next, r.cause, r.causeStored = r.state, Unknown, false
 			}
 		}
 	}

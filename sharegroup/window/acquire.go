@@ -93,7 +93,7 @@ func (w *Window) Acquire(r *Request, s *Settings, from ids.Offset, batches []Bat
 		a.Exact = true
 		a.prepare(batches[len(batches)-1].Last + 1)
 	}
-	for _, b := range batches {
+	for _, b := range w.retried.exempt(batches) {
 		if a.skip(b.First, Unknown); b.Aborted || b.GiveUp != Unknown {
 			a.skip(b.Last+1, b.GiveUp)
 			continue
@@ -118,6 +118,7 @@ func (w *Window) Acquire(r *Request, s *Settings, from ids.Offset, batches []Bat
 			}
 		}
 	}
+	w.retried.prune(&w.runList)
 	w.settle()
 	return a.got, a.skipped
 }
@@ -161,7 +162,8 @@ func (a *acquisition) skip(to ids.Offset, why Cause) {
 		if why != Unknown {
 			next = runs[i].giveUp(why, a.s)
 		}
-		a.skipped.add(runs[i].first, end, next, runs[i].deliveries)
+		a.skipped.add(runs[i].first, end, next, runs[i].storedCount(next))
+		a.w.givenUp.add(&runs[i], end, next)
 		runs[i].setState(next)
 	}
 	a.pos = to

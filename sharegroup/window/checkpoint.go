@@ -46,7 +46,11 @@ func (w *Window) checkpoint(complete bool) ([]sharestate.Batch, sharestate.Check
 		out, complete = p.batches(&w.runList, false), false
 	}
 	p.unstored, p.partial = 0, p.loading() || !complete && p.count > maxUnfinished/2
-	return out, sharestate.Checkpoint{End: p.end, Mark: p.mark}
+	c := sharestate.Checkpoint{End: p.end, Mark: p.mark}
+	if p.fullFrom < p.end {
+		c.End, c.FullEnd = p.fullFrom, p.end
+	}
+	return out, c
 }
 
 // implyFinished adds the finished runs to the implied ones, unless a record in them may be after the mark.
@@ -79,7 +83,7 @@ func (p *parking) batches(l *runList, complete bool) (out changes) {
 	for i := range l.runs {
 		switch r, to := &l.runs[i], l.endOf(i); {
 		case !r.finished():
-			out.add(r.first, to, r.next, r.deliveries)
+			out.add(r.first, to, r.next, r.storedCount(r.next))
 		case !r.implied:
 			out.add(r.first, to, acknowledged, math.MaxInt16)
 		case complete:

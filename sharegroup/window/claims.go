@@ -76,7 +76,7 @@ func (w *Window) Abort(id string, s *Settings) []sharestate.Batch {
 			continue
 		}
 		r.next = r.afterRelease(s)
-		out.add(r.first, w.endOf(i), r.next, r.deliveries)
+		out.add(r.first, w.endOf(i), r.next, r.storedCount(r.next))
 	}
 	return out
 }

@@ -7,31 +7,19 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// Cause is the reason why a record is no longer delivered.
-type Cause uint8
-
-// The causes of a dead letter. The cause is not stored, so a new leader does not know it.
-const (
-	Unknown Cause = iota
-	Rejected
-	Undeliverable // the record was delivered as often as the group allows
-	TooOld        // the record has reached the maximum age
-	Skipped       // by an operator
-	BadTime       // the header with its scheduled time cannot be read
-)
-
 // DeadLetter is a range of records to write to the group's dead-letter topic (KIP-1191).
 type DeadLetter struct {
 	First, Last ids.Offset
 	Deliveries  int16
 	Cause       Cause
+	CauseStored bool // the next leader knows the cause too
 }
 
 // DeadLetters returns all records that must be written to the dead-letter topic, by offset.
 func (w *Window) DeadLetters() (out []DeadLetter) {
 	for i := range w.runs {
 		if r := &w.runs[i]; r.state == archiving {
-			out = append(out, DeadLetter{r.first, w.endOf(i) - 1, r.deliveries, r.cause})
+			out = append(out, DeadLetter{r.first, w.endOf(i) - 1, r.deliveries, r.cause, r.causeStored})
 		}
 	}
 	return out
@@ -67,7 +55,7 @@ func (w *Window) Archive(letters []DeadLetter) []sharestate.Batch {
 			if i+1 < len(runs) {
 				to = runs[i+1].first
 			}
-			out.add(runs[i].first, to, archived, l.Deliveries)
+			out.add(runs[i].first, to, archived, runs[i].storedCount(archiving))
 			runs[i].setState(archived)
 		}
 	}

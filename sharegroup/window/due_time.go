@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// parseCanonicalDue reads milliseconds since 1970 and RFC 3339. Its results must never change: see HeaderTime.
+// parseCanonicalDue reads milliseconds since 1970 and RFC 3339. Its results must never change: see Time.
 func parseCanonicalDue(text string) (ms int64, ok bool) {
 	if n, err := strconv.ParseUint(text, 10, 63); err == nil && n <= lastDueMs {
 		return int64(n), true
@@ -31,7 +31,7 @@ const (
 	firstNanos   = 1e18
 )
 
-// parseDue reads every form that names one instant.
+// parseDue reads every form that names one instant. Its results must never change either.
 func parseDue(text string) (ms int64, ok bool) {
 	if len(text) == 8 && text[:2] == "\x00\x00" { // from Java's LongSerializer
 		return wholeNumberToMs(binary.BigEndian.Uint64([]byte(text)))

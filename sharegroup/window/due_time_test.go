@@ -29,6 +29,9 @@ func TestEverySpellingOfAnInstant(t *testing.T) {
 			if got, ok := (Schedule{ByHeader: true}).Due(r); ok != (want >= 0) || ok && got != want {
 				t.Errorf("%q is %d, %v; want %d", text, got, ok, want)
 			}
+			if got := HeaderTime(r); got.Ms != want {
+				t.Errorf("%q is parked for %d, want %d", text, got.Ms, want)
+			}
 		}
 	}
 }

@@ -38,7 +38,8 @@ func (w *Window) releaseIf(f func(*record) bool, s *Settings, now int64) (out ch
 	for i := range w.runs {
 		if r := &w.runs[i]; r.locked() && f(&r.record) {
 			to := r.afterRelease(s)
-			out.add(r.first, w.endOf(i), to, r.deliveries)
+			out.add(r.first, w.endOf(i), to, r.storedCount(to))
+			w.givenUp.add(r, w.endOf(i), to)
 			r.unlock(to, s, now)
 		}
 	}

@@ -24,7 +24,8 @@ var (
 	ErrAnswered      = errors.New("a member has just answered for the record; look at it again")
 	ErrNotDue        = errors.New("the record is not due, and is never delivered early; skip it and produce it again")
 	ErrCancelled     = errors.New("too many skipped records of the partition are not due yet; let the members reject this one when it is due")
-	ErrNotBegun      = errors.New("the record was not delivered yet; 'gregor share jobs' lists those that were")
+	ErrNotBegun      = errors.New("the record was not delivered yet, and is not scheduled; 'gregor share jobs' lists the others")
+	ErrFarAhead      = errors.New("20,000 unfinished records are before this one; skip it when the members have finished some of them")
 )
 
 // Jobs returns at most `most` of the unfinished records that were delivered or are scheduled, and the number of the others. Stopped
@@ -129,16 +130,66 @@ func (w *Window) movable(off ids.Offset) (*run, error) {
 	return &w.runsBetween(off, off+1)[0], nil
 }
 
-// Skip gives a record up, like a rejection. The caller stores the changes and then calls Stored. The record is locked
-// until then, so that its key does not continue before the change is stored.
-func (w *Window) Skip(off ids.Offset, s *Settings) ([]sharestate.Batch, error) {
-	r, err := w.movable(off)
-	if err == ErrNotDue {
-		if w.parked.pruneExceptions(&w.runList); len(w.parked.exceptions) >= maxExceptions {
-			return nil, ErrCancelled
+// unseenError returns the error for a record that movable refuses with ErrNotBegun. The result is ErrNotDue if the record
+// is scheduled. `inLog` is nil if the record is due.
+func (w *Window) unseenError(inLog *Waiting) error {
+	if inLog == nil {
+		return ErrNotBegun
+	}
+	if unseen := w.Unseen(); !unseen.Has(*inLog) {
+		return ErrFinished
+	}
+	return ErrNotDue
+}
+
+// takeScheduled returns a run with only a scheduled record that is parked, or whose time the window lacks.
+func (w *Window) takeScheduled(off ids.Offset, inLog *Waiting, s *Settings) (*run, error) {
+	p := w.parked
+	if p != nil {
+		p.pruneExceptions(&w.runList)
+	}
+	isParked := off < w.end && w.runs[w.find(off)].implied
+	if (isParked || s.Parks()) && w.cancelled() >= maxExceptions {
+		return nil, ErrCancelled
+	}
+	if isParked {
+		d, found := p.first(off, off+1)
+		if !found {
+			d, _ = p.waits(inLog.Time)
 		}
-		d, _ := w.parked.first(off, off+1)
-		r, err = w.parked.unpark(&w.runList, d), nil
+		return p.unpark(&w.runList, d), nil
+	}
+	if _, end := w.limits(s); !s.Parks() && off >= end {
+		return nil, ErrFarAhead
+	}
+	w.extend(off+1, record{}) // in a group that parks, the records after parking.end count for no limit
+	return &w.runsBetween(off, off+1)[0], nil
+}
+
+// cancelled returns an upper bound for parking.exceptions after the times of all records in the window were read.
+func (w *Window) cancelled() (n int) {
+	read := ids.Offset(0)
+	if w.parked != nil {
+		n, read = len(w.parked.exceptions), w.parked.end
+	}
+	for i := len(w.runs) - 1; i >= 0 && w.endOf(i) > read; i-- {
+		if !w.runs[i].free() {
+			n++
+		}
+	}
+	return n
+}
+
+// Skip gives a record up, like a rejection. `inLog` describes the record if it is not due, and is nil otherwise. The caller
+// stores the changes and then calls Stored. The record is locked until then, so that its key does not continue before the
+// change is stored.
+func (w *Window) Skip(off ids.Offset, inLog *Waiting, s *Settings) ([]sharestate.Batch, error) {
+	r, err := w.movable(off)
+	if err == ErrNotBegun {
+		err = w.unseenError(inLog)
+	}
+	if err == ErrNotDue {
+		r, err = w.takeScheduled(off, inLog, s)
 	}
 	if err != nil {
 		return nil, err
@@ -148,13 +199,17 @@ func (w *Window) Skip(off ids.Offset, s *Settings) ([]sharestate.Batch, error) {
 	}
 	r.next = r.giveUp(Skipped, s)
 	var out changes
-	out.add(off, off+1, r.next, r.deliveries)
+	out.add(off, off+1, r.next, r.storedCount(r.next))
 	return out, nil
 }
 
-// Retry ends the lock or the delay of a record at once. A record at the delivery limit gets one more delivery.
-func (w *Window) Retry(off ids.Offset, s *Settings) ([]sharestate.Batch, error) {
+// Retry ends the lock or the delay of a record at once. A record at the delivery limit gets one more delivery, and so does
+// one that is too old. `inLog` is as for Skip.
+func (w *Window) Retry(off ids.Offset, inLog *Waiting, s *Settings) ([]sharestate.Batch, error) {
 	r, err := w.movable(off)
+	if err == ErrNotBegun {
+		err = w.unseenError(inLog)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -163,6 +218,9 @@ func (w *Window) Retry(off ids.Offset, s *Settings) ([]sharestate.Batch, error) 
 	}
 	if s.PerKey <= 1 { // otherwise the member may have later records of the key, which must come again too
 		w.revoked.add(r)
+	}
+	if s.MaxAgeMs > 0 {
+		w.retried.add(off)
 	}
 	r.setState(available)
 	var out changes

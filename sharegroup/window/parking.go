@@ -29,14 +29,40 @@ const (
 // timetable, in `exceptions` or in `unread`. All records in the timetable are after `mark`.
 type parking struct {
 	timetable
-	end        ids.Offset // the times of the records from here on were never read
-	mark       sharestate.Due
+	end ids.Offset // the times of the records from here on were never read
+	reading
 	exceptions []exception
 	unread     sharestate.Range // the part of a loaded checkpoint whose times must be read again; `mark` stays until then
 	clockMs    int64            // the system time minus the time of locks
 
 	unstored int  // records that were parked since the last checkpoint
 	partial  bool // the stored batches may lack finished records
+}
+
+// reading says which records before parking.end wait, by their times.
+type reading struct {
+	mark sharestate.Due
+	// fullFrom is the offset from which all spellings of a time count. It is math.MaxInt64 until a record needs that, so
+	// that other groups have checkpoints that older versions of gregor read.
+	fullFrom ids.Offset
+}
+
+// waits returns the time that counts for a record, and reports whether it is after the mark.
+func (r reading) waits(t Time) (sharestate.Due, bool) {
+	if t.Offset < r.fullFrom {
+		t.Ms = t.CanonicalMs
+	}
+	return t.Due, t.After(r.mark)
+}
+
+// loadParking returns the state for a checkpoint of a window that begins at an offset.
+func loadParking(c sharestate.Checkpoint, start ids.Offset) *parking {
+	p := &parking{end: c.Limit(), reading: reading{c.Mark, math.MaxInt64}, partial: true}
+	p.unread = sharestate.Range{From: start, To: p.end}
+	if c.FullEnd > 0 {
+		p.fullFrom = c.End
+	}
+	return p
 }
 
 // exception is a range with records that are after the mark but not parked, such as a cancelled job.
@@ -99,7 +125,7 @@ func (w *Window) Unpark(s *Settings, systemMs, now int64) (r Refill) {
 		return r
 	}
 	if w.parked == nil {
-		w.parked, w.overtaken = &parking{}, true
+		w.parked, w.overtaken = &parking{reading: reading{fullFrom: math.MaxInt64}}, true
 	}
 	p := w.parked
 	p.clockMs, p.end = systemMs-now, p.passFinished(&w.runList, p.end, w.end)
@@ -202,13 +228,14 @@ func (p *parking) passFinished(l *runList, from, to ids.Offset) ids.Offset {
 
 // AddTimes takes the records with a time in [from, to), sorted by offset. The offset `from` begins a range of a Refill,
 // and `to` may be before or after its end.
-func (w *Window) AddTimes(times []sharestate.Due, from, to ids.Offset, s *Settings) {
+func (w *Window) AddTimes(times []Time, from, to ids.Offset, s *Settings) {
 	if p := w.parked; from >= p.unread.To {
 		p.addNewTimes(&w.runList, times, to, s)
 	} else {
 		p.unread.From = min(to, p.unread.To)
-		for _, d := range times {
-			if d.Offset >= p.unread.To || !d.After(p.mark) {
+		for _, t := range times {
+			d, waits := p.waits(t)
+			if d.Offset >= p.unread.To || !waits {
 				continue
 			}
 			if r := &w.runs[w.find(d.Offset)]; r.implied {
@@ -222,11 +249,12 @@ func (w *Window) AddTimes(times []sharestate.Due, from, to ids.Offset, s *Settin
 }
 
 // addNewTimes moves parking.end towards `to`, as far as there is room.
-func (p *parking) addNewTimes(l *runList, times []sharestate.Due, to ids.Offset, s *Settings) {
+func (p *parking) addNewTimes(l *runList, read []Time, to ids.Offset, s *Settings) {
 	room, parkable := p.room(l, s)
 	room, p.end = min(room, refillRecords), max(p.end, l.Start())
+	times := p.newWaiting(read)
 	for p.end < to && room > 0 && parkable > 0 {
-		for len(times) > 0 && (times[0].Offset < p.end || !times[0].After(p.mark)) {
+		for len(times) > 0 && times[0].Offset < p.end {
 			times = times[1:]
 		}
 		next, timed := to, len(times) > 0 && times[0].Offset == p.end
@@ -250,6 +278,22 @@ func (p *parking) addNewTimes(l *runList, times []sharestate.Due, to ids.Offset,
 		}
 		p.end = next
 	}
+}
+
+// newWaiting returns the records from parking.end on that are after the mark. It sets fullFrom if one of them needs that.
+func (p *parking) newWaiting(times []Time) (out []sharestate.Due) {
+	for _, t := range times {
+		if t.Offset < p.end {
+			continue
+		}
+		if t.Ms != t.CanonicalMs && t.After(p.mark) {
+			p.fullFrom = min(p.fullFrom, t.Offset)
+		}
+		if d, waits := p.waits(t); waits {
+			out = append(out, d)
+		}
+	}
+	return out
 }
 
 // park parks a record of the i-th run.

@@ -24,6 +24,8 @@ type job struct {
 	absent      bool   // removed by compaction, or aborted
 	timestamp   int64
 	header      int64 // the time in its header; 0 for none, -1 if it cannot be read
+	spelled     bool  // the header has a spelling that older versions do not read
+	retried     bool  // by an operator, since its last delivery
 	scheduled   bool  // it is delayed until `at`
 }
 
@@ -51,7 +53,7 @@ func (m *queueModel) has(o ids.Offset) bool { return int(o) < len(m.jobs) }
 
 func (m *queueModel) store(changes []sharestate.Batch) {
 	u := m.w.Update(changes)
-	if m.stored.Apply(u); u.Checkpoint.End > 0 {
+	if m.stored.Apply(u); u.Checkpoint.Limit() > 0 {
 		m.covered = len(m.writes)
 	}
 }
@@ -118,12 +120,13 @@ func (m *queueModel) fetch(r *Request) []Acquired {
 		batches = m.parts(batches, from)
 		postponed := m.postpone(batches)
 		got, skipped := m.w.Acquire(r, &m.s, from, batches)
+		m.pruneRetried()
 		for _, c := range skipped {
 			for o := c.First; o <= c.Last; o++ {
 				switch j := &m.jobs[o]; {
 				case j.absent:
 					m.become(j, archived)
-				case j.state == available && m.cause(j) != Unknown:
+				case j.state == available && m.cause(j) != Unknown && !m.exempt(j):
 					m.become(j, m.afterRelease(j, true))
 					m.gaveUp = true
 				default:
@@ -161,7 +164,7 @@ func (m *queueModel) acquire() {
 	for _, g := range got {
 		for o := int(g.First); o <= int(g.Last); o++ {
 			j := m.jobs[o]
-			if j.state != available || j.absent || m.blocked(o) || taken[o] || g.Deliveries != j.deliveries+1 || m.due(&j) > m.now || m.cause(&j) != Unknown {
+			if j.state != available || j.absent || m.blocked(o) || taken[o] || g.Deliveries != j.deliveries+1 || m.due(&j) > m.now || m.cause(&j) != Unknown && !m.exempt(&j) {
 				m.Fatalf("acquired %v, but record %d is %+v, blocked: %v", got, o, j, m.blocked(o))
 			}
 			for i, e := range m.jobs[:o] {
@@ -198,6 +201,7 @@ func (m *queueModel) acquire() {
 	for o := range taken {
 		j := &m.jobs[o]
 		j.state, j.next, j.owner, j.at, j.deliveries = acquired, acquired, r.Member, m.now+m.s.LockMs, j.deliveries+1
+		j.retried = false
 		if j.unconfirmed = !sent; !sent {
 			j.at = 0
 		}
@@ -323,7 +327,9 @@ func (m *queueModel) operate() {
 		change = m.w.Skip
 	}
 	waits := j.scheduled || m.parked(int(o)) && !m.unread(o)
-	switch changes, err := change(o, &m.s); {
+	inLog := m.waiting(o)
+	waits = waits || inLog != nil && j.state == available && j.deliveries == 0
+	switch changes, err := change(o, inLog, &m.s); {
 	case (err == nil) != (j.state < claimed && j.next == j.state && (waits && skip || !waits && j.deliveries > 0)):
 		m.Fatalf("record %d is %+v: %v", o, *j, err)
 	case err != nil:
@@ -334,7 +340,7 @@ func (m *queueModel) operate() {
 		}
 		j.next, m.writes = m.afterRelease(j, true), append(m.writes, changes)
 	default:
-		j.state, j.next = available, available
+		j.state, j.next, j.retried = available, available, j.retried || m.s.MaxAgeMs > 0
 		m.store(changes)
 	}
 }
@@ -407,7 +413,9 @@ func (m *queueModel) failover() {
 	claims := m.w.Claims()
 	m.store(nil)
 	m.readWithoutCheckpoint(false)
+	letters := m.w.DeadLetters()
 	m.w = New(&m.stored)
+	m.compareCauses(letters)
 	m.w.Resume(&m.s, m.now)
 	for _, c := range claims {
 		m.w.Restore(c.ID, c.Ranges)
@@ -417,7 +425,7 @@ func (m *queueModel) failover() {
 		if j.state >= archiving {
 			continue
 		}
-		j.deliveries, j.wasClaimed, j.scheduled = 0, j.state == claimed, false
+		j.deliveries, j.wasClaimed, j.scheduled, j.retried = 0, j.state == claimed, false, false
 		for _, b := range m.stored.Batches {
 			if int(b.First) <= o && o <= int(b.Last) {
 				j.deliveries = b.DeliveryCount
@@ -503,6 +511,7 @@ func TestQueueFollowsTheNaiveModel(t *testing.T) {
 				j := job{absent: b.Aborted}
 				if !b.Aborted {
 					j.key, j.timestamp, j.header = uint64(m.n(keys)), int64(m.n(100)), max(-1, int64(m.n(2)*(m.n(20)*20-1)))
+					j.spelled = m.n(3) == 3
 				}
 				m.jobs = append(m.jobs, j)
 			}

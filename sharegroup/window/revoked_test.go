@@ -20,7 +20,7 @@ func TestRangeWithARetriedRecord(t *testing.T) {
 			s.Order, want = ByPartition, nil
 		}
 		w.Acquire(&Request{Member: "m", MaxRecords: 3}, s, 0, []Batch{{Last: 2}})
-		if _, err := w.Retry(1, s); err != nil {
+		if _, err := w.Retry(1, nil, s); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := w.Acknowledge("m", []Ack{{0, 2, c.types}}, s, 1); !slices.Equal(got, want) || (err != nil) != (want == nil) {

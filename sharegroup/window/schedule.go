@@ -3,6 +3,7 @@ package window
 import (
 	"slices"
 
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 )
 
@@ -29,7 +30,8 @@ func (s Schedule) On() bool { return s != Schedule{} }
 // Due returns the time of a record in ms since 1970, or 0 if it has none. `ok` is false if its header cannot be read.
 // The last header counts, and replaces the delay.
 func (s Schedule) Due(r *batch.Record) (ms int64, ok bool) {
-	if text, found := deliverAt(r); found && s.ByHeader {
+	if s.UsesHeader(r) {
+		text, _ := deliverAt(r)
 		return parseDue(string(text))
 	}
 	if s.DelayMs == 0 {
@@ -38,13 +40,51 @@ func (s Schedule) Due(r *batch.Record) (ms int64, ok bool) {
 	return min(r.Timestamp, lastDueMs) + int64(s.DelayMs), true
 }
 
-// HeaderTime returns the time for which a record is parked. The result for a record must never change, because stored
-// checkpoints depend on it. So records with the other spellings of Due are not parked, and wait in the window.
-func HeaderTime(r *batch.Record) (ms int64, ok bool) {
-	if text, found := deliverAt(r); found {
-		return parseCanonicalDue(string(text))
+// DueWith is like Due for a caller that has the result of HeaderTime. It is negative if the header cannot be read.
+func (s Schedule) DueWith(r *batch.Record, t Time) (ms int64) {
+	if s.UsesHeader(r) {
+		return t.Ms
 	}
-	return 0, false
+	ms, _ = s.Due(r)
+	return ms
+}
+
+// UsesHeader reports whether the time of a record is the one in its header.
+func (s Schedule) UsesHeader(r *batch.Record) bool {
+	if !s.ByHeader {
+		return false
+	}
+	_, found := deliverAt(r)
+	return found
+}
+
+// Time is a record with the time in its header. The results for a record must never change, because stored checkpoints
+// depend on them.
+type Time struct {
+	sharestate.Due
+	// CanonicalMs is the time if only whole milliseconds and RFC 3339 are read, as before sharestate.Checkpoint.End.
+	CanonicalMs int64
+}
+
+// noTime is before every mark.
+const noTime = -1
+
+// HeaderTime returns the time in the header of a record. The times are negative if it has none that can be read.
+func HeaderTime(r *batch.Record) Time {
+	t := Time{sharestate.Due{Ms: noTime, Offset: r.Offset}, noTime}
+	text, found := deliverAt(r)
+	if !found {
+		return t
+	}
+	if ms, ok := parseCanonicalDue(string(text)); ok {
+		t.CanonicalMs = ms
+	}
+	if t.CanonicalMs >= firstMs {
+		t.Ms = t.CanonicalMs
+	} else if ms, ok := parseDue(string(text)); ok {
+		t.Ms = ms
+	}
+	return t
 }
 
 func deliverAt(r *batch.Record) (text []byte, found bool) {

@@ -64,7 +64,58 @@ func (m *queueModel) unread(o ids.Offset) bool {
 // inTimetable reports whether a record of an implied run is in the timetable, or will be when its time is read.
 func (m *queueModel) inTimetable(o ids.Offset) bool {
 	_, found := m.w.parked.first(o, o+1)
-	return found || m.unread(o) && m.jobs[o].header > 0 && sharestate.Due{Ms: m.jobs[o].header, Offset: o}.After(m.w.parked.mark)
+	_, waits := m.w.parked.waits(m.time(o))
+	return found || m.unread(o) && waits
+}
+
+func (m *queueModel) time(o ids.Offset) Time {
+	t := Time{sharestate.Due{Ms: noTime, Offset: o}, noTime}
+	if j := &m.jobs[o]; j.header > 0 && j.spelled {
+		t.Ms = j.header
+	} else if j.header > 0 {
+		t.Ms, t.CanonicalMs = j.header, j.header
+	}
+	return t
+}
+
+// waiting returns what the log says about a job that is not due.
+func (m *queueModel) waiting(o ids.Offset) *Waiting {
+	if j := &m.jobs[o]; !j.absent && m.due(j) > m.now {
+		return &Waiting{m.time(o), m.due(j) - m.now}
+	}
+	return nil
+}
+
+func (m *queueModel) exempt(j *job) bool { return j.retried && m.cause(j) == TooOld }
+
+func (m *queueModel) pruneRetried() {
+	for i := range m.jobs {
+		m.jobs[i].retried = m.jobs[i].retried && m.jobs[i].state == available
+	}
+}
+
+// compareCauses checks that a new leader knows the stored causes of the last one.
+func (m *queueModel) compareCauses(before []DeadLetter) {
+	for _, l := range before {
+		for o := l.First; o <= l.Last && l.CauseStored; o++ {
+			if r := m.w.runs[m.w.find(o)]; r.cause != l.Cause || r.deliveries != l.Deliveries {
+				m.Fatalf("the letter %+v is loaded as %+v", l, r)
+			}
+		}
+	}
+}
+
+// readAsOlderVersion checks that a leader that knows only the short form of a checkpoint finds all unfinished jobs.
+func (m *queueModel) readAsOlderVersion() {
+	c := m.stored.Checkpoint
+	for i, j := range m.jobs {
+		o := ids.Offset(i)
+		listed := slices.ContainsFunc(m.stored.Batches, func(b sharestate.Batch) bool { return b.First <= o && o <= b.Last })
+		afterMark := sharestate.Due{Ms: m.time(o).CanonicalMs, Offset: o}.After(c.Mark)
+		if j.next < acknowledged && o < c.End && !listed && !afterMark {
+			m.Fatalf("an older version loses job %d, which is %+v, with %+v", o, j, c)
+		}
+	}
 }
 
 func (m *queueModel) readTimes(r sharestate.Range) bool {
@@ -72,15 +123,15 @@ func (m *queueModel) readTimes(r sharestate.Range) bool {
 		return false
 	}
 	to := min(r.From+1+ids.Offset(m.n(30)), ids.Offset(len(m.jobs)))
-	var times []sharestate.Due
+	var times []Time
 	for o := r.From; o < to; o++ {
-		if ms := m.jobs[o].header; ms > 0 {
-			times = append(times, sharestate.Due{Ms: ms, Offset: o})
+		if m.jobs[o].header > 0 {
+			times = append(times, m.time(o))
 		}
 	}
 	m.w.AddTimes(times, r.From, to, &m.s)
 	for o := r.From; o < min(to, m.w.end); o++ {
-		if j := &m.jobs[o]; j.scheduled && m.w.runs[m.w.find(o)].implied {
+		if j := &m.jobs[o]; j.state == delayed && m.w.runs[m.w.find(o)].implied {
 			j.state, j.next, j.scheduled = available, available, false
 		}
 	}
@@ -148,6 +199,7 @@ func (m *queueModel) checkpoint() {
 	u.Batches, u.Checkpoint = m.w.checkpoint(complete)
 	u.StartOffset, m.covered = m.w.Start(), len(m.writes)
 	m.stored.Apply(u)
+	m.readAsOlderVersion()
 	m.readWithoutCheckpoint(complete && !m.w.parked.loading())
 }
 
@@ -194,10 +246,10 @@ func TestParkedRecordsAreBounded(t *testing.T) {
 		var stored sharestate.State
 		w, s := New(&stored), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 2000, Schedule: Schedule{ByHeader: true}, OlderBrokers: older}
 		for r := w.Unpark(s, 1, 1).New; r.From < r.To; r = w.Unpark(s, 1, 1).New {
-			var times []sharestate.Due
+			var times []Time
 			for o := r.From; o < r.To; o++ {
 				if o%2 == 0 || o > 100_000 {
-					times = append(times, sharestate.Due{Ms: 2, Offset: o})
+					times = append(times, Time{sharestate.Due{Ms: 2, Offset: o}, 2})
 				}
 			}
 			w.AddTimes(times, r.From, r.To, s)
@@ -222,7 +274,7 @@ func TestParkedRecordsAreBounded(t *testing.T) {
 func TestLongFinishedRunIsNotRead(t *testing.T) {
 	w := New(&sharestate.State{Batches: []sharestate.Batch{{First: 1, Last: 1 << 30, DeliveryState: sharestate.Archived}}})
 	s := &Settings{Schedule: Schedule{ByHeader: true}}
-	w.AddTimes([]sharestate.Due{{Ms: 9}}, w.Unpark(s, 1, 1).New.From, 10, s)
+	w.AddTimes([]Time{{sharestate.Due{Ms: 9}, 9}}, w.Unpark(s, 1, 1).New.From, 10, s)
 	next := w.Unpark(s, 1, 1).New.From
 	if batches, _ := w.checkpoint(false); next != 1<<30+1 || len(batches) != 1 {
 		t.Fatalf("the next read is at %d, and the checkpoint has %v", next, batches)

@@ -82,13 +82,14 @@ func (s state) stored() sharestate.DeliveryState {
 
 // record is the state of a record in the window.
 type record struct {
-	member     string // the member that has acquired the record, or the id of its claim
-	deadline   int64  // of the lock, in ms; for a delayed record, the time at which its delay began
-	batch      int32  // number of records that were first delivered together
-	deliveries int16
-	state      state
-	next       state // the state after the change that is being stored; equal to the field state if there is no change
-	cause      Cause // why the record was archived
+	member      string // the member that has acquired the record, or the id of its claim
+	deadline    int64  // of the lock, in ms; for a delayed record, the time at which its delay began
+	batch       int32  // number of records that were first delivered together
+	deliveries  int16
+	state       state
+	next        state // the state after the change that is being stored; equal to the field state if there is no change
+	cause       Cause // why the record is given up
+	causeStored bool  // see storedCount
 	// wasClaimed is true from the first claim on. An ACCEPT does not say to which delivery it belongs, so the one for an
 	// aborted transaction could finish the next delivery, which has no result yet. Only a commit accepts such a record.
 	wasClaimed bool
@@ -116,7 +117,7 @@ func (r *record) setState(to state) {
 	case available:
 		*r = record{batch: r.batch, deliveries: r.deliveries, wasClaimed: r.wasClaimed}
 	case archiving:
-		*r = record{deliveries: r.deliveries, cause: r.cause, state: to, next: to}
+		*r = record{deliveries: r.deliveries, cause: r.cause, causeStored: r.causeStored, state: to, next: to}
 	default:
 		*r = record{state: to, next: to}
 	}
@@ -141,6 +142,8 @@ type Window struct {
 	parked    *parking // nil unless the group parks records, or still has parked ones
 	index     keyIndex
 	revoked   revokedLocks
+	retried   retriedJobs
+	givenUp   Tally
 	scratch   []Range // memory for the result of ready
 }
 
@@ -188,15 +191,15 @@ const (
 // state was stored. In the new window they are available, unless the checkpoint describes them.
 func New(s *sharestate.State) *Window {
 	w, c := &Window{runList: runList{end: s.StartOffset}}, s.Checkpoint
-	if c.End > max(0, w.end) {
-		w.parked, w.overtaken = &parking{end: c.End, mark: c.Mark, unread: sharestate.Range{From: w.end, To: c.End}, partial: true}, true
+	if c.Limit() > max(0, w.end) {
+		w.parked, w.overtaken = loadParking(c, w.end), true
 	}
 	for _, b := range s.Batches {
 		first := max(b.First, w.end)
 		if b.Last < first {
 			continue
 		}
-		w.extend(min(first, c.End), impliedRecord)
+		w.extend(min(first, c.Limit()), impliedRecord)
 		w.extend(first, record{batch: int32(first - w.end)})
 		r := record{batch: int32(b.Last - first + 1), deliveries: b.DeliveryCount}
 		switch b.DeliveryState {
@@ -204,13 +207,15 @@ func New(s *sharestate.State) *Window {
 		case sharestate.Acknowledged:
 			r.setState(acknowledged)
 		case sharestate.Archiving:
+			r.cause, r.deliveries = SplitCount(b.DeliveryCount)
+			r.causeStored = r.cause != Unknown
 			r.setState(archiving)
 		default:
 			r.setState(archived)
 		}
 		w.extend(b.Last+1, r)
 	}
-	w.extend(c.End, impliedRecord)
+	w.extend(c.Limit(), impliedRecord)
 	w.settle()
 	return w
 }

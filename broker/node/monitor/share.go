@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -32,6 +33,10 @@ func ShareGroups(each func(func(sharegroup.Stats)), name func(ids.TopicID) (stri
 			p.Own("gregor_sharegroup_dead_letters_waiting", "Records that wait to be written to the dead-letter topic of a share group. gregor doctor names the cause.", float64(s.WaitingDeadLetters), labels...)
 			p.put("gregor_sharegroup_deleted_total", "Offsets that retention or DeleteRecords removed before a share group had finished them, counted at its next fetch. The log names them.",
 				prometheus.CounterValue, float64(s.Deleted), labels)
+			for why := window.Rejected; why < window.NumCauses; why++ {
+				p.put("gregor_sharegroup_given_up_total", "Records that a share group has given up since the broker leads the partition, with or without a dead letter. The cause is rejected, failed, too-old, skipped or bad-time.",
+					prometheus.CounterValue, float64(s.GivenUp[why.String()]), slices.Concat(labels, []Label{{"cause", why.String()}}))
+			}
 			if s.OnlyCounters {
 				return
 			}
@@ -72,6 +77,10 @@ func ShareLag(each func(func(sharestate.Summary)), name func(ids.TopicID) (strin
 			labels := shareLabels(at.group, at.Topic, at.Partition)
 			p.Own("gregor_sharegroup_lag", "Records that a share group has not finished, also if it has no members. Deleted records and transaction markers do not count.",
 				float64(l.records), labels...)
+			if l.outlook != nil {
+				p.Own("gregor_sharegroup_scheduled", "Records of a share group that are not due yet, also if it has no members. The lag does not count them.",
+					float64(l.outlook.Scheduled), labels...)
+			}
 			if ms := oldest[at]; ms > 0 {
 				p.Own("gregor_sharegroup_oldest_unacknowledged_seconds", "Age of the oldest record that a share group has not finished, by the first timestamp in its batch, also if the group has no members.",
 					float64(ms)/1000, labels...)
@@ -84,6 +93,7 @@ func ShareLag(each func(func(sharestate.Summary)), name func(ids.TopicID) (strin
 type shareLag struct {
 	records int64
 	first   ids.Offset // the first offset that is not finished
+	outlook *sharestate.Outlook
 }
 
 // askForShareLags returns the lags that are known.
@@ -103,7 +113,7 @@ func askForShareLags(p *Page, each func(func(sharestate.Summary)), name func(ids
 		b := &backlogs[i]
 		if topic, ok := name(b.TopicID); ok && end.Err == nil {
 			at := groupPartition{b.Group, ids.TopicPartition{Topic: topic, Partition: b.Partition}}
-			out[at] = shareLag{max(0, end.Lag(&states[i])), b.Ranges[0].From}
+			out[at] = shareLag{max(0, end.Lag(&states[i])), b.Ranges[0].From, end.Outlook}
 		}
 	}
 	return out

@@ -9,7 +9,8 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// jobFinder divides batches into the parts that a group with options treats differently. Kafka lets members acquire
+// jobFinder divides batches into the parts that a group with options treats differently: records that are due, are not
+// due, are older than the maximum age, or have a time that cannot be read. Kafka lets members acquire
 // offsets without a record, but not every client answers for them, and in an ordered partition they block all others.
 type jobFinder struct {
 	on       bool
@@ -57,7 +58,8 @@ func (p *sharePart) findJobs(whole window.Batch, h *segment.Header, pos int64, f
 			}
 			part := j.partOf(r)
 			j.add(part)
-			isPassedOver := part.GiveUp != window.Unknown || part.WaitMs > 0 && !j.isParked(r)
+			isParked := j.parks && j.schedule.UsesHeader(r) // a read need not pass over such a record
+			isPassedOver := part.GiveUp != window.Unknown || part.WaitMs > 0 && !isParked
 			if isPassedOver && to-from < maxLookAhead {
 				to++
 			}
@@ -72,15 +74,6 @@ func (p *sharePart) findJobs(whole window.Batch, h *segment.Header, pos int64, f
 		j.parts = append(j.parts, whole)
 	}
 	return to, nil
-}
-
-// isParked reports whether a record that is not due is parked, so that a read need not pass over it.
-func (j *jobFinder) isParked(r *batch.Record) bool {
-	if !j.parks {
-		return false
-	}
-	ms, ok := window.HeaderTime(r)
-	return ok && ms > j.now
 }
 
 func (j *jobFinder) partOf(r *batch.Record) window.Batch {
