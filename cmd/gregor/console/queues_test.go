@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
 	"github.com/gregorbroker/gregor/gregortest"
@@ -86,6 +87,8 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 	redrive := queue.click("Redrive dead letters")
 	redrive.submit("count", "0").is(http.StatusBadRequest).has("whole number from 1")
 	redrive.submit("since", markup).is(http.StatusBadRequest).has("Write a time like")
+	redrive.submit("cause", "skipped").has("has no letter to send")
+	redrive.submit("cause", "rejected").has("2 letters of dlq.mails")
 	redrive.submit("key", "w").has("mails 0 1 0 0 0").confirm()
 	redrive.submit().has("mails 0 1 1 0 0").confirm()
 	redrive.submit().has("has no letter to send").lacks("The same in a terminal")
@@ -99,6 +102,21 @@ func TestQueueIsCreatedWatchedAndRedriven(t *testing.T) {
 	if !slices.Equal(sent, []string{"worse secret", "bad secret"}) {
 		t.Errorf("the redrives have sent %q", sent)
 	}
+}
+
+func TestQueueShowsScheduledJobsWithoutMembers(t *testing.T) {
+	t.Parallel()
+	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "mails", Partitions: 1, Configs: keptForever}}})
+	b := open(t, c.Cluster, "")
+	b.get("/queues/create").submit("queue", "q", "topics", "mails").confirm()
+	setting := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "q",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "gregor.share.delivery.delay.ms", Value: new("3600000")}}}}}
+	_, err := setting.RequestWith(c.ctx, c.cl)
+	c.must(err)
+	c.write(c.cl, "mails", 0, "later", 0, 0)
+	b.await("/queue?name=q", "Scheduled 2", "2 more scheduled").click("Jobs").has("scheduled for another")
+	b.await("/queues", "2 scheduled jobs")
 }
 
 func TestQueueIsResetAndDeletedByThoseWhoMay(t *testing.T) {

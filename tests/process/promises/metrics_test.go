@@ -29,7 +29,7 @@ type metric struct {
 }
 
 // fixedLabels are the labels whose values do not depend on the cluster.
-var fixedLabels = []string{"quantile", "phase", "state", "result", "protocol", "ack_type"}
+var fixedLabels = []string{"quantile", "phase", "state", "result", "protocol", "ack_type", "cause"}
 
 // ofClients stands for all metrics that clients send (KIP-714).
 const ofClients = "org_apache_kafka_*"
@@ -180,7 +180,7 @@ var metricSubjects = []struct{ title, pattern, note string }{
 	{"Logs", `^(kafka|gregor)_log_`, "A log is opened at its first use after a start. Until then it has no end offset; its other series appear when the broker has listed its files in the background."},
 	{"Transactions", `_transaction_|_laststable`, "The metrics with `producer_id` exist only while a transaction is open."},
 	{"Requests", `_request`, "The quantiles describe the last one to two minutes, and are at most 25 % too high. A request has series after it was first used."},
-	{"Share groups", `_share_?group`, "The leader of a partition has its `gregor_sharegroup_` metrics, except for the lag and the age of the oldest record, which the coordinator of the share state has.\n" +
+	{"Share groups", `_share_?group`, "The leader of a partition has its `gregor_sharegroup_` metrics, except for the lag, the scheduled records and the age of the oldest record, which the coordinator of the share state has.\n" +
 		"Those that end in `_total` remain for 7 days after the last member has left."},
 	{"Streams groups", `_streams_`, "The coordinator of a group has its metrics. A streams group also has the members and the lag of [consumer groups](#consumer-groups)."},
 	{"Consumer groups", `group`, "The coordinator of a group has its metrics. The names that begin with `kafka_consumergroup_` are those of kafka_exporter."},

@@ -48,6 +48,7 @@ const (
 	DeadLettersWait       State = "dead-letters-wait"
 	QueueStandsStill      State = "queue-stands-still"
 	JobsExpire            State = "jobs-expire"
+	JobsDiscarded         State = "jobs-discarded"
 	StreamsNotReady       State = "streams-not-ready"
 	StreamsNoStandbys     State = "streams-no-standbys"
 	StoreFailing          State = "store-failing"

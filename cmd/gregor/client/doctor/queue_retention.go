@@ -11,6 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
@@ -25,25 +28,25 @@ const retentionUsed = 0.8
 type backlog struct {
 	group, topic string
 	topicID      ids.TopicID
-	lags         map[int32]int64 // by partition
+	lags         map[int32]int64              // by partition
+	outlooks     map[int32]sharestate.Outlook // by partition; none from Apache Kafka and older brokers
 }
 
 // backlogs asks the coordinator of share groups. Other checks report partitions without an answer.
 func (r *Report) backlogs(ctx context.Context, v *visit, groups []string) (out []backlog) {
-	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-	for _, name := range groups {
-		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
-	}
-	resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, v, req)
+	resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, v, share.OutlookRequest(groups...))
 	if !r.answered(retentionCheck, err) {
 		return nil
 	}
 	for _, g := range resp.Groups {
 		for _, t := range g.Topics {
-			b := backlog{g.GroupID, t.Topic, t.TopicID, map[int32]int64{}}
+			b := backlog{g.GroupID, t.Topic, t.TopicID, map[int32]int64{}, map[int32]sharestate.Outlook{}}
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 && p.Lag >= 0 {
 					b.lags[p.Partition] = p.Lag
+				}
+				if o, ok := share.OutlookOf(&p); ok {
+					b.outlooks[p.Partition] = o
 				}
 			}
 			out = append(out, b)
@@ -57,7 +60,7 @@ func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []
 	policy, byAge, bySize := prop.CleanupPolicy.Name(), prop.RetentionMs.Name(), prop.RetentionBytes.Name()
 	for _, b := range backlogs {
 		maps.DeleteFunc(b.lags, func(p int32, lag int64) bool { // the lag leaves out scheduled jobs
-			return lag == 0 && !slices.ContainsFunc(stats[b.group], func(s sharegroup.Stats) bool { return s.TopicID == b.topicID && s.Partition == p && s.Scheduled > 0 })
+			return lag == 0 && b.outlooks[p].Scheduled == 0 && !slices.ContainsFunc(stats[b.group], func(s sharegroup.Stats) bool { return s.TopicID == b.topicID && s.Partition == p && s.Scheduled > 0 })
 		})
 		if len(b.lags) == 0 {
 			continue
@@ -66,6 +69,7 @@ func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []
 		if !strings.Contains(own[policy], "delete") {
 			continue
 		}
+		r.jobsBeyondRetention(b, own[byAge])
 		ms, _ := strconv.ParseFloat(own[byAge], 64)
 		bytes, _ := strconv.ParseFloat(own[bySize], 64)
 		key, before := "", now.UnixMilli()-int64(ms*retentionUsed)
@@ -83,13 +87,29 @@ func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []
 	}
 }
 
+// jobsBeyondRetention reports scheduled jobs that retention will delete before they are due.
+func (r *Report) jobsBeyondRetention(b backlog, retentionMs string) {
+	var n int64
+	for _, o := range b.outlooks {
+		n += o.Expiring
+	}
+	if n > 0 {
+		r.add(JobsExpire, "share group "+b.group,
+			fmt.Sprintf("%s scheduled beyond retention.ms=%s of %s, and will be deleted without a dead letter", client.Count(int(n), "job is", "jobs are"), retentionMs, b.topic),
+			fmt.Sprintf("Raise the limit above the longest wait with 'gregor config set topic %s retention.ms=…'", b.topic))
+	}
+}
+
 // hasOlderJobs does not use the coordinator's start offset, which may be that of a finished record.
 func (r *Report) hasOlderJobs(ctx context.Context, v *visit, b backlog, stats []sharegroup.Stats, beforeMs int64) bool {
 	young, ends := r.offsetsAt(ctx, v, b.topic, b.lags, beforeMs), r.offsetsAt(ctx, v, b.topic, b.lags, -1)
 	for p, end := range ends {
 		first, ok := young[p]
 		begunBefore := func(s sharegroup.Stats) bool {
-			return s.TopicID == b.topicID && s.Partition == p && int64(s.Start) < first
+			return !s.OnlyCounters && s.TopicID == b.topicID && s.Partition == p && int64(s.Start) < first
+		}
+		if o, known := b.outlooks[p]; ok && known && int64(o.First) < first {
+			return true
 		}
 		if ok && (first < 0 || b.lags[p] > end-first || slices.ContainsFunc(stats, begunBefore)) {
 			return true
@@ -114,7 +134,11 @@ func (r *Report) backlogBytes(ctx context.Context, v *visit, b backlog) (most fl
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
 				if n := ends[p.Partition] - starts[p.Partition]; n > 0 {
-					most = max(most, float64(p.Size)*float64(b.lags[p.Partition])/float64(n))
+					kept := b.lags[p.Partition]
+					if o, ok := b.outlooks[p.Partition]; ok { // finished jobs after an unfinished one use the retention too
+						kept = ends[p.Partition] - int64(o.First)
+					}
+					most = max(most, float64(p.Size)*float64(kept)/float64(n))
 				}
 			}
 		}

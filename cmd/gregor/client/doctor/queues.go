@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,6 +24,9 @@ const maxLetterWait = 5 * time.Second
 
 // maxStill is the longest time for which a share partition may have begun records without finishing one.
 const maxStill = 15 * time.Minute
+
+// discardedReported is the time for which a job that was given up without a dead letter is reported.
+const discardedReported = time.Hour
 
 // queues has the checks of share groups. A broker knows the groups that it coordinates, and the records of the partitions that
 // it leads, so each broker is asked twice. Nothing is reported about groups and topics that the client may not describe.
@@ -49,6 +53,7 @@ func (r *Report) queues(ctx context.Context, brokers []*visit, now time.Time) {
 	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
 		r.deadLetters(group, byGroup[group])
 		r.standstill(group, byGroup[group])
+		r.discardedJobs(group, byGroup[group], now)
 	}
 	r.queuesBeyondTheLog(ctx, brokers, backlogs, byGroup)
 	r.expiringJobs(ctx, brokers, backlogs, byGroup, now)
@@ -68,6 +73,29 @@ func (r *Report) deadLetters(group string, partitions []sharegroup.Stats) {
 		r.add(DeadLettersWait, "share group "+group, fmt.Sprintf("%s, for %v now (%s)", client.Count(int(letters), "dead letter waits", "dead letters wait"), waited, cmp.Or(cause, "their topic does not answer")),
 			"Make the group's dead-letter topic writable; the brokers then write them")
 	}
+}
+
+// discardedJobs reports a share group whose options have recently given up jobs without a dead letter.
+func (r *Report) discardedJobs(group string, partitions []sharegroup.Stats, now time.Time) {
+	var lastMs int64
+	givenUp := map[string]int64{}
+	for _, s := range partitions {
+		lastMs = max(lastMs, s.DiscardedAtMs)
+		for cause, n := range s.GivenUp {
+			givenUp[cause] += n
+		}
+	}
+	ago := now.Sub(time.UnixMilli(lastMs))
+	if ago > discardedReported {
+		return
+	}
+	var counts []string
+	for _, cause := range slices.Sorted(maps.Keys(givenUp)) {
+		counts = append(counts, fmt.Sprintf("%d %s", givenUp[cause], cause))
+	}
+	r.add(JobsDiscarded, "share group "+group,
+		fmt.Sprintf("it gave up a job without a dead letter %v ago (given up so far: %s)", max(0, ago).Round(time.Second), strings.Join(counts, ", ")),
+		fmt.Sprintf("Keep such jobs with 'gregor share create %s TOPIC --dead-letter-topic dlq.TOPIC'. The leaders' logs name offsets", group))
 }
 
 // standstill reports a share group with stopped jobs, or with a partition that finishes none.
@@ -109,7 +137,7 @@ func shareStatsOf(ctx context.Context, v *visit, groups []string) (stats []share
 	for _, name := range groups { // the empty list of topics asks for no offsets
 		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{}})
 	}
-	req.UnknownTags.Set(extensions.ShareStatsTag, nil)
+	req.UnknownTags.Set(extensions.ShareStatsTag, []byte(sharegroup.AlsoCounters))
 	resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, v, req)
 	if err != nil {
 		return nil, err

@@ -57,6 +57,7 @@ var scenarios = map[string]struct {
 	"missing":      {filesRemoved, []State{RecordsMissing}},
 	"letters":      {lettersWait, []State{DeadLettersWait}},
 	"queue":        {queueStandsStill, []State{QueueStandsStill, JobsExpire}},
+	"discarded":    {jobIsDiscarded, []State{JobsDiscarded}},
 	"streams":      {streamsGroups, []State{StreamsNotReady, StreamsNoStandbys}},
 	"store":        {storeFails, []State{StoreFailing, CopyBehind, NoStore}},
 	"two stores":   {storesDiffer, []State{StoresDiffer, RemoteGap}},
@@ -412,6 +413,16 @@ func queueStandsStill(p *examined) {
 	p.has("1 job at the delivery limit blocks its key", QueueStandsStill)
 	p.run(config.Command, "set topic t retention.bytes=10")
 	p.has("80% of retention.bytes=10", QueueStandsStill, JobsExpire)
+}
+
+func jobIsDiscarded(p *examined) {
+	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
+	p.run(share.Command, "create g t --scheduled")
+	job := &kgo.Record{Topic: "t", Headers: []kgo.RecordHeader{{Key: "gregor-deliver-at", Value: []byte("tomorrow")}}}
+	p.must(p.cl.ProduceSync(p.ctx, job).FirstErr())
+	p.produce(p.cl, "t", 1)
+	p.must(p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t")).PollFetches(p.ctx).Err())
+	p.has("given up so far: 1 bad-time", JobsDiscarded)
 }
 
 func lettersWait(p *examined) {

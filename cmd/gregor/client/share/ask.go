@@ -18,6 +18,7 @@ import (
 	groups "github.com/gregorbroker/gregor/cmd/gregor/client/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/sharegroup"
@@ -125,7 +126,7 @@ func find(ctx context.Context, cl *kgo.Client, names []string) map[string]*found
 }
 
 func findOffsets(ctx context.Context, cl *kgo.Client, names []string, out map[string]*found) {
-	for _, shard := range cl.RequestSharded(ctx, offsetsRequest(names...)) {
+	for _, shard := range cl.RequestSharded(ctx, OutlookRequest(names...)) {
 		if shard.Err != nil {
 			for _, g := range shard.Req.(*kmsg.DescribeShareGroupOffsetsRequest).Groups {
 				out[g.GroupID].err = shard.Err
@@ -177,7 +178,10 @@ func (f *found) addOffsets(topics []kmsg.DescribeShareGroupOffsetsResponseGroupT
 			}
 			f.places[partitionKey{t.TopicID, p.Partition}] = len(r.Partitions)
 			r.Partitions = append(r.Partitions, Partition{Topic: t.Topic, Partition: p.Partition, Start: p.StartOffset, Lag: p.Lag,
-				Available: -1, Acquired: -1, Claimed: -1, Delayed: -1, Blocked: -1, Acknowledged: -1, Archived: -1, OldestLockMs: -1, Redeliveries: -1})
+				Available: -1, Acquired: -1, Claimed: -1, Delayed: -1, Blocked: -1, Acknowledged: -1, Archived: -1, OldestLockMs: -1, Redeliveries: -1, Scheduled: -1})
+			if o, ok := OutlookOf(&p); ok {
+				r.Partitions[len(r.Partitions)-1].Scheduled = o.Scheduled
+			}
 			sum, counted = sum+max(0, p.Lag), counted || p.Lag >= 0
 			known = known && (p.Lag >= 0 || p.StartOffset < 0 && p.ErrorCode == 0)
 		}
@@ -193,6 +197,22 @@ func offsetsRequest(names ...string) *kmsg.DescribeShareGroupOffsetsRequest {
 		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 	}
 	return req
+}
+
+// OutlookRequest returns a request for the offsets of groups, whose response is for OutlookOf.
+func OutlookRequest(names ...string) *kmsg.DescribeShareGroupOffsetsRequest {
+	req := offsetsRequest(names...)
+	for i := range req.Groups {
+		req.Groups[i].UnknownTags.Set(extensions.ShareStatsTag, nil)
+	}
+	return req
+}
+
+// OutlookOf returns what the leader has found in the backlog of a partition. Apache Kafka and older brokers return nothing.
+func OutlookOf(p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition) (o sharestate.Outlook, ok bool) {
+	text, found := conn.TagValue(&p.UnknownTags, extensions.ShareStatsTag)
+	ok = found && json.Unmarshal(text, &o) == nil
+	return o, ok
 }
 
 // addLocks adds the statistics of acquired records to the reports. Only partition leaders have these
@@ -229,7 +249,7 @@ func addLocks(ctx context.Context, cl *kgo.Client, groups map[string]*found) err
 
 func askStats(ctx context.Context, cl *kgo.Client, broker int32, names []string) (stats []sharegroup.Stats, err error) {
 	req := offsetsRequest(names...)
-	req.UnknownTags.Set(extensions.ShareStatsTag, nil)
+	req.UnknownTags.Set(extensions.ShareStatsTag, []byte(sharegroup.AlsoCounters))
 	resp, err := req.RequestWith(ctx, cl.Broker(int(broker)))
 	if err != nil {
 		return nil, fmt.Errorf("broker %d: %w", broker, err)
@@ -246,9 +266,16 @@ func askStats(ctx context.Context, cl *kgo.Client, broker int32, names []string)
 // add adds the statistics of the partition's leader. The available records include records that were
 // never delivered.
 func (p *Partition) add(s *sharegroup.Stats) {
+	p.GivenUp = s.GivenUp
+	if s.OnlyCounters {
+		return
+	}
 	p.Start = int64(s.Start) // replaces the start offset from the coordinator, which may be older
 	p.Acquired, p.Acknowledged, p.Archived = s.Acquired, s.Acknowledged, s.Archived
-	p.Claimed, p.Delayed, p.Blocked, p.Scheduled = s.Claimed, s.Delayed, s.Blocked, s.Scheduled
+	p.Claimed, p.Delayed, p.Blocked = s.Claimed, s.Delayed, s.Blocked
+	if p.Scheduled < 0 { // an older broker counts only the records that fetches have read
+		p.Scheduled = s.Scheduled
+	}
 	p.OldestLockMs, p.Redeliveries = s.OldestLockMs, s.Redeliveries
 	p.WaitingLetters, p.LetterError = s.WaitingDeadLetters, s.DeadLetterError
 	if p.Lag >= 0 {

@@ -39,7 +39,9 @@ func Command() *cobra.Command {
   OLDEST LOCK   time since the oldest lock was given or renewed
   REDELIVERIES  records delivered again since the partition has its leader, because
                 members crashed, were too slow, or released them
-A dash means that no member reads the partition now, or that its leader is Apache Kafka.`,
+  SCHEDULED     records that are not due; the lag does not count them
+A dash means that no member reads the partition now, or that its leader is Apache Kafka.
+GIVEN UP counts, by cause, the jobs that were given up since their partitions have their leaders.`,
 			Example: `  gregor share describe mails -b broker:9092
   gregor share describe mails -b broker:9092 -o json | jq .lag`,
 			Args: command.Named("name a share group: gregor share describe GROUP ('gregor share list' shows them)"),

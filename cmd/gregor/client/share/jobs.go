@@ -30,6 +30,8 @@ type Jobs struct {
 	Group string `json:"group"`
 	Jobs  []Job  `json:"jobs"`
 	More  int64  `json:"more"` // jobs beyond the limit
+	// Incomplete is true if a leader has not searched its whole log for scheduled jobs.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // Job is a record that a group has begun and not finished.
@@ -59,7 +61,7 @@ func newJobsCommand(o *client.Options) *cobra.Command {
 	f := JobFilter{Keys: true}
 	cmd := &cobra.Command{
 		Use: "jobs GROUP...", Short: "List the jobs of a queue that are locked, wait, or block others",
-		Long: `Lists the records that a share group has begun and not finished, also while members run.
+		Long: `Lists the records that a share group has begun and not finished, and those that are scheduled.
   KEY      needs the permission to read the topic
   STATE    locked by a member, claimed by a transaction, delayed before a retry, available
            for a retry, scheduled for later, or stopped at the delivery limit (--block-key)
@@ -113,6 +115,7 @@ func (f JobFilter) list(ctx context.Context, cl *kgo.Client, g *group) (*Jobs, e
 	for _, tp := range partitions {
 		list, _, err := askJobs(ctx, log, g.name, tp, f.Limit)
 		out.More += list.More
+		out.Incomplete = out.Incomplete || list.Incomplete
 		for _, j := range list.Jobs {
 			job := Job{Topic: tp.topic, Partition: tp.partition, Job: j}
 			if f.Keys && err == nil {
@@ -193,5 +196,8 @@ func printJobs(t io.Writer, groups []*Jobs) {
 	}
 	if more > 0 {
 		fmt.Fprintf(t, "and %d more; raise --limit to see them\n", more)
+	}
+	if slices.ContainsFunc(groups, func(g *Jobs) bool { return g.Incomplete }) {
+		fmt.Fprintln(t, "only the start of the backlog was searched for scheduled jobs; 'gregor share describe' counts all")
 	}
 }

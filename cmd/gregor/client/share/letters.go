@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"encoding/json"
 	"hash/maphash"
 	"slices"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
 // letterHeaders is the prefix of the headers that say where a dead letter is from (KIP-1191).
@@ -22,6 +25,7 @@ type letter struct {
 	stored *kgo.Record
 	origin topicPartition
 	offset int64 // of the original record
+	cause  window.Cause
 }
 
 // parseLetter returns false if the record is no letter of the group.
@@ -38,8 +42,49 @@ func parseLetter(r *kgo.Record, group string) (l letter, ok bool) {
 		case letterHeaders + "offset":
 			l.offset = numberOf(h.Value, 64)
 		}
+		l.cause = cmp.Or(l.cause, causeIn(h)) // the count comes first, and Apache Kafka guesses the message from it
 	}
 	return l, ok && l.origin.topic != "" && l.origin.partition >= 0 && l.offset >= 0
+}
+
+// badTimeMessage begins the message for window.BadTime in all versions of gregor.
+const badTimeMessage = "The header gregor-deliver-at "
+
+// causeIn returns the cause that a header of a letter names, or window.Unknown. Apache Kafka and older brokers write only
+// the message. If a newer leader has stored the cause for them, they copy it into the delivery count.
+func causeIn(h kgo.RecordHeader) (why window.Cause) {
+	switch text := string(h.Value); h.Key {
+	case letterHeaders + "cause":
+		why, _ = causeNamed(text)
+	case letterHeaders + "delivery.count":
+		why, _ = window.SplitCount(int16(numberOf(h.Value, 16)))
+	case letterHeaders + "message":
+		for c := range window.NumCauses {
+			if text == c.Message() || c == window.BadTime && strings.HasPrefix(text, badTimeMessage) {
+				why = c
+			}
+		}
+	}
+	return why
+}
+
+func causeNamed(name string) (_ window.Cause, ok bool) {
+	for c := range window.NumCauses {
+		if c.String() == name {
+			return c, true
+		}
+	}
+	return window.Unknown, false
+}
+
+// hasBadTime reports whether a group with scheduled jobs would give the record up.
+func hasBadTime(r *kgo.Record) bool {
+	var job batch.Record
+	for _, h := range r.Headers {
+		job.Headers = append(job.Headers, batch.Header{Key: []byte(h.Key), Value: h.Value})
+	}
+	_, ok := window.Schedule{ByHeader: true}.Due(&job)
+	return !ok
 }
 
 // numberOf returns -1 if the text is no number.
@@ -78,12 +123,14 @@ type letterFilter struct {
 	partitions   []int32
 	since, until time.Time
 	key          *string
+	causes       []window.Cause
 }
 
 func (f *letterFilter) selectsOrigin(l *letter) bool {
 	written := l.stored.Timestamp
 	return (len(f.topics) == 0 || slices.Contains(f.topics, l.origin.topic)) &&
 		(len(f.partitions) == 0 || slices.Contains(f.partitions, l.origin.partition)) &&
+		(len(f.causes) == 0 || slices.Contains(f.causes, l.cause)) &&
 		!written.Before(f.since) && (f.until.IsZero() || written.Before(f.until))
 }
 

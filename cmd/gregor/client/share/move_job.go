@@ -36,7 +36,7 @@ letter if the group has a dead-letter topic. A member that has locked it may sti
 func newRetryCommand(o *client.Options) *cobra.Command {
 	return newMoveCommand(o, sharegroup.RetryJob, "available", "Deliver one job of a queue again now",
 		`Ends the lock or the delay of a job that 'gregor share jobs' lists. A stopped job gets one more
-delivery. A member that has locked the job may still work on it.`)
+delivery, and so does one that is past --max-age. A member that has locked the job may still work on it.`)
 }
 
 func newMoveCommand(o *client.Options, action, result, short, long string) *cobra.Command {
@@ -98,7 +98,7 @@ func (m MovedJob) find(ctx context.Context, cl *kgo.Client, g *group) (MovedJob,
 	switch {
 	case err != nil:
 		return m, errors.New(err.Error()) // the result is not partial
-	case list.More == 0 && !slices.ContainsFunc(list.Jobs, func(j Job) bool { return j.Offset == m.Offset }):
+	case list.More == 0 && !list.Incomplete && !slices.ContainsFunc(list.Jobs, func(j Job) bool { return j.Offset == m.Offset }):
 		return m, fmt.Errorf("it has no job at offset %d; 'gregor share jobs' shows them", m.Offset)
 	}
 	return m, nil

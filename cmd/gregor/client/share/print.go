@@ -3,6 +3,8 @@ package share
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
@@ -36,15 +38,28 @@ func (r *Report) print(t io.Writer) {
 	fmt.Fprintln(t, header)
 	r.printHead(t)
 	if len(r.Partitions) > 0 {
-		fmt.Fprintln(t, "\nTOPIC\tPARTITION\tSTART\tLAG\tAVAILABLE\tACQUIRED\tCLAIMED\tDELAYED\tBLOCKED\tACKNOWLEDGED\tARCHIVED\tOLDEST LOCK\tREDELIVERIES")
+		fmt.Fprintln(t, "\nTOPIC\tPARTITION\tSTART\tLAG\tAVAILABLE\tACQUIRED\tCLAIMED\tDELAYED\tBLOCKED\tACKNOWLEDGED\tARCHIVED\tOLDEST LOCK\tREDELIVERIES\tSCHEDULED")
 	}
 	for _, p := range r.Partitions {
 		lock := "-"
 		if p.OldestLockMs > 0 {
 			lock = (time.Duration(p.OldestLockMs) * time.Millisecond).String()
 		}
-		fmt.Fprintf(t, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", command.Text(p.Topic), p.Partition, command.Dash(p.Start), command.Dash(p.Lag), command.Dash(p.Available), command.Dash(p.Acquired),
-			command.Dash(p.Claimed), command.Dash(p.Delayed), command.Dash(p.Blocked), command.Dash(p.Acknowledged), command.Dash(p.Archived), lock, command.Dash(p.Redeliveries))
+		fmt.Fprintf(t, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", command.Text(p.Topic), p.Partition, command.Dash(p.Start), command.Dash(p.Lag), command.Dash(p.Available), command.Dash(p.Acquired),
+			command.Dash(p.Claimed), command.Dash(p.Delayed), command.Dash(p.Blocked), command.Dash(p.Acknowledged), command.Dash(p.Archived), lock, command.Dash(p.Redeliveries),
+			command.Dash(p.Scheduled))
+	}
+	givenUp := map[string]int64{}
+	for _, p := range r.Partitions {
+		for cause, n := range p.GivenUp {
+			givenUp[cause] += n
+		}
+	}
+	if len(givenUp) > 0 {
+		fmt.Fprintln(t, "\nCAUSE\tGIVEN UP")
+	}
+	for _, cause := range slices.Sorted(maps.Keys(givenUp)) {
+		fmt.Fprintf(t, "%s\t%d\n", command.Text(cause), givenUp[cause])
 	}
 	if len(r.Members) > 0 {
 		fmt.Fprintln(t, "\nMEMBER\tCLIENT\tHOST\tEPOCH\tPARTITIONS")

@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
 // redrive is one run of gregor share redrive.
@@ -26,6 +27,7 @@ type redrive struct {
 	letters      kadm.TopicDetail
 	ends         []logRange // of the dead-letter topic, at the start
 	readsAborted bool       // the group is read_uncommitted
+	scheduled    bool       // the group reads the header gregor-deliver-at
 	// targets has the topics to which letters may be sent. A client that can write a letter must not be able to
 	// write to any topic with the operator's permissions.
 	targets map[string]target
@@ -35,6 +37,7 @@ type redrive struct {
 	recent  recentLetters
 	taken   int64 // letters that were sent, or are in the open transaction
 	counts  map[topicPartition]*LetterCounts
+	leftOut LeftOut
 	problem error // why the first unsendable letter is unsendable
 }
 
@@ -60,6 +63,7 @@ func newRedrive(ctx context.Context, cl *kgo.Client, g *group, f *redriveFlags) 
 	}
 	r := &redrive{redriveFlags: f, cl: cl, logs: newLogReader(cl), group: g.name, counts: map[topicPartition]*LetterCounts{},
 		readsAborted: !f.dryRun && own[prop.ShareIsolationLevel.Name()] != "read_committed"}
+	r.scheduled = queueSettings(own).isOn("scheduled")
 	if r.ends, err = (position{}).resolve(ctx, cl, name); err != nil {
 		return nil, err
 	}
@@ -164,12 +168,16 @@ func (r *redrive) take(ctx context.Context, l *letter) error {
 		counts = &LetterCounts{}
 		r.counts[l.origin] = counts
 	}
-	switch {
+	switch byDefault := len(r.filter.causes) == 0; {
 	case duplicate:
 		counts.Duplicates++
 		r.sender.skip(l) // retention may delete the first letter before this one
 	case sentBefore:
 		counts.SentBefore++
+	case byDefault && l.cause == window.Skipped:
+		r.leftOut.Skipped++
+	case byDefault && l.cause == window.BadTime && r.scheduled && hasBadTime(record):
+		r.leftOut.BadTime++
 	case problem != nil:
 		counts.Unsendable++
 		r.problem = cmp.Or(r.problem, fmt.Errorf("offset %d of %v: %w", l.offset, l.origin, problem))
@@ -213,6 +221,7 @@ func (r *redrive) recordOf(ctx context.Context, l *letter) (record *kgo.Record, 
 
 func (r *redrive) result(complete bool) *Redriven {
 	out := &Redriven{Group: r.group, DeadLetterTopic: r.letters.Topic, DryRun: r.dryRun, Complete: complete, Partitions: []RedrivenPartition{}}
+	out.LeftOut = r.leftOut
 	for _, tp := range slices.SortedFunc(maps.Keys(r.counts), topicPartition.compare) {
 		out.Partitions = append(out.Partitions, RedrivenPartition{tp.topic, tp.partition, *r.counts[tp]})
 		out.add(*r.counts[tp])

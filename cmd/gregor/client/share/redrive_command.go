@@ -23,6 +23,13 @@ type Redriven struct {
 	Complete        bool   `json:"complete"` // false if the run has ended early
 	LetterCounts
 	Partitions []RedrivenPartition `json:"partitions"`
+	LeftOut    LeftOut             `json:"leftOut"`
+}
+
+// LeftOut counts the letters that were not sent because --cause was not given.
+type LeftOut struct {
+	Skipped int64 `json:"skipped"` // by an operator
+	BadTime int64 `json:"badTime"` // the group would give them up again
 }
 
 // RedrivenPartition counts the letters from one partition.
@@ -53,9 +60,12 @@ type redriveFlags struct {
 	dryRun, skipUnsendable bool
 }
 
+const causeNames = "rejected, failed, too-old, skipped, bad-time or unknown"
+
 func newRedriveCommand(o *client.Options) *cobra.Command {
 	var r redriveFlags
 	var since, until, key string
+	var causes []string
 	cmd := &cobra.Command{
 		Use: "redrive GROUP", Short: "Send the dead letters of a share group back to their partitions",
 		Long: `Appends the records of a group's dead letters to the partitions that they came from. It stops at
@@ -63,7 +73,9 @@ the letters that existed at its start. If a letter has no copy of its record, it
 The topic DEAD-LETTER-TOPIC.redriven records which letters were sent, in the same transactions.
 So the command may be interrupted and repeated, with any filters, and sends no letter twice. Of two
 runs for the same group, the later one continues, and the earlier one ends with an error.
-A letter is unsendable if its record or its partition no longer exists, or if the record is too large.`,
+A letter is unsendable if its record or its partition no longer exists, or if the record is too large.
+Without --cause, it leaves out the jobs that an operator has skipped, and those whose header
+gregor-deliver-at still cannot be read.`,
 		Example: `  gregor share redrive senders --dry-run -b broker:9092
   gregor share redrive senders --since 2h --key ann -n 10
   gregor share redrive senders -o json | jq .sent`,
@@ -83,6 +95,13 @@ A letter is unsendable if its record or its partition no longer exists, or if th
 			if cmd.Flags().Changed("key") {
 				r.filter.key = &key
 			}
+			for _, name := range causes {
+				cause, ok := causeNamed(name)
+				if !ok {
+					return command.Usage("--cause %q: write %s", name, causeNames)
+				}
+				r.filter.causes = append(r.filter.causes, cause)
+			}
 			r.dryRun = command.DryRun(cmd)
 			return o.Run(func(cl *kgo.Client) error { return r.run(cmd, o, cl, args[0]) })
 		},
@@ -90,6 +109,7 @@ A letter is unsendable if its record or its partition no longer exists, or if th
 	f := cmd.Flags()
 	f.StringSliceVar(&r.filter.topics, "topic", nil, "only letters from these `topics`, comma separated (default: all that the group reads)")
 	f.Int32SliceVar(&r.filter.partitions, "partition", nil, "only letters from the partitions with these `numbers`, comma separated")
+	f.StringSliceVar(&causes, "cause", nil, "only letters with these `causes`, comma separated: "+causeNames)
 	f.StringVar(&key, "key", "", "only records with this `key`; in a JSON key, an escape such as \\u00fc equals its character")
 	f.StringVar(&since, "since", "", "only letters written from this `time` on: 2026-01-31T12:00:00Z, or a duration like 15m before now")
 	f.StringVar(&until, "until", "", "only letters written before this `time`")
@@ -149,4 +169,11 @@ func (r *Redriven) print(t io.Writer) {
 		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%d\n", command.Text(p.Topic), p.Partition, p.Sent, p.SentBefore, p.Duplicates, p.Unsendable)
 	}
 	fmt.Fprintf(t, "%s: %s %s\n", command.Text(r.Group), client.Count(int(r.Sent), "letter", "letters"), done)
+	if n := r.LeftOut.Skipped; n > 0 {
+		fmt.Fprintf(t, "left out: %s that an operator has skipped; send such jobs with --cause skipped\n", client.Count(int(n), "job", "jobs"))
+	}
+	if n := r.LeftOut.BadTime; n > 0 {
+		fmt.Fprintf(t, "left out: %s whose gregor-deliver-at cannot be read; produce such jobs again with a valid time, or send them unchanged with --cause bad-time\n",
+			client.Count(int(n), "job", "jobs"))
+	}
 }

@@ -34,7 +34,6 @@ type Partition struct {
 	Acquired  int64  `json:"acquired"`
 	Claimed   int64  `json:"claimed"` // accepted in a transaction that is still open
 	Delayed   int64  `json:"delayed"` // waiting for the delay before a retry
-	Scheduled int64  `json:"-"`       // not due, of those that the leader has read
 	Blocked   int64  `json:"blocked"` // waiting for an earlier record with the same key
 	// Acknowledged and Archived are the numbers of finished records after the start offset. Archived
 	// records were rejected or delivered too often.
@@ -42,6 +41,9 @@ type Partition struct {
 	Archived     int64 `json:"archived"`
 	OldestLockMs int64 `json:"oldestLockMs"` // time since the oldest current lock was acquired or renewed
 	Redeliveries int64 `json:"redeliveries"` // number since the current leader was elected
+	Scheduled    int64 `json:"scheduled"`    // not due; known also without members
+	// GivenUp counts the records that were given up since the current leader was elected, by cause.
+	GivenUp map[string]int64 `json:"givenUp,omitempty"`
 	// WaitingLetters are records that are not yet in the dead-letter topic. LetterError is the error of the last attempt.
 	WaitingLetters int64  `json:"-"`
 	LetterError    string `json:"-"`

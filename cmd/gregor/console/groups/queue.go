@@ -60,6 +60,21 @@ func locked(p share.Partition) int64 { return max(p.Acquired+p.Claimed, -1) }
 
 func delayed(p share.Partition) int64 { return p.Delayed }
 
+// scheduledJobs adds the jobs that are not due, which are also known without members. It returns -1 if no partition has a
+// count, or if a leader may not have answered.
+func scheduledJobs(q *share.Report) int64 {
+	sum := int64(-1)
+	if q == nil || q.Lag < 0 {
+		return sum
+	}
+	for _, p := range q.Partitions {
+		if p.Scheduled >= 0 {
+			sum = max(sum, 0) + p.Scheduled
+		}
+	}
+	return sum
+}
+
 func listQueues(r *web.Request) (web.View, error) {
 	_, all, unlisted := listAll(r)
 	var reports []*share.Report

@@ -17,10 +17,21 @@ func redriveForm(r *web.Request) (web.View, error) {
 	return web.View{Title: "Redrive the dead letters of " + label(q.Group), Parents: q.parents(), Body: redriveFields(r, queueTopics(q.Report))}, nil
 }
 
+// causeChoices are the values of --cause.
+var causeChoices = []web.Option{
+	{Value: "", Text: "Any, except skipped jobs and unreadable times"},
+	{Value: "rejected", Text: "Rejected by a member"},
+	{Value: "failed", Text: "Failed too often"},
+	{Value: "too-old", Text: "Too old"},
+	{Value: "skipped", Text: "Skipped by an operator"},
+	{Value: "bad-time", Text: "Unreadable time"},
+	{Value: "unknown", Text: "Unknown"},
+}
+
 // redriveCommand returns "share redrive" with the input of the form. Its times are absolute, so it sends no letter
 // that is newer than the preview.
 func redriveCommand(r *web.Request) (web.Command, error) {
-	c := web.Gregor("share redrive", r.Param("name")).Flag("topic", r.Field("topic")).Flag("key", r.Field("key"))
+	c := web.Gregor("share redrive", r.Param("name")).Flag("topic", r.Field("topic")).Flag("key", r.Field("key")).Flag("cause", r.Field("cause"))
 	if r.Site.HideRecords && r.Field("key") != "" { // the count would tell whether a record has this key
 		return c, web.Forbidden("This console hides records, so it cannot select letters by their key.")
 	}
