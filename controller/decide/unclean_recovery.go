@@ -138,21 +138,11 @@ func (c *change) longestLog(replicas []ids.NodeID) ids.NodeID {
 			continue
 		}
 		preferred := c.available(id) && (!c.available(best) || id == c.lastLeader())
-		if best == ids.NoNode || Longer(end, bestEnd) || preferred && !Longer(bestEnd, end) {
+		if best == ids.NoNode || end.Longer(bestEnd) || preferred && !bestEnd.Longer(end) {
 			best, bestEnd = id, end
 		}
 	}
 	return best
-}
-
-// Longer reports whether the log with the end a has more committed records than the one with the end b
-// can have. Epochs come first, because a later leader has replaced the uncommitted records of earlier
-// ones. A log whose records were all deleted has no epoch.
-func Longer(a, b ids.OffsetAndEpoch) bool {
-	if a.Epoch != b.Epoch && a.Epoch != ids.NoEpoch && b.Epoch != ids.NoEpoch {
-		return a.Epoch > b.Epoch
-	}
-	return a.Offset > b.Offset
 }
 
 // logEnd returns what the registered process of a broker has reported since the partition lost its leader.

@@ -37,6 +37,16 @@ type OffsetAndEpoch struct {
 	Epoch  LeaderEpoch
 }
 
+// Longer reports whether the log with the end a has more committed records than the one with the end b
+// can have. Epochs come first, because a later leader has replaced the uncommitted records of earlier
+// ones. A log whose records were all deleted has no epoch.
+func (a OffsetAndEpoch) Longer(b OffsetAndEpoch) bool {
+	if a.Epoch != b.Epoch && a.Epoch != NoEpoch && b.Epoch != NoEpoch {
+		return a.Epoch > b.Epoch
+	}
+	return a.Offset > b.Offset
+}
+
 // Less reports whether the position a is before the position b. Positions are compared by epoch, and
 // then by offset.
 func (a OffsetAndEpoch) Less(b OffsetAndEpoch) bool {

@@ -4,6 +4,7 @@
 //
 //	fate.go        whether a folder is deleted, waits for an undelete, is compared with the leader, or is kept
 //	comparison.go  whether the leader has the records of a stray
+//	undelete.go    with which log a partition returns; gregor topic undelete asks it
 //	names.go       the names of the folders
 //
 // The rule behind all decisions: a folder is deleted only for a record of the metadata log that is newer than the

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/broker/replica"
-	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/logdir/retired"
 )
 
 // Undeletion is the plan for the return of a topic, and its result. Its JSON names must not change.
@@ -157,7 +157,7 @@ func (u *Undeletion) chooseLogs(all reports) (settled bool) {
 	for i, p := range all.newest.Partitions {
 		log, found := ReturningLog{Partition: int32(i), Brokers: []ids.NodeID{}}, copies[int32(i)]
 		settled = settled && !slices.ContainsFunc(p.InSync, func(id ids.NodeID) bool { return found[id] == nil && all.byBroker[id] != nil })
-		brokers, complete := chooseLog(p, found)
+		brokers, complete := undeletionOf(p, found).ChooseLog()
 		if !complete {
 			u.Losses = append(u.Losses, fmt.Sprintf("partition %d may lack records: %s", i, explainLoss(p, found, all)))
 		}
@@ -175,41 +175,17 @@ func (u *Undeletion) chooseLogs(all reports) (settled bool) {
 	return settled
 }
 
-// witnesses returns the replicas of which one has had all committed records.
-func witnesses(p image.DeletedPartition) []ids.NodeID {
-	if len(p.InSync) == 0 {
-		return p.Replicas
+func undeletionOf(p image.DeletedPartition, copies map[ids.NodeID]*logdir.Copy) retired.Undeletion {
+	u := retired.Undeletion{Replicas: p.Replicas, InSync: p.InSync, End: p.End, Logs: map[ids.NodeID]retired.WaitingLog{}}
+	for id, c := range copies {
+		u.Logs[id] = retired.WaitingLog{End: c.End, Damaged: c.Damaged, Certain: c.Certain}
 	}
-	return p.InSync
-}
-
-// chooseLog returns the brokers with the longest log that was in sync. It is complete if one such log is known to have lost nothing.
-// After crashes, all of them must be compared. If it is not complete, the result is the longest log of any replica.
-func chooseLog(p image.DeletedPartition, copies map[ids.NodeID]*logdir.Copy) (brokers []ids.NodeID, complete bool) {
-	whole := slices.DeleteFunc(slices.Clone(witnesses(p)), func(id ids.NodeID) bool { return copies[id] == nil || copies[id].Damaged })
-	certain := len(p.InSync) > 0 && slices.ContainsFunc(whole, func(id ids.NodeID) bool { return copies[id].Certain })
-	if brokers = longest(whole, copies); len(brokers) > 0 && (certain || len(whole) == len(witnesses(p))) && copies[brokers[0]].End.Offset >= p.End {
-		return brokers, true
-	}
-	return longest(p.Replicas, copies), false
-}
-
-func longest(among []ids.NodeID, copies map[ids.NodeID]*logdir.Copy) (brokers []ids.NodeID) {
-	for _, id := range among {
-		switch c := copies[id]; {
-		case c == nil:
-		case brokers == nil || decide.Longer(c.End, copies[brokers[0]].End):
-			brokers = []ids.NodeID{id}
-		case c.End == copies[brokers[0]].End:
-			brokers = append(brokers, id)
-		}
-	}
-	return brokers
+	return u
 }
 
 func explainLoss(p image.DeletedPartition, copies map[ids.NodeID]*logdir.Copy, all reports) string {
 	var causes []string
-	for _, id := range witnesses(p) {
+	for _, id := range undeletionOf(p, copies).Witnesses() {
 		switch c := copies[id]; {
 		case all.byBroker[id] == nil:
 			causes = append(causes, fmt.Sprintf("broker %d does not answer", id))
