@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -30,7 +31,7 @@ func (d *metadataDisk) look() (failed bool) {
 	if s.Slow >= soon/2 && d.probing.CompareAndSwap(false, true) { // a sync may just have much to write
 		go func() {
 			defer d.probing.Store(false)
-			d.fs.Probe(filepath.Join(d.dir, ".gregor-metadata-probe.tmp"), true)
+			d.fs.Probe(filepath.Join(d.dir, privatefile.MetadataProbe), true)
 		}()
 	}
 	waited := max(s.Quick, s.Slow)

@@ -10,12 +10,13 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // SnapshotFile is the name of the snapshot in a log directory. Apache Kafka ignores unknown files there, but no folders.
-const SnapshotFile = "gregor-remote-segments"
+const SnapshotFile = privatefile.RemoteSegments
 
 const (
 	maxSnapshotBytes = 4 << 30

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -17,7 +18,7 @@ import (
 
 // comparedFile, in each log directory, has its own vfs.Identity once no replica of the directory can be shorter than the store.
 // Each start replaces it, so a backup that overwrites the file in place is noticed too.
-const comparedFile = "gregor-remote-compared"
+const comparedFile = privatefile.RemoteCompared
 
 var errCopiedDisks = errors.New("the log directories are new or a copy, so leaders need the store " +
 	"(to serve without it, and perhaps use its offsets again, empty the file " + comparedFile + " in each and restart)")

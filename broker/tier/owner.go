@@ -17,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/storage/objects"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -26,7 +27,7 @@ import (
 // cluster's remote.Mark. A store without one gets it if it has segments that the catalog names, or if the cluster has never used another.
 
 // storeFile, in a log directory, has the remote.OwnerName with which this broker has seen segments in a marked store.
-const storeFile = "gregor-remote-store"
+const storeFile = privatefile.RemoteStore
 
 const (
 	minMarkPeriod, maxMarkPeriod = time.Second, 10 * time.Second

@@ -7,13 +7,14 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // committedFile says up to which offset the log is committed, so that a node refuses another history also after a kill.
 // It holds a CRC-32 and a history with one epoch. Unlike highWatermarkFile it is written at each commit and never flushed,
 // so it says nothing about what is on the disk. Kafka ignores the file.
-const committedFile = "last-committed"
+const committedFile = privatefile.LastCommitted
 
 // keepCommitted writes committedFile.
 func (s *store) keepCommitted(h raft.History) (err error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -25,7 +26,7 @@ import (
 //
 // Node.maintain writes the file. The mark never exceeds the high watermark. Kafka ignores the file.
 // The first line of the file is its version, "0". The second line is the offset.
-const highWatermarkFile = "high-watermark"
+const highWatermarkFile = privatefile.HighWatermark
 
 // errMark reports that highWatermarkFile cannot be parsed.
 var errMark = errors.New("high-watermark is damaged")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -20,9 +21,6 @@ func readOnly(err error) bool { return errors.Is(err, syscall.EROFS) }
 const (
 	bootstrapFile = "bootstrap.checkpoint"
 	quorumState   = "quorum-state"
-	remoteFile    = "gregor-remote-segments" // a broker's snapshot of __remote_log_metadata
-	storeFile     = "gregor-remote-store"    // the broker has used a remote store
-	comparedFile  = "gregor-remote-compared" // the logs were compared with that store
 	// firstUnreservedID is the first directory id that may be assigned. Smaller ids are
 	// reserved: some mean "unassigned" and "lost".
 	firstUnreservedID = 100
@@ -64,9 +62,9 @@ func (c *checker) ownFiles(dir string, names []vfs.Entry) *ownFiles {
 	if slices.ContainsFunc(names, func(e vfs.Entry) bool { return e.Name == bootstrapFile }) {
 		c.snapshot(dir + "/" + bootstrapFile)
 	}
-	if b, ok := c.read(dir + "/" + remoteFile); ok {
+	if b, ok := c.read(dir + "/" + privatefile.RemoteSegments); ok {
 		if _, _, err := catalog.DecodeSnapshot(b); err != nil {
-			c.repairable(dir+"/"+remoteFile, -1, "%v", err)
+			c.repairable(dir+"/"+privatefile.RemoteSegments, -1, "%v", err)
 		}
 	}
 	return o
@@ -140,10 +138,10 @@ func lineOf(b []byte, err error) int64 {
 func (o *ownFiles) mayHaveFile(name string) bool {
 	name = strings.TrimSuffix(name, ".tmp")
 	switch name {
-	case logdir.MetaFile, logdir.CleanFile, logdir.LockFile, logdir.LossFile, logdir.WaitingFile, bootstrapFile, remoteFile, storeFile, comparedFile:
+	case logdir.MetaFile, logdir.CleanFile, logdir.LockFile, bootstrapFile:
 		return true
 	}
-	return slices.Contains(checkpointFiles[:], name)
+	return slices.Contains(checkpointFiles[:], name) || privatefile.LogDirectory.Has(name)
 }
 
 // checkpointEntries holds the checkpoints' entries for a partition, -1 where there is none.

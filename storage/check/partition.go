@@ -10,7 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
-	"github.com/gregorbroker/gregor/storage/producers"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -85,11 +85,10 @@ func (p *partition) file(e vfs.Entry) {
 	case e.IsDir:
 		p.find(full, -1, "a stray folder in that of a partition")
 	case name == partlog.MetadataFile || name == epochs.FileName || e.Name == partlog.EpochsFlushFile:
-	case name == partlog.SegmentListFile: // a server ignores its invalid entries
-	case name == producers.RecentFile: // it may be incomplete or outdated, and a server then ignores it
-	case p.raft && name == "last-committed": // a server ignores it unless it is valid
-	case p.raft && name == markFile:
+	case p.raft && name == privatefile.HighWatermark:
 		p.mark(full)
+	case privatefile.Partition.Has(name), p.raft && privatefile.MetadataLog.Has(name):
+		// They may be incomplete or outdated. A server ignores what is invalid.
 	case p.raft && name == quorumState:
 		p.quorumState(full)
 	case p.raft && isSnapshot(e.Name):
@@ -219,7 +218,7 @@ func (p *partition) ends() {
 	for i, off := range []ids.Offset{p.facts.recovery, p.facts.start, p.facts.replicated, p.facts.clean} {
 		name := p.facts.dir + "/" + checkpointFiles[i]
 		if i == 0 && p.marked {
-			name = p.dir + "/" + markFile
+			name = p.dir + "/" + privatefile.HighWatermark
 		}
 		switch {
 		case off > p.next && checkpointFiles[i] == logdir.CleanerFile:

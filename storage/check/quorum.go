@@ -142,10 +142,6 @@ func (s *snapshot) batch(h *segment.Header, v batch.View) string {
 	return ""
 }
 
-// markFile is the name of a file that only gregor uses. It has the offset up to which the metadata log
-// was committed and flushed. The file has two lines: "0" and the offset.
-const markFile = "high-watermark"
-
 // mark reads the file high-watermark. The records before the offset in this file are treated as
 // flushed.
 func (p *partition) mark(name string) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -17,7 +18,7 @@ type Loss = extensions.Loss
 
 // LossFile names the records that a partition has gone on without, until the operator deletes the file. Each line has
 // the topic, the partition, the first lost offset, and the offset after the last one.
-const LossFile = "gregor-lost-records"
+const LossFile = privatefile.LostRecords
 
 // RecordLoss adds a line to LossFile, durably.
 func (d *Dir) RecordLoss(tp ids.TopicPartition, from, to ids.Offset) error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -13,7 +14,7 @@ const (
 	stalledAfter = 500 * time.Millisecond
 	// StallInterval is the time between two calls of Stalled while somebody waits.
 	StallInterval = 50 * time.Millisecond
-	probeFile     = ".gregor-probe.tmp"
+	probeFile     = privatefile.Probe
 )
 
 // Stall returns for how long operations in the directory have not returned. It does no I/O.

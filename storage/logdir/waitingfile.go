@@ -13,12 +13,13 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // WaitingFile has one line for each replica that waits in a log directory. It is durable before the folder gets its new name,
 // and replaces the partition's entries in the checkpoints, which pass to the next topic of the same name.
-const WaitingFile = "gregor-deleted-replicas"
+const WaitingFile = privatefile.DeletedReplicas
 
 // noFolder is the token of a replica that never had a record.
 const noFolder = "-"

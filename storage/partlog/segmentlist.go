@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -28,7 +29,7 @@ import (
 //	entry: int64 base offset | int64 base offset of the next segment | int64 bytes, negative if records are missing | uint32 flags | CRC-32
 //
 // A later entry replaces one with the same base offset. The active segment has an entry only for its flags, with 0 as the next offset.
-const SegmentListFile = ".gregor-segments" + segment.DeletedSuffix
+const SegmentListFile = privatefile.SegmentList
 
 const listEntrySize = 32
 

@@ -9,10 +9,11 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 )
 
 // RecentFile is the name of the file that completes the newest snapshot of a partition. Kafka ignores it.
-const RecentFile = "recent-batches"
+const RecentFile = privatefile.RecentBatches
 
 const (
 	recentHeaderSize = 2 + 4 + 4

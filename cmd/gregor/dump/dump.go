@@ -25,6 +25,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -167,7 +168,7 @@ var readersByName = map[string]reader{
 	logdir.MetaFile:                (*dumper).properties,
 	logdir.CleanFile:               (*dumper).json,
 	quorumState:                    (*dumper).json,
-	"high-watermark":               (*dumper).mark,
+	privatefile.HighWatermark:      (*dumper).mark,
 	partlog.MetadataFile:           (*dumper).partitionMetadata,
 	producers.RecentFile:           (*dumper).recentBatches,
 	epochs.FileName:                (*dumper).checkpoint,

@@ -1,0 +1,56 @@
+// Package privatefile has the only table of the files that gregor adds to Apache Kafka's data directories. A released
+// name never changes. The writer of a file describes its format, and docs/internals/formats.md has the overview.
+//
+// Apache Kafka ignores unknown files, but fails on an unknown folder. So gregor adds no folders of its own.
+package privatefile
+
+import "slices"
+
+// Files of a log directory.
+const (
+	DeletedReplicas = "gregor-deleted-replicas" // the replicas that wait for an undelete
+	LostRecords     = "gregor-lost-records"     // the offsets that partitions have gone on without
+	RemoteSegments  = "gregor-remote-segments"  // a broker's snapshot of __remote_log_metadata
+	RemoteStore     = "gregor-remote-store"     // the broker has used a remote store
+	RemoteCompared  = "gregor-remote-compared"  // the logs were compared with that store
+)
+
+// Files of a partition's folder.
+const (
+	SegmentList   = ".gregor-segments.deleted" // the sealed segments; Apache Kafka removes it for its suffix
+	RecentBatches = "recent-batches"           // completes the newest producer snapshot
+)
+
+// Files of the metadata log's folder.
+const (
+	HighWatermark = "high-watermark" // the records before it are committed and on this disk
+	LastCommitted = "last-committed" // no leader may remove the records before it
+)
+
+// Files that exist only while a disk is tested.
+const (
+	Probe         = ".gregor-probe.tmp"
+	MetadataProbe = ".gregor-metadata-probe.tmp"
+)
+
+// Place is where a private file is kept.
+type Place uint8
+
+// The places.
+const (
+	LogDirectory Place = iota
+	Partition          // the metadata log is one too
+	MetadataLog
+	Transient // in a log directory or metadata.log.dir, for a moment
+)
+
+// Names has all private files.
+var Names = [...][]string{
+	LogDirectory: {DeletedReplicas, LostRecords, RemoteSegments, RemoteStore, RemoteCompared},
+	Partition:    {SegmentList, RecentBatches},
+	MetadataLog:  {HighWatermark, LastCommitted},
+	Transient:    {Probe, MetadataProbe},
+}
+
+// Has reports whether a private file of this name belongs in the place.
+func (p Place) Has(name string) bool { return slices.Contains(Names[p], name) }
