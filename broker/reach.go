@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -215,10 +216,8 @@ func (r *reach) probe(ctx context.Context, id ids.NodeID, a *attempt, pause time
 	})
 	defer overdue.Stop()
 	for failures := 1; ; failures++ {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 		reg := r.b.Image().Cluster.Broker(id)
 		if reg == nil || reg.Epoch != a.epoch {

@@ -6,14 +6,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // ActiveClient sends a request to the active controller, whichever node that is, and retries
@@ -113,17 +114,13 @@ func (r *registrar) run(ctx context.Context) {
 		}
 		if r.replaced.Swap(false) { // without a pause, two processes with one id would fill the metadata log
 			r.log.Warn("Another process has registered as this controller: give each node its own node.id", zap.Int32("node.id", int32(r.self)))
-			select {
-			case <-ctx.Done():
+			if !sleep.For(ctx, longestWait) {
 				return
-			case <-time.After(longestWait):
 			}
 		}
 		for attempt := 1; r.missing.Load() && !r.register(ctx); attempt++ {
-			select {
-			case <-ctx.Done():
+			if !sleep.For(ctx, backoff.Delay(firstPause, longestWait, attempt)) {
 				return
-			case <-time.After(backoff.Delay(firstPause, longestWait, attempt)):
 			}
 		}
 	}

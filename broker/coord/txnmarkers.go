@@ -17,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -135,18 +136,7 @@ const maxMarkerWriters = 32
 // EachPartition calls write() for each partition, and returns after the last call. The calls run concurrently, so
 // that a partition whose disk hangs does not delay the markers of the others.
 func EachPartition(list []ids.TopicPartition, write func(ids.TopicPartition)) {
-	var next atomic.Int64
-	work := func() {
-		for i := next.Add(1); i <= int64(len(list)); i = next.Add(1) {
-			write(list[i-1])
-		}
-	}
-	var others sync.WaitGroup
-	for range min(len(list), maxMarkerWriters) - 1 {
-		others.Go(work)
-	}
-	work()
-	others.Wait()
+	parallel.For(maxMarkerWriters, len(list), func(i int) { write(list[i]) })
 }
 
 // sendTo writes the marker into partitions that another broker leads. If a partition gets another leader before the

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/node/format"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -39,10 +40,8 @@ func AskControllers(ctx context.Context, o Options, clusterID string, addresses 
 		if ctx.Err() == nil && enough(views) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, askInterval) {
 			return context.Cause(ctx)
-		case <-time.After(askInterval):
 		}
 	}
 }

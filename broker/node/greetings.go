@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -167,10 +168,8 @@ func (g greeter) greet(ctx context.Context, address string) {
 			c.Close()
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, backoff.Delay(50*time.Millisecond, time.Second, failures)) {
 			return
-		case <-time.After(backoff.Delay(50*time.Millisecond, time.Second, failures)):
 		}
 	}
 }

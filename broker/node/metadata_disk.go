@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -42,10 +43,8 @@ func (d *metadataDisk) look() (failed bool) {
 // watch calls fail when the disk has not answered for log.dir.failure.timeout.ms.
 func (d *metadataDisk) watch(ctx context.Context, fail func(error)) {
 	for !d.look() {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, diskInterval) {
 			return
-		case <-time.After(diskInterval):
 		}
 	}
 	fail(fmt.Errorf("the directory of the metadata log has failed: %s: the disk has not answered for %v (log.dir.failure.timeout.ms)", d.dir, d.timeout))

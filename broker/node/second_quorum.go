@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/node/format"
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -44,10 +45,8 @@ func (n *Node) watchRivals(ctx context.Context) {
 	var before []format.QuorumView
 	var reported []string
 	for {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, rivalInterval) {
 			return
-		case <-time.After(rivalInterval):
 		}
 		var now []format.QuorumView
 		if term := n.controller.Leader(); term.Leader == n.cfg.ID && term.Epoch >= ids.RecoveryEpochGap {

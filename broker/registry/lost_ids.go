@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/registry/subjects"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -77,6 +78,6 @@ func (s *Store) recordHighestIDs() {
 			s.o.Logger.Warn("Schema ids can repeat if "+ids.SchemasTopic+" is lost, because the controller refuses to set "+key+": allow the brokers ALTER_CONFIGS on the cluster", zap.Error(err))
 			pause = refusalPause
 		}
-		sleep(s.ctx, pause)
+		sleep.For(s.ctx, pause)
 	}
 }

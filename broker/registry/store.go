@@ -20,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/registry/subjects"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -186,7 +187,7 @@ func (s *Store) readRound(r *reader) bool {
 		if err == nil {
 			break
 		}
-		if !sleep(s.ctx, delay) {
+		if !sleep.For(s.ctx, delay) {
 			return false
 		}
 		if !warned && time.Since(began) > outageWarningDelay {
@@ -208,16 +209,6 @@ func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
-	}
-}
-
-// sleep reports whether the time has passed before the end of ctx.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

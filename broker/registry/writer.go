@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/registry/subjects"
 	"github.com/gregorbroker/gregor/groupcoord"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -94,7 +95,7 @@ func (s *Store) writeAt(ctx context.Context, v *view, records []subjects.Record)
 		if v = s.current.Load(); v.state != decidedOn || v.next != b.BaseOffset() {
 			return v, sent.committed.Load(), nil
 		}
-		if !sleep(ctx, delay) {
+		if !sleep.For(ctx, delay) {
 			return nil, false, errNotStored(err)
 		}
 	}

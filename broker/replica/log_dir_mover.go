@@ -147,19 +147,11 @@ func (v *mover) stepAll(list []*Partition) bool {
 			}
 		}
 		v.rate.SetRate(float64(v.moveRate()))
-		if !v.sleep(min(v.rate.Add(n, time.Now()), moveWait)) {
+		if !v.workers.pause(min(v.rate.Add(n, time.Now()), moveWait)) {
 			return false
 		}
 	}
-	return !starved || v.sleep(movePause)
-}
-
-// sleep waits for the duration d. It returns false if the manager stops.
-func (v *mover) sleep(d time.Duration) bool {
-	if d <= 0 {
-		return !v.workers.stopping()
-	}
-	return v.workers.pause(d)
+	return !starved || v.workers.pause(movePause)
 }
 
 // moveRate returns replica.alter.log.dirs.io.max.bytes.per.second.

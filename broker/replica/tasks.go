@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
 // Tasks runs the background work of a Manager. The simulation in tests/sim/replication
@@ -47,7 +49,7 @@ type workers struct {
 func (w *workers) stopping() bool { return w.ctx.Err() != nil }
 
 // pause waits for the duration d. It returns false if the manager stops.
-func (w *workers) pause(d time.Duration) bool { return w.pauseUntil(nil, d) }
+func (w *workers) pause(d time.Duration) bool { return sleep.For(w.ctx, d) }
 
 // pauseUntil does the same as pause, but returns earlier if the channel `early` is closed.
 func (w *workers) pauseUntil(early <-chan struct{}, d time.Duration) bool {

@@ -7,8 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/internal/backoff"
 	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
 const (
@@ -106,9 +108,7 @@ func (f *Forwarder) send(ctx context.Context, message []byte) {
 		f.warn("metrics of clients could not be sent to gregor.client.metrics.otlp.url", zap.Error(o.err), zap.Bool("retry", o.retryable))
 		if o.retryable { // the pause protects the receiver, so it also applies to the next message
 			delay := backoff.Delay(firstBackoff, maxBackoff, attempt)
-			select {
-			case <-time.After(max(o.wait, delay+rand.N(delay/2))):
-			case <-ctx.Done():
+			if !sleep.For(ctx, max(o.wait, delay+rand.N(delay/2))) {
 				return
 			}
 		}

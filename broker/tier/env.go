@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
@@ -72,21 +73,8 @@ func (e *env) currentImage(ctx context.Context) (*image.Image, error) {
 		if img := e.o.Applied(); img.Provenance.Last.Offset+1 >= end {
 			return img, nil
 		}
-		sleep(ctx, backoff.Delay(time.Millisecond, longestPause, attempt))
+		sleep.For(ctx, backoff.Delay(time.Millisecond, longestPause, attempt))
 		err = ctx.Err()
 	}
 	return nil, fmt.Errorf("%w: %w", errController, err)
-}
-
-// sleep returns false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d > 0 {
-		timer := time.NewTimer(d)
-		defer timer.Stop()
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
-		}
-	}
-	return ctx.Err() == nil
 }

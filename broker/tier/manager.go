@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/coord"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -157,7 +158,7 @@ func (m *Manager) run() {
 		if periodic {
 			m.metadata.snapshot.saveIfDue()
 		}
-		sleep(m.ctx, scanPause)
+		sleep.For(m.ctx, scanPause)
 		periodic = false
 		select {
 		case <-m.ctx.Done():

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -65,7 +66,7 @@ func (md *metadata) fetchOnce(node ids.NodeID, r *reader) (goOn bool) {
 		return false
 	}
 	if len(asked) == 0 {
-		sleep(ctx, wait)
+		sleep.For(ctx, wait)
 		return md.ctx.Err() == nil
 	}
 	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {

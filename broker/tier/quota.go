@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/internal/tokens"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 )
@@ -54,7 +55,7 @@ func (m *Manager) pace(ctx context.Context, t *task, bytes int) error {
 		pause := m.pauseFor(&m.copyQuota, upTo)
 		t.copies.progressAt = m.nowMs()
 		m.mu.Unlock()
-		if !sleep(ctx, pause) || pause == 0 {
+		if !sleep.For(ctx, pause) || pause == 0 {
 			return ctx.Err()
 		}
 		m.mu.Lock()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -78,7 +79,7 @@ func (s *shard) answerBarriers() {
 		end, err := s.metadata.listOffset(s.tp, leader, logread.End)
 		if err != nil {
 			failures++
-			sleep(s.ctx, backoff.Delay(firstPause, longestPause, failures))
+			sleep.For(s.ctx, backoff.Delay(firstPause, longestPause, failures))
 		}
 		s.mu.Lock()
 		if err != nil {
@@ -157,7 +158,7 @@ func (s *shard) write(ctx context.Context, records ...catalog.Record) error {
 		}
 		var code *kerr.Error
 		final := errors.As(err, &code) && !code.Retriable || err == errDropped
-		if final || !sleep(sending, backoff.Delay(firstPause, longestPause, failures)) {
+		if final || !sleep.For(sending, backoff.Delay(firstPause, longestPause, failures)) {
 			return fmt.Errorf("write to %w-%d: %w", errMetadata, s.tp.Partition, err)
 		}
 	}

@@ -10,11 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
 // sender copies the lines of the audit log to gregor.audit.log.topic, in their order and with one
@@ -83,9 +85,7 @@ func (s *sender) run(ctx context.Context) {
 			last = err.Error()
 			s.log.log.Error("Cannot send the audit log to its topic; the entries stay in the file and are sent later", zap.String("topic", s.topic), zap.Error(err))
 		}
-		select {
-		case <-time.After(backoff.Delay(auditRetry, maxAuditRetry, attempt)):
-		case <-ctx.Done():
+		if !sleep.For(ctx, backoff.Delay(auditRetry, maxAuditRetry, attempt)) {
 			return
 		}
 		if attempt++; s.reached.Load() != before {
@@ -102,9 +102,7 @@ const lastAnswerTimeout = time.Second
 func (s *sender) connectAndSend(ctx context.Context) error {
 	seeds := s.brokers()
 	for ; len(seeds) == 0; seeds = s.brokers() {
-		select {
-		case <-time.After(auditRetry / 10):
-		case <-ctx.Done():
+		if !sleep.For(ctx, auditRetry/10) {
 			return nil
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -104,10 +105,8 @@ func (b *Balancer) Wake() {
 func (b *Balancer) run(ctx context.Context) {
 	for {
 		s, busy := b.turn(ctx)
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, min(time.Second, time.Duration(s.interval)*time.Millisecond)) {
 			return
-		case <-time.After(min(time.Second, time.Duration(s.interval)*time.Millisecond)):
 		}
 		if !busy {
 			select {

@@ -43,6 +43,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -197,7 +198,7 @@ func (m *Monitor) findOpenPorts(r registration, ports []string) {
 	defer m.probes.Done()
 	var open []string
 	for _, pause := range searchPauses {
-		if len(open) > 0 || !m.sleep(pause) {
+		if len(open) > 0 || !sleep.For(m.ctx, pause) {
 			break
 		}
 		for i, state := range m.probe(ports) {
@@ -215,21 +216,6 @@ func (m *Monitor) findOpenPorts(r registration, ports []string) {
 	b.searching, b.open = false, open
 	if b.connections == 0 && len(open) > 0 && m.startProbe() { // the last connection closed during the search
 		go m.confirmEnd(r, open)
-	}
-}
-
-// sleep waits for the duration d. It returns false if the monitor was closed.
-func (m *Monitor) sleep(d time.Duration) bool {
-	if d == 0 {
-		return true
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-m.ctx.Done():
-		return false
 	}
 }
 
@@ -259,7 +245,7 @@ var confirmPauses = []time.Duration{5 * time.Millisecond, 5 * time.Millisecond, 
 func (m *Monitor) confirmEnd(r registration, open []string) {
 	defer m.probes.Done()
 	for _, pause := range confirmPauses {
-		if !m.sleep(pause) || !m.disconnected(r) {
+		if !sleep.For(m.ctx, pause) || !m.disconnected(r) {
 			return
 		}
 		if all(m.probe(open), refuses) {
@@ -286,7 +272,7 @@ func (m *Monitor) confirmEarlyEnd(r registration, ports []string) {
 		if all(m.probe(ports), refuses) {
 			refusals++
 		}
-		if !m.sleep(earlyPause) || !m.disconnected(r) {
+		if !sleep.For(m.ctx, earlyPause) || !m.disconnected(r) {
 			return
 		}
 		if refusals == 2 {
@@ -325,7 +311,7 @@ func (m *Monitor) CheckBrokers(img *image.Image) {
 func (m *Monitor) checkVoter(r registration, voter, others []string) {
 	defer m.probes.Done()
 	for _, pause := range confirmPauses {
-		if !m.sleep(pause) {
+		if !sleep.For(m.ctx, pause) {
 			return
 		}
 		if !all(m.probe(voter), refuses) || slices.Contains(m.probe(others), accepts) {

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/controller/raft"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
@@ -374,10 +375,7 @@ func (n *Node) Close() error {
 	stopped := false
 	n.do(func(c *raft.Core, now int64) { c.Stop(now); stopped = c.Stopped() })
 	for end := time.Now().Add(closeGrace); !stopped && time.Now().Before(end); {
-		select {
-		case <-n.ctx.Done():
-		case <-time.After(5 * time.Millisecond):
-		}
+		sleep.For(n.ctx, 5*time.Millisecond)
 		if !n.do(func(c *raft.Core, _ int64) { stopped = c.Stopped() }) {
 			break
 		}

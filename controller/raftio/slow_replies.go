@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/raft"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
@@ -22,10 +23,8 @@ func (w *network) awaitSlowReply(ctx context.Context, c *conn.Client, request ra
 	_, snapshot := request.(raft.SnapshotRequest)
 	_, fetch := request.(raft.FetchRequest)
 	for period := w.progressPeriod(); (fetch || snapshot) && c.Receiving(period); {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, period/10) {
 			return ctx.Err()
-		case <-time.After(period / 10):
 		}
 	}
 	return nil

@@ -1,9 +1,8 @@
 package raftio
 
 import (
-	"time"
-
 	"github.com/gregorbroker/gregor/controller/raft"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -12,9 +11,7 @@ import (
 func (n *Node) watchLeadership() {
 	defer n.loops.Done()
 	for wasOverdue := false; ; {
-		select {
-		case <-time.After(n.o.Config.FetchTimeout / 4):
-		case <-n.ctx.Done():
+		if !sleep.For(n.ctx, n.o.Config.FetchTimeout/4) {
 			return
 		}
 		// After a pause of the whole process, the loop gets one interval to count the fetches that have waited.

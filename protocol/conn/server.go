@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/invariant"
 	"github.com/gregorbroker/gregor/protocol/ktls"
 )
@@ -206,10 +207,7 @@ func (s *Server) accept(ln *listener) error {
 		}
 		delay = min(max(2*delay, 5*time.Millisecond), time.Second)
 		s.log.Warn("Cannot accept a connection; will try again", zap.String("listener", ln.name), zap.Error(err), zap.Duration("next", delay))
-		select {
-		case <-time.After(delay):
-		case <-s.ctx.Done():
-		}
+		sleep.For(s.ctx, delay)
 	}
 }
 
@@ -227,10 +225,7 @@ func (s *Server) admit(ln *listener, nc net.Conn) bool {
 		return false
 	}
 	if delay > 0 {
-		select {
-		case <-time.After(delay):
-		case <-s.ctx.Done():
-		}
+		sleep.For(s.ctx, delay)
 	}
 	return true
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
 // ErrSilent ends a connection on which an answer is overdue, when a new connection works. The request may still be executed.
@@ -164,10 +165,8 @@ func (s *Silence) search(ctx context.Context, clientID string) {
 			s.replace(ctx, x)
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, backoff.Delay(firstSpareDelay, longestSpareDelay, attempt)) {
 			return
-		case <-time.After(backoff.Delay(firstSpareDelay, longestSpareDelay, attempt)):
 		}
 	}
 }

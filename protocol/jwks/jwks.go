@@ -22,8 +22,10 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
-	"github.com/gregorbroker/gregor/internal/backoff"
 	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
 // Limits of a fetch.
@@ -174,12 +176,7 @@ func (k *Keys) wait(ctx context.Context, interval time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
-	select {
-	case <-time.After(min(interval, minInterval) - time.Since(began)):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return sleep.For(ctx, min(interval, minInterval)-time.Since(began))
 }
 
 func (k *Keys) fetch(ctx context.Context) error {

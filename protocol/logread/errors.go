@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
 // Temporary errors of a partition.
@@ -38,10 +40,8 @@ func Retry(ctx context.Context, timeout time.Duration, f func() error) error {
 		if err == nil || !IsTemporary(err) || errors.Is(err, kerr.OffsetOutOfRange) || time.Now().After(end) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, 100*time.Millisecond) {
 			return ctx.Err()
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
@@ -160,7 +161,7 @@ func (g *Register) hasQueued(d *Dir) bool {
 func (g *Register) Finish() error {
 	dirs := slices.DeleteFunc(g.s.OnlineDirs(), func(d *Dir) bool { return !g.hasQueued(d) })
 	errs := make([]error, len(dirs))
-	parallel(len(dirs), len(dirs), func(i int) { errs[i] = g.finishIn(dirs[i]) })
+	parallel.For(len(dirs), len(dirs), func(i int) { errs[i] = g.finishIn(dirs[i]) })
 	return errors.Join(errs...)
 }
 

@@ -3,6 +3,7 @@ package logdir
 import (
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
@@ -48,7 +49,7 @@ func (s *Set) closeLogs(d *Dir, idle []*partlog.Log, now, until int64) bool {
 			return false
 		}
 		s.saveTogether(d, logs, closeIdleParallel)
-		parallel(closeIdleParallel, len(logs), func(i int) {
+		parallel.For(closeIdleParallel, len(logs), func(i int) {
 			if l := logs[i]; d.Err() == nil && (s.o.Env.Clock() < until || !l.Unsaved()) {
 				_, err := l.CloseIdle(now, closeIdleAfterMs)
 				s.report(l.TP(), d, err)
@@ -67,7 +68,7 @@ func (s *Set) saveTogether(d *Dir, logs []*partlog.Log, atOnce int) {
 		return
 	}
 	savings := make([]*partlog.Saving, len(logs))
-	parallel(atOnce, len(logs), func(i int) {
+	parallel.For(atOnce, len(logs), func(i int) {
 		if !d.fs.CanSyncAll(logs[i].Dir()) { // a link to another disk
 			return
 		}
@@ -78,10 +79,10 @@ func (s *Set) saveTogether(d *Dir, logs []*partlog.Log, atOnce int) {
 	savings = slices.DeleteFunc(savings, func(v *partlog.Saving) bool { return v == nil })
 	err := d.fs.SyncAll()
 	if err == nil {
-		parallel(atOnce, len(savings), func(i int) { savings[i].Rename() })
+		parallel.For(atOnce, len(savings), func(i int) { savings[i].Rename() })
 		err = d.fs.SyncAll()
 	}
-	parallel(atOnce, len(savings), func(i int) { _ = savings[i].End(err) })
+	parallel.For(atOnce, len(savings), func(i int) { _ = savings[i].End(err) })
 	if err != nil {
 		s.FailDir(d, err) // also for a full disk: other logs may have lost writes too
 	}
@@ -91,7 +92,7 @@ func (s *Set) saveTogether(d *Dir, logs []*partlog.Log, atOnce int) {
 func (s *Set) closeAll() []error {
 	list, dirs := s.openLogs(), s.OnlineDirs()
 	errs := make([]error, len(list), len(list)+len(dirs))
-	parallel(len(dirs), len(dirs), func(i int) {
+	parallel.For(len(dirs), len(dirs), func(i int) {
 		var logs []*partlog.Log
 		for _, e := range list {
 			if e.dir == dirs[i] {
@@ -100,7 +101,7 @@ func (s *Set) closeAll() []error {
 		}
 		s.saveTogether(dirs[i], logs, s.o.Parallel)
 	})
-	parallel(s.o.Parallel, len(list), func(i int) {
+	parallel.For(s.o.Parallel, len(list), func(i int) {
 		if e := list[i]; e.dir.Err() == nil {
 			if errs[i] = e.log.Close(true); errs[i] != nil || e.log.Err() != nil {
 				e.dir.dirty.Store(true)

@@ -6,10 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"syscall"
 
+	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
@@ -135,20 +135,6 @@ func (s *Set) report(tp ids.TopicPartition, d *Dir, err error) {
 	}
 }
 
-// parallel calls f(0) … f(n-1). At most atOnce calls run at the same time.
-func parallel(atOnce, n int, f func(i int)) {
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range min(atOnce, n) {
-		wg.Go(func() {
-			for i := next.Add(1) - 1; i < int64(n); i = next.Add(1) - 1 {
-				f(int(i))
-			}
-		})
-	}
-	wg.Wait()
-}
-
 // Close flushes and closes all logs, saves the checkpoints, writes a clean-shutdown file
 // to each directory whose logs were all closed cleanly, and unlocks the directories.
 // After an unclean start it first recovers the partitions that were never opened.
@@ -188,7 +174,7 @@ func (s *Set) recoverUnopened() {
 	cfg := partlog.DefaultConfig()
 	cfg.Compact = true // the cleanup policy is unknown, and a compacted log may have gaps between segments
 	cfg.Tiered = true  // so is this setting, and a tiered log must keep its start and its older epochs
-	parallel(s.o.Parallel, len(rest), func(i int) {
+	parallel.For(s.o.Parallel, len(rest), func(i int) {
 		_, _, err := s.OpenPartition(rest[i], ids.TopicID{}, nil, &cfg)
 		if err == nil {
 			return
@@ -200,7 +186,7 @@ func (s *Set) recoverUnopened() {
 			s.o.Env.Warn(rest[i], "cannot recover the log", err)
 		}
 	})
-	parallel(s.o.Parallel, len(copies), func(i int) {
+	parallel.For(s.o.Parallel, len(copies), func(i int) {
 		dir := s.FutureDir(copies[i])
 		if _, _, err := s.OpenFuture(copies[i], ids.TopicID{}, dir, &cfg); err != nil {
 			dir.dirty.Store(true)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -27,7 +28,7 @@ type Copy struct {
 // Examine recovers and flushes the waiting replicas among the first partitions of a topic. It leaves out those that it cannot read.
 func (w *Waiting) Examine(id ids.TopicID, partitions int) []*Copy {
 	list := make([]*Copy, partitions)
-	parallel(w.s.o.Parallel, partitions, func(i int) {
+	parallel.For(w.s.o.Parallel, partitions, func(i int) {
 		if l := w.get(ids.TopicIDPartition{Topic: id, Partition: int32(i)}); l != nil {
 			l.mu.Lock()
 			defer l.mu.Unlock()

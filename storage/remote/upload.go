@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 	"github.com/gregorbroker/gregor/storage/segment"
@@ -215,10 +216,8 @@ func (r *rateLimiter) wait(ctx context.Context, bytes int) error {
 	if delay <= 0 {
 		return nil
 	}
-	select {
-	case <-time.After(delay):
-		return nil
-	case <-ctx.Done():
+	if !sleep.For(ctx, delay) {
 		return ctx.Err()
 	}
+	return nil
 }

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
 const tlsFolder = "tls"
@@ -202,10 +204,8 @@ func (c *Cluster) SetCertificate(id int, kind Certificate) error {
 	if err != nil || kind != ExpiredCertificate {
 		return err
 	}
-	select {
-	case <-time.After(time.Until(expires) + time.Millisecond):
-		return nil
-	case <-c.closed.Done():
+	if !sleep.For(c.closed, time.Until(expires)+time.Millisecond) {
 		return ErrClosed
 	}
+	return nil
 }

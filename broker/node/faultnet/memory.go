@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
@@ -159,10 +160,7 @@ func (n *Network) connect(ctx context.Context, h *Host, from, to int, address st
 	roundTrip := 2 * n.links[link{from, to}].Latency
 	n.mu.Unlock()
 	if roundTrip > 0 {
-		select {
-		case <-time.After(roundTrip):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, roundTrip)
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err

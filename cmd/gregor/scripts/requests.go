@@ -3,8 +3,6 @@ package scripts
 import (
 	"context"
 	"errors"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
 // eachShard sends the parts of a request to the brokers that are responsible for them. It calls `answered` for each
@@ -38,12 +38,7 @@ const coordinatorLimit = 10 * time.Second
 
 // pause waits before a request is repeated. It returns false if the context ends.
 func pause(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(100 * time.Millisecond):
-		return true
-	}
+	return sleep.For(ctx, 100*time.Millisecond)
 }
 
 // resultOf returns the error that a response has for a key, or an error if the response lacks the key.
@@ -60,17 +55,11 @@ const concurrentRequests = 32
 // concurrently returns the result and the error of ask for each name. It is for requests that name one thing each.
 func concurrently[T any](ctx context.Context, names []string, ask func(name string) (T, error)) ([]T, []error) {
 	results, errs := make([]T, len(names)), make([]error, len(names))
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range min(concurrentRequests, len(names)) {
-		wg.Go(func() {
-			for i := int(next.Add(1)) - 1; i < len(names); i = int(next.Add(1)) - 1 {
-				if errs[i] = context.Cause(ctx); errs[i] == nil {
-					results[i], errs[i] = ask(names[i])
-				}
-			}
-		})
-	}
-	wg.Wait()
+	parallel.For(concurrentRequests, len(names), func(i int) {
+		errs[i] = context.Cause(ctx)
+		if errs[i] == nil {
+			results[i], errs[i] = ask(names[i])
+		}
+	})
 	return results, errs
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/storage/objects"
 )
 
@@ -133,10 +134,7 @@ func (f *Faulty) run(ctx context.Context, op Op, keys []string, do func() ([]byt
 		f.mu.Unlock()
 	}
 	if fault.Delay > 0 {
-		select {
-		case <-time.After(fault.Delay):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, fault.Delay)
 	}
 	if err := ctx.Err(); err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
 // Result has the measurements for writing or for reading. Its JSON names must not change, because
@@ -89,12 +90,10 @@ func sleepUntil(ctx context.Context, t time.Time) error {
 	if wait <= 0 {
 		return ctx.Err()
 	}
-	select {
-	case <-ctx.Done():
+	if !sleep.For(ctx, wait) {
 		return ctx.Err()
-	case <-time.After(wait):
-		return nil
 	}
+	return nil
 }
 
 // readTimeout limits the wait for the next records, which may be lost with acks=0 or acks=1.

@@ -20,6 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
 const (
@@ -111,10 +113,7 @@ func IsPermanent(err error) bool {
 
 // Pause waits, and returns the cause if ctx ends first.
 func Pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
+	sleep.For(ctx, d)
 	return context.Cause(ctx)
 }
 

@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"sync"
 
 	"github.com/gregorbroker/gregor/broker"
 	"github.com/gregorbroker/gregor/broker/node/config"
+	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -56,16 +56,7 @@ const parallelCalls = 16
 
 // InParallel calls f for the indexes from 0 to n-1, several at a time.
 func InParallel(n int, f func(i int)) {
-	var running sync.WaitGroup
-	slots := make(chan struct{}, parallelCalls)
-	for i := range n {
-		slots <- struct{}{}
-		running.Go(func() {
-			defer func() { <-slots }()
-			f(i)
-		})
-	}
-	running.Wait()
+	parallel.For(parallelCalls, n, f)
 }
 
 // Scan calls f for the uploaded segments of some topics; nil means all. It goes on after damaged segments, whose errors
