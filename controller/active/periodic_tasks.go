@@ -72,33 +72,44 @@ type periodicTask struct {
 	due    int64 // time of the next run in ms, or noDeadline
 }
 
+// The periodic tasks, in the order in which they run when several are due.
+const (
+	balanceTask = iota
+	electTask
+	expireTokensTask
+	purgeTask
+	groupsTask
+	rulesTask
+	periodicTaskCount
+)
+
 // periodicTasks holds the periodic tasks of the active controller.
-type periodicTasks struct{ balance, elect, expireTokens, purge, groups, rules periodicTask }
+type periodicTasks [periodicTaskCount]periodicTask
 
 // scheduleTasks schedules the periodic tasks of a new active controller. The election for
 // partitions without a leader runs at once, because the previous controller may have failed
 // before it elected all leaders.
 func (c *core) scheduleTasks(now int64) {
-	c.tasks.balance = periodicTask{name: "balance-leaders", every: c.o.BalanceInterval.Milliseconds(), decide: decide.BalanceLeaders}
-	c.tasks.balance.schedule(now)
+	c.tasks[balanceTask] = periodicTask{name: "balance-leaders", every: c.o.BalanceInterval.Milliseconds(), decide: decide.BalanceLeaders}
+	c.tasks[balanceTask].schedule(now)
 	c.balanceSoon(now)
-	c.tasks.elect = periodicTask{name: "elect-leaders", every: c.o.ElectionInterval.Milliseconds(), decide: c.electLeaderless, due: now}
-	c.tasks.expireTokens = periodicTask{name: "expire-tokens", every: c.o.TokenCheckInterval.Milliseconds(), decide: decide.RemoveExpiredTokens}
-	c.tasks.expireTokens.schedule(now)
-	c.tasks.purge = periodicTask{name: "purge-deleted-topics", decide: c.purgeDeletedTopics, due: noDeadline}
+	c.tasks[electTask] = periodicTask{name: "elect-leaders", every: c.o.ElectionInterval.Milliseconds(), decide: c.electLeaderless, due: now}
+	c.tasks[expireTokensTask] = periodicTask{name: "expire-tokens", every: c.o.TokenCheckInterval.Milliseconds(), decide: decide.RemoveExpiredTokens}
+	c.tasks[expireTokensTask].schedule(now)
+	c.tasks[purgeTask] = periodicTask{name: "purge-deleted-topics", decide: c.purgeDeletedTopics, due: noDeadline}
 	if len(c.pending.DeletedIDs()) > 0 {
-		c.tasks.purge.due = now
+		c.tasks[purgeTask].due = now
 	}
-	c.tasks.groups = periodicTask{name: "update-groups-feature", decide: c.updateGroupsFeature, due: noDeadline}
+	c.tasks[groupsTask] = periodicTask{name: "update-groups-feature", decide: c.updateGroupsFeature, due: noDeadline}
 	c.checkGroupsSoon(now)
-	c.tasks.rules = periodicTask{name: "warn-of-ignored-rules", every: warningInterval, decide: decide.WarnOfIgnoredRules}
-	c.tasks.rules.schedule(now)
+	c.tasks[rulesTask] = periodicTask{name: "warn-of-ignored-rules", every: warningInterval, decide: decide.WarnOfIgnoredRules}
+	c.tasks[rulesTask].schedule(now)
 }
 
 // checkGroupsSoon schedules updateGroupsFeature, if ACLs name groups or have named them.
 func (c *core) checkGroupsSoon(now int64) {
 	if c.pending.ACLs.HasPrincipalType(principal.Group) || c.pending.Features.GroupsClaim() != "" {
-		c.tasks.groups.due = now
+		c.tasks[groupsTask].due = now
 	}
 }
 
@@ -107,8 +118,9 @@ const warningInterval = 60_000
 
 func (c *core) updateGroupsFeature(e *decide.Env) (decide.Decision, bool) {
 	d := decide.UpdateGroupsFeature(e)
-	if c.tasks.groups.every = 0; d.Warning != "" {
-		c.tasks.groups.every = warningInterval
+	c.tasks[groupsTask].every = 0
+	if d.Warning != "" {
+		c.tasks[groupsTask].every = warningInterval
 	}
 	return d, false
 }
@@ -118,8 +130,9 @@ const minPurgeInterval, maxPurgeInterval = 1000, 60_000
 
 func (c *core) purgeDeletedTopics(e *decide.Env) (decide.Decision, bool) {
 	d, wait := decide.PurgeDeletedTopics(e)
-	if c.tasks.purge.every = 0; wait > 0 || len(d.Records) > 0 {
-		c.tasks.purge.every = min(max(wait, minPurgeInterval), maxPurgeInterval)
+	c.tasks[purgeTask].every = 0
+	if wait > 0 || len(d.Records) > 0 {
+		c.tasks[purgeTask].every = min(max(wait, minPurgeInterval), maxPurgeInterval)
 	}
 	return d, false
 }
@@ -130,7 +143,7 @@ const balanceDelay = 2000
 
 // balanceSoon moves the next balancing of leaders forward, unless balancing is disabled.
 func (c *core) balanceSoon(now int64) {
-	if x := &c.tasks.balance; x.every > 0 {
+	if x := &c.tasks[balanceTask]; x.every > 0 {
 		x.due = min(x.due, now+balanceDelay)
 	}
 }
@@ -163,8 +176,8 @@ func (x *periodicTask) schedule(now int64) {
 // runTasks runs the tasks that are due and returns the time of the next run. If a task has not
 // finished its work, it is due again at once. Waiting requests are handled before the task continues.
 func (c *core) runTasks(now int64) (next int64) {
-	all := [...]*periodicTask{&c.tasks.balance, &c.tasks.elect, &c.tasks.expireTokens, &c.tasks.purge, &c.tasks.groups, &c.tasks.rules}
-	for _, x := range all {
+	for i := range c.tasks {
+		x := &c.tasks[i]
 		if x.due > now {
 			continue
 		}
@@ -174,15 +187,16 @@ func (c *core) runTasks(now int64) (next int64) {
 			c.log.Debug("Ran a periodic task", zap.String("task", x.name), zap.Int("records", len(d.Records)))
 			return d, nil
 		}, ignore, now)
-		if x.schedule(now); more {
+		x.schedule(now)
+		if more {
 			x.due = now
 		}
 	}
 	if c.waiting.Partitions > 0 {
-		c.tasks.elect.due = min(c.tasks.elect.due, now+recoveryInterval)
+		c.tasks[electTask].due = min(c.tasks[electTask].due, now+recoveryInterval)
 	}
 	next = noDeadline
-	for _, x := range all {
+	for _, x := range c.tasks {
 		next = min(next, x.due)
 	}
 	return next

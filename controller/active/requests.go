@@ -157,13 +157,13 @@ func (c *core) execute(d *decide.Decision, now int64) error {
 		c.log.Warn(d.Warning)
 	}
 	if decide.MayAllowElections(d.Records) || c.sessions.HasNewLogEnds(d.Session) {
-		c.tasks.elect.due = now
+		c.tasks[electTask].due = now
 	}
 	if decide.MayChangeGroupsFeature(d.Records) {
 		c.checkGroupsSoon(now)
 	}
 	if decide.KeepsDeletedTopic(d.Records) {
-		c.tasks.purge.due = min(c.tasks.purge.due, now+minPurgeInterval)
+		c.tasks[purgeTask].due = min(c.tasks[purgeTask].due, now+minPurgeInterval)
 	}
 	c.sessions.Apply(d.Session, first-1, c.appendOffset-1)
 	return nil
