@@ -17,9 +17,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/controller/active"
+	"github.com/gregorbroker/gregor/controller/balance"
 	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/internal/balance"
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"

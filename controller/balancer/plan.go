@@ -7,9 +7,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/controller/balance"
 	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/internal/balance"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/gregorbroker/gregor/controller/balance"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
-	"github.com/gregorbroker/gregor/internal/balance"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )

@@ -15,7 +15,7 @@ var allowed = []struct {
 	may    []string
 	why    string
 }{
-	{"internal/balance", []string{"protocol/extensions"}, "the commands and the controller plan alike"},
+	{"controller/balance", []string{"protocol/extensions"}, "the commands and the controller plan alike"},
 	{"protocol/extensions", []string{"protocol/ids"}, "payloads are values and bytes"},
 	{"protocol/ids", nil, "identifiers have no logic"},
 	{"protocol/invariant", nil, "invariants import nothing"},
@@ -27,7 +27,7 @@ var allowed = []struct {
 	{"controller/records", []string{"protocol/ids", "protocol/invariant", "protocol/schema/wire"}, "records are bytes and structs"},
 	{"controller/authz", []string{"controller/image", "protocol/ids", "protocol/invariant", "protocol/principal"}, "authz is pure over an image"},
 	{"controller/raft", []string{"protocol/ids", "protocol/invariant"}, "the raft core does no IO and decodes no records"},
-	{"controller/decide", []string{"controller/image", "controller/records", "controller/authz", "protocol"}, "a decision is a pure function from image and request to records"},
+	{"controller/decide", []string{"controller/balance", "controller/image", "controller/records", "controller/authz", "protocol"}, "a decision is a pure function from image and request to records"},
 	{"controller", []string{"controller", "storage", "protocol"}, "controller → storage → protocol"},
 	{"groupcoord/runtime", []string{"groupcoord", "protocol"}, "the runtime reaches logs through ports that broker implements"},
 	{"groupcoord", []string{"groupcoord", "protocol"}, "groupcoord declares ports; broker implements them"},
@@ -37,13 +37,13 @@ var allowed = []struct {
 	{"internal", nil, "internal has only leaves"},
 	{"gregortest", []string{"broker/node"}, "gregortest has only the signatures of a cluster"},
 	{".", []string{"gregortest", "broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
-	{"cmd/gregor/console", []string{"cmd/gregor/console", "cmd/gregor/client", "cmd/gregor/command", "controller/audit", "protocol"}, "the console is a client, because a call of the server would pass the authorizer"},
+	{"cmd/gregor/console", []string{"cmd/gregor/console", "cmd/gregor/client", "cmd/gregor/command", "controller/audit", "controller/balance", "protocol"}, "the console is a client, because a call of the server would pass the authorizer"},
 	{"cmd", []string{".", "cmd", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "cmd connects the packages"},
 	{"tests", []string{""}, "tests may import anything"},
 }
 
 // leaves are packages that import only other leaves and protocol/ids. A package may import them, unless it may import nothing.
-var leaves = []string{"protocol/extensions", "internal/backoff", "internal/balance", "internal/bubble", "internal/tokens", "internal/lazyregexp", "internal/parallel", "internal/semaphore", "internal/sleep", "internal/sortedmap", "internal/textfile"}
+var leaves = []string{"protocol/extensions", "internal/backoff", "internal/bubble", "internal/tokens", "internal/lazyregexp", "internal/parallel", "internal/semaphore", "internal/sleep", "internal/sortedmap", "internal/textfile"}
 
 func TestImportsFollowTheArrows(t *testing.T) {
 	for _, s := range load(t) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 )
 
 // oneFullDisk fills one of a broker's two disks. The balancers' plan must move the replicas to the other, so that all goes on while

@@ -14,7 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 )
 
 var reassignPartitions = Script{name: "kafka-reassign-partitions", summary: "This tool helps to move topic partitions between replicas.", run: runReassignPartitions, options: append([]option{

@@ -15,7 +15,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 )
 
 func (r *reassigner) execute(ctx context.Context) error {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 	"github.com/gregorbroker/gregor/internal/textfile"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	mover "github.com/gregorbroker/gregor/cmd/gregor/client/moves"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 )
 
 func TestRate(t *testing.T) {

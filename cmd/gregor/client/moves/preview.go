@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 )
 
 // Preview is what a job would do first.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 )
 
 // proposal is what a job would do next.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 )
 
 // Entry is a line of a plan or of its execution. Its JSON names must not change, because scripts use them.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 )
 
 const (

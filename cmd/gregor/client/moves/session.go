@@ -1,7 +1,7 @@
 // Package moves moves replicas between brokers, for gregor cluster, gregor topic and kafka-reassign-partitions.sh.
 // It sends only Kafka's requests, and keeps no state outside the cluster.
 //
-//	survey.go     describes the cluster for the planner, internal/balance
+//	survey.go     describes the cluster for the planner, controller/balance
 //	job.go        plans one command, and plans again until its goal is reached
 //	proposal.go   finds the moves that are in the way of a plan, and the obstacles that last
 //	preview.go    describes a proposal without running it

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 )
 
 // Survey is all that a command knows of a cluster when it plans.

@@ -13,7 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 )
 
 // The owners of moves and throttles.

@@ -10,7 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
-	"github.com/gregorbroker/gregor/internal/balance"
+	"github.com/gregorbroker/gregor/controller/balance"
 )
 
 // pace is the input that the actions which plan moves have in common.
