@@ -20,7 +20,7 @@ var starters = map[string][]string{
 	"broker/node": {"Start"}, "broker/node/cluster": {"Start"}, "broker/node/inprocess": {"Start"},
 }
 
-// mayStartNodes has the folders and files whose tests do not use the rig, besides the two of the Go API. The list may only shrink.
+// mayStartNodes has the folders and files whose tests do not use the rig, besides those of the Go API. The list may only shrink.
 var mayStartNodes = []string{
 	"tests/rig",
 	"tests/process/promises/stored_test.go", // opens the folders of earlier releases
@@ -57,7 +57,7 @@ func startsOf(file *ast.File) (calls []*ast.SelectorExpr) {
 func TestOnlyTheRigStartsNodes(t *testing.T) {
 	unused := slices.Clone(mayStartNodes)
 	for _, s := range load(t) {
-		if s.pkg == "." || s.pkg == "gregortest" || !s.test && !under(s.pkg, "tests") {
+		if slices.Contains([]string{".", "gregortest", "tests/library"}, s.pkg) || !s.test && !under(s.pkg, "tests") {
 			continue
 		}
 		covers := func(place string) bool { return under(s.path, place) }

@@ -1,4 +1,4 @@
-package gregor_test
+package library
 
 import (
 	"context"
@@ -158,13 +158,13 @@ func TestANodeThatFindsNoControllerEndsWithItsContext(t *testing.T) {
 func TestAProgramInAnotherModule(t *testing.T) {
 	racetest.Skip(t, "the program would be compiled again, and without it")
 	t.Parallel()
-	root, err := os.Getwd()
+	root, err := filepath.Abs("../..")
 	must(t, err)
 	dir := t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS("testdata/program")))
 	const module = "github.com/gregorbroker/gregor"
 	for _, name := range []string{"go.mod", "go.sum"} {
-		contents, err := os.ReadFile(name)
+		contents, err := os.ReadFile(filepath.Join(root, name))
 		must(t, err)
 		must(t, os.WriteFile(filepath.Join(dir, name), contents, 0o644))
 	}
