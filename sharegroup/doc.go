@@ -8,6 +8,9 @@
 // broker/api handles the requests. It opens the session, applies the acknowledgements, and calls
 // Partition.Acquire, which reads the log through a function of the caller.
 //
+// A member works for several brokers at once. In groups with options, the brokers therefore tell each other about it
+// (turns.go, progress.go), and tell its coordinator (workers.go).
+//
 // Invariants:
 //   - A share partition belongs to one leader epoch. After an election its state is read again.
 //   - While a record is acquired, the timer of its partition is set, even if changes cannot be

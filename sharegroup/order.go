@@ -90,7 +90,7 @@ func (p *Partition) nextInOrder(r *window.Request, s *window.Settings, log KeyRe
 		if atEnd, err = p.readKeys(s, log); err != nil {
 			return 0, 0, false, err
 		}
-		if from, to, err = p.next(r.Member, r.MaxRecords, s); err != nil || from < to || atEnd {
+		if from, to, err = p.next(r, s); err != nil || from < to || atEnd {
 			return from, to, atEnd, err
 		}
 		if first, end := p.missingKeys(s); first == end {

@@ -1,6 +1,7 @@
 package sharegroup
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -30,6 +31,8 @@ type Partition struct {
 	resigned atomic.Bool // another broker leads the partition
 	stale    atomic.Bool // the stored state was replaced or deleted
 	counters *counters
+	// exhaustedAt is the time, in ms, at which a member has last found no new record.
+	exhaustedAt atomic.Int64
 	// acquiring is a mutex. It is locked while a member chooses an offset, reads the log and acquires the
 	// records. Two members thus do not read the same part of the log.
 	acquiring bubble.Mutex
@@ -54,8 +57,7 @@ type Partition struct {
 	claims      claimRequests
 	order       keyOrder
 	delays      retryDelays
-	// unanswered has the members of a group with options that have got records since their last acknowledgement, with
-	// the time, in ms, until which they count as occupied.
+	// unanswered has the members that have got records since their last acknowledgement, with the time of that, in ms.
 	unanswered map[string]int64
 	movedAt    int64 // when the partition was loaded, a record was finished, or work began after a pause, in ms
 }
@@ -69,7 +71,10 @@ type LogPart struct {
 
 // newPartition returns a share partition that begins to load. The caller holds s.mu.
 func newPartition(s *Service, k sharestate.Key, leader ids.LeaderEpoch) *Partition {
-	p := &Partition{service: s, key: k, leader: leader, counters: s.countersOf(k), err: errLoading, timerAt: math.MaxInt64, refillAt: math.MaxInt64}
+	p := &Partition{
+		service: s, key: k, leader: leader, counters: s.countersOf(k), err: errLoading,
+		timerAt: math.MaxInt64, refillAt: math.MaxInt64, unanswered: map[string]int64{},
+	}
 	s.States.Read(k, leader, func(state sharestate.State, err *kerr.Error) {
 		if err != nil {
 			s.drop(p, stateError(err))
@@ -146,7 +151,10 @@ func (p *Partition) changed() {
 // with the order window.ByKey or with scheduled records uses `keys`.
 func (p *Partition) Acquire(r *window.Request, read func(from, to ids.Offset) (LogPart, error), keys KeyReader) (got []window.Acquired, waits bool, err error) {
 	got, waits, err = p.readAndAcquire(r, read, keys)
-	if len(got) > 0 && !p.service.hasSession(p.key.Group, r.Member) {
+	if len(got) == 0 && r.Round == window.FirstRound && !r.Peek {
+		p.exhaustedAt.Store(r.Now)
+	}
+	if len(got) > 0 && !p.service.hasSession(Member{p.key.Group, r.Member}) {
 		p.withdraw(r.Member, got) // the session was closed meanwhile, perhaps before these records were acquired
 		return nil, false, ErrSessionNotFound
 	}
@@ -168,7 +176,7 @@ func (p *Partition) readAndAcquire(r *window.Request, read func(from, to ids.Off
 		if s.Order == window.ByKey {
 			from, to, waits, err = p.nextInOrder(r, &s, keys)
 		} else {
-			from, to, err = p.next(r.Member, r.MaxRecords, &s)
+			from, to, err = p.next(r, &s)
 		}
 		if err != nil || from == to {
 			return nil, waits, err
@@ -189,10 +197,10 @@ func (p *Partition) readAndAcquire(r *window.Request, read func(from, to ids.Off
 // is empty if no record can be acquired until another member releases records.
 func (p *Partition) Next(member string, count int32) (from, to ids.Offset, err error) {
 	s := p.service.Settings(p.key.Group).Settings
-	return p.next(member, count, &s)
+	return p.next(&window.Request{Member: member, MaxRecords: count, Round: window.AnyRound}, &s)
 }
 
-func (p *Partition) next(member string, count int32, s *window.Settings) (from, to ids.Offset, err error) {
+func (p *Partition) next(r *window.Request, s *window.Settings) (from, to ids.Offset, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err == errLoading {
@@ -201,7 +209,7 @@ func (p *Partition) next(member string, count int32, s *window.Settings) (from, 
 	if p.err != nil {
 		return 0, 0, p.err
 	}
-	if p.check.usedAt = p.service.Clock(); p.check.delays(member) {
+	if p.check.usedAt = p.service.Clock(); p.check.delays(r.Member) {
 		return 0, 0, nil
 	}
 	if p.noteDelays(s); s.Order != window.ByKey && p.order.fetchedAt != nil {
@@ -211,7 +219,7 @@ func (p *Partition) next(member string, count int32, s *window.Settings) (from, 
 	if s.Schedule.On() {
 		p.followClock()
 	}
-	from, to = p.window.Next(count, s)
+	from, to = p.window.Next(r.MaxRecords, r.Round, s)
 	return from, to, nil
 }
 
@@ -234,7 +242,7 @@ func (p *Partition) acquire(r *window.Request, s *window.Settings, from ids.Offs
 	}
 	if len(got) > 0 {
 		p.setTimer(r.Now + s.LockMs)
-		p.awaitAnswer(r, s)
+		p.unanswered[r.Member] = r.Now
 	}
 	for _, a := range got {
 		if a.Deliveries > 1 {
@@ -274,7 +282,7 @@ func (p *Partition) LockedAt(member string) (ms int64, ok bool) {
 }
 
 // Acknowledge applies a member's acknowledgements, and calls the function `done` when they are stored.
-// After an error, the member still has the records that it had acquired.
+// After an error, the member still has the records that it had acquired, unless the window has taken a part of them.
 func (p *Partition) Acknowledge(member string, acks []window.Ack, done func(error)) {
 	s := p.service.Settings(p.key.Group).Settings
 	p.mu.Lock()
@@ -296,10 +304,13 @@ func (p *Partition) Acknowledge(member string, acks []window.Ack, done func(erro
 		p.service.countAcknowledged(acks)
 	}
 	if len(changes) > 0 {
-		p.store(changes, func(err error) {
-			p.stored(changes, err == nil)
-			done(err)
+		p.store(changes, func(notStored error) {
+			p.stored(changes, notStored == nil)
+			done(cmp.Or(notStored, err))
 		})
+	}
+	if s.HasOptions() {
+		p.setTimer(p.service.Clock() + s.LockMs) // a late renewal locks records again
 	}
 	p.mu.Unlock()
 	if len(changes) == 0 {

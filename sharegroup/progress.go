@@ -14,7 +14,7 @@ import (
 //   - Java asks all brokers at once, and gives their responses to separate polls. While it answers for the records of other
 //     brokers, those of this broker may still wait in its buffer, so their locks begin again.
 //
-// A lost, late or repeated report only costs time.
+// Without a report, a fetch waits as long as in Kafka, and a lock in a buffer may expire. A late or repeated one does no harm.
 
 const (
 	// The least pauses between two reports. Only deliveries are urgent.
@@ -39,6 +39,7 @@ type pace struct {
 	freeRounds int    // for how many rounds through its brokers the member is expected to find records elsewhere
 	freeAsks   int    // fetches of the current such round that are answered at once
 	emptyWaits int    // since the member has last got records anywhere
+	workedAt   int64  // when another broker has last reported progress, in ms
 	endWait    func() // answers the fetch that waits
 }
 
@@ -105,6 +106,7 @@ func (s *Service) Progressed(list []Progress) {
 		if x == nil {
 			continue
 		}
+		x.workedAt = s.Clock()
 		if p.Answered {
 			s.answeredAt.Store(p.Member, s.Clock())
 		}
@@ -141,14 +143,6 @@ func (s *Service) LimitWait(m Member, wait time.Duration, endWait func()) time.D
 	x.endWait = endWait
 	round := idleRound * time.Duration(1+s.sessions/sessionsPerRound)
 	return min(wait, backoff.Delay(firstWait, round/time.Duration(others+1), x.emptyWaits))
-}
-
-// sessionOf returns the session of a member, or nil. The caller holds s.mu.
-func (s *Service) sessionOf(m Member) *session {
-	if g := s.groups[m.Group]; g != nil {
-		return g.sessions[m.ID]
-	}
-	return nil
 }
 
 // graceOf lets each lock of a group begin again once for each other broker.

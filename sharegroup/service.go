@@ -31,8 +31,10 @@ type Options struct {
 	// Deleted is called when the log has lost `count` unfinished offsets within a range. It may be nil.
 	Deleted func(k sharestate.Key, within window.Range, count int64)
 	// Discarded is called for some of the records that the broker gives up in a group without dead letters. It may be nil.
-	Discarded   func(sharestate.Key, ids.Offset, window.Cause)
-	Peers       Peers            // nil if there are no other brokers
+	Discarded func(sharestate.Key, ids.Offset, window.Cause)
+	Peers     Peers // nil if there are no other brokers, and no group coordinator
+	// LogEnd returns the offset up to which members may read a partition.
+	LogEnd      func(sharestate.Key) ids.Offset
 	Now         func() time.Time // the system time, which the timestamps of records have
 	Clock       func() int64     // ms
 	MaxSessions int              // group.share.max.share.sessions
@@ -67,6 +69,7 @@ type Service struct {
 type group struct {
 	sessions   map[string]*session // by member
 	partitions map[ids.TopicIDPartition]*Partition
+	watched    bool // a call of watchWorkers is planned or running
 }
 
 func newGroup() *group {

@@ -30,17 +30,20 @@ const (
 	maxPartitions        = 1 << 20
 )
 
-// Conn is the connection of a member. When it ends, the session is closed.
+// Conn is the connection of a member. When it ends, the session is closed, unless the member works on a long job.
 type Conn interface {
 	OnEnd(func())
 }
 
 // session has the partitions that a member fetches from this broker.
 type session struct {
-	conn       Conn
+	conn       Conn  // nil while the member works on a long job without a connection
 	epoch      int32 // expected in the next request
 	partitions []SessionPartition
 	pace
+	rotation
+	fetchedAt, servedAt int64 // when the member has last asked for records, and last got some here, in ms
+	turnAt              int64 // as Pause.ServedAt
 }
 
 // SessionPartition is a partition of a session.
@@ -65,63 +68,97 @@ func (s *Service) Open(r *SessionRequest) ([]SessionPartition, error) {
 	if r.Epoch == InitialEpoch {
 		return s.create(r)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	x, err := s.advance(r.Group, r.Member, r.Epoch)
-	if err != nil || r.Epoch == FinalEpoch {
-		return nil, err
-	}
-	if err := s.update(x, r); err != nil {
-		return nil, err
-	}
-	out := append([]SessionPartition(nil), x.partitions...)
+	m := Member{r.Group, r.Member}
+	var out []SessionPartition
+	err := s.advance(m, r.Epoch, r.Conn, func(x *session) error {
+		if r.Epoch == FinalEpoch {
+			return nil
+		}
+		if err := s.update(x, r); err != nil {
+			return err
+		}
+		out = x.beginFetch(s.Clock())
+		return nil
+	})
+	return out, err
+}
+
+// beginFetch returns the partitions of a fetch. They are no longer new afterwards.
+func (x *session) beginFetch(now int64) []SessionPartition {
+	x.fetchedAt = now
+	out := slices.Clone(x.partitions)
 	for i := range x.partitions {
 		x.partitions[i].Report = false
 	}
-	return out, nil
+	return out
 }
 
 // Continue applies a ShareAcknowledge to its session. After a request with FinalEpoch the caller
 // must call Close.
-func (s *Service) Continue(group, member string, epoch int32) error {
+func (s *Service) Continue(m Member, epoch int32, c Conn) error {
 	if epoch == InitialEpoch {
 		return ErrSessionEpoch
 	}
+	return s.advance(m, epoch, c, func(*session) error { return nil })
+}
+
+// advance increases the epoch of a session, unless the request ends the session. It then calls f with s.mu locked.
+func (s *Service) advance(m Member, epoch int32, c Conn, f func(*session) error) error {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, err := s.advance(group, member, epoch)
+	x := s.sessionOf(m)
+	err := x.advanceEpoch(epoch)
+	isNewConn := err == nil && x.conn == nil && s.attach(x, c)
+	if err == nil {
+		err = f(x)
+	}
+	s.mu.Unlock()
+	if isNewConn {
+		c.OnEnd(func() { s.disconnected(c) })
+	}
 	return err
 }
 
-// advance returns a session. It increases the epoch of the session, unless the request ends the
-// session. The caller holds s.mu.
-func (s *Service) advance(group, member string, epoch int32) (*session, error) {
-	g := s.groups[group]
-	if g == nil || g.sessions[member] == nil {
-		return nil, ErrSessionNotFound
-	}
-	x := g.sessions[member]
+// advanceEpoch checks the epoch of a request. x may be nil.
+func (x *session) advanceEpoch(epoch int32) error {
 	switch {
+	case x == nil:
+		return ErrSessionNotFound
 	case epoch == FinalEpoch:
 	case epoch != x.epoch:
-		return nil, ErrSessionEpoch
+		return ErrSessionEpoch
 	case x.epoch == math.MaxInt32:
 		x.epoch = 1
 	default:
 		x.epoch++
 	}
-	return x, nil
+	return nil
+}
+
+// attach sets the connection of a session. The caller holds s.mu, and later calls OnEnd if the connection is new.
+func (s *Service) attach(x *session, c Conn) (isNew bool) {
+	isNew = !s.conns[c]
+	x.conn, s.conns[c] = c, true
+	return isNew
+}
+
+// sessionOf returns the session of a member, or nil. The caller holds s.mu.
+func (s *Service) sessionOf(m Member) *session {
+	if g := s.groups[m.Group]; g != nil {
+		return g.sessions[m.ID]
+	}
+	return nil
 }
 
 // create begins a session. If the member already has a session, the new session replaces it, and the
-// records of the member stay acquired.
+// records of the member stay acquired. Clients drop their answers for these records, so long locks become ordinary ones.
 func (s *Service) create(r *SessionRequest) ([]SessionPartition, error) {
+	s.shortenLocks(Member{r.Group, r.Member})
 	s.mu.Lock()
 	g := s.groups[r.Group]
 	if g == nil {
 		g = newGroup()
 	}
-	old, x := g.sessions[r.Member], &session{conn: r.Conn, epoch: 1}
+	old, x := g.sessions[r.Member], &session{epoch: 1}
 	replaced := 0 // partitions of the old session
 	if old != nil {
 		replaced = len(old.partitions)
@@ -135,15 +172,11 @@ func (s *Service) create(r *SessionRequest) ([]SessionPartition, error) {
 	if old == nil {
 		s.sessions++
 	}
-	out := append([]SessionPartition(nil), x.partitions...)
-	for i := range x.partitions {
-		x.partitions[i].Report = false
-	}
+	out := x.beginFetch(s.Clock())
 	g.sessions[r.Member], s.groups[r.Group] = x, g
-	known := s.conns[r.Conn]
-	s.conns[r.Conn] = true
+	isNewConn := s.attach(x, r.Conn)
 	s.mu.Unlock()
-	if !known {
+	if isNewConn {
 		r.Conn.OnEnd(func() { s.disconnected(r.Conn) })
 	}
 	return out, nil
@@ -188,22 +221,25 @@ func (s *Service) update(x *session, r *SessionRequest) error {
 }
 
 // hasSession reports whether a member has a session.
-func (s *Service) hasSession(group, member string) bool {
+func (s *Service) hasSession(m Member) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g := s.groups[group]
-	return g != nil && g.sessions[member] != nil
+	return s.sessionOf(m) != nil
+}
+
+// partitionsOf returns the share partitions of a group.
+func (s *Service) partitionsOf(group string) []*Partition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if g := s.groups[group]; g != nil {
+		return slices.Collect(maps.Values(g.partitions))
+	}
+	return nil
 }
 
 // HasLocks reports whether a member has locked records of any partition.
 func (s *Service) HasLocks(group, member string) bool {
-	var partitions []*Partition
-	s.mu.Lock()
-	if g := s.groups[group]; g != nil {
-		partitions = slices.Collect(maps.Values(g.partitions))
-	}
-	s.mu.Unlock()
-	return slices.ContainsFunc(partitions, func(p *Partition) bool {
+	return slices.ContainsFunc(s.partitionsOf(group), func(p *Partition) bool {
 		_, locked := p.LockedAt(member)
 		return locked
 	})
@@ -211,47 +247,60 @@ func (s *Service) HasLocks(group, member string) bool {
 
 // Close ends a session, and releases the records that the member has acquired.
 func (s *Service) Close(group, member string) {
-	s.closeIf(group, member, true, func(*session) bool { return true })
+	s.closeIf(Member{group, member}, (*Partition).release, func(*session) bool { return true })
 }
 
-func (s *Service) closeIf(name, member string, release bool, f func(*session) bool) {
+// closeIf ends a session for which f returns true, and then calls `leave` for each partition of the group.
+func (s *Service) closeIf(m Member, leave func(p *Partition, member string), f func(*session) bool) {
 	s.mu.Lock()
-	g := s.groups[name]
-	if g == nil || g.sessions[member] == nil || !f(g.sessions[member]) {
+	x := s.sessionOf(m)
+	if x == nil || !f(x) {
 		s.mu.Unlock()
 		return
 	}
-	s.partitions -= len(g.sessions[member].partitions)
-	delete(g.sessions, member)
-	s.answeredAt.Delete(Member{name, member})
+	g := s.groups[m.Group]
+	s.partitions -= len(x.partitions)
+	delete(g.sessions, m.ID)
+	s.answeredAt.Delete(m)
 	s.sessions--
-	s.removeIfEmpty(name, g)
+	s.removeIfEmpty(m.Group, g)
 	partitions := slices.Collect(maps.Values(g.partitions))
 	s.mu.Unlock()
 	for _, p := range partitions {
-		if release {
-			p.release(member)
-		}
+		leave(p, m.ID)
 		s.dropIfUnused(p)
 	}
 }
 
 // disconnected closes the sessions of a connection that has ended. In a group with an order the locks remain, because
-// the member may still work on its records.
+// the member may still work on its records. Clients and brokers close connections that are idle for some minutes, so the
+// session of a member with a long job remains too, until watchWorkers closes it.
 func (s *Service) disconnected(c Conn) {
-	type name struct{ group, member string }
-	var ended []name
+	var ended []Member
 	s.mu.Lock()
 	delete(s.conns, c)
 	for group, g := range s.groups {
 		for member, x := range g.sessions {
 			if x.conn == c {
-				ended = append(ended, name{group, member})
+				x.conn = nil
+				ended = append(ended, Member{group, member})
 			}
 		}
 	}
 	s.mu.Unlock()
-	for _, n := range ended {
-		s.closeIf(n.group, n.member, s.Settings(n.group).Order == window.Unordered, func(x *session) bool { return x.conn == c })
+	for _, m := range ended {
+		settings := s.Settings(m.Group)
+		if settings.JobMs == 0 || !longLockHolders(s.partitionsOf(m.Group), &settings)[m.ID] {
+			s.closeDetached(m, &settings)
+		}
 	}
+}
+
+// closeDetached ends a session that has no connection.
+func (s *Service) closeDetached(m Member, settings *Settings) {
+	leave := (*Partition).release
+	if settings.Order != window.Unordered {
+		leave = (*Partition).expectNoAnswer
+	}
+	s.closeIf(m, leave, func(x *session) bool { return x.conn == nil })
 }

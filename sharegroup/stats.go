@@ -50,6 +50,9 @@ type Stats struct {
 	GivenUp map[string]int64 `json:"givenUp,omitempty"`
 	// DiscardedAtMs is the last time, since 1970, at which an option of the group gave up a record without a dead letter.
 	DiscardedAtMs int64 `json:"discardedAtMs,omitempty"`
+	// Hung has the members whose locks have expired without an answer, with the time since they got their records, in ms.
+	Hung         map[string]int64 `json:"hung,omitempty"`
+	JobTimeoutMs int64            `json:"jobTimeoutMs,omitempty"`
 	// OnlyCounters is true if the share partition is not loaded. Only the counters are then valid.
 	OnlyCounters bool `json:"onlyCounters,omitempty"`
 }
@@ -99,6 +102,7 @@ func (p *Partition) stats() (Stats, bool) {
 	if p.letters.err != nil {
 		x.DeadLetterError = p.letters.err.Error()
 	}
+	x.Hung, x.JobTimeoutMs = p.hungMembers(&s), s.JobMs
 	if c.Expires != 0 {
 		x.OldestLockMs = max(0, p.service.Clock()-(c.Expires-s.LockMs))
 	}

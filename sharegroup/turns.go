@@ -4,27 +4,28 @@ import (
 	"maps"
 	"time"
 
-	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
-// A record that must come alone (window.Request.Alone) needs a poll of its own, and clients join the responses of all
-// brokers into one poll. So the broker takes a turn with the member:
+// A record that must come alone (window.Settings.ComesAlone) needs a poll of its own. Java and franz-go ask all brokers at
+// once, and join their responses into one poll. So the broker takes a turn with such a member:
 //
 //  1. It gives the member no records until the member has answered for those that it has.
 //  2. It asks the other brokers to pause the member, until each says that the member has none of its records.
-//  3. It delivers the record, and renews the pauses until the member has answered.
+//  3. It delivers the record, and renews the pauses until the member has answered. Long jobs need no renewal, because
+//     the other brokers ask before each of their deliveries too.
 //
-// If two brokers ask at once, the lower id wins. A pause ends by itself, so a lost or late message only costs time.
+// If two brokers ask at once, the one that has served the member less recently wins. A pause ends by itself, so a lost or
+// late message only costs time.
 
 const (
-	pauseMs          = 2000
+	pauseMs = 2000
+	// The broker asks again after a tenth of the time for which the turn has lasted, within these limits.
 	firstAskInterval = 2 * time.Millisecond
-	lastAskInterval  = 100 * time.Millisecond
-	// A member whose locks have expired may still work, and would let the next lock expire too. It is not free before it
-	// answers, or before this many lock durations have passed.
-	unansweredLocks = 10
+	lastAskInterval  = 500 * time.Millisecond
+	// leastHold is short, because the turn may need acknowledgements that the client sends only after the response.
+	leastHold = 50 * time.Millisecond
 )
 
 // Member identifies a member of a group.
@@ -36,48 +37,72 @@ type Member struct {
 // Pause asks a broker to give a member no records for a short time, or ends this time.
 type Pause struct {
 	Member
-	From ids.NodeID `json:"from"`
-	End  bool       `json:"end"`
-	// Progress makes the request a report instead. It names no member and has End, so that older brokers ignore it.
-	Progress []Progress `json:"progress,omitempty"`
+	From     ids.NodeID `json:"from"`
+	End      bool       `json:"end"`
+	ServedAt int64      `json:"servedAt,omitempty"` // when the member has last had a turn with the sender, in ms since 1970
+	// Progress or Workers make the request a report instead. It names no member and has End, so that older brokers ignore it.
+	Progress []Progress          `json:"progress,omitempty"`
+	Workers  *sharestate.Workers `json:"workers,omitempty"`
 }
 
-// Peers are the other brokers.
+// Peers are the other brokers, and the group coordinators.
 type Peers interface {
 	// Self returns the id of this broker, and the number of the others.
 	Self() (id ids.NodeID, others int)
-	// Report calls Service.Progressed on all of them, and does not wait.
+	// Report calls Service.Progressed on all other brokers, and does not wait.
 	Report([]Progress)
-	// Pause calls Service.Pause on all of them. It reports whether the member is free on all that answer in time.
+	// Pause calls Service.Pause on all other brokers. It reports whether the member is free on all that answer in time.
 	Pause(Pause) (free bool)
+	// TellCoordinator returns those of Workers.Busy that are not in their group, or none without an answer in time.
+	TellCoordinator(*sharestate.Workers) (gone []string)
 }
 
-// Permit says which records one attempt of a fetch may acquire.
-type Permit uint8
+// Attempt describes the records that one attempt of a fetch acquires, in a group with options.
+type Attempt struct {
+	Member
+	Retry bool // the records were delivered before
+	Alone bool // as window.Settings.ComesAlone
+	Long  bool // the group has long jobs
+	// InTurn is true if the client asks one broker at a time, and only after it has answered for all its records.
+	InTurn bool
+	Wake   func() // makes the next attempt at once
+}
 
-// The results of BeginFetch.
-const (
-	NoRecords Permit = iota
-	OneRecord        // with window.Request.Alone
-	AnyRecords
-)
+// Hold says why an attempt may not acquire records. The zero value lets it.
+type Hold struct {
+	Wait   time.Duration // until the last attempt of the fetch
+	Asking bool          // the member will probably get the record as soon as the other brokers have answered
+}
 
 // turn is the state of a member while it fetches, is paused, or is wanted. Service.mu guards it. Times are in ms.
 type turn struct {
+	since        int64                // when the turn began, or the member last got a record in it
 	fetching     int                  // attempts between BeginFetch and EndFetch
 	pausedUntil  map[ids.NodeID]int64 // by the broker that has asked
 	wantedUntil  int64                // this broker has a record that must come alone
 	grantedUntil int64                // the other brokers have paused the member, and it has none of their records
-	alone        bool                 // the member has such a record
-	watched      bool                 // a call of watchTurn is planned or running
+	alone        bool                 // the member has such a record, and the pauses must last
 	asked        bool                 // other brokers may have paused the member
+	refused      bool                 // the member was not free on one of them
+	asking       bool                 // askPeers runs
+	timer        *time.Timer          // nil unless a call of askPeers is planned
+	wake         func()               // of the fetch that is held
+}
+
+func (t *turn) age(now int64) time.Duration { return time.Duration(now-t.since) * time.Millisecond }
+
+func (t *turn) wakeFetch() {
+	if t.wake != nil {
+		go t.wake()
+		t.wake = nil
+	}
 }
 
 // turnOf returns the current state of a member. The caller holds s.mu, and then calls keepTurn.
 func (s *Service) turnOf(m Member, now int64) *turn {
 	t := s.turns[m]
 	if t == nil {
-		t = &turn{}
+		t = &turn{since: now}
 		s.turns[m] = t
 	}
 	maps.DeleteFunc(t.pausedUntil, func(_ ids.NodeID, until int64) bool { return until <= now })
@@ -88,13 +113,23 @@ func (s *Service) turnOf(m Member, now int64) *turn {
 	return t
 }
 
-// keepTurn plans the next call of watchTurn, or forgets a turn that is not needed. The caller holds s.mu.
-func (s *Service) keepTurn(m Member, t *turn, round int) {
+// needsPauses reports whether the other brokers must give the member no records. The caller holds s.mu.
+func (s *Service) needsPauses(m Member, t *turn) bool {
+	return t.alone || t.wantedUntil != 0 && s.free(m, t)
+}
+
+// keepTurn plans the next call of askPeers, or forgets a turn that is not needed. The caller holds s.mu.
+func (s *Service) keepTurn(m Member, t *turn) {
+	active := t.alone || t.asked || t.wantedUntil != 0 || len(t.pausedUntil) > 0
 	switch {
-	case t.watched:
-	case t.alone || t.asked || t.wantedUntil != 0 || len(t.pausedUntil) > 0:
-		t.watched = true
-		time.AfterFunc(backoff.Delay(firstAskInterval, lastAskInterval, round), func() { s.watchTurn(m, round) })
+	case t.asking:
+	case t.asked != s.needsPauses(m, t):
+		t.asking = true
+		go s.askPeers(m, t)
+	case t.timer != nil:
+	case active:
+		wait := min(max(t.age(s.Clock())/10, firstAskInterval), lastAskInterval)
+		t.timer = time.AfterFunc(wait, func() { s.askAgain(m, t) })
 	case t.fetching == 0:
 		delete(s.turns, m)
 	}
@@ -119,57 +154,126 @@ func (s *Service) self() (id ids.NodeID, others int) {
 	return s.Peers.Self()
 }
 
-// BeginFetch is called before a member of a group with options acquires records. The parameter `alone` is true if
-// NextComesAlone is true for one of its partitions. Unless the result is NoRecords, the caller must call EndFetch.
-func (s *Service) BeginFetch(m Member, alone bool) Permit {
+// BeginFetch is called before a member of a group with options acquires records. If the result is the zero value, the
+// caller must call EndFetch.
+func (s *Service) BeginFetch(a *Attempt) Hold {
+	_, others := s.self()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.Clock()
-	t := s.turnOf(m, now)
-	defer s.keepTurn(m, t, 1)
-	if len(t.pausedUntil) > 0 || t.alone {
-		return NoRecords
+	s.startWatching(a.Group)
+	t := s.turnOf(a.Member, now)
+	defer s.keepTurn(a.Member, t)
+	h := s.hold(a, t, others > 0, now)
+	if h != (Hold{}) {
+		t.wake = a.Wake
+		return h
 	}
-	if t.wantedUntil = 0; !alone {
-		t.fetching++
-		return AnyRecords
+	t.fetching++
+	t.alone = a.Alone && !a.InTurn && !a.Long
+	if x := s.sessionOf(a.Member); x != nil && !a.Retry {
+		x.offerNewJobs(now)
+	}
+	return Hold{}
+}
+
+// hold decides about an attempt, and records whether it wants a turn. The caller holds s.mu.
+func (s *Service) hold(a *Attempt, t *turn, hasPeers bool, now int64) Hold {
+	held := Hold{Wait: max(leastHold, t.age(now)/4)}
+	if len(t.pausedUntil) > 0 || t.alone {
+		return held
+	}
+	t.wantedUntil = 0
+	if !a.Alone || a.InTurn {
+		return Hold{}
+	}
+	if x := s.sessionOf(a.Member); x != nil && hasPeers && !a.Long {
+		if wait := x.yield(now); wait > 0 {
+			return Hold{Wait: wait}
+		}
 	}
 	t.wantedUntil = now + pauseMs
-	if _, others := s.self(); others > 0 && t.grantedUntil <= now || !s.free(m, t) {
-		return NoRecords
+	if !s.free(a.Member, t) {
+		return held
 	}
-	t.fetching, t.alone = 1, true
-	return OneRecord
+	if hasPeers && t.grantedUntil <= now {
+		held.Asking = !t.refused
+		return held
+	}
+	return Hold{}
 }
 
-// EndFetch is called after the member has acquired its records.
-func (s *Service) EndFetch(m Member) {
+// EndFetch is called after the member has acquired its records, or has found none.
+func (s *Service) EndFetch(a *Attempt, delivered bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t := s.turns[m]
+	now := s.Clock()
+	t := s.turns[a.Member]
 	t.fetching--
-	s.keepTurn(m, t, 1)
+	t.wantedUntil = 0
+	if x := s.sessionOf(a.Member); x != nil && delivered {
+		t.since, x.servedAt = now, now
+		x.delivered(a.Retry, now)
+		if a.Alone && !a.InTurn {
+			x.turnAt = s.Now().UnixMilli()
+		}
+	}
+	s.keepTurn(a.Member, t)
 }
 
-// watchTurn begins, renews or ends the pauses on the other brokers.
-func (s *Service) watchTurn(m Member, round int) {
+// ForgoTurn is called instead of BeginFetch if this broker has no long job for the member.
+func (s *Service) ForgoTurn(m Member) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.startWatching(m.Group)
+	if t := s.turns[m]; t != nil {
+		t.wantedUntil = 0
+		s.keepTurn(m, t)
+	}
+}
+
+func (s *Service) askAgain(m Member, t *turn) {
+	s.mu.Lock()
+	idle := !t.asking
+	t.timer, t.asking = nil, true
+	s.mu.Unlock()
+	if idle {
+		s.askPeers(m, t)
+	}
+}
+
+// askPeers begins, renews or ends the pauses on the other brokers. The caller has set t.asking.
+func (s *Service) askPeers(m Member, t *turn) {
 	id, others := s.self()
 	s.mu.Lock()
 	began := s.Clock()
-	t := s.turnOf(m, began)
-	needed := t.alone || t.wantedUntil != 0 && s.free(m, t)
+	needed := s.needsPauses(m, s.turnOf(m, began))
 	send := others > 0 && (needed || t.asked)
-	if t.asked = needed; !needed {
+	r := Pause{Member: m, From: id, End: !needed, ServedAt: s.lastTurnAt(m)}
+	t.asked = needed
+	if !needed {
 		t.grantedUntil = 0
 	}
 	s.mu.Unlock()
-	free := send && s.Peers.Pause(Pause{Member: m, From: id, End: !needed})
+	free := send && s.Peers.Pause(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t.watched, t.grantedUntil = false, 0; free && needed && t.wantedUntil != 0 {
+	t.asking, t.grantedUntil, t.refused = false, 0, needed && !free
+	if free && needed && (t.wantedUntil != 0 || t.alone) {
 		t.grantedUntil = began + pauseMs/2 // the other half is for the next renewal
 	}
-	s.keepTurn(m, t, round+1)
+	if t.grantedUntil != 0 && !t.alone {
+		t.wakeFetch()
+	}
+	s.keepTurn(m, t)
+}
+
+// lastTurnAt returns the value for Pause.ServedAt. The caller holds s.mu.
+func (s *Service) lastTurnAt(m Member) int64 {
+	if x := s.sessionOf(m); x != nil {
+		return x.turnAt
+	}
+	return 0
 }
 
 // Pause handles the request of another broker. It reports whether the member is paused, and has no record of this broker.
@@ -179,9 +283,14 @@ func (s *Service) Pause(r Pause) (free bool) {
 	defer s.mu.Unlock()
 	now := s.Clock()
 	t := s.turnOf(r.Member, now)
-	defer s.keepTurn(r.Member, t, 1)
-	if r.End || t.wantedUntil != 0 && id < r.From {
+	defer s.keepTurn(r.Member, t)
+	servedAt := s.lastTurnAt(r.Member)
+	comesFirst := servedAt < r.ServedAt || servedAt == r.ServedAt && id < r.From
+	if r.End || t.wantedUntil != 0 && comesFirst && s.free(r.Member, t) {
 		delete(t.pausedUntil, r.From)
+		if r.End && len(t.pausedUntil) == 0 {
+			t.wakeFetch()
+		}
 		return false
 	}
 	if t.pausedUntil == nil {
@@ -189,34 +298,4 @@ func (s *Service) Pause(r Pause) (free bool) {
 	}
 	t.pausedUntil[r.From], t.wantedUntil, t.grantedUntil = now+pauseMs, 0, 0
 	return s.free(r.Member, t)
-}
-
-// NextComesAlone reports whether the next record needs the permit OneRecord.
-func (p *Partition) NextComesAlone(s *window.Settings) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.err == nil && !p.resigned.Load() && p.window.NextComesAlone(s)
-}
-
-// awaitAnswer records that a member has got records. The caller holds p.mu.
-func (p *Partition) awaitAnswer(r *window.Request, s *window.Settings) {
-	if !s.HasOptions() {
-		return
-	}
-	if p.unanswered == nil {
-		p.unanswered = map[string]int64{}
-	}
-	maps.DeleteFunc(p.unanswered, func(_ string, until int64) bool { return until <= r.Now })
-	p.unanswered[r.Member] = r.Now + unansweredLocks*s.LockMs
-}
-
-// occupies reports whether a member may still work on records of the partition. Clients send a former leader no answers.
-func (p *Partition) occupies(member string) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.err != nil || p.resigned.Load() {
-		return false
-	}
-	_, locked := p.window.LockedAt(member, &p.delays.settings)
-	return locked || p.unanswered[member] > p.service.Clock()
 }

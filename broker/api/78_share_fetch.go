@@ -27,7 +27,8 @@ import (
 //   - As in Fetch, the records are sent from the file to the socket without a copy. For a group with
 //     an order by key, each batch is also read once for its keys (share_keys.go). For a group with any of
 //     gregor's options, small parts of batches are copied (share_filter.go).
-//   - In a group with options, librdkafka waits less, because it asks one broker at a time.
+//   - In a group with options, a response has either new records or retries, and librdkafka waits less, because it asks
+//     one broker at a time (share_turns.go).
 //   - With an order, the reply also waits until the deliveries are stored.
 //   - The first batch in the response is complete, even if it exceeds MaxBytes.
 //   - If several members wait for the same partition, a change wakes only one of them. If this
@@ -69,12 +70,14 @@ type shareFetchCall struct {
 	parts         []sharePart
 
 	maxBytes int           // of the records in the response
-	alone    bool          // as in window.Request
 	filtered int           // bytes of the records that are copied
 	pause    time.Duration // that the client's quota demands
+	// leavesJobs is true if the last attempt may have passed over records, for which another member must be woken.
+	leavesJobs bool
 
 	deadline   time.Time
 	last       atomic.Bool // the next attempt must reply, even if there are no records
+	again      atomic.Bool // the next wait must end at once
 	waiter     atomic.Pointer[wait.Waiter]
 	unfinished atomic.Int32 // number of unfinished steps
 }
@@ -91,7 +94,7 @@ func (h *shareFetch) handle(c *conn.Call, req *kmsg.ShareFetchRequest) {
 		return
 	}
 	f.unfinished.Store(2)
-	h.reportAnswers(c.Conn, f.group, f.member, acks)
+	h.reportAnswers(c.Conn, f.memberOfGroup(), &f.settings, acks)
 	h.acknowledge(&f.access, f.group, f.member, acks, f.finish)
 	f.deadline = c.Received.Add(time.Duration(req.MaxWaitMillis) * time.Millisecond)
 	f.last.Store(req.MaxWaitMillis <= 0)
@@ -219,17 +222,18 @@ func (f *shareFetchCall) fetch() {
 		f.park()
 		return
 	}
-	var waits, paused bool
+	var waits bool
+	var hold sharegroup.Hold
 	if records > 0 && bytes > 0 && f.settings.HasOptions() {
-		waits, paused = f.acquireInTurn()
+		waits, hold = f.acquireInTurn()
 	} else {
-		waits = f.acquireAll()
+		waits = f.acquireAll(window.Request{MaxRecords: records})
 	}
 	switch {
 	case !waits || f.last.Load():
 		f.finishFetch()
-	case paused:
-		f.awaitTurn()
+	case hold.Wait > 0:
+		f.awaitTurn(hold)
 	case f.shortenWait():
 		f.finishFetch()
 	default:
@@ -238,22 +242,33 @@ func (f *shareFetchCall) fetch() {
 }
 
 // acquireAll acquires records of each partition in turn. It reports whether there are none, and some may come.
-func (f *shareFetchCall) acquireAll() (waits bool) {
-	records, bytes, first := f.req.MaxRecords, f.maxBytes, true
+func (f *shareFetchCall) acquireAll(r window.Request) (waits bool) {
+	r.Member, r.Exact, r.BatchSize = f.member, f.req.ShareAcquireMode == 1, f.req.BatchSize
+	bytes, first := f.maxBytes, true
 	for i := range f.parts {
 		p := &f.parts[i]
 		if !p.fetches || p.err != nil {
 			continue
 		}
-		if p.tried = records > 0 && bytes > 0; !p.tried {
+		p.tried = r.MaxRecords > 0 && bytes > 0
+		if !p.tried {
 			continue
 		}
-		if p.acquire(f, records, bytes, first); len(p.acquired) > 0 {
-			records, bytes, first = records-p.count(), bytes-p.size(), false
+		p.acquire(f, r, bytes, first)
+		if len(p.acquired) > 0 {
+			r.MaxRecords, bytes, first = r.MaxRecords-p.count(), bytes-p.size(), false
 		}
 		waits = waits || p.err == nil
 	}
 	return first && waits
+}
+
+// size returns the size of the records in the response, in bytes.
+func (f *shareFetchCall) size() (bytes int) {
+	for i := range f.parts {
+		bytes += f.parts[i].size()
+	}
+	return bytes
 }
 
 // enough reports whether the member can acquire enough records. Their size, for all partitions
@@ -288,7 +303,7 @@ func (f *shareFetchCall) start(w *wait.Waiter, limit time.Duration) {
 	if f.waiter.Swap(w) == nil {
 		f.c.Notify(f.answerNow)
 	}
-	if f.last.Load() { // answerNow was called after the previous waiter had fired, so this waiter must fire now
+	if f.last.Load() || f.again.Load() { // they were set after the previous waiter had fired
 		w.Fire(wait.Enough)
 	}
 	w.Start(limit)
@@ -298,18 +313,33 @@ func (f *shareFetchCall) wake(why wait.Reason) {
 	if why == wait.Deadline {
 		f.last.Store(true)
 	}
+	f.again.Store(false)
 	f.fetch()
+}
+
+// tryAgain ends the wait with another attempt. It may be called before the fetch waits, and after it was answered.
+func (f *shareFetchCall) tryAgain() {
+	f.again.Store(true)
+	if w := f.waiter.Load(); w != nil {
+		w.Fire(wait.Enough)
+	}
+}
+
+// endWait is like tryAgain, but that attempt is the last one.
+func (f *shareFetchCall) endWait() {
+	f.last.Store(true)
+	f.tryAgain()
 }
 
 // answerNow ends the wait after an event of the connection. A member that has disconnected must not
 // acquire more records.
 func (f *shareFetchCall) answerNow(ev conn.Event) {
+	if ev != conn.Closed {
+		f.endWait()
+		return
+	}
 	f.last.Store(true)
-	w := f.waiter.Load()
-	switch {
-	case ev != conn.Closed:
-		w.Fire(wait.Enough)
-	case w.Cancel():
+	if f.waiter.Load().Cancel() {
 		f.finishFetch()
 	}
 }
@@ -318,16 +348,14 @@ func (f *shareFetchCall) answerNow(ev conn.Event) {
 // request. If this request was woken, and the partition may have more records, this function also
 // wakes the request of another member.
 func (f *shareFetchCall) finishFetch() {
-	bytes := 0
-	for i := range f.parts {
-		bytes += f.parts[i].size()
-	}
+	bytes := f.size()
 	if bytes > 0 && f.asksInTurn() {
-		f.h.groups.Delivered(sharegroup.Member{Group: f.group, ID: f.member})
+		f.h.groups.Delivered(f.memberOfGroup())
 	}
 	f.pause = f.h.quotas.ShareFetched(f.c, bytes) // before the next member is woken, which may share the quota
 	for i := range f.parts {
-		if p := &f.parts[i]; f.waiter.Load() != nil && p.share != nil && (len(p.acquired) > 0 || p.err != nil || !p.tried || p.moved()) {
+		p := &f.parts[i]
+		if f.waiter.Load() != nil && p.share != nil && (f.leavesJobs || p.mayHaveMore()) {
 			p.replica.Waiters.WakeMember(f.group)
 		}
 	}

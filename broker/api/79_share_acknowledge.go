@@ -22,7 +22,7 @@ func (h *shareFetch) handleAcknowledge(c *conn.Call, req *kmsg.ShareAcknowledgeR
 	access := h.access.of(c)
 	err := h.check(&access, req.GroupID, req.MemberID)
 	if err == nil {
-		err = h.groups.Continue(*req.GroupID, *req.MemberID, req.ShareSessionEpoch)
+		err = h.groups.Continue(sharegroup.Member{Group: *req.GroupID, ID: *req.MemberID}, req.ShareSessionEpoch, c.Conn)
 	}
 	if err != nil {
 		resp := req.ResponseKind().(*kmsg.ShareAcknowledgeResponse)
@@ -40,18 +40,20 @@ func (h *shareFetch) handleAcknowledge(c *conn.Call, req *kmsg.ShareAcknowledgeR
 			list = append(list, newShareAck(ids.TopicIDPartition{Topic: t.TopicID, Partition: p.Partition}, batches, req.Version, req.IsRenewAck))
 		}
 	}
-	h.reportAnswers(c.Conn, *req.GroupID, *req.MemberID, list)
+	settings := h.groups.Settings(*req.GroupID)
+	h.reportAnswers(c.Conn, sharegroup.Member{Group: *req.GroupID, ID: *req.MemberID}, &settings, list)
 	h.acknowledge(&access, *req.GroupID, *req.MemberID, list, func() {
 		if req.ShareSessionEpoch == sharegroup.FinalEpoch {
 			h.groups.Close(*req.GroupID, *req.MemberID)
 		}
-		c.Reply(h.acknowledgeResponse(c, req, list))
+		resp := h.acknowledgeResponse(c, req, list)
+		resp.AcquisitionLockTimeoutMillis = int32(settings.LongestLock())
+		c.Reply(resp)
 	})
 }
 
 func (h *shareFetch) acknowledgeResponse(c *conn.Call, req *kmsg.ShareAcknowledgeRequest, list []*shareAck) *kmsg.ShareAcknowledgeResponse {
 	resp := req.ResponseKind().(*kmsg.ShareAcknowledgeResponse)
-	resp.AcquisitionLockTimeoutMillis = int32(h.groups.Settings(*req.GroupID).LockMs)
 	var leaders []ids.NodeID
 	for _, a := range list {
 		p := kmsg.NewShareAcknowledgeResponseTopicPartition()

@@ -23,7 +23,7 @@ func newReadShareGroupStateSummary(parts Parts) Handle {
 			g.done()
 			return
 		}
-		if c.Exempt && (receiveClaim(c, req, parts.Claims) || receivePause(c, req, parts.ShareGroups)) {
+		if c.Exempt && (receiveClaim(c, req, parts.Claims) || receivePause(c, req, &parts)) {
 			return
 		}
 		for _, t := range req.Topics {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -37,6 +38,7 @@ type Groups interface {
 	ConsumerGroupDescribe(*kmsg.ConsumerGroupDescribeRequest, func(*kmsg.ConsumerGroupDescribeResponse))
 	ShareGroupHeartbeat(groupcoord.Caller, *kmsg.ShareGroupHeartbeatRequest, func(*kmsg.ShareGroupHeartbeatResponse))
 	ShareGroupDescribe(*kmsg.ShareGroupDescribeRequest, func(*kmsg.ShareGroupDescribeResponse))
+	ShareWorkers(*sharestate.Workers, func(gone []string))
 	DescribeShareGroupOffsets(*kmsg.DescribeShareGroupOffsetsRequest, func(*kmsg.DescribeShareGroupOffsetsResponse))
 	AlterShareGroupOffsets(*kmsg.AlterShareGroupOffsetsRequest, func(*kmsg.AlterShareGroupOffsetsResponse))
 	DeleteShareGroupOffsets(*kmsg.DeleteShareGroupOffsetsRequest, func(*kmsg.DeleteShareGroupOffsetsResponse))

@@ -54,7 +54,7 @@ func (e *shareEncoder) encode() {
 	e.dst = wire.AppendInt32(e.dst, 0) // throttle
 	e.dst = wire.AppendInt16(e.dst, 0)
 	e.dst = wire.AppendCompactNullableString(e.dst, nil)
-	e.dst = wire.AppendInt32(e.dst, int32(f.settings.LockMs))
+	e.dst = wire.AppendInt32(e.dst, int32(f.settings.LongestLock()))
 	e.topics()
 	e.dst = appendEndpoints(e.dst, f.h.leaders.endpoints(e.nodes, f.c.Listener))
 	e.dst = append(e.dst, 0) // tags

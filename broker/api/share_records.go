@@ -75,17 +75,14 @@ func (f *shareFetchCall) find() {
 	}
 }
 
-// acquire acquires at most `count` records for the member. Their batches may have at most the given
-// size in bytes. The parameter `first` is true if no other partition has records. The first batch may
-// then be larger.
-func (p *sharePart) acquire(f *shareFetchCall, count int32, bytes int, first bool) {
-	if p.begin(f, bytes, first); p.err != nil {
+// acquire acquires records for the member. Their batches may have at most the given size in bytes. The parameter
+// `first` is true if no other partition has records. The first batch may then be larger.
+func (p *sharePart) acquire(f *shareFetchCall, r window.Request, bytes int, first bool) {
+	p.begin(f, bytes, first)
+	if p.err != nil {
 		return
 	}
-	r := window.Request{
-		Member: f.member, MaxRecords: count, Exact: f.req.ShareAcquireMode == 1, BatchSize: f.req.BatchSize, Now: f.h.groups.Clock(),
-		Alone: f.alone,
-	}
+	r.Now = f.h.groups.Clock()
 	p.jobs.begin(f)
 	var grows bool
 	p.acquired, grows, p.err = p.share.Acquire(&r, p.read, p)
@@ -175,6 +172,11 @@ func (f *shareFetchCall) waitForAcks(p *sharegroup.Partition) {
 func (p *sharePart) moved() bool {
 	return p.share.Changes() != p.changes || p.replica.CheckLeader(p.options.CurrentEpoch) != nil ||
 		p.awaits != wait.Released && p.replica.Moved(&p.options, &p.res)
+}
+
+// mayHaveMore reports whether another member may get records after the last attempt of this one.
+func (p *sharePart) mayHaveMore() bool {
+	return len(p.acquired) > 0 || p.err != nil || !p.tried || p.moved()
 }
 
 // count returns the number of acquired records.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -8,45 +9,97 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// turnWait is the longest wait of a fetch that may get no records because of a turn (sharegroup/turns.go). It is short,
-// because the turn may need acknowledgements that the client sends only after the response.
-const turnWait = 50 * time.Millisecond
-
-// acquireInTurn is acquireAll for a group with options.
-func (f *shareFetchCall) acquireInTurn() (waits, paused bool) {
-	var alone *sharePart
-	for i := range f.parts {
-		p := &f.parts[i]
-		if p.tried = false; alone == nil && p.fetches && p.err == nil && p.share.NextComesAlone(&f.settings.Settings) {
-			alone = p
+// acquireInTurn is acquireAll for a group with options. It acquires either retries or new jobs (sharegroup/rotation.go),
+// and may have to wait for a turn with the member (sharegroup/turns.go).
+func (f *shareFetchCall) acquireInTurn() (waits bool, hold sharegroup.Hold) {
+	round, hasRetries := f.nextRound(window.AnyRetry)
+	f.leavesJobs = hasRetries
+	if hasRetries && f.h.groups.RetriesFirst(f.memberOfGroup()) {
+		waits, hold = f.acquireRound(round)
+		if !waits || hold.Wait > 0 {
+			return waits, hold
 		}
 	}
-	m := sharegroup.Member{Group: f.group, ID: f.member}
-	permit := f.h.groups.BeginFetch(m, alone != nil)
-	if permit == sharegroup.NoRecords {
-		return true, true
+	waits, hold = f.acquireNewJobs()
+	if !waits || hold.Wait > 0 {
+		return waits, hold
 	}
-	defer f.h.groups.EndFetch(m)
-	if f.alone = permit == sharegroup.OneRecord; !f.alone {
-		return f.acquireAll(), false
+	round, hasRetries = f.nextRound(window.AnyRetry) // the attempt may have read their keys only now
+	if !hasRetries {
+		return true, hold
 	}
-	alone.acquire(f, 1, f.maxBytes, true)
-	return len(alone.acquired) == 0, true
+	f.leavesJobs = true
+	waits, hold = f.acquireRound(round)
+	hold.Wait = cmp.Or(hold.Wait, lostRetryWait)
+	return waits, hold
 }
 
-// awaitTurn makes one more attempt after a short time. Changes of the partitions meanwhile wake other members.
-func (f *shareFetchCall) awaitTurn() {
+// lostRetryWait is the wait after another member has taken the retries. That attempt does not say which new jobs to wait for.
+const lostRetryWait = 10 * time.Millisecond
+
+// nextRound returns the round of the next record of the first partition that has one.
+func (f *shareFetchCall) nextRound(among window.Round) (_ window.Round, found bool) {
 	for i := range f.parts {
-		if p := &f.parts[i]; p.share != nil {
-			if f.waitForAcks(p.share); f.waiter.Load() != nil {
-				p.replica.Waiters.WakeMember(f.group)
+		if p := &f.parts[i]; p.fetches && p.err == nil {
+			if round, found := p.share.NextRound(among, &f.settings.Settings); found {
+				return round, true
 			}
 		}
 	}
-	f.start(wait.New(1, f.wake), min(turnWait, time.Until(f.deadline)))
+	return 0, false
+}
+
+// acquireNewJobs looks for a long job before it acquires one, because only a job is worth a turn with the member.
+func (f *shareFetchCall) acquireNewJobs() (waits bool, hold sharegroup.Hold) {
+	if f.settings.JobMs == 0 {
+		return f.acquireRound(window.FirstRound)
+	}
+	waits = f.acquireAll(window.Request{MaxRecords: 1, Peek: true})
+	if _, found := f.nextRound(window.FirstRound); found {
+		return f.acquireRound(window.FirstRound)
+	}
+	if !f.leavesJobs {
+		f.h.groups.ForgoTurn(f.memberOfGroup())
+	}
+	return waits, hold
+}
+
+func (f *shareFetchCall) acquireRound(round window.Round) (waits bool, hold sharegroup.Hold) {
+	s := &f.settings
+	a := sharegroup.Attempt{
+		Member: f.memberOfGroup(), Retry: round != window.FirstRound, Alone: s.ComesAlone(round), Long: s.JobMs > 0,
+		InTurn: f.asksInTurn(), Wake: f.tryAgain,
+	}
+	if hold = f.h.groups.BeginFetch(&a); hold.Wait > 0 {
+		f.leavesJobs = true
+		return true, hold
+	}
+	waits = f.acquireAll(window.Request{MaxRecords: s.PollSize(round, f.req.MaxRecords), Round: round})
+	f.h.groups.EndFetch(&a, f.size() > 0)
+	return waits, hold
+}
+
+// awaitTurn makes one more attempt after some time, or when the turn has changed. Other members may take the records meanwhile.
+func (f *shareFetchCall) awaitTurn(hold sharegroup.Hold) {
+	for i := range f.parts {
+		p := &f.parts[i]
+		if p.share == nil {
+			continue
+		}
+		f.waitForAcks(p.share)
+		if f.waiter.Load() != nil && !hold.Asking { // otherwise all idle members would ask for a turn
+			p.replica.Waiters.WakeMember(f.group)
+		}
+	}
+	f.start(wait.New(1, f.wake), min(hold.Wait, time.Until(f.deadline)))
+}
+
+func (f *shareFetchCall) memberOfGroup() sharegroup.Member {
+	return sharegroup.Member{Group: f.group, ID: f.member}
 }
 
 // asksInTurn reports whether the member asks no other broker until this fetch is answered (sharegroup/progress.go).
@@ -59,32 +112,21 @@ func (f *shareFetchCall) shortenWait() bool {
 	if f.waiter.Load() != nil || !f.asksInTurn() {
 		return false
 	}
-	limit := f.h.groups.LimitWait(sharegroup.Member{Group: f.group, ID: f.member}, time.Until(f.deadline), f.endWait)
+	limit := f.h.groups.LimitWait(f.memberOfGroup(), time.Until(f.deadline), f.endWait)
 	f.deadline = time.Now().Add(limit)
 	return limit <= 0
 }
 
-// endWait may be called before the fetch has begun to wait, and after it was answered.
-func (f *shareFetchCall) endWait() {
-	f.last.Store(true)
-	if w := f.waiter.Load(); w != nil {
-		w.Fire(wait.Enough)
-	}
-}
-
 // reportAnswers tells the other brokers that a member is ready for the next response in its buffer (sharegroup/progress.go).
-func (h *shareFetch) reportAnswers(c *conn.Conn, group, member string, acks []*shareAck) {
-	if software, _ := c.Software(); len(acks) == 0 || software != javaClient {
-		return
-	}
-	if s := h.groups.Settings(group); s.HasOptions() {
-		h.groups.Answered(sharegroup.Member{Group: group, ID: member})
+func (h *shareFetch) reportAnswers(c *conn.Conn, m sharegroup.Member, s *sharegroup.Settings, acks []*shareAck) {
+	if software, _ := c.Software(); len(acks) > 0 && software == javaClient && s.HasOptions() {
+		h.groups.Answered(m)
 	}
 }
 
 // receivePause handles a broker's ReadShareGroupStateSummary that carries a sharegroup.Pause. It returns false if the
 // request has none.
-func receivePause(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest, groups *sharegroup.Service) bool {
+func receivePause(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest, parts *Parts) bool {
 	text, found := conn.TagValue(&req.UnknownTags, extensions.TurnTag)
 	if !found {
 		return false
@@ -95,9 +137,17 @@ func receivePause(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest, gro
 		return true
 	}
 	resp := req.ResponseKind().(*kmsg.ReadShareGroupStateSummaryResponse)
-	if len(r.Progress) > 0 {
-		groups.Progressed(r.Progress)
-	} else if !groups.Pause(r) {
+	switch {
+	case r.Workers != nil:
+		parts.Groups.ShareWorkers(r.Workers, func(gone []string) {
+			text, _ := json.Marshal(gone) // it cannot fail for this type
+			resp.UnknownTags.Set(extensions.TurnTag, text)
+			c.Reply(resp)
+		})
+		return true
+	case len(r.Progress) > 0:
+		parts.ShareGroups.Progressed(r.Progress)
+	case !parts.ShareGroups.Pause(r):
 		resp.UnknownTags.Set(extensions.TurnTag, nil)
 	}
 	c.Reply(resp)

@@ -76,15 +76,21 @@ func ignoresClaims(b *image.Broker) bool {
 // route returns the partition whose leader receives a request. Its topic is empty if it does not exist.
 func (c *Claims) route(img *image.Image, r claims.Request) (tp ids.TopicPartition, _ *peers) {
 	if r.Op == claims.List {
-		if t := img.Topics.ByName(ids.OffsetsTopic); t != nil {
-			tp = ids.TopicPartition{Topic: t.Name, Partition: groupcoord.PartitionFor(r.Key.Group, int32(len(t.Partitions)))}
-		}
-		return tp, c.toCoordinators
+		return coordinatorPartition(img, r.Key.Group), c.toCoordinators
 	}
 	if t := img.Topics.ByID(r.Key.TopicID); t != nil {
 		tp = ids.TopicPartition{Topic: t.Name, Partition: r.Key.Partition}
 	}
 	return tp, c.toLeaders
+}
+
+// coordinatorPartition returns the partition whose leader coordinates a group. Its topic is empty if it does not exist.
+func coordinatorPartition(img *image.Image, group string) ids.TopicPartition {
+	t := img.Topics.ByName(ids.OffsetsTopic)
+	if t == nil {
+		return ids.TopicPartition{}
+	}
+	return ids.TopicPartition{Topic: t.Name, Partition: groupcoord.PartitionFor(group, int32(len(t.Partitions)))}
 }
 
 func (c *Claims) exchange(links *peers, node ids.NodeID, tp ids.TopicPartition, r claims.Request) (reply claims.Reply) {

@@ -31,13 +31,13 @@ func NewShareGroups(b Broker, states sharestate.Persister, others *Claims, lette
 	g := shareGroups{b, letters}
 	o := sharegroup.Options{
 		States: states, Settings: g.settings, StartOffset: g.startOffset, Changed: g.changed, Clock: clock, Now: b.Now,
-		MaxSessions: int(b.Config().Int(prop.GroupShareMaxShareSessions)),
+		LogEnd: g.logEnd, MaxSessions: int(b.Config().Int(prop.GroupShareMaxShareSessions)),
 	}
 	if letters != nil {
 		o.WriteDeadLetters, o.Deleted, o.Discarded = letters.Write, g.warnOfDeleted, g.warnOfDiscarded
 	}
 	if others != nil {
-		o.Coordinators, o.Peers = others.Send, sharePeers{b, others.toCoordinators}
+		o.Coordinators, o.Peers = others.Send, sharePeers{others}
 	}
 	return sharegroup.New(o)
 }
@@ -77,6 +77,10 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 			s.OlderBrokers = !extensions.Supports(b.Registration(), extensions.QueueSchedules)
 			return !s.OlderBrokers
 		})
+	}
+	if s.JobMs = int64(groupInt(own, prop.GregorShareJobTimeoutMs)); s.JobMs > 0 {
+		// The job of a dead member returns at the end of its session, but not before an ordinary lock has passed.
+		s.LockMs = min(s.LockMs, s.JobMs, int64(shareSettings.sessionTimeout.of(own, broker)))
 	}
 	if s.BackoffMs = groupInt(own, prop.GregorShareRetryBackoffMs); s.BackoffMs > 0 {
 		s.MaxBackoffMs = groupInt(own, prop.GregorShareRetryBackoffMaxMs)
@@ -133,6 +137,14 @@ func (g shareGroups) changed(k sharestate.Key) {
 	if p, err := g.Replicas.GetByID(k.TopicID, k.Partition); err == nil {
 		p.Waiters.WakeMember(k.Group)
 	}
+}
+
+func (g shareGroups) logEnd(k sharestate.Key) ids.Offset {
+	p, err := g.Replicas.GetByID(k.TopicID, k.Partition)
+	if err != nil {
+		return ids.NoOffset
+	}
+	return p.HighWatermark()
 }
 
 // startOffset returns the offset at which a group begins, according to share.auto.offset.reset.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -19,10 +20,7 @@ import (
 const pauseTimeout = 400 * time.Millisecond
 
 // sharePeers implements sharegroup.Peers.
-type sharePeers struct {
-	Broker
-	links *peers
-}
+type sharePeers struct{ *Claims }
 
 func (p sharePeers) Self() (ids.NodeID, int) { return p.Node, max(0, p.Image().Cluster.Brokers()-1) }
 
@@ -43,7 +41,7 @@ func (p sharePeers) Pause(r sharegroup.Pause) bool {
 	var asking sync.WaitGroup
 	for _, id := range p.others() {
 		asking.Go(func() {
-			if p.send(id, r.Group, text) {
+			if _, busy := p.send(id, r.Group, text); busy {
 				occupied.Store(true)
 			}
 		})
@@ -59,15 +57,37 @@ func (p sharePeers) Report(list []sharegroup.Progress) {
 	}
 }
 
-// send reports whether a broker has answered that the member is not free.
-func (p sharePeers) send(to ids.NodeID, group string, pause []byte) (occupied bool) {
+func (p sharePeers) TellCoordinator(w *sharestate.Workers) (gone []string) {
+	img := p.Image()
+	at, local := img.Topics.Partition(coordinatorPartition(img, w.Group)), p.local.Load()
+	switch {
+	case at == nil || at.Leader == ids.NoNode || local == nil:
+	case at.Leader == p.Node:
+		reply := make(chan []string, 1)
+		local.groups.ShareWorkers(w, func(gone []string) { reply <- gone })
+		select {
+		case gone = <-reply:
+		case <-time.After(pauseTimeout):
+		}
+	default:
+		text, _ := json.Marshal(sharegroup.Pause{From: p.Node, End: true, Workers: w}) // it cannot fail for this type
+		reply, _ := p.send(at.Leader, w.Group, text)
+		if json.Unmarshal(reply, &gone) != nil { // an older gregor has no such answer
+			return nil
+		}
+	}
+	return gone
+}
+
+// send returns the tag of a broker's response.
+func (p sharePeers) send(to ids.NodeID, group string, pause []byte) (reply []byte, found bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), pauseTimeout)
 	defer cancel()
 	req := encodeReadSummary(group, nil)
 	req.UnknownTags.Set(extensions.TurnTag, pause)
-	resp, _ := p.links.do(ctx, to, req)
+	resp, _ := p.toCoordinators.do(ctx, to, req)
 	if resp, ok := resp.(*kmsg.ReadShareGroupStateSummaryResponse); ok {
-		_, occupied = conn.TagValue(&resp.UnknownTags, extensions.TurnTag)
+		return conn.TagValue(&resp.UnknownTags, extensions.TurnTag)
 	}
-	return occupied
+	return nil, false
 }

@@ -28,6 +28,8 @@ func mayIgnore(broker extensions.Registration, name string) bool {
 		needs = extensions.QueueTransactions
 	case prop.GregorShareDeliverAtEnable.Name(), prop.GregorShareDeliveryDelayMs.Name():
 		needs = extensions.QueueSchedules
+	case prop.GregorShareJobTimeoutMs.Name():
+		needs = extensions.LongJobs
 	}
 	return isQueueSetting(name) && !extensions.Supports(broker, needs)
 }

@@ -18,5 +18,8 @@ func TestNewerQueueSettingsNeedNewerBrokers(t *testing.T) {
 				t.Errorf("%s with the prefix %q: %v", name, prefix, err)
 			}
 		}
+		if e.checkQueueSetting(image.Resource{Type: image.GroupResource, Name: "g"}, setting{name: "gregor.share.job.timeout.ms", value: new("1")}) == nil {
+			t.Errorf("long jobs are allowed without their feature, with the prefix %q", prefix)
+		}
 	}
 }

@@ -12,10 +12,11 @@ func GroupsFeature(claim string) string { return extensions.ACLGroups(claim).Fea
 
 // RegisteredFeatures returns the features in the registration of a node with this value of gregor.acl.groups.claim.
 func RegisteredFeatures(claim string) []VersionRange {
+	features := append(SupportedFeatures(), VersionRange{extensions.LongJobs.Feature(), 0, 1})
 	if claim == "" {
-		return SupportedFeatures()
+		return features
 	}
-	return append(SupportedFeatures(), VersionRange{GroupsFeature(claim), 0, 1})
+	return append(features, VersionRange{GroupsFeature(claim), 0, 1})
 }
 
 // GroupsClaimIn returns the argument of RegisteredFeatures.

@@ -56,6 +56,27 @@ func (a Assignment) Count() int {
 	return n
 }
 
+// Has reports whether the assignment contains a partition.
+func (a Assignment) Has(tp ids.TopicIDPartition) bool {
+	return slices.ContainsFunc(a, func(t TopicPartitions) bool {
+		return t.Topic == tp.Topic && slices.Contains(t.Partitions, tp.Partition)
+	})
+}
+
+// With returns the assignment with more partitions, which it may have already.
+func (a Assignment) With(more []ids.TopicIDPartition) Assignment {
+	if len(more) == 0 {
+		return a
+	}
+	all := slices.DeleteFunc(slices.Clone(more), a.Has)
+	for _, t := range a {
+		for _, p := range t.Partitions {
+			all = append(all, ids.TopicIDPartition{Topic: t.Topic, Partition: p})
+		}
+	}
+	return pack(all)
+}
+
 // Equal reports whether both assignments have the same partitions.
 func (a Assignment) Equal(b Assignment) bool {
 	if len(a) != len(b) || len(a) == 0 {

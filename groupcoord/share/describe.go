@@ -29,7 +29,7 @@ func (m *Member) describe(img modern.Image) kmsg.ShareGroupDescribeResponseGroup
 	r := kmsg.NewShareGroupDescribeResponseGroupMember()
 	r.MemberID, r.RackID, r.MemberEpoch, r.ClientID, r.ClientHost = m.ID, m.Rack, m.Epoch, m.ClientID, m.Host
 	r.SubscribedTopicNames = append([]string{}, m.Topics.Names()...)
-	for _, a := range m.Assigned {
+	for _, a := range m.Assigned.With(m.lent) {
 		t, exists := img.TopicByID(a.Topic)
 		if !exists {
 			continue

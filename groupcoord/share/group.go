@@ -46,6 +46,9 @@ type Member struct {
 	MemberState
 	unheard bool // the member has sent no heartbeat since the group was loaded
 	absent  bool // assignments leave the member out, and it keeps its last one; see absent.go
+
+	lent       []ids.TopicIDPartition // in addition to Assigned, the oldest first; see lend.go
+	lentUnsent bool
 }
 
 // State returns the group's state, as ListGroups names it.

@@ -99,7 +99,7 @@ func (g *Group) admit(r *kmsg.ShareGroupHeartbeatRequest) *modern.Refusal {
 // idle() returns true if the heartbeat changes nothing and the member has the latest assignment.
 func (g *Group) idle(m *Member, b *HeartbeatRequest) bool {
 	r := b.Req
-	return !m.absent && r.MemberEpoch == m.Epoch && m.Epoch == g.AssignmentEpoch && r.SubscribedTopicNames == nil &&
+	return !m.absent && !m.lentUnsent && r.MemberEpoch == m.Epoch && m.Epoch == g.AssignmentEpoch && r.SubscribedTopicNames == nil &&
 		(r.RackID == nil || modern.Same(r.RackID, m.Rack)) && b.ClientID == m.ClientID && b.Host == m.Host
 }
 
@@ -151,8 +151,10 @@ func (c *change) heartbeat(d *draft, r *kmsg.ShareGroupHeartbeatRequest) Reply {
 	if c.initialize != nil {
 		out.Interval = c.g.RebalanceInterval()
 	}
-	if r.MemberEpoch == modern.EpochJoin || missed || r.SubscribedTopicNames != nil || !d.Assigned.Equal(before) {
-		out.Assigned, out.Assignment = d.Assigned, true
+	asked := r.MemberEpoch == modern.EpochJoin || missed || r.SubscribedTopicNames != nil
+	changed := !d.Assigned.Equal(before) || d.old != nil && d.old.lentUnsent
+	if asked || changed {
+		out.Assigned, out.Assignment = c.assignmentToSend(d), true
 	}
 	out.Idle = len(c.out) == 0 && !out.Assignment && r.MemberEpoch == d.Epoch
 	return out

@@ -1,5 +1,7 @@
 package configs
 
+import "strings"
+
 // row is a line of a table. Its fields are those of Def.
 type row struct {
 	name       string
@@ -117,14 +119,11 @@ var topicSynonyms = map[string]string{
 	"unclean.leader.election.enable":  "unclean.leader.election.enable",
 }
 
-// groupOnly are the group keys without a broker key. For every other group key, the broker key is
-// group.<key>.
+// groupOnly are Kafka's group keys without a broker key. For its other group keys, the broker key is group.<key>.
+// gregor's own group keys have none.
 var groupOnly = map[string]bool{"share.auto.offset.reset": true, "share.isolation.level": true,
 	"share.renew.acknowledge.enable": true, "errors.deadletterqueue.topic.name": true, "errors.deadletterqueue.copy.record.enable": true,
-	"streams.assignor.name": true, "gregor.share.order": true, "gregor.share.retry.backoff.max.ms": true,
-	"gregor.share.retry.backoff.ms": true, "gregor.share.transactions.enable": true, "gregor.share.max.age.ms": true,
-	"gregor.share.order.block.enable": true, "gregor.share.order.max.records": true, "gregor.share.deliver.at.enable": true,
-	"gregor.share.delivery.delay.ms": true}
+	"streams.assignor.name": true}
 
 func synonymsOf(kind Kind, name string) []Synonym {
 	switch kind {
@@ -138,7 +137,7 @@ func synonymsOf(kind Kind, name string) []Synonym {
 			return broker(name)
 		}
 	case Group:
-		if !groupOnly[name] {
+		if !groupOnly[name] && !strings.HasPrefix(name, "gregor.") {
 			return broker("group." + name)
 		}
 	}

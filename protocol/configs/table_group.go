@@ -45,6 +45,8 @@ var ownGroupKeys = []row{
 		"Deliver a record to a share group no earlier than its header gregor-deliver-at says, in ms since 1970 or as in RFC 3339."},
 	{"gregor.share.delivery.delay.ms", Int, "0", atLeast(0), Medium, ClusterWide, acts | internal,
 		"Time, in ms since its timestamp, before which a share group does not get a record. 0 for no delay."},
+	{"gregor.share.job.timeout.ms", Int, "0", atLeast(0), Medium, ClusterWide, acts | internal,
+		"Time, in ms, for which a member of a share group keeps a record while it sends heartbeats. Each member then gets one record at a time. 0 for ordinary locks."},
 	{"gregor.share.max.age.ms", Int, "0", atLeast(0), Medium, ClusterWide, acts | internal,
 		"Age, in ms since its timestamp or its scheduled time, at which a share group gives a record up instead of delivering it. 0 for no limit."},
 	{"gregor.share.order", String, "none", oneOf("none", "partition", "key"), Medium, ClusterWide, acts | internal,

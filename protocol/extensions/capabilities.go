@@ -43,6 +43,8 @@ var (
 	QueueSchedules = Capability[Registration]{sign{prefix: SchedulePrefix}}
 	// QueueLimits means that the broker obeys gregor.share.max.age.ms, and the limits and blocked keys of an order.
 	QueueLimits = Capability[Registration]{sign{prefix: SchedulePrefix}}
+	// LongJobs means that the broker obeys gregor.share.job.timeout.ms, and tells others which members have left a group.
+	LongJobs = Capability[Registration]{sign{feature: "gregor.share.long.jobs"}}
 	// TopicRules means that the node enforces the rules for topics while it is the active controller.
 	TopicRules = Capability[Registration]{sign{prefix: SchedulePrefix}}
 )

@@ -195,6 +195,9 @@ func TestReleasesAnnounceTheirCapabilities(t *testing.T) {
 	if !Supports(node, ACLGroups("teams")) || Supports(node, ACLGroups("roles")) {
 		t.Error("wrong answer for the groups of a claim")
 	}
+	if Supports(node, LongJobs) || !Supports(Registration{Features: []string{"gregor.share.long.jobs"}}, LongJobs) {
+		t.Error("wrong answer for long jobs")
+	}
 
 	for _, want := range []struct {
 		capability Capability[Peer]

@@ -60,11 +60,11 @@ func (a *Ack) parts(start ids.Offset) iter.Seq[part] {
 	}
 }
 
-// Acknowledge applies a member's acknowledgements, which are sorted by offset. After an error
-// nothing has changed. The caller stores the changes and then calls Stored. Renewals are
-// effective at once. Records before the window are ignored: they are finished, or were
+// Acknowledge applies a member's acknowledgements, which are sorted by offset. After an error nothing has changed, except
+// that a group that takes late answers applies the valid ones beside ErrRecordState. The caller stores the changes and
+// then calls Stored. Renewals are effective at once. Records before the window are ignored: they are finished, or were
 // removed from the log.
-func (w *Window) Acknowledge(member string, acks []Ack, s *Settings, now int64) ([]sharestate.Batch, error) {
+func (w *Window) Acknowledge(member string, acks []Ack, s *Settings, now int64) (_ []sharestate.Batch, refused error) {
 	acks = w.withoutRevoked(member, acks)
 	next := ids.Offset(0)
 	for i := range acks {
@@ -72,7 +72,9 @@ func (w *Window) Acknowledge(member string, acks []Ack, s *Settings, now int64) 
 		if a.Last < w.Start() {
 			continue
 		}
-		if err := w.check(member, a, s); err != nil {
+		if err := w.check(member, a, s); err == ErrRecordState && s.takesLateAnswers() {
+			refused = err
+		} else if err != nil {
 			return nil, err
 		}
 		if a.First < next {
@@ -87,7 +89,7 @@ func (w *Window) Acknowledge(member string, acks []Ack, s *Settings, now int64) 
 		}
 	}
 	w.settle()
-	return out, nil
+	return out, refused
 }
 
 // check returns an error unless the member can acknowledge the records.
@@ -107,8 +109,7 @@ func (w *Window) check(member string, a *Ack, s *Settings) error {
 			if r.implied && w.parked.mayContain(max(r.first, p.from), min(w.endOf(i), p.to)) {
 				return ErrRecordState
 			}
-			needsCommit := s.Transactions && (r.wasClaimed || r.member == unknownMember) // an earlier leader may have aborted a claim
-			if !r.ignores(member, p.kind, s) && (!r.lockedBy(member) || p.kind == Accept && needsCommit) {
+			if !r.ignores(member, p.kind, s) && !r.takes(member, p.kind, s) {
 				return ErrRecordState
 			}
 		}
@@ -116,13 +117,27 @@ func (w *Window) check(member string, a *Ack, s *Settings) error {
 	return nil
 }
 
+// takes reports whether a member may acknowledge the record with a type.
+func (r *record) takes(member string, kind int8, s *Settings) bool {
+	needsCommit := s.Transactions && (r.wasClaimed || r.member == unknownMember) // an earlier leader may have aborted a claim
+	if kind == Accept && needsCommit || kind == Renew && !s.Renew {
+		return false
+	}
+	return r.lockedBy(member) || r.lostBy(member) && s.takesLateAnswers()
+}
+
 func (w *Window) acknowledge(member string, p part, s *Settings, now int64, out *changes) {
 	runs := w.runsBetween(p.from, p.to)
 	for i := range runs {
 		r := &runs[i]
-		if r.ignores(member, p.kind, s) {
+		if r.ignores(member, p.kind, s) || !r.takes(member, p.kind, s) {
 			continue
 		}
+		if r.lostBy(member) {
+			r.state, r.next, r.deadline, r.scheduled = acquired, acquired, now, false
+		}
+		// A client does not repeat an answer that could not be stored, so the lock must not stay long.
+		r.setLong(p.kind == Renew && s.JobMs > 0)
 		switch p.kind {
 		case Renew:
 			r.deadline = now + s.LockMs

@@ -23,8 +23,10 @@ type Request struct {
 	// If Exact is false, the last record batch is acquired completely, even if there are then more than
 	// MaxRecords records. In a group with options, every request is exact.
 	Exact bool
-	// Alone is true if the member has no other record of any partition, and gets none until it has answered.
-	Alone bool
+	// Round selects the records in a group with options.
+	Round Round
+	// If Peek is true, nothing is locked. The next record that the member could get is in the window afterwards.
+	Peek bool
 	// BatchSize limits the number of records in one element of type Acquired. When an element has at least
 	// BatchSize records, the next record batch begins a new element.
 	BatchSize int32
@@ -39,10 +41,10 @@ type Acquired struct {
 
 // Next returns the range of offsets that a member must read to acquire up to count records. The range
 // is empty if no record can be acquired until another record is released or finished.
-func (w *Window) Next(count int32, s *Settings) (from, to ids.Offset) {
+func (w *Window) Next(count int32, round Round, s *Settings) (from, to ids.Offset) {
 	if s.HasOptions() {
 		w.overtaken = true
-		return w.nextReady(count, s)
+		return w.nextReady(count, round, s)
 	}
 	from, to = ids.NoOffset, ids.NoOffset
 	left := ids.Offset(count)
@@ -213,8 +215,11 @@ func (a *acquisition) limit(r *record, n ids.Offset) (_ ids.Offset, last bool) {
 	if a.Exact {
 		n = min(n, a.left)
 	}
+	if a.Peek {
+		return 0, true
+	}
 	if a.s.HasOptions() {
-		return a.limitAlone(r, n)
+		return n, false // the caller has applied Settings.PollSize
 	}
 	most := a.s.MaxDeliveries
 	slow := max(2, (most+1)/2)
@@ -238,6 +243,7 @@ func (a *acquisition) limit(r *record, n ids.Offset) (_ ids.Offset, last bool) {
 // lock acquires the records in [a.pos, to), which have the state r.
 func (a *acquisition) lock(to ids.Offset, r record) {
 	r.member, r.deadline, r.state, r.next = a.Member, a.Now+a.s.LockMs, acquired, acquired
+	r.setLong(a.s.JobMs > 0)
 	// A record can exceed the delivery limit, and the highest count is reserved for Merge.
 	r.deliveries, r.unconfirmed = min(r.deliveries, math.MaxInt16-2)+1, a.s.Order != Unordered
 	runs := a.w.runsBetween(a.pos, to)

@@ -104,7 +104,7 @@ func (w *Window) Claims() (out []Claim) {
 }
 
 // ignores reports whether an acknowledgement of the record succeeds without an effect, because a transaction decides
-// or has decided about the record.
+// or has decided about the record, or because it is released already.
 func (r *record) ignores(member string, kind int8, s *Settings) bool {
 	switch {
 	case r.state == claimed:
@@ -112,5 +112,6 @@ func (r *record) ignores(member string, kind int8, s *Settings) bool {
 	case r.state == acknowledged:
 		return s.Transactions
 	}
-	return r.wasClaimed && kind == Release && !r.lockedBy(member) // the abort has released it
+	// The abort or the end of its lock has released it.
+	return kind == Release && (r.wasClaimed && !r.lockedBy(member) || r.lostBy(member))
 }

@@ -8,19 +8,30 @@ import (
 
 // Release is called when a member has left. It releases the records that the member has acquired.
 func (w *Window) Release(member string, s *Settings, now int64) []sharestate.Batch {
-	out := w.releaseIf(func(r *record) bool { return r.member == member }, s, now)
+	var out changes
+	for i := range w.runs {
+		if r := &w.runs[i]; r.locked() && r.member == member {
+			w.release(i, &out, s, now)
+		}
+	}
 	w.settle()
 	return out
 }
 
 // Expire releases the records whose lock has expired, and ends the delays that have passed. The result `due` is true if
 // a delay has ended. The result `next` is the time of the next such event, or math.MaxInt64. Times are in ms.
-func (w *Window) Expire(now int64, s *Settings, g Grace) (expired []sharestate.Batch, due bool, next int64) {
-	expired, next = w.releaseIf(func(r *record) bool { return r.deadline <= now && !g.prolong(r, s, now) }, s, now), math.MaxInt64
+func (w *Window) Expire(now int64, s *Settings, g Grace) (_ []sharestate.Batch, due bool, next int64) {
+	var expired changes
+	next = math.MaxInt64
 	for i := range w.runs {
-		switch r := &w.runs[i]; {
+		r := &w.runs[i]
+		member := r.member
+		if r.locked() && r.lockEnd(s) <= now && !g.prolong(&r.record, s, now) {
+			w.release(i, &expired, s, now)
+		}
+		switch {
 		case r.locked():
-			next = min(next, r.deadline)
+			next = min(next, r.lockEnd(s))
 		case r.state != delayed:
 		case r.due(s) <= now:
 			r.setState(available)
@@ -28,22 +39,21 @@ func (w *Window) Expire(now int64, s *Settings, g Grace) (expired []sharestate.B
 		default:
 			next = min(next, max(r.due(s), now+int64(len(w.runs)/1000))) // a large window is not searched every millisecond
 		}
+		if r.state <= delayed && s.takesLateAnswers() {
+			r.member = member
+		}
 	}
 	w.settle()
 	return expired, due, next
 }
 
-// releaseIf releases the acquired records for which f returns true.
-func (w *Window) releaseIf(f func(*record) bool, s *Settings, now int64) (out changes) {
-	for i := range w.runs {
-		if r := &w.runs[i]; r.locked() && f(&r.record) {
-			to := r.afterRelease(s)
-			out.add(r.first, w.endOf(i), to, r.storedCount(to))
-			w.givenUp.add(r, w.endOf(i), to)
-			r.unlock(to, s, now)
-		}
-	}
-	return out
+// release ends the lock of the i-th run, and adds this change to `out`.
+func (w *Window) release(i int, out *changes, s *Settings, now int64) {
+	r := &w.runs[i]
+	to := r.afterRelease(s)
+	out.add(r.first, w.endOf(i), to, r.storedCount(to))
+	w.givenUp.add(r, w.endOf(i), to)
+	r.unlock(to, s, now)
 }
 
 // Grace lets locks begin again when their member answers another broker. The zero value never does.
@@ -54,7 +64,7 @@ type Grace struct {
 
 // prolong reports whether a lock whose deadline has passed gets a later one.
 func (g Grace) prolong(r *record, s *Settings, now int64) bool {
-	if r.unconfirmed || int(r.prolonged) >= min(g.Times, math.MaxUint8) {
+	if r.unconfirmed || int(r.prolonged) >= min(g.Times, longLock-1) {
 		return false
 	}
 	at, ok := g.AnsweredAt(r.member)

@@ -37,6 +37,7 @@ func (w *Window) Confirm(member string, got []Acquired, stored bool) bool {
 			r.unconfirmed = false
 		} else if own {
 			r.deadline = 0
+			r.setLong(false)
 		}
 	})
 	return ok

@@ -75,7 +75,7 @@ func (r *record) job(s *Settings, now int64) Job {
 	j := Job{State: "available", Deliveries: r.deliveries, LeftMs: -1}
 	switch {
 	case r.state == acquired:
-		j.State, j.Member, j.LeftMs = "locked", r.member, max(0, r.deadline-now)
+		j.State, j.Member, j.LeftMs = "locked", r.member, max(0, r.lockEnd(s)-now)
 	case r.state == claimed:
 		j.State = "claimed"
 	case r.scheduled:

@@ -58,7 +58,7 @@ func (m *model) acquire() {
 		Member: m.member(), MaxRecords: 1 + m.rng.Int32N(40), Exact: m.rng.IntN(3) == 0,
 		BatchSize: 1 + m.rng.Int32N(30), Now: m.now,
 	}
-	from, to := m.w.Next(r.MaxRecords, &m.s)
+	from, to := m.w.Next(r.MaxRecords, AnyRound, &m.s)
 	if from == to {
 		return
 	}

@@ -133,7 +133,8 @@ func (w *Window) Unpark(s *Settings, systemMs, now int64) (r Refill) {
 		p.unread.From = p.passFinished(&w.runList, p.unread.From, p.unread.To)
 		r.Old = sharestate.Range{From: p.unread.From, To: min(p.unread.To, p.unread.From+MaxKeys)}
 	}
-	if s.Order == Unordered && slices.ContainsFunc(w.runs, func(r run) bool { return r.free() && r.first < p.end }) {
+	isLeftOver := func(r run) bool { return r.free() && r.deliveries == 0 && r.first < p.end }
+	if s.Order == Unordered && slices.ContainsFunc(w.runs, isLeftOver) {
 		return r
 	}
 	if r.Returned = p.unparkDue(&w.runList, s, systemMs); r.Returned {

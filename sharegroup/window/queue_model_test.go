@@ -20,6 +20,8 @@ type job struct {
 	deliveries  int16
 	wasClaimed  bool
 	unconfirmed bool
+	long        bool   // the lock ends Settings.JobMs after its beginning
+	lostBy      string // the member whose lock has expired, while it may answer late
 	key         uint64 // 0 for none
 	absent      bool   // removed by compaction, or aborted
 	timestamp   int64
@@ -65,9 +67,35 @@ func (m *queueModel) sameKey(a, b int) bool {
 	return m.s.Order == ByPartition || m.s.Order == ByKey && m.jobs[a].key != 0 && m.jobs[a].key == m.jobs[b].key
 }
 
-func (m *queueModel) comesAlone(o int) bool {
-	return m.s.HasOptions() && 2*m.jobs[o].deliveries >= m.s.MaxDeliveries
+func (m *queueModel) round(o int) Round {
+	if d := m.jobs[o].deliveries; 2*d < m.s.MaxDeliveries {
+		return Round(d)
+	}
+	return Round(m.s.MaxDeliveries - m.s.MaxDeliveries/2)
 }
+
+// inRound reports whether a request may get a record, which must not overtake an available one of another round.
+func (m *queueModel) inRound(o int, r Round) bool {
+	for i := range m.jobs[:o+1] {
+		precedes := i == o || m.sameKey(i, o) && m.jobs[i].state == available
+		if m.s.HasOptions() && precedes && m.round(i) != r {
+			return false
+		}
+	}
+	return true
+}
+
+func (m *queueModel) lockEnd(j *job) int64 {
+	if j.long && m.s.JobMs > 0 {
+		return j.at - m.s.LockMs + m.s.JobMs
+	}
+	return j.at
+}
+
+func (m *queueModel) takesLateAnswers() bool {
+	return m.s.HasOptions() && (m.s.Order == Unordered || m.s.PerKey == 1)
+}
+
 func (m *queueModel) stopped(j *job) bool { return m.s.Block && j.deliveries >= m.s.MaxDeliveries }
 
 // blocked reports whether the order forbids to acquire a record, unless the earlier available records come with it.
@@ -102,7 +130,7 @@ func (m *queueModel) fetch(r *Request) []Acquired {
 		m.refill()
 		for m.s.Order == ByKey && m.readKeys() {
 		}
-		from, to := m.w.Next(r.MaxRecords, &m.s)
+		from, to := m.w.Next(r.MaxRecords, r.Round, &m.s)
 		if from == to && m.s.Order == ByKey && m.readKeys() {
 			continue
 		}
@@ -141,12 +169,15 @@ func (m *queueModel) fetch(r *Request) []Acquired {
 }
 
 func (m *queueModel) acquire() {
-	r := &Request{Member: m.name("abc"), MaxRecords: int32(1 + m.n(20)), Exact: m.n(1) == 0, BatchSize: 10, Now: m.now, Alone: m.n(1) == 0}
+	r := &Request{Member: m.name("abc"), MaxRecords: int32(1 + m.n(20)), Exact: m.n(1) == 0, BatchSize: 10, Now: m.now}
 	m.w.Spread(1 + m.n(2))
+	if round, found := m.w.NextRound(AnyRetry, &m.s); m.s.HasOptions() && found && m.n(3) > 0 {
+		r.Round, r.MaxRecords = round, m.s.PollSize(round, r.MaxRecords)
+	}
 	got := m.fetch(r)
 	first, locks, taken := -1, 0, map[int]bool{}
 	for o, j := range m.jobs {
-		if first < 0 && j.state == available && !j.absent && !m.blocked(o) && !m.parked(o) && (!m.s.Parks() || o < int(m.w.parked.end)) {
+		if first < 0 && j.state == available && !j.absent && !m.blocked(o) && m.inRound(o, r.Round) && !m.parked(o) && (!m.s.Parks() || o < int(m.w.parked.end)) {
 			first = o
 		}
 		if j.state == acquired && j.owner != unknownMember || j.state == claimed {
@@ -154,21 +185,17 @@ func (m *queueModel) acquire() {
 		}
 	}
 	full := locks >= int(m.s.MaxRecords)
-	waits := first >= 0 && !full && m.comesAlone(first) && !r.Alone
-	if waits && !m.w.NextComesAlone(&m.s) {
-		m.Fatalf("the window does not say that record %d comes alone", first)
-	}
-	if m.s.HasOptions() && (first >= 0 && !full && !waits) != (len(got) > 0) || len(got) > 0 && int(got[0].First) != first && !m.gaveUp {
-		m.Fatalf("acquired %v with %d locks, and the first record that may be acquired is %d", got, locks, first)
+	if m.s.HasOptions() && (first >= 0 && !full) != (len(got) > 0) || len(got) > 0 && int(got[0].First) != first && !m.gaveUp {
+		m.Fatalf("acquired %v in round %d with %d locks, and the first record that may be acquired is %d", got, r.Round, locks, first)
 	}
 	for _, g := range got {
 		for o := int(g.First); o <= int(g.Last); o++ {
 			j := m.jobs[o]
-			if j.state != available || j.absent || m.blocked(o) || taken[o] || g.Deliveries != j.deliveries+1 || m.due(&j) > m.now || m.cause(&j) != Unknown && !m.exempt(&j) {
+			if j.state != available || j.absent || m.blocked(o) || !m.inRound(o, r.Round) || taken[o] || g.Deliveries != j.deliveries+1 || m.due(&j) > m.now || m.cause(&j) != Unknown && !m.exempt(&j) {
 				m.Fatalf("acquired %v, but record %d is %+v, blocked: %v", got, o, j, m.blocked(o))
 			}
 			for i, e := range m.jobs[:o] {
-				if e.state == available && !e.absent && !taken[i] && !m.parked(i) && (m.s.Order != ByKey || e.key == j.key) {
+				if e.state == available && !e.absent && !taken[i] && m.inRound(i, r.Round) && !m.parked(i) && (m.s.Order != ByKey || e.key == j.key) {
 					m.Fatalf("acquired %v: record %d without record %d", got, o, i)
 				}
 			}
@@ -185,7 +212,7 @@ func (m *queueModel) acquire() {
 				ofKey++
 			}
 		}
-		if ofKey > m.s.PerKey || ofKey > 1 && m.jobs[o].deliveries > 0 || m.comesAlone(o) && len(taken) > 1 {
+		if ofKey > m.s.PerKey || ofKey > 1 && m.jobs[o].deliveries > 0 || m.s.HasOptions() && 2*m.jobs[o].deliveries >= m.s.MaxDeliveries && len(taken) > 1 {
 			m.Fatalf("acquired %v: too many records with record %d, which is %+v", got, o, m.jobs[o])
 		}
 	}
@@ -202,6 +229,7 @@ func (m *queueModel) acquire() {
 		j := &m.jobs[o]
 		j.state, j.next, j.owner, j.at, j.deliveries = acquired, acquired, r.Member, m.now+m.s.LockMs, j.deliveries+1
 		j.retried = false
+		j.long, j.lostBy = sent && m.s.JobMs > 0, ""
 		if j.unconfirmed = !sent; !sent {
 			j.at = 0
 		}
@@ -222,7 +250,7 @@ func (m *queueModel) become(j *job, to state) {
 	if to == available && (m.s.BackoffMs > 0 || m.stopped(j)) {
 		to = delayed
 	}
-	j.state, j.next, j.at, j.scheduled = to, to, m.now, false
+	j.state, j.next, j.at, j.scheduled, j.long, j.lostBy = to, to, m.now, false, false, ""
 }
 
 func (m *queueModel) acknowledge() {
@@ -234,14 +262,25 @@ func (m *queueModel) acknowledge() {
 	if j.state == acquired && j.owner != unknownMember && m.n(5) > 0 {
 		member = j.owner
 	}
+	if j.lostBy != "" && m.n(1) == 0 {
+		member = j.lostBy
+	}
+	late := j.state <= delayed && j.lostBy == member
 	own := j.state == acquired && j.next == acquired && (j.owner == member || j.owner == unknownMember)
-	ignored := j.state == claimed || j.state == acknowledged || j.wasClaimed && kind == Release && !own && j.state < archiving
+	ignored := j.state == claimed || j.state == acknowledged || kind == Release && (late || j.wasClaimed && !own && j.state < archiving)
+	if late && !ignored && m.takesLateAnswers() {
+		own, j.owner = true, member
+	}
 	changes, err := m.w.Acknowledge(member, []Ack{{o, o, []int8{kind}}}, &m.s, m.now)
 	effective := !ignored && own && (kind != Accept || !j.wasClaimed && j.owner != unknownMember || !m.s.Transactions)
 	if (len(changes) > 0) != effective || j.state != archived && (err == nil) != (ignored || effective) {
 		m.Fatalf("%s acknowledges %d, which is %+v, with %d: %v, %v", member, o, *j, kind, changes, err)
 	}
+	if effective && late {
+		j.state, j.at, j.scheduled, j.unconfirmed = acquired, m.now, false, false
+	}
 	if effective {
+		j.long = false
 		if j.next = acknowledged; kind != Accept {
 			j.next = m.afterRelease(j, kind == Reject)
 		}
@@ -335,12 +374,13 @@ func (m *queueModel) operate() {
 	case err != nil:
 	case skip:
 		if j.state != acquired {
-			j.state, j.owner, j.at, j.unconfirmed, j.scheduled = acquired, unknownMember, 0, true, false
+			j.state, j.owner, j.at, j.unconfirmed, j.scheduled, j.long = acquired, unknownMember, 0, true, false, false
 			m.w.ForgetKeys() // a record that was parked before the order was set has no key
 		}
 		j.next, m.writes = m.afterRelease(j, true), append(m.writes, changes)
 	default:
 		j.state, j.next, j.retried = available, available, j.retried || m.s.MaxAgeMs > 0
+		j.lostBy = ""
 		m.store(changes)
 	}
 }
@@ -363,19 +403,25 @@ func (m *queueModel) endClaim() {
 	}
 }
 
-// pass lets time pass, after a member may have left.
+// pass lets time pass, after a member may have left, and another may have died. The others hang meanwhile.
 func (m *queueModel) pass() {
-	left := m.name("-----abc")
+	left, dead := m.name("-----abc"), m.name("-----abc")
 	m.now += int64(m.n(30))
+	m.w.ShortenLocks(dead)
 	m.store(m.w.Release(left, &m.s, m.now))
 	expired, _, next := m.w.Expire(m.now, &m.s, Grace{})
 	m.store(expired)
 	want := int64(math.MaxInt64)
 	for i := range m.jobs {
 		j := &m.jobs[i]
-		if j.state == acquired && j.next == acquired && (j.owner == left || j.at <= m.now) {
+		j.long = j.long && j.owner != dead
+		if j.state == acquired && j.next == acquired && (j.owner == left || m.lockEnd(j) <= m.now) {
 			m.become(j, m.afterRelease(j, false))
+			if j.owner != left && m.takesLateAnswers() {
+				j.lostBy = j.owner
+			}
 		}
+		waited := j.state == delayed
 		due := j.at + 1 + min(int64(m.s.BackoffMs)<<max(0, j.deliveries-1), int64(m.s.MaxBackoffMs))
 		switch {
 		case j.scheduled && j.at <= m.now:
@@ -388,7 +434,10 @@ func (m *queueModel) pass() {
 		case j.state == delayed:
 			want = min(want, due)
 		case j.state == acquired && j.next == acquired:
-			want = min(want, j.at)
+			want = min(want, m.lockEnd(j))
+		}
+		if waited && j.state == available && !m.takesLateAnswers() {
+			j.lostBy = ""
 		}
 	}
 	if next != want {
@@ -426,6 +475,7 @@ func (m *queueModel) failover() {
 			continue
 		}
 		j.deliveries, j.wasClaimed, j.scheduled, j.retried = 0, j.state == claimed, false, false
+		j.long, j.lostBy = false, ""
 		for _, b := range m.stored.Batches {
 			if int(b.First) <= o && o <= int(b.Last) {
 				j.deliveries = b.DeliveryCount
@@ -446,6 +496,7 @@ func (m *queueModel) failover() {
 
 func (m *queueModel) configure() {
 	m.s.Order, m.s.BackoffMs, m.s.Transactions = []Order{ByKey, ByKey, ByPartition, Unordered}[m.n(3)], int32(m.n(2)*15), m.n(1) == 0
+	m.s.JobMs = int64(m.n(3) / 3 * 250)
 	m.configureTimes()
 	m.s.PerKey, m.s.Block = []int32{1, 3, 100}[m.n(2)], m.s.Order != Unordered && m.n(3) == 3
 	if m.s.Order != ByKey {

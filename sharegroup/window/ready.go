@@ -38,18 +38,21 @@ func (w *Window) limits(s *Settings) (locks, end ids.Offset) {
 }
 
 // nextReady is Next for a group with options.
-func (w *Window) nextReady(count int32, s *Settings) (from, to ids.Offset) {
+func (w *Window) nextReady(count int32, round Round, s *Settings) (from, to ids.Offset) {
 	locks, end := w.limits(s)
 	if locks <= 0 {
 		return w.end, w.end
 	}
 	// A response has all batches between its first and its last record, so they must not be far apart.
-	q := selection{from: w.Start(), to: end, left: min(locks, ids.Offset(count)), span: ids.Offset(s.MaxRecords), keys: w.keysPerMember(count, s), perKey: s.PerKey}
+	q := selection{
+		from: w.Start(), to: end, round: round, left: min(locks, ids.Offset(count)), span: ids.Offset(s.MaxRecords),
+		keys: w.keysPerMember(count, s), perKey: s.PerKey,
+	}
 	ready := w.ready(q, s)
 	if len(ready) > 0 {
 		return ready[0].First, ready[len(ready)-1].Last + 1
 	}
-	if s.Order == ByKey {
+	if s.Order == ByKey && round.includes(FirstRound) {
 		w.extend(min(end, w.index.end), record{}) // these records are blocked, and MissingKeys continues after them
 	}
 	return w.end, w.end
@@ -58,6 +61,7 @@ func (w *Window) nextReady(count int32, s *Settings) (from, to ids.Offset) {
 // selection collects records that a member may acquire.
 type selection struct {
 	from, to ids.Offset // only records in [from, to) are collected
+	round    Round      // the records of other rounds wait
 	left     ids.Offset // number of records that are still wanted
 	span     ids.Offset // largest distance from the first collected record
 	keys     int        // number of different keys that are still wanted
@@ -69,7 +73,7 @@ type selection struct {
 
 // everything returns a selection of all records in [from, to).
 func everything(from, to ids.Offset) selection {
-	return selection{from: from, to: to, left: math.MaxInt64, span: math.MaxInt64, keys: math.MaxInt}
+	return selection{from: from, to: to, round: AnyRound, left: math.MaxInt64, span: math.MaxInt64, keys: math.MaxInt}
 }
 
 func (q *selection) add(from, to ids.Offset) {
@@ -106,11 +110,15 @@ func (w *Window) ready(q selection, s *Settings) []Range {
 	if s.Order == ByKey {
 		q.to, keys = min(q.to, w.index.end), w.index.keys
 	}
+	if !q.round.includes(FirstRound) {
+		q.to = min(q.to, w.end)
+	}
 	for i := 0; i <= len(w.runs); i++ {
-		from, to, st, retry := w.end, q.to, available, false
+		from, to, st, round := w.end, q.to, available, FirstRound
 		if i < len(w.runs) {
-			from, to, st, retry = w.runs[i].first, w.endOf(i), w.runs[i].state, w.runs[i].deliveries > 0
+			from, to, st, round = w.runs[i].first, w.endOf(i), w.runs[i].state, w.runs[i].round(s)
 		}
+		retry := round != FirstRound
 		if !q.wants(from) {
 			break
 		}
@@ -118,7 +126,7 @@ func (w *Window) ready(q selection, s *Settings) []Range {
 			continue
 		}
 		first := to // the records of the run before this offset wait
-		if st == available {
+		if st == available && q.round.includes(round) {
 			first = min(max(from, q.from), to)
 		}
 		if s.Order == ByPartition && first > from || oneKey && retry && len(q.ranges) > 0 {
@@ -147,7 +155,7 @@ func (w *Window) Busy() bool {
 func (a *acquisition) prepare(to ids.Offset) {
 	locks, end := a.w.limits(a.s)
 	q := everything(a.pos, min(to, end))
-	q.keys, q.perKey = a.w.keysPerMember(a.MaxRecords, a.s), a.s.PerKey
+	q.round, q.keys, q.perKey = a.Round, a.w.keysPerMember(a.MaxRecords, a.s), a.s.PerKey
 	if a.left = min(a.left, locks); a.left > 0 {
 		a.ready = a.w.ready(q, a.s)
 	}

@@ -26,7 +26,7 @@ func (m *queueModel) configureTimes() {
 	m.w.Reschedule()
 	for i := range m.jobs {
 		if j := &m.jobs[i]; j.scheduled {
-			j.state, j.next, j.scheduled = available, available, false
+			j.state, j.next, j.scheduled, j.lostBy = available, available, false, ""
 		}
 	}
 }

@@ -13,6 +13,7 @@
 //	acquired      renewed                                      acquired, with a new deadline
 //	acquired      an acknowledgement could not be stored       acquired, with the same deadline
 //	acquired      deadline passed, or the member has left      available ¹
+//	available     its last member answers late ³               as if it were acquired
 //	available     not in the log, or its transaction aborted   archived
 //	available     older than the maximum age                   archiving ²
 //	archiving     its dead letter is stored, or given up       archived
@@ -27,6 +28,7 @@
 //	  Settings.Block delayed without an end;
 //	  otherwise, if the group has a delay: delayed
 //	² if the group has no dead-letter topic (KIP-1191): archived
+//	³ in a group with options, and also if the record is delayed
 //
 // Acknowledged and archived records are finished. They leave the window when all records before them
 // are finished. Records at the start of the window that only wait for dead letters do not count
@@ -82,7 +84,7 @@ func (s state) stored() sharestate.DeliveryState {
 
 // record is the state of a record in the window.
 type record struct {
-	member      string // the member that has acquired the record, or the id of its claim
+	member      string // the member that has acquired the record, the one whose lock has expired, or the id of its claim
 	deadline    int64  // of the lock, in ms; for a delayed record, the time at which its delay began
 	batch       int32  // number of records that were first delivered together
 	deliveries  int16
@@ -97,7 +99,7 @@ type record struct {
 	// unconfirmed is true for a lock that no member may have. The end of such a lock never gives the record up.
 	unconfirmed bool
 	scheduled   bool  // the record is delayed until its deadline, because it is not due
-	prolonged   uint8 // how often a Grace has moved the deadline
+	prolonged   uint8 // how often a Grace has moved the deadline, or longLock
 	implied     bool  // the state is acknowledged, but the record may be parked
 }
 
@@ -109,6 +111,11 @@ func (r *record) finished() bool { return r.state >= acknowledged }
 
 func (r *record) lockedBy(member string) bool {
 	return r.locked() && (r.member == member || r.member == unknownMember)
+}
+
+// lostBy reports whether the member's lock has expired, and no other member has got the record since.
+func (r *record) lostBy(member string) bool {
+	return r.state <= delayed && r.member == member && member != unknownMember
 }
 
 // setState changes the state of a record when its acquisition or archiving ends.
@@ -165,13 +172,20 @@ type Settings struct {
 	PerKey        int32 // gregor.share.order.max.records; at least 1 with an order
 	Block         bool  // gregor.share.order.block.enable; only with an order
 	MaxAgeMs      int32 // gregor.share.max.age.ms; 0 for no limit
+	JobMs         int64 // gregor.share.job.timeout.ms; 0, or at least LockMs
 	Schedule      Schedule
 	OlderBrokers  bool // a broker of the cluster would ignore a sharestate.Checkpoint; only with Schedule.ByHeader
 }
 
 // HasOptions reports whether the group has one of gregor's settings. Other groups behave exactly as in Kafka.
 func (s *Settings) HasOptions() bool {
-	return s.Order != Unordered || s.BackoffMs > 0 || s.Transactions || s.MaxAgeMs > 0 || s.Schedule.On()
+	return s.Order != Unordered || s.BackoffMs > 0 || s.Transactions || s.MaxAgeMs > 0 || s.JobMs > 0 || s.Schedule.On()
+}
+
+// takesLateAnswers reports whether an answer counts after its lock has expired, and also if others in its request do not.
+// With several records of a key, it could finish a record while an earlier one is processed again.
+func (s *Settings) takesLateAnswers() bool {
+	return s.HasOptions() && (s.Order == Unordered || s.PerKey <= 1)
 }
 
 // OutlastsLeader reports whether a member may acknowledge records that it has got from an earlier leader.

@@ -18,7 +18,7 @@ func TestRecordsNearTheLimitAreSeparated(t *testing.T) {
 		log = append(log, Batch{First: first, Last: first + 127})
 	}
 	deliver := func() (first, n ids.Offset) {
-		from, _ := w.Next(512, s)
+		from, _ := w.Next(512, AnyRound, s)
 		got, _ := w.Acquire(&Request{Member: "a", MaxRecords: 512, BatchSize: 512}, s, from, log[from/128:])
 		for _, g := range got {
 			changes, err := w.Acknowledge("a", []Ack{{g.First, g.Last, []int8{Release}}}, s, 0)
@@ -46,7 +46,7 @@ func TestWaitingDeadLettersDoNotFillTheWindow(t *testing.T) {
 	w, s := New(&sharestate.State{}), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 1000, DeadLetters: true}
 	var stored []sharestate.Batch
 	process := func(types ...int8) bool {
-		from, to := w.Next(int32(len(types)), s)
+		from, to := w.Next(int32(len(types)), AnyRound, s)
 		if from == to {
 			return false
 		}
@@ -95,7 +95,7 @@ func TestWaitingRecordsAreBounded(t *testing.T) {
 	w, s := New(&sharestate.State{}), &Settings{LockMs: 100, MaxDeliveries: 5, MaxRecords: 2000, BackoffMs: 1000}
 	var stored []sharestate.Batch
 	for {
-		from, to := w.Next(2000, s)
+		from, to := w.Next(2000, AnyRound, s)
 		if from == to {
 			break
 		}
@@ -115,7 +115,7 @@ func TestWaitingRecordsAreBounded(t *testing.T) {
 		t.Fatalf("the group stops with %+v", c)
 	}
 	w.Expire(1001, s, Grace{})
-	if from, to := w.Next(1, s); from != 0 || to != 1 {
+	if from, to := w.Next(1, AnyRound, s); from != 0 || to != 1 {
 		t.Fatalf("after the delay the next records are [%d, %d)", from, to)
 	}
 }

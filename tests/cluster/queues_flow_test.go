@@ -137,6 +137,9 @@ func TestQueueLocksOutlastTheBufferOfJava(t *testing.T) {
 		takeOneOfEach(0)
 		for partition := range 3 {
 			time.Sleep(lock * 8 / 10)
+			if got, _ := w.ask(partition, 1); len(got) > 0 {
+				t.Fatalf("the lock of broker %d has expired", partition+1)
+			}
 			if _, err := w.ask(partition, 0, 0); err != nil {
 				t.Fatalf("the job of broker %d: %v", partition+1, err)
 			}
@@ -147,8 +150,8 @@ func TestQueueLocksOutlastTheBufferOfJava(t *testing.T) {
 			time.Sleep(lock * 8 / 10)
 			w.ask(0, 0, 1)
 		}
-		if _, err := w.ask(1, 0, 1); err != kerr.InvalidRecordState {
-			t.Errorf("a lock has lasted longer than three locks: %v", err)
+		if got, _ := w.ask(1, 1); len(got) == 0 {
+			t.Error("a lock has lasted longer than three locks")
 		}
 	})
 }

@@ -117,6 +117,7 @@ var (
 	GregorShareDeadLettersTimeoutMs                      = Long{"gregor.share.dead.letters.timeout.ms"}                       // broker
 	GregorShareDeliverAtEnable                           = Bool{"gregor.share.deliver.at.enable"}                             // group
 	GregorShareDeliveryDelayMs                           = Int{"gregor.share.delivery.delay.ms"}                              // group
+	GregorShareJobTimeoutMs                              = Int{"gregor.share.job.timeout.ms"}                                 // group
 	GregorShareMaxAgeMs                                  = Int{"gregor.share.max.age.ms"}                                     // group
 	GregorShareOrder                                     = String{"gregor.share.order"}                                       // group
 	GregorShareOrderBlockEnable                          = Bool{"gregor.share.order.block.enable"}                            // group

@@ -156,6 +156,7 @@ func TestQueueIsCreatedResetAndDeleted(t *testing.T) {
 	}
 	q.run("share create g absent", 1, "there is no topic absent; create it")
 	q.run("share create g mails --delivery-limit 1 --dead-letter-topic dlq.g", 1, "--delivery-limit 1: write a value from 2 to 10")
+	q.run("share create g mails --lock-duration 2h", 1, "the brokers allow at most 1m0s; write --job-timeout 2h0m0s instead")
 	q.run("share create g mails --lock-duration 1s", 1, "--lock-duration 1s: write a value from 15s to 1m0s, or change .*group.share.min.record.lock.duration.ms")
 	q.run("share create g mails --retry-delay 1h", 1, "--retry-delay 1h0m0s is longer than --max-retry-delay, which is 15m0s")
 	q.run("share create g mails --dead-letter-topic dead", 1, `must begin with "dlq."`)

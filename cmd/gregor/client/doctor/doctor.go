@@ -47,6 +47,7 @@ const (
 	TransactionHanging    State = "transaction-hanging"
 	DeadLettersWait       State = "dead-letters-wait"
 	QueueStandsStill      State = "queue-stands-still"
+	WorkerHangs           State = "worker-hangs"
 	JobsExpire            State = "jobs-expire"
 	JobsDiscarded         State = "jobs-discarded"
 	StreamsNotReady       State = "streams-not-ready"

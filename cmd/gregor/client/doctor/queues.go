@@ -54,6 +54,7 @@ func (r *Report) queues(ctx context.Context, brokers []*visit, now time.Time) {
 		r.deadLetters(group, byGroup[group])
 		r.standstill(group, byGroup[group])
 		r.discardedJobs(group, byGroup[group], now)
+		r.hungWorkers(group, byGroup[group])
 	}
 	r.queuesBeyondTheLog(ctx, brokers, backlogs, byGroup)
 	r.expiringJobs(ctx, brokers, backlogs, byGroup, now)
@@ -103,7 +104,10 @@ func (r *Report) standstill(group string, partitions []sharegroup.Stats) {
 	var stopped int64
 	var still time.Duration
 	for _, s := range partitions {
-		stopped, still = stopped+s.Stopped, max(still, time.Duration(s.StillMs)*time.Millisecond)
+		stopped += s.Stopped
+		if s.StillMs > s.JobTimeoutMs {
+			still = max(still, time.Duration(s.StillMs)*time.Millisecond)
+		}
 	}
 	cure := fmt.Sprintf("Find the job with 'gregor share jobs %s', then use 'gregor share retry' or 'gregor share skip'", group)
 	if stopped > 0 {

@@ -58,6 +58,7 @@ var scenarios = map[string]struct {
 	"letters":      {lettersWait, []State{DeadLettersWait}},
 	"queue":        {queueStandsStill, []State{QueueStandsStill, JobsExpire}},
 	"discarded":    {jobIsDiscarded, []State{JobsDiscarded}},
+	"worker":       {workerHangs, []State{WorkerHangs}},
 	"streams":      {streamsGroups, []State{StreamsNotReady, StreamsNoStandbys}},
 	"store":        {storeFails, []State{StoreFailing, CopyBehind, NoStore}},
 	"two stores":   {storesDiffer, []State{StoresDiffer, RemoteGap}},
@@ -423,6 +424,14 @@ func jobIsDiscarded(p *examined) {
 	p.produce(p.cl, "t", 1)
 	p.must(p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t")).PollFetches(p.ctx).Err())
 	p.has("given up so far: 1 bad-time", JobsDiscarded)
+}
+
+func workerHangs(p *examined) {
+	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
+	p.run(share.Command, "create g t --job-timeout 100ms")
+	p.produce(p.cl, "t", 1)
+	p.must(p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t")).PollFetches(p.ctx).Err())
+	p.has("share group g: 1 member has let its locks expire", WorkerHangs)
 }
 
 func lettersWait(p *examined) {

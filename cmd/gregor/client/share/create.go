@@ -47,6 +47,7 @@ var settingFlags = map[string]string{
 	"copy-records": prop.ErrorsDeadletterqueueCopyRecordEnable.Name(), "max-age": prop.GregorShareMaxAgeMs.Name(),
 	"records-per-key": prop.GregorShareOrderMaxRecords.Name(), "block-key": prop.GregorShareOrderBlockEnable.Name(),
 	"delay": prop.GregorShareDeliveryDelayMs.Name(), "scheduled": prop.GregorShareDeliverAtEnable.Name(),
+	"job-timeout": prop.GregorShareJobTimeoutMs.Name(),
 }
 
 func newCreateCommand(o *client.Options) *cobra.Command {
@@ -93,6 +94,7 @@ partitions that have no offset yet. Partitions that were added to a topic start 
 	f.Duration("retry-delay", 0, "`time` before a released or expired record is delivered again; it doubles with each delivery (default none)")
 	f.Duration("max-retry-delay", 0, "longest `time` to which the delay is doubled (default 15m)")
 	f.Duration("lock-duration", 0, "`time` that a member has for a record (default: the broker's group.share.record.lock.duration.ms)")
+	f.Duration("job-timeout", 0, "`time` for which a living member keeps a job, also hours; each member then gets one job at a time (default none)")
 	f.Int("delivery-limit", 0, "`number` of deliveries after which a record is given up (default: the broker's group.share.delivery.count.limit)")
 	f.String("isolation", "", "`level`: read_committed, or read_uncommitted to get aborted records too (default read_committed for a new group)")
 	f.String("dead-letter-topic", "", "`topic` for records that are rejected or given up; it is created and enabled if necessary")

@@ -58,6 +58,9 @@ func explainLimit(ctx context.Context, g *group, settings map[string]string, ref
 		if !isLess(value, low) && !isLess(high, value) {
 			return fmt.Errorf("--%s: %w", b.flag, refusal)
 		}
+		if b.flag == "lock-duration" && isLess(high, value) {
+			return fmt.Errorf("--lock-duration %s: the brokers allow at most %s; write --job-timeout %[1]s instead", duration(value), duration(high))
+		}
 		if strings.HasSuffix(key, ".ms") {
 			value, low, high = duration(value), duration(low), duration(high)
 		}

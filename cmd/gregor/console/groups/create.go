@@ -21,10 +21,10 @@ func creationForm(r *web.Request) (web.View, error) {
 func creationCommand(r *web.Request) (web.Command, error) {
 	topics := strings.FieldsFunc(r.Field("topics"), func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
 	c := web.Gregor("share create", append([]string{r.Field("queue")}, topics...)...).Switch("exactly-once", r.Field("exactly-once") != "")
-	for _, flag := range []string{"from", "order", "lock-duration", "retry-delay", "dead-letter-topic"} {
+	for _, flag := range []string{"from", "order", "lock-duration", "job-timeout", "retry-delay", "dead-letter-topic"} {
 		c = c.Flag(flag, r.Field(flag))
 	}
-	for _, flag := range []string{"lock-duration", "retry-delay"} {
+	for _, flag := range []string{"lock-duration", "job-timeout", "retry-delay"} {
 		if _, err := command.ParseDuration(r.Field(flag)); err != nil && r.Field(flag) != "" {
 			return c, web.Invalid("%s is no duration. Write a number with its unit, such as 30s or 5m.", r.Field(flag))
 		}

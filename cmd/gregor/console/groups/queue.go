@@ -204,6 +204,7 @@ func valueOf(e config.Entry) string {
 var settingNames = map[string]string{
 	prop.GregorShareOrder.Name(): "Order", prop.GregorShareTransactionsEnable.Name(): "Exactly once",
 	prop.GregorShareRetryBackoffMs.Name(): "Delay before a retry", prop.GregorShareRetryBackoffMaxMs.Name(): "Longest delay",
+	prop.GregorShareJobTimeoutMs.Name():   "Job timeout",
 	prop.ShareRecordLockDurationMs.Name(): "Lock duration", prop.ShareDeliveryCountLimit.Name(): "Delivery limit",
 	prop.ShareIsolationLevel.Name(): "Isolation", letterTopicKey: "Dead-letter topic",
 	prop.ErrorsDeadletterqueueCopyRecordEnable.Name(): "Copy records into dead letters", prop.GregorShareMaxAgeMs.Name(): "Maximum age",

@@ -1,0 +1,174 @@
+package sharegroup
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/sharegroup/window"
+)
+
+// The leader of a partition knows what its members do, and the group's coordinator knows whether they live and what they
+// are assigned. So the leader tells the coordinator of a group with options:
+//
+//   - which members work on long jobs. The locks of those that have left the group become ordinary ones.
+//   - which partitions have jobs that no member takes, while others are idle. That happens only in a large group, whose
+//     members do not have all partitions.
+
+const (
+	watchInterval = time.Second
+	// idleAfterMs is how long a member must have got no job to be idle, and no member must have found a partition empty.
+	idleAfterMs = 1500
+	// A member whose locks have expired may still work, and would let the next lock expire too. It is not free before it
+	// answers, or before this many lock durations have passed.
+	unansweredLocks = 10
+)
+
+// startWatching plans the first call of watchWorkers for a group. The caller holds s.mu.
+func (s *Service) startWatching(name string) {
+	if g := s.groups[name]; g != nil && !g.watched && s.Peers != nil {
+		g.watched = true
+		time.AfterFunc(watchInterval, func() { s.watchWorkers(name, g) })
+	}
+}
+
+// watchWorkers reports to the coordinator of a group, for as long as the group has sessions.
+func (s *Service) watchWorkers(name string, g *group) {
+	settings, partitions := s.Settings(name), s.partitionsOf(name)
+	busy := longLockHolders(partitions, &settings)
+	idle, detached := s.membersWithoutJobs(g, busy)
+	for _, id := range detached {
+		s.closeDetached(Member{name, id}, &settings)
+	}
+	report := sharestate.Workers{Group: name, Busy: slices.Collect(maps.Keys(busy))}
+	if len(idle) > 0 {
+		report.Unserved = s.unserved(partitions, &settings)
+	}
+	if len(report.Unserved) > 0 {
+		report.Idle = idle
+	}
+	if len(report.Busy)+len(report.Idle) > 0 {
+		for _, id := range s.Peers.TellCoordinator(&report) {
+			s.shortenLocks(Member{name, id})
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g.watched = false
+	if len(g.sessions) > 0 && (settings.HasOptions() || len(busy) > 0) {
+		s.startWatching(name)
+	}
+}
+
+// membersWithoutJobs returns the members that ask for jobs and get none, and those that have no connection.
+func (s *Service) membersWithoutJobs(g *group, busy map[string]bool) (idle, detached []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	recent := s.Clock() - idleAfterMs
+	for id, x := range g.sessions {
+		switch {
+		case busy[id]:
+		case x.conn == nil:
+			detached = append(detached, id)
+		case x.fetchedAt > recent && max(x.servedAt, x.workedAt) < recent:
+			idle = append(idle, id)
+		}
+	}
+	return idle, detached
+}
+
+// unserved returns the partitions that may have jobs, and that no member has found empty recently.
+func (s *Service) unserved(partitions []*Partition, settings *Settings) (list []sharestate.Unserved) {
+	for _, p := range partitions {
+		if p.resigned.Load() || p.exhaustedAt.Load() > s.Clock()-idleAfterMs {
+			continue
+		}
+		end, jobs := s.LogEnd(p.key), int64(0)
+		p.mu.Lock()
+		if p.err == nil {
+			c := p.window.Count(&settings.Settings)
+			jobs = c.Available + int64(max(0, end-p.window.End())) + p.dueParkedJobs()
+		}
+		p.mu.Unlock()
+		if jobs > 0 {
+			list = append(list, sharestate.Unserved{TopicID: p.key.TopicID, Partition: p.key.Partition, Jobs: jobs})
+		}
+	}
+	return list
+}
+
+// dueParkedJobs returns 1 if a parked job is due, which only a fetch would move into the window. The caller holds p.mu.
+func (p *Partition) dueParkedJobs() int64 {
+	if at, ok := p.window.NextParked(); ok && at <= p.service.Clock() {
+		return 1
+	}
+	return 0
+}
+
+func longLockHolders(partitions []*Partition, s *Settings) map[string]bool {
+	members := map[string]bool{}
+	for _, p := range partitions {
+		p.mu.Lock()
+		if p.err == nil && !p.resigned.Load() {
+			p.noteDelays(&s.Settings) // all members may be at work, so that none fetches
+			for _, id := range p.window.LongLockHolders() {
+				members[id] = true
+			}
+		}
+		p.mu.Unlock()
+	}
+	return members
+}
+
+// shortenLocks is called when a member will not answer for its long jobs.
+func (s *Service) shortenLocks(m Member) {
+	for _, p := range s.partitionsOf(m.Group) {
+		p.mu.Lock()
+		if p.err == nil && p.delays.settings.JobMs > 0 && p.window.ShortenLocks(m.ID) {
+			p.setTimer(s.Clock())
+		}
+		p.mu.Unlock()
+	}
+}
+
+// expectNoAnswer is called when the session of a member has ended, and its locks remain.
+func (p *Partition) expectNoAnswer(member string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.unanswered, member)
+}
+
+// occupies reports whether a member may still work on records of the partition. Clients send a former leader no answers.
+func (p *Partition) occupies(member string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err != nil || p.resigned.Load() {
+		return false
+	}
+	s := &p.delays.settings
+	if at, ok := p.unanswered[member]; ok && p.service.Clock() < at+unansweredLocks*s.LongestLock() {
+		return true
+	}
+	_, locked := p.window.LockedAt(member, s)
+	return locked
+}
+
+// hungMembers returns the members whose locks have expired without an answer, with the time since they got them, in ms.
+// The caller holds p.mu.
+func (p *Partition) hungMembers(s *window.Settings) (hung map[string]int64) {
+	now := p.service.Clock()
+	for member, at := range p.unanswered {
+		if now-at <= s.LongestLock() {
+			continue
+		}
+		if _, locked := p.window.LockedAt(member, s); locked {
+			continue
+		}
+		if hung == nil {
+			hung = map[string]int64{}
+		}
+		hung[member] = now - at
+	}
+	return hung
+}
