@@ -93,7 +93,6 @@ race: race-nodes race-faults race-packages ## the race detector on whole nodes a
 race-nodes:
 	@$(NEEDS_CC)
 	$(RACE) . ./tests/library
-	$(RACE) -run '^Test(Metrics|LagInSeconds|Throughput|SumsByTopic|AgeOfTheSnapshot|FreedMemoryIsNotRead)' ./tests/cluster
 
 race-faults:
 	@$(NEEDS_CC)
@@ -102,6 +101,7 @@ race-faults:
 race-packages:
 	@$(NEEDS_CC)
 	$(RACE) $(if $(ALL),$$($(GO) list ./... | grep -v /tests/sim),$(CONCURRENT))
+	$(RACE) -run '^Test(Metrics|LagInSeconds|Throughput|SumsByTopic|AgeOfTheSnapshot|FreedMemoryIsNotRead)' ./tests/cluster
 
 docs: ## write docs/reference/{configuration,metrics,commands}.md, and add what is new to the lists in tests/process/promises/testdata
 	$(GO) test -vet=off -p 1 ./protocol/configs ./broker/registry/rest ./cmd/gregor ./cmd/gregor/scripts ./tests/process/promises -run '^TestPromised' -rewrite
