@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
@@ -157,7 +158,7 @@ func retryAfterRepair(p *Partition, log *partlog.Log, err error) error {
 	if errors.Is(err, partlog.ErrCorrupt) {
 		err = p.handleLogErrorLocked(err)
 	}
-	if errors.As(err, new(*segment.CorruptError)) || errors.Is(err, producers.ErrOutOfOrderSequence) && !p.noCopy.Load() && len(log.Missing()) > 0 {
+	if errors.As(err, new(*segment.CorruptError)) || errors.Is(err, producers.ErrOutOfOrderSequence) && !p.noCopy.Load() && log.Defects().Has(defects.Hole) {
 		return fmt.Errorf("%w: %v", ErrOffline, err)
 	}
 	return err

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -17,9 +20,8 @@ import (
 	"github.com/gregorbroker/gregor/storage/compact"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/vfs"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 )
 
 // keyed returns a batch with one record.
@@ -333,8 +335,8 @@ func TestScrubAll(t *testing.T) {
 	}
 	scrubber{w.m.Each, w.m.disks, &w.m.workers}.scrubAll(func(time.Duration) bool { return true })
 	for name, want := range map[string]int{"a": 0, "b": 1} {
-		if log, _, _ := w.logs.Partition(tp(name, 0)); log.DamageCount() != want || log.Err() != nil {
-			t.Errorf("%s: %d damaged places, %v", name, log.DamageCount(), log.Err())
+		if log, _, _ := w.logs.Partition(tp(name, 0)); log.Defects().Count(defects.Damage) != want || log.Err() != nil {
+			t.Errorf("%s: %d damaged places, %v", name, log.Defects().Count(defects.Damage), log.Err())
 		}
 	}
 	if _, err := w.m.Read(tp("b", 0), ReadOptions{MaxBytes: 1000, MinOneBatch: true, CurrentEpoch: ids.NoEpoch, LastFetchedEpoch: ids.NoEpoch}); !errors.Is(err, partlog.ErrCorrupt) {

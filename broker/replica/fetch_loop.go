@@ -239,7 +239,8 @@ func dropImpossibleBatch(fp *fetchedPartition) error {
 	_, err := fp.p.withFollowerLog(fp.epoch, func(log *partlog.Log) (progress, error) {
 		first, end := log.EndOffsetForEpoch(fp.epoch).Offset, log.EndOffset()
 		one, err := log.Read(first, 1, end, true)
-		if one.Release(); err != nil || firstStored(one.End, log.Missing()) != end {
+		one.Release()
+		if err != nil || log.Defects().FirstStored(one.End) != end {
 			return progress{}, err
 		}
 		return fp.p.truncateLocked(log, first)

@@ -50,7 +50,7 @@ func (p *Partition) withFollowerLog(epoch ids.LeaderEpoch, f func(*partlog.Log) 
 		end := log.EndOffsetAndEpoch()
 		at = fetchPoint{end.Offset, end.Epoch, log.StartOffset(), ids.NoOffset}
 		if p.lost != nil && p.lost.leaderLacks { // otherwise a refill may bring back records that the leader believes deleted
-			at.logStart = log.FirstStoredOffset() // tells a leader that has lost the same records that this is no copy
+			at.logStart = log.Defects().FirstStored(log.StartOffset()) // tells a leader that has lost the same records that this is no copy
 		}
 		if p.m.opts.Monotonic()-p.readAt.Load() < consumerActiveMs {
 			at.highWatermark = p.core.highWatermark
@@ -171,12 +171,13 @@ func (p *Partition) restartAt(epoch ids.LeaderEpoch, start ids.Offset) (fetchPoi
 // truncateLocked truncates the log to an offset. If this removes records, it writes a message to the
 // server's log. Committed records are set aside, because this may be their last copy, unless the topic allows their loss.
 func (p *Partition) truncateLocked(log *partlog.Log, to ids.Offset) (progress, error) {
-	end, missing := log.EndOffset(), log.Missing()
+	end, lacks := log.EndOffset(), log.Defects()   // a truncation cannot lose the records of a hole
 	if to < log.LocalStartOffset() && p.Tiered() { // the transactions that are open there are known only to the leader and the store
 		to = min(to, log.StartOffset())
 	}
 	var err error
-	if committed := max(p.core.highWatermark, p.core.checkpointed); firstStored(max(to, log.LocalStartOffset()), missing) < committed && !p.topic.settings().Unclean {
+	removesCommitted := lacks.FirstStored(max(to, log.LocalStartOffset())) < max(p.core.highWatermark, p.core.checkpointed)
+	if removesCommitted && !p.topic.settings().Unclean {
 		err = p.home.Load().TruncateAside(log, to)
 	} else {
 		err = log.TruncateTo(to)
@@ -184,19 +185,9 @@ func (p *Partition) truncateLocked(log *partlog.Log, to ids.Offset) (progress, e
 	if err != nil {
 		return progress{}, fmt.Errorf("truncate to the leader's log: %w", err)
 	}
-	p.noteTruncationLocked(firstStored(log.EndOffset(), missing), end)
+	p.noteTruncationLocked(lacks.FirstStored(log.EndOffset()), end)
 	p.maybeAcknowledged = min(p.maybeAcknowledged, log.EndOffset())
 	return p.publishTruncationLocked(log, log.EndOffset()), nil
-}
-
-// firstStored returns the first offset at or after `from` that is not missing. A truncation cannot lose the others.
-func firstStored(from ids.Offset, missing []partlog.Missing) ids.Offset {
-	for _, m := range missing {
-		if m.From <= from && from < m.To {
-			from = m.To
-		}
-	}
-	return from
 }
 
 // publishTruncationLocked publishes the positions of the log after a truncation. They may be lower

@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
@@ -39,8 +40,8 @@ type lostRecords struct {
 
 // noteLostLocked is called when the log has been opened.
 func (p *Partition) noteLostLocked(log *partlog.Log) {
-	if from, to := log.LostRecords(); from < to {
-		p.lostEndLocked(from, to)
+	if lost := log.Defects().LostEnd(); !lost.Empty() {
+		p.lostEndLocked(lost.From, lost.To)
 	}
 	p.noteMissingLocked(log)
 }
@@ -56,7 +57,7 @@ func (p *Partition) updateLost() *lostRecords {
 }
 
 func (p *Partition) noteMissingLocked(log *partlog.Log) {
-	if missing := log.Missing(); len(missing) == 0 {
+	if missing := log.Defects().Of(defects.Hole); len(missing) == 0 {
 		p.lacksSegments.Store(false)
 		p.noCopy.Store(false)
 	} else if !p.lacksSegments.Swap(true) {
@@ -75,10 +76,10 @@ func (p *Partition) lostEndLocked(from, to ids.Offset) {
 // noteVanished tells the partitions whose folders are gone what they have lost.
 func (m *Manager) noteVanished() {
 	for tp, lost := range m.opts.Logs.TakeVanished() {
-		if p, err := m.Get(tp); err == nil && lost[0] < lost[1] {
-			m.incidents.add(folderMissing, tp, int64(lost[1]-lost[0]))
+		if p, err := m.Get(tp); err == nil && lost.From < lost.To {
+			m.incidents.add(folderMissing, tp, int64(lost.To-lost.From))
 			p.mu.Lock()
-			p.lostEndLocked(lost[0], lost[1])
+			p.lostEndLocked(lost.From, lost.To)
 			p.mu.Unlock()
 		}
 	}
@@ -101,7 +102,7 @@ func (p *Partition) awaitsRefillLocked(log *partlog.Log) bool {
 	if p.lost == nil || p.lost.leaderLacks || slices.Contains(p.core.isr, p.core.self) {
 		return false
 	}
-	return slices.ContainsFunc(log.Missing(), func(m partlog.Missing) bool { return m.To <= p.core.highWatermark })
+	return slices.ContainsFunc(log.Defects().Of(defects.Hole), func(m defects.Defect) bool { return m.To <= p.core.highWatermark })
 }
 
 // repairLosses does what is possible now for the records that the log lacks. It returns false if work remains.
@@ -116,15 +117,15 @@ func (p *Partition) repairLosses(ctx context.Context, reg *image.Partition) (don
 		return false
 	}
 	done = p.acceptLostEnd(log)
-	if len(log.Missing()) == 0 {
+	if !log.Defects().Has(defects.Hole) {
 		return done
 	}
 	source := newCopySource(ctx, p, log, reg, integrity.MissingSegment)
 	defer source.close()
-	if err = source.refill(p, log); err == nil || p.acceptLostStart(log) && len(log.Missing()) == 0 {
+	if err = source.refill(p, log); err == nil || p.acceptLostStart(log) && !log.Defects().Has(defects.Hole) {
 		return done
 	}
-	if errors.Is(err, errNotCommitted) || !reg.HasLeader() || errors.Is(err, segment.ErrCorrupt) && log.DamageCount() > 0 && !p.unrepaired.Load() {
+	if errors.Is(err, errNotCommitted) || !reg.HasLeader() || errors.Is(err, segment.ErrCorrupt) && log.Defects().Has(defects.Damage) && !p.unrepaired.Load() {
 		return false
 	}
 	p.mu.Lock()
@@ -136,7 +137,7 @@ func (p *Partition) repairLosses(ctx context.Context, reg *image.Partition) (don
 	}
 	// The start of a log waits for the followers' next fetches, see acceptLostStart.
 	waits := source.answers.Has(integrity.Unreached) || errors.Is(err, errDiverged) && reg.Leader != p.m.opts.Node ||
-		errors.Is(err, errNoCopy) && !log.Config().Tiered && log.FirstStoredOffset() > log.StartOffset()
+		errors.Is(err, errNoCopy) && !log.Config().Tiered && log.Defects().FirstStored(log.StartOffset()) > log.StartOffset()
 	if !waits && !p.noCopy.Swap(true) {
 		p.m.incidents.add(refillFailed, p.TP(), 0, zap.Error(err))
 	}
@@ -165,7 +166,7 @@ func (p *Partition) acceptLostEnd(log *partlog.Log) bool {
 // of the loss as they do of retention. Remote storage may have the records of a tiered topic.
 func (p *Partition) acceptLostStart(log *partlog.Log) bool {
 	p.mu.Lock()
-	from, to := log.StartOffset(), min(log.FirstStoredOffset(), p.core.highWatermark)
+	from, to := log.StartOffset(), min(log.Defects().FirstStored(log.StartOffset()), p.core.highWatermark)
 	for _, f := range p.core.followers {
 		if to = min(to, f.start); !f.fetched {
 			to = from
@@ -197,7 +198,7 @@ func (m *Manager) missingByDir() map[*disk][]logdir.Loss {
 			out[d] = append(out[d], unreadableBatches(log)...)
 		}
 		if log, d := p.log.Load(), p.home.Load(); log != nil && p.lacksSegments.Load() && d != nil && !d.hangs.Load() {
-			for _, r := range log.Missing() {
+			for _, r := range log.Defects().Of(defects.Hole) {
 				list := out[d]
 				if n := len(list) - 1; n >= 0 && list[n].Topic == p.topic.name && list[n].Partition == p.index && list[n].To == r.From && !list[n].Damaged {
 					list[n].To = r.To
@@ -212,7 +213,7 @@ func (m *Manager) missingByDir() map[*disk][]logdir.Loss {
 
 // refill replaces the incomplete segments, as far as other replicas have their records.
 func (s *copySource) refill(p *Partition, log *partlog.Log) (err error) {
-	missing := log.Missing()
+	missing := log.Defects().Of(defects.Hole)
 	if len(missing) == 0 {
 		return nil
 	}
@@ -240,19 +241,19 @@ func (s *copySource) refill(p *Partition, log *partlog.Log) (err error) {
 
 // refillCompacted replaces the complete segments of a compacted log that lie before a missing one, or were cleaned. One replica may
 // have dropped a tombstone whose key is still in the other's segments, so a mixture of both would bring that key back.
-func (s *copySource) refillCompacted(p *Partition, log *partlog.Log, missing []partlog.Missing) error {
+func (s *copySource) refillCompacted(p *Partition, log *partlog.Log, missing defects.List) error {
 	d := p.disk()
 	if !log.Config().Compact || d == nil {
 		return nil
 	}
-	if !slices.ContainsFunc(missing, func(m partlog.Missing) bool { _, err := s.Fetch(m.From); return err == nil }) {
+	if !slices.ContainsFunc(missing, func(m defects.Defect) bool { _, err := s.Fetch(m.From); return err == nil }) {
 		return errNoCopy
 	}
 	segments, err := log.SegmentInfos()
 	end := max(missing[len(missing)-1].To, d.CleanerOffset(p.TP()))
 	for _, seg := range slices.Backward(segments) { // each one lowers the cleaner's offset, from which a later attempt continues
 		if seg.Active || seg.Base >= end || seg.Next <= log.LocalStartOffset() || seg.Next > p.HighWatermark() ||
-			slices.ContainsFunc(missing, func(m partlog.Missing) bool { return m.Segment == seg.Base }) {
+			slices.ContainsFunc(missing, func(m defects.Defect) bool { return m.Segment == seg.Base }) {
 			continue
 		}
 		lacked := s.answers & integrity.LeaderLacks

@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 )
 
 // noDivergence is the value of ReadResult.Diverging if the reader's log is a prefix of the leader's
@@ -106,7 +107,7 @@ func readLog(p *Partition, o *ReadOptions) (ReadResult, error) {
 	if throttled {
 		p.m.quotas.leader.charge(res.Slice.Len)
 	}
-	if res.Slice.Len == 0 && o.Start() < o.end(res.Limit) && log.DamageCount() > 0 { // a damaged header can hide the next batch, so the read may have found nothing
+	if res.Slice.Len == 0 && o.Start() < o.end(res.Limit) && log.Defects().Has(defects.Damage) { // a damaged header can hide the next batch, so the read may have found nothing
 		p.m.repairer.enqueue(p)
 	}
 	res.More = max(o.Start(), res.Slice.End) < res.Limit

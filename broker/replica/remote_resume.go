@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 )
 
 // A new leader's log may end before the segments in remote storage. Appends would then use their offsets again, and hide their
@@ -136,7 +137,7 @@ func (p *Partition) abortOpenLocked(log *partlog.Log, from, before ids.Offset) (
 	if first, open := log.FirstUnstableOffset(); !open || first >= before {
 		return g, nil
 	}
-	if len(log.Missing()) > 0 || log.Boundaries().LacksRemoteTransactions() { // the marker may be in a removed segment; broker/tier calls again
+	if log.Defects().Has(defects.Hole) || log.Boundaries().LacksRemoteTransactions() { // the marker may be in a removed segment; broker/tier calls again
 		return g, nil
 	}
 	all, err := log.ActiveProducers()

@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 )
 
 // repairer replaces damaged batches by the copies of other replicas. The ISR does not change: the log
@@ -133,7 +134,7 @@ func (p *Partition) repair(ctx context.Context) (done bool) {
 	}
 	if p.LastStable() < p.HighWatermark() && !p.isRetired() { // the producer state may have been unreadable, and no append may follow
 		if _, err := log.ActiveProducers(); err != nil {
-			return done && log.DamageCount() > 0 // a full disk may get space again
+			return done && log.Defects().Has(defects.Damage) // a full disk may get space again
 		}
 		publishRebuilt(p, log)
 	}
@@ -159,7 +160,7 @@ func repairBatch(ctx context.Context, p *Partition, log *partlog.Log, reg *image
 		}
 	}
 	if err == nil {
-		p.unrepaired.CompareAndSwap(true, log.DamageCount() > 0)
+		p.unrepaired.CompareAndSwap(true, log.Defects().Has(defects.Damage))
 	} else if !p.unrepaired.Swap(true) { // log only the first failure, because every read begins another attempt
 		p.m.log.Error("A damaged batch cannot be replaced", zap.Stringer("partition", p.TP()), zap.Int64("offset", int64(base)), zap.Error(err))
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/throttle"
 )
 
@@ -77,7 +78,7 @@ func (p *Partition) scrub(from partlog.ScrubPoint) (s scrubbed) {
 		return s // the partition was removed, or its log cannot be opened; that error was already logged
 	}
 	s.next, s.bytes, s.more, err = log.Scrub(from, scrubStep)
-	if s.more = s.more && err == nil; !s.more && log.DamageCount() > 0 {
+	if s.more = s.more && err == nil; !s.more && log.Defects().Has(defects.Damage) {
 		p.m.repairer.enqueue(p)
 	}
 	return s

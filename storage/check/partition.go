@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -198,7 +199,7 @@ func (p *partition) missing() {
 		p.find(p.dir, -1, "the segments from offset %d on are missing", p.next) // otherwise ends reports it
 	}
 	for _, g := range p.gaps {
-		if (p.raft || !p.thin) && !slices.ContainsFunc(listed, func(m partlog.Missing) bool { return m.To == g.upTo && (m.Certain || p.flushed(m.To-1)) }) {
+		if (p.raft || !p.thin) && !slices.ContainsFunc(listed, func(m defects.Defect) bool { return m.To == g.upTo && (m.Certain || p.flushed(m.To-1)) }) {
 			p.find(g.file, 0, "offsets %d to %d in front of it are missing: is there a segment gone?", g.from, g.upTo-1)
 		}
 	}

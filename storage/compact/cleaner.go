@@ -13,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/invariant"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/throttle"
 )
@@ -169,7 +170,7 @@ func (c *Cleaner) releaseRepaired(now int64) {
 	damaged := slices.Clone(c.damaged)
 	c.mu.Unlock()
 	repaired := slices.DeleteFunc(damaged, func(d candidate) bool {
-		return now-d.failedAt < damagePauseMs || d.dir.Err() != nil || d.dir.Stalled() || d.log.DamageCount() > 0
+		return now-d.failedAt < damagePauseMs || d.dir.Err() != nil || d.dir.Stalled() || d.log.Defects().Has(defects.Damage)
 	})
 	c.mu.Lock()
 	defer c.mu.Unlock()

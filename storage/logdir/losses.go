@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -76,16 +77,16 @@ func (s *Set) findVanished() {
 			for tp, end := range offsets {
 				if end > 0 && s.found[tp] == nil && !explained[tp] {
 					was := s.vanished[tp]
-					s.vanished[tp] = [2]ids.Offset{max(was[0], d.starts[tp]), max(was[1], end)}
+					s.vanished[tp] = defects.Defect{Kind: defects.LostEnd, From: max(was.From, d.starts[tp]), To: max(was.To, end), Certain: true}
 				}
 			}
 		}
 	}
 }
 
-// TakeVanished returns the offsets [from, to) of the partitions whose folders were removed while the broker was stopped. The
+// TakeVanished returns the lost ends of the partitions whose folders were removed while the broker was stopped. The
 // checkpoints keep their recovery points until this call.
-func (s *Set) TakeVanished() map[ids.TopicPartition][2]ids.Offset {
+func (s *Set) TakeVanished() map[ids.TopicPartition]defects.Defect {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	taken := s.vanished

@@ -48,8 +48,8 @@ func TestOffsetsOfADeletedPartitionDoNotOutliveAFullDisk(t *testing.T) {
 		n.must(n.append(n.log(tp0, ids.TopicID{2})))
 		n.kill()
 		l := n.log(tp0, ids.TopicID{2})
-		if from, to := l.LostRecords(); l.StartOffset() != 0 || l.EndOffset() != 1 || from != to {
-			t.Errorf("%s: the new log has the offsets %d to %d, and has lost %d to %d", file, l.StartOffset(), l.EndOffset(), from, to)
+		if lost := l.Defects().LostEnd(); l.StartOffset() != 0 || l.EndOffset() != 1 || !lost.Empty() {
+			t.Errorf("%s: the new log has the offsets %d to %d, and has lost %d to %d", file, l.StartOffset(), l.EndOffset(), lost.From, lost.To)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -39,8 +40,8 @@ type Set struct {
 	// saved. The checkpoint file still has their high watermarks, which must not apply to a new partition
 	// of the same name.
 	deleted  map[ids.TopicPartition]*Dir
-	vanished map[ids.TopicPartition][2]ids.Offset // see TakeVanished
-	opened   bool                                 // set at the end of Open: from then on failures are reported
+	vanished map[ids.TopicPartition]defects.Defect // see TakeVanished
+	opened   bool                                  // set at the end of Open: from then on failures are reported
 
 	keptClosed sync.Map // the names of the topics that were passed to KeepClosed
 
@@ -140,7 +141,7 @@ func Open(o Options) (*Set, error) {
 		o: o, logs: map[ids.TopicPartition]*entry{}, found: map[ids.TopicPartition]*Dir{}, secondDirs: map[ids.TopicPartition]*Dir{},
 		futures: map[ids.TopicPartition]*future{}, preferred: map[ids.TopicPartition]*Dir{}, watermark: Offsets{}, deleted: map[ids.TopicPartition]*Dir{},
 		descriptors: vfs.NewDescriptors(o.MaxOpenLogs), saved: o.Env.Clock(),
-		vanished: map[ids.TopicPartition][2]ids.Offset{},
+		vanished: map[ids.TopicPartition]defects.Defect{},
 	}
 	s.Retired.init(s)
 	for _, p := range o.Dirs {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 )
 
 // Unopened returns the partitions that exist in the directories but are not open yet. They are sorted.
@@ -148,7 +149,7 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 	if l.InUse() {
 		s.inUse.add(l, d)
 	}
-	if from, to := l.LostRecords(); from < to {
+	if l.Defects().Has(defects.LostEnd) {
 		// Records were lost. The checkpoint must no longer say that they were flushed.
 		d.checkpointMu.Lock()
 		d.recovery[tp] = l.RecoveryPoint()

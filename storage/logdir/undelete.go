@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 )
 
 // Copy describes a waiting replica after its recovery.
@@ -75,7 +76,7 @@ func (w *Waiting) examine(l *waitingLog, change func(*partlog.Log) error) error 
 		return ErrUnknownPartition
 	}
 	if err == nil {
-		if c.Damaged = log.EndOffset() < l.end || len(log.Missing()) > 0; change != nil {
+		if c.Damaged = log.EndOffset() < l.end || log.Defects().Has(defects.Hole); change != nil {
 			err = change(log)
 		}
 		err = errors.Join(err, c.describe(log), log.Flush(), log.Close(true))

@@ -39,7 +39,7 @@ func (l *Log) abortedTxns(dst []AbortedTxn, from, to ids.Offset) (_ []AbortedTxn
 	for i, s := range l.segs[first:] {
 		txns, err := l.txnsOf(s)
 		if err != nil {
-			return dst, nil, l.errf("aborted transactions", l.reportDamageLocked(err))
+			return dst, nil, l.errf("aborted transactions", l.defects.reportAndWrap(err))
 		}
 		if s.Recovered && s.TxnIndex < segment.TxnIndexComplete && (len(txns) > 0 || !l.producers.Empty()) {
 			return dst, s, nil
@@ -54,7 +54,7 @@ func (l *Log) abortedTxns(dst []AbortedTxn, from, to ids.Offset) (_ []AbortedTxn
 			}
 			ok, err := l.txnIndexOrdered(s, l.segs[first+i+1:])
 			if err != nil {
-				return dst, nil, l.errf("aborted transactions", l.reportDamageLocked(err))
+				return dst, nil, l.errf("aborted transactions", l.defects.reportAndWrap(err))
 			}
 			if !ok {
 				return dst, s, nil
@@ -122,12 +122,12 @@ func (l *Log) abortedIndex() (out []segment.AbortedTxn, doubtful *segment.Segmen
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.loadProducers(); err != nil {
-		return nil, nil, l.errf("aborted transactions", l.reportDamageLocked(err))
+		return nil, nil, l.errf("aborted transactions", l.defects.reportAndWrap(err))
 	}
 	for _, s := range l.segs {
 		txns, err := l.txnsOf(s)
 		if err != nil {
-			return nil, nil, l.errf("aborted transactions", l.reportDamageLocked(err))
+			return nil, nil, l.errf("aborted transactions", l.defects.reportAndWrap(err))
 		}
 		if s.TxnIndex < segment.TxnIndexComplete {
 			return nil, s, nil

@@ -268,7 +268,7 @@ func (l *Log) addBatches(s *segment.Segment, buf []byte, hs []segment.Header, in
 				l.epochsDirty = true
 			}
 		}
-		if err := l.applyProducer(s, h, buf[pos:pos+h.Size], pb); err != nil && l.reportDamage(err) {
+		if err := l.applyProducer(s, h, buf[pos:pos+h.Size], pb); err != nil && l.defects.report(err) {
 			l.producers, hidden = nil, true // an older batch is damaged: the state is loaded again after its repair
 		} else if err != nil {
 			return l.fail("append", err)

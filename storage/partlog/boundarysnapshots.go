@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
@@ -36,7 +37,8 @@ func (b Boundaries) restoreSnapshot(base ids.Offset, st *producers.State) error 
 // they are applied to. Callers hold mu.
 func (b Boundaries) replayIsExact(from, to ids.Offset) bool {
 	l := b.log
-	if l.list != nil && slices.ContainsFunc(l.list.missing, func(m Missing) bool { return m.From < to && from < m.To }) {
+	overlaps := func(d defects.Defect) bool { return d.Kind == defects.Hole && d.From < to && from < d.To }
+	if slices.ContainsFunc(l.defects.list, overlaps) {
 		return false
 	}
 	_, found := slices.BinarySearch(l.snapshots, from)
@@ -164,7 +166,7 @@ func (b Boundaries) SetRemoteTransactions(start ids.Offset, truncations int64, r
 	}
 	l.markUsed()
 	first := l.segs[l.floor(start)]
-	if _, open := st.Oldest(); l.missingIn(first) == nil && (open || !r.Lost && b.reachesBefore(start)) {
+	if _, open := st.Oldest(); l.defects.holeIn(first) == nil && (open || !r.Lost && b.reachesBefore(start)) {
 		replayed, _ := producers.Parse(r.Snapshot, start)
 		if err = l.rebuildAfterGap(first, replayed); err == nil {
 			err = l.syncNames(l.dir.Path)

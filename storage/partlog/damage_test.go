@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -80,8 +81,8 @@ func TestDamageIsNotServed(t *testing.T) {
 		}
 		if damaged {
 			w.readDamaged(damaged)
-			if told != w.l.DamageCount() {
-				w.failf("damage was told %d times, of %d places", told, w.l.DamageCount())
+			if told != w.l.Defects().Count(defects.Damage) {
+				w.failf("damage was told %d times, of %d places", told, w.l.Defects().Count(defects.Damage))
 			}
 		}
 	})
@@ -225,8 +226,8 @@ func TestScrub(t *testing.T) {
 		flip(t, mem, l.Dir()+"/"+segment.FileName(sealed.Segments[1].Base, segment.LogSuffix), at, 4)
 	}
 	for range 2 {
-		if scrub(); told != 2 || l.DamageCount() != 2 {
-			t.Fatalf("%d places told, %d known", told, l.DamageCount())
+		if scrub(); told != 2 || l.Defects().Count(defects.Damage) != 2 {
+			t.Fatalf("%d places told, %d known", told, l.Defects().Count(defects.Damage))
 		}
 	}
 	refused := 0

@@ -111,7 +111,7 @@ func (l *Log) failUnlessTemporary(op string, err error) error {
 	if errors.Is(err, ErrMissing) {
 		return l.errf(op, err)
 	}
-	if l.reportDamage(err) {
+	if l.defects.report(err) {
 		return l.errf(op, fmt.Errorf("%w: %w", ErrCorrupt, err))
 	}
 	return l.fail(op, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -85,11 +86,11 @@ func TestLeaderEpochOfABatch(t *testing.T) {
 							t.Fatal(err)
 						}
 					}
-					if again.DamageCount() != 1 {
-						t.Fatalf("batch %d bit %d: the scrubber reports %d damaged places", n, bit, again.DamageCount())
+					if again.Defects().Count(defects.Damage) != 1 {
+						t.Fatalf("batch %d bit %d: the scrubber reports %d damaged places", n, bit, again.Defects().Count(defects.Damage))
 					}
 				}
-				if got := refusedBatches(t, again); !reflect.DeepEqual(got, []ids.Offset{off}) || told != 1 || again.DamageCount() != 1 {
+				if got := refusedBatches(t, again); !reflect.DeepEqual(got, []ids.Offset{off}) || told != 1 || again.Defects().Count(defects.Damage) != 1 {
 					t.Fatalf("batch at %d bit %d clean %v: refused %v, told %d times", off, bit, clean, got, told)
 				}
 				if again.EndOffset() != l.EndOffset() || !reflect.DeepEqual(again.epochs.Entries(), history) {
@@ -122,7 +123,7 @@ func TestEpochHistoryIsWrong(t *testing.T) {
 			}
 			for range 2 {
 				l := mustOpen(t, o)
-				if got := refusedBatches(t, l); len(got) > 0 || l.DamageCount() > 0 {
+				if got := refusedBatches(t, l); len(got) > 0 || l.Defects().Has(defects.Damage) {
 					t.Fatalf("%s, clean %v: %v refused", name, clean, got)
 				}
 				if got := l.epochs.Entries(); !reflect.DeepEqual(got, history) {
@@ -176,7 +177,7 @@ func TestInvalidEpochsRemoveNothing(t *testing.T) {
 		o := testOptions(disk, quietEnv(), l.Config())
 		o.CleanShutdown, o.RecoveryPoint = clean, 12
 		again := mustOpen(t, o)
-		if from, to := again.LostRecords(); again.EndOffset() != 12 || again.RecoveryPoint() != 12 || from != to || !reflect.DeepEqual(again.epochs.Entries(), want) {
+		if lost := again.Defects().LostEnd(); again.EndOffset() != 12 || again.RecoveryPoint() != 12 || !lost.Empty() || !reflect.DeepEqual(again.epochs.Entries(), want) {
 			t.Errorf("clean %v: the log ends at %d and is flushed to %d, epochs %v, want %v", clean, again.EndOffset(), again.RecoveryPoint(), again.epochs.Entries(), want)
 		}
 		if err := again.Close(true); err != nil {

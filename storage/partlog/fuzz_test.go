@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -85,8 +86,8 @@ func FuzzOpen(f *testing.F) {
 		o.CleanShutdown, o.RecoveryPoint = true, end
 		l = mustOpen(t, o)
 		readAll(t, l, 0, 1<<20)
-		if l.EndOffset() != end || l.DamageCount() != 0 {
-			t.Fatalf("ends at %d, ended at %d, %d damaged places", l.EndOffset(), end, l.DamageCount())
+		if l.EndOffset() != end || l.Defects().Count(defects.Damage) != 0 {
+			t.Fatalf("ends at %d, ended at %d, %d damaged places", l.EndOffset(), end, l.Defects().Count(defects.Damage))
 		}
 	})
 }

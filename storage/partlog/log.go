@@ -69,14 +69,13 @@ type Log struct {
 	trash     []trashed        // *.deleted files that are removed later
 	detached  *detached        // nil unless retention is renaming files
 	hints     *hints           // nil when idle
-	list      *segmentList     // nil until a segment is sealed or records are lost
+	list      *segmentList     // nil until a segment is sealed
 	jitter    int64            // ms by which the active segment is rolled earlier
 
 	lifecycle
 	unsaved
 	names
-	damages  []damage // damaged batches that were already reported
-	onDamage func()   // may be nil
+	defects logDefects
 }
 
 // hooks holds the functions of Options.

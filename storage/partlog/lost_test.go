@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -78,8 +79,8 @@ func TestShorterThanTheCheckpoint(t *testing.T) {
 			warned := 0
 			o.Env.Warn = func(ids.TopicPartition, string, error) { warned++ }
 			l = mustOpen(t, o)
-			if from, to := l.LostRecords(); l.EndOffset() != kept || from != kept || to != point || warned == 0 {
-				t.Fatalf("end %d, want %d; missing [%d, %d) of %d, %d warnings", l.EndOffset(), kept, from, to, point, warned)
+			if lost := l.Defects().LostEnd(); l.EndOffset() != kept || lost.From != kept || lost.To != point || warned == 0 {
+				t.Fatalf("end %d, want %d; missing [%d, %d) of %d, %d warnings", l.EndOffset(), kept, lost.From, lost.To, point, warned)
 			}
 			grow()
 			readAll(t, l, 0, 5000)
@@ -88,8 +89,8 @@ func TestShorterThanTheCheckpoint(t *testing.T) {
 			}
 			o.CleanShutdown, o.RecoveryPoint = true, l.RecoveryPoint()
 			l = mustOpen(t, o)
-			if from, to := l.LostRecords(); from != to {
-				t.Errorf("missing after another clean stop: [%d, %d)", from, to)
+			if lost := l.Defects().LostEnd(); !lost.Empty() {
+				t.Errorf("missing after another clean stop: [%d, %d)", lost.From, lost.To)
 			}
 		})
 	}
@@ -149,7 +150,7 @@ func TestDamageAfterACleanStop(t *testing.T) {
 		o := testOptions(mem, quietEnv(), &cfg)
 		o.CleanShutdown, o.RecoveryPoint = true, end
 		l = mustOpen(t, o)
-		if l.EndOffset() != end || l.DamageCount() != 1 {
+		if l.EndOffset() != end || l.Defects().Count(defects.Damage) != 1 {
 			t.Errorf("with batch %d damaged the log ends at %d, want %d", damaged, l.EndOffset(), end)
 		}
 		appendAt(t, l, size, testNow)

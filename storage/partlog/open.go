@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -21,22 +22,23 @@ import (
 //
 // After a clean shutdown only the last batches are read. Otherwise everything after the
 // recovery point is checked, and the log is cut at the first batch that is not whole. If
-// records before the recovery point are missing, LostRecords returns their offsets. Only an unfinished write
+// records before the recovery point are missing, Defects has a LostEnd. Only an unfinished write
 // is dropped; all other bytes that leave the log are kept, see Options.SetAside.
 //
 // Damaged batches before the recovery point are reported and not served. They stay in the log,
-// with all batches after them. Missing returns the offsets of sealed segments whose files were removed or shortened.
+// with all batches after them. Sealed segments whose files were removed or shortened become holes.
 func Open(o Options) (*Log, error) {
 	l := &Log{tp: o.TP, topicID: o.TopicID, env: o.Env, space: o.Space, epochs: &epochs.History{}}
 	l.hooks = hooks{saveRecoveryPoint: o.SaveRecoveryPoint, beforeTruncate: o.BeforeTruncate, onFailure: o.OnFailure}
 	l.dir = segment.Dir{FS: o.FS, Path: o.Dir}
+	l.defects.log = l
 	l.config.Store(o.Config)
 	l.logStart, l.start, l.end, l.recovered = o.LogStartOffset, o.LogStartOffset, o.LogStartOffset, o.LogStartOffset
 	l.lastFlush = l.env.Clock()
 	l.drawJitter()
 	names, err := o.FS.ReadDir(o.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		l.onUse, l.dir.Owner = o.OnUse, (*segmentOwner)(l)
+		l.onUse, l.dir.Owner = o.OnUse, &l.defects
 		return l, nil
 	}
 	if err == nil {
@@ -49,7 +51,7 @@ func Open(o Options) (*Log, error) {
 		l.unloadAll()
 		return nil, l.errf("open", err)
 	}
-	l.onUse, l.dir.Owner = o.OnUse, (*segmentOwner)(l)
+	l.onUse, l.dir.Owner = o.OnUse, &l.defects
 	return l, nil
 }
 
@@ -140,7 +142,7 @@ func (l *Log) loadSegments(names []vfs.Entry, o *Options, aside *strayDir) (err 
 		}
 	}
 	l.reportLost(expectedEnd)
-	l.forgetMissing()
+	l.defects.forgetHoles()
 	return l.adoptList(list)
 }
 
@@ -189,21 +191,9 @@ func (l *Log) reportLost(point ids.Offset) {
 	if l.end >= point {
 		return
 	}
-	l.ensureList().lostEnd = [2]ids.Offset{l.end, point}
+	l.defects.list.Put(defects.Defect{Kind: defects.LostEnd, From: l.end, To: point, Certain: true})
 	l.warn("records that were flushed are missing; new records get their offsets", fmt.Errorf(
 		"the log ends at offset %d, its checkpoint says %d: files were removed, an older copy of them was restored, or the disk lost their end", l.end, point))
-}
-
-// LostRecords returns the offsets [from, to) of records that were durable and were missing when the
-// log was opened. They may have been acknowledged, and other replicas may still have them. If no
-// records are missing, from and to are equal.
-func (l *Log) LostRecords() (from, to ids.Offset) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.list == nil || l.list.lostEnd[1] == 0 {
-		return l.end, l.end
-	}
-	return l.list.lostEnd[0], l.list.lostEnd[1]
 }
 
 // sortNames removes leftover files and returns the base offsets of the segments. onDisk
@@ -333,7 +323,7 @@ func (l *Log) recover(point ids.Offset, aside *strayDir) error {
 	// with the transaction indexes. That is not possible across missing records.
 	kept := max(point, l.segs[first].Base)
 	for _, s := range l.segs {
-		if m := l.missingIn(s); m != nil && m.Certain {
+		if m := l.defects.holeIn(s); m != nil && m.Certain {
 			kept = max(kept, m.To)
 		}
 	}
@@ -372,12 +362,13 @@ func (l *Log) recover(point ids.Offset, aside *strayDir) error {
 			return err
 		}
 		for _, d := range r.Damaged {
-			l.damaged(s, d)
+			l.defects.addDamage(s, d)
 		}
 		s.Recovered = true
 		end = max(r.Next, s.Base)
-		if m := l.missingIn(s); m != nil && m.Certain { // no crash has cut this segment, so the later ones continue the log
+		if m := l.defects.holeIn(s); m != nil && m.Certain { // no crash has cut this segment, so the later ones continue the log
 			m.From, end = min(m.From, end), m.To
+			l.defects.list.Put(*m)
 		} else if r.Cause != nil {
 			l.warn("the end of the log is not whole and was removed", r.Cause)
 			s.Unload()
@@ -394,8 +385,8 @@ func savedEpochsEnd(l *Log, point ids.Offset) ids.Offset {
 	if l.logStart < l.start {
 		point = max(point, l.start)
 	}
-	for _, m := range l.missing() {
-		if m.flushed != 0 {
+	for _, m := range l.defects.holes() {
+		if m.Flushed {
 			point = max(point, m.To)
 		}
 	}
@@ -422,7 +413,7 @@ func (l *Log) recoveredEpoch(h *segment.Header) {
 // recovery has read may be in the page cache only, so the recovery point is not raised.
 func (l *Log) dropSegmentsFrom(i int, end, point ids.Offset, aside *strayDir) error {
 	if i > 0 {
-		if m := l.missingIn(l.segs[i-1]); m != nil { // the log must not end with missing records: new ones would hide the gap
+		if m := l.defects.holeIn(l.segs[i-1]); m != nil { // the log must not end with missing records: new ones would hide the gap
 			end = min(end, m.From)
 		}
 	}

@@ -187,7 +187,7 @@ func (l *Log) loadProducers() error {
 	l.producers = st
 	if err := l.replayProducers(st.End()); err != nil {
 		l.producers = nil
-		l.reportDamage(err)
+		l.defects.report(err)
 		return err
 	}
 	if st.Len() > 0 {
@@ -262,7 +262,7 @@ func (l *Log) replayProducers(from ids.Offset) error {
 			_ = l.Boundaries().restoreSnapshot(s.Base, l.producers) // retention tries again, but must then read the segments again
 		}
 		err := l.replaySegment(s, from)
-		if m := l.missingIn(s); err == nil && m != nil && m.To <= l.logStart {
+		if m := l.defects.holeIn(s); err == nil && m != nil && m.To <= l.logStart {
 			l.producers, err = withoutTransactions(l.producers)
 		}
 		if err != nil {
@@ -343,9 +343,8 @@ func (l *Log) FirstUnstableOffset() (ids.Offset, bool) {
 		return 0, false
 	}
 	if err := l.loadProducers(); err != nil {
-		if l.warn("cannot load the producer state", err); l.onDamage != nil {
-			l.onDamage()
-		}
+		l.warn("cannot load the producer state", err)
+		l.defects.notify()
 		return l.start, true // if the state cannot be read, no record may be considered stable
 	}
 	return l.producers.FirstUnstable()
@@ -379,7 +378,7 @@ func (l *Log) ActiveProducers() ([]ProducerState, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.loadProducers(); err != nil {
-		return nil, l.errf("producer state", l.reportDamageLocked(err))
+		return nil, l.errf("producer state", l.defects.reportAndWrap(err))
 	}
 	all := l.producers.All()
 	out := make([]ProducerState, len(all))

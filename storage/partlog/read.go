@@ -186,8 +186,8 @@ func (l *Log) locate(from, limit ids.Offset) (reading, error) {
 		return reading{}, nil
 	}
 	s := l.segs[i]
-	if m := l.missingIn(s); m != nil && from >= m.From {
-		return reading{}, l.errf("read", m.err())
+	if m := l.defects.holeIn(s); m != nil && from >= m.From {
+		return reading{}, l.errf("read", errHole(m))
 	}
 	r := reading{seg: s, base: s.Base, epochs: *l.epochs, limit: limit, nextBase: l.end, endOffset: -1, cuts: l.truncations}
 	if i+1 < len(l.segs) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -151,7 +152,7 @@ func TestRepair(t *testing.T) {
 						t.Fatal(err)
 					}
 					again = open(fsys, true)
-					if got := askAll(t, again); !reflect.DeepEqual(got, want) || again.DamageCount() > 0 {
+					if got := askAll(t, again); !reflect.DeepEqual(got, want) || again.Defects().Has(defects.Damage) {
 						t.Fatal("differs when it is opened once more")
 					}
 				})

@@ -11,19 +11,28 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// DamagedBatches returns the base offsets of the damaged batches that this process has found.
+// damagedBatch is a damaged batch whose offset is known. It is valid while Log.mu is held.
+type damagedBatch struct {
+	log  *Log
+	seg  *segment.Segment
+	pos  int64
+	base ids.Offset // at which the previous batch ends
+}
+
+// DamagedBatches returns the base offsets of the damaged batches that this process has found. Unlike Defects, it reads files.
 func (l *Log) DamagedBatches() (bases []ids.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.usable() != nil {
 		return nil
 	}
-	for _, d := range l.damages {
-		if _, base, err := l.locateDamage(d); err == nil && !slices.Contains(bases, base) {
-			bases = append(bases, base)
+	for _, d := range l.defects.list.Of(defects.Damage) {
+		if at, err := l.defects.locate(d); err == nil && !slices.Contains(bases, at.base) {
+			bases = append(bases, at.base)
 		}
 	}
 	return bases
@@ -35,7 +44,7 @@ func (l *Log) FirstDamagedSegment() (base, next ids.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segs[max(l.floor(l.start), 0):] {
-		if s != l.active() && slices.ContainsFunc(l.damages, func(d damage) bool { return d.base == s.Base }) {
+		if s != l.active() && l.defects.list.In(s.Base, defects.Damage) != nil {
 			return s.Base, l.nextBase(s)
 		}
 	}
@@ -50,41 +59,43 @@ func (l *Log) GiveUpRepair(base ids.Offset) {
 	if l.usable() != nil {
 		return
 	}
-	for i, d := range slices.Clone(l.damages) {
-		if _, at, err := l.locateDamage(d); err == nil && at == base && i < len(l.damages) && l.damages[i] == d {
-			l.damages[i].lasting = true
+	for _, d := range l.defects.list.Of(defects.Damage) {
+		at, err := l.defects.locate(d)
+		if err == nil && at.base == base && l.defects.list.At(d.Segment, d.Pos) != nil { // a removed file ends its damage
+			d.NoCopy = true
+			l.defects.list.Put(d)
 		}
 	}
 }
 
-// locateDamage returns the segment of a damaged batch, and the batch's base offset. This is the offset
-// at which the previous batch ends. Callers hold mu.
-func (l *Log) locateDamage(d damage) (*segment.Segment, ids.Offset, error) {
-	i := slices.IndexFunc(l.segs, func(s *segment.Segment) bool { return s.Base == d.base })
+// locate reads the headers before a damaged batch, to find its base offset.
+func (ld *logDefects) locate(d defects.Defect) (damagedBatch, error) {
+	l := ld.log
+	i := slices.IndexFunc(l.segs, func(s *segment.Segment) bool { return s.Base == d.Segment })
 	if i < 0 {
-		return nil, 0, fmt.Errorf("%w: the segment was deleted", ErrOffsetOutOfRange)
+		return damagedBatch{}, fmt.Errorf("%w: the segment was deleted", ErrOffsetOutOfRange)
 	}
-	s := l.segs[i]
-	f, err := s.Log()
+	at := damagedBatch{log: l, seg: l.segs[i], pos: d.Pos, base: d.Segment}
+	f, err := at.seg.Log()
 	if err != nil {
-		return nil, 0, err
+		return at, err
 	}
-	x, err := s.Index(l.config.Load().IndexIntervalBytes)
+	x, err := at.seg.Index(l.Config().IndexIntervalBytes)
 	if err != nil {
-		return nil, 0, err
+		return at, err
 	}
-	e, _ := x.ByPosition(s.Base, d.pos-1)
-	sc := segment.NewScanner(f, e.Position, d.pos)
+	e, _ := x.ByPosition(d.Segment, d.Pos-1)
+	sc := segment.NewScanner(f, e.Position, d.Pos)
 	defer sc.Close()
-	for base := s.Base; ; {
+	for {
 		h, _, err := sc.Next()
 		if err == io.EOF {
-			return s, base, nil
+			return at, nil
 		}
 		if err != nil {
-			return nil, 0, err
+			return at, err
 		}
-		base = h.Next()
+		at.base = h.Next()
 	}
 }
 
@@ -104,17 +115,17 @@ func (l *Log) ReplaceDamaged(v []byte) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	for _, d := range l.damages {
-		s, base, err := l.locateDamage(d)
-		if err != nil || base > h.Base || h.Base >= l.nextBase(s) {
+	for _, d := range l.defects.list.Of(defects.Damage) {
+		at, err := l.defects.locate(d)
+		if err != nil || at.base > h.Base || h.Base >= l.nextBase(at.seg) {
 			continue
 		}
-		if unfit = l.fits(s, d.pos, base, &h, v); unfit != nil {
+		if unfit = at.fits(&h, v); unfit != nil {
 			continue
 		}
-		f, err := s.Log()
+		f, err := at.seg.Log()
 		if err == nil {
-			_, err = f.WriteAt(v, d.pos)
+			_, err = f.WriteAt(v, at.pos)
 		}
 		if err == nil {
 			err = f.Sync()
@@ -122,16 +133,17 @@ func (l *Log) ReplaceDamaged(v []byte) error {
 		if err != nil {
 			return l.failUnlessTemporary("replace a damaged batch", err)
 		}
-		afterRepair(l, s, f, d.pos, &h)
+		at.replaced(f, &h)
 		return nil
 	}
 	return l.errf("replace a damaged batch", unfit)
 }
 
-// afterRepair corrects what was concluded from a damaged batch, and examines the next one. Callers hold wmu and mu.
-func afterRepair(l *Log, s *segment.Segment, f *segment.File, pos int64, h *segment.Header) {
+// replaced corrects what was concluded from a damaged batch, and examines the next one. Callers hold wmu and mu.
+func (d damagedBatch) replaced(f *segment.File, h *segment.Header) {
+	l, s, pos := d.log, d.seg, d.pos
 	// All reports in this segment may have had one cause. Damage that still exists is reported again.
-	l.forgetDamages(s, 0)
+	l.defects.forgetDamage(s, 0)
 	l.markUsed()
 	l.infos.Store(nil)
 	l.hints, l.epochsRebuilt = nil, false
@@ -139,7 +151,7 @@ func afterRepair(l *Log, s *segment.Segment, f *segment.File, pos int64, h *segm
 		l.epochs, l.epochsDirty = withEpochOf(l.epochs, h), true
 	}
 	x := segment.Extent{File: f, Base: h.Base, Next: l.nextBase(s), Size: l.sizeOf(s)}
-	if l.reportDamage(x.VerifyFrom(pos, min(pos+int64(h.Size)+1, x.Size))) {
+	if l.defects.report(x.VerifyFrom(pos, min(pos+int64(h.Size)+1, x.Size))) {
 		return
 	}
 	if err := s.Repaired(h, l.config.Load().IndexIntervalBytes); err != nil {
@@ -166,8 +178,9 @@ func withEpochOf(old *epochs.History, h *segment.Header) *epochs.History {
 	return out
 }
 
-// fits returns an error unless v ends where the next batch begins. The previous batch ends at the offset `base`.
-func (l *Log) fits(s *segment.Segment, pos int64, base ids.Offset, copied *segment.Header, v []byte) error {
+// fits returns an error unless v ends where the next batch begins.
+func (d damagedBatch) fits(copied *segment.Header, v []byte) error {
+	l, s, pos, base := d.log, d.seg, d.pos, d.base
 	wrong := func(reason string) error {
 		return &segment.CorruptError{Path: s.Path(), Pos: pos, Reason: "the copy of another replica " + reason}
 	}
@@ -179,15 +192,8 @@ func (l *Log) fits(s *segment.Segment, pos int64, base ids.Offset, copied *segme
 	if err != nil {
 		return err
 	}
-	if e, ok := l.epochs.ForOffset(copied.Last); ok && copied.Contradicts(e) {
-		// After an unclean election either replica may have other records, until it truncates its log.
-		if last, _ := l.epochs.Latest(); otherCRC && (copied.Epoch < e || copied.Epoch > last.Epoch) {
-			return wrong("has another leader epoch")
-		}
-		// The history may have been built from the damaged log. The copy is right if both logs are known to match up to it.
-		if copied.Next() > l.committed && !slices.ContainsFunc(l.epochs.Entries(), func(e epochs.Entry) bool { return e.Epoch == copied.Epoch && copied.Base < e.Start && e.Start < l.end }) {
-			return wrong("has another leader epoch")
-		}
+	if !d.epochFits(copied, otherCRC) {
+		return wrong("has another leader epoch")
 	}
 	next, end, size := l.nextBase(s), pos+int64(len(v)), l.sizeOf(s)
 	if end < size {
@@ -196,14 +202,15 @@ func (l *Log) fits(s *segment.Segment, pos int64, base ids.Offset, copied *segme
 		h, _, err := sc.Next()
 		next = h.Base
 		cleaned := l.Config().Compact && s != l.active() || otherCRC && otherSize // a cleaner may have changed either batch
-		if (errors.Is(err, segment.ErrCorrupt) || err == nil && next != copied.Next()) && base == copied.Base && !cleaned {
+		unconfirmed := errors.Is(err, segment.ErrCorrupt) || err == nil && next != copied.Next()
+		if unconfirmed && base == copied.Base && !cleaned {
 			// A bad sector damages the next batch too. Then only the batches before it confirm the position.
 			x, err := s.Index(l.config.Load().IndexIntervalBytes)
 			if e, _ := x.ByPosition(s.Base, pos-1); err == nil {
 				err = segment.VerifyBatches(f, e.Position, pos)
 			}
 			if err != nil {
-				return l.reportDamageLocked(err)
+				return l.defects.reportAndWrap(err)
 			}
 			if whole, err := wholeBatchBetween(f, pos, end, size, copied.Base); err != nil || !whole {
 				return err
@@ -228,6 +235,22 @@ func (l *Log) fits(s *segment.Segment, pos int64, base ids.Offset, copied *segme
 		return wrong("has other offsets")
 	}
 	return nil
+}
+
+// epochFits reports whether the log's history may be changed to the epoch of the copy, if they differ.
+func (d damagedBatch) epochFits(copied *segment.Header, otherCRC bool) bool {
+	l := d.log
+	expected, known := l.epochs.ForOffset(copied.Last)
+	if !known || !copied.Contradicts(expected) {
+		return true
+	}
+	// After an unclean election either replica may have other records, until it truncates its log.
+	if last, _ := l.epochs.Latest(); otherCRC && (copied.Epoch < expected || copied.Epoch > last.Epoch) {
+		return false
+	}
+	// The history may have been built from the damaged log. The copy is right if both logs are known to match up to it.
+	continuesEpoch := func(e epochs.Entry) bool { return e.Epoch == copied.Epoch && copied.Base < e.Start && e.Start < l.end }
+	return copied.Next() <= l.committed || slices.ContainsFunc(l.epochs.Entries(), continuesEpoch)
 }
 
 // compareHeader compares the header at pos with that of the batch v. An unreadable header has no size, so otherSize is false.
@@ -282,23 +305,23 @@ func (l *Log) emptyBatch(base ids.Offset, next []byte) (batch.View, error) {
 	if err := l.usable(); err != nil {
 		return nil, err
 	}
-	for _, d := range l.damages {
-		s, at, err := l.locateDamage(d)
-		if err != nil || at != base {
+	for _, d := range l.defects.list.Of(defects.Damage) {
+		at, err := l.defects.locate(d)
+		if err != nil || at.base != base {
 			continue
 		}
-		end, h, err := l.findNext(s, d.pos, next)
+		end, h, err := at.findNext(next)
 		if err != nil {
 			return nil, err
 		}
-		if h.Base <= base || h.Base-base > math.MaxInt32 || end-d.pos < batch.HeaderSize {
-			return nil, &segment.CorruptError{Path: s.Path(), Pos: d.pos, Reason: "the batch after the damaged one does not follow it"}
+		if h.Base <= base || h.Base-base > math.MaxInt32 || end-at.pos < batch.HeaderSize {
+			return nil, &segment.CorruptError{Path: at.seg.Path(), Pos: at.pos, Reason: "the batch after the damaged one does not follow it"}
 		}
 		epoch := h.Epoch
 		if e, ok := l.epochs.ForOffset(h.Base - 1); ok {
 			epoch = e
 		}
-		return batch.Empty(base, h.Base, epoch, int(end-d.pos)), nil
+		return batch.Empty(base, h.Base, epoch, int(end-at.pos)), nil
 	}
 	return nil, fmt.Errorf("%w: no damaged batch begins at %d", ErrOffsetOutOfRange, base)
 }
@@ -309,7 +332,8 @@ const maxSearched = 64 << 20
 // findNext returns the position and the header of a batch after a damaged one. If the damaged batch has an
 // intact header, this is the batch that follows it. Otherwise it is the batch at the next index entry, if it
 // does not come after `next`, or else the batch `next`.
-func (l *Log) findNext(s *segment.Segment, damaged int64, next []byte) (int64, segment.Header, error) {
+func (d damagedBatch) findNext(next []byte) (int64, segment.Header, error) {
+	l, s, damaged := d.log, d.seg, d.pos
 	f, err := s.Log()
 	if err != nil {
 		return 0, segment.Header{}, err
@@ -320,8 +344,8 @@ func (l *Log) findNext(s *segment.Segment, damaged int64, next []byte) (int64, s
 	}
 	two := segment.NewScanner(f, damaged, l.sizeOf(s))
 	defer two.Close()
-	if d, _, err := two.Next(); err == nil {
-		if h, pos, err := two.Next(); err == nil && h.Base == d.Next() && h.Base <= first.Base {
+	if own, _, err := two.Next(); err == nil {
+		if h, pos, err := two.Next(); err == nil && h.Base == own.Next() && h.Base <= first.Base {
 			return pos, h, nil
 		}
 	}

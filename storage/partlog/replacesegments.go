@@ -41,7 +41,7 @@ func (l *Log) Sealed() (Sealed, error) {
 	defer l.mu.Unlock()
 	out := Sealed{generation: l.truncations}
 	segs := l.segs
-	if len(l.missing()) > 0 {
+	if len(l.defects.holes()) > 0 {
 		return out, nil
 	}
 	for i := 0; i+1 < len(segs); i++ {
@@ -176,7 +176,7 @@ func (l *Log) replace(was Sealed, base ids.Offset, old []ids.Offset, installed f
 	if _, err := l.dir.FS.Stat(l.dir.Path + "/" + segment.FileName(base, segment.TxnSuffix)); err == nil {
 		l.segs[first].ExpectAborts()
 	}
-	if l.forgetMissing() { // the log start had passed them
+	if l.defects.forgetHoles() { // the log start had passed them
 		return l.planList().write()
 	}
 	l.addToList(first, first+1)

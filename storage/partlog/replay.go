@@ -3,7 +3,6 @@ package partlog
 import (
 	"errors"
 	"io"
-	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -14,7 +13,7 @@ import (
 // eachProducerBatch calls f for the batches that have a producer id. It begins with the batch that
 // contains the start offset, because a log may start inside a batch. Callers hold mu.
 func (l *Log) eachProducerBatch(s *segment.Segment, from ids.Offset, f func(*producers.Batch) error) error {
-	m := l.missingIn(s)
+	m := l.defects.holeIn(s)
 	if m != nil && max(from, s.Base) >= m.From {
 		return nil
 	}
@@ -88,7 +87,8 @@ func (r *replay) pass(file *segment.File, h *segment.Header) (counts bool, err e
 	next := r.l.nextBase(r.s)
 	deleted := min(h.Next(), next) <= r.l.logStart
 	if h.ProducerID != -1 && next > r.l.start {
-		waits := slices.Contains(r.l.damages, damage{base: r.s.Base, pos: at})
+		known := r.l.defects.list.At(r.s.Base, at)
+		waits := known != nil && !known.NoCopy
 		if waits || h.Control() && !deleted && segment.VerifyBatches(file, at, r.pos) != nil {
 			return false, r.damage
 		}

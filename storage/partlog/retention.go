@@ -138,7 +138,7 @@ func (l *Log) expired(now int64, hw ids.Offset, proceed func(*segment.Segment) b
 
 // retainedSince returns the timestamp from which the retention of segs[0] counts. Missing records expire with the records after them.
 func (l *Log) retainedSince(segs []*segment.Segment, cfg *Config, now int64) (int64, error) {
-	for len(segs) > 1 && l.missingIn(segs[0]) != nil {
+	for len(segs) > 1 && l.defects.holeIn(segs[0]) != nil {
 		segs = segs[1:]
 	}
 	newest, err := l.newest(segs[0], cfg)

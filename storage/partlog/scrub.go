@@ -83,7 +83,7 @@ func (l *Log) reportScrubbed(s *segment.Segment, err error) (pos int64, _ error)
 	if l.closed || l.failed != nil {
 		return 0, l.failed
 	}
-	l.damaged(s, d)
+	l.defects.addDamage(s, d)
 	cold := !s.Loaded()
 	x, err := s.Index(l.config.Load().IndexIntervalBytes)
 	if cold {

@@ -89,14 +89,12 @@ func parseList(b []byte) listed {
 	return list
 }
 
-// segmentList is the state of SegmentListFile. It also has what Open has found missing, because few logs need either.
+// segmentList is the state of SegmentListFile.
 type segmentList struct {
 	// These fields are guarded by Log.mu.
 	version int64     // grows with each change of the listed segments
 	synced  int64     // the version at the last flush
 	last    listEntry // the latest entry of an active segment
-	missing []Missing
-	lostEnd [2]ids.Offset // see LostRecords
 	// awaitsTick: a segment was sealed after its flush, so no flush is due that would sync its entry.
 	awaitsTick bool
 
@@ -136,8 +134,9 @@ func (l *Log) entryOf(i int) (e listEntry, belongs bool) {
 		return e, s.Aborts > 0
 	}
 	size, err := s.Size()
-	if m := l.missingIn(s); m != nil {
-		if e = (listEntry{base: s.Base, next: m.To, size: -m.size, flags: m.flushed}); m.To <= l.recovered {
+	if m := l.defects.holeIn(s); m != nil {
+		e = listEntry{base: s.Base, next: m.To, size: -m.Size}
+		if m.Flushed || m.To <= l.recovered {
 			e.flags = listedFlushed
 		}
 		return e, true

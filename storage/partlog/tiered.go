@@ -13,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -47,7 +48,7 @@ func (l *Log) EpochHistory() []epochs.Entry {
 // the TruncationCount from before the caller examined the log: after a truncation, other records may have
 // these offsets. SetCopied reports whether it has taken the offset.
 func (l *Log) SetCopied(end ids.Offset, truncations int64) bool {
-	gaps := len(l.Missing()) > 0
+	gaps := l.Defects().Has(defects.Hole)
 	if gaps { // the local start must not pass a segment while Refill installs it
 		l.wmu.Lock()
 		defer l.wmu.Unlock()
@@ -58,7 +59,7 @@ func (l *Log) SetCopied(end ids.Offset, truncations int64) bool {
 		return false
 	}
 	l.copied = end
-	for _, m := range l.missing() {
+	for _, m := range l.defects.holes() {
 		if gaps && m.To <= end { // remote storage has the records, and all before them
 			l.moveStart(m.To)
 		}
@@ -112,7 +113,7 @@ func (l *Log) knownInfos() sealedInfos {
 	if kept := l.infos.Load(); kept != nil && kept.truncations == l.truncations && len(l.segs) > 0 {
 		gone := sort.Search(len(kept.list), func(i int) bool { return kept.list[i].Base >= l.segs[0].Base })
 		out.list = kept.list[gone:]
-		if m := l.missing(); len(m) > 0 { // the file may have been removed since
+		if m := l.defects.holes(); len(m) > 0 { // the file may have been removed since
 			out.list = out.list[:sort.Search(len(out.list), func(i int) bool { return out.list[i].Base >= m[0].Segment })]
 		}
 	}
@@ -135,7 +136,7 @@ func (l *Log) segmentInfo(from ids.Offset) (info SegmentInfo, ok bool, err error
 	if info.Size, err = s.Size(); err == nil && info.Size > 0 {
 		info.MaxTimestamp, err = l.newest(s, l.config.Load())
 	}
-	if info.Incomplete = l.missingIn(s) != nil; info.Incomplete && err == nil {
+	if info.Incomplete = l.defects.holeIn(s) != nil; info.Incomplete && err == nil {
 		info.MaxTimestamp, err = l.retainedSince(l.segs[i:], l.config.Load(), l.env.Clock())
 	}
 	return info, err == nil, err
@@ -168,8 +169,8 @@ func (l *Log) OpenSealed(base ids.Offset) (SealedFiles, error) {
 	var doubtful bool
 	if err == nil {
 		next, doubtful = l.nextBase(s), (s.Recovered || s.Aborts > 0) && s.TxnIndex < segment.TxnIndexComplete
-		if m := l.missingIn(s); m != nil {
-			err = l.errf("open a sealed segment", m.err())
+		if m := l.defects.holeIn(s); m != nil {
+			err = l.errf("open a sealed segment", errHole(m))
 		}
 	}
 	l.mu.Unlock()
@@ -198,7 +199,7 @@ func (l *Log) ScrubSegment(base ids.Offset) (damaged bool, err error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.damages, func(d damage) bool { return d.base == base }), nil
+	return l.defects.list.In(base, defects.Damage) != nil, nil
 }
 
 // sealed returns the sealed segment with this base offset. Callers hold mu.
@@ -230,13 +231,13 @@ func (l *Log) sealedFiles(base ids.Offset) (f SealedFiles, err error) {
 	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return f, err
 	}
-	if m := l.missingIn(s); m != nil { // opening the files may just have shown it
-		return f, m.err()
+	if m := l.defects.holeIn(s); m != nil { // opening the files may just have shown it
+		return f, errHole(m)
 	}
-	if m := l.missing(); len(m) > 0 && m[0].Segment < base && !slices.Contains(l.snapshots, base) { // the index may be built across the gap
-		return f, m[0].err()
+	if m := l.defects.holes(); len(m) > 0 && m[0].Segment < base && !slices.Contains(l.snapshots, base) { // the index may be built across the gap
+		return f, errHole(&m[0])
 	}
-	if m := l.missing(); len(m) > 0 && m[len(m)-1].Segment > base { // a copy says that its transactions have ended
+	if m := l.defects.holes(); len(m) > 0 && m[len(m)-1].Segment > base { // a copy says that its transactions have ended
 		if err := l.checkMarkersKnown(l.segs[l.floor(m[len(m)-1].Segment)], max(base, l.start), next); err != nil {
 			return f, err
 		}

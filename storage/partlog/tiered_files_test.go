@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -36,7 +37,7 @@ func TestRecoveryKeepsTheSegmentsAfterAShortenedOne(t *testing.T) {
 	cutLastByte(t, l, segment.LogSuffix, 20)
 	for range 2 {
 		l = afterKill(t, l)
-		if m := l.Missing(); len(m) != 1 || fmt.Sprint(m[0].From, m[0].To, l.EndOffset()) != "29 30 40" {
+		if m := l.Defects().Of(defects.Hole); len(m) != 1 || fmt.Sprint(m[0].From, m[0].To, l.EndOffset()) != "29 30 40" {
 			t.Fatalf("the log ends at %d, and lacks %v", l.EndOffset(), m)
 		}
 	}
@@ -161,8 +162,8 @@ func TestRestoreOfTransactionsFindsTheFirstSegmentRemoved(t *testing.T) {
 	l = afterStop(t, l, func() { removeEach(t, l, segment.SnapshotSuffix, 20) })
 	removeEach(t, l, segment.LogSuffix, 20)
 	must(t, l.Boundaries().SetRemoteTransactions(20, l.TruncationCount(), openAt20))
-	if len(l.Missing()) != 1 {
-		t.Fatalf("the log lacks %v", l.Missing())
+	if len(l.Defects().Of(defects.Hole)) != 1 {
+		t.Fatalf("the log lacks %v", l.Defects().Of(defects.Hole))
 	}
 }
 
@@ -227,8 +228,8 @@ func TestRecoveryCrossesAGapBeforeTheLogStart(t *testing.T) {
 		o := testOptions(l.dir.FS, quietEnv(), tieredConfig())
 		o.LogStartOffset = 30
 		l = mustOpen(t, o)
-		if _, open := l.FirstUnstableOffset(); l.EndOffset() != 40 || len(l.Missing()) > 0 || open {
-			t.Errorf("%s: the log ends at %d, lacks %v, and has an open transaction: %v", name, l.EndOffset(), l.Missing(), open)
+		if _, open := l.FirstUnstableOffset(); l.EndOffset() != 40 || l.Defects().Has(defects.Hole) || open {
+			t.Errorf("%s: the log ends at %d, lacks %v, and has an open transaction: %v", name, l.EndOffset(), l.Defects().Of(defects.Hole), open)
 		}
 	}
 }
@@ -240,7 +241,7 @@ func TestListOfSegmentsSurvivesAPowerCut(t *testing.T) {
 	o := testOptions(disk.CrashClone(0, rand.New(rand.NewPCG(1, 1))), quietEnv(), tieredConfig())
 	o.RecoveryPoint = 40
 	must(t, o.FS.Remove(o.Dir+"/"+segment.FileName(10, segment.LogSuffix)))
-	if m := mustOpen(t, o).Missing(); len(m) != 1 || m[0].From != 10 {
+	if m := mustOpen(t, o).Defects().Of(defects.Hole); len(m) != 1 || m[0].From != 10 {
 		t.Fatalf("the log lacks %v", m)
 	}
 }
@@ -296,7 +297,7 @@ func TestRecoveredLogDoesNotEndWithMissingRecords(t *testing.T) {
 	must(t, errors.Join(err, writeFile(l.dir.FS, l.dir.Path+"/"+SegmentListFile, list[:2*listEntrySize], true))) // as after a power cut
 	removeEach(t, l, segment.LogSuffix, 10, 20)
 	if l = afterKill(t, l); l.EndOffset() != 10 {
-		t.Fatalf("the log ends at %d, and lacks %v", l.EndOffset(), l.Missing())
+		t.Fatalf("the log ends at %d, and lacks %v", l.EndOffset(), l.Defects().Of(defects.Hole))
 	}
 }
 

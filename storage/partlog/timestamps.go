@@ -5,22 +5,21 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
 // OffsetForTimestamp returns the first record, by offset, whose timestamp is at least ts, in ms. `ok`
 // is false if there is no such record.
 func (l *Log) OffsetForTimestamp(ts int64) (found TimestampOffset, ok bool, err error) {
-	var passed *Missing // directly before s
+	var passed *defects.Defect // directly before s
 	err = l.eachSegment(func(s *segment.Segment, interval int32) (done bool, err error) {
 		if passed != nil {
 			if first, err := s.FirstTimestamp(); err == nil && first >= ts {
-				return false, passed.err()
+				return false, errHole(passed)
 			}
 		}
-		if passed = l.missingIn(s); passed != nil {
-			passed = new(*passed) // the lock is released between segments
-		}
+		passed = l.defects.holeIn(s)
 		m, err := s.MaxTimestamp(interval)
 		if err != nil || m.Timestamp < ts {
 			return false, err

@@ -41,7 +41,7 @@ func (l *Log) detachFront(n int) *detached {
 	d := &detached{dir: l.dir, why: deletion.Retention, renamed: make(chan struct{})}
 	for _, s := range l.segs[:n] {
 		s.Unload()
-		l.forgetDamages(s, 0)
+		l.defects.forgetDamage(s, 0)
 		d.bases = append(d.bases, s.Base)
 	}
 	l.segs, l.hints, l.detached = slices.Clone(l.segs[n:]), nil, d
@@ -49,7 +49,7 @@ func (l *Log) detachFront(n int) *detached {
 	if len(l.segs) > 0 {
 		first = l.segs[0].Base
 	}
-	l.forgetMissing()
+	l.defects.forgetHoles()
 	d.list = l.planList()
 	if first > l.start {
 		l.moveStart(first)
@@ -124,7 +124,7 @@ func (l *Log) awaitDetached() {
 func (l *Log) discard(s *segment.Segment, at int64, why deletion.Reason) error {
 	s.Unload()
 	l.hints = nil
-	l.forgetDamages(s, 0)
+	l.defects.forgetDamage(s, 0)
 	l.addTrash(at, s.Base)
 	return segment.MarkDeleted(&l.dir, s.Base, why)
 }

@@ -43,7 +43,7 @@ func (l *Log) dropDiverged(s *segment.Segment, keep *strayDir) error {
 		return l.discard(s, 0, deletion.Diverged)
 	}
 	s.Unload()
-	l.forgetDamages(s, 0)
+	l.defects.forgetDamage(s, 0)
 	return keep.take(s.Base, "", deletion.Diverged)
 }
 
@@ -85,7 +85,7 @@ func (l *Log) truncateTo(off ids.Offset, keep *strayDir) error {
 		}
 		return nil
 	}
-	for _, m := range slices.Backward(l.missing()) { // the log must not end with missing records
+	for _, m := range slices.Backward(l.defects.holes()) { // the log must not end with missing records
 		if m.From < off && off <= m.To {
 			off = m.From
 		}
@@ -99,7 +99,7 @@ func (l *Log) truncateTo(off ids.Offset, keep *strayDir) error {
 			continue
 		}
 		if err != nil {
-			l.reportDamage(err)
+			l.defects.report(err)
 			return l.diskErr("truncate", err)
 		}
 		if found && h.Base < off {
@@ -172,7 +172,7 @@ func (l *Log) truncate(off ids.Offset, durable bool, keep *strayDir) error {
 	if err := l.unlistMissing(); err != nil {
 		return err
 	}
-	l.forgetDamages(l.segs[i], l.sizeOf(l.segs[i]))
+	l.defects.forgetDamage(l.segs[i], l.sizeOf(l.segs[i]))
 	l.segs[i].Active, l.untouched = true, false
 	l.hints = nil
 	l.truncations++ // reads that began while lower() had released mu must not add hints
@@ -194,7 +194,7 @@ func (l *Log) truncate(off ids.Offset, durable bool, keep *strayDir) error {
 
 // unlistMissing takes incomplete segments out of the list after a truncation has removed them. Callers hold wmu and mu.
 func (l *Log) unlistMissing() error {
-	if !l.forgetMissing() {
+	if !l.defects.forgetHoles() {
 		return nil
 	}
 	return l.planList().write()

@@ -81,7 +81,7 @@ func (b Boundaries) rebuildTxnsFrom(st *producers.State, why error, segs []*segm
 	for i := max(l.floor(min(st.End(), segs[0].Base)), 0); i < len(l.segs) && len(segs) > 0; i++ {
 		var found []segment.AbortedTxn
 		s, wasLoaded := l.segs[i], l.segs[i].Loaded()
-		if i > 0 && l.missingIn(l.segs[i-1]) != nil { // only a snapshot knows the transactions that began or ended in the gap
+		if i > 0 && l.defects.holeIn(l.segs[i-1]) != nil { // only a snapshot knows the transactions that began or ended in the gap
 			if after, err := l.stateBefore(s.Base); err != nil {
 				return err
 			} else if after.End() == s.Base && slices.Contains(l.snapshots, s.Base) {

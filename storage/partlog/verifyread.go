@@ -7,19 +7,13 @@ import (
 	"syscall"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
 // errRetry is returned after an index or the epoch history was rebuilt. The caller must then repeat
 // the whole read.
 var errRetry = errors.New("read again")
-
-// damage is the position of a damaged batch that was reported.
-type damage struct {
-	base    ids.Offset
-	pos     int64
-	lasting bool // see GiveUpRepair
-}
 
 // verifyRead verifies the batches that the search of a Read has found. It also verifies the batches
 // between the found batches and the index entry at which the search began. The parameter err is the
@@ -78,7 +72,7 @@ func (l *Log) verify(r *reading, end int64) error {
 	for pos := r.seek; ; {
 		l.mu.Lock()
 		from, to, ok := r.seg.UnverifiedRange(pos, end)
-		known, reindexed := len(l.damages), r.seg.Reindexed()
+		known, reindexed := l.defects.list.Count(defects.Damage), r.seg.Reindexed()
 		l.mu.Unlock()
 		if !ok {
 			return nil
@@ -98,7 +92,7 @@ func (l *Log) verify(r *reading, end int64) error {
 			return err
 		}
 		l.mu.Lock()
-		if len(l.damages) == known { // another reader may have found damage in this chunk meanwhile
+		if l.defects.list.Count(defects.Damage) == known { // another reader may have found damage in this chunk meanwhile
 			r.seg.MarkVerified(from)
 		}
 		l.mu.Unlock()
@@ -153,7 +147,7 @@ func (l *Log) verifyLocked(s *segment.Segment, pos, end int64) error {
 			err = earlier(err, alone, pos, end)
 		}
 		if d := new(segment.CorruptError); errors.As(err, &d) {
-			l.damaged(s, d)
+			l.defects.addDamage(s, d)
 		}
 		return err
 	}
@@ -195,61 +189,8 @@ func (l *Log) report(r *reading, err error) *segment.CorruptError {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.damaged(r.seg, d)
+	l.defects.addDamage(r.seg, d)
 	return d
-}
-
-// reportDamage returns true if err names a damaged batch of this log. It then also records and reports
-// the damaged batch. Callers hold mu.
-func (l *Log) reportDamage(err error) bool {
-	s, d := l.damagedSegment(err)
-	if s != nil {
-		l.damaged(s, d)
-	}
-	return s != nil
-}
-
-// damaged adds a batch to the list of damaged batches and logs a warning, once per batch. Callers hold
-// mu.
-func (l *Log) damaged(s *segment.Segment, d *segment.CorruptError) {
-	s.MarkUnverified(d.Pos)
-	at := damage{base: s.Base, pos: d.Pos}
-	for _, known := range l.damages {
-		if known.base == at.base && known.pos == at.pos {
-			return
-		}
-	}
-	if len(l.damages) < maxDamages {
-		l.damages = append(l.damages, at)
-		l.warn("a batch is damaged and is not served; it stays in the log", fmt.Errorf("%w (after offset %d)", d, l.offsetBefore(s, d.Pos)))
-		if l.onDamage != nil {
-			l.onDamage()
-		}
-	}
-}
-
-// offsetBefore returns the offset of the last index entry before pos, or the segment's
-// base offset.
-func (l *Log) offsetBefore(s *segment.Segment, pos int64) ids.Offset {
-	if !s.Loaded() {
-		return s.Base
-	}
-	x, err := s.Index(l.config.Load().IndexIntervalBytes)
-	if err != nil {
-		return s.Base
-	}
-	e, _ := x.ByPosition(s.Base, pos)
-	return e.Offset
-}
-
-// maxDamages limits how many damaged batches are reported per log.
-const maxDamages = 64
-
-// DamageCount returns the number of damaged batches that this process has found in the log.
-func (l *Log) DamageCount() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.damages)
 }
 
 // readFailed wraps the error of a read. Callers do not hold mu.
@@ -278,4 +219,22 @@ func (l *Log) diskErr(op string, err error) error {
 func brokenDisk(err error) bool {
 	var p *fs.PathError
 	return errors.As(err, &p) && !errors.Is(err, fs.ErrClosed) && !errors.Is(err, syscall.ENOMEM)
+}
+
+// Verify checks the CRCs of a slice of this log, and reports damage.
+func (l *Log) Verify(s Slice) error {
+	if err := segment.VerifyBatches(s.File, s.Off, s.Off+int64(s.Len)); err != nil {
+		return l.readFailed("verify", l.ReportDamage(err))
+	}
+	return nil
+}
+
+// searchFailed is readFailed for a search that began at an index entry. The batch is damaged unless that entry was wrong.
+func (l *Log) searchFailed(op string, err error) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s, d := l.defects.segmentOf(err); s != nil && !l.closed && !l.reindexLocked(s) {
+		l.defects.addDamage(s, d)
+	}
+	return l.diskErr(op, err)
 }

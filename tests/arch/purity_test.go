@@ -17,7 +17,7 @@ var pure = []string{
 	"sharegroup/window", "broker/backlog/spans.go",
 	"broker/tier/missing_records.go", "broker/tier/policy.go",
 	"protocol/sasl", "internal/backoff", "controller/balance", "internal/tokens",
-	"storage/epochs", "storage/logdir/retired", "storage/producers",
+	"storage/epochs", "storage/logdir/retired", "storage/partlog/defects", "storage/producers",
 	"broker/replica/core.go", "broker/replica/high_watermark.go", "broker/replica/isr.go", "broker/replica/integrity",
 	"broker/telemetry/subscriptions.go", "broker/telemetry/clients.go", "broker/telemetry/otlp.go",
 	"broker/quota/bucket.go", "broker/quota/clients.go", "broker/quota/connections.go",

@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -65,13 +66,13 @@ func (r *refill) checkOthers(replaced *segment.Segment) error {
 	l := r.l
 	l.mu.Lock()
 	st, err := l.stateBefore(r.base)
-	segs, gap := slices.Clone(l.segs), l.missingIn(replaced) != nil || r.partial
+	segs, gap := slices.Clone(l.segs), l.defects.holeIn(replaced) != nil || r.partial
 	l.mu.Unlock()
 	for i := 0; err == nil && i < len(segs) && (gap || segs[i] != replaced); i++ {
 		l.mu.Lock()
 		if s := segs[i]; s != replaced && !l.closed && l.contains(s) && l.nextBase(s) > st.End() {
 			loaded := s.Loaded()
-			if found := l.eachProducerBatch(s, st.End(), func(*producers.Batch) error { return nil }); l.reportDamage(found) {
+			if found := l.eachProducerBatch(s, st.End(), func(*producers.Batch) error { return nil }); l.defects.report(found) {
 				err = l.errf("copy a segment", found)
 			}
 			l.unloadAgain(s, loaded)
@@ -145,10 +146,7 @@ func (r *refill) add(f vfs.File, b []byte) error {
 // installed is called under the log's locks when the new segment has replaced the old one.
 func (r *refill) installed(s *segment.Segment) error {
 	l := r.l
-	wasMissing := l.missingIn(s) != nil
-	if wasMissing {
-		l.list.missing = slices.DeleteFunc(l.list.missing, func(m Missing) bool { return m.Segment == r.base })
-	}
+	wasMissing := l.defects.list.Remove(defects.Hole, func(d defects.Defect) bool { return d.Segment == r.base })
 	if r.otherEpochs {
 		l.epochsRebuilt = false
 		l.rebuildEpochsLocked(segment.ErrEpochHistory)
@@ -193,7 +191,7 @@ func (l *Log) rebuildAfterGap(s *segment.Segment, st *producers.State) error {
 	for _, s := range later {
 		_, _ = s.ModTime() // notices further files that were removed
 	}
-	if i := slices.IndexFunc(later, func(s *segment.Segment) bool { return l.missingIn(s) != nil }); i == 0 {
+	if i := slices.IndexFunc(later, func(s *segment.Segment) bool { return l.defects.holeIn(s) != nil }); i == 0 {
 		return nil
 	} else if i > 0 {
 		later, end = later[:i], later[i].Base

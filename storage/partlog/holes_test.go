@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -95,8 +96,8 @@ func TestTruncationIntoMissingRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.CleanShutdown, o.RecoveryPoint = false, 1
-	if l = mustOpen(t, o); l.EndOffset() != 1 || l.Missing() != nil {
-		t.Errorf("the log ends at %d and lacks %v", l.EndOffset(), l.Missing())
+	if l = mustOpen(t, o); l.EndOffset() != 1 || l.Defects().Of(defects.Hole) != nil {
+		t.Errorf("the log ends at %d and lacks %v", l.EndOffset(), l.Defects().Of(defects.Hole))
 	}
 }
 
@@ -222,7 +223,7 @@ func TestFlushedSegmentThatWasEmptiedAfterAKill(t *testing.T) {
 		t.Fatal(err)
 	}
 	l = mustOpen(t, o)
-	if m := l.Missing(); l.EndOffset() != 3 || len(m) != 1 || m[0].From != 1 || m[0].To != 2 {
+	if m := l.Defects().Of(defects.Hole); l.EndOffset() != 3 || len(m) != 1 || m[0].From != 1 || m[0].To != 2 {
 		t.Errorf("the log ends at %d and lacks %v", l.EndOffset(), m)
 	}
 }
