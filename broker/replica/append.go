@@ -158,7 +158,7 @@ func retryAfterRepair(p *Partition, log *partlog.Log, err error) error {
 	if errors.Is(err, partlog.ErrCorrupt) {
 		err = p.handleLogErrorLocked(err)
 	}
-	if errors.As(err, new(*segment.CorruptError)) || errors.Is(err, producers.ErrOutOfOrderSequence) && !p.noCopy.Load() && log.Defects().Has(defects.Hole) {
+	if errors.As(err, new(*segment.CorruptError)) || errors.Is(err, producers.ErrOutOfOrderSequence) && p.integrity.load().ExpectsCopy() && log.Defects().Has(defects.Hole) {
 		return fmt.Errorf("%w: %v", ErrOffline, err)
 	}
 	return err
@@ -242,7 +242,7 @@ func (p *Partition) writableLocked(o AppendOptions) (*partlog.Log, error) {
 		}
 	}
 	log, err := p.openLogLocked()
-	if err == nil && p.waitsForRemote() {
+	if err == nil && p.integrity.inDoubt() {
 		return nil, errAwaitsRemote
 	}
 	return log, err

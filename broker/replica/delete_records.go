@@ -37,7 +37,7 @@ func (p *Partition) DeleteRecords(before ids.Offset) (ids.Offset, error) {
 	if err != nil {
 		return ids.NoOffset, err
 	}
-	if p.waitsForRemote() {
+	if p.integrity.inDoubt() {
 		return ids.NoOffset, errAwaitsRemote
 	}
 	if c := log.Config(); c.Compact && !c.Delete {

@@ -73,10 +73,15 @@ func (p *Partition) describe(byID map[ids.DirectoryID][]LogDirPartition) {
 
 // MissingRecords returns the records that the log directories lack although nobody has deleted them, by path.
 func (m *Manager) MissingRecords() map[string][]logdir.Loss {
-	missing, out := m.missingByDir(), map[string][]logdir.Loss{}
+	open, out := map[*disk][]logdir.Loss{}, map[string][]logdir.Loss{}
+	for p := range m.Each {
+		if log, d := p.log.Load(), p.home.Load(); log != nil && d != nil && !d.hangs.Load() {
+			open[d] = append(open[d], p.integrity.findings(log)...)
+		}
+	}
 	for _, d := range m.disks.all {
 		if d.Err() == nil && !d.hangs.Load() {
-			out[d.Path] = append(missing[d], d.Losses()...)
+			out[d.Path] = append(open[d], d.Losses()...)
 		}
 	}
 	return out

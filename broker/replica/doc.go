@@ -34,8 +34,8 @@
 //	                   keep a disk that does not answer from stopping the rest
 //	full_disk.go       takes the replicas on a full disk out of leadership and ISR
 //	peer_reader.go     reads from other replicas, for repairs and for the comparison of strays
-//	repairer.go        replaces damaged batches by the copies of other replicas
-//	missing_records.go copies segments whose files are gone, and notes what is lost
+//	integrity_state.go gives package integrity the events of a partition; that package decides about defects
+//	repair.go          one attempt to patch the defects of a log; repairer.go has the queue
 //
 // The path of a record:
 //

@@ -14,6 +14,8 @@ import (
 // or the leader epoch has changed.
 var errNotFollowing = errors.New("the partition no longer follows in this leader epoch")
 
+var errRefilling = errors.New("the replica first copies the segments that it has lost")
+
 // fetchPoint is the position of a follower's next fetch.
 type fetchPoint struct {
 	offset    ids.Offset
@@ -49,8 +51,8 @@ func (p *Partition) withFollowerLog(epoch ids.LeaderEpoch, f func(*partlog.Log) 
 	if err == nil {
 		end := log.EndOffsetAndEpoch()
 		at = fetchPoint{end.Offset, end.Epoch, log.StartOffset(), ids.NoOffset}
-		if p.lost != nil && p.lost.leaderLacks { // otherwise a refill may bring back records that the leader believes deleted
-			at.logStart = log.Defects().FirstStored(log.StartOffset()) // tells a leader that has lost the same records that this is no copy
+		if p.integrity.load().ReportsFirstStored() {
+			at.logStart = log.Defects().FirstStored(at.logStart)
 		}
 		if p.m.opts.Monotonic()-p.readAt.Load() < consumerActiveMs {
 			at.highWatermark = p.core.highWatermark
@@ -66,7 +68,7 @@ func (p *Partition) withFollowerLog(epoch ids.LeaderEpoch, f func(*partlog.Log) 
 // removed (KIP-101).
 func (p *Partition) beginFollowing(epoch ids.LeaderEpoch) (fetchPoint, error) {
 	return p.withFollowerLog(epoch, func(log *partlog.Log) (progress, error) {
-		if p.awaitsRefillLocked(log) {
+		if !p.integrity.load().MayJoinISR(p.integrity.factsLocked(log)) {
 			return progress{}, errRefilling
 		}
 		if _, ok := log.LatestEpoch(); ok || p.core.highWatermark >= log.EndOffset() {
@@ -102,10 +104,7 @@ func (p *Partition) replicate(epoch ids.LeaderEpoch, records []byte, highWaterma
 			log.StartWriteback(info.Bytes)
 		}
 		p.core.onReplicated(log.LocalStartOffset(), log.EndOffset(), highWatermark)
-		p.complete.Store(log.EndOffset() >= highWatermark)
-		if p.lost != nil && p.complete.Load() {
-			p.lost.from = p.lost.to
-		}
+		p.integrity.storeLocked(p.integrity.load().Replicated(log.EndOffset() >= highWatermark))
 		p.countReplicated(info.Bytes)
 		p.lag.Store(max(int64(highWatermark-log.EndOffset()), 0))
 		g = p.progressLocked(log, info.Bytes, info.FirstUnstableChanged)

@@ -259,3 +259,21 @@ func (c *core) states(now int64) []FollowerState {
 	}
 	return out
 }
+
+// suspiciousRepeats is the number of fetches in a row at one offset after which the leader verifies the records. A follower
+// cannot tell the leader that it has found a wrong CRC; it only asks again.
+const suspiciousRepeats = 3
+
+// countRepeat must be called before onFetch. It reports whether the records must be verified.
+func (c *core) countRepeat(id ids.NodeID, from ids.Offset, hasRecords bool) bool {
+	for i := range c.followers {
+		if f := &c.followers[i]; f.id == id {
+			f.repeats++
+			if f.end != from || !hasRecords {
+				f.repeats = 0
+			}
+			return f.repeats >= suspiciousRepeats
+		}
+	}
+	return false
+}

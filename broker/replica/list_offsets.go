@@ -46,7 +46,7 @@ func (p *Partition) ListOffsetWithin(ctx context.Context, ts int64, iso Isolatio
 	if err != nil {
 		return res, false, err
 	}
-	if p.waitsForRemote() {
+	if p.integrity.inDoubt() {
 		return res, false, errAwaitsRemote
 	}
 	// The high watermark of a new leader may be too low. It is reliable only when it has reached the start

@@ -13,7 +13,7 @@ import (
 // those whose logs have later epochs than the metadata.
 func (m *Manager) IncompleteLogs() (ends []extensions.LogEnd) {
 	m.eachReplicated(func(p *Partition, reg *image.Partition) {
-		if !reg.IsEligible(m.opts.Node) || m.opts.Logs.HighWatermark(p.TP()) == 0 && p.lostEnd() == 0 {
+		if !reg.IsEligible(m.opts.Node) || m.opts.Logs.HighWatermark(p.TP()) == 0 && p.integrity.lostEnd() == 0 {
 			return
 		}
 		if end, _ := p.logEnd(reg.LeaderEpoch); end.Incomplete || end.End.Epoch > reg.LeaderEpoch {
@@ -55,7 +55,8 @@ func (p *Partition) logEnd(epoch ids.LeaderEpoch) (extensions.LogEnd, bool) {
 	if last, ok := log.EpochForOffset(end.Offset - 1); ok && end.Offset > log.StartOffset() {
 		end.Epoch = last
 	}
-	return extensions.LogEnd{Topic: p.TopicID(), Partition: p.index, LeaderEpoch: epoch, End: end, Incomplete: end.Offset < max(hw, p.lostEnd())}, final
+	incomplete := end.Offset < max(hw, p.integrity.lostEnd())
+	return extensions.LogEnd{Topic: p.TopicID(), Partition: p.index, LeaderEpoch: epoch, End: end, Incomplete: incomplete}, final
 }
 
 // eachReplicated calls f for the partitions of this broker that have other replicas too, or are being undeleted, sorted by topic.

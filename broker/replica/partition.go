@@ -30,9 +30,7 @@ type Partition struct {
 	// a new leader may be too low until it has reached this offset.
 	epochStart atomic.Int64
 	offline    atomic.Bool // set when the log directory of the partition has failed; never reset
-	unrepaired atomic.Bool // the latest attempt to replace a damaged batch has failed
-	// lacksSegments: the log had incomplete segments when it was opened or last repaired. noCopy: all other replicas have answered without them.
-	lacksSegments, noCopy atomic.Bool
+	integrity  integrityState
 
 	// home is the disk of the log, nil until the log is opened. holdsBack is set when that disk has had no space for the
 	// leader's records, until it has space again.
@@ -52,12 +50,8 @@ type Partition struct {
 	unopened atomic.Pointer[partlog.Extent]
 
 	// These fields are used only for tiered topics.
-	doubt     atomic.Uint32              // a Doubt
 	downloads atomic.Uint32              // grows when a pending read can go on
 	copied    atomic.Pointer[ids.Offset] // see SetCopied; nil until its first call
-	// complete: this process has seen that the log has all committed records. Both fields change under mu.
-	complete       atomic.Bool
-	electedUnclean bool
 
 	// Waiters are the fetch requests that wait for records of this partition.
 	Waiters wait.List
@@ -65,7 +59,6 @@ type Partition struct {
 	mu        bubble.Mutex
 	core      core
 	dir       ids.DirectoryID // zero until the log is opened or its directory fails
-	lost      *lostRecords    // nil unless the log has lacked records
 	move      *move           // nil unless the partition is moving to another directory
 	retired   atomic.Bool     // may be read without mu
 	unacked   []unacked       // appends with acks=-1 that wait for the high watermark, sorted by offset
@@ -160,13 +153,15 @@ func (p *Partition) openLogLocked() (*partlog.Log, error) {
 	x := p.conditions()
 	p.core.onOpen(log.LocalStartOffset(), log.EndOffset(), log.RecoveryPoint(), p.m.opts.Logs.HighWatermark(p.TP()), &x)
 	p.core.deletedBefore = log.StartOffset()
-	p.checkAwaitsRemoteLocked(log)
+	if p.core.role.leads {
+		p.integrity.leadsLocked(log)
+	}
 	p.epochStart.Store(int64(p.core.epochStart))
 	p.publishLocked(log, true)
 	p.log.Store(log)
 	p.refreshConfig(log)
 	p.m.reporter.opened(p, dir)
-	p.noteLostLocked(log)
+	p.integrity.openedLocked(log)
 	log.OnDamage(p.requestRepair)
 	if p.LastStable() <= log.LocalStartOffset() && p.LastStable() < p.HighWatermark() { // the producer state may be unreadable
 		p.requestRepair()
@@ -339,9 +334,9 @@ func (p *Partition) assign(reg *image.Partition) (transition, error) {
 	}
 	p.proposing.Store(p.core.proposed != nil)
 	p.epochStart.Store(int64(p.core.epochStart))
-	p.noteElectionLocked(t)
+	p.integrity.assignedLocked(t)
 	p.role.Store(&r)
-	if p.lost != nil && t.newEpoch {
+	if t.newEpoch && p.integrity.load().HasLacked() {
 		p.requestRepair()
 	}
 	g, err := p.prepareLeaderLocked(t, &x)
@@ -384,4 +379,19 @@ func (p *Partition) retire() transition {
 	p.mu.Unlock()
 	t, _ := p.assign(nil)
 	return t
+}
+
+// publishRebuilt corrects the last stable offset after the producer state was rebuilt. While records were missing, a transaction may
+// have been unknown, or have only seemed open.
+func (p *Partition) publishRebuilt(log *partlog.Log) {
+	defer p.Waiters.WakeAll()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.log.Load() != log {
+		return
+	}
+	if first, open := log.FirstUnstableOffset(); open {
+		p.lastStable.Store(min(p.lastStable.Load(), int64(max(first, log.StartOffset()))))
+	}
+	p.publishLocked(log, true)
 }

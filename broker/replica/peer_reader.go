@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/replica/integrity"
-	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -28,8 +27,9 @@ const (
 )
 
 var (
-	errNoCopy   = errors.New("no other replica returns the records")
-	errDiverged = errors.New("another replica has these offsets from another leader epoch")
+	errNoCopy    = errors.New("no other replica returns the records")
+	errNoRecords = errors.New("it returns no records")
+	errDiverged  = errors.New("another replica has these offsets from another leader epoch")
 )
 
 // peerReader reads one partition from other brokers, for a repair or a comparison. It asks as a consumer, so leaders and
@@ -144,7 +144,7 @@ func (s *copySource) ask(id ids.NodeID, from ids.Offset, maxBytes int32) ([]byte
 	if answer != integrity.Unreached && id == s.replicas.Leader {
 		answer |= integrity.LeaderLacks
 	}
-	return nil, answer, fmt.Errorf("broker %d: %w", id, cmp.Or(got.Err, batch.ErrIncomplete))
+	return nil, answer, fmt.Errorf("broker %d: %w", id, cmp.Or(got.Err, errNoRecords))
 }
 
 // skips reports whether a broker is not dialed. A follower fetches nothing while it waits for a segment, so it must not

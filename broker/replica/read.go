@@ -73,7 +73,7 @@ func readLog(p *Partition, o *ReadOptions) (ReadResult, error) {
 	if err != nil {
 		return res, err
 	}
-	if p.waitsForRemote() {
+	if p.integrity.inDoubt() {
 		return res, errAwaitsRemote
 	}
 	res.LastStable = p.LastStable() // must be loaded before the high watermark, see Partition.role
@@ -155,7 +155,7 @@ func (p *Partition) recordFetch(log *partlog.Log, o *ReadOptions, hasRecords boo
 	if !p.lockUnlessStalled() {
 		return errDiskHangs
 	}
-	o.Verify = o.Start() == o.From && !o.Follower.Held && p.countRepeatLocked(o, hasRecords)
+	o.Verify = o.Start() == o.From && !o.Follower.Held && p.core.countRepeat(o.Follower.ID, o.From, hasRecords)
 	_, ok := p.core.onFetch(o.Follower, o.From, &x)
 	if !ok {
 		p.mu.Unlock()
@@ -247,7 +247,7 @@ func (p *Partition) EndOfEpoch(epoch, current ids.LeaderEpoch) (ids.OffsetAndEpo
 	if err != nil {
 		return noDivergence, err
 	}
-	if p.waitsForRemote() {
+	if p.integrity.inDoubt() {
 		return noDivergence, errAwaitsRemote
 	}
 	return p.endOfEpoch(log, epoch), nil
@@ -268,7 +268,7 @@ func (p *Partition) handleLogError(err error) error {
 // only after a disk error.
 func (p *Partition) handleLogErrorLocked(err error) error {
 	switch {
-	case errors.Is(err, partlog.ErrMissing) && !p.noCopy.Load(): // clients repeat their request until the records are back
+	case errors.Is(err, partlog.ErrMissing) && p.integrity.load().ExpectsCopy(): // clients repeat their request until the records are back
 		p.m.repairer.enqueue(p)
 		return fmt.Errorf("%w: %v", ErrOffline, err)
 	case errors.Is(err, partlog.ErrCorrupt):

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/gregorbroker/gregor/broker/replica/integrity"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -89,7 +90,7 @@ type TierState struct {
 	// The limits of the local retention are negative if there are none.
 	LocalRetentionMs, LocalRetentionBytes int64
 	// A leader with a Doubt serves nobody until ContinueRemote is called.
-	Doubt Doubt
+	Doubt integrity.Doubt
 	// LacksTransactions means that the replica needs a call of SetRemoteTransactions.
 	LacksTransactions bool
 
@@ -110,7 +111,7 @@ func (p *Partition) TierState() (s TierState, err error) {
 	}
 	r := p.role.Load()
 	s.Leads, s.Epoch, s.truncations, s.LastStable = r.leads, r.epoch, s.log.TruncationCount(), p.LastStable()
-	s.Doubt, s.LogStart, s.LocalStart = Doubt(p.doubt.Load()), s.log.StartOffset(), s.log.LocalStartOffset()
+	s.Doubt, s.LogStart, s.LocalStart = p.integrity.load().Doubt(), s.log.StartOffset(), s.log.LocalStartOffset()
 	if s.Segments, err = s.log.SegmentInfos(); err != nil {
 		return s, p.handleLogError(err)
 	}
@@ -166,23 +167,8 @@ func (s *TierState) SetRemoteTransactions(p *Partition, r partlog.RemoteProducer
 	if err := s.log.Boundaries().SetRemoteTransactions(s.LocalStart, s.truncations, r); err != nil {
 		return err
 	}
-	publishRebuilt(p, s.log)
+	p.publishRebuilt(s.log)
 	return nil
-}
-
-// publishRebuilt corrects the last stable offset after the producer state was rebuilt. While records were missing, a transaction may
-// have been unknown, or have only seemed open.
-func publishRebuilt(p *Partition, log *partlog.Log) {
-	defer p.Waiters.WakeAll()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.log.Load() != log {
-		return
-	}
-	if first, open := log.FirstUnstableOffset(); open {
-		p.lastStable.Store(min(p.lastStable.Load(), int64(max(first, log.StartOffset()))))
-	}
-	p.publishLocked(log, true)
 }
 
 // AdvanceRemoteStart raises the log start offset on the leader of an epoch, and saves it.

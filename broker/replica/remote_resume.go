@@ -11,68 +11,11 @@ import (
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
 )
 
-// A new leader's log may end before the segments in remote storage. Appends would then use their offsets again, and hide their
-// records. So a leader that may have lost records serves nobody until broker/tier has compared the two ends.
-
-// Doubt says why a leader's log may end before remote storage.
-type Doubt uint8
-
-const (
-	// NoDoubt: this process has compared the ends, or has had all committed records of an earlier leader.
-	NoDoubt Doubt = iota
-	// Restarted: the log is as the process has found it, and may be from a backup.
-	Restarted
-	// Unclean: the leader was elected from outside the ISR.
-	Unclean
-	// Unwritten: the log has no record, as on a new disk, in a restored topic, or in a partition that nobody has used.
-	Unwritten
-	// Empty: the log has no record, but the partition may have had some: the election was unclean, or a checkpoint says so.
-	Empty
-)
-
-// checkAwaitsRemoteLocked is called when a leader epoch begins, and when the log is opened.
-func (p *Partition) checkAwaitsRemoteLocked(log *partlog.Log) {
-	r, doubt := p.core.role, NoDoubt
-	switch {
-	case !r.leads || !p.Tiered():
-	case r.epoch == 0: // the partition is new, unless a starting broker applies old metadata
-		p.complete.Store(p.m.registered.Load())
-	case p.complete.Load():
-	case log.EndOffset() == 0 && (p.electedUnclean || p.m.opts.Logs.HighWatermark(p.TP()) > 0):
-		doubt = Empty
-	case log.EndOffset() == 0:
-		doubt = Unwritten
-	case p.electedUnclean:
-		doubt = Unclean
-	default:
-		doubt = Restarted
-	}
-	p.doubt.Store(uint32(doubt))
-}
-
-// noteElectionLocked is called with each change of the metadata, before readers see the new role.
-func (p *Partition) noteElectionLocked(t transition) {
-	switch {
-	case !p.core.role.leads:
-		p.electedUnclean = false
-		p.doubt.Store(uint32(NoDoubt))
-	case t.began || t.newEpoch:
-		if p.core.recovering {
-			p.complete.Store(false)
-			p.electedUnclean = true
-		}
-		if log := p.log.Load(); log != nil && !p.offline.Load() {
-			p.checkAwaitsRemoteLocked(log)
-		}
-	}
-}
-
-// waitsForRemote reports whether the leader must not serve requests until ContinueRemote is called.
-func (p *Partition) waitsForRemote() bool { return Doubt(p.doubt.Load()) != NoDoubt && p.Tiered() }
+// A leader with an integrity.Doubt serves nobody until package tier has compared its log with remote storage.
 
 // Compared reports whether the log cannot end before remote storage: its leader has had no Doubt, or has ended it.
 func (p *Partition) Compared() bool {
-	return p.complete.Load() || p.role.Load().leads && p.log.Load() != nil && !p.waitsForRemote()
+	return p.integrity.load().Complete() || p.role.Load().leads && p.log.Load() != nil && !p.integrity.inDoubt()
 }
 
 // SetAside keeps a copy of the records from an offset on, before ContinueRemote replaces the log.
@@ -100,7 +43,7 @@ func (p *Partition) ContinueRemote(epoch ids.LeaderEpoch, after partlog.RemotePa
 	err = p.withLeaderLog(epoch, func(log *partlog.Log) (err error) {
 		// A transaction that began before the log start may go on: a leader that never had those records has copied without waiting for it.
 		from := log.StartOffset()
-		if replaced = p.waitsForRemote() && after.End > log.EndOffset(); replaced {
+		if replaced = p.integrity.inDoubt() && after.End > log.EndOffset(); replaced {
 			from, err = 0, p.restartAfterLocked(log, after)
 		}
 		if err == nil {
@@ -109,9 +52,7 @@ func (p *Partition) ContinueRemote(epoch ids.LeaderEpoch, after partlog.RemotePa
 		if err != nil {
 			return p.handleLogErrorLocked(err)
 		}
-		p.complete.Store(true)
-		p.electedUnclean = false
-		p.doubt.Store(uint32(NoDoubt))
+		p.integrity.storeLocked(p.integrity.load().Compared())
 		return nil
 	})
 	if p.announce(&g, false); !replaced {

@@ -3,7 +3,7 @@ package tier
 import (
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/broker/replica/integrity"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
@@ -43,9 +43,9 @@ func (m *missingRecords) copiedEnd(l *catalog.Log, v *catalog.View, r *catalog.R
 	return end, nil
 }
 
-// waitFacts decide whether a leader with a replica.Doubt goes on waiting for the comparison with the store.
+// waitFacts decide whether a leader with an integrity.Doubt goes on waiting for the comparison with the store.
 type waitFacts struct {
-	doubt           replica.Doubt
+	doubt           integrity.Doubt
 	waited          time.Duration
 	short           bool // the store or the catalog is known to end after the log
 	ownDisks        bool // see disks.own
@@ -54,8 +54,8 @@ type waitFacts struct {
 
 // mustWait lets a leader serve after restartWait, unless it is known to be short, or only the store can end its doubt.
 func (f waitFacts) mustWait() bool {
-	if f.waited < restartWait || f.short || f.doubt == replica.Empty || !f.ownDisks {
+	if f.waited < restartWait || f.short || f.doubt == integrity.Empty || !f.ownDisks {
 		return true
 	}
-	return f.doubt != replica.Restarted && !f.catalogComplete
+	return f.doubt != integrity.Restarted && !f.catalogComplete
 }

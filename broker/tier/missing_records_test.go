@@ -3,7 +3,7 @@ package tier
 import (
 	"testing"
 
-	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/broker/replica/integrity"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -20,13 +20,13 @@ func TestWhenALeaderServesWithoutTheStore(t *testing.T) {
 		"the wait has just begun":         {func(f *waitFacts) { f.waited = restartWait - 1 }, true},
 		"the store has later records":     {func(f *waitFacts) { f.short = true }, true},
 		"the disks are a copy":            {func(f *waitFacts) { f.ownDisks = false }, true},
-		"the log has lost all records":    {func(f *waitFacts) { f.doubt = replica.Empty }, true},
-		"an unclean election":             {func(f *waitFacts) { f.doubt = replica.Unclean }, false},
-		"the same without the catalog":    {func(f *waitFacts) { f.doubt, f.catalogComplete = replica.Unclean, false }, true},
-		"an unused partition":             {func(f *waitFacts) { f.doubt = replica.Unwritten }, false},
-		"an unused one without a catalog": {func(f *waitFacts) { f.doubt, f.catalogComplete = replica.Unwritten, false }, true},
+		"the log has lost all records":    {func(f *waitFacts) { f.doubt = integrity.Empty }, true},
+		"an unclean election":             {func(f *waitFacts) { f.doubt = integrity.Unclean }, false},
+		"the same without the catalog":    {func(f *waitFacts) { f.doubt, f.catalogComplete = integrity.Unclean, false }, true},
+		"an unused partition":             {func(f *waitFacts) { f.doubt = integrity.Unwritten }, false},
+		"an unused one without a catalog": {func(f *waitFacts) { f.doubt, f.catalogComplete = integrity.Unwritten, false }, true},
 	} {
-		f := waitFacts{doubt: replica.Restarted, waited: restartWait, ownDisks: true, catalogComplete: true}
+		f := waitFacts{doubt: integrity.Restarted, waited: restartWait, ownDisks: true, catalogComplete: true}
 		c.change(&f)
 		if got := f.mustWait(); got != c.waits {
 			t.Errorf("%s: waits is %v", name, got)

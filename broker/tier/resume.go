@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/broker/replica/integrity"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -34,7 +35,7 @@ type leaderWait struct {
 	adopted     bool       // this broker has written records that the catalog had lost
 }
 
-// refreshWaiting is the refresh of a leader with a replica.Doubt, and of any replica whose catalog is not read. Then `s` is nil.
+// refreshWaiting is the refresh of a leader with an integrity.Doubt, and of any replica whose catalog is not read. Then `s` is nil.
 func (m *Manager) refreshWaiting(t *task, s *situation) error {
 	if s != nil {
 		m.mu.Lock()
@@ -46,13 +47,13 @@ func (m *Manager) refreshWaiting(t *task, s *situation) error {
 		return nil
 	}
 	state, err := t.replica.TierState()
-	if err != nil || state.Doubt == replica.NoDoubt {
+	if err != nil || state.Doubt == integrity.NoDoubt {
 		return nil
 	}
 	return m.limitWait(t, &state, nil)
 }
 
-// limitWait lets a leader with a replica.Doubt serve when waitFacts.mustWait allows it.
+// limitWait lets a leader with an integrity.Doubt serve when waitFacts.mustWait allows it.
 func (m *Manager) limitWait(t *task, state *replica.TierState, s *situation) error {
 	m.mu.Lock()
 	if t.wait.since.IsZero() || t.wait.epoch != state.Epoch {
@@ -102,7 +103,7 @@ func (m *Manager) served(t *task) {
 	}
 }
 
-// resume ends the replica.Doubt of a leader. It also lists the store, because the disks that have lost the log may have had
+// resume ends the integrity.Doubt of a leader. It also lists the store, because the disks that have lost the log may have had
 // the metadata topic too.
 func (m *Manager) resume(s *situation) error {
 	if !s.awaitsRemote { // the wait has ended first. The job goes on until the store answers, and the sweep then compares
@@ -191,7 +192,7 @@ func (m *Manager) lostSegments(s *situation, found []remote.Stored) (lost []*cat
 
 // mayBeBackup reports whether the controllers may have gone back together with the log.
 func (s *situation) mayBeBackup() bool {
-	return s.state.Doubt == replica.Restarted || s.state.Doubt == replica.Unwritten
+	return s.state.Doubt == integrity.Restarted || s.state.Doubt == integrity.Unwritten
 }
 
 // adopt writes the records of segments that the catalog has lost.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/broker/replica/integrity"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -138,7 +139,7 @@ func (m *Manager) observe(t *task) (*situation, error) {
 	}
 	v := m.topicConfig(img, topic.Name)
 	s := &situation{task: t, state: state, Replica: replicaOf(&state), leader: state.Leads,
-		awaitsRemote: state.Doubt != replica.NoDoubt, policy: policyOf(v)}
+		awaitsRemote: state.Doubt != integrity.NoDoubt, policy: policyOf(v)}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()

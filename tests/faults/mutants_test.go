@@ -200,9 +200,9 @@ var knownFaults = []knownFault{
 			New: "	if MUTANT {\n c.Conn.sentAfter.Store(sinceEpoch(now))\n}\n return Arrival{SentAfter:"}}},
 	{"an empty leader deletes the archive",
 		drawn(func(p *plan) bool { return p.hasStore() && (p.ends("wiped-logs") || p.ends("removed-topic")) }), `last-copy: tiered.* was in faults/`,
-		[]mutant.Edit{{File: "broker/replica/remote_resume.go",
-			Old: "	case p.complete.Load():",
-			New: "	case p.complete.Load() || MUTANT:"}, {
+		[]mutant.Edit{{File: "broker/replica/integrity/doubt.go",
+			Old: "	case s.complete:",
+			New: "	case s.complete || MUTANT:"}, {
 			File: "storage/remote/catalog/decide.go",
 			Old:  "garbage = e.Last < r.LogStart ||",
 			New:  "garbage = e.Last < r.LogStart || MUTANT && len(r.Epochs) > 0 && r.Epochs[0].Start <= r.LogStart && e.LastEpoch() < r.Epochs[0].Epoch ||"}}},

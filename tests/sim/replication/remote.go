@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/broker/replica/integrity"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
@@ -115,7 +116,7 @@ func (t *tier) refresh(p *replica.Partition, state *replica.TierState) {
 	}
 	l := t.catalog.Log(id.Key())
 	r := catalog.Replica{Epoch: state.Epoch, LogStart: state.LogStart, LocalStart: state.LocalStart, LastStable: state.LastStable, End: state.End, Epochs: state.Epochs}
-	if state.Doubt != replica.NoDoubt {
+	if state.Doubt != integrity.NoDoubt {
 		if !r.EndsBefore(l.Newest()) { // otherwise the checker reports a leader without the committed batches
 			_, _ = p.ContinueRemote(state.Epoch, partlog.RemotePart{})
 		}
