@@ -7,9 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
-	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/producers"
-	"github.com/gregorbroker/gregor/storage/segment"
 )
 
 // Append appends batches to a partition that this broker leads. It calls done() exactly once: on this
@@ -27,13 +25,12 @@ func (m *Manager) Append(tp ids.TopicPartition, batches []byte, o AppendOptions,
 
 // Append does the same as Manager.Append, for a partition that the caller has already looked up.
 func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResult)) {
-	if err := p.refusal(); err != nil {
-		p.countAppend(len(batches), nil, err)
-		done(AppendResult{AppendInfo: nothingAppended, Err: err, Leader: p.m.leaderOf(p.TP())})
+	log, leader, err := p.lockForAppend(o, len(batches))
+	if err != nil {
+		done(AppendResult{AppendInfo: nothingAppended, Err: err, Leader: leader})
 		return
 	}
-	p.mu.Lock()
-	result, g := p.appendLocked(batches, o)
+	result, g := p.appendLocked(log, batches, o)
 	switch {
 	case result.Err != nil:
 	case o.Acks == -1 && result.LastOffset >= p.core.highWatermark:
@@ -55,12 +52,11 @@ func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResu
 // AppendLocal appends like Append, but returns without waiting for the high watermark. Coordinators
 // use it. They learn of a new high watermark through OnHighWatermark.
 func (p *Partition) AppendLocal(batches []byte, o AppendOptions) (partlog.AppendInfo, error) {
-	if err := p.refusal(); err != nil {
-		p.countAppend(len(batches), nil, err)
+	log, _, err := p.lockForAppend(o, len(batches))
+	if err != nil {
 		return nothingAppended, err
 	}
-	p.mu.Lock()
-	result, g := p.appendLocked(batches, o)
+	result, g := p.appendLocked(log, batches, o)
 	p.mu.Unlock()
 	p.announce(&g, false)
 	return result.AppendInfo, result.Err
@@ -73,11 +69,11 @@ var nothingAppended = partlog.AppendInfo{FirstOffset: ids.NoOffset, LastOffset: 
 
 // appendLocked appends to the log. The high watermark advances at once if no follower is in
 // the ISR.
-func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result AppendResult, g progress) {
+func (p *Partition) appendLocked(log *partlog.Log, batches []byte, o AppendOptions) (result AppendResult, g progress) {
 	result.AppendInfo = nothingAppended
-	log, err := p.writableLocked(o)
 	x := p.conditions()
-	if err == nil && o.Transaction != nil {
+	var err error
+	if o.Transaction != nil {
 		if err = p.checkTransactionLocked(log, o.Transaction); errors.Is(err, producers.ErrOutOfOrderSequence) {
 			result.LogStartOffset = log.StartOffset()
 		}
@@ -104,7 +100,7 @@ func (p *Partition) appendLocked(batches []byte, o AppendOptions) (result Append
 	}
 	p.countAppend(len(batches), &result.AppendInfo, err)
 	if err != nil {
-		err = retryAfterRepair(p, log, err)
+		err = p.appendErrorLocked(log, err)
 	}
 	if err != nil && o.Origin == partlog.Backup && result.Bytes > 0 { // the first batches are stored, and a repetition skips them
 		p.checkFlushLocked(log)
@@ -151,17 +147,6 @@ func (p *Partition) findRetriedLocked(log *partlog.Log, batch []byte, info *part
 	}
 	*info = found
 	return nil
-}
-
-// retryAfterRepair makes the error of an append retriable if damaged or missing batches may hide the producer's state. Callers hold mu.
-func retryAfterRepair(p *Partition, log *partlog.Log, err error) error {
-	if errors.Is(err, partlog.ErrCorrupt) {
-		err = p.handleLogErrorLocked(err)
-	}
-	if errors.As(err, new(*segment.CorruptError)) || errors.Is(err, producers.ErrOutOfOrderSequence) && p.integrity.load().ExpectsCopy() && log.Defects().Has(defects.Hole) {
-		return fmt.Errorf("%w: %v", ErrOffline, err)
-	}
-	return err
 }
 
 // checkTransactionLocked returns an error if the transaction check c does not allow the append.
@@ -223,29 +208,6 @@ func (p *Partition) CheckTransaction(c *TransactionCheck) error {
 		return err
 	}
 	return p.checkTransactionLocked(log, c)
-}
-
-// writableLocked returns the log if an append with the options o is allowed now.
-func (p *Partition) writableLocked(o AppendOptions) (*partlog.Log, error) {
-	if p.offline.Load() {
-		return nil, ErrOffline
-	}
-	if p.retired.Load() {
-		return nil, ErrNotLeader
-	}
-	if err := p.core.checkAppend(o, p.topic.settings().MinISR); err != nil {
-		return nil, err
-	}
-	if o.Origin == partlog.Client {
-		if err := p.CheckLease(); err != nil {
-			return nil, err
-		}
-	}
-	log, err := p.openLogLocked()
-	if err == nil && p.integrity.inDoubt() {
-		return nil, errAwaitsRemote
-	}
-	return log, err
 }
 
 // Wakes is a list of partitions. A request has appended to these partitions, or has committed records

@@ -33,12 +33,9 @@ func (p *Partition) DeleteRecords(before ids.Offset) (ids.Offset, error) {
 	if err := p.CheckLease(); err != nil {
 		return ids.NoOffset, err
 	}
-	log, err := p.openLogLocked()
+	log, err := p.integrity.unlessInDoubt(p.openLogLocked())
 	if err != nil {
 		return ids.NoOffset, err
-	}
-	if p.integrity.inDoubt() {
-		return ids.NoOffset, errAwaitsRemote
 	}
 	if c := log.Config(); c.Compact && !c.Delete {
 		return ids.NoOffset, fmt.Errorf("%w: %v", ErrPolicy, p.TP())

@@ -4,6 +4,7 @@
 //	core.go, isr.go    pure decisions: role, ISR
 //	high_watermark.go  pure decision: how far the high watermark advances
 //	partition.go       applies the decisions of core to a log and wakes the waiting requests
+//	gate.go            whether a partition may serve an append or a read, and what a client learns of a log's error
 //	append.go, read.go Produce and Fetch on a leader
 //	batch_order.go     keeps the batches of a producer from overtaking one that has failed
 //	flush.go           the flushes that flush.messages asks for, on leaders and followers

@@ -97,24 +97,6 @@ func (p *Partition) Stalled() bool {
 	return d != nil && d.stalledRecently(p.m.opts.Monotonic())
 }
 
-// refusal returns an error if a request must not wait for the partition's lock or disk.
-func (p *Partition) refusal() error {
-	switch d := p.home.Load(); {
-	case p.offline.Load():
-		return ErrOffline
-	case p.outdated():
-		return ErrNotLeader
-	case !p.m.disks.separated():
-	case d != nil && d.hangs.Load():
-		return errDiskHangs
-	case d == nil:
-		if d = p.disk(); d != nil && d.hangs.Load() {
-			return errDiskHangs
-		}
-	}
-	return nil
-}
-
 // lockUnlessStalled locks p.mu, for callers that also work for other disks. It returns false if the lock's holder waits for a
 // stalled disk. The followers are then checked, and the reports repeated, when the lock is free again.
 func (p *Partition) lockUnlessStalled() bool {

@@ -53,6 +53,14 @@ func (in *integrityState) factsLocked(log *partlog.Log) integrity.Replica {
 // is no longer tiered.
 func (in *integrityState) inDoubt() bool { return !in.load().MayServe() && in.p.Tiered() }
 
+// unlessInDoubt passes on the result of opening the log, or returns errAwaitsRemote.
+func (in *integrityState) unlessInDoubt(log *partlog.Log, err error) (*partlog.Log, error) {
+	if err == nil && in.inDoubt() {
+		return nil, errAwaitsRemote
+	}
+	return log, err
+}
+
 // assignedLocked is called with each change of the metadata, before readers see the new role.
 func (in *integrityState) assignedLocked(t transition) {
 	p := in.p

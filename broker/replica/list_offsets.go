@@ -42,12 +42,9 @@ func (p *Partition) ListOffsetWithin(ctx context.Context, ts int64, iso Isolatio
 	if err := p.checkLeaderFor(iso, current); err != nil && !(ts == Earliest && onlyLacksLease(err, current)) {
 		return res, false, err
 	}
-	log, err := p.opened()
+	log, err := p.integrity.unlessInDoubt(p.opened())
 	if err != nil {
 		return res, false, err
-	}
-	if p.integrity.inDoubt() {
-		return res, false, errAwaitsRemote
 	}
 	// The high watermark of a new leader may be too low. It is reliable only when it has reached the start
 	// offset of the leader epoch (KIP-207). This must be checked before the limit is read, because the high

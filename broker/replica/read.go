@@ -1,12 +1,11 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
 )
@@ -30,21 +29,18 @@ func (m *Manager) Read(tp ids.TopicPartition, o ReadOptions) (ReadResult, error)
 // A replica that may lack committed records serves those that it has, and then refuses the consumer. An empty result
 // would keep the consumer here, and ErrOffsetOutOfRange would make it reset a valid position.
 func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
-	refusal := p.checkReadable(&o)
-	if refusal != nil && !(o.AnyReplica && onlyLacksLease(refusal, o.CurrentEpoch)) {
-		return noRecords, refusal
+	log, noLease, err := p.admitRead(&o)
+	if err != nil {
+		return noRecords, err
 	}
-	res, err := readLog(p, &o)
-	hasRecords := err == nil && res.Diverging == noDivergence && o.From < res.Limit
-	switch {
-	case hasRecords:
-		res.WithoutLease = refusal != nil
-	case refusal != nil:
+	res, err := p.readLog(log, &o)
+	if hasRecords := err == nil && res.Diverging == noDivergence && o.From < res.Limit; hasRecords {
+		res.WithoutLease = noLease != nil
+		return res, nil
+	}
+	if refusal := cmp.Or(noLease, p.checkHearsLeader(&o)); refusal != nil {
 		res.release()
 		return noRecords, refusal
-	case o.AnyReplica && isCutOffFollower(p):
-		res.release()
-		return noRecords, errLeaderUnreachable
 	}
 	return res, err
 }
@@ -52,30 +48,9 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 // noRecords is the result of a read that was refused.
 var noRecords = ReadResult{Diverging: noDivergence, HighWatermark: ids.NoOffset, LastStable: ids.NoOffset, LogStart: ids.NoOffset}
 
-var errLeaderUnreachable = fmt.Errorf("%w: this follower cannot reach the leader", ErrNotLeader)
-
-// isCutOffFollower reports whether p is a follower that does not hear its leader, which may go on without it.
-func isCutOffFollower(p *Partition) bool {
-	if p.role.Load().leads {
-		return false
-	}
-	reg := p.m.Image().Topics.Partition(p.TP())
-	if p.m.HasLease() && reg != nil && slices.Contains(reg.ISR, p.m.opts.Node) {
-		return false
-	}
-	return p.m.fetchers.leaderIsSilent(p)
-}
-
 // readLog does the work of Read for a reader that may read from this replica.
-func readLog(p *Partition, o *ReadOptions) (ReadResult, error) {
-	res := noRecords
-	log, err := p.openedUnlessStalled()
-	if err != nil {
-		return res, err
-	}
-	if p.integrity.inDoubt() {
-		return res, errAwaitsRemote
-	}
+func (p *Partition) readLog(log *partlog.Log, o *ReadOptions) (res ReadResult, err error) {
+	res = noRecords
 	res.LastStable = p.LastStable() // must be loaded before the high watermark, see Partition.role
 	res.HighWatermark = p.HighWatermark()
 	res.LogStart = log.StartOffset()
@@ -107,7 +82,8 @@ func readLog(p *Partition, o *ReadOptions) (ReadResult, error) {
 	if throttled {
 		p.m.quotas.leader.charge(res.Slice.Len)
 	}
-	if res.Slice.Len == 0 && o.Start() < o.end(res.Limit) && log.Defects().Has(defects.Damage) { // a damaged header can hide the next batch, so the read may have found nothing
+	foundNothing := res.Slice.Len == 0 && o.Start() < o.end(res.Limit)
+	if foundNothing && log.Defects().Has(defects.Damage) { // a damaged header can hide the next batch
 		p.m.repairer.enqueue(p)
 	}
 	res.More = max(o.Start(), res.Slice.End) < res.Limit
@@ -243,88 +219,9 @@ func (p *Partition) EndOfEpoch(epoch, current ids.LeaderEpoch) (ids.OffsetAndEpo
 	if err != nil && !(epoch <= current && onlyLacksLease(err, current)) { // only a successor knows a later epoch
 		return noDivergence, err
 	}
-	log, err := p.opened()
+	log, err := p.integrity.unlessInDoubt(p.opened())
 	if err != nil {
 		return noDivergence, err
 	}
-	if p.integrity.inDoubt() {
-		return noDivergence, errAwaitsRemote
-	}
 	return p.endOfEpoch(log, epoch), nil
-}
-
-// handleLogError converts an error of the log to an error of this package. If the disk has failed, it
-// also takes the log directory offline. If the log was closed during the read, the result is
-// ErrNotLeader.
-func (p *Partition) handleLogError(err error) error {
-	if logdir.DiskError(err) {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-	}
-	return p.handleLogErrorLocked(err)
-}
-
-// handleLogErrorLocked does the same as handleLogError, for callers that hold p.mu. The lock is needed
-// only after a disk error.
-func (p *Partition) handleLogErrorLocked(err error) error {
-	switch {
-	case errors.Is(err, partlog.ErrMissing) && p.integrity.load().ExpectsCopy(): // clients repeat their request until the records are back
-		p.m.repairer.enqueue(p)
-		return fmt.Errorf("%w: %v", ErrOffline, err)
-	case errors.Is(err, partlog.ErrCorrupt):
-		p.m.repairer.enqueue(p)
-	case errors.Is(err, partlog.ErrClosed):
-		return fmt.Errorf("%w: %w", ErrNotLeader, err)
-	case logdir.DiskError(err):
-		if d, ok := p.m.opts.Logs.DirByID(p.dir); ok {
-			p.m.opts.Logs.FailDir(d, err)
-		}
-		return fmt.Errorf("%w: %w", ErrOffline, err)
-	}
-	return err
-}
-
-// checkReadable returns an error unless this replica may serve the read. A leader serves
-// every reader, a follower only consumers that accept any replica (KIP-392).
-func (p *Partition) checkReadable(o *ReadOptions) error {
-	if o.Follower != nil || o.Isolation != LogEnd { // a coordinator does not repeat a load that has failed
-		if err := p.refusal(); errors.Is(err, ErrOffline) {
-			return err
-		}
-	}
-	r := p.role.Load()
-	if !o.AnyReplica || r.leads || r.leader == ids.NoNode || p.offline.Load() {
-		err := p.checkLeaderFor(o.Isolation, o.CurrentEpoch)
-		if err != nil && o.Follower != nil && errors.Is(err, ErrUnknownEpoch) {
-			p.m.FollowerLeft(o.Follower.ID)
-		}
-		return err
-	}
-	if now := p.m.opts.Monotonic(); now-p.readAt.Swap(now) > consumerActiveMs {
-		p.m.fetchers.interruptFetch(p)
-	}
-	return r.checkEpoch(o.CurrentEpoch)
-}
-
-// CheckLeader returns an error unless this broker leads the partition in the given leader epoch. With
-// NoEpoch, the epochs are not compared. A failed log directory is reported first, as in Kafka.
-func (p *Partition) CheckLeader(current ids.LeaderEpoch) error {
-	if p.offline.Load() {
-		return ErrOffline
-	}
-	if p.outdated() {
-		return ErrNotLeader
-	}
-	return p.role.Load().checkLeader(current)
-}
-
-// checkLeaderFor is CheckLeader for a reader. If the reader is a client, it also calls CheckLease.
-func (p *Partition) checkLeaderFor(reader Isolation, current ids.LeaderEpoch) error {
-	if err := p.CheckLeader(current); err != nil || reader == LogEnd {
-		return err
-	}
-	if err := p.refusal(); err != nil {
-		return err
-	}
-	return p.CheckLease()
 }

@@ -38,8 +38,6 @@ var (
 	ErrRemoteTimeout = errors.New("remote storage has not answered in time")
 	// ErrMovedToRemote: a follower has asked for records that the leader has only in remote storage.
 	ErrMovedToRemote = errors.New("the offset has moved to remote storage")
-
-	errAwaitsRemote = fmt.Errorf("%w: its log may end before its segments in remote storage", ErrNotLeader)
 )
 
 // SetRemote makes the manager serve tiered topics. It must be called before the first Apply.

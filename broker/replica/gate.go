@@ -1,0 +1,203 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
+	"github.com/gregorbroker/gregor/storage/producers"
+	"github.com/gregorbroker/gregor/storage/segment"
+)
+
+// An append passes lockForAppend, and a read admitRead. They refuse for these reasons, in this order:
+//
+//	the log directory has failed, or its disk hangs      ErrOffline
+//	another broker leads, or the epoch is another one    ErrNotLeader, ErrFencedEpoch, ErrUnknownEpoch
+//	too few replicas are in sync for acks=all            ErrNotEnoughReplicas
+//	another broker may have been elected (lease.go)      ErrNotLeader; only for clients
+//	the log cannot be opened                             ErrOffline
+//	the log may end before remote storage                ErrNotLeader; see integrity.State.MayServe
+//
+// Holes, damage and a full disk refuse only the requests that meet them. The log finds that out, and handleLogError and
+// appendErrorLocked say what the client learns.
+
+var (
+	errAwaitsRemote      = fmt.Errorf("%w: its log may end before its segments in remote storage", ErrNotLeader)
+	errLeaderUnreachable = fmt.Errorf("%w: this follower cannot reach the leader", ErrNotLeader)
+)
+
+// lockForAppend is the gate of appends. It returns the log with p.mu locked. Or it counts a refusal of `size` bytes, and
+// returns it with the leader.
+func (p *Partition) lockForAppend(o AppendOptions, size int) (*partlog.Log, ids.LeaderAndEpoch, error) {
+	if err := p.refusal(); err != nil {
+		p.countAppend(size, nil, err)
+		return nil, p.m.leaderOf(p.TP()), err
+	}
+	p.mu.Lock()
+	log, err := p.writableLocked(o)
+	if err == nil {
+		return log, ids.LeaderAndEpoch{}, nil
+	}
+	defer p.mu.Unlock()
+	p.countAppend(size, nil, err)
+	return nil, p.Leader(), p.appendErrorLocked(nil, err)
+}
+
+// writableLocked returns the log if an append with the options o is allowed now.
+func (p *Partition) writableLocked(o AppendOptions) (*partlog.Log, error) {
+	if p.offline.Load() {
+		return nil, ErrOffline
+	}
+	if p.retired.Load() {
+		return nil, ErrNotLeader
+	}
+	if err := p.core.checkAppend(o, p.topic.settings().MinISR); err != nil {
+		return nil, err
+	}
+	if o.Origin == partlog.Client {
+		if err := p.CheckLease(); err != nil {
+			return nil, err
+		}
+	}
+	return p.integrity.unlessInDoubt(p.openLogLocked())
+}
+
+// admitRead is the gate of reads. A leader without a lease may still serve committed records to some consumers. It then returns
+// the log, and the refusal for a consumer at its end as noLease.
+func (p *Partition) admitRead(o *ReadOptions) (log *partlog.Log, noLease, err error) {
+	if err := p.checkReadable(o); err != nil {
+		if !o.AnyReplica || !onlyLacksLease(err, o.CurrentEpoch) {
+			return nil, nil, err
+		}
+		noLease = err
+	}
+	log, err = p.integrity.unlessInDoubt(p.openedUnlessStalled())
+	if err != nil {
+		return nil, nil, cmp.Or(noLease, p.checkHearsLeader(o), err)
+	}
+	return log, noLease, nil
+}
+
+// checkReadable returns an error unless this replica may serve the read. A leader serves
+// every reader, a follower only consumers that accept any replica (KIP-392).
+func (p *Partition) checkReadable(o *ReadOptions) error {
+	if o.Follower != nil || o.Isolation != LogEnd { // a coordinator does not repeat a load that has failed
+		if err := p.refusal(); errors.Is(err, ErrOffline) {
+			return err
+		}
+	}
+	r := p.role.Load()
+	if !o.AnyReplica || r.leads || r.leader == ids.NoNode || p.offline.Load() {
+		err := p.checkLeaderFor(o.Isolation, o.CurrentEpoch)
+		if err != nil && o.Follower != nil && errors.Is(err, ErrUnknownEpoch) {
+			p.m.FollowerLeft(o.Follower.ID)
+		}
+		return err
+	}
+	if now := p.m.opts.Monotonic(); now-p.readAt.Swap(now) > consumerActiveMs {
+		p.m.fetchers.interruptFetch(p)
+	}
+	return r.checkEpoch(o.CurrentEpoch)
+}
+
+// checkHearsLeader returns an error for the consumer of a follower that does not hear its leader, which may go on without it.
+func (p *Partition) checkHearsLeader(o *ReadOptions) error {
+	if !o.AnyReplica || p.role.Load().leads {
+		return nil
+	}
+	knownInSync := p.m.HasLease() && p.inISR(p.m.opts.Node)
+	if !knownInSync && p.m.fetchers.leaderIsSilent(p) {
+		return errLeaderUnreachable
+	}
+	return nil
+}
+
+// CheckLeader returns an error unless this broker leads the partition in the given leader epoch. With
+// NoEpoch, the epochs are not compared. A failed log directory is reported first, as in Kafka.
+func (p *Partition) CheckLeader(current ids.LeaderEpoch) error {
+	if p.offline.Load() {
+		return ErrOffline
+	}
+	if p.outdated() {
+		return ErrNotLeader
+	}
+	return p.role.Load().checkLeader(current)
+}
+
+// checkLeaderFor is CheckLeader for a reader. If the reader is a client, it also calls CheckLease.
+func (p *Partition) checkLeaderFor(reader Isolation, current ids.LeaderEpoch) error {
+	if err := p.CheckLeader(current); err != nil || reader == LogEnd {
+		return err
+	}
+	if err := p.refusal(); err != nil {
+		return err
+	}
+	return p.CheckLease()
+}
+
+// refusal returns an error if a request must not wait for the partition's lock or disk.
+func (p *Partition) refusal() error {
+	switch d := p.home.Load(); {
+	case p.offline.Load():
+		return ErrOffline
+	case p.outdated():
+		return ErrNotLeader
+	case !p.m.disks.separated():
+	case d != nil && d.hangs.Load():
+		return errDiskHangs
+	case d == nil:
+		if d = p.disk(); d != nil && d.hangs.Load() {
+			return errDiskHangs
+		}
+	}
+	return nil
+}
+
+// handleLogError converts an error of the log to an error of this package. If the disk has failed, it
+// also takes the log directory offline. If the log was closed during the read, the result is
+// ErrNotLeader.
+func (p *Partition) handleLogError(err error) error {
+	if logdir.DiskError(err) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+	}
+	return p.handleLogErrorLocked(err)
+}
+
+// handleLogErrorLocked does the same as handleLogError, for callers that hold p.mu. The lock is needed
+// only after a disk error.
+func (p *Partition) handleLogErrorLocked(err error) error {
+	switch {
+	case errors.Is(err, partlog.ErrMissing) && p.integrity.load().ExpectsCopy(): // clients repeat their request until the records are back
+		p.m.repairer.enqueue(p)
+		return fmt.Errorf("%w: %v", ErrOffline, err)
+	case errors.Is(err, partlog.ErrCorrupt):
+		p.m.repairer.enqueue(p)
+	case errors.Is(err, partlog.ErrClosed):
+		return fmt.Errorf("%w: %w", ErrNotLeader, err)
+	case logdir.DiskError(err):
+		if d, ok := p.m.opts.Logs.DirByID(p.dir); ok {
+			p.m.opts.Logs.FailDir(d, err)
+		}
+		return fmt.Errorf("%w: %w", ErrOffline, err)
+	}
+	return err
+}
+
+// appendErrorLocked makes the error of an append retriable if damage or a hole may hide the producer's state. The log may be
+// nil if the append has not reached it.
+func (p *Partition) appendErrorLocked(log *partlog.Log, err error) error {
+	if errors.Is(err, partlog.ErrCorrupt) {
+		err = p.handleLogErrorLocked(err)
+	}
+	damaged := errors.As(err, new(*segment.CorruptError))
+	mayBeInHole := errors.Is(err, producers.ErrOutOfOrderSequence) && p.integrity.load().ExpectsCopy() && log.Defects().Has(defects.Hole)
+	if damaged || mayBeInHole {
+		return fmt.Errorf("%w: %v", ErrOffline, err)
+	}
+	return err
+}
