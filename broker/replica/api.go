@@ -175,7 +175,7 @@ type ReadResult struct {
 	Pending bool
 	// WithoutLease says that the leader may have been replaced. Its successor may have a higher high watermark.
 	WithoutLease bool
-	downloads    uint32 // Partition.downloads before the read
+	downloads    uint32 // remoteReads.downloads before the read
 }
 
 // Special timestamps of ListOffsets.

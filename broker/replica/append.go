@@ -74,7 +74,7 @@ func (p *Partition) appendLocked(log *partlog.Log, batches []byte, o AppendOptio
 	x := p.conditions()
 	var err error
 	if o.Transaction != nil {
-		if err = p.checkTransactionLocked(log, o.Transaction); errors.Is(err, producers.ErrOutOfOrderSequence) {
+		if err = p.guards.checkTransaction(log, o.Transaction, p.core.role.epoch); errors.Is(err, producers.ErrOutOfOrderSequence) {
 			result.LogStartOffset = log.StartOffset()
 		}
 	}
@@ -82,7 +82,7 @@ func (p *Partition) appendLocked(log *partlog.Log, batches []byte, o AppendOptio
 		err = p.checkOrderLocked(log, batches, o.Connection)
 	}
 	if err == nil && o.Fence != nil {
-		err = p.checkMarkerLocked(o.Fence)
+		err = p.guards.checkMarker(o.Fence, p.topic.id, p.core.role.epoch)
 	}
 	if err == nil && o.At != nil && *o.At != log.EndOffset() {
 		err = partlog.ErrOffsetOutOfRange
@@ -98,7 +98,7 @@ func (p *Partition) appendLocked(log *partlog.Log, batches []byte, o AppendOptio
 	if isGap(err) && p.m.refused.explainsGap(p.TP(), p.TopicID(), batches) {
 		err = fmt.Errorf("%v: %w", err, ErrMayOvertake)
 	}
-	p.countAppend(len(batches), &result.AppendInfo, err)
+	p.topic.counters.countAppend(len(batches), &result.AppendInfo, err)
 	if err != nil {
 		err = p.appendErrorLocked(log, err)
 	}
@@ -113,7 +113,7 @@ func (p *Partition) appendLocked(log *partlog.Log, batches []byte, o AppendOptio
 		return result, g
 	}
 	if o.Fence != nil {
-		p.noteMarkerLocked(log, o.Fence)
+		p.guards.noteMarker(log, o.Fence)
 	}
 	if o.Acks != -1 {
 		p.maybeAcknowledged = max(p.maybeAcknowledged, result.LastOffset+1)
@@ -149,51 +149,6 @@ func (p *Partition) findRetriedLocked(log *partlog.Log, batch []byte, info *part
 	return nil
 }
 
-// checkTransactionLocked returns an error if the transaction check c does not allow the append.
-func (p *Partition) checkTransactionLocked(log *partlog.Log, c *TransactionCheck) error {
-	now, err := log.TransactionGuard(c.ProducerID, c.Epoch)
-	if err != nil || now.Open {
-		return err
-	}
-	if epoch := p.core.role.epoch; !c.Confirmed || now != c.guard || epoch != c.leaderEpoch {
-		c.Confirmed, c.guard, c.leaderEpoch = false, now, epoch
-		p.noteUnconfirmedLocked(c)
-		return fmt.Errorf("%w: producer %d, epoch %d", ErrUnconfirmed, c.ProducerID, c.Epoch)
-	}
-	return p.checkFirstSequenceLocked(c)
-}
-
-// maxUnconfirmed is the maximum size of Partition.lowestUnconfirmedSequence. Most producers are in this map only for
-// milliseconds.
-const maxUnconfirmed = 10_000
-
-func (p *Partition) noteUnconfirmedLocked(c *TransactionCheck) {
-	if !c.guard.Unknown {
-		return
-	}
-	if p.lowestUnconfirmedSequence == nil || len(p.lowestUnconfirmedSequence) >= maxUnconfirmed {
-		p.lowestUnconfirmedSequence = map[int64]int32{}
-	}
-	if lowest, ok := p.lowestUnconfirmedSequence[c.ProducerID]; !ok || c.Sequence < lowest {
-		p.lowestUnconfirmedSequence[c.ProducerID] = c.Sequence
-	}
-}
-
-// checkFirstSequenceLocked is for producers that the log does not know yet, and keeps their batches in
-// order. The coordinator may fail to confirm the producer's first batch, and then confirm the second
-// one. The second batch must then be refused until the first one is appended. With transaction version
-// 2 the first batch always has the sequence number 0.
-func (p *Partition) checkFirstSequenceLocked(c *TransactionCheck) error {
-	if !c.guard.Unknown {
-		return nil
-	}
-	if lowest, ok := p.lowestUnconfirmedSequence[c.ProducerID]; c.implicit && c.Sequence > 0 || ok && c.Sequence > lowest {
-		return fmt.Errorf("%w: producer %d begins a transaction with %d", producers.ErrOutOfOrderSequence, c.ProducerID, c.Sequence)
-	}
-	delete(p.lowestUnconfirmedSequence, c.ProducerID)
-	return nil
-}
-
 // CheckTransaction returns the error that the check c would cause in an append now. The group
 // coordinator calls it just before it appends offsets, on the goroutine that also appends the markers
 // of the partition.
@@ -207,7 +162,7 @@ func (p *Partition) CheckTransaction(c *TransactionCheck) error {
 	if err != nil {
 		return err
 	}
-	return p.checkTransactionLocked(log, c)
+	return p.guards.checkTransaction(log, c, p.core.role.epoch)
 }
 
 // Wakes is a list of partitions. A request has appended to these partitions, or has committed records
@@ -264,23 +219,29 @@ func (o completedAppends) complete() {
 // If err is not nil, it returns all pending appends with this error. In this case the leadership or the log
 // directory is lost, and it depends on the next leader whether the records are kept.
 func (p *Partition) takeCompletedLocked(err error) completedAppends {
-	return append(p.takeBeforeLocked(&p.unacked, p.core.highWatermark, err), p.takeBeforeLocked(&p.unflushed, p.core.storedEnd(), err)...)
+	committed := p.unacked.takeBefore(p.core.highWatermark, err, &p.core.role)
+	return append(committed, p.unflushed.takeBefore(p.core.storedEnd(), err, &p.core.role)...)
 }
 
-// takeBeforeLocked does the work of takeCompletedLocked for one list, whose appends are complete before the offset `end`.
-func (p *Partition) takeBeforeLocked(list *[]unacked, end ids.Offset, err error) completedAppends {
+// pendingAppends wait for their answers, in the order of their offsets.
+type pendingAppends []unacked
+
+// takeBefore removes and returns the appends that end before an offset. If err is not nil, it takes all, and gives them this
+// error and the leader.
+func (list *pendingAppends) takeBefore(end ids.Offset, err error, r *role) completedAppends {
 	pending, n := *list, 0
 	for n < len(pending) && (err != nil || pending[n].last < end) {
 		if err != nil {
 			pending[n].result.Err = err
-			pending[n].result.Leader = ids.LeaderAndEpoch{Leader: p.core.role.leader, Epoch: p.core.role.epoch}
+			pending[n].result.Leader = ids.LeaderAndEpoch{Leader: r.leader, Epoch: r.epoch}
 		}
 		n++
 	}
 	if n == 0 {
 		return nil
 	}
-	if *list = pending[n:]; n == len(pending) {
+	*list = pending[n:]
+	if n == len(pending) {
 		*list = nil
 	}
 	return completedAppends(pending[:n:n])

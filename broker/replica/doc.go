@@ -7,6 +7,8 @@
 //	gate.go            whether a partition may serve an append or a read, and what a client learns of a log's error
 //	append.go, read.go Produce and Fetch on a leader
 //	batch_order.go     keeps the batches of a producer from overtaking one that has failed
+//	transaction_guards.go, marker_fence.go
+//	                   refuse late batches and markers of transactions
 //	flush.go           the flushes that flush.messages asks for, on leaders and followers
 //	fetcher_manager.go chooses the fetcher of each follower partition
 //	fetch_loop.go      sends the requests of a fetcher to one leader
@@ -20,6 +22,7 @@
 //	                   tiered topics: what remote storage needs, reads from it, followers that skip it
 //	controller_reports.go, alter_partition.go
 //	                   ask the controller to change the ISR and report log directories
+//	log_end_reports.go tells the controller where the logs end, for an unclean recovery
 //	apply_metadata.go  applies the metadata image to the partitions
 //	lease.go           refuses clients while another broker may have become the leader
 //	impaired.go        ends the waits for impaired followers, and at a leader without a lease
@@ -41,7 +44,7 @@
 // The path of a record:
 //
 //	leader:   Produce → Partition.Append → log → core.onAppend
-//	follower: fetcher → Fetch to the leader → Partition.replicate → log
+//	follower: fetcher → Fetch to the leader → following.replicate → log
 //	leader:   the next Fetch → Partition.Read → core.onFetch → the high watermark advances
 //	          → the producer is answered, and waiting fetches are woken
 //

@@ -217,9 +217,9 @@ func (l *fetchLoop) resolveOutOfRange(ctx context.Context, peer Peer) error {
 		switch {
 		case err != nil:
 		case end.offset < fp.at.offset:
-			at, err = fp.p.truncateToEnd(fp.epoch, end.offset)
+			at, err = fp.truncateToEnd(end.offset)
 		case start.offset > fp.at.offset, start.offset == fp.at.offset && fp.at.lastEpoch > fp.epoch:
-			at, err = fp.p.restartAt(fp.epoch, start.offset)
+			at, err = fp.restartAt(start.offset)
 		case fp.at.lastEpoch > fp.epoch:
 			err = cmp.Or(dropImpossibleBatch(fp), fmt.Errorf("the log ends with the leader epoch %d, but the leader has only reached %d: "+
 				"if it has all records, stop this broker and remove the partition's folder", fp.at.lastEpoch, fp.epoch))
@@ -236,14 +236,14 @@ func (l *fetchLoop) resolveOutOfRange(ctx context.Context, peer Peer) error {
 // dropImpossibleBatch removes the last batch if no other one has an epoch after the leader's. No CRC covers the epoch, so a
 // recovery may have kept a damaged one. The leader must have the batch's offsets.
 func dropImpossibleBatch(fp *fetchedPartition) error {
-	_, err := fp.p.withFollowerLog(fp.epoch, func(log *partlog.Log) (progress, error) {
+	_, err := fp.withLog(func(log *partlog.Log) (progress, error) {
 		first, end := log.EndOffsetForEpoch(fp.epoch).Offset, log.EndOffset()
 		one, err := log.Read(first, 1, end, true)
 		one.Release()
 		if err != nil || log.Defects().FirstStored(one.End) != end {
 			return progress{}, err
 		}
-		return fp.p.truncateLocked(log, first)
+		return fp.truncateLocked(log, first)
 	})
 	return err
 }

@@ -63,9 +63,8 @@ type partitionKey struct {
 
 // fetchedPartition is the state of one partition in a fetcher.
 type fetchedPartition struct {
-	p          *Partition
+	following
 	key        partitionKey
-	epoch      ids.LeaderEpoch // leader epoch in which this replica is a follower
 	removed    atomic.Bool
 	at         fetchPoint
 	start      ids.Offset // the highest log start offset that the leader may be told
@@ -100,7 +99,7 @@ func (f *fetcher) add(p *Partition, epoch ids.LeaderEpoch) {
 		}
 		old.removed.Store(true)
 	}
-	fp := &fetchedPartition{p: p, key: key, epoch: epoch, start: ids.NoOffset, probe: probeState{due: true}}
+	fp := &fetchedPartition{following: following{p, epoch}, key: key, start: ids.NoOffset, probe: probeState{due: true}}
 	f.parts[key] = fp
 	f.added = append(f.added, fp)
 }
@@ -215,7 +214,7 @@ func (f *fetcher) namedPartitions() []*fetchedPartition {
 		if fp.positioned {
 			return false
 		}
-		at, err := fp.p.beginFollowing(fp.epoch)
+		at, err := fp.beginFollowing()
 		if err != nil {
 			f.retryLater(fp, err)
 			return true
@@ -344,7 +343,7 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 		f.postpone(coldJob{fp: fp, records: r.RecordBatches, highWatermark: ids.Offset(r.HighWatermark), logStart: ids.Offset(r.LogStartOffset)}):
 		return fp.p.followerQuotaDelay(len(r.RecordBatches))
 	default:
-		at, err = fp.p.replicate(fp.epoch, r.RecordBatches, ids.Offset(r.HighWatermark), ids.Offset(r.LogStartOffset))
+		at, err = fp.replicate(r.RecordBatches, ids.Offset(r.HighWatermark), ids.Offset(r.LogStartOffset))
 	}
 	if err != nil {
 		f.retryLater(fp, err)
@@ -363,7 +362,7 @@ func (fp *fetchedPartition) truncate(leader ids.OffsetAndEpoch) (fetchPoint, err
 	if fp.removedEpoch > 0 && fp.at.lastEpoch == fp.removedEpoch {
 		return fetchPoint{}, errEpochsGoBack
 	}
-	at, err := fp.p.truncateToLeader(fp.epoch, leader)
+	at, err := fp.truncateToLeader(leader)
 	if err == nil && at.lastEpoch < fp.at.lastEpoch {
 		fp.removedEpoch = fp.at.lastEpoch
 	}

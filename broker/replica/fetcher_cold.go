@@ -85,9 +85,9 @@ func runCold(jobs []coldJob) {
 		switch {
 		case j.fp.removed.Load():
 		case j.records == nil:
-			_, jobs[i].err = j.fp.p.beginFollowing(j.fp.epoch)
+			_, jobs[i].err = j.fp.beginFollowing()
 		default:
-			_, jobs[i].err = j.fp.p.replicate(j.fp.epoch, j.records, j.highWatermark, j.logStart)
+			_, jobs[i].err = j.fp.replicate(j.records, j.highWatermark, j.logStart)
 		}
 	}
 }

@@ -142,13 +142,14 @@ func (l *fetchLoop) startSkip(fp *fetchedPartition, last ids.OffsetAndEpoch) {
 		defer fp.skipping.Store(false)
 		ctx, cancel := context.WithTimeout(l.ctx, skipTimeout)
 		defer cancel()
-		if err := fp.p.skipRemote(ctx, fp.epoch, logStart, last); err != nil {
+		if err := fp.skipRemote(ctx, logStart, last); err != nil {
 			fp.skipFailure.Store(&err)
 		}
 	})
 }
 
-func (p *Partition) skipRemote(ctx context.Context, epoch ids.LeaderEpoch, logStart ids.Offset, last ids.OffsetAndEpoch) error {
+func (f following) skipRemote(ctx context.Context, logStart ids.Offset, last ids.OffsetAndEpoch) error {
+	p := f.p
 	next, producers, checkpoint, err := p.m.remote.StateBefore(ctx, p, last.Offset, last.Epoch)
 	if err != nil {
 		return err
@@ -157,7 +158,7 @@ func (p *Partition) skipRemote(ctx context.Context, epoch ids.LeaderEpoch, logSt
 	if err != nil {
 		return fmt.Errorf("the leader epochs of the remote segment before offset %d: %w", next, err)
 	}
-	_, err = p.withFollowerLog(epoch, func(log *partlog.Log) (progress, error) {
+	_, err = f.withLog(func(log *partlog.Log) (progress, error) {
 		if log.EndOffset() > last.Offset { // the answer was to a fetch from before an earlier attempt
 			return progress{}, nil
 		}

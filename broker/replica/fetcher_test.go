@@ -64,7 +64,7 @@ func continueAfterAnError(t *testing.T, session int32) {
 	if at := offset(req); at != 0 {
 		t.Fatalf("begins at %d", at)
 	}
-	if _, err := p.replicate(0, batchAt(0), 0, 0); err != nil { // as if the failed request had appended its record
+	if _, err := (following{p, 0}).replicate(batchAt(0), 0, 0); err != nil { // as if the failed request had appended its record
 		t.Fatal(err)
 	}
 	if err := f.handle(fetched(session, batchAt(0))); err != nil {
@@ -154,7 +154,7 @@ func TestFirstRecordsOfManyPartitions(t *testing.T) {
 		return err == nil
 	})
 	busy, _ := w.m.Get(tp("t", parts-1))
-	if _, err := busy.replicate(0, batchAt(0), 0, 0); err != nil {
+	if _, err := (following{busy, 0}).replicate(batchAt(0), 0, 0); err != nil {
 		t.Fatal(err)
 	}
 	f.nextRequest(w.m.opts.Clock())

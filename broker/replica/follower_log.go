@@ -31,19 +31,26 @@ type fetchPoint struct {
 // follower assumes that no consumer uses it.
 const consumerActiveMs = 60_000
 
-// withFollowerLog locks the partition and calls f() with its log. Then it wakes the waiting requests
-// and returns the position of the next fetch. If the partition is no longer a follower in the given
-// leader epoch, f() is not called and the error is errNotFollowing.
-func (p *Partition) withFollowerLog(epoch ids.LeaderEpoch, f func(*partlog.Log) (progress, error)) (fetchPoint, error) {
+// following is a partition as a follower in one leader epoch. Its methods change the log only while that epoch lasts.
+type following struct {
+	p     *Partition
+	epoch ids.LeaderEpoch
+}
+
+// withLog locks the partition and calls change with its log. Then it wakes the waiting requests
+// and returns the position of the next fetch. If the partition is no longer a follower in the
+// leader epoch, change is not called and the error is errNotFollowing.
+func (f following) withLog(change func(*partlog.Log) (progress, error)) (fetchPoint, error) {
+	p := f.p
 	p.mu.Lock()
-	if p.retired.Load() || p.core.role.leads || p.core.role.epoch != epoch {
+	if p.retired.Load() || p.core.role.leads || p.core.role.epoch != f.epoch {
 		p.mu.Unlock()
 		return fetchPoint{}, errNotFollowing
 	}
 	log, err := p.openLogLocked()
 	var g progress
 	if err == nil {
-		if g, err = f(log); err != nil {
+		if g, err = change(log); err != nil {
 			err = p.handleLogErrorLocked(err)
 		}
 	}
@@ -66,25 +73,27 @@ func (p *Partition) withFollowerLog(epoch ids.LeaderEpoch, f func(*partlog.Log) 
 // beginFollowing returns the position of the first fetch in a leader epoch. A log without
 // leader epochs cannot be compared with the leader's log, so its uncommitted records are
 // removed (KIP-101).
-func (p *Partition) beginFollowing(epoch ids.LeaderEpoch) (fetchPoint, error) {
-	return p.withFollowerLog(epoch, func(log *partlog.Log) (progress, error) {
+func (f following) beginFollowing() (fetchPoint, error) {
+	p := f.p
+	return f.withLog(func(log *partlog.Log) (progress, error) {
 		if !p.integrity.load().MayJoinISR(p.integrity.factsLocked(log)) {
 			return progress{}, errRefilling
 		}
 		if _, ok := log.LatestEpoch(); ok || p.core.highWatermark >= log.EndOffset() {
 			return progress{}, nil
 		}
-		return p.truncateLocked(log, p.core.highWatermark)
+		return f.truncateLocked(log, p.core.highWatermark)
 	})
 }
 
 // replicate appends the records of a fetch response and applies the leader's high watermark
 // and log start offset.
-func (p *Partition) replicate(epoch ids.LeaderEpoch, records []byte, highWatermark, logStart ids.Offset) (fetchPoint, error) {
-	return p.withFollowerLog(epoch, func(log *partlog.Log) (g progress, err error) {
+func (f following) replicate(records []byte, highWatermark, logStart ids.Offset) (fetchPoint, error) {
+	p := f.p
+	return f.withLog(func(log *partlog.Log) (g progress, err error) {
 		var info partlog.AppendInfo
 		if len(records) > 0 {
-			info, err = log.AppendAsFollower(records, epoch)
+			info, err = log.AppendAsFollower(records, f.epoch)
 		}
 		if p.noteFullDisk(err, partlog.Coordinator, len(records)) && !p.holdsBack.Swap(true) {
 			p.m.reporter.enqueue(p)
@@ -126,9 +135,9 @@ func (p *Partition) replicate(epoch ids.LeaderEpoch, records []byte, highWaterma
 // the leader's log. The leader chooses its latest epoch that is not higher than the epoch in the fetch
 // request. If this follower's log does not contain the chosen epoch, the next fetch request names an
 // earlier epoch, and the comparison continues (KIP-279).
-func (p *Partition) truncateToLeader(epoch ids.LeaderEpoch, leader ids.OffsetAndEpoch) (fetchPoint, error) {
-	return p.withFollowerLog(epoch, func(log *partlog.Log) (progress, error) {
-		return p.truncateLocked(log, divergence(log, leader))
+func (f following) truncateToLeader(leader ids.OffsetAndEpoch) (fetchPoint, error) {
+	return f.withLog(func(log *partlog.Log) (progress, error) {
+		return f.truncateLocked(log, divergence(log, leader))
 	})
 }
 
@@ -147,14 +156,15 @@ func divergence(log *partlog.Log, leader ids.OffsetAndEpoch) ids.Offset {
 
 // truncateToEnd truncates this log to the end of the leader's log. This is necessary if the leader's
 // log is shorter, for example after an unclean election.
-func (p *Partition) truncateToEnd(epoch ids.LeaderEpoch, end ids.Offset) (fetchPoint, error) {
-	return p.withFollowerLog(epoch, func(log *partlog.Log) (progress, error) { return p.truncateLocked(log, end) })
+func (f following) truncateToEnd(end ids.Offset) (fetchPoint, error) {
+	return f.withLog(func(log *partlog.Log) (progress, error) { return f.truncateLocked(log, end) })
 }
 
 // restartAt removes all records and continues at the leader's log start offset. This is
 // necessary when the leader has deleted records that this follower has not copied.
-func (p *Partition) restartAt(epoch ids.LeaderEpoch, start ids.Offset) (fetchPoint, error) {
-	return p.withFollowerLog(epoch, func(log *partlog.Log) (progress, error) {
+func (f following) restartAt(start ids.Offset) (fetchPoint, error) {
+	p := f.p
+	return f.withLog(func(log *partlog.Log) (progress, error) {
 		first, end := log.StartOffset(), log.EndOffset()
 		if err := log.TruncateFullyAndStartAt(start); err != nil {
 			return progress{}, err
@@ -169,7 +179,8 @@ func (p *Partition) restartAt(epoch ids.LeaderEpoch, start ids.Offset) (fetchPoi
 
 // truncateLocked truncates the log to an offset. If this removes records, it writes a message to the
 // server's log. Committed records are set aside, because this may be their last copy, unless the topic allows their loss.
-func (p *Partition) truncateLocked(log *partlog.Log, to ids.Offset) (progress, error) {
+func (f following) truncateLocked(log *partlog.Log, to ids.Offset) (progress, error) {
+	p := f.p
 	end, lacks := log.EndOffset(), log.Defects()   // a truncation cannot lose the records of a hole
 	if to < log.LocalStartOffset() && p.Tiered() { // the transactions that are open there are known only to the leader and the store
 		to = min(to, log.StartOffset())
@@ -184,7 +195,7 @@ func (p *Partition) truncateLocked(log *partlog.Log, to ids.Offset) (progress, e
 	if err != nil {
 		return progress{}, fmt.Errorf("truncate to the leader's log: %w", err)
 	}
-	p.noteTruncationLocked(lacks.FirstStored(log.EndOffset()), end)
+	f.noteTruncationLocked(lacks.FirstStored(log.EndOffset()), end)
 	p.maybeAcknowledged = min(p.maybeAcknowledged, log.EndOffset())
 	return p.publishTruncationLocked(log, log.EndOffset()), nil
 }
@@ -200,4 +211,18 @@ func (p *Partition) publishTruncationLocked(log *partlog.Log, end ids.Offset) pr
 	p.publishLocked(log, true)
 	p.uncommitted.bytes, p.uncommitted.txnChanged = 0, true
 	return progress{moved: wait.HighWatermark, highWatermark: hw, wakeAll: true}
+}
+
+// noteTruncationLocked records that the offsets from `to` up to `end` were removed.
+func (f following) noteTruncationLocked(to, end ids.Offset) {
+	p := f.p
+	add := func(kind incident, before ids.Offset) {
+		if before = min(before, end); to < before {
+			p.m.incidents.add(kind, p.TP(), int64(before-to), zap.Int64("from", int64(to)), zap.Int64("end", int64(before)))
+			to = before
+		}
+	}
+	add(committedRemoved, max(p.core.highWatermark, p.core.checkpointed))
+	add(acknowledgedRemoved, p.maybeAcknowledged)
+	add(unacknowledgedRemoved, end)
 }

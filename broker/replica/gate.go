@@ -34,7 +34,7 @@ var (
 // returns it with the leader.
 func (p *Partition) lockForAppend(o AppendOptions, size int) (*partlog.Log, ids.LeaderAndEpoch, error) {
 	if err := p.refusal(); err != nil {
-		p.countAppend(size, nil, err)
+		p.topic.counters.countAppend(size, nil, err)
 		return nil, p.m.leaderOf(p.TP()), err
 	}
 	p.mu.Lock()
@@ -43,7 +43,7 @@ func (p *Partition) lockForAppend(o AppendOptions, size int) (*partlog.Log, ids.
 		return log, ids.LeaderAndEpoch{}, nil
 	}
 	defer p.mu.Unlock()
-	p.countAppend(size, nil, err)
+	p.topic.counters.countAppend(size, nil, err)
 	return nil, p.Leader(), p.appendErrorLocked(nil, err)
 }
 

@@ -151,19 +151,6 @@ func (m *Manager) Losses() Losses {
 	return l
 }
 
-// noteTruncationLocked records that the offsets from `to` up to `end` were removed.
-func (p *Partition) noteTruncationLocked(to, end ids.Offset) {
-	add := func(kind incident, before ids.Offset) {
-		if before = min(before, end); to < before {
-			p.m.incidents.add(kind, p.TP(), int64(before-to), zap.Int64("from", int64(to)), zap.Int64("end", int64(before)))
-			to = before
-		}
-	}
-	add(committedRemoved, max(p.core.highWatermark, p.core.checkpointed))
-	add(acknowledgedRemoved, p.maybeAcknowledged)
-	add(unacknowledgedRemoved, end)
-}
-
 // noteShrinkLocked records the replicas that have left the ISR of a partition that this broker leads. `was` is the former
 // ISR, and `proposed` is the ISR that this leader had requested, or nil.
 func (p *Partition) noteShrinkLocked(reg *image.Partition, was, proposed []ids.NodeID, brokers *image.Cluster) {

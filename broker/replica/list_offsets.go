@@ -63,13 +63,13 @@ func (p *Partition) ListOffsetWithin(ctx context.Context, ts int64, iso Isolatio
 	case EarliestLocal:
 		return withEpoch(log, log.LocalStartOffset()), true, nil
 	case LatestTiered, EarliestPending:
-		at, ok, err := p.tierOffset(log, ts)
+		at, ok, err := p.remote.tierOffset(log, ts)
 		if !ok {
 			return none, err == nil, err
 		}
 		return withEpoch(log, at), true, nil
 	}
-	if res, found, err = p.searchTiers(ctx, log, ts); err != nil {
+	if res, found, err = p.remote.searchTiers(ctx, log, ts); err != nil {
 		return none, false, err
 	}
 	if !found || res.Offset >= visible {

@@ -31,31 +31,33 @@ type markerOrder struct {
 	attempt          int64
 }
 
-// checkMarkerLocked refuses a late or repeated marker with ErrNotLeader. A coordinator that still needs it makes a new attempt.
-func (p *Partition) checkMarkerLocked(f *MarkerFence) error {
-	if f.Topic != p.topic.id || f.LeaderEpoch != p.core.role.epoch {
+// checkMarker refuses a late or repeated marker with ErrNotLeader. A coordinator that still needs it makes a new attempt.
+func (g *transactionGuards) checkMarker(f *MarkerFence, topic ids.TopicID, epoch ids.LeaderEpoch) error {
+	if f.Topic != topic || f.LeaderEpoch != epoch {
 		return fmt.Errorf("%w: the marker is for epoch %d of topic %v", ErrNotLeader, f.LeaderEpoch, f.Topic)
 	}
-	if p.markers == nil {
+	if g.markers == nil {
 		return nil
 	}
-	if last, ok := p.markers.latest[f.ProducerID]; ok && cmp.Or(cmp.Compare(f.CoordinatorEpoch, last.coordinatorEpoch), cmp.Compare(f.Number, last.attempt)) <= 0 {
+	last, known := g.markers.latest[f.ProducerID]
+	order := cmp.Or(cmp.Compare(f.CoordinatorEpoch, last.coordinatorEpoch), cmp.Compare(f.Number, last.attempt))
+	if known && order <= 0 {
 		return fmt.Errorf("%w: the marker of producer %d is late or repeated", ErrNotLeader, f.ProducerID)
 	}
 	return nil
 }
 
-// noteMarkerLocked remembers an appended marker for as long as the log knows its producer.
-func (p *Partition) noteMarkerLocked(log *partlog.Log, f *MarkerFence) {
-	if p.markers == nil {
-		p.markers = &appendedMarkers{latest: map[int64]markerOrder{}, pruneAt: 1024}
+// noteMarker remembers an appended marker for as long as the log knows its producer.
+func (g *transactionGuards) noteMarker(log *partlog.Log, f *MarkerFence) {
+	if g.markers == nil {
+		g.markers = &appendedMarkers{latest: map[int64]markerOrder{}, pruneAt: 1024}
 	}
-	m := p.markers
+	m := g.markers
 	m.latest[f.ProducerID] = markerOrder{f.CoordinatorEpoch, f.Number}
 	if len(m.latest) >= m.pruneAt {
 		maps.DeleteFunc(m.latest, func(id int64, _ markerOrder) bool {
-			g, err := log.TransactionGuard(id, 0)
-			return err == nil && g.Unknown
+			guard, err := log.TransactionGuard(id, 0)
+			return err == nil && guard.Unknown
 		})
 		m.pruneAt = max(m.pruneAt, 2*len(m.latest))
 	}

@@ -49,9 +49,7 @@ type Partition struct {
 	// unopened describes the files of the log before it is opened; nil until openUnopenedLogs has seen them.
 	unopened atomic.Pointer[partlog.Extent]
 
-	// These fields are used only for tiered topics.
-	downloads atomic.Uint32              // grows when a pending read can go on
-	copied    atomic.Pointer[ids.Offset] // see SetCopied; nil until its first call
+	remote remoteReads
 
 	// Waiters are the fetch requests that wait for records of this partition.
 	Waiters wait.List
@@ -61,18 +59,14 @@ type Partition struct {
 	dir       ids.DirectoryID // zero until the log is opened or its directory fails
 	move      *move           // nil unless the partition is moving to another directory
 	retired   atomic.Bool     // may be read without mu
-	unacked   []unacked       // appends with acks=-1 that wait for the high watermark, sorted by offset
-	unflushed []unacked       // appends with acks=1 that wait for a flush
+	unacked   pendingAppends  // appends with acks=-1 that wait for the high watermark, sorted by offset
+	unflushed pendingAppends  // appends with acks=1 that wait for a flush
 	flushing  bool            // a flush of the leader's log is queued or running
 	deletions []pendingDeletion
 	// maybeAcknowledged is the offset before which records may have been acknowledged, also if they are above the high
 	// watermark: with acks=1, before a crash, or before an unclean election.
 	maybeAcknowledged ids.Offset
-	// lowestUnconfirmedSequence is used while the coordinator has not confirmed a transaction yet. The key is the id of
-	// a producer without state in the log. The value is the lowest sequence number of the producer's
-	// refused batches.
-	lowestUnconfirmedSequence map[int64]int32
-	markers                   *appendedMarkers // nil until this leader has appended one
+	guards            transactionGuards
 	// The struct uncommitted describes all appends since the high watermark last reached the log end.
 	uncommitted struct {
 		bytes      int64
@@ -342,7 +336,7 @@ func (p *Partition) assign(reg *image.Partition) (transition, error) {
 	g, err := p.prepareLeaderLocked(t, &x)
 	if t.ended { // if this broker remains the leader in a new epoch, the waiting appends continue
 		g.completed = append(g.completed, p.takeCompletedLocked(ErrNotLeader)...)
-		p.lowestUnconfirmedSequence, p.markers = nil, nil
+		p.guards = transactionGuards{}
 	}
 	// A new follower may send its first fetch before this broker has applied the metadata that adds the
 	// follower. Wake that fetch.

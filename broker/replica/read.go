@@ -55,7 +55,7 @@ func (p *Partition) readLog(log *partlog.Log, o *ReadOptions) (res ReadResult, e
 	res.HighWatermark = p.HighWatermark()
 	res.LogStart = log.StartOffset()
 	if o.LastFetchedEpoch != ids.NoEpoch {
-		diverging, err := p.divergence(log, *o, res.LogStart)
+		diverging, err := p.role.Load().divergence(log, *o, res.LogStart)
 		if err != nil || diverging != noDivergence {
 			res.Diverging = diverging
 			return res, err
@@ -74,7 +74,7 @@ func (p *Partition) readLog(log *partlog.Log, o *ReadOptions) (res ReadResult, e
 	case err == partlog.ErrRemote && o.Follower != nil:
 		return res, ErrMovedToRemote
 	case err == partlog.ErrRemote && o.Remote && p.m.remote != nil:
-		err = p.readRemote(log, o, &res)
+		err = p.remote.read(log, o, &res)
 		return res, err
 	default:
 		return res, p.handleLogError(err)
@@ -178,7 +178,7 @@ func limitOf(i Isolation, log *partlog.Log, lastStable, highWatermark ids.Offset
 // if more records are readable, or if this broker no longer serves the read.
 func (p *Partition) Moved(o *ReadOptions, res *ReadResult) bool {
 	log := p.log.Load()
-	if log == nil || p.readLimit(o.Isolation, log) != res.Limit || res.Pending && p.downloads.Load() != res.downloads {
+	if log == nil || p.readLimit(o.Isolation, log) != res.Limit || res.Pending && p.remote.downloads.Load() != res.downloads {
 		return true
 	}
 	err := p.checkReadable(o)
@@ -189,8 +189,8 @@ func (p *Partition) Moved(o *ReadOptions, res *ReadResult) bool {
 // prefix, or noDivergence if the whole log of the reader is a prefix of this log. The reader sends the
 // leader epoch of its last record. If this epoch ends in this log at an offset below the reader's
 // fetch offset, the logs diverge.
-func (p *Partition) divergence(log *partlog.Log, o ReadOptions, start ids.Offset) (ids.OffsetAndEpoch, error) {
-	end := p.endOfEpoch(log, o.LastFetchedEpoch)
+func (r role) divergence(log *partlog.Log, o ReadOptions, start ids.Offset) (ids.OffsetAndEpoch, error) {
+	end := r.endOfEpoch(log, o.LastFetchedEpoch)
 	if end.Offset == ids.NoOffset || end.Epoch == ids.NoEpoch {
 		return noDivergence, fmt.Errorf("%w: epoch %d is unknown", partlog.ErrOffsetOutOfRange, o.LastFetchedEpoch)
 	}
@@ -206,8 +206,8 @@ func (p *Partition) divergence(log *partlog.Log, o ReadOptions, start ids.Offset
 // endOfEpoch returns the latest leader epoch in the log that is not higher than the argument `epoch`.
 // It also returns the end offset of this leader epoch. The current leader epoch ends at the log end,
 // even if it has no records yet.
-func (p *Partition) endOfEpoch(log *partlog.Log, epoch ids.LeaderEpoch) ids.OffsetAndEpoch {
-	if r := p.role.Load(); r.leads && epoch == r.epoch {
+func (r role) endOfEpoch(log *partlog.Log, epoch ids.LeaderEpoch) ids.OffsetAndEpoch {
+	if r.leads && epoch == r.epoch {
 		return ids.OffsetAndEpoch{Offset: log.EndOffset(), Epoch: epoch}
 	}
 	return log.EndOffsetForEpoch(epoch)
@@ -223,5 +223,5 @@ func (p *Partition) EndOfEpoch(epoch, current ids.LeaderEpoch) (ids.OffsetAndEpo
 	if err != nil {
 		return noDivergence, err
 	}
-	return p.endOfEpoch(log, epoch), nil
+	return p.role.Load().endOfEpoch(log, epoch), nil
 }

@@ -156,7 +156,7 @@ func (p *Partition) FindDamage(base ids.Offset) (found bool, err error) {
 // Local retention may delete only the segments before `deletable`.
 func (p *Partition) SetCopied(s *TierState, end, deletable ids.Offset) {
 	if s.log.SetCopied(deletable, s.truncations) {
-		p.copied.Store(&end)
+		p.remote.copied.Store(&end)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/broker/wait"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -14,18 +15,25 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// readRemote completes a read of an offset before the local start. It does not wait for the store: if the
+// remoteReads answers the reads and searches of one partition that may need remote storage.
+type remoteReads struct {
+	p         *Partition
+	downloads atomic.Uint32              // grows when a pending read can go on
+	copied    atomic.Pointer[ids.Offset] // see SetCopied; nil until its first call
+}
+
+// read completes a read of an offset before the local start. It does not wait for the store: if the
 // records are not in memory, the result is pending, and the partition's waiters are woken later.
-func (p *Partition) readRemote(log *partlog.Log, o *ReadOptions, res *ReadResult) error {
+func (r *remoteReads) read(log *partlog.Log, o *ReadOptions, res *ReadResult) error {
 	local := log.LocalStartOffset()
 	res.More = true
 	// A follower may lack the marker of a transaction whose records it has already deleted.
 	if o.MaxBytes <= 0 && !o.MinOneBatch || res.Limit < local {
 		return nil
 	}
-	res.downloads = p.downloads.Load()
-	b, err := p.m.remote.Read(p, remote.ReadOptions{
-		From: o.From, MaxBytes: o.MaxBytes, MinOneBatch: o.MinOneBatch, Committed: o.Isolation == Committed, LocalStart: local, Wake: p.downloaded,
+	res.downloads = r.downloads.Load()
+	b, err := r.p.m.remote.Read(r.p, remote.ReadOptions{
+		From: o.From, MaxBytes: o.MaxBytes, MinOneBatch: o.MinOneBatch, Committed: o.Isolation == Committed, LocalStart: local, Wake: r.downloaded,
 	})
 	if err != nil {
 		return err
@@ -37,7 +45,7 @@ func (p *Partition) readRemote(log *partlog.Log, o *ReadOptions, res *ReadResult
 		if res.Pending = b.Pending; !b.Pending && b.End >= local { // the remaining offsets before the local start have no records
 			next := *o
 			next.From, next.LastFetchedEpoch = local, ids.NoEpoch
-			*res, err = p.Read(next)
+			*res, err = r.p.Read(next)
 		}
 		return err
 	}
@@ -46,7 +54,7 @@ func (p *Partition) readRemote(log *partlog.Log, o *ReadOptions, res *ReadResult
 	if o.Isolation != Committed {
 		return nil
 	}
-	if err := p.addAborted(log, o.From, local, &b, res); err != nil {
+	if err := r.addAborted(log, o.From, local, &b, res); err != nil {
 		res.release()
 		return err
 	}
@@ -54,7 +62,7 @@ func (p *Partition) readRemote(log *partlog.Log, o *ReadOptions, res *ReadResult
 }
 
 // addAborted lists the aborted transactions of remote records. Their markers may be in both tiers.
-func (p *Partition) addAborted(log *partlog.Log, from, localStart ids.Offset, b *remote.Batches, res *ReadResult) error {
+func (r *remoteReads) addAborted(log *partlog.Log, from, localStart ids.Offset, b *remote.Batches, res *ReadResult) error {
 	for _, a := range b.Aborted {
 		res.Aborted = append(res.Aborted, partlog.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.First})
 	}
@@ -66,7 +74,7 @@ func (p *Partition) addAborted(log *partlog.Log, from, localStart ids.Offset, b 
 	}
 	local, err := log.AbortedTxns(nil, from, b.End)
 	if err != nil {
-		return p.handleLogError(err)
+		return r.p.handleLogError(err)
 	}
 	// A marker may have left the local log since the remote search, and the local search may have found a snapshot unreadable.
 	if log.LocalStartOffset() != localStart || log.Boundaries().LacksRemoteTransactions() {
@@ -82,9 +90,9 @@ func (p *Partition) addAborted(log *partlog.Log, from, localStart ids.Offset, b 
 }
 
 // downloaded wakes the reads that are pending.
-func (p *Partition) downloaded() {
-	p.downloads.Add(1)
-	p.Waiters.Wake(math.MaxInt64, wait.Download, false)
+func (r *remoteReads) downloaded() {
+	r.downloads.Add(1)
+	r.p.Waiters.Wake(math.MaxInt64, wait.Download, false)
 }
 
 // downloadedBytes is the file of a slice that is in memory.
@@ -108,12 +116,12 @@ func (p *Partition) SearchesRemote(ts int64) bool {
 }
 
 // searchTiers finds the first record at or after a timestamp, or the one with the largest timestamp.
-func (p *Partition) searchTiers(ctx context.Context, log *partlog.Log, ts int64) (best partlog.TimestampOffset, found bool, err error) {
+func (r *remoteReads) searchTiers(ctx context.Context, log *partlog.Log, ts int64) (best partlog.TimestampOffset, found bool, err error) {
 	// Local retention may delete segments during the search. Their offsets are then searched in remote storage.
 	for from := log.StartOffset(); ; {
 		local := log.LocalStartOffset()
-		if from < local && p.m.remote != nil {
-			at, ok, err := p.searchRemote(ctx, ts, from, local)
+		if from < local && r.p.m.remote != nil {
+			at, ok, err := r.search(ctx, ts, from, local)
 			if err != nil || ok && ts != MaxTimestamp {
 				return at, ok, err
 			}
@@ -124,8 +132,8 @@ func (p *Partition) searchTiers(ctx context.Context, log *partlog.Log, ts int64)
 		at, ok, err := searchLocal(log, ts)
 		switch {
 		case err != nil:
-			return at, false, p.handleLogError(err)
-		case log.LocalStartOffset() > local && p.Tiered():
+			return at, false, r.p.handleLogError(err)
+		case log.LocalStartOffset() > local && r.p.Tiered():
 			from = max(local, log.StartOffset())
 		case ok && (!found || at.Timestamp > best.Timestamp):
 			return at, true, nil
@@ -135,7 +143,8 @@ func (p *Partition) searchTiers(ctx context.Context, log *partlog.Log, ts int64)
 	}
 }
 
-func (p *Partition) searchRemote(ctx context.Context, ts int64, from, to ids.Offset) (at partlog.TimestampOffset, ok bool, err error) {
+func (r *remoteReads) search(ctx context.Context, ts int64, from, to ids.Offset) (at partlog.TimestampOffset, ok bool, err error) {
+	p := r.p
 	if ts == MaxTimestamp {
 		at, ok, err = p.m.remote.MaxTimestampOffset(ctx, p, from, to)
 	} else {
@@ -155,11 +164,11 @@ func searchLocal(log *partlog.Log, ts int64) (partlog.TimestampOffset, bool, err
 }
 
 // tierOffset answers the timestamps LatestTiered and EarliestPending. The bool is false if there is no such offset.
-func (p *Partition) tierOffset(log *partlog.Log, ts int64) (ids.Offset, bool, error) {
-	if !p.Tiered() {
+func (r *remoteReads) tierOffset(log *partlog.Log, ts int64) (ids.Offset, bool, error) {
+	if !r.p.Tiered() {
 		return 0, false, nil
 	}
-	copied := p.copied.Load()
+	copied := r.copied.Load()
 	if copied == nil {
 		return 0, false, ErrRemoteNotReady
 	}

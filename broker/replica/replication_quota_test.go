@@ -57,7 +57,7 @@ func TestFollowerContinuesWhenTheQuotaIsRemoved(t *testing.T) {
 	w.alter("t", "follower.replication.throttled.replicas", "*")
 	setRate("1")
 	f := newFetcher(w.m, 2)
-	fp := &fetchedPartition{p: p, key: partitionKey{p.TopicID(), p.index}}
+	fp := &fetchedPartition{following: following{p: p}, key: partitionKey{p.TopicID(), p.index}}
 	f.throttle(f.charge(fp, 1_000_000, 1))
 	now := f.resumeAt
 	if f.retryDelayed(now); len(f.named) != 0 {

@@ -92,8 +92,7 @@ func (m *Manager) dropCounters(deleted []*image.Topic) {
 }
 
 // countAppend counts an append of `size` bytes to the leader. As in Kafka, a duplicate counts again.
-func (p *Partition) countAppend(size int, info *partlog.AppendInfo, err error) {
-	c := p.topic.counters
+func (c *topicCounters) countAppend(size int, info *partlog.AppendInfo, err error) {
 	switch {
 	case err == nil:
 		c[BytesIn].Add(int64(size))

@@ -151,8 +151,8 @@ var knownFaults = []knownFault{
 				})
 		}), `torn-txn|aborted-read|lost-txn`,
 		[]mutant.Edit{{File: "broker/replica/marker_fence.go",
-			Old: "	if f.Topic != p.topic.id ||",
-			New: "	if MUTANT {\n return nil\n}\n if f.Topic != p.topic.id ||"}}},
+			Old: "	if f.Topic != topic ||",
+			New: "	if MUTANT {\n return nil\n}\n if f.Topic != topic ||"}}},
 	{"a restart forgets all but the last batch of a producer",
 		drawn(func(p *plan) bool {
 			return slices.ContainsFunc(p.steps, func(s step) bool { return s.lossy && (s.name == "stop" || s.name == "restart-each") })
