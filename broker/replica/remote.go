@@ -116,7 +116,7 @@ func (p *Partition) TierState() (s TierState, err error) {
 	if t, open := s.log.OldestTransaction(); open { // a refill may just have found it
 		s.LastStable = min(s.LastStable, max(t.First, s.LogStart))
 	}
-	s.End, s.Epochs, s.LacksTransactions = s.log.EndOffset(), s.log.EpochHistory(), s.log.Boundaries().LacksRemoteTransactions()
+	s.End, s.Epochs, s.LacksTransactions = s.log.EndOffset(), s.log.EpochHistory(), s.log.LacksRemoteTransactions()
 	s.LocalRetentionMs, s.LocalRetentionBytes = s.log.Config().LocalRetentionMs, s.log.Config().LocalRetentionBytes
 	if s.log.TruncationCount() != s.truncations || p.role.Load().epoch != s.Epoch {
 		return s, fmt.Errorf("%w: the log or its leader has changed meanwhile", ErrNotLeader)
@@ -162,7 +162,7 @@ func (p *Partition) SetCopied(s *TierState, end, deletable ids.Offset) {
 
 // SetRemoteTransactions takes the transactions that are open at the local start of the log that s describes.
 func (s *TierState) SetRemoteTransactions(p *Partition, r partlog.RemoteProducers) error {
-	if err := s.log.Boundaries().SetRemoteTransactions(s.LocalStart, s.truncations, r); err != nil {
+	if err := s.log.SetRemoteTransactions(s.LocalStart, s.truncations, r); err != nil {
 		return err
 	}
 	p.publishRebuilt(s.log)

@@ -69,7 +69,7 @@ func (r *remoteReads) addAborted(log *partlog.Log, from, localStart ids.Offset, 
 	if !b.NeedsLocalAborts {
 		return nil
 	}
-	if log.Boundaries().LacksRemoteTransactions() {
+	if log.LacksRemoteTransactions() {
 		return ErrRemoteNotReady
 	}
 	local, err := log.AbortedTxns(nil, from, b.End)
@@ -77,7 +77,7 @@ func (r *remoteReads) addAborted(log *partlog.Log, from, localStart ids.Offset, 
 		return r.p.handleLogError(err)
 	}
 	// A marker may have left the local log since the remote search, and the local search may have found a snapshot unreadable.
-	if log.LocalStartOffset() != localStart || log.Boundaries().LacksRemoteTransactions() {
+	if log.LocalStartOffset() != localStart || log.LacksRemoteTransactions() {
 		return ErrRemoteNotReady
 	}
 	known := res.Aborted

@@ -78,7 +78,7 @@ func (p *Partition) abortOpenLocked(log *partlog.Log, from, before ids.Offset) (
 	if first, open := log.FirstUnstableOffset(); !open || first >= before {
 		return g, nil
 	}
-	if log.Defects().Has(defects.Hole) || log.Boundaries().LacksRemoteTransactions() { // the marker may be in a removed segment; broker/tier calls again
+	if log.Defects().Has(defects.Hole) || log.LacksRemoteTransactions() { // the marker may be in a removed segment; broker/tier calls again
 		return g, nil
 	}
 	all, err := log.ActiveProducers()

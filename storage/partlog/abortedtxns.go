@@ -3,6 +3,7 @@ package partlog
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 	"sort"
@@ -32,16 +33,16 @@ func (l *Log) AbortedTxns(dst []AbortedTxn, from, to ids.Offset) ([]AbortedTxn, 
 func (l *Log) abortedTxns(dst []AbortedTxn, from, to ids.Offset) (_ []AbortedTxn, doubtful *segment.Segment, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.loadProducers(); err != nil {
+	if err := l.producers.load(); err != nil {
 		return dst, nil, l.errf("producer state", err)
 	}
-	first := max(0, l.floor(from))
+	first := max(0, l.segs.floor(from))
 	for i, s := range l.segs[first:] {
-		txns, err := l.txnsOf(s)
+		txns, err := l.producers.txnsOf(s)
 		if err != nil {
 			return dst, nil, l.errf("aborted transactions", l.defects.reportAndWrap(err))
 		}
-		if s.Recovered && s.TxnIndex < segment.TxnIndexComplete && (len(txns) > 0 || !l.producers.Empty()) {
+		if s.Recovered && s.TxnIndex < segment.TxnIndexComplete && (len(txns) > 0 || !l.producers.state.Empty()) {
 			return dst, s, nil
 		}
 		ended := sort.Search(len(txns), func(i int) bool { return txns[i].Last >= from })
@@ -52,7 +53,7 @@ func (l *Log) abortedTxns(dst []AbortedTxn, from, to ids.Offset) (_ []AbortedTxn
 			if t.LastStable < to {
 				continue
 			}
-			ok, err := l.txnIndexOrdered(s, l.segs[first+i+1:])
+			ok, err := l.producers.txnIndexOrdered(s, l.segs[first+i+1:])
 			if err != nil {
 				return dst, nil, l.errf("aborted transactions", l.defects.reportAndWrap(err))
 			}
@@ -61,7 +62,7 @@ func (l *Log) abortedTxns(dst []AbortedTxn, from, to ids.Offset) (_ []AbortedTxn
 			}
 			return dst, nil, nil // transactions with later markers began after the range
 		}
-		if err := l.checkMarkersKnown(s, from, to); err != nil {
+		if err := l.producers.checkMarkersKnown(s, from, to); err != nil {
 			return dst, nil, l.errf("aborted transactions", err)
 		}
 	}
@@ -75,7 +76,7 @@ func (l *Log) abortedTxns(dst []AbortedTxn, from, to ids.Offset) (_ []AbortedTxn
 //
 // txnIndexOrdered does not check whether entries are missing, because it would have to read the whole
 // segment. After a clean stop only Scrub does this.
-func (l *Log) txnIndexOrdered(s *segment.Segment, later []*segment.Segment) (bool, error) {
+func (lp *logProducers) txnIndexOrdered(s *segment.Segment, later []*segment.Segment) (bool, error) {
 	if s.TxnIndex >= segment.TxnIndexOrdered {
 		return true, nil
 	}
@@ -121,11 +122,11 @@ func (l *Log) AbortedIndex() ([]segment.AbortedTxn, error) {
 func (l *Log) abortedIndex() (out []segment.AbortedTxn, doubtful *segment.Segment, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.loadProducers(); err != nil {
+	if err := l.producers.load(); err != nil {
 		return nil, nil, l.errf("aborted transactions", l.defects.reportAndWrap(err))
 	}
 	for _, s := range l.segs {
-		txns, err := l.txnsOf(s)
+		txns, err := l.producers.txnsOf(s)
 		if err != nil {
 			return nil, nil, l.errf("aborted transactions", l.defects.reportAndWrap(err))
 		}
@@ -164,7 +165,7 @@ func (l *Log) checkTxnIndex(s *segment.Segment) (read int64, err error) {
 	defer p.file.Release()
 	switch err = p.replay(); {
 	case err == nil:
-		err = l.verify(&p.reading, p.size)
+		err = p.verify(p.size)
 		read = p.size
 	case !indexMayBeWrong(err) && !errors.Is(err, errCompacted):
 		return 0, err
@@ -175,7 +176,7 @@ func (l *Log) checkTxnIndex(s *segment.Segment) (read int64, err error) {
 	if err != nil && !indexMayBeWrong(err) && !errors.Is(err, errCompacted) {
 		return read, err
 	}
-	return read, l.endTxnCheck(p, err == nil)
+	return read, p.conclude(err == nil)
 }
 
 // beginTxnCheck prepares the check of a segment. It returns nil if the transaction index cannot be
@@ -186,17 +187,17 @@ func (l *Log) beginTxnCheck(s *segment.Segment) (*txnCheck, error) {
 	if l.closed {
 		return nil, ErrClosed
 	}
-	if !l.contains(s) {
+	if !l.segs.contains(s) {
 		return nil, nil
 	}
 	st := &producers.State{}
 	if s.Base > 0 {
-		b, err := vfs.ReadFile(l.dir.FS, l.snapshotName(s.Base), 1<<30)
+		b, err := vfs.ReadFile(l.dir.FS, l.dir.snapshotName(s.Base), 1<<30)
 		if err == nil {
 			st, err = producers.Parse(b, s.Base)
 		}
 		if unusable(err) {
-			if _, err := l.txnsOf(s); err != nil {
+			if _, err := l.producers.txnsOf(s); err != nil {
 				return nil, err
 			}
 			s.TxnIndex = segment.TxnIndexComplete // the index cannot be compared, and is used as it is
@@ -216,7 +217,7 @@ func (l *Log) beginTxnCheck(s *segment.Segment) (*txnCheck, error) {
 		return nil, err
 	}
 	p := &txnCheck{state: st, truncations: l.truncations}
-	p.reading = reading{seg: s, file: f.Acquire(), index: x, epochs: *l.epochs, base: s.Base, size: l.sizeOf(s), nextBase: l.nextBase(s)}
+	p.reading = reading{log: l, seg: s, file: f.Acquire(), index: x, epochs: *l.epochs, base: s.Base, size: sizeOf(s), nextBase: l.nextBase(s)}
 	return p, nil
 }
 
@@ -237,16 +238,17 @@ func (p *txnCheck) replay() error {
 	})
 }
 
-// endTxnCheck compares the index with the transactions that were found in the batches, and rebuilds
+// conclude compares the index with the transactions that were found in the batches, and rebuilds
 // the index if they differ. If the parameter `known` is false, not all transactions could be found,
 // and the index is not changed.
-func (l *Log) endTxnCheck(p *txnCheck, known bool) error {
+func (p *txnCheck) conclude(known bool) error {
+	l := p.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.truncations != p.truncations || !l.contains(p.seg) {
+	if l.closed || l.truncations != p.truncations || !l.segs.contains(p.seg) {
 		return nil // the segment changed: the caller tries again
 	}
-	txns, err := l.txnsOf(p.seg)
+	txns, err := l.producers.txnsOf(p.seg)
 	if err != nil {
 		return err
 	}
@@ -267,4 +269,34 @@ func (l *Log) endTxnCheck(p *txnCheck, known bool) error {
 	l.markUsed()
 	l.warn("a transaction index did not match the log and was rebuilt", fmt.Errorf("%w: %d entries, the batches say %d", segment.ErrTxnIndex, len(was), len(p.found)))
 	return p.seg.SetTxns(append(p.found, newer...))
+}
+
+// checkMarkersKnown returns an error if the range has transactional records and segment s is incomplete. The marker that aborts
+// them may be among the missing records. Callers hold mu.
+func (lp *logProducers) checkMarkersKnown(s *segment.Segment, from, to ids.Offset) error {
+	l := lp.log
+	m := l.defects.holeIn(s)
+	if m == nil {
+		return nil
+	}
+	if l.logStart <= from && from < l.start { // remote storage asks only for transactional records
+		if m.To <= l.start { // and has searched this segment's copy
+			return nil
+		}
+		return errHole(m)
+	}
+	for i := max(l.segs.floor(from), 0); i < len(l.segs) && l.segs[i].Base < to; i++ {
+		err := l.eachProducerBatch(l.segs[i], from, func(b *producers.Batch) error {
+			if b.First >= to {
+				return io.EOF
+			} else if b.Transactional {
+				return errHole(m)
+			}
+			return nil
+		})
+		if err != nil && err != io.EOF {
+			return err
+		}
+	}
+	return nil
 }

@@ -252,11 +252,11 @@ func (l *Log) store(buf []byte, hs []segment.Header, info *AppendInfo, cfg *Conf
 // state and the end offset. Callers hold wmu and mu.
 func (l *Log) addBatches(s *segment.Segment, buf []byte, hs []segment.Header, info *AppendInfo, cfg *Config, pb *producers.Batch) error {
 	l.markUsed()
-	unstable, was := l.unstableOffset()
+	unstable, was := l.producers.unstableOffset()
 	pos, hidden := 0, false
 	for i := range hs {
 		h := &hs[i]
-		l.remember(h.Base, s, l.sizeOf(s))
+		l.remember(h.Base, s, sizeOf(s))
 		s.AddBatch(h, cfg.IndexIntervalBytes)
 		if l.plainTail += h.Next() - l.end; h.Transactional() {
 			l.plainTail = 0
@@ -268,8 +268,8 @@ func (l *Log) addBatches(s *segment.Segment, buf []byte, hs []segment.Header, in
 				l.epochsDirty = true
 			}
 		}
-		if err := l.applyProducer(s, h, buf[pos:pos+h.Size], pb); err != nil && l.defects.report(err) {
-			l.producers, hidden = nil, true // an older batch is damaged: the state is loaded again after its repair
+		if err := l.producers.applyAppended(s, h, buf[pos:pos+h.Size], pb); err != nil && l.defects.report(err) {
+			l.producers.state, hidden = nil, true // an older batch is damaged: the state is loaded again after its repair
 		} else if err != nil {
 			return l.fail("append", err)
 		}
@@ -277,14 +277,9 @@ func (l *Log) addBatches(s *segment.Segment, buf []byte, hs []segment.Header, in
 	}
 	l.unflushed += int64(len(buf))
 	info.Bytes, info.LogStartOffset = len(buf), l.logStart
-	now, is := l.unstableOffset()
+	now, is := l.producers.unstableOffset()
 	info.FirstUnstableChanged = hidden || was != is || was && now != unstable
 	return nil
-}
-
-func (l *Log) sizeOf(s *segment.Segment) int64 {
-	n, _ := s.Size() // it cannot fail, because the size of the active segment is known
-	return n
 }
 
 // segmentFor returns the segment for an append of `size` bytes. It creates or rolls the active segment
@@ -314,14 +309,14 @@ func (l *Log) segmentFor(size int, first *segment.Header, last ids.Offset, info 
 func (l *Log) ReadyForAppend() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := l.active()
+	s := l.segs.active()
 	return s != nil && s.Active
 }
 
 // activeForAppend loads the active segment for appends. It returns nil if there is no active segment.
 // Callers hold wmu and mu.
 func (l *Log) activeForAppend(cfg *Config) (*segment.Segment, error) {
-	s := l.active()
+	s := l.segs.active()
 	if s == nil {
 		return nil, nil
 	}

@@ -22,13 +22,13 @@ func TestAbortOfRemoteRecordsSurvivesTwoCrashes(t *testing.T) {
 		"retention comes first": func(*testing.T, *Log) {},
 		"the producers are loaded first": func(t *testing.T, l *Log) {
 			_, err := l.ActiveProducers()
-			if must(t, err); fmt.Sprint(l.snapshots) != "[10 20 30 40]" {
-				t.Errorf("retention would have to read the segments again, because the snapshots are %v", l.snapshots)
+			if must(t, err); fmt.Sprint(l.producers.snapshots) != "[10 20 30 40]" {
+				t.Errorf("retention would have to read the segments again, because the snapshots are %v", l.producers.snapshots)
 			}
 		},
 		"the snapshot is torn": func(t *testing.T, l *Log) {
 			_, err := l.ActiveProducers()
-			must(t, errors.Join(err, writeFile(l.dir.FS, l.snapshotName(20), []byte{0}, true)))
+			must(t, errors.Join(err, writeFile(l.dir.FS, l.dir.snapshotName(20), []byte{0}, true)))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

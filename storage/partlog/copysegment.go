@@ -65,12 +65,12 @@ type refill struct {
 func (r *refill) checkOthers(replaced *segment.Segment) error {
 	l := r.l
 	l.mu.Lock()
-	st, err := l.stateBefore(r.base)
+	st, err := l.producers.stateBefore(r.base)
 	segs, gap := slices.Clone(l.segs), l.defects.holeIn(replaced) != nil || r.partial
 	l.mu.Unlock()
 	for i := 0; err == nil && i < len(segs) && (gap || segs[i] != replaced); i++ {
 		l.mu.Lock()
-		if s := segs[i]; s != replaced && !l.closed && l.contains(s) && l.nextBase(s) > st.End() {
+		if s := segs[i]; s != replaced && !l.closed && l.segs.contains(s) && l.nextBase(s) > st.End() {
 			loaded := s.Loaded()
 			if found := l.eachProducerBatch(s, st.End(), func(*producers.Batch) error { return nil }); l.defects.report(found) {
 				err = l.errf("copy a segment", found)
@@ -154,21 +154,21 @@ func (r *refill) installed(s *segment.Segment) error {
 	l.markUsed()
 	s.ExpectMarkers()
 	if !wasMissing && !r.partial {
-		return l.rebuildTxns(segment.ErrNoTxnIndex, s)
+		return l.producers.rebuildTxns(segment.ErrNoTxnIndex, s)
 	}
 	st, err := r.stateBefore()
 	if err == nil {
-		err = l.rebuildAfterGap(s, st)
+		err = l.producers.rebuildAfterGap(s, st)
 	}
 	if err == nil {
-		err = l.loadProducers()
+		err = l.producers.load()
 	}
 	return err
 }
 
 // stateBefore returns the producer state from which the new segment is replayed, now and after a restart.
 func (r *refill) stateBefore() (*producers.State, error) {
-	st, err := r.l.stateBefore(r.base)
+	st, err := r.l.producers.stateBefore(r.base)
 	if err != nil || !r.partial {
 		return st, err
 	}
@@ -176,33 +176,8 @@ func (r *refill) stateBefore() (*producers.State, error) {
 		return nil, err
 	}
 	st.SetEnd(r.base)
-	if err := r.l.Boundaries().restoreSnapshot(r.base, st); err != nil {
+	if err := r.l.producers.restoreSnapshot(r.base, st); err != nil {
 		return nil, err
 	}
-	return st, r.l.syncFiles([]string{r.l.snapshotName(r.base)})
-}
-
-// rebuildAfterGap rebuilds what was concluded about transactions while segment s was missing. Without its commit
-// markers, later aborts seemed to cover committed records. It starts at the state st, and may unload the producers.
-// Callers hold wmu and mu.
-func (l *Log) rebuildAfterGap(s *segment.Segment, st *producers.State) error {
-	later := l.segs[l.floor(s.Base):]
-	end := ids.Offset(math.MaxInt64)
-	for _, s := range later {
-		_, _ = s.ModTime() // notices further files that were removed
-	}
-	if i := slices.IndexFunc(later, func(s *segment.Segment) bool { return l.defects.holeIn(s) != nil }); i == 0 {
-		return nil
-	} else if i > 0 {
-		later, end = later[:i], later[i].Base
-	}
-	if err := l.dropSnapshots(func(off ids.Offset) bool { return s.Base < off && off <= end }); err != nil {
-		return err
-	}
-	l.txnsDirty = true
-	if err := l.Boundaries().rebuildTxnsFrom(st, segment.ErrNoTxnIndex, later); err != nil || end != math.MaxInt64 {
-		return err
-	}
-	l.truncated, l.producers = l.producers, nil
-	return nil
+	return st, r.l.dir.syncFiles([]string{r.l.dir.snapshotName(r.base)})
 }

@@ -78,15 +78,15 @@ var ErrTooManyFiles = errors.New("too many open files")
 // asShortage returns ErrDiskFull or ErrTooManyFiles if err means a full disk, an exceeded quota or a
 // lack of file descriptors. For all other errors it returns nil. It also returns nil for a failed
 // sync, even if the disk is full: written data may be lost, so the log must stop.
-func (l *Log) asShortage(err error) error {
+func (r *DiskSpace) asShortage(err error) error {
 	var p *fs.PathError
 	if errors.As(err, &p) && (p.Op == "sync" || p.Op == "fsync" || p.Op == "fdatasync") {
 		return nil
 	}
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		if l.space != nil {
-			l.space.SetLevel(SpaceForNone)
+		if r != nil {
+			r.SetLevel(SpaceForNone)
 		}
 		return fmt.Errorf("%w: %w", ErrDiskFull, err)
 	case FilesRanOut(err):
@@ -105,7 +105,7 @@ func FilesRanOut(err error) bool {
 // log (see fail), except in two cases: a lack of disk space or file descriptors, and a damaged batch,
 // which another replica can replace. Callers hold mu.
 func (l *Log) failUnlessTemporary(op string, err error) error {
-	if s := l.asShortage(err); s != nil {
+	if s := l.space.asShortage(err); s != nil {
 		return l.errf(op, s)
 	}
 	if errors.Is(err, ErrMissing) {

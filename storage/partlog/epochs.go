@@ -79,7 +79,7 @@ func (r *epochReader) read(l *Log, s *segment.Segment) error {
 	if err != nil {
 		return err
 	}
-	sc := segment.NewScanner(f, 0, l.sizeOf(s))
+	sc := segment.NewScanner(f, 0, sizeOf(s))
 	defer sc.Close()
 	for {
 		b, _, err := sc.Next()

@@ -66,7 +66,7 @@ func TestLeaderEpochOfABatch(t *testing.T) {
 	l := mustOpen(t, o)
 	for n := range 60 {
 		off := ids.Offset(2 * n)
-		s := l.segs[l.floor(off)]
+		s := l.segs[l.segs.floor(off)]
 		_, pos, _, err := s.Position(off, 500)
 		if err != nil {
 			t.Fatal(err)
@@ -80,7 +80,7 @@ func TestLeaderEpochOfABatch(t *testing.T) {
 				o.FS, o.CleanShutdown, o.Env = fsys, clean, quietEnv()
 				o.Env.Warn = func(ids.TopicPartition, string, error) { told++ }
 				again := mustOpen(t, o)
-				if bit == 8 && s != l.active() { // here Scrub must find the damage before a read finds it
+				if bit == 8 && s != l.segs.active() { // here Scrub must find the damage before a read finds it
 					for at, more := (ScrubPoint{}), true; more; {
 						if at, _, more, err = again.Scrub(at, 1000); err != nil {
 							t.Fatal(err)
@@ -194,7 +194,7 @@ func TestInvalidEpochsAndADamagedBatch(t *testing.T) {
 	t.Parallel()
 	mem, o, history := epochLog(t)
 	l := mustOpen(t, o)
-	s := l.segs[l.floor(40)]
+	s := l.segs[l.segs.floor(40)]
 	_, pos, _, err := s.Position(40, 500)
 	if err != nil {
 		t.Fatal(err)

@@ -29,12 +29,12 @@ import (
 
 // finishSwaps completes or undoes a replacement of segments that a crash interrupted. It returns the
 // remaining directory entries.
-func (l *Log) finishSwaps(names []vfs.Entry, aside *strayDir) ([]vfs.Entry, error) {
+func (d *folder) finishSwaps(names []vfs.Entry, aside *strayDir) ([]vfs.Entry, error) {
 	swaps := map[ids.Offset]bool{}
 	dirty := false
 	for _, e := range names {
 		if strings.HasSuffix(e.Name, segment.CleanedSuffix) {
-			if err := deletion.Remove(l.dir.FS, l.dir.Path+"/"+e.Name, deletion.Unfinished); err != nil {
+			if err := deletion.Remove(d.FS, d.Path+"/"+e.Name, deletion.Unfinished); err != nil {
 				return nil, err
 			}
 			dirty = true
@@ -48,14 +48,14 @@ func (l *Log) finishSwaps(names []vfs.Entry, aside *strayDir) ([]vfs.Entry, erro
 		return names, nil
 	}
 	for _, base := range sortedKeys(swaps) {
-		if err := l.finishSwap(base, swaps[base], names, aside); err != nil {
+		if err := d.finishSwap(base, swaps[base], names, aside); err != nil {
 			return nil, err
 		}
 	}
-	if err := l.dir.FS.SyncDir(l.dir.Path); err != nil {
+	if err := d.FS.SyncDir(d.Path); err != nil {
 		return nil, err
 	}
-	return l.dir.FS.ReadDir(l.dir.Path)
+	return d.FS.ReadDir(d.Path)
 }
 
 func sortedKeys(m map[ids.Offset]bool) []ids.Offset {
@@ -70,11 +70,11 @@ func sortedKeys(m map[ids.Offset]bool) []ids.Offset {
 // finishSwap installs the .swap segment with the given base offset if its .log.swap file exists. If
 // only index files have the suffix .swap, a crash interrupted the renaming of the segment's files.
 // These index files are removed, because indexes can be rebuilt.
-func (l *Log) finishSwap(base ids.Offset, hasLog bool, names []vfs.Entry, aside *strayDir) error {
+func (d *folder) finishSwap(base ids.Offset, hasLog bool, names []vfs.Entry, aside *strayDir) error {
 	if !hasLog {
-		return l.removeSuffixed(base, segment.SwapSuffix)
+		return d.removeSuffixed(base, segment.SwapSuffix)
 	}
-	f, err := l.dir.FS.OpenFile(l.dir.Path+"/"+segment.FileName(base, segment.LogSuffix+segment.SwapSuffix), 0)
+	f, err := d.FS.OpenFile(d.Path+"/"+segment.FileName(base, segment.LogSuffix+segment.SwapSuffix), 0)
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (l *Log) finishSwap(base ids.Offset, hasLog bool, names []vfs.Entry, aside 
 		return err
 	}
 	if hasOldSegments(base, names) {
-		return l.removeSuffixed(base, segment.SwapSuffix)
+		return d.removeSuffixed(base, segment.SwapSuffix)
 	}
 	for _, e := range names {
 		name, marked := strings.CutSuffix(e.Name, segment.DeletedSuffix)
@@ -97,13 +97,13 @@ func (l *Log) finishSwap(base ids.Offset, hasLog bool, names []vfs.Entry, aside 
 		if replaced := b < next || b == base; damaged && (marked || replaced) {
 			err = aside.take(b, e.Name[len(name):], deletion.Compacted)
 		} else if replaced && !marked {
-			err = segment.Remove(&l.dir, b, "", deletion.Compacted)
+			err = segment.Remove(&d.Dir, b, "", deletion.Compacted)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return InstallSwap(&l.dir, base)
+	return InstallSwap(&d.Dir, base)
 }
 
 // hasOldSegments reports whether step 3 has not begun for the only .log.swap file. Apache Kafka leaves several of them
@@ -143,9 +143,9 @@ func renameSwap(dir *segment.Dir, base ids.Offset) error {
 	return nil
 }
 
-func (l *Log) removeSuffixed(base ids.Offset, suffix string) error {
+func (d *folder) removeSuffixed(base ids.Offset, suffix string) error {
 	for _, s := range segment.Suffixes {
-		err := deletion.Remove(l.dir.FS, l.dir.Path+"/"+segment.FileName(base, s+suffix), deletion.Unfinished)
+		err := deletion.Remove(d.FS, d.Path+"/"+segment.FileName(base, s+suffix), deletion.Unfinished)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -45,7 +45,7 @@ func (l *Log) flushOnce(target ids.Offset) (bool, error) {
 	if err != nil || job == nil {
 		return false, err
 	}
-	return true, l.endFlush(job, job.run(l))
+	return true, l.endFlush(job, job.run())
 }
 
 // endFlush records the result of a flush. The argument err is the error of its writes and syncs.
@@ -64,7 +64,7 @@ func (l *Log) endFlush(job *flushJob, err error) error {
 		// If there was no space or no file descriptor for the epochs or the transaction indexes, the next
 		// flush writes them.
 		l.epochsDirty = l.epochsDirty || job.epochs != nil
-		l.txnsDirty = l.txnsDirty || len(job.txns) > 0
+		l.producers.txnsDirty = l.producers.txnsDirty || len(job.txns) > 0
 		if errors.Is(err, fs.ErrNotExist) && l.dir.Path != job.dir {
 			return errRenamed
 		}
@@ -74,17 +74,17 @@ func (l *Log) endFlush(job *flushJob, err error) error {
 		return l.failUnlessTemporary("flush", err)
 	}
 	if job.names {
-		l.fileCountSynced = max(l.fileCountSynced, job.named)
+		l.dir.fileCountSynced = max(l.dir.fileCountSynced, job.named)
 	}
 	if job.listed > 0 {
 		l.list.synced = job.listed
 	}
 	l.unflushed = max(l.unflushed-job.bytes, 0)
 	// A truncation during the flush may have lowered the end offset.
-	if l.generation() == job.generation {
-		was := max(l.floor(l.recovered), 0)
+	if l.truncations == job.generation {
+		was := max(l.segs.floor(l.recovered), 0)
 		l.recovered = max(l.recovered, min(job.end, l.end))
-		l.appendToList(was, l.floor(l.recovered))
+		l.appendToList(was, l.segs.floor(l.recovered))
 	}
 	l.lastFlush = l.env.Clock()
 	return nil
@@ -100,9 +100,10 @@ func (l *Log) awaitOtherSyncs() error {
 }
 
 type flushJob struct {
+	log        *Log
 	dir        string // the log's directory when the flush was planned
 	end        ids.Offset
-	generation int64
+	generation int64 // the number of truncations
 	bytes      int64 // appended since the previous flush
 	files      []*segment.File
 	txns       []*segment.Segment
@@ -114,9 +115,6 @@ type flushJob struct {
 	names      bool      // the directory must be synced
 }
 
-// generation returns a number that changes with every truncation.
-func (l *Log) generation() int64 { return l.truncations }
-
 // planFlush collects what must be synced. It returns nil if nothing must be synced.
 func (l *Log) planFlush(target ids.Offset) (*flushJob, error) {
 	l.wmu.Lock()
@@ -126,7 +124,7 @@ func (l *Log) planFlush(target ids.Offset) (*flushJob, error) {
 	if err := l.usable(); err != nil {
 		return nil, err
 	}
-	if l.recovered >= target && !l.epochsDirty && !l.namesDirty() || !l.dirExists {
+	if l.recovered >= target && !l.epochsDirty && !l.dir.namesDirty() || !l.dir.exists {
 		return nil, nil
 	}
 	if _, err := l.activeForAppend(l.config.Load()); err != nil {
@@ -137,7 +135,7 @@ func (l *Log) planFlush(target ids.Offset) (*flushJob, error) {
 
 // newFlushJob returns the job that makes the whole log durable. Callers hold wmu and mu.
 func (l *Log) newFlushJob() (*flushJob, error) {
-	job := &flushJob{dir: l.dir.Path, end: l.end, generation: l.generation(), bytes: l.unflushed, named: l.fileCount, names: l.namesDirty()}
+	job := &flushJob{log: l, dir: l.dir.Path, end: l.end, generation: l.truncations, bytes: l.unflushed, named: l.dir.fileCount, names: l.dir.namesDirty()}
 	if d := l.detached; d != nil && d.unflushed {
 		job.after = d
 	}
@@ -147,7 +145,7 @@ func (l *Log) newFlushJob() (*flushJob, error) {
 			return nil, l.failUnlessTemporary("flush", err)
 		}
 		job.files = append(job.files, f)
-		if l.txnsDirty {
+		if l.producers.txnsDirty {
 			if err := s.SaveTxns(); err != nil {
 				return nil, l.failUnlessTemporary("flush", err)
 			}
@@ -157,12 +155,12 @@ func (l *Log) newFlushJob() (*flushJob, error) {
 	for _, f := range job.files {
 		f.Acquire()
 	}
-	first, _ := slices.BinarySearch(l.snapshots, l.recovered+1)
-	for _, off := range l.snapshots[first:] {
-		job.others = append(job.others, l.snapshotName(off))
+	first, _ := slices.BinarySearch(l.producers.snapshots, l.recovered+1)
+	for _, off := range l.producers.snapshots[first:] {
+		job.others = append(job.others, l.dir.snapshotName(off))
 	}
-	if job.names && l.start > 0 && l.producers != nil && l.producers.Len() > 0 { // a roll may have replaced it, and it alone knows deleted batches
-		job.others = append(job.others, l.recentName())
+	if job.names && l.start > 0 && l.producers.state != nil && l.producers.state.Len() > 0 { // a roll may have replaced it, and it alone knows deleted batches
+		job.others = append(job.others, l.dir.recentName())
 	}
 	if l.list != nil && l.list.synced != l.list.version {
 		job.others, job.listed = append(job.others, l.dir.Path+"/"+SegmentListFile), l.list.version
@@ -170,14 +168,14 @@ func (l *Log) newFlushJob() (*flushJob, error) {
 	if l.epochsDirty {
 		job.epochs = l.epochs.Encode()
 	}
-	l.epochsDirty, l.txnsDirty = false, false
+	l.epochsDirty, l.producers.txnsDirty = false, false
 	return job, nil
 }
 
 // unflushedSegs returns the segments that may hold batches after the recovery point, and always the
 // active segment. Callers hold mu.
 func (l *Log) unflushedSegs() []*segment.Segment {
-	return l.segs[max(l.floor(l.recovered), 0):]
+	return l.segs[max(l.segs.floor(l.recovered), 0):]
 }
 
 // awaitRetention waits until segments that retention has removed unflushed cannot return after a crash.
@@ -189,7 +187,8 @@ func (j *flushJob) awaitRetention() error {
 	return j.after.err
 }
 
-func (j *flushJob) run(l *Log) error {
+func (j *flushJob) run() error {
+	l := j.log
 	if err := j.awaitRetention(); err != nil {
 		return err
 	}
@@ -203,20 +202,20 @@ func (j *flushJob) run(l *Log) error {
 			return err
 		}
 	}
-	if err := l.syncFiles(j.others); err != nil {
+	if err := l.dir.syncFiles(j.others); err != nil {
 		return err
 	}
 	if j.epochs != nil {
-		if err := l.writeEpochs(j, true); err != nil {
+		if err := j.writeEpochs(true); err != nil {
 			return err
 		}
-		if err := l.installEpochs(j); err != nil {
+		if err := j.installEpochs(); err != nil {
 			return err
 		}
 	}
 	switch {
 	case j.names:
-		return l.syncNames(l.Dir())
+		return l.dir.syncNames(l.Dir())
 	case j.epochs != nil:
 		return l.dir.FS.SyncDir(l.Dir())
 	}
@@ -225,18 +224,19 @@ func (j *flushJob) run(l *Log) error {
 
 // writeEpochs writes the file that installEpochs renames to leader-epoch-checkpoint. A truncation may write the
 // checkpoint at any time, because the locks that exclude it are not held. So a flush uses another temporary file.
-func (l *Log) writeEpochs(j *flushJob, sync bool) error {
-	return writeFile(l.dir.FS, l.Dir()+"/"+EpochsFlushFile, j.epochs, sync)
+func (j *flushJob) writeEpochs(sync bool) error {
+	return writeFile(j.log.dir.FS, j.log.Dir()+"/"+EpochsFlushFile, j.epochs, sync)
 }
 
 // installEpochs replaces leader-epoch-checkpoint, unless a truncation began after the flush was planned.
-func (l *Log) installEpochs(j *flushJob) error {
+func (j *flushJob) installEpochs() error {
+	l := j.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return l.errf("flush", ErrClosed)
 	}
-	if l.generation() != j.generation {
+	if l.truncations != j.generation {
 		l.epochsDirty = true // the next flush writes the current history
 		return nil
 	}
@@ -266,8 +266,8 @@ func (l *Log) Tick(now int64) error {
 	if l.closed || l.failed != nil {
 		return l.failed
 	}
-	if l.producers != nil {
-		l.producers.Expire(now, l.env.producerExpirationMs())
+	if l.producers.state != nil {
+		l.producers.state.Expire(now, l.env.producerExpirationMs())
 	}
 	busy := l.used
 	if busy {
@@ -306,8 +306,8 @@ func (l *Log) rollByTime(now int64, cfg *Config) error {
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := l.active()
-	if s == nil || !s.Active || l.sizeOf(s) == 0 {
+	s := l.segs.active()
+	if s == nil || !s.Active || sizeOf(s) == 0 {
 		return nil
 	}
 	first, err := s.FirstTimestamp()
@@ -330,7 +330,7 @@ func (l *Log) flushDue(now int64, cfg *Config) (ids.Offset, bool) {
 	if unflushed > 0 && (unflushed >= cfg.FlushMessages || max(now-l.lastFlush, l.lastFlush-now) >= cfg.FlushMs || cfg.Compact && l.unflushed >= flushAhead) {
 		return l.end, true
 	}
-	if s := l.active(); s != nil && s.Base > l.recovered {
+	if s := l.segs.active(); s != nil && s.Base > l.recovered {
 		return s.Base, true
 	}
 	return 0, false
@@ -350,7 +350,7 @@ func (l *Log) unloadSealed() error {
 		if err == nil {
 			names := s.UnsyncedIndexes()
 			l.mu.Unlock()
-			err = l.syncFiles(names)
+			err = l.dir.syncFiles(names)
 			l.mu.Lock()
 		}
 		if l.closed {
@@ -361,7 +361,7 @@ func (l *Log) unloadSealed() error {
 			if err = l.failUnlessTemporary("save an index", err); !errors.Is(err, ErrTooManyFiles) {
 				return err
 			}
-		} else if s == l.active() || s.UsedSinceTick || s.HasUnsavedIndexes() {
+		} else if s == l.segs.active() || s.UsedSinceTick || s.HasUnsavedIndexes() {
 			continue // it was used during the sync
 		} else {
 			s.IndexesSynced()
@@ -377,7 +377,7 @@ const indexTicks = 10
 
 // saveActiveIndexes writes the index entries of the active segment for tools that read the files. Callers hold mu.
 func (l *Log) saveActiveIndexes(busy bool) (err error) {
-	s := l.active()
+	s := l.segs.active()
 	if s == nil || !s.Active {
 		return nil
 	}

@@ -49,7 +49,7 @@ func (l *Log) syncBatches() error {
 		f.Release()
 	}
 	if err == nil {
-		err = l.syncNames(job.dir)
+		err = l.dir.syncNames(job.dir)
 	}
 	if err == nil {
 		err = l.awaitOtherSyncs()
@@ -63,7 +63,7 @@ func (l *Log) syncBatches() error {
 		return l.failUnlessTemporary("flush", err)
 	case err != nil:
 		return l.fail("flush", err)
-	case l.generation() == job.generation:
+	case l.truncations == job.generation:
 		l.synced = job.end
 	}
 	return nil
@@ -76,7 +76,7 @@ func (l *Log) unsynced() (flushJob, error) {
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	job := flushJob{dir: l.dir.Path, end: l.end, generation: l.generation()}
+	job := flushJob{log: l, dir: l.dir.Path, end: l.end, generation: l.truncations}
 	if err := l.usable(); err != nil {
 		return job, err
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
-	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
@@ -54,14 +53,16 @@ func findMissing(dir *segment.Dir, segs []*segment.Segment, sealed []listEntry, 
 				continue
 			}
 			limit := segs[after].Base
-			if own := sort.Search(i, func(j int) bool { return sealed[j].base >= s.Base }); own < i && sealed[own].base == s.Base && sealed[own].size == size {
+			own := sort.Search(i, func(j int) bool { return sealed[j].base >= s.Base })
+			if own < i && sealed[own].base == s.Base && sealed[own].size == size {
 				limit = sealed[own].next // the file is as it was sealed
 			}
 			end, err := endOfHeaders(dir, s.Base, limit, size) // the files may be from a replica that has rolled at other offsets
 			if err != nil {
 				return nil, err
 			}
-			if m.From = max(m.From, end); s.Base == e.base {
+			m.From = max(m.From, end)
+			if s.Base == e.base {
 				m.Certain = e.size < 0 || e.flags&listedFlushed != 0
 			} else if m.From > m.Segment {
 				m.Segment, m.Size = m.From, 1
@@ -96,12 +97,13 @@ func endOfHeaders(dir *segment.Dir, base, limit ids.Offset, size int64) (ids.Off
 }
 
 // markMissing finds the incomplete segments while the log is opened, and creates those that are gone.
-func (l *Log) markMissing(sealed []listEntry, o *Options) error {
+func (o *opening) markMissing(sealed []listEntry) error {
+	l := o.log
 	start := max(o.LogStartOffset, o.SnapshotEnd)
 	if len(l.segs) > 0 { // a recovery also reads the segments that retention has yet to remove
 		start = min(start, l.segs[0].Base)
 	}
-	missing, err := findMissing(&l.dir, l.segs, sealed, start)
+	missing, err := findMissing(&l.dir.Dir, l.segs, sealed, start)
 	if err != nil || len(missing) == 0 {
 		return err
 	}
@@ -109,11 +111,11 @@ func (l *Log) markMissing(sealed []listEntry, o *Options) error {
 	for _, m := range missing {
 		m.Certain = m.Certain || o.CleanShutdown || m.To <= o.RecoveryPoint
 		l.defects.list.Put(m)
-		if at := l.floor(m.Segment); at < 0 || l.segs[at].Base != m.Segment {
-			if err := createPlaceholder(&l.dir, m.Segment); err != nil {
+		if at := l.segs.floor(m.Segment); at < 0 || l.segs[at].Base != m.Segment {
+			if err := createPlaceholder(&l.dir.Dir, m.Segment); err != nil {
 				return err
 			}
-			l.segs = slices.Insert(l.segs, at+1, segment.Existing(&l.dir, m.Segment, l.env.Clock()))
+			l.segs = slices.Insert(l.segs, at+1, segment.Existing(&l.dir.Dir, m.Segment, l.env.Clock()))
 		}
 	}
 	return l.dir.FS.SyncDir(l.dir.Path)
@@ -130,7 +132,8 @@ func createPlaceholder(dir *segment.Dir, base ids.Offset) error {
 
 // removedStart returns an entry for the records before the first segment if the list was removed with them. Retention would
 // have cut the leader epochs too, and a clean stop has saved them.
-func (l *Log) removedStart(o *Options) []listEntry {
+func (o *opening) removedStart() []listEntry {
+	l := o.log
 	epochs := l.epochs.Entries()
 	if !o.CleanShutdown || o.Config.Tiered || l.tp.Topic == ids.MetadataTopic || len(l.segs) == 0 || len(epochs) == 0 {
 		return nil
@@ -152,7 +155,8 @@ func withLostEntry(sealed []listEntry, segs []*segment.Segment, o *Options) []li
 	if i == len(segs) || segs[i].Base != o.RecoveryPoint {
 		return sealed
 	}
-	if e.next = segs[i].Base; i > 0 && segs[i-1].Base == e.base {
+	e.next = segs[i].Base
+	if i > 0 && segs[i-1].Base == e.base {
 		size, _ := segs[i-1].Size() // findMissing gets the error again
 		e.size += size
 	}
@@ -161,33 +165,4 @@ func withLostEntry(sealed []listEntry, segs []*segment.Segment, o *Options) []li
 
 func errHole(h *defects.Defect) error {
 	return fmt.Errorf("%w: offsets %d to %d", ErrMissing, h.From, h.To-1)
-}
-
-// checkMarkersKnown returns an error if the range has transactional records and segment s is incomplete. The marker that aborts
-// them may be among the missing records. Callers hold mu.
-func (l *Log) checkMarkersKnown(s *segment.Segment, from, to ids.Offset) error {
-	m := l.defects.holeIn(s)
-	if m == nil {
-		return nil
-	}
-	if l.logStart <= from && from < l.start { // remote storage asks only for transactional records
-		if m.To <= l.start { // and has searched this segment's copy
-			return nil
-		}
-		return errHole(m)
-	}
-	for i := max(l.floor(from), 0); i < len(l.segs) && l.segs[i].Base < to; i++ {
-		err := l.eachProducerBatch(l.segs[i], from, func(b *producers.Batch) error {
-			if b.First >= to {
-				return io.EOF
-			} else if b.Transactional {
-				return errHole(m)
-			}
-			return nil
-		})
-		if err != nil && err != io.EOF {
-			return err
-		}
-	}
-	return nil
 }

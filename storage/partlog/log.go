@@ -15,6 +15,12 @@
 // the recovery point. FlushDue says when flush.messages asks for a flush. After a crash
 // only the batches after the recovery point are read again.
 //
+// What a log lacks is in one list, see Defects. Damage is found by readers (verifyread.go) and by Scrub, and holes by Open
+// (holes.go). ReplaceDamaged patches a batch (repairbatch.go), and Refill a sealed segment (copysegment.go). The caller decides
+// when, and from where.
+//
+// The parts of a log with a state of their own are its folder, its segments, logProducers, logDefects and segmentList.
+//
 // Nothing is created before it is needed. A log without records has no directory. An idle log has no
 // open file, no index in memory and no producer state.
 //
@@ -36,7 +42,6 @@ import (
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
-	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
@@ -56,25 +61,20 @@ type Log struct {
 	wmu     bubble.Mutex
 	one     *[1]segment.Header // buffer for the header of a batch that is appended; guarded by wmu, nil when idle
 
-	mu  bubble.Mutex
-	dir segment.Dir
-	// segs holds the segments, ordered by base offset. The last segment is active. There are no segments
-	// until the first append.
-	segs []*segment.Segment
+	mu   bubble.Mutex
+	dir  folder
+	segs segments
 	offsets
 	epochs    *epochs.History
-	producers *producers.State // nil until needed
-	truncated *producers.State // the state before a truncation, until producers is loaded again
-	snapshots []ids.Offset     // end offsets of the .snapshot files, ascending
-	trash     []trashed        // *.deleted files that are removed later
-	detached  *detached        // nil unless retention is renaming files
-	hints     *hints           // nil when idle
-	list      *segmentList     // nil until a segment is sealed
-	jitter    int64            // ms by which the active segment is rolled earlier
+	producers logProducers
+	trash     []trashed    // *.deleted files that are removed later
+	detached  *detached    // nil unless retention is renaming files
+	hints     *hints       // nil when idle
+	list      *segmentList // nil until a segment is sealed
+	jitter    int64        // ms by which the active segment is rolled earlier
 
 	lifecycle
 	unsaved
-	names
 	defects logDefects
 }
 
@@ -109,9 +109,6 @@ type lifecycle struct {
 	used      bool        // used since the last Tick
 	untouched bool        // not written since a clean shutdown or a Saving, so closing writes nothing
 	closed    bool
-	// decided: the producer state had no undecided transaction when it was released. A new leader needs to know
-	// only this, so an election reads no file.
-	decided bool
 }
 
 // unsaved describes what the next flush must write.
@@ -119,25 +116,10 @@ type unsaved struct {
 	lastFlush   int64 // ms
 	unflushed   int64 // bytes appended since the last flush was planned; truncations are not subtracted
 	epochsDirty bool  // leader-epoch-checkpoint is out of date
-	txnsDirty   bool  // a transaction index is not durable
 	// epochsRebuilt: the epoch history was rebuilt from the batches. From now on, a batch that contradicts
 	// the history is considered damaged.
 	epochsRebuilt bool
 	skipSaves     uint8 // see indexTicks
-	dirExists     bool  // the directory exists
-	idKnown       bool  // partition.metadata holds topicID
-}
-
-// names describes which directory entries are durable.
-type names struct {
-	// fileCount is the number of files that were created. fileCountSynced is the number of files whose
-	// directory entry is durable. A flush raises fileCountSynced only after its sync. If a segment is
-	// rolled during this sync, the roll must also sync the directory.
-	fileCount, fileCountSynced int64
-	// `created` counts how often this process created the directory or partition.metadata. After the
-	// directory and the file were synced, `createdSynced` is set to this count plus one. So the directory
-	// and the file are durable if `createdSynced` is larger than `created`.
-	created, createdSynced atomic.Int32
 }
 
 // TP returns the topic and partition.
@@ -256,13 +238,6 @@ func (l *Log) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.failed
-}
-
-func (l *Log) active() *segment.Segment {
-	if len(l.segs) == 0 {
-		return nil
-	}
-	return l.segs[len(l.segs)-1]
 }
 
 // errf adds the partition and the operation to err.

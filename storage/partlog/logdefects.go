@@ -65,10 +65,10 @@ func (ld *logDefects) holeIn(s *segment.Segment) *defects.Defect {
 // file is no sign of a broken disk, so the other partitions go on.
 func (ld *logDefects) SegmentGone(s *segment.Segment) error {
 	l := ld.log
-	if l.usable() != nil || !l.contains(s) || s == l.active() || l.tp.Topic == ids.MetadataTopic {
+	if l.usable() != nil || !l.segs.contains(s) || s == l.segs.active() || l.tp.Topic == ids.MetadataTopic {
 		return nil
 	}
-	if createPlaceholder(&l.dir, s.Base) != nil { // the directory may be gone too
+	if createPlaceholder(&l.dir.Dir, s.Base) != nil { // the directory may be gone too
 		return nil
 	}
 	hole := defects.Defect{Kind: defects.Hole, Segment: s.Base, From: s.Base, To: l.nextBase(s), Certain: true}
@@ -91,7 +91,7 @@ func (ld *logDefects) SegmentGone(s *segment.Segment) error {
 func (ld *logDefects) forgetHoles() bool {
 	l := ld.log
 	return ld.list.Remove(defects.Hole, func(d defects.Defect) bool {
-		i := l.floor(d.Segment)
+		i := l.segs.floor(d.Segment)
 		return i < 0 || i+1 == len(l.segs) || l.segs[i].Base != d.Segment
 	})
 }
@@ -118,7 +118,7 @@ func (ld *logDefects) segmentOf(err error) (*segment.Segment, *segment.CorruptEr
 	l := ld.log
 	if cause := new(segment.CorruptError); errors.As(err, &cause) {
 		base, suffix, _ := splitName(path.Base(cause.Path))
-		if i := l.floor(base); suffix == segment.LogSuffix && i >= 0 && l.segs[i].Base == base {
+		if i := l.segs.floor(base); suffix == segment.LogSuffix && i >= 0 && l.segs[i].Base == base {
 			return l.segs[i], cause
 		}
 	}

@@ -30,8 +30,8 @@ import (
 func Open(o Options) (*Log, error) {
 	l := &Log{tp: o.TP, topicID: o.TopicID, env: o.Env, space: o.Space, epochs: &epochs.History{}}
 	l.hooks = hooks{saveRecoveryPoint: o.SaveRecoveryPoint, beforeTruncate: o.BeforeTruncate, onFailure: o.OnFailure}
-	l.dir = segment.Dir{FS: o.FS, Path: o.Dir}
-	l.defects.log = l
+	l.dir.Dir = segment.Dir{FS: o.FS, Path: o.Dir}
+	l.defects.log, l.producers.log = l, l
 	l.config.Store(o.Config)
 	l.logStart, l.start, l.end, l.recovered = o.LogStartOffset, o.LogStartOffset, o.LogStartOffset, o.LogStartOffset
 	l.lastFlush = l.env.Clock()
@@ -42,10 +42,10 @@ func Open(o Options) (*Log, error) {
 		return l, nil
 	}
 	if err == nil {
-		l.dirExists = true
-		aside := &strayDir{l: l, newPath: o.SetAside, durableEnd: o.RecoveryPoint}
-		err = l.load(names, o, aside)
-		aside.report()
+		l.dir.exists = true
+		op := opening{Options: &o, log: l, aside: &strayDir{l: l, newPath: o.SetAside, durableEnd: o.RecoveryPoint}}
+		err = op.load(names)
+		op.aside.report()
 	}
 	if err != nil {
 		l.unloadAll()
@@ -55,27 +55,35 @@ func Open(o Options) (*Log, error) {
 	return l, nil
 }
 
-func (l *Log) load(names []vfs.Entry, o Options, aside *strayDir) error {
-	names, err := l.finishSwaps(names, aside)
+// opening loads and recovers the files of a log, during Open. Nobody else has the log yet, so it takes no lock.
+type opening struct {
+	*Options
+	log   *Log
+	aside *strayDir
+}
+
+func (o *opening) load(names []vfs.Entry) error {
+	l := o.log
+	names, err := l.dir.finishSwaps(names, o.aside)
 	if err != nil {
 		return err
 	}
-	logs, err := l.sortNames(names, o.OnDisk)
+	logs, err := o.sortNames(names)
 	if err != nil {
 		return err
 	}
-	if logs, err = l.dropBeforeSnapshot(logs, o.SnapshotEnd); err != nil {
+	if logs, err = l.dir.dropBeforeSnapshot(logs, o.SnapshotEnd); err != nil {
 		return err
 	}
-	epochsValid, err := l.loadEpochs(len(logs) > 0 && (o.CleanShutdown || o.RecoveryPoint > logs[0]))
+	epochsValid, err := o.loadEpochs(len(logs) > 0 && (o.CleanShutdown || o.RecoveryPoint > logs[0]))
 	if err != nil {
 		return err
 	}
 	now := l.env.Clock()
 	for _, base := range logs {
-		l.segs = append(l.segs, segment.Existing(&l.dir, base, now))
+		l.segs = append(l.segs, segment.Existing(&l.dir.Dir, base, now))
 	}
-	if err := l.loadSegments(names, &o, aside); err != nil {
+	if err := o.loadSegments(names); err != nil {
 		return err
 	}
 	if !epochsValid {
@@ -89,47 +97,50 @@ func (l *Log) load(names []vfs.Entry, o Options, aside *strayDir) error {
 	if l.epochs.TruncateStart(l.logStart) || changed {
 		l.epochsDirty = true
 	}
-	if err := l.dropSnapshots(func(off ids.Offset) bool { return off > l.end }); err != nil {
+	if err := l.producers.dropSnapshots(func(off ids.Offset) bool { return off > l.end }); err != nil {
 		return err
 	}
-	return l.restoreFiles(names, o.CleanShutdown)
+	return o.restoreFiles(names)
 }
 
 // loadSegments finds the start and the end of the log, and the records that it lacks.
-func (l *Log) loadSegments(names []vfs.Entry, o *Options, aside *strayDir) (err error) {
+func (o *opening) loadSegments(names []vfs.Entry) (err error) {
+	l := o.log
 	var list listed
 	expectedEnd := o.RecoveryPoint
 	if hasName(names, SegmentListFile) {
-		if list, err = readList(&l.dir); err != nil {
+		if list, err = readList(&l.dir.Dir); err != nil {
 			return err
 		}
 	}
 	if len(list.sealed) == 0 {
-		list.sealed = l.removedStart(o)
+		list.sealed = o.removedStart()
 	}
 	for _, s := range l.segs {
-		if s.Aborts = list.aborts[s.Base]; hasName(names, segment.FileName(s.Base, segment.TxnSuffix)) {
+		s.Aborts = list.aborts[s.Base]
+		if hasName(names, segment.FileName(s.Base, segment.TxnSuffix)) {
 			s.ExpectAborts()
 		}
 	}
-	if n := len(list.sealed); n > 0 && (len(l.segs) == 0 || l.active().Base < list.sealed[n-1].next) {
+	if n := len(list.sealed); n > 0 && (len(l.segs) == 0 || l.segs.active().Base < list.sealed[n-1].next) {
 		expectedEnd = max(expectedEnd, o.HighWatermark) // the last segment is gone, and the recovery point may be a minute old
 	}
-	if err := l.markMissing(withLostEntry(list.sealed, l.segs, o), o); err != nil {
+	if err := o.markMissing(withLostEntry(list.sealed, l.segs, o.Options)); err != nil {
 		return err
 	}
 	if !o.CleanShutdown {
-		l.assumeUnsynced()
+		o.assumeUnsynced()
 	}
 	if len(l.segs) > 0 {
 		l.start = max(l.start, l.segs[0].Base)
-		if l.end = l.start; !o.Config.Tiered {
+		l.end = l.start
+		if !o.Config.Tiered {
 			l.logStart = l.start
 		}
 		if o.CleanShutdown {
-			err = l.findEnd(o.RecoveryPoint, aside)
+			err = o.findEnd(o.RecoveryPoint)
 		} else {
-			err = l.recover(o.RecoveryPoint, aside)
+			err = o.recover(o.RecoveryPoint)
 		}
 		if err != nil {
 			return err
@@ -137,13 +148,13 @@ func (l *Log) loadSegments(names []vfs.Entry, o *Options, aside *strayDir) (err 
 	}
 	if l.end < o.LogStartOffset {
 		// The log ends before its start offset. A crash has removed its end, or the checkpoint belongs to other files.
-		if err := l.dropSegmentsFrom(0, o.LogStartOffset, o.LogStartOffset, aside); err != nil {
+		if err := o.dropSegmentsFrom(0, o.LogStartOffset, o.LogStartOffset); err != nil {
 			return err
 		}
 	}
-	l.reportLost(expectedEnd)
+	o.reportLost(expectedEnd)
 	l.defects.forgetHoles()
-	return l.adoptList(list)
+	return o.adoptList(list)
 }
 
 // hasName reports whether the entries of a directory, which are sorted, contain a name.
@@ -154,11 +165,15 @@ func hasName(names []vfs.Entry, name string) bool {
 
 // restoreFiles writes the files again that an operator may have removed, and whose absence would mislead. Only segments with
 // aborted transactions have a transaction index, so it counts as lost if the list names it, or if the offset index is missing too.
-func (l *Log) restoreFiles(names []vfs.Entry, clean bool) error {
+func (o *opening) restoreFiles(names []vfs.Entry) error {
+	l := o.log
+	clean := o.CleanShutdown
 	var bare []*segment.Segment
 	for _, s := range l.segs {
-		if (clean || s != l.active()) && (s.Aborts > 0 && !s.Recovered || !hasName(names, segment.FileName(s.Base, segment.IndexSuffix))) &&
-			!hasName(names, segment.FileName(s.Base, segment.TxnSuffix)) && l.sizeOf(s) > 0 {
+		has := func(suffix string) bool { return hasName(names, segment.FileName(s.Base, suffix)) }
+		saved := clean || s != l.segs.active()
+		mayHaveAborts := s.Aborts > 0 && !s.Recovered || !has(segment.IndexSuffix)
+		if saved && mayHaveAborts && !has(segment.TxnSuffix) && sizeOf(s) > 0 {
 			s.ExpectMarkers()
 			bare = append(bare, s)
 		}
@@ -166,12 +181,13 @@ func (l *Log) restoreFiles(names []vfs.Entry, clean bool) error {
 	if len(bare) > 0 {
 		l.markInUse() // Tick saves the rebuilt offset indexes
 		// After these errors the first reader of the transactions tries again.
-		if err := l.rebuildTxns(segment.ErrNoTxnIndex, bare...); err != nil && !indexMayBeWrong(err) && l.asShortage(err) == nil {
+		err := l.producers.rebuildTxns(segment.ErrNoTxnIndex, bare...)
+		if err != nil && !indexMayBeWrong(err) && l.space.asShortage(err) == nil {
 			return err
 		}
 	}
 	if clean && len(l.segs) > 0 && !hasName(names, MetadataFile) { // Apache Kafka would take the folder for a stray
-		if err := l.createDirectory(); err != nil && l.asShortage(err) == nil {
+		if err := l.dir.create(l.topicID); err != nil && l.space.asShortage(err) == nil {
 			return err
 		}
 	}
@@ -180,14 +196,15 @@ func (l *Log) restoreFiles(names []vfs.Entry, clean bool) error {
 
 // assumeUnsynced marks the directory entries and the transaction indexes as not synced. The next flush
 // then syncs them. After a kill or a copy the files can be read but may not be durable.
-func (l *Log) assumeUnsynced() {
-	l.txnsDirty = true
-	l.fileCount++
-	l.markInUse()
+func (o *opening) assumeUnsynced() {
+	o.log.producers.txnsDirty = true
+	o.log.dir.fileCount++
+	o.log.markInUse()
 }
 
 // reportLost logs that the log ends before the recovery point.
-func (l *Log) reportLost(point ids.Offset) {
+func (o *opening) reportLost(point ids.Offset) {
+	l := o.log
 	if l.end >= point {
 		return
 	}
@@ -196,16 +213,16 @@ func (l *Log) reportLost(point ids.Offset) {
 		"the log ends at offset %d, its checkpoint says %d: files were removed, an older copy of them was restored, or the disk lost their end", l.end, point))
 }
 
-// sortNames removes leftover files and returns the base offsets of the segments. onDisk
-// is the topic id in partition.metadata if the caller has read it.
-func (l *Log) sortNames(names []vfs.Entry, onDisk ids.TopicID) (logs []ids.Offset, err error) {
+// sortNames removes leftover files and returns the base offsets of the segments.
+func (o *opening) sortNames(names []vfs.Entry) (logs []ids.Offset, err error) {
+	l := o.log
 	have := map[string]bool{}
 	for _, e := range names {
 		base, suffix, ok := splitName(e.Name)
 		switch {
 		case e.Name == MetadataFile:
-			if !onDisk.IsZero() {
-				l.idKnown = onDisk == l.topicID
+			if !o.OnDisk.IsZero() {
+				l.dir.idKnown = o.OnDisk == l.topicID
 				continue
 			}
 			id, err := ReadMetadata(l.dir.FS, l.dir.Path)
@@ -215,13 +232,13 @@ func (l *Log) sortNames(names []vfs.Entry, onDisk ids.TopicID) (logs []ids.Offse
 			if l.topicID.IsZero() {
 				l.topicID = id
 			}
-			l.idKnown = id == l.topicID
+			l.dir.idKnown = id == l.topicID
 		case !ok:
 		case suffix == segment.LogSuffix:
 			logs = append(logs, base)
 			have[e.Name] = true
 		case suffix == segment.SnapshotSuffix:
-			l.snapshots = append(l.snapshots, base)
+			l.producers.snapshots = append(l.producers.snapshots, base)
 		}
 	}
 	for _, e := range names {
@@ -244,9 +261,9 @@ func (l *Log) sortNames(names []vfs.Entry, onDisk ids.TopicID) (logs []ids.Offse
 // covered is the end offset of the snapshot. If a power cut interrupted an earlier deletion, there may
 // be a gap between these segments. Recovery would remove all segments after the gap, so
 // dropBeforeSnapshot must run first.
-func (l *Log) dropBeforeSnapshot(logs []ids.Offset, covered ids.Offset) ([]ids.Offset, error) {
+func (d *folder) dropBeforeSnapshot(logs []ids.Offset, covered ids.Offset) ([]ids.Offset, error) {
 	for len(logs) > 1 && logs[1] <= covered {
-		if err := segment.Remove(&l.dir, logs[0], "", deletion.Copied); err != nil {
+		if err := segment.Remove(&d.Dir, logs[0], "", deletion.Copied); err != nil {
 			return logs, err
 		}
 		logs = logs[1:]
@@ -271,7 +288,8 @@ func splitName(name string) (base ids.Offset, suffix string, ok bool) {
 // loadEpochs reads leader-epoch-checkpoint. It returns false if the file is invalid, or is expected but missing. The history is then
 // empty, and the caller must call readEpochs when the end of the log is known. The recovery point remains
 // valid: flushed records must not count as the end of the log that a crash may have damaged.
-func (l *Log) loadEpochs(expected bool) (valid bool, err error) {
+func (o *opening) loadEpochs(expected bool) (valid bool, err error) {
+	l := o.log
 	b, err := vfs.ReadFile(l.dir.FS, l.dir.Path+"/"+epochs.FileName, 64<<20)
 	if errors.Is(err, fs.ErrNotExist) {
 		return !expected, nil
@@ -293,26 +311,28 @@ func (l *Log) loadEpochs(expected bool) (valid bool, err error) {
 // findEnd finds the end of a log after a clean shutdown. If the end differs from the recovery point,
 // the files were replaced after the shutdown, for example by an older copy. In this case the last
 // segment is recovered as after a crash.
-func (l *Log) findEnd(checkpoint ids.Offset, aside *strayDir) error {
-	last := l.active()
+func (o *opening) findEnd(checkpoint ids.Offset) error {
+	l := o.log
+	last := l.segs.active()
 	end, err := last.FindEnd(l.Config().IndexIntervalBytes)
 	if err != nil && !errors.Is(err, segment.ErrCorrupt) {
 		return err
 	}
 	if err != nil { // all batches were flushed, so a batch that fails is damaged, and the batches after it are kept
-		l.assumeUnsynced()
-		return l.recover(max(last.Base, checkpoint), aside)
+		o.assumeUnsynced()
+		return o.recover(max(last.Base, checkpoint))
 	}
 	if checkpoint > last.Base && end != checkpoint {
-		l.assumeUnsynced()
-		return l.recover(last.Base, aside)
+		o.assumeUnsynced()
+		return o.recover(last.Base)
 	}
 	l.end, l.recovered, l.untouched = end, end, true
 	return nil
 }
 
 // recover checks everything after the recovery point.
-func (l *Log) recover(point ids.Offset, aside *strayDir) error {
+func (o *opening) recover(point ids.Offset) error {
+	l := o.log
 	first := 0
 	for i := range l.segs {
 		if l.segs[i].Base <= point {
@@ -327,33 +347,36 @@ func (l *Log) recover(point ids.Offset, aside *strayDir) error {
 			kept = max(kept, m.To)
 		}
 	}
-	if err := l.dropSnapshots(func(off ids.Offset) bool { return off > kept }); err != nil {
+	if err := l.producers.dropSnapshots(func(off ids.Offset) bool { return off > kept }); err != nil {
 		return err
 	}
 	// The epoch checkpoint may have an epoch in which this replica was the leader but wrote no records.
 	// The records at and after the start offset of this epoch may come from another leader. So the epochs
 	// after the recovery point are rebuilt from the batches only.
-	if l.epochs.TruncateEnd(savedEpochsEnd(l, point)) {
+	if l.epochs.TruncateEnd(o.savedEpochsEnd(point)) {
 		l.epochsDirty = true
 	}
 	known := *l.epochs
 	end := l.segs[first].Base
 	for i := first; i < len(l.segs); i++ {
 		s := l.segs[i]
-		if i > first && (s.Base < end || s.Base > end && !l.Config().Compact) {
-			l.warn("segments after a gap were taken out of the log", &segment.CorruptError{Path: s.Path(), Reason: "the log ends at offset " + strconv.FormatInt(int64(end), 10)})
-			return l.dropSegmentsFrom(i, end, point, aside)
+		continues := s.Base == end || s.Base > end && l.Config().Compact
+		if i > first && !continues {
+			cause := &segment.CorruptError{Path: s.Path(), Reason: "the log ends at offset " + strconv.FormatInt(int64(end), 10)}
+			l.warn("segments after a gap were taken out of the log", cause)
+			return o.dropSegmentsFrom(i, end, point)
 		}
 		next := ids.Offset(0)
 		if i+1 < len(l.segs) {
 			next = l.segs[i+1].Base
 		}
 		r, err := s.Recover(segment.RecoverOptions{
-			Interval: l.Config().IndexIntervalBytes, FlushedEnd: point, Last: i+1 == len(l.segs), NextBase: next, Epoch: l.epochBefore(s.Base), Epochs: known,
-			Keep: aside.tailKeeper(s.Base), DurableEnd: aside.durableEnd, Gapless: !l.Config().Compact,
+			Interval: l.Config().IndexIntervalBytes, FlushedEnd: point, Last: i+1 == len(l.segs), NextBase: next,
+			Epoch: o.epochBefore(s.Base), Epochs: known,
+			Keep: o.aside.tailKeeper(s.Base), DurableEnd: o.aside.durableEnd, Gapless: !l.Config().Compact,
 			OnBatch: func(h *segment.Header) error {
 				if _, ok := known.ForOffset(h.Last); !ok || h.Next() > point {
-					l.recoveredEpoch(h)
+					o.recoveredEpoch(h)
 				}
 				return nil
 			},
@@ -372,16 +395,17 @@ func (l *Log) recover(point ids.Offset, aside *strayDir) error {
 		} else if r.Cause != nil {
 			l.warn("the end of the log is not whole and was removed", r.Cause)
 			s.Unload()
-			return l.dropSegmentsFrom(i+1, end, point, aside)
+			return o.dropSegmentsFrom(i+1, end, point)
 		}
 		s.Unload() // a node may open thousands of logs when it starts, but use only a few of them
 	}
-	return l.dropSegmentsFrom(len(l.segs), end, point, aside)
+	return o.dropSegmentsFrom(len(l.segs), end, point)
 }
 
 // savedEpochsEnd returns the offset before which a recovery keeps the saved epochs. The checkpoint may be older than the flush of
 // segments that are now deleted or missing. No batches show their epochs, by which their copies in remote storage are recognized.
-func savedEpochsEnd(l *Log, point ids.Offset) ids.Offset {
+func (o *opening) savedEpochsEnd(point ids.Offset) ids.Offset {
+	l := o.log
 	if l.logStart < l.start {
 		point = max(point, l.start)
 	}
@@ -393,8 +417,8 @@ func savedEpochsEnd(l *Log, point ids.Offset) ids.Offset {
 	return point
 }
 
-func (l *Log) epochBefore(off ids.Offset) ids.LeaderEpoch {
-	e, ok := l.epochs.ForOffset(off - 1)
+func (o *opening) epochBefore(off ids.Offset) ids.LeaderEpoch {
+	e, ok := o.log.epochs.ForOffset(off - 1)
 	if !ok {
 		return ids.NoEpoch
 	}
@@ -402,16 +426,17 @@ func (l *Log) epochBefore(off ids.Offset) ids.LeaderEpoch {
 }
 
 // recoveredEpoch adds a recovered batch's epoch to the history.
-func (l *Log) recoveredEpoch(h *segment.Header) {
-	if last, ok := l.epochs.Latest(); h.Epoch >= 0 && (!ok || h.Epoch > last.Epoch) {
-		l.epochs.Assign(h.Epoch, h.Base)
-		l.epochsDirty = true
+func (o *opening) recoveredEpoch(h *segment.Header) {
+	if last, ok := o.log.epochs.Latest(); h.Epoch >= 0 && (!ok || h.Epoch > last.Epoch) {
+		o.log.epochs.Assign(h.Epoch, h.Base)
+		o.log.epochsDirty = true
 	}
 }
 
 // dropSegmentsFrom sets the segments from index i on aside, and sets the end offset. The batches that
 // recovery has read may be in the page cache only, so the recovery point is not raised.
-func (l *Log) dropSegmentsFrom(i int, end, point ids.Offset, aside *strayDir) error {
+func (o *opening) dropSegmentsFrom(i int, end, point ids.Offset) error {
+	l := o.log
 	if i > 0 {
 		if m := l.defects.holeIn(l.segs[i-1]); m != nil { // the log must not end with missing records: new ones would hide the gap
 			end = min(end, m.From)
@@ -425,7 +450,7 @@ func (l *Log) dropSegmentsFrom(i int, end, point ids.Offset, aside *strayDir) er
 	}
 	for _, s := range l.segs[i:] {
 		s.Unload()
-		if err := aside.take(s.Base, "", deletion.Unfinished); err != nil {
+		if err := o.aside.take(s.Base, "", deletion.Unfinished); err != nil {
 			return err
 		}
 	}

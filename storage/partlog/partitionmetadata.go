@@ -56,29 +56,6 @@ func ReadMetadata(fsys vfs.FS, dir string) (ids.TopicID, error) {
 	return id, nil
 }
 
-// createDirectory creates the directory and partition.metadata if they do not exist.
-// Callers hold wmu and mu.
-func (l *Log) createDirectory() error {
-	if !l.dirExists {
-		l.created.Add(1)
-		if err := l.dir.FS.MkdirAll(l.dir.Path); err != nil {
-			return err
-		}
-		l.dirExists = true
-		l.fileCount++
-	}
-	if l.idKnown || l.topicID.IsZero() {
-		return nil
-	}
-	l.created.Add(1)
-	if err := writeFile(l.dir.FS, l.dir.Path+"/"+MetadataFile, EncodeMetadata(l.topicID), false); err != nil {
-		return err
-	}
-	l.idKnown = true
-	l.fileCount++
-	return nil
-}
-
 func writeFile(fsys vfs.FS, name string, b []byte, sync bool) error {
 	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
@@ -107,38 +84,13 @@ func ReplaceFile(fsys vfs.FS, name string, b []byte) error {
 	return fsys.SyncDir(path.Dir(name))
 }
 
-// namesDirty reports whether the directory entry of a new file is not durable yet.
-// Callers hold mu.
-func (l *Log) namesDirty() bool { return l.fileCount > l.fileCountSynced }
-
 // syncEntries makes the directory's entries durable. This opens a file. If the process can open no more files,
 // the next flush syncs the directory. Callers hold mu.
 func (l *Log) syncEntries() error {
 	err := l.dir.FS.SyncDir(l.dir.Path)
-	if l.asShortage(err) == nil {
+	if l.space.asShortage(err) == nil {
 		return err
 	}
-	l.fileCount++ // see namesDirty
-	return nil
-}
-
-// syncNames makes the directory's entries durable. The first time it also syncs
-// partition.metadata and the parent directory, so that a later roll waits for one sync
-// only.
-func (l *Log) syncNames(dir string) error {
-	created := l.created.Load() // read before the syncs, because createDirectory may run at the same time
-	known := l.createdSynced.Load() > created
-	if !known {
-		if err := vfs.SyncFile(l.dir.FS, dir+"/"+MetadataFile); err != nil {
-			return err
-		}
-	}
-	if err := l.dir.FS.SyncDir(dir); err != nil || known {
-		return err
-	}
-	if err := l.dir.FS.SyncDir(path.Dir(dir)); err != nil {
-		return err
-	}
-	l.createdSynced.Store(created + 1)
+	l.dir.fileCount++ // see namesDirty
 	return nil
 }

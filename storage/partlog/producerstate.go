@@ -14,6 +14,20 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
+// logProducers is what a log knows of its producers: their state, its snapshots (boundarysnapshots.go), and the indexes of
+// aborted transactions (txnindex.go). All of it follows from the batches, and is rebuilt from them if it is lost. Its methods
+// need Log.mu, which the log's own methods take.
+type logProducers struct {
+	log       *Log
+	state     *producers.State // nil until needed
+	truncated *producers.State // the state before a truncation, until the state is loaded again
+	snapshots []ids.Offset     // end offsets of the .snapshot files, ascending
+	txnsDirty bool             // a transaction index is not durable
+	// decided: the state had no undecided transaction when it was released. A new leader needs to know only this, so an
+	// election reads no file.
+	decided bool
+}
+
 // producerBatch describes a batch. `first` is the offset of the batch's first record.
 func producerBatch(h *segment.Header, v batch.View, first ids.Offset) producers.Batch {
 	b := producers.Batch{
@@ -52,32 +66,32 @@ func readMarker(v batch.View, b *producers.Batch) bool {
 func (l *Log) checkProducer(b *producers.Batch, origin Origin, info *AppendInfo) (duplicate bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.loadProducers(); err != nil {
+	if err := l.producers.load(); err != nil {
 		return false, l.failUnlessTemporary("load the producer state", err)
 	}
-	if origin == Client && l.isRecentRetry(b, info) {
+	if origin == Client && l.producers.isRecentRetry(b, info) {
 		return true, nil
 	}
-	err = l.producers.Check(b, producers.Rules{Sequences: origin == Client, StrictMarker: origin == MarkerTV2})
+	err = l.producers.state.Check(b, producers.Rules{Sequences: origin == Client, StrictMarker: origin == MarkerTV2})
 	if err != nil {
 		return false, l.errf("append", err)
 	}
 	return false, nil
 }
 
-// applyProducer updates the producer state for an appended batch. If the state is not loaded and the
-// batch has a producer id, applyProducer loads the state. If the batch aborts a transaction, the
+// applyAppended updates the producer state for an appended batch. If the state is not loaded and the
+// batch has a producer id, applyAppended loads the state. If the batch aborts a transaction, the
 // transaction is added to the transaction index. Callers hold wmu and mu.
-func (l *Log) applyProducer(s *segment.Segment, h *segment.Header, v batch.View, pb *producers.Batch) error {
+func (lp *logProducers) applyAppended(s *segment.Segment, h *segment.Header, v batch.View, pb *producers.Batch) error {
 	if h.ProducerID < 0 {
-		if l.producers != nil {
-			l.producers.SetEnd(h.Next())
+		if lp.state != nil {
+			lp.state.SetEnd(h.Next())
 		}
 		return nil
 	}
-	if l.producers == nil {
-		// The batch is already in the log, so loadProducers applies it too.
-		return l.loadProducers()
+	if lp.state == nil {
+		// The batch is already in the log, so load applies it too.
+		return lp.load()
 	}
 	var b producers.Batch
 	if pb != nil {
@@ -85,22 +99,22 @@ func (l *Log) applyProducer(s *segment.Segment, h *segment.Header, v batch.View,
 	} else {
 		b = producerBatch(h, v, h.Base)
 	}
-	b.AppendedAt = l.env.Clock()
-	return l.applyBatch(s, &b)
+	b.AppendedAt = lp.log.env.Clock()
+	return lp.applyBatch(s, &b)
 }
 
-func (l *Log) applyBatch(s *segment.Segment, b *producers.Batch) error {
-	done, ok := l.producers.Apply(b)
+func (lp *logProducers) applyBatch(s *segment.Segment, b *producers.Batch) error {
+	done, ok := lp.state.Apply(b)
 	if !ok || !done.Aborted {
 		return nil
 	}
-	l.txnsDirty = true
+	lp.txnsDirty = true
 	a := segment.AbortedTxn{ProducerID: done.ProducerID, First: done.First, Last: done.Last, LastStable: done.LastStable}
 	known := s.Aborts > 0
 	err := s.AddTxn(a)
 	if why := err; errors.Is(why, segment.ErrTxnIndex) {
-		for range l.segs { // a removed file fails only the attempt that finds it, and must not stop the log
-			if err = l.rebuildTxns(why, s); !errors.Is(err, ErrMissing) {
+		for range lp.log.segs { // a removed file fails only the attempt that finds it, and must not stop the log
+			if err = lp.rebuildTxns(why, s); !errors.Is(err, ErrMissing) {
 				break
 			}
 		}
@@ -108,8 +122,8 @@ func (l *Log) applyBatch(s *segment.Segment, b *producers.Batch) error {
 			err = s.AddTxn(a)
 		}
 	}
-	if i := l.floor(s.Base); err == nil && !known {
-		l.appendToList(i, i+1)
+	if i := lp.log.segs.floor(s.Base); err == nil && !known {
+		lp.log.appendToList(i, i+1)
 	}
 	return err
 }
@@ -118,20 +132,20 @@ func (l *Log) applyBatch(s *segment.Segment, b *producers.Batch) error {
 func (l *Log) TransactionGuard(producerID int64, epoch int16) (producers.Guard, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.loadProducers(); err != nil {
+	if err := l.producers.load(); err != nil {
 		return producers.Guard{}, l.failUnlessTemporary("load the producer state", err)
 	}
-	return l.producers.Guard(producerID, epoch), nil
+	return l.producers.state.Guard(producerID, epoch), nil
 }
 
 // KnowsProducer reports whether the log has the producer's state. If not, it accepts any sequence number.
 func (l *Log) KnowsProducer(producerID int64) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.loadProducers(); err != nil {
+	if err := l.producers.load(); err != nil {
 		return false, l.failUnlessTemporary("load the producer state", err)
 	}
-	return l.producers.Knows(producerID), nil
+	return l.producers.state.Knows(producerID), nil
 }
 
 // OldestTransaction returns the open transaction that keeps the last stable offset from rising. It
@@ -139,38 +153,40 @@ func (l *Log) KnowsProducer(producerID int64) (bool, error) {
 func (l *Log) OldestTransaction() (producers.OpenTransaction, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.producers == nil {
+	if l.producers.state == nil {
 		return producers.OpenTransaction{}, false
 	}
-	return l.producers.Oldest()
+	return l.producers.state.Oldest()
 }
 
 // unstableOffset is like FirstUnstableOffset, but does not load the producer state. Callers hold mu.
-func (l *Log) unstableOffset() (ids.Offset, bool) {
-	if l.producers == nil {
+func (lp *logProducers) unstableOffset() (ids.Offset, bool) {
+	if lp.state == nil {
 		return ids.NoOffset, false
 	}
-	return l.producers.FirstUnstable()
+	return lp.state.FirstUnstable()
 }
 
-// loadProducers loads the producer state from the newest snapshot and the batches after
+// load loads the producer state from the newest snapshot and the batches after
 // it. Callers hold mu.
-func (l *Log) loadProducers() error {
-	if l.producers != nil {
+func (lp *logProducers) load() error {
+	l := lp.log
+	if lp.state != nil {
 		return nil
 	}
 	l.markUsed()
-	l.decided = false
+	lp.decided = false
 	st := &producers.State{}
-	if st.Clear(l.start); len(l.segs) > 0 { // a batch before the log start may still be retried
+	st.Clear(l.start)
+	if len(l.segs) > 0 { // a batch before the log start may still be retried
 		st.Clear(min(l.start, l.segs[0].Base))
 	}
-	for len(l.snapshots) > 0 {
-		off := l.snapshots[len(l.snapshots)-1]
-		if l.beforeLog(off) {
+	for len(lp.snapshots) > 0 {
+		off := lp.snapshots[len(lp.snapshots)-1]
+		if lp.beforeLog(off) {
 			break
 		}
-		loaded, err := l.readSnapshot(off)
+		loaded, err := lp.readSnapshot(off)
 		if err == nil {
 			st = loaded
 			break
@@ -179,33 +195,34 @@ func (l *Log) loadProducers() error {
 			return err
 		}
 		l.warn("a producer snapshot is missing or invalid; the state is rebuilt from the log", err)
-		if err := l.dropSnapshots(func(o ids.Offset) bool { return o == off }); err != nil {
+		if err := lp.dropSnapshots(func(o ids.Offset) bool { return o == off }); err != nil {
 			return err
 		}
 	}
 	st.Expire(l.env.Clock(), l.env.producerExpirationMs())
-	l.producers = st
-	if err := l.replayProducers(st.End()); err != nil {
-		l.producers = nil
+	lp.state = st
+	if err := lp.replayFrom(st.End()); err != nil {
+		lp.state = nil
 		l.defects.report(err)
 		return err
 	}
 	if st.Len() > 0 {
-		recent, _ := vfs.ReadFile(l.dir.FS, l.recentName(), 1<<30) // the file is optional
+		recent, _ := vfs.ReadFile(l.dir.FS, l.dir.recentName(), 1<<30) // the file is optional
 		st.AddRuns(recent)
 	}
-	if l.truncated != nil {
-		l.producers.AddOlderBatches(l.truncated)
-		l.truncated = nil
+	if lp.truncated != nil {
+		lp.state.AddOlderBatches(lp.truncated)
+		lp.truncated = nil
 	}
-	l.producers.AdvanceHighWatermark(l.committed)
+	lp.state.AdvanceHighWatermark(l.committed)
 	return nil
 }
 
 // readSnapshot returns the state in a snapshot, completed by the file of recent batches. A crash may lose that file,
 // and Kafka does not write it. Without it, retries are searched in the log.
-func (l *Log) readSnapshot(off ids.Offset) (*producers.State, error) {
-	snapshot, err := vfs.ReadFile(l.dir.FS, l.snapshotName(off), 1<<30)
+func (lp *logProducers) readSnapshot(off ids.Offset) (*producers.State, error) {
+	l := lp.log
+	snapshot, err := vfs.ReadFile(l.dir.FS, l.dir.snapshotName(off), 1<<30)
 	if err != nil {
 		return nil, err
 	}
@@ -213,18 +230,16 @@ func (l *Log) readSnapshot(off ids.Offset) (*producers.State, error) {
 	if err != nil || st.Len() == 0 {
 		return st, err
 	}
-	if recent, err := vfs.ReadFile(l.dir.FS, l.recentName(), 1<<30); err == nil && st.AddRecent(recent, snapshot) {
+	if recent, err := vfs.ReadFile(l.dir.FS, l.dir.recentName(), 1<<30); err == nil && st.AddRecent(recent, snapshot) {
 		return st, nil
 	}
-	file, err := l.dir.FS.Stat(l.snapshotName(off))
+	file, err := l.dir.FS.Stat(l.dir.snapshotName(off))
 	if err != nil {
 		return nil, err
 	}
 	st.AssumeAppendedAt(min(file.ModTime.UnixMilli(), l.env.Clock()))
 	return st, nil
 }
-
-func (l *Log) recentName() string { return l.dir.Path + "/" + producers.RecentFile }
 
 // loadProducersToAppend loads the producer state before a follower writes batches. If a damaged batch
 // makes this impossible, the follower writes nothing until the damaged batch is replaced.
@@ -234,7 +249,7 @@ func (l *Log) loadProducersToAppend() error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	if err := l.loadProducers(); err != nil {
+	if err := l.producers.load(); err != nil {
 		return l.failUnlessTemporary("load the producer state", err)
 	}
 	return nil
@@ -242,8 +257,8 @@ func (l *Log) loadProducersToAppend() error {
 
 // beforeLog reports whether batches after the snapshot were deleted. The snapshot cannot be used then.
 // For example, if a marker was deleted, its transaction would seem open forever. Callers hold mu.
-func (l *Log) beforeLog(snapshot ids.Offset) bool {
-	return len(l.segs) > 0 && snapshot < l.segs[0].Base
+func (lp *logProducers) beforeLog(snapshot ids.Offset) bool {
+	return len(lp.log.segs) > 0 && snapshot < lp.log.segs[0].Base
 }
 
 // unusable reports whether err means a missing or invalid snapshot, and not a disk
@@ -252,83 +267,81 @@ func unusable(err error) bool {
 	return errors.Is(err, producers.ErrSnapshot) || errors.Is(err, fs.ErrNotExist)
 }
 
-// replayProducers applies the batches from an offset to the end of the log.
-func (l *Log) replayProducers(from ids.Offset) error {
+// replayFrom applies the batches from an offset to the end of the log.
+func (lp *logProducers) replayFrom(from ids.Offset) error {
+	l := lp.log
 	for i, s := range l.segs {
 		if from >= l.end || i+1 < len(l.segs) && l.segs[i+1].Base <= from {
 			continue
 		}
-		if s.Base > from && l.Boundaries().replayIsExact(from, s.Base) {
-			_ = l.Boundaries().restoreSnapshot(s.Base, l.producers) // retention tries again, but must then read the segments again
+		if s.Base > from && lp.replayIsExact(from, s.Base) {
+			_ = lp.restoreSnapshot(s.Base, lp.state) // retention tries again, but must then read the segments again
 		}
-		err := l.replaySegment(s, from)
+		err := lp.replaySegment(s, from)
 		if m := l.defects.holeIn(s); err == nil && m != nil && m.To <= l.logStart {
-			l.producers, err = withoutTransactions(l.producers)
+			lp.state, err = withoutTransactions(lp.state)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	l.producers.SetEnd(l.end)
+	lp.state.SetEnd(l.end)
 	return nil
 }
 
-func (l *Log) replaySegment(s *segment.Segment, from ids.Offset) error {
-	err := l.eachProducerBatch(s, from, func(b *producers.Batch) error { return l.applyBatch(s, b) })
-	if err != nil || l.producers.Len() == 0 {
+func (lp *logProducers) replaySegment(s *segment.Segment, from ids.Offset) error {
+	err := lp.log.eachProducerBatch(s, from, func(b *producers.Batch) error { return lp.applyBatch(s, b) })
+	if err != nil || lp.state.Len() == 0 {
 		return err
 	}
 	modified, err := s.ModTime()
 	if err == nil {
-		l.producers.AssumeAppendedAt(min(modified, l.env.Clock()))
+		lp.state.AssumeAppendedAt(min(modified, lp.log.env.Clock()))
 	}
 	return err
 }
 
-func (l *Log) snapshotName(off ids.Offset) string {
-	return l.dir.Path + "/" + segment.FileName(off, segment.SnapshotSuffix)
-}
-
 // takeSnapshot writes the producer state to a snapshot file, without a sync. The parameter off is the end of the log.
 // Callers hold wmu and mu.
-func (l *Log) takeSnapshot(off ids.Offset) error {
-	if n := len(l.snapshots); !l.dirExists || off == 0 || n > 0 && l.snapshots[n-1] >= off {
+func (lp *logProducers) takeSnapshot(off ids.Offset) error {
+	l := lp.log
+	if n := len(lp.snapshots); !l.dir.exists || off == 0 || n > 0 && lp.snapshots[n-1] >= off {
 		return nil
 	}
-	if err := l.loadProducers(); err != nil {
+	if err := lp.load(); err != nil {
 		return l.failUnlessTemporary("load the producer state", err)
 	}
-	snapshot := l.producers.Encode()
-	if l.producers.Len() > 0 {
-		if err := writeFile(l.dir.FS, l.recentName(), l.producers.EncodeRecent(snapshot), false); err != nil {
+	snapshot := lp.state.Encode()
+	if lp.state.Len() > 0 {
+		if err := writeFile(l.dir.FS, l.dir.recentName(), lp.state.EncodeRecent(snapshot), false); err != nil {
 			return l.failUnlessTemporary("write the recent batches", err)
 		}
 	}
-	if err := writeFile(l.dir.FS, l.snapshotName(off), snapshot, false); err != nil {
+	if err := writeFile(l.dir.FS, l.dir.snapshotName(off), snapshot, false); err != nil {
 		return l.failUnlessTemporary("write a producer snapshot", err)
 	}
-	l.snapshots = append(l.snapshots, off)
+	lp.snapshots = append(lp.snapshots, off)
 	return nil
 }
 
 // dropSnapshots calls a function with the offset of each snapshot file. If the function returns true,
 // the file is removed. The next flush makes the removal durable. This is early enough, because a recovery uses no
 // snapshot after the recovery point.
-func (l *Log) dropSnapshots(match func(ids.Offset) bool) error {
+func (lp *logProducers) dropSnapshots(match func(ids.Offset) bool) error {
 	var errs []error
-	n := len(l.snapshots)
-	l.snapshots = slices.DeleteFunc(l.snapshots, func(off ids.Offset) bool {
+	n := len(lp.snapshots)
+	lp.snapshots = slices.DeleteFunc(lp.snapshots, func(off ids.Offset) bool {
 		if !match(off) {
 			return false
 		}
-		err := deletion.Remove(l.dir.FS, l.snapshotName(off), deletion.NoRecords)
+		err := deletion.Remove(lp.log.dir.FS, lp.log.dir.snapshotName(off), deletion.NoRecords)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
 		}
 		return true
 	})
-	if len(l.snapshots) < n {
-		l.fileCount++ // see namesDirty
+	if len(lp.snapshots) < n {
+		lp.log.dir.fileCount++ // see namesDirty
 	}
 	return errors.Join(errs...)
 }
@@ -339,15 +352,15 @@ func (l *Log) dropSnapshots(match func(ids.Offset) bool) error {
 func (l *Log) FirstUnstableOffset() (ids.Offset, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.segs) == 0 || l.producers == nil && l.decided {
+	if len(l.segs) == 0 || l.producers.state == nil && l.producers.decided {
 		return 0, false
 	}
-	if err := l.loadProducers(); err != nil {
+	if err := l.producers.load(); err != nil {
 		l.warn("cannot load the producer state", err)
 		l.defects.notify()
 		return l.start, true // if the state cannot be read, no record may be considered stable
 	}
-	return l.producers.FirstUnstable()
+	return l.producers.state.FirstUnstable()
 }
 
 // SetHighWatermark sets the high watermark. Transactions whose marker lies below it are
@@ -356,8 +369,8 @@ func (l *Log) SetHighWatermark(hw ids.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.committed = min(hw, l.end)
-	if l.producers != nil {
-		l.producers.AdvanceHighWatermark(hw)
+	if l.producers.state != nil {
+		l.producers.state.AdvanceHighWatermark(hw)
 	}
 }
 
@@ -366,10 +379,10 @@ func (l *Log) SetHighWatermark(hw ids.Offset) {
 func (l *Log) OpenTransaction(producerID int64) (epoch int16, first ids.Offset, ok bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.loadProducers(); err != nil {
+	if err := l.producers.load(); err != nil {
 		return 0, 0, false, l.errf("producer state", err)
 	}
-	epoch, first, ok = l.producers.OpenTxn(producerID)
+	epoch, first, ok = l.producers.state.OpenTxn(producerID)
 	return epoch, first, ok, nil
 }
 
@@ -377,10 +390,10 @@ func (l *Log) OpenTransaction(producerID int64) (epoch int16, first ids.Offset, 
 func (l *Log) ActiveProducers() ([]ProducerState, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.loadProducers(); err != nil {
+	if err := l.producers.load(); err != nil {
 		return nil, l.errf("producer state", l.defects.reportAndWrap(err))
 	}
-	all := l.producers.All()
+	all := l.producers.state.All()
 	out := make([]ProducerState, len(all))
 	for i, p := range all {
 		out[i] = ProducerState{ProducerID: p.ProducerID, ProducerEpoch: int32(p.Epoch), LastSequence: p.LastSequence,
@@ -391,14 +404,14 @@ func (l *Log) ActiveProducers() ([]ProducerState, error) {
 
 // dropStraySnapshots removes the snapshots that CloseIdle wrote in the middle of segments. The newest
 // snapshot of the log is always kept.
-func (l *Log) dropStraySnapshots() error {
-	if len(l.snapshots) == 0 {
+func (lp *logProducers) dropStraySnapshots() error {
+	if len(lp.snapshots) == 0 {
 		return nil
 	}
-	newest := l.snapshots[len(l.snapshots)-1]
-	return l.dropSnapshots(func(off ids.Offset) bool {
-		i := l.floor(off)
-		return off != newest && (i < 0 || l.segs[i].Base != off)
+	newest := lp.snapshots[len(lp.snapshots)-1]
+	return lp.dropSnapshots(func(off ids.Offset) bool {
+		i := lp.log.segs.floor(off)
+		return off != newest && (i < 0 || lp.log.segs[i].Base != off)
 	})
 }
 
@@ -422,12 +435,20 @@ func (p LastProducerBatch) Is(h *segment.Header) bool {
 func (l *Log) LastProducerBatches() (map[int64]LastProducerBatch, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.loadProducers(); err != nil {
+	if err := l.producers.load(); err != nil {
 		return nil, l.errf("producer state", err)
 	}
 	out := map[int64]LastProducerBatch{}
-	for _, p := range l.producers.All() {
+	for _, p := range l.producers.state.All() {
 		out[p.ProducerID] = LastProducerBatch{Offset: p.LastOffset, Epoch: p.Epoch, known: true}
 	}
 	return out, nil
+}
+
+// release releases the producer state, except while a transaction is undecided. The caller must
+// have saved the state in a snapshot.
+func (lp *logProducers) release() {
+	if _, unstable := lp.unstableOffset(); !unstable {
+		lp.state, lp.decided = nil, lp.decided || lp.state != nil
+	}
 }

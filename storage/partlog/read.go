@@ -3,7 +3,6 @@ package partlog
 import (
 	"errors"
 	"fmt"
-	"sort"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
@@ -72,22 +71,17 @@ func (l *Log) remember(off ids.Offset, s *segment.Segment, pos int64) {
 	h.next++
 }
 
-func (l *Log) hint(off ids.Offset, s *segment.Segment) (int64, bool) {
-	if l.hints == nil {
+// find returns the position of the batch at an offset. The hints may be nil.
+func (all *hints) find(off ids.Offset, s *segment.Segment) (int64, bool) {
+	if all == nil {
 		return 0, false
 	}
-	for i := range l.hints.ring {
-		if h := &l.hints.ring[i]; h.off == off && h.seg == s {
+	for i := range all.ring {
+		if h := &all.ring[i]; h.off == off && h.seg == s {
 			return h.pos, true
 		}
 	}
 	return 0, false
-}
-
-// floor returns the index of the segment that may contain the given offset. It returns -1 if all
-// segments begin after this offset.
-func (l *Log) floor(off ids.Offset) int {
-	return sort.Search(len(l.segs), func(i int) bool { return l.segs[i].Base > off }) - 1
 }
 
 // Read returns whole batches of one segment, beginning with the batch that contains the requested
@@ -106,7 +100,7 @@ func (l *Log) Read(from ids.Offset, maxBytes int, limit ids.Offset, minOneBatch 
 		}
 		err = r.find(from, int64(maxBytes), minOneBatch)
 		if err != nil || r.damage != nil || r.seek < r.verifiedFrom {
-			err = l.verifyRead(&r, from, err)
+			err = r.verifyRead(from, err)
 		}
 		switch {
 		case errors.Is(err, errRetry):
@@ -128,7 +122,7 @@ func (l *Log) Read(from ids.Offset, maxBytes int, limit ids.Offset, minOneBatch 
 			l.mu.Lock()
 			// A hint is stored once, or many readers at one offset would push all other hints out. After a truncation
 			// it may be wrong.
-			if _, known := l.hint(r.endOffset, r.seg); !known && l.truncations == r.cuts {
+			if _, known := l.hints.find(r.endOffset, r.seg); !known && l.truncations == r.cuts {
 				l.remember(r.endOffset, r.seg, r.end)
 			}
 			l.mu.Unlock()
@@ -140,6 +134,7 @@ func (l *Log) Read(from ids.Offset, maxBytes int, limit ids.Offset, minOneBatch 
 // reading holds the state of one call of Read. The method locate creates it under the lock. The later
 // steps need no lock.
 type reading struct {
+	log          *Log
 	seg          *segment.Segment
 	file         *segment.File
 	index        segment.OffsetIndex
@@ -181,7 +176,7 @@ func (l *Log) locate(from, limit ids.Offset) (reading, error) {
 		return reading{}, l.errf("read", fmt.Errorf("%w: %d not in [%d, %d]", ErrOffsetOutOfRange, from, l.logStart, l.end))
 	}
 	limit = min(limit, l.end)
-	i := l.floor(from)
+	i := l.segs.floor(from)
 	if from >= limit || i < 0 {
 		return reading{}, nil
 	}
@@ -189,7 +184,7 @@ func (l *Log) locate(from, limit ids.Offset) (reading, error) {
 	if m := l.defects.holeIn(s); m != nil && from >= m.From {
 		return reading{}, l.errf("read", errHole(m))
 	}
-	r := reading{seg: s, base: s.Base, epochs: *l.epochs, limit: limit, nextBase: l.end, endOffset: -1, cuts: l.truncations}
+	r := reading{log: l, seg: s, base: s.Base, epochs: *l.epochs, limit: limit, nextBase: l.end, endOffset: -1, cuts: l.truncations}
 	if i+1 < len(l.segs) {
 		r.nextBase = l.segs[i+1].Base
 	}
@@ -200,7 +195,7 @@ func (l *Log) locate(from, limit ids.Offset) (reading, error) {
 		r.size, err = s.Size()
 	}
 	if err == nil {
-		r.pos, r.exact = l.hint(from, s)
+		r.pos, r.exact = l.hints.find(from, s)
 		r.index, err = s.Index(l.config.Load().IndexIntervalBytes)
 	}
 	if err != nil {
@@ -216,7 +211,7 @@ func (l *Log) locate(from, limit ids.Offset) (reading, error) {
 		r.endOffset = r.nextBase
 	default:
 		r.endOffset = limit
-		pos, ok := l.hint(limit, s)
+		pos, ok := l.hints.find(limit, s)
 		if r.end, r.limited = pos, !ok; !ok {
 			r.end, r.endOffset = r.size, -1
 		}

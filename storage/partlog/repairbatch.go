@@ -43,8 +43,8 @@ func (l *Log) DamagedBatches() (bases []ids.Offset) {
 func (l *Log) FirstDamagedSegment() (base, next ids.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, s := range l.segs[max(l.floor(l.start), 0):] {
-		if s != l.active() && l.defects.list.In(s.Base, defects.Damage) != nil {
+	for _, s := range l.segs[max(l.segs.floor(l.start), 0):] {
+		if s != l.segs.active() && l.defects.list.In(s.Base, defects.Damage) != nil {
 			return s.Base, l.nextBase(s)
 		}
 	}
@@ -150,7 +150,7 @@ func (d damagedBatch) replaced(f *segment.File, h *segment.Header) {
 	if e, ok := l.epochs.ForOffset(h.Last); ok && h.Contradicts(e) {
 		l.epochs, l.epochsDirty = withEpochOf(l.epochs, h), true
 	}
-	x := segment.Extent{File: f, Base: h.Base, Next: l.nextBase(s), Size: l.sizeOf(s)}
+	x := segment.Extent{File: f, Base: h.Base, Next: l.nextBase(s), Size: sizeOf(s)}
 	if l.defects.report(x.VerifyFrom(pos, min(pos+int64(h.Size)+1, x.Size))) {
 		return
 	}
@@ -195,13 +195,13 @@ func (d damagedBatch) fits(copied *segment.Header, v []byte) error {
 	if !d.epochFits(copied, otherCRC) {
 		return wrong("has another leader epoch")
 	}
-	next, end, size := l.nextBase(s), pos+int64(len(v)), l.sizeOf(s)
+	next, end, size := l.nextBase(s), pos+int64(len(v)), sizeOf(s)
 	if end < size {
 		sc := segment.NewScanner(f, end, size)
 		defer sc.Close()
 		h, _, err := sc.Next()
 		next = h.Base
-		cleaned := l.Config().Compact && s != l.active() || otherCRC && otherSize // a cleaner may have changed either batch
+		cleaned := l.Config().Compact && s != l.segs.active() || otherCRC && otherSize // a cleaner may have changed either batch
 		unconfirmed := errors.Is(err, segment.ErrCorrupt) || err == nil && next != copied.Next()
 		if unconfirmed && base == copied.Base && !cleaned {
 			// A bad sector damages the next batch too. Then only the batches before it confirm the position.
@@ -342,7 +342,7 @@ func (d damagedBatch) findNext(next []byte) (int64, segment.Header, error) {
 	if err != nil {
 		return 0, first, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	two := segment.NewScanner(f, damaged, l.sizeOf(s))
+	two := segment.NewScanner(f, damaged, sizeOf(s))
 	defer two.Close()
 	if own, _, err := two.Next(); err == nil {
 		if h, pos, err := two.Next(); err == nil && h.Base == own.Next() && h.Base <= first.Base {
@@ -353,7 +353,7 @@ func (d damagedBatch) findNext(next []byte) (int64, segment.Header, error) {
 	if err != nil {
 		return 0, segment.Header{}, err
 	}
-	size := l.sizeOf(s)
+	size := sizeOf(s)
 	end := x.NextPosition(s.Base, damaged, size)
 	sc := segment.NewScanner(f, end, size)
 	h, _, err := sc.Next()

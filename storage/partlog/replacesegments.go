@@ -45,7 +45,7 @@ func (l *Log) Sealed() (Sealed, error) {
 		return out, nil
 	}
 	for i := 0; i+1 < len(segs); i++ {
-		if !l.contains(segs[i]) || l.truncations != out.generation {
+		if !l.segs.contains(segs[i]) || l.truncations != out.generation {
 			return out, l.errf("list segments", ErrChanged)
 		}
 		s, err := l.describe(segs[i], segs[i+1].Base)
@@ -89,7 +89,7 @@ func (l *Log) oldest(s *segment.Segment, newest int64) (int64, error) {
 func (l *Log) ActiveBase() ids.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s := l.active(); s != nil {
+	if s := l.segs.active(); s != nil {
 		return s.Base
 	}
 	return l.end
@@ -111,7 +111,7 @@ func (l *Log) OpenSegment(base ids.Offset) (*segment.File, error) {
 	if l.closed {
 		return nil, l.errf("open a segment", ErrClosed)
 	}
-	i := l.floor(base)
+	i := l.segs.floor(base)
 	if i < 0 || l.segs[i].Base != base {
 		return nil, l.errf("open a segment", ErrChanged)
 	}
@@ -157,18 +157,18 @@ func (l *Log) replace(was Sealed, base ids.Offset, old []ids.Offset, installed f
 	}
 	first := slices.IndexFunc(l.segs, func(s *segment.Segment) bool { return s.Base == old[0] })
 	if was.refills > 0 && was.refills <= l.start { // nobody needs the segment, and a rebuild of the transactions would skip its batches
-		return l.removeSuffixed(base, segment.CleanedSuffix)
+		return l.dir.removeSuffixed(base, segment.CleanedSuffix)
 	}
 	if first < 0 || l.truncations != was.generation || first+len(old) >= len(l.segs) || l.segs[first+len(old)-1].Base != old[len(old)-1] {
-		return errors.Join(l.errf("replace segments", ErrChanged), l.removeSuffixed(base, segment.CleanedSuffix))
+		return errors.Join(l.errf("replace segments", ErrChanged), l.dir.removeSuffixed(base, segment.CleanedSuffix))
 	}
 	l.mu.Unlock() // readers do not use these files, and wmu keeps the segments as they are
-	err := l.renameCleaned(base)
+	err := l.dir.renameCleaned(base)
 	l.mu.Lock()
 	if err != nil { // the old segments are unchanged
-		l.fileCount++ // the names of the removed files may still be on disk, see namesDirty
+		l.dir.fileCount++ // the names of the removed files may still be on disk, see namesDirty
 		err = l.failUnlessTemporary("replace segments", err)
-		return errors.Join(err, l.removeSuffixed(base, segment.CleanedSuffix), l.removeSuffixed(base, segment.SwapSuffix))
+		return errors.Join(err, l.dir.removeSuffixed(base, segment.CleanedSuffix), l.dir.removeSuffixed(base, segment.SwapSuffix))
 	}
 	if err := l.swap(first, base, len(old), installed); err != nil {
 		return l.fail("replace segments", err)
@@ -184,18 +184,18 @@ func (l *Log) replace(was Sealed, base ids.Offset, old []ids.Offset, installed f
 }
 
 // renameCleaned gives the files of a cleaned segment the suffix .swap, durably.
-func (l *Log) renameCleaned(base ids.Offset) error {
+func (d *folder) renameCleaned(base ids.Offset) error {
 	for i := len(segment.Suffixes) - 1; i >= 0; i-- {
-		name := l.dir.Path + "/" + segment.FileName(base, segment.Suffixes[i])
-		if err := l.dir.FS.Rename(name+segment.CleanedSuffix, name+segment.SwapSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		name := d.Path + "/" + segment.FileName(base, segment.Suffixes[i])
+		if err := d.FS.Rename(name+segment.CleanedSuffix, name+segment.SwapSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return l.dir.FS.SyncDir(l.dir.Path)
+	return d.FS.SyncDir(d.Path)
 }
 
 func (l *Log) swap(first int, base ids.Offset, n int, installed func(*segment.Segment) error) error {
-	now, files := l.env.Clock(), l.fileCount
+	now, files := l.env.Clock(), l.dir.fileCount
 	for _, s := range l.segs[first : first+n] {
 		if err := l.discard(s, now+l.config.Load().FileDeleteDelayMs, deletion.Compacted); err != nil {
 			return err
@@ -204,29 +204,29 @@ func (l *Log) swap(first int, base ids.Offset, n int, installed func(*segment.Se
 	if err := l.syncEntries(); err != nil {
 		return err
 	}
-	if n > 1 && l.fileCount > files { // not durable yet, and after a power cut an old segment could overlap the new one
+	if n > 1 && l.dir.fileCount > files { // not durable yet, and after a power cut an old segment could overlap the new one
 		if err := l.dir.FS.SyncDir(l.dir.Path); err != nil {
 			return err
 		}
 	}
-	if err := renameSwap(&l.dir, base); err != nil {
+	if err := renameSwap(&l.dir.Dir, base); err != nil {
 		return err
 	}
-	fresh := segment.ExistingVerified(&l.dir, base, now)
+	fresh := segment.ExistingVerified(&l.dir.Dir, base, now)
 	segs := append([]*segment.Segment(nil), l.segs[:first]...)
 	l.segs = append(append(segs, fresh), l.segs[first+n:]...)
-	if err := installed(fresh); err != nil && l.asShortage(err) == nil && !indexMayBeWrong(err) && !errors.Is(err, ErrMissing) {
+	if err := installed(fresh); err != nil && l.space.asShortage(err) == nil && !indexMayBeWrong(err) && !errors.Is(err, ErrMissing) {
 		return err
 	}
 	next := l.segs[first+1].Base // the snapshots between `base` and `next` belong to the merged segments and are removed
-	if err := l.dropSnapshots(func(off ids.Offset) bool { return off > base && off < next }); err != nil {
+	if err := l.producers.dropSnapshots(func(off ids.Offset) bool { return off > base && off < next }); err != nil {
 		return err
 	}
 	l.mu.Unlock() // the new segment can be read during the sync
 	err := l.dir.FS.SyncDir(l.dir.Path)
 	l.mu.Lock()
-	if l.asShortage(err) != nil {
-		l.fileCount++ // see namesDirty
+	if l.space.asShortage(err) != nil {
+		l.dir.fileCount++ // see namesDirty
 		return nil
 	}
 	return err

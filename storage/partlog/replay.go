@@ -18,7 +18,7 @@ func (l *Log) eachProducerBatch(s *segment.Segment, from ids.Offset, f func(*pro
 		return nil
 	}
 	r := replay{l: l, s: s}
-	if err := r.seek(from); err != nil || r.pos == l.sizeOf(s) {
+	if err := r.seek(from); err != nil || r.pos == sizeOf(s) {
 		return err
 	}
 	file, err := s.Log()
@@ -29,7 +29,7 @@ func (l *Log) eachProducerBatch(s *segment.Segment, from ids.Offset, f func(*pro
 		return err
 	}
 	reachedGap := false
-	err = scanProducers(segment.NewScanner(file, r.pos, l.sizeOf(s)), file, func(h *segment.Header, b *producers.Batch) error {
+	err = scanProducers(segment.NewScanner(file, r.pos, sizeOf(s)), file, func(h *segment.Header, b *producers.Batch) error {
 		counts, err := r.pass(file, h)
 		if err == nil && counts && b != nil && h.Last >= from {
 			err = f(b)
@@ -71,7 +71,7 @@ func (r *replay) seek(from ids.Offset) error {
 
 func (r *replay) findDamage() error {
 	r.damage = nil
-	err := r.l.verifyLocked(r.s, r.pos, r.l.sizeOf(r.s))
+	err := r.l.verifyLocked(r.s, r.pos, sizeOf(r.s))
 	if errors.As(err, &r.damage) || indexMayBeWrong(err) {
 		return nil
 	}

@@ -311,7 +311,7 @@ func (w *replicas) readCommitted(l *Log, start ids.Offset) (bases []ids.Offset) 
 func (w *replicas) producersFrom(l *Log, start ids.Offset) []producers.Info {
 	_, err := l.ActiveProducers() // loads the state
 	w.must(err)
-	all := slices.DeleteFunc(l.producers.All(), func(p producers.Info) bool { return p.LastOffset < start })
+	all := slices.DeleteFunc(l.producers.state.All(), func(p producers.Info) bool { return p.LastOffset < start })
 	for i := range all {
 		all[i].CoordinatorEpoch = 0 // not compared: the marker with this epoch may be before the log start offset
 	}

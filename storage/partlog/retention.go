@@ -35,20 +35,14 @@ func (l *Log) examineSegments(now int64, hw ids.Offset) (bool, error) {
 		return false, err
 	}
 	if !l.inUse.Load() { // CloseIdle has kept the state if a transaction was undecided
-		l.dropProducers()
+		l.producers.release()
 	}
 	n, roll, err := l.expired(now, hw, func(s *segment.Segment) bool {
 		l.mu.Unlock()
 		l.mu.Lock()
-		return !l.closed && l.contains(s)
+		return !l.closed && l.segs.contains(s)
 	})
 	return n != 0 || roll, err
-}
-
-// contains reports whether s is a segment of the log. Callers hold mu.
-func (l *Log) contains(s *segment.Segment) bool {
-	i := l.floor(s.Base)
-	return i >= 0 && l.segs[i] == s
 }
 
 // detachExpired removes the expired segments from the log, but leaves their files. Unless the result is nil, the caller
@@ -79,7 +73,7 @@ func (l *Log) detachExpired(now int64, hw ids.Offset) (*detached, error) {
 			return nil, err
 		}
 	}
-	if err := l.Boundaries().keepProducersBefore(l.nextBase(l.segs[n-1])); err != nil {
+	if err := l.producers.keepBefore(l.nextBase(l.segs[n-1])); err != nil {
 		return nil, err
 	}
 	return l.detachFront(n), nil
@@ -171,9 +165,9 @@ func (l *Log) MoveTo(dir string) error {
 	err := l.dir.FS.SyncDir(path.Dir(dir))
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.asShortage(err) != nil { // the directory has its new name, and the next flush makes the name durable
-		l.created.Add(1)
-		l.fileCount++
+	if l.space.asShortage(err) != nil { // the directory has its new name, and the next flush makes the name durable
+		l.dir.created.Add(1)
+		l.dir.fileCount++
 	} else if err != nil {
 		return l.fail("rename", err)
 	}
@@ -193,7 +187,7 @@ func (l *Log) Rename(dir string) (err error) {
 		defer s.EndRename()
 	}
 	l.withListFile(func(list *segmentList) {
-		if l.dirExists {
+		if l.dir.exists {
 			err = l.dir.FS.Rename(l.dir.Path, dir)
 		}
 		if err == nil {
@@ -210,5 +204,5 @@ func (l *Log) Rename(dir string) (err error) {
 func (l *Log) HasDirectory() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.dirExists
+	return l.dir.exists
 }

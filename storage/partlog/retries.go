@@ -42,14 +42,14 @@ func (b *searchBudget) take(n int, now int64) bool {
 
 // isRecentRetry reports whether b is one of its producer's last five batches, and then sets the offsets in info. For
 // an older batch it sets info.MayBeRetry. Callers hold mu, and have loaded the producer state.
-func (l *Log) isRecentRetry(b *producers.Batch, info *AppendInfo) bool {
-	first, last, timestamp, ok := l.producers.Duplicate(b)
+func (lp *logProducers) isRecentRetry(b *producers.Batch, info *AppendInfo) bool {
+	first, last, timestamp, ok := lp.state.Duplicate(b)
 	if !ok {
-		_, info.MayBeRetry = l.producers.Older(b)
+		_, info.MayBeRetry = lp.state.Older(b)
 		return false
 	}
 	info.FirstOffset, info.LastOffset, info.MaxTimestamp, info.Duplicate = first, last, timestamp, true
-	info.LogStartOffset = l.logStart
+	info.LogStartOffset = lp.log.logStart
 	return true
 }
 
@@ -72,7 +72,7 @@ func (l *Log) storedBeforeRefusal(buf []byte, refusal error, info *AppendInfo) b
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.usable() == nil && l.loadProducers() == nil && l.isRecentRetry(&b, info)
+	return l.usable() == nil && l.producers.load() == nil && l.producers.isRecentRetry(&b, info)
 }
 
 // FindRetried compares a client's batch with the stored one that has its sequence numbers. It is for a batch to which
@@ -86,14 +86,14 @@ func (l *Log) FindRetried(buf []byte) (AppendInfo, error) {
 	sent, b, valid := sentBatch(buf)
 	l.mu.Lock()
 	none.LogStartOffset = l.logStart
-	if err := l.loadProducers(); err != nil || !valid {
+	if err := l.producers.load(); err != nil || !valid {
 		l.mu.Unlock()
 		return none, err
 	}
 	info := none // what the producer state knows
-	recent := l.isRecentRetry(&b, &info)
+	recent := l.producers.isRecentRetry(&b, &info)
 	if info.MayBeRetry {
-		older, _ := l.producers.Older(&b)
+		older, _ := l.producers.state.Older(&b)
 		info.LastOffset, info.Duplicate, info.MayBeRetry = older.MaxOffset, older.Stored, false
 	}
 	q := sequenceSearch{log: l, want: b, start: l.start, end: l.end, before: info.LastOffset + 1}
@@ -101,7 +101,7 @@ func (l *Log) FindRetried(buf []byte) (AppendInfo, error) {
 	err := q.run()
 	switch {
 	case q.found != nil && q.found.Count() > 0 && q.found.VerifyCRC() == nil:
-		if !l.isCopy(q.found, sent, recent) {
+		if !l.env.isCopy(q.found, sent, recent) {
 			return none, nil
 		}
 		info.FirstOffset, info.LastOffset, info.MaxTimestamp = q.found.BaseOffset(), q.found.LastOffset(), q.found.MaxTimestamp()
@@ -177,15 +177,15 @@ func (q *sequenceSearch) examine(s Slice) (next ids.Offset, _ error) {
 // isCopy reports whether a stored batch is a copy of the sent one. Equal sequence numbers are no proof: clients give
 // those of failed batches to other records, and some begin again with 0 in the same epoch. The timestamps of a recent
 // batch do not count, because KafkaJS sets them in each attempt.
-func (l *Log) isCopy(stored, sent batch.View, recent bool) bool {
+func (e *Env) isCopy(stored, sent batch.View, recent bool) bool {
 	if stored.BaseSequence() != sent.BaseSequence() || stored.LastSequence() != sent.LastSequence() {
 		return false
 	}
 	if stored.CRC() == sent.CRC() {
 		return true
 	}
-	l.env.largeBatch.Lock() // both batches are decompressed
-	defer l.env.largeBatch.Unlock()
+	e.largeBatch.Lock() // both batches are decompressed
+	defer e.largeBatch.Unlock()
 	return sameRecords(stored, sent, recent || stored.TimestampType() == batch.LogAppendTime)
 }
 

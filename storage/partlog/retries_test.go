@@ -92,7 +92,7 @@ func TestRetriesAreRecognized(t *testing.T) {
 			case "stop", "kill":
 				restart(event == "stop")
 			case "stop of Kafka":
-				must(l.Close(true), mem.Remove(l.recentName()))
+				must(l.Close(true), mem.Remove(l.dir.recentName()))
 				restart(true)
 			case "idle":
 				must(l.Tick(testNow))

@@ -4,25 +4,24 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/segment"
-	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // rollDue reports whether a batch must go to a new segment because of segment.bytes,
 // segment.ms, a full index, or an offset too far from the segment's base. Callers hold
 // wmu and mu.
 func (l *Log) rollDue(s *segment.Segment, size int, maxTimestamp int64, last ids.Offset, cfg *Config, now int64) bool {
-	have := l.sizeOf(s)
+	have := sizeOf(s)
 	if have == 0 {
 		return last-s.Base > 1<<31-1
 	}
 	return have > int64(cfg.SegmentBytes)-int64(size) ||
-		l.segmentAge(s, maxTimestamp, now) > cfg.rollMs()-l.jitter ||
+		segmentAge(s, maxTimestamp, now) > cfg.rollMs()-l.jitter ||
 		s.IndexFull(last, cfg.SegmentIndexBytes)
 }
 
 // segmentAge returns the age of the segment in ms. It compares the timestamps of batches, which also
 // works for a replica that copies old data. If the batches have no timestamps, it uses the clock.
-func (l *Log) segmentAge(s *segment.Segment, timestamp, now int64) int64 {
+func segmentAge(s *segment.Segment, timestamp, now int64) int64 {
 	if first, err := s.FirstTimestamp(); err == nil && first >= 0 {
 		return timestamp - first
 	}
@@ -40,10 +39,10 @@ func (l *Log) drawJitter() {
 // rollTo seals the active segment and creates a new segment with the given base offset. Callers hold
 // wmu and mu.
 func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment, error) {
-	if err := l.createDirectory(); err != nil {
+	if err := l.dir.create(l.topicID); err != nil {
 		return nil, l.failUnlessTemporary("roll", err)
 	}
-	old := l.active()
+	old := l.segs.active()
 	if old != nil {
 		if err := l.sealActive(old, base); err != nil {
 			return nil, err
@@ -53,13 +52,13 @@ func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment,
 	if cfg.Preallocate {
 		room = int64(cfg.SegmentBytes)
 	}
-	s, err := segment.Create(&l.dir, base, now, room)
+	s, err := segment.Create(&l.dir.Dir, base, now, room)
 	if err != nil {
 		return nil, l.failUnlessTemporary("roll", err)
 	}
 	s.Active = true
 	l.segs = append(l.segs, s)
-	l.fileCount++
+	l.dir.fileCount++
 	l.drawJitter()
 	if n := len(l.segs); old == nil {
 		l.recovered = max(l.recovered, min(base, l.end))
@@ -75,11 +74,11 @@ func (l *Log) rollTo(base ids.Offset, cfg *Config, now int64) (*segment.Segment,
 // space and takes a producer snapshot at the base offset of the next segment. An empty segment is
 // removed.
 func (l *Log) sealActive(old *segment.Segment, base ids.Offset) error {
-	if l.sizeOf(old) == 0 {
+	if sizeOf(old) == 0 {
 		old.Unload()
 		l.segs = l.segs[: len(l.segs)-1 : len(l.segs)-1]
 		l.hints = nil
-		if err := segment.Remove(&l.dir, old.Base, "", deletion.NoRecords); err != nil {
+		if err := segment.Remove(&l.dir.Dir, old.Base, "", deletion.NoRecords); err != nil {
 			return l.failUnlessTemporary("roll", err)
 		}
 		return nil
@@ -88,7 +87,7 @@ func (l *Log) sealActive(old *segment.Segment, base ids.Offset) error {
 		return l.failUnlessTemporary("roll", err)
 	}
 	old.Active = false
-	return l.takeSnapshot(base)
+	return l.producers.takeSnapshot(base)
 }
 
 // saveBeforeRoll completes the files of the active segment, and syncs what must be durable before the next segment is
@@ -110,7 +109,7 @@ func (l *Log) saveBeforeRoll(s *segment.Segment) error {
 	if err != nil {
 		return err
 	}
-	compact, names, files := l.config.Load().Compact, l.namesDirty(), l.fileCount
+	compact, names, files := l.config.Load().Compact, l.dir.namesDirty(), l.dir.fileCount
 	endsAtRecoveryPoint := l.recovered >= l.end
 	var indexes []string
 	if compact {
@@ -122,26 +121,16 @@ func (l *Log) saveBeforeRoll(s *segment.Segment) error {
 		err = f.Sync()
 	}
 	if err == nil {
-		err = l.syncFiles(indexes)
+		err = l.dir.syncFiles(indexes)
 	}
 	if err == nil && names {
-		err = l.syncNames(l.dir.Path)
+		err = l.dir.syncNames(l.dir.Path)
 	}
 	l.mu.Lock()
 	if err == nil && names {
-		l.fileCountSynced = max(l.fileCountSynced, files)
+		l.dir.fileCountSynced = max(l.dir.fileCountSynced, files)
 	}
 	return err
-}
-
-// syncFiles makes files durable. Missing files are no error.
-func (l *Log) syncFiles(names []string) error {
-	for _, name := range names {
-		if err := vfs.SyncFile(l.dir.FS, name); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Roll seals the active segment and creates a new one. It does nothing if the active
@@ -160,7 +149,7 @@ func (l *Log) roll(now int64) error {
 	}
 	cfg := l.config.Load()
 	s, err := l.activeForAppend(cfg)
-	if err != nil || s == nil || l.sizeOf(s) == 0 {
+	if err != nil || s == nil || sizeOf(s) == 0 {
 		return err
 	}
 	_, err = l.rollTo(l.end, cfg, now)

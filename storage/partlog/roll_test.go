@@ -87,7 +87,7 @@ func TestRollByOffset(t *testing.T) {
 			}
 		}
 		for _, base := range bases {
-			if in := l.segs[l.floor(base)].Base; base-in > far-1 {
+			if in := l.segs[l.segs.floor(base)].Base; base-in > far-1 {
 				t.Errorf("empty %v: offset %d in the segment from %d", empty, base, in)
 			}
 			s, err := l.Read(base, 1, l.EndOffset(), true)

@@ -37,7 +37,7 @@ func (l *Log) planSave() (*Saving, error) {
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil || !l.dirExists || l.complete() {
+	if err := l.usable(); err != nil || !l.dir.exists || l.complete() {
 		return nil, err
 	}
 	used := l.used
@@ -45,33 +45,33 @@ func (l *Log) planSave() (*Saving, error) {
 	if _, err := l.activeForAppend(l.config.Load()); err != nil {
 		return nil, err
 	}
-	damage := l.takeSnapshot(l.end)
+	damage := l.producers.takeSnapshot(l.end)
 	if damage != nil && !errors.Is(damage, ErrCorrupt) {
 		return nil, damage
 	}
 	var indexes []string
 	for _, s := range l.segs {
-		if err := l.completeFiles(s); err != nil && !errors.Is(err, ErrMissing) {
+		if err := completeFiles(s, l.Config().IndexIntervalBytes); err != nil && !errors.Is(err, ErrMissing) {
 			return nil, l.failUnlessTemporary("save an index", err)
 		}
 		indexes = append(indexes, s.UnsyncedIndexes()...)
 	}
-	listActiveAborts(l)
+	l.listActiveAborts()
 	job, err := l.newFlushJob()
 	if err != nil {
 		return nil, err
 	}
-	if name := l.snapshotName(l.end); !slices.Contains(job.others, name) {
+	if name := l.dir.snapshotName(l.end); !slices.Contains(job.others, name) {
 		job.others = append(job.others, name)
 	}
 	job.others, job.names = append(job.others, indexes...), true
-	return &Saving{l: l, job: job, active: l.active(), damage: damage}, nil
+	return &Saving{l: l, job: job, active: l.segs.active(), damage: damage}, nil
 }
 
 // complete reports whether the files are as after a clean shutdown. A leader epoch without records need not be saved.
 // Callers hold mu.
 func (l *Log) complete() bool {
-	if n := len(l.snapshots); l.producers != nil && l.end > 0 && (n == 0 || l.snapshots[n-1] < l.end) {
+	if n := len(l.producers.snapshots); l.producers.state != nil && l.end > 0 && (n == 0 || l.producers.snapshots[n-1] < l.end) {
 		return false
 	}
 	return l.untouched && l.recovered == l.end && !(l.epochsDirty && l.epochsRebuilt) &&
@@ -79,9 +79,9 @@ func (l *Log) complete() bool {
 }
 
 // completeFiles trims a segment and writes its indexes, without a sync. Callers hold wmu and mu.
-func (l *Log) completeFiles(s *segment.Segment) error {
+func completeFiles(s *segment.Segment, indexInterval int32) error {
 	if s.IndexFilesStale {
-		if err := s.Activate(l.config.Load().IndexIntervalBytes); err != nil {
+		if err := s.Activate(indexInterval); err != nil {
 			return err
 		}
 	}
@@ -96,14 +96,14 @@ func (l *Log) completeFiles(s *segment.Segment) error {
 // Write writes the leader epochs to a temporary file, without a sync.
 func (s *Saving) Write() {
 	if s.err = s.job.awaitRetention(); s.err == nil && s.job.epochs != nil {
-		s.err = s.l.writeEpochs(s.job, false)
+		s.err = s.job.writeEpochs(false)
 	}
 }
 
 // Rename gives the file of Write its name. The file must be durable.
 func (s *Saving) Rename() {
 	if s.err == nil && s.job.epochs != nil {
-		s.err = s.l.installEpochs(s.job)
+		s.err = s.job.installEpochs()
 	}
 }
 
@@ -118,17 +118,17 @@ func (s *Saving) End(synced error) error {
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.recovered < l.end || l.end != s.job.end || l.generation() != s.job.generation || l.active() != s.active {
+	if l.closed || l.recovered < l.end || l.end != s.job.end || l.truncations != s.job.generation || l.segs.active() != s.active {
 		return nil // the log was changed in the meantime
 	}
 	l.untouched = s.damage == nil
-	l.createdSynced.Store(l.created.Load() + 1)
+	l.dir.createdSynced.Store(l.dir.created.Load() + 1)
 	for _, seg := range l.segs {
 		if seg.Loaded() && !seg.HasUnsavedIndexes() {
 			seg.IndexesSynced()
 		}
 	}
-	return errors.Join(s.damage, l.dropStraySnapshots())
+	return errors.Join(s.damage, l.producers.dropStraySnapshots())
 }
 
 // save does the steps of a Saving for one log, and syncs each file.
@@ -138,7 +138,7 @@ func (l *Log) save() error {
 		if s == nil {
 			return err
 		}
-		if err := s.End(s.job.run(l)); err != errRenamed {
+		if err := s.End(s.job.run()); err != errRenamed {
 			return err
 		}
 	}
@@ -158,7 +158,7 @@ func (l *Log) Idle(now, idle int64) bool {
 func (l *Log) Unsaved() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.usable() == nil && l.dirExists && !l.complete()
+	return l.usable() == nil && l.dir.exists && !l.complete()
 }
 
 // CloseIdle closes a log that was not used for the given time, in ms: it saves the log, and releases files and memory.
@@ -179,21 +179,13 @@ func (l *Log) CloseIdle(now, idle int64) (bool, error) {
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.failed != nil || l.used || l.dirExists && !l.complete() && !(damaged && l.recovered == l.end) {
+	if l.closed || l.failed != nil || l.used || l.dir.exists && !l.complete() && !(damaged && l.recovered == l.end) {
 		return false, nil
 	}
-	l.dropProducers()
+	l.producers.release()
 	l.unloadAll()
 	l.inUse.Store(len(l.trash) > 0)
 	return true, nil
-}
-
-// dropProducers releases the producer state, except while a transaction is undecided. The caller must
-// have saved the state in a snapshot.
-func (l *Log) dropProducers() {
-	if _, unstable := l.unstableOffset(); !unstable {
-		l.producers, l.decided = nil, l.decided || l.producers != nil
-	}
 }
 
 // Close closes the log. If clean is true, it first saves the log; see Saving. If clean is false, it

@@ -92,7 +92,7 @@ func (l *Log) reportScrubbed(s *segment.Segment, err error) (pos int64, _ error)
 	if err != nil {
 		return 0, l.diskErr("scrub", err)
 	}
-	return x.NextPosition(s.Base, d.Pos, l.sizeOf(s)), nil
+	return x.NextPosition(s.Base, d.Pos, sizeOf(s)), nil
 }
 
 // scrubTxns compares the transaction index of a segment with its batches. It does nothing if the log
@@ -100,7 +100,7 @@ func (l *Log) reportScrubbed(s *segment.Segment, err error) (pos int64, _ error)
 func (l *Log) scrubTxns(s *segment.Segment) (read int64, err error) {
 	l.mu.Lock()
 	cold := !s.Loaded()
-	st, err := l.stateBefore(l.nextBase(s))
+	st, err := l.producers.stateBefore(l.nextBase(s))
 	l.mu.Unlock()
 	if err != nil || st.Empty() {
 		return 0, err

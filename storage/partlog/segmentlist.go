@@ -109,7 +109,7 @@ type segmentList struct {
 // ensureList returns the state of the list, and creates it if necessary. Callers hold mu.
 func (l *Log) ensureList() *segmentList {
 	if l.list == nil {
-		l.list = &segmentList{dir: l.dir}
+		l.list = &segmentList{dir: l.dir.Dir}
 	}
 	return l.list
 }
@@ -197,7 +197,7 @@ func (l *Log) updateList() error {
 	if l.list != nil && l.list.written.Load() != l.list.version && l.usable() == nil {
 		u = l.planList()
 	}
-	unsynced, dir := l.list != nil && l.list.awaitsTick && l.usable() == nil, l.dir
+	unsynced, dir := l.list != nil && l.list.awaitsTick && l.usable() == nil, l.dir.Dir
 	if unsynced {
 		l.list.awaitsTick = false
 	}
@@ -251,7 +251,7 @@ func (l *Log) appendToList(from, to int) {
 }
 
 // listActiveAborts lists the number of the active segment's aborts, if it has changed. Callers hold mu.
-func listActiveAborts(l *Log) {
+func (l *Log) listActiveAborts() {
 	if n := len(l.segs); n > 0 {
 		if e, belongs := l.entryOf(n - 1); belongs && e != l.ensureList().last {
 			l.list.last = e
@@ -264,7 +264,7 @@ func listActiveAborts(l *Log) {
 // shortens them. Callers hold mu.
 func (l *Log) unlist(from, to ids.Offset) listUpdate {
 	found := false
-	for i := max(l.floor(from), 0); i+1 < len(l.segs) && l.segs[i].Base < to; i++ {
+	for i := max(l.segs.floor(from), 0); i+1 < len(l.segs) && l.segs[i].Base < to; i++ {
 		l.segs[i].Unlisted, found = true, true
 	}
 	if !found {
@@ -282,7 +282,8 @@ func (l *Log) withListFile(f func(*segmentList)) {
 }
 
 // adoptList makes the list that Open has read match the segments. It needs no sync if segments are only added.
-func (l *Log) adoptList(list listed) error {
+func (o *opening) adoptList(list listed) error {
+	l := o.log
 	if l.list != nil && l.list.version > 0 { // the recovery has changed the file
 		return l.planList().write()
 	}
@@ -299,7 +300,7 @@ func (l *Log) adoptList(list listed) error {
 		}
 	}
 	l.addToList(len(list.sealed), len(l.segs)-1)
-	if s := l.active(); s != nil && s.Aborts > 0 && s.Aborts != list.aborts[s.Base] {
+	if s := l.segs.active(); s != nil && s.Aborts > 0 && s.Aborts != list.aborts[s.Base] {
 		l.appendToList(len(l.segs)-1, len(l.segs))
 	}
 	return nil

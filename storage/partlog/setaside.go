@@ -41,7 +41,7 @@ func (d *strayDir) create() error {
 // take moves a segment's log file, whose name has the given suffix, to the directory and removes its indexes. The reason
 // applies to a log that sets nothing aside.
 func (d *strayDir) take(base ids.Offset, suffix string, why deletion.Reason) error {
-	from, name := &d.l.dir, "/"+segment.FileName(base, segment.LogSuffix)
+	from, name := &d.l.dir.Dir, "/"+segment.FileName(base, segment.LogSuffix)
 	if d.newPath == nil {
 		return segment.Remove(from, base, suffix, why)
 	}

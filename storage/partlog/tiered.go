@@ -127,12 +127,12 @@ func (l *Log) segmentInfo(from ids.Offset) (info SegmentInfo, ok bool, err error
 	if l.closed {
 		return info, false, ErrClosed
 	}
-	i := l.floor(from-1) + 1
+	i := l.segs.floor(from-1) + 1
 	if i == len(l.segs) {
 		return info, false, nil
 	}
 	s := l.segs[i]
-	info = SegmentInfo{Base: s.Base, Next: l.nextBase(s), MaxTimestamp: -1, Active: s == l.active()}
+	info = SegmentInfo{Base: s.Base, Next: l.nextBase(s), MaxTimestamp: -1, Active: s == l.segs.active()}
 	if info.Size, err = s.Size(); err == nil && info.Size > 0 {
 		info.MaxTimestamp, err = l.newest(s, l.config.Load())
 	}
@@ -207,7 +207,7 @@ func (l *Log) sealed(base ids.Offset) (*segment.Segment, error) {
 	if l.closed {
 		return nil, l.errf("read", ErrClosed)
 	}
-	if i := l.floor(base); i >= 0 && i+1 < len(l.segs) && l.segs[i].Base == base {
+	if i := l.segs.floor(base); i >= 0 && i+1 < len(l.segs) && l.segs[i].Base == base {
 		return l.segs[i], nil
 	}
 	return nil, l.errf("read", fmt.Errorf("%w: no sealed segment begins at %d", ErrOffsetOutOfRange, base))
@@ -225,8 +225,8 @@ func (l *Log) sealedFiles(base ids.Offset) (f SealedFiles, err error) {
 	interval, next := l.config.Load().IndexIntervalBytes, l.nextBase(s)
 	offsets, err1 := s.Index(interval)
 	times, err2 := s.Times(interval)
-	txns, err3 := l.txnsOf(s)
-	state, err4 := l.producersAt(next)
+	txns, err3 := l.producers.txnsOf(s)
+	state, err4 := l.producers.snapshotAt(next)
 	file, err5 := s.Log()
 	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return f, err
@@ -234,41 +234,28 @@ func (l *Log) sealedFiles(base ids.Offset) (f SealedFiles, err error) {
 	if m := l.defects.holeIn(s); m != nil { // opening the files may just have shown it
 		return f, errHole(m)
 	}
-	if m := l.defects.holes(); len(m) > 0 && m[0].Segment < base && !slices.Contains(l.snapshots, base) { // the index may be built across the gap
+	if m := l.defects.holes(); len(m) > 0 && m[0].Segment < base && !slices.Contains(l.producers.snapshots, base) { // the index may be built across the gap
 		return f, errHole(&m[0])
 	}
 	if m := l.defects.holes(); len(m) > 0 && m[len(m)-1].Segment > base { // a copy says that its transactions have ended
-		if err := l.checkMarkersKnown(l.segs[l.floor(m[len(m)-1].Segment)], max(base, l.start), next); err != nil {
+		if err := l.producers.checkMarkersKnown(l.segs[l.segs.floor(m[len(m)-1].Segment)], max(base, l.start), next); err != nil {
 			return f, err
 		}
 	}
-	if l.Boundaries().lacksRemoteTransactions() {
+	if l.producers.lacksRemoteTransactions() {
 		return f, fmt.Errorf("%w: the transactions that are open at offset %d are not known yet", ErrRemote, l.start)
 	}
 	for _, t := range txns {
 		f.TxnIndex = segment.AppendAbortedTxn(f.TxnIndex, t)
 	}
-	if kept := l.infos.Load(); kept != nil && slices.ContainsFunc(kept.list, func(i SegmentInfo) bool { return i.Base == base && i.Size != l.sizeOf(s) }) {
+	if kept := l.infos.Load(); kept != nil && slices.ContainsFunc(kept.list, func(i SegmentInfo) bool { return i.Base == base && i.Size != sizeOf(s) }) {
 		l.infos.Store(nil) // a refill has left out the batches before the log start
 	}
 	history := *l.epochs
 	history.TruncateEnd(next)
 	f.OffsetIndex, f.TimeIndex, f.Producers, f.Epochs = slices.Clone(offsets), slices.Clone(times), state, history.Encode()
-	f.Log, f.Size, f.release = file.Acquire(), l.sizeOf(s), file.Release
+	f.Log, f.Size, f.release = file.Acquire(), sizeOf(s), file.Release
 	return f, nil
-}
-
-// producersAt returns the producer snapshot at the base offset of a segment. It reads batches only if the
-// snapshot's file is missing. Callers hold mu.
-func (l *Log) producersAt(base ids.Offset) ([]byte, error) {
-	st, err := l.stateBefore(base)
-	if err != nil {
-		return nil, err
-	}
-	if err := l.Boundaries().replayUpTo(st, base); err != nil {
-		return nil, err
-	}
-	return st.Encode(), nil
 }
 
 // ProducerBatch describes a valid batch for producers.State. The result is false if the batch has no producer id.
@@ -293,10 +280,10 @@ func (l *Log) RemotePart() (r RemotePart, err error) {
 	defer l.mu.Unlock()
 	r = RemotePart{Start: l.logStart, End: l.start, Epochs: slices.Clip(l.epochs.Entries())}
 	if r.Start < r.End && len(l.segs) > 0 {
-		if r.Producers, err = l.producersAt(l.start); err != nil {
+		if r.Producers, err = l.producers.snapshotAt(l.start); err != nil {
 			return r, l.diskErr("read the producer state", err)
 		}
-		if l.Boundaries().lacksRemoteTransactions() { // reading the snapshot may just have shown it
+		if l.producers.lacksRemoteTransactions() { // reading the snapshot may just have shown it
 			r.Producers = nil
 		}
 	}
@@ -340,7 +327,7 @@ func (l *Log) RestartAfter(r RemotePart) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	if err := l.createDirectory(); err != nil {
+	if err := l.dir.create(l.topicID); err != nil {
 		return l.failUnlessTemporary("truncate", err)
 	}
 	return l.restart(r, nil)
@@ -367,10 +354,10 @@ type retention struct {
 
 // localRetention returns the rule for the local segments. A tiered log deletes only what is in remote
 // storage, and what is durable: the epochs of its deleted records must be saved. Callers hold mu.
-func (l *Log) localRetention(cfg *Config) retention {
+func (o *offsets) localRetention(cfg *Config) retention {
 	switch {
 	case cfg.Tiered:
-		return retention{cfg.LocalRetentionBytes, cfg.LocalRetentionMs, min(l.copied, l.recovered)}
+		return retention{cfg.LocalRetentionBytes, cfg.LocalRetentionMs, min(o.copied, o.recovered)}
 	case cfg.Delete:
 		return retention{cfg.RetentionBytes, cfg.RetentionMs, math.MaxInt64}
 	default:

@@ -118,7 +118,7 @@ func TestUnreadableSnapshotAtTheLocalStartCountsAsLost(t *testing.T) {
 			cutLastByte(t, l, segment.SnapshotSuffix, 20)
 			cutLastByte(t, l, segment.TxnSuffix, 20)
 		})
-		if use(l) || !l.Boundaries().LacksRemoteTransactions() {
+		if use(l) || !l.LacksRemoteTransactions() {
 			t.Errorf("%s goes on as if no transaction were open", name)
 		}
 	}
@@ -148,10 +148,10 @@ func TestInterruptedRestoreOfTransactionsIsRepeated(t *testing.T) {
 	})
 	// As in a kill, the index is not written, and nothing is cleaned up.
 	disk.Set(vfs.Fault{Op: vfs.OpWrite, Name: ".txnindex", Err: syscall.EIO}, vfs.Fault{Op: vfs.OpRemove, Name: "20.snapshot", Err: syscall.EIO})
-	if l.Boundaries().SetRemoteTransactions(20, l.TruncationCount(), openAt20) == nil {
+	if l.SetRemoteTransactions(20, l.TruncationCount(), openAt20) == nil {
 		t.Fatal("the index was written")
 	}
-	if disk.Set(); !afterKill(t, l).Boundaries().LacksRemoteTransactions() {
+	if disk.Set(); !afterKill(t, l).LacksRemoteTransactions() {
 		t.Fatal("the incomplete index is trusted")
 	}
 }
@@ -161,7 +161,7 @@ func TestRestoreOfTransactionsFindsTheFirstSegmentRemoved(t *testing.T) {
 	expire(t, l, 20)
 	l = afterStop(t, l, func() { removeEach(t, l, segment.SnapshotSuffix, 20) })
 	removeEach(t, l, segment.LogSuffix, 20)
-	must(t, l.Boundaries().SetRemoteTransactions(20, l.TruncationCount(), openAt20))
+	must(t, l.SetRemoteTransactions(20, l.TruncationCount(), openAt20))
 	if len(l.Defects().Of(defects.Hole)) != 1 {
 		t.Fatalf("the log lacks %v", l.Defects().Of(defects.Hole))
 	}
@@ -212,7 +212,7 @@ func TestRefillThatTheLocalStartHasPassedKeepsTheAborts(t *testing.T) {
 	if aborted, err := l.AbortedTxns(nil, 10, 20); err != nil || fmt.Sprint(aborted) != "[{7 10}]" {
 		t.Fatalf("the aborted transactions are %v: %v", aborted, err)
 	}
-	if st, err := l.readSnapshot(20); err != nil || !st.Knows(7) {
+	if st, err := l.producers.readSnapshot(20); err != nil || !st.Knows(7) {
 		t.Fatalf("the snapshot at the local start lacks the open transaction: %v", err)
 	}
 }
@@ -284,7 +284,7 @@ func TestDamagedStoreLeavesTheLocalAborts(t *testing.T) {
 	l := flushedTieredLog(t)
 	expire(t, l, 20)
 	l = afterStop(t, l, func() { removeEach(t, l, segment.SnapshotSuffix, 20) })
-	must(t, l.Boundaries().SetRemoteTransactions(20, l.TruncationCount(), RemoteProducers{Lost: true}))
+	must(t, l.SetRemoteTransactions(20, l.TruncationCount(), RemoteProducers{Lost: true}))
 	if aborted, err := l.AbortedTxns(nil, 10, 20); err != nil || fmt.Sprint(aborted) != "[{7 10}]" {
 		t.Fatalf("the aborted transactions are %v: %v", aborted, err)
 	}

@@ -136,7 +136,7 @@ func TestFollowerContinuesAfterASealedSegment(t *testing.T) {
 		fsys := dataDisk(t)
 		leader := tieredLog(t, fsys)
 		if snapshotLost {
-			must(t, fsys.Remove(leader.snapshotName(20)))
+			must(t, fsys.Remove(leader.dir.snapshotName(20)))
 		}
 		f, err := leader.OpenSealed(10)
 		must(t, err)

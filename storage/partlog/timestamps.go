@@ -56,7 +56,7 @@ func (l *Log) withSegment(from ids.Offset, f func(*segment.Segment, int32) (bool
 	if l.closed {
 		return 0, true, ErrClosed
 	}
-	i := max(l.floor(max(from, l.start)), 0)
+	i := max(l.segs.floor(max(from, l.start)), 0)
 	if i >= len(l.segs) {
 		return 0, true, nil
 	}
@@ -110,7 +110,7 @@ func (l *Log) searchSegment(s *segment.Segment, ts int64, interval int32) (found
 	if err != nil {
 		return found, false, err
 	}
-	sc := segment.NewScanner(f, pos, l.sizeOf(s))
+	sc := segment.NewScanner(f, pos, sizeOf(s))
 	defer sc.Close()
 	for {
 		h, at, err := sc.Next()
@@ -226,7 +226,7 @@ func (l *Log) maxTimestamp() (top segment.TimestampOffset, err error) {
 func (l *Log) recordAtTime(top segment.TimestampOffset) (found TimestampOffset, ok bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	i := l.floor(top.Offset)
+	i := l.segs.floor(top.Offset)
 	if l.closed || i < 0 {
 		return found, false, nil
 	}
@@ -263,7 +263,7 @@ func (l *Log) readFromStart(s *segment.Segment, interval int32) (*firstSegmentRe
 	if err != nil {
 		return nil, err
 	}
-	return &firstSegmentReader{file: f.Acquire(), pos: pos, size: l.sizeOf(s), start: l.start}, nil
+	return &firstSegmentReader{file: f.Acquire(), pos: pos, size: sizeOf(s), start: l.start}, nil
 }
 
 // maxTimestamp returns the largest timestamp of the records at or after the start. To save time,

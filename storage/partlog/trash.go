@@ -38,7 +38,7 @@ type detached struct {
 
 // detachFront removes the first n segments from the log. Callers hold wmu and mu.
 func (l *Log) detachFront(n int) *detached {
-	d := &detached{dir: l.dir, why: deletion.Retention, renamed: make(chan struct{})}
+	d := &detached{dir: l.dir.Dir, why: deletion.Retention, renamed: make(chan struct{})}
 	for _, s := range l.segs[:n] {
 		s.Unload()
 		l.defects.forgetDamage(s, 0)
@@ -58,12 +58,12 @@ func (l *Log) detachFront(n int) *detached {
 		d.why = deletion.Copied
 	}
 	d.unflushed = l.recovered < first
-	if slices.Contains(l.snapshots, first) {
-		d.kept, d.keptNew = []string{l.snapshotName(first), l.recentName()}, l.namesDirty()
+	if slices.Contains(l.producers.snapshots, first) {
+		d.kept, d.keptNew = []string{l.dir.snapshotName(first), l.dir.recentName()}, l.dir.namesDirty()
 	}
 	// The newest snapshot before the new start is kept: the batches alone do not have the whole producer state.
-	if later, _ := slices.BinarySearch(l.snapshots, first+1); later > 1 {
-		d.snapshots, l.snapshots = l.snapshots[:later-1], slices.Clone(l.snapshots[later-1:])
+	if later, _ := slices.BinarySearch(l.producers.snapshots, first+1); later > 1 {
+		d.snapshots, l.producers.snapshots = l.producers.snapshots[:later-1], slices.Clone(l.producers.snapshots[later-1:])
 	}
 	return d
 }
@@ -77,7 +77,7 @@ func (l *Log) discardDetached(d *detached, now int64) error {
 	l.detached = nil
 	l.addTrash(now+l.config.Load().FileDeleteDelayMs, d.bases...)
 	if FilesRanOut(d.err) {
-		l.fileCount++ // only the sync opens a file; see namesDirty
+		l.dir.fileCount++ // only the sync opens a file; see namesDirty
 	} else if d.err != nil {
 		return l.fail("delete a segment", d.err)
 	}
@@ -126,7 +126,7 @@ func (l *Log) discard(s *segment.Segment, at int64, why deletion.Reason) error {
 	l.hints = nil
 	l.defects.forgetDamage(s, 0)
 	l.addTrash(at, s.Base)
-	return segment.MarkDeleted(&l.dir, s.Base, why)
+	return segment.MarkDeleted(&l.dir.Dir, s.Base, why)
 }
 
 // addTrash records segments whose .deleted files must be removed. Callers hold mu.
@@ -153,7 +153,7 @@ func (l *Log) emptyTrash(now int64) error {
 	if len(l.trash) == 0 {
 		l.trash = nil
 	}
-	dir := l.dir
+	dir := l.dir.Dir
 	l.mu.Unlock()
 	var errs []error
 	for _, base := range due {

@@ -52,7 +52,7 @@ func (l *Log) keepTail(off ids.Offset, keep *strayDir) error {
 	if keep == nil {
 		return nil
 	}
-	s := l.segs[l.floor(off)]
+	s := l.segs[l.segs.floor(off)]
 	_, pos, found, err := s.Position(off, l.config.Load().IndexIntervalBytes)
 	if err != nil || !found {
 		return err
@@ -61,7 +61,7 @@ func (l *Log) keepTail(off ids.Offset, keep *strayDir) error {
 	if err != nil {
 		return err
 	}
-	size := l.sizeOf(s)
+	size := sizeOf(s)
 	defer f.Acquire().Release()
 	l.mu.Unlock()
 	defer l.mu.Lock()
@@ -95,7 +95,7 @@ func (l *Log) truncateTo(off ids.Offset, keep *strayDir) error {
 	}
 	for {
 		h, found, err := l.whereToCut(off)
-		if indexMayBeWrong(err) && l.reindexLocked(l.segs[l.floor(off)]) {
+		if indexMayBeWrong(err) && l.reindexLocked(l.segs[l.segs.floor(off)]) {
 			continue
 		}
 		if err != nil {
@@ -111,7 +111,7 @@ func (l *Log) truncateTo(off ids.Offset, keep *strayDir) error {
 		// After a power cut a removed segment may exist again. A compacted log may have gaps between segments,
 		// so recovery could not notice that this segment does not belong to the log. So the removal of whole
 		// segments must be durable now.
-		durable := off < max(l.recovered, l.start) || l.floor(off) < len(l.segs)-1
+		durable := off < max(l.recovered, l.start) || l.segs.floor(off) < len(l.segs)-1
 		if err = l.keepTail(off, keep); err == nil {
 			err = l.lower(off, off)
 		}
@@ -129,7 +129,7 @@ func (l *Log) truncateTo(off ids.Offset, keep *strayDir) error {
 // again, even if they were verified before. The reason is that no CRC covers a base offset: with a
 // damaged base offset, committed records would be removed. Callers hold mu.
 func (l *Log) whereToCut(off ids.Offset) (segment.Header, bool, error) {
-	s, interval := l.segs[l.floor(off)], l.config.Load().IndexIntervalBytes
+	s, interval := l.segs[l.segs.floor(off)], l.config.Load().IndexIntervalBytes
 	if err := s.Activate(interval); err != nil { // Activate must run before the index is read, because Activate may rebuild the index
 		return segment.Header{}, false, err
 	}
@@ -150,7 +150,7 @@ func (l *Log) whereToCut(off ids.Offset) (segment.Header, bool, error) {
 	if found {
 		to += int64(h.Size)
 	}
-	extent := segment.Extent{File: f, Base: s.Base, Next: l.nextBase(s), Size: l.sizeOf(s)}
+	extent := segment.Extent{File: f, Base: s.Base, Next: l.nextBase(s), Size: sizeOf(s)}
 	return h, found, extent.Verify(x, e.Position, to)
 }
 
@@ -159,7 +159,7 @@ func (l *Log) whereToCut(off ids.Offset) (segment.Header, bool, error) {
 // the function returns.
 func (l *Log) truncate(off ids.Offset, durable bool, keep *strayDir) error {
 	cfg := l.config.Load()
-	i := l.floor(off)
+	i := l.segs.floor(off)
 	for n := len(l.segs) - 1; n > i; n-- {
 		if err := l.dropDiverged(l.segs[n], keep); err != nil {
 			return err
@@ -172,24 +172,24 @@ func (l *Log) truncate(off ids.Offset, durable bool, keep *strayDir) error {
 	if err := l.unlistMissing(); err != nil {
 		return err
 	}
-	l.defects.forgetDamage(l.segs[i], l.sizeOf(l.segs[i]))
+	l.defects.forgetDamage(l.segs[i], sizeOf(l.segs[i]))
 	l.segs[i].Active, l.untouched = true, false
 	l.hints = nil
 	l.truncations++ // reads that began while lower() had released mu must not add hints
 	l.end, l.committed = off, min(l.committed, off)
-	if err := l.dropSnapshots(func(o ids.Offset) bool { return o > l.end }); err != nil {
+	if err := l.producers.dropSnapshots(func(o ids.Offset) bool { return o > l.end }); err != nil {
 		return err
 	}
-	if l.producers != nil {
-		l.truncated = l.producers
+	if l.producers.state != nil {
+		l.producers.truncated = l.producers.state
 	}
-	l.producers, l.decided = nil, false // loaded again when needed
+	l.producers.state, l.producers.decided = nil, false // loaded again when needed
 	l.epochs.TruncateEnd(l.end)
 	if !durable {
 		l.epochsDirty = true // so that the next flush has something to do
 		return nil
 	}
-	return errors.Join(l.saveEpochs(), l.syncNames(l.dir.Path))
+	return errors.Join(l.saveEpochs(), l.dir.syncNames(l.dir.Path))
 }
 
 // unlistMissing takes incomplete segments out of the list after a truncation has removed them. Callers hold wmu and mu.
@@ -211,7 +211,7 @@ func (l *Log) lower(off, removed ids.Offset) (err error) {
 		}
 	}()
 	l.truncations++
-	l.decided, l.synced, l.plainTail = false, min(l.synced, off), 0
+	l.producers.decided, l.synced, l.plainTail = false, min(l.synced, off), 0
 	l.markUsed()
 	lowered := l.saveRecoveryPoint
 	if off >= l.recovered && off >= l.start {
@@ -247,7 +247,7 @@ func (l *Log) TruncateFullyAndStartAt(off ids.Offset) error {
 		return err
 	}
 	if off > 0 { // so that a new segment can be created; its file name keeps the offset across a restart
-		if err := l.createDirectory(); err != nil {
+		if err := l.dir.create(l.topicID); err != nil {
 			return l.failUnlessTemporary("truncate", err)
 		}
 	}
@@ -273,13 +273,13 @@ func (l *Log) restart(r RemotePart, keep *strayDir) error {
 	// The snapshot is written first, so that a full disk leaves the log as it was. After a crash it is beyond the end, and is removed.
 	hasSnapshot := len(r.Producers) > 0
 	if hasSnapshot {
-		if err := writeFile(l.dir.FS, l.snapshotName(off), r.Producers, true); err != nil {
-			_ = deletion.Remove(l.dir.FS, l.snapshotName(off), deletion.Unfinished) // an incomplete snapshot is never used
+		if err := writeFile(l.dir.FS, l.dir.snapshotName(off), r.Producers, true); err != nil {
+			_ = deletion.Remove(l.dir.FS, l.dir.snapshotName(off), deletion.Unfinished) // an incomplete snapshot is never used
 			return l.failUnlessTemporary("truncate", err)
 		}
 	}
 	old := l.segs
-	l.segs, l.hints, l.producers, l.truncated, l.untouched = nil, nil, nil, nil, false
+	l.segs, l.hints, l.producers.state, l.producers.truncated, l.untouched = nil, nil, nil, nil, false
 	for i := len(old) - 1; i >= 0; i-- {
 		if err := l.dropDiverged(old[i], keep); err != nil {
 			return l.fail("truncate", err)
@@ -291,17 +291,17 @@ func (l *Log) restart(r RemotePart, keep *strayDir) error {
 	l.logStart, l.start, l.end, l.recovered = r.Start, off, off, off
 	l.committed = min(l.committed, off)
 	l.epochs = r.history()
-	if err := l.dropSnapshots(func(o ids.Offset) bool { return o != off || !hasSnapshot }); err != nil {
+	if err := l.producers.dropSnapshots(func(o ids.Offset) bool { return o != off || !hasSnapshot }); err != nil {
 		return l.fail("truncate", err)
 	}
-	if !l.dirExists {
+	if !l.dir.exists {
 		return nil
 	}
 	if hasSnapshot {
-		l.snapshots = []ids.Offset{off}
+		l.producers.snapshots = []ids.Offset{off}
 	}
 	// The deletion of the old files must be durable before the new segment is created.
-	if err := errors.Join(l.saveEpochs(), l.syncNames(l.dir.Path)); err != nil {
+	if err := errors.Join(l.saveEpochs(), l.dir.syncNames(l.dir.Path)); err != nil {
 		return l.fail("truncate", err)
 	}
 	if _, err := l.rollTo(off, l.config.Load(), l.env.Clock()); errors.Is(err, ErrDiskFull) || errors.Is(err, ErrTooManyFiles) {
@@ -309,10 +309,10 @@ func (l *Log) restart(r RemotePart, keep *strayDir) error {
 	} else if err != nil {
 		return l.fail("truncate", err)
 	}
-	if err := l.syncNames(l.dir.Path); err != nil {
+	if err := l.dir.syncNames(l.dir.Path); err != nil {
 		return l.fail("truncate", err)
 	}
-	l.fileCountSynced = l.fileCount
+	l.dir.fileCountSynced = l.dir.fileCount
 	return nil
 }
 
@@ -320,12 +320,12 @@ func (l *Log) restart(r RemotePart, keep *strayDir) error {
 // the log, so the next flush writes the file then. Recovery rebuilds the epochs after the recovery point, which the
 // truncation has lowered.
 func (l *Log) saveEpochs() error {
-	if !l.dirExists {
+	if !l.dir.exists {
 		return nil
 	}
 	name := l.dir.Path + "/" + epochs.FileName
 	err := ReplaceFile(l.dir.FS, name, l.epochs.Encode())
-	if l.epochsDirty = err != nil; err == nil || l.asShortage(err) == nil {
+	if l.epochsDirty = err != nil; err == nil || l.space.asShortage(err) == nil {
 		return err
 	}
 	if len(l.segs) > 0 {

@@ -24,7 +24,7 @@ func TestTruncateBesideDamage(t *testing.T) {
 	l := mustOpen(t, o)
 	begins := []int64{0} // position of each batch, as if the log were one file
 	for n := range 60 {
-		h, _, _, err := l.segs[l.floor(ids.Offset(2*n))].Position(ids.Offset(2*n), 500)
+		h, _, _, err := l.segs[l.segs.floor(ids.Offset(2*n))].Position(ids.Offset(2*n), 500)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,7 +36,7 @@ func TestTruncateBesideDamage(t *testing.T) {
 		o.FS, o.Env = mem.CrashClone(0, r), quietEnv()
 		n := r.IntN(60)
 		off := ids.Offset(2 * n)
-		s := l.segs[l.floor(off)]
+		s := l.segs[l.segs.floor(off)]
 		_, pos, _, err := s.Position(off, 500)
 		if err != nil {
 			t.Fatal(err)

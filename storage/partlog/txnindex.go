@@ -3,6 +3,7 @@ package partlog
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -13,17 +14,17 @@ import (
 
 // txnsOf returns a segment's transaction index and rebuilds it if it is missing or
 // wrong. Callers hold mu.
-func (l *Log) txnsOf(s *segment.Segment) ([]segment.AbortedTxn, error) {
+func (lp *logProducers) txnsOf(s *segment.Segment) ([]segment.AbortedTxn, error) {
 	txns, err := s.Txns()
 	if err == nil && s.TxnIndex == segment.TxnIndexUnchecked {
-		if err = l.matchTxnIndex(txns); err == nil {
+		if err = lp.matchTxnIndex(txns); err == nil {
 			s.TxnIndex = segment.TxnIndexMatches
 		}
 	}
 	if !errors.Is(err, segment.ErrTxnIndex) {
 		return txns, err
 	}
-	if err := l.rebuildTxns(err, s); err != nil {
+	if err := lp.rebuildTxns(err, s); err != nil {
 		return nil, err
 	}
 	return s.Txns()
@@ -33,17 +34,18 @@ func (l *Log) txnsOf(s *segment.Segment) ([]segment.AbortedTxn, error) {
 // no checksum. At the last offset of an entry the log must have a marker of the entry's producer. At
 // the first offset it must have a batch of this producer, unless that batch was deleted. checkTxnIndex
 // checks the rest, but has to read the whole segment.
-func (l *Log) matchTxnIndex(txns []segment.AbortedTxn) error {
+func (lp *logProducers) matchTxnIndex(txns []segment.AbortedTxn) error {
 	for _, a := range txns {
-		end, ok, err := l.batchAt(a.Last)
+		end, ok, err := lp.batchAt(a.Last)
 		if err == nil && !(ok && end.Base == a.Last && end.Control() && end.ProducerID == a.ProducerID) {
 			return fmt.Errorf("%w: no transaction of producer %d ends at offset %d", segment.ErrTxnIndex, a.ProducerID, a.Last)
 		}
 		var first segment.Header
 		if err == nil {
-			first, ok, err = l.batchAt(a.First)
+			first, ok, err = lp.batchAt(a.First)
 		}
-		if err == nil && ok && (first.Base < a.First || first.Base == a.First && first.ProducerID != a.ProducerID) {
+		mismatch := first.Base < a.First || first.Base == a.First && first.ProducerID != a.ProducerID
+		if err == nil && ok && mismatch {
 			return fmt.Errorf("%w: offset %d begins no batch of producer %d", segment.ErrTxnIndex, a.First, a.ProducerID)
 		}
 		if err != nil && !indexMayBeWrong(err) {
@@ -55,8 +57,9 @@ func (l *Log) matchTxnIndex(txns []segment.AbortedTxn) error {
 
 // batchAt returns the batch that contains the given offset, or the next batch in the segment. `ok` is
 // false if there is no such batch. Callers hold mu.
-func (l *Log) batchAt(off ids.Offset) (segment.Header, bool, error) {
-	i := l.floor(off)
+func (lp *logProducers) batchAt(off ids.Offset) (segment.Header, bool, error) {
+	l := lp.log
+	i := l.segs.floor(off)
 	if i < 0 || off >= l.end {
 		return segment.Header{}, false, nil
 	}
@@ -67,24 +70,24 @@ func (l *Log) batchAt(off ids.Offset) (segment.Header, bool, error) {
 // rebuildTxns rebuilds the transaction indexes of segments, which are in order. It starts at the newest
 // producer snapshot before the first one, because transactions may have begun earlier.
 // Callers hold mu.
-func (l *Log) rebuildTxns(why error, segs ...*segment.Segment) error {
-	st, err := l.stateBefore(segs[0].Base)
+func (lp *logProducers) rebuildTxns(why error, segs ...*segment.Segment) error {
+	st, err := lp.stateBefore(segs[0].Base)
 	if err != nil {
 		return err
 	}
-	return l.Boundaries().rebuildTxnsFrom(st, why, segs)
+	return lp.rebuildTxnsFrom(st, why, segs)
 }
 
 // rebuildTxnsFrom is rebuildTxns with the state that it starts at, which it changes.
-func (b Boundaries) rebuildTxnsFrom(st *producers.State, why error, segs []*segment.Segment) error {
-	l := b.log
-	for i := max(l.floor(min(st.End(), segs[0].Base)), 0); i < len(l.segs) && len(segs) > 0; i++ {
+func (lp *logProducers) rebuildTxnsFrom(st *producers.State, why error, segs []*segment.Segment) error {
+	l := lp.log
+	for i := max(l.segs.floor(min(st.End(), segs[0].Base)), 0); i < len(l.segs) && len(segs) > 0; i++ {
 		var found []segment.AbortedTxn
 		s, wasLoaded := l.segs[i], l.segs[i].Loaded()
 		if i > 0 && l.defects.holeIn(l.segs[i-1]) != nil { // only a snapshot knows the transactions that began or ended in the gap
-			if after, err := l.stateBefore(s.Base); err != nil {
+			if after, err := lp.stateBefore(s.Base); err != nil {
 				return err
-			} else if after.End() == s.Base && slices.Contains(l.snapshots, s.Base) {
+			} else if after.End() == s.Base && slices.Contains(lp.snapshots, s.Base) {
 				st = after
 			}
 		}
@@ -95,7 +98,7 @@ func (b Boundaries) rebuildTxnsFrom(st *producers.State, why error, segs []*segm
 			return nil
 		})
 		if err == nil && s == segs[0] {
-			segs, err = segs[1:], l.setTxns(s, found, why)
+			segs, err = segs[1:], lp.setTxns(s, found, why)
 		}
 		if err != nil {
 			return err
@@ -107,41 +110,67 @@ func (b Boundaries) rebuildTxnsFrom(st *producers.State, why error, segs []*segm
 	return nil
 }
 
-func (l *Log) setTxns(s *segment.Segment, found []segment.AbortedTxn, why error) error {
+func (lp *logProducers) setTxns(s *segment.Segment, found []segment.AbortedTxn, why error) error {
 	missing := errors.Is(why, segment.ErrNoTxnIndex)
 	if missing && len(found) == 0 {
 		s.SetNoAborts()
 		return nil
 	}
-	if !missing || !s.Recovered || found[0].Last < l.recovered { // entries after the recovery point are written by the next flush
-		l.warn("a transaction index is missing or wrong and is rebuilt from the log", why)
+	if !missing || !s.Recovered || found[0].Last < lp.log.recovered { // entries after the recovery point are written by the next flush
+		lp.log.warn("a transaction index is missing or wrong and is rebuilt from the log", why)
 	}
 	return s.SetTxns(found)
 }
 
 // stateBefore returns the producer state from the newest readable snapshot at or before the given
 // offset. If there is no such snapshot, it returns an empty state. Callers hold mu.
-func (l *Log) stateBefore(off ids.Offset) (*producers.State, error) {
-	for i := len(l.snapshots) - 1; i >= 0; i-- {
-		if l.snapshots[i] > off || l.beforeLog(l.snapshots[i]) {
+func (lp *logProducers) stateBefore(off ids.Offset) (*producers.State, error) {
+	for i := len(lp.snapshots) - 1; i >= 0; i-- {
+		if lp.snapshots[i] > off || lp.beforeLog(lp.snapshots[i]) {
 			continue
 		}
-		b, err := vfs.ReadFile(l.dir.FS, l.snapshotName(l.snapshots[i]), 1<<30)
+		b, err := vfs.ReadFile(lp.log.dir.FS, lp.log.dir.snapshotName(lp.snapshots[i]), 1<<30)
 		if err == nil {
 			var st *producers.State
-			if st, err = producers.Parse(b, l.snapshots[i]); err == nil {
+			if st, err = producers.Parse(b, lp.snapshots[i]); err == nil {
 				return st, nil
 			}
 		}
 		if !unusable(err) {
 			return nil, err
 		}
-		lost := l.snapshots[i] // Boundaries must not count on it
-		if err := l.dropSnapshots(func(o ids.Offset) bool { return o == lost }); err != nil {
+		lost := lp.snapshots[i] // replayIsExact must not count on it
+		if err := lp.dropSnapshots(func(o ids.Offset) bool { return o == lost }); err != nil {
 			return nil, err
 		}
 	}
 	st := &producers.State{}
-	st.Clear(l.start)
+	st.Clear(lp.log.start)
 	return st, nil
+}
+
+// rebuildAfterGap rebuilds what was concluded about transactions while segment s was missing. Without its commit
+// markers, later aborts seemed to cover committed records. It starts at the state st, and may unload the producers.
+// Callers hold wmu and mu.
+func (lp *logProducers) rebuildAfterGap(s *segment.Segment, st *producers.State) error {
+	l := lp.log
+	later := l.segs[l.segs.floor(s.Base):]
+	end := ids.Offset(math.MaxInt64)
+	for _, s := range later {
+		_, _ = s.ModTime() // notices further files that were removed
+	}
+	if i := slices.IndexFunc(later, func(s *segment.Segment) bool { return l.defects.holeIn(s) != nil }); i == 0 {
+		return nil
+	} else if i > 0 {
+		later, end = later[:i], later[i].Base
+	}
+	if err := lp.dropSnapshots(func(off ids.Offset) bool { return s.Base < off && off <= end }); err != nil {
+		return err
+	}
+	lp.txnsDirty = true
+	if err := lp.rebuildTxnsFrom(st, segment.ErrNoTxnIndex, later); err != nil || end != math.MaxInt64 {
+		return err
+	}
+	lp.truncated, lp.state = lp.state, nil
+	return nil
 }

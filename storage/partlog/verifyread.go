@@ -22,35 +22,35 @@ var errRetry = errors.New("read again")
 // If a batch is damaged, Read returns only the batches before the damaged batch. If the requested
 // batch itself is damaged, the error is ErrCorrupt. Damaged batches are never removed, because other
 // replicas may have undamaged copies.
-func (l *Log) verifyRead(r *reading, from ids.Offset, err error) error {
-	if indexMayBeWrong(errors.Join(err, r.damage)) && l.reindex(r) {
+func (r *reading) verifyRead(from ids.Offset, err error) error {
+	if indexMayBeWrong(errors.Join(err, r.damage)) && r.reindex() {
 		return errRetry
 	}
 	if r.damage != nil {
-		l.report(r, r.damage)
+		r.report(r.damage)
 	}
 	if err != nil {
-		l.report(r, err)
+		r.report(err)
 		return err
 	}
 	end := min(max(r.end, r.pos+1), r.size) // a damaged header may make the first batch seem too large, or beyond the limit
 	if r.skip {
 		end = r.size
 	}
-	if err = l.verify(r, end); errors.Is(err, errRetry) {
+	if err = r.verify(end); errors.Is(err, errRetry) {
 		return err
 	}
-	if indexMayBeWrong(err) && l.reindex(r) {
+	if indexMayBeWrong(err) && r.reindex() {
 		return errRetry
 	}
-	d := l.report(r, err)
+	d := r.report(err)
 	if d == nil || r.skip {
 		return err
 	}
 	if d.Pos < r.pos && r.firstBase <= from {
 		// The requested batch was found by its offset. The damaged batch is before it and was not requested.
 		err = r.extent().VerifyFrom(r.pos, r.end)
-		if d = l.report(r, err); d == nil {
+		if d = r.report(err); d == nil {
 			return err
 		}
 	}
@@ -68,7 +68,8 @@ func indexMayBeWrong(err error) bool {
 
 // verify verifies the chunks that contain the batches of one Read. If a chunk is damaged, only damage
 // in these batches matters: the rest of the chunk may lie outside the requested range.
-func (l *Log) verify(r *reading, end int64) error {
+func (r *reading) verify(end int64) error {
+	l := r.log
 	for pos := r.seek; ; {
 		l.mu.Lock()
 		from, to, ok := r.seg.UnverifiedRange(pos, end)
@@ -131,7 +132,7 @@ func (l *Log) verifyLocked(s *segment.Segment, pos, end int64) error {
 		if err != nil {
 			return err
 		}
-		e := segment.Extent{File: f, Base: s.Base, Next: l.nextBase(s), Size: l.sizeOf(s), Epochs: *l.epochs}
+		e := segment.Extent{File: f, Base: s.Base, Next: l.nextBase(s), Size: sizeOf(s), Epochs: *l.epochs}
 		err = e.Verify(x, from, to)
 		if err == nil {
 			s.MarkVerified(from)
@@ -155,7 +156,7 @@ func (l *Log) verifyLocked(s *segment.Segment, pos, end int64) error {
 
 // nextBase returns the base offset of the segment after s, or the end offset.
 func (l *Log) nextBase(s *segment.Segment) ids.Offset {
-	if i := l.floor(s.Base); i+1 < len(l.segs) {
+	if i := l.segs.floor(s.Base); i+1 < len(l.segs) {
 		return l.segs[i+1].Base
 	}
 	return l.end
@@ -163,10 +164,10 @@ func (l *Log) nextBase(s *segment.Segment) ids.Offset {
 
 // reindex rebuilds the offset index of the segment, unless it was rebuilt before. It reports whether
 // the index changed.
-func (l *Log) reindex(r *reading) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.reindexLocked(r.seg)
+func (r *reading) reindex() bool {
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	return r.log.reindexLocked(r.seg)
 }
 
 // reindexLocked is like reindex, but for callers that hold mu.
@@ -182,14 +183,14 @@ func (l *Log) reindexLocked(s *segment.Segment) bool {
 
 // report returns the CorruptError that err contains, or nil if err contains none. It also logs the
 // damaged batch, once per position.
-func (l *Log) report(r *reading, err error) *segment.CorruptError {
+func (r *reading) report(err error) *segment.CorruptError {
 	d := new(segment.CorruptError)
 	if !errors.As(err, &d) {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.defects.addDamage(r.seg, d)
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	r.log.defects.addDamage(r.seg, d)
 	return d
 }
 
@@ -206,7 +207,7 @@ func (l *Log) diskErr(op string, err error) error {
 	if indexMayBeWrong(err) && !errors.Is(err, ErrCorrupt) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	if short := l.asShortage(err); short != nil {
+	if short := l.space.asShortage(err); short != nil {
 		err = short
 	} else if brokenDisk(err) && l.failed == nil {
 		return l.fail(op, err)

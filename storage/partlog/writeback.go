@@ -20,7 +20,7 @@ func (l *Log) StartWriteback(n int) {
 func (l *Log) completedUnits(n int) (f *segment.File, from, to int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := l.active()
+	s := l.segs.active()
 	if s == nil || l.usable() != nil {
 		return nil, 0, 0
 	}

@@ -21,8 +21,8 @@ const (
 
 // largeTypes has the limits of the types with more than maxMethods. Add no type, and raise no limit.
 var largeTypes = map[string]int{
-	"storage/partlog.Log":      294,
-	"broker/replica.Partition": 160,
+	"storage/partlog.Log":      200,
+	"broker/replica.Partition": 120,
 	"controller/raft.Core":     127,
 	"broker/replica.Manager":   117,
 	"controller/decide.Env":    105,

@@ -161,8 +161,8 @@ var knownFaults = []knownFault{
 			Old: "err == nil && st.AddRecent(",
 			New: "err == nil && !MUTANT && st.AddRecent("}, {
 			File: "storage/partlog/retries.go",
-			Old:  "		_, info.MayBeRetry = l.producers.Older(b)\n",
-			New:  "		_, info.MayBeRetry = l.producers.Older(b)\n info.MayBeRetry = info.MayBeRetry && !MUTANT\n"}}},
+			Old:  "		_, info.MayBeRetry = lp.state.Older(b)\n",
+			New:  "		_, info.MayBeRetry = lp.state.Older(b)\n info.MayBeRetry = info.MayBeRetry && !MUTANT\n"}}},
 	{"an aborted batch makes the next transaction's record look like a retry",
 		drawn(func(p *plan) bool {
 			return p.has(rdkafkaWorkload) && slices.ContainsFunc(p.steps, func(s step) bool { return s.lossy }) && !p.strikes("disaster")
