@@ -11,7 +11,7 @@
 // mailbox and wake this goroutine. The start does not poll: the node is ready as soon as the
 // controller has committed the registration and unfenced the broker.
 //
-// Heartbeats also carry the ends of this broker's logs of partitions without a leader (log_ends.go).
+// Heartbeats also carry the ends of this broker's logs of partitions without a leader (watch_log_ends.go).
 //
 // Invariants:
 //   - No heartbeat asks the controller to unfence the broker before the metadata contains the
