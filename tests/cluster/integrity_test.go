@@ -359,6 +359,9 @@ var decisionLines = [][2]string{
 
 func (c defectCluster) logLines(topic string) (names []string) {
 	for _, line := range decisionLines {
+		if c.kind == "tiered" && line[1] == "filled a hole" { // the store or the other replica may come first
+			continue
+		}
 		for _, entry := range c.Logs.FilterMessageSnippet(line[0]).All() {
 			fields := entry.ContextMap()
 			partitions := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(fmt.Sprint(fields["partition"], " ", fields["partitions"])))
