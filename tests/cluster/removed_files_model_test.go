@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
@@ -31,6 +32,10 @@ var removalSeeds = flag.Int("seeds", 24, "the number of seeds of TestCommittedRe
 // From this seed on there are always two replicas, and bits of sealed segments change too.
 const flipSeeds = 1_000_000
 
+// beyondTheModel has the seeds in which one replica has a wrong leader epoch in a batch, and loses its history of epochs too.
+// That need not be repaired, but it must be reported.
+var beyondTheModel = []int{flipSeeds + 1850, flipSeeds + 2049}
+
 // Two transactional producers and a plain one write to a partition, while one broker loses files that have another copy.
 func TestCommittedRecordsSurviveRemovedFiles(t *testing.T) {
 	seeds := []int{276, 334, 470, 739, 998, 1693, 1825, 2042, 2351, 2734, 3635} // these reach rare cases
@@ -43,6 +48,7 @@ func TestCommittedRecordsSurviveRemovedFiles(t *testing.T) {
 	for seed := range *removalSeeds / 2 {
 		seeds = append(seeds, flipSeeds+seed)
 	}
+	seeds = append(seeds, beyondTheModel...)
 	slices.Sort(seeds)
 	for _, seed := range slices.Compact(seeds) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
@@ -51,6 +57,10 @@ func TestCommittedRecordsSurviveRemovedFiles(t *testing.T) {
 				m.write(15)
 				for range 3 {
 					m.round()
+					if m.stopped {
+						m.expectReport()
+						return
+					}
 				}
 				m.finish()
 			})
@@ -75,6 +85,8 @@ type removals struct {
 	flushed       bool // the sealed segments are durable. Otherwise a power cut makes a removed first segment look like retention
 	// keeps is a suffix of files that stay. The only replica needs an operator if it loses both a segment and its epochs.
 	keeps string
+	// With mayStop, the partition may wait for the operator. stopped says that it does.
+	mayStop, stopped bool
 }
 
 func startRemovals(t *testing.T, seed int) *removals {
@@ -85,6 +97,7 @@ func startRemovals(t *testing.T, seed int) *removals {
 	} else if seed%3 == 0 {
 		o.Nodes, m.replicas, m.keeps = 1, []int32{1}, m.pick(".log", "epoch-checkpoint", "epoch-checkpoint")
 	}
+	m.mayStop = slices.Contains(beyondTheModel, seed)
 	m.tieredCluster, m.victim = startTieredWith(t, o), int(m.replicas[0])
 	t.Cleanup(func() { t.Log("the steps:", strings.Join(m.steps, "; ")) })
 	m.create("t", m.replicas, "remote.storage.enable", fmt.Sprint(m.tiered), "local.retention.bytes", m.pick("1", "9000", "-2"))
@@ -170,7 +183,12 @@ func (m *removals) round() {
 		m.note("the store is back")
 		m.store.Set()
 	}
-	if m.moveTo("t", m.replicas...); m.rand.Intn(2) == 0 {
+	if m.mayStop && !rig.Within(time.Minute, m.victimInSync) {
+		m.stopped = true
+		return
+	}
+	m.moveTo("t", m.replicas...)
+	if m.rand.Intn(2) == 0 {
 		m.compare(15*time.Second, true)
 	}
 }
@@ -353,7 +371,9 @@ func (m *removals) compare(limit time.Duration, all bool) {
 			time.Sleep(200 * time.Millisecond)
 		}
 	}
-	if len(got) > len(want) || !slices.Equal(got, want[:len(got)]) || all && len(got) < len(want) {
+	incomplete := all && len(got) < len(want)
+	m.stopped = m.stopped || incomplete
+	if len(got) > len(want) || !slices.Equal(got, want[:len(got)]) || incomplete && !m.mayStop {
 		m.T.Fatalf("the consumer got %v, want %v; the local start is %d", got, want, m.offset("t", localStart))
 	}
 }
@@ -373,4 +393,32 @@ func (m *removals) finish() {
 	}
 	m.Until("all records are remote", func() bool { return m.offset("t", localStart) >= end })
 	m.compare(15*time.Second, true)
+}
+
+func (m *removals) victimInSync() bool {
+	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}).RequestWith(m.Ctx, m.Client)
+	return err == nil && slices.Contains(resp.Topics[0].Partitions[0].ISR, int32(m.victim))
+}
+
+// expectReport checks the fault model for a partition that waits for the operator. Consumers get only right records, and doctor
+// names the partition and a command. Nothing was deleted: without the victim's folder, all records are there.
+func (m *removals) expectReport() {
+	time.Sleep(time.Minute)
+	m.compare(15*time.Second, false)
+	missing := `broker 2: [^\n]* of t-0\.[^\n]*'gregor check'[^\n]*\[records-missing\]`
+	remoteGap := `broker 2: [^\n]*partition \(t\)[^\n]*gregor check --store[^\n]*\[remote-gap\]`
+	m.Must(matchOutput(&m.Rig, 1, "doctor", missing+"|"+remoteGap))
+
+	m.note("the operator moves the folder away")
+	m.stop(m.victim)
+	m.Must(m.WithFiles(cluster.Disk{Node: m.victim}, func(fsys vfs.FS, dir string) error {
+		if _, err := fsys.Stat(dir + "/t-0"); err != nil { // only one disk has it
+			return nil
+		}
+		return fsys.Rename(dir+"/t-0", dir+"-t-0")
+	}))
+	m.Restart(m.victim)
+	m.mayStop = false
+	m.moveTo("t", m.replicas...)
+	m.finish()
 }

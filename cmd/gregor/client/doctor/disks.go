@@ -79,11 +79,13 @@ func (r *Report) missingRecords(where string, d *kmsg.DescribeLogDirsResponseDir
 	}
 	if damaged != nil {
 		r.add(RecordsDamaged, where, fmt.Sprintf("segment files in %s are damaged, so readers stop at %s", d.Dir, name(damaged)),
-			"No other replica has supplied a copy. Start those that are down, or see 'Damaged files' on the troubleshooting page")
+			"No other replica has supplied a copy. Start those that are down. "+
+				"Otherwise stop the broker, run 'gregor check' on that directory, and see 'Damaged files' on the troubleshooting page")
 	}
 	if list := byFinal[false]; list != nil {
 		r.add(RecordsMissing, where, fmt.Sprintf("segment files in %s were removed or shortened, so it lacks %s", d.Dir, name(list)),
-			"It copies them from another replica that runs and has them. If there is none, see 'Missing files' on the troubleshooting page")
+			"It copies them from another replica that runs and has them. "+
+				"If that fails, stop the broker, run 'gregor check' on that directory, and see 'Missing files' on the troubleshooting page")
 	}
 	if list := byFinal[true]; list != nil {
 		r.add(RecordsMissing, where, fmt.Sprintf("files were removed or replaced, and it went on without %s", name(list)),
