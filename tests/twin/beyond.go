@@ -46,7 +46,7 @@ var beyond = []struct {
 		"If the leader or its disk fails after an append, the answer is REQUEST_TIMED_OUT, except for Java and franz-go. Kafka answers NOT_LEADER_OR_FOLLOWER or KAFKA_STORAGE_ERROR, which librdkafka reports as not stored.",
 		"A waiting Fetch is answered at once when another request arrives on the same connection. In Kafka that request waits for the Fetch.",
 		"Stored messages from before Kafka 0.11 are [handled as in Kafka 4](../internals/formats.md#messages-of-the-formats-0-and-1).",
-		"A Fetch of a batch that is [known to be damaged](../internals/replication.md#repair-of-damaged-batches) is answered CORRUPT_MESSAGE, and the batches before it are returned. Kafka checks only the headers of batches: it returns damaged records with error code 0, and only clients that verify checksums notice.",
+		"A Fetch of a batch that is [known to be damaged](../internals/integrity.md#damaged-batches) is answered CORRUPT_MESSAGE, and the batches before it are returned. Kafka checks only the headers of batches: it returns damaged records with error code 0, and only clients that verify checksums notice.",
 	}},
 	{aboutLogs, []string{
 		"The files, remote segments and share states of a deleted topic are kept for gregor.topic.undelete.ms (one hour), unless a disk needs the space. Kafka removes the files after file.delete.delay.ms.",
