@@ -64,7 +64,7 @@ func (l *Log) endFlush(job *flushJob, err error) error {
 		// If there was no space or no file descriptor for the epochs or the transaction indexes, the next
 		// flush writes them.
 		l.epochsDirty = l.epochsDirty || job.epochs != nil
-		l.producers.txnsDirty = l.producers.txnsDirty || len(job.txns) > 0
+		l.txnsDirty = l.txnsDirty || len(job.txns) > 0
 		if errors.Is(err, fs.ErrNotExist) && l.dir.Path != job.dir {
 			return errRenamed
 		}
@@ -136,7 +136,7 @@ func (l *Log) planFlush(target ids.Offset) (*flushJob, error) {
 // newFlushJob returns the job that makes the whole log durable. Callers hold wmu and mu.
 func (l *Log) newFlushJob() (*flushJob, error) {
 	job := &flushJob{log: l, dir: l.dir.Path, end: l.end, generation: l.truncations, bytes: l.unflushed, named: l.dir.fileCount, names: l.dir.namesDirty()}
-	if d := l.detached; d != nil && d.unflushed {
+	if d := l.trash.renaming(); d != nil && d.unflushed {
 		job.after = d
 	}
 	for _, s := range l.unflushedSegs() {
@@ -145,7 +145,7 @@ func (l *Log) newFlushJob() (*flushJob, error) {
 			return nil, l.failUnlessTemporary("flush", err)
 		}
 		job.files = append(job.files, f)
-		if l.producers.txnsDirty {
+		if l.txnsDirty {
 			if err := s.SaveTxns(); err != nil {
 				return nil, l.failUnlessTemporary("flush", err)
 			}
@@ -168,7 +168,7 @@ func (l *Log) newFlushJob() (*flushJob, error) {
 	if l.epochsDirty {
 		job.epochs = l.epochs.Encode()
 	}
-	l.epochsDirty, l.producers.txnsDirty = false, false
+	l.epochsDirty, l.txnsDirty = false, false
 	return job, nil
 }
 
@@ -285,12 +285,7 @@ func (l *Log) TickBacklog(now int64) (segments int) {
 			segments++
 		}
 	}
-	for _, d := range l.trash {
-		if d.at <= now {
-			segments++
-		}
-	}
-	return segments
+	return segments + len(l.trash.due(now))
 }
 
 func (l *Log) isClosed() bool {

@@ -19,7 +19,7 @@
 // (holes.go). ReplaceDamaged patches a batch (repairbatch.go), and Refill a sealed segment (copysegment.go). The caller decides
 // when, and from where.
 //
-// The parts of a log with a state of their own are its folder, its segments, logProducers, logDefects and segmentList.
+// The parts of a log with a state of their own are its folder, its segments, logProducers, logDefects, segmentList and trash.
 //
 // Nothing is created before it is needed. A log without records has no directory. An idle log has no
 // open file, no index in memory and no producer state.
@@ -48,6 +48,8 @@ import (
 // Log is one partition's log. It is safe for concurrent use. Fields are guarded by mu unless their
 // comment says otherwise. Some fields describe the written data, for example segs and the end offset.
 // To change such a field, a caller must hold both wmu and mu.
+//
+// A Log has 512 bytes, the most that TestIdleLogsAreSmall allows. So flags are grouped, and rare state is behind pointers.
 type Log struct {
 	tp      ids.TopicPartition
 	topicID ids.TopicID
@@ -67,8 +69,7 @@ type Log struct {
 	offsets
 	epochs    *epochs.History
 	producers logProducers
-	trash     []trashed    // *.deleted files that are removed later
-	detached  *detached    // nil unless retention is renaming files
+	trash     *trash       // nil while no segment is being deleted
 	hints     *hints       // nil when idle
 	list      *segmentList // nil until a segment is sealed
 	jitter    int64        // ms by which the active segment is rolled earlier
@@ -109,6 +110,9 @@ type lifecycle struct {
 	used      bool        // used since the last Tick
 	untouched bool        // not written since a clean shutdown or a Saving, so closing writes nothing
 	closed    bool
+	// decided: the producer state had no undecided transaction when it was released. A new leader needs to know
+	// only this, so an election reads no file.
+	decided bool
 }
 
 // unsaved describes what the next flush must write.
@@ -116,6 +120,7 @@ type unsaved struct {
 	lastFlush   int64 // ms
 	unflushed   int64 // bytes appended since the last flush was planned; truncations are not subtracted
 	epochsDirty bool  // leader-epoch-checkpoint is out of date
+	txnsDirty   bool  // a transaction index is not durable
 	// epochsRebuilt: the epoch history was rebuilt from the batches. From now on, a batch that contradicts
 	// the history is considered damaged.
 	epochsRebuilt bool
@@ -217,8 +222,8 @@ func (l *Log) Segments() int {
 func (l *Log) FirstSegmentBase() ids.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.detached != nil {
-		return l.detached.bases[0]
+	if d := l.trash.renaming(); d != nil {
+		return d.bases[0]
 	}
 	if len(l.segs) == 0 {
 		return l.end

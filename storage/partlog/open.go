@@ -197,7 +197,7 @@ func (o *opening) restoreFiles(names []vfs.Entry) error {
 // assumeUnsynced marks the directory entries and the transaction indexes as not synced. The next flush
 // then syncs them. After a kill or a copy the files can be read but may not be durable.
 func (o *opening) assumeUnsynced() {
-	o.log.producers.txnsDirty = true
+	o.log.txnsDirty = true
 	o.log.dir.fileCount++
 	o.log.markInUse()
 }

@@ -22,10 +22,6 @@ type logProducers struct {
 	state     *producers.State // nil until needed
 	truncated *producers.State // the state before a truncation, until the state is loaded again
 	snapshots []ids.Offset     // end offsets of the .snapshot files, ascending
-	txnsDirty bool             // a transaction index is not durable
-	// decided: the state had no undecided transaction when it was released. A new leader needs to know only this, so an
-	// election reads no file.
-	decided bool
 }
 
 // producerBatch describes a batch. `first` is the offset of the batch's first record.
@@ -108,7 +104,7 @@ func (lp *logProducers) applyBatch(s *segment.Segment, b *producers.Batch) error
 	if !ok || !done.Aborted {
 		return nil
 	}
-	lp.txnsDirty = true
+	lp.log.txnsDirty = true
 	a := segment.AbortedTxn{ProducerID: done.ProducerID, First: done.First, Last: done.Last, LastStable: done.LastStable}
 	known := s.Aborts > 0
 	err := s.AddTxn(a)
@@ -175,7 +171,7 @@ func (lp *logProducers) load() error {
 		return nil
 	}
 	l.markUsed()
-	lp.decided = false
+	l.decided = false
 	st := &producers.State{}
 	st.Clear(l.start)
 	if len(l.segs) > 0 { // a batch before the log start may still be retried
@@ -352,7 +348,7 @@ func (lp *logProducers) dropSnapshots(match func(ids.Offset) bool) error {
 func (l *Log) FirstUnstableOffset() (ids.Offset, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.segs) == 0 || l.producers.state == nil && l.producers.decided {
+	if len(l.segs) == 0 || l.producers.state == nil && l.decided {
 		return 0, false
 	}
 	if err := l.producers.load(); err != nil {
@@ -449,6 +445,7 @@ func (l *Log) LastProducerBatches() (map[int64]LastProducerBatch, error) {
 // have saved the state in a snapshot.
 func (lp *logProducers) release() {
 	if _, unstable := lp.unstableOffset(); !unstable {
-		lp.state, lp.decided = nil, lp.decided || lp.state != nil
+		lp.log.decided = lp.log.decided || lp.state != nil
+		lp.state = nil
 	}
 }

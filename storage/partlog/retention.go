@@ -52,7 +52,7 @@ func (l *Log) detachExpired(now int64, hw ids.Offset) (*detached, error) {
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil || l.detached != nil {
+	if err := l.usable(); err != nil || l.trash.renaming() != nil {
 		return nil, err
 	}
 	n, roll, err := l.expired(now, hw, func(*segment.Segment) bool { return true })
@@ -181,7 +181,7 @@ func (l *Log) Rename(dir string) (err error) {
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.awaitDetached()
+	l.trash.awaitRenamed()
 	for _, s := range l.segs {
 		s.BeginRename()
 		defer s.EndRename()

@@ -184,7 +184,7 @@ func (l *Log) CloseIdle(now, idle int64) (bool, error) {
 	}
 	l.producers.release()
 	l.unloadAll()
-	l.inUse.Store(len(l.trash) > 0)
+	l.inUse.Store(l.trash != nil && len(l.trash.files) > 0)
 	return true, nil
 }
 
@@ -206,7 +206,7 @@ func (l *Log) Close(clean bool) error {
 		return nil
 	}
 	l.closed = true
-	l.awaitDetached()
+	l.trash.awaitRenamed()
 	l.withListFile(func(list *segmentList) { list.closed = true })
 	l.unloadAll()
 	return err

@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
@@ -10,6 +11,40 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
+
+// trash has the segments that have left a log, until their files are removed. It is guarded by Log.mu. Its methods accept nil.
+type trash struct {
+	detached *detached // nil unless retention is renaming files
+	files    []trashed
+}
+
+// renaming returns the segments whose files retention is renaming, or nil.
+func (t *trash) renaming() *detached {
+	if t == nil {
+		return nil
+	}
+	return t.detached
+}
+
+// awaitRenamed waits until retention has renamed the files of its segments.
+func (t *trash) awaitRenamed() {
+	if d := t.renaming(); d != nil {
+		<-d.renamed
+	}
+}
+
+// due returns the base offsets of the segments whose files may be removed at a time in ms.
+func (t *trash) due(now int64) (bases []ids.Offset) {
+	if t == nil {
+		return nil
+	}
+	for _, f := range t.files {
+		if f.at <= now {
+			bases = append(bases, f.base)
+		}
+	}
+	return bases
+}
 
 // trashed is a segment whose files were renamed to .deleted. Tick removes them at a time in ms.
 type trashed struct {
@@ -44,7 +79,9 @@ func (l *Log) detachFront(n int) *detached {
 		l.defects.forgetDamage(s, 0)
 		d.bases = append(d.bases, s.Base)
 	}
-	l.segs, l.hints, l.detached = slices.Clone(l.segs[n:]), nil, d
+	l.segs, l.hints = slices.Clone(l.segs[n:]), nil
+	l.trash = cmp.Or(l.trash, &trash{})
+	l.trash.detached = d
 	first := l.end
 	if len(l.segs) > 0 {
 		first = l.segs[0].Base
@@ -74,7 +111,7 @@ func (l *Log) discardDetached(d *detached, now int64) error {
 	close(d.renamed)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.detached = nil
+	l.trash.detached = nil
 	l.addTrash(now+l.config.Load().FileDeleteDelayMs, d.bases...)
 	if FilesRanOut(d.err) {
 		l.dir.fileCount++ // only the sync opens a file; see namesDirty
@@ -112,13 +149,6 @@ func (d *detached) rename() error {
 	return d.dir.FS.SyncDir(d.dir.Path)
 }
 
-// awaitDetached waits until retention has renamed the files of its segments. Callers hold mu.
-func (l *Log) awaitDetached() {
-	if l.detached != nil {
-		<-l.detached.renamed
-	}
-}
-
 // discard renames the files of a segment to .deleted, because removing a large file takes long. Tick removes them at the
 // given time. The caller removes the segment from l.segs and syncs the directory. Callers hold wmu and mu.
 func (l *Log) discard(s *segment.Segment, at int64, why deletion.Reason) error {
@@ -131,8 +161,9 @@ func (l *Log) discard(s *segment.Segment, at int64, why deletion.Reason) error {
 
 // addTrash records segments whose .deleted files must be removed. Callers hold mu.
 func (l *Log) addTrash(at int64, bases ...ids.Offset) {
+	l.trash = cmp.Or(l.trash, &trash{})
 	for _, base := range bases {
-		l.trash = append(l.trash, trashed{base, at})
+		l.trash.files = append(l.trash.files, trashed{base, at})
 	}
 	if !l.closed {
 		l.markInUse()
@@ -143,15 +174,12 @@ func (l *Log) addTrash(at int64, bases ...ids.Offset) {
 // the files remain until the log is opened again.
 func (l *Log) emptyTrash(now int64) error {
 	l.mu.Lock()
-	var due []ids.Offset
-	l.trash = slices.DeleteFunc(l.trash, func(d trashed) bool {
-		if d.at <= now {
-			due = append(due, d.base)
+	due := l.trash.due(now)
+	if t := l.trash; t != nil {
+		t.files = slices.DeleteFunc(t.files, func(f trashed) bool { return f.at <= now })
+		if len(t.files) == 0 && t.detached == nil {
+			l.trash = nil
 		}
-		return d.at <= now
-	})
-	if len(l.trash) == 0 {
-		l.trash = nil
 	}
 	dir := l.dir.Dir
 	l.mu.Unlock()

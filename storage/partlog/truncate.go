@@ -183,7 +183,7 @@ func (l *Log) truncate(off ids.Offset, durable bool, keep *strayDir) error {
 	if l.producers.state != nil {
 		l.producers.truncated = l.producers.state
 	}
-	l.producers.state, l.producers.decided = nil, false // loaded again when needed
+	l.producers.state, l.decided = nil, false // loaded again when needed
 	l.epochs.TruncateEnd(l.end)
 	if !durable {
 		l.epochsDirty = true // so that the next flush has something to do
@@ -211,7 +211,7 @@ func (l *Log) lower(off, removed ids.Offset) (err error) {
 		}
 	}()
 	l.truncations++
-	l.producers.decided, l.synced, l.plainTail = false, min(l.synced, off), 0
+	l.decided, l.synced, l.plainTail = false, min(l.synced, off), 0
 	l.markUsed()
 	lowered := l.saveRecoveryPoint
 	if off >= l.recovered && off >= l.start {
@@ -269,7 +269,7 @@ func (l *Log) restart(r RemotePart, keep *strayDir) error {
 		return l.failUnlessTemporary("truncate", err)
 	}
 	l.truncations++ // lower() had released mu, so TruncationCount may have been read after the first increment
-	l.awaitDetached()
+	l.trash.awaitRenamed()
 	// The snapshot is written first, so that a full disk leaves the log as it was. After a crash it is beyond the end, and is removed.
 	hasSnapshot := len(r.Producers) > 0
 	if hasSnapshot {

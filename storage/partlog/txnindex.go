@@ -167,7 +167,7 @@ func (lp *logProducers) rebuildAfterGap(s *segment.Segment, st *producers.State)
 	if err := lp.dropSnapshots(func(off ids.Offset) bool { return s.Base < off && off <= end }); err != nil {
 		return err
 	}
-	lp.txnsDirty = true
+	l.txnsDirty = true
 	if err := lp.rebuildTxnsFrom(st, segment.ErrNoTxnIndex, later); err != nil || end != math.MaxInt64 {
 		return err
 	}
