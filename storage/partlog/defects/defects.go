@@ -20,6 +20,9 @@ const (
 	Damage
 	// LostEnd: the log ends before an offset that was durable, or its folder is gone. New records get these offsets.
 	LostEnd
+	// RemoteGap: no segment of remote storage has these offsets before the local start. Only the catalog shows it, so it is
+	// never in the list of a log.
+	RemoteGap
 )
 
 // Defect describes the offsets [From, To). A damaged batch begins somewhere among them, because its header may be wrong.
@@ -28,7 +31,7 @@ type Defect struct {
 	From, To ids.Offset
 	// Certain is false for a short file that is not known to be flushed: a power cut may have removed its end.
 	Certain bool
-	Segment ids.Offset // the base offset; not set for a LostEnd
+	Segment ids.Offset // the base offset; set for a Hole and for Damage
 
 	// These fields describe a Hole, for the list of segments.
 	Size    int64 // of the complete file in bytes, as far as that is known

@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
@@ -62,8 +63,8 @@ func (r *restorer) planRefills(ctx context.Context) error {
 				t.fail(offsets.Failed(tp, errOtherHistory))
 			}
 			for _, g := range gaps {
-				if view := (catalog.View{Pieces: p.pieces}); view.Missing(g[0], g[1]) > 0 {
-					p.unreadable = append(p.unreadable, Range{int64(g[0]), int64(g[1])})
+				if view := (catalog.View{Pieces: p.pieces}); view.Missing(g.From, g.To) > 0 {
+					p.unreadable = append(p.unreadable, Range{int64(g.From), int64(g.To)})
 				}
 			}
 			records = append(records, p.refill(known, gaps, epoch)...)
@@ -76,19 +77,19 @@ func (r *restorer) planRefills(ctx context.Context) error {
 }
 
 // hasOtherHistory reports whether the cluster has a rejected segment, and lacks a chosen one although it has no gap there.
-func (p *Partition) hasOtherHistory(known *catalog.Log, gaps [][2]ids.Offset) bool {
+func (p *Partition) hasOtherHistory(known *catalog.Log, gaps defects.List) bool {
 	return slices.ContainsFunc(p.rejected, func(s *catalog.Segment) bool { return known.State(s.ID) == catalog.CopyFinished }) &&
 		slices.ContainsFunc(p.segments, func(s *catalog.Segment) bool {
 			return known.State(s.ID) == catalog.DeleteFinished && s.Last >= p.deletedBefore && !inGap(s, gaps)
 		})
 }
 
-func inGap(s *catalog.Segment, gaps [][2]ids.Offset) bool {
-	return slices.ContainsFunc(gaps, func(g [2]ids.Offset) bool { return s.Start < g[1] && g[0] <= s.Last })
+func inGap(s *catalog.Segment, gaps defects.List) bool {
+	return slices.ContainsFunc(gaps, func(g defects.Defect) bool { return s.Start < g.To && g.From <= s.Last })
 }
 
 // refill returns the records of the chosen segments that have offsets in the gaps.
-func (p *Partition) refill(known *catalog.Log, gaps [][2]ids.Offset, epoch ids.LeaderEpoch) (out []catalog.Record) {
+func (p *Partition) refill(known *catalog.Log, gaps defects.List, epoch ids.LeaderEpoch) (out []catalog.Record) {
 	for _, s := range p.segments {
 		if known.State(s.ID) == catalog.DeleteStarted || !inGap(s, gaps) {
 			continue

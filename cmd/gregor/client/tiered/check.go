@@ -17,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/objects"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
@@ -218,7 +219,7 @@ func (c *Checker) judge(p *checked, now *catalog.Log) {
 		c.failed = append(c.failed, offsets.Failed(p.TopicPartition, fmt.Errorf("not checked for gaps: %w", err)))
 	} else if p.exists {
 		for _, g := range Gaps(now.Entries(), ids.Offset(p.start.Offset), ids.Offset(p.localStart.Offset)) {
-			c.add(p, Gap, g[0], "offsets %d to %d are neither on the leader's disk nor in a remote segment", g[0], g[1]-1)
+			c.add(p, Gap, g.From, "offsets %d to %d are neither on the leader's disk nor in a remote segment", g.From, g.To-1)
 		}
 	}
 	orphans := slices.DeleteFunc(p.stored, func(s remote.Stored) bool { return known[s.ID] || now.State(s.ID) != catalog.DeleteFinished })
@@ -250,18 +251,18 @@ func (c *Checker) add(p *checked, kind string, offset ids.Offset, format string,
 }
 
 // Gaps returns the ranges within [from, to) that no finished segment has. The entries are in the order of their starts.
-func Gaps(entries []catalog.Entry, from, to ids.Offset) (out [][2]ids.Offset) {
+func Gaps(entries []catalog.Entry, from, to ids.Offset) (out defects.List) {
 	for _, e := range entries {
 		if e.State != catalog.CopyFinished || e.Start >= to {
 			continue
 		}
 		if e.Start > from {
-			out = append(out, [2]ids.Offset{from, e.Start})
+			out = append(out, defects.Defect{Kind: defects.RemoteGap, From: from, To: e.Start, Certain: true})
 		}
 		from = max(from, e.Last+1)
 	}
 	if from < to {
-		out = append(out, [2]ids.Offset{from, to})
+		out = append(out, defects.Defect{Kind: defects.RemoteGap, From: from, To: to, Certain: true})
 	}
 	return out
 }
