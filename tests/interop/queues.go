@@ -2,14 +2,9 @@ package main
 
 import (
 	"errors"
-	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tests/process/clients"
 	"github.com/gregorbroker/gregor/tests/rig/node"
@@ -21,8 +16,7 @@ func (s *suite) queues() {
 		name string
 		f    func(*c)
 	}{
-		{"queues/order-and-delay/java", func(t *c) { orderAndDelay(t, "ordered-java", t.javaCommand("QueueOrder")) }},
-		{"queues/order-and-delay/python", func(t *c) { orderAndDelay(t, "ordered-python", t.pythonCommand("queue_order.py")) }},
+		{"queues/guide", guideExamples},
 		{"queues/refused-with-an-apache-broker", refusedWithApache},
 		{"queues/exactly-once/10000-jobs", func(t *c) { exactlyOnce(t, 10_000, 1) }},
 		{"queues/exactly-once/100000-jobs", func(t *c) { exactlyOnce(t, 100_000, 6) }},
@@ -66,6 +60,23 @@ func (t *c) pythonCommand(file string) []string {
 	return []string{py, filepath.Join(t.root, "tests", "interop", "python", file)}
 }
 
+// goCommand builds a program from a folder of tests/interop, and returns the command line that starts it.
+func (t *c) goCommand(folder string) []string {
+	program := filepath.Join(t.cache, folder)
+	build := exec.Command("go", "build", "-o", program, "./tests/interop/"+folder)
+	build.Dir = t.root
+	_, err := t.exec(build, "")
+	t.check(err)
+	return []string{program}
+}
+
+// exactlyOnceWorkers returns the command lines of the guide's workers with transactions, by language.
+func (t *c) exactlyOnceWorkers() map[string][]string {
+	return map[string][]string{
+		"java": t.javaCommand("QueueWorker"), "python": t.pythonCommand("queue_worker.py"), "go": t.goCommand("queueworker"),
+	}
+}
+
 // ourCommand runs a command of gregor against t.srv. Blanks separate its arguments.
 func (t *c) ourCommand(line string) (string, error) {
 	return t.exec(exec.Command(t.gregor(), append(strings.Fields(line), "-b", t.srv.Addr())...), "")
@@ -75,60 +86,6 @@ func (t *c) mustRun(line string) string {
 	out, err := t.ourCommand(line)
 	t.check(err)
 	return out
-}
-
-// orderAndDelay lets two members read keys whose third record fails once. No later record of a key may be accepted
-// before it, and it must return only after the delay.
-func orderAndDelay(t *c, name string, command []string) {
-	const keys, perKey, delay = 5, 8, time.Second
-	t.topic(name, 1)
-	t.mustRun(fmt.Sprintf("share create %s %s --order key --retry-delay %v", name, name, delay))
-	ctx, cancel := limited()
-	defer cancel()
-	cl := t.kgo(kgo.DefaultProduceTopic(name), kgo.ProducerLinger(0))
-	defer cl.Close()
-	for i := range keys * perKey { // one batch each, so that a fetch gets only a few records
-		t.check(cl.ProduceSync(ctx, kgo.KeyStringRecord(fmt.Sprint("k", i%keys), fmt.Sprint(i/keys))).FirstErr())
-	}
-	// Both members append to one file before they acknowledge, so it has the order of processing.
-	events, err := os.OpenFile(filepath.Join(t.srv.Dir(), name+".txt"), os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
-	t.check(err)
-	defer events.Close()
-	for range 2 {
-		var stderr strings.Builder
-		cmd := exec.Command(command[0], append(command[1:], t.srv.Addr(), name)...)
-		cmd.Stdout, cmd.Stderr = events, &stderr
-		t.check(cmd.Start())
-		defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait(); t.log = append(t.log, clip(stderr.String())) }()
-	}
-	t.awaitProgress(name, keys*perKey)
-	text, err := os.ReadFile(events.Name())
-	t.check(err)
-	t.log = append(t.log, string(text))
-	next, releasedAt := map[string]int{}, map[string]int64{}
-	for line := range strings.Lines(string(text)) {
-		var key, outcome string
-		var value int
-		var ms int64
-		_, err := fmt.Sscan(line, &key, &value, &outcome, &ms)
-		t.check(err)
-		switch {
-		case outcome == "RELEASE" && value == 2:
-			releasedAt[key] = ms
-		case outcome == "RELEASE":
-		case value != next[key]:
-			t.lostData("%s: record %d was accepted when %d was due", key, value, next[key])
-		case value == 2 && (releasedAt[key] == 0 || ms-releasedAt[key] < delay.Milliseconds()-1): // the times are rounded
-			t.fatalf("%s: record 2 was released at %d ms, and has returned at %d ms", key, releasedAt[key], ms)
-		default:
-			next[key]++
-		}
-	}
-	for k := range keys {
-		if n := next[fmt.Sprint("k", k)]; n != perKey {
-			t.lostData("k%d: %d of %d records were accepted", k, n, perKey)
-		}
-	}
 }
 
 // refusedWithApache checks that the settings are refused while a broker of Apache Kafka is registered, and only then.

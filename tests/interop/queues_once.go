@@ -104,12 +104,7 @@ func exactlyOnce(t *c, jobs, rounds int) {
 
 // startWorkers returns a function that ends the workers. It may be called twice.
 func (r *jobRun) startWorkers() (stop func()) {
-	goWorker := filepath.Join(r.cache, "queueworker")
-	build := exec.Command("go", "build", "-o", goWorker, "./tests/interop/queueworker")
-	build.Dir = r.root
-	_, err := r.exec(build, "")
-	r.check(err)
-	commands := map[string][]string{"java": r.javaCommand("QueueWorker"), "python": r.pythonCommand("queue_worker.py"), "go": {goWorker}}
+	commands := r.exactlyOnceWorkers()
 	for i, language := range []string{"java", "java", "python", "python", "python", "go", "go", "go"} {
 		log, err := os.Create(filepath.Join(r.srv.Dir(), fmt.Sprintf("%s-%d.log", language, i)))
 		r.check(err)

@@ -12,12 +12,27 @@ import org.apache.kafka.common.serialization.*;
  */
 public class QueueWorker {
     public static void main(String[] args) {
+        stopOnSigterm();
         try {
             work(args[0], args[1]);
+            Runtime.getRuntime().halt(0); // otherwise the exit code after SIGTERM is 143
         } catch (RuntimeException e) {
             e.printStackTrace();
             Runtime.getRuntime().halt(1); // the threads of the clients would keep the process alive
         }
+    }
+
+    /** Makes SIGTERM set `stopping`. The JVM would end when the hook returns, so the hook waits for this thread. */
+    static void stopOnSigterm() {
+        var worker = Thread.currentThread();
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+            stopping = true;
+            try {
+                worker.join();
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+            }
+        }));
     }
 
     /** Prints the job and takes a moment, so that the test can pause or kill a worker that has records. Some jobs are slow or fail. */
@@ -32,6 +47,8 @@ public class QueueWorker {
     }
 
     // guide: begin
+    static volatile boolean stopping; // a shutdown hook sets it, and waits for work
+
     static void work(String brokers, String id) {
         var text = new StringDeserializer();
         var jobs = new KafkaShareConsumer<>(Map.of("bootstrap.servers", brokers, "group.id", "workers",
@@ -41,7 +58,7 @@ public class QueueWorker {
             new StringSerializer(), new StringSerializer());
         results.initTransactions();
         jobs.subscribe(List.of("jobs"));
-        while (true) {
+        while (!stopping) {
             var records = jobs.poll(Duration.ofSeconds(1));
             if (records.isEmpty()) continue;
             var claims = new HashMap<TopicPartition, OffsetAndMetadata>();
@@ -59,6 +76,7 @@ public class QueueWorker {
             }
             for (var r : records) jobs.acknowledge(r, outcome);
         }
+        jobs.close(); // sends the last answers
     }
 
     static OffsetAndMetadata claim(List<ConsumerRecord<String, String>> records) {

@@ -4,7 +4,9 @@ Turns each record of the topic jobs into one record of the topic results. docs/r
 """
 
 import faulthandler
+import signal
 import sys
+import threading
 import time
 
 from confluent_kafka import (
@@ -29,13 +31,15 @@ def process(record: Message) -> str:
 
 # guide: begin
 def work(brokers: str, worker_id: str) -> None:
+    stop = threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: stop.set())
     member = {"bootstrap.servers": brokers, "group.id": "workers"}
     jobs = ShareConsumer({**member, "share.acknowledgement.mode": "explicit"})
     group = Consumer(member).consumer_group_metadata()
     results = Producer({"bootstrap.servers": brokers, "transactional.id": worker_id})
     results.init_transactions()
     jobs.subscribe(["jobs"])
-    while True:
+    while not stop.is_set():
         faulthandler.dump_traceback_later(15, exit=True)  # ends the process if the claim hangs
         records = [r for r in jobs.poll(1) if not r.error()]
         if not records:
@@ -54,6 +58,7 @@ def work(brokers: str, worker_id: str) -> None:
             outcome = AcknowledgeType.RELEASE
         for r in records:
             jobs.acknowledge(r, outcome)
+    jobs.close()  # sends the last answers
 
 
 def claims(records: list[Message]) -> list[TopicPartition]:

@@ -10,7 +10,9 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,7 +21,9 @@ import (
 )
 
 func main() {
-	log.Fatal(work(context.Background(), strings.Split(os.Args[1], ","), os.Args[2]))
+	if err := work(context.Background(), strings.Split(os.Args[1], ","), os.Args[2]); err != nil {
+		log.Fatal(err)
+	}
 }
 
 // process prints the job and takes a moment, so that the test can pause or kill a worker that has records. Some jobs are slow or fail.
@@ -43,27 +47,37 @@ func work(ctx context.Context, brokers []string, id string) error {
 	if err != nil {
 		return err
 	}
-	for ctx.Err() == nil {
-		jobs := cl.PollFetches(ctx)
-		if jobs.NumRecords() == 0 {
-			continue
-		}
-		if err := cl.BeginTransaction(); err != nil {
-			return err
-		}
-		failed := writeResults(ctx, cl, jobs.Records())
-		if failed == nil {
-			failed = claim(ctx, cl, id, jobs)
-		}
-		if err := cl.EndTransaction(ctx, failed == nil); err != nil {
-			return err
-		}
-		if failed != nil {
-			log.Println("aborting:", failed)
-			cl.MarkAcks(kgo.AckRelease, jobs.Records()...) // otherwise the next poll accepts them
+	defer cl.Close() // sends the last answers
+	stop, cancel := signal.NotifyContext(ctx, syscall.SIGTERM)
+	defer cancel()
+	for stop.Err() == nil {
+		if jobs := cl.PollFetches(stop); jobs.NumRecords() > 0 {
+			if err := transact(ctx, cl, id, jobs); err != nil {
+				return err
+			}
 		}
 	}
-	return ctx.Err()
+	return nil
+}
+
+func transact(ctx context.Context, cl *kgo.Client, id string, jobs kgo.Fetches) error {
+	if err := cl.BeginTransaction(); err != nil {
+		return err
+	}
+	failed := writeResults(ctx, cl, jobs.Records())
+	if failed == nil {
+		failed = claim(ctx, cl, id, jobs)
+	}
+	if err := cl.EndTransaction(ctx, failed == nil); err != nil {
+		return err
+	}
+	outcome := kgo.AckAccept
+	if failed != nil {
+		log.Println("aborting:", failed)
+		outcome = kgo.AckRelease
+	}
+	cl.MarkAcks(outcome, jobs.Records()...)
+	return nil
 }
 
 func writeResults(ctx context.Context, cl *kgo.Client, jobs []*kgo.Record) error {
