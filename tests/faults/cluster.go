@@ -47,7 +47,7 @@ func (r *run) properties() map[string]string {
 		"group.share.delivery.count.limit":        fmt.Sprint(deliveryLimit),
 		"group.share.min.record.lock.duration.ms": "1000",
 		"group.share.max.record.lock.duration.ms": ms(max(time.Minute, 2*r.session())),
-		"group.share.record.lock.duration.ms":     ms(2 * r.session()),
+		"group.share.record.lock.duration.ms":     ms(r.lock()),
 
 		"group.streams.initial.rebalance.delay.ms": "100",
 		"group.streams.num.standby.replicas":       fmt.Sprint(streamsStandbys),

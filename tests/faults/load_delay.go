@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // queue is a share group with a delay, and perhaps an order. It reads the stream with its name.
@@ -36,7 +37,9 @@ type queue struct {
 }
 
 func startDelay(r *run) (func() error, error) {
-	return (&queue{order: "none", perKey: 1, perTick: 3, delay: 300 * time.Millisecond}).start(r, "delay", nil)
+	q := &queue{order: "none", perKey: 1, perTick: 3, delay: 300 * time.Millisecond}
+	q.timeout = drawJobTimeout(r, "delay")
+	return q.start(r, "delay", nil)
 }
 
 func (q *queue) start(r *run, name string, shape func(*kgo.Record)) (judge func() error, err error) {
@@ -50,11 +53,15 @@ func (q *queue) start(r *run, name string, shape func(*kgo.Record)) (judge func(
 	}
 	p := q.newProducer("jobs", idempotent)
 	p.shape = shape
+	if q.timeout > 0 { // a member gets one job at a time, and the brokers ask each other before each
+		r.say("the share group %s has long jobs", name)
+		q.perTick, p.gap = 1, 500*time.Millisecond
+	}
 	p.produce(q.perTick)
-	for i := range 3 {
+	for i, h := range []*habits{{}, {}, {}, {inTurn: true}, {hangs: true}} {
 		r.read(func(ctx context.Context) {
 			for rnd := random(r.seed, fmt.Sprint(name, " member", i)); ctx.Err() == nil; {
-				q.member(ctx, rnd)
+				q.member(ctx, rnd, h)
 			}
 		})
 	}
@@ -80,17 +87,37 @@ func (q *queue) configure(ctx context.Context) error {
 	return (&shareGroup{stream: q.stream}).configure(ctx) // a broker that has these configs also has the earlier ones
 }
 
+// habits say how a member differs from a plain one of franz-go.
+type habits struct {
+	inTurn   bool // it asks one broker at a time, and only after it has answered for its records, as librdkafka does
+	hangs    bool // it sometimes answers after its locks have expired
+	nextHang time.Time
+}
+
+// lock is group.share.record.lock.duration.ms.
+func (r *run) lock() time.Duration { return 2 * r.session() }
+
 // member releases some records, and accepts the others. It leaves after a random number of polls.
-func (q *queue) member(ctx context.Context, rnd *rand.Rand) {
+func (q *queue) member(ctx context.Context, rnd *rand.Rand, h *habits) {
 	session := &shareSession{r: q.r, results: map[int32]bool{}}
 	opts := []kgo.Opt{kgo.ShareGroup(q.topic), kgo.ConsumeTopics(q.topic), kgo.WithHooks(session), kgo.ShareAckCallback(session.acknowledged),
-		kgo.ShareMaxRecords(1 + rnd.Int32N(200)), kgo.ShareMaxRecordsStrict()}
-	cl := q.r.newClient(opts[:len(opts)-rnd.IntN(2)]...)
+		kgo.ShareMaxRecords(1 + rnd.Int32N(200))}
+	if rnd.IntN(2) == 0 {
+		opts = append(opts, kgo.ShareMaxRecordsStrict())
+	}
+	if h.inTurn || h.hangs && rnd.IntN(2) == 0 {
+		opts = append(opts, kgo.SoftwareNameAndVersion("librdkafka", "2.16.0"), kgo.MaxConcurrentFetches(0))
+	}
+	cl := q.r.newClient(opts...)
 	defer cl.Close()
 	for polls := 50 + rnd.IntN(200); polls > 0 && ctx.Err() == nil; polls-- {
 		q.r.pause(ctx, tick)
 		records := cl.PollFetches(ctx).Records()
 		poll := history.Attempt{Poll: q.r.ids.Add(1), Requested: session.polled(), Received: q.r.now()}
+		if h.hangs && time.Now().After(h.nextHang) && q.mayHangWith(records) {
+			poll.Hung = q.hang(rnd)
+			h.nextHang = time.Now().Add(q.r.lock()) // meanwhile its keys catch up
+		}
 		if q.splits && len(records) > 1 { // the later part is answered first, in a request of its own
 			n := 1 + rnd.IntN(len(records)-1)
 			if !q.answer(ctx, cl, session, rnd, poll, records[n:]) {
@@ -103,6 +130,24 @@ func (q *queue) member(ctx context.Context, rnd *rand.Rand) {
 			return // a late result would count for the next poll
 		}
 	}
+}
+
+// mayHangWith reports whether the records of a poll are far from the delivery limit, so that an expired lock gives none up.
+func (q *queue) mayHangWith(records []*kgo.Record) bool {
+	retried := slices.ContainsFunc(records, func(r *kgo.Record) bool { return r.DeliveryCount() > 2 })
+	return len(records) > 0 && !retried
+}
+
+// hang waits until a lock or the job timeout has expired, or until the writers end. It returns the time in µs. Half of the
+// waits end so soon after that time that the records may still wait for their retry, and a late answer counts.
+func (q *queue) hang(rnd *rand.Rand) int64 {
+	began, late := q.r.now(), q.delay
+	if rnd.IntN(2) == 0 {
+		late = q.r.lock() / 2
+	}
+	limit := pick(rnd, q.r.lock(), max(q.r.lock(), q.timeout))
+	load.Pause(q.r.writing, limit+time.Duration(rnd.Int64N(int64(late))))
+	return q.r.now() - began
 }
 
 // answer acknowledges records of a poll, and reports whether the results have arrived.
@@ -176,7 +221,7 @@ func (q *queue) judge() error {
 	})
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	times := history.Backoff{First: q.delay.Microseconds(), Most: 4 * q.delay.Microseconds(), Lock: 2 * q.r.session().Microseconds()}
+	times := history.Backoff{First: q.delay.Microseconds(), Most: 4 * q.delay.Microseconds(), Lock: q.r.lock().Microseconds()}
 	for p, attempts := range q.attempts {
 		where := "the share group of " + q.parts[p].Name
 		q.r.report(history.CheckLocks(where, attempts))

@@ -21,8 +21,9 @@ import (
 type jobRules struct {
 	byHeader     bool
 	wait, maxAge time.Duration
-	stopAfter    int32 // deliveries after which a job blocks its key; 0 if it is given up
-	splits       bool  // members answer for a fetch in two parts
+	timeout      time.Duration // of a job; 0 if the lock limits it
+	stopAfter    int32         // deliveries after which a job blocks its key; 0 if it is given up
+	splits       bool          // members answer for a fetch in two parts
 }
 
 func (j *jobRules) configs() (out []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
@@ -34,9 +35,15 @@ func (j *jobRules) configs() (out []kmsg.IncrementalAlterConfigsRequestResourceC
 	set(j.byHeader, "gregor.share.deliver.at.enable", true)
 	set(j.wait > 0, "gregor.share.delivery.delay.ms", j.wait.Milliseconds())
 	set(j.maxAge > 0, "gregor.share.max.age.ms", j.maxAge.Milliseconds())
+	set(j.timeout > 0, "gregor.share.job.timeout.ms", j.timeout.Milliseconds())
 	set(j.stopAfter > 0, "gregor.share.order.block.enable", true)
 	set(j.stopAfter > 0, "share.delivery.count.limit", j.stopAfter)
 	return out
+}
+
+// drawJobTimeout gives a queue long jobs in a third of the seeds.
+func drawJobTimeout(r *run, queue string) time.Duration {
+	return pick(random(r.seed, queue+" job timeout"), 0, 0, 2*r.lock())
 }
 
 func (j *jobRules) alwaysFails(r *kgo.Record) bool { return j.stopAfter > 0 && r.Offset%100 == 7 }
@@ -124,6 +131,7 @@ func startBlocked(r *run) (func() error, error) {
 	rnd := random(r.seed, "blocked")
 	q := &queue{order: "key", perKey: 1, perTick: 1, delay: 20 * time.Millisecond,
 		jobRules: jobRules{byHeader: true, wait: 100 * time.Millisecond, stopAfter: 3, splits: true}}
+	q.timeout = drawJobTimeout(r, "blocked")
 	judge, err := q.start(r, "blocked", func(record *kgo.Record) {
 		if record.Key = []byte{byte(rnd.IntN(30))}; rnd.IntN(10) == 0 {
 			q.deliverIn(record, time.Second)

@@ -16,6 +16,7 @@ func startOrder(r *run) (func() error, error) {
 	if q.order == "partition" || keys < 10 || rnd.IntN(4) == 0 { // with few keys, single records would be slower than the producer
 		q.perKey = 100
 	}
+	q.timeout = drawJobTimeout(r, "order")
 	return q.start(r, "order", func(record *kgo.Record) {
 		if k := rnd.IntN(keys + 1); k > 0 {
 			record.Key = []byte{byte(k)}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // guarantee is what a producer asks for.
@@ -31,6 +32,7 @@ type producer struct {
 	rnd   *rand.Rand
 	last  history.Value
 	shape func(*kgo.Record) // may set the key, or make the record a tombstone
+	gap   time.Duration     // that produce waits in addition to each tick
 }
 
 // newProducer returns a producer without a client.
@@ -123,6 +125,9 @@ func (p *producer) produce(perTick int) {
 						written[partition].mark(s.Invoked)
 					}
 				})
+			}
+			if p.gap > 0 {
+				load.Pause(ctx, p.gap)
 			}
 		}
 		_ = p.cl.Flush(p.r.reading) // it fails only if the run gives up its clients

@@ -15,6 +15,7 @@ type Attempt struct {
 	// Requested is a time before the request that acquired the record. Received is a time after its response and
 	// before the acknowledgement.
 	Requested, Received int64
+	Hung                int64 // for how long after Received the member has certainly not answered
 	Released            bool  // the member did not accept or reject the record
 	Confirmed           bool  // the broker confirmed the acknowledgement
 	Answered            int64 // a time after that confirmation
@@ -36,8 +37,8 @@ func CheckOrder(where string, attempts []Attempt) []Violation {
 	for _, a := range attempts {
 		polled[delivery{a.Poll, a.Offset}] = true
 		open[a.Offset] = max(open[a.Offset], a.Requested)
-		if first, ok := answered[a.Offset]; !a.Released && (!ok || a.Received < first) {
-			answered[a.Offset] = a.Received
+		if first, ok := answered[a.Offset]; !a.Released && (!ok || a.Received+a.Hung < first) {
+			answered[a.Offset] = a.Received + a.Hung
 		}
 	}
 	sorted := slices.SortedFunc(slices.Values(attempts), func(a, b Attempt) int {

@@ -12,6 +12,8 @@ func TestOrder(t *testing.T) {
 		{"", "both come together, and again", []Attempt{{Key: 1, Poll: 9, Received: 30, Released: true}, {Key: 1, Requested: 40, Received: 50}}},
 		{"", "the keys differ", []Attempt{{Key: 2, Requested: 40, Received: 50}}},
 		{"", "a slow member answers after its lock has expired", []Attempt{{Key: 1, Received: 10}, {Key: 1, Received: 50}}},
+		{"", "a late answer counts", []Attempt{{Key: 1, Received: 10, Hung: 15}}},
+		{"overtaken", "the member with the first record still hangs", []Attempt{{Key: 1, Received: 10, Hung: 25}}},
 		{"overtaken", "the first record comes later", []Attempt{{Key: 1, Received: 35}}},
 		{"overtaken", "the first record was released", []Attempt{{Key: 1, Received: 10, Released: true}, {Key: 1, Received: 35}}},
 		{"overtaken", "the acceptance had failed", []Attempt{{Key: 1, Received: 10}, {Key: 1, Requested: 40, Received: 50}}},
