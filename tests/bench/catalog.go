@@ -132,11 +132,19 @@ func requestsOfOneNode() []measurement {
 			shows("more_pct", "transactional producer: more CPU per GiB than an idempotent one", "%", atMost(10)),
 		}},
 		{name: "share", subject: queues, run: onNode(shareConsumers(1)), kafka: afterWarmUp, rows: shareRows("1 consumer")},
+		{name: "worker", subject: queues, run: onNode(workerOnNode), kafka: noRound, rows: workerRows("one node")},
 		{name: "share-4", subject: queues, run: onNode(shareConsumers(4)), kafka: afterWarmUp, byName: true, rows: shareRows("4 consumers")},
 		{name: "share-1000", subject: queues, run: onNode(shareConsumers(1000)), byName: true, rows: []row{shows("krec_s", "share group, 1,000 consumers", "krec/s")}},
 		{name: "share-ack", subject: queues, run: onNode(shareAcknowledgements), kafka: afterWarmUp, byName: true, rows: []row{
 			shows("p99_ms", "an acknowledgement is stored, p99", "ms", atMost(2)),
 		}},
+	}
+}
+
+func workerRows(nodes string) []row {
+	return []row{
+		shows("order_rate", "the guide's Python worker, "+nodes+": jobs of one key, in order", "1/s"),
+		shows("retry_rate", "… with a retry delay, a backlog in one partition", "1/s"),
 	}
 }
 
@@ -153,6 +161,7 @@ func ofThreeNodes() []measurement {
 			shows("rate", "three replicas: transactions of 10 records, one after another", "1/s", atLeast(300)),
 			shows("cpu_us", "… CPU of a transaction on all nodes", "µs"),
 		}},
+		{name: "worker-replicated", subject: queues, run: onCluster(workerOnCluster), kafka: noRound, rows: workerRows("three nodes")},
 		{name: "replicated-latency", subject: latency, run: onCluster(replicatedLatency(100)), kafka: afterWarmUps, rows: []row{
 			shows("ack_p50_ms", "three replicas, 100 records/s: acknowledged, p50", "ms"),
 			shows("ack_p99_ms", "… p99", "ms"),
