@@ -49,10 +49,19 @@ func (r *run) examine(except ...doctor.State) (lines []string) {
 }
 
 // examineService leaves out the findings that stay after a repair until an operator deletes a file. They would hide a silent doctor.
+// So would the true findings about what the workloads of queues do on purpose.
 func (r *run) examineService() []string {
 	return slices.DeleteFunc(r.examine(doctor.DataSetAside), func(line string) bool {
-		return strings.Contains(line, string(doctor.RecordsMissing)) && strings.Contains(line, probesTopic+"-")
+		missing := strings.Contains(line, string(doctor.RecordsMissing)) && strings.Contains(line, probesTopic+"-")
+		return missing || slices.ContainsFunc(r.queues, func(q *queue) bool { return q.causes(line) })
 	})
+}
+
+// causes reports whether the queue gives doctor a reason for a finding at this time.
+func (q *queue) causes(finding string) bool {
+	hangs := q.hanging.Load() && strings.Contains(finding, string(doctor.WorkerHangs))
+	discards := q.maxAge > 0 && strings.Contains(finding, string(doctor.JobsDiscarded))
+	return (hangs || discards) && strings.HasPrefix(finding, "share group "+q.topic+":")
 }
 
 // awaitCleanReport waits until doctor has no complaint about a cluster that has recovered.

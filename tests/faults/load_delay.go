@@ -28,6 +28,7 @@ type queue struct {
 	delay    time.Duration // of the first retry; it is doubled twice
 	finished *progress
 	backlog  atomic.Int32 // the producer of parkMany
+	hanging  atomic.Bool  // a member does so on purpose
 	jobRules
 
 	mu       sync.Mutex
@@ -43,9 +44,10 @@ func startDelay(r *run) (func() error, error) {
 }
 
 func (q *queue) start(r *run, name string, shape func(*kgo.Record)) (judge func() error, err error) {
-	if q.stream, err = r.newStream(name, r.size.part(partitions, 16, 6)); err != nil {
+	if q.stream, err = r.newStream(name, r.size.part(partitions, 16, 6), "retention.ms", "-1"); err != nil {
 		return nil, err
 	}
+	r.queues = append(r.queues, q)
 	q.attempts, q.moves = make([][]history.Attempt, len(q.parts)), make([][]history.Move, len(q.parts))
 	q.finished = r.watch(&progress{name: "the acknowledgements of the share group " + name, controller: true})
 	if err := r.retry("the configs of the share group "+name, q.configure); err != nil {
@@ -141,6 +143,8 @@ func (q *queue) mayHangWith(records []*kgo.Record) bool {
 // hang waits until a lock or the job timeout has expired, or until the writers end. It returns the time in µs. Half of the
 // waits end so soon after that time that the records may still wait for their retry, and a late answer counts.
 func (q *queue) hang(rnd *rand.Rand) int64 {
+	q.hanging.Store(true)
+	defer q.hanging.Store(false)
 	began, late := q.r.now(), q.delay
 	if rnd.IntN(2) == 0 {
 		late = q.r.lock() / 2
@@ -227,6 +231,7 @@ func (q *queue) judge() error {
 		q.r.report(history.CheckLocks(where, attempts))
 		limit := cmp.Or(q.stopAfter, math.MaxInt32)
 		q.r.report(history.CheckJobs(where, attempts, q.moves[p], limit))
+		q.r.report(history.CheckLateAnswers(where, history.WithSkips(attempts, q.moves[p])))
 		q.r.report(history.CheckOrder(where, history.WithSkips(attempts, q.moves[p])))
 		delayed := slices.DeleteFunc(slices.Clone(attempts), func(a history.Attempt) bool { return a.Count > limit }) // a retry ends the delay
 		q.r.report(history.CheckDelays(where, delayed, times))

@@ -91,7 +91,7 @@ var knownFaults = []knownFault{
 			Old: "if reads || begins && !s.initializing.has(tp.Topic, tp.Partition) {",
 			New: "if !MUTANT && (reads || begins && !s.initializing.has(tp.Topic, tp.Partition)) {"}}},
 	{"a late answer is confirmed, and its job runs again",
-		staged{1, plain + "partitions=1,log-dirs=1,tls=0", "delay", "stop"}, `redelivered`,
+		staged{1, plain + "partitions=1,log-dirs=1,tls=0,steps=6,hold=60", "delay", "stop"}, `ignored-answer`,
 		[]mutant.Edit{{File: "sharegroup/window/acknowledge.go",
 			Old: "		if r.lostBy(member) {\n",
 			New: "		if MUTANT && r.lostBy(member) {\n continue\n}\n if r.lostBy(member) {\n"}}},

@@ -54,6 +54,7 @@ type run struct {
 
 	// The workloads set these fields when they start.
 	streams      []*stream
+	queues       []*queue
 	watched      []*progress
 	judges       []func() error
 	calm         []func() error // called between two faults, while the cluster is healthy
@@ -165,6 +166,7 @@ func (r *run) exercise() error {
 	}
 	r.say("the topics are deleted")
 	r.dumpHistories()
+	r.queues = nil
 	r.streams, r.calm, r.watched, r.judges, r.settle, r.afterClients = nil, nil, nil, nil, nil, nil
 	return r.checkIdle(idle)
 }

@@ -51,7 +51,32 @@ func CheckJobs(where string, attempts []Attempt, moves []Move, limit int32) []Vi
 	return f.violations()
 }
 
-// WithSkips returns the attempts for CheckOrder, with a final answer for each skip of a record that a member has received.
+// CheckLateAnswers checks the attempts at the records of one partition. A late answer must be refused if another member
+// has the record. It is confirmed without an effect only if the record is already finished. CheckLateAnswers reports:
+//
+//   - ignored-answer: a record came again after a member that had hung was told that its acceptance counts
+func CheckLateAnswers(where string, attempts []Attempt) []Violation {
+	f, byOffset := findings{where: where}, map[int64][]Attempt{}
+	for _, a := range attempts {
+		byOffset[a.Offset] = append(byOffset[a.Offset], a)
+	}
+	for _, late := range attempts {
+		if late.Hung == 0 || late.Released || !late.Confirmed {
+			continue
+		}
+		others := byOffset[late.Offset]
+		mayHaveFinished := func(a Attempt) bool { return a.Poll != late.Poll && !a.Released && a.Received <= late.Answered }
+		cameAgain := func(a Attempt) bool {
+			return a.Count > late.Count && a.Requested > late.Received && a.Received > late.Answered
+		}
+		if slices.ContainsFunc(others, cameAgain) && !slices.ContainsFunc(others, mayHaveFinished) {
+			f.add("ignored-answer", "offset %d came again after the acceptance of its delivery %d was confirmed at %d", late.Offset, late.Count, late.Answered)
+		}
+	}
+	return f.violations()
+}
+
+// WithSkips returns the attempts for CheckOrder and CheckLateAnswers, with a final answer for each skip of a record that a member has received.
 func WithSkips(attempts []Attempt, moves []Move) []Attempt {
 	out := slices.Clone(attempts)
 	for n, m := range moves {

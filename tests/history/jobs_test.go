@@ -29,3 +29,15 @@ func TestCheckJobs(t *testing.T) {
 		}
 	}
 }
+
+func TestLateAnswers(t *testing.T) {
+	late := Attempt{Poll: 1, Count: 1, Received: 10, Hung: 80, Answered: 100, Confirmed: true}
+	refused := late
+	refused.Confirmed = false
+	again := Attempt{Poll: 2, Count: 2, Requested: 90, Received: 110}
+	finished := Attempt{Poll: 3, Count: 3, Requested: 90, Received: 95}
+	expect(t, CheckLateAnswers("g t-0", []Attempt{late}), "")
+	expect(t, CheckLateAnswers("g t-0", []Attempt{refused, again}), "")
+	expect(t, CheckLateAnswers("g t-0", []Attempt{late, again, finished}), "")
+	expect(t, CheckLateAnswers("g t-0", []Attempt{late, again}), "ignored-answer")
+}
