@@ -373,3 +373,34 @@ func (c defectCluster) logLines(topic string) (names []string) {
 	}
 	return names
 }
+
+// Broker 2 returns with the records that an unclean election has dropped, and cannot reach the leader to learn of that.
+func TestHoleIsNotFilledWithDroppedRecords(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		o := rig.Options{Nodes: 3, Controllers: 1, Properties: map[string]string{"auto.leader.rebalance.enable": "false"}}
+		c := startTieredWith(t, o, kgo.DisableIdempotentWrite())
+		c.create("t", []int32{2, 1}, "remote.storage.enable", "false")
+		c.produce("t", 3)
+		c.Stop(1)
+		c.produce("t", 15)
+		c.Stop(2)
+		c.Restart(1)
+		_, err := c.Admin.ElectLeaders(c.Ctx, kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
+		c.Must(err)
+		c.next["t"] = 3
+		c.produce("t", 15)
+		c.Stop(1)
+		c.removeLocal(1, "*08.log")
+		c.Restart(1)
+		c.Must(errors.Join(c.Firewall(1), c.Launch([]int{2})))
+
+		const filled, refused = "Missing records were copied", "Records are missing and cannot be copied"
+		c.Until("broker 2 has answered", func() bool { return c.Logged(filled)+c.Logged(refused) > 0 })
+		n, err := c.fetch(1, "t", func(req *kmsg.FetchRequest) { req.Topics[0].Partitions[0].FetchOffset = 8 })
+		if n > 0 || !errors.Is(err, kerr.CorruptMessage) {
+			t.Fatalf("a consumer gets %d bytes of the hole, and %v", n, err)
+		}
+		c.Must(c.Heal())
+		c.Await(func() error { return matchOutput(&c.Rig, 1, "doctor", `offsets 8 to 11 of t-0.*records-missing`) })
+	})
+}

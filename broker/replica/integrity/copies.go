@@ -56,12 +56,16 @@ type Copy struct {
 // leader epoch is the same on all replicas. If the epochs differ, the local history may be what is wrong: a recovery
 // may have built it from the damaged log.
 func (n Need) Diverged(c Copy) bool {
+	differs := c.Epoch != c.Expected && c.Epoch != ids.NoEpoch && c.Expected != ids.NoEpoch
 	if n == DamagedBatch {
-		differs := c.Epoch != c.Expected && c.Epoch != ids.NoEpoch && c.Expected != ids.NoEpoch
 		return differs && !c.InSync
 	}
+	// A history that was built without a segment has too low an epoch there, but not too high a one. So an earlier epoch
+	// belongs to records that an unclean election has dropped.
+	dropped := differs && c.Epoch < c.Expected && !c.InSync
 	// With a later epoch in its history, the log would seem to match the leader's, and would not be truncated.
-	return c.Latest != ids.NoEpoch && c.Epoch > c.Latest
+	tooNew := c.Latest != ids.NoEpoch && c.Epoch > c.Latest
+	return dropped || tooNew
 }
 
 // Answers is the set of reasons for which other replicas have supplied no copy.

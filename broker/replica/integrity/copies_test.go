@@ -29,6 +29,8 @@ func TestDivergedCopiesAreRefused(t *testing.T) {
 		"the same epoch":                 {Copy{false, 2, 2, 4}, false, false},
 		"another known epoch":            {Copy{false, 3, 2, 4}, true, false},
 		"another known epoch, in sync":   {Copy{true, 3, 2, 4}, false, false},
+		"an earlier epoch":               {Copy{false, 1, 2, 4}, true, true},
+		"an earlier epoch, in sync":      {Copy{true, 1, 2, 4}, false, false},
 		"a later epoch":                  {Copy{false, 5, 2, 4}, true, true},
 		"a later epoch, in sync":         {Copy{true, 5, 2, 4}, false, true},
 		"a message of an old format":     {Copy{false, none, 2, 4}, false, false},
