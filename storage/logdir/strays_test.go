@@ -45,11 +45,11 @@ func TestStraysAreMeasuredUntilTheyAreDeleted(t *testing.T) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
-	measure(Strays{1, 100})
+	measure(Strays{Folders: 1, Bytes: 100})
 	n.must(s.RemoveNow(tp0))
-	measure(Strays{2, 123})
+	measure(Strays{Folders: 2, Bytes: 123})
 	n.must(mem.RemoveAll(old))
-	measure(Strays{1, 23})
+	measure(Strays{Folders: 1, Bytes: 23})
 	if want := []string{"/d: folders: 1, bytes: 100", "/d: folders: 2, bytes: 123"}; !slices.Equal(warnings, want) {
 		t.Errorf("warnings %q, want %q", warnings, want)
 	}
