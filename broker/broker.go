@@ -146,7 +146,7 @@ func New(o Options) (*Broker, error) {
 
 // newTopicCreator returns a creator of topics that have the given configuration; nil = the defaults.
 func (b *Broker) newTopicCreator(config map[string]string) *forward.TopicCreator {
-	spec := func(topic string) forward.TopicSpec {
+	spec := func(topic string) configs.TopicSpec {
 		s := forward.SpecOf(b.config.Now(), topic)
 		if config != nil {
 			s.Configs = config

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"slices"
-	"strings"
 
 	"go.uber.org/zap"
 
@@ -13,36 +12,22 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/remote"
+	"github.com/gregorbroker/gregor/storage/remote/remoteconfig"
 )
-
-// RemoteOptions returns the options of the remote storage that a configuration names.
-func RemoteOptions(v *configs.Values) remote.Options {
-	o := remote.Options{URL: v.String(prop.GregorRemoteStorageURL), Class: v.String(prop.RemoteLogStorageManagerClassName),
-		Plugin: map[string]string{}, Getenv: v.Environment().Get, CacheBytes: v.Long(prop.GregorRemoteStorageCacheBytes)}
-	for key, value := range v.Props() {
-		if key, ok := strings.CutPrefix(key, v.String(prop.RemoteLogStorageManagerImplPrefix)); ok {
-			o.Plugin[key] = strings.TrimSpace(value)
-		}
-	}
-	if v.IsSet(prop.RemoteLogReaderThreads) { // Kafka's default would slow a single cold reader
-		o.Readers = int(v.Int(prop.RemoteLogReaderThreads))
-	}
-	return o
-}
 
 // openRemoteStorage leaves b.tier nil if the broker has no tiered storage.
 func (b *Broker) openRemoteStorage() (err error) {
 	if !b.o.Config.HasRemoteStore() {
 		return nil
 	}
-	o := RemoteOptions(b.o.Config)
+	o := remoteconfig.Options(b.o.Config)
 	o.Store = b.o.Store
 	if b.storage, err = remote.Open(o); err != nil {
 		return err
 	}
 	log := b.o.Logger.Named(TierLogger)
 	log.Info("Tiered storage is on", zap.Stringer("store", b.storage))
-	topics := forward.NewTopicCreator(b.o.Links.Topics, func(string) forward.TopicSpec { return b.remoteMetadataSpec() },
+	topics := forward.NewTopicCreator(b.o.Links.Topics, func(string) configs.TopicSpec { return b.remoteMetadataSpec() },
 		func() int { return b.Image().Cluster.Brokers() }, log)
 	b.tier = tier.New(tier.Options{Node: b.o.ID, ClusterID: b.o.ClusterID, Storage: b.storage, Replicas: b.replicas,
 		Image: b.Image, Applied: b.Applied, Config: b.config.Now, Controller: b.o.Links.Reports, Dial: b.dialCoordinator("tier"),
@@ -58,12 +43,12 @@ func (b *Broker) openRemoteStorage() (err error) {
 
 // remoteMetadataSpec returns the settings of __remote_log_metadata. If no property names a replication factor, a cluster that
 // is still a single node when it gets its first tiered topic has one replica.
-func (b *Broker) remoteMetadataSpec() forward.TopicSpec {
+func (b *Broker) remoteMetadataSpec() configs.TopicSpec {
 	v, cluster := b.config.Now(), b.Image().Cluster
 	_, set := v.RemoteMetadataSetting(configs.RemoteMetadataReplicas)
 	if !set && !v.IsSet(prop.OffsetsTopicReplicationFactor) && cluster.Brokers() == 1 && cluster.Controllers() <= 1 &&
 		slices.Contains(v.List(prop.ProcessRoles), "controller") {
-		return forward.RemoteMetadataSpec(v, 1)
+		return v.RemoteMetadataSpec(1)
 	}
 	return forward.SpecOf(v, ids.RemoteMetadataTopic)
 }

@@ -25,6 +25,8 @@ package groupcoord
 import (
 	"sync/atomic"
 
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/groupcoord/consumer"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
@@ -33,7 +35,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/streams"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"go.uber.org/zap"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // maxLoading is the largest number of partitions that are loaded at the same time.
@@ -169,7 +171,7 @@ func (s *Service) PartitionOf(group string) int32 {
 	if n == 0 {
 		n = s.cfg.OffsetsPartitions
 	}
-	return PartitionFor(group, n)
+	return staterecords.PartitionFor(group, n)
 }
 
 // do runs the request of a client on the group's shard.

@@ -9,13 +9,15 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime/runtimetest"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // testCoordinator is a Service with an in-memory log, a manual clock and topics.
@@ -431,7 +433,7 @@ func TestMemberIDsFitIntoRecords(t *testing.T) {
 func TestPartitionForGroup(t *testing.T) {
 	// Java computes the partition as the absolute value of s.hashCode(), modulo 50.
 	for group, want := range map[string]int32{"": 0, "g": 3, "my-group": 12, "polygenelubricants": 0, "gruppe-ä": 48, "😀": 49} {
-		if got := PartitionFor(group, 50); got != want {
+		if got := staterecords.PartitionFor(group, 50); got != want {
 			t.Errorf("PartitionFor(%q) = %d, want %d", group, got, want)
 		}
 	}

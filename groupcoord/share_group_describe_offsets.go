@@ -1,15 +1,14 @@
 package groupcoord
 
 import (
-	"encoding/json"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // LogEnd describes the end of one partition: the offset after the last record that consumers may read,
@@ -21,7 +20,7 @@ type LogEnd struct {
 	// does not count them.
 	Records int64
 	Counted bool
-	Outlook *sharestate.Outlook // nil if the leader is Apache Kafka or an older gregor
+	Outlook *extensions.Outlook // nil if the leader is Apache Kafka or an older gregor
 }
 
 // Lag returns the number of unfinished records of a share group. s.HasLag must be true.
@@ -161,8 +160,7 @@ func (s *Service) readLogEnds(d *shareOffsets, done func(*shareOffsets)) {
 
 // describe returns the group's entry in the response.
 func (d *shareOffsets) describe(asked *kmsg.DescribeShareGroupOffsetsRequestGroup) kmsg.DescribeShareGroupOffsetsResponseGroup {
-	wantsOutlook := false
-	asked.UnknownTags.Each(func(tag uint32, _ []byte) { wantsOutlook = wantsOutlook || tag == extensions.ShareStatsTag })
+	wantsOutlook := extensions.OutlookTag.In(&asked.UnknownTags)
 	r := kmsg.NewDescribeShareGroupOffsetsResponseGroup()
 	if r.GroupID = asked.GroupID; d.bad != nil {
 		r.ErrorCode, r.ErrorMessage = d.bad.Code, textOf(d.bad)
@@ -178,8 +176,7 @@ func (d *shareOffsets) describe(asked *kmsg.DescribeShareGroupOffsetsRequestGrou
 		t := &r.Topics[len(r.Topics)-1]
 		entry := p.describe()
 		if wantsOutlook && p.end.Outlook != nil {
-			text, _ := json.Marshal(p.end.Outlook) // it cannot fail for this type
-			entry.UnknownTags.Set(extensions.ShareStatsTag, text)
+			extensions.OutlookTag.Set(&entry.UnknownTags, *p.end.Outlook)
 		}
 		t.Partitions = append(t.Partitions, entry)
 	}

@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // simPlace is a partition of a group's topic.
@@ -87,7 +89,7 @@ func (s *sim) judgeLoading(b *simBroker, p int32) {
 	}
 	s.hit("somebody asks while the coordinator loads")
 	for _, group := range []string{classicGroup, modernGroup} {
-		if PartitionFor(group, simParts) != p {
+		if staterecords.PartitionFor(group, simParts) != p {
 			continue
 		}
 		s.fetch(b, group, func(g *kmsg.OffsetFetchResponseGroup) {

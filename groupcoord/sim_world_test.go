@@ -8,12 +8,14 @@ import (
 	"sync"
 	"testing/synctest"
 
-	"github.com/gregorbroker/gregor/groupcoord/modern"
-	"github.com/gregorbroker/gregor/groupcoord/runtime/runtimetest"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+
+	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/groupcoord/runtime/runtimetest"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // The simulation of group coordinators has three brokers with a replicated log, and the
@@ -252,7 +254,7 @@ func (s *sim) commit(p int32) {
 func (s *sim) coordinator(group string) *simBroker {
 	if !s.calm && s.rnd.IntN(8) == 0 {
 		if i := s.another(-1); i >= 0 {
-			if b := s.brokers[i]; b.told[PartitionFor(group, simParts)] != 0 && !s.leads(b, group) {
+			if b := s.brokers[i]; b.told[staterecords.PartitionFor(group, simParts)] != 0 && !s.leads(b, group) {
 				s.hit("a former leader is asked")
 			}
 			return s.brokers[i]
@@ -263,7 +265,7 @@ func (s *sim) coordinator(group string) *simBroker {
 
 // leader returns the leader of the group's partition, or nil.
 func (s *sim) leader(group string) *simBroker {
-	if i := s.log.parts[PartitionFor(group, simParts)].leader; i >= 0 && s.brokers[i].alive {
+	if i := s.log.parts[staterecords.PartitionFor(group, simParts)].leader; i >= 0 && s.brokers[i].alive {
 		return s.brokers[i]
 	}
 	return nil
@@ -271,7 +273,7 @@ func (s *sim) leader(group string) *simBroker {
 
 // leads() returns true if the broker leads the group's partition and has been notified of this.
 func (s *sim) leads(b *simBroker, group string) bool {
-	p := PartitionFor(group, simParts)
+	p := staterecords.PartitionFor(group, simParts)
 	part := &s.log.parts[p]
 	return b.alive && part.leader == b.id && b.told[p] == part.epoch
 }

@@ -8,7 +8,8 @@ import (
 	"weak"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
-	"github.com/gregorbroker/gregor/sharegroup/window"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 // counterRetention is how long the counters of a share partition are kept while no member reads it. The broker
@@ -21,20 +22,20 @@ type counters struct {
 	deadLetters     atomic.Int64 // records that were written to the dead-letter topic
 	lostDeadLetters atomic.Int64 // records that could not be written to the dead-letter topic
 	deleted         atomic.Int64 // offsets that were deleted from the log before they were finished
-	givenUp         [window.NumCauses]atomic.Int64
+	givenUp         [jobformat.NumCauses]atomic.Int64
 	// discardedAt is the last system time, in ms, at which records were discarded (window.GivenUp), and reportedAt that of
 	// the last call of Options.Discarded. Both are 0 before the first time.
 	discardedAt atomic.Int64
-	reportedAt  [window.NumCauses]atomic.Int64
+	reportedAt  [jobformat.NumCauses]atomic.Int64
 
 	expiry *time.Timer // nil while a Partition uses the counters; Service.mu guards it
 }
 
-func (c *counters) stats(k sharestate.Key) Stats {
-	x := Stats{Group: k.Group, TopicID: k.TopicID, Partition: k.Partition,
+func (c *counters) stats(k sharestate.Key) extensions.ShareStats {
+	x := extensions.ShareStats{Group: k.Group, TopicID: k.TopicID, Partition: k.Partition,
 		Redeliveries: c.redeliveries.Load(), DeadLetters: c.deadLetters.Load(), LostDeadLetters: c.lostDeadLetters.Load(), Deleted: c.deleted.Load()}
 	x.DiscardedAtMs = c.discardedAt.Load()
-	for why := range window.NumCauses {
+	for why := range jobformat.NumCauses {
 		if n := c.givenUp[why].Load(); n > 0 {
 			if x.GivenUp == nil {
 				x.GivenUp = map[string]int64{}
@@ -70,7 +71,7 @@ func (p *Partition) countGivenUp() {
 		c.discardedAt.Store(now)
 		if p.service.Discarded != nil && now-c.reportedAt[why].Load() >= discardedIntervalMs {
 			c.reportedAt[why].Store(now)
-			go p.service.Discarded(p.key, g.First, window.Cause(why))
+			go p.service.Discarded(p.key, g.First, jobformat.Cause(why))
 		}
 	}
 }

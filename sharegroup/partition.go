@@ -8,12 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // errLoading: the state of the share partition was not read yet.
@@ -154,7 +156,7 @@ func (p *Partition) Acquire(r *window.Request, read func(from, to ids.Offset) (L
 	if len(got) == 0 && r.Round == window.FirstRound && !r.Peek {
 		p.exhaustedAt.Store(r.Now)
 	}
-	if len(got) > 0 && !p.service.hasSession(Member{p.key.Group, r.Member}) {
+	if len(got) > 0 && !p.service.hasSession(extensions.Member{Group: p.key.Group, ID: r.Member}) {
 		p.withdraw(r.Member, got) // the session was closed meanwhile, perhaps before these records were acquired
 		return nil, false, ErrSessionNotFound
 	}

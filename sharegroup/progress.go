@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
@@ -27,13 +28,6 @@ const (
 	sessionsPerRound = 32
 )
 
-// Progress says what a member has done on one broker since its last report.
-type Progress struct {
-	Member
-	Deliveries int  `json:"deliveries,omitempty"` // responses with records
-	Answered   bool `json:"answered,omitempty"`
-}
-
 // pace is the state of a session for the reports of other brokers. Service.mu guards it.
 type pace struct {
 	freeRounds int    // for how many rounds through its brokers the member is expected to find records elsewhere
@@ -45,21 +39,23 @@ type pace struct {
 
 // reports is the progress that the other brokers do not know yet. Service.mu guards it.
 type reports struct {
-	pending map[Member]Progress
+	pending map[extensions.Member]extensions.Progress
 	timer   *time.Timer
 	sentAt  time.Time
 	sendAt  time.Time // zero if nothing is pending
 }
 
 // Delivered is called when a member that asks its brokers in turn has got records.
-func (s *Service) Delivered(m Member) {
-	s.report(Progress{Member: m, Deliveries: 1}, deliveriesInterval)
+func (s *Service) Delivered(m extensions.Member) {
+	s.report(extensions.Progress{Member: m, Deliveries: 1}, deliveriesInterval)
 }
 
 // Answered is called when a member that buffers the responses of several brokers has answered for records.
-func (s *Service) Answered(m Member) { s.report(Progress{Member: m, Answered: true}, answersInterval) }
+func (s *Service) Answered(m extensions.Member) {
+	s.report(extensions.Progress{Member: m, Answered: true}, answersInterval)
+}
 
-func (s *Service) report(p Progress, interval time.Duration) {
+func (s *Service) report(p extensions.Progress, interval time.Duration) {
 	if _, others := s.self(); others == 0 {
 		return
 	}
@@ -70,10 +66,10 @@ func (s *Service) report(p Progress, interval time.Duration) {
 	}
 	r := &s.reports
 	if r.pending == nil {
-		r.pending = map[Member]Progress{}
+		r.pending = map[extensions.Member]extensions.Progress{}
 	}
 	earlier := r.pending[p.Member]
-	r.pending[p.Member] = Progress{p.Member, earlier.Deliveries + p.Deliveries, earlier.Answered || p.Answered}
+	r.pending[p.Member] = extensions.Progress{Member: p.Member, Deliveries: earlier.Deliveries + p.Deliveries, Answered: earlier.Answered || p.Answered}
 	at := r.sentAt.Add(interval)
 	if r.timer != nil && !at.Before(r.sendAt) {
 		return
@@ -86,7 +82,7 @@ func (s *Service) report(p Progress, interval time.Duration) {
 
 func (s *Service) sendReports() {
 	s.mu.Lock()
-	var list []Progress
+	var list []extensions.Progress
 	for _, p := range s.reports.pending {
 		list = append(list, p)
 	}
@@ -98,7 +94,7 @@ func (s *Service) sendReports() {
 }
 
 // Progressed handles the report of another broker.
-func (s *Service) Progressed(list []Progress) {
+func (s *Service) Progressed(list []extensions.Progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range list {
@@ -123,7 +119,7 @@ func (s *Service) Progressed(list []Progress) {
 
 // LimitWait returns how long a fetch without records may wait, if its member asks its brokers in turn. The function
 // endWait is called if the member gets records elsewhere meanwhile, and may also be called later.
-func (s *Service) LimitWait(m Member, wait time.Duration, endWait func()) time.Duration {
+func (s *Service) LimitWait(m extensions.Member, wait time.Duration, endWait func()) time.Duration {
 	_, others := s.self()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +145,7 @@ func (s *Service) LimitWait(m Member, wait time.Duration, endWait func()) time.D
 func (s *Service) graceOf(group string) window.Grace {
 	_, others := s.self()
 	return window.Grace{Times: others, AnsweredAt: func(member string) (int64, bool) {
-		at, _ := s.answeredAt.Load(Member{group, member})
+		at, _ := s.answeredAt.Load(extensions.Member{Group: group, ID: member})
 		ms, ok := at.(int64)
 		return ms, ok
 	}}

@@ -3,6 +3,7 @@ package sharegroup
 import (
 	"time"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
@@ -70,7 +71,7 @@ func (r *rotation) delivered(retries bool, now int64) {
 }
 
 // RetriesFirst reports whether a member gets retries before new jobs now.
-func (s *Service) RetriesFirst(m Member) bool {
+func (s *Service) RetriesFirst(m extensions.Member) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := s.sessionOf(m)

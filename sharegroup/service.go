@@ -10,7 +10,9 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
@@ -31,7 +33,7 @@ type Options struct {
 	// Deleted is called when the log has lost `count` unfinished offsets within a range. It may be nil.
 	Deleted func(k sharestate.Key, within window.Range, count int64)
 	// Discarded is called for some of the records that the broker gives up in a group without dead letters. It may be nil.
-	Discarded func(sharestate.Key, ids.Offset, window.Cause)
+	Discarded func(sharestate.Key, ids.Offset, jobformat.Cause)
 	Peers     Peers // nil if there are no other brokers, and no group coordinator
 	// LogEnd returns the offset up to which members may read a partition.
 	LogEnd      func(sharestate.Key) ids.Offset
@@ -59,7 +61,7 @@ type Service struct {
 	groups     map[string]*group
 	counters   map[sharestate.Key]*counters
 	conns      map[Conn]bool // connections that must close sessions when they end
-	turns      map[Member]*turn
+	turns      map[extensions.Member]*turn
 	reports    reports
 	sessions   int
 	partitions int // of all sessions
@@ -78,7 +80,7 @@ func newGroup() *group {
 
 // New returns a Service without groups.
 func New(o Options) *Service {
-	return &Service{Options: o, groups: map[string]*group{}, counters: map[sharestate.Key]*counters{}, conns: map[Conn]bool{}, turns: map[Member]*turn{}}
+	return &Service{Options: o, groups: map[string]*group{}, counters: map[sharestate.Key]*counters{}, conns: map[Conn]bool{}, turns: map[extensions.Member]*turn{}}
 }
 
 // Partition returns the share partition of the key k. The parameter `leader` is the epoch in which

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
@@ -68,7 +69,7 @@ func (s *Service) Open(r *SessionRequest) ([]SessionPartition, error) {
 	if r.Epoch == InitialEpoch {
 		return s.create(r)
 	}
-	m := Member{r.Group, r.Member}
+	m := extensions.Member{Group: r.Group, ID: r.Member}
 	var out []SessionPartition
 	err := s.advance(m, r.Epoch, r.Conn, func(x *session) error {
 		if r.Epoch == FinalEpoch {
@@ -95,7 +96,7 @@ func (x *session) beginFetch(now int64) []SessionPartition {
 
 // Continue applies a ShareAcknowledge to its session. After a request with FinalEpoch the caller
 // must call Close.
-func (s *Service) Continue(m Member, epoch int32, c Conn) error {
+func (s *Service) Continue(m extensions.Member, epoch int32, c Conn) error {
 	if epoch == InitialEpoch {
 		return ErrSessionEpoch
 	}
@@ -103,7 +104,7 @@ func (s *Service) Continue(m Member, epoch int32, c Conn) error {
 }
 
 // advance increases the epoch of a session, unless the request ends the session. It then calls f with s.mu locked.
-func (s *Service) advance(m Member, epoch int32, c Conn, f func(*session) error) error {
+func (s *Service) advance(m extensions.Member, epoch int32, c Conn, f func(*session) error) error {
 	s.mu.Lock()
 	x := s.sessionOf(m)
 	err := x.advanceEpoch(epoch)
@@ -142,7 +143,7 @@ func (s *Service) attach(x *session, c Conn) (isNew bool) {
 }
 
 // sessionOf returns the session of a member, or nil. The caller holds s.mu.
-func (s *Service) sessionOf(m Member) *session {
+func (s *Service) sessionOf(m extensions.Member) *session {
 	if g := s.groups[m.Group]; g != nil {
 		return g.sessions[m.ID]
 	}
@@ -152,7 +153,7 @@ func (s *Service) sessionOf(m Member) *session {
 // create begins a session. If the member already has a session, the new session replaces it, and the
 // records of the member stay acquired. Clients drop their answers for these records, so long locks become ordinary ones.
 func (s *Service) create(r *SessionRequest) ([]SessionPartition, error) {
-	s.shortenLocks(Member{r.Group, r.Member})
+	s.shortenLocks(extensions.Member{Group: r.Group, ID: r.Member})
 	s.mu.Lock()
 	g := s.groups[r.Group]
 	if g == nil {
@@ -221,7 +222,7 @@ func (s *Service) update(x *session, r *SessionRequest) error {
 }
 
 // hasSession reports whether a member has a session.
-func (s *Service) hasSession(m Member) bool {
+func (s *Service) hasSession(m extensions.Member) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.sessionOf(m) != nil
@@ -247,11 +248,11 @@ func (s *Service) HasLocks(group, member string) bool {
 
 // Close ends a session, and releases the records that the member has acquired.
 func (s *Service) Close(group, member string) {
-	s.closeIf(Member{group, member}, (*Partition).release, func(*session) bool { return true })
+	s.closeIf(extensions.Member{Group: group, ID: member}, (*Partition).release, func(*session) bool { return true })
 }
 
 // closeIf ends a session for which f returns true, and then calls `leave` for each partition of the group.
-func (s *Service) closeIf(m Member, leave func(p *Partition, member string), f func(*session) bool) {
+func (s *Service) closeIf(m extensions.Member, leave func(p *Partition, member string), f func(*session) bool) {
 	s.mu.Lock()
 	x := s.sessionOf(m)
 	if x == nil || !f(x) {
@@ -276,14 +277,14 @@ func (s *Service) closeIf(m Member, leave func(p *Partition, member string), f f
 // the member may still work on its records. Clients and brokers close connections that are idle for some minutes, so the
 // session of a member with a long job remains too, until watchWorkers closes it.
 func (s *Service) disconnected(c Conn) {
-	var ended []Member
+	var ended []extensions.Member
 	s.mu.Lock()
 	delete(s.conns, c)
 	for group, g := range s.groups {
 		for member, x := range g.sessions {
 			if x.conn == c {
 				x.conn = nil
-				ended = append(ended, Member{group, member})
+				ended = append(ended, extensions.Member{Group: group, ID: member})
 			}
 		}
 	}
@@ -297,7 +298,7 @@ func (s *Service) disconnected(c Conn) {
 }
 
 // closeDetached ends a session that has no connection.
-func (s *Service) closeDetached(m Member, settings *Settings) {
+func (s *Service) closeDetached(m extensions.Member, settings *Settings) {
 	leave := (*Partition).release
 	if settings.Order != window.Unordered {
 		leave = (*Partition).expectNoAnswer

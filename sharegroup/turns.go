@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -28,38 +28,21 @@ const (
 	leastHold = 50 * time.Millisecond
 )
 
-// Member identifies a member of a group.
-type Member struct {
-	Group string `json:"group"`
-	ID    string `json:"member"`
-}
-
-// Pause asks a broker to give a member no records for a short time, or ends this time.
-type Pause struct {
-	Member
-	From     ids.NodeID `json:"from"`
-	End      bool       `json:"end"`
-	ServedAt int64      `json:"servedAt,omitempty"` // when the member has last had a turn with the sender, in ms since 1970
-	// Progress or Workers make the request a report instead. It names no member and has End, so that older brokers ignore it.
-	Progress []Progress          `json:"progress,omitempty"`
-	Workers  *sharestate.Workers `json:"workers,omitempty"`
-}
-
 // Peers are the other brokers, and the group coordinators.
 type Peers interface {
 	// Self returns the id of this broker, and the number of the others.
 	Self() (id ids.NodeID, others int)
 	// Report calls Service.Progressed on all other brokers, and does not wait.
-	Report([]Progress)
+	Report([]extensions.Progress)
 	// Pause calls Service.Pause on all other brokers. It reports whether the member is free on all that answer in time.
-	Pause(Pause) (free bool)
+	Pause(extensions.Pause) (free bool)
 	// TellCoordinator returns those of Workers.Busy that are not in their group, or none without an answer in time.
-	TellCoordinator(*sharestate.Workers) (gone []string)
+	TellCoordinator(*extensions.Workers) (gone []string)
 }
 
 // Attempt describes the records that one attempt of a fetch acquires, in a group with options.
 type Attempt struct {
-	Member
+	extensions.Member
 	Retry bool // the records were delivered before
 	Alone bool // as window.Settings.ComesAlone
 	Long  bool // the group has long jobs
@@ -99,7 +82,7 @@ func (t *turn) wakeFetch() {
 }
 
 // turnOf returns the current state of a member. The caller holds s.mu, and then calls keepTurn.
-func (s *Service) turnOf(m Member, now int64) *turn {
+func (s *Service) turnOf(m extensions.Member, now int64) *turn {
 	t := s.turns[m]
 	if t == nil {
 		t = &turn{since: now}
@@ -114,12 +97,12 @@ func (s *Service) turnOf(m Member, now int64) *turn {
 }
 
 // needsPauses reports whether the other brokers must give the member no records. The caller holds s.mu.
-func (s *Service) needsPauses(m Member, t *turn) bool {
+func (s *Service) needsPauses(m extensions.Member, t *turn) bool {
 	return t.alone || t.wantedUntil != 0 && s.free(m, t)
 }
 
 // keepTurn plans the next call of askPeers, or forgets a turn that is not needed. The caller holds s.mu.
-func (s *Service) keepTurn(m Member, t *turn) {
+func (s *Service) keepTurn(m extensions.Member, t *turn) {
 	active := t.alone || t.asked || t.wantedUntil != 0 || len(t.pausedUntil) > 0
 	switch {
 	case t.asking:
@@ -136,7 +119,7 @@ func (s *Service) keepTurn(m Member, t *turn) {
 }
 
 // free reports whether a member works on no record of this broker. The caller holds s.mu.
-func (s *Service) free(m Member, t *turn) bool {
+func (s *Service) free(m extensions.Member, t *turn) bool {
 	if g := s.groups[m.Group]; g != nil {
 		for _, p := range g.partitions {
 			if p.occupies(m.ID) {
@@ -222,7 +205,7 @@ func (s *Service) EndFetch(a *Attempt, delivered bool) {
 }
 
 // ForgoTurn is called instead of BeginFetch if this broker has no long job for the member.
-func (s *Service) ForgoTurn(m Member) {
+func (s *Service) ForgoTurn(m extensions.Member) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.startWatching(m.Group)
@@ -232,7 +215,7 @@ func (s *Service) ForgoTurn(m Member) {
 	}
 }
 
-func (s *Service) askAgain(m Member, t *turn) {
+func (s *Service) askAgain(m extensions.Member, t *turn) {
 	s.mu.Lock()
 	idle := !t.asking
 	t.timer, t.asking = nil, true
@@ -243,13 +226,13 @@ func (s *Service) askAgain(m Member, t *turn) {
 }
 
 // askPeers begins, renews or ends the pauses on the other brokers. The caller has set t.asking.
-func (s *Service) askPeers(m Member, t *turn) {
+func (s *Service) askPeers(m extensions.Member, t *turn) {
 	id, others := s.self()
 	s.mu.Lock()
 	began := s.Clock()
 	needed := s.needsPauses(m, s.turnOf(m, began))
 	send := others > 0 && (needed || t.asked)
-	r := Pause{Member: m, From: id, End: !needed, ServedAt: s.lastTurnAt(m)}
+	r := extensions.Pause{Member: m, From: id, End: !needed, ServedAt: s.lastTurnAt(m)}
 	t.asked = needed
 	if !needed {
 		t.grantedUntil = 0
@@ -269,7 +252,7 @@ func (s *Service) askPeers(m Member, t *turn) {
 }
 
 // lastTurnAt returns the value for Pause.ServedAt. The caller holds s.mu.
-func (s *Service) lastTurnAt(m Member) int64 {
+func (s *Service) lastTurnAt(m extensions.Member) int64 {
 	if x := s.sessionOf(m); x != nil {
 		return x.turnAt
 	}
@@ -277,7 +260,7 @@ func (s *Service) lastTurnAt(m Member) int64 {
 }
 
 // Pause handles the request of another broker. It reports whether the member is paused, and has no record of this broker.
-func (s *Service) Pause(r Pause) (free bool) {
+func (s *Service) Pause(r extensions.Pause) (free bool) {
 	id, _ := s.self()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
@@ -39,9 +39,9 @@ func (s *Service) watchWorkers(name string, g *group) {
 	busy := longLockHolders(partitions, &settings)
 	idle, detached := s.membersWithoutJobs(g, busy)
 	for _, id := range detached {
-		s.closeDetached(Member{name, id}, &settings)
+		s.closeDetached(extensions.Member{Group: name, ID: id}, &settings)
 	}
-	report := sharestate.Workers{Group: name, Busy: slices.Collect(maps.Keys(busy))}
+	report := extensions.Workers{Group: name, Busy: slices.Collect(maps.Keys(busy))}
 	if len(idle) > 0 {
 		report.Unserved = s.unserved(partitions, &settings)
 	}
@@ -50,7 +50,7 @@ func (s *Service) watchWorkers(name string, g *group) {
 	}
 	if len(report.Busy)+len(report.Idle) > 0 {
 		for _, id := range s.Peers.TellCoordinator(&report) {
-			s.shortenLocks(Member{name, id})
+			s.shortenLocks(extensions.Member{Group: name, ID: id})
 		}
 	}
 	s.mu.Lock()
@@ -79,7 +79,7 @@ func (s *Service) membersWithoutJobs(g *group, busy map[string]bool) (idle, deta
 }
 
 // unserved returns the partitions that may have jobs, and that no member has found empty recently.
-func (s *Service) unserved(partitions []*Partition, settings *Settings) (list []sharestate.Unserved) {
+func (s *Service) unserved(partitions []*Partition, settings *Settings) (list []extensions.Unserved) {
 	for _, p := range partitions {
 		if p.resigned.Load() || p.exhaustedAt.Load() > s.Clock()-idleAfterMs {
 			continue
@@ -92,7 +92,7 @@ func (s *Service) unserved(partitions []*Partition, settings *Settings) (list []
 		}
 		p.mu.Unlock()
 		if jobs > 0 {
-			list = append(list, sharestate.Unserved{TopicID: p.key.TopicID, Partition: p.key.Partition, Jobs: jobs})
+			list = append(list, extensions.Unserved{TopicID: p.key.TopicID, Partition: p.key.Partition, Jobs: jobs})
 		}
 	}
 	return list
@@ -122,7 +122,7 @@ func longLockHolders(partitions []*Partition, s *Settings) map[string]bool {
 }
 
 // shortenLocks is called when a member will not answer for its long jobs.
-func (s *Service) shortenLocks(m Member) {
+func (s *Service) shortenLocks(m extensions.Member) {
 	for _, p := range s.partitionsOf(m.Group) {
 		p.mu.Lock()
 		if p.err == nil && p.delays.settings.JobMs > 0 && p.window.ShortenLocks(m.ID) {

@@ -2,17 +2,17 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 )
 
 // ListOffsets (v1–v11)
@@ -122,23 +122,19 @@ func (h listOffsets) searchRemote(req *kmsg.ListOffsetsRequest, resp *kmsg.ListO
 	_ = all.Wait() // each error is in the response
 }
 
-// answerTags answers extensions.BacklogTag and extensions.PositionsTag, if another broker has sent them.
+// answerTags answers backlog.QueriesTag and extensions.PositionsTag, if another broker has sent them.
 func (h listOffsets) answerTags(c *conn.Call, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
-	mayAsk := func() bool {
-		access := h.authorizer.of(c)
-		return access.cluster(opClusterAction)
+	if !backlog.QueriesTag.In(&req.UnknownTags) && !extensions.PositionsTag.In(&req.UnknownTags) {
+		return
 	}
-	if text, ok := conn.TagValue(&req.UnknownTags, extensions.BacklogTag); ok && mayAsk() {
-		var queries []backlog.Query
-		if json.Unmarshal(text, &queries) == nil {
-			answer, _ := json.Marshal(h.backlogs.Count(queries)) // cannot fail for this type
-			resp.UnknownTags.Set(extensions.BacklogTag, answer)
-		}
+	if access := h.authorizer.of(c); !access.cluster(opClusterAction) {
+		return
 	}
-	if extensions.PositionsTag.In(&req.UnknownTags) && mayAsk() {
-		if positions, ok := extensions.PositionsTag.Get(&req.UnknownTags); ok {
-			extensions.RecordTimesTag.Set(&resp.UnknownTags, h.times.Find(positions))
-		}
+	if queries, ok := backlog.QueriesTag.Get(&req.UnknownTags); ok {
+		backlog.ResultsTag.Set(&resp.UnknownTags, h.backlogs.Count(queries))
+	}
+	if positions, ok := extensions.PositionsTag.Get(&req.UnknownTags); ok {
+		extensions.RecordTimesTag.Set(&resp.UnknownTags, h.times.Find(positions))
 	}
 }
 

@@ -7,13 +7,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor/broker/forward"
-	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/groupcoord"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/broker/forward"
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // Key types of FindCoordinator.
@@ -128,7 +129,7 @@ func (f *findCoordinator) find(a *access, listener string, r *kmsg.FindCoordinat
 		f.creator.Create([]string{name}, nil)
 		return nil, kerr.CoordinatorNotAvailable
 	}
-	partition := groupcoord.PartitionFor(key, int32(len(topic.Partitions)))
+	partition := staterecords.PartitionFor(key, int32(len(topic.Partitions)))
 	coordinator := topic.Partitions[partition].Leader
 	if f.referrals.refuses(topic, partition) {
 		coordinator = possibleSuccessor(topic.Partitions[partition])

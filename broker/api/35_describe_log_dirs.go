@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"sort"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,7 +21,7 @@ import (
 // the new copy is marked as future. A failed directory has the error KAFKA_STORAGE_ERROR. The lag of a
 // replica is the distance from its log end to the high watermark. The lag of a future copy is the
 // distance from its log end to the log end of the current copy. A request with extensions.StraysTag also gets the stray folders and missing records,
-// one with extensions.VolumeTag the file systems, and one with extensions.StoreStatsTag the remote logs. extensions.DeletedTopicsTag asks for the deleted topics.
+// one with extensions.VolumeTag the file systems, and one with extensions.StoreStatsTag the remote logs. extensions.DeletedIDTag asks for the deleted topics.
 //
 // Versions: 2 flexible, 3 error code, 4 space (KIP-827), 5 cordoned (KIP-1066).
 
@@ -37,11 +36,8 @@ func newDescribeLogDirs(p Parts) Handle {
 
 func (h describeLogDirs) handle(c *conn.Call, req *kmsg.DescribeLogDirsRequest) {
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
-	if value, ok := conn.TagValue(&req.UnknownTags, extensions.DeletedTopicsTag); ok {
-		var id ids.TopicID
-		copy(id[:], value)
-		text, _ := json.Marshal(h.replicas.Deleted.Describe(id)) // numbers and texts cannot fail
-		resp.UnknownTags.Set(extensions.DeletedTopicsTag, text)
+	if id, ok := extensions.DeletedIDTag.Get(&req.UnknownTags); ok {
+		extensions.DeletedReportTag.Set(&resp.UnknownTags, h.replicas.Deleted.Describe(id))
 	}
 	var remote tier.Stats
 	if extensions.StoreStatsTag.In(&req.UnknownTags) && h.tier != nil {

@@ -1,11 +1,13 @@
 package api
 
 import (
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/sharegroup"
 )
 
 // ShareAcknowledge (v1–v2, KIP-932): a member acknowledges records without fetching more records. The
@@ -22,7 +24,7 @@ func (h *shareFetch) handleAcknowledge(c *conn.Call, req *kmsg.ShareAcknowledgeR
 	access := h.access.of(c)
 	err := h.check(&access, req.GroupID, req.MemberID)
 	if err == nil {
-		err = h.groups.Continue(sharegroup.Member{Group: *req.GroupID, ID: *req.MemberID}, req.ShareSessionEpoch, c.Conn)
+		err = h.groups.Continue(extensions.Member{Group: *req.GroupID, ID: *req.MemberID}, req.ShareSessionEpoch, c.Conn)
 	}
 	if err != nil {
 		resp := req.ResponseKind().(*kmsg.ShareAcknowledgeResponse)
@@ -41,7 +43,7 @@ func (h *shareFetch) handleAcknowledge(c *conn.Call, req *kmsg.ShareAcknowledgeR
 		}
 	}
 	settings := h.groups.Settings(*req.GroupID)
-	h.reportAnswers(c.Conn, sharegroup.Member{Group: *req.GroupID, ID: *req.MemberID}, &settings, list)
+	h.reportAnswers(c.Conn, extensions.Member{Group: *req.GroupID, ID: *req.MemberID}, &settings, list)
 	h.acknowledge(&access, *req.GroupID, *req.MemberID, list, func() {
 		if req.ShareSessionEpoch == sharegroup.FinalEpoch {
 			h.groups.Close(*req.GroupID, *req.MemberID)

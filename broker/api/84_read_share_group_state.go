@@ -1,12 +1,12 @@
 package api
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // ReadShareGroupState, version 0: the leader of a partition reads the state of a share group, and
@@ -31,15 +31,15 @@ func newReadShareGroupState(all ShareStates, access *Authorizer) Handle {
 				out.Default()
 				out.Partition = p.Partition
 				g.add()
-				_, knowsLongForm := conn.TagValue(&p.UnknownTags, extensions.CheckpointTag)
+				knowsLongForm := sharestate.CheckpointTag.In(&p.UnknownTags)
 				states.Read(k, ids.LeaderEpoch(p.LeaderEpoch), func(s sharestate.State, err *kerr.Error) {
 					if out.ErrorCode, out.ErrorMessage = codeAndMessage(err); err == nil {
 						out.StateEpoch, out.StartOffset, out.StateBatches = s.StateEpoch, int64(s.StartOffset), readBatches(s.Batches)
 						if !knowsLongForm { // the reader would miss the sequence, and its writes would be refused
 							s.Checkpoint.FullEnd = 0
 						}
-						if value := s.Checkpoint.Encode(); value != nil {
-							out.UnknownTags.Set(extensions.CheckpointTag, value)
+						if s.Checkpoint != (sharestate.Checkpoint{}) {
+							sharestate.CheckpointTag.Set(&out.UnknownTags, s.Checkpoint)
 						}
 					}
 					g.done()

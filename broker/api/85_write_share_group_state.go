@@ -1,12 +1,12 @@
 package api
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // WriteShareGroupState, versions 0 and 1: the leader of a partition stores which records a share
@@ -33,9 +33,9 @@ func newWriteShareGroupState(all ShareStates, access *Authorizer) Handle {
 				out.Default()
 				out.Partition = p.Partition
 				g.add()
-				checkpoint, _ := conn.TagValue(&p.UnknownTags, extensions.CheckpointTag)
+				checkpoint, _ := sharestate.CheckpointTag.Get(&p.UnknownTags)
 				s := sharestate.State{StateEpoch: p.StateEpoch, LeaderEpoch: ids.LeaderEpoch(p.LeaderEpoch), StartOffset: ids.Offset(p.StartOffset),
-					DeliveryCompleteCount: p.DeliveryCompleteCount, Batches: writtenBatches(p.StateBatches), Checkpoint: sharestate.DecodeCheckpoint(checkpoint)}
+					DeliveryCompleteCount: p.DeliveryCompleteCount, Batches: writtenBatches(p.StateBatches), Checkpoint: checkpoint}
 				states.Write(k, s, func(err *kerr.Error) {
 					out.ErrorCode, out.ErrorMessage = codeAndMessage(err)
 					g.done()

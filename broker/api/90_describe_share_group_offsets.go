@@ -1,21 +1,20 @@
 package api
 
 import (
-	"encoding/json"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // DescribeShareGroupOffsets, versions 0 and 1: returns the offset from which share groups read each
 // partition. v1: also the lag.
 func newDescribeShareGroupOffsets(p Parts) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.DescribeShareGroupOffsetsRequest) {
-		if query, found := conn.TagValue(&r.UnknownTags, extensions.JobsTag); found && len(r.Groups) == 1 {
-			listJobs(&p, c, r, query)
+		if extensions.JobQueryTag.In(&r.UnknownTags) && len(r.Groups) == 1 {
+			listJobs(&p, c, r)
 			return
 		}
 		describes := p.Authorizer.describes(c)
@@ -31,9 +30,9 @@ func newDescribeShareGroupOffsets(p Parts) Handle {
 }
 
 // addShareStats adds the statistics of the share partitions that this broker leads, if the
-// request has extensions.ShareStatsTag. It leaves out the topics for which visible() is false.
+// request has extensions.StatsScopeTag. It leaves out the topics for which visible() is false.
 func addShareStats(r *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse, readers *sharegroup.Service, visible func(ids.TopicID) bool) {
-	value, wanted := conn.TagValue(&r.UnknownTags, extensions.ShareStatsTag)
+	scope, wanted := extensions.StatsScopeTag.Get(&r.UnknownTags)
 	if !wanted {
 		return
 	}
@@ -41,13 +40,11 @@ func addShareStats(r *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.Describe
 	for i := range r.Groups {
 		groups[r.Groups[i].GroupID] = true
 	}
-	list := []sharegroup.Stats{}
-	readers.Each(func(s sharegroup.Stats) {
-		if groups[s.Group] && (!s.OnlyCounters || string(value) == sharegroup.AlsoCounters) && visible(s.TopicID) {
+	list := []extensions.ShareStats{}
+	readers.Each(func(s extensions.ShareStats) {
+		if groups[s.Group] && (!s.OnlyCounters || scope == extensions.AlsoCounters) && visible(s.TopicID) {
 			list = append(list, s)
 		}
 	})
-	if text, err := json.Marshal(list); err == nil { // json.Marshal cannot fail here
-		resp.UnknownTags.Set(extensions.ShareStatsTag, text)
-	}
+	extensions.ShareStatsTag.Set(&resp.UnknownTags, list)
 }

@@ -7,16 +7,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/broker/forward"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
-	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // threeBrokers registers three brokers: broker 1 is alive, broker 2 is fenced, and broker 3 has
@@ -181,7 +182,7 @@ func TestCoordinatorPartition(t *testing.T) {
 	// smallest int in Java, and no int can hold its absolute value. The last name has a character of two
 	// UTF-16 units.
 	for key, want := range map[string]int{"": 0, "a": 97 % 50, "polygenelubricants": 0, "group": 98629247 % 50, "\U0001d11e": (31*0xd834 + 0xdd1e) % 50} {
-		if got := groupcoord.PartitionFor(key, 50); int(got) != want {
+		if got := staterecords.PartitionFor(key, 50); int(got) != want {
 			t.Errorf("%q: %d, want %d", key, got, want)
 		}
 	}

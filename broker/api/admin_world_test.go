@@ -72,7 +72,7 @@ func newAdminWorldWithTimeout(t testing.TB, timeout time.Duration, recs ...recor
 	}})
 	t.Cleanup(w.forward.Close)
 	w.forward.SetLeader(ids.LeaderAndEpoch{Leader: 1, Epoch: 1})
-	spec := func(topic string) forward.TopicSpec { return forward.SpecOf(w.config.Now(), topic) }
+	spec := func(topic string) configs.TopicSpec { return forward.SpecOf(w.config.Now(), topic) }
 	p := unusedParts(t)
 	p.Config, p.Forward, p.Loggers = w.config, w.forward, w.loggers
 	p.Cluster = &Cluster{ID: "5L6g3nShT-eMCtK--X86sw", Image: w.img.Load, KRaftVersion: func() int16 { return 0 }}

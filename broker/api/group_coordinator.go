@@ -6,11 +6,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
 // groupOperations returns the authorized operations on a group when no authorizer is configured. If
@@ -38,7 +39,7 @@ type Groups interface {
 	ConsumerGroupDescribe(*kmsg.ConsumerGroupDescribeRequest, func(*kmsg.ConsumerGroupDescribeResponse))
 	ShareGroupHeartbeat(groupcoord.Caller, *kmsg.ShareGroupHeartbeatRequest, func(*kmsg.ShareGroupHeartbeatResponse))
 	ShareGroupDescribe(*kmsg.ShareGroupDescribeRequest, func(*kmsg.ShareGroupDescribeResponse))
-	ShareWorkers(*sharestate.Workers, func(gone []string))
+	ShareWorkers(*extensions.Workers, func(gone []string))
 	DescribeShareGroupOffsets(*kmsg.DescribeShareGroupOffsetsRequest, func(*kmsg.DescribeShareGroupOffsetsResponse))
 	AlterShareGroupOffsets(*kmsg.AlterShareGroupOffsetsRequest, func(*kmsg.AlterShareGroupOffsetsResponse))
 	DeleteShareGroupOffsets(*kmsg.DeleteShareGroupOffsetsRequest, func(*kmsg.DeleteShareGroupOffsetsResponse))

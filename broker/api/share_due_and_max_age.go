@@ -5,6 +5,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
@@ -59,7 +60,7 @@ func (p *sharePart) findJobs(whole window.Batch, h *segment.Header, pos int64, f
 			part := j.partOf(r)
 			j.add(part)
 			isParked := j.parks && j.schedule.UsesHeader(r) // a read need not pass over such a record
-			isPassedOver := part.GiveUp != window.Unknown || part.WaitMs > 0 && !isParked
+			isPassedOver := part.GiveUp != jobformat.Unknown || part.WaitMs > 0 && !isParked
 			if isPassedOver && to-from < maxLookAhead {
 				to++
 			}
@@ -80,11 +81,11 @@ func (j *jobFinder) partOf(r *batch.Record) window.Batch {
 	part := window.Batch{First: r.Offset, Last: r.Offset}
 	switch due, ok := j.schedule.Due(r); {
 	case !ok:
-		part.GiveUp = window.BadTime
+		part.GiveUp = jobformat.BadTime
 	case due > j.now:
 		part.WaitMs = due - j.now
 	case j.maxAgeMs > 0 && r.Timestamp >= 0 && max(r.Timestamp, due) < j.now-j.maxAgeMs:
-		part.GiveUp = window.TooOld
+		part.GiveUp = jobformat.TooOld
 	}
 	return part
 }

@@ -1,9 +1,11 @@
 package api
 
 import (
-	"encoding/json"
 	"errors"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
@@ -12,11 +14,9 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/sharegroup/window"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Requests with extensions.JobsTag. The permission on the group is that of the request, and has been checked.
+// Requests with extensions.JobQueryTag or extensions.JobChangeTag. The permission on the group is that of the request, and has been checked.
 
 // ledShare returns the key and the leader epoch of a share partition that this broker leads.
 func ledShare(p *Parts, group, topic string, partition int32) (sharestate.Key, ids.LeaderEpoch, error) {
@@ -54,34 +54,30 @@ func waitingReader(p *Parts, k sharestate.Key, epoch ids.LeaderEpoch) sharegroup
 	}
 }
 
-// listJobs answers a sharegroup.JobQuery. It needs DESCRIBE on the topic.
-func listJobs(p *Parts, c *conn.Call, r *kmsg.DescribeShareGroupOffsetsRequest, query []byte) {
+// listJobs answers an extensions.JobQuery. It needs DESCRIBE on the topic.
+func listJobs(p *Parts, c *conn.Call, r *kmsg.DescribeShareGroupOffsetsRequest) {
 	group := r.Groups[0].GroupID
-	reply := func(list sharegroup.JobList, err error) {
+	reply := func(list extensions.JobList, err error) {
 		resp := r.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
 		resp.Groups = []kmsg.DescribeShareGroupOffsetsResponseGroup{{GroupID: group, ErrorCode: Code(err)}}
-		text, _ := json.Marshal(list) // it cannot fail for this type
-		resp.UnknownTags.Set(extensions.JobsTag, text)
+		extensions.JobListTag.Set(&resp.UnknownTags, list)
 		c.Reply(resp)
 	}
-	var q sharegroup.JobQuery
-	if access := p.Authorizer.of(c); json.Unmarshal(query, &q) != nil {
-		reply(sharegroup.JobList{}, kerr.InvalidRequest)
+	q, ok := extensions.JobQueryTag.Get(&r.UnknownTags)
+	if access := p.Authorizer.of(c); !ok {
+		reply(extensions.JobList{}, kerr.InvalidRequest)
 	} else if !access.topic(opDescribe, q.Topic) {
-		reply(sharegroup.JobList{}, kerr.TopicAuthorizationFailed)
+		reply(extensions.JobList{}, kerr.TopicAuthorizationFailed)
 	} else if k, epoch, err := ledShare(p, group, q.Topic, q.Partition); err != nil {
-		reply(sharegroup.JobList{}, err)
+		reply(extensions.JobList{}, err)
 	} else {
 		p.ShareGroups.Jobs(k, epoch, q.Limit, waitingReader(p, k, epoch), reply)
 	}
 }
 
 // jobChangeOf returns the change in a request. Its action is empty if it cannot be read.
-func jobChangeOf(r *kmsg.AlterShareGroupOffsetsRequest) (change sharegroup.JobChange, found bool) {
-	text, found := conn.TagValue(&r.UnknownTags, extensions.JobsTag)
-	if json.Unmarshal(text, &change) != nil {
-		change.Action = ""
-	}
+func jobChangeOf(r *kmsg.AlterShareGroupOffsetsRequest) (change extensions.JobChange, found bool) {
+	change, found, _ = extensions.JobChangeTag.Read(&r.UnknownTags)
 	return change, found
 }
 
@@ -90,17 +86,17 @@ var jobRefusals = []error{window.ErrFinished, window.ErrNotBegun, window.ErrNotD
 	window.ErrFarAhead}
 
 // changeJob skips or retries a record. It needs READ on the topic, like a member that rejects or releases it.
-func changeJob(p *Parts, c *conn.Call, r *kmsg.AlterShareGroupOffsetsRequest, change sharegroup.JobChange) {
+func changeJob(p *Parts, c *conn.Call, r *kmsg.AlterShareGroupOffsetsRequest, change extensions.JobChange) {
 	reply := func(err error) {
 		resp := r.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
 		if slices.ContainsFunc(jobRefusals, func(e error) bool { return errors.Is(err, e) }) {
 			resp.ErrorMessage, err = new(err.Error()), kerr.InvalidRecordState
 		}
 		resp.ErrorCode = Code(err)
-		resp.UnknownTags.Set(extensions.JobsTag, []byte("{}"))
+		extensions.JobChangedTag.Set(&resp.UnknownTags, struct{}{})
 		c.Reply(resp)
 	}
-	if access := p.Authorizer.of(c); change.Action != sharegroup.SkipJob && change.Action != sharegroup.RetryJob {
+	if access := p.Authorizer.of(c); change.Action != extensions.SkipJob && change.Action != extensions.RetryJob {
 		reply(kerr.InvalidRequest)
 	} else if !access.topic(opRead, change.Topic) {
 		reply(kerr.TopicAuthorizationFailed)
@@ -114,5 +110,5 @@ func changeJob(p *Parts, c *conn.Call, r *kmsg.AlterShareGroupOffsetsRequest, ch
 // auditedJobChange shows the audit log the content of the tagged field.
 type auditedJobChange struct {
 	*kmsg.AlterShareGroupOffsetsRequest
-	Job sharegroup.JobChange
+	Job extensions.JobChange
 }

@@ -2,15 +2,15 @@ package api
 
 import (
 	"cmp"
-	"encoding/json"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/wait"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/sharegroup/window"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // acquireInTurn is acquireAll for a group with options. It acquires either retries or new jobs (sharegroup/rotation.go),
@@ -98,8 +98,8 @@ func (f *shareFetchCall) awaitTurn(hold sharegroup.Hold) {
 	f.start(wait.New(1, f.wake), min(hold.Wait, time.Until(f.deadline)))
 }
 
-func (f *shareFetchCall) memberOfGroup() sharegroup.Member {
-	return sharegroup.Member{Group: f.group, ID: f.member}
+func (f *shareFetchCall) memberOfGroup() extensions.Member {
+	return extensions.Member{Group: f.group, ID: f.member}
 }
 
 // asksInTurn reports whether the member asks no other broker until this fetch is answered (sharegroup/progress.go).
@@ -118,21 +118,20 @@ func (f *shareFetchCall) shortenWait() bool {
 }
 
 // reportAnswers tells the other brokers that a member is ready for the next response in its buffer (sharegroup/progress.go).
-func (h *shareFetch) reportAnswers(c *conn.Conn, m sharegroup.Member, s *sharegroup.Settings, acks []*shareAck) {
+func (h *shareFetch) reportAnswers(c *conn.Conn, m extensions.Member, s *sharegroup.Settings, acks []*shareAck) {
 	if software, _ := c.Software(); len(acks) > 0 && software == javaClient && s.HasOptions() {
 		h.groups.Answered(m)
 	}
 }
 
-// receivePause handles a broker's ReadShareGroupStateSummary that carries a sharegroup.Pause. It returns false if the
+// receivePause handles a broker's ReadShareGroupStateSummary that carries an extensions.Pause. It returns false if the
 // request has none.
 func receivePause(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest, parts *Parts) bool {
-	text, found := conn.TagValue(&req.UnknownTags, extensions.TurnTag)
+	r, found, err := extensions.PauseTag.Read(&req.UnknownTags)
 	if !found {
 		return false
 	}
-	var r sharegroup.Pause
-	if err := json.Unmarshal(text, &r); err != nil {
+	if err != nil {
 		c.Close(err)
 		return true
 	}
@@ -140,15 +139,14 @@ func receivePause(c *conn.Call, req *kmsg.ReadShareGroupStateSummaryRequest, par
 	switch {
 	case r.Workers != nil:
 		parts.Groups.ShareWorkers(r.Workers, func(gone []string) {
-			text, _ := json.Marshal(gone) // it cannot fail for this type
-			resp.UnknownTags.Set(extensions.TurnTag, text)
+			extensions.GoneTag.Set(&resp.UnknownTags, gone)
 			c.Reply(resp)
 		})
 		return true
 	case len(r.Progress) > 0:
 		parts.ShareGroups.Progressed(r.Progress)
 	case !parts.ShareGroups.Pause(r):
-		resp.UnknownTags.Set(extensions.TurnTag, nil)
+		extensions.OccupiedTag.Set(&resp.UnknownTags)
 	}
 	c.Reply(resp)
 	return true

@@ -36,6 +36,12 @@ const (
 // keepUnused is the time after which the spans of a backlog that nobody asks for are forgotten.
 const keepUnused = 15 * time.Minute
 
+// QueriesTag and ResultsTag carry the arguments and results of Counter.Count between brokers.
+var (
+	QueriesTag = extensions.Bind[[]Query](extensions.BacklogTag, nil, nil)
+	ResultsTag = extensions.Bind[[]Result](extensions.BacklogTag, nil, nil)
+)
+
 // Query asks for the number of records in a backlog.
 type Query struct {
 	sharestate.Backlog
@@ -43,14 +49,14 @@ type Query struct {
 	Schedule      window.Schedule
 	NowMs         int64 // for the Schedule
 	RetentionMs   int64 `json:",omitempty"` // of the topic, for the Schedule; 0 or less for no limit
-	// Outlook asks for a sharestate.Outlook. Older brokers do not set it, and can only read a plain number.
+	// Outlook asks for an extensions.Outlook. Older brokers do not set it, and can only read a plain number.
 	Outlook bool `json:",omitempty"`
 }
 
 // Result answers a Query. Without an Outlook, its JSON is only the number.
 type Result struct {
 	Records int64 // before the high watermark, or extensions.Unknown
-	Outlook *sharestate.Outlook
+	Outlook *extensions.Outlook
 }
 
 // resultFields is Result without its methods.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/gregorbroker/gregor/storage/segment"
@@ -109,10 +110,10 @@ func (f *future) addRecord(r *batch.Record, q *Query, ranges *rangeCursor) bool 
 // examine returns what must be added to the number of records in `counted`, which is a part of `ranges`. Records in it that
 // are not due are subtracted. Due records outside it are added if the checkpoint says that they are unfinished. The
 // outlook's first offset is only that of the records with a time in their header.
-func (f future) examine(q *Query, ranges, counted []sharestate.Range) (correction int64, o sharestate.Outlook) {
+func (f future) examine(q *Query, ranges, counted []sharestate.Range) (correction int64, o extensions.Outlook) {
 	waiting, expiring := f.within(counted)
 	c := f.timed.tally(q, ranges, counted)
-	o = sharestate.Outlook{First: c.first, Scheduled: waiting + c.waiting}
+	o = extensions.Outlook{First: c.first, Scheduled: waiting + c.waiting}
 	o.Expiring = expiring + f.expiring.tally(q, ranges, counted).waiting
 	return c.dueImplied - c.waitingCounted - waiting, o
 }

@@ -2,9 +2,11 @@ package coord
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/broker/replica"
@@ -13,11 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // listOffsetsVersion is the version of ListOffsets that this broker sends. All brokers know it.
@@ -149,8 +147,7 @@ func latestOffsetsRequest(partitions []ids.TopicPartition) *kmsg.ListOffsetsRequ
 // request sets the results for partitions that another broker leads.
 func (l *logEnds) request(ctx context.Context, leader ids.NodeID, q leaderQueries) {
 	req := latestOffsetsRequest(q.partitions)
-	text, _ := json.Marshal(q.queries) // cannot fail for these types
-	req.UnknownTags.Set(extensions.BacklogTag, text)
+	backlog.QueriesTag.Set(&req.UnknownTags, q.queries)
 	answer, err := l.peers.do(ctx, leader, req)
 	if err != nil {
 		return
@@ -166,9 +163,7 @@ func (l *logEnds) request(ctx context.Context, leader ids.NodeID, q leaderQuerie
 			*q.results[i] = end
 		}
 	}
-	text, _ = conn.TagValue(&resp.UnknownTags, extensions.BacklogTag)
-	var counts []backlog.Result
-	if json.Unmarshal(text, &counts) == nil && len(counts) == len(q.queries) {
+	if counts, ok := backlog.ResultsTag.Get(&resp.UnknownTags); ok && len(counts) == len(q.queries) {
 		q.setCounts(counts)
 	}
 }

@@ -4,16 +4,17 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 	"github.com/gregorbroker/gregor/sharegroup"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Claims carries the requests about claims between group coordinators and the leaders of share partitions.
@@ -90,12 +91,12 @@ func coordinatorPartition(img *image.Image, group string) ids.TopicPartition {
 	if t == nil {
 		return ids.TopicPartition{}
 	}
-	return ids.TopicPartition{Topic: t.Name, Partition: groupcoord.PartitionFor(group, int32(len(t.Partitions)))}
+	return ids.TopicPartition{Topic: t.Name, Partition: staterecords.PartitionFor(group, int32(len(t.Partitions)))}
 }
 
 func (c *Claims) exchange(links *peers, node ids.NodeID, tp ids.TopicPartition, r claims.Request) (reply claims.Reply) {
 	req := encodeReadSummary(r.Key.Group, nil)
-	req.UnknownTags.Set(extensions.ClaimsTag, r.AppendTo(nil))
+	claims.RequestTag.Set(&req.UnknownTags, r)
 	ctx, watch := watchLeader(c.Image, node, []ids.TopicPartition{tp}, time.Duration(c.Config().Int(prop.RequestTimeoutMs))*time.Millisecond, nil)
 	defer watch.stop()
 	waitsFor := []ids.TopicPartition{tp}
@@ -104,9 +105,7 @@ func (c *Claims) exchange(links *peers, node ids.NodeID, tp ids.TopicPartition, 
 	}
 	resp, _ := links.do(ctx, node, req, waitsFor...)
 	if resp, ok := resp.(*kmsg.ReadShareGroupStateSummaryResponse); ok {
-		if value, ok := conn.TagValue(&resp.UnknownTags, extensions.ClaimsTag); ok {
-			reply = claims.ReadReply(value)
-		}
+		reply, _ = claims.ReplyTag.Get(&resp.UnknownTags)
 	}
 	return reply
 }

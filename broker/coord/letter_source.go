@@ -11,6 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
@@ -93,7 +94,7 @@ func (s *letterSource) read(wanted []window.DeadLetter, size int) (out []letter,
 		case r.Offset == at && s.copies:
 			l.copy(&r, v.Codec())
 		case r.Offset == at:
-		case at >= logStart && w.Cause == window.Undeliverable: // members acquire the gaps in a batch, but do not reject them
+		case at >= logStart && w.Cause == jobformat.Undeliverable: // members acquire the gaps in a batch, but do not reject them
 			l.noRecord = true
 		case s.copies:
 			l.lost = errRecordGone

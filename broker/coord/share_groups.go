@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
@@ -124,7 +125,7 @@ func (g shareGroups) warnOfDeleted(k sharestate.Key, within window.Range, count 
 	}
 }
 
-func (g shareGroups) warnOfDiscarded(k sharestate.Key, first ids.Offset, why window.Cause) {
+func (g shareGroups) warnOfDiscarded(k sharestate.Key, first ids.Offset, why jobformat.Cause) {
 	if t := g.Image().Topics.ByID(k.TopicID); t != nil {
 		g.letters.Logger.Warn("a share group gives up records without a dead letter; keep them with 'gregor share create --dead-letter-topic'",
 			zap.String("group", k.Group), zap.String("topic", t.Name), zap.Int32("partition", k.Partition),

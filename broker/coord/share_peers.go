@@ -2,18 +2,15 @@ package coord
 
 import (
 	"context"
-	"encoding/json"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/sharegroup"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // pauseTimeout is short, because a broker that does not answer must not keep the pauses on the others from being renewed.
@@ -24,7 +21,7 @@ type sharePeers struct{ *Claims }
 
 func (p sharePeers) Self() (ids.NodeID, int) { return p.Node, max(0, p.Image().Cluster.Brokers()-1) }
 
-// others returns the brokers that understand extensions.TurnTag.
+// others returns the brokers that understand extensions.PauseTag.
 func (p sharePeers) others() (list []ids.NodeID) {
 	p.Image().Cluster.EachBroker(func(b *image.Broker) bool {
 		if b.ID != p.Node && !b.Fenced && extensions.Supports(b.Registration(), extensions.QueuePauses) {
@@ -35,13 +32,12 @@ func (p sharePeers) others() (list []ids.NodeID) {
 	return list
 }
 
-func (p sharePeers) Pause(r sharegroup.Pause) bool {
-	text, _ := json.Marshal(r) // it cannot fail for this type
+func (p sharePeers) Pause(r extensions.Pause) bool {
 	var occupied atomic.Bool
 	var asking sync.WaitGroup
 	for _, id := range p.others() {
 		asking.Go(func() {
-			if _, busy := p.send(id, r.Group, text); busy {
+			if extensions.OccupiedTag.In(p.send(id, r.Group, r)) {
 				occupied.Store(true)
 			}
 		})
@@ -50,14 +46,14 @@ func (p sharePeers) Pause(r sharegroup.Pause) bool {
 	return !occupied.Load()
 }
 
-func (p sharePeers) Report(list []sharegroup.Progress) {
-	text, _ := json.Marshal(sharegroup.Pause{From: p.Node, End: true, Progress: list}) // it cannot fail for this type
+func (p sharePeers) Report(list []extensions.Progress) {
+	report := extensions.Pause{From: p.Node, End: true, Progress: list}
 	for _, id := range p.others() {
-		go p.send(id, list[0].Group, text)
+		go p.send(id, list[0].Group, report)
 	}
 }
 
-func (p sharePeers) TellCoordinator(w *sharestate.Workers) (gone []string) {
+func (p sharePeers) TellCoordinator(w *extensions.Workers) (gone []string) {
 	img := p.Image()
 	at, local := img.Topics.Partition(coordinatorPartition(img, w.Group)), p.local.Load()
 	switch {
@@ -70,24 +66,21 @@ func (p sharePeers) TellCoordinator(w *sharestate.Workers) (gone []string) {
 		case <-time.After(pauseTimeout):
 		}
 	default:
-		text, _ := json.Marshal(sharegroup.Pause{From: p.Node, End: true, Workers: w}) // it cannot fail for this type
-		reply, _ := p.send(at.Leader, w.Group, text)
-		if json.Unmarshal(reply, &gone) != nil { // an older gregor has no such answer
-			return nil
-		}
+		reply := p.send(at.Leader, w.Group, extensions.Pause{From: p.Node, End: true, Workers: w})
+		gone, _ = extensions.GoneTag.Get(reply) // an older gregor has no such answer
 	}
 	return gone
 }
 
-// send returns the tag of a broker's response.
-func (p sharePeers) send(to ids.NodeID, group string, pause []byte) (reply []byte, found bool) {
+// send returns the tags of a broker's response, or none.
+func (p sharePeers) send(to ids.NodeID, group string, pause extensions.Pause) *kmsg.Tags {
 	ctx, cancel := context.WithTimeout(context.Background(), pauseTimeout)
 	defer cancel()
 	req := encodeReadSummary(group, nil)
-	req.UnknownTags.Set(extensions.TurnTag, pause)
+	extensions.PauseTag.Set(&req.UnknownTags, pause)
 	resp, _ := p.toCoordinators.do(ctx, to, req)
 	if resp, ok := resp.(*kmsg.ReadShareGroupStateSummaryResponse); ok {
-		return conn.TagValue(&resp.UnknownTags, extensions.TurnTag)
+		return &resp.UnknownTags
 	}
-	return nil, false
+	return new(kmsg.Tags)
 }

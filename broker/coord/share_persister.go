@@ -5,14 +5,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/controller/image"
-	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"go.uber.org/zap"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // Delays before a request for share state is sent again. Apache Kafka waits for 1 s before it repeats
@@ -175,7 +176,7 @@ func (p *SharePersister) coordinator(k sharestate.Key) (ids.NodeID, bool) {
 		p.create()
 		return ids.NoNode, false
 	}
-	leader := t.Partitions[groupcoord.PartitionFor(k.CoordinatorKey(), int32(len(t.Partitions)))].Leader
+	leader := t.Partitions[staterecords.PartitionFor(k.CoordinatorKey(), int32(len(t.Partitions)))].Leader
 	return leader, leader != ids.NoNode
 }
 
@@ -308,7 +309,7 @@ func (p *SharePersister) statePartitions(list []*shareOperation) (out []ids.Topi
 
 func (p *SharePersister) statePartition(k sharestate.Key) ids.TopicPartition {
 	count := max(1, topics{p.image}.Partitions(ids.ShareStateTopic))
-	return ids.TopicPartition{Topic: ids.ShareStateTopic, Partition: groupcoord.PartitionFor(k.CoordinatorKey(), count)}
+	return ids.TopicPartition{Topic: ids.ShareStateTopic, Partition: staterecords.PartitionFor(k.CoordinatorKey(), count)}
 }
 
 func (p *SharePersister) close() {

@@ -1,12 +1,11 @@
 package coord
 
 import (
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // shareRequest is a kind of request for share states.
@@ -69,7 +68,7 @@ func encodeRead(group string, list []*shareOperation) kmsg.Request {
 	for _, o := range list {
 		p := kmsg.NewReadShareGroupStateRequestTopicPartition()
 		p.Partition, p.LeaderEpoch = o.key.Partition, int32(o.state.LeaderEpoch)
-		p.UnknownTags.Set(extensions.CheckpointTag, nil)
+		sharestate.CheckpointTag.Ask(&p.UnknownTags)
 		req.Topics = append(req.Topics, kmsg.ReadShareGroupStateRequestTopic{TopicID: o.key.TopicID, Partitions: []kmsg.ReadShareGroupStateRequestTopicPartition{p}})
 	}
 	return req
@@ -82,8 +81,8 @@ func encodeWrite(group string, list []*shareOperation) kmsg.Request {
 		p := kmsg.NewWriteShareGroupStateRequestTopicPartition()
 		p.Partition, p.StateEpoch, p.LeaderEpoch = o.key.Partition, o.state.StateEpoch, int32(o.state.LeaderEpoch)
 		p.StartOffset, p.DeliveryCompleteCount = int64(o.state.StartOffset), o.state.DeliveryCompleteCount
-		if value := o.state.Checkpoint.Encode(); value != nil {
-			p.UnknownTags.Set(extensions.CheckpointTag, value)
+		if o.state.Checkpoint != (sharestate.Checkpoint{}) {
+			sharestate.CheckpointTag.Set(&p.UnknownTags, o.state.Checkpoint)
 		}
 		for _, b := range o.state.Batches {
 			p.StateBatches = append(p.StateBatches, kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch{
@@ -138,8 +137,8 @@ func decodeShare(r kmsg.Response) map[ids.TopicIDPartition]shareResult {
 	case *kmsg.ReadShareGroupStateResponse:
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				checkpoint, _ := conn.TagValue(&p.UnknownTags, extensions.CheckpointTag)
-				s := sharestate.State{StateEpoch: p.StateEpoch, StartOffset: ids.Offset(p.StartOffset), Checkpoint: sharestate.DecodeCheckpoint(checkpoint)}
+				checkpoint, _ := sharestate.CheckpointTag.Get(&p.UnknownTags)
+				s := sharestate.State{StateEpoch: p.StateEpoch, StartOffset: ids.Offset(p.StartOffset), Checkpoint: checkpoint}
 				for _, b := range p.StateBatches {
 					s.Batches = append(s.Batches, sharestate.Batch{First: ids.Offset(b.FirstOffset), Last: ids.Offset(b.LastOffset),
 						DeliveryState: sharestate.DeliveryState(b.DeliveryState), DeliveryCount: b.DeliveryCount})

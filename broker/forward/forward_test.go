@@ -402,7 +402,7 @@ func TestTopicCreatorBlamesTheReplicationFactorOnce(t *testing.T) {
 		broker, _ := configs.Resolve(nil)
 		client := c.client()
 		defer client.Close()
-		creator := NewTopicCreator(client, func(t string) TopicSpec { return SpecOf(broker, t) }, func() int { return 1 }, zap.New(core))
+		creator := NewTopicCreator(client, func(t string) configs.TopicSpec { return SpecOf(broker, t) }, func() int { return 1 }, zap.New(core))
 		creator.Create([]string{ids.OffsetsTopic}, nil)
 		creator.Create([]string{ids.OffsetsTopic, ids.OffsetsTopic}, nil) // skipped, because the topic is already being created
 		client.SetLeader(leader(1, 1))

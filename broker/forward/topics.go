@@ -9,16 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
-)
 
-// TopicSpec holds the settings of a topic that is created automatically.
-type TopicSpec struct {
-	Partitions        int32 // -1: the controller's default
-	ReplicationFactor int16 // -1: the controller's default
-	Configs           map[string]string
-	// ReplicationKey is the configuration key that sets ReplicationFactor. It is used in error messages.
-	ReplicationKey string
-}
+	"github.com/gregorbroker/gregor/protocol/configs"
+)
 
 // TopicCreator creates topics that clients request or that coordinators need.
 //
@@ -27,7 +20,7 @@ type TopicSpec struct {
 // request.
 type TopicCreator struct {
 	client *Client
-	spec   func(topic string) TopicSpec
+	spec   func(topic string) configs.TopicSpec
 	alive  func() int // returns the number of brokers that can take replicas
 	log    *zap.Logger
 
@@ -49,7 +42,7 @@ const (
 
 // NewTopicCreator returns a TopicCreator. The function spec() returns the settings of a topic. The
 // function alive() returns the number of brokers, for error messages.
-func NewTopicCreator(client *Client, spec func(topic string) TopicSpec, alive func() int, log *zap.Logger) *TopicCreator {
+func NewTopicCreator(client *Client, spec func(topic string) configs.TopicSpec, alive func() int, log *zap.Logger) *TopicCreator {
 	if log == nil {
 		log = zap.NewNop()
 	}
@@ -176,7 +169,7 @@ func (t *TopicCreator) logOutcome(r *kmsg.CreateTopicsResponseTopic) {
 // missingBrokers returns the log message for an internal topic whose replication factor is higher than
 // the number of brokers. An example is Kafka's default of 3 in a cluster with one broker. Clients do
 // not see this reason: their response only tells them to try again.
-func missingBrokers(topic string, s TopicSpec, alive int) string {
+func missingBrokers(topic string, s configs.TopicSpec, alive int) string {
 	return fmt.Sprintf("%s cannot be created and its clients wait indefinitely: %s=%d but %d broker(s) can take replicas; "+
 		"start %d more, or set %s=%d and restart", topic, s.ReplicationKey, s.ReplicationFactor, alive,
 		int(s.ReplicationFactor)-alive, s.ReplicationKey, max(alive, 1))

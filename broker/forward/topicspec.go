@@ -11,10 +11,10 @@ import (
 )
 
 // SpecOf returns the settings with which Kafka's brokers create a topic automatically.
-func SpecOf(broker *configs.Values, topic string) TopicSpec {
+func SpecOf(broker *configs.Values, topic string) configs.TopicSpec {
 	switch topic {
 	case ids.OffsetsTopic:
-		return TopicSpec{
+		return configs.TopicSpec{
 			Partitions:        broker.Int(prop.OffsetsTopicNumPartitions),
 			ReplicationFactor: int16(broker.Int(prop.OffsetsTopicReplicationFactor)),
 			ReplicationKey:    "offsets.topic.replication.factor",
@@ -22,7 +22,7 @@ func SpecOf(broker *configs.Values, topic string) TopicSpec {
 				"segment.bytes": number(broker.Int(prop.OffsetsTopicSegmentBytes))},
 		}
 	case ids.TransactionsTopic:
-		return TopicSpec{
+		return configs.TopicSpec{
 			Partitions:        broker.Int(prop.TransactionStateLogNumPartitions),
 			ReplicationFactor: int16(broker.Int(prop.TransactionStateLogReplicationFactor)),
 			ReplicationKey:    "transaction.state.log.replication.factor",
@@ -32,7 +32,7 @@ func SpecOf(broker *configs.Values, topic string) TopicSpec {
 				"segment.bytes":                  number(broker.Int(prop.TransactionStateLogSegmentBytes))},
 		}
 	case ids.ShareStateTopic:
-		return TopicSpec{
+		return configs.TopicSpec{
 			Partitions:        broker.Int(prop.ShareCoordinatorStateTopicNumPartitions),
 			ReplicationFactor: int16(broker.Int(prop.ShareCoordinatorStateTopicReplicationFactor)),
 			ReplicationKey:    "share.coordinator.state.topic.replication.factor",
@@ -41,10 +41,10 @@ func SpecOf(broker *configs.Values, topic string) TopicSpec {
 				"segment.bytes":       number(broker.Int(prop.ShareCoordinatorStateTopicSegmentBytes))},
 		}
 	case ids.RemoteMetadataTopic: // Kafka's default is 3, but a cluster with fewer replicas of its offsets has fewer brokers
-		return RemoteMetadataSpec(broker, min(3, int64(broker.Int(prop.OffsetsTopicReplicationFactor))))
+		return broker.RemoteMetadataSpec(min(3, int64(broker.Int(prop.OffsetsTopicReplicationFactor))))
 	}
 	// -1 selects the default of the controller (KIP-464).
-	s := TopicSpec{Partitions: -1, ReplicationFactor: -1, ReplicationKey: "default.replication.factor"}
+	s := configs.TopicSpec{Partitions: -1, ReplicationFactor: -1, ReplicationKey: "default.replication.factor"}
 	if broker.IsSet(prop.NumPartitions) {
 		s.Partitions = broker.Int(prop.NumPartitions)
 	}
@@ -52,28 +52,6 @@ func SpecOf(broker *configs.Values, topic string) TopicSpec {
 		s.ReplicationFactor = int16(broker.Int(prop.DefaultReplicationFactor))
 	}
 	return s
-}
-
-// RemoteMetadataSpec returns the settings of __remote_log_metadata. It has the given number of replicas unless a property sets it.
-func RemoteMetadataSpec(broker *configs.Values, replicas int64) TopicSpec {
-	setting := func(name string, otherwise int64) int64 {
-		if n, set := broker.RemoteMetadataSetting(name); set {
-			return n
-		}
-		return otherwise
-	}
-	replicas = setting(configs.RemoteMetadataReplicas, replicas)
-	return TopicSpec{
-		Partitions:        int32(setting(configs.RemoteMetadataPartitions, 50)),
-		ReplicationFactor: int16(replicas),
-		ReplicationKey:    broker.RemoteMetadataKey(configs.RemoteMetadataReplicas),
-		// Local segments are deleted after a record says that they are copied, so neither the defaults of the broker nor a
-		// loss of power must remove it.
-		Configs: map[string]string{"cleanup.policy": "delete", "remote.storage.enable": "false", "retention.bytes": "-1", "unclean.leader.election.enable": "false",
-			"flush.messages":      "1",
-			"retention.ms":        strconv.FormatInt(setting(configs.RemoteMetadataRetentionMs, -1), 10),
-			"min.insync.replicas": strconv.FormatInt(setting(configs.RemoteMetadataMinISR, min(2, (replicas+1)/2)), 10)},
-	}
 }
 
 func number(n int32) string { return strconv.FormatInt(int64(n), 10) }

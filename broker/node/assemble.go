@@ -15,7 +15,6 @@ import (
 	"github.com/gregorbroker/gregor/broker/liveconfig"
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/broker/node/format"
-	"github.com/gregorbroker/gregor/broker/node/login"
 	"github.com/gregorbroker/gregor/controller"
 	"github.com/gregorbroker/gregor/controller/audit"
 	"github.com/gregorbroker/gregor/controller/image"
@@ -25,6 +24,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/remote"
+	"github.com/gregorbroker/gregor/storage/remote/remoteconfig"
 )
 
 // assemble creates the parts of the node, and opens the controller listeners and the HTTP port. Warnings are logged
@@ -53,7 +53,7 @@ func (n *Node) assemble() error {
 		n.log.Warn(err.Error())
 	}
 	n.ports.logAddresses(n.cfg, n.log)
-	users := &login.Users{TokenSecret: string(n.cfg.Values.Secret(prop.DelegationTokenSecretKey)), Now: n.o.Now}
+	users := &scramUsers{TokenSecret: string(n.cfg.Values.Secret(prop.DelegationTokenSecretKey)), Now: n.o.Now}
 	if err := n.assembleSecurity(stores, users); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func CheckStore(cfg *config.Node) error {
 	if !cfg.Broker || !cfg.Values.HasRemoteStore() {
 		return nil
 	}
-	s, err := remote.Open(broker.RemoteOptions(cfg.Values))
+	s, err := remote.Open(remoteconfig.Options(cfg.Values))
 	if err == nil {
 		s.Close()
 	}
@@ -131,7 +131,7 @@ func (n *Node) dialer(listener string, timeout time.Duration) *conn.Dialer {
 
 // assembleRoles creates the broker and the controller. The broker is created first, because the controller publishes to
 // it. It looks up the controller only when it opens a connection or answers a request.
-func (n *Node) assembleRoles(users *login.Users) error {
+func (n *Node) assembleRoles(users *scramUsers) error {
 	v := n.cfg.Values
 	incarnation, err := extensions.NewIncarnation(rand.Reader)
 	if err != nil {

@@ -25,6 +25,18 @@ type port struct {
 // reserveFunc is Options.Reserve.
 type reserveFunc = func(address string, oneFamily bool) (conn.Port, error)
 
+// warningOfOtherServers returns a reserveFunc that logs if a port of localhost is in use on one of its two addresses.
+func warningOfOtherServers(reserve reserveFunc, log *zap.Logger) reserveFunc {
+	return func(address string, oneFamily bool) (conn.Port, error) {
+		p, err := reserve(address, oneFamily)
+		if err == nil && p.OtherServer() != "" {
+			log.Warn("Clients of localhost may not reach this node, because another program listens on " + p.OtherServer() +
+				": stop it, or choose another port")
+		}
+		return p, err
+	}
+}
+
 // ports are all listeners of the node.
 type ports struct {
 	broker, controller []port

@@ -14,10 +14,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/broker/node/config"
-	"github.com/gregorbroker/gregor/broker/node/login"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/login"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 

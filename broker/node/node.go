@@ -72,6 +72,7 @@ func (o Options) withDefaults() Options {
 	if o.Reserve == nil {
 		o.Reserve = conn.ReservePort
 	}
+	o.Reserve = warningOfOtherServers(o.Reserve, o.Log.Logger)
 	if o.Dial == nil {
 		o.Dial = conn.TCP
 	}

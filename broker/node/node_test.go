@@ -19,6 +19,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/broker/node/format"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/invariant"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -31,7 +32,7 @@ func load(t *testing.T, env configs.Environment, extra ...string) *config.Node {
 	t.Helper()
 	props := map[string]string{"process.roles": "broker,controller", "node.id": "1", "log.dirs": "/data", "controller.listener.names": "CONTROLLER",
 		"listeners": "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "controller.quorum.bootstrap.servers": "127.0.0.1:0", "gregor.http.listener": "127.0.0.1:0"}
-	if err := config.Override(props, extra); err != nil {
+	if err := properties.Override(props, extra); err != nil {
 		t.Fatal(err)
 	}
 	cfg, err := config.LoadIn(props, env)

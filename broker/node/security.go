@@ -8,9 +8,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/broker/node/config"
-	"github.com/gregorbroker/gregor/broker/node/login"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/login"
 	"github.com/gregorbroker/gregor/protocol/tlsconfig"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -22,7 +22,7 @@ type securities map[string]*conn.Security
 func usesTLS(protocol string) bool { return strings.HasSuffix(protocol, "SSL") }
 
 // assembleSecurity creates the logins, and combines them with the certificates of each listener.
-func (n *Node) assembleSecurity(stores map[string]listenerStores, users *login.Users) (err error) {
+func (n *Node) assembleSecurity(stores map[string]listenerStores, users *scramUsers) (err error) {
 	// The cluster id is used as DecoySalt, because clients do not know it before they log in.
 	builder := &login.Builder{Users: users, DecoySalt: n.folders.meta.ClusterID, Logger: n.log}
 	if n.logins, err = newListenerLogins(n.cfg, builder); err != nil {
@@ -95,7 +95,7 @@ func securityOnly(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n, n.assembleSecurity(stores, &login.Users{Now: o.Now})
+	return n, n.assembleSecurity(stores, &scramUsers{Now: o.Now})
 }
 
 // CheckSecurity returns an error if a node could not start with the certificates or the SASL settings of a configuration.

@@ -17,13 +17,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/broker/coord"
-	"github.com/gregorbroker/gregor/broker/registry/subjects"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 )
 
 // Options configure a Store. All are required.

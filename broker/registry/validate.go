@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/registry/subjects"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
 

@@ -12,13 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/registry/subjects"
-	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // writer has the state of this broker's changes, which it makes one at a time.
@@ -142,7 +142,7 @@ const rivalGroup = "schema-registry"
 func (s *Store) refuseRival(ctx context.Context) error {
 	w, t := &s.writer, s.o.Image().Topics.ByName(ids.OffsetsTopic)
 	if t != nil && (w.hasRival || time.Since(w.rivalChecked) > briefWait) {
-		tp := ids.TopicPartition{Topic: t.Name, Partition: groupcoord.PartitionFor(rivalGroup, int32(len(t.Partitions)))}
+		tp := ids.TopicPartition{Topic: t.Name, Partition: staterecords.PartitionFor(rivalGroup, int32(len(t.Partitions)))}
 		answer, _ := s.leaders.DoWhileLeader(ctx, t.Partition(tp.Partition).Leader, tp, briefWait/2, &kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{rivalGroup}})
 		if resp, ok := answer.(*kmsg.DescribeGroupsResponse); ok && len(resp.Groups) == 1 && resp.Groups[0].ErrorCode == 0 {
 			w.hasRival = len(resp.Groups[0].Members) > 0 && resp.Groups[0].ProtocolType == "sr"

@@ -22,24 +22,6 @@ var errWaits = fmt.Errorf("%w: the log belongs to a deleted topic", ErrNotLeader
 // DeletedLogs connects the metadata of deleted topics with their logs in logdir.Waiting.
 type DeletedLogs struct{ m *Manager }
 
-// DeletedReport is the answer to extensions.DeletedTopicsTag.
-type DeletedReport struct {
-	Offset ids.Offset // of the metadata
-	Topics []DeletedTopic
-	// WithoutUndelete is a registered broker that keeps no deleted topics, or NoNode.
-	WithoutUndelete ids.NodeID
-	// These fields describe the one topic that was asked for.
-	Partitions []image.DeletedPartition
-	Copies     []*logdir.Copy
-}
-
-// DeletedTopic is a topic that waits, or that has returned under the name ReturnedAs.
-type DeletedTopic struct {
-	ID ids.TopicID
-	image.DeletedTopic
-	ReturnedAs string
-}
-
 func (x DeletedLogs) status(key ids.TopicIDPartition) retired.Status {
 	img := x.m.Image()
 	if t := img.Deleted(key.Topic); t != nil {
@@ -95,17 +77,17 @@ func (x DeletedLogs) review() {
 }
 
 // Describe lists all deleted topics if the id is zero. Otherwise it examines the logs of that topic.
-func (x DeletedLogs) Describe(id ids.TopicID) DeletedReport {
+func (x DeletedLogs) Describe(id ids.TopicID) extensions.DeletedReport {
 	img, list := x.m.Image(), []ids.TopicID{id}
-	r := DeletedReport{Offset: img.Provenance.Last.Offset, WithoutUndelete: img.Cluster.WithoutUndelete()}
+	r := extensions.DeletedReport{Offset: img.Provenance.Last.Offset, WithoutUndelete: img.Cluster.WithoutUndelete()}
 	if id.IsZero() {
 		list = img.DeletedIDs()
 	}
 	for _, id := range list {
 		if t := img.Deleted(id); t != nil {
-			r.Topics = append(r.Topics, DeletedTopic{id, *t, ""})
+			r.Topics = append(r.Topics, reportOf(t, ""))
 		} else if t := img.Returned(id); t != nil {
-			r.Topics = append(r.Topics, DeletedTopic{id, *t, img.Topics.ByID(id).Name})
+			r.Topics = append(r.Topics, reportOf(t, img.Topics.ByID(id).Name))
 		}
 	}
 	if t := img.Deleted(id); t != nil {
@@ -115,6 +97,11 @@ func (x DeletedLogs) Describe(id ids.TopicID) DeletedReport {
 		r.Copies, _ = unlessHangs(x.m.disks, nil, func() []*logdir.Copy { return x.m.opts.Logs.Retired.Waiting.Examine(id, t.Partitions) })
 	}
 	return r
+}
+
+func reportOf(t *image.DeletedTopic, returnedAs string) extensions.DeletedTopic {
+	return extensions.DeletedTopic{ID: t.ID, Name: t.Name, At: t.At, Until: t.Until, Partitions: t.Partitions,
+		LeaderEpoch: t.LeaderEpoch, PartitionEpoch: t.PartitionEpoch, ReturnedAs: returnedAs}
 }
 
 // WriteMarker appends a marker to a waiting log, unless the transaction has ended. Each replica uses a leader epoch of its own.

@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/conn"
@@ -141,7 +142,7 @@ func (s changeSite) run(line, answer string) (output, changed string, err error)
 		}
 		return changeRecorder{c, &changing}, nil
 	}}
-	err = root.ExecuteContext(client.WithConnection(s.Ctx, client.Connection{Brokers: []string{s.Addr(1)}, Dialer: dialer}))
+	err = root.ExecuteContext(client.WithConnection(s.Ctx, dial.Connection{Brokers: []string{s.Addr(1)}, Dialer: dialer}))
 	if s.files() != before {
 		fmt.Fprint(&changing, "files")
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
@@ -68,7 +68,7 @@ var changes = []change{
 	{asks, "share delete idle"},
 	{acts, "share retry workers jobs 0 0"},
 	{asks, "share skip workers jobs 0 1"},
-	{acts, "share redrive workers"},
+	{acts, "share redrive workers --cause skipped"},
 	{acts, "bench --records 1 --partitions 1 --size 1KiB"},
 	{acts, "logdir move jobs --broker 1 --to $DISK"},
 	{acts, "logdir cordon --broker 2"},

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/offline"
 	"github.com/gregorbroker/gregor/storage/check"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -43,13 +45,20 @@ func everything(t *testing.T, dir string) string {
 	return b.String()
 }
 
+func runCheck(out io.Writer, args ...string) error {
+	cmd := newRootCommand()
+	cmd.SetArgs(append([]string{"check"}, args...))
+	cmd.SetOut(out)
+	return cmd.Execute()
+}
+
 // TestCheckCommand verifies the output and the exit code, and that the command writes nothing.
 func TestCheckCommand(t *testing.T) {
 	t.Parallel()
 	dir := kafkas(t)
 	before := everything(t, dir)
 	var out bytes.Buffer
-	if err := runCheck([]string{dir}, false, &out, os.Stderr); err != nil || !strings.HasPrefix(out.String(), "nothing is wrong; 31 partitions, ") {
+	if err := runCheck(&out, dir); err != nil || !strings.HasPrefix(out.String(), "nothing is wrong; 31 partitions, ") {
 		t.Fatalf("%v: %s", err, &out)
 	}
 	if code := run([]string{"check", dir}); code != 0 {
@@ -69,7 +78,7 @@ func TestCheckCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	out.Reset()
-	if err := runCheck([]string{dir}, true, &out, os.Stderr); !errors.Is(err, errDamaged) {
+	if err := runCheck(&out, dir, "-o", "json"); !errors.Is(err, offline.ErrDamaged) {
 		t.Fatal(err)
 	}
 	var finding struct {
@@ -102,7 +111,7 @@ func TestCheckInUse(t *testing.T) {
 	}
 	defer lock.Close()
 	var out bytes.Buffer
-	err = runCheck([]string{dir}, false, &out, os.Stderr)
+	err = runCheck(&out, dir)
 	if !errors.Is(err, check.ErrInUse) || strings.Contains(err.Error(), "\n") || out.Len() > 0 {
 		t.Fatalf("%v: %s", err, &out)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
 )
 
@@ -28,14 +29,14 @@ func TestEveryCommandReportsMistakes(t *testing.T) {
 	address := proxy.Addr(1)
 	execute := func(words ...string) error {
 		root := newRootCommand()
-		addCobraCommands(root)
+		command.AddCobraCommands(root)
 		root.SetArgs(words)
 		root.SetOut(io.Discard)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		return root.ExecuteContext(ctx)
 	}
-	isUsage := func(err error) bool { return errors.As(err, new(command.UsageError)) }
+	isUsage := func(err error) bool { return errors.As(err, new(human.UsageError)) }
 	schemaFile := filepath.Join(t.TempDir(), "order.avsc")
 	if err := os.WriteFile(schemaFile, []byte(`"string"`), 0o600); err != nil {
 		t.Fatal(err)

@@ -10,30 +10,40 @@
 //
 // If it is called by the name of a Kafka script, such as kafka-topics.sh, it behaves like that script.
 //
-// This package parses the command line and handles signals. The server is in package broker/node.
+// This package only assembles the others:
+//
+//	server    runs nodes in this process
+//	offline   reads and writes the files of a node
+//	admin     has the operations on a cluster; client, scripts and console are its three faces
+//	command   has what all commands share, and help what the program says about itself
 package main
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
+	"github.com/gregorbroker/gregor/cmd/gregor/offline"
 	"github.com/gregorbroker/gregor/cmd/gregor/scripts"
 	_ "github.com/gregorbroker/gregor/storage/objects/cloud" // adds the stores of the clouds
 )
+
+// releaseVersion is the version that `make VERSION=…` sets (-X main.releaseVersion=…). It has no initial
+// value here, because the program would then replace the linker's value at its start.
+var releaseVersion string
 
 func main() {
 	if args := scripts.OwnCommand(os.Args); args != nil {
 		os.Exit(run(args))
 	}
 	if script := scripts.Find(os.Args[0]); script != nil {
-		os.Exit(script.Run(os.Args[1:]))
+		os.Exit(script.Run(os.Args[1:], offline.ForScripts()))
 	}
 	if name := filepath.Base(os.Args[0]); isScriptName(name) && scripts.Find(name) == nil {
 		command.Notice("%s is not one of the scripts that gregor replaces; 'gregor help scripts' lists them", name)
@@ -52,7 +62,7 @@ func isScriptName(name string) bool {
 func run(args []string) int {
 	cmd, ctx := newRootCommand(), context.Background()
 	cmd.SetArgs(args)
-	addCobraCommands(cmd)
+	command.AddCobraCommands(cmd)
 	client.CompleteFlags(cmd)
 	found, _, err := cmd.Find(args)
 	connects := err == nil && isClient(found)
@@ -62,12 +72,12 @@ func run(args []string) int {
 		defer stop()
 	}
 	if err = cmd.ExecuteContext(ctx); err != nil && connects {
-		printError(os.Stderr, errors.New(client.WithCures(ctx, strings.TrimPrefix(found.CommandPath(), "gregor "), err)))
+		command.PrintError(os.Stderr, errors.New(client.WithCures(ctx, strings.TrimPrefix(found.CommandPath(), "gregor "), err)))
 	} else if err != nil {
-		printError(os.Stderr, err)
+		command.PrintError(os.Stderr, err)
 	}
-	var usage command.UsageError
-	var unchecked uncheckedError
+	var usage human.UsageError
+	var unchecked offline.UncheckedError
 	switch {
 	case err == nil:
 		return 0
@@ -78,17 +88,5 @@ func run(args []string) int {
 		return 2
 	default:
 		return 1
-	}
-}
-
-// printError prints each line of an error with the name of the program, except for indented lines. The text may come
-// from a cluster, so it is escaped.
-func printError(w io.Writer, err error) {
-	for line := range strings.SplitSeq(err.Error(), "\n") {
-		if text := strings.TrimLeft(line, " \t"); text != line || text == "" {
-			fmt.Fprintln(w, line[:len(line)-len(text)]+command.Text(text))
-		} else {
-			fmt.Fprintln(w, "gregor:", command.Text(line))
-		}
 	}
 }

@@ -22,14 +22,16 @@ func TestFlagsThatNameThingsApplyToAllValues(t *testing.T) {
 			line, text string
 			times      int
 		}{
-			{"acl deny User:ann read --topic salaries --topic orders --topic orders --host 127.0.0.2 --host 127.0.0.3", "1 entry added", 4},
+			{"acl deny User:ann read --topic salaries --topic orders --topic orders --host 127.0.0.2 --host 127.0.0.3", "4 entries added", 1},
+			{"acl deny User:ann read --topic salaries --topic orders --host 127.0.0.2", "Cluster ", 1},
+			{"acl list --topic salaries --topic orders", "PERMISSION", 1},
 			{"acl list --topic salaries --topic orders -o json", "User:ann", 4},
-			{"acl remove User:ann --topic salaries --topic orders", "2 entries removed", 2},
+			{"acl remove User:ann --topic salaries --topic orders", "4 entries removed", 1},
 			{"acl list -o json", "User:ann", 0},
 			{"acl allow User:ann read --topic a,b --topic sal* --topic orders", "matches no topic", 2},
 			{"acl allow User:ann read --topic * --prefixed", "matches no topic", 1},
 			{"acl allow User:ann read --group a,b --group sal* --group plain", "matches only", 2},
-			{"quota set --user ann --user bob producer_byte_rate=1MB", "1 quota set", 2},
+			{"quota set --user ann --user bob producer_byte_rate=1MB", "2 quotas set", 1},
 			{"quota list -o text -o json", `"producer_byte_rate"`, 2},
 			{"produce t --file $DIR/a --file $DIR/b", "warning", 0},
 			{"consume t", "from ", 2},

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"cmp"
+
 	"github.com/spf13/cobra"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/bench"
@@ -13,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
@@ -22,6 +26,9 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/user"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
+	"github.com/gregorbroker/gregor/cmd/gregor/help"
+	"github.com/gregorbroker/gregor/cmd/gregor/offline"
+	"github.com/gregorbroker/gregor/cmd/gregor/server"
 )
 
 // clientCommands is the title of the commands that are clients of a cluster.
@@ -33,7 +40,7 @@ func isClient(cmd *cobra.Command) bool {
 }
 
 func newRootCommand() *cobra.Command {
-	dev, printsVersion := devOptions{}, false
+	version := cmp.Or(releaseVersion, help.RecordedVersion())
 	root := &cobra.Command{
 		Use:   "gregor",
 		Short: "A server that speaks Kafka's protocol",
@@ -55,22 +62,18 @@ to 9094, and their metrics are on the next three ports.`,
 		Args:          command.NoArgs,
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if printsVersion {
-				return printVersion(cmd.OutOrStdout())
-			}
-			return runDev(cmd.Context(), dev)
-		},
 	}
 	root.SuggestionsMinimumDistance = 2
 	root.CompletionOptions.HiddenDefaultCmd = true
-	root.Flags().StringVar(&dev.data, "data", "gregor-data", "folder for the development node's data")
-	root.Flags().StringVar(&dev.listen, "listen", "localhost:9092", "address the development node listens on")
-	root.Flags().IntVar(&dev.nodes, "nodes", 1, "number of development nodes, which form one cluster")
-	root.Flags().StringArrayVar(&dev.overrides, "override", nil, "`key=value`: a configuration property to set; may be given several times")
-	dev.logs.register(root.Flags())
-	root.Flags().BoolVar(&printsVersion, "version", false, "print the version, as gregor version does")
-	root.SetFlagErrorFunc(flagError)
+	runDevelopment := server.Development(root.Flags(), version)
+	printsVersion := root.Flags().Bool("version", false, "print the version, as gregor version does")
+	root.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *printsVersion {
+			return help.PrintVersion(cmd.OutOrStdout(), version)
+		}
+		return runDevelopment(cmd.Context())
+	}
+	root.SetFlagErrorFunc(command.FlagError)
 	add := func(title string, commands ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: title, Title: title})
 		for _, c := range commands {
@@ -78,14 +81,14 @@ to 9094, and their metrics are on the next three ports.`,
 		}
 		root.AddCommand(commands...)
 	}
-	add("Run a node:", newServerCommand(), newFormatCommand(), newRandomUUIDCommand(), newVersionCommand())
+	add("Run a node:", server.Command(version), offline.FormatCommand(), offline.RandomUUIDCommand(), help.VersionCommand(version))
 	add(clientCommands, topic.Command(), produce.Command(), consume.Command(), group.Command(), share.Command(), txn.Command(), config.Command(), acl.Command(),
 		user.Command(), quota.Command(), schema.Command(), logdir.Command(), backup.Command(), restore.Command(),
-		clustercommand.Command(), newQuorumCommand(), bench.Command(), doctor.Command(), console.Command())
-	add("Examine files:", newDumpCommand(), newCheckCommand(), newAuditCommand())
-	root.AddCommand(helpTopics()...)
-	markUsageErrors(root)
+		clustercommand.Command(), offline.WithRecover(quorum.Command()), bench.Command(), doctor.Command(), console.Command())
+	add("Examine files:", offline.DumpCommand(), offline.CheckCommand(), offline.AuditCommand())
+	root.AddCommand(help.Topics()...)
+	command.MarkUsageErrors(root)
 	command.ReadNumbersAsShown(root)
-	repeatNamingFlags(root)
+	client.RepeatNamingFlags(root)
 	return root
 }

@@ -2,13 +2,12 @@ package main
 
 import (
 	"bytes"
-	"net"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // The help of every command has an example.
@@ -47,34 +46,11 @@ func TestMistakesOnTheCommandLine(t *testing.T) {
 		cmd.SetArgs(strings.Fields(line))
 		cmd.SetOut(&bytes.Buffer{})
 		err := cmd.Execute()
-		if _, usage := err.(command.UsageError); !usage || !strings.Contains(err.Error(), want) {
+		if _, usage := err.(human.UsageError); !usage || !strings.Contains(err.Error(), want) {
 			t.Errorf("gregor %s: %v, want a mistake of usage with %q", line, err, want)
 		}
 		if code := run(strings.Fields(line)); code != 2 {
 			t.Errorf("gregor %s ended with %d", line, code)
 		}
-	}
-}
-
-// A development node has no authentication. By default only programs of the same machine reach it, and an
-// address without a host, which would be every address, is refused.
-func TestDevelopmentNodeStaysOnLoopback(t *testing.T) {
-	t.Parallel()
-	listen := newRootCommand().Flags().Lookup("listen").DefValue
-	props, err := devProperties(devOptions{data: t.TempDir(), listen: listen})
-	if err != nil {
-		t.Fatal(err)
-	}
-	addresses := append(strings.Split(props["listeners"], ","), props["gregor.http.listener"])
-	for _, address := range addresses {
-		if _, after, ok := strings.Cut(address, "://"); ok {
-			address = after
-		}
-		if host, _, err := net.SplitHostPort(address); err != nil || host != "localhost" {
-			t.Errorf("the address %s is not on localhost: %v", address, err)
-		}
-	}
-	if _, err := devProperties(devOptions{data: t.TempDir(), listen: ":9092"}); err == nil || !strings.Contains(err.Error(), "names no host") {
-		t.Errorf("--listen :9092: %v", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/broker/node/cluster"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/serde"
@@ -24,7 +25,7 @@ const orderSchema = `{"type":"record","name":"Order","fields":[{"name":"id","typ
 // commandRunner runs commands, with a connection unless that is nil.
 type commandRunner struct {
 	*testing.T
-	connection *client.Connection
+	connection *dial.Connection
 }
 
 // run returns the output, followed by "error: " and the error.
@@ -57,7 +58,7 @@ func TestSchemaCommands(t *testing.T) {
 		for _, topic := range []string{"orders", "copy", "pay"} {
 			c.CreateTopic(topic, nil, []int32{1})
 		}
-		s := commandRunner{t, &client.Connection{Brokers: []string{c.Addr(1)}, Dialer: &conn.Dialer{Timeout: client.DialTimeout, Connect: c.Dial}}}
+		s := commandRunner{t, &dial.Connection{Brokers: []string{c.Addr(1)}, Dialer: &conn.Dialer{Timeout: dial.Timeout, Connect: c.Dial}}}
 		s.run(orderSchema, "schema check orders-value -", "orders-value: compatible")
 		s.run("\ufeff"+orderSchema+"\r\n", "schema register orders-value -", "registered as version 1, id 1")
 		s.run(orderSchema, "schema register orders-value - -o json", `"existed":true,"version":1,"id":1`)

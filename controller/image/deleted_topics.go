@@ -34,16 +34,11 @@ type DeletedTopic struct {
 	values map[string]string
 }
 
-// DeletedPartition is a partition of a DeletedTopic.
-type DeletedPartition struct {
-	Replicas []ids.NodeID `json:"replicas"`
-	Leader   ids.NodeID   `json:"leader"`
-	InSync   []ids.NodeID `json:"inSync,omitempty"` // the replicas that had all committed records
-	Source
-}
-
-// Source names the replicas that may lead a partition after its return.
-type Source = extensions.Source
+// Brokers report these types to clients as they are stored.
+type (
+	DeletedPartition = extensions.DeletedPartition
+	Source           = extensions.Source
+)
 
 // DeletedResource returns the resource that describes a deleted topic.
 func DeletedResource(id ids.TopicID) Resource {

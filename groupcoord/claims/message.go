@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/schema/wire"
 )
@@ -56,6 +57,13 @@ type Reply struct {
 // Send delivers a request and returns at once. It calls done exactly once, on any goroutine and perhaps
 // before it returns.
 type Send func(r Request, done func(Reply))
+
+// RequestTag and ReplyTag carry the messages between brokers.
+var (
+	RequestTag = extensions.Bind(extensions.ClaimsTag, func(q Request) []byte { return q.AppendTo(nil) }, ReadRequest)
+	ReplyTag   = extensions.Bind(extensions.ClaimsTag, func(a Reply) []byte { return a.AppendTo(nil) },
+		func(src []byte) (Reply, error) { return ReadReply(src), nil })
+)
 
 var errMessage = errors.New("a message about claims has an unknown kind or invalid offsets")
 

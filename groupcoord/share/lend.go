@@ -5,7 +5,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/assignor"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
-	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -23,7 +23,7 @@ func (g *Group) Gone(members []string) []string {
 }
 
 // Lend divides idle members among the partitions whose jobs wait, and returns the members that must be told.
-func (gs *Groups) Lend(w *sharestate.Workers, ctx modern.DecisionContext) (borrowers []string) {
+func (gs *Groups) Lend(w *extensions.Workers, ctx modern.DecisionContext) (borrowers []string) {
 	g := gs.Get(w.Group)
 	if g == nil || g.overlap != assignor.Wide {
 		return nil

@@ -14,13 +14,15 @@ package sharecoord
 import (
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"go.uber.org/zap"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // loadsAtOnce is the largest number of partitions that are loaded at the same time.
@@ -168,7 +170,7 @@ func (s *Service) do(k sharestate.Key, decide func(*sharestate.Store, int64) sha
 		return
 	}
 	id := k.CoordinatorKey()
-	s.rt.Serve(groupcoord.PartitionFor(id, n), id, func(sh *shard, now int64) runtime.Outcome {
+	s.rt.Serve(staterecords.PartitionFor(id, n), id, func(sh *shard, now int64) runtime.Outcome {
 		d := decide(sh.store, now)
 		if d.Err == nil && k.Partition >= s.o.TopicPartitions(k.TopicID) {
 			d = sharestate.Decision{Err: kerr.UnknownTopicOrPartition}

@@ -1,9 +1,8 @@
 package sharestate
 
 import (
-	"math"
-
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"math"
 )
 
 // Range is the offsets in [From, To).
@@ -47,14 +46,4 @@ func (s *State) Unfinished() (out []Range) {
 		at = b.Last + 1
 	}
 	return append(out, Range{at, math.MaxInt64})
-}
-
-// Outlook is what the leader of a partition finds in a Backlog besides the due records. Clients get it as JSON.
-type Outlook struct {
-	// First is the offset of the first unfinished record, which may be scheduled, or the end of the log. It may be too low
-	// while a large backlog is counted, and the counts may be too low then too.
-	First     ids.Offset `json:"first"`
-	Scheduled int64      `json:"scheduled"` // records that are not due
-	// Expiring are those of them whose wait, from their timestamp on, is longer than retention.ms.
-	Expiring int64 `json:"expiring"`
 }

@@ -1,6 +1,7 @@
 package sharestate
 
 import (
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/schema/wire"
 )
@@ -40,6 +41,10 @@ const (
 	shortCheckpoint = 4 * 8
 	longCheckpoint  = 5 * 8
 )
+
+// CheckpointTag carries a checkpoint in requests. Senders leave it out for the zero value.
+var CheckpointTag = extensions.Bind(extensions.CheckpointTag, Checkpoint.Encode,
+	func(value []byte) (Checkpoint, error) { return DecodeCheckpoint(value), nil })
 
 // Encode returns the value for a tagged field, or nil for the zero value.
 func (c Checkpoint) Encode() (out []byte) {

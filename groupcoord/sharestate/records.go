@@ -2,8 +2,8 @@ package sharestate
 
 import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/staterecords"
 	"github.com/gregorbroker/gregor/protocol/schema/wire"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // snapshot returns the record that replaces the state of x.

@@ -2,8 +2,8 @@ package sharestate
 
 import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/staterecords"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // Store holds the states of one partition of __share_group_state. It is pure: requests return records,

@@ -26,13 +26,15 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"go.uber.org/zap"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // loadsAtOnce is the largest number of partitions that are loaded at the same time.
@@ -125,7 +127,7 @@ func (s *Service) Close() { s.rt.Close() }
 // returns false while the topic does not exist.
 func (s *Service) PartitionOf(id string) (int32, bool) {
 	n := s.o.Partitions()
-	return groupcoord.PartitionFor(id, n), n > 0
+	return staterecords.PartitionFor(id, n), n > 0
 }
 
 // operation is a request that is being handled. If it needs a new producer id, or must wait for a

@@ -82,6 +82,16 @@ var familyOf = map[string]string{
 	"log.retention.hours": "log.retention.ms", "log.retention.minutes": "log.retention.ms",
 }
 
+// UnitFactor returns the Synonym.UnitFactor of a broker key, which is 1 unless its unit is minutes or hours.
+func UnitFactor(key string) int64 {
+	for _, s := range families[familyOf[key]] {
+		if s.Name == key {
+			return s.UnitFactor
+		}
+	}
+	return 1
+}
+
 // topicSynonyms maps each topic key to the broker key that sets its default. If this broker key
 // belongs to a family, the first key of the family is used. Topic keys that are not in the map have no
 // broker key.

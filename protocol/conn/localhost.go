@@ -1,10 +1,12 @@
 package conn
 
 import (
+	"errors"
 	"net"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 )
 
 // localhostPort is one port on both 127.0.0.1 and ::1. Most machines have both addresses for localhost, and librdkafka
@@ -14,8 +16,8 @@ type localhostPort struct {
 	other Port
 }
 
-// withOtherLoopback adds the other loopback address to a port that was reserved for localhost. It returns the port
-// unchanged if the machine lacks that address, or another program has the port there.
+// withOtherLoopback adds the other loopback address to a port that was reserved for localhost. The port keeps
+// its one address if the machine lacks the other, or another program has the port there.
 func withOtherLoopback(address string, p Port) Port {
 	host, _, _ := net.SplitHostPort(address) // the port was reserved with it
 	if !strings.EqualFold(host, "localhost") {
@@ -25,12 +27,24 @@ func withOtherLoopback(address string, p Port) Port {
 	if p.Addr().IP.To4() == nil {
 		ip = "127.0.0.1"
 	}
-	other, err := Reserve(net.JoinHostPort(ip, strconv.Itoa(p.Addr().Port)))
+	address = net.JoinHostPort(ip, strconv.Itoa(p.Addr().Port))
+	other, err := Reserve(address)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return contestedPort{p, address}
+	}
 	if err != nil {
 		return p
 	}
 	return localhostPort{p, other}
 }
+
+// contestedPort is a port of localhost that another program has on the other loopback address.
+type contestedPort struct {
+	Port
+	other string
+}
+
+func (p contestedPort) OtherServer() string { return p.other }
 
 func (p localhostPort) Close() error {
 	_ = p.other.Close() // it has carried no data

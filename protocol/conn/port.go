@@ -8,7 +8,12 @@ type Port interface {
 	// Listen begins to accept connections. After the call, also after an error, Close must not be called.
 	Listen(backlog int) (net.Listener, error)
 	Close() error
+	// OtherServer returns the other loopback address of a port of localhost if another program has it, and otherwise "".
+	OtherServer() string
 }
+
+// OtherServer implements Port. A Reservation has only one address.
+func (*Reservation) OtherServer() string { return "" }
 
 // ReservePort calls ReserveOneFamily if oneFamily is true, and otherwise Reserve. The host localhost means both
 // 127.0.0.1 and ::1.

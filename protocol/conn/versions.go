@@ -42,16 +42,6 @@ func askVersions(ctx context.Context, do func(context.Context, kmsg.Request) (km
 	return v, nil
 }
 
-// TagValue returns the value of a tagged field that kmsg does not know.
-func TagValue(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
-	tags.Each(func(t uint32, v []byte) {
-		if t == tag {
-			value, found = v, true
-		}
-	})
-	return value, found
-}
-
 // Highest returns the highest version of a request that kmsg and the node support. It returns false if the node lacks the key.
 func (v *Versions) Highest(req kmsg.Request) (int16, bool) {
 	k, ok := v.keys[req.Key()]

@@ -35,7 +35,7 @@ var (
 	QueueOrder = Capability[Registration]{sign{prefix: QueuePrefix}}
 	// QueueTransactions means that the broker obeys gregor.share.transactions.enable, and answers ClaimsTag.
 	QueueTransactions = Capability[Registration]{sign{prefix: QueuePrefix}}
-	// QueuePauses means that the broker answers TurnTag.
+	// QueuePauses means that the broker answers PauseTag.
 	QueuePauses = Capability[Registration]{sign{prefix: QueuePrefix}}
 	// Undelete means that the node keeps deleted topics.
 	Undelete = Capability[Registration]{sign{prefix: UndeletePrefix}}

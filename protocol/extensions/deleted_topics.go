@@ -82,8 +82,70 @@ type DeletedMarker struct {
 	Commit        bool
 }
 
-// This field is read with conn.TagValue.
-const (
-	// DeletedTopicsTag in DescribeLogDirs asks for replica.DeletedReport as JSON. It has the id of the topic whose logs are examined, or zeros for a list.
-	DeletedTopicsTag = 1_000_062
+var (
+	// DeletedIDTag in DescribeLogDirs asks for DeletedReportTag. It has the id of the topic whose logs are examined, or
+	// zeros for a list.
+	DeletedIDTag     = Tag[ids.TopicID]{1_000_062, encodeTopicID, decodeTopicID}
+	DeletedReportTag = Tag[DeletedReport]{number: DeletedIDTag.number}
 )
+
+func encodeTopicID(id ids.TopicID) []byte { return id[:] }
+
+func decodeTopicID(data []byte) (id ids.TopicID, _ error) {
+	copy(id[:], data)
+	return id, nil
+}
+
+// DeletedReport is what a broker knows about deleted topics.
+type DeletedReport struct {
+	Offset ids.Offset // of the metadata
+	Topics []DeletedTopic
+	// WithoutUndelete is a registered broker that keeps no deleted topics, or NoNode.
+	WithoutUndelete ids.NodeID
+	// These fields describe the one topic that was asked for.
+	Partitions []DeletedPartition
+	Copies     []*DeletedLog
+}
+
+// DeletedTopic is an image.DeletedTopic that waits, or that has returned under the name ReturnedAs.
+type DeletedTopic struct {
+	ID             ids.TopicID
+	Name           string          `json:"name"` // at its deletion
+	At             int64           `json:"at"`   // ms since 1970
+	Until          int64           `json:"until"`
+	Partitions     int             `json:"partitions"`
+	LeaderEpoch    ids.LeaderEpoch `json:"leaderEpoch"`
+	PartitionEpoch int32           `json:"partitionEpoch"`
+	ReturnedAs     string
+}
+
+// DeletedPartition is a partition of a DeletedTopic. The metadata stores the same JSON.
+type DeletedPartition struct {
+	Replicas []ids.NodeID `json:"replicas"`
+	Leader   ids.NodeID   `json:"leader"`
+	InSync   []ids.NodeID `json:"inSync,omitempty"` // the replicas that had all committed records
+	Source
+}
+
+// DeletedLog describes a waiting replica after its recovery.
+type DeletedLog struct {
+	Partition int32
+	Start     ids.Offset
+	End       ids.OffsetAndEpoch
+	Bytes     int64
+	DeletedAt int64 // ms; tells the deletions of one topic apart
+	ClosedAt  int64 // ms; no record was appended later
+	// Damaged is set if the log has lost records. If it is not Damaged and Certain, it has all that it has acknowledged.
+	Damaged, Certain bool
+	Open             []OpenProducer // the producers with an open transaction
+}
+
+// OpenProducer is a partlog.ProducerState with an open transaction.
+type OpenProducer struct {
+	ProducerID            int64
+	ProducerEpoch         int32
+	LastSequence          int32
+	LastTimestamp         int64
+	CoordinatorEpoch      int32
+	CurrentTxnStartOffset ids.Offset
+}

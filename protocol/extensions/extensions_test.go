@@ -46,9 +46,33 @@ var id = ids.TopicID{1, 15: 2}
 var payloads = []payload{
 	pin(RebalancesTag, 1000001, []Rebalance{{From: 1, To: 2, Reason: "r", Began: 3, Ended: 4, WaitingFor: []string{"m"}}},
 		`[{"from":1,"to":2,"reason":"r","began":3,"ended":4,"waitingFor":["m"]}]`),
+	pin(StatsScopeTag, 1000002, "", ""),
+	pin(StatsScopeTag, 1000002, AlsoCounters, "counters"),
+	pin(ShareStatsTag, 1000002,
+		[]ShareStats{{Group: "g", TopicID: id, Partition: 1, Start: 2, End: 3, Available: 4, Acquired: 5, Acknowledged: 6, Archived: 7,
+			Claimed: 8, Delayed: 9, Blocked: 10, OldestLockMs: 11, Redeliveries: 12, DeadLetters: 13, LostDeadLetters: 14,
+			WaitingDeadLetters: 15, DeadLetterWaitMs: 16, DeadLetterError: "e", Deleted: 17, Stopped: 18, Scheduled: 19,
+			ScheduleFull: true, StillMs: 20}},
+		`[{"group":"g","topicId":[1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,2],"partition":1,"start":2,"end":3,"available":4,"acquired":5,`+
+			`"acknowledged":6,"archived":7,"claimed":8,"delayed":9,"blocked":10,"oldestLockMs":11,"redeliveries":12,`+
+			`"deadLetters":13,"lostDeadLetters":14,"waitingDeadLetters":15,"deadLetterWaitMs":16,"deadLetterError":"e","deleted":17,`+
+			`"stopped":18,"scheduled":19,"scheduleFull":true,"stillMs":20}]`),
+	pin(OutlookTag, 1000002, Outlook{First: 1, Scheduled: 2, Expiring: 3}, `{"first":1,"scheduled":2,"expiring":3}`),
 	pin(MarkerFenceTag, 1000005, MarkerFence{Attempt: 3, Topic: id, LeaderEpochs: []ids.LeaderEpoch{4, 5}},
 		unhex("0000000000000003"+idHex+"00000004 00000005")),
 	pin(MarkerWaitTag, 1000006, MarkerWait{SinceMs: 1, Cause: "why"}, unhex("0000000000000001")+"why"),
+	pin(PauseTag, 1000007, Pause{Member: Member{"g", "m"}, From: 1, End: true, Progress: []Progress{{Member{"h", "n"}, 2, true}}},
+		`{"group":"g","member":"m","from":1,"end":true,"progress":[{"group":"h","member":"n","deliveries":2,"answered":true}]}`),
+	pin(PauseTag, 1000007, Pause{From: 1, ServedAt: 2, Workers: &Workers{"g", []string{"b"}, []string{"i"}, []Unserved{{id, 3, 4}}}},
+		`{"group":"","member":"","from":1,"end":false,"servedAt":2,"workers":{"group":"g","busy":["b"],"idle":["i"],`+
+			`"unserved":[{"topicId":`+idJSON+`,"partition":3,"jobs":4}]}}`),
+	pin(GoneTag, 1000007, []string{"m"}, `["m"]`),
+	pin(JobQueryTag, 1000008, JobQuery{Topic: "t", Partition: 1, Limit: 2}, `{"topic":"t","partition":1,"limit":2}`),
+	pin(JobListTag, 1000008, JobList{Jobs: []Job{{Offset: 1, State: "locked", Member: "m", Deliveries: 2, LeftMs: 3, Blocks: 4}}, More: 5},
+		`{"jobs":[{"offset":1,"state":"locked","member":"m","deliveries":2,"leftMs":3,"blocks":4}],"more":5}`),
+	pin(JobChangeTag, 1000008, JobChange{Topic: "t", Partition: 1, Offset: 2, Action: SkipJob},
+		`{"topic":"t","partition":1,"offset":2,"action":"skip"}`),
+	pin(JobChangedTag, 1000008, struct{}{}, "{}"),
 	pin(LogEndsTag, 1000010,
 		[]LogEnd{{Topic: id, Partition: 3, LeaderEpoch: 4, End: ids.OffsetAndEpoch{Offset: 5, Epoch: 6}, Incomplete: true}},
 		unhex(idHex+"00000003 00000004 00000006 0000000000000005 01")),
@@ -89,6 +113,18 @@ var payloads = []payload{
 		`{"ID":`+idJSON+`,"LeaderEpoch":3,"Sources":[{"from":[4],"end":5}],"Replaces":`+idJSON+`}`),
 	pin(PurgeTag, 1000061, Purge{}, ""),
 	pin(PurgeTag, 1000061, Purge{Deleted: true, LeaderEpoch: 12}, "12"),
+	pin(DeletedIDTag, 1000062, id, unhex(idHex)),
+	pin(DeletedReportTag, 1000062, DeletedReport{
+		Offset: 1, WithoutUndelete: 7,
+		Topics:     []DeletedTopic{{ID: id, Name: "t", At: 2, Until: 3, Partitions: 4, LeaderEpoch: 5, PartitionEpoch: 6, ReturnedAs: "u"}},
+		Partitions: []DeletedPartition{{Replicas: []ids.NodeID{1}, Leader: 2, InSync: []ids.NodeID{3}, Source: Source{[]ids.NodeID{4}, 5}}},
+		Copies: []*DeletedLog{{Partition: 1, Start: 2, End: ids.OffsetAndEpoch{Offset: 3, Epoch: 4}, Bytes: 5, DeletedAt: 6, ClosedAt: 7,
+			Damaged: true, Certain: true, Open: []OpenProducer{{1, 2, 3, 4, 5, 6}}}},
+	}, `{"Offset":1,"Topics":[{"ID":[1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,2],"name":"t","at":2,"until":3,"partitions":4,`+
+		`"leaderEpoch":5,"partitionEpoch":6,"ReturnedAs":"u"}],"WithoutUndelete":7,"Partitions":[{"replicas":[1],"leader":2,`+
+		`"inSync":[3],"from":[4],"end":5}],"Copies":[{"Partition":1,"Start":2,"End":{"Offset":3,"Epoch":4},"Bytes":5,`+
+		`"DeletedAt":6,"ClosedAt":7,"Damaged":true,"Certain":true,"Open":[{"ProducerID":1,"ProducerEpoch":2,"LastSequence":3,`+
+		`"LastTimestamp":4,"CoordinatorEpoch":5,"CurrentTxnStartOffset":6}]}]}`),
 	pin(DeletedMarkerTag, 1000063, DeletedMarker{ID: id, LeaderEpoch: 3, Partition: 4, First: 5, ProducerEpoch: 6, Commit: true},
 		`{"ID":`+idJSON+`,"LeaderEpoch":3,"Partition":4,"First":5,"ProducerEpoch":6,"Commit":true}`),
 	pin(MarkerErrorTag, 1000063, "failed", "failed"),
@@ -121,7 +157,7 @@ func TestPayloadsKeepTheirBytes(t *testing.T) {
 			t.Errorf("tag %d was read from another number", p.number)
 		}
 	}
-	if LetterTag != 1000003 || OtherHistoryTag != 1000012 {
+	if LetterTag != 1000003 || OccupiedTag != 1000007 || OtherHistoryTag != 1000012 {
 		t.Error("a flag has changed its number")
 	}
 }

@@ -1,28 +1,67 @@
 package extensions
 
+import "github.com/gregorbroker/gregor/protocol/ids"
+
 // LetterTag marks the Produce requests with which a broker writes dead letters, because the quotas of clients do not
 // apply to them. In ReadShareGroupStateSummary, it tells the leader of the partitions that they have dead letters.
 const LetterTag Flag = 1_000_003
 
-// These fields are read with conn.TagValue.
+// These payloads are the state of queues' cores. Packages claims, sharestate and backlog bind them.
 const (
-	// ShareStatsTag in DescribeShareGroupOffsets asks for []sharegroup.Stats as JSON, for the groups in the request and the
-	// partitions that the broker leads. With the value sharegroup.AlsoCounters, it also asks for those that are not loaded. In a
-	// group of that request, it asks the coordinator for a sharestate.Outlook as JSON in each partition of the response.
-	ShareStatsTag = 1_000_002
 	// ClaimsTag of ReadShareGroupStateSummary has a claims.Request, and a claims.Reply in the response. The request then
 	// has no topics.
-	ClaimsTag = 1_000_004
-	// TurnTag of ReadShareGroupStateSummary has a sharegroup.Pause as JSON, and the request has no topics. The response has
-	// the empty field if the member is not free. The same JSON also carries the reports of sharegroup.Progress.
-	TurnTag = 1_000_007
-	// JobsTag in DescribeShareGroupOffsets has a sharegroup.JobQuery as JSON, and in AlterShareGroupOffsets a
-	// sharegroup.JobChange. Both requests then have no topics, and their responses have a sharegroup.JobList.
-	JobsTag = 1_000_008
+	ClaimsTag Unbound = 1_000_004
 	// CheckpointTag of a partition in WriteShareGroupState, and unasked in the response to ReadShareGroupState, has a
-	// sharestate.Checkpoint. Only groups with scheduled jobs have one. Only a ReadShareGroupState with the empty field
-	// gets its long form.
-	CheckpointTag = 1_000_009
-	// BacklogTag of ListOffsets has []backlog.Query as JSON, and the result of backlog.Counter.Count in the response.
-	BacklogTag = 1_000_020
+	// sharestate.Checkpoint. Only groups with scheduled jobs have one. Only a ReadShareGroupState that asks gets its long form.
+	CheckpointTag Unbound = 1_000_009
+	// BacklogTag of ListOffsets has []backlog.Query, and []backlog.Result in the response.
+	BacklogTag Unbound = 1_000_020
 )
+
+var (
+	// PauseTag is in a ReadShareGroupStateSummary without topics.
+	PauseTag = Tag[Pause]{number: 1_000_007}
+	// OccupiedTag of the response says that the member is not free.
+	OccupiedTag = Flag(PauseTag.number)
+	// GoneTag answers Pause.Workers with those of Workers.Busy that are not in their group.
+	GoneTag = Tag[[]string]{number: PauseTag.number}
+)
+
+// Progress says what a member has done on one broker since its last report.
+type Progress struct {
+	Member
+	Deliveries int  `json:"deliveries,omitempty"` // responses with records
+	Answered   bool `json:"answered,omitempty"`
+}
+
+// Member identifies a member of a group.
+type Member struct {
+	Group string `json:"group"`
+	ID    string `json:"member"`
+}
+
+// Pause asks a broker to give a member no records for a short time, or ends this time.
+type Pause struct {
+	Member
+	From     ids.NodeID `json:"from"`
+	End      bool       `json:"end"`
+	ServedAt int64      `json:"servedAt,omitempty"` // when the member has last had a turn with the sender, in ms since 1970
+	// Progress or Workers make the request a report instead. It names no member and has End, so that older brokers ignore it.
+	Progress []Progress `json:"progress,omitempty"`
+	Workers  *Workers   `json:"workers,omitempty"`
+}
+
+// Workers is what the leader of share partitions tells the coordinator of a group with options about its members.
+type Workers struct {
+	Group    string     `json:"group"`
+	Busy     []string   `json:"busy,omitempty"` // they work on long jobs
+	Idle     []string   `json:"idle,omitempty"` // they ask for jobs, and get none
+	Unserved []Unserved `json:"unserved,omitempty"`
+}
+
+// Unserved is a partition with jobs that its members do not take.
+type Unserved struct {
+	TopicID   ids.TopicID `json:"topicId"`
+	Partition int32       `json:"partition"`
+	Jobs      int64       `json:"jobs"` // an estimate
+}

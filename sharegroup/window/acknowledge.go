@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 // Errors of Acknowledge.
@@ -147,7 +148,7 @@ func (w *Window) acknowledge(member string, p part, s *Settings, now int64, out 
 		case Release:
 			r.next = r.afterRelease(s)
 		case Reject:
-			r.next = r.giveUp(Rejected, s)
+			r.next = r.giveUp(jobformat.Rejected, s)
 		default:
 			r.next = archived
 		}
@@ -162,7 +163,7 @@ func (w *Window) acknowledge(member string, p part, s *Settings, now int64, out 
 // afterRelease returns the state of a record after its lock is released.
 func (r *record) afterRelease(s *Settings) state {
 	if r.deliveries >= s.MaxDeliveries && !r.unconfirmed && !s.Block {
-		return r.giveUp(Undeliverable, s)
+		return r.giveUp(jobformat.Undeliverable, s)
 	}
 	return available
 }
@@ -180,7 +181,7 @@ func (w *Window) Stored(changes []sharestate.Batch, ok bool, s *Settings, now in
 				w.givenUp.add(r, w.endOf(w.find(r.first)), r.next)
 				r.unlock(r.next, s, now)
 			default:
-				r.next, r.cause, r.causeStored = r.state, Unknown, false
+				r.next, r.cause, r.causeStored = r.state, jobformat.Unknown, false
 			}
 		}
 	}

@@ -5,14 +5,15 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 // Batch is a record batch in the log, or a part of one.
 type Batch struct {
 	First, Last ids.Offset
-	Aborted     bool  // the group does not read this batch, because its transaction was aborted or it has no records
-	GiveUp      Cause // why the records get a dead letter instead of a delivery; Unknown if they do not
-	WaitMs      int64 // until the records are due
+	Aborted     bool            // the group does not read this batch, because its transaction was aborted or it has no records
+	GiveUp      jobformat.Cause // why the records get a dead letter instead of a delivery; Unknown if they do not
+	WaitMs      int64           // until the records are due
 }
 
 // Request is a member's request for records.
@@ -96,7 +97,7 @@ func (w *Window) Acquire(r *Request, s *Settings, from ids.Offset, batches []Bat
 		a.prepare(batches[len(batches)-1].Last + 1)
 	}
 	for _, b := range w.retried.exempt(batches) {
-		if a.skip(b.First, Unknown); b.Aborted || b.GiveUp != Unknown {
+		if a.skip(b.First, jobformat.Unknown); b.Aborted || b.GiveUp != jobformat.Unknown {
 			a.skip(b.Last+1, b.GiveUp)
 			continue
 		}
@@ -142,7 +143,7 @@ type acquisition struct {
 
 // skip archives the available records from a.pos up to an offset, which is exclusive. Only records with a cause get a
 // dead letter.
-func (a *acquisition) skip(to ids.Offset, why Cause) {
+func (a *acquisition) skip(to ids.Offset, why jobformat.Cause) {
 	if to <= a.pos {
 		return
 	}
@@ -161,7 +162,7 @@ func (a *acquisition) skip(to ids.Offset, why Cause) {
 			end = runs[i+1].first
 		}
 		next := archived
-		if why != Unknown {
+		if why != jobformat.Unknown {
 			next = runs[i].giveUp(why, a.s)
 		}
 		a.skipped.add(runs[i].first, end, next, runs[i].storedCount(next))

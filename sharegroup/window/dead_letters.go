@@ -5,13 +5,14 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 // DeadLetter is a range of records to write to the group's dead-letter topic (KIP-1191).
 type DeadLetter struct {
 	First, Last ids.Offset
 	Deliveries  int16
-	Cause       Cause
+	Cause       jobformat.Cause
 	CauseStored bool // the next leader knows the cause too
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 func TestEverySpellingOfAnInstant(t *testing.T) {
@@ -25,7 +26,7 @@ func TestEverySpellingOfAnInstant(t *testing.T) {
 		},
 	} {
 		for _, text := range texts {
-			r := &batch.Record{Headers: []batch.Header{{Key: []byte(deliverAtHeader), Value: []byte(text)}}}
+			r := &batch.Record{Headers: []batch.Header{{Key: []byte(jobformat.DeliverAtHeader), Value: []byte(text)}}}
 			if got, ok := (Schedule{ByHeader: true}).Due(r); ok != (want >= 0) || ok && got != want {
 				t.Errorf("%q is %d, %v; want %d", text, got, ok, want)
 			}

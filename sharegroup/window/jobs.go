@@ -5,18 +5,10 @@ import (
 	"math"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
-
-// Job describes an unfinished record for an operator. Its JSON names must not change, because scripts use them.
-type Job struct {
-	Offset     ids.Offset `json:"offset"`
-	State      string     `json:"state"`            // locked, claimed, delayed, stopped, scheduled or available
-	Member     string     `json:"member,omitempty"` // empty for a lock of an earlier leader
-	Deliveries int16      `json:"deliveries"`
-	LeftMs     int64      `json:"leftMs"` // until the lock or the delay ends; -1 without one
-	Blocks     int64      `json:"blocks"` // later records with its key, of those whose keys were read; -1 for the whole partition
-}
 
 // Errors of Skip and Retry, besides ErrFinished.
 var (
@@ -30,7 +22,7 @@ var (
 
 // Jobs returns at most `most` of the unfinished records that were delivered or are scheduled, and the number of the others. Stopped
 // records come first, and scheduled and then parked ones last, each sorted by offset.
-func (w *Window) Jobs(most int, s *Settings, now int64) (out []Job, more int64) {
+func (w *Window) Jobs(most int, s *Settings, now int64) (out []extensions.Job, more int64) {
 	blocks := w.blockedBy(s)
 	for rank := range 3 {
 		for i := range w.runs {
@@ -71,8 +63,8 @@ func (r *record) rank(s *Settings) int {
 	return 1
 }
 
-func (r *record) job(s *Settings, now int64) Job {
-	j := Job{State: "available", Deliveries: r.deliveries, LeftMs: -1}
+func (r *record) job(s *Settings, now int64) extensions.Job {
+	j := extensions.Job{State: "available", Deliveries: r.deliveries, LeftMs: -1}
 	switch {
 	case r.state == acquired:
 		j.State, j.Member, j.LeftMs = "locked", r.member, max(0, r.lockEnd(s)-now)
@@ -197,7 +189,7 @@ func (w *Window) Skip(off ids.Offset, inLog *Waiting, s *Settings) ([]sharestate
 	if w.revoked.add(r); r.state != acquired {
 		r.state, r.member, r.deadline, r.unconfirmed, r.scheduled = acquired, unknownMember, 0, true, false
 	}
-	r.next = r.giveUp(Skipped, s)
+	r.next = r.giveUp(jobformat.Skipped, s)
 	var out changes
 	out.add(off, off+1, r.next, r.storedCount(r.next))
 	return out, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 // job is one offset in the naive model of a group with claims, keys and delays.
@@ -46,11 +47,14 @@ type queueModel struct {
 	gaveUp  bool // the last fetch has given a job up
 }
 
-func (m *queueModel) n(most int) int        { return rapid.IntRange(0, most).Draw(m.T, "n") }
+func (m *queueModel) n(most int) int { return rapid.IntRange(0, most).Draw(m.T, "n") }
+
 func (m *queueModel) name(of string) string { return string(of[m.n(len(of)-1)]) }
+
 func (m *queueModel) near() ids.Offset {
 	return max(0, m.w.Start()+ids.Offset(m.n(int(m.w.end-m.w.Start())+2))-1)
 }
+
 func (m *queueModel) has(o ids.Offset) bool { return int(o) < len(m.jobs) }
 
 func (m *queueModel) store(changes []sharestate.Batch) {
@@ -154,7 +158,7 @@ func (m *queueModel) fetch(r *Request) []Acquired {
 				switch j := &m.jobs[o]; {
 				case j.absent:
 					m.become(j, archived)
-				case j.state == available && m.cause(j) != Unknown && !m.exempt(j):
+				case j.state == available && m.cause(j) != jobformat.Unknown && !m.exempt(j):
 					m.become(j, m.afterRelease(j, true))
 					m.gaveUp = true
 				default:
@@ -191,7 +195,7 @@ func (m *queueModel) acquire() {
 	for _, g := range got {
 		for o := int(g.First); o <= int(g.Last); o++ {
 			j := m.jobs[o]
-			if j.state != available || j.absent || m.blocked(o) || !m.inRound(o, r.Round) || taken[o] || g.Deliveries != j.deliveries+1 || m.due(&j) > m.now || m.cause(&j) != Unknown && !m.exempt(&j) {
+			if j.state != available || j.absent || m.blocked(o) || !m.inRound(o, r.Round) || taken[o] || g.Deliveries != j.deliveries+1 || m.due(&j) > m.now || m.cause(&j) != jobformat.Unknown && !m.exempt(&j) {
 				m.Fatalf("acquired %v, but record %d is %+v, blocked: %v", got, o, j, m.blocked(o))
 			}
 			for i, e := range m.jobs[:o] {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 // retriedJobs are the sorted offsets of the available records that an operator has retried. The maximum age does not
@@ -28,9 +29,9 @@ func (l retriedJobs) exempt(batches []Batch) (out []Batch) {
 	}
 	for _, b := range batches {
 		i, _ := slices.BinarySearch(l, b.First)
-		for ; b.GiveUp == TooOld && i < len(l) && l[i] <= b.Last; i++ {
+		for ; b.GiveUp == jobformat.TooOld && i < len(l) && l[i] <= b.Last; i++ {
 			if b.First < l[i] {
-				out = append(out, Batch{First: b.First, Last: l[i] - 1, GiveUp: TooOld})
+				out = append(out, Batch{First: b.First, Last: l[i] - 1, GiveUp: jobformat.TooOld})
 			}
 			out = append(out, Batch{First: l[i], Last: l[i]})
 			b.First = l[i] + 1

@@ -5,17 +5,15 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 // The time of a scheduled record follows from the record and the settings, so it is not stored. A fetch that finds a
 // record too early delays it. The fetch after this delay reads the record again, so it is never delivered early.
 
 const (
-	deliverAtHeader = "gregor-deliver-at"
 	// scheduleStepMs rounds times up, so that neighbouring records share a run and a timer.
 	scheduleStepMs = 100
-	// lastDueMs is the end of the year 9999.
-	lastDueMs = 253_402_300_799_999
 )
 
 // Schedule says when records are due. With the zero value they are due at once.
@@ -32,12 +30,12 @@ func (s Schedule) On() bool { return s != Schedule{} }
 func (s Schedule) Due(r *batch.Record) (ms int64, ok bool) {
 	if s.UsesHeader(r) {
 		text, _ := deliverAt(r)
-		return parseDue(string(text))
+		return jobformat.ParseDue(string(text))
 	}
 	if s.DelayMs == 0 {
 		return 0, true
 	}
-	return min(r.Timestamp, lastDueMs) + int64(s.DelayMs), true
+	return min(r.Timestamp, jobformat.LastDueMs) + int64(s.DelayMs), true
 }
 
 // DueWith is like Due for a caller that has the result of HeaderTime. It is negative if the header cannot be read.
@@ -76,12 +74,12 @@ func HeaderTime(r *batch.Record) Time {
 	if !found {
 		return t
 	}
-	if ms, ok := parseCanonicalDue(string(text)); ok {
+	if ms, ok := jobformat.ParseCanonicalDue(string(text)); ok {
 		t.CanonicalMs = ms
 	}
-	if t.CanonicalMs >= firstMs {
+	if t.CanonicalMs >= jobformat.FirstMs {
 		t.Ms = t.CanonicalMs
-	} else if ms, ok := parseDue(string(text)); ok {
+	} else if ms, ok := jobformat.ParseDue(string(text)); ok {
 		t.Ms = ms
 	}
 	return t
@@ -89,7 +87,7 @@ func HeaderTime(r *batch.Record) Time {
 
 func deliverAt(r *batch.Record) (text []byte, found bool) {
 	for _, h := range slices.Backward(r.Headers) {
-		if string(h.Key) == deliverAtHeader {
+		if string(h.Key) == jobformat.DeliverAtHeader {
 			return h.Value, true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 // The part of queueModel for scheduled jobs and the maximum age.
@@ -41,14 +42,14 @@ func (m *queueModel) due(j *job) int64 {
 	return 0
 }
 
-func (m *queueModel) cause(j *job) Cause {
+func (m *queueModel) cause(j *job) jobformat.Cause {
 	switch {
 	case m.due(j) < 0:
-		return BadTime
+		return jobformat.BadTime
 	case m.s.MaxAgeMs > 0 && m.now-max(j.timestamp, m.due(j)) > int64(m.s.MaxAgeMs):
-		return TooOld
+		return jobformat.TooOld
 	}
-	return Unknown
+	return jobformat.Unknown
 }
 
 // parked reports whether an unfinished job is outside the runs. The method compare checks that the window still has it.
@@ -86,7 +87,7 @@ func (m *queueModel) waiting(o ids.Offset) *Waiting {
 	return nil
 }
 
-func (m *queueModel) exempt(j *job) bool { return j.retried && m.cause(j) == TooOld }
+func (m *queueModel) exempt(j *job) bool { return j.retried && m.cause(j) == jobformat.TooOld }
 
 func (m *queueModel) pruneRetried() {
 	for i := range m.jobs {

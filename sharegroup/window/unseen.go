@@ -4,6 +4,7 @@ import (
 	"math"
 	"sort"
 
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -16,7 +17,7 @@ type Waiting struct {
 }
 
 // Job describes the record.
-func (r Waiting) Job(s *Settings) Job {
+func (r Waiting) Job(s *Settings) extensions.Job {
 	j := (&record{scheduled: true, deadline: r.WaitMs}).job(s, 0)
 	j.Offset = r.Offset
 	if s.Order == ByPartition {

@@ -54,6 +54,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 )
 
 // state is the state of a record.
@@ -89,9 +90,9 @@ type record struct {
 	batch       int32  // number of records that were first delivered together
 	deliveries  int16
 	state       state
-	next        state // the state after the change that is being stored; equal to the field state if there is no change
-	cause       Cause // why the record is given up
-	causeStored bool  // see storedCount
+	next        state           // the state after the change that is being stored; equal to the field state if there is no change
+	cause       jobformat.Cause // why the record is given up
+	causeStored bool            // see storedCount
 	// wasClaimed is true from the first claim on. An ACCEPT does not say to which delivery it belongs, so the one for an
 	// aborted transaction could finish the next delivery, which has no result yet. Only a commit accepts such a record.
 	wasClaimed bool
@@ -103,10 +104,14 @@ type record struct {
 	implied     bool  // the state is acknowledged, but the record may be parked
 }
 
-func (r *record) storing() bool  { return r.next != r.state }
-func (r *record) free() bool     { return r.state == available }
-func (r *record) locked() bool   { return r.state == acquired && !r.storing() }
-func (r *record) busy() bool     { return r.state == acquired || r.state == claimed }
+func (r *record) storing() bool { return r.next != r.state }
+
+func (r *record) free() bool { return r.state == available }
+
+func (r *record) locked() bool { return r.state == acquired && !r.storing() }
+
+func (r *record) busy() bool { return r.state == acquired || r.state == claimed }
+
 func (r *record) finished() bool { return r.state >= acknowledged }
 
 func (r *record) lockedBy(member string) bool {
@@ -221,8 +226,8 @@ func New(s *sharestate.State) *Window {
 		case sharestate.Acknowledged:
 			r.setState(acknowledged)
 		case sharestate.Archiving:
-			r.cause, r.deliveries = SplitCount(b.DeliveryCount)
-			r.causeStored = r.cause != Unknown
+			r.cause, r.deliveries = jobformat.SplitCount(b.DeliveryCount)
+			r.causeStored = r.cause != jobformat.Unknown
 			r.setState(archiving)
 		default:
 			r.setState(archived)

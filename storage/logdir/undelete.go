@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -14,17 +15,7 @@ import (
 )
 
 // Copy describes a waiting replica after its recovery.
-type Copy struct {
-	Partition int32
-	Start     ids.Offset
-	End       ids.OffsetAndEpoch
-	Bytes     int64
-	DeletedAt int64 // ms; tells the deletions of one topic apart
-	ClosedAt  int64 // ms; no record was appended later
-	// Damaged is set if the log has lost records. If it is not Damaged and Certain, it has all that it has acknowledged.
-	Damaged, Certain bool
-	Open             []partlog.ProducerState // the producers with an open transaction
-}
+type Copy = extensions.DeletedLog
 
 // Examine recovers and flushes the waiting replicas among the first partitions of a topic. It leaves out those that it cannot read.
 func (w *Waiting) Examine(id ids.TopicID, partitions int) []*Copy {
@@ -79,7 +70,7 @@ func (w *Waiting) examine(l *waitingLog, change func(*partlog.Log) error) error 
 		if c.Damaged = log.EndOffset() < l.end || log.Defects().Has(defects.Hole); change != nil {
 			err = change(log)
 		}
-		err = errors.Join(err, c.describe(log), log.Flush(), log.Close(true))
+		err = errors.Join(err, describe(c, log), log.Flush(), log.Close(true))
 	}
 	if err == nil {
 		l.examined = c
@@ -89,13 +80,17 @@ func (w *Waiting) examine(l *waitingLog, change func(*partlog.Log) error) error 
 	return err
 }
 
-func (c *Copy) describe(log *partlog.Log) error {
+func describe(c *Copy, log *partlog.Log) error {
 	c.Start, c.End.Offset, c.Bytes = log.StartOffset(), log.EndOffset(), log.Size()
 	if last, ok := log.EpochForOffset(c.End.Offset - 1); ok && c.End.Offset > c.Start {
 		c.End.Epoch = last
 	}
 	all, err := log.ActiveProducers()
-	c.Open = slices.DeleteFunc(all, func(p partlog.ProducerState) bool { return p.CurrentTxnStartOffset == ids.NoOffset })
+	for _, p := range all {
+		if p.CurrentTxnStartOffset != ids.NoOffset {
+			c.Open = append(c.Open, extensions.OpenProducer(p))
+		}
+	}
 	return err
 }
 

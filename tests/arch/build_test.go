@@ -49,7 +49,7 @@ func TestGenericTypesAreCompiledInFewPackages(t *testing.T) {
 		cure             = "put a generic type behind an interface where the packages above it begin"
 	)
 	compiledIn := map[string][]string{ // by a part of a symbol that compiling a large generic type adds
-		"]).nodeRebalance.arginfo":               {"controller/image", "controller/authz", "broker/registry/subjects"},
+		"]).nodeRebalance.arginfo":               {"controller/image", "controller/authz", "protocol/serde/subjects"},
 		"groupcoord/runtime.(*workers[go.shape.": {"groupcoord", "groupcoord/txn", "groupcoord/sharecoord", "broker/coord", "broker", "broker/node"},
 	}
 	all := 0

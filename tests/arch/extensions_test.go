@@ -34,3 +34,19 @@ func TestPrivateTagsAreInOneTable(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyExtensionsTouchesTags(t *testing.T) {
+	for _, s := range load(t) {
+		if s.test || under(s.pkg, "tests") || s.pkg == "protocol/extensions" {
+			continue
+		}
+		ast.Inspect(s.file, func(n ast.Node) bool {
+			if method, ok := n.(*ast.SelectorExpr); ok && (method.Sel.Name == "Set" || method.Sel.Name == "Each") {
+				if field, ok := method.X.(*ast.SelectorExpr); ok && field.Sel.Name == "UnknownTags" {
+					t.Errorf("%s calls UnknownTags.%s: declare an extensions.Tag, and call its Set or Get", s.path, method.Sel.Name)
+				}
+			}
+			return true
+		})
+	}
+}

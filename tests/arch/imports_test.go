@@ -1,6 +1,8 @@
 package arch
 
 import (
+	"go/ast"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +24,7 @@ var allowed = []struct {
 	{"protocol", []string{"protocol"}, "protocol is bytes on a connection, without topics and disks"},
 	{"storage/vfs", []string{"protocol/invariant", "protocol/netpoll"}, "the file system does not depend on logs"},
 	{"storage/remote/catalog", []string{"storage/epochs", "protocol/ids", "protocol/batch", "protocol/schema/wire"}, "the catalog is pure, and encodes the records of its topic"},
+	{"storage/remote/remoteconfig", []string{"storage/remote", "protocol/configs"}, "it only translates properties"},
 	{"storage", []string{"storage", "protocol/ids", "protocol/invariant", "protocol/batch"}, "storage handles batches and offsets, not requests or error codes"},
 	{"controller/image", []string{"controller/records", "protocol/ids", "protocol/invariant"}, "the image is pure metadata"},
 	{"controller/records", []string{"protocol/ids", "protocol/invariant", "protocol/schema/wire"}, "records are bytes and structs"},
@@ -37,7 +40,9 @@ var allowed = []struct {
 	{"internal", nil, "internal has only leaves"},
 	{"gregortest", []string{"broker/node"}, "gregortest has only the signatures of a cluster"},
 	{".", []string{"gregortest", "broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
-	{"cmd/gregor/console", []string{"cmd/gregor/console", "cmd/gregor/client", "cmd/gregor/command", "controller/audit", "controller/balance", "protocol"}, "the console is a client, because a call of the server would pass the authorizer"},
+	{"cmd/gregor/human", []string{}, "it only formats and parses texts"},
+	{"cmd/gregor/admin", []string{"cmd/gregor/admin", "cmd/gregor/human", "controller", "storage", "protocol"}, "operations do not know their faces"},
+	{"cmd/gregor/console", []string{"cmd/gregor/console", "cmd/gregor/admin", "cmd/gregor/client", "cmd/gregor/command", "cmd/gregor/human", "controller/audit", "controller/balance", "protocol"}, "the console is a client, because a call of the server would pass the authorizer"},
 	{"cmd", []string{".", "cmd", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "cmd connects the packages"},
 	{"tests", []string{""}, "tests may import anything"},
 }
@@ -89,6 +94,64 @@ func mayImport(may []string, dep string) bool {
 	}
 	return false
 }
+
+// The operations on a cluster and their faces reach it only through Kafka's protocol, like any client.
+func TestClientsDoNotImportTheServer(t *testing.T) {
+	clients := []string{"cmd/gregor/admin", "cmd/gregor/client", "cmd/gregor/scripts", "cmd/gregor/console"}
+	server := []string{"broker", "controller/decide", "sharegroup", "groupcoord"}
+	isIn := func(folders []string, pkg string) bool {
+		return slices.ContainsFunc(folders, func(folder string) bool { return under(pkg, folder) })
+	}
+	imports, chains := map[string][]string{}, map[string]string{} // a chain is the imports that lead to a package
+	var queue []string
+	for _, s := range load(t) {
+		if s.test {
+			continue
+		}
+		if isIn(clients, s.pkg) && chains[s.pkg] == "" {
+			chains[s.pkg], queue = s.pkg, append(queue, s.pkg)
+		}
+		for _, imp := range s.file.Imports {
+			if path, _ := strconv.Unquote(imp.Path.Value); path == module {
+				imports[s.pkg] = append(imports[s.pkg], ".")
+			} else if dep, ours := strings.CutPrefix(path, module+"/"); ours {
+				imports[s.pkg] = append(imports[s.pkg], dep)
+			}
+		}
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		for _, dep := range imports[queue[0]] {
+			if chains[dep] != "" {
+				continue
+			}
+			if chains[dep] = chains[queue[0]] + " → " + dep; isIn(server, dep) {
+				t.Errorf("%s: a client must not import the server. Move what both need to protocol. "+
+					"A command that needs the server's packages belongs in cmd/gregor/offline, dump or server", chains[dep])
+			} else {
+				queue = append(queue, dep)
+			}
+		}
+	}
+}
+
+// Three faces call each operation, and each has flags and output of its own.
+func TestOperationsHaveNoFlagsAndDoNotPrint(t *testing.T) {
+	for _, s := range load(t) {
+		if s.test || !under(s.pkg, "cmd/gregor/admin") {
+			continue
+		}
+		ast.Inspect(s.file, func(n ast.Node) bool {
+			if e, ok := n.(*ast.SelectorExpr); ok {
+				if pkg, ok := e.X.(*ast.Ident); ok && flagsOrOutput.MatchString(pkg.Name+"."+e.Sel.Name) {
+					t.Errorf("%s uses %s.%s: take an argument or return a value, and let the face do that", s.path, pkg.Name, e.Sel.Name)
+				}
+			}
+			return true
+		})
+	}
+}
+
+var flagsOrOutput = regexp.MustCompile(`^(cobra\.|pflag\.|tabwriter\.|fmt\.Print|os\.Std)`)
 
 // Go's templates call methods by name, so the linker would keep every exported method, which adds 4 MB to the program.
 func TestNoTemplatesOfTheStandardLibrary(t *testing.T) {

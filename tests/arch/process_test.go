@@ -11,7 +11,7 @@ import (
 var processWide = map[string][]string{
 	"os.Exit": nil, "signal.Notify": nil, "signal.NotifyContext": nil, "signal.Ignore": nil, "debug.SetMemoryLimit": nil,
 	"os.Stdout": nil, "os.Stderr": {"gregortest/cluster.go"}, "os.Setenv": nil, "os.Getenv": nil, "os.Environ": nil, "os.Chdir": nil, "http.DefaultClient": nil,
-	"os.LookupEnv": {"protocol/configs/environment.go", "broker/node/config/node.go", "broker/node/config/providers.go", "tests/rig/testseed/testseed.go"},
+	"os.LookupEnv": {"protocol/configs/environment.go", "broker/node/config/node.go", "protocol/configs/properties/providers.go", "tests/rig/testseed/testseed.go"},
 }
 
 // A program may run many nodes, beside its own work. So only package main decides about the process.
@@ -36,13 +36,13 @@ func TestNodesLeaveTheProcessAlone(t *testing.T) {
 	}
 }
 
-// Programs and the race detector reach only the wiring that is outside of package main.
+// Programs and the race detector reach only the wiring that is outside of cmd/gregor.
 func TestProgramHasNoPartOfTheServer(t *testing.T) {
 	parts := []string{"broker", "broker/api", "broker/replica", "broker/coord", "broker/lifecycle", "broker/forward", "controller", "controller/active", "sharegroup"}
 	for _, s := range load(t) {
 		for _, imp := range s.file.Imports {
 			dep := strings.TrimPrefix(strings.Trim(imp.Path.Value, `"`), module+"/")
-			if s.pkg == "cmd/gregor" && !s.test && slices.Contains(parts, dep) {
+			if under(s.pkg, "cmd/gregor") && !s.test && slices.Contains(parts, dep) {
 				t.Errorf("%s imports %s: broker/node connects the parts of the server", s.path, dep)
 			}
 		}

@@ -10,11 +10,11 @@ import (
 // arguments and return what the caller must do. So a simulation can run them. If a path ends in .go,
 // only this file is meant.
 var pure = []string{
-	"storage/remote/catalog", "broker/registry/subjects",
+	"storage/remote/catalog", "protocol/serde/subjects",
 	"controller/raft", "controller/image", "controller/decide", "controller/authz",
 	"groupcoord/classic", "groupcoord/consumer", "groupcoord/modern", "groupcoord/share", "groupcoord/streams", "groupcoord/offsets", "groupcoord/assignor", "groupcoord/txn/txnstate", "groupcoord/sharestate", "groupcoord/claims",
 	"groupcoord/streams/topology", "groupcoord/streams/sticky",
-	"sharegroup/window", "broker/backlog/spans.go",
+	"sharegroup/window", "protocol/jobformat", "broker/backlog/spans.go",
 	"broker/tier/missing_records.go", "broker/tier/policy.go",
 	"protocol/sasl", "internal/backoff", "controller/balance", "internal/tokens",
 	"storage/epochs", "storage/logdir/retired", "storage/partlog/defects", "storage/producers",

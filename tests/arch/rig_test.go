@@ -25,7 +25,7 @@ var mayStartNodes = []string{
 	"tests/rig",
 	"tests/process/promises/stored_test.go", // opens the folders of earlier releases
 	"cmd/gregor/console",                    // its tests use the inside of the package
-	"cmd/gregor/client/doctor",              // likewise
+	"cmd/gregor/admin/doctor",               // likewise
 	"tests/faults",                          // a seed draws the network and the disks
 	"tests/cluster/tiered_sample_test.go",   // starts from a complete server.properties
 }

@@ -21,13 +21,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
+	quotacommand "github.com/gregorbroker/gregor/cmd/gregor/client/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	sharecommand "github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
@@ -67,12 +71,12 @@ func (c *backedUp) dialer() *conn.Dialer {
 func (c *backedUp) try(ctx context.Context, line string) (string, error) {
 	var out rig.Output
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(backup.Command(), restore.Command(), share.Command(), quota.Command(), acl.Command(), config.Command(), topic.Command())
+	root.AddCommand(backup.Command(), restore.Command(), sharecommand.Command(), quotacommand.Command(), acl.Command(), config.Command(), topic.Command())
 	args := strings.Fields(line)
 	root.SetArgs(append(args, map[string][]string{"backup": {"--to", c.folder}, "restore": {"--from", c.folder}}[args[0]]...))
 	root.SetOut(&out)
 	root.SetErr(&out)
-	err := root.ExecuteContext(client.WithConnection(ctx, client.Connection{Brokers: c.Addrs()[:1], Dialer: c.dialer()}))
+	err := root.ExecuteContext(client.WithConnection(ctx, dial.Connection{Brokers: c.Addrs()[:1], Dialer: c.dialer()}))
 	return fmt.Sprint(out.String(), err), err
 }
 
@@ -99,9 +103,9 @@ func (c *backedUp) write(cl *kgo.Client, words string) {
 // content returns the log start, the uncommitted records and the log end of partition 0.
 func (c *backedUp) content(topic string) string {
 	c.T.Helper()
-	found, err := client.FindTopics(c.Ctx, c.Client, topic)
+	found, err := admin.FindTopics(c.Ctx, c.Client, topic)
 	c.Must(err)
-	leaders := &backup.Leaders{Client: c.Client, Topic: topic, ID: found[topic].TopicID}
+	leaders := &admin.Leaders{Client: c.Client, Topic: topic, ID: found[topic].TopicID}
 	next, end, err := leaders.Range(c.Ctx, 0, time.Minute)
 	c.Must(err)
 	text := fmt.Sprint(next)
@@ -109,7 +113,7 @@ func (c *backedUp) content(topic string) string {
 		c.Must(leaders.Do(c.Ctx, 0, time.Minute, func(b *kgo.Broker, at logread.Position) error {
 			at.Offset, at.MaxBytes = next, 1<<20
 			answers, _ := logread.Reader{Send: b.Request, MaxBytes: 1 << 20, Wait: time.Second}.Fetch(c.Ctx, at)
-			records, after, err := client.Records(&answers[0])
+			records, after, err := admin.Records(&answers[0])
 			for _, r := range records {
 				text += fmt.Sprintf(" %d:%s", r.Offset, r.Value)
 			}
@@ -178,7 +182,7 @@ func TestBackupRestoresEverythingInANewCluster(t *testing.T) {
 		}
 		old.Must(share.SetStarts(old.Ctx, old.Client, "q", []share.Start{{Topic: "t", Start: 2}}))
 		old.ConfigureGroup("q", "share.record.lock.duration.ms", "20000")
-		old.Must(quota.Alter(old.Ctx, old.Client, quota.Entity{"user": nil}, []quota.Quota{{Key: "request_percentage", Value: 777}}, nil))
+		old.Must(quota.Alter(old.Ctx, old.Client, quota.Entity{"user": nil}, []quota.Quota{{Key: "request_percentage", Value: 777}}, nil, false))
 		old.run("backup", 0, `possible.*Nothing was written`)
 		old.run("backup --execute", 0, `Run 2-`)
 		old.run("backup --execute", 0, `t +1 +0 +0 B `)
@@ -216,10 +220,10 @@ func TestBackupRestoresEverythingInANewCluster(t *testing.T) {
 }
 
 func (c *backedUp) sendRestored(batches []byte) error {
-	cl, err := client.Connection{Brokers: c.Addrs(), Dialer: c.dialer()}.Open()
+	cl, err := dial.Connection{Brokers: c.Addrs(), Dialer: c.dialer()}.Open()
 	c.Must(err)
 	defer cl.Close()
-	found, err := client.FindTopics(c.Ctx, cl, "t")
+	found, err := admin.FindTopics(c.Ctx, cl, "t")
 	c.Must(err)
 	req, p := kmsg.NewPtrProduceRequest(), kmsg.ProduceRequestTopicPartition{}
 	extensions.RestoredBatchesTag.Set(&p.UnknownTags, batches)

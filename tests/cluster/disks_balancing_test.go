@@ -14,7 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
 	clustercommand "github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -127,7 +127,7 @@ func TestFoldersOnOneFileSystemAreOneDisk(t *testing.T) {
 		c.create("t", 4, 1)
 		c.Await(func() error { return c.hasOnDisks("t", 2, 2) })
 		c.fill("t", 1)
-		expectOutput(c.Rig, 1, "balance", " of "+command.Bytes(c.dirs()[0].TotalBytes)+"\n.*No move is needed")
+		expectOutput(c.Rig, 1, "balance", " of "+human.Bytes(c.dirs()[0].TotalBytes)+"\n.*No move is needed")
 	})
 }
 

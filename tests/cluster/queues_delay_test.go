@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -44,7 +44,7 @@ func TestDelayedRecordsDoNotStopNewerOnes(t *testing.T) {
 			c.ack("x", kgo.AckRelease, offsets...)
 		}
 		c.take("x", 500)
-		c.awaitStats(func(s sharegroup.Stats) bool { return s.Delayed == 500 })
+		c.awaitStats(func(s extensions.ShareStats) bool { return s.Delayed == 500 })
 		c.ConfigureGroup(c.group, delaySetting, "1")
 		c.take("y", 0, 1)
 	})
@@ -56,14 +56,14 @@ func TestDelayAfterExpiryAndFailover(t *testing.T) {
 		c.produce("abab")
 		c.take("x", 0)
 		c.ConfigureGroup(c.group, "share.record.lock.duration.ms", "60000")
-		c.awaitStats(func(s sharegroup.Stats) bool { return s.Delayed == 1 })
+		c.awaitStats(func(s extensions.ShareStats) bool { return s.Delayed == 1 })
 		c.take("y", 1)
 		c.ack("y", kgo.AckAccept, 1) // so the expiry is stored too
 		c.killLeader()
 		c.take("y", 3)
 		c.ack("y", kgo.AckAccept, 3)
 		c.nothing("x")
-		c.awaitStats(func(s sharegroup.Stats) bool { return s.Delayed == 1 && s.Blocked == 1 })
+		c.awaitStats(func(s extensions.ShareStats) bool { return s.Delayed == 1 && s.Blocked == 1 })
 	})
 }
 
@@ -75,7 +75,7 @@ func TestDelayOutlastsTheMembers(t *testing.T) {
 		c.take("x", 0)
 		left := time.Now()
 		c.leave("x")
-		c.awaitStats(func(s sharegroup.Stats) bool { return s.Available == 1 })
+		c.awaitStats(func(s extensions.ShareStats) bool { return s.Available == 1 })
 		if took := time.Since(left); took < 300*time.Millisecond {
 			t.Fatalf("available after %v", took)
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -53,7 +53,7 @@ func TestDeletedRecordsDoNotFillTheWindow(t *testing.T) {
 			c.take("x", offsets...)
 			c.ack("x", kgo.AckRelease, offsets...)
 		}
-		c.awaitStats(func(s sharegroup.Stats) bool { return s.Delayed == unfinished })
+		c.awaitStats(func(s extensions.ShareStats) bool { return s.Delayed == unfinished })
 		c.nothing("x")
 		c.deleteBefore(unfinished)
 		c.take("x", unfinished)

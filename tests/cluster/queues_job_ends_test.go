@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"strings"
@@ -14,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
@@ -293,7 +293,7 @@ func TestQueueParksEverySpelling(t *testing.T) {
 		c.ack("x", kgo.AckAccept, 1, waiting+2)
 		c.wantDoctor("")
 		state := c.storedState()
-		if got, _ := conn.TagValue(&state.UnknownTags, extensions.CheckpointTag); len(got) != 32 || hex.EncodeToString(got[8:16]) != "0000000000000002" {
+		if got, _ := checkpointBytes.Get(&state.UnknownTags); len(got) != 32 || hex.EncodeToString(got[8:16]) != "0000000000000002" {
 			t.Fatalf("an older leader gets the checkpoint %x, which must end before the first job with another spelling", got)
 		}
 		c.restartOnlyNode()
@@ -317,7 +317,7 @@ func TestQueueKeepsTheReadingOfAnOlderCheckpoint(t *testing.T) {
 		c.Must(err)
 		p := kmsg.WriteShareGroupStateRequestTopicPartition{StateEpoch: -1, LeaderEpoch: -1, DeliveryCompleteCount: 1,
 			StateBatches: []kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch{{FirstOffset: 2, LastOffset: 2}}}
-		p.UnknownTags.Set(extensions.CheckpointTag, checkpoint)
+		checkpointBytes.Set(&p.UnknownTags, checkpoint)
 		req := kmsg.WriteShareGroupStateRequest{GroupID: c.group, Topics: []kmsg.WriteShareGroupStateRequestTopic{
 			{TopicID: c.topic, Partitions: []kmsg.WriteShareGroupStateRequestTopicPartition{p}}}}
 		resp, err := req.RequestWith(c.Ctx, c.Client.Broker(1))
@@ -334,3 +334,6 @@ func TestQueueKeepsTheReadingOfAnOlderCheckpoint(t *testing.T) {
 		c.nothing("x")
 	})
 }
+
+// checkpointBytes reads and writes the field as a broker of another release would.
+var checkpointBytes = extensions.Bind(extensions.CheckpointTag, bytes.Clone, func(b []byte) ([]byte, error) { return b, nil })

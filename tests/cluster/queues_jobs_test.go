@@ -15,7 +15,6 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -122,17 +121,17 @@ func TestQueueJobsRespectPermissionsAndAreAudited(t *testing.T) {
 		for _, u := range users {
 			leader := c.client(as(u.name)).Broker(1)
 			list := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: onceGroup}}}
-			list.UnknownTags.Set(extensions.JobsTag, []byte(`{"topic":"jobs","limit":5}`))
+			list.UnknownTags.Set(extensions.JobQueryTag.Number(), []byte(`{"topic":"jobs","limit":5}`))
 			listed, err := list.RequestWith(c.Ctx, leader)
 			c.Must(err)
 			c.want(kerr.ErrorForCode(listed.Groups[0].ErrorCode), u.list, "the list for "+u.name)
 			skip := kmsg.AlterShareGroupOffsetsRequest{GroupID: onceGroup}
-			skip.UnknownTags.Set(extensions.JobsTag, []byte(`{"topic":"jobs","offset":1,"action":"skip"}`))
+			skip.UnknownTags.Set(extensions.JobQueryTag.Number(), []byte(`{"topic":"jobs","offset":1,"action":"skip"}`))
 			skipped, err := skip.RequestWith(c.Ctx, leader)
 			c.Must(err)
 			c.want(kerr.ErrorForCode(skipped.ErrorCode), u.skip, "the change by "+u.name)
 		}
-		c.awaitWindow(func(s sharegroup.Stats) bool { return s.Archived == 1 })
+		c.awaitWindow(func(s extensions.ShareStats) bool { return s.Archived == 1 })
 		text, err := os.ReadFile(file)
 		c.Must(err)
 		for line := range strings.Lines(strings.ToLower(string(text))) {
@@ -157,7 +156,7 @@ func TestQueueGivesUpOldJobs(t *testing.T) {
 		c.ack("x", kgo.AckRelease, 3)
 		c.nothing("x")
 		c.wantLetters("bdc", "older than gregor.share.max.age.ms")
-		c.awaitStats(func(s sharegroup.Stats) bool { return s.Start == 5 })
+		c.awaitStats(func(s extensions.ShareStats) bool { return s.Start == 5 })
 	})
 }
 
@@ -172,7 +171,7 @@ func TestQueueMovedJobDoesNotRepeatItsPoll(t *testing.T) {
 			c.share("retry workers jobs 0 3")
 			c.poll("y", 3)
 			c.ack("x", kgo.AckAccept, 0, 1, 2, 3, 4)
-			c.awaitStats(func(s sharegroup.Stats) bool { return s.Start == 3 && s.Acquired == 1 })
+			c.awaitStats(func(s extensions.ShareStats) bool { return s.Start == 3 && s.Acquired == 1 })
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -73,7 +73,7 @@ func TestQueueLongJobStaysWithALivingWorker(t *testing.T) {
 		time.Sleep(16 * time.Minute)
 		c.wantDoctor("")
 		c.ack("x", kgo.AckAccept, 0)
-		c.awaitStats(func(s sharegroup.Stats) bool { return s.Start == 1 && s.Redeliveries == 0 })
+		c.awaitStats(func(s extensions.ShareStats) bool { return s.Start == 1 && s.Redeliveries == 0 })
 	})
 }
 

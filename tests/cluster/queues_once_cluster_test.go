@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,7 +19,6 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -186,22 +184,22 @@ func onceOffsets(list string) (out []int64) {
 }
 
 // checkWindow returns an error unless the leader has loaded partition 0, and `ok` is true for it.
-func (c *onceCluster) checkWindow(ok func(sharegroup.Stats) bool) error {
+func (c *onceCluster) checkWindow(ok func(extensions.ShareStats) bool) error {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: onceGroup, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{}}}
-	req.UnknownTags.Set(extensions.ShareStatsTag, nil)
-	var list []sharegroup.Stats
+	extensions.StatsScopeTag.Ask(&req.UnknownTags)
+	var list []extensions.ShareStats
 	resp, err := req.RequestWith(c.Ctx, c.Client.Broker(c.LeaderOf("jobs", 0)))
 	if err == nil {
-		resp.UnknownTags.Each(func(_ uint32, text []byte) { err = json.Unmarshal(text, &list) })
+		list, _, err = extensions.ShareStatsTag.Read(&resp.UnknownTags)
 	}
-	if slices.ContainsFunc(list, func(s sharegroup.Stats) bool { return s.Partition == 0 && ok(s) }) {
+	if slices.ContainsFunc(list, func(s extensions.ShareStats) bool { return s.Partition == 0 && ok(s) }) {
 		return nil
 	}
 	return fmt.Errorf("the leader has %+v (%v)", list, err)
 }
 
-func (c *onceCluster) awaitWindow(ok func(sharegroup.Stats) bool) {
+func (c *onceCluster) awaitWindow(ok func(extensions.ShareStats) bool) {
 	c.T.Helper()
 	c.Await(func() error { return c.checkWindow(ok) })
 }
@@ -210,10 +208,10 @@ func (c *onceCluster) awaitWindow(ok func(sharegroup.Stats) bool) {
 func (c *onceCluster) asBroker(cl *kgo.Client, to int, op claims.Op, claim claims.Claim) (reply claims.Reply, err error) {
 	req := kmsg.NewPtrReadShareGroupStateSummaryRequest()
 	r := claims.Request{Op: op, Key: sharestate.Key{Group: onceGroup, TopicID: c.jobs}, Claim: claim}
-	req.UnknownTags.Set(extensions.ClaimsTag, r.AppendTo(nil))
+	claims.RequestTag.Set(&req.UnknownTags, r)
 	resp, err := req.RequestWith(c.Ctx, cl.Broker(to))
 	if err == nil {
-		resp.UnknownTags.Each(func(_ uint32, value []byte) { reply = claims.ReadReply(value) })
+		reply, _ = claims.ReplyTag.Get(&resp.UnknownTags)
 	}
 	return reply, err
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
@@ -93,7 +93,7 @@ func failAtEachStep(t *testing.T, version int16, node int, fault string) {
 	c.Must(c.Cut(onceLeader, onceShareCoordinator))
 	notStored.end(true)
 	finishNotFenced := c.race(c.begin("14-15"), c.begin("14-15"))
-	c.awaitWindow(func(s sharegroup.Stats) bool { return s.Start == 4 && s.Claimed == 12 })
+	c.awaitWindow(func(s extensions.ShareStats) bool { return s.Start == 4 && s.Claimed == 12 })
 
 	c.Must(c.Cut(onceLeader, onceGroupCoordinator))
 	finishReserved := c.race(c.begin("16-17"), c.begin("16-17"))
@@ -126,17 +126,17 @@ func failAtEachStep(t *testing.T, version int16, node int, fault string) {
 	}
 	c.awaitStart(8)
 	_ = c.acknowledge("a", window.Release, "") // a new leader does not have the session
-	c.processRest(func(s sharegroup.Stats) bool { return s.Claimed == 4 && s.Acknowledged == 8 }, onceOffsets("0-11"))
+	c.processRest(func(s extensions.ShareStats) bool { return s.Claimed == 4 && s.Acknowledged == 8 }, onceOffsets("0-11"))
 	commits.end(true)
 	aborts.end(false)
-	c.processRest(func(s sharegroup.Stats) bool { return s.Start == 20 }, onceOffsets("0-9"))
+	c.processRest(func(s extensions.ShareStats) bool { return s.Start == 20 }, onceOffsets("0-9"))
 	c.awaitStart(20)
 	c.awaitClaims(0)
 	c.wantResults("0-19")
 }
 
 // processRest processes all records that it gets, until the leader has a state. It must get none of `never`.
-func (c *onceCluster) processRest(until func(sharegroup.Stats) bool, never []int64) {
+func (c *onceCluster) processRest(until func(extensions.ShareStats) bool, never []int64) {
 	c.T.Helper()
 	c.Await(func() error {
 		got, _ := c.fetch("b", 0, 20, 20*time.Millisecond)

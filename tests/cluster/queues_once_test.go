@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
-	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
@@ -255,7 +255,7 @@ func TestClaimPermissions(t *testing.T) {
 				t.Errorf("request %d without CLUSTER_ACTION: %+v, %v", op, a, err)
 			}
 		}
-		c.awaitWindow(func(s sharegroup.Stats) bool { return s.Acquired == 4 })
+		c.awaitWindow(func(s extensions.ShareStats) bool { return s.Acquired == 4 })
 		c.Must(x.claim())
 		c.Kill(onceLeader)
 		x.end(true)

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -148,16 +146,16 @@ func (c *orderCluster) leave(member string) {
 	c.ack(member, 0)
 }
 
-func (c *orderCluster) awaitStats(ok func(sharegroup.Stats) bool) {
+func (c *orderCluster) awaitStats(ok func(extensions.ShareStats) bool) {
 	c.T.Helper()
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: c.group, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{}}}
-	req.UnknownTags.Set(extensions.ShareStatsTag, nil)
+	extensions.StatsScopeTag.Ask(&req.UnknownTags)
 	c.Await(func() error {
-		var list []sharegroup.Stats
+		var list []extensions.ShareStats
 		resp, err := req.RequestWith(c.Ctx, c.Client.Broker(c.LeaderOf("jobs", 0)))
 		if err == nil {
-			resp.UnknownTags.Each(func(_ uint32, text []byte) { err = json.Unmarshal(text, &list) })
+			list, _, err = extensions.ShareStatsTag.Read(&resp.UnknownTags)
 		}
 		if len(list) == 1 && ok(list[0]) {
 			return nil

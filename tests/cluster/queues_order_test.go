@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -38,7 +38,7 @@ func TestOrderByKey(t *testing.T) {
 				c.take("x", 0, 1, 2, 3)
 				c.take("y", 5, 6, 9)
 				c.nothing("y")
-				c.awaitStats(func(s sharegroup.Stats) bool { return s.Blocked == 4 && s.Available == 0 && s.Acquired == 7 })
+				c.awaitStats(func(s extensions.ShareStats) bool { return s.Blocked == 4 && s.Available == 0 && s.Acquired == 7 })
 				c.ack("x", kgo.AckAccept, 2)
 				c.ack("x", kgo.AckReject, 3)
 				c.take("y", 7, 8)
@@ -80,7 +80,7 @@ func TestOrderSurvivesExpiryAndFailover(t *testing.T) {
 		c.produce("abab")
 		c.take("x", 0)
 		c.ConfigureGroup(c.group, "share.record.lock.duration.ms", "60000")
-		c.awaitStats(func(s sharegroup.Stats) bool { return s.Acquired == 0 })
+		c.awaitStats(func(s extensions.ShareStats) bool { return s.Acquired == 0 })
 		c.take("y", 0)
 		c.take("x", 1, 3)
 		c.ack("x", kgo.AckAccept, 1)

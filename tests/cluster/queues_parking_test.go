@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -111,7 +111,7 @@ func TestQueueOvertakesManyWaitingJobs(t *testing.T) {
 		_, err := kadm.NewClient(c.Client).DeleteRecords(c.Ctx, kadm.Offsets{"jobs": {0: {Topic: "jobs", At: 2*waiting - 2000}}})
 		c.Must(err)
 		c.nothing("x")
-		c.awaitStats(func(s sharegroup.Stats) bool { return s.Scheduled == 998 && s.Deleted == (waiting/1000-1)*998 })
+		c.awaitStats(func(s extensions.ShareStats) bool { return s.Scheduled == 998 && s.Deleted == (waiting/1000-1)*998 })
 		c.ConfigureGroup(c.group, deliverAtSetting, "false")
 		for job, at := range c.due {
 			c.due[job] = min(at, 0)

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -50,14 +50,14 @@ func TestQueueLateAnswerCountsWhileNobodyElseHasTheJob(t *testing.T) {
 			c := startOrder(t, rig.Options{}, append(option, "share.record.lock.duration.ms", "5000")...)
 			c.produce("abc")
 			c.take("slow", 0, 1, 2)
-			c.awaitStats(func(s sharegroup.Stats) bool { return s.Available == 3 })
+			c.awaitStats(func(s extensions.ShareStats) bool { return s.Available == 3 })
 			c.take("other", 0)
 			if _, err := c.exchange("slow", 0, 0, kgo.AckAccept, 0, 1); !errors.Is(err, kerr.InvalidRecordState) {
 				t.Errorf("an answer for the job of another member: %v", err)
 			}
 			c.ack("slow", kgo.AckAccept, 2)
 			c.ack("other", kgo.AckAccept, 0)
-			c.awaitStats(func(s sharegroup.Stats) bool { return s.Start == 3 && s.Redeliveries == 1 })
+			c.awaitStats(func(s extensions.ShareStats) bool { return s.Start == 3 && s.Redeliveries == 1 })
 		}
 	})
 }
@@ -67,7 +67,7 @@ func TestShareGroupWithoutOptionsRefusesALateAnswer(t *testing.T) {
 		c := startOrder(t, rig.Options{}, "share.record.lock.duration.ms", "1000")
 		c.produce("a")
 		c.take("slow", 0)
-		c.awaitStats(func(s sharegroup.Stats) bool { return s.Available == 1 && len(s.Hung) == 1 })
+		c.awaitStats(func(s extensions.ShareStats) bool { return s.Available == 1 && len(s.Hung) == 1 })
 		c.wantDoctor("slow has not answered")
 		if _, err := c.exchange("slow", 0, 0, kgo.AckAccept, 0); !errors.Is(err, kerr.InvalidRecordState) {
 			t.Errorf("a late answer: %v", err)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/storage/objects"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/tests/rig"
@@ -138,7 +138,7 @@ func TestQueueScheduleOutlastsAbortsAndCompaction(t *testing.T) {
 		c.nothingFor("x", time.Until(time.UnixMilli(due-100)))
 		c.finish(time.Second, 1)
 		c.nothing("x")
-		c.awaitStats(func(s sharegroup.Stats) bool { return s.Start == 5006 })
+		c.awaitStats(func(s extensions.ShareStats) bool { return s.Start == 5006 })
 	})
 }
 

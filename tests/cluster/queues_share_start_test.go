@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -62,10 +61,10 @@ func (r *shareReader) leave() {
 }
 
 // describe returns the offsets of group g, and the statistics of its partitions.
-func (r *shareReader) describe() (offsets []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, stats []sharegroup.Stats) {
+func (r *shareReader) describe() (offsets []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, stats []extensions.ShareStats) {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "g"}}
-	req.UnknownTags.Set(extensions.ShareStatsTag, nil)
+	extensions.StatsScopeTag.Ask(&req.UnknownTags)
 	resp := ask[*kmsg.DescribeShareGroupOffsetsResponse](r.b, req)
 	resp.UnknownTags.Each(func(_ uint32, text []byte) { rig.Must(r.b.T, json.Unmarshal(text, &stats)) })
 	for _, t := range resp.Groups[0].Topics {

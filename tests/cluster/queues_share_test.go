@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
+	sharecommand "github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -59,7 +60,7 @@ func TestShareCommandAndMetrics(t *testing.T) {
 		reader.fetch(kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{AcknowledgeTypes: []int8{1}}) // accepts the first record
 
 		ends := func(args ...string) string {
-			out, err := rig.Command(t, share.Command(), b.Address, args...)
+			out, err := rig.Command(t, sharecommand.Command(), b.Address, args...)
 			rig.Must(t, err)
 			return out
 		}

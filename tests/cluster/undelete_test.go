@@ -15,8 +15,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	topiccommand "github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -27,12 +29,12 @@ import (
 func topicCommand(r *rig.Rig, line string, succeeds bool, pattern string) string {
 	r.T.Helper()
 	var out rig.Output
-	cmd := topic.Command()
+	cmd := topiccommand.Command()
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.SetArgs(strings.Fields(line))
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
-	err := cmd.ExecuteContext(client.WithConnection(r.Ctx, client.Connection{Brokers: []string{r.Addr(1)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: r.Dial}}))
+	err := cmd.ExecuteContext(client.WithConnection(r.Ctx, dial.Connection{Brokers: []string{r.Addr(1)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: r.Dial}}))
 	text := fmt.Sprintln(out.String(), err)
 	if (err == nil) != succeeds || !regexp.MustCompile(pattern).MatchString(text) {
 		r.T.Fatalf("gregor topic %s: want success=%v and %q:\n%s", line, succeeds, pattern, text)
@@ -386,7 +388,7 @@ func TestUndeleteNeedsTheRightToAlterTheCluster(t *testing.T) {
 		srv := rig.StartNode(t, map[string]string{"gregor.audit.log.file": file,
 			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true"})
 		run := func(line string) error {
-			_, err := rig.Command(t, topic.Command(), srv.Addr(), strings.Fields(line)...)
+			_, err := rig.Command(t, topiccommand.Command(), srv.Addr(), strings.Fields(line)...)
 			return err
 		}
 		for _, line := range []string{"create t", "delete t", "undelete t --execute", "delete t"} {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/doctor"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 	"github.com/gregorbroker/gregor/tests/rig/load"
@@ -31,7 +31,7 @@ func (r *run) dialer() *conn.Dialer {
 			return sasl.NewScramClient(sasl.ScramSHA256, superUser, load.Secret, false, rand.Reader), nil
 		}}).LogIn
 	}
-	return &conn.Dialer{Security: security, Timeout: client.DialTimeout, Connect: r.cluster.Dial}
+	return &conn.Dialer{Security: security, Timeout: dial.Timeout, Connect: r.cluster.Dial}
 }
 
 // examine returns the lines with which gregor doctor would fail, except for findings with the given states.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
@@ -80,7 +81,7 @@ func (b *backups) command(ctx context.Context, cmd *cobra.Command, args ...strin
 	cmd.SetArgs(append(args, "--execute"))
 	cmd.SetOut(io.Discard)
 	cmd.SetErr(&notices)
-	err := cmd.ExecuteContext(client.WithConnection(ctx, client.Connection{Brokers: b.r.addresses(), Dialer: b.r.dialer()}))
+	err := cmd.ExecuteContext(client.WithConnection(ctx, dial.Connection{Brokers: b.r.addresses(), Dialer: b.r.dialer()}))
 	b.r.logs.note(fmt.Sprintf("gregor %s: %v: %q", cmd.Name(), err, notices.String()))
 	return err
 }

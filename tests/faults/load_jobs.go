@@ -2,7 +2,6 @@ package faults
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -12,8 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/sharegroup"
-	"github.com/gregorbroker/gregor/sharegroup/window"
 	"github.com/gregorbroker/gregor/tests/history"
 )
 
@@ -99,7 +96,7 @@ func startSchedule(r *run) (func() error, error) {
 	if r.size[segmentBytes] >= 16<<10 { // otherwise it would take thousands of segments
 		r.write(q.parkMany)
 	}
-	q.operate(func(j window.Job, rnd *rand.Rand) (move, skip bool) {
+	q.operate(func(j extensions.Job, rnd *rand.Rand) (move, skip bool) {
 		return j.State == "scheduled" && j.LeftMs < 60_000 && rnd.IntN(30) == 0, true
 	})
 	return judge, nil
@@ -138,13 +135,13 @@ func startBlocked(r *run) (func() error, error) {
 		}
 	})
 	if err == nil {
-		q.operate(func(j window.Job, rnd *rand.Rand) (move, skip bool) { return j.State == "stopped", rnd.IntN(3) > 0 })
+		q.operate(func(j extensions.Job, rnd *rand.Rand) (move, skip bool) { return j.State == "stopped", rnd.IntN(3) > 0 })
 	}
 	return judge, err
 }
 
 // operate starts an operator for each broker, who lists the jobs of the partitions in turn, and skips or retries the chosen ones.
-func (q *queue) operate(choose func(window.Job, *rand.Rand) (move, skip bool)) {
+func (q *queue) operate(choose func(extensions.Job, *rand.Rand) (move, skip bool)) {
 	for id := 1; id <= q.r.size[brokers]; id++ {
 		q.r.read(func(ctx context.Context) {
 			cl, rnd := q.r.newClient(), random(q.r.seed, fmt.Sprint(q.topic, " operator", id))
@@ -153,7 +150,7 @@ func (q *queue) operate(choose func(window.Job, *rand.Rand) (move, skip bool)) {
 				q.r.pause(ctx, 25*tick/time.Duration(len(q.parts)))
 				for _, j := range q.listJobs(ctx, cl.Broker(id), p) {
 					if move, skip := choose(j, rnd); move {
-						q.move(ctx, cl.Broker(id), sharegroup.JobChange{Topic: q.topic, Partition: p, Offset: j.Offset}, skip)
+						q.move(ctx, cl.Broker(id), extensions.JobChange{Topic: q.topic, Partition: p, Offset: j.Offset}, skip)
 					}
 				}
 			}
@@ -162,27 +159,26 @@ func (q *queue) operate(choose func(window.Job, *rand.Rand) (move, skip bool)) {
 }
 
 // listJobs returns nothing unless the broker leads the partition.
-func (q *queue) listJobs(ctx context.Context, b *kgo.Broker, partition int32) []window.Job {
+func (q *queue) listJobs(ctx context.Context, b *kgo.Broker, partition int32) []extensions.Job {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: q.topic, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{}}}
-	text, _ := json.Marshal(sharegroup.JobQuery{Topic: q.topic, Partition: partition, Limit: 100})
-	req.UnknownTags.Set(extensions.JobsTag, text)
-	var list sharegroup.JobList
+	extensions.JobQueryTag.Set(&req.UnknownTags, extensions.JobQuery{Topic: q.topic, Partition: partition, Limit: 100})
+	var list extensions.JobList
 	if resp, err := req.RequestWith(ctx, b); err == nil {
-		resp.UnknownTags.Each(func(_ uint32, text []byte) { q.r.unexpected("the list of jobs", json.Unmarshal(text, &list)) })
+		list, _, err = extensions.JobListTag.Read(&resp.UnknownTags)
+		q.r.unexpected("the list of jobs", err)
 	}
 	return list.Jobs
 }
 
 // move adds the request to the history before it is sent, because a member may see its effect before the response.
-func (q *queue) move(ctx context.Context, b *kgo.Broker, c sharegroup.JobChange, skip bool) {
-	if c.Action = sharegroup.RetryJob; skip {
-		c.Action = sharegroup.SkipJob
+func (q *queue) move(ctx context.Context, b *kgo.Broker, c extensions.JobChange, skip bool) {
+	if c.Action = extensions.RetryJob; skip {
+		c.Action = extensions.SkipJob
 	}
 	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
 	req.GroupID = q.topic
-	text, _ := json.Marshal(c)
-	req.UnknownTags.Set(extensions.JobsTag, text)
+	extensions.JobChangeTag.Set(&req.UnknownTags, c)
 	q.mu.Lock()
 	i := len(q.moves[c.Partition])
 	q.moves[c.Partition] = append(q.moves[c.Partition], history.Move{Offset: int64(c.Offset), Skip: skip, Begun: q.r.now()})

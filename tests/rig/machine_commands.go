@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/broker/node/format"
 	"github.com/gregorbroker/gregor/broker/node/inprocess"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/invariant"
 )
@@ -28,11 +29,11 @@ var simulatedCommands = map[string]func(p *simulated, args []string, out io.Writ
 
 // load reads a configuration, and mounts its directories.
 func (p *simulated) load(file string, overrides []string) (cfg *config.Node, warnings []string, err error) {
-	props, err := config.ReadFile(file)
+	props, err := properties.ReadFile(file)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := config.Override(props, overrides); err != nil {
+	if err := properties.Override(props, overrides); err != nil {
 		return nil, nil, err
 	}
 	if cfg, err = config.Load(props); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
@@ -49,13 +50,13 @@ func (r *Rig) CommandAt(broker int, cmd *cobra.Command, args ...string) (string,
 	return commandOver(r.T, cmd, r.Addresses(broker).Client, args, r.Dial)
 }
 
-func commandOver(t testing.TB, cmd *cobra.Command, broker string, args []string, dial func(context.Context, string) (net.Conn, error)) (string, error) {
+func commandOver(t testing.TB, cmd *cobra.Command, broker string, args []string, connect func(context.Context, string) (net.Conn, error)) (string, error) {
 	var out Output
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.SetArgs(append([]string{}, args...)) // with nil, cobra would read the arguments of the test
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
-	err := cmd.ExecuteContext(client.WithConnection(Context(t), client.Connection{Brokers: []string{broker}, Dialer: &conn.Dialer{Timeout: timeLimit, Connect: dial}}))
+	err := cmd.ExecuteContext(client.WithConnection(Context(t), dial.Connection{Brokers: []string{broker}, Dialer: &conn.Dialer{Timeout: timeLimit, Connect: connect}}))
 	return out.String(), err
 }
 

@@ -1,3 +1,5 @@
+// Package config reads the configuration of a node from server.properties and --override flags, and checks it. Other
+// packages get only the settings that they need.
 package config
 
 import (
@@ -13,13 +15,14 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // Node is the configuration of a node. All paths are absolute.
 type Node struct {
 	Values             *configs.Values
-	Providers          Providers // config.providers, for passwords in the dynamic configuration
+	Providers          properties.Providers // config.providers, for passwords in the dynamic configuration
 	ID                 ids.NodeID
 	Broker, Controller bool // process.roles; at least one is true
 
@@ -46,7 +49,7 @@ type Node struct {
 	// SessionBytes limits the memory for fetch sessions; 0 unless FitInto has chosen it. Waiting fetches get twice as much.
 	SessionBytes int64
 
-	missing []placeholderError // the placeholders whose providers have no value
+	missing properties.Unresolved // the placeholders whose providers have no value
 }
 
 // Load replaces the placeholders in props, checks the values, and returns them as a Node. The error has
@@ -55,17 +58,17 @@ func Load(props map[string]string) (*Node, error) { return LoadIn(props, os.Look
 
 // LoadIn is like Load, for a node that has another environment than the process. The node reads variables only from env.
 func LoadIn(props map[string]string, env configs.Environment) (*Node, error) {
-	props, providers, missing, err := expandForNode(props, env)
+	props, providers, missing, err := properties.ExpandForNode(props, env)
 	if err != nil {
 		return nil, err
 	}
 	v, err := configs.Resolve(props)
 	if err != nil {
-		return nil, errors.Join(withoutZooKeeper(props), err, joinErrors(missing))
+		return nil, errors.Join(withoutZooKeeper(props), err, missing.Err())
 	}
 	v = v.In(env)
 	if errs := v.Validate(); len(errs) > 0 {
-		return nil, errors.Join(append(errs, joinErrors(missing))...)
+		return nil, errors.Join(append(errs, missing.Err())...)
 	}
 	n := &Node{Values: v, Providers: providers, missing: missing, ID: ids.NodeID(v.Int(prop.NodeID)), RequestBytes: v.Long(prop.QueuedMaxRequestBytes)}
 	for _, r := range v.List(prop.ProcessRoles) {
@@ -230,3 +233,6 @@ func checkHeartbeatInterval(v *configs.Values) []string {
 }
 
 func sortedKeys(props map[string]string) []string { return slices.Sorted(maps.Keys(props)) }
+
+// MissingValues returns a warning for each placeholder whose provider has no value.
+func (n *Node) MissingValues() []string { return n.missing.Warnings() }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
 
 func TestRegistryIsNoMoreOpenThanTheBroker(t *testing.T) {
@@ -20,7 +22,7 @@ func TestRegistryIsNoMoreOpenThanTheBroker(t *testing.T) {
 	} {
 		props := map[string]string{"node.id": "1", "process.roles": "broker", "listeners": "A://localhost:9092,B://localhost:9094", "inter.broker.listener.name": "A",
 			"controller.listener.names": "C", "controller.quorum.bootstrap.servers": "localhost:9093", "gregor.registry.listener": ":8081"}
-		if err := Override(props, strings.Fields(settings)); err != nil {
+		if err := properties.Override(props, strings.Fields(settings)); err != nil {
 			t.Fatal(err)
 		}
 		n, err := Load(props)

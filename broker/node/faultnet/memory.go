@@ -96,6 +96,8 @@ func (r memoryReservation) Addr() *net.TCPAddr { return r.port.addr }
 func (r memoryReservation) Close() error       { return nil }
 
 // Listen must be called with net.mu.
+func (memoryReservation) OtherServer() string { return "" }
+
 func (r memoryReservation) Listen(int) (net.Listener, error) {
 	p := r.port
 	if p.net.listening[p.addr.Port] != nil {

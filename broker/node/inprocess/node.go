@@ -133,6 +133,7 @@ type openPort struct {
 }
 
 func (p openPort) Listen(int) (net.Listener, error) { return p.l, nil }
+func (openPort) OtherServer() string                { return "" }
 func (p openPort) Close() error                     { return p.l.Close() }
 
 func (p openPort) Addr() *net.TCPAddr {

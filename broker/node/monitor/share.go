@@ -10,15 +10,15 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/sharegroup"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
 	"github.com/gregorbroker/gregor/sharegroup/window"
 )
 
 // ShareGroups returns the metrics of the share partitions that this broker serves. It calls name() to
 // get the name of a topic.
-func ShareGroups(each func(func(sharegroup.Stats)), name func(ids.TopicID) (string, bool)) Source {
+func ShareGroups(each func(func(extensions.ShareStats)), name func(ids.TopicID) (string, bool)) Source {
 	return func(p *Page) {
-		each(func(s sharegroup.Stats) {
+		each(func(s extensions.ShareStats) {
 			topic, ok := name(s.TopicID)
 			if !ok {
 				return
@@ -33,7 +33,7 @@ func ShareGroups(each func(func(sharegroup.Stats)), name func(ids.TopicID) (stri
 			p.Own("gregor_sharegroup_dead_letters_waiting", "Records that wait to be written to the dead-letter topic of a share group. gregor doctor names the cause.", float64(s.WaitingDeadLetters), labels...)
 			p.put("gregor_sharegroup_deleted_total", "Offsets that retention or DeleteRecords removed before a share group had finished them, counted at its next fetch. The log names them.",
 				prometheus.CounterValue, float64(s.Deleted), labels)
-			for why := window.Rejected; why < window.NumCauses; why++ {
+			for why := jobformat.Rejected; why < jobformat.NumCauses; why++ {
 				p.put("gregor_sharegroup_given_up_total", "Records that a share group has given up since the broker leads the partition, with or without a dead letter. The cause is rejected, failed, too-old, skipped or bad-time.",
 					prometheus.CounterValue, float64(s.GivenUp[why.String()]), slices.Concat(labels, []Label{{"cause", why.String()}}))
 			}
@@ -93,7 +93,7 @@ func ShareLag(each func(func(sharestate.Summary)), name func(ids.TopicID) (strin
 type shareLag struct {
 	records int64
 	first   ids.Offset // the first offset that is not finished
-	outlook *sharestate.Outlook
+	outlook *extensions.Outlook
 }
 
 // askForShareLags returns the lags that are known.

@@ -9,7 +9,6 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/sharegroup"
 )
 
 var shareTopic = ids.TopicID{1}
@@ -39,8 +38,8 @@ func TestLagOfShareGroups(t *testing.T) {
 }
 
 func TestShareGroupsThatMembersRead(t *testing.T) {
-	each := func(f func(sharegroup.Stats)) {
-		f(sharegroup.Stats{Group: "g", TopicID: shareTopic, Partition: 2, Start: 7, Acquired: 3, Claimed: 5, Delayed: 6, Blocked: 8, OldestLockMs: 1500, Redeliveries: 4})
+	each := func(f func(extensions.ShareStats)) {
+		f(extensions.ShareStats{Group: "g", TopicID: shareTopic, Partition: 2, Start: 7, Acquired: 3, Claimed: 5, Delayed: 6, Blocked: 8, OldestLockMs: 1500, Redeliveries: 4})
 	}
 	got := page(t, ShareGroups(each, shareTopicName))
 	for name, value := range map[string]string{"acquired": "3", "claimed": "5", "delayed": "6", "blocked": "8", "oldest_lock_seconds": "1.5", "redeliveries_total": "4"} {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/registry/subjects"
 	"github.com/gregorbroker/gregor/controller/authz"
+	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/registry/subjects"
 	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 )
 
 // route is a request of the API. The words in capitals in its path are placeholders. A SUBJECT may be an alias, and a SCOPE

@@ -12,11 +12,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/broker/registry"
-	"github.com/gregorbroker/gregor/broker/registry/subjects"
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/semaphore"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 )
 
 // Options configure the API.

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor/broker/registry/subjects"
 	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 )
 
 // This file has the requests below /subjects and /compatibility.

@@ -1,34 +1,35 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // NameCluster prints a line such as "Cluster 5L6g… at kafka:9092 (profile prod)" to the standard error. A command
-// calls it before it destroys something. If it returns an error, the cluster does not answer.
+// calls it before it destroys something. If it returns an error, the cluster does not answer. It prints the line once.
 func (o *Options) NameCluster(ctx context.Context, cmd *cobra.Command, cl *kgo.Client) error {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all topics
-	resp, err := req.RequestWith(ctx, cl)
+	if o.named {
+		return nil
+	}
+	cluster, err := admin.Brokers(ctx, cl)
 	if err != nil {
 		return err
 	}
-	id, source := "without id", ""
-	if resp.ClusterID != nil {
-		id = command.Text(*resp.ClusterID)
-	}
+	id, source := cmp.Or(human.Text(cluster.ID), "without id"), ""
 	if o.usesProfile() {
 		source = " (profile " + o.Profile + ")"
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "Cluster %s at %s%s\n", id, strings.Join(o.Brokers, ","), source)
+	o.named = true
 	return nil
 }
 

@@ -5,8 +5,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 )
 
 // completeTimeout limits how long the shell waits after the user has pressed tab.
@@ -34,6 +35,6 @@ func Complete(o *Options, names func(context.Context, *kgo.Client) ([]string, er
 
 // Topics returns the names of all topics.
 func Topics(ctx context.Context, cl *kgo.Client) ([]string, error) {
-	found, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx)
+	found, err := admin.DescribeTopics(ctx, cl, nil)
 	return found.Names(), err
 }

@@ -2,13 +2,11 @@ package client
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
@@ -18,29 +16,6 @@ const (
 	// leaderCheckInterval is the time between two checks while nothing new is wrong.
 	leaderCheckInterval = 10 * time.Second
 )
-
-// Leaderless returns one line, with the cure, about the partitions of a topic that have no leader, or "" if there are
-// none. It looks at the wanted partitions; nil means all.
-func Leaderless(t kmsg.MetadataResponseTopic, wanted []int32) string {
-	var partitions, brokers []int32
-	for _, p := range t.Partitions {
-		if p.Leader < 0 && (wanted == nil || slices.Contains(wanted, p.Partition)) {
-			partitions, brokers = append(partitions, p.Partition), append(brokers, p.Replicas...)
-		}
-	}
-	if partitions == nil {
-		return ""
-	}
-	return fmt.Sprintf("topic %s has no leader for %s; start %s, or let 'gregor doctor' look for the cause", *t.Topic, numbered("partition", partitions), numbered("broker", brokers))
-}
-
-// numbered returns a text like "broker 1" or "brokers 1, 2".
-func numbered(noun string, numbers []int32) string {
-	if numbers = slices.Compact(slices.Sorted(slices.Values(numbers))); len(numbers) > 1 {
-		noun += "s"
-	}
-	return noun + " " + command.Join(numbers, ", ")
-}
 
 // WatchLeaders prints a notice when partitions have no leader, because kgo's consumers wait for them without an error.
 // It looks at the wanted partitions (nil means all) of the topics, or else of those that the client consumes, until
@@ -65,9 +40,9 @@ func WatchLeaders(ctx context.Context, cl *kgo.Client, topics []string, wanted [
 			if delay = leaderCheckInterval; len(names) == 0 {
 				continue
 			}
-			found, _ := FindTopics(ctx, cl, names...) // the connector reports brokers that do not answer
+			found, _ := admin.FindTopics(ctx, cl, names...) // the connector reports brokers that do not answer
 			for name, t := range found {
-				switch text := Leaderless(t, wanted); {
+				switch text := admin.Leaderless(t, wanted); {
 				case text == "":
 					seen[name], told[name] = "", ""
 				case text != seen[name]:

@@ -1,5 +1,8 @@
-// Package client connects commands such as gregor topic to a cluster. Each subfolder contains one of
-// these commands.
+// Package client has what the commands that work with a cluster share: the flags and files that say how to connect,
+// questions before a change, the printing of results, and the cures of errors.
+//
+// Each subpackage is one command. It reads flags and prints; the package of the same name below admin does the work.
+// The commands that stream records (produce, consume, bench, backup, restore) have their work in their own packages.
 package client
 
 import (
@@ -8,23 +11,17 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/broker/node/login"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/login"
 )
-
-// askTimeout limits the time of a request to the cluster.
-const askTimeout = 30 * time.Second
-
-// DialTimeout limits the time to connect to a broker, including the TLS handshake and the login.
-const DialTimeout = 10 * time.Second
 
 // DefaultBroker is the address of a development node.
 const DefaultBroker = "localhost:9092"
@@ -44,9 +41,10 @@ type Options struct {
 	// SkipQuorumCheck keeps Open from looking for the active controller, for a caller that has a time limit of its own.
 	SkipQuorumCheck bool
 
-	cmd       *cobra.Command
-	connector *connector // set when a bootstrap address has answered
-	warned    bool       // of unknown keys; a command that waits calls Open many times
+	cmd     *cobra.Command
+	cluster *dial.Cluster // set when a bootstrap address has answered
+	named   bool          // NameCluster has printed its line
+	warned  bool          // of unknown keys; a command that waits calls Open many times
 }
 
 // Register adds the flags to a command and its subcommands.
@@ -94,34 +92,22 @@ func (o *Options) open(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error
 	if _, err := command.WantsJSON(o.Output); err != nil {
 		return nil, err
 	}
-	if o.connector == nil {
+	if o.cluster == nil {
 		d, err := o.Dialer()
 		if err != nil {
 			return nil, err
 		}
-		c := newConnector(d, o.Brokers, o.Controllers)
-		g, err := c.check(ctx)
+		o.cluster, err = dial.Check(ctx, d, o.Brokers, dial.Options{
+			Controllers: o.Controllers, SkipQuorumCheck: o.SkipQuorumCheck, Notice: command.Notice,
+			NoticesSlowGreeting: command.IsTerminal(os.Stderr), // a busy broker may be as slow, which is no matter for a script's log
+		})
 		if err != nil {
 			return nil, err
 		}
-		defer g.nc.Close()
-		if g.forwards && !o.SkipQuorumCheck {
-			c.checkQuorum(ctx, g)
-		}
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		o.connector = c
 	}
-	seeds := o.Brokers
-	if o.connector.seeds != nil {
-		seeds = o.connector.seeds
-	}
-	options := []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.ClientID("gregor-cli"), kgo.RetryTimeout(askTimeout), kgo.Dialer(o.connector.dial), kgo.WithHooks(o.connector),
-		kgo.AlwaysRetryEOF()} // the check has shown that TLS and the login are right
-	cl, err := kgo.NewClient(slices.Concat(options, o.connector.outage.options(), more)...)
+	cl, err := o.cluster.Open(o.Brokers, more...)
 	if err != nil {
-		return nil, command.AsUsage(err)
+		return nil, human.AsUsage(err)
 	}
 	return cl, nil
 }
@@ -148,13 +134,16 @@ func (o *Options) Dialer() (*conn.Dialer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", cmp.Or(o.file(), "client properties"), err)
 	}
-	return &conn.Dialer{Security: security, Timeout: DialTimeout}, nil
+	return &conn.Dialer{Security: security, Timeout: dial.Timeout}, nil
 }
+
+// LacksQuorum reports whether Open has found no active controller, and none has answered since.
+func (o *Options) LacksQuorum() bool { return o.cluster.LacksQuorum() }
 
 // Error adds the addresses of the brokers to an error. It names a missing quorum, because that is the likely cause.
 func (o *Options) Error(err error) error {
-	if o.LacksQuorum() && !strings.Contains(err.Error(), errNoQuorum.Error()) {
-		err = errors.Join(err, errNoQuorum)
+	if o.LacksQuorum() && !strings.Contains(err.Error(), dial.ErrNoQuorum.Error()) {
+		err = errors.Join(err, dial.ErrNoQuorum)
 	}
 	return fmt.Errorf("%s: %w", strings.Join(o.Brokers, ","), err)
 }

@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor/broker/node/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
 
 // usesProfile reports whether the properties come from a profile. --command-config replaces the profile.
@@ -38,8 +38,8 @@ func (o *Options) file() string {
 func (o *Options) readProperties() (props map[string]string, unknown []string, err error) {
 	props = map[string]string{}
 	if o.file() != "" {
-		if props, err = config.ReadClientFile(o.file()); o.usesProfile() && errors.Is(err, fs.ErrNotExist) {
-			return nil, nil, command.Usage("profile %s: there is no file %s; write security.protocol and bootstrap.servers into it", o.Profile, o.file())
+		if props, err = properties.ReadClientFile(o.file()); o.usesProfile() && errors.Is(err, fs.ErrNotExist) {
+			return nil, nil, human.Usage("profile %s: there is no file %s; write security.protocol and bootstrap.servers into it", o.Profile, o.file())
 		} else if err != nil {
 			return nil, nil, err
 		}
@@ -49,7 +49,7 @@ func (o *Options) readProperties() (props map[string]string, unknown []string, e
 		resolvePaths(props, o.file())
 	}
 	maps.Copy(props, o.Properties)
-	props, _, err = config.Expand(props)
+	props, _, err = properties.Expand(props)
 	return props, unknown, err
 }
 
@@ -67,18 +67,18 @@ func (o *Options) chooseBrokers(props map[string]string, unknown []string) (err 
 	switch {
 	case o.Brokers != nil:
 		if o.Brokers, err = parseAddresses(strings.Join(o.Brokers, ",")); err != nil {
-			return command.Usage("--bootstrap-server: %v", err)
+			return human.Usage("--bootstrap-server: %v", err)
 		}
 	case named:
 		if o.Brokers, err = parseAddresses(servers); err != nil {
-			return command.Usage("%s: bootstrap.servers: %v", o.file(), err)
+			return human.Usage("%s: bootstrap.servers: %v", o.file(), err)
 		}
 	case o.Profile != "" || misspelled:
 		text := o.file() + " has no bootstrap.servers: add the line bootstrap.servers=HOST:PORT"
 		if len(unknown) > 0 {
 			text += "; it has " + strings.Join(unknown, ", ")
 		}
-		return command.Usage("%s", text)
+		return human.Usage("%s", text)
 	default:
 		o.Brokers = []string{DefaultBroker}
 	}
@@ -136,7 +136,7 @@ func unknownKeys(props map[string]string) (out []string) {
 		}
 	}
 	if others > 0 {
-		out = append(out, Count(others, "line that is", "lines that are")+` not key=value (a value continues only after \)`)
+		out = append(out, human.Count(others, "line that is", "lines that are")+` not key=value (a value continues only after \)`)
 	}
 	return out
 }

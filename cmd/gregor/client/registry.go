@@ -3,36 +3,16 @@ package client
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"encoding/base64"
 	"fmt"
 	"net/url"
 	"strings"
 
-	"github.com/gregorbroker/gregor/broker/node/login"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
+	"github.com/gregorbroker/gregor/protocol/login"
 )
-
-// Registry says how a user reaches a schema registry. The zero value means the cluster's own, without a login.
-type Registry struct {
-	URLs []string // that the user has named, without passwords
-	// OwnURL is the address of the cluster's registry if the node knows it. Asking the brokers needs a permission.
-	OwnURL string
-	// Authorization and TLS are the user's settings for the registry; both may be empty.
-	Authorization string
-	TLS           func(host string) *tls.Config
-	// ClusterLogin returns the header Authorization with the user's login to the cluster. It may be nil.
-	ClusterLogin func(context.Context) (string, error)
-	// Inherits means that the user wants ClusterLogin sent, also to URLs and also without TLS.
-	Inherits bool
-	Connect  conn.ConnectFunc // nil = that of the connection's dialer
-}
-
-// BasicAuthorization returns the header Authorization for "user:password".
-func BasicAuthorization(userInfo string) string {
-	return "Basic " + base64.StdEncoding.EncodeToString([]byte(userInfo))
-}
 
 // RegisterRegistry adds --registry. Register must be called first.
 func (o *Options) RegisterRegistry() {
@@ -40,7 +20,7 @@ func (o *Options) RegisterRegistry() {
 }
 
 // Connection returns the way to the cluster and to its schema registry. It opens nothing.
-func (o *Options) Connection() (c Connection, err error) {
+func (o *Options) Connection() (c dial.Connection, err error) {
 	if c, ok := o.given(); ok {
 		return c, nil
 	}
@@ -56,13 +36,13 @@ func (o *Options) Connection() (c Connection, err error) {
 
 // parseRegistry reads the keys of Confluent's serializers. The credentials in a file are for the registry that it names,
 // so a flag with another address does not get them.
-func parseRegistry(flag string, props map[string]string) (r Registry, err error) {
+func parseRegistry(flag string, props map[string]string) (r dial.Registry, err error) {
 	const prefix = "schema.registry."
 	get := func(key string) string { return strings.TrimSpace(cmp.Or(props[prefix+key], props[key])) }
 	inFile := strings.TrimSpace(props[prefix+"url"])
 	isOther := flag != "" && strings.TrimSuffix(flag, "/") != strings.TrimSuffix(inFile, "/")
 	r.ClusterLogin = login.Authorization(props)
-	if err := r.parseURLs(cmp.Or(flag, inFile)); err != nil || isOther && inFile != "" {
+	if err := parseURLs(&r, cmp.Or(flag, inFile)); err != nil || isOther && inFile != "" {
 		return r, err
 	}
 	switch {
@@ -70,7 +50,7 @@ func parseRegistry(flag string, props map[string]string) (r Registry, err error)
 	case strings.EqualFold(get("basic.auth.credentials.source"), "SASL_INHERIT"):
 		r.Inherits = !isOther
 	case get("basic.auth.user.info") != "":
-		r.Authorization = BasicAuthorization(get("basic.auth.user.info"))
+		r.Authorization = dial.BasicAuthorization(get("basic.auth.user.info"))
 	case get("bearer.auth.token") != "":
 		r.Authorization = "Bearer " + get("bearer.auth.token")
 	}
@@ -88,19 +68,38 @@ func parseRegistry(flag string, props map[string]string) (r Registry, err error)
 	return r, nil
 }
 
-func (r *Registry) parseURLs(list string) error {
+func parseURLs(r *dial.Registry, list string) error {
 	for given := range strings.FieldsFuncSeq(list, func(c rune) bool { return c == ',' || c == ' ' }) {
 		if !strings.Contains(given, "://") {
 			given = "http://" + given
 		}
 		u, err := url.Parse(strings.TrimSuffix(given, "/"))
 		if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery+u.Fragment != "" || strings.Contains(u.Path, "@") {
-			return command.Usage("the address of the schema registry is no URL: write http://host:port or https://host:port") // it may have a password
+			return human.Usage("the address of the schema registry is no URL: write http://host:port or https://host:port") // it may have a password
 		}
 		if password, _ := u.User.Password(); u.User != nil {
-			r.Authorization, u.User = BasicAuthorization(u.User.Username()+":"+password), nil
+			r.Authorization, u.User = dial.BasicAuthorization(u.User.Username()+":"+password), nil
 		}
 		r.URLs = append(r.URLs, u.String())
 	}
 	return nil
+}
+
+// OpenRegistry returns the registry of a command. The caller must close it.
+func OpenRegistry(ctx context.Context, o *Options) (*schema.Registry, error) {
+	if _, err := command.WantsJSON(o.Output); err != nil {
+		return nil, err
+	}
+	c, err := o.Connection()
+	if err != nil {
+		return nil, err
+	}
+	if c.Registry.URLs == nil { // Open explains a wrong address or password at once
+		cl, err := o.Open()
+		if err != nil {
+			return nil, err
+		}
+		cl.Close()
+	}
+	return schema.Open(ctx, c)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
@@ -35,23 +36,25 @@ func Show[T any](cmd *cobra.Command, o *Options, ask func(context.Context, *kgo.
 		if err != nil && len(list) == 0 {
 			return err
 		}
-		if o.JSON() {
-			return errors.Join(err, command.JSON(cmd.OutOrStdout(), list))
-		}
-		return errors.Join(err, command.Table(cmd.OutOrStdout(), func(t io.Writer) { text(t, list) }))
+		return errors.Join(err, command.PrintOnce(cmd, list, func(list []T) error {
+			if o.JSON() {
+				return command.JSON(cmd.OutOrStdout(), list)
+			}
+			return command.Table(cmd.OutOrStdout(), func(t io.Writer) { text(t, list) })
+		}))
 	})
 }
 
 // Each is used with Show. It returns a function that calls ask() for every name and collects the
 // results. It goes on after an error, and returns the other results with all errors. ask() puts the name
-// into its error. If it wraps the error with Partial, its result is kept too.
+// into its error. If it wraps the error with admin.Partial, its result is kept too.
 func Each[T any](names []string, ask func(context.Context, *kgo.Client, string) (T, error)) func(context.Context, *kgo.Client) ([]T, error) {
 	return func(ctx context.Context, cl *kgo.Client) ([]T, error) {
 		var out []T
 		var errs []error
 		for i, name := range names {
 			one, err := ask(ctx, cl, name)
-			if err == nil || errors.As(err, new(partialError)) {
+			if err == nil || admin.IsPartial(err) {
 				out = append(out, one)
 			}
 			errs = append(errs, err)
@@ -62,33 +65,4 @@ func Each[T any](names []string, ask func(context.Context, *kgo.Client, string) 
 		}
 		return out, errors.Join(errs...)
 	}
-}
-
-type partialError struct{ error }
-
-func (e partialError) Unwrap() error { return e.error }
-
-// Partial marks an error that comes with a result that is worth printing, such as a topic of which one partition
-// has failed. It returns nil for nil.
-func Partial(err error) error {
-	if err == nil {
-		return nil
-	}
-	return partialError{err}
-}
-
-// Only returns the group of a response to a request that names one group.
-func Only[T any](groups []T) (*T, error) {
-	if len(groups) != 1 {
-		return nil, fmt.Errorf("the response has %d groups instead of one", len(groups))
-	}
-	return &groups[0], nil
-}
-
-// Count returns a number with its noun: "1 entry", "2 entries".
-func Count(n int, one, more string) string {
-	if n == 1 {
-		more = one
-	}
-	return fmt.Sprint(n, " ", more)
 }

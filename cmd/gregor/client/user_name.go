@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // CheckUserName catches a principal, as ACLs have it, in place of a user's name. A command that stores something under
@@ -16,7 +17,7 @@ func CheckUserName(ctx context.Context, name string, stores bool) error {
 	}
 	const text = "%s: only ACLs have the prefix User:, and here it is a part of the name; write %s"
 	if stores {
-		return command.Usage(text, name, rest)
+		return human.Usage(text, name, rest)
 	}
 	if !IsEmbedded(ctx) {
 		command.Notice(text, name, rest)

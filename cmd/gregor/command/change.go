@@ -1,6 +1,10 @@
 package command
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
+)
 
 // previewsKey is the annotation of a command that changes nothing without --execute.
 const previewsKey = "previews"
@@ -19,7 +23,7 @@ func addChangeFlags(cmd *cobra.Command, dryRunHelp, executeHelp string) *cobra.C
 	dryRun, execute := cmd.Flags().Bool("dry-run", false, dryRunHelp), cmd.Flags().Bool("execute", false, executeHelp)
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if *dryRun && *execute {
-			return Usage("give either --dry-run or --execute")
+			return human.Usage("give either --dry-run or --execute")
 		}
 		return nil
 	}
@@ -31,12 +35,4 @@ func isOn(cmd *cobra.Command, flag string) bool { return cmd.Flag(flag).Value.St
 // DryRun reports whether a command that was passed to Acts or Previews must change nothing. --execute=false means that too.
 func DryRun(cmd *cobra.Command) bool {
 	return !isOn(cmd, "execute") && (isOn(cmd, "dry-run") || cmd.Flags().Changed("execute") || cmd.Annotations[previewsKey] != "")
-}
-
-// Result returns a participle such as "deleted", or "would be deleted" in a dry run.
-func Result(dryRun bool, done string) string {
-	if dryRun {
-		return "would be " + done
-	}
-	return done
 }

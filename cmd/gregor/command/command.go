@@ -1,5 +1,5 @@
-// Package command has the common code of all gregor commands: usage errors, arguments, and output as
-// text or JSON.
+// Package command has what all commands share: arguments, the flags of changes, questions, progress, and output as a
+// table or JSON.
 package command
 
 import (
@@ -10,19 +10,9 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
-
-// UsageError is an error in the command line. The program ends with exit code 2.
-type UsageError struct{ error }
-
-// Usage returns an error in the command line.
-func Usage(format string, args ...any) error { return UsageError{fmt.Errorf(format, args...)} }
-
-// AsUsage marks an error as a UsageError.
-func AsUsage(err error) error { return UsageError{err} }
-
-// Unwrap returns the error that UsageError wraps.
-func (e UsageError) Unwrap() error { return e.error }
 
 // NoArgs returns an error if there are arguments. If the command has subcommands, the error suggests a
 // similar subcommand.
@@ -34,14 +24,14 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 	if near := cmd.SuggestionsFor(args[0]); cmd.HasSubCommands() && len(near) > 0 {
 		err = fmt.Errorf("%w; did you mean %s?", err, strings.Join(near, " or "))
 	}
-	return AsUsage(err)
+	return human.AsUsage(err)
 }
 
 // Named requires at least one argument. If there is no argument, the error contains the text `hint`.
 func Named(hint string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return Usage("%s", hint)
+			return human.Usage("%s", hint)
 		}
 		return nil
 	}
@@ -50,7 +40,7 @@ func Named(hint string) cobra.PositionalArgs {
 // WantsJSON parses the value of --output.
 func WantsJSON(output string) (bool, error) {
 	if output != "text" && output != "json" {
-		return false, Usage("--output %q: write text or json", output)
+		return false, human.Usage("--output %q: write text or json", output)
 	}
 	return output == "json", nil
 }
@@ -83,29 +73,4 @@ func JSON[T any](w io.Writer, list []T) error {
 		}
 	}
 	return nil
-}
-
-// Dash returns the number as text. Negative numbers mean "not known" and become "-".
-func Dash(n int64) string {
-	if n < 0 {
-		return "-"
-	}
-	return fmt.Sprint(n)
-}
-
-// OrDash returns the text, or "-" if it is empty.
-func OrDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
-
-// Join returns the values as text with a separator between them.
-func Join[T any](values []T, separator string) string {
-	var out []string
-	for _, v := range values {
-		out = append(out, fmt.Sprint(v))
-	}
-	return strings.Join(out, separator)
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // ErrDeclined means that the user has not answered a question with yes.
@@ -35,7 +37,7 @@ func Confirm(cmd *cobra.Command, question string) error {
 		return nil
 	}
 	in, out := asTerminal(cmd.InOrStdin()), cmd.ErrOrStderr()
-	fmt.Fprintf(out, "%s [y/N] ", Text(question))
+	fmt.Fprintf(out, "%s [y/N] ", human.Text(question))
 	ctx, cancel := context.WithTimeout(cmd.Context(), AnswerTimeout)
 	defer cancel()
 	answer, err := readAnswer(ctx, in, out)

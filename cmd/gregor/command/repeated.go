@@ -1,11 +1,14 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // RunForEachValue lets the named flags of a command be given several times, where pflag would keep only the last value.
@@ -21,10 +24,36 @@ func RunForEachValue(cmd *cobra.Command, names ...string) {
 	}
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return forEachCombination(flags, func() error { return run(cmd, args) }, func(err error) bool {
-			return errors.As(err, new(UsageError)) || errors.Is(err, ErrDeclined) || cmd.Context().Err() != nil
+		results := new(collected)
+		cmd.SetContext(context.WithValue(cmd.Context(), resultsKey{}, results))
+		err := forEachCombination(flags, func() error { return run(cmd, args) }, func(err error) bool {
+			return errors.As(err, new(human.UsageError)) || errors.Is(err, ErrDeclined) || cmd.Context().Err() != nil
 		})
+		if results.print != nil {
+			err = errors.Join(err, results.print())
+		}
+		return err
 	}
+}
+
+// collected has the results of the runs so far.
+type collected struct {
+	list  any
+	print func() error
+}
+
+type resultsKey struct{}
+
+// PrintOnce prints a list. If the command runs for several values, it prints all their lists together after the last run.
+func PrintOnce[T any](cmd *cobra.Command, list []T, print func([]T) error) error {
+	results, repeats := cmd.Context().Value(resultsKey{}).(*collected)
+	if !repeats {
+		return print(list)
+	}
+	earlier, _ := results.list.([]T)
+	list = append(earlier, list...)
+	results.list, results.print = list, func() error { return print(list) }
+	return nil
 }
 
 // repeatedValue collects the distinct values of a flag.

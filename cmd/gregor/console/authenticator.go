@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/singleflight"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/sasl"
@@ -86,7 +86,7 @@ func (c credentials) authorization(context.Context) (string, error) {
 	if c.method == byAccessToken {
 		return "Bearer " + c.secret, nil
 	}
-	return client.BasicAuthorization(c.name + ":" + c.secret), nil
+	return dial.BasicAuthorization(c.name + ":" + c.secret), nil
 }
 
 // userName returns the name for pages and the log. No request returns a client's principal, so the name is only a label.
@@ -112,7 +112,7 @@ func isRefusal(err error) bool {
 
 // authenticator asks the cluster whether credentials are valid.
 type authenticator struct {
-	anonymous client.Connection
+	anonymous dial.Connection
 	brokers   *health.Known
 	attempts  chan struct{}
 	broker    atomic.Uint32          // selects the address to ask first; it moves on when that one fails
@@ -126,12 +126,12 @@ type knownMethods struct {
 	at      time.Time
 }
 
-func newAuthenticator(c client.Connection, mechanism string, brokers *health.Known) *authenticator {
+func newAuthenticator(c dial.Connection, mechanism string, brokers *health.Known) *authenticator {
 	dialer := *c.Dialer
 	if dialer.Security = new(conn.Security); usesTLS(c) {
 		dialer.Security.ClientTLS = c.Dialer.Security.ClientTLS
 	}
-	a := &authenticator{anonymous: client.Connection{Brokers: c.Brokers, Dialer: &dialer, Registry: c.Registry}, brokers: brokers, attempts: make(chan struct{}, maxAttempts)}
+	a := &authenticator{anonymous: dial.Connection{Brokers: c.Brokers, Dialer: &dialer, Registry: c.Registry}, brokers: brokers, attempts: make(chan struct{}, maxAttempts)}
 	a.preferred.Store(&mechanism)
 	return a
 }
@@ -211,7 +211,7 @@ func (a *authenticator) verify(ctx context.Context, c credentials) error {
 }
 
 // connection returns a user's way to the cluster. It calls refused whenever a broker does not accept the credentials.
-func (a *authenticator) connection(c credentials, refused func()) client.Connection {
+func (a *authenticator) connection(c credentials, refused func()) dial.Connection {
 	login, dialer := &conn.ClientLogin{Mechanism: c.mechanism, Start: c.start}, *a.anonymous.Dialer
 	dialer.Security = &conn.Security{ClientTLS: dialer.Security.ClientTLS, Login: func(ctx context.Context, nc net.Conn, host string) (net.Conn, error) {
 		nc, err := login.LogIn(ctx, nc, host)
@@ -222,7 +222,7 @@ func (a *authenticator) connection(c credentials, refused func()) client.Connect
 	}}
 	registry := a.anonymous.Registry
 	registry.ClusterLogin = c.authorization
-	return client.Connection{Brokers: a.anonymous.Brokers, Dialer: &dialer, Registry: registry}
+	return dial.Connection{Brokers: a.anonymous.Brokers, Dialer: &dialer, Registry: registry}
 }
 
 // connect calls use with a connection to the first known address that answers.
@@ -240,7 +240,7 @@ func (a *authenticator) connect(ctx context.Context, d *conn.Dialer, use func(ne
 			return err
 		}
 		a.broker.CompareAndSwap(i, i+1)
-		problem, cure := client.Explain(ctx, d, address, err)
+		problem, cure := dial.Explain(ctx, d, address, err)
 		failures = append(failures, fmt.Sprintf("%s: %s. %s", address, problem, cure))
 	}
 	if len(failures) == 0 {

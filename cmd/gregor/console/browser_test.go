@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/net/html"
 
-	"github.com/gregorbroker/gregor/broker/node/login"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
 	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/login"
 )
 
 // markup is a name or value that would change a page, an address, a shell or a spreadsheet if it were not escaped.
@@ -44,7 +44,7 @@ func startCluster(t testing.TB, o gregortest.ClusterOptions) *gregortest.Cluster
 }
 
 // connection returns the way to a cluster for a user, or without a login for "".
-func connection(t testing.TB, c *gregortest.Cluster, user string) client.Connection {
+func connection(t testing.TB, c *gregortest.Cluster, user string) dial.Connection {
 	t.Helper()
 	props := map[string]string{}
 	if user != "" {
@@ -55,7 +55,7 @@ func connection(t testing.TB, c *gregortest.Cluster, user string) client.Connect
 	if err != nil {
 		t.Fatal(err)
 	}
-	return client.Connection{Brokers: c.Addrs(), Dialer: &conn.Dialer{Security: security, Timeout: patience}}
+	return dial.Connection{Brokers: c.Addrs(), Dialer: &conn.Dialer{Security: security, Timeout: patience}}
 }
 
 // kafkaClient returns a client with which a test prepares and checks the cluster.

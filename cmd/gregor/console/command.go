@@ -16,13 +16,15 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/internal/textfile"
 )
 
@@ -117,16 +119,16 @@ func newLog(w io.Writer) *zap.Logger {
 func (f *flags) server() (*Server, error) {
 	s := &Server{options: f.Options, address: f.listen, setting: "--listen"}
 	if _, port, err := net.SplitHostPort(f.listen); err != nil || port == "" {
-		return nil, command.Usage("--listen %q: write host:port, such as localhost:9095", f.listen)
+		return nil, human.Usage("--listen %q: write host:port, such as localhost:9095", f.listen)
 	}
 	if err := checkHosts(f.AllowedHosts); err != nil {
-		return nil, command.Usage("--allowed-hosts: %v", err)
+		return nil, human.Usage("--allowed-hosts: %v", err)
 	}
 	switch {
 	case !s.isLocal() && !f.Logins && !f.AllowAnonymous:
-		return nil, command.Usage("--listen %s: other machines could use the cluster with your permissions: listen on localhost, or add --login or --allow-anonymous", f.listen)
+		return nil, human.Usage("--listen %s: other machines could use the cluster with your permissions: listen on localhost, or add --login or --allow-anonymous", f.listen)
 	case (f.certificate == "") != (f.key == ""):
-		return nil, command.Usage("--tls-cert and --tls-key must be given together")
+		return nil, human.Usage("--tls-cert and --tls-key must be given together")
 	case f.certificate == "":
 		return s, nil
 	}
@@ -172,10 +174,10 @@ func (f *flags) connect(ctx context.Context, o *Options) (err error) {
 		return err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, client.DialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, dial.Timeout)
 	defer cancel()
 	// The bootstrap address may be down when the first page is opened. After an error, that page looks for the brokers.
-	if brokers, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, cl); err == nil {
+	if brokers, err := admin.Metadata(ctx, cl, []string{}); err == nil {
 		o.known = new(health.Known)
 		o.known.Learn(brokers)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
@@ -24,7 +25,7 @@ const maxRequests = 32
 // Options configure a console.
 type Options struct {
 	// Connection is used for every browser. With Logins, only its addresses and its TLS are used.
-	Connection client.Connection
+	Connection dial.Connection
 	// Logins makes each user log in to the cluster with their own password or token.
 	Logins bool
 	// Mechanism is the SASL mechanism that a login tries first; it may be "".
@@ -81,7 +82,7 @@ func clientFlags(o Options) (flags []string) {
 	return flags
 }
 
-func usesTLS(c client.Connection) bool {
+func usesTLS(c dial.Connection) bool {
 	return c.Dialer.Security != nil && c.Dialer.Security.ClientTLS != nil
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
@@ -31,7 +31,7 @@ type offline struct {
 }
 
 func newOffline(t *testing.T, o Options) *offline {
-	o.Connection = client.Connection{Brokers: []string{"broker.invalid:9092"}, Dialer: &conn.Dialer{Timeout: time.Second,
+	o.Connection = dial.Connection{Brokers: []string{"broker.invalid:9092"}, Dialer: &conn.Dialer{Timeout: time.Second,
 		Connect: func(context.Context, string) (net.Conn, error) { return nil, new(net.DNSError) }}} // no other error is explained without the network
 	c := &offline{Console: New(o)}
 	c.answer.Store(new(error))

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
 	"github.com/gregorbroker/gregor/gregortest"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
@@ -34,7 +34,7 @@ func ForNode(v *configs.Values, advertised []configs.Endpoint, log *zap.Logger) 
 	e := advertised[listener]
 	address, secure := configs.SplitScheme(v.String(key))
 	s = &Server{address: address, setting: key.Name(), options: Options{
-		Connection: client.Connection{Dialer: &conn.Dialer{Security: new(conn.Security), Timeout: client.DialTimeout}},
+		Connection: dial.Connection{Dialer: &conn.Dialer{Security: new(conn.Security), Timeout: dial.Timeout}},
 		Logins:     usesSASL(e), AllowAnonymous: v.Bool(prop.GregorConsoleAllowAnonymous), AllowedHosts: v.List(prop.GregorConsoleAllowedHosts),
 		ReadOnly: v.Bool(prop.GregorConsoleReadOnly), HideRecords: v.Bool(prop.GregorConsoleHideRecords), Log: log,
 	}}

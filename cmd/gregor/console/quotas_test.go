@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
 	"github.com/gregorbroker/gregor/gregortest"
 )
 

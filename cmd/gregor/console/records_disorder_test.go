@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/gregortest"
 )
 
@@ -48,7 +48,7 @@ func TestDisorderlyTimestampsHideNoPartition(t *testing.T) {
 	} {
 		_, err := kadm.NewClient(cl).CreateTopic(t.Context(), 20, 1, nil, name)
 		succeed(t, err)
-		client.AwaitTopic(t.Context(), cl, name)
+		admin.AwaitTopic(t.Context(), cl, name)
 		for _, records := range test.writes {
 			writeRecords(t, cl, name, records...)
 		}

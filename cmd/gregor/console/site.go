@@ -22,6 +22,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/console/schemas"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/topics"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // newSite returns a site with all pages.
@@ -37,7 +38,7 @@ func newSite(settings web.Settings) *web.Site {
 // commands returns the commands that actions run.
 func commands() *cobra.Command {
 	root := &cobra.Command{Use: "gregor", SilenceErrors: true, SilenceUsage: true}
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return command.AsUsage(err) })
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return human.AsUsage(err) })
 	root.AddCommand(topic.Command(), config.Command(), produce.Command(), group.Command(), share.Command(), txn.Command(),
 		cluster.Command(), user.Command(), acl.Command(), quota.Command())
 	command.ReadNumbersAsShown(root)

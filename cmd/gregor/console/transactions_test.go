@@ -16,8 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/txn"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
+	txncommand "github.com/gregorbroker/gregor/cmd/gregor/client/txn"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
 	"github.com/gregorbroker/gregor/gregortest"
 )
@@ -88,7 +89,7 @@ func TestTransactions(t *testing.T) {
 	}
 	beginTransaction(t, producer, "orders")
 	outdated.finish("confirm", id).has("Failed", "nothing was changed", "a newer one is open")
-	command := txn.Command() // the command checks again, just before it aborts
+	command := txncommand.Command() // the command checks again, just before it aborts
 	command.SetArgs([]string{"abort", id, "--started-ms", strconv.FormatInt(before[0].StartedMs, 10)})
 	command.SetOut(io.Discard)
 	command.SetErr(io.Discard)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/acl"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
 	"github.com/gregorbroker/gregor/gregortest"
 )
 

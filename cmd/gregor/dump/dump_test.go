@@ -265,6 +265,6 @@ func FuzzDump(f *testing.F) {
 			}
 		}
 		write(t, fs, "/d/t-0/"+names[0], b) // an index is compared with its segment
-		asKafka(t, fs, KafkaOptions{Records: true, Contents: true, Decoder: decoders[int(decoder)%len(decoders)]}, "/d/t-0/"+names[int(name)%len(names)])
+		asKafka(t, fs, kafkaCall{KafkaOptions{Records: true, Contents: true}, decoders[int(decoder)%len(decoders)]}, "/d/t-0/"+names[int(name)%len(names)])
 	})
 }

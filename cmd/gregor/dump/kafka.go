@@ -19,10 +19,9 @@ import (
 
 // KafkaOptions are the settings of AsKafka. They correspond to the options of kafka-dump-log.
 type KafkaOptions struct {
-	Records      bool    // print a line for each record
-	Contents     bool    // print keys and values in these lines
-	SkipMetadata bool    // leave offsets, times and sizes out of these lines
-	Decoder      Decoder // ByFolder is the same as Plain
+	Records      bool // print a line for each record
+	Contents     bool // print keys and values in these lines
+	SkipMetadata bool // leave offsets, times and sizes out of these lines
 	// Key and Value convert the bytes of plain records to text. Escape is applied to all texts of a record.
 	Key, Value func([]byte) string
 	Escape     func(string) string
@@ -34,6 +33,7 @@ type KafkaOptions struct {
 // kafkaDumper holds the state of AsKafka.
 type kafkaDumper struct {
 	KafkaOptions
+	Decoder     Decoder
 	fs          vfs.FS
 	out         *printer
 	notes       strings.Builder // for stderr, after the lines of the file
@@ -45,8 +45,9 @@ type kafkaDumper struct {
 
 // AsKafka prints files to w in the format of Kafka's kafka-dump-log, and problems to stderr. It continues after a file
 // that is damaged or cannot be read, and returns the number of these problems. The error is that of a write to w.
-func AsKafka(fsys vfs.FS, files []string, o KafkaOptions, w, stderr io.Writer) (failed int, _ error) {
-	k := &kafkaDumper{KafkaOptions: o, fs: fsys, out: newPrinter(w, false), buf: make([]byte, chunk)}
+// The decoder ByFolder is the same as Plain.
+func AsKafka(fsys vfs.FS, files []string, decoder Decoder, o KafkaOptions, w, stderr io.Writer) (failed int, _ error) {
+	k := &kafkaDumper{KafkaOptions: o, Decoder: decoder, fs: fsys, out: newPrinter(w, false), buf: make([]byte, chunk)}
 	for _, k.file = range files {
 		k.printf("Dumping %s\n", k.file)
 		if err := k.dump(); k.out.err == nil && err != nil {

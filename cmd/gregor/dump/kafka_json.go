@@ -15,10 +15,10 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/controller/records"
 	groups "github.com/gregorbroker/gregor/groupcoord/records"
-	"github.com/gregorbroker/gregor/groupcoord/staterecords"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/schema"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
 

@@ -16,12 +16,18 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-func asKafka(t testing.TB, fs vfs.FS, o KafkaOptions, files ...string) (stdout, stderr string, failed int) {
+// kafkaCall has the arguments of AsKafka.
+type kafkaCall struct {
+	KafkaOptions
+	decoder Decoder
+}
+
+func asKafka(t testing.TB, fs vfs.FS, o kafkaCall, files ...string) (stdout, stderr string, failed int) {
 	t.Helper()
 	o.Key, o.Value, o.Escape = func(b []byte) string { return string(b) }, func(b []byte) string { return string(b) }, func(s string) string { return s }
 	o.MaxBytes = cmp.Or(o.MaxBytes, -1)
 	var out, notes bytes.Buffer
-	failed, err := AsKafka(fs, files, o, &out, &notes)
+	failed, err := AsKafka(fs, files, o.decoder, o.KafkaOptions, &out, &notes)
 	must(t, err)
 	return out.String(), notes.String(), failed
 }
@@ -33,16 +39,16 @@ func TestPrintsWhatKafkaPrints(t *testing.T) {
 	fs := kafkas(t)
 	all, err := checktest.Kafkas()
 	must(t, err)
-	decoded := func(d Decoder) KafkaOptions { return KafkaOptions{Records: true, Contents: true, Decoder: d} }
+	decoded := func(d Decoder) kafkaCall { return kafkaCall{KafkaOptions{Records: true, Contents: true}, d} }
 	for _, c := range []struct {
 		files string
-		o     KafkaOptions
+		o     kafkaCall
 		sum   string
 	}{
-		{"log-*/*.log", KafkaOptions{Records: true}, "c500368b596a7fad"},
-		{"log-txn-*/*.log", KafkaOptions{MaxBytes: 5000}, "a620f8227d5551e7"},
-		{"*/*index", KafkaOptions{}, "13f01d2aa27139a7"},
-		{"*/*.snapshot", KafkaOptions{}, "ca75956ddc124ba3"},
+		{"log-*/*.log", kafkaCall{KafkaOptions: KafkaOptions{Records: true}}, "c500368b596a7fad"},
+		{"log-txn-*/*.log", kafkaCall{KafkaOptions: KafkaOptions{MaxBytes: 5000}}, "a620f8227d5551e7"},
+		{"*/*index", kafkaCall{KafkaOptions: KafkaOptions{}}, "13f01d2aa27139a7"},
+		{"*/*.snapshot", kafkaCall{KafkaOptions: KafkaOptions{}}, "ca75956ddc124ba3"},
 		{"__cluster*/*.log", decoded(Metadata), "f86854a055112fbb"},
 		{"__cluster*/*.checkpoint", decoded(Metadata), "e5c029317d261a02"},
 		{"__consumer*/*.log", decoded(Groups), "66efd60864d6b835"},
@@ -72,7 +78,7 @@ func TestAsKafkaGoesOnAfterDamage(t *testing.T) {
 	write(t, fs, name+".log", append(log, 1, 2, 3))
 	write(t, fs, name+".index", []byte{0, 0, 9, 9, 0, 0, 0, 0})
 	write(t, fs, name+".timeindex", []byte{0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 9, 9})
-	out, notes, failed := asKafka(t, fs, KafkaOptions{Records: true}, "/d/1.log", name+".log", name+".index", name+".timeindex")
+	out, notes, failed := asKafka(t, fs, kafkaCall{KafkaOptions: KafkaOptions{Records: true}}, "/d/1.log", name+".log", name+".index", name+".timeindex")
 	wants(t, out, "isvalid: false\nbaseOffset", "isvalid: true\n| offset", "Found 3 invalid bytes at the end of 00000000000000000000.log\n", "offset: 2313 position: 0\n")
 	wants(t, notes, "/d/1.log", "Mismatches in :"+name+".index\n  Index offset: 2313, log offset: ", "Indexed offset: 2313, found log offset: -1")
 	if failed != 5 {

@@ -7,9 +7,9 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/records"
 	groups "github.com/gregorbroker/gregor/groupcoord/records"
-	"github.com/gregorbroker/gregor/groupcoord/staterecords"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/acl"
 )
 
 var acls = Script{name: "kafka-acls", summary: "This tool helps to manage acls on kafka.", usageOnBadOption: true, run: runACLs, options: append([]option{

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	properties "github.com/gregorbroker/gregor/broker/node/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quorum"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -24,7 +24,7 @@ func addController(ctx context.Context, c *call, cl kmsg.Requestor) error {
 	if err != nil {
 		return err
 	}
-	node, err := properties.Load(props)
+	node, err := c.offline.LoadNode(props)
 	if err != nil {
 		return err
 	}
@@ -39,22 +39,17 @@ func addController(ctx context.Context, c *call, cl kmsg.Requestor) error {
 	if err != nil {
 		return errors.New("No directory id found in " + node.MetadataDir)
 	}
-	req := kmsg.NewPtrAddRaftVoterRequest()
-	req.VoterID, req.VoterDirectoryID = int32(node.ID), directory
+	var listeners []kmsg.AddRaftVoterRequestListener
 	var endpoints []string
 	for _, e := range node.ControllerAdvertised {
 		e.Host = e.HostOrLocalhost()
-		req.Listeners = append(req.Listeners, kmsg.AddRaftVoterRequestListener{Name: e.Name, Host: e.Host, Port: uint16(e.Port)})
+		listeners = append(listeners, kmsg.AddRaftVoterRequestListener{Name: e.Name, Host: e.Host, Port: uint16(e.Port)})
 		endpoints = append(endpoints, e.String())
 	}
 	done := "DRY RUN of adding"
 	if !c.has("dry-run") {
 		done = "Added"
-		resp, err := req.RequestWith(ctx, cl)
-		if err == nil {
-			err = config.NewError(resp.ErrorCode, resp.ErrorMessage)
-		}
-		if err != nil {
+		if err := quorum.AddVoter(ctx, cl, int32(node.ID), directory, listeners); err != nil {
 			return err
 		}
 	}

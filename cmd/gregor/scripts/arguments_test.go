@@ -59,7 +59,7 @@ func TestFindByName(t *testing.T) {
 func TestHelp(t *testing.T) {
 	for _, s := range all {
 		var stderr bytes.Buffer
-		if code := s.do(context.Background(), nil, strings.NewReader(""), &bytes.Buffer{}, &stderr); code != 1 || !strings.Contains(stderr.String(), "--help") {
+		if code := s.do(context.Background(), nil, Offline{}, strings.NewReader(""), &bytes.Buffer{}, &stderr); code != 1 || !strings.Contains(stderr.String(), "--help") {
 			t.Errorf("%s ended with %d:\n%s", s.name, code, &stderr)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 )
 
@@ -26,7 +26,7 @@ func runBrokerAPIVersions(ctx context.Context, c *call) error {
 		return err
 	}
 	defer cl.Close()
-	known, err := cluster.Describe(ctx, cl, cluster.AllBrokers)
+	known, err := admin.DescribeCluster(ctx, cl, admin.AllBrokers)
 	if err != nil {
 		return err
 	}

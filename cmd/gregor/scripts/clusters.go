@@ -7,7 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/cluster"
 )
 
 var clusters = Script{name: "kafka-cluster", summary: "usage: kafka-cluster {cluster-id,unregister,list-endpoints} --bootstrap-server HOST:PORT ...", run: runCluster, options: append([]option{
@@ -44,7 +45,7 @@ func runCluster(ctx context.Context, c *call) error {
 }
 
 func printClusterID(ctx context.Context, c *call, cl kmsg.Requestor) error {
-	known, err := cluster.Describe(ctx, cl, c.nodeKind())
+	known, err := admin.DescribeCluster(ctx, cl, c.nodeKind())
 	if err == nil {
 		c.printf("Cluster ID: %s\n", known.ClusterID)
 	}
@@ -62,10 +63,10 @@ func unregister(ctx context.Context, c *call, cl kmsg.Requestor) error {
 
 func listEndpoints(ctx context.Context, c *call, cl kmsg.Requestor) error {
 	kind := c.nodeKind()
-	if kind == cluster.AllControllers && c.has("include-fenced-brokers") {
+	if kind == admin.AllControllers && c.has("include-fenced-brokers") {
 		return errors.New("The option --include-fenced-brokers is only supported with --bootstrap-server option")
 	}
-	known, err := cluster.Describe(ctx, cl, kind)
+	known, err := admin.DescribeCluster(ctx, cl, kind)
 	if err != nil {
 		return err
 	}
@@ -75,7 +76,7 @@ func listEndpoints(ctx context.Context, c *call, cl kmsg.Requestor) error {
 	}
 	row := func(id, port any, host, rack, state, endpoint string) {
 		c.printf("%-10v %-*s %-10v %-*s ", id, hosts, host, port, cmp.Or(racks, 10), rack)
-		if kind == cluster.AllBrokers {
+		if kind == admin.AllBrokers {
 			c.printf("%-10s ", state)
 		}
 		c.printf("%-15s\n", endpoint)
@@ -83,7 +84,7 @@ func listEndpoints(ctx context.Context, c *call, cl kmsg.Requestor) error {
 	row("ID", "PORT", "HOST", "RACK", "STATE", "ENDPOINT_TYPE")
 	for _, n := range known.Brokers {
 		switch {
-		case kind == cluster.AllControllers:
+		case kind == admin.AllControllers:
 			row(n.NodeID, n.Port, n.Host, orNull(n.Rack), "", "controller")
 		case !n.IsFenced:
 			row(n.NodeID, n.Port, n.Host, orNull(n.Rack), "unfenced", "broker")

@@ -11,16 +11,15 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	properties "github.com/gregorbroker/gregor/broker/node/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
 
 var configs = Script{name: "kafka-configs", summary: "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, client-metrics or group", run: runConfigs, options: append([]option{
@@ -280,20 +279,19 @@ func entityNames(ctx context.Context, connection kmsg.Requestor, kind string) ([
 	if !brokers {
 		return controllerNames(ctx, connection, kind)
 	}
-	adm := kadm.NewClient(cl)
 	found := map[string]bool{}
 	var unlisted error
 	switch kind {
 	case "topics":
-		topics, err := adm.ListTopicsWithInternal(ctx)
+		topics, err := admin.DescribeTopics(ctx, cl, nil)
 		return topics.Names(), err
 	case "brokers", "broker-loggers":
-		known, err := adm.BrokerMetadata(ctx)
+		known, err := admin.Brokers(ctx, cl)
 		if err != nil {
 			return nil, err
 		}
 		var out []string
-		for _, id := range known.Brokers.NodeIDs() {
+		for _, id := range known.IDs() {
 			out = append(out, strconv.Itoa(int(id)))
 		}
 		return append(out, ""), nil
@@ -304,12 +302,9 @@ func entityNames(ctx context.Context, connection kmsg.Requestor, kind string) ([
 			found[g.Group] = true
 		}
 	}
-	resources, err := adm.ListConfigResources(ctx, kadm.ConfigResourceType(config.Kinds[resourceKinds[kind]]))
-	if err == nil {
-		err = resources.Err
-	}
-	for _, r := range resources.Resources {
-		found[r.Name] = true
+	names, err := config.Names(ctx, cl, config.Kinds[resourceKinds[kind]])
+	for _, name := range names {
+		found[name] = true
 	}
 	return slices.Sorted(maps.Keys(found)), cmp.Or(unlisted, err)
 }
@@ -320,7 +315,7 @@ func controllerNames(ctx context.Context, cl kmsg.Requestor, kind string) (out [
 	if !strings.HasPrefix(kind, "broker") {
 		return nil, errBrokersOnly
 	}
-	known, err := cluster.Describe(ctx, cl, cluster.AllControllers)
+	known, err := admin.DescribeCluster(ctx, cl, admin.AllControllers)
 	if err != nil {
 		return nil, err
 	}

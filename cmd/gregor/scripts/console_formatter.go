@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
 
 // formatter prints records like Kafka's DefaultMessageFormatter.
@@ -29,7 +29,7 @@ func newFormatter(c *call) (*formatter, error) {
 	}
 	p := map[string]string{"print.value": "true", "key.separator": "\t", "line.separator": "\n", "headers.separator": ",", "null.literal": "null"}
 	if c.has("formatter-config") {
-		file, err := config.ReadFile(c.value("formatter-config"))
+		file, err := properties.ReadFile(c.value("formatter-config"))
 		if err != nil {
 			return nil, err
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
 
 var consoleProducer = Script{name: "kafka-console-producer", summary: "This tool helps to read data from standard input and publish it to Kafka.", usageOnBadOption: true, run: runConsoleProducer, options: append([]option{
@@ -133,18 +133,6 @@ func (c *call) producerSettings(p map[string]string) (_ produce.Settings, err er
 	return s, err
 }
 
-func lineReader(c *call) (*produce.Lines, error) {
-	properties := map[string]string{}
-	if c.has("reader-config") {
-		var err error
-		if properties, err = config.ReadFile(c.value("reader-config")); err != nil {
-			return nil, err
-		}
-	}
-	maps.Copy(properties, c.pairs("reader-property"))
-	return produce.NewLines(c.value("topic"), properties)
-}
-
 // producerError returns nil if all lines were written.
 func producerError(ctx context.Context, topic string, o produce.Outcome) error {
 	tried := o.Written + len(o.Failed) + len(o.Unanswered)
@@ -162,4 +150,16 @@ func producerError(ctx context.Context, topic string, o produce.Outcome) error {
 		errs = append(errs, fmt.Errorf("Nothing was sent from line %d on.", o.Next))
 	}
 	return errors.Join(errs...)
+}
+
+func lineReader(c *call) (*produce.Lines, error) {
+	props := map[string]string{}
+	if c.has("reader-config") {
+		var err error
+		if props, err = properties.ReadFile(c.value("reader-config")); err != nil {
+			return nil, err
+		}
+	}
+	maps.Copy(props, c.pairs("reader-property"))
+	return produce.NewLines(c.value("topic"), props)
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 )
 
 var consumerGroups = Script{name: "kafka-consumer-groups", summary: "This tool helps to list all consumer groups, describe a consumer group, delete consumer group info, or reset consumer group offsets.", run: runConsumerGroups, options: slices.Concat([]option{
@@ -188,7 +188,7 @@ func wordList(text, what string, valid ...string) ([]string, error) {
 func deleteGroups(ctx context.Context, c *call, cl *kgo.Client) error {
 	names, unlisted := chosenGroups(ctx, c, cl, consumerGroupsOf)
 	if unlisted == nil || len(names) > 0 {
-		printDeletions(c, "consumer", deleteEach(ctx, cl, names))
+		printDeletions(c, "consumer", group.Delete(ctx, cl, names))
 	}
 	return unlisted
 }

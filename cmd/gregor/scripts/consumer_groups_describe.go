@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 func describeGroups(ctx context.Context, c *call, cl *kgo.Client) error {
@@ -71,8 +71,8 @@ func printOffsets(c *call, r *group.Report) {
 	rows := [][]string{{"GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}}
 	for _, p := range partitions {
 		m := members[p.Member]
-		rows = append(rows, []string{r.Group, p.Topic, fmt.Sprint(p.Partition), command.Dash(p.Committed), command.Dash(p.End), command.Dash(p.Lag),
-			command.OrDash(m.ID), command.OrDash(m.Host), command.OrDash(m.Client)})
+		rows = append(rows, []string{r.Group, p.Topic, fmt.Sprint(p.Partition), human.Dash(p.Committed), human.Dash(p.End), human.Dash(p.Lag),
+			human.OrDash(m.ID), human.OrDash(m.Host), human.OrDash(m.Client)})
 	}
 	c.columns([]int{15, 15, 10, 15, 15, 15, 15, 15}, rows)
 }
@@ -95,21 +95,21 @@ func printMembers(c *call, r *group.Report) {
 	c.columns(least, rows)
 }
 
-func printState(c *call, r *group.Report, brokers kadm.BrokerDetails) {
+func printState(c *call, r *group.Report, brokers []kmsg.MetadataResponseBroker) {
 	if !printGroupState(c, r, 1) {
 		return
 	}
 	coordinator := fmt.Sprintf("(%d)", r.Coordinator)
 	for _, b := range brokers {
 		if b.NodeID == r.Coordinator {
-			coordinator = coordinatorText(b)
+			coordinator = coordinatorText(kgo.BrokerMetadata{NodeID: b.NodeID, Host: b.Host, Port: b.Port})
 		}
 	}
 	head := []string{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "#MEMBERS"}
-	row := []string{r.Group, coordinator, command.OrDash(r.Assignor), r.State, fmt.Sprint(len(r.Members))}
+	row := []string{r.Group, coordinator, human.OrDash(r.Assignor), r.State, fmt.Sprint(len(r.Members))}
 	least := []int{15, 25, 20, 20}
 	if c.has("verbose") {
-		epoch := command.Dash(int64(r.Epoch))
+		epoch := human.Dash(int64(r.Epoch))
 		head, row = slices.Insert(head, 4, "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"), slices.Insert(row, 4, epoch, epoch)
 		least = append(least, 15, 25)
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -144,7 +144,7 @@ func checkPartitions(plan *group.Reset) error {
 }
 
 // position returns the position that an option such as --to-earliest names. The default is the end.
-func (c *call) position(now time.Time) (p offsets.Position, err error) {
+func (c *call) position(now time.Time) (p admin.Position, err error) {
 	p.Earliest = c.has("to-earliest")
 	if c.has("to-offset") {
 		p.Offset = new(c.number("to-offset", 0))
@@ -269,17 +269,17 @@ func deleteOffsets(ctx context.Context, c *call, cl *kgo.Client) error {
 }
 
 // deletePartitionOffsets deletes committed offsets, and prints the results. The partition -1 stands for the error of its topic.
-func deletePartitionOffsets(ctx context.Context, c *call, cl *kgo.Client, topics offsets.Topics, partitions []ids.TopicPartition) {
+func deletePartitionOffsets(ctx context.Context, c *call, cl *kgo.Client, topics admin.Topics, partitions []ids.TopicPartition) {
 	name, set := c.value("group"), kadm.TopicsSet{}
 	for _, p := range partitions {
 		if p.Partition >= 0 {
 			set.Add(p.Topic, p.Partition)
 		}
 	}
-	deleted, err := kadm.NewClient(cl).DeleteOffsets(ctx, name, set)
+	deleted, err := group.DeleteOffsets(ctx, cl, name, set)
 	rows := [][]string{{"TOPIC", "PARTITION", "STATUS         "}}
 	for _, p := range partitions {
-		number, e, status := fmt.Sprint(p.Partition), cmp.Or(err, resultOf(deleted[p.Topic], p.Partition)), "Successful"
+		number, e, status := fmt.Sprint(p.Partition), cmp.Or(err, admin.ResultOf(deleted[p.Topic], p.Partition)), "Successful"
 		if p.Partition < 0 {
 			number, e = "-", topics.Err(p.Topic)
 		}

@@ -1,14 +1,15 @@
 package scripts
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quorum"
 )
 
 // brokersOrControllers has the options of scripts that can also connect to controllers (KIP-919).
@@ -20,11 +21,11 @@ var brokersOrControllers = append([]option{
 var errBrokersOnly = errors.New("This Admin API is not yet supported when communicating directly with the controller quorum.")
 
 // nodeKind returns the kind of nodes that the call connects to.
-func (c *call) nodeKind() cluster.NodeKind {
+func (c *call) nodeKind() admin.NodeKind {
 	if c.has("bootstrap-controller") {
-		return cluster.AllControllers
+		return admin.AllControllers
 	}
-	return cluster.AllBrokers
+	return admin.AllBrokers
 }
 
 // connect connects to the brokers or, with --bootstrap-controller, to the active controller. The caller
@@ -58,16 +59,10 @@ func (c *call) connect(ctx context.Context) (connection kmsg.Requestor, done fun
 // until one of them answers.
 func activeController(ctx context.Context, controllers []*kgo.Broker) (address string, err error) {
 	for _, b := range controllers {
-		var known *kmsg.DescribeClusterResponse
-		if known, err = cluster.Describe(ctx, b, cluster.AllControllers); err != nil {
-			continue
+		if address, err = quorum.ActiveController(ctx, b); address != "" {
+			return address, nil
 		}
-		for _, n := range known.Brokers {
-			if n.NodeID == known.ControllerID {
-				return fmt.Sprintf("%s:%d", n.Host, n.Port), nil
-			}
-		}
-		err = errors.New("there is no active controller at the moment: try again, or run gregor quorum")
+		err = cmp.Or(err, errors.New("there is no active controller at the moment: try again, or run gregor quorum"))
 	}
 	return "", err
 }

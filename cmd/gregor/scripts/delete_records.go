@@ -1,7 +1,6 @@
 package scripts
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,11 +8,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -35,7 +31,9 @@ func runDeleteRecords(ctx context.Context, c *call) error {
 	}
 	defer cl.Close()
 	fmt.Fprintln(c.out, "Executing records delete operation")
-	deleted, err := deleteUpTo(ctx, cl, wanted)
+	before := map[ids.TopicPartition]int64{}
+	wanted.Each(func(o kadm.Offset) { before[ids.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o.At })
+	deleted, err := topic.DeleteRecords(ctx, cl, before)
 	if err != nil {
 		return errors.New(exception(err, ""))
 	}
@@ -48,42 +46,4 @@ func runDeleteRecords(ctx context.Context, c *call) error {
 		}
 	}
 	return nil
-}
-
-// deleteUpTo deletes the records before the offsets, and returns the new log start or an error for each partition.
-func deleteUpTo(ctx context.Context, cl *kgo.Client, wanted kadm.Offsets) (map[ids.TopicPartition]offsets.Found, error) {
-	topics, err := offsets.Describe(ctx, cl, slices.AppendSeq([]string{}, maps.Keys(wanted)))
-	if err != nil {
-		return nil, err
-	}
-	req, out := kmsg.NewPtrDeleteRecordsRequest(), map[ids.TopicPartition]offsets.Found{}
-	for topic, partitions := range wanted {
-		t := kmsg.DeleteRecordsRequestTopic{Topic: topic}
-		for p, o := range partitions {
-			err := topics.CheckLeader(ids.TopicPartition{Topic: topic, Partition: p})
-			if out[ids.TopicPartition{Topic: topic, Partition: p}] = (offsets.Found{Err: cmp.Or(err, offsets.ErrNoAnswer)}); err == nil {
-				t.Partitions = append(t.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: p, Offset: o.At})
-			}
-		}
-		if len(t.Partitions) > 0 {
-			req.Topics = append(req.Topics, t)
-		}
-	}
-	if len(req.Topics) == 0 {
-		return out, nil
-	}
-	eachShard(ctx, cl, req, func(_ kgo.BrokerMetadata, resp *kmsg.DeleteRecordsResponse) {
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				out[ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = offsets.Found{Offset: p.LowWatermark, Err: kerr.ErrorForCode(p.ErrorCode)}
-			}
-		}
-	}, func(req *kmsg.DeleteRecordsRequest, err error) {
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				out[ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = offsets.Found{Err: err}
-			}
-		}
-	})
-	return out, nil
 }

@@ -1,12 +1,10 @@
 package scripts
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
-
-	"github.com/gregorbroker/gregor/cmd/gregor/dump"
-	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 var dumpLog = Script{name: "kafka-dump-log", summary: "This tool helps to parse a log file and dump its contents to the console, useful for debugging a seemingly corrupt log segment.", run: runDumpLog, options: []option{
@@ -28,24 +26,24 @@ var dumpLog = Script{name: "kafka-dump-log", summary: "This tool helps to parse 
 }}
 
 // dumpDecoders has the options that select a decoder. The first one that is given applies.
-var dumpDecoders = []struct {
-	option  string
-	decoder dump.Decoder
-}{{"offsets-decoder", dump.Groups}, {"transaction-log-decoder", dump.Transactions}, {"cluster-metadata-decoder", dump.Metadata}, {"share-group-state-decoder", dump.Shares},
-	{"remote-log-metadata-decoder", dump.Remote}}
+var dumpDecoders = []struct{ option, decoder string }{
+	{"offsets-decoder", "groups"}, {"transaction-log-decoder", "transactions"}, {"cluster-metadata-decoder", "metadata"},
+	{"share-group-state-decoder", "shares"}, {"remote-log-metadata-decoder", "remote"},
+}
 
 func runDumpLog(ctx context.Context, c *call) (err error) {
 	if err := c.require("files"); err != nil {
 		return err
 	}
-	o := dump.KafkaOptions{SkipMetadata: c.has("skip-record-metadata"), MaxBytes: c.number("max-bytes", -1), Escape: c.text,
+	o := DumpOptions{SkipMetadata: c.has("skip-record-metadata"), MaxBytes: c.number("max-bytes", -1), Escape: c.text,
 		VerifyOnly: c.has("verify-index-only"), SanityOnly: c.has("index-sanity-check")}
+	decoder := ""
 	for _, d := range dumpDecoders {
-		if c.has(d.option) && o.Decoder == dump.ByFolder {
-			o.Decoder = d.decoder
+		if c.has(d.option) {
+			decoder = cmp.Or(decoder, d.decoder)
 		}
 	}
-	o.Contents = o.Decoder != dump.ByFolder || c.count("print-data-log", "key-decoder-class", "value-decoder-class") > 0
+	o.Contents = decoder != "" || c.count("print-data-log", "key-decoder-class", "value-decoder-class") > 0
 	o.Records = o.Contents || c.has("deep-iteration")
 	if o.Key, err = decoderClass(c, "key-decoder-class"); err != nil {
 		return err
@@ -53,7 +51,7 @@ func runDumpLog(ctx context.Context, c *call) (err error) {
 	if o.Value, err = decoderClass(c, "value-decoder-class"); err != nil {
 		return err
 	}
-	failed, err := dump.AsKafka(vfs.OS, commaList(c.value("files")), o, untilDone{ctx, c.out}, c.err)
+	failed, err := c.offline.DumpLog(commaList(c.value("files")), decoder, o, untilDone{ctx, c.out}, c.err)
 	c.failed = failed > 0
 	return err
 }

@@ -7,14 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 )
 
 // explain returns the message that a Java client shows for an error. This is the broker's message or,
 // if there is none, the text of the error code.
 func explain(err error, fromBroker string) string {
 	var k *kerr.Error
-	var b *config.Error
+	var b *admin.Error
 	switch {
 	case fromBroker != "":
 		return fromBroker

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/cluster"
 	"github.com/gregorbroker/gregor/controller/image"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -52,7 +52,7 @@ func printWantedOffsets(ctx context.Context, c *call) error {
 		return err
 	}
 	defer cl.Close()
-	topics, err := offsets.Describe(ctx, cl, nil)
+	topics, err := admin.DescribeTopics(ctx, cl, nil)
 	if err != nil {
 		return err
 	}
@@ -74,17 +74,17 @@ func printWantedOffsets(ctx context.Context, c *call) error {
 	if len(byName) == 0 {
 		return errors.New("Could not match any topic-partitions with the specified filters")
 	}
-	printFoundOffsets(c, byName, topics.List(ctx, cl, slices.Collect(maps.Values(byName)), at), at)
+	printFoundOffsets(c, byName, topics.ListOffsets(ctx, cl, slices.Collect(maps.Values(byName)), at), at)
 	return nil
 }
 
-func printFoundOffsets(c *call, byName map[string]ids.TopicPartition, found map[ids.TopicPartition]offsets.Found, at int64) {
+func printFoundOffsets(c *call, byName map[string]ids.TopicPartition, found map[ids.TopicPartition]admin.Offset, at int64) {
 	mayLack := at == times["max-timestamp"] || at <= times["latest-tiered"] // List takes the offset -1 for a missing answer
 	for _, name := range slices.Sorted(maps.Keys(byName)) {                 // Kafka's order, in which 10 comes before 2
 		switch p, o := byName[name], found[byName[name]]; {
 		case o.Offset >= 0:
 			c.printf("%s:%d:%d\n", p.Topic, p.Partition, o.Offset)
-		case o.Err != nil && (!mayLack || !errors.Is(o.Err, offsets.ErrNoAnswer)):
+		case o.Err != nil && (!mayLack || !errors.Is(o.Err, admin.ErrNoAnswer)):
 			c.failed = true
 			c.warnf("Skip getting offsets for topic-partition %s due to error: %s\n", name, exception(o.Err, ""))
 		}

@@ -14,9 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -131,7 +130,7 @@ func (c *call) emptyGroups(kind string, listed []group.Listed, unlisted error, o
 		case !found:
 			refused[name] = fmt.Errorf("java.lang.IllegalArgumentException: "+otherType, name)
 		case state != "Empty":
-			refused[name] = &config.Error{Err: kerr.NonEmptyGroup, Message: fmt.Sprintf("%s group '%s' is not EMPTY.", capitalized(kind), name)}
+			refused[name] = &admin.Error{Err: kerr.NonEmptyGroup, Message: fmt.Sprintf("%s group '%s' is not EMPTY.", capitalized(kind), name)}
 		default:
 			empty = append(empty, name)
 		}
@@ -151,27 +150,6 @@ func chosenGroups(ctx context.Context, c *call, cl *kgo.Client, list groupLister
 	}
 	slices.Sort(names)
 	return slices.Compact(names), inJava(err)
-}
-
-// deleteEach deletes groups of any type, and returns a result for each name.
-func deleteEach(ctx context.Context, cl *kgo.Client, names []string) map[string]error {
-	req, out := kmsg.NewPtrDeleteGroupsRequest(), map[string]error{}
-	if req.Groups = slices.Compact(slices.Sorted(slices.Values(names))); len(names) == 0 {
-		return nil
-	}
-	for _, name := range names {
-		out[name] = offsets.ErrNoAnswer
-	}
-	eachShard(ctx, cl, req, func(_ kgo.BrokerMetadata, resp *kmsg.DeleteGroupsResponse) {
-		for _, g := range resp.Groups {
-			out[g.Group] = kerr.ErrorForCode(g.ErrorCode)
-		}
-	}, func(req *kmsg.DeleteGroupsRequest, err error) {
-		for _, name := range req.Groups {
-			out[name] = err
-		}
-	})
-	return out
 }
 
 func printDeletions(c *call, kind string, results map[string]error) {
@@ -226,7 +204,7 @@ func parseTopics(args []string) (kadm.TopicsSet, error) {
 
 // namedPartitions returns the partitions of --topic in order, and their topics. A topic whose partitions are not known
 // has the partition -1.
-func (c *call) namedPartitions(ctx context.Context, cl *kgo.Client) (offsets.Topics, []ids.TopicPartition, error) {
+func (c *call) namedPartitions(ctx context.Context, cl *kgo.Client) (admin.Topics, []ids.TopicPartition, error) {
 	set, err := parseTopics(c.values["topic"])
 	if err != nil {
 		return nil, nil, err
@@ -235,10 +213,10 @@ func (c *call) namedPartitions(ctx context.Context, cl *kgo.Client) (offsets.Top
 }
 
 // brokersForState asks for the brokers only with --state, which prints the address of a group's coordinator.
-func brokersForState(ctx context.Context, c *call, cl *kgo.Client) (kadm.BrokerDetails, error) {
+func brokersForState(ctx context.Context, c *call, cl *kgo.Client) ([]kmsg.MetadataResponseBroker, error) {
 	if !c.has("state") {
 		return nil, nil
 	}
-	known, err := kadm.NewClient(cl).BrokerMetadata(ctx)
+	known, err := admin.Brokers(ctx, cl)
 	return known.Brokers, err
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 )
 
 var groups = Script{name: "kafka-groups", summary: "This tool helps to list groups of all types.", usageOnBadOption: true, run: runGroups, options: append([]option{

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
 )
 
 var leaderElection = Script{name: "kafka-leader-election", summary: "This tool attempts to elect a new leader for a set of topic partitions. The type of elections supported are preferred replicas and unclean replicas.", run: runLeaderElection, options: append([]option{
@@ -50,15 +52,18 @@ func runLeaderElection(ctx context.Context, c *call) error {
 	if err := (renamed{"admin.config", "command-config"}).replace(c, "Option --%s has been deprecated and will be removed in a future version. Use --%s instead."); err != nil {
 		return err
 	}
-	var partitions kadm.TopicsSet // nil = all partitions
+	var partitions []moves.Key // nil = all partitions
 	if c.has("topic") {
-		partitions.Add(c.value("topic"), int32(c.number("partition", 0)))
+		partitions = append(partitions, moves.Key(c.partition()))
 	} else if c.has("path-to-json-file") {
 		read, err := readPartitions(c.value("path-to-json-file"), false)
 		if err != nil {
 			return err
 		}
-		if partitions = read.TopicsSet(); len(partitions) == 0 {
+		read.Each(func(o kadm.Offset) {
+			partitions = append(partitions, moves.Key{Topic: o.Topic, Partition: o.Partition})
+		})
+		if len(partitions) == 0 {
 			return nil // a request without partitions would mean all partitions
 		}
 	}
@@ -67,32 +72,26 @@ func runLeaderElection(ctx context.Context, c *call) error {
 		return err
 	}
 	defer cl.Close()
-	kind, how := "PREFERRED", kadm.ElectPreferredReplica
-	if strings.EqualFold(c.value("election-type"), "unclean") {
-		kind, how = "UNCLEAN", kadm.ElectLiveReplica
-	}
-	results, err := kadm.NewClient(cl).ElectLeaders(ctx, how, partitions)
+	kind := strings.ToUpper(c.value("election-type"))
+	results, err := moves.Elect(ctx, cl, partitions, kind == "UNCLEAN")
 	if err != nil {
 		return errors.New(exception(err, ""))
 	}
 	return printElections(c, kind, results)
 }
 
-func printElections(c *call, kind string, results kadm.ElectLeadersResults) error {
+func printElections(c *call, kind string, results map[moves.Key]error) error {
 	var elected, unchanged []string
 	failed := 0
-	for _, topic := range results {
-		for _, r := range topic {
-			name := fmt.Sprintf("%s-%d", r.Topic, r.Partition)
-			switch {
-			case r.Err == nil:
-				elected = append(elected, name)
-			case errors.Is(r.Err, kerr.ElectionNotNeeded):
-				unchanged = append(unchanged, name)
-			default:
-				failed++
-				c.printf("Error completing leader election (%s) for partition: %s: %s\n", kind, name, exception(r.Err, r.ErrMessage))
-			}
+	for _, k := range moves.SortedKeys(results) {
+		switch err := results[k]; {
+		case err == nil:
+			elected = append(elected, k.String())
+		case errors.Is(err, kerr.ElectionNotNeeded):
+			unchanged = append(unchanged, k.String())
+		default:
+			failed++
+			c.printf("Error completing leader election (%s) for partition: %s: %s\n", kind, k.String(), exception(err, ""))
 		}
 	}
 	slices.Sort(elected)

@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/logdir"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 var logDirs = Script{name: "kafka-log-dirs", summary: "This tool helps to query log directory usage on the specified brokers.", run: runLogDirs, options: append([]option{
@@ -58,13 +59,13 @@ func runLogDirs(ctx context.Context, c *call) error {
 		return err
 	}
 	defer cl.Close()
-	known, err := kadm.NewClient(cl).BrokerMetadata(ctx)
+	known, err := admin.Brokers(ctx, cl)
 	if err != nil {
 		return err
 	}
-	running := known.Brokers.NodeIDs()
+	running := known.IDs()
 	if absent := slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool { return slices.Contains(running, id) }); len(absent) > 0 {
-		return fmt.Errorf("ERROR: The given brokers do not exist from --broker-list: %s. Current existent brokers: %s", command.Join(absent, ","), command.Join(running, ","))
+		return fmt.Errorf("ERROR: The given brokers do not exist from --broker-list: %s. Current existent brokers: %s", human.Join(absent, ","), human.Join(running, ","))
 	}
 	c.printf("Querying brokers for log directories information\n")
 	dirs, err := logdir.Describe(ctx, cl, brokers, commaList(c.value("topic-list")))
@@ -95,6 +96,6 @@ func printLogDirs(c *call, dirs []logdir.Dir) error {
 		b := &out.Brokers[len(out.Brokers)-1]
 		b.LogDirs = append(b.LogDirs, dir)
 	}
-	c.printf("Received log directory information from brokers %s\n", command.Join(answered, ","))
+	c.printf("Received log directory information from brokers %s\n", human.Join(answered, ","))
 	return errors.Join(append(failed, command.JSON(c.out, []logDirsJSON{out}))...)
 }

@@ -12,9 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quorum"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -70,7 +69,7 @@ func describeQuorum(ctx context.Context, c *call, cl kmsg.Requestor) error {
 		printReplication(c, s)
 		return nil
 	}
-	known, err := cluster.Describe(ctx, cl, c.nodeKind())
+	known, err := admin.DescribeCluster(ctx, cl, c.nodeKind())
 	if err != nil {
 		return err
 	}
@@ -149,13 +148,7 @@ func removeController(ctx context.Context, c *call, cl kmsg.Requestor) error {
 	done := "DRY RUN of removing "
 	if !c.has("dry-run") {
 		done = "Removed "
-		req := kmsg.NewPtrRemoveRaftVoterRequest()
-		req.VoterID, req.VoterDirectoryID = int32(id), directory
-		resp, err := req.RequestWith(ctx, cl)
-		if err == nil {
-			err = config.NewError(resp.ErrorCode, resp.ErrorMessage)
-		}
-		if err != nil {
+		if err := quorum.RemoveVoter(ctx, cl, int32(id), directory); err != nil {
 			return err
 		}
 	}

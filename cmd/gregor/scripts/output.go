@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // output is the standard output of a script. It keeps the first write error, so that a full disk fails the script.
@@ -39,7 +39,7 @@ func (u untilDone) Write(b []byte) (int, error) {
 // bytes as from Kafka's script, and can pass a name to the next call.
 func (c *call) text(s string) string {
 	if c.terminal {
-		return command.Text(s)
+		return human.Text(s)
 	}
 	return s
 }
@@ -51,7 +51,7 @@ func (c *call) printf(format string, args ...any) {
 
 // warnf prints to the standard error. Arguments of type string are escaped.
 func (c *call) warnf(format string, args ...any) {
-	fmt.Fprintf(c.err, format, escaped(args, command.Text)...)
+	fmt.Fprintf(c.err, format, escaped(args, human.Text)...)
 }
 
 // failf is like printf, for an error after which the script goes on. The script ends with exit code 1.

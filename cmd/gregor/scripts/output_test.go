@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 )
 
 func TestNamesAreEscapedOnATerminal(t *testing.T) {
@@ -30,7 +30,7 @@ func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left
 
 func TestLostOutputFailsTheScript(t *testing.T) {
 	var stderr bytes.Buffer
-	if code := features.do(t.Context(), []string{"version-mapping"}, nil, fullDisk{}, &stderr); code != 1 || stderr.String() != "no space left\n" {
+	if code := features.do(t.Context(), []string{"version-mapping"}, Offline{}, nil, fullDisk{}, &stderr); code != 1 || stderr.String() != "no space left\n" {
 		t.Errorf("exit code %d: %s", code, &stderr)
 	}
 }
@@ -39,7 +39,7 @@ func TestMissingOptionIsRefusedByName(t *testing.T) {
 	for _, option := range []string{"--key-decoder-class=org.example.Mine", "--value-decoder-class=org.example.Mine"} {
 		var out, stderr bytes.Buffer
 		name, _, _ := strings.Cut(option, "=")
-		if code := dumpLog.do(t.Context(), []string{"--files", "0.log", option}, nil, &out, &stderr); code != 1 || out.Len() > 0 || !strings.Contains(stderr.String(), name) {
+		if code := dumpLog.do(t.Context(), []string{"--files", "0.log", option}, Offline{}, nil, &out, &stderr); code != 1 || out.Len() > 0 || !strings.Contains(stderr.String(), name) {
 			t.Errorf("%s: exit code %d: %s%s", option, code, &out, &stderr)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/controller/balance"
 )
 
@@ -136,12 +136,12 @@ func (r *reassigner) list(ctx context.Context) error {
 	}
 	fmt.Fprintln(r.out, "Current partition reassignments:")
 	for _, k := range moves.SortedKeys(moving) {
-		line := fmt.Sprintf("%v: replicas: %s.", k, command.Join(moving[k].Replicas, ","))
+		line := fmt.Sprintf("%v: replicas: %s.", k, human.Join(moving[k].Replicas, ","))
 		if adding := moving[k].Adding; len(adding) > 0 {
-			line += " adding: " + command.Join(adding, ",") + "."
+			line += " adding: " + human.Join(adding, ",") + "."
 		}
 		if removing := moving[k].Removing; len(removing) > 0 {
-			line += " removing: " + command.Join(removing, ",") + "."
+			line += " removing: " + human.Join(removing, ",") + "."
 		}
 		fmt.Fprintln(r.out, line)
 	}

@@ -9,13 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/controller/balance"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 func (r *reassigner) execute(ctx context.Context) error {
@@ -47,7 +48,7 @@ func (r *reassigner) execute(ctx context.Context) error {
 	if len(refused) > 0 {
 		return refusedPartitions("Error reassigning partition(s):", refused)
 	}
-	fmt.Fprintf(r.out, "Successfully started partition reassignment%s for %s\n", pluralS(len(keys)), command.Join(keys, ","))
+	fmt.Fprintf(r.out, "Successfully started partition reassignment%s for %s\n", pluralS(len(keys)), human.Join(keys, ","))
 	return r.moveToDirs(ctx, r.plan.dirs)
 }
 
@@ -86,7 +87,7 @@ func (r *reassigner) currentReplicas(state *moves.State) (map[moves.Key][]int32,
 		}
 	}
 	if len(missing) > 0 {
-		return nil, fmt.Errorf("%sUnable to find partition: %s", unknownPartition, command.Join(missing, ", "))
+		return nil, fmt.Errorf("%sUnable to find partition: %s", unknownPartition, human.Join(missing, ", "))
 	}
 	return current, nil
 }
@@ -163,52 +164,34 @@ func (r *reassigner) moveToDirs(ctx context.Context, dirs map[replicaKey]string)
 	pending, end := maps.Clone(dirs), time.Now().Add(time.Duration(r.number("timeout", 10_000))*time.Millisecond)
 	for len(pending) > 0 {
 		brokers := brokersOfDirs(pending)
-		answers, err := moves.EachBroker(r.session, brokers, func(id int32, broker kmsg.Requestor) (*kmsg.AlterReplicaLogDirsResponse, error) {
-			return dirsRequest(pending, id).RequestWith(ctx, broker)
-		})
-		codes := map[replicaKey]int16{}
-		for id, resp := range answers {
-			for _, t := range resp.Topics {
-				for _, p := range t.Partitions {
-					codes[replicaKey{moves.Key{Topic: t.Topic, Partition: p.Partition}, id}] = p.ErrorCode
+		answers, err := moves.EachBroker(r.session, brokers, func(id int32, broker kmsg.Requestor) (map[ids.TopicPartition]error, error) {
+			own := map[ids.TopicPartition]string{}
+			for k, dir := range pending {
+				if k.broker == id {
+					own[ids.TopicPartition(k.Key)] = dir
 				}
 			}
-		}
-		for _, k := range slices.SortedFunc(maps.Keys(codes), replicaKey.compare) {
-			if codes[k] == 0 {
+			return admin.AssignLogDirs(ctx, broker, own)
+		})
+		for _, k := range slices.SortedFunc(maps.Keys(pending), replicaKey.compare) {
+			switch refusal := admin.ResultOf(answers[k.broker], ids.TopicPartition(k.Key)); refusal {
+			case nil:
 				fmt.Fprintf(r.out, "Successfully started moving log directory to %s for replica %v with broker %d \n", pending[k], k.Key, k.broker)
 				delete(pending, k)
-			} else if codes[k] != kerr.ReplicaNotAvailable.Code {
-				err = errors.Join(err, fmt.Errorf("Failed to alter dir for %v: %s", k, exception(kerr.ErrorForCode(codes[k]), "")))
+			case admin.ErrNoAnswer, kerr.ReplicaNotAvailable:
+			default:
+				err = errors.Join(err, fmt.Errorf("Failed to alter dir for %v: %s", k, exception(refusal, "")))
 			}
 		}
 		if err != nil || len(pending) == 0 {
 			return err
 		}
 		if time.Now().After(end) {
-			return refusal(fmt.Sprintf("Timed out before log directory move%s could be started for: %s", pluralS(len(pending)), command.Join(slices.SortedFunc(maps.Keys(pending), replicaKey.compare), ",")))
+			return refusal(fmt.Sprintf("Timed out before log directory move%s could be started for: %s", pluralS(len(pending)), human.Join(slices.SortedFunc(maps.Keys(pending), replicaKey.compare), ",")))
 		}
-		if err := moves.Pause(ctx, 100*time.Millisecond); err != nil {
+		if err := admin.Pause(ctx, 100*time.Millisecond); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func dirsRequest(dirs map[replicaKey]string, broker int32) *kmsg.AlterReplicaLogDirsRequest {
-	byDir := kadm.AlterReplicaLogDirsReq{}
-	for k, dir := range dirs {
-		if k.broker == broker {
-			byDir.Add(dir, kadm.TopicsSet{k.Topic: {k.Partition: {}}})
-		}
-	}
-	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
-	for dir, partitions := range byDir {
-		d := kmsg.AlterReplicaLogDirsRequestDir{Dir: dir}
-		for _, t := range partitions.Sorted() {
-			d.Topics = append(d.Topics, kmsg.AlterReplicaLogDirsRequestDirTopic{Topic: t.Topic, Partitions: t.Partitions})
-		}
-		req.Dirs = append(req.Dirs, d)
-	}
-	return req
 }

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/controller/balance"
 	"github.com/gregorbroker/gregor/internal/textfile"
 )
@@ -76,7 +76,7 @@ func readReassignmentPlan(file string) (reassignmentPlan, error) {
 		}
 		k := moves.Key{Topic: p.Topic, Partition: *p.Partition}
 		if p.LogDirs != nil && len(p.LogDirs) != len(p.Replicas) {
-			return plan, fmt.Errorf("Size of replicas list [%s] is different from size of log dirs list [%s] for partition %v", command.Join(p.Replicas, ", "), command.Join(p.LogDirs, ", "), k)
+			return plan, fmt.Errorf("Size of replicas list [%s] is different from size of log dirs list [%s] for partition %v", human.Join(p.Replicas, ", "), human.Join(p.LogDirs, ", "), k)
 		}
 		if plan.replicas[k] != nil {
 			plan.repeated = append(plan.repeated, k)
@@ -97,7 +97,7 @@ func (p reassignmentPlan) check() error {
 		return errors.New("Partition reassignment list cannot be empty")
 	}
 	if len(p.repeated) > 0 {
-		return fmt.Errorf("Partition reassignment contains duplicate topic partitions: %s", command.Join(p.repeated, ","))
+		return fmt.Errorf("Partition reassignment contains duplicate topic partitions: %s", human.Join(p.repeated, ","))
 	}
 	for _, k := range moves.SortedKeys(p.replicas) {
 		replicas := p.replicas[k]

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/controller/balance"
 )
 
@@ -26,7 +26,7 @@ func (r *reassigner) verify(ctx context.Context) error {
 		} else if slices.Equal(now, want) {
 			fmt.Fprintf(r.out, "Reassignment of partition %v is completed.\n", k)
 		} else {
-			fmt.Fprintf(r.out, "There is no active reassignment of partition %v, but replica set is %s rather than %s.\n", k, command.Join(now, ","), command.Join(want, ","))
+			fmt.Fprintf(r.out, "There is no active reassignment of partition %v, but replica set is %s rather than %s.\n", k, human.Join(now, ","), human.Join(want, ","))
 		}
 	}
 	logs, err := r.readLogs(ctx)
@@ -91,7 +91,7 @@ func (r *reassigner) cancel(ctx context.Context) error {
 	case len(refused) > 0:
 		return refusedPartitions(fmt.Sprintf("Error cancelling partition reassignment%s for:", pluralS(len(refused))), refused)
 	case len(targets) > 0:
-		fmt.Fprintf(r.out, "Successfully cancelled partition reassignment%s for: %s\n", pluralS(len(targets)), command.Join(moves.SortedKeys(targets), ","))
+		fmt.Fprintf(r.out, "Successfully cancelled partition reassignment%s for: %s\n", pluralS(len(targets)), human.Join(moves.SortedKeys(targets), ","))
 	default:
 		fmt.Fprintln(r.out, "None of the specified partition reassignments are active.")
 	}
@@ -123,7 +123,7 @@ func (r *reassigner) clearThrottles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.out, "Clearing broker-level throttles on broker%s %s\n", pluralS(len(state.Live)), command.Join(state.Live, ","))
+	fmt.Fprintf(r.out, "Clearing broker-level throttles on broker%s %s\n", pluralS(len(state.Live)), human.Join(state.Live, ","))
 	err = r.session.ChangeBrokers(ctx, state.Live, moves.Settings{moves.LeaderRate: "", moves.FollowerRate: "", moves.DiskRate: ""})
 	for _, id := range moves.Without(brokersOf(r.plan.replicas), state.Live) {
 		err = errors.Join(err, fmt.Errorf("Broker %d is down, and keeps its throttles", id))

@@ -24,9 +24,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
 
 // Script is one of Kafka's scripts.
@@ -94,6 +94,7 @@ func (s *Script) subcommands() []string {
 // call is one call of a script.
 type call struct {
 	*arguments
+	offline  Offline
 	in       io.Reader
 	out, err io.Writer
 	terminal bool // out is a terminal
@@ -114,17 +115,17 @@ func usage(format string, args ...any) error { return usageError{fmt.Sprintf(for
 var errPrinted = errors.New("the script has printed why it failed")
 
 // Run runs the script on the standard streams, and returns the exit code.
-func (s *Script) Run(args []string) int {
+func (s *Script) Run(args []string, offline Offline) int {
 	ctx, stop := command.UntilSignal(context.Background())
 	defer stop()
-	return s.do(ctx, args, command.Interruptible(ctx, os.Stdin), os.Stdout, os.Stderr)
+	return s.do(ctx, args, offline, command.Interruptible(ctx, os.Stdin), os.Stdout, os.Stderr)
 }
 
-func (s *Script) do(ctx context.Context, args []string, in io.Reader, out, stderr io.Writer) int {
+func (s *Script) do(ctx context.Context, args []string, offline Offline, in io.Reader, out, stderr io.Writer) int {
 	parsed, err := parse(s.options, args)
 	file, isFile := out.(*os.File)
 	stdout := &output{Writer: out}
-	c := &call{arguments: parsed, in: in, out: stdout, err: stderr, terminal: isFile && command.IsTerminal(file)}
+	c := &call{arguments: parsed, offline: offline, in: in, out: stdout, err: stderr, terminal: isFile && command.IsTerminal(file)}
 	var number badNumber
 	switch {
 	case errors.As(err, &number):
@@ -183,7 +184,7 @@ func (c *call) properties() (map[string]string, error) {
 	p := map[string]string{}
 	if c.has("command-config") {
 		var err error
-		if p, err = config.ReadClientFile(c.value("command-config")); err != nil {
+		if p, err = properties.ReadClientFile(c.value("command-config")); err != nil {
 			return nil, err
 		}
 	}

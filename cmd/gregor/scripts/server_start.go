@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/broker/node/config"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
 
 // serverStart checks the command line of kafka-server-start, and implements -daemon. Without -daemon, the program
@@ -32,7 +32,7 @@ func serverArguments(a *arguments) ([]string, error) {
 	case len(a.words) > 1:
 		return nil, usage("Found non argument parameters: %s", strings.Join(a.words[1:], ","))
 	}
-	if err := config.Override(map[string]string{}, a.values["override"]); err != nil {
+	if err := properties.Override(map[string]string{}, a.values["override"]); err != nil {
 		return nil, err
 	}
 	args := []string{"server", a.words[0]}
@@ -47,14 +47,14 @@ func startDaemon(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	props, err := config.ReadFile(c.words[0])
+	props, err := properties.ReadFile(c.words[0])
 	if err != nil {
 		return err
 	}
-	if err := config.Override(props, c.values["override"]); err != nil {
+	if err := properties.Override(props, c.values["override"]); err != nil {
 		return err
 	}
-	if _, err := config.Load(props); err != nil {
+	if _, err := c.offline.LoadNode(props); err != nil {
 		return fmt.Errorf("%s: %w", c.words[0], err)
 	}
 	self, err := os.Executable()

@@ -11,11 +11,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -107,7 +107,7 @@ func listShareGroups(ctx context.Context, c *call, cl *kgo.Client) error {
 func deleteShareGroups(ctx context.Context, c *call, cl *kgo.Client) error {
 	listed, unlisted := group.List(ctx, cl)
 	results, empty := c.emptyGroups("share", listed, unlisted, "Group '%s' is not a share group.")
-	maps.Copy(results, deleteEach(ctx, cl, empty))
+	maps.Copy(results, group.Delete(ctx, cl, empty))
 	if unlisted == nil || len(results) > 0 {
 		printDeletions(c, "share", results)
 	}
@@ -115,27 +115,20 @@ func deleteShareGroups(ctx context.Context, c *call, cl *kgo.Client) error {
 }
 
 func deleteShareOffsets(ctx context.Context, c *call, cl *kgo.Client) error {
-	req := kmsg.NewPtrDeleteShareGroupOffsetsRequest()
-	req.GroupID = c.value("group")
 	topics := slices.Compact(slices.Sorted(slices.Values(c.values["topic"])))
-	for _, name := range topics {
-		req.Topics = append(req.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: name})
-	}
-	resp, err := whileLoading(ctx, c, cl, req, func(r *kmsg.DeleteShareGroupOffsetsResponse) int16 { return r.ErrorCode })
-	if err != nil {
+	results, err := whileLoading(ctx, c, func() (map[string]error, error) {
+		return share.DeleteOffsets(ctx, cl, c.value("group"), topics)
+	})
+	if results == nil {
 		return err
 	}
-	if err = config.NewError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err != nil {
 		c.failf("\nError: %s\n", explain(err, ""))
-	}
-	results := map[string]error{}
-	for _, t := range resp.Topics {
-		results[t.Topic] = config.NewError(t.ErrorCode, t.ErrorMessage)
 	}
 	rows := [][]string{{"TOPIC", "STATUS"}}
 	for _, name := range topics {
 		status := "Successful"
-		if e := cmp.Or(err, resultOf(results, name)); e != nil {
+		if e := cmp.Or(err, admin.ResultOf(results, name)); e != nil {
 			status, c.failed = "Error: "+explain(e, ""), true
 		}
 		rows = append(rows, []string{name, status})
@@ -150,10 +143,10 @@ func resetShareOffsets(ctx context.Context, c *call, cl *kgo.Client) error {
 	if err != nil {
 		return err
 	}
-	switch g := askShareGroups(ctx, cl, []string{name})[name]; {
-	case errors.Is(g.err, kerr.GroupIDNotFound): // the reset creates the group
-	case g.err != nil:
-		return g.err
+	switch g := share.AskGroups(ctx, cl, []string{name})[name]; {
+	case errors.Is(g.Err, kerr.GroupIDNotFound): // the reset creates the group
+	case g.Err != nil:
+		return g.Err
 	case g.GroupState != "Empty" && g.GroupState != "Dead":
 		return terminalError{fmt.Errorf("Share group '%s' is not empty.", name)}
 	}
@@ -179,7 +172,7 @@ func resetShareOffsets(ctx context.Context, c *call, cl *kgo.Client) error {
 }
 
 // sharePartitions returns the partitions to reset in order, and their topics.
-func (c *call) sharePartitions(ctx context.Context, cl *kgo.Client, name string) (offsets.Topics, []ids.TopicPartition, error) {
+func (c *call) sharePartitions(ctx context.Context, cl *kgo.Client, name string) (admin.Topics, []ids.TopicPartition, error) {
 	if c.has("topic") {
 		topics, partitions, err := c.namedPartitions(ctx, cl)
 		for name := range topics {
@@ -190,57 +183,44 @@ func (c *call) sharePartitions(ctx context.Context, cl *kgo.Client, name string)
 		}
 		return topics, partitions, err
 	}
-	found := askShareOffsets(ctx, cl, []string{name})[name]
-	if found.err != nil {
-		return nil, nil, found.err
+	found := share.AskOffsets(ctx, cl, name)[name]
+	if found.Err != nil {
+		return nil, nil, found.Err
 	}
-	partitions := slices.SortedFunc(maps.Keys(found.partitions), ids.TopicPartition.Compare)
-	topics, err := offsets.DescribeOf(ctx, cl, partitions)
+	partitions := slices.SortedFunc(maps.Keys(found.ByPartition()), ids.TopicPartition.Compare)
+	topics, err := admin.DescribeTopicsOf(ctx, cl, partitions)
 	return topics, partitions, err
 }
 
 // setShareOffsets sets the offsets of the partitions without an error, and adds the errors of the response to them.
 func setShareOffsets(ctx context.Context, c *call, cl *kgo.Client, plan *group.Reset) error {
-	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
-	req.GroupID = plan.Group
+	starts := map[ids.TopicPartition]int64{}
 	for _, n := range plan.Partitions {
-		if n.Err != nil {
-			continue
+		if n.Err == nil {
+			starts[ids.TopicPartition{Topic: n.Topic, Partition: n.Partition}] = n.Offset
 		}
-		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != n.Topic {
-			req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: n.Topic})
-		}
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: n.Partition, StartOffset: n.Offset})
 	}
-	if len(req.Topics) == 0 {
+	if len(starts) == 0 {
 		return nil
 	}
-	resp, err := whileLoading(ctx, c, cl, req, func(r *kmsg.AlterShareGroupOffsetsResponse) int16 { return r.ErrorCode })
-	if err != nil {
-		return err
-	}
-	results := map[ids.TopicPartition]error{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			results[ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = config.NewError(p.ErrorCode, p.ErrorMessage)
-		}
-	}
+	results, err := whileLoading(ctx, c, func() (map[ids.TopicPartition]error, error) {
+		return share.AlterStarts(ctx, cl, plan.Group, starts)
+	})
 	for i := range plan.Partitions {
 		n := &plan.Partitions[i]
-		n.Err = cmp.Or(n.Err, resultOf(results, ids.TopicPartition{Topic: n.Topic, Partition: n.Partition}))
+		n.Err = cmp.Or(n.Err, admin.ResultOf(results, ids.TopicPartition{Topic: n.Topic, Partition: n.Partition}))
 	}
-	return config.NewError(resp.ErrorCode, resp.ErrorMessage)
+	return err
 }
 
 // whileLoading repeats a request while its coordinator is not ready, for up to --timeout. The first change in a cluster
 // creates the topic of the share coordinators.
-func whileLoading[Resp kmsg.Response](ctx context.Context, c *call, cl *kgo.Client, req kmsg.Request, errorCode func(Resp) int16) (Resp, error) {
+func whileLoading[K comparable](ctx context.Context, c *call, send func() (map[K]error, error)) (map[K]error, error) {
 	for end := time.Now().Add(time.Duration(c.number("timeout", 30_000)) * time.Millisecond); ; {
-		answer, err := cl.Request(ctx, req)
-		resp, _ := answer.(Resp)
-		if err != nil || time.Now().After(end) || !kerr.IsRetriable(kerr.ErrorForCode(errorCode(resp))) || !pause(ctx) {
-			return resp, err
+		results, err := send()
+		isLoading := results != nil && kerr.IsRetriable(err)
+		if !isLoading || time.Now().After(end) || !sleep.For(ctx, admin.RetryDelay) {
+			return results, err
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	properties "github.com/gregorbroker/gregor/broker/node/config"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
 
 // storage implements the subcommands of kafka-storage that are not commands of gregor. For the other

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,8 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -121,7 +119,7 @@ func deleteStreamsGroups(ctx context.Context, c *call, cl *kgo.Client) error {
 			}
 		}
 	}
-	maps.Copy(results, deleteEach(ctx, cl, slices.DeleteFunc(empty, func(name string) bool { return results[name] != nil })))
+	maps.Copy(results, group.Delete(ctx, cl, slices.DeleteFunc(empty, func(name string) bool { return results[name] != nil })))
 	if unlisted == nil || len(results) > 0 {
 		printDeletions(c, "streams", results)
 	}
@@ -163,7 +161,7 @@ func deleteStreamsOffsets(ctx context.Context, c *call, cl *kgo.Client) error {
 	if err != nil {
 		return err
 	}
-	committed, err := committedOffsets(ctx, cl, name)
+	committed, err := group.Committed(ctx, cl, name)
 	if err != nil {
 		return err
 	}
@@ -171,19 +169,4 @@ func deleteStreamsOffsets(ctx context.Context, c *call, cl *kgo.Client) error {
 	maps.DeleteFunc(committed, func(tp ids.TopicPartition, _ kadm.OffsetResponse) bool { return !sources[tp.Topic] })
 	deletePartitionOffsets(ctx, c, cl, nil, slices.SortedFunc(maps.Keys(committed), ids.TopicPartition.Compare))
 	return nil
-}
-
-// committedOffsets returns the partitions for which a group has an offset, or an error.
-func committedOffsets(ctx context.Context, cl *kgo.Client, name string) (map[ids.TopicPartition]kadm.OffsetResponse, error) {
-	answer, ok := kadm.NewClient(cl).FetchManyOffsets(ctx, name)[name]
-	if !ok {
-		return nil, fmt.Errorf("committed offsets: %w", offsets.ErrNoAnswer)
-	}
-	out := map[ids.TopicPartition]kadm.OffsetResponse{}
-	answer.Fetched.Each(func(o kadm.OffsetResponse) {
-		if o.At >= 0 || o.Err != nil {
-			out[ids.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o
-		}
-	})
-	return out, answer.Err
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -23,7 +23,7 @@ type streamsReport struct {
 	*group.StreamsGroup
 	partitions []ids.TopicPartition
 	committed  map[ids.TopicPartition]kadm.OffsetResponse
-	logs       map[ids.TopicPartition]offsets.Range
+	logs       map[ids.TopicPartition]admin.Range
 }
 
 func describeStreamsGroups(ctx context.Context, c *call, cl *kgo.Client) error {
@@ -76,8 +76,8 @@ func (r *streamsReport) addOffsets(ctx context.Context, cl *kgo.Client) error {
 	}
 	slices.SortFunc(r.partitions, ids.TopicPartition.Compare)
 	r.partitions = slices.Compact(r.partitions)
-	if r.committed, err = committedOffsets(ctx, cl, r.Group); err == nil {
-		r.logs = offsets.Position{}.Resolve(ctx, cl, topics, r.partitions)
+	if r.committed, err = group.Committed(ctx, cl, r.Group); err == nil {
+		r.logs = admin.Position{}.Resolve(ctx, cl, topics, r.partitions)
 	}
 	return err
 }
@@ -123,11 +123,11 @@ func printStreamsOffsets(c *call, r streamsReport) {
 		case err != nil:
 			c.partitionFailed(r.Group, tp, err)
 		case isCommitted:
-			current, epoch, lag = fmt.Sprint(at.At), command.Dash(int64(at.LeaderEpoch)), fmt.Sprint(log.End-at.At)
+			current, epoch, lag = fmt.Sprint(at.At), human.Dash(int64(at.LeaderEpoch)), fmt.Sprint(log.End-at.At)
 		default:
 			lag = fmt.Sprint(log.End - log.Start)
 		}
-		rows = append(rows, cells(r.Group, tp.Topic, tp.Partition, current, epoch, command.Dash(log.End), lag))
+		rows = append(rows, cells(r.Group, tp.Topic, tp.Partition, current, epoch, human.Dash(log.End), lag))
 	}
 	last := streamsColumn{head: "OFFSET-LAG"}
 	if c.has("verbose") {
@@ -137,7 +137,7 @@ func printStreamsOffsets(c *call, r streamsReport) {
 		{head: "CURRENT-OFFSET", least: 15, verbose: true}, {head: "LEADER-EPOCH", least: 15, verbose: true}, {head: "LOG-END-OFFSET", least: 15, verbose: true}, last}, rows)
 }
 
-func printStreamsState(c *call, g *group.StreamsGroup, brokers kadm.BrokerDetails) {
+func printStreamsState(c *call, g *group.StreamsGroup, brokers []kmsg.MetadataResponseBroker) {
 	if g.State == "Empty" {
 		c.printf("\nError: Streams group '%s' has no active members.\n", g.Group) // the exit code is 0, as Kafka's
 	}
@@ -186,7 +186,7 @@ func assignmentText(prefix string, a kmsg.StreamsAssignment) string {
 			out.WriteString(prefix + []string{"ACTIVE", "STANDBY", "WARMUP"}[i] + ": ")
 		}
 		for _, tasks := range list {
-			fmt.Fprintf(&out, "%s:[%s]; ", tasks.SubtopologyID, command.Join(tasks.Partitions, ","))
+			fmt.Fprintf(&out, "%s:[%s]; ", tasks.SubtopologyID, human.Join(tasks.Partitions, ","))
 		}
 	}
 	return out.String()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 )
 
 func resetStreamsOffsets(ctx context.Context, c *call, cl *kgo.Client) error {

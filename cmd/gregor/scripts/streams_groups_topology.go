@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 )
 
 // The values of TopologyDescriptionStatus and NodeType (KIP-1331).

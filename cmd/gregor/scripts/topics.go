@@ -8,14 +8,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // topicsFailed is the prefix of error messages.
@@ -44,6 +45,9 @@ var topics = Script{name: "kafka-topics", summary: "This tool helps to create, d
 	{name: "exclude-internal", help: "leave out internal topics"},
 	{name: "partition-size-limit-per-response", arg: "number", number: true, help: "the largest number of partitions in one response"},
 }, connection...)}
+
+// topicTimeout is the time that Kafka's script gives the controller.
+const topicTimeout = 30 * time.Second
 
 var topicActions = []string{"list", "describe", "create", "alter", "delete"}
 
@@ -131,34 +135,22 @@ func runTopics(ctx context.Context, c *call) error {
 	return nil
 }
 
-// answer returns the error of a response. If the broker has sent a message, the message replaces the
-// text of the error code.
-func answer(err error, message string) error {
-	if err != nil && message != "" {
-		return errors.New(message)
+// topicError returns the error of one topic, or nil. It names the topic if the call is about several.
+func topicError(topic string, of int, err error) error {
+	if err != nil && of > 1 {
+		return fmt.Errorf("%s: %s", topic, explain(err, ""))
 	}
 	return err
-}
-
-// topicError returns the error of one topic, or nil. It names the topic if the call is about several.
-func topicError(topic string, of int, err error, message string) error {
-	if err != nil && of > 1 {
-		return fmt.Errorf("%s: %s", topic, explain(err, message))
-	}
-	return answer(err, message)
 }
 
 // matchingTopics returns the topics that match --topic. If no topic matches, it returns an error
 // unless --if-exists is given.
 func matchingTopics(ctx context.Context, c *call, cl *kgo.Client) ([]string, error) {
-	found, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx)
+	found, err := admin.DescribeTopics(ctx, cl, nil)
 	if err != nil {
 		return nil, err
 	}
-	if c.has("exclude-internal") {
-		found.FilterInternal()
-	}
-	names := found.Names()
+	names := slices.DeleteFunc(found.Names(), func(name string) bool { return found[name].IsInternal && c.has("exclude-internal") })
 	if !c.has("topic") {
 		return names, nil
 	}
@@ -209,21 +201,11 @@ func createTopic(ctx context.Context, c *call, cl *kgo.Client) error {
 		value = strings.TrimSpace(value)
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: strings.TrimSpace(key), Value: &value})
 	}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics, req.TimeoutMillis = append(req.Topics, t), 30_000
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return err
-	}
-	if len(resp.Topics) != 1 {
-		return offsets.ErrNoAnswer
-	}
-	err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-	switch {
+	switch _, err := topic.Create(ctx, cl, t, topic.How{Timeout: topicTimeout}); {
 	case errors.Is(err, kerr.TopicAlreadyExists) && c.has("if-not-exists"):
 		return nil
 	case err != nil:
-		return answer(err, text(resp.Topics[0].ErrorMessage))
+		return err
 	}
 	fmt.Fprintf(c.out, "Created topic %s.\n", t.Topic)
 	return nil
@@ -255,7 +237,7 @@ func parseAssignment(list string) (out [][]int32, _ error) {
 			brokers = append(brokers, int32(id))
 		}
 		if out = append(out, brokers); len(brokers) != len(out[0]) {
-			return nil, fmt.Errorf("Partition %d has different replication factor: [%s]", i, command.Join(brokers, ", "))
+			return nil, fmt.Errorf("Partition %d has different replication factor: [%s]", i, human.Join(brokers, ", "))
 		}
 	}
 	return out, nil
@@ -270,16 +252,15 @@ func alterTopics(ctx context.Context, c *call, cl *kgo.Client) error {
 	if err != nil {
 		return err
 	}
-	found, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, names...)
+	found, err := admin.DescribeTopics(ctx, cl, names)
 	if err != nil {
 		return err
 	}
-	req := kmsg.NewPtrCreatePartitionsRequest()
-	req.TimeoutMillis = 30_000
+	var grown []kmsg.CreatePartitionsRequestTopic
 	var failed []error
 	for _, name := range names {
-		if err := found[name].Err; err != nil { // without its number of partitions, the assignment would be misread
-			failed = append(failed, topicError(name, len(names), err, ""))
+		if err := found.Err(name); err != nil { // without its number of partitions, the assignment would be misread
+			failed = append(failed, topicError(name, len(names), err))
 			continue
 		}
 		t := kmsg.NewCreatePartitionsRequestTopic()
@@ -287,14 +268,14 @@ func alterTopics(ctx context.Context, c *call, cl *kgo.Client) error {
 		for i := len(found[name].Partitions); i < len(assignment); i++ {
 			t.Assignment = append(t.Assignment, kmsg.CreatePartitionsRequestTopicAssignment{Replicas: assignment[i]})
 		}
-		req.Topics = append(req.Topics, t)
+		grown = append(grown, t)
 	}
-	resp, err := req.RequestWith(ctx, cl)
+	results, err := topic.GrowAll(ctx, cl, grown, topic.How{Timeout: topicTimeout})
 	if err != nil {
 		return errors.Join(append(failed, err)...)
 	}
-	for _, t := range resp.Topics {
-		failed = append(failed, topicError(t.Topic, len(names), kerr.ErrorForCode(t.ErrorCode), text(t.ErrorMessage)))
+	for _, t := range grown {
+		failed = append(failed, topicError(t.Topic, len(names), admin.ResultOf(results, t.Topic)))
 	}
 	return errors.Join(failed...)
 }
@@ -304,18 +285,13 @@ func deleteTopics(ctx context.Context, c *call, cl *kgo.Client) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TopicNames, req.TimeoutMillis = names, 30_000
-	for i := range names {
-		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &names[i]})
-	}
-	resp, err := req.RequestWith(ctx, cl)
+	results, err := topic.Delete(ctx, cl, names, topicTimeout)
 	if err != nil {
 		return err
 	}
 	var failed []error
-	for _, t := range resp.Topics {
-		failed = append(failed, topicError(text(t.Topic), len(names), kerr.ErrorForCode(t.ErrorCode), text(t.ErrorMessage)))
+	for _, name := range names {
+		failed = append(failed, topicError(name, len(names), admin.ResultOf(results, name)))
 	}
 	return errors.Join(failed...)
 }

@@ -9,14 +9,15 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -25,7 +26,7 @@ import (
 type description struct {
 	*call
 	configs    map[string]topicConfigs
-	moves      map[ids.TopicPartition]kmsg.ListPartitionReassignmentsResponseTopicPartition
+	moves      map[moves.Key]moves.Reassignment
 	live       []int32 // brokers that are registered and not fenced
 	reports    bool    // print only partitions with a certain problem, and no topic lines
 	partitions bool    // print partition lines, not only topic lines
@@ -38,71 +39,45 @@ type topicConfigs struct {
 	err     error
 }
 
-// maxNamesPerPage is the largest number of topics in a DescribeTopicPartitions request. It is the default number of
-// partitions in a response.
-const maxNamesPerPage = 2000
-
 func describeTopics(ctx context.Context, c *call, cl *kgo.Client) error {
 	names, err := topicsToDescribe(ctx, c, cl)
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	described, err := describePartitions(ctx, cl, names, int32(c.number("partition-size-limit-per-response", maxNamesPerPage)))
+	described, err := topic.DescribePartitions(ctx, cl, names, int32(c.number("partition-size-limit-per-response", topic.MaxNamesPerPage)))
 	if err != nil {
 		return err
 	}
 	d := description{call: c, configs: describeTopicConfigs(ctx, cl, names)}
-	known, err := kadm.NewClient(cl).BrokerMetadata(ctx)
+	known, err := admin.Brokers(ctx, cl)
 	if err != nil {
 		return err
 	}
-	d.live = known.Brokers.NodeIDs()
+	d.live = known.IDs()
 	var failed []error
-	if d.moves, err = listMoves(ctx, cl); err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) { // a user may be allowed to see only topics
+	if d.moves, err = moves.Ask(ctx, cl, nil); err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) { // a user may be allowed to see only topics
 		failed = append(failed, fmt.Errorf("Reassignments are not known, so new replicas count as missing: %s", explain(err, "")))
 	}
 	d.reports = c.count("under-replicated-partitions", "unavailable-partitions", "under-min-isr-partitions", "at-min-isr-partitions") > 0
 	d.partitions = !c.has("topics-with-overrides")
 	for i := range described {
 		for _, err := range each(d.topic(&described[i])) {
-			failed = append(failed, topicError(text(described[i].Topic), len(names), err, ""))
+			failed = append(failed, topicError(text(described[i].Topic), len(names), err))
 		}
 	}
 	return errors.Join(failed...)
 }
 
-// listMoves returns all ongoing reassignments. kadm can only ask for named partitions.
-func listMoves(ctx context.Context, cl *kgo.Client) (map[ids.TopicPartition]kmsg.ListPartitionReassignmentsResponseTopicPartition, error) {
-	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, cl)
-	if err != nil {
-		return nil, err
-	}
-	out := map[ids.TopicPartition]kmsg.ListPartitionReassignmentsResponseTopicPartition{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			out[ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p
-		}
-	}
-	return out, config.NewError(resp.ErrorCode, resp.ErrorMessage)
-}
-
 // describeTopicConfigs returns an entry for each topic.
 func describeTopicConfigs(ctx context.Context, cl *kgo.Client, names []string) map[string]topicConfigs {
 	out := make(map[string]topicConfigs, len(names))
-	for page := range slices.Chunk(names, maxNamesPerPage) { // a topic needs about 2 KB, and a response has a limited size
-		req := kmsg.NewPtrDescribeConfigsRequest()
+	for page := range slices.Chunk(names, topic.MaxNamesPerPage) { // a topic needs about 2 KB, and a response has a limited size
+		resources, err := config.Ask(ctx, cl, kmsg.ConfigResourceTypeTopic, page)
 		for _, name := range page {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+			out[name] = topicConfigs{err: cmp.Or(err, admin.ErrNoAnswer)}
 		}
-		resp, err := req.RequestWith(ctx, cl)
-		for _, name := range page {
-			out[name] = topicConfigs{err: cmp.Or(err, offsets.ErrNoAnswer)}
-		}
-		if err != nil {
-			continue
-		}
-		for _, r := range resp.Resources {
-			t, changed := topicConfigs{minISR: 1, err: config.NewError(r.ErrorCode, r.ErrorMessage)}, []string(nil)
+		for _, r := range resources {
+			t, changed := topicConfigs{minISR: 1, err: admin.NewError(r.ErrorCode, r.ErrorMessage)}, []string(nil)
 			for _, c := range r.Configs {
 				if c.Source != kmsg.ConfigSourceDefaultConfig {
 					changed = append(changed, c.Name+"="+text(c.Value))
@@ -126,13 +101,13 @@ func topicsToDescribe(ctx context.Context, c *call, cl *kgo.Client) ([]string, e
 	if err != nil {
 		return nil, err
 	}
-	found, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx)
+	found, err := admin.DescribeTopics(ctx, cl, nil)
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range found {
-		if ids.UUID(t.ID) == id {
-			return []string{t.Topic}, nil
+	for name, t := range found {
+		if t.TopicID == id {
+			return []string{name}, nil
 		}
 	}
 	if c.has("if-exists") {
@@ -141,45 +116,10 @@ func topicsToDescribe(ctx context.Context, c *call, cl *kgo.Client) ([]string, e
 	return nil, fmt.Errorf("TopicId '%s' does not exist as expected", c.value("topic-id"))
 }
 
-// describePartitions returns topics with all their partitions. The names must be sorted. A response has a limited
-// size, so a request names only the next topics: with all names in each request, the time would grow quadratically.
-func describePartitions(ctx context.Context, cl *kgo.Client, names []string, limit int32) ([]kmsg.DescribeTopicPartitionsResponseTopic, error) {
-	var out []kmsg.DescribeTopicPartitionsResponseTopic
-	var cursor *kmsg.DescribeTopicPartitionsRequestCursor
-	for len(names) > 0 {
-		req := kmsg.NewPtrDescribeTopicPartitionsRequest()
-		req.ResponsePartitionLimit, req.Cursor = limit, cursor
-		page := names[:min(len(names), maxNamesPerPage, max(1, int(limit)))]
-		for _, name := range page {
-			req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: name})
-		}
-		resp, err := req.RequestWith(ctx, cl)
-		if err != nil {
-			return nil, err
-		}
-		for _, t := range resp.Topics {
-			switch last := len(out) - 1; {
-			case resp.NextCursor != nil && text(t.Topic) > resp.NextCursor.Topic: // not authorized; the next page has it again
-			case last >= 0 && text(out[last].Topic) == text(t.Topic):
-				out[last].Partitions, out[last].ErrorCode = append(out[last].Partitions, t.Partitions...), cmp.Or(out[last].ErrorCode, t.ErrorCode)
-			default:
-				out = append(out, t)
-			}
-		}
-		next := len(page)
-		if cursor = nil; resp.NextCursor != nil {
-			cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition}
-			next, _ = slices.BinarySearch(names, cursor.Topic)
-		}
-		names = names[next:]
-	}
-	return out, nil
-}
-
 // topic prints a topic. If its configurations are not known, it prints only the lines that do not depend on them.
 func (d *description) topic(t *kmsg.DescribeTopicPartitionsResponseTopic) error {
 	if t.ErrorCode != 0 || len(t.Partitions) == 0 {
-		return cmp.Or(kerr.ErrorForCode(t.ErrorCode), offsets.ErrNoAnswer)
+		return cmp.Or(kerr.ErrorForCode(t.ErrorCode), admin.ErrNoAnswer)
 	}
 	slices.SortFunc(t.Partitions, func(a, b kmsg.DescribeTopicPartitionsResponseTopicPartition) int {
 		return cmp.Compare(a.Partition, b.Partition)
@@ -209,7 +149,7 @@ func (d *description) topic(t *kmsg.DescribeTopicPartitionsResponseTopic) error 
 // not counted.
 func (d *description) replicas(topic string, p *kmsg.DescribeTopicPartitionsResponseTopicPartition) int {
 	n := len(p.Replicas)
-	for _, id := range d.moves[ids.TopicPartition{Topic: topic, Partition: p.Partition}].AddingReplicas {
+	for _, id := range d.moves[moves.Key{Topic: topic, Partition: p.Partition}].Adding {
 		if slices.Contains(p.Replicas, id) { // the reassignment may be newer than the description
 			n--
 		}
@@ -230,16 +170,16 @@ func (d *description) partition(topic string, p *kmsg.DescribeTopicPartitionsRes
 		leader = strconv.Itoa(int(p.LeaderID))
 	}
 	move := ""
-	if m, ok := d.moves[ids.TopicPartition{Topic: topic, Partition: p.Partition}]; ok {
-		move = fmt.Sprintf("\tAdding Replicas: %s\tRemoving Replicas: %s", command.Join(m.AddingReplicas, ","), command.Join(m.RemovingReplicas, ","))
+	if m, ok := d.moves[moves.Key{Topic: topic, Partition: p.Partition}]; ok {
+		move = fmt.Sprintf("\tAdding Replicas: %s\tRemoving Replicas: %s", human.Join(m.Adding, ","), human.Join(m.Removing, ","))
 	}
 	fmt.Fprintf(d.out, "\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s%s\tElr: %s\tLastKnownElr: %s\n", d.text(topic), p.Partition, leader,
-		command.Join(p.Replicas, ","), command.Join(p.ISR, ","), move, replicasOrNone(p.EligibleLeaderReplicas), replicasOrNone(p.LastKnownELR))
+		human.Join(p.Replicas, ","), human.Join(p.ISR, ","), move, replicasOrNone(p.EligibleLeaderReplicas), replicasOrNone(p.LastKnownELR))
 }
 
 func replicasOrNone(replicas []int32) string {
 	if replicas == nil {
 		return "N/A"
 	}
-	return command.Join(replicas, ",")
+	return human.Join(replicas, ",")
 }

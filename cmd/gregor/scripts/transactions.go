@@ -12,10 +12,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/txn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -98,33 +97,18 @@ func orNone(n int64, known bool) string {
 }
 
 func listTransactions(ctx context.Context, c *call, cl *kgo.Client) error {
-	req := kmsg.NewPtrListTransactionsRequest()
-	req.DurationFilterMillis = c.number("duration-filter", -1)
-	if pattern := c.value("transactional-id-pattern"); pattern != "" {
-		req.TransactionalIDPattern = &pattern
-	}
+	filter := txn.Filter{OpenForMs: new(c.number("duration-filter", -1)), Pattern: c.value("transactional-id-pattern")}
 	var rows [][]string
 	var failed []error
-	for _, shard := range cl.RequestSharded(ctx, req) {
-		resp, _ := shard.Resp.(*kmsg.ListTransactionsResponse)
-		switch {
-		case shard.Err != nil:
-		case resp.Version < 1 && req.DurationFilterMillis >= 0, resp.Version < 2 && req.TransactionalIDPattern != nil:
-			shard.Err = errors.New("it is too old for this filter")
-		default:
-			shard.Err = kerr.ErrorForCode(resp.ErrorCode)
-		}
-		if shard.Err != nil {
-			failed = append(failed, failedTo(shard.Err, "list transactions of broker %d", shard.Meta.NodeID))
-			continue
-		}
-		for _, t := range resp.TransactionStates {
-			rows = append(rows, cells(t.TransactionalID, shard.Meta.NodeID, t.ProducerID, t.TransactionState))
+	for _, l := range txn.ListByBroker(ctx, cl, filter) {
+		failed = append(failed, failedTo(l.Err, "list transactions of broker %d", l.Broker))
+		for _, t := range l.States {
+			rows = append(rows, cells(t.TransactionalID, l.Broker, t.ProducerID, t.TransactionState))
 		}
 	}
 	slices.SortFunc(rows, slices.Compare)
 	c.table(slices.Insert(rows, 0, cells("TransactionalId", "Coordinator", "ProducerId", "TransactionState")))
-	return errors.Join(append(failed, inJava(offsets.CheckCoordinators(ctx, cl, ids.TransactionsTopic)))...)
+	return errors.Join(append(failed, inJava(admin.CheckCoordinators(ctx, cl, ids.TransactionsTopic)))...)
 }
 
 func describeTransaction(ctx context.Context, c *call, cl *kgo.Client) error {
@@ -134,7 +118,7 @@ func describeTransaction(ctx context.Context, c *call, cl *kgo.Client) error {
 		err = fmt.Errorf("DescribeTransactions request for transactionalId `%s` failed because the ID could not be found", id)
 	}
 	if len(found) == 0 { // with a result, the errors concern numbers that this script does not print
-		return failedTo(cmp.Or(err, offsets.ErrNoAnswer), "describe transaction state of transactional-id `%s`", id)
+		return failedTo(cmp.Or(err, admin.ErrNoAnswer), "describe transaction state of transactional-id `%s`", id)
 	}
 	t := &found[0]
 	var partitions []string
@@ -155,7 +139,7 @@ func (c *call) partition() ids.TopicPartition {
 
 func (c *call) producers(ctx context.Context, cl *kgo.Client) txn.Producers {
 	one := []ids.TopicPartition{c.partition()}
-	topics, err := offsets.DescribeOf(ctx, cl, one)
+	topics, err := admin.DescribeTopicsOf(ctx, cl, one)
 	if err != nil {
 		return txn.Producers{Err: err}
 	}
@@ -231,7 +215,7 @@ func findHanging(ctx context.Context, c *call, cl *kgo.Client) error {
 	case c.has("partition"):
 		partitions = append(partitions, c.partition())
 	case c.has("topic"):
-		topics, err := offsets.Describe(ctx, cl, []string{topic})
+		topics, err := admin.DescribeTopics(ctx, cl, []string{topic})
 		if err := cmp.Or(err, topics.Err(topic)); err != nil {
 			return failedTo(err, "describe 1 topics")
 		}

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/staterecords"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 

@@ -2,7 +2,7 @@ package txnstate
 
 import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
-	"github.com/gregorbroker/gregor/groupcoord/staterecords"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/groupcoord/staterecords"
 	"github.com/gregorbroker/gregor/groupcoord/timer"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
 // Status is the state of a transactional id, as numbered in the log.
@@ -16,14 +16,14 @@ type Status int8
 
 // The states.
 const (
-	Empty Status = iota
-	Ongoing
-	PrepareCommit
-	PrepareAbort
-	CompleteCommit
-	CompleteAbort
-	Dead              // never written by gregor
-	PrepareEpochFence // never written by gregor or Kafka
+	Empty             Status = staterecords.Empty
+	Ongoing           Status = staterecords.Ongoing
+	PrepareCommit     Status = staterecords.PrepareCommit
+	PrepareAbort      Status = staterecords.PrepareAbort
+	CompleteCommit    Status = staterecords.CompleteCommit
+	CompleteAbort     Status = staterecords.CompleteAbort
+	Dead              Status = staterecords.Dead
+	PrepareEpochFence Status = staterecords.PrepareEpochFence
 )
 
 var statusNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence"}

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/staterecords"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
 )
@@ -57,7 +57,7 @@ func TestCommandsNameABrokerThatIsDown(t *testing.T) {
 	group := "a"
 	for _, name := range []string{"a", "b"} { // their partitions differ, and each broker has one
 		p.settles("group reset "+name+" t --to earliest --execute", 0, ``, ``)
-		if leaderOf(ids.OffsetsTopic, groupcoord.PartitionFor(name, 2)) == 1 {
+		if leaderOf(ids.OffsetsTopic, staterecords.PartitionFor(name, 2)) == 1 {
 			group = name
 		}
 	}

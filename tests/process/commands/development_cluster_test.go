@@ -106,9 +106,14 @@ func TestLocalhostMeansBothLoopbackAddresses(t *testing.T) {
 	}
 	defer six.Close()
 	_, taken, _ := net.SplitHostPort(six.Addr().String())
-	beside := rig.Launch(t, "--data", t.TempDir(), "--listen", "localhost:"+taken)
-	beside.AwaitIn(&beside.Stderr, "another program listens on [::1]:"+taken)
-	beside.Kill()
+	for _, flags := range [][]string{
+		{"--listen", "localhost:" + taken},
+		{"--listen", "localhost:0", "--override", "gregor.http.listener=localhost:" + taken},
+	} {
+		beside := rig.Launch(t, append(flags, "--data", t.TempDir())...)
+		beside.AwaitIn(&beside.Stdout, "another program listens on [::1]:"+taken)
+		beside.Kill()
+	}
 	for nodes, greeting := range map[string]string{"1": "Kafka clients connect to localhost:", "3": "bootstrap.servers=localhost:"} {
 		p := rig.Launch(t, "--nodes", nodes, "--data", t.TempDir(), "--listen", "localhost:0")
 		p.AwaitIn(&p.Stderr, greeting)

@@ -16,7 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
 )
@@ -137,7 +138,7 @@ func (m *moveTest) writeUntilStopped(topic string, partitions int) (stopAndCheck
 	acknowledged, done := map[[2]int64]string{}, make(chan error, 1)
 	go func() {
 		var err error
-		for n := 0; err == nil && (n == 0 || moves.Pause(ctx, 20*time.Millisecond) == nil); n += partitions {
+		for n := 0; err == nil && (n == 0 || admin.Pause(ctx, 20*time.Millisecond) == nil); n += partitions {
 			var records []*kgo.Record
 			for p := range partitions {
 				records = append(records, &kgo.Record{Topic: topic, Partition: int32(p), Value: []byte(strconv.Itoa(n + p))})

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/controller/balance"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -106,7 +106,7 @@ func (c tieredCluster) object(topic string, start int, suffix string) string {
 // forget makes the metadata lose the segments of a topic's partition 0.
 func (c tieredCluster) forget(topic string) {
 	cl := c.direct(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	found, err := offsets.Describe(c.t.Context(), cl, []string{topic})
+	found, err := admin.DescribeTopics(c.t.Context(), cl, []string{topic})
 	c.Must(err)
 	r := catalog.Record{Kind: catalog.PartitionDeleteRecord, State: 2}
 	r.Partition.TopicID, r.Partition.Topic = found[topic].TopicID, topic
@@ -252,7 +252,7 @@ func (c tieredCluster) wantPlannedSize(topic string, want int64) {
 		disks[int32(id)], err = balance.ReadLogDirs(resp)
 		c.Must(err)
 	}
-	found, err := offsets.Describe(c.t.Context(), cl, []string{topic})
+	found, err := admin.DescribeTopics(c.t.Context(), cl, []string{topic})
 	c.Must(err)
 	p := found[topic].Partitions[0]
 	if size, known := balance.SizeOf(balance.Key{Topic: topic}, p.Leader, p.ISR, disks); size != want || !known {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	clusteradmin "github.com/gregorbroker/gregor/cmd/gregor/admin/cluster"
 	"maps"
 	"os"
 	"os/exec"
@@ -14,24 +15,23 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/acl"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/doctor"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/logdir"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quorum"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/txn"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/user"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/bench"
-	clustercommand "github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/user"
 	"github.com/gregorbroker/gregor/controller/audit"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/node"
@@ -50,11 +50,11 @@ var jsonCommands = []struct {
 	{"acl remove", "User:json --topic json", acl.Entry{}},
 	{"audit verify-topic", "audit", audit.NodeChain{}},
 	{"bench", "--records 10 --size 20 --partitions 1", bench.Result{}},
-	{"cluster brokers", "", clustercommand.Broker{}},
-	{"cluster features", "", clustercommand.Feature{}},
+	{"cluster brokers", "", clusteradmin.Broker{}},
+	{"cluster features", "", clusteradmin.Feature{}},
 	{"cluster balance", "", moves.Entry{}},
-	{"cluster set-feature", "share.version=1 --dry-run", clustercommand.FeatureChange{}},
-	{"cluster wait", "", clustercommand.InSync{}},
+	{"cluster set-feature", "share.version=1 --dry-run", clusteradmin.FeatureChange{}},
+	{"cluster wait", "", clusteradmin.InSync{}},
 	{"topic set-replicas", "segments 1", moves.Entry{}},
 	{"config show", "topic segments", config.Entry{}},
 	{"config set", "group json consumer.session.timeout.ms=50000", config.Changed{}},
@@ -105,8 +105,8 @@ var jsonTypes = map[string]any{
 	"schema register": schema.Outcome{}, "schema check": schema.Outcome{},
 	"share skip": share.MovedJob{}, "share retry": share.MovedJob{},
 	"topic list --deleted": topic.Deleted{},
-	"cluster drain":        moves.Entry{}, "cluster moves": clustercommand.Move{},
-	"cluster unregister": clustercommand.Unregistered{}, "cluster unregister-controller": clustercommand.Unregistered{},
+	"cluster drain":        moves.Entry{}, "cluster moves": clusteradmin.Move{},
+	"cluster unregister": clusteradmin.Unregistered{}, "cluster unregister-controller": clusteradmin.Unregistered{},
 }
 
 // withoutJSON are the commands that accept --output, and print the same text with each value.

@@ -1,3 +1,4 @@
+// Package acl has the flags and the output of gregor acl. Package admin/acl does the work.
 package acl
 
 import (
@@ -11,8 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/acl"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
 // resource has the flags that select the resource of an entry.
@@ -50,14 +54,14 @@ func (r *resource) chosen() (kmsg.ACLResourceType, string, bool, error) {
 		kind, name, found = kmsg.ACLResourceTypeCluster, "kafka-cluster", found+1
 	}
 	if found > 1 {
-		return kind, name, false, command.Usage("name one of --topic, --group, --transactional-id, --delegation-token, --user and --cluster")
+		return kind, name, false, human.Usage("name one of --topic, --group, --transactional-id, --delegation-token, --user and --cluster")
 	}
 	return kind, name, found == 1, nil
 }
 
 // filter returns a filter for the selected resource, or for all resources if none is selected.
-func (r *resource) filter() (Filter, error) {
-	f := AnyEntry()
+func (r *resource) filter() (acl.Filter, error) {
+	f := acl.AnyEntry()
 	kind, name, found, err := r.chosen()
 	if found {
 		f.ResourceType, f.ResourceName = kind, &name
@@ -98,7 +102,7 @@ func newListCommand(o *client.Options) *cobra.Command {
 			if principal != "" {
 				f.Principal = &principal
 			}
-			return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]Entry, error) { return List(ctx, cl, f) }, printEntries)
+			return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]acl.Entry, error) { return acl.List(ctx, cl, f) }, printEntries)
 		},
 	}
 	r.register(cmd.Flags())
@@ -113,7 +117,7 @@ func newAddCommand(o *client.Options, permission kmsg.ACLPermissionType, verb, s
 		Example: "  gregor acl " + verb + " User:alice read describe --topic orders -b broker:9092",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 || !strings.Contains(args[0], ":") {
-				return command.Usage("write a principal and what it may do: gregor acl %s User:alice read --topic orders", verb)
+				return human.Usage("write a principal and what it may do: gregor acl %s User:alice read --topic orders", verb)
 			}
 			return nil
 		},
@@ -122,16 +126,16 @@ func newAddCommand(o *client.Options, permission kmsg.ACLPermissionType, verb, s
 			if err != nil {
 				return err
 			}
-			ask := func(ctx context.Context, cl *kgo.Client) ([]Entry, error) {
-				for _, warning := range []string{Ineffective(ctx, cl, args[0]), misleadingName(&entries[0])} {
+			ask := func(ctx context.Context, cl *kgo.Client) ([]acl.Entry, error) {
+				for _, warning := range []string{acl.Ineffective(ctx, cl, args[0]), misleadingName(&entries[0])} {
 					if warning != "" {
-						fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning:", command.Text(warning))
+						fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning:", human.Text(warning))
 					}
 				}
 				if command.DryRun(cmd) {
-					return planAdd(ctx, cl, entries)
+					return acl.PlanAdd(ctx, cl, entries)
 				}
-				return add(ctx, cl, entries)
+				return acl.AddEach(ctx, cl, entries)
 			}
 			if permission == kmsg.ACLPermissionTypeDeny {
 				ask = client.Destructive(cmd, o, "", ask)
@@ -149,7 +153,7 @@ func (r *resource) entries(permission kmsg.ACLPermissionType, principal string, 
 		return nil, err
 	}
 	if !found {
-		return nil, command.Usage("say what the entry is about, for example with --topic")
+		return nil, human.Usage("say what the entry is about, for example with --topic")
 	}
 	one := kmsg.CreateACLsRequestCreation{ResourceType: kind, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Principal: principal, Host: "*", PermissionType: permission}
 	if r.prefixed {
@@ -161,7 +165,7 @@ func (r *resource) entries(permission kmsg.ACLPermissionType, principal string, 
 	var out []kmsg.CreateACLsRequestCreation
 	for _, text := range operations {
 		if one.Operation, err = kmsg.ParseACLOperation(text); err != nil {
-			return nil, command.Usage("%s is no operation: write all, read, write, create, delete, alter, describe, alter-configs, describe-configs, cluster-action or idempotent-write", text)
+			return nil, human.Usage("%s is no operation: write all, read, write, create, delete, alter, describe, alter-configs, describe-configs, cluster-action or idempotent-write", text)
 		}
 		out = append(out, one)
 	}
@@ -180,27 +184,27 @@ func newRemoveCommand(o *client.Options) *cobra.Command {
 				return err
 			}
 			if f.ResourceName == nil {
-				return command.Usage("say which entries to remove, for example with --topic")
+				return human.Usage("say which entries to remove, for example with --topic")
 			}
 			f.Principal = &args[0]
 			if f.PermissionType, err = kmsg.ParseACLPermissionType(permission); err != nil {
-				return command.Usage("--permission %s: write allow, deny or any", permission)
+				return human.Usage("--permission %s: write allow, deny or any", permission)
 			}
 			if !r.prefixed {
 				f.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral // as in allow and deny
 			}
-			filters := []Filter{f}
+			filters := []acl.Filter{f}
 			for i, text := range args[1:] {
 				if f.Operation, err = kmsg.ParseACLOperation(text); err != nil {
-					return command.AsUsage(err)
+					return human.AsUsage(err)
 				}
 				filters = append(filters[:i], f)
 			}
-			ask := func(ctx context.Context, cl *kgo.Client) ([]Entry, error) {
+			ask := func(ctx context.Context, cl *kgo.Client) ([]acl.Entry, error) {
 				if command.DryRun(cmd) {
-					return planRemove(ctx, cl, filters)
+					return acl.PlanRemove(ctx, cl, filters)
 				}
-				return Remove(ctx, cl, filters)
+				return acl.Remove(ctx, cl, filters)
 			}
 			return client.Show(cmd, o, client.Destructive(cmd, o, "", ask), printCount(cmd, "removed"))
 		},
@@ -210,18 +214,34 @@ func newRemoveCommand(o *client.Options) *cobra.Command {
 	return command.Acts(cmd)
 }
 
-func printCount(cmd *cobra.Command, done string) func(io.Writer, []Entry) {
-	return func(t io.Writer, list []Entry) {
+func printCount(cmd *cobra.Command, done string) func(io.Writer, []acl.Entry) {
+	return func(t io.Writer, list []acl.Entry) {
 		if command.DryRun(cmd) && len(list) > 0 {
 			printEntries(t, list)
 		}
-		fmt.Fprintln(t, client.Count(len(list), "entry", "entries"), command.Result(command.DryRun(cmd), done))
+		fmt.Fprintln(t, human.Count(len(list), "entry", "entries"), human.Result(command.DryRun(cmd), done))
 	}
 }
 
-func printEntries(t io.Writer, list []Entry) {
+func printEntries(t io.Writer, list []acl.Entry) {
 	fmt.Fprintln(t, "PERMISSION\tPRINCIPAL\tOPERATION\tRESOURCE\tNAME\tPATTERN\tHOST")
 	for _, e := range list {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", e.Permission, command.Text(e.Principal), e.Operation, e.Resource, command.Text(e.Name), e.Pattern, command.Text(e.Host))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", e.Permission, human.Text(e.Principal), e.Operation, e.Resource, human.Text(e.Name), e.Pattern, human.Text(e.Host))
 	}
+}
+
+var topicCharacters = lazyregexp.New(`^[a-zA-Z0-9._-]+$`)
+
+// misleadingName returns a warning if the name in an entry looks like a list or a pattern, or if no topic can have it.
+func misleadingName(e *kmsg.CreateACLsRequestCreation) string {
+	const cure = "repeat the flag for several names, and use --prefixed without * for their beginning"
+	name := e.ResourceName
+	switch {
+	case name == "*" && e.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral:
+	case e.ResourceType == kmsg.ACLResourceTypeTopic && !topicCharacters.MatchString(name):
+		return fmt.Sprintf("%s matches no topic: %s", name, cure)
+	case strings.ContainsAny(name, ",*") && e.ResourceType != kmsg.ACLResourceTypeUser: // the name of a certificate has commas
+		return fmt.Sprintf("%s matches only these very characters: %s", name, cure)
+	}
+	return ""
 }

@@ -28,6 +28,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/storage/objects"
 )
 
@@ -99,9 +100,9 @@ func (f *flags) start(cmd *cobra.Command, names []string) (err error) {
 	f.execute = !command.DryRun(cmd)
 	switch {
 	case f.to == "":
-		return command.Usage("name the place of the backup: --to FOLDER, or --to s3://bucket/prefix")
+		return human.Usage("name the place of the backup: --to FOLDER, or --to s3://bucket/prefix")
 	case f.wait < 0:
-		return command.Usage("--wait must not be negative")
+		return human.Usage("--wait must not be negative")
 	}
 	j := &job{flags: f, stderr: cmd.ErrOrStderr(), results: map[string]*Result{}, offsets: map[string][]Offset{}}
 	if j.store, err = Open(f.to); err != nil {
@@ -164,7 +165,7 @@ func (j *job) readEarlierRuns(ctx context.Context) error {
 func (j *job) notice(format string, args ...any) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	fmt.Fprintln(j.stderr, command.Text(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(j.stderr, human.Text(fmt.Sprintf(format, args...)))
 }
 
 // print returns an error for everything that the run lacks.
@@ -190,7 +191,7 @@ func (j *job) print(stdout io.Writer) error {
 		errs = append(errs, command.Table(stdout, func(w io.Writer) {
 			fmt.Fprintln(w, "TOPIC\tPARTITIONS\tNEW OFFSETS\tCOPIED\tIN BACKUP\tRESULT")
 			for _, r := range list {
-				fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", command.Text(r.Topic), r.Partitions, r.NewOffsets, command.Bytes(r.Copied), command.Bytes(r.Bytes), r.Result)
+				fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", human.Text(r.Topic), r.Partitions, r.NewOffsets, human.Bytes(r.Copied), human.Bytes(r.Bytes), r.Result)
 			}
 		}))
 	}

@@ -7,11 +7,11 @@ import (
 	"net"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
@@ -45,7 +45,7 @@ func (c *connections) send(ctx context.Context, broker int32, req kmsg.Request) 
 }
 
 func (c *connections) dial(ctx context.Context, broker int32) (*conn.Exchange, error) {
-	cluster, err := kadm.NewClient(c.cl).BrokerMetadata(ctx)
+	cluster, err := admin.Brokers(ctx, c.cl)
 	for _, b := range cluster.Brokers {
 		if b.NodeID == broker {
 			nc, err := c.dialer.Dial(ctx, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)))

@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -33,7 +34,7 @@ func (j *job) plan(ctx context.Context) (copies []*partitionCopy) {
 		} else if old != nil {
 			j.notice("%s is another topic than in the last run. Earlier runs still have the former one.", t.Name)
 		}
-		leaders := &Leaders{Client: j.cl, Topic: t.Name, ID: t.ID}
+		leaders := &admin.Leaders{Client: j.cl, Topic: t.Name, ID: t.ID}
 		for i := range t.Partitions {
 			t.Partitions[i].Lacks = ""
 			copies = append(copies, &partitionCopy{job: j, topic: t, key: t.Key(i), leaders: leaders, stored: &t.Partitions[i]})

@@ -11,18 +11,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/acl"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -105,7 +103,7 @@ func (j *job) checkSeesAllTopics(ctx context.Context) error {
 		}
 	}
 	slices.Sort(names)
-	found, err := client.FindTopics(ctx, j.cl, slices.Compact(names)...)
+	found, err := admin.FindTopics(ctx, j.cl, slices.Compact(names)...)
 	for _, t := range found {
 		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 			return logread.Permanent(errors.New("allow DESCRIBE on all topics, or name the topics to save"))
@@ -119,12 +117,12 @@ func (j *job) read(ctx context.Context, what string, f func() error) {
 	if err := logread.Retry(ctx, max(j.wait-time.Since(j.run.Time), j.wait/20), f); err != nil {
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		j.run.Lacks = append(j.run.Lacks, fmt.Sprintf("%s: %v", command.Text(what), err))
+		j.run.Lacks = append(j.run.Lacks, fmt.Sprintf("%s: %v", human.Text(what), err))
 	}
 }
 
 func (j *job) listTopics(ctx context.Context, names []string) error {
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, j.cl)
+	resp, err := admin.Metadata(ctx, j.cl, nil)
 	if err != nil {
 		return err
 	}
@@ -136,7 +134,7 @@ func (j *job) listTopics(ctx context.Context, names []string) error {
 		if m.Topic == nil || m.IsInternal || *m.Topic == ids.RemoteMetadataTopic {
 			continue
 		}
-		if err := client.TopicError(m); err != nil {
+		if err := admin.TopicError(m); err != nil {
 			return err
 		}
 		t := &Topic{Name: *m.Topic, ID: m.TopicID, Replicas: math.MaxInt16, Partitions: make([]Partition, len(m.Partitions))}
@@ -158,8 +156,8 @@ func (j *job) listTopics(ctx context.Context, names []string) error {
 func (j *job) readSettings(ctx context.Context, t *Topic) error {
 	entries, err := config.Describe(ctx, j.cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: t.Name}, true)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		if found, failed := client.FindTopics(ctx, j.cl, t.Name); failed == nil && found[t.Name].ErrorCode == kerr.UnknownTopicOrPartition.Code {
-			j.notice("%s: %v.", t.Name, errDeleted)
+		if found, failed := admin.FindTopics(ctx, j.cl, t.Name); failed == nil && found[t.Name].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			j.notice("%s: %v.", t.Name, admin.ErrDeleted)
 			return nil
 		}
 	}
@@ -176,30 +174,17 @@ func (j *job) readSettings(ctx context.Context, t *Topic) error {
 			inherited[e.Key] = *e.Value
 		}
 	}
-	if IsRestoring(own) { // a later restore would take this part for the whole
+	if admin.IsRestoring(own) { // a later restore would take this part for the whole
 		return logread.Permanent(errors.New("its restore is not finished"))
 	}
 	t.Configs, t.Inherited = own, inherited
 	return nil
 }
 
-// Restoring has the settings of a topic while gregor restore fills it. The topic refuses producers, and loses no record.
-var Restoring = map[string]string{prop.MaxMessageBytes.Name(): "0", prop.CleanupPolicy.Name(): "delete", prop.RetentionMs.Name(): "-1", prop.RetentionBytes.Name(): "-1"}
-
-// IsRestoring reports whether a topic has the settings Restoring.
-func IsRestoring(configs map[string]string) bool {
-	for key, value := range Restoring {
-		if configs[key] != value {
-			return false
-		}
-	}
-	return true
-}
-
 // readUsers asks the brokers in turn, because those of Apache Kafka return no keys.
 func (j *job) readUsers(ctx context.Context) (err error) {
-	cluster, err := kadm.NewClient(j.cl).BrokerMetadata(ctx)
-	err = cmp.Or(err, offsets.ErrNoAnswer)
+	cluster, err := admin.Brokers(ctx, j.cl)
+	err = cmp.Or(err, admin.ErrNoAnswer)
 	for i := 0; i < len(cluster.Brokers) && err != nil; i++ {
 		j.run.Users, err = Credentials(ctx, j.cl.Broker(int(cluster.Brokers[i].NodeID)))
 	}
@@ -219,7 +204,7 @@ func ACLs(ctx context.Context, cl kmsg.Requestor) (out []ACL, _ error) {
 			out = append(out, ACL{int8(r.ResourceType), r.ResourceName, int8(r.ResourcePatternType), a.Principal, a.Host, int8(a.Operation), int8(a.PermissionType)})
 		}
 	}
-	return out, config.NewError(resp.ErrorCode, resp.ErrorMessage)
+	return out, admin.NewError(resp.ErrorCode, resp.ErrorMessage)
 }
 
 // Credentials returns the credentials of all users.
@@ -240,7 +225,7 @@ func Credentials(ctx context.Context, broker kmsg.Requestor) (out []Credential, 
 			out = append(out, Credential{r.User, c.Mechanism, c.Iterations, keys})
 		}
 	}
-	return out, cmp.Or(config.NewError(resp.ErrorCode, resp.ErrorMessage), err)
+	return out, cmp.Or(admin.NewError(resp.ErrorCode, resp.ErrorMessage), err)
 }
 
 func (j *job) readGroups(ctx context.Context) {
@@ -257,44 +242,18 @@ func (j *job) readGroups(ctx context.Context) {
 	})
 	var names []string
 	j.read(ctx, "the settings of groups", func() (err error) {
-		names, err = j.groupsWithSettings(ctx)
+		names, err = config.Names(ctx, j.cl, kmsg.ConfigResourceTypeGroupConfig) // also those that have never had a member
 		return err
 	})
 	tiered.InParallel(len(names), func(i int) {
 		j.read(ctx, "the settings of the group "+names[i], func() error {
-			own, err := OwnSettings(ctx, j.cl, kmsg.ConfigResourceTypeGroupConfig, names[i])
+			own, err := config.Get(ctx, j.cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: names[i]}, false)
 			j.mu.Lock()
 			defer j.mu.Unlock()
 			j.run.Groups[names[i]] = own
 			return err
 		})
 	})
-}
-
-// groupsWithSettings also finds groups that have never had a member. Brokers before Kafka 4.1 cannot list them.
-func (j *job) groupsWithSettings(ctx context.Context) (names []string, _ error) {
-	req := kmsg.NewPtrListConfigResourcesRequest()
-	req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}
-	resp, err := req.RequestWith(ctx, j.cl)
-	if err != nil || resp.Version == 0 {
-		return nil, err
-	}
-	for _, r := range resp.ConfigResources {
-		names = append(names, r.Name)
-	}
-	return names, kerr.ErrorForCode(resp.ErrorCode)
-}
-
-// OwnSettings returns the values that were set for a topic or a group.
-func OwnSettings(ctx context.Context, cl kmsg.Requestor, kind kmsg.ConfigResourceType, name string) (map[string]string, error) {
-	entries, err := config.Describe(ctx, cl, config.Resource{Kind: kind, Name: name}, false)
-	own := map[string]string{}
-	for _, e := range entries {
-		if e.Value != nil {
-			own[e.Key] = *e.Value
-		}
-	}
-	return own, err
 }
 
 // readOffsets keeps the offsets of a group only if they are complete.

@@ -7,10 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 )
 
 // GroupOffsets has the offsets of one group or queue, and the errors of single topics.
@@ -35,7 +34,7 @@ func ReadOffsets(ctx context.Context, cl *kgo.Client, group string, isQueue bool
 func (g GroupOffsets) readCommitted(ctx context.Context, cl *kgo.Client, name string) error {
 	fetched, ok := kadm.NewClient(cl).FetchManyOffsets(ctx, name)[name]
 	if !ok {
-		return offsets.ErrNoAnswer
+		return admin.ErrNoAnswer
 	}
 	fetched.Fetched.Each(func(o kadm.OffsetResponse) {
 		g.add(o.Topic, Offset{Group: name, Partition: o.Partition, Offset: o.At, Metadata: o.Metadata, epoch: o.LeaderEpoch}, o.Err)
@@ -44,22 +43,13 @@ func (g GroupOffsets) readCommitted(ctx context.Context, cl *kgo.Client, name st
 }
 
 func (g GroupOffsets) readStarts(ctx context.Context, cl *kgo.Client, name string) error {
-	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: name}}
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return err
-	}
-	found, err := client.Only(resp.Groups)
-	if err != nil {
-		return err
-	}
+	found := share.AskOffsets(ctx, cl, name)[name]
 	for _, t := range found.Topics {
 		for _, p := range t.Partitions {
 			g.add(t.Topic, Offset{Group: name, Queue: true, Partition: p.Partition, Offset: p.StartOffset}, kerr.ErrorForCode(p.ErrorCode))
 		}
 	}
-	return kerr.ErrorForCode(found.ErrorCode)
+	return admin.WithoutMessage(found.Err)
 }
 
 func (g GroupOffsets) add(topic string, o Offset, err error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -42,7 +43,7 @@ type partitionCopy struct {
 	*job
 	topic      *Topic
 	key        catalog.Partition
-	leaders    *Leaders
+	leaders    *admin.Leaders
 	start, end int64      // of the log
 	stored     *Partition // in the run; it has only what is uploaded
 	committed  []*Offset  // in the run
@@ -65,7 +66,7 @@ func (p *partitionCopy) fail(err error) {
 		return
 	}
 	p.edit(func(s *Partition) {
-		if s.Lacks = err.Error(); errors.Is(err, errDeleted) {
+		if s.Lacks = err.Error(); errors.Is(err, admin.ErrDeleted) {
 			p.results[p.key.Topic].Result = deleted
 		}
 	})
@@ -110,7 +111,7 @@ func (p *partitionCopy) rewindDiverged(ctx context.Context) (err error) {
 			continue
 		}
 		if _, known := ends[o.epoch]; !known {
-			if ends[o.epoch], err = p.leaders.endOfEpoch(ctx, p.key.Partition, p.waitLimit(), o.epoch); err != nil {
+			if ends[o.epoch], err = p.leaders.EndOfEpoch(ctx, p.key.Partition, p.waitLimit(), o.epoch); err != nil {
 				return err
 			}
 		}
@@ -148,7 +149,7 @@ func (p *partitionCopy) resume(ctx context.Context) error {
 	}
 	p.at.Start, p.at.Segments = p.start, nil
 	p.edit(func(s *Partition) { s.Start, s.Segments = p.start, kept })
-	same, err := p.leaders.HasEndOf(ctx, p.key.Partition, p.waitLimit(), &p.at)
+	same, err := HasEndOf(ctx, p.leaders, p.key.Partition, p.waitLimit(), &p.at)
 	if err == nil && !same {
 		return errDiverged
 	}
@@ -163,7 +164,7 @@ func isCompacted(v batch.View, from int64) bool {
 // fetch reads at least one batch.
 func (p *partitionCopy) fetch(ctx context.Context, via *connections) error {
 	from, asked, told := p.at.End, time.Now(), false
-	return p.leaders.do(ctx, p.key.Partition, p.waitLimit(), func(leader int32, at logread.Position) error {
+	return p.leaders.DoWithID(ctx, p.key.Partition, p.waitLimit(), func(leader int32, at logread.Position) error {
 		send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) { return via.send(ctx, leader, req) }
 		a := fetchOne(ctx, logread.Reader{Send: send, Committed: true, MaxBytes: fetchBytes}, at, from, p.at.LastEpoch)
 		for b, err := range a.Batches(0) {

@@ -10,13 +10,14 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	clientproduce "github.com/gregorbroker/gregor/cmd/gregor/client/produce"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // topicName is the topic that gregor bench creates and deletes.
@@ -60,10 +61,10 @@ it. If the topic exists already, nothing is done.`,
 
 func (f *flags) run(cmd *cobra.Command) error {
 	if f.records < 1 || f.size < 1 || f.partitions < 1 || f.rate < 0 || f.replicas < 0 {
-		return command.Usage("--records, --size and --partitions must be at least 1, and --rate and --replicas must not be negative")
+		return human.Usage("--records, --size and --partitions must be at least 1, and --rate and --replicas must not be negative")
 	}
 	if f.size > maxRecordBytes {
-		return command.Usage("--size %d: write at most %d", f.size, maxRecordBytes)
+		return human.Usage("--size %d: write at most %d", f.size, maxRecordBytes)
 	}
 	options, err := clientproduce.Options(f.acks, f.compression)
 	if err != nil {
@@ -90,14 +91,18 @@ func (f *flags) run(cmd *cobra.Command) error {
 	return command.Table(cmd.OutOrStdout(), func(t io.Writer) { printResults(t, results) })
 }
 
+func (f *flags) topicSpec(configs map[string]*string) kmsg.CreateTopicsRequestTopic {
+	return topic.Spec(topicName, f.partitions, cmp.Or(f.replicas, -1), configs)
+}
+
 // preview checks that the topic can be created. It has no results, so it prints no JSON.
 func (f *flags) preview(cmd *cobra.Command, cl *kgo.Client) error {
-	r, err := kadm.NewClient(cl).ValidateCreateTopics(cmd.Context(), f.partitions, cmp.Or(f.replicas, -1), nil, topicName)
-	if err = cmp.Or(err, r.Error()); err != nil {
+	_, err := topic.Create(cmd.Context(), cl, f.topicSpec(nil), topic.How{ValidateOnly: true})
+	if err != nil {
 		return f.Error(fmt.Errorf("create the topic %s: %w", topicName, err))
 	}
 	if !f.JSON() {
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s of %s would be written, read and deleted\n", topicName, client.Count(f.records, "record", "records"), command.Bytes(int64(f.size)))
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s of %s would be written, read and deleted\n", topicName, human.Count(f.records, "record", "records"), human.Bytes(int64(f.size)))
 	}
 	return err
 }
@@ -106,13 +111,12 @@ func (f *flags) preview(cmd *cobra.Command, cl *kgo.Client) error {
 func (f *flags) batchBytes() int { return f.size + 1024 }
 
 func (f *flags) measure(ctx context.Context, cl *kgo.Client) (_ []Result, err error) {
-	adm := kadm.NewClient(cl)
 	var configs map[string]*string
 	if f.size > largeRecordBytes {
 		configs = map[string]*string{"max.message.bytes": new(strconv.Itoa(f.batchBytes()))}
 	}
 	// After a signal the answer is still needed, to know whether there is a topic to delete.
-	if _, err := adm.CreateTopic(context.WithoutCancel(ctx), f.partitions, cmp.Or(f.replicas, -1), configs, topicName); err != nil {
+	if _, err := topic.Create(context.WithoutCancel(ctx), cl, f.topicSpec(configs), topic.How{}); err != nil {
 		return nil, fmt.Errorf("create the topic %s: %w", topicName, err)
 	}
 	defer func() {

@@ -1,21 +1,21 @@
 package cluster
 
 import (
-	"context"
-	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/cluster"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/moving"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 func newBalanceCommand(o *client.Options) *cobra.Command {
-	var flags moves.Flags
+	var flags moving.Flags
 	cmd := &cobra.Command{
 		Use: "balance", Short: "Spread replicas and leaders evenly over the brokers", Args: command.NoArgs,
 		Long: `Print the moves that empty cordoned brokers, repair racks, relieve full disks,
@@ -30,7 +30,7 @@ them. A broker that is down keeps its replicas, and gets none.`,
 }
 
 func newDrainCommand(o *client.Options) *cobra.Command {
-	var flags moves.Flags
+	var flags moving.Flags
 	cmd := &cobra.Command{
 		Use: "drain BROKER...", Short: "Move all replicas away from brokers, running or dead",
 		Long: `Print the moves that empty brokers. With --execute, cordon the brokers, so that
@@ -48,33 +48,19 @@ a dead broker are copied from their leaders.`,
 				brokers = append(brokers, id)
 			}
 			if len(brokers) == 0 {
-				return command.Usage("write the id of a broker")
+				return human.Usage("write the id of a broker")
 			}
-			return flags.Run(cmd, o, DrainJob(brokers...))
+			return flags.Run(cmd, o, cluster.DrainJob(brokers...))
 		},
 	}
 	flags.Register(cmd)
 	return cmd
 }
 
-// DrainJob returns the job of gregor cluster drain, for at least one broker.
-func DrainJob(brokers ...int32) moves.Job {
-	job := moves.Job{Drain: slices.Compact(slices.Sorted(slices.Values(brokers)))}
-	job.Check = func(_ context.Context, _ *moves.Session, v *moves.Survey, _ func(string, ...any)) error {
-		for _, id := range job.Drain {
-			if _, registered := v.Racks[id]; !registered && replicasOn(v.State, id).all == 0 {
-				return fmt.Errorf("broker %d is not registered and has no replicas ('gregor cluster brokers' shows the brokers)", id)
-			}
-		}
-		return nil
-	}
-	return job
-}
-
 func parseID(text, kind string) (int32, error) {
 	id, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || id < 0 {
-		return 0, command.Usage("%s: write the id of a %s", text, kind)
+		return 0, human.Usage("%s: write the id of a %s", text, kind)
 	}
 	return int32(id), nil
 }

@@ -1,3 +1,4 @@
+// Package cluster has the flags and the output of gregor cluster. Package admin/cluster does the work.
 package cluster
 
 import (
@@ -12,8 +13,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/cluster"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // Command returns gregor cluster.
@@ -26,14 +29,14 @@ func Command() *cobra.Command {
 		&cobra.Command{
 			Use: "brokers", Short: "List all brokers, also fenced ones", Args: command.NoArgs,
 			Example: "  gregor cluster brokers -b broker:9092 -o json",
-			RunE:    func(cmd *cobra.Command, _ []string) error { return client.Show(cmd, &o, Brokers, printBrokers) },
+			RunE:    func(cmd *cobra.Command, _ []string) error { return client.Show(cmd, &o, cluster.Brokers, printBrokers) },
 		},
 		&cobra.Command{
 			Use: "features", Short: "List the features of the cluster with their levels", Args: command.NoArgs,
 			Example: "  gregor cluster features -b broker:9092",
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				o.Controllers = true // they know the features too
-				ask := func(ctx context.Context, cl *kgo.Client) ([]Feature, error) { return Features(ctx, cl) }
+				ask := func(ctx context.Context, cl *kgo.Client) ([]cluster.Feature, error) { return cluster.Features(ctx, cl) }
 				return client.Show(cmd, &o, ask, printFeatures)
 			},
 		},
@@ -42,13 +45,6 @@ func Command() *cobra.Command {
 		newUnregisterCommand(&o), newUnregisterControllerCommand(&o))
 	o.Register(cmd)
 	return cmd
-}
-
-// FeatureChange is what gregor cluster set-feature prints. Its JSON names must not change, because scripts use them.
-type FeatureChange struct {
-	Feature string `json:"feature"`
-	Level   int16  `json:"level"`
-	Result  string `json:"result"`
 }
 
 func newUpgradeCommand(o *client.Options) *cobra.Command {
@@ -62,19 +58,19 @@ func newUpgradeCommand(o *client.Options) *cobra.Command {
 				name, text, _ := strings.Cut(pair, "=")
 				level, err := strconv.ParseInt(text, 10, 16)
 				if err != nil {
-					return command.Usage("%s: write FEATURE=LEVEL", pair)
+					return human.Usage("%s: write FEATURE=LEVEL", pair)
 				}
 				levels[name] = int16(level)
 			}
-			how, dryRun := Upgrade, command.DryRun(cmd)
+			how, dryRun := cluster.Upgrade, command.DryRun(cmd)
 			if downgrade {
-				how = SafeDowngrade
+				how = cluster.SafeDowngrade
 			}
 			return o.Run(func(cl *kgo.Client) error {
 				if err := o.Confirm(cmd.Context(), cmd, cl, ""); err != nil {
 					return err
 				}
-				if err := UpdateFeatures(cmd.Context(), cl, levels, how, dryRun); err != nil {
+				if err := cluster.UpdateFeatures(cmd.Context(), cl, levels, how, dryRun); err != nil {
 					return err
 				}
 				done := "changed"
@@ -82,9 +78,9 @@ func newUpgradeCommand(o *client.Options) *cobra.Command {
 					done = "can be changed"
 				}
 				if o.JSON() {
-					var changes []FeatureChange
+					var changes []cluster.FeatureChange
 					for _, name := range slices.Sorted(maps.Keys(levels)) {
-						changes = append(changes, FeatureChange{name, levels[name], done})
+						changes = append(changes, cluster.FeatureChange{Feature: name, Level: levels[name], Result: done})
 					}
 					return command.JSON(cmd.OutOrStdout(), changes)
 				}
@@ -97,20 +93,20 @@ func newUpgradeCommand(o *client.Options) *cobra.Command {
 	return command.Acts(cmd)
 }
 
-func printBrokers(t io.Writer, list []Broker) {
+func printBrokers(t io.Writer, list []cluster.Broker) {
 	fmt.Fprintln(t, "BROKER\tADDRESS\tRACK\tSTATE\tRELEASE\tLEADS\tREPLICAS")
 	for _, b := range list {
 		state := "active"
 		if b.Fenced {
 			state = "fenced"
 		}
-		fmt.Fprintf(t, "%d\t%s:%d\t%s\t%s\t%s\t%d\t%d\n", b.ID, command.Text(b.Host), b.Port, command.OrDash(command.Text(b.Rack)), state, command.OrDash(b.Release), b.Leads, b.Replicas)
+		fmt.Fprintf(t, "%d\t%s:%d\t%s\t%s\t%s\t%d\t%d\n", b.ID, human.Text(b.Host), b.Port, human.OrDash(human.Text(b.Rack)), state, human.OrDash(b.Release), b.Leads, b.Replicas)
 	}
 }
 
-func printFeatures(t io.Writer, list []Feature) {
+func printFeatures(t io.Writer, list []cluster.Feature) {
 	fmt.Fprintln(t, "FEATURE\tLEVEL\tSUPPORTED")
 	for _, f := range list {
-		fmt.Fprintf(t, "%s\t%d\t%d to %d\n", command.Text(f.Feature), f.Level, f.Min, f.Max)
+		fmt.Fprintf(t, "%s\t%d\t%d to %d\n", human.Text(f.Feature), f.Level, f.Min, f.Max)
 	}
 }

@@ -1,27 +1,18 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/cluster"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
-
-// Unregistered is a node that was removed. Its JSON names must not change, because scripts use them.
-type Unregistered struct {
-	ID   int32  `json:"id"`
-	Kind string `json:"kind"` // broker or controller
-}
 
 func newUnregisterCommand(o *client.Options) *cobra.Command {
 	var force bool
@@ -36,14 +27,14 @@ func newUnregisterCommand(o *client.Options) *cobra.Command {
 			}
 			return unregisterEach(cmd, o, args, "broker", question, func(ctx context.Context, cl *kgo.Client, id int32) error {
 				if !force {
-					if err := checkRemovable(ctx, cl, id); err != nil {
+					if err := cluster.CheckRemovable(ctx, cl, id); err != nil {
 						return err
 					}
 				}
 				if command.DryRun(cmd) {
-					return checkRegistered(ctx, cl, id)
+					return cluster.CheckRegistered(ctx, cl, id)
 				}
-				return Unregister(ctx, cl, id)
+				return cluster.Unregister(ctx, cl, id)
 			})
 		},
 	}
@@ -61,7 +52,7 @@ func newUnregisterControllerCommand(o *client.Options) *cobra.Command {
 				if command.DryRun(cmd) {
 					return nil // brokers do not list the registered controllers
 				}
-				return UnregisterController(ctx, cl, id)
+				return cluster.UnregisterController(ctx, cl, id)
 			})
 		},
 	})
@@ -75,11 +66,11 @@ func unregisterEach(cmd *cobra.Command, o *client.Options, args []string, kind, 
 			return err
 		}
 	}
-	each := client.Each(args, func(ctx context.Context, cl *kgo.Client, text string) (Unregistered, error) {
+	each := client.Each(args, func(ctx context.Context, cl *kgo.Client, text string) (cluster.Unregistered, error) {
 		if err := unregister(ctx, cl, ids[text]); err != nil {
-			return Unregistered{}, fmt.Errorf("%s %s: %w", kind, text, err)
+			return cluster.Unregistered{}, fmt.Errorf("%s %s: %w", kind, text, err)
 		}
-		return Unregistered{ids[text], kind}, nil
+		return cluster.Unregistered{ID: ids[text], Kind: kind}, nil
 	})
 	result := "is no longer registered"
 	if command.DryRun(cmd) {
@@ -87,74 +78,9 @@ func unregisterEach(cmd *cobra.Command, o *client.Options, args []string, kind, 
 			result += ", if it is registered and the quorum allows it"
 		}
 	}
-	return client.Show(cmd, o, client.Destructive(cmd, o, question, each), func(t io.Writer, list []Unregistered) {
+	return client.Show(cmd, o, client.Destructive(cmd, o, question, each), func(t io.Writer, list []cluster.Unregistered) {
 		for _, u := range list {
 			fmt.Fprintf(t, "%s %d %s\n", u.Kind, u.ID, result)
 		}
 	})
-}
-
-func checkRegistered(ctx context.Context, cl *kgo.Client, id int32) error {
-	brokers, err := Brokers(ctx, cl)
-	if slices.ContainsFunc(brokers, func(b Broker) bool { return b.ID == id }) {
-		return nil
-	}
-	return cmp.Or(err, errors.New("it is not registered ('gregor cluster brokers' shows the brokers)"))
-}
-
-// checkRemovable returns an error if a broker runs or has replicas.
-func checkRemovable(ctx context.Context, cl *kgo.Client, id int32) error {
-	s, err := moves.Open(ctx, cl)
-	if err != nil {
-		return err
-	}
-	var refusal error
-	err = s.Retry(ctx, moves.BriefRetry, func() error {
-		state, err := moves.ReadTopics(ctx, s, nil)
-		if err == nil {
-			err = state.Err()
-		}
-		if err != nil {
-			return fmt.Errorf("its replicas are not known, and --force would remove it nevertheless: %w", err)
-		}
-		if has := replicasOn(state, id); has.leaderless > 0 && !state.IsLive(id) {
-			refusal = fmt.Errorf("it has %v. %s no leader, and this broker may have records that the others lack. Start it; if it is lost, add --force, so that no election waits for it",
-				has, client.Count(has.leaderless, "partition has", "partitions have"))
-		} else if has.all > 0 {
-			stop := ""
-			if state.IsLive(id) {
-				stop = " and stop it"
-			}
-			refusal = fmt.Errorf("it has %v. First run 'gregor cluster drain %d --execute'%s, or add --force", has, id, stop)
-		} else if state.IsLive(id) { // retried, because the cluster may not yet know that it was just stopped
-			return fmt.Errorf("it is running. Stop it after 'gregor cluster drain %d --execute', or add --force", id)
-		}
-		return nil
-	})
-	return errors.Join(refusal, err)
-}
-
-// replicaCount counts all replicas of a broker, those that are known to be the only complete ones, and those without a leader.
-type replicaCount struct{ all, only, leaderless int }
-
-func (n replicaCount) String() string {
-	text := client.Count(n.all, "replica", "replicas")
-	if n.only > 0 {
-		text += fmt.Sprintf(", and the only complete copy of %s", client.Count(n.only, "partition", "partitions"))
-	}
-	return text
-}
-
-func replicasOn(state *moves.State, id int32) (n replicaCount) {
-	for _, p := range state.Partitions {
-		if slices.Contains(p.Replicas, id) {
-			if n.all++; len(p.Replicas) == 1 || slices.Equal(p.InSync, []int32{id}) {
-				n.only++
-			}
-			if p.Leader < 0 {
-				n.leaderless++
-			}
-		}
-	}
-	return n
 }

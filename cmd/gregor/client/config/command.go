@@ -1,3 +1,4 @@
+// Package config has the flags and the output of gregor config. Package admin/config does the work.
 package config
 
 import (
@@ -11,8 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/configs"
 )
 
@@ -31,9 +34,9 @@ func Command() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			ask := func(ctx context.Context, cl *kgo.Client) ([]Entry, error) {
-				entries, err := Describe(ctx, cl, of, all)
-				return entries, of.failed(err)
+			ask := func(ctx context.Context, cl *kgo.Client) ([]config.Entry, error) {
+				entries, err := config.Describe(ctx, cl, of, all)
+				return entries, failed(of, err)
 			}
 			return client.Show(cmd, &o, ask, printEntries)
 		},
@@ -61,7 +64,7 @@ func Command() *cobra.Command {
 			},
 		}))
 	for _, sub := range cmd.Commands() {
-		sub.ValidArgs = slices.Sorted(maps.Keys(Kinds))
+		sub.ValidArgs = slices.Sorted(maps.Keys(config.Kinds))
 	}
 	cmd.Long = "Shows and changes configurations. KIND is topic, broker, group, logger or client-metrics."
 	o.Register(cmd)
@@ -71,34 +74,34 @@ func Command() *cobra.Command {
 func atLeast(n int, form string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) < n {
-			return command.Usage("write %s; KIND is one of %s", form, strings.Join(slices.Sorted(maps.Keys(Kinds)), ", "))
+			return human.Usage("write %s; KIND is one of %s", form, strings.Join(slices.Sorted(maps.Keys(config.Kinds)), ", "))
 		}
 		return nil
 	}
 }
 
 // resource parses a kind and a name. The name may be omitted only for brokers.
-func resource(args []string) (Resource, error) {
-	kind, ok := Kinds[args[0]]
+func resource(args []string) (config.Resource, error) {
+	kind, ok := config.Kinds[args[0]]
 	if !ok {
-		return Resource{}, command.Usage("%s: write one of %s", args[0], strings.Join(slices.Sorted(maps.Keys(Kinds)), ", "))
+		return config.Resource{}, human.Usage("%s: write one of %s", args[0], strings.Join(slices.Sorted(maps.Keys(config.Kinds)), ", "))
 	}
 	switch {
 	case len(args) == 2:
-		return Resource{kind, args[1]}, nil
+		return config.Resource{Kind: kind, Name: args[1]}, nil
 	case len(args) > 2:
-		return Resource{}, command.Usage("name one %s", args[0])
+		return config.Resource{}, human.Usage("name one %s", args[0])
 	case args[0] != "broker":
-		return Resource{}, command.Usage("name the %s", args[0])
+		return config.Resource{}, human.Usage("name the %s", args[0])
 	}
-	return Resource{Kind: kind}, nil
+	return config.Resource{Kind: kind}, nil
 }
 
 // failed returns an error that names the resource, or nil if err is nil.
-func (r Resource) failed(err error) error {
-	for kind, t := range Kinds {
+func failed(r config.Resource, err error) error {
+	for kind, t := range config.Kinds {
 		if err != nil && t == r.Kind && r.Name != "" {
-			return fmt.Errorf("%s %s: %w", kind, command.Text(r.Name), err)
+			return fmt.Errorf("%s %s: %w", kind, human.Text(r.Name), err)
 		}
 	}
 	return err
@@ -107,7 +110,7 @@ func (r Resource) failed(err error) error {
 func set(cmd *cobra.Command, o *client.Options, args []string) error {
 	first := slices.IndexFunc(args, func(a string) bool { return strings.Contains(a, "=") })
 	if first < 1 {
-		return command.Usage("write what to set as KEY=VALUE")
+		return human.Usage("write what to set as KEY=VALUE")
 	}
 	of, err := resource(args[:first])
 	if err != nil {
@@ -117,12 +120,12 @@ func set(cmd *cobra.Command, o *client.Options, args []string) error {
 	for _, pair := range args[first:] {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {
-			return command.Usage("%s: write KEY=VALUE", pair)
+			return human.Usage("%s: write KEY=VALUE", pair)
 		}
-		if values[key], err = PlainValue(key, value); err != nil {
-			return command.AsUsage(err)
+		if values[key], err = config.PlainValue(key, value); err != nil {
+			return human.AsUsage(err)
 		}
-		if of.Kind == Kinds["broker"] {
+		if of.Kind == config.Kinds["broker"] {
 			warnOfUnknownKey(cmd, key)
 		}
 	}
@@ -138,31 +141,24 @@ func warnOfUnknownKey(cmd *cobra.Command, key string) {
 	if near := configs.Nearest(configs.Broker, key); near != "" {
 		hint = "; did you mean " + near + "?"
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "gregor: warning: %s is unknown, and may have no effect%s\n", command.Text(key), hint)
-}
-
-// Changed is a result of gregor config set or unset. Its JSON names must not change, because scripts use them. It
-// lacks the value, which may be a password.
-type Changed struct {
-	Key    string `json:"key"`
-	Result string `json:"result"` // set or unset
+	fmt.Fprintf(cmd.ErrOrStderr(), "gregor: warning: %s is unknown, and may have no effect%s\n", human.Text(key), hint)
 }
 
 // questionBefore returns the question before a change, or "" if the change destroys nothing.
-func questionBefore(ctx context.Context, cl *kgo.Client, of Resource, set map[string]string, remove []string) string {
-	keys := deletingKeys(ctx, cl, of, set, remove)
+func questionBefore(ctx context.Context, cl *kgo.Client, of config.Resource, set map[string]string, remove []string) string {
+	keys := config.DeletingKeys(ctx, cl, of, set, remove)
 	if len(keys) == 0 {
 		return ""
 	}
 	return "Change " + strings.Join(keys, ", ") + "? That can delete records."
 }
 
-func change(cmd *cobra.Command, o *client.Options, of Resource, set map[string]string, remove []string) error {
+func change(cmd *cobra.Command, o *client.Options, of config.Resource, set map[string]string, remove []string) error {
 	dryRun := command.DryRun(cmd)
-	if of.Kind == Kinds["topic"] {
+	if of.Kind == config.Kinds["topic"] {
 		client.WarnOfInternalTopics(cmd, of.Name)
 	}
-	ask := func(ctx context.Context, cl *kgo.Client) (out []Changed, _ error) {
+	ask := func(ctx context.Context, cl *kgo.Client) (out []config.Changed, _ error) {
 		question := ""
 		if command.Asks(cmd) {
 			question = questionBefore(ctx, cl, of, set, remove)
@@ -170,31 +166,31 @@ func change(cmd *cobra.Command, o *client.Options, of Resource, set map[string]s
 		if err := o.Confirm(ctx, cmd, cl, question); err != nil {
 			return nil, err
 		}
-		if err := Alter(ctx, cl, of, set, remove, dryRun); err != nil {
-			return nil, of.failed(err)
+		if err := config.Alter(ctx, cl, of, set, remove, dryRun); err != nil {
+			return nil, failed(of, err)
 		}
 		for _, key := range slices.Sorted(maps.Keys(set)) {
-			out = append(out, Changed{key, command.Result(dryRun, "set")})
+			out = append(out, config.Changed{Key: key, Result: human.Result(dryRun, "set")})
 		}
 		for _, key := range remove {
-			out = append(out, Changed{key, command.Result(dryRun, "unset")})
+			out = append(out, config.Changed{Key: key, Result: human.Result(dryRun, "unset")})
 		}
 		return out, nil
 	}
-	return client.Show(cmd, o, ask, func(t io.Writer, list []Changed) {
-		fmt.Fprintln(t, client.Count(len(list), "configuration", "configurations"), command.Result(dryRun, "changed"))
+	return client.Show(cmd, o, ask, func(t io.Writer, list []config.Changed) {
+		fmt.Fprintln(t, human.Count(len(list), "configuration", "configurations"), human.Result(dryRun, "changed"))
 	})
 }
 
-func printEntries(t io.Writer, list []Entry) {
+func printEntries(t io.Writer, list []config.Entry) {
 	fmt.Fprintln(t, "CONFIG\tVALUE\tSOURCE")
 	for _, e := range list {
 		value := "-"
 		if e.Sensitive {
 			value = "(sensitive)"
 		} else if e.Value != nil {
-			value = command.OrDash(command.Text(*e.Value))
+			value = human.OrDash(human.Text(*e.Value))
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\n", command.Text(e.Key), value, e.Source)
+		fmt.Fprintf(t, "%s\t%s\t%s\n", human.Text(e.Key), value, e.Source)
 	}
 }

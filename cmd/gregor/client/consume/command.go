@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // flags are the flags of gregor consume.
@@ -76,13 +77,13 @@ If the registry fails, it stops before the record.`,
 func (f *flags) runShare(cmd *cobra.Command, topics []string) error {
 	switch given := cmd.Flags().Changed; {
 	case f.share == "":
-		return command.Usage("--share: name a share group ('gregor share list' shows them)")
+		return human.Usage("--share: name a share group ('gregor share list' shows them)")
 	case given("from") || given("committed"):
-		return command.Usage("with --share the group decides what is read; use 'gregor share reset' instead of --from, and 'gregor share create --isolation' instead of --committed")
+		return human.Usage("with --share the group decides what is read; use 'gregor share reset' instead of --from, and 'gregor share create --isolation' instead of --committed")
 	case given("group") || given("partition"):
-		return command.Usage("--share excludes --group and --partition, because the share group assigns the partitions")
+		return human.Usage("--share excludes --group and --partition, because the share group assigns the partitions")
 	case given("count") && f.count < 1:
-		return command.Usage("--count %d: write a number from 1 on", f.count)
+		return human.Usage("--count %d: write a number from 1 on", f.count)
 	}
 	err := f.Run(func(cl *kgo.Client) error {
 		if err := checkTopics(cmd.Context(), cl, topics); err != nil {
@@ -107,21 +108,21 @@ func (f *flags) run(cmd *cobra.Command, topics []string) error {
 	from, err := parsePosition(f.from)
 	switch given := cmd.Flags().Changed; {
 	case given("registry") && !f.decode:
-		return command.Usage("--registry needs --decode")
+		return human.Usage("--registry needs --decode")
 	case f.timeout <= 0:
-		return command.Usage("--timeout %v: write a duration like 30s", f.timeout)
+		return human.Usage("--timeout %v: write a duration like 30s", f.timeout)
 	case command.DryRun(cmd) && (given("share") || f.group != "" && f.follow):
-		return command.Usage("a member changes its group, so --dry-run excludes --share, and --group with --follow")
+		return human.Usage("a member changes its group, so --dry-run excludes --share, and --group with --follow")
 	case given("share"):
 		return f.runShare(cmd, topics)
 	case err != nil:
 		return err
 	case given("group") && f.group == "":
-		return command.Usage("--group: name a consumer group ('gregor group list' shows them)")
+		return human.Usage("--group: name a consumer group ('gregor group list' shows them)")
 	case slices.ContainsFunc(f.partitions, func(id int32) bool { return id < 0 }):
-		return command.Usage("--partition: write numbers from 0 on")
+		return human.Usage("--partition: write numbers from 0 on")
 	case f.group != "" && f.follow && f.partitions != nil:
-		return command.Usage("with --group and --follow the group assigns the partitions; leave out --partition")
+		return human.Usage("with --group and --follow the group assigns the partitions; leave out --partition")
 	}
 	print := f.newOutput(out)
 	if f.group != "" && f.follow {

@@ -10,9 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/serde"
 )
 
@@ -70,7 +71,7 @@ type decoding struct {
 
 // whileDecoding calls read with f.decoding set. Its error also counts the parts that were printed raw.
 func (f *flags) whileDecoding(ctx context.Context, read func() error) error {
-	r, err := schema.OpenFor(ctx, &f.Options)
+	r, err := client.OpenRegistry(ctx, &f.Options)
 	if err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ func (f *flags) whileDecoding(ctx context.Context, read func() error) error {
 	if err := read(); err != nil || f.decoding.failures == 0 {
 		return err
 	}
-	return fmt.Errorf("%s not decoded, but printed as stored", client.Count(f.decoding.failures, "key or value was", "keys or values were"))
+	return fmt.Errorf("%s not decoded, but printed as stored", human.Count(f.decoding.failures, "key or value was", "keys or values were"))
 }
 
 // decodingFormat returns a format that fails if the registry does, so that a group commits no record that it could decode later.
@@ -120,7 +121,7 @@ func (d *decoding) part(ctx context.Context, r *kgo.Record, part schema.Part, da
 	}
 	if d.answered = d.answered || out.Type != ""; out.Err != nil {
 		if d.failures++; d.failures <= maxDecodeNotices {
-			command.Notice("the %v at offset %d of %s/%d is not decoded: schema %v: %s", part, r.Offset, r.Topic, r.Partition, out.ID, command.Text(out.Err.Error()))
+			command.Notice("the %v at offset %d of %s/%d is not decoded: schema %v: %s", part, r.Offset, r.Topic, r.Partition, out.ID, human.Text(out.Err.Error()))
 		}
 	}
 	return out, nil

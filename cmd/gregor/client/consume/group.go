@@ -10,8 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // commitInterval is the time between two commits during a long read.
@@ -32,13 +33,13 @@ type groupOffsets struct {
 // loadGroup reads the committed offsets. It refuses a group with members, whose coordinator would refuse the commit.
 func (f *flags) loadGroup(ctx context.Context, cl *kgo.Client) (*groupOffsets, error) {
 	name := f.group
-	if _, err := client.Coordinator(ctx, cl, name); err != nil {
+	if _, err := admin.Coordinator(ctx, cl, name); err != nil {
 		return nil, err
 	}
 	g, adm := &groupOffsets{name: name, timeout: f.timeout, committedOnly: f.committed, committedAt: time.Now()}, kadm.NewClient(cl)
 	members, err := countMembers(ctx, adm, name)
 	if members > 0 {
-		return nil, fmt.Errorf("group %s has %s: stop them, or join them with --follow", name, client.Count(members, "member", "members"))
+		return nil, fmt.Errorf("group %s has %s: stop them, or join them with --follow", name, human.Count(members, "member", "members"))
 	}
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, fmt.Errorf("group %s: %w", name, err)

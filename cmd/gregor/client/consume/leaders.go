@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
@@ -20,21 +20,21 @@ const newPartitionsInterval = 2 * time.Second
 
 // findPartitions creates the cursors of the partitions that exist at the start.
 func (r *reader) findPartitions(ctx context.Context) error {
-	found, err := client.FindTopics(ctx, r.cl, r.topics...)
+	found, err := admin.FindTopics(ctx, r.cl, r.topics...)
 	if err != nil {
 		return err
 	}
 	r.refreshedAt = time.Now()
 	for _, name := range r.topics {
 		t := found[name]
-		switch err := client.TopicError(t); {
+		switch err := admin.TopicError(t); {
 		case r.follow && t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 			command.Notice("waiting for %v", err)
 		case err != nil:
 			r.errs = append(r.errs, err)
 		default:
 			r.addCursors(t, r.start)
-			r.leaderless[name] = client.Leaderless(t, r.partitions)
+			r.leaderless[name] = admin.Leaderless(t, r.partitions)
 			for _, id := range r.partitions {
 				if !r.seen[partition{name, id}] {
 					r.errs = append(r.errs, fmt.Errorf("topic %s has no partition %d: write a number from 0 to %d", name, id, len(t.Partitions)-1))
@@ -69,10 +69,10 @@ func (r *reader) refresh(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, newPartitionsInterval)
 	defer cancel()
-	found, _ := client.FindTopics(ctx, r.cl, r.topics...) // after an error the leaders stay, and report their own errors
+	found, _ := admin.FindTopics(ctx, r.cl, r.topics...) // after an error the leaders stay, and report their own errors
 	r.refreshedAt = time.Now()
 	for name, t := range found {
-		r.leaderless[name] = client.Leaderless(t, r.partitions)
+		r.leaderless[name] = admin.Leaderless(t, r.partitions)
 		if r.follow {
 			r.addCursors(t, position{kind: atStart})
 		}

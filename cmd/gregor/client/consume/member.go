@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -70,7 +71,7 @@ func (f *flags) locate(ctx context.Context, topics []string, from position) (map
 		if err := checkTopics(ctx, cl, topics); err != nil || from.kind != atOffset && from.kind != beforeEnd {
 			return err
 		}
-		if _, err := client.Coordinator(ctx, cl, f.group); err != nil {
+		if _, err := admin.Coordinator(ctx, cl, f.group); err != nil {
 			return err
 		}
 		g := &groupOffsets{name: f.group}

@@ -7,8 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
@@ -32,9 +33,9 @@ func parsePosition(text string) (position, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && text[0] == '-' {
 		return position{beforeEnd, -max(n, -math.MaxInt64)}, nil
 	}
-	switch p, err := offsets.ParsePosition("from", text); {
+	switch p, err := admin.ParsePosition("from", text); {
 	case err != nil:
-		return position{}, command.Usage("--from %s: write start, end, an offset, -N, a date like 2026-01-31, a time like 2026-01-31T12:00:00Z, or a duration like 15m or 2d", text)
+		return position{}, human.Usage("--from %s: write start, end, an offset, -N, a date like 2026-01-31, a time like 2026-01-31T12:00:00Z, or a duration like 15m or 2d", text)
 	case p.Earliest:
 		return position{kind: atStart}, nil
 	case p.Offset != nil:

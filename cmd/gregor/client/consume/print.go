@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // newOutput returns an output with one line per record. Pipes and files get the exact bytes of keys and values.
@@ -27,7 +28,7 @@ func (f *flags) plainOutput(out io.Writer) *Output {
 	}
 	text := func(line *bytes.Buffer, b []byte) { line.Write(b) }
 	if isTerminal(out) {
-		text = func(line *bytes.Buffer, b []byte) { line.WriteString(command.Text(string(b))) }
+		text = func(line *bytes.Buffer, b []byte) { line.WriteString(human.Text(string(b))) }
 	}
 	return NewOutput(out, func(line *bytes.Buffer, r *kgo.Record) {
 		if f.keySeparator != "" {

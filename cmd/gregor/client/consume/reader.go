@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
@@ -308,7 +308,7 @@ func (r *reader) printRecords(ctx context.Context, res *result) error {
 // failureLimit returns the time after which a partition that fails is given up.
 func (r *reader) failureLimit() time.Duration {
 	if r.LacksQuorum() {
-		return min(r.timeout, client.RetryWithoutQuorum)
+		return min(r.timeout, dial.RetryWithoutQuorum)
 	}
 	return r.timeout
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
@@ -86,7 +86,7 @@ func (q request) fetch(ctx context.Context, positions []logread.Position, result
 	moved := throttle > 0
 	for i, a := range answers {
 		if res := &results[i]; a.Err != logread.ErrThrottled {
-			res.records, res.next, res.err = client.Records(&a)
+			res.records, res.next, res.err = admin.Records(&a)
 			moved = moved || res.next > a.From.Offset
 		}
 	}

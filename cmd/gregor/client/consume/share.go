@@ -13,9 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 const (
@@ -50,7 +52,7 @@ func (s *shareReader) run(ctx context.Context) error {
 		case errors.Is(err, errEnough), ctx.Err() != nil && errors.Is(err, context.Canceled):
 			return nil
 		case err != nil:
-			return s.Error(fmt.Errorf("share group %s: %w", command.Text(s.share), err))
+			return s.Error(fmt.Errorf("share group %s: %w", human.Text(s.share), err))
 		}
 	}
 	return nil
@@ -161,13 +163,13 @@ func (s *shareReader) available(ctx context.Context, cl *kgo.Client) (available,
 
 // checkTopics refuses missing topics, for which a member would wait without an error.
 func checkTopics(ctx context.Context, cl *kgo.Client, topics []string) error {
-	found, err := client.FindTopics(ctx, cl, topics...)
+	found, err := admin.FindTopics(ctx, cl, topics...)
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, name := range topics {
-		errs = append(errs, client.TopicError(found[name]))
+		errs = append(errs, admin.TopicError(found[name]))
 	}
 	return errors.Join(errs...)
 }

@@ -1,3 +1,4 @@
+// Package doctor has the flags and the output of gregor doctor. Package admin/doctor does the work.
 package doctor
 
 import (
@@ -10,8 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/doctor"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // Command returns gregor doctor.
@@ -45,7 +48,7 @@ func run(cmd *cobra.Command, o *client.Options) error {
 		return err
 	}
 	bar := command.NewProgress(os.Stderr, "visiting brokers")
-	r := Examine(cmd.Context(), d, o.Brokers, func(known int) { bar.SetTotal(int64(known)); bar.Add(1) })
+	r := doctor.Examine(cmd.Context(), d, o.Brokers, func(known int) { bar.SetTotal(int64(known)); bar.Add(1) })
 	bar.End()
 	if cmd.Context().Err() != nil {
 		return context.Cause(cmd.Context()) // the findings would blame the cluster
@@ -56,7 +59,7 @@ func run(cmd *cobra.Command, o *client.Options) error {
 	if o.JSON() {
 		err = command.JSON(cmd.OutOrStdout(), r.Findings)
 	} else {
-		_, err = fmt.Fprint(cmd.OutOrStdout(), r.text())
+		_, err = fmt.Fprint(cmd.OutOrStdout(), r.String())
 	}
 	switch {
 	case err != nil:
@@ -66,15 +69,15 @@ func run(cmd *cobra.Command, o *client.Options) error {
 	case len(r.Failed) > 0:
 		return errors.Join(shortened(r.Failed)...)
 	case !o.JSON():
-		fmt.Fprintln(cmd.OutOrStdout(), r.summary())
+		fmt.Fprintln(cmd.OutOrStdout(), summary(r))
 	}
 	return nil
 }
 
-func (r *Report) summary() string {
-	brokers, partitions := fmt.Sprintf("all %d brokers of cluster %s answer", r.Brokers, command.Text(r.Cluster)), fmt.Sprintf("all %d partitions are in sync", r.Partitions)
+func summary(r *doctor.Report) string {
+	brokers, partitions := fmt.Sprintf("all %d brokers of cluster %s answer", r.Brokers, human.Text(r.Cluster)), fmt.Sprintf("all %d partitions are in sync", r.Partitions)
 	if r.Brokers == 1 {
-		brokers = fmt.Sprintf("the broker of cluster %s answers", command.Text(r.Cluster))
+		brokers = fmt.Sprintf("the broker of cluster %s answers", human.Text(r.Cluster))
 	}
 	switch r.Partitions {
 	case 0:

@@ -1,3 +1,4 @@
+// Package group has the flags and the output of gregor group. Package admin/group does the work.
 package group
 
 import (
@@ -7,13 +8,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
 // names returns the names of all groups, for completion.
 func names(ctx context.Context, cl *kgo.Client) (out []string, _ error) {
-	found, err := List(ctx, cl)
+	found, err := group.List(ctx, cl)
 	for _, g := range found {
 		out = append(out, g.Group)
 	}
@@ -32,7 +34,7 @@ func Command() *cobra.Command {
 			Long: `Lists the groups of all types. LAG is the sum for the partitions with a committed offset. A dash
 means that there is none, or that an error follows. 'gregor share list' has the lag of share groups.`,
 			Example: "  gregor group list -b broker:9092 -o json",
-			RunE:    func(cmd *cobra.Command, _ []string) error { return client.Show(cmd, &o, listWithLag, printList) },
+			RunE:    func(cmd *cobra.Command, _ []string) error { return client.Show(cmd, &o, group.ListWithLag, printList) },
 		},
 		newDescribeCommand(&o), newResetCommand(&o), newDeleteCommand(&o))
 	o.Register(cmd)
@@ -57,7 +59,7 @@ Of more than 30 tasks it shows those that do not run, that move, and that lag mo
 		ValidArgsFunction: client.Complete(o, names),
 		Args:              command.Named("name a group: gregor group describe GROUP ('gregor group list' shows them)"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return client.Show(cmd, o, client.Each(args, Describe), func(t io.Writer, reports []*Report) { printReports(t, reports, all) })
+			return client.Show(cmd, o, client.Each(args, group.Describe), func(t io.Writer, reports []*group.Report) { printReports(t, reports, all) })
 		},
 	}
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "show all tasks and members of a streams group, and its partitions")

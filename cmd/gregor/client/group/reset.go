@@ -1,194 +1,110 @@
 package group
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
+	"io"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
-// ErrNotCommitted is the error of a partition whose offset cannot be shifted.
-var ErrNotCommitted = errors.New("the group has no committed offset to shift")
-
-// ActiveError means that a group cannot be changed, because it has members.
-type ActiveError struct{ State string }
-
-func (e *ActiveError) Error() string {
-	return "it has members; stop them first ('gregor group describe' shows them)"
+// resetFlags are the flags of gregor group reset.
+type resetFlags struct {
+	to         string
+	exact      []string
+	shift      int64
+	partitions []int32
+	group.ResetOptions
 }
 
-// Target says which offsets of a group are reset, and to what. Of Offsets, Shift, Current and To, the first that is
-// set applies.
-type Target struct {
-	// Topics are the partitions to reset. A topic without partitions stands for all of its partitions. No topics
-	// stand for all partitions with a committed offset.
-	Topics  kadm.TopicsSet
-	Offsets map[ids.TopicPartition]int64 // the offset of each partition; replaces Topics unless it is nil
-	Shift   *int64                       // added to the committed offset
-	Current bool                         // the committed offset, or the end if there is none
-	To      offsets.Position
-	// OnlySources limits a reset of a streams group without Topics to its source topics. The records of its repartition
-	// topics would otherwise be processed twice.
-	OnlySources bool
-}
+func newResetCommand(o *client.Options) *cobra.Command {
+	var f resetFlags
+	cmd := &cobra.Command{
+		Use: "reset GROUP [TOPIC...] --to POSITION", Short: "Move a group to other offsets",
+		Long: `Prints new offsets for a group without members, and commits them if --execute is given. Without
+topics it resets all partitions that have a committed offset. With topics the group may be new.
+An offset before the start of a log becomes the start, and a shift also stops at the end.
+A partition with an error keeps its offset, and the others are reset.
 
-// Reset is a plan for new offsets, and the result of gregor group reset. Its JSON names must not change, because
-// scripts use them.
-type Reset struct {
-	Group      string      `json:"group"`
-	Executed   bool        `json:"executed"`
-	Partitions []NewOffset `json:"partitions"` // sorted
-	// InternalTopics are the topics that --delete-internal-topics has deleted, or would delete.
-	InternalTopics []string      `json:"internalTopics,omitempty"`
-	Streams        *StreamsGroup `json:"-"` // nil unless it is a streams group
-}
-
-// NewOffset is the new offset of a group in a partition. Unknown offsets are -1.
-type NewOffset struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"` // -1 if the error concerns the whole topic
-	Previous  int64  `json:"previous"`
-	Offset    int64  `json:"offset"` // Requested, or the start or end of the log if that is outside; -1 after an error
-	End       int64  `json:"end"`
-	Error     string `json:"error,omitempty"` // the text of Err
-	Requested int64  `json:"-"`
-	Err       error  `json:"-"`
-}
-
-func (n *NewOffset) fail(err error) { n.Offset, n.Err, n.Error = -1, err, err.Error() }
-
-// PlanReset returns the new offsets of a group, and changes nothing. The group need not exist. The error concerns
-// the whole group, and is an *ActiveError if it has members. Reset.Err returns the errors of partitions.
-func PlanReset(ctx context.Context, cl *kgo.Client, name string, t Target) (*Reset, error) {
-	plan := &Reset{Group: name, Partitions: []NewOffset{}}
-	switch r, _, err := describeMembers(ctx, cl, name); {
-	case errors.Is(err, kerr.GroupIDNotFound):
-	case err != nil:
-		return nil, err
-	case len(r.Members) > 0:
-		return nil, &ActiveError{r.State}
-	default:
-		plan.Streams = r.described
-	}
-	committed := fetchCommitted(ctx, cl, name)[name]
-	if committed.err != nil && !errors.Is(committed.err, kerr.GroupIDNotFound) {
-		return nil, fmt.Errorf("committed offsets: %w", committed.err)
-	}
-	if t.OnlySources && plan.Streams != nil && t.Offsets == nil && len(t.Topics) == 0 {
-		sources := plan.Streams.SourceTopics()
-		maps.DeleteFunc(committed.offsets, func(tp ids.TopicPartition, _ offsets.Found) bool { return !sources[tp.Topic] })
-		if t.Shift == nil { // also the partitions without a committed offset, which only a shift cannot move
-			t.Topics = kadm.TopicsSet{}
-			for topic := range sources {
-				t.Topics.Add(topic)
+In a streams group, no topics stand for the source topics. --delete-internal-topics also deletes the
+changelogs and repartition topics, unless a partition has an error. The application then starts
+without state, if its local state folders are deleted too.`,
+		Example: `  gregor group reset payments --to earliest -b broker:9092
+  gregor group reset payments --to 2026-01-31T12:00:00Z --execute
+  gregor group reset payments orders --partition 3 --shift 1 --execute
+  gregor group reset wordcount --to earliest --delete-internal-topics --execute`,
+		Args: command.Named("name a group: gregor group reset GROUP --to POSITION ('gregor group list' shows them)"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			t, err := f.target(cmd, args)
+			if err != nil {
+				return err
 			}
-		}
+			ask := func(ctx context.Context, cl *kgo.Client) ([]*group.Reset, error) { return f.Run(ctx, cl, args[0], t) }
+			f.Execute = !command.DryRun(cmd)
+			return client.Show(cmd, o, client.Destructive(cmd, o, "", ask), printResets)
+		},
 	}
-	topics, partitions, err := t.Partitions(ctx, cl, committed.offsets)
-	if err != nil {
-		return nil, err
-	}
-	logs := t.To.Resolve(ctx, cl, topics, partitions)
-	for _, tp := range partitions {
-		previous, ok := committed.offsets[tp]
-		if !ok {
-			previous.Offset = -1
-		}
-		plan.Partitions = append(plan.Partitions, t.newOffset(tp, previous, logs[tp]))
-	}
-	return plan, nil
+	cmd.Flags().StringVar(&f.to, "to", "", "new `position`: "+admin.PositionHelp)
+	cmd.Flags().Int64Var(&f.shift, "shift", 0, "`number` to add to the committed offsets, instead of --to; negative to read records again")
+	cmd.Flags().StringArrayVar(&f.exact, "offsets", nil, group.ExactOffsetsHelp)
+	cmd.Flags().Int32SliceVar(&f.partitions, "partition", nil, "`numbers` of the partitions of the named topics, comma separated (default: all)")
+	command.Previews(cmd, "commit the new offsets")
+	cmd.Flags().BoolVar(&f.DeleteInternalTopics, "delete-internal-topics", false, internalTopicsHelp)
+	return cmd
 }
 
-// Partitions returns the partitions to reset in order, and their topics. A topic with an error has the partition -1.
-func (t *Target) Partitions(ctx context.Context, cl *kgo.Client, committed map[ids.TopicPartition]offsets.Found) (offsets.Topics, []ids.TopicPartition, error) {
-	if t.Offsets != nil || len(t.Topics) == 0 {
-		list := slices.SortedFunc(maps.Keys(committed), ids.TopicPartition.Compare)
-		if t.Offsets != nil {
-			list = slices.SortedFunc(maps.Keys(t.Offsets), ids.TopicPartition.Compare)
-		}
-		topics, err := offsets.DescribeOf(ctx, cl, list)
-		return topics, list, err
-	}
-	topics, err := offsets.Describe(ctx, cl, t.Topics.Topics())
-	var list []ids.TopicPartition
-	for name, named := range t.Topics {
-		for p := range named {
-			list = append(list, ids.TopicPartition{Topic: name, Partition: p})
-		}
-		if len(named) == 0 && topics.Err(name) != nil {
-			list = append(list, ids.TopicPartition{Topic: name, Partition: -1})
-		} else if len(named) == 0 {
-			list = append(list, topics.Partitions(name)...)
-		}
-	}
-	slices.SortFunc(list, ids.TopicPartition.Compare)
-	return topics, list, err
-}
-
-func (t *Target) newOffset(tp ids.TopicPartition, previous offsets.Found, log offsets.Range) NewOffset {
-	n := NewOffset{Topic: tp.Topic, Partition: tp.Partition, Previous: previous.Offset, End: log.End, Requested: log.At}
-	err := cmp.Or(log.Err, previous.Err)
+func (f *resetFlags) target(cmd *cobra.Command, args []string) (t group.Target, err error) {
+	t.OnlySources = true
+	shifts := cmd.Flags().Changed("shift")
 	switch {
-	case t.Offsets != nil:
-		n.Requested = t.Offsets[tp]
-	case t.Shift != nil && previous.Offset < 0:
-		err = cmp.Or(err, ErrNotCommitted)
-	case t.Shift != nil:
-		n.Requested = previous.Offset + min(*t.Shift, 1<<62) // the limit prevents an overflow
-	case t.Current && previous.Offset >= 0:
-		n.Requested = previous.Offset
+	case slices.Contains(args, ""):
+		return t, human.Usage("the name of a group or topic is empty")
+	case cmd.Flags().Changed("offsets") && (shifts || cmd.Flags().Changed("to") || len(args) > 1 || len(f.partitions) > 0):
+		return t, human.Usage("--offsets names partitions and offsets; omit topics, --partition, --to and --shift")
+	case cmd.Flags().Changed("offsets"):
+		t.Offsets, err = group.ParseExactOffsets(f.exact...)
+	case shifts == cmd.Flags().Changed("to"):
+		return t, human.Usage("give either --to (%s) or --shift", admin.PositionHelp)
+	case len(f.partitions) > 0 && (len(args) == 1 || slices.Min(f.partitions) < 0):
+		return t, human.Usage("--partition needs a topic and numbers from 0: gregor group reset GROUP TOPIC --partition 0")
+	case shifts:
+		t.Shift = &f.shift
+	default:
+		t.To, err = admin.ParsePosition("to", f.to)
 	}
-	if n.Offset = min(max(n.Requested, log.Start), log.End); err != nil {
-		n.fail(err)
+	for _, topic := range args[1:] {
+		t.Topics.Add(topic, f.partitions...)
 	}
-	return n
+	return t, err
 }
 
-// Commit commits the offsets of the partitions without an error, and adds the errors of the commit to the partitions.
-func (r *Reset) Commit(ctx context.Context, cl *kgo.Client) {
-	wanted := kadm.Offsets{}
-	for _, n := range r.Partitions {
-		if n.Err == nil {
-			wanted.AddOffset(n.Topic, n.Partition, n.Offset, -1)
+func printResets(t io.Writer, list []*group.Reset) {
+	for _, r := range list {
+		fmt.Fprintln(t, "TOPIC\tPARTITION\tPREVIOUS\tNEW\tEND")
+		good := 0
+		for _, n := range r.Partitions {
+			offset := "failed"
+			if n.Err == nil {
+				offset, good = fmt.Sprint(n.Offset), good+1
+			}
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", human.Text(n.Topic), human.Dash(int64(n.Partition)), human.Dash(n.Previous), offset, human.Dash(n.End))
 		}
-	}
-	if r.Executed = true; len(wanted) == 0 {
-		return
-	}
-	results, failed := kadm.NewClient(cl).CommitOffsets(ctx, r.Group, wanted)
-	for i := range r.Partitions {
-		n := &r.Partitions[i]
-		switch result, ok := results.Lookup(n.Topic, n.Partition); {
-		case n.Err != nil:
-		case failed != nil || !ok:
-			n.fail(cmp.Or(failed, offsets.ErrNoAnswer))
-		case errors.Is(result.Err, kerr.UnknownMemberID):
-			n.fail(fmt.Errorf("a member has joined the group; stop it first: %w", result.Err))
-		case result.Err != nil:
-			n.fail(result.Err)
+		count, done, deleted := human.Count(len(r.Partitions), "partition", "partitions"), "reset", "deleted"
+		if good < len(r.Partitions) {
+			count = fmt.Sprintf("%d of %s", good, count)
 		}
-	}
-}
-
-// Err returns the errors of the partitions, one per line.
-func (r *Reset) Err() error {
-	var all []error
-	for _, n := range r.Partitions {
-		if n.Partition < 0 && n.Err != nil {
-			all = append(all, fmt.Errorf("topic %s: %w", command.Text(n.Topic), n.Err))
-		} else {
-			all = append(all, offsets.Failed(ids.TopicPartition{Topic: n.Topic, Partition: n.Partition}, n.Err))
+		if !r.Executed {
+			done, deleted = "would be reset; add --execute to commit", "would be deleted"
 		}
+		printTopics(t, r.InternalTopics, deleted)
+		fmt.Fprintf(t, "%s: %s %s\n", human.Text(r.Group), count, done)
 	}
-	return errors.Join(all...)
 }

@@ -1,17 +1,18 @@
+// Package logdir has the flags and the output of gregor logdir. Package admin/logdir does the work.
 package logdir
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/logdir"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // Command returns gregor logdir.
@@ -37,7 +38,9 @@ The exit code is 1 if a directory has failed, or if a broker is down.`,
 		Example: `  gregor logdir list -b broker:9092
   gregor logdir list --broker 1 --topic orders --replicas`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ask := func(ctx context.Context, cl *kgo.Client) ([]Dir, error) { return list(ctx, cl, brokers, topics) }
+			ask := func(ctx context.Context, cl *kgo.Client) ([]logdir.Dir, error) {
+				return logdir.List(ctx, cl, brokers, topics)
+			}
 			if replicas {
 				return client.Show(cmd, o, ask, printReplicas)
 			}
@@ -50,49 +53,31 @@ The exit code is 1 if a directory has failed, or if a broker is down.`,
 	return cmd
 }
 
-func list(ctx context.Context, cl *kgo.Client, brokers []int32, topics []string) ([]Dir, error) {
-	known, err := offsets.Describe(ctx, cl, append([]string{}, topics...))
-	if err != nil {
-		return nil, err
-	}
-	dirs, err := Describe(ctx, cl, brokers, topics)
-	all := []error{err}
-	for _, name := range topics {
-		if err := known.Err(name); err != nil {
-			all = append(all, fmt.Errorf("topic %s: %w", command.Text(name), err))
-		}
-	}
-	for _, d := range dirs {
-		all = append(all, d.failure())
-	}
-	return dirs, errors.Join(all...)
-}
-
-func printDirs(t io.Writer, dirs []Dir) {
+func printDirs(t io.Writer, dirs []logdir.Dir) {
 	fmt.Fprintln(t, "BROKER\tDIRECTORY\tREPLICAS\tSIZE\tFREE\tTOTAL\tUSED\tSTATE")
 	for _, d := range dirs {
 		if d.Err != nil {
-			fmt.Fprintf(t, "%d\t%s\t-\t-\t-\t-\t-\tfailed\n", d.Broker, command.Text(d.Path))
+			fmt.Fprintf(t, "%d\t%s\t-\t-\t-\t-\t-\tfailed\n", d.Broker, human.Text(d.Path))
 			continue
 		}
 		space, state := "-\t-\t-", "online"
 		if d.TotalBytes > 0 && d.FreeBytes >= 0 {
-			space = fmt.Sprintf("%s\t%s\t%.0f%%", command.Bytes(d.FreeBytes), command.Bytes(d.TotalBytes), 100-100*float64(d.FreeBytes)/float64(d.TotalBytes))
+			space = fmt.Sprintf("%s\t%s\t%.0f%%", human.Bytes(d.FreeBytes), human.Bytes(d.TotalBytes), 100-100*float64(d.FreeBytes)/float64(d.TotalBytes))
 		}
 		if d.Cordoned {
 			state = "cordoned"
 		}
-		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%s\t%s\n", d.Broker, command.Text(d.Path), len(d.Replicas), command.Bytes(d.Bytes), space, state)
+		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%s\t%s\n", d.Broker, human.Text(d.Path), len(d.Replicas), human.Bytes(d.Bytes), space, state)
 	}
 	for _, d := range dirs {
 		if s := d.Strays; s != nil && s.Folders > 0 {
-			fmt.Fprintf(t, "broker %d: %s also has %s in %s; delete %s if no records are missing\n", d.Broker, command.Text(d.Path),
-				command.Bytes(s.Bytes), client.Count(s.Folders, "stray folder", "stray folders"), command.Text(d.Path+"/*-stray"))
+			fmt.Fprintf(t, "broker %d: %s also has %s in %s; delete %s if no records are missing\n", d.Broker, human.Text(d.Path),
+				human.Bytes(s.Bytes), human.Count(s.Folders, "stray folder", "stray folders"), human.Text(d.Path+"/*-stray"))
 		}
 	}
 }
 
-func printReplicas(t io.Writer, dirs []Dir) {
+func printReplicas(t io.Writer, dirs []logdir.Dir) {
 	fmt.Fprintln(t, "BROKER\tDIRECTORY\tTOPIC\tPARTITION\tSIZE\tLAG\tSTATE")
 	for _, d := range dirs {
 		for _, r := range d.Replicas {
@@ -100,7 +85,7 @@ func printReplicas(t io.Writer, dirs []Dir) {
 			if r.Future {
 				state = "copying"
 			}
-			fmt.Fprintf(t, "%d\t%s\t%s\t%d\t%s\t%d\t%s\n", d.Broker, command.Text(d.Path), command.Text(r.Topic), r.Partition, command.Bytes(r.Bytes), r.Lag, state)
+			fmt.Fprintf(t, "%d\t%s\t%s\t%d\t%s\t%d\t%s\n", d.Broker, human.Text(d.Path), human.Text(r.Topic), r.Partition, human.Bytes(r.Bytes), r.Lag, state)
 		}
 	}
 }

@@ -16,9 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // flags are the flags of gregor produce.
@@ -55,7 +57,7 @@ timestamps, also binary ones and nulls.`,
   gregor consume orders -o json | gregor produce copy --input json --keep-partitions`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return command.Usage("name one topic: gregor produce TOPIC")
+				return human.Usage("name one topic: gregor produce TOPIC")
 			}
 			return nil
 		},
@@ -94,12 +96,12 @@ func Options(acks, codec string) ([]kgo.Opt, error) {
 	case "0":
 		out = append(out, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
 	default:
-		return nil, command.Usage("acks %q: write all, 1 or 0", acks)
+		return nil, human.Usage("acks %q: write all, 1 or 0", acks)
 	}
 	codecs := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
 	c, ok := codecs[codec]
 	if !ok {
-		return nil, command.Usage("compression %q: write none, gzip, snappy, lz4 or zstd", codec)
+		return nil, human.Usage("compression %q: write none, gzip, snappy, lz4 or zstd", codec)
 	}
 	return append(out, kgo.ProducerBatchCompression(c)), nil
 }
@@ -152,11 +154,11 @@ func (f *flags) run(cmd *cobra.Command, topic string) error {
 		}
 		return errors.Join(err, command.JSON(cmd.OutOrStdout(), []map[string]any{result}))
 	}
-	result := command.Result(settings.dryRun, "written")
+	result := human.Result(settings.dryRun, "written")
 	if f.acks == "0" && !settings.dryRun {
 		result = "sent; with --acks 0 no broker says whether it has taken them"
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s %s\n", topic, client.Count(written, "record", "records"), result)
+	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s %s\n", topic, human.Count(written, "record", "records"), result)
 	return err
 }
 
@@ -173,9 +175,9 @@ func (f *flags) settings(cmd *cobra.Command, topic string) (Settings, error) {
 	hasher, known := hashers[f.partitioner]
 	switch {
 	case !known:
-		return s, command.Usage("--partitioner %q: write %s", f.partitioner, partitionerHelp)
+		return s, human.Usage("--partitioner %q: write %s", f.partitioner, partitionerHelp)
 	case cmd.Flags().Changed("partitioner") && (f.keepPartitions || cmd.Flags().Changed("partition")):
-		return s, command.Usage("--partitioner excludes --partition and --keep-partitions")
+		return s, human.Usage("--partitioner excludes --partition and --keep-partitions")
 	}
 	s.hasher, s.dryRun = hasher, command.DryRun(cmd)
 	reported := 0
@@ -185,7 +187,7 @@ func (f *flags) settings(cmd *cobra.Command, topic string) (Settings, error) {
 		}
 	}
 	if f.timeout <= 0 {
-		return s, command.Usage("--timeout %v: write a duration like 30s", f.timeout)
+		return s, human.Usage("--timeout %v: write a duration like 30s", f.timeout)
 	}
 	if client.IsEmbedded(cmd.Context()) { // the standard error and the profiles belong to another program
 		s.Report = func(_ int, err error) { fmt.Fprintln(cmd.ErrOrStderr(), err) }
@@ -196,7 +198,7 @@ func (f *flags) settings(cmd *cobra.Command, topic string) (Settings, error) {
 		return s, err
 	}
 	if s.Limit.Bytes, err = strconv.Atoi(strings.TrimSpace(text)); err != nil || s.Limit.Bytes < 1 {
-		return s, command.Usage("%s=%s: write a number of bytes from 1 on", s.Limit.Property, text)
+		return s, human.Usage("%s=%s: write a number of bytes from 1 on", s.Limit.Property, text)
 	}
 	return s, nil
 }
@@ -205,10 +207,10 @@ func (f *flags) settings(cmd *cobra.Command, topic string) (Settings, error) {
 func (o Outcome) asError(topic string) error {
 	var errs []error
 	if len(o.Failed) > 0 {
-		errs = append(errs, fmt.Errorf("%s bad or refused, and not written: %s", client.Count(len(o.Failed), "line was", "lines were"), LineNumbers(o.Failed)))
+		errs = append(errs, fmt.Errorf("%s bad or refused, and not written: %s", human.Count(len(o.Failed), "line was", "lines were"), LineNumbers(o.Failed)))
 	}
 	if len(o.Unanswered) > 0 {
-		errs = append(errs, fmt.Errorf("%s not acknowledged, and may be missing: %s", client.Count(len(o.Unanswered), "line was", "lines were"), LineNumbers(o.Unanswered)))
+		errs = append(errs, fmt.Errorf("%s not acknowledged, and may be missing: %s", human.Count(len(o.Unanswered), "line was", "lines were"), LineNumbers(o.Unanswered)))
 	}
 	stopped := WithMissingACL(o.Stopped, topic)
 	if o.Next > 0 {
@@ -230,11 +232,11 @@ func WithMissingACL(err error, topic string) error {
 
 // countPartitions returns an error if the topic or the wanted partition does not exist.
 func countPartitions(ctx context.Context, cl *kgo.Client, topic string, wanted int32) (int32, error) {
-	found, err := client.FindTopics(ctx, cl, topic)
+	found, err := admin.FindTopics(ctx, cl, topic)
 	if err != nil {
 		return 0, err
 	}
-	if err := client.TopicError(found[topic]); err != nil {
+	if err := admin.TopicError(found[topic]); err != nil {
 		return 0, err
 	}
 	n := int32(len(found[topic].Partitions))

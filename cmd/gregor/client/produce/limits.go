@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
 )
 
 // batchOverhead is the size of the header of a batch, and recordOverhead the largest size of a record's length,

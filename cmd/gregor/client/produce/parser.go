@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // parser converts the lines of gregor produce to records, as the flags say.
@@ -22,15 +22,15 @@ type parser struct {
 func (f *flags) newParser(topic string, hasPartition bool) (*parser, error) {
 	switch isJSON := f.input == "json"; {
 	case !isJSON && f.input != "text":
-		return nil, command.Usage("--input %q: write text or json", f.input)
+		return nil, human.Usage("--input %q: write text or json", f.input)
 	case isJSON && (f.keySeparator != "" || f.null != ""):
-		return nil, command.Usage("--input json has keys and nulls of its own; leave out --key-separator and --null")
+		return nil, human.Usage("--input json has keys and nulls of its own; leave out --key-separator and --null")
 	case f.keepPartitions && (!isJSON || hasPartition):
-		return nil, command.Usage("--keep-partitions needs --input json, and excludes --partition")
+		return nil, human.Usage("--keep-partitions needs --input json, and excludes --partition")
 	case f.partition < 0:
-		return nil, command.Usage("--partition %d: write a number from 0 on", f.partition)
+		return nil, human.Usage("--partition %d: write a number from 0 on", f.partition)
 	case f.null != "" && f.null == f.keySeparator:
-		return nil, command.Usage("--null must differ from --key-separator")
+		return nil, human.Usage("--null must differ from --key-separator")
 	}
 	p := &parser{flags: f, topic: topic, partition: -1}
 	if hasPartition {
@@ -39,7 +39,7 @@ func (f *flags) newParser(topic string, hasPartition bool) (*parser, error) {
 	for _, header := range f.headers {
 		key, value, ok := strings.Cut(header, "=")
 		if !ok || key == "" {
-			return nil, command.Usage("--header %q: write key=value", header)
+			return nil, human.Usage("--header %q: write key=value", header)
 		}
 		p.common = append(p.common, kgo.RecordHeader{Key: key, Value: []byte(value)})
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/serde"
 )
 
@@ -36,7 +37,7 @@ func (s *partSchema) register(cmd *cobra.Command, part schema.Part) {
 
 func (s *partSchema) check(cmd *cobra.Command) (err error) {
 	if s.subject == "" && (cmd.Flags().Changed(s.flag) || s.version+s.message != "") {
-		return command.Usage("name a subject with --%s ('gregor schema list' shows them)", s.flag)
+		return human.Usage("name a subject with --%s ('gregor schema list' shows them)", s.flag)
 	}
 	s.number, err = schema.ParseVersion(s.version)
 	return err
@@ -46,13 +47,13 @@ func (s *partSchema) check(cmd *cobra.Command) (err error) {
 func (f *flags) loadSchemas(cmd *cobra.Command) error {
 	switch err := cmp.Or(f.key.check(cmd), f.value.check(cmd)); {
 	case f.RegistryURL != "" && f.key.subject+f.value.subject == "":
-		return command.Usage("--registry needs --schema or --key-schema")
+		return human.Usage("--registry needs --schema or --key-schema")
 	case err != nil || f.key.subject+f.value.subject == "":
 		return err
 	case f.key.subject != "" && f.input == "text" && f.keySeparator == "":
-		return command.Usage("--key-schema needs keys: add --key-separator or --input json")
+		return human.Usage("--key-schema needs keys: add --key-separator or --input json")
 	}
-	r, err := schema.OpenFor(cmd.Context(), &f.Options)
+	r, err := client.OpenRegistry(cmd.Context(), &f.Options)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
@@ -157,10 +158,10 @@ func (s *sender) findCause(ctx context.Context, r *round, lines []line) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkInterval)
 	defer cancel()
-	found, _ := client.FindTopics(ctx, s.cl, s.topic) // the connector reports brokers that do not answer
+	found, _ := admin.FindTopics(ctx, s.cl, s.topic) // the connector reports brokers that do not answer
 	t := found[s.topic]
 	t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p kmsg.MetadataResponseTopicPartition) bool { return !waiting[p.Partition] })
-	if text := client.Leaderless(t, nil); text != "" {
+	if text := admin.Leaderless(t, nil); text != "" {
 		return text
 	}
 	for _, p := range t.Partitions {

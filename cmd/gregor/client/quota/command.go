@@ -1,3 +1,4 @@
+// Package quota has the flags and the output of gregor quota. Package admin/quota does the work.
 package quota
 
 import (
@@ -9,8 +10,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // Command returns gregor quota.
@@ -45,7 +48,7 @@ that has no quota of its own. Each broker enforces the whole quota. The keys:
 }
 
 // withEntity adds the flags that choose an entity to a command.
-func withEntity(o *client.Options, run func(*cobra.Command, *client.Options, Entity, []string) error, cmd *cobra.Command) *cobra.Command {
+func withEntity(o *client.Options, run func(*cobra.Command, *client.Options, quota.Entity, []string) error, cmd *cobra.Command) *cobra.Command {
 	f := cmd.Flags()
 	f.String("user", "", "`name` of a user, without User:")
 	f.String("client-id", "", "a client `id`")
@@ -54,12 +57,12 @@ func withEntity(o *client.Options, run func(*cobra.Command, *client.Options, Ent
 	f.Bool("default-client-id", false, "the default for client ids")
 	f.Bool("default-ip", false, "the default for addresses")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		e := Entity{}
-		for _, kind := range EntityTypes {
+		e := quota.Entity{}
+		for _, kind := range quota.EntityTypes {
 			name, isDefault := f.Lookup(kind).Value.String(), f.Lookup("default-"+kind).Value.String() == "true"
 			switch {
 			case f.Changed(kind) && (isDefault || name == ""):
-				return command.Usage("give either --%s with a name, or --default-%[1]s", kind)
+				return human.Usage("give either --%s with a name, or --default-%[1]s", kind)
 			case f.Changed(kind):
 				e[kind] = &name
 			case isDefault:
@@ -67,10 +70,10 @@ func withEntity(o *client.Options, run func(*cobra.Command, *client.Options, Ent
 			}
 		}
 		if _, ok := e["ip"]; ok && len(e) > 1 {
-			return command.Usage("a quota for an address cannot name a user or a client id")
+			return human.Usage("a quota for an address cannot name a user or a client id")
 		}
 		if len(e) == 0 && cmd.Name() != "list" {
-			return command.Usage("say whose quota it is, with --user, --client-id, --ip or one of their defaults, such as --default-user")
+			return human.Usage("say whose quota it is, with --user, --client-id, --ip or one of their defaults, such as --default-user")
 		}
 		if err := client.CheckUserName(cmd.Context(), f.Lookup("user").Value.String(), cmd.Name() == "set"); err != nil {
 			return err
@@ -80,63 +83,65 @@ func withEntity(o *client.Options, run func(*cobra.Command, *client.Options, Ent
 	return cmd
 }
 
-func list(cmd *cobra.Command, o *client.Options, e Entity, _ []string) error {
-	return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]Quota, error) { return Describe(ctx, cl, e, false) }, printQuotas)
+func list(cmd *cobra.Command, o *client.Options, e quota.Entity, _ []string) error {
+	return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]quota.Quota, error) {
+		return quota.Describe(ctx, cl, e, false)
+	}, printQuotas)
 }
 
-func set(cmd *cobra.Command, o *client.Options, e Entity, pairs []string) error {
-	var quotas []Quota
+func set(cmd *cobra.Command, o *client.Options, e quota.Entity, pairs []string) error {
+	var quotas []quota.Quota
 	for _, pair := range pairs {
 		q, err := e.Parse(pair)
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(quotas, func(other Quota) bool { return other.Key == q.Key }) {
-			return command.Usage("%s is given twice", q.Key)
+		if slices.ContainsFunc(quotas, func(other quota.Quota) bool { return other.Key == q.Key }) {
+			return human.Usage("%s is given twice", q.Key)
 		}
 		quotas = append(quotas, q)
 	}
-	return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]Quota, error) {
-		if err := alter(ctx, cl, e, quotas, nil, command.DryRun(cmd)); err != nil {
+	return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]quota.Quota, error) {
+		if err := quota.Alter(ctx, cl, e, quotas, nil, command.DryRun(cmd)); err != nil {
 			return nil, err
 		}
 		return quotas, nil
-	}, printChange(command.Result(command.DryRun(cmd), "set")))
+	}, printChange(human.Result(command.DryRun(cmd), "set")))
 }
 
-func unset(cmd *cobra.Command, o *client.Options, e Entity, keys []string) error {
+func unset(cmd *cobra.Command, o *client.Options, e quota.Entity, keys []string) error {
 	for _, key := range keys {
-		if err := e.checkKey(key); err != nil {
+		if err := e.CheckKey(key); err != nil {
 			return err
 		}
 	}
 	if keys = slices.Compact(slices.Sorted(slices.Values(keys))); len(keys) == 0 {
 		keys = e.Keys()
 	}
-	return client.Show(cmd, o, client.Destructive(cmd, o, "", func(ctx context.Context, cl *kgo.Client) ([]Quota, error) {
-		before, err := Describe(ctx, cl, e, true)
+	return client.Show(cmd, o, client.Destructive(cmd, o, "", func(ctx context.Context, cl *kgo.Client) ([]quota.Quota, error) {
+		before, err := quota.Describe(ctx, cl, e, true)
 		if err == nil {
-			err = alter(ctx, cl, e, nil, keys, command.DryRun(cmd))
+			err = quota.Alter(ctx, cl, e, nil, keys, command.DryRun(cmd))
 		}
 		if err != nil {
 			return nil, err
 		}
-		return slices.DeleteFunc(before, func(q Quota) bool { return !slices.Contains(keys, q.Key) }), nil
-	}), printChange(command.Result(command.DryRun(cmd), "removed")))
+		return slices.DeleteFunc(before, func(q quota.Quota) bool { return !slices.Contains(keys, q.Key) }), nil
+	}), printChange(human.Result(command.DryRun(cmd), "removed")))
 }
 
-func printQuotas(t io.Writer, list []Quota) {
+func printQuotas(t io.Writer, list []quota.Quota) {
 	fmt.Fprintln(t, "USER\tCLIENT ID\tIP\tQUOTA\tLIMIT")
 	for _, q := range list {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", q.Entity.cell("user"), q.Entity.cell("client-id"), q.Entity.cell("ip"), command.Text(q.Key), q.Limit())
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", q.Entity.Cell("user"), q.Entity.Cell("client-id"), q.Entity.Cell("ip"), human.Text(q.Key), q.Limit())
 	}
 }
 
-func printChange(done string) func(io.Writer, []Quota) {
-	return func(t io.Writer, list []Quota) {
+func printChange(done string) func(io.Writer, []quota.Quota) {
+	return func(t io.Writer, list []quota.Quota) {
 		if len(list) > 0 {
 			printQuotas(t, list)
 		}
-		fmt.Fprintln(t, client.Count(len(list), "quota", "quotas"), done)
+		fmt.Fprintln(t, human.Count(len(list), "quota", "quotas"), done)
 	}
 }

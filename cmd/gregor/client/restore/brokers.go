@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/broker/forward"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -21,7 +20,7 @@ import (
 
 // checkBrokers returns the brokers' settings of remote storage, if each could lead a restored partition.
 func checkBrokers(ctx context.Context, cl *kgo.Client) ([]*configs.Values, error) {
-	cluster, err := kadm.NewClient(cl).BrokerMetadata(ctx)
+	cluster, err := admin.Brokers(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
@@ -36,12 +35,7 @@ func checkBrokers(ctx context.Context, cl *kgo.Client) ([]*configs.Values, error
 }
 
 func checkBroker(ctx context.Context, broker kmsg.Requestor, id int32) (*configs.Values, error) {
-	req := tiered.ReplicasRequest(nil)
-	extensions.StraysTag.Ask(&req.UnknownTags) // only gregor answers it
-	disks, err := req.RequestWith(ctx, broker)
-	if err == nil {
-		err = kerr.ErrorForCode(disks.ErrorCode)
-	}
+	disks, err := admin.DescribeLogDirs(ctx, broker, admin.NoPartitions, extensions.StraysTag.Ask) // only gregor answers it
 	if err != nil {
 		return nil, err
 	}
@@ -50,11 +44,7 @@ func checkBroker(ctx context.Context, broker kmsg.Requestor, id int32) (*configs
 			return nil, errors.New("it runs Apache Kafka, which would begin a restored partition at offset 0; all brokers must run gregor")
 		}
 	}
-	resp, err := tiered.SettingsRequest(id).RequestWith(ctx, broker)
-	if err != nil {
-		return nil, err
-	}
-	settings, err := tiered.Settings(resp)
+	settings, err := tiered.Settings(ctx, broker, id)
 	if err == nil && !settings.HasRemoteStore() {
 		err = fmt.Errorf("it has no remote storage; set %s, and restart it", prop.GregorRemoteStorageURL)
 	}
@@ -67,16 +57,16 @@ func awaitsTieredTopic(ctx context.Context, cl *kgo.Client, brokers []*configs.V
 	if len(brokers) != 1 || brokers[0].IsSet(prop.OffsetsTopicReplicationFactor) {
 		return false
 	}
-	found, err := offsets.Describe(ctx, cl, []string{ids.RemoteMetadataTopic}) // reading the topic reports other errors
+	found, err := admin.DescribeTopics(ctx, cl, []string{ids.RemoteMetadataTopic}) // reading the topic reports other errors
 	return err == nil && errors.Is(found.Err(ids.RemoteMetadataTopic), kerr.UnknownTopicOrPartition)
 }
 
 func createMetadataTopic(ctx context.Context, cl *kgo.Client, broker *configs.Values) error {
-	spec, settings := forward.RemoteMetadataSpec(broker, 1), map[string]*string{}
+	spec, settings := broker.RemoteMetadataSpec(1), map[string]*string{}
 	for key, value := range spec.Configs {
 		settings[key] = &value
 	}
-	_, err := kadm.NewClient(cl).CreateTopic(ctx, spec.Partitions, spec.ReplicationFactor, settings, ids.RemoteMetadataTopic)
+	_, err := topic.Create(ctx, cl, topic.Spec(ids.RemoteMetadataTopic, spec.Partitions, spec.ReplicationFactor, settings), topic.How{})
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("create %s: %w", ids.RemoteMetadataTopic, err)
 	}

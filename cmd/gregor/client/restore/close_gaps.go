@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/remote"
@@ -22,7 +22,7 @@ var errOtherHistory = errors.New("the cluster has the other history; to get this
 // planRefills finds the segments that close gaps in topics that exist, as after the loss of __remote_log_metadata.
 func (r *restorer) planRefills(ctx context.Context) error {
 	list := r.with(Exists)
-	found, err := offsets.Describe(ctx, r.cl, names(list))
+	found, err := admin.DescribeTopics(ctx, r.cl, names(list))
 	if err != nil || len(list) == 0 {
 		return err
 	}
@@ -30,12 +30,12 @@ func (r *restorer) planRefills(ctx context.Context) error {
 	for _, t := range list {
 		all = append(all, found.Partitions(t.Topic)...)
 	}
-	starts, localStarts := found.List(ctx, r.cl, all, offsets.Start), found.List(ctx, r.cl, all, offsets.LocalStart)
+	starts, localStarts := found.ListOffsets(ctx, r.cl, all, admin.LogStart), found.ListOffsets(ctx, r.cl, all, admin.LocalStart)
 	hidden, err := tiered.HiddenSegments(ctx, r.cl, found, all)
 	if err != nil {
 		return err
 	}
-	ends := found.List(ctx, r.cl, all, offsets.End)
+	ends := found.ListOffsets(ctx, r.cl, all, admin.LogEnd)
 	if r.metadata == nil {
 		if r.metadata, err = tiered.ReadMetadata(ctx, r.cl); err != nil {
 			return err
@@ -47,11 +47,11 @@ func (r *restorer) planRefills(ctx context.Context) error {
 		var records []catalog.Record
 		for _, p := range t.Partitions {
 			tp := p.id.TopicPartition
-			if t.fail(offsets.Failed(tp, cmp.Or(found.CheckLeader(tp), starts[tp].Err, localStarts[tp].Err))); t.Result == Failed {
+			if t.fail(admin.PartitionError(tp, cmp.Or(found.CheckLeader(tp), starts[tp].Err, localStarts[tp].Err))); t.Result == Failed {
 				break
 			}
 			if hidden[tp] > 0 || ends[tp].Err == nil && ends[tp].Offset < p.End {
-				t.fail(offsets.Failed(tp, errHidden))
+				t.fail(admin.PartitionError(tp, errHidden))
 			}
 			known, epoch := r.metadata.Log(p.id), ids.LeaderEpoch(found[t.Topic].Partitions[p.Partition].LeaderEpoch)
 			gaps := tiered.Gaps(known.Entries(), ids.Offset(starts[tp].Offset), ids.Offset(localStarts[tp].Offset))
@@ -60,7 +60,7 @@ func (r *restorer) planRefills(ctx context.Context) error {
 				return known.State(o.ID) == catalog.CopyStarted || known.State(o.ID) == catalog.DeleteStarted
 			})
 			if p.hasOtherHistory(known, gaps) {
-				t.fail(offsets.Failed(tp, errOtherHistory))
+				t.fail(admin.PartitionError(tp, errOtherHistory))
 			}
 			for _, g := range gaps {
 				if view := (catalog.View{Pieces: p.pieces}); view.Missing(g.From, g.To) > 0 {

@@ -19,10 +19,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/remote"
@@ -93,28 +94,28 @@ func (f *flags) check(cmd *cobra.Command, names []string) (map[string]string, er
 	}
 	switch misplaced := slices.IndexFunc(itsFlags, cmd.Flags().Changed); {
 	case (f.store == "") == (f.from == ""):
-		return nil, command.Usage("either name the backup with --from FOLDER|URL, or name the store of tiered topics with --store URL|FILE")
+		return nil, human.Usage("either name the backup with --from FOLDER|URL, or name the store of tiered topics with --store URL|FILE")
 	case misplaced >= 0:
-		return nil, command.Usage("--%s works only with %s", itsFlags[misplaced], other)
+		return nil, human.Usage("--%s works only with %s", itsFlags[misplaced], other)
 	case cmd.Flags().Changed("as") && (f.as == "" || len(names) != 1):
-		return nil, command.Usage("--as needs a new name, and exactly one topic")
+		return nil, human.Usage("--as needs a new name, and exactly one topic")
 	case f.history != "" && f.history != older && f.history != newer:
-		return nil, command.Usage("--history must be older or newer")
+		return nil, human.Usage("--history must be older or newer")
 	case slices.Contains(names, ""):
-		return nil, command.Usage("the name of a topic is empty")
+		return nil, human.Usage("the name of a topic is empty")
 	case cmd.Flags().Changed("partitions") && (f.partitions < 1 || f.partitions > maxPartitions):
-		return nil, command.Usage("--partitions must be from 1 to %d", maxPartitions)
+		return nil, human.Usage("--partitions must be from 1 to %d", maxPartitions)
 	case cmd.Flags().Changed("replicas") && f.replicas < 1:
-		return nil, command.Usage("--replicas must be at least 1; omit it for the broker's default")
+		return nil, human.Usage("--replicas must be at least 1; omit it for the broker's default")
 	}
 	configs := map[string]string{}
 	for _, c := range f.configs {
 		key, value, err := config.ParsePair(c)
 		if configs[key] = value; err != nil {
-			return nil, command.Usage("--config %v", err)
+			return nil, human.Usage("--config %v", err)
 		}
 		if f.store != "" && key == prop.RemoteStorageEnable.Name() && !tiered.IsTiered(configs) {
-			return nil, command.Usage("--config %s: the records of a restored topic stay in remote storage", c)
+			return nil, human.Usage("--config %s: the records of a restored topic stay in remote storage", c)
 		}
 	}
 	_, err := command.WantsJSON(f.Output)

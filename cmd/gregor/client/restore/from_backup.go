@@ -14,9 +14,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/storage/remote"
 )
@@ -33,7 +35,7 @@ type Copied struct {
 	Result     string    `json:"result"`
 
 	source  *backup.Topic
-	leaders *backup.Leaders
+	leaders *admin.Leaders
 	created bool
 	configs map[string]string // of the finished topic
 	err     error
@@ -67,7 +69,7 @@ type fromBackup struct {
 func (r *fromBackup) note(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.notes = append(r.notes, command.Text(fmt.Sprintf(format, args...)))
+	r.notes = append(r.notes, human.Text(fmt.Sprintf(format, args...)))
 }
 
 func (r *fromBackup) waitLimit() time.Duration { return r.waits.Next(backup.DefaultWait) }
@@ -258,6 +260,6 @@ func printCopied(w io.Writer, list []*Copied) {
 		if !t.Saved.IsZero() {
 			saved = t.Saved.Format(time.RFC3339)
 		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%d\t%s\t%s\n", command.Text(t.Topic), len(t.Partitions), t.Replicas, count, command.Bytes(t.Bytes), len(t.Groups), saved, t.Result)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%d\t%s\t%s\n", human.Text(t.Topic), len(t.Partitions), t.Replicas, count, human.Bytes(t.Bytes), len(t.Groups), saved, t.Result)
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
 
@@ -28,7 +28,7 @@ func (r *fromBackup) eachGroup(ctx context.Context, t *Copied, step func(group s
 		}
 	}
 	for _, name := range t.Groups {
-		_, err := client.Coordinator(ctx, r.cl, name)
+		_, err := admin.Coordinator(ctx, r.cl, name)
 		if err == nil && byGroup[name] != nil {
 			err = step(name, byGroup[name])
 		}
@@ -36,7 +36,7 @@ func (r *fromBackup) eachGroup(ctx context.Context, t *Copied, step func(group s
 			err = logread.Permanent(errors.New("it has members; stop them first"))
 		}
 		if err != nil {
-			return fmt.Errorf("group %s: %w; or add --no-groups", command.Text(name), err)
+			return fmt.Errorf("group %s: %w; or add --no-groups", human.Text(name), err)
 		}
 	}
 	return nil
@@ -69,7 +69,7 @@ func (r *fromBackup) addOffsets(ctx context.Context, t *Copied) error {
 		return r.commit(ctx, t.Topic, group, saved)
 	})
 	if err == nil && lacking > 0 {
-		r.note("%s exists, and gets the missing offsets of %s.", t.Topic, client.Count(lacking, "group", "groups"))
+		r.note("%s exists, and gets the missing offsets of %s.", t.Topic, human.Count(lacking, "group", "groups"))
 	}
 	return err
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -47,7 +47,7 @@ func (r *fromBackup) findLeftOut(ctx context.Context, t *Copied, partition int, 
 		if s.End > end {
 			break
 		}
-		v, err := t.leaders.BatchAt(ctx, int32(partition), r.waitLimit(), s.End-1)
+		v, err := backup.BatchAt(ctx, t.leaders, int32(partition), r.waitLimit(), s.End-1)
 		switch {
 		case err != nil:
 			return err
@@ -105,7 +105,7 @@ func (r *fromBackup) copyPartition(ctx context.Context, t *Copied, partition int
 
 // logWriter sends consecutive batches to a partition. The leader ignores those that it has, so any request may be repeated.
 type logWriter struct {
-	leaders   *backup.Leaders
+	leaders   *admin.Leaders
 	waitLimit func() time.Duration
 	partition int32
 	batches   []byte
@@ -142,7 +142,7 @@ func (w *logWriter) flush(ctx context.Context) error {
 		req.Acks, req.Topics = -1, []kmsg.ProduceRequestTopic{{Topic: at.Topic, TopicID: at.TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{p}}}
 		resp, err := req.RequestWith(ctx, leader)
 		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			return cmp.Or(err, offsets.ErrNoAnswer)
+			return cmp.Or(err, admin.ErrNoAnswer)
 		}
 		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	})
@@ -155,7 +155,7 @@ func (w *logWriter) deleteBefore(ctx context.Context, start int64) error {
 		req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: at.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: w.partition, Offset: start}}}}
 		resp, err := req.RequestWith(ctx, leader)
 		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			return cmp.Or(err, offsets.ErrNoAnswer)
+			return cmp.Or(err, admin.ErrNoAnswer)
 		}
 		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	})

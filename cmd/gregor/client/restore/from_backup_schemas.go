@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/broker/registry/subjects"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 	"github.com/gregorbroker/gregor/storage/remote"
 )
 
@@ -45,7 +45,7 @@ func (r *fromBackup) noteMissingSchemas(ctx context.Context) {
 	if r.saved.Topic(ids.SchemasTopic) == nil || slices.ContainsFunc(r.topics, func(t *Copied) bool { return t.Topic == ids.SchemasTopic }) {
 		return
 	}
-	if found, err := client.FindTopics(ctx, r.cl, ids.SchemasTopic); err == nil && found[ids.SchemasTopic].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+	if found, err := admin.FindTopics(ctx, r.cl, ids.SchemasTopic); err == nil && found[ids.SchemasTopic].ErrorCode == kerr.UnknownTopicOrPartition.Code {
 		r.note("The cluster lacks the schemas of the backup. Restore the topic %s too, before a producer registers a schema.", ids.SchemasTopic)
 	}
 }

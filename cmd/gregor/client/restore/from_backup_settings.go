@@ -11,12 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/acl"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
@@ -47,14 +47,14 @@ func (r *fromBackup) restoreGroupSettings(ctx context.Context) error {
 
 func (r *fromBackup) addGroupSettings(ctx context.Context) (missing int, failed error) {
 	for name, settings := range r.saved.Groups {
-		own, err := backup.OwnSettings(ctx, r.cl, kmsg.ConfigResourceTypeGroupConfig, name)
+		own, err := config.Get(ctx, r.cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: name}, false)
 		if err == nil && len(own) == 0 {
 			if missing++; r.execute {
 				err = config.Change(ctx, r.cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: name}, settings, nil)
 			}
 		}
 		if err != nil {
-			failed = errors.Join(failed, fmt.Errorf("%s: %w", command.Text(name), err))
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", human.Text(name), err))
 		}
 	}
 	return missing, failed
@@ -85,7 +85,7 @@ func (r *fromBackup) addUsers(ctx context.Context) (missing int, _ error) {
 		extensions.CredentialTag.Set(&req.Upsertions[0].UnknownTags, c.Keys)
 		resp, err := req.RequestWith(ctx, r.cl)
 		if err != nil || len(resp.Results) != 1 {
-			return 0, cmp.Or(err, offsets.ErrNoAnswer)
+			return 0, cmp.Or(err, admin.ErrNoAnswer)
 		}
 		if err := kerr.ErrorForCode(resp.Results[0].ErrorCode); errors.Is(err, kerr.UnacceptableCredential) {
 			return 0, logread.Permanent(errors.New("the active controller cannot store a saved credential; all controllers must run this release of gregor"))
@@ -101,7 +101,7 @@ func (r *fromBackup) addQuotas(ctx context.Context) (missing int, _ error) {
 		present, err := quota.Describe(ctx, r.cl, q.Entity, true)
 		if err == nil && !slices.ContainsFunc(present, func(p quota.Quota) bool { return p.Key == q.Key }) {
 			if missing++; r.execute {
-				err = quota.Alter(ctx, r.cl, q.Entity, []quota.Quota{q}, nil)
+				err = quota.Alter(ctx, r.cl, q.Entity, []quota.Quota{q}, nil, false)
 			}
 		}
 		if err != nil {

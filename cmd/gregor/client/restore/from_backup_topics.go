@@ -14,16 +14,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -32,36 +31,29 @@ import (
 
 // readCluster checks that every broker accepts the batches of a backup, and reads what new topics depend on.
 func (r *fromBackup) readCluster(ctx context.Context) error {
-	cluster, err := kadm.NewClient(r.cl).BrokerMetadata(ctx)
+	cluster, err := admin.Brokers(ctx, r.cl)
 	if err != nil {
 		return err
 	}
 	r.brokers, r.hasStore = len(cluster.Brokers), true
 	for _, b := range cluster.Brokers {
-		req := kmsg.NewPtrApiVersionsRequest()
-		req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor-restore", "1"
-		extensions.Ask(req, extensions.RestoredBatches)
-		versions, err := req.RequestWith(ctx, r.cl.Broker(int(b.NodeID)))
+		versions, err := admin.Versions(ctx, r.cl.Broker(int(b.NodeID)), extensions.RestoredBatches)
 		if err != nil {
 			return fmt.Errorf("broker %d: %w", b.NodeID, err)
 		}
 		if !extensions.Supports(extensions.PeerOf(versions), extensions.RestoredBatches) {
 			return logread.Permanent(fmt.Errorf("broker %d runs Apache Kafka or an earlier gregor, which cannot give records their old offsets; all brokers must run this release", b.NodeID))
 		}
-		resp, err := tiered.SettingsRequest(b.NodeID).RequestWith(ctx, r.cl.Broker(int(b.NodeID)))
+		settings, err := tiered.Settings(ctx, r.cl.Broker(int(b.NodeID)), b.NodeID)
 		if err != nil {
 			return fmt.Errorf("broker %d: %w", b.NodeID, err)
-		}
-		settings, err := tiered.Settings(resp)
-		if err != nil {
-			return err
 		}
 		r.hasStore = r.hasStore && settings.HasRemoteStore()
 	}
 	if err := r.checkRights(ctx); err != nil {
 		return err
 	}
-	probe, err := r.sendCreate(ctx, defaultsProbe("gregor-restore-"+rand.Text()), true)
+	probe, err := topic.Create(ctx, r.cl, defaultsProbe("gregor-restore-"+rand.Text()), creating(true))
 	r.defaults = map[string]string{}
 	for _, c := range probe.Configs {
 		r.defaults[c.Name] = *cmp.Or(c.Value, new(""))
@@ -91,16 +83,6 @@ func (r *fromBackup) noteDeleted(ctx context.Context) {
 	}
 }
 
-func (r *fromBackup) sendCreate(ctx context.Context, t kmsg.CreateTopicsRequestTopic, validateOnly bool) (a kmsg.CreateTopicsResponseTopic, _ error) {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.ValidateOnly, req.Topics = validateOnly, append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, r.cl)
-	if err != nil || len(resp.Topics) != 1 {
-		return a, cmp.Or(err, offsets.ErrNoAnswer)
-	}
-	return resp.Topics[0], config.NewError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
-}
-
 // idSuffix returns the second half of a restored topic's id, by which a repeated command recognizes the topic. The first half
 // is random: disks and the store may still have data of the old id, or of an earlier restore.
 func idSuffix(t *backup.Topic) []byte {
@@ -117,12 +99,12 @@ func idSuffix(t *backup.Topic) []byte {
 
 // planTopic finds out whether a topic can be restored or continued. It changes nothing.
 func (r *fromBackup) planTopic(ctx context.Context, t *Copied) error {
-	found, err := client.FindTopics(ctx, r.cl, t.Topic)
+	found, err := admin.FindTopics(ctx, r.cl, t.Topic)
 	if err != nil {
 		return err
 	}
 	present := found[t.Topic]
-	t.configs, t.leaders = r.finalConfigs(t.source, time.Now()), &backup.Leaders{Client: r.cl, Topic: t.Topic, ID: present.TopicID}
+	t.configs, t.leaders = r.finalConfigs(t.source, time.Now()), &admin.Leaders{Client: r.cl, Topic: t.Topic, ID: present.TopicID}
 	if present.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 		if t.leaders.ID, err = ids.RandomUUID(rand.Reader); err != nil {
 			return err
@@ -130,17 +112,17 @@ func (r *fromBackup) planTopic(ctx context.Context, t *Copied) error {
 		copy(t.leaders.ID[8:], idSuffix(t.source))
 		return r.create(ctx, t, t.configs, true)
 	}
-	own, err := backup.OwnSettings(ctx, r.cl, kmsg.ConfigResourceTypeTopic, t.Topic)
+	own, err := config.Get(ctx, r.cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: t.Topic}, false)
 	restored := bytes.Equal(present.TopicID[8:], idSuffix(t.source))
 	switch err = cmp.Or(kerr.ErrorForCode(present.ErrorCode), err); {
 	case err != nil:
 		return err
-	case restored && backup.IsRestoring(own):
+	case restored && admin.IsRestoring(own):
 		t.created = true
 		return nil
 	case restored || present.TopicID == t.source.ID:
 		return r.compareExisting(ctx, t)
-	case backup.IsRestoring(own):
+	case admin.IsRestoring(own):
 		return logread.Permanent(errors.New("it has a part of another run; choose that one with --run, or delete the topic"))
 	}
 	return logread.Permanent(errors.New("the cluster has another topic of this name; delete it, or restore beside it with --as"))
@@ -158,7 +140,7 @@ func (r *fromBackup) compareExisting(ctx context.Context, t *Copied) error {
 		}
 		same := start <= p.Start && end >= p.End
 		if same && t.leaders.ID == t.source.ID {
-			if same, err = t.leaders.HasEndOf(ctx, int32(i), r.waitLimit(), &p); err != nil {
+			if same, err = backup.HasEndOf(ctx, t.leaders, int32(i), r.waitLimit(), &p); err != nil {
 				return err
 			}
 		}
@@ -216,14 +198,14 @@ func (r *fromBackup) noteChanges(t *Copied) {
 		r.note("%s gets no tiered storage, so the brokers' disks need room for all its records.", t.Topic)
 	}
 	if r.replicas == 0 && t.Replicas < t.source.Replicas {
-		r.note("%s had %d replicas, but the cluster has only %s.", t.Topic, t.source.Replicas, client.Count(r.brokers, "broker", "brokers"))
+		r.note("%s had %d replicas, but the cluster has only %s.", t.Topic, t.source.Replicas, human.Count(r.brokers, "broker", "brokers"))
 	}
 }
 
 func (r *fromBackup) create(ctx context.Context, t *Copied, configs map[string]string, validateOnly bool) error {
 	// Clients that have known the old topic ignore metadata with a lower leader epoch.
 	as := &Topic{Topic: t.Topic, id: t.leaders.ID, epoch: ids.LeaderEpoch(t.source.Epoch), Partitions: make([]*Partition, len(t.Partitions))}
-	a, err := r.sendCreate(ctx, as.specification(t.Replicas, configs), validateOnly)
+	a, err := topic.Create(ctx, r.cl, as.specification(t.Replicas, configs), creating(validateOnly))
 	if err == nil && a.TopicID != as.id {
 		return logread.Permanent(as.checkAnswer(&a, validateOnly))
 	}
@@ -235,9 +217,9 @@ func (r *fromBackup) createTopic(ctx context.Context, t *Copied) error {
 		return nil
 	}
 	configs := maps.Clone(t.configs)
-	maps.Copy(configs, backup.Restoring)
+	maps.Copy(configs, admin.Restoring)
 	err := r.create(ctx, t, configs, false)
-	client.AwaitTopic(ctx, r.cl, t.Topic)
+	admin.AwaitTopic(ctx, r.cl, t.Topic)
 	if errors.Is(err, kerr.TopicAlreadyExists) { // a repeated request, or a second command
 		if again := r.planTopic(ctx, t); again != nil || t.created || t.Result == Exists {
 			return again
@@ -255,7 +237,7 @@ func (r *fromBackup) openTopic(ctx context.Context, t *Copied) error {
 		}
 	}
 	t.configs = r.finalConfigs(t.source, time.Now())
-	remove := slices.DeleteFunc(slices.Sorted(maps.Keys(backup.Restoring)), func(key string) bool { _, set := t.configs[key]; return set })
+	remove := slices.DeleteFunc(slices.Sorted(maps.Keys(admin.Restoring)), func(key string) bool { _, set := t.configs[key]; return set })
 	if err := config.Change(ctx, r.cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: t.Topic}, t.configs, remove); err != nil {
 		return err
 	}
@@ -265,8 +247,8 @@ func (r *fromBackup) openTopic(ctx context.Context, t *Copied) error {
 	defer cancel()
 	for _, b := range r.cl.DiscoveredBrokers() {
 		_ = retry(ctx, func() error {
-			if own, _ := backup.OwnSettings(ctx, b, kmsg.ConfigResourceTypeTopic, t.Topic); backup.IsRestoring(own) {
-				return offsets.ErrNoAnswer
+			if own, _ := config.Get(ctx, b, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: t.Topic}, false); admin.IsRestoring(own) {
+				return admin.ErrNoAnswer
 			}
 			return nil
 		})

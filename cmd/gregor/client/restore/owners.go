@@ -2,15 +2,17 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/storage/remote"
 )
 
@@ -65,16 +67,15 @@ func (r *restorer) checkOwners(ctx context.Context, store *remote.Storage, progr
 // checkSameStore returns an error if a broker names another store. The brokers would take over the topics in that one, which checkOwners does
 // not watch. It may be the original, of a cluster that runs, while the command has read a copy.
 func checkSameStore(ctx context.Context, cl *kgo.Client, store *remote.Storage) error {
-	cluster, err := kadm.NewClient(cl).BrokerMetadata(ctx)
+	cluster, err := admin.Brokers(ctx, cl)
 	if err != nil {
 		return err
 	}
 	for _, b := range cluster.Brokers {
-		resp, err := tiered.ReplicasRequest(nil).RequestWith(ctx, cl.Broker(int(b.NodeID)))
-		if err != nil {
+		used, err := tiered.StoreOf(ctx, cl.Broker(int(b.NodeID)))
+		if err != nil && !errors.As(err, new(*kerr.Error)) { // checkBrokers has reported a refusal, unless all topics exist
 			return fmt.Errorf("broker %d: %w", b.NodeID, err)
 		}
-		used, _ := tiered.StoreOf(resp) // checkBrokers has reported an error, unless all topics exist
 		if used.Store != "" && used.Store != store.String() {
 			return fmt.Errorf("broker %d uses %s, and not %s: give the brokers and --store the same store, or add --same-store if these are two names of one", b.NodeID, used.Store, store)
 		}

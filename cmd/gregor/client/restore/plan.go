@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
@@ -159,7 +159,7 @@ func chooseAll(ctx context.Context, list []*Topic, read stateReader, history str
 	damage, failures := make([]error, len(all)), make([]error, len(all))
 	tiered.InParallel(len(all), func(i int) { damage[i], failures[i] = all[i].chooseHistory(ctx, read, history) })
 	for i, err := range failures {
-		owners[i].fail(offsets.Failed(all[i].id.TopicPartition, err))
+		owners[i].fail(admin.PartitionError(all[i].id.TopicPartition, err))
 	}
 	return errors.Join(damage...)
 }
@@ -182,12 +182,12 @@ func (p *Partition) choose(ctx context.Context, read stateReader, history string
 		lost, err := p.takeLineage(ctx, read, log, last, history)
 		if err == nil && lost != nil {
 			lost = fmt.Errorf("the segment with offsets %d to %d has lost its indexes, so records that were deleted or dropped before it may return: %w", last.Start, last.Last, lost)
-			return errors.Join(damage, offsets.Failed(p.id.TopicPartition, lost)), nil
+			return errors.Join(damage, admin.PartitionError(p.id.TopicPartition, lost)), nil
 		}
 		if !remote.IsDamage(err) {
 			return damage, err
 		}
-		damage = errors.Join(damage, offsets.Failed(p.id.TopicPartition, fmt.Errorf("the segment with offsets %d to %d is left out: %w", last.Start, last.Last, err)))
+		damage = errors.Join(damage, admin.PartitionError(p.id.TopicPartition, fmt.Errorf("the segment with offsets %d to %d is left out: %w", last.Start, last.Last, err)))
 		c.Apply(new(catalog.Updated(last, catalog.DeleteStarted, ids.NoNode, 0)), ids.NoOffset)
 	}
 	return damage, nil

@@ -6,8 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 func printTopics(w io.Writer, list []*Topic) {
@@ -16,10 +15,10 @@ func printTopics(w io.Writer, list []*Topic) {
 			fmt.Fprintln(w)
 		}
 		fmt.Fprintln(w, "TOPIC\tID\tPARTITIONS\tLAST COPY\tRESULT")
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\n", command.Text(t.Topic), t.ID, len(t.Partitions), t.LastCopy.Format(time.RFC3339), t.Result)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\n", human.Text(t.Topic), t.ID, len(t.Partitions), t.LastCopy.Format(time.RFC3339), t.Result)
 		fmt.Fprintln(w, "\nPARTITION\tSTART\tEND\tSEGMENTS\tSIZE\tUNUSED\tGAPS")
 		for _, p := range t.Partitions {
-			fmt.Fprintf(w, "%d\t%d\t%d\t%d\t%s\t%d\t%s\n", p.Partition, p.Start, p.End, p.Segments, command.Bytes(p.Bytes), p.Unused, command.OrDash(command.Join(p.Gaps, ",")))
+			fmt.Fprintf(w, "%d\t%d\t%d\t%d\t%s\t%d\t%s\n", p.Partition, p.Start, p.End, p.Segments, human.Bytes(p.Bytes), p.Unused, human.OrDash(human.Join(p.Gaps, ",")))
 		}
 		printHistories(w, t)
 	}
@@ -54,7 +53,7 @@ func (f *flags) printWarnings(w io.Writer, list []*Topic) {
 		for _, p := range t.Partitions {
 			if n := len(p.OpenTransactions); n > 0 {
 				fmt.Fprintf(w, "%s-%d: the store lacks the end of %s, from offset %d on. These count as aborted.\n",
-					command.Text(t.Topic), p.Partition, client.Count(n, "transaction", "transactions"), p.OpenTransactions[0])
+					human.Text(t.Topic), p.Partition, human.Count(n, "transaction", "transactions"), p.OpenTransactions[0])
 			}
 		}
 	}

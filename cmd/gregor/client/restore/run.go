@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -63,7 +63,7 @@ func names(list []*Topic) []string {
 
 // prepare finds out which topics can be restored. It changes nothing.
 func (r *restorer) prepare(ctx context.Context) error {
-	existing, err := offsets.Describe(ctx, r.cl, names(r.with(Possible)))
+	existing, err := admin.DescribeTopics(ctx, r.cl, names(r.with(Possible)))
 	if err != nil {
 		return err
 	}
@@ -122,14 +122,12 @@ func (r *restorer) planRecords(ctx context.Context) (err error) {
 // addDefaults makes the retention unlimited, because the cluster's default would delete old records at once. That
 // default then applies to the local disks, which would otherwise keep everything.
 func (r *restorer) addDefaults(ctx context.Context) error {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.ValidateOnly, req.Topics = true, []kmsg.CreateTopicsRequestTopic{defaultsProbe(r.with(Possible)[0].Topic)}
-	resp, err := req.RequestWith(ctx, r.cl)
+	answers, err := topic.CreateAll(ctx, r.cl, []kmsg.CreateTopicsRequestTopic{defaultsProbe(r.with(Possible)[0].Topic)}, creating(true))
 	if err != nil {
 		return err
 	}
 	defaults := map[string]string{}
-	for _, t := range resp.Topics { // the validation of the real request reports errors
+	for _, t := range answers { // the validation of the real request reports errors
 		for _, c := range t.Configs {
 			if c.Value != nil {
 				defaults[c.Name] = *c.Value
@@ -184,26 +182,30 @@ func (r *restorer) execute(ctx context.Context) error {
 	return nil
 }
 
+func creating(validateOnly bool) topic.How {
+	return topic.How{ValidateOnly: validateOnly, Timeout: time.Minute}
+}
+
 // create sends CreateTopics for the possible topics, with as few requests as the controller allows.
 func (r *restorer) create(ctx context.Context, validateOnly bool) {
 	for rest := slices.DeleteFunc(r.with(Possible), func(t *Topic) bool { return t.exists }); len(rest) > 0; {
-		req, waiting := kmsg.NewPtrCreateTopicsRequest(), map[string]*Topic{}
-		req.ValidateOnly = validateOnly
+		var specs []kmsg.CreateTopicsRequestTopic
+		waiting := map[string]*Topic{}
 		for size := 0; len(rest) > 0; rest = rest[1:] {
 			if size += 2 + len(r.configs) + len(rest[0].Partitions); size > recordsPerRequest && len(waiting) > 0 {
 				break
 			}
-			req.Topics, waiting[rest[0].Topic] = append(req.Topics, rest[0].specification(r.replicas, r.configs)), rest[0]
+			specs, waiting[rest[0].Topic] = append(specs, rest[0].specification(r.replicas, r.configs)), rest[0]
 		}
-		resp, err := req.RequestWith(ctx, r.cl)
-		for i := 0; err == nil && i < len(resp.Topics); i++ {
-			if t := waiting[resp.Topics[i].Topic]; t != nil {
-				t.fail(t.checkAnswer(&resp.Topics[i], validateOnly))
+		answers, err := topic.CreateAll(ctx, r.cl, specs, creating(validateOnly))
+		for i := range answers {
+			if t := waiting[answers[i].Topic]; t != nil {
+				t.fail(t.checkAnswer(&answers[i], validateOnly))
 				delete(waiting, t.Topic)
 			}
 		}
 		for _, t := range waiting {
-			t.fail(cmp.Or(err, offsets.ErrNoAnswer))
+			t.fail(cmp.Or(err, admin.ErrNoAnswer))
 		}
 	}
 }
@@ -218,7 +220,7 @@ func (t *Topic) specification(replicas int16, configs map[string]string) kmsg.Cr
 }
 
 func (t *Topic) checkAnswer(a *kmsg.CreateTopicsResponseTopic, validateOnly bool) error {
-	switch err := config.NewError(a.ErrorCode, a.ErrorMessage); {
+	switch err := admin.NewError(a.ErrorCode, a.ErrorMessage); {
 	case err != nil || a.TopicID == t.id:
 		return err
 	case validateOnly:
@@ -231,7 +233,7 @@ func (t *Topic) checkAnswer(a *kmsg.CreateTopicsResponseTopic, validateOnly bool
 func (r *restorer) awaitLeaders(ctx context.Context) {
 	last := map[*Topic]error{}
 	err := logread.Retry(ctx, serveTimeout, func() (pending error) {
-		found, err := offsets.Describe(ctx, r.cl, names(r.with(Possible)))
+		found, err := admin.DescribeTopics(ctx, r.cl, names(r.with(Possible)))
 		if err != nil {
 			return err
 		}
@@ -239,7 +241,7 @@ func (r *restorer) awaitLeaders(ctx context.Context) {
 		for name := range found {
 			all = append(all, found.Partitions(name)...)
 		}
-		ends := found.List(ctx, r.cl, all, offsets.End)
+		ends := found.ListOffsets(ctx, r.cl, all, admin.LogEnd)
 		for _, t := range r.with(Possible) {
 			if last[t] = cmp.Or(found.Err(t.Topic), t.checkEnds(ends)); last[t] == nil {
 				t.Result = Restored
@@ -254,12 +256,12 @@ func (r *restorer) awaitLeaders(ctx context.Context) {
 	}
 }
 
-func (t *Topic) checkEnds(ends map[ids.TopicPartition]offsets.Found) error {
+func (t *Topic) checkEnds(ends map[ids.TopicPartition]admin.Offset) error {
 	for _, p := range t.Partitions {
 		if end := ends[p.id.TopicPartition]; end.Err != nil {
-			return offsets.Failed(p.id.TopicPartition, end.Err)
+			return admin.PartitionError(p.id.TopicPartition, end.Err)
 		} else if end.Offset < p.End {
-			return offsets.Failed(p.id.TopicPartition, fmt.Errorf("the log ends at offset %d instead of %d", end.Offset, p.End))
+			return admin.PartitionError(p.id.TopicPartition, fmt.Errorf("the log ends at offset %d instead of %d", end.Offset, p.End))
 		}
 	}
 	return nil
@@ -270,7 +272,7 @@ func (t *Topic) checkComplete() error {
 	var errs []error
 	for _, p := range t.Partitions {
 		if errs = append(errs, p.checkManifests()); len(p.unreadable) > 0 {
-			errs = append(errs, offsets.Failed(p.id.TopicPartition, fmt.Errorf("consumers stop at the gap %v; recover its objects and run the command again, or move the consumers past it", p.unreadable[0])))
+			errs = append(errs, admin.PartitionError(p.id.TopicPartition, fmt.Errorf("consumers stop at the gap %v; recover its objects and run the command again, or move the consumers past it", p.unreadable[0])))
 		}
 	}
 	return errors.Join(errs...)

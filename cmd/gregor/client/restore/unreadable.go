@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
@@ -55,7 +55,7 @@ func (p *Partition) checkManifests() error {
 		if int64(o.Start) >= p.End {
 			cure = "new records get their offsets, so recover the manifest before the restore. If the copy was interrupted, there is none: save the object, and move it out of the store"
 		}
-		return offsets.Failed(p.id.TopicPartition, fmt.Errorf("the records from offset %d on are left out, because %s has no manifest; %s", o.Start, o.RecordsKey(), cure))
+		return admin.PartitionError(p.id.TopicPartition, fmt.Errorf("the records from offset %d on are left out, because %s has no manifest; %s", o.Start, o.RecordsKey(), cure))
 	}
 	return nil
 }

@@ -7,8 +7,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/tiered"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 )
@@ -35,7 +35,7 @@ func (f *flags) verify(ctx context.Context, store *remote.Storage, list []*Topic
 					}
 				}
 				if err != nil && s.Last >= p.deletedBefore {
-					all = append(all, offsets.Failed(p.id.TopicPartition, fmt.Errorf("offsets %d to %d: %w", s.Start, s.Last, err)))
+					all = append(all, admin.PartitionError(p.id.TopicPartition, fmt.Errorf("offsets %d to %d: %w", s.Start, s.Last, err)))
 				}
 			}
 		}

@@ -1,20 +1,21 @@
+// Package schema has the flags and the output of gregor schema. Package admin/schema does the work.
 package schema
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/serde"
 )
 
@@ -28,7 +29,7 @@ func Command() *cobra.Command {
 	o.Register(cmd)
 	o.RegisterRegistry()
 	subjects := client.Complete(o, func(ctx context.Context, _ *kgo.Client) ([]string, error) {
-		r, err := OpenFor(ctx, o)
+		r, err := client.OpenRegistry(ctx, o)
 		if err != nil {
 			return nil, err
 		}
@@ -47,8 +48,8 @@ func Command() *cobra.Command {
 }
 
 // show is like client.Show for a registry.
-func show[T any](cmd *cobra.Command, o *client.Options, ask func(context.Context, *Registry) ([]T, error), text func(io.Writer, []T) error) error {
-	r, err := OpenFor(cmd.Context(), o)
+func show[T any](cmd *cobra.Command, o *client.Options, ask func(context.Context, *schema.Registry) ([]T, error), text func(io.Writer, []T) error) error {
+	r, err := client.OpenRegistry(cmd.Context(), o)
 	if err != nil {
 		return err
 	}
@@ -73,7 +74,7 @@ func one[T any](result T, err error) ([]T, error) {
 func arguments(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most || len(args) > 0 && args[0] == "" {
-			return command.Usage("write gregor schema %s ('gregor schema list' shows the subjects)", cmd.Use)
+			return human.Usage("write gregor schema %s ('gregor schema list' shows the subjects)", cmd.Use)
 		}
 		return nil
 	}
@@ -84,45 +85,18 @@ func listCommand(o *client.Options) *cobra.Command {
 		Use: "list [SUBJECT]", Short: "List the subjects with their latest versions, or all versions of one", Args: arguments(0, 1),
 		Example: "  gregor schema list -b broker:9092\n  gregor schema list orders-value -o json",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return show(cmd, o, func(ctx context.Context, r *Registry) ([]Version, error) { return r.list(ctx, args) }, printVersions)
+			return show(cmd, o, func(ctx context.Context, r *schema.Registry) ([]schema.Version, error) { return r.List(ctx, args) }, printVersions)
 		},
 	}
 }
 
-func (r *Registry) list(ctx context.Context, args []string) ([]Version, error) {
-	if len(args) == 0 {
-		subjects, err := r.Subjects(ctx)
-		if err != nil {
-			return nil, err
-		}
-		return r.Newest(ctx, subjects)
-	}
-	numbers, err := r.Numbers(ctx, args[0])
-	if err != nil {
-		return nil, err
-	}
-	return summaries(ctx, numbers, func(ctx context.Context, number int) (Version, error) { return r.Version(ctx, args[0], number) })
-}
-
-func printVersions(out io.Writer, list []Version) error {
+func printVersions(out io.Writer, list []schema.Version) error {
 	return command.Table(out, func(t io.Writer) {
 		fmt.Fprintln(t, "SUBJECT\tVERSION\tID\tTYPE")
 		for _, v := range list {
-			fmt.Fprintf(t, "%s\t%d\t%d\t%s\n", command.Text(v.Subject), v.Version, v.ID, v.Type)
+			fmt.Fprintf(t, "%s\t%d\t%d\t%s\n", human.Text(v.Subject), v.Version, v.ID, v.Type)
 		}
 	})
-}
-
-// ParseID reads the number or the GUID of a schema.
-func ParseID(text string) (serde.ID, error) {
-	if guid, err := hex.DecodeString(strings.ReplaceAll(text, "-", "")); err == nil && len(guid) == 16 {
-		return serde.ID{GUID: [16]byte(guid), IsGUID: true}, nil
-	}
-	number, err := strconv.ParseUint(text, 10, 31)
-	if err != nil {
-		return serde.ID{}, command.Usage("id %q: write a number or a GUID", text)
-	}
-	return serde.ID{Number: int32(number)}, nil
 }
 
 func getCommand(o *client.Options) *cobra.Command {
@@ -135,17 +109,17 @@ func getCommand(o *client.Options) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		byID := cmd.Flags().Changed("id")
 		if byID == (len(args) > 0) || byID && cmd.Flags().Changed("version") {
-			return command.Usage("give either a subject, with or without --version, or --id")
+			return human.Usage("give either a subject, with or without --version, or --id")
 		}
 		var id serde.ID
-		number, err := ParseVersion(*version)
+		number, err := schema.ParseVersion(*version)
 		if byID {
-			id, err = ParseID(*idText)
+			id, err = schema.ParseID(*idText)
 		}
 		if err != nil {
 			return err
 		}
-		return show(cmd, o, func(ctx context.Context, r *Registry) ([]Version, error) {
+		return show(cmd, o, func(ctx context.Context, r *schema.Registry) ([]schema.Version, error) {
 			if byID {
 				return one(r.ByID(ctx, id, ""))
 			}
@@ -155,11 +129,11 @@ func getCommand(o *client.Options) *cobra.Command {
 	return cmd
 }
 
-func printSchema(out io.Writer, found []Version) error {
+func printSchema(out io.Writer, found []schema.Version) error {
 	lines := strings.Split(found[0].Indented(), "\n")
 	if file, ok := out.(*os.File); ok && command.IsTerminal(file) {
 		for i, line := range lines {
-			lines[i] = command.Text(line)
+			lines[i] = human.Text(line)
 		}
 	}
 	_, err := io.WriteString(out, strings.Join(lines, "\n"))

@@ -12,7 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/internal/textfile"
 	"github.com/gregorbroker/gregor/protocol/serde"
 	"github.com/gregorbroker/gregor/protocol/serde/jsontree"
@@ -39,9 +41,9 @@ func (f *fileFlags) read(cmd *cobra.Command, path string) (s sr.Schema, err erro
 		if at := strings.LastIndexByte(subject, '@'); at >= 0 {
 			subject, version = subject[:at], subject[at+1:]
 		}
-		number, err := ParseVersion(version)
+		number, err := schema.ParseVersion(version)
 		if err != nil || name == "" || subject == "" {
-			return s, command.Usage("--reference %q: write name=subject or name=subject@version", given)
+			return s, human.Usage("--reference %q: write name=subject or name=subject@version", given)
 		}
 		s.References = append(s.References, sr.SchemaReference{Name: name, Subject: subject, Version: number})
 	}
@@ -50,7 +52,7 @@ func (f *fileFlags) read(cmd *cobra.Command, path string) (s sr.Schema, err erro
 	}
 	format := cmp.Or(serde.Format(strings.ToUpper(f.format)), guessFormat(path, s.Schema))
 	if format == "" || s.Type.UnmarshalText([]byte(format)) != nil {
-		return s, command.Usage("name the format of %s with --type avro, --type protobuf or --type json", path)
+		return s, human.Usage("name the format of %s with --type avro, --type protobuf or --type json", path)
 	}
 	return s, nil
 }

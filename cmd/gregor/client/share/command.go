@@ -1,12 +1,10 @@
+// Package share has the flags and the output of gregor share. Package admin/share does the work.
 package share
 
 import (
-	"context"
-	"fmt"
-
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
@@ -21,7 +19,7 @@ func Command() *cobra.Command {
 		&cobra.Command{
 			Use: "list", Short: "List the share groups of a cluster with their lag", Args: command.NoArgs,
 			Example: "  gregor share list -b broker:9092 -o json",
-			RunE:    func(cmd *cobra.Command, _ []string) error { return client.Show(cmd, &o, List, printList) },
+			RunE:    func(cmd *cobra.Command, _ []string) error { return client.Show(cmd, &o, share.List, printList) },
 		},
 		&cobra.Command{
 			Use: "describe GROUP...", Short: "Show the partitions, locks and members of share groups",
@@ -46,25 +44,11 @@ GIVEN UP counts, by cause, the jobs that were given up since their partitions ha
   gregor share describe mails -b broker:9092 -o json | jq .lag`,
 			Args: command.Named("name a share group: gregor share describe GROUP ('gregor share list' shows them)"),
 			RunE: func(cmd *cobra.Command, args []string) error {
-				return client.Show(cmd, &o, client.Each(args, Describe), printReports)
+				return client.Show(cmd, &o, client.Each(args, share.Describe), printReports)
 			},
 		},
 		newCreateCommand(&o), newResetCommand(&o), newDeleteCommand(&o), newRedriveCommand(&o),
 		newJobsCommand(&o), newSkipCommand(&o), newRetryCommand(&o))
 	o.Register(cmd)
 	return cmd
-}
-
-// named returns a function that calls do for the group with a name, and adds the name to errors.
-func named[T any](do func(context.Context, *kgo.Client, *group) (T, error)) func(context.Context, *kgo.Client, string) (T, error) {
-	return func(ctx context.Context, cl *kgo.Client, name string) (result T, err error) {
-		g, err := lookUp(ctx, cl, name)
-		if err == nil {
-			result, err = do(ctx, cl, g)
-		}
-		if err != nil {
-			err = fmt.Errorf("share group %s: %w", command.Text(name), err)
-		}
-		return result, err
-	}
 }

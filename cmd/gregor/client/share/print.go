@@ -7,36 +7,37 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // printReports writes the tables of share groups.
-func printReports(t io.Writer, reports []*Report) {
+func printReports(t io.Writer, reports []*share.Report) {
 	for i, r := range reports {
 		if i > 0 {
 			fmt.Fprintln(t)
 		}
-		r.print(t)
+		printReport(t, r)
 	}
 }
 
 // printList writes one line per group.
-func printList(t io.Writer, reports []*Report) {
+func printList(t io.Writer, reports []*share.Report) {
 	fmt.Fprintln(t, header)
 	for _, r := range reports {
-		r.printHead(t)
+		printHead(t, r)
 	}
 }
 
 const header = "GROUP\tSTATE\tEPOCH\tCOORDINATOR\tMEMBERS\tLAG"
 
-func (r *Report) printHead(t io.Writer) {
-	fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%s\n", command.Text(r.Group), r.State, r.Epoch, r.Coordinator, len(r.Members), command.Dash(r.Lag))
+func printHead(t io.Writer, r *share.Report) {
+	fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%s\n", human.Text(r.Group), r.State, r.Epoch, r.Coordinator, len(r.Members), human.Dash(r.Lag))
 }
 
-func (r *Report) print(t io.Writer) {
+func printReport(t io.Writer, r *share.Report) {
 	fmt.Fprintln(t, header)
-	r.printHead(t)
+	printHead(t, r)
 	if len(r.Partitions) > 0 {
 		fmt.Fprintln(t, "\nTOPIC\tPARTITION\tSTART\tLAG\tAVAILABLE\tACQUIRED\tCLAIMED\tDELAYED\tBLOCKED\tACKNOWLEDGED\tARCHIVED\tOLDEST LOCK\tREDELIVERIES\tSCHEDULED")
 	}
@@ -45,9 +46,9 @@ func (r *Report) print(t io.Writer) {
 		if p.OldestLockMs > 0 {
 			lock = (time.Duration(p.OldestLockMs) * time.Millisecond).String()
 		}
-		fmt.Fprintf(t, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", command.Text(p.Topic), p.Partition, command.Dash(p.Start), command.Dash(p.Lag), command.Dash(p.Available), command.Dash(p.Acquired),
-			command.Dash(p.Claimed), command.Dash(p.Delayed), command.Dash(p.Blocked), command.Dash(p.Acknowledged), command.Dash(p.Archived), lock, command.Dash(p.Redeliveries),
-			command.Dash(p.Scheduled))
+		fmt.Fprintf(t, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", human.Text(p.Topic), p.Partition, human.Dash(p.Start), human.Dash(p.Lag), human.Dash(p.Available), human.Dash(p.Acquired),
+			human.Dash(p.Claimed), human.Dash(p.Delayed), human.Dash(p.Blocked), human.Dash(p.Acknowledged), human.Dash(p.Archived), lock, human.Dash(p.Redeliveries),
+			human.Dash(p.Scheduled))
 	}
 	givenUp := map[string]int64{}
 	for _, p := range r.Partitions {
@@ -59,12 +60,12 @@ func (r *Report) print(t io.Writer) {
 		fmt.Fprintln(t, "\nCAUSE\tGIVEN UP")
 	}
 	for _, cause := range slices.Sorted(maps.Keys(givenUp)) {
-		fmt.Fprintf(t, "%s\t%d\n", command.Text(cause), givenUp[cause])
+		fmt.Fprintf(t, "%s\t%d\n", human.Text(cause), givenUp[cause])
 	}
 	if len(r.Members) > 0 {
 		fmt.Fprintln(t, "\nMEMBER\tCLIENT\tHOST\tEPOCH\tPARTITIONS")
 	}
 	for _, m := range r.Members {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\n", command.Text(m.ID), command.Text(m.Client), command.Text(m.Host), m.Epoch, m.Partitions)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\n", human.Text(m.ID), human.Text(m.Client), human.Text(m.Host), m.Epoch, m.Partitions)
 	}
 }

@@ -1,230 +1,128 @@
 package share
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
+	"io"
+	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/sharegroup/window"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
-// redrive is one run of gregor share redrive.
-type redrive struct {
-	*redriveFlags
-	cl           *kgo.Client
-	logs         *logReader
-	group        string
-	letters      kadm.TopicDetail
-	ends         []logRange // of the dead-letter topic, at the start
-	readsAborted bool       // the group is read_uncommitted
-	scheduled    bool       // the group reads the header gregor-deliver-at
-	// targets has the topics to which letters may be sent. A client that can write a letter must not be able to
-	// write to any topic with the operator's permissions.
-	targets map[string]target
+const causeNames = "rejected, failed, too-old, skipped, bad-time or unknown"
 
-	sent    *sentLetters
-	sender  *sender // nil in a dry run
-	recent  recentLetters
-	taken   int64 // letters that were sent, or are in the open transaction
-	counts  map[topicPartition]*LetterCounts
-	leftOut LeftOut
-	problem error // why the first unsendable letter is unsendable
-}
-
-// target is a topic that gets letters back.
-type target struct{ partitions, maxBytes int }
-
-var (
-	errEnough      = errors.New("enough letters were sent")
-	errInterrupted = errors.New("interrupted; repeat the command to send the other letters")
-)
-
-func newRedrive(ctx context.Context, cl *kgo.Client, g *group, f *redriveFlags) (*redrive, error) {
-	own, err := g.settings(ctx)
-	if err != nil {
-		return nil, err
-	}
-	name := cmp.Or(f.letterTopic, own[prop.ErrorsDeadletterqueueTopicName.Name()])
-	switch {
-	case !g.exists && (name == "" || len(f.filter.topics) == 0):
-		return nil, errNoGroup
-	case name == "":
-		return nil, errors.New("it has no dead-letter topic; name its former one with --dead-letter-topic")
-	}
-	r := &redrive{redriveFlags: f, cl: cl, logs: newLogReader(cl), group: g.name, counts: map[topicPartition]*LetterCounts{},
-		readsAborted: !f.dryRun && own[prop.ShareIsolationLevel.Name()] != "read_committed"}
-	r.scheduled = queueSettings(own).isOn("scheduled")
-	if r.ends, err = (position{}).resolve(ctx, cl, name); err != nil {
-		return nil, err
-	}
-	if r.letters, err = r.logs.topic(ctx, name); err != nil {
-		return nil, fmt.Errorf("topic %s: %w", command.Text(name), err)
-	}
-	return r, r.findTargets(ctx, g)
-}
-
-func (r *redrive) findTargets(ctx context.Context, g *group) error {
-	names := r.filter.topics
-	if len(names) == 0 {
-		topics, err := g.describeOffsets(ctx)
-		if err != nil {
-			return fmt.Errorf("offsets: %w", err)
-		}
-		for _, t := range topics {
-			names = append(names, t.Topic)
-		}
-	}
-	r.targets = map[string]target{}
-	for _, name := range names {
-		t, err := r.logs.topic(ctx, name)
-		if err != nil {
-			return fmt.Errorf("topic %s: %w", command.Text(name), err)
-		}
-		r.targets[name] = target{len(t.Partitions), maxMessageBytes(ctx, r.cl, name)}
-	}
-	return nil
-}
-
-// run returns a result also with an error, if it has begun to read letters.
-func (r *redrive) run(ctx context.Context, o *client.Options) (_ *Redriven, err error) {
-	r.sent = newSentLetters(r.group, r.letters)
-	if !r.dryRun {
-		if err := r.sent.createTopic(ctx, r.cl); err != nil {
-			return nil, err
-		}
-		// Earlier runs must be fenced before their progress is read.
-		if r.sender, err = newSender(ctx, o, r); err != nil {
-			return nil, err
-		}
-		defer r.sender.close()
-	}
-	if err := r.sent.load(ctx, r.logs, r.ends, r.dryRun); err != nil {
-		return nil, fmt.Errorf("read %s: %w", r.sent.topic, err)
-	}
-	err = r.readLetters(ctx)
-	if ctx.Err() != nil {
-		err = errInterrupted
-	} else if errors.Is(err, errEnough) {
-		err = nil
-	}
-	// An abort would show the records to groups that read aborted ones, so the transaction is committed after errors too.
-	if failed := r.sender.commit(); failed != nil {
-		err = failed
-	}
-	result := r.result(err == nil)
-	if err == nil && r.problem != nil && !r.skipUnsendable {
-		err = fmt.Errorf("%s unsendable (%w); accept that with --skip-unsendable", client.Count(int(result.Unsendable), "letter is", "letters are"), r.problem)
-	}
-	return result, err
-}
-
-func (r *redrive) readLetters(ctx context.Context) error {
-	for _, p := range r.ends {
-		r.recent = recentLetters{} // all letters of a record are in one partition
-		err := r.logs.each(ctx, p, false, func(record *kgo.Record) error {
-			if l, ok := parseLetter(record, r.group); ok {
-				if err := r.take(ctx, &l); err != nil {
-					return err
-				}
+func newRedriveCommand(o *client.Options) *cobra.Command {
+	var r share.RedriveOptions
+	var since, until, key string
+	var causes []string
+	cmd := &cobra.Command{
+		Use: "redrive GROUP", Short: "Send the dead letters of a share group back to their partitions",
+		Long: `Appends the records of a group's dead letters to the partitions that they came from. It stops at
+the letters that existed at its start. If a letter has no copy of its record, it reads the original.
+The topic DEAD-LETTER-TOPIC.redriven records which letters were sent, in the same transactions.
+So the command may be interrupted and repeated, with any filters, and sends no letter twice. Of two
+runs for the same group, the later one continues, and the earlier one ends with an error.
+A letter is unsendable if its record or its partition no longer exists, or if the record is too large.
+Without --cause, it leaves out the jobs that an operator has skipped, and those whose header
+gregor-deliver-at still cannot be read.`,
+		Example: `  gregor share redrive senders --dry-run -b broker:9092
+  gregor share redrive senders --since 2h --key ann -n 10
+  gregor share redrive senders -o json | jq .sent`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 || args[0] == "" {
+				return human.Usage("name one share group: gregor share redrive GROUP ('gregor share list' shows them)")
 			}
-			return r.sender.commitIfDue()
-		})
-		if err != nil {
-			return err
-		}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := errors.Join(timeFlag("since", since, &r.Filter.Since), timeFlag("until", until, &r.Filter.Until)); err != nil {
+				return human.AsUsage(err)
+			}
+			if cmd.Flags().Changed("count") && r.Count < 1 {
+				return human.Usage("--count %d: write a number from 1 on", r.Count)
+			}
+			if cmd.Flags().Changed("key") {
+				r.Filter.Key = &key
+			}
+			for _, name := range causes {
+				cause, ok := share.CauseNamed(name)
+				if !ok {
+					return human.Usage("--cause %q: write %s", name, causeNames)
+				}
+				r.Filter.Causes = append(r.Filter.Causes, cause)
+			}
+			r.DryRun = command.DryRun(cmd)
+			return o.Run(func(cl *kgo.Client) error { return runRedrive(cmd, o, &r, cl, args[0]) })
+		},
+	}
+	f := cmd.Flags()
+	f.StringSliceVar(&r.Filter.Topics, "topic", nil, "only letters from these `topics`, comma separated (default: all that the group reads)")
+	f.Int32SliceVar(&r.Filter.Partitions, "partition", nil, "only letters from the partitions with these `numbers`, comma separated")
+	f.StringSliceVar(&causes, "cause", nil, "only letters with these `causes`, comma separated: "+causeNames)
+	f.StringVar(&key, "key", "", "only records with this `key`; in a JSON key, an escape such as \\u00fc equals its character")
+	f.StringVar(&since, "since", "", "only letters written from this `time` on: 2026-01-31T12:00:00Z, or a duration like 15m before now")
+	f.StringVar(&until, "until", "", "only letters written before this `time`")
+	f.Int64VarP(&r.Count, "count", "n", 0, "send at most this `number` of letters")
+	f.BoolVar(&r.SkipUnsendable, "skip-unsendable", false, "exit with 0 although letters are unsendable")
+	f.StringVar(&r.LetterTopic, "dead-letter-topic", "", "`topic` with the letters (default: that of the group)")
+	return command.Acts(cmd)
+}
+
+func timeFlag(name, text string, to *time.Time) error {
+	if text == "" {
+		return nil
+	}
+	t, ok := admin.ParseTime(text)
+	if *to = t; !ok {
+		return fmt.Errorf("--%s %q: write a time like 2026-01-31T12:00:00Z, or a duration like 15m", name, text)
 	}
 	return nil
 }
 
-// take sends one letter of the group, if the filters select it.
-func (r *redrive) take(ctx context.Context, l *letter) error {
-	duplicate := r.recent.add(l)
-	if !r.filter.selectsOrigin(l) {
-		return nil
+// runRedrive prints what was sent also if the run has ended early.
+func runRedrive(cmd *cobra.Command, o *client.Options, f *share.RedriveOptions, cl *kgo.Client, name string) error {
+	ctx := cmd.Context()
+	if !client.IsEmbedded(ctx) {
+		var stop context.CancelFunc
+		ctx, stop = command.UntilSignal(ctx)
+		defer stop()
 	}
-	sentBefore := r.sent.has(l)
-	record, problem := l.record(), error(nil)
-	if !sentBefore && !duplicate || r.filter.key != nil {
-		var err error
-		if record, problem, err = r.recordOf(ctx, l); err != nil {
-			return err
-		}
-	}
-	if !r.filter.selectsKey(record) {
-		return nil
-	}
-	counts := r.counts[l.origin]
-	if counts == nil {
-		counts = &LetterCounts{}
-		r.counts[l.origin] = counts
-	}
-	switch byDefault := len(r.filter.causes) == 0; {
-	case duplicate:
-		counts.Duplicates++
-		r.sender.skip(l) // retention may delete the first letter before this one
-	case sentBefore:
-		counts.SentBefore++
-	case byDefault && l.cause == window.Skipped:
-		r.leftOut.Skipped++
-	case byDefault && l.cause == window.BadTime && r.scheduled && hasBadTime(record):
-		r.leftOut.BadTime++
-	case problem != nil:
-		counts.Unsendable++
-		r.problem = cmp.Or(r.problem, fmt.Errorf("offset %d of %v: %w", l.offset, l.origin, problem))
-	default:
-		if r.dryRun {
-			counts.Sent++
-		} else {
-			r.sender.send(l, record, counts)
-		}
-		if r.taken++; r.taken == r.count {
-			return errEnough
-		}
-	}
-	return nil
-}
-
-// recordOf returns the record to send for a letter. If there is a problem, the letter is unsendable.
-func (r *redrive) recordOf(ctx context.Context, l *letter) (record *kgo.Record, problem, err error) {
-	record = l.record()
-	t, ok := r.targets[l.origin.topic]
+	f.Open, f.Warn = o.Open, func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "gregor:", text) }
+	result, err := share.Named(f.Run)(ctx, cl, name)
 	switch {
-	case !ok:
-		return record, errors.New("the group does not read this topic; if the topic exists, allow it with --topic"), nil
-	case int(l.origin.partition) >= t.partitions:
-		return record, errors.New("the partition does not exist"), nil
+	case result == nil:
+		return err
+	case o.JSON():
+		return errors.Join(err, command.JSON(cmd.OutOrStdout(), []*share.Redriven{result}))
 	}
-	if record.Key == nil && record.Value == nil && len(record.Headers) == 0 {
-		original, err := r.logs.at(ctx, l.origin, l.offset)
-		if errors.Is(err, kerr.OffsetOutOfRange) {
-			return record, errors.New("the letter has no copy, and the record is deleted"), nil
-		} else if err != nil {
-			return nil, nil, err
-		}
-		record.Key, record.Value, record.Headers = original.Key, original.Value, original.Headers
-	}
-	if batchSize(record) > t.maxBytes {
-		return record, errors.New("the uncompressed record exceeds max.message.bytes of the topic"), nil
-	}
-	return record, nil, nil
+	return errors.Join(err, command.Table(cmd.OutOrStdout(), func(t io.Writer) { printRedriven(t, result) }))
 }
 
-func (r *redrive) result(complete bool) *Redriven {
-	out := &Redriven{Group: r.group, DeadLetterTopic: r.letters.Topic, DryRun: r.dryRun, Complete: complete, Partitions: []RedrivenPartition{}}
-	out.LeftOut = r.leftOut
-	for _, tp := range slices.SortedFunc(maps.Keys(r.counts), topicPartition.compare) {
-		out.Partitions = append(out.Partitions, RedrivenPartition{tp.topic, tp.partition, *r.counts[tp]})
-		out.add(*r.counts[tp])
+func printRedriven(t io.Writer, r *share.Redriven) {
+	column, done := "SENT", "sent"
+	if r.DryRun {
+		column, done = "TO SEND", "would be sent"
 	}
-	return out
+	if len(r.Partitions) > 0 {
+		fmt.Fprintf(t, "TOPIC\tPARTITION\t%s\tSENT BEFORE\tDUPLICATES\tUNSENDABLE\n", column)
+	}
+	for _, p := range r.Partitions {
+		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%d\n", human.Text(p.Topic), p.Partition, p.Sent, p.SentBefore, p.Duplicates, p.Unsendable)
+	}
+	fmt.Fprintf(t, "%s: %s %s\n", human.Text(r.Group), human.Count(int(r.Sent), "letter", "letters"), done)
+	if n := r.LeftOut.Skipped; n > 0 {
+		fmt.Fprintf(t, "left out: %s that an operator has skipped; send such jobs with --cause skipped\n", human.Count(int(n), "job", "jobs"))
+	}
+	if n := r.LeftOut.BadTime; n > 0 {
+		fmt.Fprintf(t, "left out: %s whose gregor-deliver-at cannot be read; produce such jobs again with a valid time, or send them unchanged with --cause bad-time\n",
+			human.Count(int(n), "job", "jobs"))
+	}
 }

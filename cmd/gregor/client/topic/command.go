@@ -1,18 +1,21 @@
+// Package topic has the flags and the output of gregor topic. Package admin/topic does the work.
 package topic
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // Command returns gregor topic.
@@ -31,7 +34,9 @@ func Command() *cobra.Command {
 			Use: "describe TOPIC...", Short: "Show configurations, and leader, replicas and offsets of each partition", Args: named("describe"),
 			Example: "  gregor topic describe orders -b broker:9092", ValidArgsFunction: complete,
 			RunE: func(cmd *cobra.Command, args []string) error {
-				ask := func(ctx context.Context, cl *kgo.Client) ([]Topic, error) { return Describe(ctx, cl, args...) }
+				ask := func(ctx context.Context, cl *kgo.Client) ([]topic.Topic, error) {
+					return topic.Describe(ctx, cl, args...)
+				}
 				return client.Show(cmd, &o, ask, printTopics)
 			},
 		},
@@ -54,22 +59,16 @@ func newCreateCommand(o *client.Options, named cobra.PositionalArgs) *cobra.Comm
 		Example: "  gregor topic create orders --partitions 12 --replicas 3 --config cleanup.policy=compact -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("partitions") && partitions < 1 && partitions != -1 || cmd.Flags().Changed("replicas") && replicas < 1 && replicas != -1 {
-				return command.Usage("--partitions and --replicas must be at least 1; omit them for the broker's defaults")
+				return human.Usage("--partitions and --replicas must be at least 1; omit them for the broker's defaults")
 			}
-			set, err := ParseConfigs(configs)
+			set, err := topic.ParseConfigs(configs)
 			if err != nil {
-				return command.Usage("--config %v", err)
+				return human.Usage("--config %v", err)
 			}
-			return eachTopic(cmd, o, args, command.Result(command.DryRun(cmd), created), "", func(ctx context.Context, cl *kgo.Client, name string) error {
-				create := kadm.NewClient(cl).CreateTopics
-				if command.DryRun(cmd) {
-					create = kadm.NewClient(cl).ValidateCreateTopics
-				}
-				r, err := create(ctx, cmp.Or(partitions, -1), cmp.Or(replicas, -1), set, name) // -1 = the default
-				if _, answered := r[name]; !answered {
-					return cmp.Or(err, offsets.ErrNoAnswer)
-				}
-				return Failed(r[name].Err, r[name].ErrMessage)
+			return eachTopic(cmd, o, args, human.Result(command.DryRun(cmd), topic.ResultCreated), "", func(ctx context.Context, cl *kgo.Client, name string) error {
+				spec := topic.Spec(name, cmp.Or(partitions, -1), cmp.Or(replicas, -1), set)
+				_, err := topic.Create(ctx, cl, spec, topic.How{ValidateOnly: command.DryRun(cmd)})
+				return err
 			})
 		},
 	}
@@ -79,19 +78,6 @@ func newCreateCommand(o *client.Options, named cobra.PositionalArgs) *cobra.Comm
 	return command.Acts(cmd)
 }
 
-// ParseConfigs parses pairs such as retention.ms=7d.
-func ParseConfigs(pairs []string) (map[string]*string, error) {
-	set := map[string]*string{}
-	for _, c := range pairs {
-		key, value, err := config.ParsePair(c)
-		if err != nil {
-			return nil, err
-		}
-		set[key] = &value
-	}
-	return set, nil
-}
-
 func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobra.CompletionFunc) *cobra.Command {
 	var to int
 	cmd := &cobra.Command{
@@ -99,37 +85,29 @@ func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobr
 		Example: "  gregor topic add-partitions orders --to 24 -b broker:9092", ValidArgsFunction: complete,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if to < 1 {
-				return command.Usage("say with --to how many partitions the topic is to have")
+				return human.Usage("say with --to how many partitions the topic is to have")
 			}
 			var grown []string
 			defer func() { warnOfOrderedGroups(cmd, o, grown) }()
-			update, has, question := (*kadm.Client).UpdatePartitions, "has", ""
+			has, question := "has", ""
 			if command.DryRun(cmd) {
-				update, has = (*kadm.Client).ValidateUpdatePartitions, "would have"
+				has = "would have"
 			}
 			if client.WarnOfInternalTopics(cmd, args...) {
 				question = "Add partitions to an internal topic?"
 			}
 			return eachTopic(cmd, o, args, fmt.Sprintf("%s %d partitions", has, to), question, func(ctx context.Context, cl *kgo.Client, name string) error {
-				r, err := update(kadm.NewClient(cl), ctx, to, name)
-				if err != nil {
-					return err
-				}
-				if _, answered := r[name]; !answered {
-					return offsets.ErrNoAnswer
-				}
-				if r[name].Err == nil {
+				err := topic.Grow(ctx, cl, name, int32(to), topic.How{ValidateOnly: command.DryRun(cmd)})
+				if err == nil {
 					grown = append(grown, name)
 				}
-				return Failed(r[name].Err, r[name].ErrMessage)
+				return err
 			})
 		},
 	}
 	cmd.Flags().IntVar(&to, "to", 0, "`number` of partitions that the topic is to have")
 	return command.Acts(cmd)
 }
-
-const created, deleted = "created", "deleted"
 
 // eachTopic changes topics one after another, and prints a line for each. It goes on after an error.
 func eachTopic(cmd *cobra.Command, o *client.Options, names []string, done, question string, change func(context.Context, *kgo.Client, string) error) error {
@@ -151,11 +129,34 @@ func eachTopic(cmd *cobra.Command, o *client.Options, names []string, done, ques
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, done)
 			return nil, err
 		})(cmd.Context(), cl)
-		if done == created && last != "" {
-			client.AwaitTopic(cmd.Context(), cl, last) // brokers learn of topics in the order of their creation
-		} else if done == deleted && last != "" && !cmd.Flags().Changed("purge") {
-			client.AwaitDeletion(cmd.Context(), cl, last) // so that the next command finds it among the deleted topics
+		if done == topic.ResultCreated && last != "" {
+			admin.AwaitTopic(cmd.Context(), cl, last) // brokers learn of topics in the order of their creation
+		} else if done == topic.ResultDeleted && last != "" && !cmd.Flags().Changed("purge") {
+			admin.AwaitDeletion(cmd.Context(), cl, last) // so that the next command finds it among the deleted topics
 		}
 		return err
 	})
+}
+
+func printDeleted(t io.Writer, list []topic.Deleted) {
+	fmt.Fprintln(t, "TOPIC\tID\tPARTITIONS\tDELETED\tKEPT UNTIL")
+	for _, x := range list {
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\n", human.Text(x.Topic), x.ID, x.Partitions, x.DeletedAt.Format(time.RFC3339), x.KeptUntil.Format(time.RFC3339))
+	}
+}
+
+func newListCommand(o *client.Options) *cobra.Command {
+	var onlyDeleted bool
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the topics of a cluster", Args: command.NoArgs,
+		Example: "  gregor topic list -b broker:9092 -o json",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if onlyDeleted {
+				return client.Show(cmd, o, topic.ListDeleted, printDeleted)
+			}
+			return client.Show(cmd, o, topic.List, printList)
+		},
+	}
+	cmd.Flags().BoolVar(&onlyDeleted, "deleted", false, "list the deleted topics that 'gregor topic undelete' can bring back")
+	return cmd
 }

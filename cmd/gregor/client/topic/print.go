@@ -6,29 +6,30 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
-func printList(t io.Writer, list []Topic) {
+func printList(t io.Writer, list []topic.Topic) {
 	fmt.Fprintln(t, "TOPIC\tPARTITIONS\tREPLICAS\tUNDER-REPLICATED\tWITHOUT LEADER")
 	for _, x := range list {
-		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\n", command.Text(x.Topic), len(x.Partitions), x.Replicas, x.UnderReplicated, x.Leaderless)
+		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\n", human.Text(x.Topic), len(x.Partitions), x.Replicas, x.UnderReplicated, x.Leaderless)
 	}
 }
 
-func printTopics(t io.Writer, list []Topic) {
+func printTopics(t io.Writer, list []topic.Topic) {
 	for i, x := range list {
 		if i > 0 {
 			fmt.Fprintln(t)
 		}
 		fmt.Fprintln(t, "TOPIC\tID\tPARTITIONS\tREPLICAS")
-		fmt.Fprintf(t, "%s\t%s\t%d\t%d\n", command.Text(x.Topic), x.ID, len(x.Partitions), x.Replicas)
+		fmt.Fprintf(t, "%s\t%s\t%d\t%d\n", human.Text(x.Topic), x.ID, len(x.Partitions), x.Replicas)
 		if len(x.Configs) > 0 {
 			fmt.Fprintln(t, "\nCONFIG\tVALUE")
 		}
 		for _, key := range slices.Sorted(maps.Keys(x.Configs)) {
-			fmt.Fprintf(t, "%s\t%s\n", command.Text(key), command.Text(x.Configs[key]))
+			fmt.Fprintf(t, "%s\t%s\n", human.Text(key), human.Text(x.Configs[key]))
 		}
 		tiers := ""
 		if len(x.Partitions) > 0 && x.Partitions[0].Tiers != nil {
@@ -36,14 +37,14 @@ func printTopics(t io.Writer, list []Topic) {
 		}
 		fmt.Fprintln(t, "\nPARTITION\tLEADER\tREPLICAS\tIN SYNC\tSTART\tEND"+tiers)
 		for _, p := range x.Partitions {
-			fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s%s\n", p.Partition, command.Dash(int64(p.Leader)), replicasText(p), command.Join(p.InSync, ","), command.Dash(p.Start), command.Dash(p.End),
+			fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s%s\n", p.Partition, human.Dash(int64(p.Leader)), replicasText(p), human.Join(p.InSync, ","), human.Dash(p.Start), human.Dash(p.End),
 				tiersText(p.Tiers))
 		}
 	}
 }
 
 // tiersText returns the additional columns of a tiered partition.
-func tiersText(t *Tiers) string {
+func tiersText(t *topic.Tiers) string {
 	if t == nil {
 		return ""
 	}
@@ -51,15 +52,15 @@ func tiersText(t *Tiers) string {
 		if n < 0 {
 			return "-"
 		}
-		return command.Bytes(n)
+		return human.Bytes(n)
 	}
-	return "\t" + command.Dash(t.LocalStart) + "\t" + size(t.LocalBytes) + "\t" + size(t.RemoteBytes)
+	return "\t" + human.Dash(t.LocalStart) + "\t" + size(t.LocalBytes) + "\t" + size(t.RemoteBytes)
 }
 
 // replicasText returns the replicas of a partition, or their change while it moves.
-func replicasText(p Partition) string {
+func replicasText(p topic.Partition) string {
 	if len(p.Adding)+len(p.Removing) == 0 {
-		return command.Join(p.Replicas, ",")
+		return human.Join(p.Replicas, ",")
 	}
-	return command.Join(moves.Without(p.Replicas, p.Adding), ",") + "->" + command.Join(moves.Without(p.Replicas, p.Removing), ",")
+	return human.Join(moves.Without(p.Replicas, p.Adding), ",") + "->" + human.Join(moves.Without(p.Replicas, p.Removing), ",")
 }

@@ -1,23 +1,18 @@
 package topic
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/moving"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 func newSetReplicasCommand(o *client.Options, complete cobra.CompletionFunc) *cobra.Command {
-	var flags moves.Flags
+	var flags moving.Flags
 	cmd := &cobra.Command{
 		Use: "set-replicas TOPIC NUMBER", Short: "Change the replication factor of a topic", ValidArgsFunction: complete,
 		Long: `Print the moves that give each partition of a topic this number of replicas.
@@ -26,70 +21,15 @@ min.insync.replicas.`,
 		Example: "  gregor topic set-replicas orders 3 --execute -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 || args[0] == "" {
-				return command.Usage("name a topic and its number of replicas: gregor topic set-replicas TOPIC NUMBER")
+				return human.Usage("name a topic and its number of replicas: gregor topic set-replicas TOPIC NUMBER")
 			}
 			n, err := strconv.ParseInt(args[1], 10, 16)
 			if err != nil || n < 1 {
-				return command.Usage("%s: write a number of replicas, at least 1", args[1])
+				return human.Usage("%s: write a number of replicas, at least 1", args[1])
 			}
-			return flags.Run(cmd, o, ReplicasJob(args[0], int(n)))
+			return flags.Run(cmd, o, topic.ReplicasJob(args[0], int(n)))
 		},
 	}
 	flags.Register(cmd)
 	return cmd
-}
-
-// ReplicasJob returns the job of gregor topic set-replicas.
-func ReplicasJob(topic string, replicas int) moves.Job {
-	check := func(ctx context.Context, s *moves.Session, v *moves.Survey, warn func(string, ...any)) error {
-		if err := checkReplicas(ctx, s, v, topic, replicas, warn); err != nil {
-			return fmt.Errorf("topic %s: %w", topic, err)
-		}
-		return nil
-	}
-	return moves.Job{Topic: topic, Replicas: replicas, Check: check}
-}
-
-// checkReplicas refuses a number of replicas that the cluster cannot have, or that breaks the topic's promise of durability.
-func checkReplicas(ctx context.Context, s *moves.Session, v *moves.Survey, topic string, replicas int, warn func(string, ...any)) error {
-	most := 0
-	for k, p := range v.Partitions {
-		if k.Topic == topic {
-			most = max(most, len(moves.Without(p.Replicas, v.Moving[k].Adding)))
-		}
-	}
-	switch {
-	case v.Failed[topic] != nil:
-		return v.Failed[topic]
-	case most == 0:
-		return moves.WhyMissing(ctx, s, topic)
-	case replicas > len(v.Racks) && v.Complete:
-		return fmt.Errorf("%d replicas need as many brokers, and the cluster has %d", replicas, len(v.Racks))
-	}
-	minISR, err := minInSync(ctx, s, topic)
-	switch {
-	case err != nil:
-		return err
-	case replicas < minISR && replicas < most:
-		return fmt.Errorf("its min.insync.replicas is %d, so it needs as many replicas; first run 'gregor config set topic %s min.insync.replicas=%d'", minISR, topic, max(replicas-1, 1))
-	case replicas < minISR:
-		warn("topic %s has min.insync.replicas=%d, but fewer replicas will store each record", topic, minISR)
-	case replicas == 1:
-		warn("topic %s will be unavailable while a broker is down, and loses records with a disk", topic)
-	case replicas == minISR:
-		warn("topic %s has min.insync.replicas=%d, so producers with acks=all will fail while a broker is down", topic, minISR)
-	}
-	return nil
-}
-
-func minInSync(ctx context.Context, s *moves.Session, topic string) (int, error) {
-	entries, err := config.Describe(ctx, s, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: topic}, true)
-	if err != nil {
-		return 0, err
-	}
-	i := slices.IndexFunc(entries, func(e config.Entry) bool { return e.Key == "min.insync.replicas" && e.Value != nil })
-	if i < 0 {
-		return 0, errors.New("the broker does not show its min.insync.replicas")
-	}
-	return strconv.Atoi(*entries[i].Value)
 }

@@ -1,14 +1,20 @@
+// Package txn has the flags and the output of gregor txn. Package admin/txn does the work.
 package txn
 
 import (
 	"context"
+	"fmt"
+	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/txn"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // Command returns gregor txn.
@@ -26,7 +32,9 @@ The state Hanging means that a transaction is open in a partition, but not at it
 coordinator, so that no timeout ends it. OPEN FOR then counts from its last record.`,
 			Example: "  gregor txn list -b broker:9092 -o json",
 			RunE: func(cmd *cobra.Command, _ []string) error {
-				ask := func(ctx context.Context, cl *kgo.Client) ([]Transaction, error) { return List(ctx, cl, time.Now()) }
+				ask := func(ctx context.Context, cl *kgo.Client) ([]txn.Transaction, error) {
+					return txn.List(ctx, cl, time.Now())
+				}
 				return client.Show(cmd, &o, ask, printTransactions)
 			},
 		},
@@ -35,11 +43,40 @@ coordinator, so that no timeout ends it. OPEN FOR then counts from its last reco
 			Args:    command.Named("name a transactional id: gregor txn describe ID ('gregor txn list' shows them)"),
 			Example: "  gregor txn describe payments-7 -b broker:9092",
 			RunE: func(cmd *cobra.Command, names []string) error {
-				ask := func(ctx context.Context, cl *kgo.Client) ([]Transaction, error) { return Describe(ctx, cl, names...) }
+				ask := func(ctx context.Context, cl *kgo.Client) ([]txn.Transaction, error) {
+					return txn.Describe(ctx, cl, names...)
+				}
 				return client.Show(cmd, &o, ask, printTransactions)
 			},
 		},
 		newAbortCommand(&o))
 	o.Register(cmd)
 	return cmd
+}
+
+// printTransactions writes the table of transactions.
+func printTransactions(t io.Writer, list []txn.Transaction) {
+	fmt.Fprintln(t, "TRANSACTIONAL ID\tSTATE\tOPEN FOR\tTIMEOUT\tPRODUCER\tEPOCH\tCOORDINATOR\tHOLDS BACK")
+	for i := range list {
+		x := &list[i]
+		age, timeout := "-", "-"
+		if x.IsOpen() {
+			age = time.Since(time.UnixMilli(x.StartedMs)).Round(time.Millisecond).String()
+		}
+		if x.TimeoutMs >= 0 {
+			timeout = (time.Duration(x.TimeoutMs) * time.Millisecond).String()
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", human.OrDash(human.Text(x.ID)), human.Text(x.State), age, timeout, x.ProducerID, x.Epoch,
+			human.Dash(int64(x.Coordinator)), human.OrDash(held(x)))
+	}
+}
+
+// held returns the partitions in which the transaction blocks consumers, with the number of blocked
+// offsets.
+func held(t *txn.Transaction) string {
+	var out []string
+	for _, p := range t.Partitions {
+		out = append(out, fmt.Sprintf("%s-%d:%s", human.Text(p.Topic), p.Partition, human.Dash(p.Held)))
+	}
+	return strings.Join(out, ",")
 }

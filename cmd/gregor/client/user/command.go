@@ -1,9 +1,8 @@
+// Package user has the flags and the output of gregor user. Package admin/user does the work.
 package user
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -13,8 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/user"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
@@ -29,7 +30,9 @@ func Command() *cobra.Command {
 			Example: "  gregor user list -b broker:9092 -o json",
 			RunE: func(cmd *cobra.Command, names []string) error {
 				warnOfPrincipals(cmd.Context(), names)
-				ask := func(ctx context.Context, cl *kgo.Client) ([]User, error) { return Describe(ctx, cl, names...) }
+				ask := func(ctx context.Context, cl *kgo.Client) ([]user.User, error) {
+					return user.Describe(ctx, cl, names...)
+				}
 				return client.Show(cmd, &o, ask, printUsers)
 			},
 		},
@@ -43,8 +46,8 @@ func Command() *cobra.Command {
 			Args:    command.Named("name a user: gregor user delete USER ('gregor user list' shows them)"),
 			RunE: func(cmd *cobra.Command, names []string) error {
 				warnOfPrincipals(cmd.Context(), names)
-				ask := func(ctx context.Context, cl *kgo.Client) ([]User, error) {
-					return remove(ctx, cl, names, command.DryRun(cmd))
+				ask := func(ctx context.Context, cl *kgo.Client) ([]user.User, error) {
+					return user.Delete(ctx, cl, names, command.DryRun(cmd))
 				}
 				return client.Show(cmd, &o, client.Destructive(cmd, &o, "Delete the passwords of "+strings.Join(names, ", ")+"?", ask), printResults)
 			},
@@ -59,17 +62,9 @@ func warnOfPrincipals(ctx context.Context, names []string) {
 	}
 }
 
-// passwordChange is one run of gregor user create or set-password.
-type passwordChange struct {
-	creates    bool
-	dryRun     bool
-	file       string
-	mechanisms []string
-	iterations int32 // 0 keeps those of an existing credential
-}
-
 func newPasswordCommand(o *client.Options, verb, short, long string) *cobra.Command {
-	c := passwordChange{creates: verb == "create"}
+	c := user.PasswordChange{Creates: verb == "create"}
+	var file string
 	cmd := &cobra.Command{
 		Use: verb + " USER", Short: short,
 		Long: long + "\nThe password is asked for at a terminal. Otherwise it is the only line of the standard input.",
@@ -77,89 +72,61 @@ func newPasswordCommand(o *client.Options, verb, short, long string) *cobra.Comm
 			"  gregor user " + verb + " alice --password-file /run/secrets/alice --mechanism SCRAM-SHA-512",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 || args[0] == "" { // the message has no argument, because one may be the password
-				return command.Usage("name one user, and no password: gregor user %s USER", verb)
+				return human.Usage("name one user, and no password: gregor user %s USER", verb)
 			}
-			return client.CheckUserName(cmd.Context(), args[0], c.creates)
+			return client.CheckUserName(cmd.Context(), args[0], c.Creates)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.checkFlags(); err != nil {
+			if err := checkFlags(&c); err != nil {
 				return err
 			}
-			ask := func(ctx context.Context, cl *kgo.Client) ([]User, error) {
-				return c.run(ctx, cl, args[0], cmd.InOrStdin(), cmd.ErrOrStderr())
+			ask := func(ctx context.Context, cl *kgo.Client) ([]user.User, error) {
+				password := func() (string, error) { return readPassword(ctx, file, cmd.InOrStdin(), cmd.ErrOrStderr()) }
+				if c.DryRun && file == "" { // nobody should type a password that is not stored
+					password = nil
+				}
+				return c.Run(ctx, cl, args[0], password)
 			}
-			if c.dryRun = command.DryRun(cmd); !c.creates {
+			c.DryRun = command.DryRun(cmd)
+			if !c.Creates {
 				ask = client.Destructive(cmd, o, "", ask)
 			}
 			return client.Show(cmd, o, ask, printResults)
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.file, "password-file", "", "`file` whose only line is the password")
-	f.StringSliceVar(&c.mechanisms, "mechanism", nil, "`names`: SCRAM-SHA-256 or SCRAM-SHA-512, comma separated (default: both for a new user)")
-	f.Int32Var(&c.iterations, "iterations", 0, fmt.Sprintf("`number` of hash iterations, %d to %d (default: as before, or %[1]d)", sasl.MinIterations, sasl.MaxIterations))
+	f.StringVar(&file, "password-file", "", "`file` whose only line is the password")
+	f.StringSliceVar(&c.Mechanisms, "mechanism", nil, "`names`: SCRAM-SHA-256 or SCRAM-SHA-512, comma separated (default: both for a new user)")
+	f.Int32Var(&c.Iterations, "iterations", 0, fmt.Sprintf("`number` of hash iterations, %d to %d (default: as before, or %[1]d)", sasl.MinIterations, sasl.MaxIterations))
 	return command.Acts(cmd)
 }
 
-func (c *passwordChange) checkFlags() error {
-	for i, name := range c.mechanisms {
-		if c.mechanisms[i] = strings.ToUpper(strings.TrimSpace(name)); mechanisms[c.mechanisms[i]] == 0 {
-			return command.Usage("--mechanism %q: write SCRAM-SHA-256 or SCRAM-SHA-512", name)
+func checkFlags(c *user.PasswordChange) error {
+	for i, name := range c.Mechanisms {
+		if c.Mechanisms[i] = strings.ToUpper(strings.TrimSpace(name)); user.Mechanisms[c.Mechanisms[i]] == 0 {
+			return human.Usage("--mechanism %q: write SCRAM-SHA-256 or SCRAM-SHA-512", name)
 		}
 	}
-	if c.iterations != 0 && (c.iterations < sasl.MinIterations || c.iterations > sasl.MaxIterations) {
-		return command.Usage("--iterations %d: write a number from %d to %d", c.iterations, sasl.MinIterations, sasl.MaxIterations)
+	if c.Iterations != 0 && (c.Iterations < sasl.MinIterations || c.Iterations > sasl.MaxIterations) {
+		return human.Usage("--iterations %d: write a number from %d to %d", c.Iterations, sasl.MinIterations, sasl.MaxIterations)
 	}
-	if c.creates && len(c.mechanisms) == 0 {
-		c.mechanisms = slices.Collect(maps.Keys(mechanisms))
+	if c.Creates && len(c.Mechanisms) == 0 {
+		c.Mechanisms = slices.Collect(maps.Keys(user.Mechanisms))
 	}
 	return nil
 }
 
-func (c *passwordChange) run(ctx context.Context, cl *kgo.Client, name string, in io.Reader, prompts io.Writer) ([]User, error) {
-	u, iterations := User{Name: name, Result: "created"}, map[string]int32{}
-	for _, m := range c.mechanisms {
-		iterations[m] = sasl.MinIterations
-	}
-	switch found, err := Describe(ctx, cl, name); {
-	case c.creates && errors.Is(err, ErrNoUser):
-	case err != nil:
-		return nil, err
-	case c.creates:
-		return nil, failed(name, errors.New("it exists; change its password with 'gregor user set-password'"))
-	default:
-		u.Result = "changed"
-		for _, old := range found[0].Credentials { // all of them, or the old password would still work
-			iterations[old.Mechanism] = old.Iterations
-		}
-	}
-	for _, m := range slices.Sorted(maps.Keys(iterations)) {
-		u.Credentials = append(u.Credentials, Credential{m, cmp.Or(c.iterations, iterations[m])})
-	}
-	if u.Result = command.Result(c.dryRun, u.Result); c.dryRun && c.file == "" { // nobody should type a password that is not stored
-		return []User{u}, nil
-	}
-	password, err := readPassword(ctx, c.file, in, prompts)
-	if err == nil && !c.dryRun {
-		err = store(ctx, cl, u, password)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return []User{u}, nil
-}
-
-func printUsers(t io.Writer, list []User) {
+func printUsers(t io.Writer, list []user.User) {
 	fmt.Fprintln(t, "USER\tMECHANISM\tITERATIONS")
 	for _, u := range list {
 		for _, c := range u.Credentials {
-			fmt.Fprintf(t, "%s\t%s\t%d\n", command.Text(u.Name), c.Mechanism, c.Iterations)
+			fmt.Fprintf(t, "%s\t%s\t%d\n", human.Text(u.Name), c.Mechanism, c.Iterations)
 		}
 	}
 }
 
-func printResults(t io.Writer, list []User) {
+func printResults(t io.Writer, list []user.User) {
 	for _, u := range list {
-		fmt.Fprintf(t, "%s: %s\n", command.Text(u.Name), u.Result)
+		fmt.Fprintf(t, "%s: %s\n", human.Text(u.Name), u.Result)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

@@ -11,7 +11,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

@@ -3,13 +3,14 @@ package access
 import (
 	"cmp"
 	"errors"
+	usercommand "github.com/gregorbroker/gregor/cmd/gregor/client/user"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/user"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/user"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
@@ -139,7 +140,7 @@ func passwordOf(r *web.Request) (string, error) {
 	case password != r.PostFormValue("repeat"):
 		return "", web.Invalid("The passwords differ. Type both again.")
 	}
-	if err := user.CheckPassword(password); err != nil {
+	if err := usercommand.CheckPassword(password); err != nil {
 		return "", web.Invalid("%v", err)
 	}
 	return password, nil

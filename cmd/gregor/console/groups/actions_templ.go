@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 func creationForm(r *web.Request) (web.View, error) {
@@ -25,7 +25,7 @@ func creationCommand(r *web.Request) (web.Command, error) {
 		c = c.Flag(flag, r.Field(flag))
 	}
 	for _, flag := range []string{"lock-duration", "job-timeout", "retry-delay"} {
-		if _, err := command.ParseDuration(r.Field(flag)); err != nil && r.Field(flag) != "" {
+		if _, err := human.ParseDuration(r.Field(flag)); err != nil && r.Field(flag) != "" {
 			return c, web.Invalid("%s is no duration. Write a number with its unit, such as 30s or 5m.", r.Field(flag))
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -48,7 +48,7 @@ type timeKey struct {
 	epoch int32 // the log may be truncated between two leader epochs
 }
 
-func keyOf(topics offsets.Topics, at group.Position) timeKey {
+func keyOf(topics admin.Topics, at group.Position) timeKey {
 	t := topics[at.Topic]
 	return timeKey{at, t.TopicID, t.Partitions[at.Partition].LeaderEpoch}
 }
@@ -71,7 +71,7 @@ func (c *timeCache) add(key timeKey, t recordTime) {
 
 // timeSearch reads the headers of batches from one leader. It decodes no record.
 type timeSearch struct {
-	topics offsets.Topics
+	topics admin.Topics
 	cache  *timeCache
 	open   map[ids.TopicPartition]*openPositions
 	found  recordTimes
@@ -85,7 +85,7 @@ type openPositions struct {
 }
 
 // fetchTimes returns an entry for each position. All positions have the same leader.
-func fetchTimes(ctx context.Context, r *web.Request, topics offsets.Topics, leader int32, list []group.Position) recordTimes {
+func fetchTimes(ctx context.Context, r *web.Request, topics admin.Topics, leader int32, list []group.Position) recordTimes {
 	s := timeSearch{topics, web.Kept[timeCache](r.User), map[ids.TopicPartition]*openPositions{}, recordTimes{}}
 	for _, at := range list {
 		switch cached, ok := s.cache.get(keyOf(topics, at)); {
@@ -99,7 +99,7 @@ func fetchTimes(ctx context.Context, r *web.Request, topics offsets.Topics, lead
 			s.open[at.TopicPartition].offsets = append(s.open[at.TopicPartition].offsets, at.Offset)
 		}
 	}
-	for tp, start := range topics.List(ctx, r.Client, slices.Collect(maps.Keys(s.open)), offsets.Start) {
+	for tp, start := range topics.ListOffsets(ctx, r.Client, slices.Collect(maps.Keys(s.open)), admin.LogStart) {
 		slices.Sort(s.open[tp].offsets)
 		if s.open[tp].from = ids.Offset(start.Offset); start.Err != nil {
 			s.finish(tp, recordTime{problem: notAnswered})

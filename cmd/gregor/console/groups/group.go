@@ -12,9 +12,8 @@ import (
 	"github.com/a-h/templ"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -103,8 +102,8 @@ func (g describedGroup) countDeleted(r *web.Request) (n int64) {
 			lagging = append(lagging, ids.TopicPartition{Topic: p.Topic, Partition: p.Partition})
 		}
 	}
-	topics, _ := offsets.DescribeOf(r.Context(), r.Client, lagging)
-	starts := topics.List(r.Context(), r.Client, lagging, offsets.Start)
+	topics, _ := admin.DescribeTopicsOf(r.Context(), r.Client, lagging)
+	starts := topics.ListOffsets(r.Context(), r.Client, lagging, admin.LogStart)
 	for _, p := range g.Partitions {
 		if p.Lag > 0 {
 			n += max(starts[ids.TopicPartition{Topic: p.Topic, Partition: p.Partition}].Offset-p.Committed, 0)
@@ -218,7 +217,7 @@ func checkCoordinator(r *web.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), r.Monitor.Limit/2)
 	defer cancel()
-	if _, err := client.Coordinator(ctx, r.Client, r.Param("name")); err != nil && ctx.Err() != nil {
+	if _, err := admin.Coordinator(ctx, r.Client, r.Param("name")); err != nil && ctx.Err() != nil {
 		return cmp.Or(r.Health().Incomplete(), health.ErrNoController)
 	}
 	return nil

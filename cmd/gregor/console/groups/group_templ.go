@@ -10,7 +10,7 @@ import templruntime "github.com/a-h/templ/runtime"
 import (
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

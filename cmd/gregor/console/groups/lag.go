@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -111,7 +111,7 @@ func measure(r *web.Request, lags ...*lag) {
 }
 
 // doubtfulEnds returns the log ends of the partitions with doubtful positions.
-func doubtfulEnds(r *web.Request, lags []*lag) map[ids.TopicPartition]offsets.Found {
+func doubtfulEnds(r *web.Request, lags []*lag) map[ids.TopicPartition]admin.Offset {
 	set := map[ids.TopicPartition]bool{}
 	for _, l := range lags {
 		for at := range l.doubtful {
@@ -119,8 +119,8 @@ func doubtfulEnds(r *web.Request, lags []*lag) map[ids.TopicPartition]offsets.Fo
 		}
 	}
 	partitions := slices.Collect(maps.Keys(set))
-	topics, _ := offsets.DescribeOf(r.Context(), r.Client, partitions) // without topics, each end has an error
-	return topics.List(r.Context(), r.Client, partitions, offsets.End)
+	topics, _ := admin.DescribeTopicsOf(r.Context(), r.Client, partitions) // without topics, each end has an error
+	return topics.ListOffsets(r.Context(), r.Client, partitions, admin.LogEnd)
 }
 
 // oldest returns the age for a lag in records and its unread positions.

@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -32,12 +33,12 @@ func countLetters(r *web.Request, queues ...string) (map[string]deadLetters, err
 			names = append(names, d.topic)
 		}
 	}
-	topics, undescribed := offsets.Describe(r.Context(), r.Client, names)
+	topics, undescribed := admin.DescribeTopics(r.Context(), r.Client, names)
 	var partitions []ids.TopicPartition
 	for name := range topics {
 		partitions = append(partitions, topics.Partitions(name)...)
 	}
-	logs, all := offsets.Position{}.Resolve(r.Context(), r.Client, topics, partitions), []error{err, undescribed}
+	logs, all := admin.Position{}.Resolve(r.Context(), r.Client, topics, partitions), []error{err, undescribed}
 	for _, queue := range queues {
 		d := out[queue]
 		switch err := topics.Err(d.topic); {
@@ -49,7 +50,7 @@ func countLetters(r *web.Request, queues ...string) (map[string]deadLetters, err
 		case err == nil:
 			sum := int64(0)
 			for _, tp := range topics.Partitions(d.topic) {
-				sum, err = sum+logs[tp].End-logs[tp].Start, cmp.Or(err, offsets.Failed(tp, logs[tp].Err))
+				sum, err = sum+logs[tp].End-logs[tp].Start, cmp.Or(err, admin.PartitionError(tp, logs[tp].Err))
 			}
 			if all = append(all, err); err == nil {
 				d.count, d.note = sum, ""
@@ -61,20 +62,15 @@ func countLetters(r *web.Request, queues ...string) (map[string]deadLetters, err
 }
 
 func findLetterTopics(r *web.Request, queues []string) (map[string]deadLetters, error) {
-	out, req := map[string]deadLetters{}, kmsg.NewPtrDescribeConfigsRequest()
+	out := map[string]deadLetters{}
 	for _, name := range queues {
 		out[name] = deadLetters{count: -1, note: "A broker has not answered"}
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name, ConfigNames: []string{letterTopicKey}})
 	}
-	if len(queues) == 0 {
-		return out, nil
-	}
-	resp, err := req.RequestWith(r.Context(), r.Client)
+	resources, err := config.Ask(r.Context(), r.Client, kmsg.ConfigResourceTypeGroupConfig, queues, letterTopicKey)
 	if err != nil {
 		return out, fmt.Errorf("settings of the queues: %w", err)
 	}
-	for _, resource := range resp.Resources {
+	for _, resource := range resources {
 		d := deadLetters{count: -1, note: "The queue has no dead-letter topic"}
 		if err := kerr.ErrorForCode(resource.ErrorCode); web.IsDenied(err) {
 			d.note = "It needs the permission to describe the queue's configuration"

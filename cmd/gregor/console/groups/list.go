@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -114,7 +114,7 @@ func listGroups(r *web.Request) (web.View, error) {
 // listReaders lists the groups and queues that have an offset in a topic, or a member that reads it.
 func listReaders(r *web.Request) (web.View, error) {
 	topic := r.PathValue("topic")
-	found, err := client.FindTopics(r.Context(), r.Client, topic)
+	found, err := admin.FindTopics(r.Context(), r.Client, topic)
 	if err = cmp.Or(err, kerr.ErrorForCode(found[topic].ErrorCode)); errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return web.View{}, web.NotFound("There is no topic %s.", topic)
 	} else if err != nil {

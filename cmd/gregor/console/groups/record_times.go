@@ -8,12 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -81,21 +80,14 @@ func findTimes(r *web.Request, positions []group.Position) recordTimes {
 }
 
 // describeWithPermissions returns no topics after an error.
-func describeWithPermissions(ctx context.Context, cl *kgo.Client, names map[string]bool) offsets.Topics {
-	req, out := kmsg.NewPtrMetadataRequest(), offsets.Topics{}
+func describeWithPermissions(ctx context.Context, cl *kgo.Client, names map[string]bool) admin.Topics {
+	req := admin.MetadataRequest(slices.Collect(maps.Keys(names)))
 	req.IncludeTopicAuthorizedOperations = true
-	for name := range names {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return admin.Topics{}
 	}
-	if resp, err := req.RequestWith(ctx, cl); err == nil {
-		for _, t := range resp.Topics {
-			if t.Topic != nil {
-				t.Partitions = slices.SortedFunc(slices.Values(t.Partitions), func(a, b kmsg.MetadataResponseTopicPartition) int { return int(a.Partition - b.Partition) })
-				out[*t.Topic] = &t
-			}
-		}
-	}
-	return out
+	return admin.TopicsOf(resp)
 }
 
 // mayRead is also true if the broker is too old to tell.
@@ -104,8 +96,6 @@ func mayRead(t *kmsg.MetadataResponseTopic) bool {
 }
 
 func mayAskForTimes(ctx context.Context, cl *kgo.Client) bool {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeClusterAuthorizedOperations = true
-	resp, err := req.RequestWith(ctx, cl)
-	return err == nil && kerr.ErrorForCode(resp.ErrorCode) == nil && resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationClusterAction) != 0
+	allowed, err := admin.ClusterOperations(ctx, cl)
+	return err == nil && allowed&(1<<kmsg.ACLOperationClusterAction) != 0
 }

@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -43,7 +43,7 @@ func redriveCommand(r *web.Request) (web.Command, error) {
 		c = c.Flag("count", strconv.FormatInt(n, 10))
 	}
 	if text := r.Field("since"); text != "" {
-		since, ok := offsets.ParseTime(text)
+		since, ok := admin.ParseTime(text)
 		if !ok {
 			return c, web.Invalid("Write a time like 2026-01-31 12:00, which is in UTC, or a duration like 15m before now.")
 		}

@@ -10,9 +10,9 @@ import (
 	"github.com/a-h/templ"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -118,7 +118,7 @@ func resetCommand(r *web.Request, name string, withShift bool) (web.Command, err
 	}
 	to, value := r.Field("to"), r.NumberField("value")
 	number, notNumber := strconv.ParseInt(value, 10, 64)
-	_, isTime := offsets.ParseTime(value)
+	_, isTime := admin.ParseTime(value)
 	switch {
 	case (to == "earliest" || to == "latest") && value != "":
 		return c, web.Invalid("This position needs no value. Remove %s, or choose a time or an offset.", value)

@@ -7,13 +7,13 @@ import (
 	"net"
 	"slices"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
 // Connection returns the way to the cluster that m.Client uses. Its Metadata responses lack the silent brokers, so a
 // list that asks all brokers must add State.Incomplete to its errors. It is not for commands that change the cluster.
-func (m *Monitor) Connection() client.Connection {
+func (m *Monitor) Connection() dial.Connection {
 	d := *m.connection.AvoidingHungBrokers().Dialer
 	connect, security := d.Connect, *cmp.Or(d.Security, new(conn.Security))
 	d.Connect = func(ctx context.Context, address string) (net.Conn, error) {
@@ -36,7 +36,7 @@ func (m *Monitor) Connection() client.Connection {
 		return m.register(&requestConn{Conn: nc, monitor: m}), nil
 	}
 	d.Security = &security
-	return client.Connection{Brokers: m.State().Seeds, Dialer: &d}
+	return dial.Connection{Brokers: m.State().Seeds, Dialer: &d}
 }
 
 // abortable is a connection that is closed when a check finds that it will get no answer.

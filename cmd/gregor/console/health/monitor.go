@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 )
 
 const (
@@ -29,7 +30,7 @@ type Monitor struct {
 	// Limit is the time after which a broker counts as silent.
 	Limit time.Duration
 
-	connection client.Connection
+	connection dial.Connection
 	known      *Known
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -47,7 +48,7 @@ type Monitor struct {
 }
 
 // Open returns a monitor whose client has the given options. A broker is silent after a tenth of the dialer's timeout.
-func Open(c client.Connection, known *Known, options ...kgo.Opt) (m *Monitor, err error) {
+func Open(c dial.Connection, known *Known, options ...kgo.Opt) (m *Monitor, err error) {
 	m = &Monitor{connection: c, known: known, Limit: c.Dialer.Timeout / 10, turn: make(chan struct{}, 1),
 		open: map[abortable]bool{}, pausedUntil: map[int32]time.Time{}}
 	m.state.Store(&State{Seeds: c.Brokers})
@@ -167,7 +168,7 @@ func (m *Monitor) updateClient(attempts int) {
 	ctx, cancel := context.WithTimeout(m.ctx, m.Limit)
 	defer cancel()
 	for range attempts {
-		if _, err := m.Client.Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}); err == nil {
+		if _, err := admin.Brokers(ctx, m.Client); err == nil {
 			return
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quorum"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
@@ -47,13 +48,14 @@ func (p *probe) check(ctx context.Context, found func(*kmsg.MetadataResponse)) a
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.monitor.Limit)
 	defer cancel()
-	problem, cure := client.Explain(ctx, p.monitor.connection.Dialer, p.address, err)
+	problem, cure := dial.Explain(ctx, p.monitor.connection.Dialer, p.address, err)
 	return answer{problem: problem + ". " + cure}
 }
 
 func (p *probe) askBrokers(ctx context.Context) (*kmsg.MetadataResponse, error) {
 	// Later versions lack the operations. They are asked for once, because Apache Kafka logs each refusal.
-	req := &kmsg.MetadataRequest{Version: 10, Topics: []kmsg.MetadataRequestTopic{}, IncludeClusterAuthorizedOperations: p.nc == nil}
+	req := admin.MetadataRequest([]string{})
+	req.Version, req.IncludeClusterAuthorizedOperations = 10, p.nc == nil
 	if p.nc == nil {
 		if err := p.connect(ctx); err != nil {
 			return nil, err

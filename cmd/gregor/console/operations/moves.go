@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/controller/balance"
 )
 
@@ -174,7 +174,7 @@ func listMoves(r *web.Request) (web.View, error) {
 	return web.View{Title: "Moves", Body: movesPage(r, m, rows, paging)}, nil
 }
 
-func brokerList(ids []int32) string { return command.Join(ids, ", ") }
+func brokerList(ids []int32) string { return human.Join(ids, ", ") }
 
 // left returns the bytes that remain to be copied; -1 if they are not known.
 func left(p moves.Progress) int64 {

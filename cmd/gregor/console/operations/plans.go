@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/moves"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/cluster"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/controller/balance"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/a-h/templ"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/txn"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

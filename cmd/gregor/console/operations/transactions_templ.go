@@ -10,7 +10,7 @@ import templruntime "github.com/a-h/templ/runtime"
 import (
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/txn"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/logdir"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"github.com/a-h/templ"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/cluster"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/logdir"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quorum"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/doctor"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/logdir"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quorum"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

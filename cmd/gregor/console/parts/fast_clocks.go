@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -55,12 +55,12 @@ func (c *chart) position(ms int64) float64 {
 type sampler struct {
 	*chart
 	r      *web.Request
-	topics offsets.Topics
+	topics admin.Topics
 	bytes  int
 }
 
 // correct counts the doubtful runs again by their records, beginning with those that change the chart most.
-func (c *chart) correct(r *web.Request, topics offsets.Topics) {
+func (c *chart) correct(r *web.Request, topics admin.Topics) {
 	r, cancel := r.WithTimeout(r.Monitor.Limit)
 	defer cancel()
 	slices.SortFunc(c.doubtful, func(a, b run) int { return cmp.Compare((b.to-b.from)*int64(b.pause), (a.to-a.from)*int64(a.pause)) })

@@ -7,15 +7,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // IsSameTopic returns the check of a plan, which fails if a name no longer belongs to the topic with this id.
 func IsSameTopic(name, id string) func(context.Context, *kgo.Client) error {
 	return func(ctx context.Context, cl *kgo.Client) error {
-		found, err := client.FindTopics(ctx, cl, name)
-		if err = cmp.Or(err, client.TopicError(found[name])); err == nil && ids.UUID(found[name].TopicID).String() != id {
+		found, err := admin.FindTopics(ctx, cl, name)
+		if err = cmp.Or(err, admin.TopicError(found[name])); err == nil && ids.UUID(found[name].TopicID).String() != id {
 			return fmt.Errorf("topic %s was deleted and created again after the preview", name)
 		}
 		return err

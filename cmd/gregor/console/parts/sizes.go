@@ -3,7 +3,7 @@ package parts
 import (
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/logdir"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/a-h/templ"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -49,7 +49,7 @@ func Throughput(r *web.Request, topics []string) templ.Component {
 // count fills the chart. It leaves out the partitions of its error.
 func (c *chart) count(r *web.Request, names []string) error {
 	ctx, cl, since := r.Context(), r.Client, c.since
-	topics, err := offsets.Describe(ctx, cl, names)
+	topics, err := admin.DescribeTopics(ctx, cl, names)
 	if err != nil {
 		return err
 	}
@@ -59,11 +59,11 @@ func (c *chart) count(r *web.Request, names []string) error {
 			partitions = append(partitions, topics.Partitions(name)...)
 		}
 	}
-	first := topics.List(ctx, cl, partitions, since.UnixMilli())
+	first := topics.ListOffsets(ctx, cl, partitions, since.UnixMilli())
 	var errs []error
 	leaveOut := func(tp ids.TopicPartition, err error) {
 		if err != nil {
-			errs = append(errs, offsets.Failed(tp, fmt.Errorf("not in the chart: %w", err)))
+			errs = append(errs, admin.PartitionError(tp, fmt.Errorf("not in the chart: %w", err)))
 		}
 	}
 	partitions = slices.DeleteFunc(partitions, func(tp ids.TopicPartition) bool {
@@ -71,17 +71,17 @@ func (c *chart) count(r *web.Request, names []string) error {
 		return first[tp].Offset < 0
 	})
 	intervals := min(max(maxLookups/max(len(partitions), 1), fewestIntervals), mostIntervals)
-	marks := make([]map[ids.TopicPartition]offsets.Found, intervals+1)
+	marks := make([]map[ids.TopicPartition]admin.Offset, intervals+1)
 	marks[0] = first
 	var asking errgroup.Group
 	asking.SetLimit(parallelLookups)
 	for i := 1; i < intervals; i++ {
 		at := since.Add(throughputPeriod * time.Duration(i) / time.Duration(intervals))
-		asking.Go(func() error { marks[i] = topics.List(ctx, cl, partitions, at.UnixMilli()); return nil })
+		asking.Go(func() error { marks[i] = topics.ListOffsets(ctx, cl, partitions, at.UnixMilli()); return nil })
 	}
-	future := topics.List(ctx, cl, partitions, since.Add(throughputPeriod+time.Minute).UnixMilli())
-	_ = asking.Wait()                                                // the errors are those of the partitions
-	marks[intervals] = topics.List(ctx, cl, partitions, offsets.End) // last, so that no offset is after the end
+	future := topics.ListOffsets(ctx, cl, partitions, since.Add(throughputPeriod+time.Minute).UnixMilli())
+	_ = asking.Wait()                                                        // the errors are those of the partitions
+	marks[intervals] = topics.ListOffsets(ctx, cl, partitions, admin.LogEnd) // last, so that no offset is after the end
 	c.counts = make([]float64, intervals)
 	for _, tp := range partitions {
 		leaveOut(tp, c.add(marks, tp, future[tp].Offset >= 0))
@@ -91,7 +91,7 @@ func (c *chart) count(r *web.Request, names []string) error {
 }
 
 // add counts a partition. If it has a timestamp in the future, all its marks may be too early.
-func (c *chart) add(marks []map[ids.TopicPartition]offsets.Found, tp ids.TopicPartition, hasFuture bool) (err error) {
+func (c *chart) add(marks []map[ids.TopicPartition]admin.Offset, tp ids.TopicPartition, hasFuture bool) (err error) {
 	for _, mark := range marks {
 		err = cmp.Or(err, mark[tp].Err)
 	}

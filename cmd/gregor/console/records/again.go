@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/consume"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/controller/audit"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -60,9 +62,7 @@ func (p *pages) audit(r *web.Request) (web.View, error) {
 func auditTopic(r *web.Request) (string, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeouts.request)
 	defer cancel()
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{}
-	cluster, err := req.RequestWith(ctx, r.Client)
+	cluster, err := admin.Brokers(ctx, r.Client)
 	if err != nil {
 		return "", err
 	}
@@ -88,13 +88,12 @@ func auditTopic(r *web.Request) (string, error) {
 }
 
 func askAuditTopic(ctx context.Context, broker kmsg.Requestor, id int32) (string, error) {
-	req, name := kmsg.NewPtrDescribeConfigsRequest(), prop.GregorAuditLogTopic.Name()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: web.ID(id), ConfigNames: []string{name}}}
-	resp, err := req.RequestWith(ctx, broker)
+	name := prop.GregorAuditLogTopic.Name()
+	resources, err := config.Ask(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{web.ID(id)}, name)
 	if err != nil {
 		return "", err
 	}
-	for _, resource := range resp.Resources {
+	for _, resource := range resources {
 		err = errors.Join(err, kerr.ErrorForCode(resource.ErrorCode))
 		for _, c := range resource.Configs {
 			// A value that a client has set would be a way to show any topic.

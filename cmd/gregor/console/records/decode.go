@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/serde"

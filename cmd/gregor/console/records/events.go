@@ -13,7 +13,7 @@ import (
 	"github.com/a-h/templ"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -113,7 +113,7 @@ func (p *pages) tail(w http.ResponseWriter, r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	v.from, v.until, v.before, v.limits = offsets.Position{}, time.Time{}, nil, tailLimits
+	v.from, v.until, v.before, v.limits = admin.Position{}, time.Time{}, nil, tailLimits
 	t := liveTail{view: v}
 	_, _ = fmt.Sscan(r.Param("skipped"), &t.skipped) // the count from before a pause; 0 without one
 	for first := true; ; first = false {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

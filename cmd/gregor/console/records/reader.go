@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/logread"
 )
@@ -121,7 +121,7 @@ func (p *pages) open(r *web.Request, v view, t timeouts) (*reader, error) {
 
 // findTopic returns a topic with its partitions in order. It fails if the wanted partition does not exist.
 func findTopic(r *web.Request, commandName, name string, wanted int32) (t kmsg.MetadataResponseTopic, _ error) {
-	found, err := client.FindTopics(r.Context(), r.Client, name)
+	found, err := admin.FindTopics(r.Context(), r.Client, name)
 	if err != nil {
 		return t, web.Explained(r, commandName, err)
 	}
@@ -129,7 +129,7 @@ func findTopic(r *web.Request, commandName, name string, wanted int32) (t kmsg.M
 	case t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 		return t, missingTopicError{web.NotFound("The topic %s does not exist.", name)}
 	case t.ErrorCode != 0:
-		return t, web.Explained(r, commandName, client.TopicError(t))
+		return t, web.Explained(r, commandName, admin.TopicError(t))
 	case int(wanted) >= len(t.Partitions):
 		return t, web.NotFound("The topic %s has no partition %d. Write a number from 0 to %d.", name, wanted, len(t.Partitions)-1)
 	}
@@ -178,7 +178,7 @@ func (rd *reader) has(listed bool) bool {
 func (rd *reader) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, rd.retry)
 	defer cancel()
-	found, _ := client.FindTopics(ctx, rd.cl, rd.topic)
+	found, _ := admin.FindTopics(ctx, rd.cl, rd.topic)
 	t := found[rd.topic]
 	for _, p := range t.Partitions {
 		switch c := rd.cursorOf(p.Partition); {
@@ -227,14 +227,14 @@ func (rd *reader) problems() error {
 	}
 	for i, reason := range reasons {
 		ids := partitions[reason.Error()]
-		which := "partitions " + command.Join(ids[:min(len(ids), named)], ", ")
+		which := "partitions " + human.Join(ids[:min(len(ids), named)], ", ")
 		if len(ids) == 1 {
 			which = "partition " + web.ID(ids[0])
 		} else if len(ids) > named {
 			which += " and " + web.Number(len(ids)-named) + " more"
 		}
 		if errors.Is(reason, errNoLeader) {
-			reason = errors.New(cmp.Or(client.Leaderless(rd.metadata, ids), reason.Error()))
+			reason = errors.New(cmp.Or(admin.Leaderless(rd.metadata, ids), reason.Error()))
 		}
 		reasons[i] = fmt.Errorf("could not read %s: %w", which, reason)
 	}

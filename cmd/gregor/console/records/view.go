@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/batch"
 )
 
@@ -32,10 +32,10 @@ type view struct {
 	topic         string
 	partition     int32
 	committed     bool
-	from          offsets.Position // the zero value is the end
-	until         time.Time        // zero if not given
-	before, after cut              // nil if not given
-	filter        *filter          // nil selects all records
+	from          admin.Position // the zero value is the end
+	until         time.Time      // zero if not given
+	before, after cut            // nil if not given
+	filter        *filter        // nil selects all records
 	limits        limits
 }
 
@@ -46,7 +46,7 @@ func parseView(r *web.Request) (v view, err error) {
 			return v, err
 		}
 	}
-	if v.from, err = offsets.ParsePosition("from", cmp.Or(r.Field("from"), "end")); err != nil {
+	if v.from, err = admin.ParsePosition("from", cmp.Or(r.Field("from"), "end")); err != nil {
 		return v, web.Invalid("From: write start, an offset, a date like 2026-01-31, a time like 2026-01-31 12:00 (UTC), or a duration like 15m or 2d.")
 	}
 	if v.filter, err = parseFilter(r.Param("q"), r.Param("by"), r.Param("in")); err != nil {
@@ -54,7 +54,7 @@ func parseView(r *web.Request) (v view, err error) {
 	}
 	if text := r.Field("until"); text != "" {
 		var ok bool
-		if v.until, ok = offsets.ParseTime(text); !ok || v.until.Before(v.from.Time) {
+		if v.until, ok = admin.ParseTime(text); !ok || v.until.Before(v.from.Time) {
 			return v, web.Invalid("Until: write a time like 2026-01-31 12:00 (UTC), or a duration like 15m or 2d. It must not be before From.")
 		}
 		v.filter = cmp.Or(v.filter, new(filter)) // a late record can be anywhere, so this is a search
@@ -80,12 +80,12 @@ func (v *view) parsePaging(r *web.Request, defaults limits) (err error) {
 	}
 	v.limits = defaults
 	if text := r.Param("max-bytes"); text != "" {
-		if v.limits.bytes, err = command.ParseBytes(text); err != nil || v.limits.bytes < 1 || v.limits.bytes > highestLimits.bytes {
+		if v.limits.bytes, err = human.ParseBytes(text); err != nil || v.limits.bytes < 1 || v.limits.bytes > highestLimits.bytes {
 			return web.Invalid("max-bytes: write a size like 500MB, up to %s.", web.Bytes(highestLimits.bytes))
 		}
 	}
 	if text := r.Param("max-time"); text != "" {
-		if v.limits.time, err = command.ParseDuration(text); err != nil || v.limits.time <= 0 || v.limits.time > highestLimits.time {
+		if v.limits.time, err = human.ParseDuration(text); err != nil || v.limits.time <= 0 || v.limits.time > highestLimits.time {
 			return web.Invalid("max-time: write a duration like 30s, up to %s.", web.Duration(highestLimits.time))
 		}
 	}

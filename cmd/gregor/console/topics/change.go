@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
@@ -47,8 +46,7 @@ func planGrow(r *web.Request) (web.Plan, error) {
 	if int(to) <= len(t.Partitions) {
 		return web.Plan{}, web.Invalid("Enter a number above %d, which the topic has now.", len(t.Partitions))
 	}
-	checked, err := kadm.NewClient(r.Client).ValidateUpdatePartitions(r.Context(), int(to), name)
-	if err := cmp.Or(err, topic.Failed(checked[name].Err, checked[name].ErrMessage)); err != nil {
+	if err := topic.Grow(r.Context(), r.Client, name, int32(to), topic.How{ValidateOnly: true}); err != nil {
 		return web.Plan{}, web.Explained(r, "topic add-partitions", err)
 	}
 	return web.Plan{Preview: growPreview(len(t.Partitions), to), Button: "Add partitions", Next: web.TopicURL(name),
@@ -95,19 +93,11 @@ func planChange(r *web.Request) (web.Plan, error) {
 	next := config.Synonym{Value: &value, Source: "DYNAMIC_TOPIC_CONFIG"}
 	c := web.Gregor("config set", "topic", name, old.Key+"="+value)
 	if r.Field("unset") != "" {
-		next, c = inherited(old), web.Gregor("config unset", "topic", name, old.Key)
+		next, _ = old.Inherited()
+		next.Source = cmp.Or(next.Source, parts.FromBrokers)
+		c = web.Gregor("config unset", "topic", name, old.Key)
 	} else if err := config.Validate(r.Context(), r.Client, resourceOf(r), map[string]string{old.Key: value}); err != nil {
 		return web.Plan{}, web.Explained(r, "config set", err)
 	}
 	return web.Plan{Preview: changePreview(old, next), Commands: []web.Command{c}, Button: "Change configuration", Next: web.TopicURL(name) + "/config"}, nil
-}
-
-// inherited returns the value that applies when the topic's own is removed. The result has no value if the broker names none.
-func inherited(e config.Entry) config.Synonym {
-	for _, s := range e.Synonyms {
-		if s.Source != "DYNAMIC_TOPIC_CONFIG" {
-			return s
-		}
-	}
-	return config.Synonym{Source: parts.FromBrokers}
 }

@@ -6,9 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -28,9 +26,9 @@ func planCreate(r *web.Request) (web.Plan, error) {
 	if err != nil {
 		return web.Plan{}, web.Invalid("Configuration %v", err)
 	}
-	checked, err := kadm.NewClient(r.Client).ValidateCreateTopics(r.Context(), int32(partitions), int16(replicas), configs, name)
-	result := checked[name]
-	if err := cmp.Or(err, topic.Failed(result.Err, result.ErrMessage)); err != nil {
+	spec := topic.Spec(name, int32(partitions), int16(replicas), configs)
+	result, err := topic.Create(r.Context(), r.Client, spec, topic.How{ValidateOnly: true})
+	if err != nil {
 		return web.Plan{}, web.Explained(r, "topic create", err)
 	}
 	c := web.Gregor("topic create", name).Flag("partitions", flagOf(partitions)).Flag("replicas", flagOf(replicas)).Flag("config", pairs...)

@@ -3,7 +3,7 @@ package topics
 import (
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 

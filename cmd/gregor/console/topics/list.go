@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/offsets"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/logdir"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
@@ -104,17 +104,17 @@ func isReported(t topic.Topic, reporting map[int32]bool) bool {
 }
 
 // addRecords counts the offsets between the start and the end of each topic that has all its leaders.
-func addRecords(r *web.Request, found offsets.Topics, rows []row) error {
+func addRecords(r *web.Request, found admin.Topics, rows []row) error {
 	limited, cancel := r.WithTimeout(parts.DetailTimeout)
 	defer cancel()
 	var all []ids.TopicPartition
 	for _, t := range rows {
 		all = append(all, found.Partitions(t.Topic.Topic)...)
 	}
-	var starts map[ids.TopicPartition]offsets.Found
+	var starts map[ids.TopicPartition]admin.Offset
 	var asking sync.WaitGroup
-	asking.Go(func() { starts = found.List(limited.Context(), r.Client, all, offsets.Start) })
-	ends := found.List(limited.Context(), r.Client, all, offsets.End)
+	asking.Go(func() { starts = found.ListOffsets(limited.Context(), r.Client, all, admin.LogStart) })
+	ends := found.ListOffsets(limited.Context(), r.Client, all, admin.LogEnd)
 	asking.Wait()
 	var errs []error
 	for i, t := range rows {
@@ -122,7 +122,7 @@ func addRecords(r *web.Request, found offsets.Topics, rows []row) error {
 			p := &t.Partitions[j]
 			tp := ids.TopicPartition{Topic: t.Topic.Topic, Partition: p.Partition}
 			if p.Start, p.End = starts[tp].Offset, ends[tp].Offset; p.Leader >= 0 { // the row shows a missing leader
-				errs = append(errs, offsets.Failed(tp, cmp.Or(starts[tp].Err, ends[tp].Err)))
+				errs = append(errs, admin.PartitionError(tp, cmp.Or(starts[tp].Err, ends[tp].Err)))
 			}
 		}
 		rows[i].records = recordsOf(t.Partitions...)

@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/logdir"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/parts"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
@@ -114,7 +115,7 @@ func (s *Site) run(ctx context.Context, u *User, state *health.State, c Command,
 	root.SetIn(strings.NewReader(c.input))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	if err := root.ExecuteContext(client.WithConnection(ctx, client.Connection{Brokers: state.Seeds, Dialer: u.Connection.Dialer, Registry: u.Connection.Registry})); err != nil {
+	if err := root.ExecuteContext(client.WithConnection(ctx, dial.Connection{Brokers: state.Seeds, Dialer: u.Connection.Dialer, Registry: u.Connection.Registry})); err != nil {
 		return explainedError{client.WithCures(ctx, c.name, err), err}
 	}
 	return nil

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 type statusError struct {
@@ -53,7 +53,7 @@ func statusOf(err error) (status int, title string) {
 		status = http.StatusForbidden
 	} else if refusal == http.StatusNotFound || isAny(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound) {
 		status = http.StatusNotFound
-	} else if code, ok := errors.AsType[*kerr.Error](err); ok && !code.Retriable || errors.As(err, new(command.UsageError)) {
+	} else if code, ok := errors.AsType[*kerr.Error](err); ok && !code.Retriable || errors.As(err, new(human.UsageError)) {
 		status = http.StatusBadRequest
 	}
 	return status, map[int]string{http.StatusBadRequest: "This does not work", http.StatusForbidden: "Not allowed",

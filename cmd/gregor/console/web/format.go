@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
 // Unknown is shown instead of a value that is not known.
@@ -19,7 +19,7 @@ const NoLimit = "no limit"
 // Text returns a name from the cluster with escapes for the characters that a browser would hide or obey: control
 // characters, invalid bytes, changes of direction and characters without a width. templ escapes the markup.
 func Text(s string) string {
-	s = command.Text(s)
+	s = human.Text(s)
 	if !strings.ContainsFunc(s, isInvisible) {
 		return s
 	}
@@ -81,7 +81,7 @@ func Bytes(n int64) string {
 	if n < 0 {
 		return Unknown
 	}
-	return command.Bytes(n)
+	return human.Bytes(n)
 }
 
 // Duration returns a time in at most two units, such as "3 h 20 min", or Unknown if it is negative.

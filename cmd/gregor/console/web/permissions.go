@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 )
 
 // operations has a bit for each operation that a user may do (KIP-430). It is negative if they are not known.
@@ -54,7 +54,7 @@ func OnGroup(op kmsg.ACLOperation) Permission {
 // May reports whether the user may do an operation on a topic. It is true if the brokers do not say.
 func (r *Request) May(op kmsg.ACLOperation, topic string) bool {
 	return r.operationsOn("topic "+topic, func(ctx context.Context) operations {
-		return r.topicOperations(ctx, []kmsg.MetadataRequestTopic{{Topic: &topic}})
+		return r.topicOperations(ctx, []string{topic})
 	}).allow(op)
 }
 
@@ -80,17 +80,17 @@ func (r *Request) operationsOn(resource string, ask func(context.Context) operat
 }
 
 func (r *Request) clusterOperations(ctx context.Context) operations {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeClusterAuthorizedOperations = true
-	if resp, err := req.RequestWith(ctx, r.Client); err == nil && resp.ErrorCode == 0 {
-		return operations(resp.ClusterAuthorizedOperations)
+	if allowed, err := admin.ClusterOperations(ctx, r.Client); err == nil {
+		return operations(allowed)
 	}
 	return unknownOperations
 }
 
 // topicOperations returns what the user may do on at least one of the topics; nil means all.
-func (r *Request) topicOperations(ctx context.Context, topics []kmsg.MetadataRequestTopic) (all operations) {
-	resp, err := (&kmsg.MetadataRequest{Topics: topics, IncludeTopicAuthorizedOperations: true}).RequestWith(ctx, r.Client)
+func (r *Request) topicOperations(ctx context.Context, topics []string) (all operations) {
+	req := admin.MetadataRequest(topics)
+	req.IncludeTopicAuthorizedOperations = true
+	resp, err := req.RequestWith(ctx, r.Client)
 	if err != nil || len(resp.Topics) == 0 {
 		return unknownOperations
 	}
@@ -116,7 +116,7 @@ func (r *Request) groupOperations(ctx context.Context, name string) operations {
 	if err == nil && len(share.Groups) == 1 && share.Groups[0].ErrorCode == 0 {
 		return operations(share.Groups[0].AuthorizedOperations)
 	}
-	coordinator, err := client.Coordinator(ctx, r.Client, name)
+	coordinator, err := admin.Coordinator(ctx, r.Client, name)
 	if err != nil {
 		return unknownOperations
 	}

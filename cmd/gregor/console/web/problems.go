@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
@@ -41,7 +41,7 @@ func outage(s *health.State) string {
 	case len(silent) == 1:
 		clauses = append(clauses, "broker "+ID(silent[0])+" does not answer")
 	case len(silent) > 1:
-		clauses = append(clauses, "brokers "+command.Join(silent, ", ")+" do not answer")
+		clauses = append(clauses, "brokers "+human.Join(silent, ", ")+" do not answer")
 	}
 	if s.NoController {
 		clauses = append(clauses, health.ErrNoController.Error())

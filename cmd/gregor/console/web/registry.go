@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 )
 
 // OpenRegistry returns the user's client of the schema registry. It is closed when the request ends.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/health"
 )
 
@@ -26,10 +26,10 @@ var errLoggedOut = errors.New("the login has ended; log in again")
 // User has the connections, jobs and cached results of one login. Users share nothing, because their permissions differ.
 type User struct {
 	Name       string // "" if the console has no logins
-	Connection client.Connection
+	Connection dial.Connection
 
-	direct  client.Connection // does not watch for brokers that hang
-	ctx     context.Context   // of the jobs; Close ends it
+	direct  dial.Connection // does not watch for brokers that hang
+	ctx     context.Context // of the jobs; Close ends it
 	cancel  context.CancelFunc
 	running sync.WaitGroup // jobs
 
@@ -42,7 +42,7 @@ type User struct {
 }
 
 // NewUser returns a user, who connects at the first request. The caller must call Close.
-func NewUser(name string, c client.Connection) *User {
+func NewUser(name string, c dial.Connection) *User {
 	u := &User{Name: name, Connection: c.AvoidingHungBrokers(), direct: c, kept: map[any]any{}}
 	u.ctx, u.cancel = context.WithCancel(context.Background())
 	return u

@@ -1,0 +1,22 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestPathWarnings(t *testing.T) {
+	for line, want := range map[string]string{
+		`log.dirs="/a"`:                             "quotes",
+		`log.dirs=/a, ~/b`:                          "~ is the name of a folder",
+		`metadata.log.dir=/a # b`:                   "comment",
+		`log.dirs=/a~1/#2/ann's/b`:                  "",
+		`ssl.key.password="a" #`:                    "",
+		`listener.name.x.ssl.keystore.location='a'`: "quotes",
+	} {
+		key, value, _ := strings.Cut(line, "=")
+		if got := strings.Join(PathWarnings(map[string]string{key: value}), "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", line, got, want)
+		}
+	}
+}

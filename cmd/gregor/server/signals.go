@@ -1,0 +1,102 @@
+package server
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"runtime"
+	"syscall"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// repeatedSignalWindow is the time in which a second signal is ignored. It is shorter than the time that a
+// person needs to press Ctrl+C twice.
+const repeatedSignalWindow = 250 * time.Millisecond
+
+// stopOnSignal returns a context that ends with SIGTERM or SIGINT. The node then shuts down cleanly,
+// also if it is still starting. If hangup is nil, SIGHUP has the same effect, like in a JVM, except
+// under nohup. Otherwise SIGHUP is sent to hangup.
+//
+// A second signal ends the process at once. It is ignored if it arrives within repeatedSignalWindow,
+// because programs such as timeout(1) send a signal first to the process and then to its process
+// group.
+//
+// SIGQUIT prints the stacks of all goroutines, like in a JVM. SIGPIPE is ignored, so that the node
+// continues when the process that reads its log output ends. Call forget() to restore the previous
+// handling of the signals.
+func stopOnSignal(parent context.Context, log *zap.Logger, hangup chan<- os.Signal) (ctx context.Context, forget func()) {
+	ctx, cancel := context.WithCancel(parent)
+	stop, quit, done := make(chan os.Signal, 2), make(chan os.Signal, 1), make(chan struct{})
+	signal.Notify(stop, syscall.SIGTERM, os.Interrupt)
+	if hangup != nil {
+		signal.Notify(hangup, syscall.SIGHUP) // never undone, because SIGHUP would then end a node that is closing its logs
+	} else if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(stop, syscall.SIGHUP)
+	}
+	signal.Notify(quit, syscall.SIGQUIT)
+	signal.Ignore(syscall.SIGPIPE)
+	go func() {
+		if sig := watchSignals(stop, quit, done, log, cancel); sig != nil {
+			log.Warn("Second signal: ending at once without a clean shutdown", zap.Stringer("signal", sig))
+			os.Exit(1)
+		}
+	}()
+	return ctx, func() {
+		signal.Stop(stop)
+		signal.Stop(quit)
+		signal.Reset(syscall.SIGPIPE)
+		close(done)
+		cancel()
+	}
+}
+
+// watchSignals calls shutDown at the first signal from stop. It returns the signal that must end the process at once,
+// or nil when done is closed.
+func watchSignals(stop, quit <-chan os.Signal, done <-chan struct{}, log *zap.Logger, shutDown func()) os.Signal {
+	var first time.Time
+	for {
+		select {
+		case sig := <-stop:
+			if first.IsZero() {
+				log.Info("Shutting down", zap.Stringer("signal", sig))
+				shutDown()
+				first = time.Now()
+			} else if time.Since(first) >= repeatedSignalWindow {
+				return sig
+			}
+		case <-quit:
+			_, _ = os.Stderr.Write(goroutines()) // an error is ignored, because there is no other output that could report it
+		case <-done:
+			return nil
+		}
+	}
+}
+
+// reloadOnHangup reads the certificates again and rotates the audit log after each signal, until ctx ends.
+func reloadOnHangup(ctx context.Context, hangup <-chan os.Signal, reloads ...func()) {
+	for {
+		select {
+		case <-hangup:
+			for _, reload := range reloads {
+				reload()
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// maxDump is the maximum size of the goroutine stacks that SIGQUIT prints, in bytes.
+const maxDump = 64 << 20
+
+// goroutines returns the stacks of all goroutines.
+func goroutines() []byte {
+	for size := 1 << 20; ; size *= 2 {
+		b := make([]byte, size)
+		if n := runtime.Stack(b, true); n < size || size >= maxDump {
+			return b[:n]
+		}
+	}
+}

@@ -1,0 +1,84 @@
+// Package properties reads Java properties files, and replaces the placeholders of Kafka's config providers (KIP-297).
+// Nodes and clients read their files in the same way.
+package properties
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/internal/textfile"
+)
+
+// maxFileSize is the maximum size of a properties file, in bytes.
+const maxFileSize = textfile.MaxSettingsBytes
+
+// ReadFile reads a Java properties file in the same way as Kafka. The file is ISO-8859-1 text with \u
+// escapes. If a key occurs several times, its last value applies. Placeholders like ${…} are not
+// expanded. Unlike Kafka, ReadFile skips a byte order mark, and also reads UTF-16.
+func ReadFile(path string) (map[string]string, error) {
+	return readFile(path, func(text []byte) []byte { return text })
+}
+
+// exported matches a property that is written like a variable of the shell.
+var exported = lazyregexp.New(`(?m)^[ \t]*export[ \t]+([\w.]+=)(?:"([^"\n]*)"[ \t\r]*$|'([^'\n]*)'[ \t\r]*$)?`)
+
+// ReadClientFile is like ReadFile, but also reads lines such as `export key="value"`.
+func ReadClientFile(path string) (map[string]string, error) {
+	return readFile(path, func(text []byte) []byte { return exported.ReplaceAll(text, []byte("$1$2$3")) })
+}
+
+func readFile(path string, prepare func([]byte) []byte) (map[string]string, error) {
+	st, err := os.Stat(path)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the configuration: %w", err)
+	}
+	if st.IsDir() {
+		return nil, fmt.Errorf("%s is a folder: name the properties file in it", path)
+	}
+	if st.Size() > maxFileSize {
+		return nil, fmt.Errorf("%s has %d bytes: a properties file has at most %d", path, st.Size(), maxFileSize)
+	}
+	raw, err := textfile.ReadBytes(path, maxFileSize)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the configuration: %w", err)
+	}
+	char := charset(latin1)
+	if textfile.IsUTF16(raw) {
+		char = utf8.DecodeRune
+	}
+	if raw, err = io.ReadAll(textfile.NewReader(bytes.NewReader(raw))); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if bytes.Count(raw, []byte{0}) > len(raw)/3 {
+		return nil, fmt.Errorf("%s is binary, or UTF-16 without a byte order mark: save it as UTF-8", path)
+	}
+	props, err := parseProperties(prepare(raw), char)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not a properties file: %w", path, err)
+	}
+	for k, v := range props {
+		props[k] = trim(v)
+	}
+	return props, nil
+}
+
+// trim removes spaces and control characters at both ends of a value, as Kafka does.
+func trim(s string) string { return strings.TrimFunc(s, func(r rune) bool { return r <= ' ' }) }
+
+// Override sets properties in the map props. Each element of list has the form key=value, like the
+// argument of --override in kafka-server-start.
+func Override(props map[string]string, list []string) error {
+	for _, kv := range list {
+		k, v, ok := strings.Cut(kv, "=")
+		if k = strings.TrimSpace(k); !ok || k == "" {
+			return fmt.Errorf("--override %q: write it as key=value", kv)
+		}
+		props[k] = trim(v)
+	}
+	return nil
+}

@@ -1,0 +1,55 @@
+package extensions
+
+import "github.com/gregorbroker/gregor/protocol/ids"
+
+// A request with one of these fields has no topics.
+var (
+	// JobQueryTag is in DescribeShareGroupOffsets, and JobListTag in its response.
+	JobQueryTag = Tag[JobQuery]{number: 1_000_008}
+	JobListTag  = Tag[JobList]{number: JobQueryTag.number}
+	// JobChangeTag is in AlterShareGroupOffsets, and JobChangedTag in its response, also after an error.
+	JobChangeTag  = Tag[JobChange]{number: JobQueryTag.number}
+	JobChangedTag = Tag[struct{}]{number: JobQueryTag.number}
+)
+
+// MaxJobs is the largest number of jobs in one JobList.
+const MaxJobs = 10_000
+
+// JobQuery asks the leader of a partition for the unfinished records that a group has got.
+type JobQuery struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Limit     int    `json:"limit"`
+}
+
+// The values of JobChange.Action.
+const (
+	SkipJob  = "skip"
+	RetryJob = "retry"
+)
+
+// JobChange asks the leader of a partition to skip or retry a record.
+type JobChange struct {
+	Topic     string     `json:"topic"`
+	Partition int32      `json:"partition"`
+	Offset    ids.Offset `json:"offset"`
+	Action    string     `json:"action"`
+}
+
+// JobList is the answer to a JobQuery.
+type JobList struct {
+	Jobs []Job `json:"jobs"`
+	More int64 `json:"more"` // jobs beyond the limit
+	// Incomplete is true if the leader has not searched the whole log for scheduled jobs.
+	Incomplete bool `json:"incomplete,omitempty"`
+}
+
+// Job describes an unfinished record for an operator. Its JSON names must not change, because scripts use them.
+type Job struct {
+	Offset     ids.Offset `json:"offset"`
+	State      string     `json:"state"`            // locked, claimed, delayed, stopped, scheduled or available
+	Member     string     `json:"member,omitempty"` // empty for a lock of an earlier leader
+	Deliveries int16      `json:"deliveries"`
+	LeftMs     int64      `json:"leftMs"` // until the lock or the delay ends; -1 without one
+	Blocks     int64      `json:"blocks"` // later records with its key, of those whose keys were read; -1 for the whole partition
+}
