@@ -193,6 +193,15 @@ func (r *guideRun) awaitNoLag(group string) {
 	r.soon(func() { r.wants(r.mustRun("share describe "+group+" -o json"), `"lag":0,"partitions"`) })
 }
 
+// awaitMembers waits until each worker is in the group. One that still starts does not handle SIGTERM yet.
+func (r *guideRun) awaitMembers() {
+	r.soon(func() {
+		if n := strings.Count(r.mustRun("share describe "+r.queue+" -o json"), `"client":`); n < len(r.workers) {
+			r.fatalf("the group has %d members, want %d", n, len(r.workers))
+		}
+	})
+}
+
 func (r *guideRun) terminate() {
 	for _, w := range r.workers {
 		r.check(w.Process.Signal(syscall.SIGTERM))
@@ -224,6 +233,7 @@ func (r *guideRun) kill() {
 func (r *guideRun) finish() []jobStart {
 	r.awaitAllStarts()
 	r.awaitNoLag(r.queue)
+	r.awaitMembers()
 	r.terminate()
 	r.awaitExits()
 	starts, times := r.starts(), map[string]int{}
