@@ -79,15 +79,16 @@ func (p *Partition) forgetDeleted(read func(from, to ids.Offset) (LogPart, error
 }
 
 // keptForRetries reports whether the partition must stay loaded although its group has no session. A load starts the
-// delays again, and with an order the locks, so a member that connects briefly would never get the records.
+// delays again, and with Settings.KeepsLocks the locks, so a member that connects briefly would never get the records.
 // A load also reads the times of parked records again, and forgets which jobs an operator has retried. The caller holds p.mu.
 func (p *Partition) keptForRetries() bool {
 	s := &p.delays.settings
-	ordered := s.Order != window.Unordered
 	if p.err != nil {
 		return false
 	}
-	if waits := (s.BackoffMs > 0 || ordered || s.MaxAgeMs > 0) && p.window.HasRetries(); !waits && !(ordered && p.window.Busy()) && !p.window.HasParked() {
+	waits := (s.BackoffMs > 0 || s.KeepsLocks() || s.MaxAgeMs > 0) && p.window.HasRetries()
+	locked := s.KeepsLocks() && p.window.Busy()
+	if !waits && !locked && !p.window.HasParked() {
 		return false
 	}
 	if p.delays.checkAt == 0 {

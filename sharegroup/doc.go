@@ -9,7 +9,7 @@
 // Partition.Acquire, which reads the log through a function of the caller.
 //
 // A member works for several brokers at once. In groups with options, the brokers therefore tell each other about it
-// (turns.go, progress.go), and tell its coordinator (workers.go).
+// (turns.go, progress.go, long_jobs.go), and tell its coordinator (workers.go).
 //
 // Invariants:
 //   - A share partition belongs to one leader epoch. After an election its state is read again.
@@ -18,7 +18,7 @@
 //   - A partition of a group with transactions hands out no record before it has the claims (claims.go).
 //   - Callbacks run without locks of this package (KAFKA-18129).
 //   - A group without sessions keeps a partition only until its state and its dead letters are written,
-//     or while records wait for a delayed retry or are parked. With an order, it also keeps it while records are locked.
+//     or while records wait for a delayed retry or are parked. With an order or long jobs, it also keeps it while records are locked.
 //   - The stored state may be replaced while the partition is loaded, for example by AlterShareGroupOffsets.
 //     A member that begins to fetch therefore gets records only after a check of the state.
 package sharegroup

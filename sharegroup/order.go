@@ -99,7 +99,7 @@ func (p *Partition) nextInOrder(r *window.Request, s *window.Settings, log KeyRe
 	}
 }
 
-// Confirm stores that a member of a group with an order has acquired records, so that the next leader keeps their locks.
+// Confirm stores that a member of a group with Settings.KeepsLocks has acquired records, so that the next leader keeps their locks.
 // It calls done on another goroutine. The member must get the records only if `ok` is true.
 func (p *Partition) Confirm(member string, got []window.Acquired, done func(ok bool)) {
 	p.mu.Lock()
@@ -112,9 +112,10 @@ func (p *Partition) Confirm(member string, got []window.Acquired, done func(ok b
 }
 
 func (p *Partition) confirm(member string, got []window.Acquired, stored bool) bool {
+	s := p.service.Settings(p.key.Group).Settings
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	ok := p.window.Confirm(member, got, stored)
+	ok := p.window.Confirm(member, got, stored, &s)
 	if !ok {
 		delete(p.unanswered, member)
 		p.setTimer(p.service.Clock())

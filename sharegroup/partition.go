@@ -125,7 +125,8 @@ func (p *Partition) open(state *sharestate.State, claimed []claims.Claim) {
 		p.sequence, p.numbered = state.Checkpoint.Sequence, state.Checkpoint != sharestate.Checkpoint{}
 		p.restoreClaims(claimed)
 		p.movedAt = p.check.usedAt
-		if p.window.Resume(&s, p.check.usedAt); s.Order != window.Unordered {
+		p.window.Resume(&s, p.check.usedAt)
+		if s.KeepsLocks() {
 			p.setTimer(p.check.usedAt + s.LockMs)
 		}
 		p.watchDelays(&s)

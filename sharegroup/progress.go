@@ -98,6 +98,9 @@ func (s *Service) Progressed(list []extensions.Progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range list {
+		if p.Job != nil {
+			s.rememberJob(p.Member, p.Job)
+		}
 		x := s.sessionOf(p.Member)
 		if x == nil {
 			continue

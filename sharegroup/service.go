@@ -35,8 +35,8 @@ type Options struct {
 	// Discarded is called for some of the records that the broker gives up in a group without dead letters. It may be nil.
 	Discarded func(sharestate.Key, ids.Offset, jobformat.Cause)
 	Peers     Peers // nil if there are no other brokers, and no group coordinator
-	// LogEnd returns the offset up to which members may read a partition.
-	LogEnd      func(sharestate.Key) ids.Offset
+	// Led returns the leader epoch and the high watermark of a partition, if this broker leads it.
+	Led         func(sharestate.Key) (_ ids.LeaderEpoch, end ids.Offset, leads bool)
 	Now         func() time.Time // the system time, which the timestamps of records have
 	Clock       func() int64     // ms
 	MaxSessions int              // group.share.max.share.sessions
@@ -67,15 +67,16 @@ type Service struct {
 	partitions int // of all sessions
 }
 
-// group is a share group with at least one session or share partition.
+// group is a share group with at least one session, share partition or known job.
 type group struct {
 	sessions   map[string]*session // by member
 	partitions map[ids.TopicIDPartition]*Partition
-	watched    bool // a call of watchWorkers is planned or running
+	jobs       map[string]knownJob // by member
+	watched    bool                // a call of watchWorkers is planned or running
 }
 
 func newGroup() *group {
-	return &group{sessions: map[string]*session{}, partitions: map[ids.TopicIDPartition]*Partition{}}
+	return &group{sessions: map[string]*session{}, partitions: map[ids.TopicIDPartition]*Partition{}, jobs: map[string]knownJob{}}
 }
 
 // New returns a Service without groups.
@@ -198,9 +199,9 @@ func (s *Service) remove(p *Partition) {
 	s.removeIfEmpty(p.key.Group, g)
 }
 
-// removeIfEmpty removes a group without sessions and share partitions. The caller holds s.mu.
+// removeIfEmpty removes a group without sessions, share partitions and known jobs. The caller holds s.mu.
 func (s *Service) removeIfEmpty(name string, g *group) {
-	if len(g.sessions) == 0 && len(g.partitions) == 0 {
+	if len(g.sessions) == 0 && len(g.partitions) == 0 && len(g.jobs) == 0 {
 		delete(s.groups, name)
 	}
 }

@@ -153,7 +153,7 @@ func (s *Service) sessionOf(m extensions.Member) *session {
 // create begins a session. If the member already has a session, the new session replaces it, and the
 // records of the member stay acquired. Clients drop their answers for these records, so long locks become ordinary ones.
 func (s *Service) create(r *SessionRequest) ([]SessionPartition, error) {
-	s.shortenLocks(extensions.Member{Group: r.Group, ID: r.Member})
+	s.abandonLongJobs(extensions.Member{Group: r.Group, ID: r.Member})
 	s.mu.Lock()
 	g := s.groups[r.Group]
 	if g == nil {
@@ -291,7 +291,7 @@ func (s *Service) disconnected(c Conn) {
 	s.mu.Unlock()
 	for _, m := range ended {
 		settings := s.Settings(m.Group)
-		if settings.JobMs == 0 || !longLockHolders(s.partitionsOf(m.Group), &settings)[m.ID] {
+		if settings.JobMs == 0 || !busyMembers(s.partitionsOf(m.Group), &settings)[m.ID] {
 			s.closeDetached(m, &settings)
 		}
 	}

@@ -33,10 +33,13 @@ func (s *Service) startWatching(name string) {
 	}
 }
 
-// watchWorkers reports to the coordinator of a group, for as long as the group has sessions.
+// watchWorkers reports to the coordinator of a group, for as long as the group has sessions or known jobs.
 func (s *Service) watchWorkers(name string, g *group) {
-	settings, partitions := s.Settings(name), s.partitionsOf(name)
-	busy := longLockHolders(partitions, &settings)
+	settings := s.Settings(name)
+	s.inheritLongJobs(name, g, &settings)
+	partitions := s.partitionsOf(name)
+	s.reportLongJobs(name, partitions, &settings)
+	busy := busyMembers(partitions, &settings)
 	idle, detached := s.membersWithoutJobs(g, busy)
 	for _, id := range detached {
 		s.closeDetached(extensions.Member{Group: name, ID: id}, &settings)
@@ -50,14 +53,18 @@ func (s *Service) watchWorkers(name string, g *group) {
 	}
 	if len(report.Busy)+len(report.Idle) > 0 {
 		for _, id := range s.Peers.TellCoordinator(&report) {
-			s.shortenLocks(extensions.Member{Group: name, ID: id})
+			s.abandonLongJobs(extensions.Member{Group: name, ID: id})
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g.watched = false
-	if len(g.sessions) > 0 && (settings.HasOptions() || len(busy) > 0) {
+	switch {
+	case s.groups[name] != g:
+	case len(g.jobs) > 0 || len(g.sessions) > 0 && settings.HasOptions():
 		s.startWatching(name)
+	default:
+		s.removeIfEmpty(name, g)
 	}
 }
 
@@ -84,7 +91,8 @@ func (s *Service) unserved(partitions []*Partition, settings *Settings) (list []
 		if p.resigned.Load() || p.exhaustedAt.Load() > s.Clock()-idleAfterMs {
 			continue
 		}
-		end, jobs := s.LogEnd(p.key), int64(0)
+		_, end, _ := s.Led(p.key)
+		jobs := int64(0)
 		p.mu.Lock()
 		if p.err == nil {
 			c := p.window.Count(&settings.Settings)
@@ -104,32 +112,6 @@ func (p *Partition) dueParkedJobs() int64 {
 		return 1
 	}
 	return 0
-}
-
-func longLockHolders(partitions []*Partition, s *Settings) map[string]bool {
-	members := map[string]bool{}
-	for _, p := range partitions {
-		p.mu.Lock()
-		if p.err == nil && !p.resigned.Load() {
-			p.noteDelays(&s.Settings) // all members may be at work, so that none fetches
-			for _, id := range p.window.LongLockHolders() {
-				members[id] = true
-			}
-		}
-		p.mu.Unlock()
-	}
-	return members
-}
-
-// shortenLocks is called when a member will not answer for its long jobs.
-func (s *Service) shortenLocks(m extensions.Member) {
-	for _, p := range s.partitionsOf(m.Group) {
-		p.mu.Lock()
-		if p.err == nil && p.delays.settings.JobMs > 0 && p.window.ShortenLocks(m.ID) {
-			p.setTimer(s.Clock())
-		}
-		p.mu.Unlock()
-	}
 }
 
 // expectNoAnswer is called when the session of a member has ended, and its locks remain.

@@ -29,7 +29,7 @@ import (
 //     gregor's options, small parts of batches are copied (share_filter.go).
 //   - In a group with options, a response has either new records or retries, and librdkafka waits less, because it asks
 //     one broker at a time (share_turns.go).
-//   - With an order, the reply also waits until the deliveries are stored.
+//   - With an order or long jobs, the reply also waits until the deliveries are stored.
 //   - The first batch in the response is complete, even if it exceeds MaxBytes.
 //   - If several members wait for the same partition, a change wakes only one of them. If this
 //     member leaves records for others, it wakes the next member.
@@ -90,7 +90,7 @@ func (h *shareFetch) handle(c *conn.Call, req *kmsg.ShareFetchRequest) {
 		f.refuseLater(err)
 		return
 	case err != nil:
-		f.refuse(err)
+		h.acknowledgeWithoutSession(&f.access, f.memberOfGroup(), acks, err, func() { f.refuse(err) })
 		return
 	}
 	f.unfinished.Store(2)
@@ -166,7 +166,7 @@ func (f *shareFetchCall) openSession() ([]*shareAck, error) {
 	}
 	session, err := f.h.groups.Open(&r)
 	if err != nil {
-		return nil, err
+		return acks, err
 	}
 	f.setParts(session, acks)
 	return acks, nil
@@ -359,7 +359,7 @@ func (f *shareFetchCall) finishFetch() {
 			p.replica.Waiters.WakeMember(f.group)
 		}
 	}
-	if f.settings.Order != window.Unordered {
+	if f.settings.KeepsLocks() {
 		f.confirm()
 	}
 	f.finish()

@@ -22,29 +22,23 @@ func newShareAcknowledge(p Parts) Handle {
 
 func (h *shareFetch) handleAcknowledge(c *conn.Call, req *kmsg.ShareAcknowledgeRequest) {
 	access := h.access.of(c)
-	err := h.check(&access, req.GroupID, req.MemberID)
-	if err == nil {
-		err = h.groups.Continue(extensions.Member{Group: *req.GroupID, ID: *req.MemberID}, req.ShareSessionEpoch, c.Conn)
-	}
-	if err != nil {
+	refuse := func(err error) {
 		resp := req.ResponseKind().(*kmsg.ShareAcknowledgeResponse)
 		resp.ErrorCode = Code(err)
 		c.Reply(resp)
+	}
+	if err := h.check(&access, req.GroupID, req.MemberID); err != nil {
+		refuse(err)
 		return
 	}
-	var list []*shareAck
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			batches := make([]kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch, len(p.AcknowledgementBatches))
-			for i, b := range p.AcknowledgementBatches {
-				batches[i] = kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch(b)
-			}
-			list = append(list, newShareAck(ids.TopicIDPartition{Topic: t.TopicID, Partition: p.Partition}, batches, req.Version, req.IsRenewAck))
-		}
+	member, list := extensions.Member{Group: *req.GroupID, ID: *req.MemberID}, shareAcksOf(req)
+	if err := h.groups.Continue(member, req.ShareSessionEpoch, c.Conn); err != nil {
+		h.acknowledgeWithoutSession(&access, member, list, err, func() { refuse(err) })
+		return
 	}
-	settings := h.groups.Settings(*req.GroupID)
-	h.reportAnswers(c.Conn, extensions.Member{Group: *req.GroupID, ID: *req.MemberID}, &settings, list)
-	h.acknowledge(&access, *req.GroupID, *req.MemberID, list, func() {
+	settings := h.groups.Settings(member.Group)
+	h.reportAnswers(c.Conn, member, &settings, list)
+	h.acknowledge(&access, member.Group, member.ID, list, func() {
 		if req.ShareSessionEpoch == sharegroup.FinalEpoch {
 			h.groups.Close(*req.GroupID, *req.MemberID)
 		}
@@ -52,6 +46,20 @@ func (h *shareFetch) handleAcknowledge(c *conn.Call, req *kmsg.ShareAcknowledgeR
 		resp.AcquisitionLockTimeoutMillis = int32(settings.LongestLock())
 		c.Reply(resp)
 	})
+}
+
+func shareAcksOf(req *kmsg.ShareAcknowledgeRequest) (list []*shareAck) {
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			batches := make([]kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch, len(p.AcknowledgementBatches))
+			for i, b := range p.AcknowledgementBatches {
+				batches[i] = kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch(b)
+			}
+			tp := ids.TopicIDPartition{Topic: t.TopicID, Partition: p.Partition}
+			list = append(list, newShareAck(tp, batches, req.Version, req.IsRenewAck))
+		}
+	}
+	return list
 }
 
 func (h *shareFetch) acknowledgeResponse(c *conn.Call, req *kmsg.ShareAcknowledgeRequest, list []*shareAck) *kmsg.ShareAcknowledgeResponse {

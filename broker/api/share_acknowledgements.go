@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup"
 	"github.com/gregorbroker/gregor/sharegroup/window"
@@ -66,6 +67,15 @@ func (h *shareFetch) acknowledge(access *access, group, member string, list []*s
 		}))
 	}
 	finish()
+}
+
+// acknowledgeWithoutSession is called instead of acknowledge if a request is refused. The answer for a long job counts even
+// if a restart has ended the session, because the client drops it after the refusal, and the job would run again.
+func (h *shareFetch) acknowledgeWithoutSession(access *access, m extensions.Member, list []*shareAck, refusal error, done func()) {
+	if refusal != sharegroup.ErrSessionNotFound || h.groups.Settings(m.Group).JobMs == 0 {
+		list = nil
+	}
+	h.acknowledge(access, m.Group, m.ID, list, done)
 }
 
 // mayBeReplaced returns a function that reports whether a partition may have a leader of which this broker does not know.

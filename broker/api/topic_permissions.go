@@ -1,8 +1,10 @@
 package api
 
 import (
+	"github.com/gregorbroker/gregor/broker/backlog"
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -25,6 +27,10 @@ func respondWithDenied[R kmsg.Response](z *authorization, left int, add func(R))
 
 func listOffsetsPermission(z *authorization) kmsg.Response {
 	r := z.req.(*kmsg.ListOffsetsRequest)
+	isForLag := backlog.QueriesTag.In(&r.UnknownTags) || extensions.PositionsTag.In(&r.UnknownTags)
+	if isForLag && z.quiet().cluster(opClusterAction) { // brokers need no other permission
+		return nil
+	}
 	denied := removeDenied(&r.Topics, func(t *kmsg.ListOffsetsRequestTopic) bool { return z.topic(opDescribe, t.Topic) })
 	if len(denied) == 0 {
 		return nil

@@ -32,7 +32,7 @@ func NewShareGroups(b Broker, states sharestate.Persister, others *Claims, lette
 	g := shareGroups{b, letters}
 	o := sharegroup.Options{
 		States: states, Settings: g.settings, StartOffset: g.startOffset, Changed: g.changed, Clock: clock, Now: b.Now,
-		LogEnd: g.logEnd, MaxSessions: int(b.Config().Int(prop.GroupShareMaxShareSessions)),
+		Led: g.led, MaxSessions: int(b.Config().Int(prop.GroupShareMaxShareSessions)),
 	}
 	if letters != nil {
 		o.WriteDeadLetters, o.Deleted, o.Discarded = letters.Write, g.warnOfDeleted, g.warnOfDiscarded
@@ -91,7 +91,7 @@ func (g shareGroups) settings(group string) sharegroup.Settings {
 
 func (g shareGroups) coordinatorSettings(group string) modern.Settings {
 	out, ofLeaders := settings{g.Config, g.Image, shareSettings}.of(group), g.settings(group)
-	out.HasQueueOptions = ofLeaders.HasOptions()
+	out.HasQueueOptions, out.HasLongJobs = ofLeaders.HasOptions(), ofLeaders.JobMs > 0
 	return out
 }
 
@@ -140,12 +140,13 @@ func (g shareGroups) changed(k sharestate.Key) {
 	}
 }
 
-func (g shareGroups) logEnd(k sharestate.Key) ids.Offset {
+func (g shareGroups) led(k sharestate.Key) (_ ids.LeaderEpoch, end ids.Offset, leads bool) {
 	p, err := g.Replicas.GetByID(k.TopicID, k.Partition)
 	if err != nil {
-		return ids.NoOffset
+		return ids.NoEpoch, ids.NoOffset, false
 	}
-	return p.HighWatermark()
+	epoch := p.Leader().Epoch
+	return epoch, p.HighWatermark(), p.CheckLeader(epoch) == nil
 }
 
 // startOffset returns the offset at which a group begins, according to share.auto.offset.reset.

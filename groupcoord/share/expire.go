@@ -7,12 +7,20 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 )
 
+// findCoordinatorMs is how long clients may wait for a coordinator that hangs, before they find the next one. A member whose
+// session ended meanwhile would lose its long job.
+const findCoordinatorMs = 90_000
+
 // Loaded starts the sessions of the loaded members.
 func (gs *Groups) Loaded(ctx modern.DecisionContext) {
 	for _, id := range gs.IDs() {
 		g := gs.Get(id)
+		var extraMs int32
+		if g.Settings().HasLongJobs {
+			extraMs = findCoordinatorMs
+		}
 		for _, m := range g.List {
-			m.RestartSession(ctx.Now)
+			m.Expect(modern.Heartbeat, m.SessionTimeout()+extraMs, ctx.Now)
 		}
 		g.expectHeartbeats(ctx.Now)
 		g.Wake(ctx.Now)

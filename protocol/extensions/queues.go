@@ -32,6 +32,17 @@ type Progress struct {
 	Member
 	Deliveries int  `json:"deliveries,omitempty"` // responses with records
 	Answered   bool `json:"answered,omitempty"`
+	// Job is set alone, in the reports of each second.
+	Job *LongJob `json:"job,omitempty"`
+}
+
+// LongJob is a record for which a member has a long lock.
+type LongJob struct {
+	TopicID    ids.TopicID `json:"topicId"`
+	Partition  int32       `json:"partition"`
+	Offset     ids.Offset  `json:"offset"`
+	Deliveries int16       `json:"deliveries"`
+	AgeMs      int64       `json:"ageMs"` // of the lock
 }
 
 // Member identifies a member of a group.

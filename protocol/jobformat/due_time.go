@@ -43,6 +43,9 @@ func ParseDue(text string) (ms int64, ok bool) {
 		return wholeNumberToMs(binary.BigEndian.Uint64([]byte(text)))
 	}
 	text = strings.Trim(text, " \t\r\n\"")
+	if isCompactDate(text) {
+		return 0, false
+	}
 	if n, err := strconv.ParseUint(text, 10, 63); err == nil {
 		return wholeNumberToMs(n)
 	}
@@ -53,6 +56,17 @@ func ParseDue(text string) (ms int64, ok bool) {
 		return parseFraction(text)
 	}
 	return parseDate(text)
+}
+
+// isCompactDate reports whether digits are a date of this century without an offset from UTC, such as 202701051030. As
+// milliseconds they would be in the 1970s, or after the year 2600.
+func isCompactDate(text string) bool {
+	const layout = "20060102150405"
+	if n := len(text); n != 8 && n != 12 && n != 14 || !strings.HasPrefix(text, "20") {
+		return false
+	}
+	_, err := time.Parse(layout[:len(text)], text)
+	return err == nil
 }
 
 func wholeNumberToMs(n uint64) (ms int64, ok bool) {

@@ -138,10 +138,11 @@ func (w *Window) acknowledge(member string, p part, s *Settings, now int64, out 
 			r.state, r.next, r.deadline, r.scheduled = acquired, acquired, now, false
 		}
 		// A client does not repeat an answer that could not be stored, so the lock must not stay long.
-		r.setLong(p.kind == Renew && s.JobMs > 0)
+		r.setLong(p.kind == Renew && s.JobMs > 0 && r.member == member)
 		switch p.kind {
 		case Renew:
 			r.deadline = now + s.LockMs
+			r.unconfirmed = r.unconfirmed && !r.long()
 			continue
 		case Accept:
 			r.next = acknowledged

@@ -244,9 +244,8 @@ func (a *acquisition) limit(r *record, n ids.Offset) (_ ids.Offset, last bool) {
 // lock acquires the records in [a.pos, to), which have the state r.
 func (a *acquisition) lock(to ids.Offset, r record) {
 	r.member, r.deadline, r.state, r.next = a.Member, a.Now+a.s.LockMs, acquired, acquired
-	r.setLong(a.s.JobMs > 0)
 	// A record can exceed the delivery limit, and the highest count is reserved for Merge.
-	r.deliveries, r.unconfirmed = min(r.deliveries, math.MaxInt16-2)+1, a.s.Order != Unordered
+	r.deliveries, r.unconfirmed = min(r.deliveries, math.MaxInt16-2)+1, a.s.KeepsLocks()
 	runs := a.w.runsBetween(a.pos, to)
 	for i := range runs {
 		runs[i].record = r

@@ -36,3 +36,12 @@ func TestEverySpellingOfAnInstant(t *testing.T) {
 		}
 	}
 }
+
+func TestDigitsOfADateAreNoInstant(t *testing.T) {
+	for _, text := range []string{"20270105", "202701051030", "20270105103000"} {
+		r := &batch.Record{Headers: []batch.Header{{Key: []byte(jobformat.DeliverAtHeader), Value: []byte(text)}}}
+		if ms, ok := (Schedule{ByHeader: true}).Due(r); ok {
+			t.Errorf("%s is due at %d", text, ms)
+		}
+	}
+}

@@ -221,11 +221,11 @@ func (m *queueModel) acquire() {
 		}
 	}
 	sent := true
-	if m.s.Order != Unordered && len(got) > 0 {
+	if m.s.KeepsLocks() && len(got) > 0 {
 		if sent = m.n(7) < 7; sent {
 			m.store(Deliveries(got))
 		}
-		if m.w.Confirm(r.Member, got, sent) != sent {
+		if m.w.Confirm(r.Member, got, sent, &m.s) != sent {
 			m.Fatalf("the confirmation of %v is not %v", got, sent)
 		}
 	}
@@ -488,7 +488,7 @@ func (m *queueModel) failover() {
 		switch {
 		case j.state == claimed:
 			j.deliveries = max(1, j.deliveries)
-		case j.deliveries > 0 && m.s.Order != Unordered:
+		case j.deliveries > 0 && m.s.KeepsLocks():
 			j.state, j.next, j.owner, j.at, j.unconfirmed = acquired, acquired, unknownMember, m.now+m.s.LockMs, true
 		case j.deliveries > 0:
 			m.become(j, available)

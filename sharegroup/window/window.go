@@ -194,7 +194,10 @@ func (s *Settings) takesLateAnswers() bool {
 }
 
 // OutlastsLeader reports whether a member may acknowledge records that it has got from an earlier leader.
-func (s *Settings) OutlastsLeader() bool { return s.Transactions || s.Order != Unordered }
+func (s *Settings) OutlastsLeader() bool { return s.Transactions || s.KeepsLocks() }
+
+// KeepsLocks reports whether deliveries are stored, so that the next leader keeps their locks (inherit.go).
+func (s *Settings) KeepsLocks() bool { return s.Order != Unordered || s.JobMs > 0 }
 
 // Order says which records must be processed one after the other.
 type Order uint8

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -113,6 +114,57 @@ func TestQueueLongJobReturns(t *testing.T) {
 	}
 }
 
+func TestQueueLongJobOutlastsItsLeader(t *testing.T) {
+	for _, returns := range []bool{true, false} {
+		t.Run(fmt.Sprint("the leader returns: ", returns), func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				c := startOrder(t, rig.Options{Nodes: 3}, jobTimeoutSetting, "3600000")
+				c.allowHours()
+				c.live("x")
+				c.produce("a")
+				c.poll("x", 0)
+				time.Sleep(5 * time.Second)
+				first := c.LeaderOf("jobs", 0)
+				c.Stop(first)
+				time.Sleep(70 * time.Second) // no member fetches
+				if returns {
+					c.Restart(first)
+					c.Must(c.WaitInSync(c.Ctx))
+					_, err := c.Admin.ElectLeaders(c.Ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{"jobs": {0: {}}})
+					c.Must(err)
+					c.Until("the first leader", func() bool { return c.LeaderOf("jobs", 0) == first })
+				}
+				c.nothingFor("y", 40*time.Second)
+				if !returns {
+					delete(c.epochs, "x") // it drops its answer, and asks for the next job
+					c.poll("x", 0)
+					return
+				}
+				if _, err := c.exchange("x", 1, 0, kgo.AckAccept, 0); err != kerr.ShareSessionNotFound {
+					t.Errorf("an answer after a restart: %v", err)
+				}
+				c.awaitStats(func(s extensions.ShareStats) bool { return s.Start == 1 && s.Redeliveries == 0 })
+			})
+		})
+	}
+}
+
+func TestQueueHungWorkerIsNamedWithoutItsConnection(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startOrder(t, rig.Options{}, jobTimeoutSetting, "10000")
+		die := c.live("x")
+		c.produce("a")
+		c.poll("x", 0)
+		c.Client.Close()
+		c.Client = c.client()
+		time.Sleep(15 * time.Second)
+		c.wantDoctor("x has not answered")
+		die()
+		time.Sleep(50 * time.Second)
+		c.wantDoctor("")
+	})
+}
+
 func TestQueueLongJobsSurviveAnotherCoordinator(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		r := rig.Start(t, rig.Options{Nodes: 3})
@@ -131,8 +183,11 @@ func TestQueueLongJobsSurviveAnotherCoordinator(t *testing.T) {
 		die := c.live("x")
 		c.produce("a")
 		c.poll("x", 0)
+		die() // as a client that waits for a coordinator that hangs
 		c.Kill(first)
-		c.nothingFor("y", 90*time.Second)
+		c.nothingFor("y", 70*time.Second)
+		die = c.live("x")
+		c.nothingFor("y", 70*time.Second)
 		die()
 		time.Sleep(45 * time.Second)
 		c.poll("y", 0)

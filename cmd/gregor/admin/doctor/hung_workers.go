@@ -27,5 +27,5 @@ func (r *Report) hungWorkers(group string, partitions []extensions.ShareStats) {
 	count := human.Count(len(hung), "member has let its locks expire", "members have let their locks expire")
 	silent := (time.Duration(oldestMs) * time.Millisecond).Round(time.Second)
 	r.add(WorkerHangs, "share group "+group, fmt.Sprintf("%s; %s has not answered for %v", count, oldest, silent),
-		fmt.Sprintf("Find its host with 'gregor share describe %s', and restart it. If the jobs just take that long, use 'gregor share create --job-timeout'", group))
+		fmt.Sprintf("Find its host with 'gregor share describe %s', and restart it. If the jobs just take that long, allow more with 'gregor share create --job-timeout'", group))
 }

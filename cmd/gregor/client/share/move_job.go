@@ -24,7 +24,7 @@ letter if the group has a dead-letter topic. A member that has locked it may sti
 func newRetryCommand(o *client.Options) *cobra.Command {
 	return newMoveCommand(o, extensions.RetryJob, "available", "Deliver one job of a queue again now",
 		`Ends the lock or the delay of a job that 'gregor share jobs' lists. A stopped job gets one more
-delivery, and so does one that is past --max-age. A member that has locked the job may still work on it.`)
+delivery, also past --max-age. A member that has locked the job may still work on it.`)
 }
 
 func newMoveCommand(o *client.Options, action, result, short, long string) *cobra.Command {

@@ -1,0 +1,148 @@
+package sharegroup
+
+import (
+	"maps"
+
+	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/sharegroup/window"
+)
+
+// A long job must outlast a rolling restart, but the stored state does not say who has a record. So each leader reports
+// its long locks to all brokers. The next leader inherits an ordinary lock (window/inherit.go), and makes it a long one
+// again for that member.
+//
+// Clients send their answer only to the broker from which they have got the job. If another one leads by then, the member
+// shows that it has ended the job by asking for the next one, and the job runs again.
+
+const (
+	// rememberJobMs is how long a job is remembered without another report. It must cover an election.
+	rememberJobMs = 60_000
+	// fetchLeewayMs is how long after a delivery the fetches may arrive that a member has sent before it.
+	fetchLeewayMs = 1000
+)
+
+// knownJob is the latest long job of a member, on any broker. Times are in ms.
+type knownJob struct {
+	extensions.LongJob
+	lockedAt, reportedAt int64
+}
+
+func (j *knownJob) key(group string) sharestate.Key {
+	return sharestate.Key{Group: group, TopicID: j.TopicID, Partition: j.Partition}
+}
+
+func (j *knownJob) lock(member string) window.LongLock {
+	return window.LongLock{Member: member, Offset: j.Offset, Deliveries: j.Deliveries, LockedAt: j.lockedAt}
+}
+
+// reportLongJobs tells all brokers which members have long locks of these partitions. A former leader goes on reporting, because
+// the next one may just have started.
+func (s *Service) reportLongJobs(group string, partitions []*Partition, settings *Settings) {
+	var list []extensions.Progress
+	for _, p := range partitions {
+		for _, l := range p.longLocks(settings) {
+			job := extensions.LongJob{
+				TopicID: p.key.TopicID, Partition: p.key.Partition, Offset: l.Offset, Deliveries: l.Deliveries, AgeMs: s.Clock() - l.LockedAt,
+			}
+			list = append(list, extensions.Progress{Member: extensions.Member{Group: group, ID: l.Member}, Job: &job})
+		}
+	}
+	if len(list) > 0 {
+		s.Progressed(list)
+		s.Peers.Report(list)
+	}
+}
+
+// rememberJob handles the report of a long job. The caller holds s.mu.
+func (s *Service) rememberJob(m extensions.Member, job *extensions.LongJob) {
+	g := s.groups[m.Group]
+	if g == nil {
+		g = newGroup()
+		s.groups[m.Group] = g
+	}
+	now := s.Clock()
+	next := knownJob{*job, now - job.AgeMs, now}
+	last, known := g.jobs[m.ID]
+	isSame := last.key(m.Group) == next.key(m.Group) && last.Offset == next.Offset && last.Deliveries == next.Deliveries
+	if !known || isSame || last.lockedAt < next.lockedAt {
+		g.jobs[m.ID] = next
+	}
+	s.startWatching(m.Group)
+}
+
+// runningJobs returns the known jobs whose members have not asked this broker for another one since.
+func (s *Service) runningJobs(g *group) map[string]knownJob {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(g.jobs, func(_ string, j knownJob) bool { return j.reportedAt < s.Clock()-rememberJobMs })
+	running := maps.Clone(g.jobs)
+	maps.DeleteFunc(running, func(member string, j knownJob) bool {
+		x := g.sessions[member]
+		return x != nil && x.fetchedAt > j.lockedAt+fetchLeewayMs
+	})
+	return running
+}
+
+// inheritLongJobs gives the running jobs of earlier leaders their long locks, and ends those of jobs that no longer run.
+func (s *Service) inheritLongJobs(name string, g *group, settings *Settings) {
+	byPartition := map[sharestate.Key][]window.LongLock{}
+	for member, j := range s.runningJobs(g) {
+		byPartition[j.key(name)] = append(byPartition[j.key(name)], j.lock(member))
+	}
+	for k := range byPartition {
+		if epoch, _, leads := s.Led(k); leads {
+			s.Resume(k, epoch) // all members may be at work, so that no fetch loads it
+		}
+	}
+	for _, p := range s.partitionsOf(name) {
+		p.mu.Lock()
+		if p.err == nil && !p.resigned.Load() && p.window.InheritLongLocks(byPartition[p.key], &settings.Settings) {
+			p.setTimer(s.Clock())
+		}
+		p.mu.Unlock()
+	}
+}
+
+func (p *Partition) longLocks(s *Settings) []window.LongLock {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err != nil {
+		return nil
+	}
+	p.noteDelays(&s.Settings) // all members may be at work, so that none fetches
+	return p.window.LongLocks(&s.Settings)
+}
+
+// busyMembers returns the members that have a long lock, or have not answered for a long job whose lock has ended.
+func busyMembers(partitions []*Partition, s *Settings) map[string]bool {
+	members := map[string]bool{}
+	for _, p := range partitions {
+		if p.resigned.Load() || s.JobMs == 0 {
+			continue
+		}
+		for _, l := range p.longLocks(s) {
+			members[l.Member] = true
+		}
+		p.mu.Lock()
+		for id := range p.unanswered {
+			members[id] = true
+		}
+		p.mu.Unlock()
+	}
+	return members
+}
+
+// abandonLongJobs is called when a member will not answer for its long jobs. Their locks become ordinary ones.
+func (s *Service) abandonLongJobs(m extensions.Member) {
+	for _, p := range s.partitionsOf(m.Group) {
+		p.mu.Lock()
+		if p.err == nil && p.delays.settings.JobMs > 0 {
+			delete(p.unanswered, m.ID)
+			if p.window.ShortenLocks(m.ID) {
+				p.setTimer(s.Clock())
+			}
+		}
+		p.mu.Unlock()
+	}
+}
