@@ -92,7 +92,7 @@ race: race-nodes race-faults race-packages ## the race detector on whole nodes a
 
 race-nodes:
 	@$(NEEDS_CC)
-	$(RACE) . ./tests/library
+	$(RACE) . ./tests/process/library
 
 race-faults:
 	@$(NEEDS_CC)
@@ -188,7 +188,7 @@ faults: ## new seeds of the fault test for DURATION (5m), or SEEDS=1-100; JOBS r
 	@GOGC=400 .cache/faults.test -test.run '^TestFaults$$' -test.v $(if $(SEEDS),-seeds $(SEEDS)) $(if $(DURATION)$(SEEDS),$(if $(DURATION),-duration $(DURATION)),-duration 5m) $(if $(JOBS),-jobs $(JOBS))
 
 virtual: ## the Go library's tests of virtual time
-	$(GOTEST) $(SYNCTESTS) -run '^TestVirtual' ./tests/library
+	$(GOTEST) $(SYNCTESTS) -run '^TestVirtual' ./tests/process/library
 
 sim: ## the simulations with ten times the seeds of `make test`, and with known bugs that they must find
 	GREGOR_TEST_MUTANTS=1 $(GO) test -vet=off -v ./tests/sim/quorum ./tests/sim/replication -run '^Test(MutantsAreFound|(Quorum|Replication)SurvivesFaults)$$' -seeds 0

@@ -57,7 +57,7 @@ func startsOf(file *ast.File) (calls []*ast.SelectorExpr) {
 func TestOnlyTheRigStartsNodes(t *testing.T) {
 	unused := slices.Clone(mayStartNodes)
 	for _, s := range load(t) {
-		if slices.Contains([]string{".", "gregortest", "tests/library"}, s.pkg) || !s.test && !under(s.pkg, "tests") {
+		if slices.Contains([]string{".", "gregortest", "tests/process/library"}, s.pkg) || !s.test && !under(s.pkg, "tests") {
 			continue
 		}
 		covers := func(place string) bool { return under(s.path, place) }

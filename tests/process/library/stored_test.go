@@ -56,7 +56,7 @@ func setConfig(t *testing.T, cl *kgo.Client, key, value string) {
 // protocol/batch describes its 36 records.
 func TestRecordsOfOldFormats(t *testing.T) {
 	t.Parallel()
-	old, err := os.ReadFile("../../protocol/batch/testdata/legacy.segment")
+	old, err := os.ReadFile("../../../protocol/batch/testdata/legacy.segment")
 	must(t, err)
 	// franz-go refuses the wrong checksum that lz4 headers have in format 0.
 	lz4 := old[216:331]

@@ -158,7 +158,7 @@ func TestANodeThatFindsNoControllerEndsWithItsContext(t *testing.T) {
 func TestAProgramInAnotherModule(t *testing.T) {
 	racetest.Skip(t, "the program would be compiled again, and without it")
 	t.Parallel()
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	must(t, err)
 	dir := t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS("testdata/program")))
