@@ -60,7 +60,7 @@ func TestImportsFollowTheArrows(t *testing.T) {
 			}
 		}
 		if rule < 0 {
-			t.Errorf("%s: docs/internals/architecture.md does not have this folder: add it there and to tests/arch first", s.path)
+			t.Errorf("%s: no rule has this folder: add it to the table of this test, and a new layer also to docs/internals/architecture.md", s.path)
 			continue
 		}
 		for _, imp := range s.file.Imports {
