@@ -54,7 +54,7 @@ func (s State) FoundLostEnd(d defects.Defect) State {
 // Observed is the event of a look at the log's defects. It also reports whether the log has begun to have holes.
 func (s State) Observed(list defects.List) (_ State, firstHole bool) {
 	if !list.Has(defects.Hole) {
-		s.hasHoles, s.noCopy = false, false
+		s.hasHoles, s.noCopy, s.leaderLacks = false, false, false
 		return s, false
 	}
 	firstHole = !s.hasHoles

@@ -138,3 +138,13 @@ func TestDoubtOfALeader(t *testing.T) {
 		}
 	}
 }
+
+func TestALaterHoleKeepsAFollowerOutAgain(t *testing.T) {
+	s, r := withHole(10)
+	s, _ = s.HoleRemains(r, Failure{NoCopy, Lacks | LeaderLacks, Replicas{Self: 1, Leader: 2}})
+	s, _ = s.Observed(nil)
+	s, _ = s.Observed(r.Defects)
+	if s.MayJoinISR(r) {
+		t.Error("the follower joins, although it has not asked the leader for this hole")
+	}
+}
