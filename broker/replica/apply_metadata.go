@@ -174,7 +174,7 @@ func (m *Manager) createLogs(partitions []*Partition) {
 	steps := make([]step, len(partitions))
 	for i, p := range partitions {
 		steps[i] = p.step(func(p *Partition) {
-			if _, err := p.opened(); err != nil && !p.isRetired() && !errors.Is(err, errWaits) {
+			if _, err := p.opened(); err != nil && !p.retired.Load() && !errors.Is(err, errWaits) {
 				m.log.Error("Cannot create the log of a partition", zap.Stringer("partition", p.TP()), zap.Error(err))
 			}
 			if m.disks.separated() {

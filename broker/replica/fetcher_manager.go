@@ -48,7 +48,7 @@ func newFetcherManager(m *Manager) *fetcherManager {
 // p, or moves p to another fetcher.
 func (s *fetcherManager) assigned(p *Partition) {
 	r := p.role.Load()
-	follows := !r.leads && r.leader != ids.NoNode && !p.offline.Load() && !p.isRetired()
+	follows := !r.leads && r.leader != ids.NoNode && !p.offline.Load() && !p.retired.Load()
 	if s.m.opts.DialBroker == nil {
 		return
 	}

@@ -115,7 +115,7 @@ func (p *Partition) noteFullDisk(err error, origin partlog.Origin, bytes int) bo
 
 // stepsAside reports whether ids.FullDir must be reported as the directory of the partition.
 func (p *Partition) stepsAside(reg *image.Partition) bool {
-	if p.m.tiered(p.topic.name) {
+	if p.m.lacksStoreFor(p.topic.name) {
 		return tieredStepsAside(reg, p.m.opts.Node)
 	}
 	d := p.home.Load()

@@ -13,7 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// An append passes lockForAppend, and a read admitRead. They refuse for these reasons, in this order:
+// An append passes lockForAppend, and a read admitRead. They refuse for these reasons:
 //
 //	the log directory has failed, or its disk hangs      ErrOffline
 //	another broker leads, or the epoch is another one    ErrNotLeader, ErrFencedEpoch, ErrUnknownEpoch
@@ -173,10 +173,10 @@ func (p *Partition) handleLogError(err error) error {
 func (p *Partition) handleLogErrorLocked(err error) error {
 	switch {
 	case errors.Is(err, partlog.ErrMissing) && p.integrity.load().ExpectsCopy(): // clients repeat their request until the records are back
-		p.m.repairer.enqueue(p)
+		p.requestRepair()
 		return fmt.Errorf("%w: %v", ErrOffline, err)
 	case errors.Is(err, partlog.ErrCorrupt):
-		p.m.repairer.enqueue(p)
+		p.requestRepair()
 	case errors.Is(err, partlog.ErrClosed):
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
 	case logdir.DiskError(err):

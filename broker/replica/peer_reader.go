@@ -167,7 +167,7 @@ func answerOf(err error) integrity.Answers {
 	case kerr.CorruptMessage:
 		return integrity.Damaged
 	case nil, kerr.OffsetOutOfRange, kerr.KafkaStorageError, kerr.TopicAuthorizationFailed, kerr.OffsetNotAvailable:
-		return integrity.Lacks
+		return integrity.Lacks // a replica with the same hole answers KAFKA_STORAGE_ERROR
 	}
 	return integrity.Unreached
 }

@@ -84,7 +84,7 @@ func (p *Partition) readLog(log *partlog.Log, o *ReadOptions) (res ReadResult, e
 	}
 	foundNothing := res.Slice.Len == 0 && o.Start() < o.end(res.Limit)
 	if foundNothing && log.Defects().Has(defects.Damage) { // a damaged header can hide the next batch
-		p.m.repairer.enqueue(p)
+		p.requestRepair()
 	}
 	res.More = max(o.Start(), res.Slice.End) < res.Limit
 	if o.Follower != nil && o.Follower.FirstRead {

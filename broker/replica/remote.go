@@ -147,7 +147,7 @@ func (p *Partition) FindDamage(base ids.Offset) (found bool, err error) {
 		return false, p.handleLogError(err)
 	}
 	if found {
-		p.m.repairer.enqueue(p)
+		p.requestRepair()
 	}
 	return found, nil
 }

@@ -40,14 +40,14 @@ func (r *repair) run() (done bool) {
 	}
 	r.replicas = integrity.Replicas{Self: p.m.opts.Node, Leader: reg.Leader, All: reg.Replicas, InSync: reg.ISR}
 	r.observe()
-	done = r.restoreRecords()
+	done = r.settleLosses()
 	r.observe()
 	if wasOpen == nil {
 		return done
 	}
 	r.log = wasOpen
 	done = r.replaceBatches() && done
-	if p.LastStable() < p.HighWatermark() && !p.isRetired() { // the producer state may have been unreadable, and no append may follow
+	if p.LastStable() < p.HighWatermark() && !p.retired.Load() { // the producer state may have been unreadable, and no append may follow
 		if _, err := r.log.ActiveProducers(); err != nil {
 			return done && r.log.Defects().Has(defects.Damage) // a full disk may get space again
 		}
@@ -83,10 +83,10 @@ func (r *repair) source(need integrity.Need) *copySource {
 	return &copySource{peerReader: peers, ctx: r.ctx, log: r.log, need: need, replicas: r.replicas}
 }
 
-// restoreRecords does what is possible now about a lost end and holes. It returns false if work remains.
-func (r *repair) restoreRecords() (done bool) {
+// settleLosses accepts a lost end and fills holes, as far as that is possible now. It returns false if work remains.
+func (r *repair) settleLosses() (done bool) {
 	p := r.p
-	if !r.state.load().HasLacked() || p.isRetired() || p.m.tiered(p.topic.name) {
+	if !r.state.load().HasLacked() || p.retired.Load() || p.m.lacksStoreFor(p.topic.name) {
 		return true
 	}
 	var err error

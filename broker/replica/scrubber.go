@@ -79,7 +79,7 @@ func (p *Partition) scrub(from partlog.ScrubPoint) (s scrubbed) {
 	}
 	s.next, s.bytes, s.more, err = log.Scrub(from, scrubStep)
 	if s.more = s.more && err == nil; !s.more && log.Defects().Has(defects.Damage) {
-		p.m.repairer.enqueue(p)
+		p.requestRepair()
 	}
 	return s
 }

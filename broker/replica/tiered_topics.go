@@ -17,8 +17,8 @@ func isTiered(config map[string]string) bool {
 	return strings.EqualFold(strings.TrimSpace(config[prop.RemoteStorageEnable.Name()]), "true")
 }
 
-// tiered reports whether the topic with the given name is tiered, and this broker has no remote storage.
-func (m *Manager) tiered(topic string) bool { return m.opts.Logs.KeptClosed(topic) }
+// lacksStoreFor reports whether a topic is tiered, and this broker has no remote storage.
+func (m *Manager) lacksStoreFor(topic string) bool { return m.opts.Logs.KeptClosed(topic) }
 
 // recordTieredTopics records which topics are tiered after the delta. It returns this broker's partitions of the topics
 // for which this has changed, because their roles must be assigned again.
@@ -29,7 +29,7 @@ func (m *Manager) recordTieredTopics(d *image.Delta, img *image.Image) (changed 
 	}
 	for _, change := range c.Changed {
 		name, tiered := change.Resource.Name, isTiered(change.New)
-		if change.Resource.Type != image.TopicResource || tiered == m.tiered(name) {
+		if change.Resource.Type != image.TopicResource || tiered == m.lacksStoreFor(name) {
 			continue
 		}
 		m.opts.Logs.KeepClosed(name, tiered)
@@ -49,7 +49,7 @@ func (m *Manager) recordTieredTopics(d *image.Delta, img *image.Image) (changed 
 
 // serves reports whether this broker may lead and follow a topic. If not, it logs the reason once.
 func (m *Manager) serves(name string) bool {
-	if !m.tiered(name) {
+	if !m.lacksStoreFor(name) {
 		return true
 	}
 	if !m.tieredLogged[name] {
@@ -71,7 +71,7 @@ func tieredStepsAside(reg *image.Partition, self ids.NodeID) bool {
 // AsServed returns the topic as clients must see it. A partition of a tiered topic has no leader if the metadata
 // names this broker as its leader.
 func (m *Manager) AsServed(t *image.Topic) *image.Topic {
-	if !m.tiered(t.Name) {
+	if !m.lacksStoreFor(t.Name) {
 		return t
 	}
 	served := *t

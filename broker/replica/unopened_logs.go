@@ -78,7 +78,7 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 		if m.workers.stopping() || opened == maxOpenedAtOnce {
 			return i
 		}
-		if r.p == nil || r.p.log.Load() != nil || r.p.offline.Load() || r.p.isRetired() || m.tiered(r.p.topic.name) {
+		if r.p == nil || r.p.log.Load() != nil || r.p.offline.Load() || r.p.retired.Load() || m.lacksStoreFor(r.p.topic.name) {
 			*r = unopenedLog{}
 			continue
 		}
@@ -103,7 +103,7 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 		if !ok {
 			continue
 		}
-		if err != nil && !p.isRetired() {
+		if err != nil && !p.retired.Load() {
 			m.log.Error("Cannot open a log; retention is not applied to it", zap.Stringer("partition", p.TP()), zap.Error(err))
 		}
 		*r = unopenedLog{}
@@ -137,6 +137,3 @@ func (m *Manager) mustOpen(r *unopenedLog) bool {
 	noted, here := reg.DirectoryOf(m.opts.Node)
 	return g.HasWork || here && noted != dir.ID()
 }
-
-// isRetired reports whether the partition was removed from this broker.
-func (p *Partition) isRetired() bool { return p.retired.Load() }

@@ -44,9 +44,9 @@ func (l *Log) EpochHistory() []epochs.Entry {
 	return slices.Clip(l.epochs.Entries())
 }
 
-// SetCopied allows local retention to delete the segments that end at or before an offset. `truncations` is
-// the TruncationCount from before the caller examined the log: after a truncation, other records may have
-// these offsets. SetCopied reports whether it has taken the offset.
+// SetCopied allows local retention to delete the segments that end at or before an offset, and moves the local start past
+// the holes before it. `truncations` is the TruncationCount from before the caller examined the log: after a truncation,
+// other records may have these offsets. SetCopied reports whether it has taken the offset.
 func (l *Log) SetCopied(end ids.Offset, truncations int64) bool {
 	gaps := l.Defects().Has(defects.Hole)
 	if gaps { // the local start must not pass a segment while Refill installs it

@@ -42,7 +42,7 @@ var allowed = []struct {
 	{".", []string{"gregortest", "broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
 	{"cmd/gregor/human", []string{}, "it only formats and parses texts"},
 	{"cmd/gregor/admin", []string{"cmd/gregor/admin", "cmd/gregor/human", "controller", "storage", "protocol"}, "operations do not know their faces"},
-	{"cmd/gregor/console", []string{"cmd/gregor/console", "cmd/gregor/admin", "cmd/gregor/client", "cmd/gregor/command", "cmd/gregor/human", "controller/audit", "controller/balance", "protocol"}, "the console is a client, because a call of the server would pass the authorizer"},
+	{"cmd/gregor/console", []string{"cmd/gregor/console", "cmd/gregor/admin", "cmd/gregor/client", "cmd/gregor/command", "cmd/gregor/human", "controller/audit", "controller/balance", "protocol"}, "the console is a client, because a call of the server would bypass the authorizer"},
 	{"cmd", []string{".", "cmd", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "cmd connects the packages"},
 	{"tests", []string{""}, "tests may import anything"},
 }

@@ -3,7 +3,8 @@ package integrity
 import "github.com/gregorbroker/gregor/protocol/ids"
 
 // Doubt says why a leader's log may end before its segments in remote storage. Appends would then use their offsets again,
-// and hide their records. So such a leader serves nobody until package tier has compared the two ends.
+// and hide their records. So such a leader serves nobody until package tier has compared the two ends, or has given up
+// waiting for a store that does not answer (mustWait in broker/tier/missing_records.go).
 type Doubt uint8
 
 const (
