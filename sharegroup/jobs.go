@@ -56,6 +56,11 @@ func (s *Service) withLoaded(k sharestate.Key, leader ids.LeaderEpoch, f func(*P
 			p.mu.Unlock()
 			return
 		}
+		if p.wasIdle { // nothing keeps a partition without sessions between the two locks
+			p.mu.Unlock()
+			go s.withLoaded(k, leader, f)
+			return
+		}
 		then := f(p, &settings)
 		p.mu.Unlock()
 		then()

@@ -43,6 +43,7 @@ type Partition struct {
 
 	mu         bubble.Mutex
 	err        error // why the partition cannot be used; errLoading until it is loaded
+	wasIdle    bool  // err is set only because nobody used the partition
 	window     *window.Window
 	stateEpoch int32
 	timer      *time.Timer // expires locks and ends delays
@@ -451,6 +452,7 @@ func (p *Partition) endIfIdle() bool {
 	defer p.mu.Unlock()
 	idle := p.err != errLoading && p.writes == 0 && !p.letters.writing && !p.keptForRetries()
 	if idle {
+		p.wasIdle = p.wasIdle || p.err == nil
 		p.endLocked(kerr.NotLeaderForPartition)
 	}
 	return idle
