@@ -136,6 +136,9 @@ func lineOf(b []byte, err error) int64 {
 
 // mayHaveFile returns true if a data directory may have a file of this name.
 func (o *ownFiles) mayHaveFile(name string) bool {
+	if privatefile.Transient.Has(name) { // a kill leaves it
+		return true
+	}
 	name = strings.TrimSuffix(name, ".tmp")
 	switch name {
 	case logdir.MetaFile, logdir.CleanFile, logdir.LockFile, bootstrapFile:

@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
+	"github.com/gregorbroker/gregor/storage/privatefile"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
@@ -68,6 +69,16 @@ func TestSeveralFolders(t *testing.T) {
 		if (len(list) > 0) != (c.problem != "") || len(list) > 0 && !strings.Contains(list[0].String(), c.problem) {
 			t.Errorf("%s: %v", name, list)
 		}
+	}
+}
+
+// A kill during the probe of a disk leaves its file.
+func TestProbeIsNoStrayFile(t *testing.T) {
+	d := kafkas(t)
+	d.write("/d/"+privatefile.Probe, []byte{0})
+	d.write("/d/"+privatefile.MetadataProbe, []byte{0})
+	if list := d.found("/d"); len(list) > 0 {
+		t.Fatal(list)
 	}
 }
 
