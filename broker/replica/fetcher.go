@@ -75,6 +75,8 @@ type fetchedPartition struct {
 
 	probe        probeState
 	removedEpoch ids.LeaderEpoch // the last epoch of which a truncation has removed all records; 0 if none
+	truncatedTo  ids.Offset      // the log end after the latest truncation; NoOffset if there was none
+	stalls       int             // truncations in a row that have not ended before the previous one
 
 	// See fetcher_remote.go.
 	leaderStart ids.Offset // the log start offset of the leader
@@ -99,7 +101,8 @@ func (f *fetcher) add(p *Partition, epoch ids.LeaderEpoch) {
 		}
 		old.removed.Store(true)
 	}
-	fp := &fetchedPartition{following: following{p, epoch}, key: key, start: ids.NoOffset, probe: probeState{due: true}}
+	fp := &fetchedPartition{following: following{p, epoch}, key: key, start: ids.NoOffset, truncatedTo: ids.NoOffset,
+		probe: probeState{due: true}}
 	f.parts[key] = fp
 	f.added = append(f.added, fp)
 }
@@ -356,17 +359,31 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 var errEpochsGoBack = errors.New("the leader denies records that it has sent, because the epochs in its log go back: " +
 	"delete the records up to the end of its highest epoch, or copy them to a new topic")
 
+var errStillDiverges = errors.New("the log still diverges from the leader's after a truncation: run 'gregor check' on both")
+
 // truncate follows a leader that reports a divergence. If the follower has copied a removed epoch again, it refuses: each
-// round would set the same records aside, until the disk is full.
+// round would set the same records aside, until the disk is full. In one leader epoch, each truncation should end
+// before the previous one. Any other returns an error, so that the fetcher pauses.
 func (fp *fetchedPartition) truncate(leader ids.OffsetAndEpoch) (fetchPoint, error) {
 	if fp.removedEpoch > 0 && fp.at.lastEpoch == fp.removedEpoch {
 		return fetchPoint{}, errEpochsGoBack
 	}
 	at, err := fp.truncateToLeader(leader)
-	if err == nil && at.lastEpoch < fp.at.lastEpoch {
+	if err != nil {
+		return at, err
+	}
+	if at.lastEpoch < fp.at.lastEpoch {
 		fp.removedEpoch = fp.at.lastEpoch
 	}
-	return at, err
+	progressed := fp.truncatedTo == ids.NoOffset || at.offset < fp.truncatedTo
+	fp.truncatedTo = at.offset
+	if progressed {
+		fp.stalls = 0
+		return at, nil
+	}
+	fp.failures = fp.stalls // an append between two truncations must not shorten the pause
+	fp.stalls++
+	return at, errStillDiverges
 }
 
 // continueAt sets the position of the next fetch.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -76,6 +77,49 @@ func continueAfterAnError(t *testing.T, session int32) {
 	req, _ = f.nextRequest(now + firstBackoff)
 	if at := offset(req); at != 1 {
 		t.Errorf("continues at %d", at)
+	}
+}
+
+// The leader reports the same divergence again and again, whether or not the follower has copied records in between.
+func TestFetcherPausesIfTruncationsMakeNoProgress(t *testing.T) {
+	for name, copies := range map[string]bool{"nothing is removed": false, "the same record is removed": true} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.create("t", 1, 1, 2, 1)
+			p, err := w.m.Get(tp("t", 0))
+			if err != nil {
+				t.Fatal(err)
+			}
+			f := newFetcher(w.m, 2)
+			f.add(p, 0)
+			now := w.m.opts.Monotonic()
+			answer := func(resp *kmsg.FetchResponse) {
+				t.Helper()
+				if req, _ := f.nextRequest(now + time.Hour.Milliseconds()); req == nil {
+					t.Fatal("the fetcher has given up")
+				}
+				if err := f.handle(resp); err != nil {
+					t.Fatal(err)
+				}
+			}
+			diverges := fetched(7, nil)
+			diverges.Topics[0].Partitions[0].DivergingEpoch.Epoch = 0
+			diverges.Topics[0].Partitions[0].DivergingEpoch.EndOffset = 1
+
+			answer(fetched(7, batchAt(0)))
+			var pauses []time.Duration
+			for range 4 {
+				if copies {
+					answer(fetched(7, batchAt(1)))
+				}
+				answer(diverges)
+				_, wait := f.nextRequest(now)
+				pauses = append(pauses, wait)
+			}
+			if got := fmt.Sprint(pauses); got != "[0s 10ms 20ms 40ms]" {
+				t.Errorf("the pauses are %s", got)
+			}
+		})
 	}
 }
 
