@@ -16,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
@@ -110,6 +111,8 @@ type copySource struct {
 
 	asked   ids.NodeID        // the replica of the latest request
 	answers integrity.Answers // to the requests for which no replica had a copy
+	// matchesAt is an offset at which the asked replica has the same epoch as the log, or 0.
+	matchesAt ids.Offset
 }
 
 // Fetch returns the batches of the first replica that has any.
@@ -117,6 +120,7 @@ func (s *copySource) Fetch(from ids.Offset) ([]byte, error) {
 	var answers integrity.Answers
 	errs := []error{fmt.Errorf("%w at offset %d", errNoCopy, from)}
 	for _, id := range s.need.Sources(s.replicas) {
+		s.matchesAt = s.matchAfterHoles(id) // first, because a replica that matches afterwards may have truncated meanwhile
 		batches, answer, err := s.ask(id, from, segmentFetchBytes)
 		if len(batches) > 0 {
 			return batches, nil
@@ -126,6 +130,27 @@ func (s *copySource) Fetch(from ids.Offset) ([]byte, error) {
 	}
 	s.answers |= answers
 	return nil, errors.Join(errs...)
+}
+
+// matchAfterHoles compares the first batch after the holes with the log's history, if the replica is outside the ISR. It
+// returns the last offset of that batch if the epochs are equal, and otherwise 0.
+func (s *copySource) matchAfterHoles(id ids.NodeID) ids.Offset {
+	holes := s.log.Defects().Of(defects.Hole)
+	if len(holes) == 0 || slices.Contains(s.replicas.InSync, id) {
+		return 0
+	}
+	batches, _, err := s.ask(id, holes[len(holes)-1].To, 1)
+	if err != nil {
+		return 0
+	}
+	h, _, err := new(segment.Decoder).Next(batches)
+	if err != nil {
+		return 0
+	}
+	if epoch, known := s.log.EpochForOffset(h.Last); !known || epoch != h.Epoch {
+		return 0
+	}
+	return h.Last
 }
 
 // ask returns the batches of one replica, or why there are none.
@@ -175,6 +200,7 @@ func answerOf(err error) integrity.Answers {
 // Admit returns errDiverged if a batch of the latest request may be from another history.
 func (s *copySource) Admit(h *segment.Header) error {
 	c := integrity.Copy{InSync: slices.Contains(s.replicas.InSync, s.asked), Epoch: h.Epoch, Expected: ids.NoEpoch, Latest: ids.NoEpoch}
+	c.MatchesLater = h.Last < s.matchesAt
 	if epoch, known := s.log.EpochForOffset(h.Last); known {
 		c.Expected = epoch
 	}

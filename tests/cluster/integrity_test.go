@@ -374,33 +374,91 @@ func (c defectCluster) logLines(topic string) (names []string) {
 	return names
 }
 
-// Broker 2 returns with the records that an unclean election has dropped, and cannot reach the leader to learn of that.
-func TestHoleIsNotFilledWithDroppedRecords(t *testing.T) {
-	rig.Run(t, func(t *testing.T) {
-		o := rig.Options{Nodes: 3, Controllers: 1, Properties: map[string]string{"auto.leader.rebalance.enable": "false"}}
-		c := startTieredWith(t, o, kgo.DisableIdempotentWrite())
-		c.create("t", []int32{2, 1}, "remote.storage.enable", "false")
-		c.produce("t", 3)
-		c.Stop(1)
-		c.produce("t", 15)
-		c.Stop(2)
-		c.Restart(1)
-		_, err := c.Admin.ElectLeaders(c.Ctx, kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
-		c.Must(err)
-		c.next["t"] = 3
-		c.produce("t", 15)
-		c.Stop(1)
-		c.removeLocal(1, "*08.log")
-		c.Restart(1)
-		c.Must(errors.Join(c.Firewall(1), c.Launch([]int{2})))
+// The log lines that end an attempt to fill a hole.
+const holeFilled, holeRefused = "Missing records were copied", "Records are missing and cannot be copied"
 
-		const filled, refused = "Missing records were copied", "Records are missing and cannot be copied"
-		c.Until("broker 2 has answered", func() bool { return c.Logged(filled)+c.Logged(refused) > 0 })
-		n, err := c.fetch(1, "t", func(req *kmsg.FetchRequest) { req.Topics[0].Partitions[0].FetchOffset = 8 })
-		if n > 0 || !errors.Is(err, kerr.CorruptMessage) {
-			t.Fatalf("a consumer gets %d bytes of the hole, and %v", n, err)
+// startForHole returns a cluster whose topic t is led by its first replica, and is not tiered.
+func startForHole(t *testing.T, replicas ...int32) *tieredCluster {
+	o := rig.Options{Nodes: 3, Controllers: 1, Properties: map[string]string{"auto.leader.rebalance.enable": "false"}}
+	c := startTieredWith(t, o, kgo.DisableIdempotentWrite())
+	c.create("t", replicas, "remote.storage.enable", "false")
+	return c
+}
+
+// electUncleanly makes a broker the leader of t while the other replica is down. Its log ends at the given offset.
+func (c *tieredCluster) electUncleanly(node int, end int64) {
+	c.Restart(node)
+	_, err := c.Admin.ElectLeaders(c.Ctx, kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
+	c.Must(err)
+	c.next["t"] = end
+}
+
+// askIsolatedReplica removes files of the leader, broker 1. Broker 2 then returns, and cannot reach the leader. So it
+// neither truncates its log nor joins the ISR.
+func (c *tieredCluster) askIsolatedReplica(removed ...string) {
+	c.Stop(1)
+	c.removeLocal(1, removed...)
+	c.Restart(1)
+	c.Must(errors.Join(c.Firewall(1), c.Launch([]int{2})))
+	c.Until("broker 2 has answered", func() bool { return c.Logged(holeFilled)+c.Logged(holeRefused) > 0 })
+}
+
+// Broker 2 has records that an unclean election has dropped. Their epoch is before or after that of the lost ones.
+func TestHoleIsNotFilledWithDroppedRecords(t *testing.T) {
+	for name, diverge := range map[string]func(*testing.T) *tieredCluster{
+		"one election": func(t *testing.T) *tieredCluster {
+			c := startForHole(t, 2, 1)
+			c.produce("t", 3)
+			c.Stop(1)
+			c.produce("t", 15)
+			c.Stop(2)
+			c.electUncleanly(1, 3)
+			c.produce("t", 15)
+			return c
+		},
+		"two elections": func(t *testing.T) *tieredCluster {
+			c := startForHole(t, 1, 2)
+			c.produce("t", 3)
+			c.Stop(2)
+			c.produce("t", 15)
+			c.Stop(1)
+			c.electUncleanly(2, 3)
+			c.produce("t", 15)
+			c.Stop(2)
+			c.electUncleanly(1, 18)
+			c.produce("t", 1)
+			return c
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				c := diverge(t)
+				c.askIsolatedReplica("*08.log")
+				n, err := c.fetch(1, "t", func(req *kmsg.FetchRequest) { req.Topics[0].Partitions[0].FetchOffset = 8 })
+				if n > 0 || !errors.Is(err, kerr.CorruptMessage) {
+					t.Fatalf("a consumer gets %d bytes of the hole, and %v", n, err)
+				}
+				c.Must(c.Heal())
+				c.Await(func() error { return matchOutput(&c.Rig, 1, "doctor", `offsets 8 to 11 of t-0.*records-missing`) })
+			})
+		})
+	}
+}
+
+// An epoch begins inside the removed segment. The rebuilt history lacks that, so the right copy has an unexpected epoch too.
+func TestHoleIsFilledAlthoughTheEpochsWereRebuilt(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startForHole(t, 2, 1)
+		c.produce("t", 10)
+		c.moveTo("t", 1, 2)
+		c.produce("t", 8)
+		time.Sleep(2 * time.Second) // broker 2 learns the high watermark
+		c.Stop(2)
+		c.askIsolatedReplica("*08.log", "leader-epoch-checkpoint")
+		if c.Logged(holeRefused) > 0 {
+			t.Fatal("the copy of a whole replica is refused")
 		}
 		c.Must(c.Heal())
-		c.Await(func() error { return matchOutput(&c.Rig, 1, "doctor", `offsets 8 to 11 of t-0.*records-missing`) })
+		c.expectRecords("t", 0)
 	})
 }

@@ -25,7 +25,7 @@ type Replicas struct {
 }
 
 // Sources returns the replicas to ask, in order. For a segment the leader comes first, because it knows best what is
-// committed.
+// committed. The ISR comes before the others, whose refused copy would end the attempt.
 func (n Need) Sources(r Replicas) (sources []ids.NodeID) {
 	var candidates []ids.NodeID
 	switch n {
@@ -34,7 +34,7 @@ func (n Need) Sources(r Replicas) (sources []ids.NodeID) {
 	case DamagedSegment: // the others may have diverged, and the good batches of the segment would be replaced too
 		candidates = append([]ids.NodeID{r.Leader}, r.InSync...)
 	case MissingSegment:
-		candidates = append([]ids.NodeID{r.Leader}, r.All...)
+		candidates = slices.Concat([]ids.NodeID{r.Leader}, r.InSync, r.All)
 	}
 	for _, id := range candidates {
 		if id != ids.NoNode && id != r.Self && !slices.Contains(sources, id) {
@@ -50,6 +50,9 @@ type Copy struct {
 	Epoch    ids.LeaderEpoch // of the batch
 	Expected ids.LeaderEpoch // of its offsets, according to the history of this log
 	Latest   ids.LeaderEpoch // in that history
+	// MatchesLater is set if its replica has the same epoch as this log at a later offset. Two such logs have the same
+	// records up to there (KIP-101).
+	MatchesLater bool
 }
 
 // Diverged is the rule against copies from another history, which exist after an unclean election. A batch of the same
@@ -60,9 +63,10 @@ func (n Need) Diverged(c Copy) bool {
 	if n == DamagedBatch {
 		return differs && !c.InSync
 	}
-	// A history that was built without a segment has too low an epoch there, but not too high a one. So an earlier epoch
-	// belongs to records that an unclean election has dropped.
-	dropped := differs && c.Epoch < c.Expected && !c.InSync
+	// A history that was built without a segment has too low an epoch there, but not too high a one. Records that were
+	// dropped by a second unclean election have a higher epoch too, so the logs must also match after the hole.
+	historyWasRebuilt := c.Epoch > c.Expected && c.MatchesLater
+	dropped := differs && !c.InSync && !historyWasRebuilt
 	// With a later epoch in its history, the log would seem to match the leader's, and would not be truncated.
 	tooNew := c.Latest != ids.NoEpoch && c.Epoch > c.Latest
 	return dropped || tooNew
