@@ -19,7 +19,11 @@ import (
 // repairsPerRound is the number of batches after which other partitions get their turn.
 const repairsPerRound = 256
 
-var errNotCommitted = errors.New("the missing records are not known to be committed yet")
+var (
+	errNotCommitted = errors.New("the missing records are not known to be committed yet")
+	errDamagedAgain = errors.New("it fails its verification again after each repair: if another replica is whole and in sync, " +
+		"stop this broker and move the partition's folder away")
+)
 
 // repair is one attempt to patch the defects of a log. It carries out what package integrity decides, and holds no lock
 // while it reads from other replicas.
@@ -262,10 +266,15 @@ func (r *repair) alone() bool { return len(r.replicas.All) < 2 }
 
 // replaceBatch returns nil if the damaged batch at an offset is gone.
 func (r *repair) replaceBatch(base ids.Offset) error {
+	now := r.p.m.opts.Monotonic
+	if !r.state.load().MayReplace(base, now()) {
+		return errDamagedAgain
+	}
 	source := r.source(integrity.DamagedBatch)
 	err := source.replaceBatch(base)
 	source.close()
 	if err == nil {
+		r.apply(func(s integrity.State, _ integrity.Replica) integrity.State { return s.BatchCopied(base, now()) })
 		r.p.m.log.Warn("A damaged batch was replaced by the copy of another replica",
 			zap.Stringer("partition", r.p.TP()), zap.Int64("offset", int64(base)), zap.Int32("broker", int32(source.asked)))
 		return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
@@ -403,10 +404,10 @@ func (m *removals) victimInSync() bool {
 // expectReport checks the fault model for a partition that waits for the operator. Consumers get only right records, and doctor
 // names the partition and a command. Nothing was deleted: without the victim's folder, all records are there.
 func (m *removals) expectReport() {
-	time.Sleep(time.Minute)
+	m.expectFewWarnings()
 	m.compare(15*time.Second, false)
 	missing := `broker 2: [^\n]* of t-0\.[^\n]*'gregor check'[^\n]*\[records-missing\]`
-	remoteGap := `broker 2: [^\n]*partition \(t\)[^\n]*gregor check --store[^\n]*\[remote-gap\]`
+	remoteGap := `broker 2: [^\n]*partition \(t-0\)[^\n]*move the partition's folder[^\n]*gregor check --store[^\n]*\[remote-gap\]`
 	m.Must(matchOutput(&m.Rig, 1, "doctor", missing+"|"+remoteGap))
 
 	m.note("the operator moves the folder away")
@@ -421,4 +422,18 @@ func (m *removals) expectReport() {
 	m.mayStop = false
 	m.moveTo("t", m.replicas...)
 	m.finish()
+}
+
+// expectFewWarnings waits for almost a minute, in which no node may repeat a warning.
+func (m *removals) expectFewWarnings() {
+	before := m.Logs.Len()
+	time.Sleep(time.Minute - time.Second)
+	counts := map[string]int{}
+	for _, entry := range m.Logs.All()[before:] {
+		line := fmt.Sprint("node ", entry.ContextMap()["node"], ": ", entry.Message)
+		counts[line]++
+		if entry.Level >= zap.WarnLevel && counts[line] == 2 {
+			m.T.Errorf("a warning is repeated: %s %v", line, entry.ContextMap())
+		}
+	}
 }

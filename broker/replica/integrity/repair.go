@@ -116,6 +116,37 @@ func (r Replica) GivesUpBatch(base ids.Offset, answers Answers) bool {
 	return !answers.Has(Unreached|Lacks) || base < r.LocalStart
 }
 
+// replacement describes how often in a row the batch at one offset was replaced.
+type replacement struct {
+	base  ids.Offset
+	times int
+	atMs  int64
+}
+
+const (
+	// promptReplacements is how often in a row one batch is replaced without a pause.
+	promptReplacements = 3
+	// replacementPauseMs is the least time between its further replacements.
+	replacementPauseMs = 60_000
+)
+
+// MayReplace reports whether the batch at an offset may be replaced now. If it seems damaged again after each repair, the
+// fault is elsewhere, such as in the epochs of its neighbours. Each round would write to the disk and to the server's log.
+func (s State) MayReplace(base ids.Offset, nowMs int64) bool {
+	last := s.replaced
+	return base != last.base || last.times < promptReplacements || nowMs-last.atMs >= replacementPauseMs
+}
+
+// BatchCopied is the event that a copy was written over the batch at an offset.
+func (s State) BatchCopied(base ids.Offset, nowMs int64) State {
+	if base != s.replaced.base {
+		s.replaced = replacement{base: base}
+	}
+	s.replaced.times++
+	s.replaced.atMs = nowMs
+	return s
+}
+
 // BatchReplaced is the event that a damaged batch is gone. The argument has the remaining defects.
 func (s State) BatchReplaced(list defects.List) State {
 	s.unrepaired = s.unrepaired && list.Has(defects.Damage)

@@ -19,6 +19,8 @@ type State struct {
 	noCopy      bool // no replica can fill a hole, so clients wait no longer
 	unrepaired  bool // the latest attempt to replace a damaged batch has failed
 
+	replaced replacement // the latest one
+
 	// See doubt.go.
 	doubt          Doubt
 	complete       bool // this process has seen that the log has all committed records

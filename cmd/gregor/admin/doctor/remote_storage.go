@@ -121,11 +121,14 @@ func (r *Report) tieredReplicas(ctx context.Context, v *visit, own []ids.TopicPa
 			"The broker tries again; until then its disk fills up, and consumers of old records wait")
 	}
 	if gaps != nil {
-		r.add(RemoteGap, where, fmt.Sprintf("consumers stop before %d offsets of %s, which neither the disk nor a known remote segment has", missing, partitionsText(gaps)),
-			"Find them with gregor check --store, and recover them with gregor restore")
+		problem := fmt.Sprintf("consumers stop before %d offsets of %s, which neither the disk nor a known remote segment has",
+			missing, partitionNames(gaps))
+		r.add(RemoteGap, where, problem, "If another replica is whole and in sync, stop this broker, "+
+			"move the partition's folder out of its log directory, and start the broker. "+
+			"Otherwise find the offsets with gregor check --store, and recover them with gregor restore")
 	}
 	if hidden != nil {
-		r.add(RemoteGap, where, "the store has records that nobody can read, because their offsets are used again in "+partitionsText(hidden),
+		r.add(RemoteGap, where, "the store has records that nobody can read, because their offsets are used again in "+partitionNames(hidden),
 			"List the segments with gregor check --store, move them to another store, and restore them in another cluster")
 	}
 	if behind != nil {
@@ -144,10 +147,25 @@ func isLate(ageMs int64, topic map[string]string) bool {
 	return lagMs >= 0 && ageMs-lagMs > maxCopyWait.Milliseconds()
 }
 
+// partitionNames is like partitionsText, but names the partitions, for a cure that is applied to each.
+func partitionNames(list []ids.TopicPartition) string {
+	var names []string
+	for _, tp := range list {
+		names = append(names, tp.String())
+	}
+	slices.Sort(names)
+	return countTiered(len(list), names)
+}
+
+// partitionsText counts partitions, and names their first topics.
 func partitionsText(list []ids.TopicPartition) string {
 	topics := map[string]bool{}
 	for _, tp := range list {
 		topics[tp.Topic] = true
 	}
-	return fmt.Sprintf("%s (%s)", human.Count(len(list), "tiered partition", "tiered partitions"), firstOf(slices.Sorted(maps.Keys(topics))))
+	return countTiered(len(list), slices.Sorted(maps.Keys(topics)))
+}
+
+func countTiered(partitions int, names []string) string {
+	return fmt.Sprintf("%s (%s)", human.Count(partitions, "tiered partition", "tiered partitions"), firstOf(names))
 }

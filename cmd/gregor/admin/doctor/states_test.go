@@ -573,7 +573,7 @@ func storesDiffer(p *examined) {
 	forget.Partition.TopicID, forget.Partition.Topic = ids.TopicID(topics["t"].ID), "t"
 	p.has("", StoresDiffer)
 	p.must(cl.ProduceSync(p.ctx, &kgo.Record{Topic: ids.RemoteMetadataTopic, Value: forget.AppendTo(nil)}).FirstErr())
-	p.has(`consumers stop before 2 offsets of 1 tiered partition \(t\)`, StoresDiffer, RemoteGap)
+	p.has(`consumers stop before 2 offsets of 1 tiered partition \(t-0\)`, StoresDiffer, RemoteGap)
 }
 
 func linkFails(p *examined) {
