@@ -80,7 +80,7 @@ func TestRegistersUntilAcknowledged(t *testing.T) {
 		if len(a.asked) != 4 {
 			t.Fatalf("asked %d times", len(a.asked))
 		}
-		if q := a.asked[0]; q.ControllerID != 7 || q.IncarnationID != [16]byte{9} || len(q.Listeners) != 1 || q.Listeners[0].SecurityProtocol != 3 || len(q.Features) != len(image.SupportedFeatures()) {
+		if q := a.asked[0]; q.ControllerID != 7 || q.IncarnationID != [16]byte{9} || len(q.Listeners) != 1 || q.Listeners[0].SecurityProtocol != 3 || len(q.Features) != len(image.RegisteredFeatures("")) {
 			t.Errorf("asked %+v", q)
 		}
 		step(&records.TopicRecord{Name: "t", TopicID: ids.TopicID{1}})

@@ -145,7 +145,7 @@ var knownFaults = []knownFault{
 			New: "	if m.HasLease() || MUTANT {\n"}}},
 	{"a power cut loses the records of finished copies",
 		staged{1, plain + "partitions=1,log-dirs=1,tls=0", "tiered", "power-all-unflushed"}, `lost-write|unrequested-deletion|hang: .* the records of tiered`,
-		[]mutant.Edit{{File: "broker/forward/topicspec.go",
+		[]mutant.Edit{{File: "protocol/configs/topic_spec.go",
 			Old: `"flush.messages":      "1",`,
 			New: `"flush.messages": map[bool]string{false: "1", true: "1000000"}[MUTANT],`}}},
 	{"a late marker ends the next transaction",

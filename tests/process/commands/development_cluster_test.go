@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // awaitCluster waits until `gregor --nodes` is ready, and returns its bootstrap servers.
@@ -100,7 +102,9 @@ func TestClusterStartsAlthoughItsRegistryPortWasTakenMeanwhile(t *testing.T) {
 
 func TestLocalhostMeansBothLoopbackAddresses(t *testing.T) {
 	t.Parallel()
-	six, err := net.Listen("tcp", "[::1]:0")
+	ports, err := node.FreePorts(2) // the controller takes the next port
+	rig.Must(t, err)
+	six, err := net.Listen("tcp", net.JoinHostPort("::1", strconv.Itoa(ports[0])))
 	if err != nil {
 		t.Skip("this machine has no IPv6")
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 func BenchmarkThreeNodes(b *testing.B) {
@@ -184,7 +185,7 @@ func TestCloseDuringFaultsLeavesNothing(t *testing.T) {
 			cl.Produce(t.Context(), kgo.StringRecord("stuck"), nil)
 			restarted := make(chan error)
 			go func() { restarted <- c.Restart(5) }()
-			eventually(t, func() error { return c.Err(5) })
+			rig.Await(t, func() error { return c.Err(5) })
 			must(t, c.Close())
 			if err := <-restarted; !errors.Is(err, gregor.ErrClosed) {
 				t.Errorf("Restart during Close returned %v", err)

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 func TestProducingGoesOnWhileEachNodeIsKilledOrStopped(t *testing.T) {
@@ -105,7 +106,7 @@ func TestAnIsolatedLeaderIsReplaced(t *testing.T) {
 	c := start(t, gregor.ClusterOptions{Nodes: 3, Topics: orders, Properties: quickTimeouts})
 	old := leader(t, c)
 	must(t, c.Isolate(old))
-	eventually(t, func() error {
+	rig.Await(t, func() error {
 		if leader(t, c) == old {
 			return errors.New("the isolated node is still the leader")
 		}
@@ -163,7 +164,7 @@ func TestStopEndsAStartThatWaitsForADisk(t *testing.T) {
 	must(t, errors.Join(c.Kill(1), c.HangDisk(gregor.Disk{Node: 1})))
 	restarted := make(chan error)
 	go func() { restarted <- c.Restart(1) }()
-	eventually(t, func() error { return c.Err(1) })
+	rig.Await(t, func() error { return c.Err(1) })
 	must(t, c.Stop(1))
 	if err := <-restarted; !errors.Is(err, gregor.ErrStopped) {
 		t.Errorf("Restart returned %v", err)
@@ -181,7 +182,7 @@ func TestANodeEndsWithItsLastDisk(t *testing.T) {
 		}
 	}
 	must(t, c.FailDisk(gregor.Disk{Node: 1, LogDir: 2}))
-	eventually(t, func() error {
+	rig.Await(t, func() error {
 		write()
 		dirs, err := kadm.NewClient(cl).DescribeBrokerLogDirs(t.Context(), 1, nil)
 		if err == nil && errors.Is(dirs.Error(), kerr.KafkaStorageError) {
@@ -191,7 +192,7 @@ func TestANodeEndsWithItsLastDisk(t *testing.T) {
 	})
 	must(t, c.Err(1))
 	must(t, c.FailDisk(gregor.Disk{Node: 1, LogDir: 1}))
-	eventually(t, func() error {
+	rig.Await(t, func() error {
 		if write(); c.Err(1) == nil {
 			return errors.New("the node still runs")
 		}
@@ -267,7 +268,7 @@ func TestAdvanceClockAppliesRetention(t *testing.T) {
 	cl := connect(t, c.Addrs())
 	produce(t, cl, 0, 5)
 	must(t, c.AdvanceClock(8*24*time.Hour))
-	eventually(t, func() error {
+	rig.Await(t, func() error {
 		starts, err := kadm.NewClient(cl).ListStartOffsets(t.Context(), "orders")
 		if got := starts["orders"][0].Offset; err != nil || got != 5 {
 			return fmt.Errorf("the log starts at %d (%v)", got, err)
@@ -327,7 +328,7 @@ func TestLeaderWithoutNewMetadataGivesUp(t *testing.T) {
 	old := leader(t, c)
 	disk := gregor.Disk{Node: old, LogDir: gregor.MetadataDir}
 	must(t, c.HangDisk(disk))
-	eventually(t, func() error {
+	rig.Await(t, func() error {
 		if leader(t, c) == old {
 			return errors.New("it still leads")
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // With flush.messages=1, all records that were acknowledged or consumed survive a power cut of all nodes.
@@ -52,7 +53,7 @@ func TestPowerOffUnderLoad(t *testing.T) {
 			cl.PollFetches(ctx).EachRecord(note)
 		}
 	})
-	eventually(t, func() error {
+	rig.Await(t, func() error {
 		mu.Lock()
 		defer mu.Unlock()
 		if len(seen) < 100 {
@@ -98,7 +99,7 @@ func TestPowerOffDuringTransactions(t *testing.T) {
 			produce(t, cl, 0, 1)
 			topics, err := kadm.NewClient(cl).ListTopics(ctx, "orders")
 			must(t, err)
-			eventually(t, func() error {
+			rig.Await(t, func() error {
 				resp, err := (&kmsg.TxnOffsetCommitRequest{TransactionalID: "x", Group: "g", ProducerID: id, ProducerEpoch: epoch, Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{
 					{Topic: "orders", TopicID: topics["orders"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 7}}}}}).RequestWith(ctx, cl)
 				if err != nil {

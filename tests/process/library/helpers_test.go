@@ -18,6 +18,7 @@ import (
 
 	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/gregortest"
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // patience is the limit of each wait. It is long, because the machine may be busy.
@@ -105,16 +106,6 @@ func within(t testing.TB, d time.Duration) context.Context {
 	return ctx
 }
 
-func eventually(t testing.TB, check func() error) {
-	t.Helper()
-	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		if err := check(); err == nil || time.Since(began) > patience {
-			must(t, err)
-			return
-		}
-	}
-}
-
 func start(t *testing.T, o gregor.ClusterOptions) *gregor.Cluster {
 	t.Helper()
 	if o.Logger == nil {
@@ -169,7 +160,7 @@ func wantRecords(t testing.TB, addrs []string, n int, more ...kgo.Opt) {
 func endOffset(t testing.TB, addrs []string) (end int64) {
 	t.Helper()
 	admin := kadm.NewClient(connect(t, addrs))
-	eventually(t, func() error {
+	rig.Await(t, func() error {
 		ends, err := admin.ListEndOffsets(within(t, patience), "orders")
 		end = ends["orders"][0].Offset
 		return errors.Join(err, ends.Error())
@@ -179,7 +170,7 @@ func endOffset(t testing.TB, addrs []string) (end int64) {
 
 func leader(t testing.TB, c *gregor.Cluster) (id int) {
 	t.Helper()
-	eventually(t, func() (err error) {
+	rig.Await(t, func() (err error) {
 		id, err = c.Leader("orders", 0)
 		return err
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // segmented is a cluster whose topic orders has the numbers before 50, in five segments. Node 1 leads it.
@@ -76,7 +77,7 @@ func (s *segmented) read(node int, pattern string) (all []byte) {
 
 func (s *segmented) await(node int, pattern string, want []byte) {
 	s.Helper()
-	eventually(s, func() error {
+	rig.Await(s, func() error {
 		got := s.read(node, pattern)
 		return unless(bytes.Equal(got, want), fmt.Sprintf("%s on node %d has %d bytes, want %d: %.60q", pattern, node, len(got), len(want), got))
 	})
@@ -214,7 +215,7 @@ func TestFollowerKeepsCommittedRecordsThatItsLeaderLacks(t *testing.T) {
 func TestTieredLogThatLostLocalSegments(t *testing.T) {
 	t.Parallel()
 	s := startSegmented(t, map[string]string{"remote.storage.enable": "true", "local.retention.bytes": "3000"}, 1)
-	eventually(t, func() error {
+	rig.Await(t, func() error {
 		return unless(inLogDir(s.dir, 1, "orders-0/*10.log") == nil, "nothing was deleted locally")
 	})
 	setConfig(t, connect(t, s.Addrs()), "local.retention.bytes", "100000")

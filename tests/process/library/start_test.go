@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 func TestOptionsMayExceedOneRequest(t *testing.T) {
@@ -94,7 +95,7 @@ func TestAdvanceClockExpiresDelegationTokens(t *testing.T) {
 	auth := scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true}
 	logIn := func() error { return answer(t, c.Addr(1), patience, kgo.SASL(auth.AsSha256Mechanism())) }
 	must(t, c.AdvanceClock(30*time.Minute))
-	eventually(t, logIn)
+	rig.Await(t, logIn)
 	must(t, c.AdvanceClock(31*time.Minute))
 	if err := logIn(); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("a login with the expired token: %v", err)
@@ -119,7 +120,7 @@ func TestCloseFreesTheDataInMemory(t *testing.T) {
 	}
 	cl.Close()
 	must(t, c.Close())
-	eventually(t, func() error { // the runtime keeps stopped timers and their functions for a while
+	rig.Await(t, func() error { // the runtime keeps stopped timers and their functions for a while
 		if kept := heap() - before; kept > batches*size/2 {
 			return fmt.Errorf("the closed cluster keeps %d bytes", kept)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor"
+	"github.com/gregorbroker/gregor/tests/rig"
 )
 
 // inLogDir returns the names in a node's log directory that match a pattern.
@@ -81,22 +82,22 @@ func TestRecordsOfOldFormats(t *testing.T) {
 			produce(t, cl, 36, 40)
 			served := func() {
 				wantRecords(t, c.Addrs(), 40)
-				eventually(t, func() error {
+				rig.Await(t, func() error {
 					found, err := kadm.NewClient(cl).ListOffsetsAfterMilli(within(t, patience), 15e11+15500, "orders")
 					return unless(found["orders"][0].Offset == 16, fmt.Sprint("search by time: ", found, err))
 				})
 			}
 			served()
 			reassign(t, cl, "orders", 1, 2)
-			eventually(t, func() error { return unless(bytes.Equal(firstSegment(dir, 2), old), "the follower has other bytes") })
+			rig.Await(t, func() error { return unless(bytes.Equal(firstSegment(dir, 2), old), "the follower has other bytes") })
 			if then == "tiered" {
 				setConfig(t, cl, "remote.storage.enable", "true")
-				eventually(t, func() error { return unless(firstSegment(dir, 1) == nil, "the segment is still local") })
+				rig.Await(t, func() error { return unless(firstSegment(dir, 1) == nil, "the segment is still local") })
 				served()
 				return
 			}
 			setConfig(t, cl, "cleanup.policy", "compact")
-			eventually(t, func() error {
+			rig.Await(t, func() error {
 				b := firstSegment(dir, 1)
 				return unless(b != nil && b[16] == 2, "the cleaner has not written format 2")
 			})
@@ -133,13 +134,13 @@ func TestFinderOfDamageStartsTheRepair(t *testing.T) {
 			must(t, errors.Join(err, f.Close()))
 			if finder == "follower" {
 				reassign(t, cl, "orders", 1, 2, 3)
-				eventually(t, func() error {
+				rig.Await(t, func() error {
 					return unless(bytes.Equal(firstSegment(dir, 3), good), "the new follower lacks the segment")
 				})
 				return
 			}
 			setConfig(t, cl, "cleanup.policy", "compact")
-			eventually(t, func() error {
+			rig.Await(t, func() error {
 				return unless(bytes.Equal(firstSegment(dir, 1), good[len(good)/3:]), "the segment is not repaired and compacted")
 			})
 		})
@@ -164,7 +165,7 @@ func TestStartDeletesOnlyWhatWasDeletedOrMoved(t *testing.T) {
 	}
 	create("orders", 1)
 	remove("orders")
-	eventually(t, func() error { return unless(inLogDir(dir, 1, "orders-0") == nil, "orders is not deleted") })
+	rig.Await(t, func() error { return unless(inLogDir(dir, 1, "orders-0") == nil, "orders is not deleted") })
 	create("orders", 1)
 	create("x-deleted", 1)
 	create("x-moved", 1, 2)
@@ -174,7 +175,7 @@ func TestStartDeletesOnlyWhatWasDeletedOrMoved(t *testing.T) {
 	reassign(t, cl, "x-moved", 2)
 	must(t, c.Restart(1))
 	wantRecords(t, c.Addrs(), 3)
-	eventually(t, func() error { // the moved replica is first compared with its leader
+	rig.Await(t, func() error { // the moved replica is first compared with its leader
 		all := inLogDir(dir, 1, "x-*")
 		return unless(!slices.ContainsFunc(all, func(name string) bool { return !strings.HasSuffix(name, "-delete") }), "folders: "+strings.Join(all, ", "))
 	})
