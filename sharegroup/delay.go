@@ -101,7 +101,8 @@ func (p *Partition) keptForRetries() bool {
 // checkUnused starts the check that keptForRetries has planned, if it is time. The caller holds p.mu.
 func (p *Partition) checkUnused() {
 	if at := p.delays.checkAt; at != 0 && at <= p.service.Clock() {
-		if p.delays.checkAt = 0; !p.check.running {
+		p.delays.checkAt = 0
+		if !p.check.running && !p.resigned.Load() { // the check would end a former leader's reports of long jobs
 			p.checkState()
 		}
 	}

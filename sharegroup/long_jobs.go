@@ -39,6 +39,9 @@ func (j *knownJob) lock(member string) window.LongLock {
 // reportLongJobs tells all brokers which members have long locks of these partitions. A former leader goes on reporting, because
 // the next one may just have started.
 func (s *Service) reportLongJobs(group string, partitions []*Partition, settings *Settings) {
+	if settings.JobMs == 0 {
+		return
+	}
 	var list []extensions.Progress
 	for _, p := range partitions {
 		for _, l := range p.longLocks(settings) {
@@ -90,6 +93,9 @@ func (s *Service) inheritLongJobs(name string, g *group, settings *Settings) {
 	for member, j := range s.runningJobs(g) {
 		byPartition[j.key(name)] = append(byPartition[j.key(name)], j.lock(member))
 	}
+	if settings.JobMs == 0 {
+		return
+	}
 	for k := range byPartition {
 		if epoch, _, leads := s.Led(k); leads {
 			s.Resume(k, epoch) // all members may be at work, so that no fetch loads it
@@ -129,6 +135,19 @@ func busyMembers(partitions []*Partition, s *Settings) map[string]bool {
 			members[id] = true
 		}
 		p.mu.Unlock()
+	}
+	return members
+}
+
+// droppedAnswers returns those of the busy members that have asked for another job without an answer for their last one.
+func (s *Service) droppedAnswers(g *group, busy map[string]bool) (members []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id := range busy {
+		x := g.sessions[id]
+		if x != nil && x.fetchesWhenFree && x.fetchedAt > max(x.servedAt, g.jobs[id].lockedAt)+fetchLeewayMs {
+			members = append(members, id)
+		}
 	}
 	return members
 }

@@ -145,6 +145,11 @@ func (s *Service) Resign(leads func(sharestate.Key, ids.LeaderEpoch) bool) {
 
 // Stop ends all share partitions with their timers. No request may follow.
 func (s *Service) Stop() {
+	s.mu.Lock()
+	for _, g := range s.groups {
+		clear(g.jobs)
+	}
+	s.mu.Unlock()
 	for _, p := range s.all() {
 		s.drop(p, kerr.NotLeaderForPartition)
 	}

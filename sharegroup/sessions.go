@@ -44,7 +44,8 @@ type session struct {
 	pace
 	rotation
 	fetchedAt, servedAt int64 // when the member has last asked for records, and last got some here, in ms
-	turnAt              int64 // as Pause.ServedAt
+	turnAt              int64 // as extensions.Pause.ServedAt
+	fetchesWhenFree     bool  // as in SessionRequest
 }
 
 // SessionPartition is a partition of a session.
@@ -61,6 +62,8 @@ type SessionRequest struct {
 	Epoch         int32
 	Conn          Conn
 	Add, Forget   []ids.TopicIDPartition
+	// FetchesWhenFree is true if the client sends no fetch while its application works on records.
+	FetchesWhenFree bool
 }
 
 // Open applies a ShareFetch to its session, and returns the partitions to fetch. After a request
@@ -159,7 +162,7 @@ func (s *Service) create(r *SessionRequest) ([]SessionPartition, error) {
 	if g == nil {
 		g = newGroup()
 	}
-	old, x := g.sessions[r.Member], &session{epoch: 1}
+	old, x := g.sessions[r.Member], &session{epoch: 1, fetchesWhenFree: r.FetchesWhenFree}
 	replaced := 0 // partitions of the old session
 	if old != nil {
 		replaced = len(old.partitions)

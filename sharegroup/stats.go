@@ -16,6 +16,9 @@ func (s *Service) Each(f func(extensions.ShareStats)) {
 	for _, p := range s.all() {
 		if x, ok := p.stats(); ok {
 			delete(rest, p.key)
+			if len(x.Hung) > 0 {
+				s.removeActive(x.Group, x.Hung)
+			}
 			f(x)
 		}
 	}

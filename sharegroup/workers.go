@@ -40,6 +40,9 @@ func (s *Service) watchWorkers(name string, g *group) {
 	partitions := s.partitionsOf(name)
 	s.reportLongJobs(name, partitions, &settings)
 	busy := busyMembers(partitions, &settings)
+	for _, id := range s.droppedAnswers(g, busy) {
+		s.abandonLongJobs(extensions.Member{Group: name, ID: id})
+	}
 	idle, detached := s.membersWithoutJobs(g, busy)
 	for _, id := range detached {
 		s.closeDetached(extensions.Member{Group: name, ID: id}, &settings)
@@ -134,6 +137,16 @@ func (p *Partition) occupies(member string) bool {
 	}
 	_, locked := p.window.LockedAt(member, s)
 	return locked
+}
+
+// removeActive removes members from a result of hungMembers that have only dropped an answer, and ask for jobs again.
+func (s *Service) removeActive(group string, hung map[string]int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(hung, func(id string, ms int64) bool {
+		x := s.sessionOf(extensions.Member{Group: group, ID: id})
+		return x != nil && x.fetchesWhenFree && x.fetchedAt > s.Clock()-min(ms-fetchLeewayMs, uncheckedAfterMs)
+	})
 }
 
 // hungMembers returns the members whose locks have expired without an answer, with the time since they got them, in ms.

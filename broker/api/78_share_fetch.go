@@ -145,6 +145,8 @@ func (f *shareFetchCall) openSession() ([]*shareAck, error) {
 	}
 	var acks []*shareAck
 	r := sharegroup.SessionRequest{Group: f.group, Member: f.member, Epoch: req.ShareSessionEpoch, Conn: f.c.Conn}
+	software, version := f.c.Conn.Software()
+	r.FetchesWhenFree = software == javaClient || isLibrdkafka(software, version)
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		for j := range t.Partitions {

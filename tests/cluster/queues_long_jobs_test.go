@@ -149,6 +149,28 @@ func TestQueueLongJobOutlastsItsLeader(t *testing.T) {
 	}
 }
 
+func TestQueueWorkerThatDropsAnAnswerIsNotHung(t *testing.T) {
+	for _, setting := range []string{jobTimeoutSetting, "share.record.lock.duration.ms"} {
+		t.Run(setting, func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				w := startFlow(t, 1, "apache-kafka-java", setting, map[bool]string{true: "3600000", false: "30000"}[setting == jobTimeoutSetting])
+				w.live("x")
+				w.produce("a")
+				w.Until("a job", func() bool {
+					got, _ := w.ask(0, 1)
+					return len(got) > 0
+				})
+				time.Sleep(25 * time.Second)
+				w.ask(0, 1)
+				time.Sleep(10 * time.Second)
+				w.poll("y", 0)
+				w.ask(0, 1)
+				w.wantDoctor("")
+			})
+		})
+	}
+}
+
 func TestQueueHungWorkerIsNamedWithoutItsConnection(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startOrder(t, rig.Options{}, jobTimeoutSetting, "10000")
