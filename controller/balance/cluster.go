@@ -1,5 +1,11 @@
 // Package balance plans moves of replicas between brokers, and between the disks of a broker. The commands and the active controller use the same planner.
 // It is pure: the same cluster gives the same plan.
+//
+//	required.go  empties brokers
+//	repair.go    repairs racks and disks
+//	even.go      spreads the load
+//	pace.go      picks the next moves
+//	log_dirs.go  reads sizes and free space
 package balance
 
 // State says whether a broker may keep and get replicas.
