@@ -6,6 +6,7 @@ import (
 	"net"
 	"strconv"
 
+	"github.com/gregorbroker/gregor/broker/api"
 	"github.com/gregorbroker/gregor/broker/coord"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -19,7 +20,7 @@ func (b *Broker) dialBroker(ctx context.Context, id ids.NodeID) (replica.Peer, e
 		b.reach.dials(id, false)
 		return b.connect(ctx, id, b.fetchBuffer())
 	}
-	x, err := b.reach.silence(id, prop.ReplicaSocketTimeoutMs).Exchange(ctx, dial, b.clientID("fetcher"))
+	x, err := b.reach.silence(id, prop.ReplicaSocketTimeoutMs).Exchange(ctx, dial, api.FetcherClientID(b.o.ID))
 	if err != nil {
 		return nil, err
 	}

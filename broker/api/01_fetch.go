@@ -401,7 +401,7 @@ func (f *fetchCall) mayRead(r *read, p *fetchsession.Partition) bool {
 		return f.follower != nil
 	case name == "" || name == f.readable:
 		return true
-	case f.access.topic(opRead, name):
+	case isForRepair(f.c, &f.access) || f.access.topic(opRead, name):
 		f.readable = name
 		return true
 	}

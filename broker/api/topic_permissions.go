@@ -28,7 +28,7 @@ func respondWithDenied[R kmsg.Response](z *authorization, left int, add func(R))
 func listOffsetsPermission(z *authorization) kmsg.Response {
 	r := z.req.(*kmsg.ListOffsetsRequest)
 	isForLag := backlog.QueriesTag.In(&r.UnknownTags) || extensions.PositionsTag.In(&r.UnknownTags)
-	if isForLag && z.quiet().cluster(opClusterAction) { // brokers need no other permission
+	if isForLag && z.quiet().cluster(opClusterAction) || isForRepair(z.call, &z.access) { // brokers need no other permission
 		return nil
 	}
 	denied := removeDenied(&r.Topics, func(t *kmsg.ListOffsetsRequestTopic) bool { return z.topic(opDescribe, t.Topic) })
