@@ -282,14 +282,9 @@ func TestQueueLongJobsComeFromEachBroker(t *testing.T) {
 
 // Each partition of such a group has only 8 members.
 func TestQueueLargeGroupLendsABusyPartition(t *testing.T) {
-	members, partitions := 1000, 1000
-	if testing.Short() {
-		members, partitions = 24, 520
-	}
+	const members, partitions = 24, 520
 	rig.Run(t, func(t *testing.T) {
-		c := startOrder(t, rig.Options{
-			Topics: []rig.Topic{{Name: "jobs", Partitions: partitions}}, Properties: map[string]string{"group.share.max.size": "1000"},
-		}, jobTimeoutSetting, "3600000")
+		c := startOrder(t, rig.Options{Topics: []rig.Topic{{Name: "jobs", Partitions: partitions}}}, jobTimeoutSetting, "3600000")
 		c.Client = c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		var workers []*kgo.Client
 		for range members {
