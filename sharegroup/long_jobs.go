@@ -22,6 +22,9 @@ const (
 	fetchLeewayMs = 1000
 )
 
+// askedAfter reports whether the member has asked for records after it got a job at a time, in ms.
+func (x *session) askedAfter(deliveredAt int64) bool { return x.fetchedAt > deliveredAt+fetchLeewayMs }
+
 // knownJob is the latest long job of a member, on any broker. Times are in ms.
 type knownJob struct {
 	extensions.LongJob
@@ -74,7 +77,8 @@ func (s *Service) rememberJob(m extensions.Member, job *extensions.LongJob) {
 	s.startWatching(m.Group)
 }
 
-// runningJobs returns the known jobs whose members have not asked this broker for another one since.
+// runningJobs forgets the jobs without a recent report. It returns the others, unless their members have asked this
+// broker for another job since.
 func (s *Service) runningJobs(g *group) map[string]knownJob {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,19 +86,20 @@ func (s *Service) runningJobs(g *group) map[string]knownJob {
 	running := maps.Clone(g.jobs)
 	maps.DeleteFunc(running, func(member string, j knownJob) bool {
 		x := g.sessions[member]
-		return x != nil && x.fetchedAt > j.lockedAt+fetchLeewayMs
+		return x != nil && x.askedAfter(j.lockedAt)
 	})
 	return running
 }
 
 // inheritLongJobs gives the running jobs of earlier leaders their long locks, and ends those of jobs that no longer run.
 func (s *Service) inheritLongJobs(name string, g *group, settings *Settings) {
-	byPartition := map[sharestate.Key][]window.LongLock{}
-	for member, j := range s.runningJobs(g) {
-		byPartition[j.key(name)] = append(byPartition[j.key(name)], j.lock(member))
-	}
+	running := s.runningJobs(g) // also without the setting, so that old jobs are forgotten
 	if settings.JobMs == 0 {
 		return
+	}
+	byPartition := map[sharestate.Key][]window.LongLock{}
+	for member, j := range running {
+		byPartition[j.key(name)] = append(byPartition[j.key(name)], j.lock(member))
 	}
 	for k := range byPartition {
 		if epoch, _, leads := s.Led(k); leads {
@@ -122,9 +127,12 @@ func (p *Partition) longLocks(s *Settings) []window.LongLock {
 
 // busyMembers returns the members that have a long lock, or have not answered for a long job whose lock has ended.
 func busyMembers(partitions []*Partition, s *Settings) map[string]bool {
+	if s.JobMs == 0 {
+		return nil
+	}
 	members := map[string]bool{}
 	for _, p := range partitions {
-		if p.resigned.Load() || s.JobMs == 0 {
+		if p.resigned.Load() {
 			continue
 		}
 		for _, l := range p.longLocks(s) {
@@ -145,7 +153,7 @@ func (s *Service) droppedAnswers(g *group, busy map[string]bool) (members []stri
 	defer s.mu.Unlock()
 	for id := range busy {
 		x := g.sessions[id]
-		if x != nil && x.fetchesWhenFree && x.fetchedAt > max(x.servedAt, g.jobs[id].lockedAt)+fetchLeewayMs {
+		if x != nil && x.fetchesWhenFree && x.askedAfter(max(x.servedAt, g.jobs[id].lockedAt)) {
 			members = append(members, id)
 		}
 	}

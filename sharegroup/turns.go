@@ -269,7 +269,8 @@ func (s *Service) Pause(r extensions.Pause) (free bool) {
 	defer s.keepTurn(r.Member, t)
 	servedAt := s.lastTurnAt(r.Member)
 	comesFirst := servedAt < r.ServedAt || servedAt == r.ServedAt && id < r.From
-	if r.End || t.wantedUntil != 0 && comesFirst && s.free(r.Member, t) {
+	keepsTurn := func() bool { return t.wantedUntil != 0 && comesFirst && s.free(r.Member, t) }
+	if r.End || keepsTurn() {
 		delete(t.pausedUntil, r.From)
 		if r.End && len(t.pausedUntil) == 0 {
 			t.wakeFetch()

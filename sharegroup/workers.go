@@ -145,7 +145,11 @@ func (s *Service) removeActive(group string, hung map[string]int64) {
 	defer s.mu.Unlock()
 	maps.DeleteFunc(hung, func(id string, ms int64) bool {
 		x := s.sessionOf(extensions.Member{Group: group, ID: id})
-		return x != nil && x.fetchesWhenFree && x.fetchedAt > s.Clock()-min(ms-fetchLeewayMs, uncheckedAfterMs)
+		if x == nil || !x.fetchesWhenFree {
+			return false
+		}
+		now := s.Clock()
+		return x.askedAfter(now-ms) && x.fetchedAt > now-uncheckedAfterMs
 	})
 }
 

@@ -74,7 +74,8 @@ func (f *shareFetchCall) acquireRound(round window.Round) (waits bool, hold shar
 		Member: f.memberOfGroup(), Retry: round != window.FirstRound, Alone: s.ComesAlone(round), Long: s.JobMs > 0,
 		InTurn: f.asksInTurn(), Wake: f.tryAgain,
 	}
-	if hold = f.h.groups.BeginFetch(&a); hold.Wait > 0 {
+	hold = f.h.groups.BeginFetch(&a)
+	if hold.Wait > 0 {
 		f.leavesJobs = true
 		return true, hold
 	}

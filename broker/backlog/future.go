@@ -40,7 +40,9 @@ type dueRange struct {
 func (f future) update(s *scanner, q *Query, ranges rangeCursor) future {
 	from, to := ranges[0].From, ranges[len(ranges)-1].To
 	next := future{schedule: q.Schedule, retentionMs: q.RetentionMs, epoch: q.Epoch, mark: q.Implied.Mark, start: from, end: from}
-	if f.schedule == q.Schedule && f.retentionMs == q.RetentionMs && f.epoch == q.Epoch && f.start <= from && !f.mark.After(next.mark) {
+	sameSettings := f.schedule == q.Schedule && f.retentionMs == q.RetentionMs
+	hasMovedOn := f.epoch == q.Epoch && f.start <= from && !f.mark.After(next.mark)
+	if sameSettings && hasMovedOn {
 		next.end, next.timed = max(from, f.end), f.timed.pruned(q, ranges)
 		next.expiring = f.expiring.pruned(q, ranges)
 		for _, r := range f.ranges {

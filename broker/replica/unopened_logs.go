@@ -78,7 +78,8 @@ func (m *Manager) openNextLogs(rest []unopenedLog) int {
 		if m.workers.stopping() || opened == maxOpenedAtOnce {
 			return i
 		}
-		if r.p == nil || r.p.log.Load() != nil || r.p.offline.Load() || r.p.retired.Load() || m.lacksStoreFor(r.p.topic.name) {
+		isUnopened := r.p != nil && r.p.log.Load() == nil
+		if !isUnopened || r.p.offline.Load() || r.p.retired.Load() || m.lacksStoreFor(r.p.topic.name) {
 			*r = unopenedLog{}
 			continue
 		}

@@ -99,8 +99,10 @@ func (g *Group) admit(r *kmsg.ShareGroupHeartbeatRequest) *modern.Refusal {
 // idle() returns true if the heartbeat changes nothing and the member has the latest assignment.
 func (g *Group) idle(m *Member, b *HeartbeatRequest) bool {
 	r := b.Req
-	return !m.absent && !m.lentUnsent && r.MemberEpoch == m.Epoch && m.Epoch == g.AssignmentEpoch && r.SubscribedTopicNames == nil &&
-		(r.RackID == nil || modern.Same(r.RackID, m.Rack)) && b.ClientID == m.ClientID && b.Host == m.Host
+	isCurrent := !m.absent && !m.lentUnsent && r.MemberEpoch == m.Epoch && m.Epoch == g.AssignmentEpoch
+	sameRack := r.RackID == nil || modern.Same(r.RackID, m.Rack)
+	sameClient := b.ClientID == m.ClientID && b.Host == m.Host
+	return isCurrent && r.SubscribedTopicNames == nil && sameRack && sameClient
 }
 
 // draft is a copy of a member with the changes of the current decision.

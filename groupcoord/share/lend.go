@@ -48,7 +48,8 @@ func (gs *Groups) Lend(w *extensions.Workers, ctx modern.DecisionContext) (borro
 // lend gives a partition to a member that may read it and does not have it yet. m may be nil.
 func (c *change) lend(m *Member, tp ids.TopicIDPartition) bool {
 	t, exists := c.ctx.Image.TopicByID(tp.Topic)
-	if m == nil || !exists || !m.Topics.Has(t.Name) || m.Assigned.Has(tp) || slices.Contains(m.lent, tp) {
+	mayRead := m != nil && exists && m.Topics.Has(t.Name)
+	if !mayRead || m.Assigned.Has(tp) || slices.Contains(m.lent, tp) {
 		return false
 	}
 	if c.gs.cfg.RackAware && m.Rack != nil && *m.Rack != c.preferredRack(tp.Topic, tp.Partition) {

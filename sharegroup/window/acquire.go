@@ -97,7 +97,8 @@ func (w *Window) Acquire(r *Request, s *Settings, from ids.Offset, batches []Bat
 		a.prepare(batches[len(batches)-1].Last + 1)
 	}
 	for _, b := range w.retried.exempt(batches) {
-		if a.skip(b.First, jobformat.Unknown); b.Aborted || b.GiveUp != jobformat.Unknown {
+		a.skip(b.First, jobformat.Unknown)
+		if b.Aborted || b.GiveUp != jobformat.Unknown {
 			a.skip(b.Last+1, b.GiveUp)
 			continue
 		}

@@ -199,7 +199,8 @@ func (p *partition) missing() {
 		p.find(p.dir, -1, "the segments from offset %d on are missing", p.next) // otherwise ends reports it
 	}
 	for _, g := range p.gaps {
-		if (p.raft || !p.thin) && !slices.ContainsFunc(listed, func(m defects.Defect) bool { return m.To == g.upTo && (m.Certain || p.flushed(m.To-1)) }) {
+		explainsGap := func(m defects.Defect) bool { return m.To == g.upTo && (m.Certain || p.flushed(m.To-1)) }
+		if (p.raft || !p.thin) && !slices.ContainsFunc(listed, explainsGap) {
 			p.find(g.file, 0, "offsets %d to %d in front of it are missing: is there a segment gone?", g.from, g.upTo-1)
 		}
 	}

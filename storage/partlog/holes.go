@@ -135,7 +135,8 @@ func createPlaceholder(dir *segment.Dir, base ids.Offset) error {
 func (o *opening) removedStart() []listEntry {
 	l := o.log
 	epochs := l.epochs.Entries()
-	if !o.CleanShutdown || o.Config.Tiered || l.tp.Topic == ids.MetadataTopic || len(l.segs) == 0 || len(epochs) == 0 {
+	epochsShowStart := o.CleanShutdown && !o.Config.Tiered && l.tp.Topic != ids.MetadataTopic
+	if !epochsShowStart || len(l.segs) == 0 || len(epochs) == 0 {
 		return nil
 	}
 	if from := max(epochs[0].Start, o.LogStartOffset); from < l.segs[0].Base {

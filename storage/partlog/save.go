@@ -118,7 +118,8 @@ func (s *Saving) End(synced error) error {
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.recovered < l.end || l.end != s.job.end || l.truncations != s.job.generation || l.segs.active() != s.active {
+	sameRecords := l.end == s.job.end && l.truncations == s.job.generation
+	if l.closed || l.recovered < l.end || !sameRecords || l.segs.active() != s.active {
 		return nil // the log was changed in the meantime
 	}
 	l.untouched = s.damage == nil

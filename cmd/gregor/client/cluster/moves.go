@@ -23,7 +23,9 @@ The flags change only those throttles that gregor's commands have set.`,
   gregor cluster moves --throttle 200MB -b broker:9092
   gregor cluster moves orders --cancel -b broker:9092`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if c.SetsThrottle = cmd.Flags().Changed("throttle"); c.SetsThrottle && (c.Cancel || c.ClearThrottles || c.Rate == 0 || len(args) > 0) {
+			c.SetsThrottle = cmd.Flags().Changed("throttle")
+			excludesThrottle := c.Cancel || c.ClearThrottles || c.Rate == 0 || len(args) > 0
+			if c.SetsThrottle && excludesThrottle {
 				return human.Usage("--throttle needs a rate, applies to all topics, and excludes --cancel and --clear-throttles")
 			}
 			c.Topics, c.Out = args, moving.NewReport(cmd, o)

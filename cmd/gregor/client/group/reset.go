@@ -64,10 +64,11 @@ without state, if its local state folders are deleted too.`,
 func (f *resetFlags) target(cmd *cobra.Command, args []string) (t group.Target, err error) {
 	t.OnlySources = true
 	shifts := cmd.Flags().Changed("shift")
+	hasOtherTarget := shifts || cmd.Flags().Changed("to") || len(args) > 1 || len(f.partitions) > 0
 	switch {
 	case slices.Contains(args, ""):
 		return t, human.Usage("the name of a group or topic is empty")
-	case cmd.Flags().Changed("offsets") && (shifts || cmd.Flags().Changed("to") || len(args) > 1 || len(f.partitions) > 0):
+	case cmd.Flags().Changed("offsets") && hasOtherTarget:
 		return t, human.Usage("--offsets names partitions and offsets; omit topics, --partition, --to and --shift")
 	case cmd.Flags().Changed("offsets"):
 		t.Offsets, err = group.ParseExactOffsets(f.exact...)

@@ -47,7 +47,8 @@ func (r *restorer) planRefills(ctx context.Context) error {
 		var records []catalog.Record
 		for _, p := range t.Partitions {
 			tp := p.id.TopicPartition
-			if t.fail(admin.PartitionError(tp, cmp.Or(found.CheckLeader(tp), starts[tp].Err, localStarts[tp].Err))); t.Result == Failed {
+			t.fail(admin.PartitionError(tp, cmp.Or(found.CheckLeader(tp), starts[tp].Err, localStarts[tp].Err)))
+			if t.Result == Failed {
 				break
 			}
 			if hidden[tp] > 0 || ends[tp].Err == nil && ends[tp].Offset < p.End {
