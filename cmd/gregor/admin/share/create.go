@@ -47,7 +47,7 @@ var SettingFlags = map[string]string{
 // Creation is one run of gregor share create.
 type Creation struct {
 	Topics []string
-	From   position
+	From   admin.Position
 	Set    map[string]string
 	DryRun bool
 
@@ -117,7 +117,7 @@ func (c *Creation) addDefaults(g *Group, own map[string]string) {
 
 // missingStarts returns the start offsets for the partitions that have none.
 func (c *Creation) missingStarts(ctx context.Context, cl *kgo.Client, g *Group) ([]Start, error) {
-	logs, err := c.From.resolve(ctx, cl, c.Topics...)
+	logs, err := resolve(ctx, cl, c.From, c.Topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (c *Creation) missingStarts(ctx context.Context, cl *kgo.Client, g *Group) 
 		case reads[r.topic] && !hasState:
 			r.at = r.start
 		default:
-			if err := c.From.checkOffset(r); err != nil {
+			if err := r.checkOffset(c.From); err != nil {
 				return nil, err
 			}
 		}

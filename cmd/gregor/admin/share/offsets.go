@@ -163,23 +163,14 @@ func (g *Group) setStarts(ctx context.Context, starts []Start) error {
 	return nil
 }
 
-// position says where a group begins in each partition. The zero value is the end.
-type position struct{ admin.Position }
-
-// ParsePosition is admin.ParsePosition for Creation and Resetting.
-func ParsePosition(flag, text string) (position, error) {
-	p, err := admin.ParsePosition(flag, text)
-	return position{p}, err
-}
-
 // logRange is the offsets of a partition, and the offset of a position in it.
 type logRange struct {
 	topicPartition
 	start, end, at int64
 }
 
-// resolve returns all partitions of the topics, in order. An offset before the log start becomes the log start.
-func (p position) resolve(ctx context.Context, cl *kgo.Client, topics ...string) ([]logRange, error) {
+// resolve returns a position in all partitions of the topics, in order. An offset before the log start becomes that start.
+func resolve(ctx context.Context, cl *kgo.Client, p admin.Position, topics ...string) ([]logRange, error) {
 	described, err := admin.DescribeTopics(ctx, cl, topics)
 	if err != nil {
 		return nil, err
@@ -207,7 +198,7 @@ func (p position) resolve(ctx context.Context, cl *kgo.Client, topics ...string)
 }
 
 // checkOffset refuses a position after the log end, because the group would skip records that are not written yet.
-func (p position) checkOffset(r logRange) error {
+func (r logRange) checkOffset(p admin.Position) error {
 	if p.Offset != nil && *p.Offset > r.end {
 		return fmt.Errorf("%v ends at offset %d; name an offset up to that", r.topicPartition, r.end)
 	}

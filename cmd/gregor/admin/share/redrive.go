@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
@@ -61,7 +62,7 @@ func newRedrive(ctx context.Context, cl *kgo.Client, g *Group, f *RedriveOptions
 	r := &redrive{RedriveOptions: f, cl: cl, logs: newLogReader(cl), group: g.name, counts: map[topicPartition]*LetterCounts{},
 		readsAborted: !f.DryRun && own[prop.ShareIsolationLevel.Name()] != "read_committed"}
 	r.scheduled = queueSettings(own).isOn("scheduled")
-	if r.ends, err = (position{}).resolve(ctx, cl, name); err != nil {
+	if r.ends, err = resolve(ctx, cl, admin.Position{}, name); err != nil {
 		return nil, err
 	}
 	if r.letters, err = r.logs.topic(name).Describe(ctx); err != nil {

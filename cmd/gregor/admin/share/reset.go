@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	groups "github.com/gregorbroker/gregor/cmd/gregor/admin/group"
@@ -34,7 +35,7 @@ type Start struct {
 type Resetting struct {
 	Topics     []string // none: all that the group reads
 	Partitions []int32  // none: all
-	To         position
+	To         admin.Position
 	Exact      groups.ExactOffsets // replaces the partitions and the position, unless it is nil
 	DryRun     bool
 }
@@ -52,7 +53,7 @@ func (r *Resetting) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Reset, 
 	if err != nil {
 		return nil, err
 	}
-	logs, err := r.To.resolve(ctx, cl, topics...)
+	logs, err := resolve(ctx, cl, r.To, topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +65,7 @@ func (r *Resetting) Run(ctx context.Context, cl *kgo.Client, g *Group) (*Reset, 
 		} else if r.Exact != nil || len(r.Partitions) > 0 && !slices.Contains(r.Partitions, l.partition) {
 			continue
 		}
-		if err := to.checkOffset(l); err != nil {
+		if err := l.checkOffset(to); err != nil {
 			return nil, err
 		}
 		s := Start{Topic: l.topic, Partition: l.partition, Previous: -1, Start: l.at, End: l.end}

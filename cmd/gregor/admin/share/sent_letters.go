@@ -59,7 +59,7 @@ func (s *sentLetters) load(ctx context.Context, logs *logReader, letters []logRa
 	}
 	var all []logRange
 	err := logread.Retry(ctx, retryTimeout, func() (err error) {
-		all, err = position{}.resolve(ctx, logs.cl, s.topic)
+		all, err = resolve(ctx, logs.cl, admin.Position{}, s.topic)
 		return err
 	})
 	if err != nil {

@@ -39,7 +39,7 @@ partitions that have no offset yet. Partitions that were added to a topic start 
 		},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			c := share.Creation{Topics: slices.Compact(slices.Sorted(slices.Values(args[1:]))), DryRun: command.DryRun(cmd)}
-			if c.From, err = share.ParsePosition("from", from); err != nil {
+			if c.From, err = admin.ParsePosition("from", from); err != nil {
 				return err
 			}
 			if c.Set, err = settingsOf(cmd.Flags()); err != nil {

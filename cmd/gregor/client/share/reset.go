@@ -31,7 +31,7 @@ Dead letters that are not written yet are given up.`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			switch r.Topics = args[1:]; {
 			case !cmd.Flags().Changed("offsets"):
-				r.To, err = share.ParsePosition("to", to)
+				r.To, err = admin.ParsePosition("to", to)
 			case cmd.Flags().Changed("to") || len(r.Topics) > 0 || len(r.Partitions) > 0:
 				err = human.Usage("--offsets names partitions and offsets; omit topics, --partition and --to")
 			default:
