@@ -88,7 +88,8 @@ func (p *Partition) appendLocked(log *partlog.Log, batches []byte, o AppendOptio
 		err = partlog.ErrOffsetOutOfRange
 	}
 	if err == nil {
-		result.AppendInfo, err = log.AppendInspected(batches, p.core.role.epoch, o.Origin, p.m.opts.Clock(), o.Inspection) // not x.now, which ignores changes of the system time
+		now := p.m.opts.Clock() // not x.now, which ignores changes of the system time
+		result.AppendInfo, err = log.AppendAsLeader(batches, p.core.role.epoch, o.Origin, now, o.Inspection)
 		if o.Origin == partlog.Client && (result.Duplicate || result.MayBeRetry) {
 			err = p.findRetriedLocked(log, batches, &result.AppendInfo, err)
 		}

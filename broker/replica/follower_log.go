@@ -76,7 +76,7 @@ func (f following) withLog(change func(*partlog.Log) (progress, error)) (fetchPo
 func (f following) beginFollowing() (fetchPoint, error) {
 	p := f.p
 	return f.withLog(func(log *partlog.Log) (progress, error) {
-		if !p.integrity.load().MayJoinISR(p.integrity.factsLocked(log)) {
+		if !p.integrity.load().MayFetch(p.integrity.factsLocked(log)) {
 			return progress{}, errRefilling
 		}
 		if _, ok := log.LatestEpoch(); ok || p.core.highWatermark >= log.EndOffset() {

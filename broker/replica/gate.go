@@ -13,17 +13,40 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// An append passes lockForAppend, and a read admitRead. They refuse for these reasons:
+// These are all reasons for which a partition refuses a client's batch, in the order of the checks.
 //
-//	the log directory has failed, or its disk hangs      ErrOffline
-//	another broker leads, or the epoch is another one    ErrNotLeader, ErrFencedEpoch, ErrUnknownEpoch
-//	too few replicas are in sync for acks=all            ErrNotEnoughReplicas
-//	another broker may have been elected (lease.go)      ErrNotLeader; only for clients
-//	the log cannot be opened                             ErrOffline
-//	the log may end before remote storage                ErrNotLeader; see integrity.State.MayServe
+// The gate, lockForAppend, looks at the replica. A read passes admitRead, which has the same reasons except that of acks=all.
 //
-// Holes, damage and a full disk refuse only the requests that meet them. The log finds that out, and handleLogError and
-// appendErrorLocked say what the client learns.
+//	the log directory has failed, or its disk hangs       KAFKA_STORAGE_ERROR      refusal
+//	another broker leads, or the replica is removed       NOT_LEADER_OR_FOLLOWER   writableLocked
+//	too few replicas are in sync for acks=all             NOT_ENOUGH_REPLICAS      core.checkAppend
+//	another broker may have been elected                  NOT_LEADER_OR_FOLLOWER   CheckLease
+//	the log cannot be opened                              KAFKA_STORAGE_ERROR      openLogLocked
+//	the log may end before remote storage                 NOT_LEADER_OR_FOLLOWER   integrity.State.MayServe
+//
+// Then appendLocked looks at the producer's earlier requests.
+//
+//	the coordinator has not confirmed the transaction     INVALID_TXN_STATE, after the handler has asked it; transaction_guards.go
+//	a new producer's transaction skips a batch            OUT_OF_ORDER_SEQUENCE_NUMBER; transaction_guards.go
+//	the batch may overtake one that has failed            NOT_ENOUGH_REPLICAS; batch_order.go
+//
+// Last, partlog.Log.AppendAsLeader looks at the batch (validate.go), at the producer's state (package producers), and at the disk.
+//
+//	it is larger than max.message.bytes                   MESSAGE_TOO_LARGE; also for records of more than 256 MiB after decompression
+//	its length or CRC is wrong                            CORRUPT_MESSAGE
+//	its codec is unknown                                  UNSUPPORTED_COMPRESSION_TYPE
+//	a record is invalid, or breaks the topic's schema     INVALID_RECORD; also for a compacted topic's record without a key
+//	its records cannot be decompressed                    UNKNOWN_SERVER_ERROR
+//	a timestamp is outside the topic's limits             INVALID_TIMESTAMP
+//	the producer's epoch is old                           INVALID_PRODUCER_EPOCH
+//	its sequence numbers leave a gap, or are used         OUT_OF_ORDER_SEQUENCE_NUMBER, unless it is a retry of a stored batch
+//	it is outside its producer's open transaction         INVALID_TXN_STATE
+//	the disk is full                                      KAFKA_STORAGE_ERROR
+//	it is larger than segment.bytes                       RECORD_LIST_TOO_LARGE
+//	the write fails, or no file can be opened             KAFKA_STORAGE_ERROR
+//
+// Holes and damage refuse only the requests that meet them. If they may hide the producer's state, appendErrorLocked answers
+// KAFKA_STORAGE_ERROR. For some clients, broker/api/produce_errors.go replaces a code from which they would conclude too much.
 
 var (
 	errAwaitsRemote      = fmt.Errorf("%w: its log may end before its segments in remote storage", ErrNotLeader)

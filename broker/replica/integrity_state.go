@@ -15,6 +15,8 @@ import (
 
 // integrityState has the integrity.State of a partition. It gives the state the events of the log and of the metadata;
 // repair.go gives it those of a repair. The state changes under Partition.mu, and is read without a lock.
+//
+// It is the shell of package integrity, whose facts come from the core, the log and the manager. So it needs the whole partition.
 type integrityState struct {
 	p       *Partition
 	current atomic.Pointer[integrity.State] // nil for the zero value

@@ -249,7 +249,10 @@ func (s *copySource) writeBatch(copied []byte, base, start ids.Offset) (integrit
 	default:
 		err = s.log.ReplaceDamaged(copied[:h.Size])
 	}
-	if errors.Is(err, segment.ErrCorrupt) || errors.Is(err, partlog.ErrCorrupt) || errors.Is(err, partlog.ErrOffsetOutOfRange) {
+	switch {
+	case err == nil:
+		return 0, nil
+	case errors.Is(err, segment.ErrCorrupt), errors.Is(err, partlog.ErrCorrupt), errors.Is(err, partlog.ErrOffsetOutOfRange):
 		return integrity.Unfit, err
 	}
 	return integrity.Unreached, err // a later attempt may succeed

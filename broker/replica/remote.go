@@ -155,7 +155,7 @@ func (p *Partition) FindDamage(base ids.Offset) (found bool, err error) {
 // SetCopied records that remote storage has the records before `end` of the log that s describes.
 // Local retention may delete only the segments before `deletable`.
 func (p *Partition) SetCopied(s *TierState, end, deletable ids.Offset) {
-	if s.log.SetCopied(deletable, s.truncations) {
+	if s.log.SetDeletableEnd(deletable, s.truncations) {
 		p.remote.copied.Store(&end)
 	}
 }

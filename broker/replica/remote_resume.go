@@ -113,7 +113,7 @@ func appendMarker(log *partlog.Log, s partlog.ProducerState, kind batch.ControlT
 	b.AppendControl(now, kind, batch.EndTxnMarker{CoordinatorEpoch: max(s.CoordinatorEpoch, 0)}.AppendTo(nil))
 	marker, err := b.Bytes()
 	if err == nil {
-		_, err = log.AppendAsLeader(marker, epoch, partlog.Coordinator, now)
+		_, err = log.AppendAsLeader(marker, epoch, partlog.Coordinator, now, nil)
 	}
 	return len(marker), err
 }

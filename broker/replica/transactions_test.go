@@ -72,7 +72,7 @@ func TestMarkersAreDeletedAfterRetention(t *testing.T) {
 	}
 	put := func(b []byte, o partlog.Origin) ids.Offset {
 		t.Helper()
-		info, err := log.AppendAsLeader(b, 1, o, now)
+		info, err := log.AppendAsLeader(b, 1, o, now, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -88,7 +88,7 @@ func ours(t *testing.T) disk {
 		b.Append(now+int64(i), []byte("k"), make([]byte, 100), nil)
 		v, err := b.Bytes()
 		d.must(err)
-		_, err = l.AppendAsLeader(v, 1, partlog.Client, now)
+		_, err = l.AppendAsLeader(v, 1, partlog.Client, now, nil)
 		d.must(err)
 	}
 	d.must(s.Close(1, func(ids.TopicPartition) (ids.Offset, bool) { return l.EndOffset(), true }))
@@ -345,7 +345,7 @@ func TestDeletedRecordsAreNoDamage(t *testing.T) {
 	b.Append(now+100, nil, nil, nil)
 	v, err := b.Bytes()
 	d.must(err)
-	_, err = l.AppendAsLeader(v, 1, partlog.Client, now) // only a log that was written is saved
+	_, err = l.AppendAsLeader(v, 1, partlog.Client, now, nil) // only a log that was written is saved
 	d.must(err)
 	d.must(s.Close(2, func(ids.TopicPartition) (ids.Offset, bool) { return l.EndOffset(), true }))
 	if found := d.found("/d"); len(found) > 0 {

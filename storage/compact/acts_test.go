@@ -49,7 +49,7 @@ func (w *trial) send(key []byte, ahead int64) error {
 	b.Append(w.now+ahead, key, bytes.Repeat(fmt.Appendf(nil, "value %d ", w.n%7), 40), nil)
 	v, err := b.Bytes()
 	w.must(err)
-	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now)
+	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now, nil)
 	return err
 }
 
@@ -110,7 +110,7 @@ func (w *trial) retained() any {
 func (w *trial) retainedLocally() any {
 	w.fill(2)
 	w.must(errors.Join(w.l.Roll(), w.l.Flush()))
-	w.l.SetCopied(5, w.l.TruncationCount())
+	w.l.SetDeletableEnd(5, w.l.TruncationCount())
 	return w.retained()
 }
 
@@ -141,7 +141,7 @@ func compressedRefused(w *trial) any {
 	b.Append(w.now, []byte("k"), make([]byte, 100), nil)
 	v, err := b.Bytes()
 	w.must(err)
-	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now)
+	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now, nil)
 	return err != nil
 }
 
@@ -166,7 +166,7 @@ func (w *trial) sizeWithTombstone() any {
 	b.Append(w.now, []byte("gone"), nil, nil)
 	v, err := b.Bytes()
 	w.must(err)
-	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now)
+	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now, nil)
 	w.must(err)
 	for range 3 { // the first cleaning stores the time at which it has read the tombstone
 		w.cleaned()
@@ -284,7 +284,7 @@ func flushDueInTransaction(w *trial) any {
 	b.Append(w.now, nil, nil, nil)
 	v, err := b.Bytes()
 	w.must(err)
-	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now)
+	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now, nil)
 	w.must(err)
 	_, after := w.l.FlushDue()
 	return after && !before

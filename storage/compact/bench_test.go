@@ -36,7 +36,7 @@ func benchInput(b *testing.B, dir string, codec batch.Codec) (partlog.Options, i
 		}
 		v, err := bl.Bytes()
 		if err == nil {
-			_, err = l.AppendAsLeader(v, 1, partlog.Client, start)
+			_, err = l.AppendAsLeader(v, 1, partlog.Client, start, nil)
 		}
 		if err != nil {
 			b.Fatal(err)

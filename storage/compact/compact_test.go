@@ -93,7 +93,7 @@ func (w *walk) send(pid int64, aborted bool) {
 	}
 	v, err := b.Bytes()
 	w.must(err)
-	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now)
+	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now, nil)
 	w.must(err)
 }
 
@@ -113,7 +113,7 @@ func (w *walk) transaction() {
 	b.Append(w.now, binary.BigEndian.AppendUint16([]byte{0, 0}, kind), []byte{0, 0, 0, 0, 0, 0}, nil)
 	v, err := b.Bytes()
 	w.must(err)
-	_, err = w.l.AppendAsLeader(v, 1, partlog.Coordinator, w.now)
+	_, err = w.l.AppendAsLeader(v, 1, partlog.Coordinator, w.now, nil)
 	w.must(err)
 }
 
@@ -334,7 +334,7 @@ func TestCleaner(t *testing.T) {
 			b := batch.NewBuilder(batch.Options{})
 			b.Append(start, fmt.Appendf(nil, "k%d", i%5), make([]byte, 100), nil)
 			v, _ := b.Bytes()
-			if _, err := l.AppendAsLeader(v, 1, partlog.Client, start); err != nil {
+			if _, err := l.AppendAsLeader(v, 1, partlog.Client, start, nil); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -25,7 +25,7 @@ func dirtySet(t *testing.T, tp ids.TopicPartition) (*logdir.Set, *vfs.Mem) {
 		b := batch.NewBuilder(batch.Options{})
 		b.Append(start, fmt.Appendf(nil, "k%d", i%5), make([]byte, 100), nil)
 		v, _ := b.Bytes()
-		if _, err := l.AppendAsLeader(v, 1, partlog.Client, start); err != nil {
+		if _, err := l.AppendAsLeader(v, 1, partlog.Client, start, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -144,12 +144,12 @@ func (w *txnWalk) send(pid int64, txn bool) {
 	v, err := bl.Bytes()
 	w.must(err)
 	dup := slices.Clone(v)
-	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now)
+	_, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now, nil)
 	w.must(err)
 	b.last = b.first + ids.Offset(len(b.keys)) - 1
 	w.all = append(w.all, b)
 	if pid >= 0 && w.r.IntN(4) == 0 {
-		info, err := w.l.AppendAsLeader(dup, 1, partlog.Client, w.now)
+		info, err := w.l.AppendAsLeader(dup, 1, partlog.Client, w.now, nil)
 		if w.must(err); !info.Duplicate || info.FirstOffset != b.first {
 			w.failf("a batch sent twice: %+v, first at %d", info, b.first)
 		}
@@ -177,7 +177,7 @@ func (w *txnWalk) mark(pid int64) {
 	bl.AppendControl(w.now, kind, batch.EndTxnMarker{CoordinatorEpoch: 1}.AppendTo(nil))
 	v, err := bl.Bytes()
 	w.must(err)
-	_, err = w.l.AppendAsLeader(v, 1, origin, w.now)
+	_, err = w.l.AppendAsLeader(v, 1, origin, w.now, nil)
 	w.must(err)
 	w.all = append(w.all, b)
 }
@@ -261,7 +261,7 @@ func (w *txnWalk) refused(pid int64) {
 		bl.Append(w.now, []byte("k"), []byte("v"), nil)
 		v, err := bl.Bytes()
 		w.must(err)
-		if _, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now); !errors.Is(err, want) {
+		if _, err = w.l.AppendAsLeader(v, 1, partlog.Client, w.now, nil); !errors.Is(err, want) {
 			w.failf("producer %d epoch %d sequence %d, is at %d/%d: %v, want %v", pid, epoch, seq, curEpoch, next, err, want)
 		}
 	}

@@ -19,6 +19,9 @@ func Reserve(total int64) int64 {
 	return min(max(total/100, 32<<20), 1<<30, total/8)
 }
 
+// SpaceLevel returns who may append to the logs of the directory. It does no I/O.
+func (d *Dir) SpaceLevel() partlog.SpaceLevel { return d.space.Level() }
+
 type spaceSample struct{ free, total int64 }
 
 // LastSpace returns the usable and the total space at the latest Tick. It does no I/O. The total is 0 if it is not known.

@@ -37,7 +37,7 @@ func (n *node) pour(l *partlog.Log, o partlog.Origin) (taken int64) {
 		b.Append(n.now, []byte("k"), make([]byte, 4000), nil)
 		v, err := b.Bytes()
 		n.must(err)
-		if _, err = l.AppendAsLeader(v, 1, o, n.now); errors.Is(err, partlog.ErrDiskFull) {
+		if _, err = l.AppendAsLeader(v, 1, o, n.now, nil); errors.Is(err, partlog.ErrDiskFull) {
 			return taken
 		}
 		n.must(err)

@@ -79,7 +79,7 @@ func (n *node) appendAs(l *partlog.Log, o partlog.Origin) error {
 	b.Append(n.now, []byte("k"), []byte("v"), nil)
 	v, err := b.Bytes()
 	n.must(err)
-	_, err = l.AppendAsLeader(v, 1, o, n.now)
+	_, err = l.AppendAsLeader(v, 1, o, n.now, nil)
 	return err
 }
 
@@ -424,7 +424,7 @@ func TestTruncationLowersTheCleaner(t *testing.T) {
 		b := batch.NewBuilder(batch.Options{})
 		b.Append(1, []byte("k"), nil, nil)
 		v, _ := b.Bytes()
-		if _, err := l.AppendAsLeader(v, 1, partlog.Coordinator, 1); err != nil {
+		if _, err := l.AppendAsLeader(v, 1, partlog.Coordinator, 1, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

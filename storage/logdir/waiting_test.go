@@ -27,7 +27,7 @@ func (n *node) appendBytes(l *partlog.Log, bytes int, epoch ids.LeaderEpoch) (er
 		b := batch.NewBuilder(batch.Options{})
 		b.Append(n.now, nil, make([]byte, 4000), nil)
 		v, _ := b.Bytes()
-		_, err = l.AppendAsLeader(v, epoch, partlog.Client, n.now)
+		_, err = l.AppendAsLeader(v, epoch, partlog.Client, n.now, nil)
 	}
 	return err
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// AppendAsLeader appends one batch. If origin is Raft or Backup, it appends one or more batches. The last
-// argument is the current time in ms.
+// AppendAsLeader appends one batch. If origin is Raft or Backup, it appends one or more batches. `now` is the
+// current time in ms. `seen` is the result of Inspect for the same batch, or nil.
 //
 // The bytes of the argument are changed: AppendAsLeader sets the offset, the leader epoch and, if the
 // topic uses LogAppendTime, the timestamps. A batch that must be recompressed is stored as a copy.
@@ -23,12 +23,7 @@ import (
 // wrapped in ErrFailed and stops the log, unless the log could be restored (disk full).
 //
 // No append flushes. A caller that acknowledges records must ask FlushDue first.
-func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origin, now int64) (AppendInfo, error) {
-	return l.AppendInspected(batches, epoch, origin, now, nil)
-}
-
-// AppendInspected is AppendAsLeader with the result of Inspect for the same batch, or with nil.
-func (l *Log) AppendInspected(batches []byte, epoch ids.LeaderEpoch, origin Origin, now int64, seen *Inspection) (AppendInfo, error) {
+func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origin, now int64, seen *Inspection) (AppendInfo, error) {
 	info := AppendInfo{FirstOffset: ids.NoOffset, LastOffset: ids.NoOffset, MaxTimestamp: batch.NoTimestamp, LogAppendTime: batch.NoTimestamp}
 	cfg := l.config.Load()
 	if origin == Raft {

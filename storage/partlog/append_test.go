@@ -48,7 +48,7 @@ func TestValidation(t *testing.T) {
 			c.cfg(&cfg)
 		}
 		l := mustOpen(t, testOptions(vfs.NewMem(), testEnv(t), &cfg))
-		info, err := l.AppendAsLeader(c.buf(), 1, Client, testNow)
+		info, err := l.AppendAsLeader(c.buf(), 1, Client, testNow, nil)
 		if !errors.Is(err, c.want) || l.EndOffset() != 0 {
 			t.Errorf("%s: %v", c.name, err)
 		}
@@ -77,7 +77,7 @@ func TestConfigActsAtOnce(t *testing.T) {
 		return rs[0]
 	}
 	send := func() AppendInfo {
-		info, err := l.AppendAsLeader(makeBatch(1, 5, 500, 1, batch.Options{Codec: batch.Gzip}), 1, Client, testNow)
+		info, err := l.AppendAsLeader(makeBatch(1, 5, 500, 1, batch.Options{Codec: batch.Gzip}), 1, Client, testNow, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,7 +122,7 @@ func TestProducersAcrossRestarts(t *testing.T) {
 		o := testOptions(fs, testEnv(t), &cfg)
 		l := mustOpen(t, o)
 		data := func(pid int64, seq int32, txn bool) (AppendInfo, error) {
-			return l.AppendAsLeader(makeBatch(2, testNow, 10, 1, batch.Options{Producer: &batch.Producer{ID: pid, Sequence: seq}, Transactional: txn}), 1, Client, testNow)
+			return l.AppendAsLeader(makeBatch(2, testNow, 10, 1, batch.Options{Producer: &batch.Producer{ID: pid, Sequence: seq}, Transactional: txn}), 1, Client, testNow, nil)
 		}
 		must := func(_ AppendInfo, err error) {
 			t.Helper()
@@ -134,7 +134,7 @@ func TestProducersAcrossRestarts(t *testing.T) {
 		must(data(2, 0, true)) // offsets 2-3
 		must(data(3, 0, false))
 		must(data(3, 2, false)) // offsets 4-7
-		must(l.AppendAsLeader(marker(1, 0, false), 1, Coordinator, testNow))
+		must(l.AppendAsLeader(marker(1, 0, false), 1, Coordinator, testNow, nil))
 		check := func() {
 			t.Helper()
 			if off, ok := l.FirstUnstableOffset(); !ok || off > 2 {
@@ -182,8 +182,8 @@ func TestHighWatermarkIsSetBeforeTheProducerState(t *testing.T) {
 	l := mustOpen(t, o)
 	for seq := range int32(3) {
 		b := makeBatch(1, testNow, 10, 1, batch.Options{Producer: &batch.Producer{ID: 1, Sequence: seq}, Transactional: true})
-		_, err1 := l.AppendAsLeader(b, 1, Client, testNow)
-		_, err2 := l.AppendAsLeader(marker(1, 0, seq == 1), 1, Coordinator, testNow)
+		_, err1 := l.AppendAsLeader(b, 1, Client, testNow, nil)
+		_, err2 := l.AppendAsLeader(marker(1, 0, seq == 1), 1, Coordinator, testNow, nil)
 		if err := errors.Join(err1, err2); err != nil {
 			t.Fatal(err)
 		}
@@ -261,7 +261,7 @@ func TestConcurrentUse(t *testing.T) {
 		ok(err)
 	})
 	for i := range 3000 {
-		_, err := l.AppendAsLeader(makeBatch(1+i%3, testNow, 50, int64(i), batch.Options{}), 1, Client, testNow)
+		_, err := l.AppendAsLeader(makeBatch(1+i%3, testNow, 50, int64(i), batch.Options{}), 1, Client, testNow, nil)
 		ok(err)
 		if i%200 == 199 {
 			_, err := l.AdvanceStartOffset(l.EndOffset() - 50)
@@ -285,7 +285,7 @@ func TestSteadyStateAllocatesNothing(t *testing.T) {
 	work := make([]byte, len(b))
 	appendOne := func() {
 		copy(work, b)
-		if _, err := l.AppendAsLeader(work, 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(work, 1, Client, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

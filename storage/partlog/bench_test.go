@@ -33,7 +33,7 @@ func BenchmarkAppend1MiB(b *testing.B) {
 		copy(work, buf)
 		setSequence(work, seq)
 		seq += buf.Count()
-		if _, err := l.AppendAsLeader(work, 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(work, 1, Client, testNow, nil); err != nil {
 			b.Fatal(err)
 		}
 		if l.EndOffset() > 500_000 {
@@ -60,7 +60,7 @@ func BenchmarkAppendSmall(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		copy(work, buf)
-		if _, err := l.AppendAsLeader(work, 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(work, 1, Client, testNow, nil); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -74,7 +74,7 @@ func BenchmarkReadSequential(b *testing.B) {
 	for range 10000 {
 		v := append(batch.View(nil), buf...)
 		v.SetBaseOffset(0)
-		if _, err := l.AppendAsLeader(v, 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(v, 1, Client, testNow, nil); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -98,7 +98,7 @@ func BenchmarkReadTail(b *testing.B) {
 	l := benchLog(b)
 	buf := makeBatch(1, testNow, 1000, 1, batch.Options{})
 	for range 100 {
-		if _, err := l.AppendAsLeader(append([]byte(nil), buf...), 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(append([]byte(nil), buf...), 1, Client, testNow, nil); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -120,7 +120,7 @@ func BenchmarkReadVerified(b *testing.B) {
 	for range 10000 {
 		v := append(batch.View(nil), buf...)
 		v.SetBaseOffset(0)
-		if _, err := l.AppendAsLeader(v, 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(v, 1, Client, testNow, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -38,7 +38,7 @@ func TestAbortOfRemoteRecordsSurvivesTwoCrashes(t *testing.T) {
 			expire(t, l, 20)
 			must(t, l.TruncateTo(29)) // the second crash comes before the marker
 			l = afterKill(t, l)
-			_, err := l.AppendAsLeader(marker(7, 0, false), 5, Coordinator, testNow)
+			_, err := l.AppendAsLeader(marker(7, 0, false), 5, Coordinator, testNow, nil)
 			must(t, errors.Join(err, l.Roll()))
 			if aborted, err := l.AbortedTxns(nil, 10, 20); err != nil || fmt.Sprint(l.LocalStartOffset(), aborted) != "20 [{7 10}]" {
 				t.Errorf("the aborted transactions are %v: %v", aborted, err)
@@ -59,7 +59,7 @@ func TestFullDiskKeepsOnlyTheSegmentsOfAnOpenTransaction(t *testing.T) {
 	must(t, l.Flush())
 	disk.Set(vfs.Fault{Op: vfs.OpWrite, Name: ".snapshot", Err: syscall.ENOSPC})
 	for _, c := range []struct{ copied, start ids.Offset }{{20, 0}, {30, 30}} {
-		l.SetCopied(c.copied, l.TruncationCount())
+		l.SetDeletableEnd(c.copied, l.TruncationCount())
 		if _, err := l.ApplyRetention(testNow+2000, 40); l.LocalStartOffset() != c.start || errors.Is(err, ErrDiskFull) != (c.start == 0) {
 			t.Fatalf("with copies up to %d, the local start is %d: %v", c.copied, l.LocalStartOffset(), err)
 		}

@@ -114,7 +114,7 @@ func runScript(t *testing.T, name string, seed uint64, cfg Config, s script, how
 
 func (w *walk) appendScripted(op scripted, id int64) {
 	b := makeBatch(op.n, testNow+id, op.size, id, batch.Options{Codec: op.codec})
-	info, err := w.l.AppendAsLeader(b, w.m.epoch, Client, testNow)
+	info, err := w.l.AppendAsLeader(b, w.m.epoch, Client, testNow, nil)
 	w.must(err)
 	w.m.epochs.Assign(w.m.epoch, w.m.end)
 	w.m.batches, w.m.end = append(w.m.batches, b), info.LastOffset+1

@@ -23,7 +23,7 @@ func txnLog(t *testing.T, l *Log, r *rand.Rand) {
 		} else {
 			seq[pid] += 2
 		}
-		if _, err := l.AppendAsLeader(b, ids.LeaderEpoch(1+i/50), origin, testNow); err != nil {
+		if _, err := l.AppendAsLeader(b, ids.LeaderEpoch(1+i/50), origin, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

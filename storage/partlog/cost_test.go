@@ -11,7 +11,7 @@ import (
 // appendIndexed appends a batch that is large enough for an entry in the offset index.
 func appendIndexed(t *testing.T, l *Log) {
 	t.Helper()
-	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 5000, 1, batch.Options{}), 0, Client, testNow); err != nil {
+	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 5000, 1, batch.Options{}), 0, Client, testNow, nil); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -161,7 +161,7 @@ func TestFailedSync(t *testing.T) {
 	}
 	cfg := DefaultConfig()
 	l := mustOpen(t, testOptions(fsys, quietEnv(), &cfg))
-	if _, err := l.AppendAsLeader(makeBatch(3, testNow, 100, 1, batch.Options{}), 1, Client, testNow); err != nil {
+	if _, err := l.AppendAsLeader(makeBatch(3, testNow, 100, 1, batch.Options{}), 1, Client, testNow, nil); err != nil {
 		t.Fatal(err)
 	}
 	fsys.Set(vfs.Fault{Op: vfs.OpSync, Name: ".log", Times: 1, Err: errors.New("medium error")})
@@ -171,7 +171,7 @@ func TestFailedSync(t *testing.T) {
 	if _, err := l.Read(0, 1000, 3, true); !errors.Is(err, ErrFailed) {
 		t.Fatalf("read after a failed sync: %v", err)
 	}
-	if _, err := l.AppendAsLeader(makeBatch(3, testNow, 100, 1, batch.Options{}), 1, Client, testNow); !errors.Is(err, ErrFailed) {
+	if _, err := l.AppendAsLeader(makeBatch(3, testNow, 100, 1, batch.Options{}), 1, Client, testNow, nil); !errors.Is(err, ErrFailed) {
 		t.Fatalf("append after a failed sync: %v", err)
 	}
 	if err := l.Flush(); !errors.Is(err, ErrFailed) {
@@ -193,7 +193,7 @@ func TestScrub(t *testing.T) {
 	env.Warn = func(ids.TopicPartition, string, error) { told++ }
 	l := mustOpen(t, testOptions(mem, env, &cfg))
 	for i := range 200 {
-		if _, err := l.AppendAsLeader(makeBatch(1, testNow, 300, int64(i), batch.Options{}), 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(makeBatch(1, testNow, 300, int64(i), batch.Options{}), 1, Client, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -268,7 +268,7 @@ func TestFirstFlush(t *testing.T) {
 	cfg := DefaultConfig()
 	l := mustOpen(t, testOptions(f, quietEnv(), &cfg))
 	for i, want := range []int{1, 0} {
-		if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{}), 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{}), 1, Client, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 		if err := l.Flush(); err != nil {
@@ -301,7 +301,7 @@ func TestFailedSyncBeforeRestart(t *testing.T) {
 		fill := func(l *Log, n int) {
 			t.Helper()
 			for i := range n {
-				if _, err := l.AppendAsLeader(makeBatch(1, testNow, 1+r.IntN(2000), int64(i), batch.Options{}), 1, Client, testNow); err != nil {
+				if _, err := l.AppendAsLeader(makeBatch(1, testNow, 1+r.IntN(2000), int64(i), batch.Options{}), 1, Client, testNow, nil); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -27,7 +27,7 @@ func epochLog(t *testing.T) (*vfs.Mem, Options, []epochs.Entry) {
 	l := mustOpen(t, o)
 	for i := range 60 {
 		epoch := []ids.LeaderEpoch{1, 2, 4, 9}[i/15]
-		if _, err := l.AppendAsLeader(makeBatch(2, testNow, 100, int64(i), batch.Options{}), epoch, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(makeBatch(2, testNow, 100, int64(i), batch.Options{}), epoch, Client, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -148,7 +148,7 @@ func TestEpochsWithoutALog(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := mustOpen(t, o)
-	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 1, 1, batch.Options{}), 3, Client, testNow); err != nil {
+	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 1, 1, batch.Options{}), 3, Client, testNow, nil); err != nil {
 		t.Fatal(err)
 	}
 	if e, ok := l.LatestEpoch(); !ok || e != 3 {

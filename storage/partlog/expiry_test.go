@@ -39,7 +39,7 @@ func TestProducerOfOldRecords(t *testing.T) {
 		if _, err := l.CloseIdle(now, 30_000); err != nil {
 			t.Fatal(err)
 		}
-		info, err := l.AppendAsLeader(b, 1, Client, now)
+		info, err := l.AppendAsLeader(b, 1, Client, now, nil)
 		if err != nil || info.Duplicate != (idle > 0) {
 			t.Fatalf("after %d ms: %+v %v", idle, info, err)
 		}
@@ -64,7 +64,7 @@ func TestSilentProducersAreForgotten(t *testing.T) {
 	l := mustOpen(t, o)
 	send := func(pid int64, seq int32, txn bool) error {
 		b := makeBatch(1, now, 10, 1, batch.Options{Producer: &batch.Producer{ID: pid, Sequence: seq}, Transactional: txn})
-		_, err := l.AppendAsLeader(b, 1, Client, now)
+		_, err := l.AppendAsLeader(b, 1, Client, now, nil)
 		return err
 	}
 	expect := func(when string, n int) {

@@ -25,8 +25,8 @@ func TestAnyFailedSync(t *testing.T) {
 			cfg := DefaultConfig()
 			l := mustOpen(t, testOptions(fsys, quietEnv(), &cfg))
 			data := makeBatch(1, testNow, 10, 1, batch.Options{Producer: &batch.Producer{ID: 1}, Transactional: true})
-			_, err1 := l.AppendAsLeader(data, 1, Client, testNow)
-			_, err2 := l.AppendAsLeader(txnEnd(1, 0, true, 1), 1, Coordinator, testNow)
+			_, err1 := l.AppendAsLeader(data, 1, Client, testNow, nil)
+			_, err2 := l.AppendAsLeader(txnEnd(1, 0, true, 1), 1, Coordinator, testNow, nil)
 			if err := errors.Join(err1, err2, l.Roll()); err != nil {
 				t.Fatal(err)
 			}

@@ -61,7 +61,7 @@ func TestFlushMessagesWithoutRoom(t *testing.T) {
 	if err := l.TruncateTo(2); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{}), 1, Client, testNow); err != nil {
+	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{}), 1, Client, testNow, nil); err != nil {
 		t.Fatal(err)
 	}
 	if durable, due := l.FlushDue(); durable != 2 || !due {
@@ -97,7 +97,7 @@ func appendOne(t *testing.T, l *Log, follower bool) {
 		b.SetLeaderEpoch(1)
 		_, err = l.AppendAsFollower(b, 1)
 	} else {
-		_, err = l.AppendAsLeader(b, 1, Client, testNow)
+		_, err = l.AppendAsLeader(b, 1, Client, testNow, nil)
 	}
 	if err := errors.Join(err, l.FlushIfDue()); err != nil {
 		t.Fatal(err)
@@ -108,7 +108,7 @@ func appendOne(t *testing.T, l *Log, follower bool) {
 }
 
 func appendAndFlush(l *Log) error {
-	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{}), 1, Client, testNow); err != nil {
+	if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{}), 1, Client, testNow, nil); err != nil {
 		return err
 	}
 	return l.FlushIfDue()

@@ -71,7 +71,7 @@ func (w *walk) appendShort() bool {
 	w.t.Helper()
 	w.id++
 	b := makeBatch(1+w.r.IntN(2), testNow, 100+w.r.IntN(300), w.id, batch.Options{})
-	info, err := w.l.AppendAsLeader(b, w.m.epoch, Client, testNow)
+	info, err := w.l.AppendAsLeader(b, w.m.epoch, Client, testNow, nil)
 	if err != nil {
 		w.allowShortage(err)
 		return false

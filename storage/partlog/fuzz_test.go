@@ -75,7 +75,7 @@ func FuzzOpen(f *testing.F) {
 			t.Fatal(err)
 		}
 		readAll(t, l, 0, 100)
-		if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 2, batch.Options{}), 1<<30, Client, testNow); err != nil && l.EndOffset() < 1<<40 {
+		if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 2, batch.Options{}), 1<<30, Client, testNow, nil); err != nil && l.EndOffset() < 1<<40 {
 			t.Fatal(err)
 		}
 		end := l.EndOffset()

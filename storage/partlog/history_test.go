@@ -15,10 +15,10 @@ import (
 func transact(t *testing.T, l *Log, producer int64, abort bool) {
 	t.Helper()
 	data := makeBatch(1, testNow, 1, 1, batch.Options{Producer: &batch.Producer{ID: producer}, Transactional: true})
-	if _, err := l.AppendAsLeader(data, 1, Client, testNow); err != nil {
+	if _, err := l.AppendAsLeader(data, 1, Client, testNow, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.AppendAsLeader(txnEnd(producer, 0, abort, 1), 1, Coordinator, testNow); err != nil {
+	if _, err := l.AppendAsLeader(txnEnd(producer, 0, abort, 1), 1, Coordinator, testNow, nil); err != nil {
 		t.Fatal(err)
 	}
 	l.SetHighWatermark(l.EndOffset())
@@ -31,7 +31,7 @@ func TestCostDoesNotGrowWithHistory(t *testing.T) {
 	for name, step := range map[string]func(l *Log, i int){
 		"abort": func(l *Log, i int) { transact(t, l, int64(i), true) },
 		"leader epoch": func(l *Log, i int) {
-			if _, err := l.AppendAsLeader(makeBatch(1, testNow, 1, 1, batch.Options{}), ids.LeaderEpoch(i), Client, testNow); err != nil {
+			if _, err := l.AppendAsLeader(makeBatch(1, testNow, 1, 1, batch.Options{}), ids.LeaderEpoch(i), Client, testNow, nil); err != nil {
 				t.Fatal(err)
 			}
 		},

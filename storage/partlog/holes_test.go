@@ -31,7 +31,7 @@ func abortedLog(t *testing.T, clean bool, removed ...string) (*Log, Options) {
 		}
 		err := l.Roll()
 		if err == nil {
-			_, err = l.AppendAsLeader(b, ids.LeaderEpoch(i), origin, testNow)
+			_, err = l.AppendAsLeader(b, ids.LeaderEpoch(i), origin, testNow, nil)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -143,7 +143,7 @@ func TestRefilledCommitMarkerCorrectsLaterAborts(t *testing.T) {
 			}
 			err := l.Roll()
 			if err == nil {
-				_, err = l.AppendAsLeader(b, 0, origin, testNow)
+				_, err = l.AppendAsLeader(b, 0, origin, testNow, nil)
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -188,8 +188,8 @@ func TestRemovedTransactionIndexOfTheActiveSegment(t *testing.T) {
 	o := testOptions(vfs.NewMem(), testEnv(t), &cfg)
 	l, index := mustOpen(t, o), o.Dir+"/"+segment.FileName(0, segment.TxnSuffix)
 	for producer := range int64(2) {
-		_, err1 := l.AppendAsLeader(makeBatch(1, testNow, 10, 0, batch.Options{Producer: &batch.Producer{ID: producer}, Transactional: true}), 0, Client, testNow)
-		_, err2 := l.AppendAsLeader(txnEnd(producer, 0, true, 0), 0, Coordinator, testNow)
+		_, err1 := l.AppendAsLeader(makeBatch(1, testNow, 10, 0, batch.Options{Producer: &batch.Producer{ID: producer}, Transactional: true}), 0, Client, testNow, nil)
+		_, err2 := l.AppendAsLeader(txnEnd(producer, 0, true, 0), 0, Coordinator, testNow, nil)
 		err3 := l.Flush()
 		b, _ := vfs.ReadFile(o.FS, index, 1000)
 		if txns, _ := segment.ParseAbortedTxns(index, b); len(txns) != int(producer)+1 || txns[0].Last != 1 {
@@ -214,7 +214,7 @@ func TestFlushedSegmentThatWasEmptiedAfterAKill(t *testing.T) {
 	o := testOptions(vfs.NewMem(), testEnv(t), &cfg)
 	l := mustOpen(t, o)
 	for i := range int64(3) {
-		_, err := l.AppendAsLeader(makeBatch(1, 1, 10, i, batch.Options{}), 0, Client, testNow)
+		_, err := l.AppendAsLeader(makeBatch(1, 1, 10, i, batch.Options{}), 0, Client, testNow, nil)
 		if err = errors.Join(err, l.Roll()); err != nil {
 			t.Fatal(err)
 		}

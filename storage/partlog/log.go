@@ -92,8 +92,8 @@ type hooks struct {
 type offsets struct {
 	start, end, recovered ids.Offset
 	// logStart is below `start`, the local start, if older records are in remote storage. Remote storage has
-	// the records before `copied`.
-	logStart, copied ids.Offset
+	// the records before `deletableEnd`.
+	logStart, deletableEnd ids.Offset
 	// `committed` is the last high watermark that was set, but at most the end offset. Transactions whose
 	// marker is before this offset are decided.
 	committed   ids.Offset
@@ -151,7 +151,7 @@ func (l *Log) SetConfig(c *Config) {
 	defer l.mu.Unlock()
 	l.drawJitter()
 	if !c.Tiered { // the log gives up its remote records
-		l.copied = 0
+		l.deletableEnd = 0
 		l.infos.Store(nil) // the cleaner may now change segments
 		l.moveStart(l.start)
 	}

@@ -14,6 +14,7 @@ import (
 const maxDamages = 64
 
 // logDefects has the defects that this process has found in a log. All its methods need Log.mu.
+// defects.List is the part that needs no log. This type finds the segments of the defects, and is called by them (SegmentGone).
 type logDefects struct {
 	log     *Log
 	list    defects.List // also has holes before the local start, until retention removes their segments

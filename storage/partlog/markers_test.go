@@ -19,12 +19,12 @@ func TestMarkersFence(t *testing.T) {
 		l := mustOpen(t, o)
 		mark := func(coordinator int32, want error) {
 			t.Helper()
-			if _, err := l.AppendAsLeader(txnEnd(1, 0, false, coordinator), 1, Coordinator, testNow); !errors.Is(err, want) {
+			if _, err := l.AppendAsLeader(txnEnd(1, 0, false, coordinator), 1, Coordinator, testNow, nil); !errors.Is(err, want) {
 				t.Fatalf("clean %v, coordinator epoch %d: %v, want %v", clean, coordinator, err, want)
 			}
 		}
 		data := makeBatch(1, testNow-50, 10, 1, batch.Options{Producer: &batch.Producer{ID: 1}, Transactional: true})
-		if _, err := l.AppendAsLeader(data, 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(data, 1, Client, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 		mark(7, nil)

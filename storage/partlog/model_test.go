@@ -200,7 +200,7 @@ func (w *walk) append() {
 		}
 		w.m.end = next
 	} else {
-		info, err := w.l.AppendAsLeader(b, w.m.epoch, Client, testNow)
+		info, err := w.l.AppendAsLeader(b, w.m.epoch, Client, testNow, nil)
 		w.must(err)
 		if info.FirstOffset != w.m.end {
 			w.failf("append at %d, want %d", info.FirstOffset, w.m.end)

@@ -49,7 +49,7 @@ func TestRecoveryReadsTheTailOnly(t *testing.T) {
 	fill := func(n int) (bytes int64) {
 		for i := range n {
 			b := makeBatch(1, testNow+size+bytes, 900, int64(i), batch.Options{})
-			if _, err := l.AppendAsLeader(b, 1, Client, testNow); err != nil {
+			if _, err := l.AppendAsLeader(b, 1, Client, testNow, nil); err != nil {
 				t.Fatal(err)
 			}
 			bytes += int64(len(b))

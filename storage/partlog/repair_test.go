@@ -91,7 +91,7 @@ func TestRepair(t *testing.T) {
 		} else {
 			seq[pid] += 2
 		}
-		if _, err := l.AppendAsLeader(b, 1, origin, testNow); err != nil {
+		if _, err := l.AppendAsLeader(b, 1, origin, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

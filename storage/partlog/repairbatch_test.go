@@ -73,7 +73,7 @@ func TestFollowerAppendsAfterARepair(t *testing.T) {
 	leader := mustOpen(t, testOptions(vfs.NewMem(), quietEnv(), &cfg))
 	for i := range 10 {
 		o := batch.Options{Producer: &batch.Producer{ID: 7, Sequence: int32(i)}}
-		if _, err := leader.AppendAsLeader(makeBatch(1, testNow, 300, int64(i), o), 1, Client, testNow); err != nil {
+		if _, err := leader.AppendAsLeader(makeBatch(1, testNow, 300, int64(i), o), 1, Client, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -117,7 +117,7 @@ func TestDamageBeforeTheLogStart(t *testing.T) {
 		mem, cfg := vfs.NewMem(), DefaultConfig()
 		l := mustOpen(t, testOptions(mem, quietEnv(), &cfg))
 		for i := range 30 {
-			if _, err := l.AppendAsLeader(makeBatch(1, testNow, 300, int64(i), batch.Options{}), 1, Client, testNow); err != nil {
+			if _, err := l.AppendAsLeader(makeBatch(1, testNow, 300, int64(i), batch.Options{}), 1, Client, testNow, nil); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -15,7 +15,7 @@ func TestIdleLogKnowsRepeatedBatches(t *testing.T) {
 	l := mustOpen(t, testOptions(vfs.NewMem(), testEnv(t), &cfg))
 	defer l.Close(false)
 	send := func(seq int32) (AppendInfo, error) {
-		return l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{Producer: &batch.Producer{ID: 1, Sequence: seq}}), 1, Client, testNow)
+		return l.AppendAsLeader(makeBatch(1, testNow, 10, 1, batch.Options{Producer: &batch.Producer{ID: 1, Sequence: seq}}), 1, Client, testNow, nil)
 	}
 	for seq := range int32(5) {
 		if info, err := send(seq); err != nil || info.Duplicate {

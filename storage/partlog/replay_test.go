@@ -49,7 +49,7 @@ func TestNoWrongBitTurnsAnAbortIntoACommit(t *testing.T) {
 func TestAbortIsAppendedWhileDamageHidesTheTransactionIndex(t *testing.T) {
 	l := flushedTieredLog(t)
 	add := func(b []byte, origin Origin) {
-		_, err := l.AppendAsLeader(b, 4, origin, testNow)
+		_, err := l.AppendAsLeader(b, 4, origin, testNow, nil)
 		must(t, err)
 	}
 	for id := range int64(2) {
@@ -79,7 +79,7 @@ func TestRecoveryKeepsNoRaisedOffsetOrEpoch(t *testing.T) {
 		field int
 	}{{10, offset}, {20, offset}, {40, offset}, {10, epoch}, {20, epoch}} {
 		l := flushedTieredLog(t)
-		_, err := l.AppendAsLeader(makeBatch(1, testNow, 5, 1, batch.Options{}), 4, Client, testNow)
+		_, err := l.AppendAsLeader(makeBatch(1, testNow, 5, 1, batch.Options{}), 4, Client, testNow, nil)
 		must(t, errors.Join(err, l.Flush()))
 		changeSegment(t, l, c.base, func(b []byte) { b[c.field] ^= 64 })
 		if l = afterKill(t, l); l.EndOffset() != c.base {
@@ -91,7 +91,7 @@ func TestRecoveryKeepsNoRaisedOffsetOrEpoch(t *testing.T) {
 func TestRepairHidesNoUncleanElection(t *testing.T) {
 	leader := flushedTieredLog(t)
 	must(t, leader.TruncateTo(0))
-	_, err := leader.AppendAsLeader(makeBatch(10, testNow+1, 5, 1, batch.Options{}), 9, Client, testNow)
+	_, err := leader.AppendAsLeader(makeBatch(10, testNow+1, 5, 1, batch.Options{}), 9, Client, testNow, nil)
 	must(t, err)
 	other := readAll(t, leader, 0, 1000)
 	l := flushedTieredLog(t)

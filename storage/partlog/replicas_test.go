@@ -94,7 +94,7 @@ func (w *replicas) write() {
 	w.id++
 	l, pid := w.logs[w.leader], int64(1+w.r.IntN(3))
 	if w.open[pid] && w.r.IntN(3) == 0 {
-		_, err := l.AppendAsLeader(txnEnd(pid, 0, w.r.IntN(2) == 0, 1), w.epoch, Coordinator, testNow)
+		_, err := l.AppendAsLeader(txnEnd(pid, 0, w.r.IntN(2) == 0, 1), w.epoch, Coordinator, testNow, nil)
 		w.must(err)
 		w.open[pid] = false
 		return
@@ -103,7 +103,7 @@ func (w *replicas) write() {
 	if w.r.IntN(3) > 0 {
 		o.Producer, o.Transactional = &batch.Producer{ID: pid, Sequence: w.sequence[pid]}, true
 	}
-	_, err := l.AppendAsLeader(makeBatch(n, testNow+int64(w.r.IntN(1000)), 1+w.r.IntN(200), w.id, o), w.epoch, Client, testNow)
+	_, err := l.AppendAsLeader(makeBatch(n, testNow+int64(w.r.IntN(1000)), 1+w.r.IntN(200), w.id, o), w.epoch, Client, testNow, nil)
 	w.must(err)
 	if o.Producer != nil {
 		w.open[pid] = true

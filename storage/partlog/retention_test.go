@@ -18,7 +18,7 @@ func fiveSegments(t *testing.T, cfg *Config) (l *Log, each int64) {
 			t.Fatal(err)
 		}
 		b := makeBatch(1, testNow-500+100*i, 50, 1, batch.Options{})
-		if _, err := l.AppendAsLeader(b, 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(b, 1, Client, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 		each = int64(len(b))
@@ -87,7 +87,7 @@ func TestRetentionWithoutTimestamps(t *testing.T) {
 	fs := vfs.NewMem()
 	l := mustOpen(t, testOptions(fs, testEnv(t), &cfg))
 	for range 2 {
-		if _, err := l.AppendAsLeader(makeBatch(1, batch.NoTimestamp, 50, 1, batch.Options{}), 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(makeBatch(1, batch.NoTimestamp, 50, 1, batch.Options{}), 1, Client, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 		if err := l.Roll(); err != nil {

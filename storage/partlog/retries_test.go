@@ -15,7 +15,7 @@ import (
 
 // appendOrFind appends a client's batch as a leader does.
 func appendOrFind(l *Log, b []byte, now int64) (AppendInfo, error) {
-	info, refusal := l.AppendAsLeader(b, 0, Client, now)
+	info, refusal := l.AppendAsLeader(b, 0, Client, now, nil)
 	if !info.MayBeRetry {
 		return info, refusal
 	}
@@ -32,7 +32,7 @@ func TestRetriesAreRecognizedAfterATruncation(t *testing.T) {
 			l := mustOpen(t, testOptions(vfs.NewMem(), testEnv(t), new(DefaultConfig())))
 			send := func(n ids.Offset, duplicate bool) {
 				b := makeBatch(1, testNow, 10, 1, batch.Options{Producer: &batch.Producer{ID: 1, Sequence: int32(n)}})
-				if info, err := l.AppendAsLeader(b, 0, Client, testNow); err != nil || info.FirstOffset != n || info.Duplicate != duplicate {
+				if info, err := l.AppendAsLeader(b, 0, Client, testNow, nil); err != nil || info.FirstOffset != n || info.Duplicate != duplicate {
 					t.Fatalf("roll after %d, truncation to %d, batch %d: %+v, %v", rollAt, end, n, info, err)
 				}
 			}

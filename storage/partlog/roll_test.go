@@ -43,7 +43,7 @@ func TestRollByTime(t *testing.T) {
 				if c.times {
 					ts = now
 				}
-				if _, err := l.AppendAsLeader(makeBatch(1, ts, 10, 1, batch.Options{}), 1, Client, now); err != nil {
+				if _, err := l.AppendAsLeader(makeBatch(1, ts, 10, 1, batch.Options{}), 1, Client, now, nil); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -204,7 +204,7 @@ func TestCompactedLogsAreFlushedAhead(t *testing.T) {
 		cfg.Compact = compacted
 		l := mustOpen(t, testOptions(vfs.NewMem(), quietEnv(), &cfg))
 		for range 9 {
-			if _, err := l.AppendAsLeader(makeBatch(1, testNow, 1<<20-100, 1, batch.Options{}), 1, Client, testNow); err != nil {
+			if _, err := l.AppendAsLeader(makeBatch(1, testNow, 1<<20-100, 1, batch.Options{}), 1, Client, testNow, nil); err != nil {
 				t.Fatal(err)
 			}
 			if err := l.Tick(testNow); err != nil {

@@ -23,7 +23,7 @@ func appendAt(t testing.TB, l *Log, size int, timestamps ...int64) {
 	}
 	v, err := b.Bytes()
 	if err == nil {
-		_, err = l.AppendAsLeader(v, 1, Client, testNow)
+		_, err = l.AppendAsLeader(v, 1, Client, testNow, nil)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -22,7 +22,7 @@ import (
 // A tiered log (KIP-405) begins before its first segment. The older records are in remote storage, of
 // which this package knows only two offsets:
 //
-//	log start            local start        copied                   end
+//	log start            local start        deletable                end
 //	    ├──── only remote ────┼───── both ─────┼────── only local ──────┤
 //
 // The leader-epoch history reaches back to the log start.
@@ -44,10 +44,10 @@ func (l *Log) EpochHistory() []epochs.Entry {
 	return slices.Clip(l.epochs.Entries())
 }
 
-// SetCopied allows local retention to delete the segments that end at or before an offset, and moves the local start past
-// the holes before it. `truncations` is the TruncationCount from before the caller examined the log: after a truncation,
-// other records may have these offsets. SetCopied reports whether it has taken the offset.
-func (l *Log) SetCopied(end ids.Offset, truncations int64) bool {
+// SetDeletableEnd allows local retention to delete the segments that end at or before an offset. A hole there counts as
+// deleted at once, so the local start passes it. `truncations` is the TruncationCount from before the caller examined the
+// log: after a truncation, other records may have these offsets. The result says whether the offset was taken.
+func (l *Log) SetDeletableEnd(end ids.Offset, truncations int64) bool {
 	gaps := l.Defects().Has(defects.Hole)
 	if gaps { // the local start must not pass a segment while Refill installs it
 		l.wmu.Lock()
@@ -58,7 +58,7 @@ func (l *Log) SetCopied(end ids.Offset, truncations int64) bool {
 	if truncations != l.truncations || !l.config.Load().Tiered {
 		return false
 	}
-	l.copied = end
+	l.deletableEnd = end
 	for _, m := range l.defects.holes() {
 		if gaps && m.To <= end { // remote storage has the records, and all before them
 			l.moveStart(m.To)
@@ -357,7 +357,7 @@ type retention struct {
 func (o *offsets) localRetention(cfg *Config) retention {
 	switch {
 	case cfg.Tiered:
-		return retention{cfg.LocalRetentionBytes, cfg.LocalRetentionMs, min(o.copied, o.recovered)}
+		return retention{cfg.LocalRetentionBytes, cfg.LocalRetentionMs, min(o.deletableEnd, o.recovered)}
 	case cfg.Delete:
 		return retention{cfg.RetentionBytes, cfg.RetentionMs, math.MaxInt64}
 	default:

@@ -184,9 +184,9 @@ func TestFullDiskLeavesNoEmptyTransactionIndexThatIsTrusted(t *testing.T) {
 func TestTransactionIndexIsComparedBeforeItIsCopied(t *testing.T) {
 	l := flushedTieredLog(t)
 	for _, id := range []int64{8, 9} {
-		_, err := l.AppendAsLeader(makeBatch(1, testNow, 5, 1, batch.Options{Producer: &batch.Producer{ID: id}, Transactional: true}), 4, Client, testNow)
+		_, err := l.AppendAsLeader(makeBatch(1, testNow, 5, 1, batch.Options{Producer: &batch.Producer{ID: id}, Transactional: true}), 4, Client, testNow, nil)
 		must(t, err)
-		_, err = l.AppendAsLeader(marker(id, 0, false), 4, Coordinator, testNow)
+		_, err = l.AppendAsLeader(marker(id, 0, false), 4, Coordinator, testNow, nil)
 		must(t, err)
 	}
 	must(t, l.Roll())
@@ -207,7 +207,7 @@ func TestTransactionIndexIsComparedBeforeItIsCopied(t *testing.T) {
 func TestRefillThatTheLocalStartHasPassedKeepsTheAborts(t *testing.T) {
 	l := flushedTieredLog(t)
 	l = afterStop(t, l, func() { removeEach(t, l, segment.LogSuffix, 10) })
-	l.SetCopied(20, l.TruncationCount())
+	l.SetDeletableEnd(20, l.TruncationCount())
 	must(t, l.Refill(10, nil)) // no batch is needed any more
 	if aborted, err := l.AbortedTxns(nil, 10, 20); err != nil || fmt.Sprint(aborted) != "[{7 10}]" {
 		t.Fatalf("the aborted transactions are %v: %v", aborted, err)
@@ -261,9 +261,9 @@ func TestTransactionIndexThatLacksWholeEntriesIsRebuilt(t *testing.T) {
 	for _, sealed := range []bool{false, true} {
 		l := mustOpen(t, testOptions(dataDisk(t), quietEnv(), tieredConfig()))
 		for id := range int64(2) {
-			_, err := l.AppendAsLeader(makeBatch(1, testNow, 5, 1, batch.Options{Producer: &batch.Producer{ID: id}, Transactional: true}), 1, Client, testNow)
+			_, err := l.AppendAsLeader(makeBatch(1, testNow, 5, 1, batch.Options{Producer: &batch.Producer{ID: id}, Transactional: true}), 1, Client, testNow, nil)
 			must(t, err)
-			_, err = l.AppendAsLeader(marker(id, 0, false), 1, Coordinator, testNow)
+			_, err = l.AppendAsLeader(marker(id, 0, false), 1, Coordinator, testNow, nil)
 			must(t, err)
 		}
 		if sealed {
@@ -305,9 +305,9 @@ func TestRefillFromTheLogStartLeavesNoTransactionOpen(t *testing.T) {
 	write := func() *Log {
 		l := flushedTieredLog(t)
 		must(t, l.TruncateTo(20))
-		_, err := l.AppendAsLeader(marker(7, 0, true), 3, Coordinator, testNow)
+		_, err := l.AppendAsLeader(marker(7, 0, true), 3, Coordinator, testNow, nil)
 		must(t, err)
-		_, err = l.AppendAsLeader(makeBatch(9, testNow, 5, 1, batch.Options{}), 3, Client, testNow)
+		_, err = l.AppendAsLeader(makeBatch(9, testNow, 5, 1, batch.Options{}), 3, Client, testNow, nil)
 		must(t, errors.Join(err, l.Roll()))
 		return l
 	}

@@ -39,7 +39,7 @@ func tieredConfig() *Config {
 func tieredLog(t *testing.T, fsys vfs.FS) *Log {
 	l := mustOpen(t, testOptions(fsys, quietEnv(), tieredConfig()))
 	add := func(epoch ids.LeaderEpoch, b []byte, origin Origin) {
-		_, err := l.AppendAsLeader(b, epoch, origin, testNow)
+		_, err := l.AppendAsLeader(b, epoch, origin, testNow, nil)
 		must(t, err)
 	}
 	for epoch := ids.LeaderEpoch(1); epoch <= 4; epoch++ {
@@ -60,7 +60,7 @@ func tieredLog(t *testing.T, fsys vfs.FS) *Log {
 
 func expire(t *testing.T, l *Log, copied ids.Offset) {
 	t.Helper()
-	l.SetCopied(copied, l.TruncationCount())
+	l.SetDeletableEnd(copied, l.TruncationCount())
 	_, err := l.ApplyRetention(testNow+2000, l.EndOffset())
 	must(t, err)
 }
@@ -95,7 +95,7 @@ func TestLocalRetentionDeletesOnlyWhatIsCopiedAndDurable(t *testing.T) {
 
 func TestExpiredActiveSegmentOfATieredLogIsSealedAndKept(t *testing.T) {
 	l := mustOpen(t, testOptions(dataDisk(t), quietEnv(), tieredConfig()))
-	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{}), 1, Client, testNow)
+	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{}), 1, Client, testNow, nil)
 	must(t, err)
 	expire(t, l, 0)
 	infos, err := l.SegmentInfos()
@@ -107,11 +107,11 @@ func TestExpiredActiveSegmentOfATieredLogIsSealedAndKept(t *testing.T) {
 func TestCopiedOffsetFromBeforeATruncationIsIgnored(t *testing.T) {
 	l := tieredLog(t, dataDisk(t))
 	before := l.TruncationCount()
-	l.SetCopied(40, before)
+	l.SetDeletableEnd(40, before)
 	must(t, l.TruncateTo(10))
-	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{}), 9, Client, testNow)
+	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{}), 9, Client, testNow, nil)
 	must(t, errors.Join(err, l.Roll(), l.Flush()))
-	l.SetCopied(40, before)
+	l.SetDeletableEnd(40, before)
 	_, err = l.ApplyRetention(testNow+2000, 20)
 	must(t, err)
 	wantTiers(t, l, "0 10 20 [{1 0} {9 10}]")
@@ -175,7 +175,7 @@ func TestFollowerContinuesAfterASealedSegment(t *testing.T) {
 func TestProducersOfRemoteRecordsSurviveAPowerCut(t *testing.T) {
 	disk := dataDisk(t)
 	l := mustOpen(t, testOptions(disk, quietEnv(), tieredConfig()))
-	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{Producer: &batch.Producer{ID: 7}}), 1, Client, testNow)
+	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{Producer: &batch.Producer{ID: 7}}), 1, Client, testNow, nil)
 	must(t, errors.Join(err, l.Flush(), l.Roll(), l.Flush()))
 	expire(t, l, 10)
 
@@ -213,7 +213,7 @@ func TestProducersOfExpiredRecordsSurviveAPowerCut(t *testing.T) {
 	disk, cfg := dataDisk(t), tieredConfig()
 	cfg.Tiered, cfg.RetentionMs = false, 1
 	l := mustOpen(t, testOptions(disk, quietEnv(), cfg))
-	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{Producer: &batch.Producer{ID: 7}}), 1, Client, testNow)
+	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{Producer: &batch.Producer{ID: 7}}), 1, Client, testNow, nil)
 	must(t, errors.Join(err, l.Flush()))
 	if n, err := l.ApplyRetention(testNow+1000, 10); n != 1 || err != nil {
 		t.Fatalf("%d segments have expired: %v", n, err)
@@ -227,7 +227,7 @@ func TestProducersOfExpiredRecordsSurviveAPowerCut(t *testing.T) {
 func TestFullDiskOnlyDelaysARestartAfterRemoteStorage(t *testing.T) {
 	disk := vfs.NewFaulty(dataDisk(t))
 	l := mustOpen(t, testOptions(disk, quietEnv(), tieredConfig()))
-	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{}), 1, Client, testNow)
+	_, err := l.AppendAsLeader(makeBatch(10, testNow, 5, 1, batch.Options{}), 1, Client, testNow, nil)
 	must(t, err)
 	remote := RemotePart{Start: 0, End: 50, Epochs: l.EpochHistory(), Producers: producers.EncodeInfo([]producers.Info{{ProducerID: 7, TxnFirst: 40, Timestamp: testNow}})}
 	disk.Set(vfs.Fault{Op: vfs.OpWrite, Name: ".snapshot", Err: syscall.ENOSPC})

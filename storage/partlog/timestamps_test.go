@@ -43,7 +43,7 @@ func TestTimestamps(t *testing.T) {
 			cfg.TimestampBeforeMaxMs, cfg.TimestampAfterMaxMs = 1000, 2000
 			cfg.LogAppendTime, cfg.Recompress, cfg.Codec = c.stamps, recompress, batch.Lz4
 			l := mustOpen(t, testOptions(vfs.NewMem(), testEnv(t), &cfg))
-			info, err := l.AppendAsLeader(makeBatch(2, c.ts, 10, 1, c.o), 1, Client, testNow)
+			info, err := l.AppendAsLeader(makeBatch(2, c.ts, 10, 1, c.o), 1, Client, testNow, nil)
 			if !errors.Is(err, c.err) || (err != nil) != (len(info.RecordErrors) == 2) {
 				t.Errorf("%s, recompress %v: %v, %v", c.name, recompress, err, info.RecordErrors)
 			}
@@ -70,13 +70,13 @@ func TestRecompressedBatchIsCheckedAgain(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MaxMessageBytes, cfg.Recompress, cfg.Codec = 1000, true, batch.None
 	l := mustOpen(t, testOptions(vfs.NewMem(), testEnv(t), &cfg))
-	if _, err := l.AppendAsLeader(v, 1, Client, testNow); !errors.Is(err, ErrMessageTooLarge) || l.EndOffset() != 0 {
+	if _, err := l.AppendAsLeader(v, 1, Client, testNow, nil); !errors.Is(err, ErrMessageTooLarge) || l.EndOffset() != 0 {
 		t.Fatal(err, l.EndOffset())
 	}
 	altered := cfg
 	altered.MaxMessageBytes = 4000
 	l.SetConfig(&altered)
-	if _, err := l.AppendAsLeader(v, 1, Client, testNow); err != nil {
+	if _, err := l.AppendAsLeader(v, 1, Client, testNow, nil); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -94,7 +94,7 @@ func TestWellCompressedBatchesAreTaken(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, err = l.AppendAsLeader(v, 1, Client, testNow)
+			_, err = l.AppendAsLeader(v, 1, Client, testNow, nil)
 			if size < maxRecordBytes && err != nil || size > maxRecordBytes && !errors.Is(err, ErrMessageTooLarge) {
 				t.Errorf("%v: %d bytes in %d: %v", c, size, v.Len(), err)
 			}

@@ -218,7 +218,7 @@ func (l *Log) lower(off, removed ids.Offset) (err error) {
 		lowered = nil
 	}
 	l.recovered, l.start = min(l.recovered, off), min(l.start, off)
-	l.logStart, l.copied = min(l.logStart, off), min(l.copied, off)
+	l.logStart, l.deletableEnd = min(l.logStart, off), min(l.deletableEnd, off)
 	list := l.unlist(removed, math.MaxInt64)
 	l.mu.Unlock() // the functions below read both offsets, which needs mu; wmu still blocks writers
 	defer l.mu.Lock()

@@ -103,7 +103,7 @@ func TestTruncationWithoutSync(t *testing.T) {
 			for l.EndOffset() < end {
 				at := l.EndOffset()
 				b := makeBatch(1, testNow, 1+r.IntN(3000), int64(epoch)<<20+int64(at), batch.Options{})
-				if _, err := l.AppendAsLeader(b, epoch, Client, testNow); err != nil {
+				if _, err := l.AppendAsLeader(b, epoch, Client, testNow, nil); err != nil {
 					t.Fatal(err)
 				}
 				written[at] = append(written[at], b)
@@ -184,7 +184,7 @@ func TestTruncationBeforeARollSurvivesAPowerCut(t *testing.T) {
 	must(mem.MkdirAll("/data"), mem.SyncDir("/"))
 	l := mustOpen(t, testOptions(mem, quietEnv(), &cfg))
 	write := func(id int64) error {
-		_, err := l.AppendAsLeader(makeBatch(1, testNow, 100, id, batch.Options{}), 1, Client, testNow)
+		_, err := l.AppendAsLeader(makeBatch(1, testNow, 100, id, batch.Options{}), 1, Client, testNow, nil)
 		return err
 	}
 	first := l.Dir() + "/" + segment.FileName(0, segment.LogSuffix)
@@ -203,7 +203,7 @@ func TestLookupByTimeAfterARecoveryAndATruncation(t *testing.T) {
 	w.cfg.IndexIntervalBytes = 1
 	write := func(times ...int64) {
 		for _, ts := range times {
-			_, err := w.l.AppendAsLeader(makeBatch(1, testNow+ts, 10, ts, batch.Options{}), 1, Client, testNow)
+			_, err := w.l.AppendAsLeader(makeBatch(1, testNow+ts, 10, ts, batch.Options{}), 1, Client, testNow, nil)
 			w.must(err)
 		}
 	}

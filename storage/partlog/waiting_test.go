@@ -46,7 +46,7 @@ func (f watchedFile) Sync() error              { f.fs.call("sync", f.Name()); re
 func appendSome(t *testing.T, l *Log, n int) {
 	t.Helper()
 	for i := range n {
-		if _, err := l.AppendAsLeader(makeBatch(1, testNow, 100, int64(i), batch.Options{}), 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(makeBatch(1, testNow, 100, int64(i), batch.Options{}), 1, Client, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -148,7 +148,7 @@ func TestIdleLogKnowsThatNoTransactionIsOpen(t *testing.T) {
 	disk, cfg := &watchedFS{FS: vfs.NewMem()}, DefaultConfig()
 	l := mustOpen(t, testOptions(disk, testEnv(t), &cfg))
 	produce := func(o batch.Options) {
-		if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, o), 1, Client, testNow); err != nil {
+		if _, err := l.AppendAsLeader(makeBatch(1, testNow, 10, 1, o), 1, Client, testNow, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

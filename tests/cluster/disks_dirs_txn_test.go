@@ -54,7 +54,7 @@ func (w *txns) send(producer int64, n int) {
 	if err != nil {
 		w.Fatal(err)
 	}
-	info, err := w.log.AppendAsLeader(v, 0, partlog.Client, w.now)
+	info, err := w.log.AppendAsLeader(v, 0, partlog.Client, w.now, nil)
 	if err != nil {
 		w.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func (w *txns) end(producer int64, commit bool) {
 	if err != nil {
 		w.Fatal(err)
 	}
-	if _, err := w.log.AppendAsLeader(v, 0, partlog.Coordinator, w.now); err != nil {
+	if _, err := w.log.AppendAsLeader(v, 0, partlog.Coordinator, w.now, nil); err != nil {
 		w.Fatal(err)
 	}
 	delete(w.open, producer)

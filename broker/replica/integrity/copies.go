@@ -72,11 +72,11 @@ func (n Need) Diverged(c Copy) bool {
 	return dropped || tooNew
 }
 
-// Answers is the set of reasons for which other replicas have supplied no copy.
+// Answers is the set of reasons for which other replicas have supplied no copy. It is empty after a success.
 type Answers uint8
 
 const (
-	// Unreached: a replica is down or fenced, or cannot answer yet.
+	// Unreached: a replica is down or fenced, or cannot answer yet; or its copy cannot be used yet.
 	Unreached Answers = 1 << iota
 	// Lacks: a replica has answered without the records.
 	Lacks

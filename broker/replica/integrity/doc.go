@@ -1,7 +1,7 @@
 // Package integrity decides what a replica does about records that its log lacks. It is pure: package replica gives it
 // the facts and the events, and carries out the decisions. docs/internals/integrity.md explains the design.
 //
-//	state.go   State and its events; may a replica serve, and may it join the ISR?
+//	state.go   State and its events; may a replica serve, and may a follower fetch?
 //	doubt.go   may the leader of a tiered topic serve, although its log may end before remote storage?
 //	repair.go  what must be fetched, what follows if nobody has it, and when is a loss accepted?
 //	copies.go  who is asked, and which copies are refused?

@@ -10,7 +10,7 @@ import (
 //	Damage   the batch. If no copy fits, its whole segment. If nobody has one, readers stop there.
 //	Hole     the segment, once it is committed. If nobody has it, a leader moves its log start past a hole at that start,
 //	         and readers stop at any other. A tiered log also moves its local start past a hole that remote storage covers,
-//	         which needs no decision: see partlog.Log.SetCopied.
+//	         which needs no decision: see partlog.Log.SetDeletableEnd.
 //	LostEnd  nothing: a follower's ordinary fetches bring the records. A leader accepts their loss.
 
 // MayCopy reports whether a segment that ends at an offset may be copied. Only up to the high watermark do all replicas
@@ -51,7 +51,7 @@ type Failure struct {
 
 // Effects are what the caller must do after a Failure.
 type Effects struct {
-	RestartFetcher bool // MayJoinISR and ReportsFirstStored have changed
+	RestartFetcher bool // MayFetch and ReportsFirstStored have changed
 	ReportNoCopy   bool // only the operator can help
 }
 

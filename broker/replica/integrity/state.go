@@ -79,9 +79,9 @@ func (s State) MayServe() bool { return s.doubt == NoDoubt }
 // ExpectsCopy reports whether a request that has reached a hole gets a retriable error. Otherwise it gets CORRUPT_MESSAGE.
 func (s State) ExpectsCopy() bool { return !s.noCopy }
 
-// MayJoinISR reports whether a follower may fetch, and so join the ISR. There it could become the only replica, so it first
-// fills its holes. It does not wait for records that the leader lacks too, or that only a fetch can show to be committed.
-func (s State) MayJoinISR(r Replica) bool {
+// MayFetch reports whether a follower may fetch. Fetches take it into the ISR, where it could become the only replica, so it
+// first fills its holes. It does not wait for records that the leader lacks too, or that only a fetch can show to be committed.
+func (s State) MayFetch(r Replica) bool {
 	if !s.hasLacked || s.leaderLacks || r.InSync {
 		return true
 	}

@@ -38,7 +38,7 @@ func TestWhoWaitsAfterAHoleRemains(t *testing.T) {
 		s, r := withHole(c.hole)
 		failure := Failure{c.cause, c.answers, Replicas{Self: self, Leader: c.leader}}
 		s, effects := s.HoleRemains(r, failure)
-		if s.MayJoinISR(r) != c.joins || s.ExpectsCopy() == c.ends || effects != (Effects{c.joins, c.ends}) {
+		if s.MayFetch(r) != c.joins || s.ExpectsCopy() == c.ends || effects != (Effects{c.joins, c.ends}) {
 			t.Errorf("%s: the state is %+v, with %+v", name, s, effects)
 		}
 		if again, effects := s.HoleRemains(r, failure); again != s || effects != (Effects{}) {
@@ -66,8 +66,8 @@ func TestFollowerWaitsOnlyOutsideTheISRAndForCommittedRecords(t *testing.T) {
 	s, r := withHole(10)
 	inSync, behind := r, r
 	inSync.InSync, behind.HighWatermark = true, 19
-	if s.MayJoinISR(r) || !s.MayJoinISR(inSync) || !s.MayJoinISR(behind) {
-		t.Errorf("it may fetch: %v; in sync: %v; behind: %v", s.MayJoinISR(r), s.MayJoinISR(inSync), s.MayJoinISR(behind))
+	if s.MayFetch(r) || !s.MayFetch(inSync) || !s.MayFetch(behind) {
+		t.Errorf("it may fetch: %v; in sync: %v; behind: %v", s.MayFetch(r), s.MayFetch(inSync), s.MayFetch(behind))
 	}
 }
 
@@ -144,7 +144,7 @@ func TestALaterHoleKeepsAFollowerOutAgain(t *testing.T) {
 	s, _ = s.HoleRemains(r, Failure{NoCopy, Lacks | LeaderLacks, Replicas{Self: 1, Leader: 2}})
 	s, _ = s.Observed(nil)
 	s, _ = s.Observed(r.Defects)
-	if s.MayJoinISR(r) {
+	if s.MayFetch(r) {
 		t.Error("the follower joins, although it has not asked the leader for this hole")
 	}
 }
