@@ -156,15 +156,15 @@ func newEntry(a *image.ACL) entry {
 	e := entry{acl: a, anyHost: a.Host == "*", allows: a.Permission == int8(kmsg.ACLPermissionTypeAllow)}
 	e.who, _ = parsePrincipal(a.Principal)
 	if !e.anyHost {
-		e.hosts = parseHosts(a.Host)
+		e.hosts = ParseHosts(a.Host)
 	}
 	e.operations = covered(kmsg.ACLOperation(a.Operation), e.allows)
 	return e
 }
 
-// parseHosts parses an address or a CIDR range. Other texts, such as the name of a host,
+// ParseHosts parses an address or a CIDR range. Other texts, such as the name of a host,
 // match no client, as in Kafka.
-func parseHosts(s string) netip.Prefix {
+func ParseHosts(s string) netip.Prefix {
 	if p, err := netip.ParsePrefix(s); err == nil {
 		return p
 	}

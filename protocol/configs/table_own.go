@@ -85,6 +85,8 @@ var ownKeys = []row{
 		"Host names under which browsers reach the console, besides localhost; if it is empty, a console with logins answers to every name."},
 	{"gregor.console.allow.anonymous", Boolean, "false", nil, Low, ReadOnly, acts | internal,
 		"If true, a console without logins may listen on an address that other machines can reach."},
+	{"gregor.console.cluster.name", String, null, nil, Low, ReadOnly, acts | internal,
+		"Name under which the console shows the cluster, such as production. Without it, the console shows the broker's address."},
 	{"gregor.console.read.only", Boolean, "false", nil, Low, ReadOnly, acts | internal,
 		"If true, the console refuses all changes."},
 	{"gregor.console.hide.records", Boolean, "false", nil, Low, ReadOnly, acts | internal,

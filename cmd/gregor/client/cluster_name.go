@@ -53,3 +53,12 @@ func Destructive[T any](cmd *cobra.Command, o *Options, question string, ask fun
 		return ask(ctx, cl)
 	}
 }
+
+// ProfileOfCluster returns the profile, if it says which cluster is meant, and else "". With -b, a profile may give only the
+// login for another cluster. It must be called before Open, which sets Brokers.
+func (o *Options) ProfileOfCluster() string {
+	if !o.usesProfile() || o.Brokers != nil {
+		return ""
+	}
+	return o.Profile
+}

@@ -56,6 +56,7 @@ password or token. The file then gives only TLS and the mechanism to try first.`
 	f.cluster.RegisterRegistry()
 	set := cmd.Flags()
 	set.StringVar(&f.listen, "listen", "localhost:9095", "`address` of the console; if the default is taken, a free port is used")
+	set.StringVar(&f.ClusterName, "cluster-name", "", "`name` of the cluster on every page (default: that of the profile)")
 	set.BoolVar(&f.Logins, "login", false, "make each user log in with their own password or token")
 	set.BoolVar(&f.ReadOnly, "read-only", false, "refuse all changes")
 	set.BoolVar(&f.HideRecords, "hide-records", false, "show no keys, values or headers of records")
@@ -71,6 +72,7 @@ func (f *flags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	f.ClusterName = cmp.Or(f.ClusterName, f.cluster.ProfileOfCluster())
 	f.Log = newLog(cmd.ErrOrStderr())
 	s, err := f.server()
 	if err != nil {

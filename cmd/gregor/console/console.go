@@ -36,6 +36,8 @@ type Options struct {
 	AllowedHosts []string
 	ReadOnly     bool
 	HideRecords  bool
+	// ClusterName is shown on every page; "" = only the addresses.
+	ClusterName string
 	// ClientFlags are added to the commands that pages show; nil = the flags for Connection.
 	ClientFlags []string
 	// Memory is the number of bytes that Go may use in this process; 0 = no limit.
@@ -62,7 +64,8 @@ func New(o Options) *Console {
 		o.ClientFlags = clientFlags(o)
 	}
 	c := &Console{o: o, site: newSite(web.Settings{ReadOnly: o.ReadOnly, HideRecords: o.HideRecords,
-		Cluster: strings.Join(o.Connection.Brokers, ","), ClientFlags: o.ClientFlags, Memory: o.Memory, Known: o.known})}
+		Cluster:     web.Cluster{Name: o.ClusterName, Addresses: strings.Join(o.Connection.Brokers, ",")},
+		ClientFlags: o.ClientFlags, Memory: o.Memory, Known: o.known})}
 	if o.Logins {
 		c.cluster, c.logins = newAuthenticator(o.Connection, o.Mechanism, c.site.Known), newLogins(o.Log)
 	} else {

@@ -55,7 +55,7 @@ func (c *Console) serveWithLogin(w http.ResponseWriter, r *http.Request) {
 
 // loginForm is the content of the login page.
 type loginForm struct {
-	cluster string
+	cluster web.Cluster
 	methods []method
 	chosen  method
 	next    string // the address that the user has asked for

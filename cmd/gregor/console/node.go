@@ -36,7 +36,8 @@ func ForNode(v *configs.Values, advertised []configs.Endpoint, log *zap.Logger) 
 	s = &Server{address: address, setting: key.Name(), options: Options{
 		Connection: dial.Connection{Dialer: &conn.Dialer{Security: new(conn.Security), Timeout: dial.Timeout}},
 		Logins:     usesSASL(e), AllowAnonymous: v.Bool(prop.GregorConsoleAllowAnonymous), AllowedHosts: v.List(prop.GregorConsoleAllowedHosts),
-		ReadOnly: v.Bool(prop.GregorConsoleReadOnly), HideRecords: v.Bool(prop.GregorConsoleHideRecords), Log: log,
+		ClusterName: v.String(prop.GregorConsoleClusterName),
+		ReadOnly:    v.Bool(prop.GregorConsoleReadOnly), HideRecords: v.Bool(prop.GregorConsoleHideRecords), Log: log,
 	}}
 	if err := checkHosts(s.options.AllowedHosts); err != nil {
 		return nil, 0, fmt.Errorf("%s: %w", prop.GregorConsoleAllowedHosts, err)

@@ -92,6 +92,7 @@ var (
 	GregorConsoleAllowAnonymous                          = Bool{"gregor.console.allow.anonymous"}                             // broker
 	GregorConsoleAllowedHosts                            = List{"gregor.console.allowed.hosts"}                               // broker
 	GregorConsoleBrokerListenerName                      = String{"gregor.console.broker.listener.name"}                      // broker
+	GregorConsoleClusterName                             = String{"gregor.console.cluster.name"}                              // broker
 	GregorConsoleHideRecords                             = Bool{"gregor.console.hide.records"}                                // broker
 	GregorConsoleListener                                = String{"gregor.console.listener"}                                  // broker
 	GregorConsoleReadOnly                                = Bool{"gregor.console.read.only"}                                   // broker

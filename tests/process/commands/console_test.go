@@ -19,6 +19,7 @@ import (
 	"net/http/cookiejar"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -305,7 +306,8 @@ func TestConsoleOfANodeWithoutLogins(t *testing.T) {
 		"listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:node", "allow.everyone.if.no.acl.found=true",
 		"gregor.console.listener=127.0.0.1:0", "gregor.console.broker.listener.name=ssl", "gregor.console.allowed.hosts=console.example",
-		"gregor.console.allow.anonymous=true", "gregor.console.read.only=true", "gregor.console.hide.records=true")
+		"gregor.console.allow.anonymous=true", "gregor.console.read.only=true", "gregor.console.hide.records=true",
+		"gregor.console.cluster.name=production")
 	tab := newConsoleTab(t, awaitConsole(b.Program), nil)
 	if strings.Contains(b.Stdout.String(), `"brokers": ["`+b.Address+`"`) {
 		t.Errorf("the console does not use the listener SSL:\n%s", &b.Stdout)
@@ -322,11 +324,30 @@ func TestConsoleOfANodeWithoutLogins(t *testing.T) {
 		t.Errorf("the page leads to records:\n%s", page)
 	}
 	tab.expect("This console is read-only", "/new-topic", "name", "orders")
+	tab.expect("<title>Topics · production · gregor</title>", "/topics")
 	for host, want := range map[string]int{"console.example": http.StatusOK, "192.0.2.1": http.StatusOK, "other.example": http.StatusMisdirectedRequest} {
 		tab.host = host
 		if tab.open("/topics"); tab.last.StatusCode != want {
 			t.Errorf("Host: %s has the status %s", host, tab.last.Status)
 		}
+	}
+}
+
+func TestConsoleNamesItsCluster(t *testing.T) {
+	t.Parallel()
+	b, home := rig.StartBroker(t), t.TempDir()
+	rig.Must(t, os.Mkdir(filepath.Join(home, "gregor"), 0o700))
+	rig.Must(t, os.WriteFile(filepath.Join(home, "gregor", "prod.properties"), []byte("bootstrap.servers="+b.Address), 0o600))
+	for _, c := range []struct{ flags, title, label string }{
+		{"-p prod", "Topics · prod · gregor", "prod"},
+		{"-p prod --cluster-name Köln", "Topics · Köln · gregor", "Köln"},
+		{"-p prod -b " + b.Address, "Topics · gregor", b.Address}, // the profile may be that of another cluster
+	} {
+		cmd := exec.Command(rig.Binary(t), strings.Fields("console --listen 127.0.0.1:0 "+c.flags)...)
+		cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+home)
+		tab := newConsoleTab(t, awaitConsole(rig.LaunchCommand(t, cmd)), nil)
+		tab.expect("<title>"+c.title+"</title>", "/topics")
+		tab.expect(">"+c.label+"</p>", "/topics")
 	}
 }
 

@@ -26,7 +26,7 @@ type Settings struct {
 	ReadOnly    bool // all actions are refused
 	HideRecords bool // no page shows keys, values or headers
 	// Cluster names the cluster on every page.
-	Cluster string
+	Cluster Cluster
 	// ClientFlags are added to the commands that pages show, such as -b broker:9092.
 	ClientFlags []string
 	// Memory is the number of bytes that Go may use in this process; 0 = no limit.
@@ -146,4 +146,18 @@ func Write(w http.ResponseWriter, status int, c templ.Component) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, html) // it fails only if the browser has left
+}
+
+// Cluster tells the user which cluster a console shows.
+type Cluster struct {
+	Name      string // "" if it has none
+	Addresses string
+}
+
+// title returns the title of a page. The name tells the tabs of several consoles apart.
+func (c Cluster) title(page string) string {
+	if c.Name == "" {
+		return Text(page) + " · gregor"
+	}
+	return Text(page) + " · " + Text(c.Name) + " · gregor"
 }
