@@ -47,6 +47,9 @@ type Payload struct {
 // Len returns the size of the payload in bytes.
 func (p Payload) Len() int { return len(p.data) }
 
+// Bytes returns the payload without a copy.
+func (p Payload) Bytes() []byte { return p.data }
+
 // Unframe splits a record's key or value into the schema id and the payload. header is the value of the record's last
 // KeyHeader or ValueHeader, or nil. The only error is ErrNoSchemaID. Unframe does not allocate.
 func Unframe(data, header []byte) (ID, Payload, error) {

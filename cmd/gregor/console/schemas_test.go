@@ -53,6 +53,8 @@ func TestRecordsWithSchemas(t *testing.T) {
 			t.Errorf("%s lacks %s:\n%s", link, want, text)
 		}
 	}
+	writeRecords(t, cl, "t", &kgo.Record{Value: append(serde.AppendID(nil, 999), `{"city":"Ulm"}`...)})
+	b.searched("/topics/t/records?by=json&q="+url.QueryEscape("$.city == Ulm")).has("schema 999, not decoded", "Ulm")
 	b.get("/topics/t/records/0/0").click("AVRO schema " + first.GUID).has("t-value, version 1")
 	b.get("/topics/t/records/0/1").has("Not decoded: who: the data ends too early")
 	b.get("/topics/t/records/0/2").click("Hex").has("00 00 00 00 02").click("AVRO schema 2").click("t-value, version 2").has("BACKWARD")

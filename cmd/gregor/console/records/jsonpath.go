@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/protocol/serde"
 )
 
 // maxSteps limits a path. Each step reads a document at most once.
@@ -72,6 +73,10 @@ func parseCondition(query string) (matcher, error) {
 		}
 	}
 	return func(_ context.Context, data []byte) bool {
+		// A record of a JSON Schema is JSON also if its schema is unknown.
+		if _, payload, err := serde.Unframe(data, nil); err == nil {
+			data = payload.Bytes()
+		}
 		return c.holds(c.path, bytes.TrimSpace(data)) && json.Valid(data)
 	}, nil
 }
