@@ -51,7 +51,8 @@ type Store struct {
 	writer  writer
 	schemas schemaCache
 	// parsing and checking limit the CPU for the schemas of HTTP requests, and for the payloads of records.
-	parsing, checking slots
+	parsing  slots
+	checking *turns
 
 	requests [resultCount]atomic.Int64
 	refusals refusalLog
@@ -90,7 +91,7 @@ const (
 func New(o Options) *Store {
 	cores := max(1, runtime.GOMAXPROCS(0)/2)
 	s := &Store{o: o, leaders: coord.NewLeaders(o.Dial, o.Image), wake: make(chan struct{}, 1), unrecorded: make(chan struct{}, 1),
-		writer: writer{turn: make(slots, 1)}, parsing: make(slots, min(cores, 4)), checking: make(slots, cores)}
+		writer: writer{turn: make(slots, 1)}, parsing: make(slots, min(cores, 4)), checking: newTurns(cores)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -15,16 +14,14 @@ import (
 )
 
 const (
-	// maxRecordErrors limits the records that a response names.
+	// maxRecordErrors limits the records that a response names, if only their ids are checked.
 	maxRecordErrors = 100
 	// maxBatchSchemas limits the parsed schemas that a batch keeps in memory beside the cache.
 	maxBatchSchemas = 64
-	// maxCheckTime limits the time for the payloads of one batch.
-	maxCheckTime = 5 * time.Second
 )
 
 // Validate checks the records of a client's batch, and returns the result for its append. It calls yield before it waits.
-// An error of the type *subjects.Error means that the registry cannot be read now.
+// An error of the type *subjects.Error means that the batch cannot be checked now.
 func (s *Store) Validate(p *replica.Partition, rules *replica.SchemaRules, v batch.View, yield func()) (*partlog.Inspection, error) {
 	result, err := s.inspectWithCurrent(p, rules, v, yield)
 	if err == nil && len(result.Records) > 0 {
@@ -55,13 +52,18 @@ func (s *Store) inspect(state *subjects.State, p *replica.Partition, rules *repl
 		key: newFieldCheck("key", serde.KeyHeader, rules.Key, rules.Payloads), value: newFieldCheck("value", serde.ValueHeader, rules.Value, rules.Payloads)}
 	slow := c.key.parses || c.value.parses
 	if slow {
-		if yield(); !s.checking.take(s.ctx) {
-			return nil, false, replica.ErrStopped
+		yield()
+		c.turn = s.checking.admit(s.ctx, c.topic)
+		if c.turn == nil {
+			return nil, false, errNotChecked
 		}
-		defer s.checking.release()
-		c.began = time.Now()
+		defer c.turn.end()
+		c.pause = c.turn.proceed
 	}
 	result, err := p.Inspect(v, slow, c.visit)
+	if slow && c.turn.expired {
+		return nil, false, errNotChecked
+	}
 	if err == nil && result.Refusal == nil && len(c.refused) > 0 {
 		first := c.refused[0]
 		result.Refusal, result.Records = fmt.Errorf("%w: record %d of the batch: %s", partlog.ErrInvalidRecord, first.BatchIndex, first.Message), c.refused
@@ -76,7 +78,8 @@ type batchCheck struct {
 	topic      string
 	payloads   bool
 	key, value fieldCheck
-	began      time.Time
+	turn       *turn       // nil if only ids are checked
+	pause      func() bool // turn.proceed
 
 	refused   []partlog.RecordError
 	unknownID bool // a newer state might accept a refused record
@@ -114,9 +117,17 @@ func (c *batchCheck) visit(index int32, key, value []byte, headers []batch.Heade
 	}
 }
 
+// hasEnded reports whether the remaining records are skipped. One refusal decides, so costly checks end with it.
+func (c *batchCheck) hasEnded() bool {
+	if c.turn == nil {
+		return len(c.refused) == maxRecordErrors
+	}
+	return len(c.refused) > 0 || !c.turn.proceed()
+}
+
 // accepts checks a key or a value, and records the reason if it is refused.
 func (c *batchCheck) accepts(f *fieldCheck, index int32, data []byte, headers []batch.Header) bool {
-	if len(c.refused) == maxRecordErrors {
+	if c.hasEnded() {
 		return false
 	}
 	var header []byte
@@ -139,8 +150,6 @@ func (c *batchCheck) check(f *fieldCheck, data, header []byte) error {
 		return errors.New("has no schema id: write it with a serializer of the schema registry")
 	case !f.parses:
 		return c.checkSubject(f, recordType{id: id})
-	case time.Since(c.began) > maxCheckTime:
-		return fmt.Errorf("was not checked within %v: send smaller batches, or simplify the schema", maxCheckTime)
 	}
 	return c.checkWithSchema(f, id, payload)
 }
@@ -161,7 +170,7 @@ func (c *batchCheck) checkWithSchema(f *fieldCheck, id serde.ID, payload serde.P
 		err = c.checkSubject(f, recordType{id, schema.RecordName(payload)})
 	}
 	if err == nil && c.payloads {
-		if err = schema.Validate(payload); err != nil {
+		if err = schema.Validate(payload, c.pause); err != nil {
 			return fmt.Errorf("%s %s: %w", mismatch, id.String(), err)
 		}
 	}

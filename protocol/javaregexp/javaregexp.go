@@ -1,6 +1,7 @@
 // Package javaregexp runs regular expressions that an operator has written for java.util.regex, such as
 // the rules that map certificates to principals. Unlike package regexp, it supports lookaround, back
-// references and possessive quantifiers. These need backtracking, so each operation has a time limit.
+// references and possessive quantifiers. These need backtracking, so each operation of a Regexp has a time
+// limit. A Program only searches, and counts its steps instead.
 //
 // Differences from Java:
 //   - (?i) also ignores the case of letters outside ASCII, like Java's (?iu).
@@ -61,9 +62,6 @@ func (r *Regexp) Groups() int { return len(r.part.GetGroupNumbers()) - 1 }
 
 // Matches reports whether the whole of s matches, like Java's Matcher.matches.
 func (r *Regexp) Matches(s string) (bool, error) { return match(r.whole, s) }
-
-// Find reports whether a part of s matches, like Java's Matcher.find.
-func (r *Regexp) Find(s string) (bool, error) { return match(r.part, s) }
 
 func match(re *regexp2.Regexp, s string) (bool, error) {
 	ok, err := re.MatchString(s)

@@ -10,6 +10,7 @@ import (
 
 type printable interface {
 	Check() error
+	FieldNames() []string
 	Text() string
 	Normalized() string
 	Formatted(name string) string
@@ -19,7 +20,7 @@ type printable interface {
 type parsedSchema interface {
 	printable
 	RecordName(Payload) string
-	Validate(Payload) error
+	Validate(p Payload, pause func() bool) error
 	Decode(Payload) ([]byte, error)
 	Encode(dst, value []byte, message string) ([]byte, error)
 }
@@ -76,7 +77,6 @@ func compare(reader, writer *Schema, how Comparison) []Difference {
 type singleType interface {
 	printable
 	Name() string
-	Validate(data []byte) error
 	Decode(data []byte) ([]byte, error)
 	Encode(dst, value []byte) ([]byte, error)
 }
@@ -84,8 +84,14 @@ type singleType interface {
 type withoutIndexes struct{ singleType }
 
 func (s withoutIndexes) RecordName(Payload) string        { return s.Name() }
-func (s withoutIndexes) Validate(p Payload) error         { return s.singleType.Validate(p.data) }
 func (s withoutIndexes) Decode(p Payload) ([]byte, error) { return s.singleType.Decode(p.data) }
+
+func (s withoutIndexes) Validate(p Payload, pause func() bool) error {
+	if schema, ok := s.singleType.(*jsonschema.Schema); ok {
+		return schema.Validate(p.data, pause)
+	}
+	return s.singleType.(*avro.Schema).Validate(p.data)
+}
 
 func (s withoutIndexes) Encode(dst, value []byte, _ string) ([]byte, error) {
 	return s.singleType.Encode(dst, value)
@@ -107,7 +113,7 @@ func (s withIndexes) RecordName(p Payload) string {
 	return message
 }
 
-func (s withIndexes) Validate(p Payload) error {
+func (s withIndexes) Validate(p Payload, _ func() bool) error {
 	message, data, err := s.split(p)
 	if err != nil {
 		return err

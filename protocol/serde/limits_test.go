@@ -78,7 +78,7 @@ func TestWorkIsBounded(t *testing.T) {
 	doubling := `{"not":{"$ref":"#/$defs/0"},"$defs":{"60":{},` + repeat(60, `"%d":{"allOf":[{"$ref":"#/$defs/%d"},{"$ref":"#/$defs/%[2]d","title":""}]}`, ",") + `}}`
 	for _, text := range []string{doubling, `{"$ref":"#"}`} {
 		s := mustParse(t, JSON, text)
-		wantError(t, s.Validate(Payload{data: []byte("1")}), "takes too long")
+		wantError(t, s.Validate(Payload{data: []byte("1")}, nil), "takes too long")
 		equal(t, "differences", kinds(Compare(s, s, Comparison{})), "")
 	}
 	wide := func(format string) *Schema { return mustParse(t, JSON, `{"oneOf":[`+repeat(5000, format, ",")+`]}`) }
@@ -111,7 +111,7 @@ func TestComparisonLimitsItsStack(t *testing.T) {
 
 func TestValidationCountsPatternsOnEmptyStrings(t *testing.T) {
 	s := mustParse(t, JSON, `{"items":{"pattern":"`+strings.Repeat("(a?){1000}", 100)+`"}}`)
-	wantError(t, s.Validate(Payload{data: []byte("[" + strings.Repeat(`"",`, 300) + "0]")}), "takes too long")
+	wantError(t, s.Validate(Payload{data: []byte("[" + strings.Repeat(`"",`, 300) + "0]")}, nil), "takes too long")
 }
 
 // BenchmarkValidationWithLongKey shows that an unknown keyword costs the same at any length.
@@ -119,7 +119,7 @@ func BenchmarkValidationWithLongKey(b *testing.B) {
 	s := mustParse(b, JSON, `{"items":{"`+strings.Repeat("x", 900_000)+`":1}}`)
 	payload := Payload{data: []byte("[" + strings.Repeat("0,", 1000) + "0]")}
 	for b.Loop() {
-		if err := s.Validate(payload); err != nil {
+		if err := s.Validate(payload, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

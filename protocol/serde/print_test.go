@@ -176,7 +176,7 @@ func TestReferences(t *testing.T) {
 	equal(t, "Avro", roundTrip(t, s, `"x"`, ""), `"x"`)
 
 	s = mustParse(t, JSON, `{"$id":"urn:a","items":{"$ref":"b.json#/definitions/n"}}`, Reference{"b.json", `{"definitions":{"n":{"type":"integer"}}}`})
-	wantError(t, s.Validate(Payload{data: []byte(`[1,"2"]`)}), `1: the value violates "type"`)
+	wantError(t, s.Validate(Payload{data: []byte(`[1,"2"]`)}, nil), `1: the value violates "type"`)
 
 	withB := func(field string) *Schema {
 		return mustParse(t, Protobuf, proto3+`import "b.proto"; message A { b.B b = 1 [(unknown) = 1]; }`, Reference{"b.proto", proto3 + "package b; message B {" + field + "}"})

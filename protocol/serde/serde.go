@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/gregorbroker/gregor/protocol/serde/diff"
+	"github.com/gregorbroker/gregor/protocol/serde/protobuf"
 )
 
 // Format is a schema language, named as in the field schemaType of the registry's API. The empty Format is Avro.
@@ -58,6 +59,15 @@ func Parse(format Format, text string, references []Reference) (*Schema, error) 
 // Check returns why a registry refuses s as a new schema although s can be read, or nil.
 func (s *Schema) Check() error { return s.parsed.Check() }
 
+// FieldNames returns the names of the top-level fields.
+func (s *Schema) FieldNames() []string { return s.parsed.FieldNames() }
+
+// Protobuf returns what only that format has, or nil for the others.
+func (s *Schema) Protobuf() *protobuf.Schema {
+	parsed, _ := s.parsed.(withIndexes)
+	return parsed.Schema
+}
+
 // Format returns the language of s. It is never empty.
 func (s *Schema) Format() Format { return s.format }
 
@@ -66,7 +76,7 @@ func (s *Schema) Text() string { return s.parsed.Text() }
 
 // Normalized returns the text that is stored with normalize=true. Two schemas with the same format and references are
 // equivalent if their normalized texts are equal, so the result can be the key of a map. This holds for Protobuf as text and
-// as a descriptor, and for JSON with its keys in any order.
+// as a descriptor, and for JSON with its keys in any order. Equivalent Protobuf schemas can differ in their message indexes.
 func (s *Schema) Normalized() string { return s.normalized() }
 
 // Formatted returns the text for the API's parameter format: "serialized" and "ignore_extensions" for Protobuf, "resolved" for Avro.
@@ -78,8 +88,11 @@ func (s *Schema) Formatted(name string) string { return s.parsed.Formatted(name)
 // It returns "" if there is none, and does not allocate.
 func (s *Schema) RecordName(payload Payload) string { return s.parsed.RecordName(payload) }
 
-// Validate returns why payload is not a value of s, or nil.
-func (s *Schema) Validate(payload Payload) error { return s.parsed.Validate(payload) }
+// Validate returns why payload is not a value of s, or nil. The result depends only on the two.
+// A long check of JSON calls pause regularly, unless it is nil. If pause returns false, the result means nothing.
+func (s *Schema) Validate(payload Payload, pause func() bool) error {
+	return s.parsed.Validate(payload, pause)
+}
 
 // Decode returns payload as JSON on one line. 64-bit numbers and decimals are exact.
 func (s *Schema) Decode(payload Payload) ([]byte, error) { return s.parsed.Decode(payload) }

@@ -45,7 +45,7 @@ func roundTrip(t *testing.T, s *Schema, value, message string) string {
 	}
 	id, payload, err := Unframe(data, nil)
 	decoded, decodeErr := s.Decode(payload)
-	if err := cmp.Or(err, decodeErr, s.Validate(payload)); err != nil || id.Number != 7 {
+	if err := cmp.Or(err, decodeErr, s.Validate(payload, nil)); err != nil || id.Number != 7 {
 		t.Fatalf("%s: id %v: %v", value, id, err)
 	}
 	return string(decoded)
@@ -97,7 +97,7 @@ func TestWrongPayloadsAreRefused(t *testing.T) {
 		s, payload := mustParse(t, c.format, c.schema), Payload{data: []byte(c.data)}
 		_, err := s.Decode(payload)
 		wantError(t, err, c.error)
-		wantError(t, s.Validate(payload), c.error)
+		wantError(t, s.Validate(payload, nil), c.error)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestKeywordsOfJSONSchema(t *testing.T) {
 		{draft2020 + `"$ref":"list","$defs":{"mine":{"$dynamicAnchor":"t","type":"null"},"list":{"$id":"list","items":{"$dynamicRef":"#t"},"$defs":{"t":{"$dynamicAnchor":"t"}}}}`, `[null]`, `[1]`},
 	} {
 		s := mustParse(t, JSON, "{"+c[0]+"}")
-		if good, bad := s.Validate(Payload{data: []byte(c[1])}), s.Validate(Payload{data: []byte(c[2])}); good != nil || bad == nil {
+		if good, bad := s.Validate(Payload{data: []byte(c[1])}, nil), s.Validate(Payload{data: []byte(c[2])}, nil); good != nil || bad == nil {
 			t.Errorf("%v: got %v and %v", c, good, bad)
 		}
 	}
@@ -150,7 +150,7 @@ func TestBinaryRecordsAreCheckedWithoutAllocation(t *testing.T) {
 		if n := testing.AllocsPerRun(20, func() {
 			_, payload, _ := Unframe(data, nil)
 			if s.RecordName(payload); c.format != JSON {
-				_ = s.Validate(payload)
+				_ = s.Validate(payload, nil)
 			}
 		}); n > 0 {
 			t.Errorf("%v allocations for %s", n, c.input)
@@ -169,11 +169,11 @@ func FuzzPayload(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		id, payload, _ := Unframe(data, nil)
 		s := schemas[uint32(id.Number)%uint32(len(schemas))]
-		invalid := s.Validate(payload)
+		invalid := s.Validate(payload, nil)
 		if decoded, err := s.Decode(payload); err == nil && (!json.Valid(decoded) || invalid != nil && s.Format() != JSON) {
 			t.Errorf("decoded as %s; Validate returns %v", decoded, invalid)
 		}
-		if encoded, err := s.Encode(nil, payload.data, ""); err == nil && s.Validate(Payload{data: encoded}) != nil {
+		if encoded, err := s.Encode(nil, payload.data, ""); err == nil && s.Validate(Payload{data: encoded}, nil) != nil {
 			t.Errorf("encoded as the invalid %x", encoded)
 		}
 	})

@@ -28,7 +28,10 @@ type schemaReply struct {
 }
 
 func replyOf(v *subjects.Version) schemaReply {
-	return schemaReply{Subject: v.Subject, Version: v.Number, ID: &v.ID, GUID: serde.ID{GUID: v.GUID, IsGUID: true}.String(), Schema: v.Schema, Deleted: v.Deleted}
+	guid := serde.ID{GUID: v.GUID, IsGUID: true}
+	reply := schemaReply{Subject: v.Subject, Version: v.Number, ID: &v.ID, GUID: guid.String(), Schema: v.Schema, Deleted: v.Deleted}
+	reply.Format, reply.RuleSet = cmp.Or(v.Format, serde.Avro), v.RuleSet.Completed()
+	return reply
 }
 
 // formatted applies the parameters format and referenceFormat to the result of a query.

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor/protocol/serde"
 	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 )
 
@@ -82,6 +81,7 @@ func referrers(c *call) (any, error) {
 // schemaRequest decodes the body. The client must be allowed to read what the schema references.
 func (c *call) schemaRequest() (subjects.Request, error) {
 	r := subjects.Request{Subject: c.subject, Normalize: c.flag("normalize"), Parser: c.parser}
+	r.SkipsMapEntries = strings.HasPrefix(c.request.Header.Get("Confluent-Client-Version"), "javascript/")
 	err := c.decode(&r)
 	for i := 0; i < len(r.References) && err == nil; i++ {
 		err = c.require(opDescribe, subjects.Qualify(r.References[i].Subject, c.subject))
@@ -104,18 +104,13 @@ func register(c *call) (any, error) {
 	}
 	v, records, err := c.state.Register(r)
 	reply, err := c.formatted(v, err)
-	if isDescriptor(r.Schema) && !c.query.Has("format") {
+	if r.IsDescriptor() && !c.query.Has("format") {
 		// Python's client caches this answer under the id, and its deserializer can read only a descriptor.
 		reply.Text = r.Text
 	}
 	// Another node may take the id first, whereas the GUID depends only on the schema.
 	c.records, c.after, reply.Subject = records, object{"subject": c.subject, "guid": reply.GUID}, ""
 	return reply, err
-}
-
-// isDescriptor reports whether a valid schema is the base64 of a FileDescriptorProto.
-func isDescriptor(s subjects.Schema) bool {
-	return s.Format == serde.Protobuf && strings.TrimSpace(s.Text) != "" && !strings.ContainsAny(s.Text, ";{")
 }
 
 func checkCompatibility(c *call) (any, error) {

@@ -104,3 +104,11 @@ func (s *Schema) Check() error { return s.flaw }
 
 // Name returns the full name of the type, or "".
 func (s *Schema) Name() string { return string(s.root.name) }
+
+// FieldNames returns the names of a record's fields, and nothing for other types.
+func (s *Schema) FieldNames() (names []string) {
+	for _, f := range s.root.fields {
+		names = append(names, f.name)
+	}
+	return names
+}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/gregorbroker/gregor/protocol/serde/diff"
 	"github.com/gregorbroker/gregor/protocol/serde/jsontree"
@@ -22,8 +21,7 @@ func Compare(reader, writer *Schema, forward, lenient bool) []diff.Difference {
 // comparison has methods that take the reader's shape r and the writer's shape w. Below "not" the two schemas swap roles.
 type comparison struct {
 	*diff.Walk
-	lenient      bool
-	backtracking time.Duration
+	lenient bool
 }
 
 func (c *comparison) reads(r, w *shape) bool { return c.Try(func() { c.shapes(r, w) }) }

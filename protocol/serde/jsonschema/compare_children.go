@@ -30,13 +30,13 @@ func (s *shape) contentModel(additional, unevaluated *value) contentModel {
 func (c *comparison) modelFor(s *shape, name string) contentModel {
 	model := s.contentModel(s.get("additionalProperties"), s.get("unevaluatedProperties"))
 	for _, sub := range s.get("patternProperties").All() {
-		p := s.of.patterns[sub.Key]
-		if model.open = false; !c.Spend(p.steps(name)) { // Confluent calls no object with patterns open
+		model.open = false // Confluent calls no object with patterns open
+		found, finished := s.of.patterns[sub.Key].find(name, c.Spend)
+		if !finished {
+			c.Abandon()
 			break
 		}
-		if found, err := p.find(name, &c.backtracking); err != nil {
-			c.Abandon()
-		} else if found {
+		if found {
 			return contentModel{partial: s.of.shape(sub)}
 		}
 	}

@@ -107,6 +107,7 @@ func (l *loader) check(schema *value) error {
 		return fmt.Errorf("a schema must be an object, true or false, not %v", schema)
 	}
 	l.checked[schema] = true
+	l.weight += 2 + len(schema.Items) + len(schema.Get("required").All())
 	r := l.owners[schema]
 	for _, member := range r.members(schema) {
 		if err := l.checkKeyword(member, r); err != nil {
@@ -145,6 +146,8 @@ func (l *loader) checkKeyword(member *value, r *resource) error {
 		l.targets[member], l.pending = target, append(l.pending, target)
 	case "pattern":
 		return l.addPattern(member.Text)
+	case "anyOf", "oneOf":
+		l.indexConstants(member)
 	case "const":
 		l.choices[member] = set{canonical(member): true}
 	case "enum":
@@ -154,6 +157,24 @@ func (l *loader) checkKeyword(member *value, r *resource) error {
 		}
 	}
 	return nil
+}
+
+// indexConstants lets a list of codes with titles cost as little as an enum. The alternatives must have been checked.
+func (l *loader) indexConstants(combination *value) {
+	const fewAlternatives = 8
+	index := &constantIndex{byConstant: map[string][]*value{}}
+	for _, alternative := range combination.Items {
+		allowed := l.choices[cmp.Or(alternative.Get("const"), alternative.Get("enum"))]
+		if allowed == nil {
+			index.others = append(index.others, alternative)
+		}
+		for constant := range allowed {
+			index.byConstant[constant] = append(index.byConstant[constant], alternative)
+		}
+	}
+	if len(combination.Items)-len(index.others) > max(fewAlternatives, len(index.others)) {
+		l.constants[combination] = index
+	}
 }
 
 // resolve returns the subschema that a $ref in r names, or nil.

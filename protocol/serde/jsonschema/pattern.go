@@ -3,10 +3,15 @@ package jsonschema
 import (
 	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"regexp/syntax"
-	"time"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf16"
 
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/javaregexp"
 )
 
@@ -16,14 +21,16 @@ const (
 	maxPatternSize = 500_000
 	// backtrackingSizePerByte estimates the size of a pattern that package regexp cannot parse.
 	backtrackingSizePerByte = 20
-	// maxBacktracking bounds the time for such patterns in one validation or comparison.
-	maxBacktracking = time.Second
+	// instructionsPerStep is the work of package regexp that counts as one step.
+	instructionsPerStep = 64
+	// maxStepsAtOnce is the work after which a linear search reports its steps.
+	maxStepsAtOnce = 1000
 )
 
 // pattern is a regular expression. It backtracks only if it needs to, such as for lookahead.
 type pattern struct {
 	linear       *regexp.Regexp
-	backtracking *javaregexp.Regexp
+	backtracking *javaregexp.Program
 	instructions int
 }
 
@@ -34,20 +41,57 @@ func (l *loader) addPattern(text string) (err error) {
 	if len(text) > maxPatternBytes {
 		return fmt.Errorf("the pattern has more than %d bytes", maxPatternBytes)
 	}
-	p, ranges := &pattern{}, backtrackingSizePerByte*len(text)
-	parsed, notLinear := syntax.Parse(text, syntax.Perl)
-	if notLinear == nil {
-		p.instructions, ranges = measure(parsed)
+	p, size := &pattern{}, backtrackingSizePerByte*len(text)
+	inGo := withEscapesOfGo(text)
+	parsed, err := syntax.Parse(inGo, syntax.Perl)
+	isLinear := err == nil
+	if isLinear {
+		instructions, ranges := measure(parsed)
+		// Stored schemas may have patterns with such escapes that fit only because backtracking expands no repetition.
+		isLinear = inGo == text || instructions+ranges <= size
+		if isLinear {
+			p.instructions, size = instructions, instructions+ranges
+		}
 	}
-	if l.patternSize += p.instructions + ranges; l.patternSize > maxPatternSize {
+	l.patternSize += size
+	if l.patternSize > maxPatternSize {
 		return errors.New("the patterns of the schema are too large: use maxLength instead of long repetitions")
 	}
-	if l.patterns[text] = p; notLinear == nil {
-		p.linear, err = regexp.Compile(text)
+	l.patterns[text] = p
+	l.weight += size / instructionsPerStep
+	if isLinear {
+		p.linear, err = regexp.Compile(inGo)
 	} else {
-		p.backtracking, err = javaregexp.Compile(text)
+		p.backtracking, err = javaregexp.CompileProgram(text)
 	}
 	return err
+}
+
+// escape matches a surrogate pair, another character with its number, a control character, or any other escape.
+var escape = lazyregexp.New(`(?s)\\u([dD][89abAB][[:xdigit:]]{2})\\u([dD][c-fC-F][[:xdigit:]]{2})|` +
+	`\\u([[:xdigit:]]{4})|\\u\{([[:xdigit:]]{1,6})\}|\\c([A-Z])|\\Q.*?(?:\\E|$)|\\.`)
+
+// withEscapesOfGo rewrites the escapes for single characters that ECMAScript has, and package regexp lacks.
+func withEscapesOfGo(text string) string {
+	number := func(digits string) rune {
+		n, _ := strconv.ParseInt(digits, 16, 32) // the expression has checked them
+		return rune(n)
+	}
+	return escape.ReplaceAllStringFunc(text, func(found string) string {
+		m := escape.FindStringSubmatch(found)
+		var c rune
+		switch digits := m[3] + m[4]; {
+		case m[1] != "":
+			c = utf16.DecodeRune(number(m[1]), number(m[2]))
+		case digits != "" && number(digits) <= unicode.MaxRune:
+			c = number(digits)
+		case m[5] != "":
+			c = rune(m[5][0]-'A') + 1
+		default:
+			return found
+		}
+		return fmt.Sprintf(`\x{%x}`, c)
+	})
 }
 
 func measure(re *syntax.Regexp) (instructions, ranges int) {
@@ -62,19 +106,37 @@ func measure(re *syntax.Regexp) (instructions, ranges int) {
 	return instructions * max(1, re.Min, re.Max), ranges
 }
 
-// steps estimates the work of a search in text. Each instruction can also run once at the end of the text.
-func (p *pattern) steps(text string) int { return 1 + (1+len(text))*(1+p.instructions)/64 }
+// find reports whether a part of text matches. It passes its work to spend. If spend returns false, or the search needs
+// too much memory, then finished is false.
+func (p *pattern) find(text string, spend func(steps int) bool) (found, finished bool) {
+	if p.backtracking != nil {
+		found, err := p.backtracking.Find(text, spend)
+		return found, err == nil
+	}
+	// Each instruction can run once for each character, and once at the end of the text.
+	if steps := 1 + (1+len(text))*(1+p.instructions)/instructionsPerStep; steps <= maxStepsAtOnce {
+		return p.linear.MatchString(text), spend(steps)
+	}
+	in := &countedRunes{text: strings.NewReader(text), instructions: 1 + p.instructions, spend: spend}
+	found = p.linear.MatchReader(in)
+	return found, spend(1 + in.uncounted/instructionsPerStep)
+}
 
-// find reports whether a part of text matches, and adds the time for backtracking to spent.
-func (p *pattern) find(text string, spent *time.Duration) (bool, error) {
-	if p.linear != nil {
-		return p.linear.MatchString(text), nil
+// countedRunes gives a text to a linear search, and ends it early if spend returns false.
+type countedRunes struct {
+	text         *strings.Reader
+	instructions int
+	spend        func(steps int) bool
+	uncounted    int // instructions
+}
+
+func (r *countedRunes) ReadRune() (rune, int, error) {
+	r.uncounted += r.instructions
+	if steps := r.uncounted / instructionsPerStep; steps > maxStepsAtOnce {
+		r.uncounted = 0
+		if !r.spend(steps) {
+			return 0, 0, io.EOF
+		}
 	}
-	if *spent > maxBacktracking {
-		return false, javaregexp.ErrTooExpensive
-	}
-	start := time.Now()
-	found, err := p.backtracking.Find(text)
-	*spent += time.Since(start)
-	return found, err
+	return r.text.ReadRune()
 }

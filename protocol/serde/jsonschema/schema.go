@@ -19,6 +19,15 @@ type Schema struct {
 	targets  map[*value]*value    // of each member $ref, $dynamicRef and $recursiveRef
 	choices  map[*value]set       // of each member enum and const
 	patterns map[string]*pattern
+	// constants has an entry for each member anyOf and oneOf that is mostly a list of constants.
+	constants map[*value]*constantIndex
+	weight    int // about the steps that it takes to apply each subschema once
+}
+
+// constantIndex finds the alternatives that can accept a value.
+type constantIndex struct {
+	byConstant map[string][]*value // the alternatives with const or enum, by the form that canonical returns
+	others     []*value
 }
 
 // set has values in the form that canonical returns, or names.
@@ -37,7 +46,8 @@ func Parse(text string, references iter.Seq2[string, string]) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Schema{root, map[*value]*resource{}, map[*value]*value{}, map[*value]set{}, map[string]*pattern{}}
+	s := &Schema{root: root, owners: map[*value]*resource{}, targets: map[*value]*value{}, choices: map[*value]set{},
+		patterns: map[string]*pattern{}, constants: map[*value]*constantIndex{}}
 	l := loader{Schema: s, resources: map[string]*resource{}, byName: map[string]*resource{}, checked: map[*value]bool{}}
 	main := l.addDocument(root, &url.URL{Scheme: "registry", Path: "/"}, 7)
 	for name, text := range references {
@@ -65,6 +75,14 @@ func (s *Schema) Check() error { return nil }
 // Name returns the title, or "".
 func (s *Schema) Name() string { return s.root.Get("title").Str() }
 
+// FieldNames returns the keys of the top-level keyword "properties".
+func (s *Schema) FieldNames() (names []string) {
+	for _, property := range s.root.Get("properties").All() {
+		names = append(names, property.Key)
+	}
+	return names
+}
+
 // Text returns the schema on one line.
 func (s *Schema) Text() string { return s.print(false) }
 
@@ -79,9 +97,9 @@ func (s *Schema) print(sorted bool) string {
 	return string(jsontree.Style{SortKeys: sorted, Number: asInJava}.Append(nil, s.root))
 }
 
-// Validate returns why payload is not a value of s, or nil.
-func (s *Schema) Validate(payload []byte) error {
-	_, err := s.parseValid(payload)
+// Validate returns why payload is not a value of s, or nil. See serde.Schema.Validate for pause.
+func (s *Schema) Validate(payload []byte, pause func() bool) error {
+	_, err := s.parseValid(payload, pause)
 	return err
 }
 
@@ -96,7 +114,7 @@ func (s *Schema) Decode(payload []byte) ([]byte, error) {
 
 // Encode appends a valid value on one line.
 func (s *Schema) Encode(dst, text []byte) ([]byte, error) {
-	v, err := s.parseValid(text)
+	v, err := s.parseValid(text, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -8,18 +8,27 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/gregorbroker/gregor/protocol/serde/jsontree"
 )
 
-// References can apply a subschema exponentially often, so the work for a value is limited by its size.
+// References can apply a subschema exponentially often, so the steps for a value are limited. The limit depends only on
+// the sizes of the value and the schema. It usually lets each subschema be applied to each part of the value.
 const (
-	freeSteps    = 100_000
-	stepsPerByte = 32
-	maxNesting   = 8 * jsontree.MaxDepth
+	freeSteps       = 100_000
+	stepsPerByte    = 32
+	maxStepsPerByte = 1000
+	// maxStepsOfWeight limits the steps that a large schema adds for a large value. They take some seconds.
+	maxStepsOfWeight = 100_000_000
+	stepsPerPause    = 5000
+	maxNesting       = 8 * jsontree.MaxDepth
 )
+
+func (s *Schema) stepLimit(bytes int) int {
+	ofWeight := min(int64(bytes)*int64(min(s.weight, maxStepsPerByte)), maxStepsOfWeight)
+	return freeSteps + 4*s.weight + stepsPerByte*bytes + int(ofWeight)
+}
 
 var (
 	errTooCostly  = errors.New("checking the value takes too long: simplify the schema's combinations and patterns")
@@ -43,19 +52,22 @@ func demand(ok bool, keyword *value) error {
 
 type validation struct {
 	*Schema
-	stepsLeft    int
-	backtracking time.Duration
-	scope        []*resource // of the subschemas that are being applied, outermost first
-	evaluated    []*value    // the items and properties that these subschemas have accepted
+	stepsLeft int
+	pause     func() bool // may be nil
+	pauseAt   int         // a value of stepsLeft
+	scope     []*resource // of the subschemas that are being applied, outermost first
+	evaluated []*value    // the items and properties that these subschemas have accepted
 }
 
-func (s *Schema) parseValid(text []byte) (*value, error) {
+func (s *Schema) parseValid(text []byte, pause func() bool) (*value, error) {
 	v, err := jsontree.Parse(text)
 	if err != nil {
 		return nil, err
 	}
-	c := validation{Schema: s, stepsLeft: freeSteps + stepsPerByte*len(text)}
-	if err = c.apply(s.root, v); c.stepsLeft < 0 { // "not" may have turned the failure into a success
+	limit := s.stepLimit(len(text))
+	c := validation{Schema: s, stepsLeft: limit, pause: pause, pauseAt: limit - stepsPerPause}
+	err = c.apply(s.root, v)
+	if c.stepsLeft < 0 { // "not" may have turned the failure into a success
 		err = errTooCostly
 	}
 	return v, err
@@ -63,6 +75,12 @@ func (s *Schema) parseValid(text []byte) (*value, error) {
 
 func (c *validation) spend(steps int) bool {
 	c.stepsLeft -= steps
+	if c.stepsLeft < c.pauseAt && c.pause != nil {
+		c.pauseAt = c.stepsLeft - stepsPerPause
+		if !c.pause() {
+			c.stepsLeft = -1
+		}
+	}
 	return c.stepsLeft >= 0
 }
 
@@ -134,7 +152,7 @@ func (c *validation) general(schema, k, v *value) error {
 		return c.apply(schema.Get("else"), v)
 	case "allOf", "anyOf", "oneOf":
 		matches := 0
-		for _, sub := range k.Items {
+		for _, sub := range c.candidates(k, v) {
 			if err := c.apply(sub, v); err == nil {
 				matches++
 			} else if k.Key == "allOf" || c.stepsLeft < 0 {
@@ -144,6 +162,15 @@ func (c *validation) general(schema, k, v *value) error {
 		return demand(k.Key == "allOf" || matches == 1 || k.Key == "anyOf" && matches > 1, k)
 	}
 	return nil
+}
+
+// candidates returns the subschemas of a combination, without those whose constants exclude v.
+func (c *validation) candidates(k, v *value) []*value {
+	index := c.constants[k]
+	if index == nil {
+		return k.Items
+	}
+	return slices.Concat(index.byConstant[c.canonical(v)], index.others)
 }
 
 func (c *validation) canonical(v *value) string {
@@ -228,12 +255,8 @@ func (c *validation) typed(schema, k, v *value) error {
 }
 
 func (c *validation) matches(expression, text string) bool {
-	p := c.patterns[expression]
-	if !c.spend(p.steps(text)) {
-		return false
-	}
-	found, err := p.find(text, &c.backtracking)
-	if err != nil {
+	found, finished := c.patterns[expression].find(text, c.spend)
+	if !finished {
 		c.stepsLeft = -1
 	}
 	return found

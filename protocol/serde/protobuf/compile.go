@@ -99,7 +99,7 @@ func (c *compiler) linkText(f *file, imports linker.Files) (linker.File, error) 
 // usableImports returns each import of f once, except those without a reference. Parse has found all types without these.
 func (c *compiler) usableImports(f *file) (paths []string) {
 	seen := map[string]bool{}
-	for _, path := range f.Dependency {
+	for _, path := range c.imports(f) {
 		if c.files[path] != nil && !seen[path] {
 			seen[path], paths = true, append(paths, path)
 		}

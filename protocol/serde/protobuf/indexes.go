@@ -29,10 +29,13 @@ func (s *Schema) CutIndexes(b []byte) (message string, rest []byte, err error) {
 	chosen, rest := level[0], b[size:]
 	for range count {
 		i, size := binary.Varint(rest)
-		if size <= 0 || i < 0 || i >= int64(len(level)) || level[i].isMap {
+		if size <= 0 || i < 0 || i >= int64(len(level)) {
 			return "", nil, errIndexes
 		}
-		chosen, level, rest = level[i], level[i].nested, rest[size:]
+		if chosen = messageAt(level, int(i)); chosen == nil {
+			return "", nil, errIndexes
+		}
+		level, rest = chosen.nested, rest[size:]
 	}
 	return chosen.name, rest, nil
 }

@@ -26,14 +26,14 @@ const (
 var errTooLarge = errors.New("the message has too many values to decode")
 
 // Decode returns the message with this full name in Protobuf's JSON mapping, with the field names of the schema.
-// A confluent.type.Decimal is a number.
+// A confluent.type.Decimal is a number. See partsWriter for values that the mapping does not allow.
 func (s *Schema) Decode(message string, data []byte) (_ []byte, err error) {
 	defer catchPanic(&err)
 	c, descriptor, err := s.findDescriptor(message)
 	if err != nil {
 		return nil, err
 	}
-	scan := scanner{compiled: c, estimates: true}
+	scan := scanner{compiled: c, estimates: true, unreadable: map[string]bool{}}
 	if err := scan.message(descriptor, data, 0); err != nil || scan.memory > maxDecodeBytes {
 		return nil, cmp.Or(err, errTooLarge)
 	}
@@ -41,9 +41,11 @@ func (s *Schema) Decode(message string, data []byte) (_ []byte, err error) {
 	if err := (proto.UnmarshalOptions{Resolver: c.types}).Unmarshal(data, m); err != nil {
 		return nil, plain(err)
 	}
-	text, err := protojson.MarshalOptions{Resolver: c.types, UseProtoNames: true, EmitDefaultValues: true}.Marshal(m)
+	types := anyTypes{c.types, scan.unreadable}
+	options := protojson.MarshalOptions{Resolver: types, UseProtoNames: true, EmitDefaultValues: true}
+	text, err := options.Marshal(m)
 	if err != nil {
-		return nil, plain(err)
+		text = jsontree.Style{}.Append(nil, partsWriter{types: types, options: options}.message(m))
 	}
 	if s.symbols[decimalMessage] != nil {
 		return replaceDecimals(descriptor, text, decimalToNumber)
@@ -69,7 +71,7 @@ func (s *Schema) Encode(dst, value []byte, message string) (_ []byte, err error)
 		return nil, err
 	}
 	m := dynamicpb.NewMessage(descriptor)
-	if err := (protojson.UnmarshalOptions{Resolver: c.types, RecursionLimit: maxMessageDepth}).Unmarshal(value, m); err != nil {
+	if err := (protojson.UnmarshalOptions{Resolver: anyTypes{Types: c.types}, RecursionLimit: maxMessageDepth}).Unmarshal(value, m); err != nil {
 		return nil, plain(err)
 	}
 	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(appendIndexes(dst, path), m)

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/proto"
@@ -39,6 +38,8 @@ type file struct {
 	source   parser.Result // nil if the descriptor was not parsed from text
 	flaw     error
 	messages []*symbol
+
+	hasPlaceholder map[*pb.DescriptorProto]bool
 }
 
 func (s *Schema) addFile(path, text string) (*file, error) {
@@ -69,6 +70,9 @@ func (s *Schema) printDescriptor(path string, encoded []byte) (string, error) {
 	decoder := proto.UnmarshalOptions{RecursionLimit: 2 * maxNesting, Resolver: new(protoregistry.Types)}
 	if err != nil || decoder.Unmarshal(encoded, p.FileDescriptorProto) != nil {
 		return "", errNoDescriptor
+	}
+	if path == mainFile {
+		s.descriptorName = p.GetName()
 	}
 	text := p.print()
 	if !p.hasUnknownOptions {
@@ -183,7 +187,7 @@ func parseText(path, text string) (*file, error) {
 	if err != nil {
 		return nil, withLine(err)
 	}
-	f := &file{text: text}
+	f := &file{text: text, hasPlaceholder: map[*pb.DescriptorProto]bool{}}
 	classify := func(problem reporter.ErrorWithPos) error {
 		mentions := func(part string) bool { return strings.Contains(problem.Unwrap().Error(), part) }
 		if slices.ContainsFunc(tolerated, mentions) {
@@ -202,7 +206,7 @@ func parseText(path, text string) (*file, error) {
 		return nil, withLine(err)
 	}
 	f.FileDescriptorProto = f.source.FileDescriptorProto()
-	f.putImpliedLast(f.MessageType)
+	f.MessageType = f.inIndexOrder(f.MessageType)
 	return f, nil
 }
 
@@ -211,28 +215,6 @@ func withLine(err error) error {
 		return fmt.Errorf("line %d, column %d: %w", problem.Start().Line, problem.Start().Col, problem.Unwrap())
 	}
 	return err
-}
-
-// isImplied reports whether the parser made m for a map field or a group.
-func (f *file) isImplied(m *pb.DescriptorProto) bool {
-	if f.source == nil {
-		return false
-	}
-	_, written := f.source.MessageNode(m).(*ast.MessageNode)
-	return !written
-}
-
-// putImpliedLast orders messages for the indexes in records, which count only the messages in the text.
-func (f *file) putImpliedLast(messages []*pb.DescriptorProto) {
-	var written, implied []*pb.DescriptorProto
-	for _, m := range messages {
-		if f.putImpliedLast(m.NestedType); f.isImplied(m) {
-			implied = append(implied, m)
-		} else {
-			written = append(written, m)
-		}
-	}
-	copy(messages, append(written, implied...))
 }
 
 func (f *file) isProto2() bool { return f.GetSyntax() == "" || f.GetSyntax() == "proto2" }

@@ -15,6 +15,7 @@ type printer struct {
 	*file
 	normalizer        *Schema                                         // if set, the file belongs to it and is printed normalized
 	fieldsByName      map[*symbol]map[string]*pb.FieldDescriptorProto // of the messages in normalized options
+	placeholders      placeholders
 	withoutExtensions bool
 	hasUnknownOptions bool // a result: the descriptor has options that were not decoded
 }
@@ -118,12 +119,17 @@ func (p *printer) imports() string {
 
 // types never sorts, because records name a message by its index.
 func (p *printer) types(in scope, messages []*pb.DescriptorProto, enums []*pb.EnumDescriptorProto) string {
-	return each(messages, func(m *pb.DescriptorProto) string {
-		if in.unshown[m.GetName()] == nil || p.normalizer != nil && isMapEntry(m) {
-			return ""
+	var out strings.Builder
+	getsPlaceholder := p.placeholderTest(in, messages)
+	for i, m := range messages {
+		switch isShown := in.unshown[m.GetName()] == nil || p.normalizer != nil && isMapEntry(m); {
+		case !isShown:
+			out.WriteString(p.message(in, "message "+m.GetName(), m))
+		case getsPlaceholder(i):
+			out.WriteString(block("message " + m.GetName() + placeholderSuffix))
 		}
-		return p.message(in, "message "+m.GetName(), m)
-	}) + each(enums, func(e *pb.EnumDescriptorProto) string { return p.enum(in, e) })
+	}
+	return out.String() + each(enums, func(e *pb.EnumDescriptorProto) string { return p.enum(in, e) })
 }
 
 func (p *printer) message(outer scope, head string, m *pb.DescriptorProto) string {

@@ -30,8 +30,10 @@ type Schema struct {
 	tokens     int
 	flaw       error
 
-	text, normalized string
-	compiled         func() (*compiled, error)
+	descriptorName                    string
+	text, normalized                  string
+	withoutMapEntries, withMapEntries string // see Stored
+	compiled                          func() (*compiled, error)
 }
 
 // Parse parses a .proto file, or the base64 of its descriptor. references yields the paths and texts of the imports.
@@ -60,10 +62,12 @@ func Parse(text string, references iter.Seq2[string, string]) (_ *Schema, err er
 	if s.flaw = s.main.flaw; slices.Contains(s.main.Dependency, mainFile) {
 		s.flaw = errImport(mainFile)
 	}
-	s.text, s.normalized = (&printer{file: s.main}).print(), (&printer{file: s.main, normalizer: s}).print()
+	s.text = (&printer{file: s.main}).print()
+	s.normalized = (&printer{file: s.main, normalizer: s, placeholders: noPlaceholders}).print()
 	if s.normalized == "" {
 		return nil, errors.New("the schema is empty")
 	}
+	s.printStoredForms()
 	for _, f := range s.files {
 		f.source = nil // the syntax tree is much larger than the rest
 	}
@@ -80,6 +84,27 @@ func catchPanic(err *error) {
 
 // Check returns an error for a field number that is used twice, and the like. An import needs a reference only for its types.
 func (s *Schema) Check() error { return s.flaw }
+
+// Compile returns why no message of the schema can be read, or nil.
+func (s *Schema) Compile() error {
+	_, err := s.compiled()
+	return err
+}
+
+// DescriptorName returns the name of the file if the schema was given as a descriptor.
+func (s *Schema) DescriptorName() string { return s.descriptorName }
+
+// FieldNames returns the names of the fields of all top-level messages. Like Confluent, it leaves out those of a oneof.
+func (s *Schema) FieldNames() (names []string) {
+	for _, y := range s.messages() {
+		for _, field := range y.message.Field {
+			if !inOneof(field) {
+				names = append(names, field.GetName())
+			}
+		}
+	}
+	return names
+}
 
 // Text returns the file without comments, in Confluent's layout.
 func (s *Schema) Text() string { return s.text }

@@ -3,7 +3,6 @@ package protobuf
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -55,6 +54,8 @@ type scanner struct {
 	*compiled
 	estimates bool
 	memory    int // an estimate of the bytes that Decode needs, if estimates is set
+	// unreadable gets the type URL of each Any whose content does not fit its type, unless it is nil.
+	unreadable map[string]bool
 }
 
 const (
@@ -112,11 +113,17 @@ func (s *scanner) message(m protoreflect.MessageDescriptor, data []byte, depth i
 
 // packedMessage scans the content of an Any, which Decode unpacks.
 func (s *scanner) packedMessage(typeURL string, data []byte, depth int) error {
-	m := s.compiled.message(typeURL[strings.LastIndexByte(typeURL, '/')+1:])
-	if s.memory += len(data); m == nil {
-		return fmt.Errorf("the schema does not import the type %.200q of this Any", typeURL)
+	s.memory += len(data)
+	typ, err := anyTypes{s.types, s.unreadable}.FindMessageByURL(typeURL)
+	if err != nil {
+		return nil // Decode shows its bytes
 	}
-	return s.message(m, data, depth+1)
+	err = s.message(typ.Descriptor(), data, depth+1)
+	if err == nil || s.unreadable == nil || errors.Is(err, errTooLarge) {
+		return err
+	}
+	s.unreadable[typeURL] = true // the estimate lacks the rest of this content, so Decode must not unpack it
+	return nil
 }
 
 // estimate counts all fields of a message, because the JSON also has those with default values.

@@ -1,6 +1,7 @@
 package subjects
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -19,7 +20,7 @@ func (s *State) Check(r Request, number int32) ([]string, error) {
 	}
 	c, err := s.prepare(r, Live)
 	if err == nil {
-		err = c.checkNew()
+		err = cmp.Or(r.RuleSet.check(), c.checkNew())
 	}
 	if err != nil {
 		return nil, err
@@ -30,6 +31,11 @@ func (s *State) Check(r Request, number int32) ([]string, error) {
 
 // compare returns the differences from the first incompatible version among those that the level covers.
 func (c *candidate) compare(newestFirst iter.Seq[*Version]) ([]string, error) {
+	if validate := c.config.ValidateFields; validate != nil && *validate {
+		if problems := c.reservedFieldProblems(first(newestFirst)); problems != nil {
+			return problems, nil
+		}
+	}
 	direction, transitive := strings.CutSuffix(c.config.Level, "_TRANSITIVE")
 	if direction == "NONE" {
 		return nil, nil
@@ -47,6 +53,26 @@ func (c *candidate) compare(newestFirst iter.Seq[*Version]) ([]string, error) {
 		}
 	}
 	return nil, nil
+}
+
+// reservedFieldProblems makes the check of validateFields. previous may be nil.
+func (c *candidate) reservedFieldProblems(previous *Version) (problems []string) {
+	reserved := c.Metadata.reservedFields()
+	isReserved := func(name string) bool {
+		_, found := slices.BinarySearch(reserved, name)
+		return found
+	}
+	for _, name := range cmp.Or(previous, &Version{}).Metadata.reservedFields() {
+		if !isReserved(name) {
+			problems = append(problems, fmt.Sprintf("The old schema reserves the field %s, and the new one does not: keep it in %s.", name, reservedProperty))
+		}
+	}
+	for _, name := range union(c.parsed.FieldNames(), nil) {
+		if isReserved(name) {
+			problems = append(problems, fmt.Sprintf("The new schema has the reserved field %s: give it another name.", name))
+		}
+	}
+	return problems
 }
 
 func (c *candidate) differences(v *Version, direction string) (lines []string, _ error) {

@@ -17,29 +17,6 @@ type Metadata struct {
 	Sensitive  stringSet            `json:"sensitive,omitempty"`
 }
 
-// RuleSet has the rules that serializers execute.
-type RuleSet struct {
-	Migration []Rule `json:"migrationRules,omitempty"`
-	Domain    []Rule `json:"domainRules,omitempty"`
-	Encoding  []Rule `json:"encodingRules,omitempty"`
-	EnableAt  string `json:"enableAt,omitempty"`
-}
-
-// Rule is a condition or a transformation.
-type Rule struct {
-	Name      string            `json:"name"`
-	Doc       string            `json:"doc,omitempty"`
-	Kind      string            `json:"kind,omitempty"`
-	Mode      string            `json:"mode,omitempty"`
-	Type      string            `json:"type,omitempty"`
-	Tags      stringSet         `json:"tags,omitempty"`
-	Params    map[string]scalar `json:"params,omitempty"`
-	Expr      string            `json:"expr,omitempty"`
-	OnSuccess string            `json:"onSuccess,omitempty"`
-	OnFailure string            `json:"onFailure,omitempty"`
-	Disabled  bool              `json:"disabled"`
-}
-
 // stringSet is sorted and has no duplicates.
 type stringSet []string
 
@@ -75,6 +52,18 @@ func (m *Metadata) property(name string) string {
 	return string(m.Properties[name])
 }
 
+// reservedProperty has the names that no top-level field may have, with commas between them.
+const reservedProperty = "confluent:reserved"
+
+func (m *Metadata) reservedFields() (names stringSet) {
+	for name := range strings.SplitSeq(m.property(reservedProperty), ",") {
+		if name = strings.TrimSpace(name); name != "" {
+			names = append(names, name)
+		}
+	}
+	return union(names, nil)
+}
+
 // unnumbered returns a copy without versionProperty. It is never nil.
 func (m *Metadata) unnumbered() *Metadata {
 	out := *cmp.Or(m, &Metadata{})
@@ -95,37 +84,6 @@ func overlay[V any](base, top map[string]V) map[string]V {
 	maps.Copy(out, base)
 	maps.Copy(out, top)
 	return out
-}
-
-func (r *RuleSet) overriddenBy(other *RuleSet) *RuleSet {
-	if r == nil || other == nil {
-		return cmp.Or(r, other)
-	}
-	merge := func(base, top []Rule) []Rule {
-		replaced := ruleNames(top)
-		return append(slices.DeleteFunc(slices.Clone(base), func(rule Rule) bool { return replaced[rule.Name] }), top...)
-	}
-	return &RuleSet{merge(r.Migration, other.Migration), merge(r.Domain, other.Domain), merge(r.Encoding, other.Encoding), cmp.Or(other.EnableAt, r.EnableAt)}
-}
-
-func ruleNames(rules []Rule) map[string]bool {
-	names := map[string]bool{}
-	for i := range rules {
-		names[rules[i].Name] = true
-	}
-	return names
-}
-
-func (r *RuleSet) check() error {
-	if r == nil {
-		return nil
-	}
-	for _, rules := range [][]Rule{r.Migration, r.Domain, r.Encoding} {
-		if names := ruleNames(rules); names[""] || len(names) < len(rules) {
-			return Errorf(BadRuleSet, "A rule has no name, or that of another rule: give each its own.")
-		}
-	}
-	return nil
 }
 
 // appendHashed appends the bytes that the GUID covers.

@@ -17,15 +17,18 @@ func (s *State) LookUp(r Request, f Filter) (*Version, error) {
 		return nil, err
 	}
 	r.Version = 0
-	c, err := s.prepare(r, WithDeleted)
-	if err != nil {
-		return nil, err
+	c, invalid := s.prepare(r, WithDeleted)
+	if invalid != nil && !isUnreadable(invalid) {
+		return nil, invalid
 	}
 	v, err := c.lookUp(f)
-	if v == nil {
-		return nil, cmp.Or(err, errNoSchema)
+	switch {
+	case v != nil || err != nil:
+		return v, err
+	case c.otherIndexes != nil:
+		return c.settleForOtherIndexes()
 	}
-	return v, nil
+	return nil, cmp.Or(invalid, errNoSchema)
 }
 
 // lookUp searches for the schema as it is, and then with what it inherits. It returns nil if the subject has neither.
@@ -46,20 +49,33 @@ func (c *candidate) search(f Filter) (*Version, error) {
 	if c.Version != 0 {
 		likely = s.find(c.Subject, c.Version, f)
 	}
-	if same, err := c.equals(likely); same {
+	if same, err := c.matches(likely); same {
 		return likely, nil
 	} else if err != nil || c.Version != 0 {
 		return nil, err
 	}
-	left := maxSearched
+	searched := 0
 	for v := range s.newestFirst(c.Subject, f) {
-		if same, err := c.equals(v); same {
+		searched++
+		if searched > maxSearched && v.Text != c.sentText && v.Text != c.Text {
+			continue
+		}
+		if same, err := c.matches(v); same {
 			return v, nil
-		} else if left--; err != nil || left == 0 {
+		} else if err != nil {
 			return nil, err
 		}
 	}
 	return nil, nil
+}
+
+// matches reports whether the client may write its records with the id of v, which may be nil.
+func (c *candidate) matches(v *Version) (bool, error) {
+	same, err := c.equals(v)
+	if !same || c.Format != serde.Protobuf || c.parsed == nil || v.Text == c.Text {
+		return same, err
+	}
+	return c.hasIndexesOf(v)
 }
 
 // equals reports whether v has the schema, also if another registry has printed it. v may be nil.
@@ -69,8 +85,11 @@ func (c *candidate) equals(v *Version) (bool, error) {
 	}
 	sameReferences := slices.Equal(sortedReferences(c.References), sortedReferences(v.References))
 	inlined := c.Format == "" && len(c.References) == 0 // Java's Avro serializer sends referenced types in their places
-	if !sameReferences && !inlined || v.Text == c.Text {
+	switch {
+	case !sameReferences && !inlined || v.Text == c.Text || sameReferences && v.Text == c.sentText:
 		return sameReferences, nil
+	case c.parsed == nil:
+		return sameReferences && sameTokens(v.Text, c.Text), nil
 	}
 	stored, err := c.state.Parse(c.Parser, v.Subject, &v.Schema)
 	switch {
@@ -94,5 +113,6 @@ func (c *candidate) sameContract(v *Version) bool {
 	}
 	number := c.Metadata.property(versionProperty)
 	return slices.Contains([]string{"", v.Metadata.property(versionProperty), strconv.Itoa(int(v.Number))}, number) &&
-		sameJSON(c.Metadata.unnumbered(), v.Metadata.unnumbered()) && sameJSON(cmp.Or(c.RuleSet, &RuleSet{}), cmp.Or(v.RuleSet, &RuleSet{}))
+		sameJSON(c.Metadata.unnumbered(), v.Metadata.unnumbered()) &&
+		sameJSON(cmp.Or(c.RuleSet, &RuleSet{}), cmp.Or(v.RuleSet.Completed(), &RuleSet{}))
 }

@@ -19,6 +19,8 @@ type Request struct {
 	Subject   string `json:"-"`
 	Normalize bool   `json:"-"`
 	Parser    Parser `json:"-"`
+	// SkipsMapEntries says that the client's Protobuf serializer never counts map entries in its message indexes.
+	SkipsMapEntries bool `json:"-"`
 }
 
 // candidate is the schema of a request in the form in which it would be stored.
@@ -26,19 +28,25 @@ type candidate struct {
 	Request
 	state  *State
 	config Config
-	parsed *serde.Schema
+	parsed *serde.Schema // nil if the schema cannot be read, so that only its text can find a version
+	// sentText is the text as the request has it.
+	sentText string
+	// otherIndexes is a version that was found with the same Protobuf schema, but with other message indexes.
+	otherIndexes *Version
 	// anyLayout is set if the schema equals all that have the same normalized text. A Protobuf descriptor has no layout of its own.
 	anyLayout bool
 }
 
 // prepare parses the schema of a request. The filter selects the versions that it may reference.
+// The candidate is never nil: also after an error, it can find a version that another registry has stored.
 func (s *State) prepare(r Request, referenced Filter) (c *candidate, err error) {
-	c = &candidate{Request: r, state: s, config: s.configFor(r.Subject)}
+	c = &candidate{Request: r, state: s, config: s.configFor(r.Subject), sentText: r.Text}
+	c.RuleSet = c.RuleSet.Completed()
 	switch {
 	case strings.TrimSpace(c.Text) == "":
-		return nil, Errorf(BadSchema, "Empty schema")
+		return c, Errorf(BadSchema, "Empty schema")
 	case len(c.References) > serde.MaxReferences:
-		return nil, errManyReferences
+		return c, errManyReferences
 	case c.Format == serde.Avro:
 		c.Format = ""
 	}
@@ -46,19 +54,27 @@ func (s *State) prepare(r Request, referenced Filter) (c *candidate, err error) 
 	for i, ref := range c.References {
 		v := cmp.Or(s.find(Qualify(ref.Subject, c.Subject), ref.Version, Live), s.find(Qualify(ref.Subject, c.Subject), ref.Version, referenced))
 		if v == nil {
-			return nil, errNoReference(ref)
+			return c, errNoReference(ref)
 		}
 		c.References[i].Version = v.Number
 	}
 	if c.parsed, err = s.Parse(c.Parser, c.Subject, &c.Schema); err != nil {
-		return nil, err
+		return c, err
 	}
 	c.Normalize = c.Normalize || c.config.Normalize != nil && *c.config.Normalize
-	c.anyLayout = c.Normalize || c.Format == serde.Protobuf && !strings.ContainsAny(c.Text, ";{")
-	if c.Text = c.parsed.Text(); c.Normalize {
-		c.Text, c.References = c.parsed.Normalized(), sortedReferences(c.References)
+	c.anyLayout = c.Normalize || c.IsDescriptor()
+	if c.Normalize {
+		c.References = sortedReferences(c.References)
 	}
-	return c, c.RuleSet.check()
+	switch {
+	case c.Format == serde.Protobuf:
+		c.Text = c.parsed.Protobuf().Stored(c.Normalize, r.skipsMapEntries(c.parsed))
+	case c.Normalize:
+		c.Text = c.parsed.Normalized()
+	default:
+		c.Text = c.parsed.Text()
+	}
+	return c, nil
 }
 
 func sortedReferences(list []Reference) []Reference {
@@ -75,7 +91,7 @@ func (c *candidate) inherit() {
 		}
 	}
 	c.Metadata = c.config.DefaultMetadata.overriddenBy(c.Metadata).overriddenBy(c.config.OverrideMetadata)
-	c.RuleSet = c.config.DefaultRuleSet.overriddenBy(c.RuleSet).overriddenBy(c.config.OverrideRuleSet)
+	c.RuleSet = c.config.DefaultRuleSet.overriddenBy(c.RuleSet).overriddenBy(c.config.OverrideRuleSet).Completed()
 }
 
 // Register returns the version that has a schema. If it is new, the records store it.
@@ -92,15 +108,22 @@ func (s *State) Register(r Request) (*Version, []Record, error) {
 	if last := s.find(r.Subject, Latest, Live); last != nil && strings.TrimSpace(r.Text) == "" && (r.Metadata != nil || r.RuleSet != nil) {
 		r.Format, r.Text, r.References = last.Format, last.Text, last.References
 	}
-	c, err := s.prepare(r, Live)
-	if err != nil {
-		return nil, nil, err
+	c, invalid := s.prepare(r, Live)
+	if invalid != nil && !isUnreadable(invalid) {
+		return nil, nil, invalid
 	}
 	if c.config.DefaultMetadata != nil || c.config.OverrideMetadata != nil || c.config.DefaultRuleSet != nil || c.config.OverrideRuleSet != nil {
 		c.inherit() // a version from before these settings does not match
 	}
-	if v, err := c.lookUp(Live); v != nil || err != nil {
-		return v, nil, err
+	old, err := c.lookUp(Live)
+	if old != nil && (sameJSON(r.RuleSet, old.RuleSet) || sameJSON(r.RuleSet, old.RuleSet.Completed())) {
+		return old, nil, nil // stored rules need not pass today's checks
+	}
+	if err = cmp.Or(err, r.RuleSet.check()); old != nil || err != nil {
+		return old, nil, err
+	}
+	if invalid != nil {
+		return nil, nil, invalid
 	}
 	v, err := c.nextVersion()
 	if err != nil {
@@ -159,7 +182,7 @@ func (s *State) nextNumber(subject string) (int32, error) {
 // importVersion is Register for a request that names its id.
 func (s *State) importVersion(r Request) (*Version, []Record, error) {
 	c, err := s.prepare(r, WithDeleted)
-	if err != nil {
+	if err = cmp.Or(err, r.RuleSet.check()); err != nil {
 		return nil, nil, err
 	}
 	v := &Version{Subject: r.Subject, Number: r.Version, ID: *r.ID, Schema: c.Schema, GUID: c.guid()}

@@ -90,14 +90,19 @@ func (s *State) configFor(scope string) Config {
 func (s *State) Config(scope string, inherited bool) (Config, error) {
 	own, all := settingOf(s.configs, scope), s.configFor(scope)
 	if inherited || hasDefaults(scope) {
-		return all, nil
+		return all.withCompletedRules(), nil
 	}
 	if own == noSetting {
 		return Config{}, Errorf(NoConfig, "Subject '%s' does not have subject-level compatibility configured", scope)
 	}
 	c := own.Config
 	c.Level = all.Level
-	return c, nil
+	return c.withCompletedRules(), nil
+}
+
+func (c Config) withCompletedRules() Config {
+	c.DefaultRuleSet, c.OverrideRuleSet = c.DefaultRuleSet.Completed(), c.OverrideRuleSet.Completed()
+	return c
 }
 
 // ResolveAlias returns the subject for which a name stands.
@@ -111,7 +116,8 @@ func (s *State) ResolveAlias(subject string) string {
 // SetConfig changes the fields that a request has, and removes those that are null. A request calls the level "compatibility".
 func (s *State) SetConfig(scope string, request map[string]json.RawMessage) ([]Record, error) {
 	var fields map[string]json.RawMessage
-	_ = json.Unmarshal(Marshal(settingOf(s.configs, scope).Config), &fields) // it is an object
+	old := settingOf(s.configs, scope).Config
+	_ = json.Unmarshal(Marshal(old), &fields) // it is an object
 	maps.Copy(fields, request)
 	level, setsLevel := request["compatibility"]
 	if setsLevel {
@@ -128,9 +134,18 @@ func (s *State) SetConfig(scope string, request map[string]json.RawMessage) ([]R
 	if !slices.Contains([]string{"", "STRICT", lenientPolicy}, next.Policy) {
 		return nil, Errorf(BadLevel, "Invalid compatibility policy. Valid values are strict and lenient")
 	}
-	if err := cmp.Or(checkScope(scope), s.checkWritable(scope), next.DefaultRuleSet.check(), next.OverrideRuleSet.check()); err != nil {
+	err := cmp.Or(checkScope(scope), s.checkWritable(scope))
+	// Stored rules need not pass today's checks.
+	if !sameJSON(next.DefaultRuleSet, old.DefaultRuleSet) {
+		err = cmp.Or(err, next.DefaultRuleSet.check())
+	}
+	if !sameJSON(next.OverrideRuleSet, old.OverrideRuleSet) {
+		err = cmp.Or(err, next.OverrideRuleSet.check())
+	}
+	if err != nil {
 		return nil, err
 	}
+	next.Config = next.withCompletedRules()
 	return []Record{next.record(configRecord)}, nil
 }
 

@@ -1,0 +1,117 @@
+package registry
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/serde/subjects"
+)
+
+const (
+	// turnLength is the time after which the check of a batch lets the waiting checks run.
+	turnLength = time.Millisecond
+	// checksPerCore limits the checks that have begun, because each has its records in memory without compression.
+	checksPerCore = 16
+	// maxCheckTime includes all waiting. It is shorter than the 30 s for which producers wait by default.
+	maxCheckTime = 20 * time.Second
+)
+
+// errNotChecked is no verdict: the same batch may pass when the broker has less to do.
+var errNotChecked = subjects.Errorf(subjects.TimedOut,
+	"The records were not checked within %v: try again, send smaller batches, or simplify the schema.", maxCheckTime)
+
+// turns shares some cores between the checks of payloads. A topic has at most one check for each core, and these checks
+// run in rotation. So a topic's share depends neither on the cost of its records nor on the number of its producers.
+type turns struct {
+	begun, running slots
+
+	mu     sync.Mutex
+	topics map[string]*topicChecks // that have a check, which may be waiting
+}
+
+type topicChecks struct {
+	begun slots
+	count int // guarded by turns.mu
+}
+
+func newTurns(cores int) *turns {
+	return &turns{begun: make(slots, checksPerCore*cores), running: make(slots, cores), topics: map[string]*topicChecks{}}
+}
+
+// turn is the right of one check to use a core.
+type turn struct {
+	of      *turns
+	topic   string
+	checks  *topicChecks
+	ctx     context.Context
+	cancel  context.CancelFunc
+	since   time.Time // zero while the check has no core
+	expired bool      // proceed has returned false
+}
+
+// admit waits until a check may begin. It returns nil after maxCheckTime. Otherwise the caller must call end.
+func (all *turns) admit(ctx context.Context, topic string) *turn {
+	t := &turn{of: all, topic: topic, checks: all.join(topic)}
+	t.ctx, t.cancel = context.WithTimeout(ctx, maxCheckTime)
+	if t.checks.begun.take(t.ctx) {
+		if all.begun.take(t.ctx) {
+			return t
+		}
+		t.checks.begun.release()
+	}
+	t.leave()
+	return nil
+}
+
+func (all *turns) join(topic string) *topicChecks {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	checks := all.topics[topic]
+	if checks == nil {
+		checks = &topicChecks{begun: make(slots, cap(all.running))}
+		all.topics[topic] = checks
+	}
+	checks.count++
+	return checks
+}
+
+// proceed waits for a core, unless the check has had one for less than turnLength. It returns false after maxCheckTime.
+//
+// The first call must come after the batch is decompressed: a large batch waits there for a lock, which another
+// check may hold while it waits for a core.
+func (t *turn) proceed() bool {
+	if !t.since.IsZero() && time.Since(t.since) < turnLength {
+		return true
+	}
+	t.releaseCore() // a channel serves its senders in their order
+	t.expired = t.ctx.Err() != nil || !t.of.running.take(t.ctx)
+	if !t.expired {
+		t.since = time.Now()
+	}
+	return !t.expired
+}
+
+func (t *turn) releaseCore() {
+	if !t.since.IsZero() {
+		t.of.running.release()
+		t.since = time.Time{}
+	}
+}
+
+func (t *turn) end() {
+	t.releaseCore()
+	t.of.begun.release()
+	t.checks.begun.release()
+	t.leave()
+}
+
+func (t *turn) leave() {
+	t.cancel()
+	t.of.mu.Lock()
+	defer t.of.mu.Unlock()
+	t.checks.count--
+	if t.checks.count == 0 {
+		delete(t.of.topics, t.topic)
+	}
+}

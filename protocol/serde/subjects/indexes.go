@@ -1,0 +1,68 @@
+package subjects
+
+import (
+	"strings"
+
+	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/protocol/serde/protobuf"
+)
+
+// A Protobuf record names its message by indexes, which a serializer takes from its own copy of the schema. Equivalent
+// schemas can have different indexes, because only some count the entry of a map. These must not share an id.
+
+// IsDescriptor reports whether a valid schema is the base64 of a FileDescriptorProto.
+func (s *Schema) IsDescriptor() bool {
+	return s.Format == serde.Protobuf && strings.TrimSpace(s.Text) != "" && !strings.ContainsAny(s.Text, ";{")
+}
+
+// javaDescriptorName is the name that Java's serializer gives to each descriptor that it sends.
+const javaDescriptorName = "default"
+
+// skipsMapEntries reports how the client counts. Java's serializer skips the entries if it asks for normalization.
+func (r *Request) skipsMapEntries(parsed *serde.Schema) bool {
+	fromJava := !r.IsDescriptor() || parsed.Protobuf().DescriptorName() == javaDescriptorName
+	return r.SkipsMapEntries || r.Normalize && fromJava
+}
+
+// withIndexes parses v, and the text that has the indexes of the client.
+func (c *candidate) withIndexes(v *Version) (stored, own *protobuf.Schema, _ error) {
+	ofVersion, err := c.state.Parse(c.Parser, v.Subject, &v.Schema)
+	if err != nil {
+		return nil, nil, err
+	}
+	ofClient, err := c.state.Parse(c.Parser, c.Subject, &c.Schema)
+	if err != nil {
+		return nil, nil, err
+	}
+	return ofVersion.Protobuf(), ofClient.Protobuf(), nil
+}
+
+// hasIndexesOf reports whether the client's records mean the same with an equivalent version.
+func (c *candidate) hasIndexesOf(v *Version) (bool, error) {
+	if _, name := Split(c.Subject); name == c.parsed.Protobuf().DescriptorName() {
+		return true, nil // serializers register an import under its path, and write no record with that id
+	}
+	stored, own, err := c.withIndexes(v)
+	if err != nil {
+		return false, err
+	}
+	same := protobuf.SameIndexes(stored, own)
+	if !same && c.otherIndexes == nil {
+		c.otherIndexes = v
+	}
+	return same, nil
+}
+
+// settleForOtherIndexes answers a look-up, which cannot add the right version. With normalization it finds the other one,
+// as Confluent's registry does: most serializers write only top-level messages, whose indexes are the same.
+func (c *candidate) settleForOtherIndexes() (*Version, error) {
+	stored, own, err := c.withIndexes(c.otherIndexes)
+	if err != nil {
+		return nil, err
+	}
+	if c.Normalize || protobuf.ReadsIndexes(stored, own) {
+		return c.otherIndexes, nil
+	}
+	return nil, Errorf(NoSchema, "Schema not found: version %d numbers its nested messages differently, so records would be misread. "+
+		"Let the serializer register its schema once, or set normalize if it writes only top-level messages.", c.otherIndexes.Number)
+}
