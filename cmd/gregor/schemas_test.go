@@ -68,6 +68,14 @@ func TestSchemaCommands(t *testing.T) {
 		s.run(`{"type":"string"}`, "schema register a/b -", "error: name the format")
 		s.run(`{"type":"string"}`, "schema register a/b - --type json", "id 3")
 		s.run("", "schema list -o json", `{"subject":"a/b","version":1,"id":3,"type":"JSON"}`, `"version":2`)
+		s.run("", "schema verify", "3 versions parsed")
+		s.run("", "schema compatibility --set full --dry-run", "default level: would be set to FULL, was BACKWARD")
+		s.run("", "schema compatibility a/b --set none", "level of a/b: set to NONE, was BACKWARD")
+		s.run("", "schema compatibility -o json", `{"subject":"","level":"BACKWARD"}`)
+		s.run("", "schema compatibility --set BACKWARD_TRANSITIVE", "set to BACKWARD_TRANSITIVE")
+		s.run("", "schema compatibility orders-value", "BACKWARD_TRANSITIVE\n")
+		s.run("", "schema compatibility a/b", "NONE\n")
+		s.run("", "schema compatibility --set sideways", "error: level")
 		s.run("", "schema get --id 1", `      "type": "long"`)
 
 		s.run("\"k\"|{\"id\":9007199254740993}\n\n\"k\"|{\"di\":1}\n\"k\"|-\n", "produce orders -k | --null - --key-schema a/b --schema orders-value --schema-version 1",

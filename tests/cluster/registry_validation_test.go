@@ -86,6 +86,9 @@ func TestRegistryValidatesIDs(t *testing.T) {
 		c.Kill(1)
 		send("NOT_ENOUGH_REPLICAS$", withSchemaID(99, ""))
 		send("stored", good)
+		// A batch that could not be checked keeps its place before the next one of its producer.
+		c.produceBatch(2, topic, batch.Options{Producer: &batch.Producer{ID: 8}}, "NOT_ENOUGH_REPLICAS$", withSchemaID(99, ""))
+		c.produceBatch(2, topic, batch.Options{Producer: &batch.Producer{ID: 8, Sequence: 1}}, "NOT_ENOUGH_REPLICAS$", good)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -22,6 +23,7 @@ import (
 
 // orderTopic has orders in one format. The programs of clients.Serializers read a list of them as JSON, and print it after
 // the word "result". With the argument "write" they set Records, and with "read" they decode these into Orders.
+// "nested" sets Records to the messages inside Order, and "masked" to one that a rule has changed.
 type orderTopic struct {
 	Name   string       `json:"name"`
 	Format serde.Format `json:"format"`
@@ -106,6 +108,32 @@ func serializersReadEachOther(t *c) {
 	for _, o := range append(x.call(python, "read", topics), x.call(javascript, "read", topics)...) {
 		t.wants(fmt.Sprint(o.Orders), regexp.QuoteMeta("[{franz-go {3}} {python {3}} {python {3}} {javascript {3}} {javascript {3}}]"))
 	}
+	x.writeNestedMessages(python, javascript)
+	x.maskWithoutMode(python)
+}
+
+// writeNestedMessages checks the message indexes. The map and the group shift them in another way for each library.
+func (x *orderExchange) writeNestedMessages(python, javascript []string) {
+	const text = `syntax = "proto2"; package shop; message Order { map<string, string> labels = 1; message Paid { optional bool paid = 1; }
+		optional group Held = 2 { optional bool held = 1; } enum State { NEW = 0; } message Lost { optional bool lost = 1; } }`
+	x.topic("nested", 1)
+	x.mustRun("config set topic nested confluent.value.schema.validation=true gregor.schema.payload.validation=true")
+	_, err := x.registry.CreateSchema(x.ctx, "nested-value", sr.Schema{Type: sr.TypeProtobuf, Schema: text})
+	x.check(err)
+	topics := []orderTopic{{Name: "nested", Order: x.descriptor("nested.proto", text)}}
+	for _, program := range [][]string{python, javascript} {
+		x.produce("nested", x.call(program, "nested", topics)[0].Records...)
+	}
+	const eachMessage = `\{"paid":true\}\s+\{"held":true\}\s+\{"lost":true\}\s+`
+	x.wants(x.mustRun("consume nested --decode --registry "+x.url), "("+eachMessage+"){4}")
+}
+
+// maskWithoutMode checks that a serializer runs a rule that was registered without a kind and a mode.
+func (x *orderExchange) maskWithoutMode(python []string) {
+	body := json.RawMessage(`{"schema": "{\"type\":\"record\",\"name\":\"R\",\"fields\":[{\"name\":\"by\",\"type\":\"string\"}]}",
+		"ruleSet": {"domainRules": [{"name": "mask", "type": "MASK"}]}}`)
+	x.check(x.registry.Do(x.ctx, http.MethodPost, "/subjects/masked-value/versions", body, new(sr.SubjectSchema)))
+	x.wants(string(x.call(python, "masked", []orderTopic{{Name: "masked"}})[0].Records[0].Value), `\*\*\*$`)
 }
 
 type orderExchange struct {

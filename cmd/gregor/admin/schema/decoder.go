@@ -159,5 +159,9 @@ func (d *Decoder) fetch(ctx context.Context, key lookup) (_ *serde.Schema, size 
 	if err != nil {
 		return nil, 0, err
 	}
-	return d.registry.parse(ctx, v)
+	parsed, size, err := d.registry.parse(ctx, v)
+	if err != nil && v.Type == serde.JSON && !IsUnavailable(err) { // such records can be read without their schema
+		parsed, err = serde.Parse(serde.JSON, "true", nil)
+	}
+	return parsed, size, err
 }

@@ -3,7 +3,15 @@ package schema
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 )
 
 // Encoder writes keys or values with one version of a subject.
@@ -12,12 +20,26 @@ type Encoder struct {
 	parsed *serde.Schema
 }
 
-// Encoder fetches a version and its references.
-func (r *Registry) Encoder(ctx context.Context, subject string, number int) (e *Encoder, err error) {
-	e = new(Encoder)
-	if e.Version, err = r.Version(ctx, subject, number); err == nil {
-		e.parsed, err = r.Parse(ctx, e.Version)
+// Encoder fetches a version and its references. It refuses a version whose rules may mask or encrypt, because it runs none.
+func (r *Registry) Encoder(ctx context.Context, subject string, number int) (*Encoder, error) {
+	var found struct {
+		sr.SubjectSchema
+		RuleSet *subjects.RuleSet `json:"ruleSet"` // that of package sr lacks the encoding rules
 	}
+	version := strconv.Itoa(number)
+	if number == Latest {
+		version = "latest"
+	}
+	err := r.api.Do(ctx, http.MethodGet, "/subjects/"+url.PathEscape(subject)+"/versions/"+version, nil, &found)
+	if err != nil {
+		return nil, r.explain(err)
+	}
+	e := &Encoder{Version: versionOf(found.SubjectSchema)}
+	if rule, transforms := found.RuleSet.TransformsWrites(); transforms {
+		return nil, fmt.Errorf("version %d of %s has the rule %q, which may mask or encrypt fields, and gregor runs no rules: "+
+			"write with a serializer that does", e.Version.Version, human.Text(subject), rule)
+	}
+	e.parsed, err = r.Parse(ctx, e.Version)
 	return e, err
 }
 

@@ -139,14 +139,6 @@ func summaries[T any](ctx context.Context, keys []T, get func(context.Context, T
 	return slices.DeleteFunc(list, func(v Version) bool { return v.Subject == "" }), err
 }
 
-// Level returns the compatibility level that applies to a subject, or "" if the registry does not say.
-func (r *Registry) Level(ctx context.Context, subject string) string {
-	if result := r.api.Compatibility(sr.WithParams(ctx, sr.DefaultToGlobal), subject)[0]; result.Err == nil {
-		return result.Level.String()
-	}
-	return ""
-}
-
 // ByID returns the schema with an id. The registry prefers the context of subject, which may be "".
 // The subject and the version of the result are empty if the registry does not name one.
 func (r *Registry) ByID(ctx context.Context, id serde.ID, subject string) (Version, error) {

@@ -25,7 +25,7 @@ func Command() *cobra.Command {
 	cmd := command.Group("schema", "Show, check, register and delete the schemas of a registry",
 		`  gregor schema register orders-value order.avsc -b broker:9092
   gregor schema list --registry https://registry:8081`,
-		listCommand(o), getCommand(o), registerCommand(o), checkCommand(o), deleteCommand(o))
+		listCommand(o), getCommand(o), registerCommand(o), checkCommand(o), compatibilityCommand(o), verifyCommand(o), deleteCommand(o))
 	o.Register(cmd)
 	o.RegisterRegistry()
 	subjects := client.Complete(o, func(ctx context.Context, _ *kgo.Client) ([]string, error) {

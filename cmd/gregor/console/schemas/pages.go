@@ -84,7 +84,8 @@ func subject(r *web.Request, registry *schema.Registry) (web.View, error) {
 		older, err = registry.Version(ctx, name, against)
 		h.against, h.changes = older.Version, difference(older.Indented(), h.Indented())
 	}
-	h.level = registry.Level(ctx, name)
+	compatibility, _ := registry.Compatibility(ctx, name) // the page is useful also without it
+	h.level = compatibility.Level
 	return web.View{Title: name, Parents: []web.Link{web.Schemas}, Body: subjectPage(r, h)}, err
 }
 

@@ -29,6 +29,17 @@ async function write(topic, schemaIdSerializer) {
   return { value: value.toString("base64"), header: headers[sr.VALUE_SCHEMA_ID_HEADER]?.toString("base64") };
 }
 
+async function writeNested(topic) {
+  const registry = createMutableRegistry(createFileRegistry(fromBinary(FileDescriptorProtoSchema, bytes(topic.order)), () => undefined));
+  const serializer = new sr.ProtobufSerializer(client, sr.SerdeType.VALUE, { registry, autoRegisterSchemas: true });
+  const records = [];
+  for (const nested of registry.getMessage("shop.Order").nestedMessages) {
+    const value = await serializer.serialize(topic.name, create(nested, { [nested.name.toLowerCase()]: true }));
+    records.push({ value: value.toString("base64") });
+  }
+  return records;
+}
+
 function read(topic, record) {
   const headers = record.header ? { [sr.VALUE_SCHEMA_ID_HEADER]: bytes(record.header) } : {};
   return new deserializers[topic.format](client, sr.SerdeType.VALUE, {}).deserialize(topic.name, bytes(record.value), headers);
@@ -38,6 +49,8 @@ const topics = await json(process.stdin);
 for (const topic of topics) {
   if (action === "write") {
     topic.records = [await write(topic, sr.PrefixSchemaIdSerializer), await write(topic, sr.HeaderSchemaIdSerializer)];
+  } else if (action === "nested") {
+    topic.records = await writeNested(topic);
   } else {
     topic.orders = await Promise.all(topic.records.map((record) => read(topic, record)));
   }

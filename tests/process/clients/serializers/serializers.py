@@ -9,6 +9,8 @@ from confluent_kafka import schema_registry as sr
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
+from confluent_kafka.schema_registry.rule_registry import RuleRegistry
+from confluent_kafka.schema_registry.serde import RuleContext, RuleExecutor
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import descriptor_pool, json_format, message_factory
 
@@ -50,12 +52,43 @@ def read(client: sr.SchemaRegistryClient, topic: Object, record: Object) -> Any:
     return JSONDeserializer(None, schema_registry_client=client)(value, context)
 
 
+class Mask(RuleExecutor):
+    def type(self) -> str:
+        return "MASK"
+
+    def transform(self, ctx: RuleContext, message: Any) -> Any:
+        return {**message, "by": "***"}
+
+
+def write_masked(client: sr.SchemaRegistryClient, topic: Object) -> list[bytes]:
+    rules = RuleRegistry()
+    rules.register_executor(Mask())
+    serializer = AvroSerializer(client, conf={"auto.register.schemas": False, "use.latest.version": True}, rule_registry=rules)
+    return [serializer({"by": "python"}, SerializationContext(topic["name"], MessageField.VALUE))]
+
+
+def write_nested(topic: Object) -> list[bytes]:
+    order = descriptor_pool.Default().AddSerializedFile(b64decode(topic["order"])).message_types_by_name["Order"]
+    values = []
+    for conf in ({}, {"normalize.schemas": True}, {"auto.register.schemas": False}):
+        for nested in order.nested_types:
+            if not nested.GetOptions().map_entry:
+                message = message_factory.GetMessageClass(nested)
+                client = sr.SchemaRegistryClient({"url": sys.argv[1]})  # a cache would hide the look-up
+                serializer = ProtobufSerializer(message, client, conf)
+                values.append(serializer(message(**{nested.name.lower(): True}), SerializationContext(topic["name"], MessageField.VALUE)))
+    return values
+
+
 def main() -> None:
     client = sr.SchemaRegistryClient({"url": sys.argv[1]})
     topics = json.load(sys.stdin)
     for topic in topics:
         if sys.argv[2] == "write":
             topic["records"] = [write(client, topic, place) for place in (sr.prefix_schema_id_serializer, sr.header_schema_id_serializer)]
+        elif sys.argv[2] in ("nested", "masked"):
+            values = write_nested(topic) if sys.argv[2] == "nested" else write_masked(client, topic)
+            topic["records"] = [{"value": b64encode(value).decode()} for value in values]
         else:
             topic["orders"] = [read(client, topic, record) for record in topic["records"]]
     print("result", json.dumps(topics))
