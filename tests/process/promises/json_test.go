@@ -103,6 +103,7 @@ var jsonTypes = map[string]any{
 	"restore": restore.Topic{}, "check --store": tiered.Finding{}, "check --store, totals": tiered.Totals{},
 	"schema list": schema.Version{}, "schema get": schema.Version{}, "schema delete": schema.Deletion{},
 	"schema register": schema.Outcome{}, "schema check": schema.Outcome{},
+	"schema compatibility": schema.Compatibility{}, "schema verify": schema.Unreadable{},
 	"share skip": share.MovedJob{}, "share retry": share.MovedJob{},
 	"topic list --deleted": topic.Deleted{},
 	"cluster drain":        moves.Entry{}, "cluster moves": clusteradmin.Move{},

@@ -114,6 +114,9 @@ func (d *description) schemas() {
 	for _, query := range []string{"deleted=false", "deleted=true"} {
 		for _, v := range callRegistry[[]version](d.client, "GET", "/schemas?subjectPrefix=:*:&"+query, nil) {
 			byID := callRegistry[version](d.client, "GET", fmt.Sprintf("/schemas/ids/%d?subject=%s", v.ID, v.Subject), nil)
+			if v.SchemaType == "AVRO" { // earlier releases left this default out
+				v.SchemaType = ""
+			}
 			d.add("schema %s %s version=%d id=%d type=%s references=%v text=%q foundByID=%t",
 				query, v.Subject, v.Version, v.ID, v.SchemaType, v.References, v.Schema, byID.Schema == v.Schema)
 		}
