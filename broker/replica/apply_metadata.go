@@ -41,8 +41,10 @@ func (m *Manager) Apply(d *image.Delta, img *image.Image) {
 		m.registered.Store(true)
 		m.announceLeaderships()
 	}
-	if c := d.Configs(); c != nil {
+	if d.Configs() != nil || d.IsSnapshot() {
 		m.opts.Logs.Retired.Waiting.MetadataChanged()
+	}
+	if c := d.Configs(); c != nil {
 		if slices.ContainsFunc(c.Changed, affectsCoordinatorFlushes) {
 			for _, name := range coordinatorTopics {
 				m.updateTopicConfig(name)

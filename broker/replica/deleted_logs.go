@@ -24,13 +24,20 @@ type DeletedLogs struct{ m *Manager }
 
 func (x DeletedLogs) status(key ids.TopicIDPartition) retired.Status {
 	img := x.m.Image()
+	s := retired.Status{Metadata: img.Provenance.Last}
 	if t := img.Deleted(key.Topic); t != nil {
-		return retired.Status{State: retired.CanReturn, Before: t.LeaderEpoch, DeletedAt: t.At}
+		s.State, s.Before, s.DeletedAt = retired.CanReturn, t.LeaderEpoch, t.At
+		return s
 	}
-	if t, now := img.Returned(key.Topic), img.Topics.ByID(key.Topic); t != nil && x.needs(now.Partition(key.Partition)) {
-		return retired.Status{State: retired.Returned, Name: now.Name, Before: t.LeaderEpoch, DeletedAt: t.At}
+	now := img.Topics.ByID(key.Topic)
+	if now == nil || !x.needs(now.Partition(key.Partition)) {
+		return s
 	}
-	return retired.Status{}
+	s.Name = now.Name
+	if t := img.Returned(key.Topic); t != nil {
+		s.State, s.Before, s.DeletedAt = retired.Returned, t.LeaderEpoch, t.At
+	}
+	return s
 }
 
 // needs is false for a replica that has left this broker since the topic's return, also if it is coming back.

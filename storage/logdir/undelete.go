@@ -102,7 +102,7 @@ func (w *Waiting) takeBack(tp ids.TopicPartition, id ids.TopicID) (*Dir, error) 
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w.status(l.key).State == retired.Unneeded && !l.newer { // gregor restore has used the id again
+	if status := w.status(l.key); status.State == retired.Unneeded && !l.newer && !w.factsOf(l).Returns(status) {
 		return nil, nil
 	}
 	err := w.examine(l, nil)

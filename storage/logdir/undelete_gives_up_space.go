@@ -48,7 +48,7 @@ func (w *Waiting) reclaim(d *Dir, bytes int) bool {
 	}
 	list := slices.DeleteFunc(w.in(d), func(l *waitingLog) bool {
 		mayBeInUse := l.replayed && !w.current.Load()
-		return l.path == "" || mayBeInUse || retired.AfterWaiting(l.newer) != retired.Delete
+		return l.path == "" || mayBeInUse || l.newer
 	})
 	slices.SortFunc(list, func(a, b *waitingLog) int {
 		return cmp.Or(cmp.Compare(a.deletedAt, b.deletedAt), slices.Compare(a.key.Topic[:], b.key.Topic[:]))
@@ -69,7 +69,7 @@ func (w *Waiting) reclaim(d *Dir, bytes int) bool {
 
 // removeEarly skips a replica that is in use. It renames the folder first, so that a part of it cannot count as the log after a crash.
 func (w *Waiting) removeEarly(l *waitingLog) bool {
-	returned := w.current.Load() && w.status(l.key).State == retired.Returned
+	returned := w.current.Load() && w.factsOf(l).Returns(w.status(l.key))
 	if returned || !l.mu.TryLock() {
 		return false
 	}

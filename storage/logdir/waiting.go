@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -32,6 +33,8 @@ type waitingLog struct {
 	bytes int64
 	// replayed is set if a starting broker has removed the replica. Later metadata may show that it is in use.
 	replayed bool
+	// becomesStray is set when the replica is given up, if it must not be deleted.
+	becomesStray bool
 
 	mu       bubble.Mutex // held while the folder is used
 	gone     bool         // the folder is no longer at path
@@ -80,6 +83,7 @@ func (w *Waiting) add(l *waitingLog) {
 	}
 	w.logs[l.key] = l
 	if old != nil {
+		old.becomesStray = old.newer
 		old.dir.retired.waiting.replaced = append(old.dir.retired.waiting.replaced, old)
 	}
 	w.mu.Unlock()
@@ -123,6 +127,7 @@ func (w *Waiting) newLog(d *Dir, r *removal, f retired.Facts, decision retired.D
 		watermark: r.watermark,
 		certain:   decision.Certain,
 		newer:     decision.Newer,
+		described: f.Status.Metadata,
 	}}
 	if !f.HasFolder {
 		return l
@@ -148,34 +153,58 @@ func (w *Waiting) Review() (returned []ids.TopicIDPartition) {
 		return nil
 	}
 	for _, d := range w.s.OnlineDirs() {
-		list, waits := w.in(d), map[ids.TopicID]bool{}
-		for _, l := range list {
-			if waits[l.key.Topic] {
-				continue
+		waits := map[ids.TopicID]retired.Status{}
+		for _, l := range w.in(d) {
+			status, known := waits[l.key.Topic]
+			if !known {
+				status = w.status(l.key)
 			}
-			status := w.status(l.key)
 			if status.State == retired.CanReturn {
-				waits[l.key.Topic] = true
+				waits[l.key.Topic] = status
+				w.confirm(l, status)
 				continue
 			}
 			log, _, open := w.s.Partition(ids.TopicPartition{Topic: status.Name, Partition: l.key.Partition})
-			if status.State == retired.Returned && (!open || log.TopicID() != l.key.Topic) {
+			facts := w.factsOf(l)
+			if facts.Returns(status) && (!open || log.TopicID() != l.key.Topic) {
 				returned = append(returned, l.key)
 				w.changed.Store(true)
 				continue
 			}
-			w.mu.Lock()
-			if w.logs[l.key] == l {
-				delete(w.logs, l.key)
-				d.retired.waiting.replaced = append(d.retired.waiting.replaced, l)
-			}
-			w.mu.Unlock()
+			w.giveUp(l, facts.Fate(status))
 		}
 	}
 	return returned
 }
 
-// tick moves the replicas that were given up to the trash, and saves WaitingFile first.
+func (w *Waiting) factsOf(l *waitingLog) retired.Waiting {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return retired.Waiting{Newer: l.newer, Described: l.described}
+}
+
+// confirm notes that recovered metadata has the deletion too, so that its purge counts. It may have only an earlier one.
+func (w *Waiting) confirm(l *waitingLog, status retired.Status) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	outdated := l.described == ids.OffsetAndEpoch{} || status.WentBack(l.described)
+	if outdated && status.DeletedAt >= l.deletedAt && status.Metadata != l.described {
+		l.described = status.Metadata
+		l.dir.retired.waiting.unsaved.Store(true)
+	}
+}
+
+func (w *Waiting) giveUp(l *waitingLog, fate retired.Fate) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.logs[l.key] == l {
+		delete(w.logs, l.key)
+		l.becomesStray = fate != retired.Delete
+		l.dir.retired.waiting.replaced = append(l.dir.retired.waiting.replaced, l)
+	}
+}
+
+// tick moves the replicas that were given up to the trash or the strays, and saves WaitingFile first.
 func (w *Waiting) tick(d *Dir) {
 	w.mu.Lock()
 	list := d.retired.waiting.replaced
@@ -186,10 +215,10 @@ func (w *Waiting) tick(d *Dir) {
 		l.mu.Lock()
 		switch {
 		case l.gone || l.path == "":
-		case retired.AfterWaiting(l.newer) == retired.Delete:
-			due = append(due, trash{path: l.path})
+		case l.becomesStray:
+			w.s.report(ids.TopicPartition{}, d, w.makeStray(l))
 		default:
-			d.retired.strays.add(l.path)
+			due = append(due, trash{path: l.path})
 		}
 		w.forget(l)
 		l.mu.Unlock()
@@ -200,4 +229,22 @@ func (w *Waiting) tick(d *Dir) {
 		d.retired.finishMu.Unlock()
 	}
 	w.s.Retired.addTrash(d, due...)
+}
+
+// makeStray gives the folder a name that no start deletes, before its line is removed. The caller holds l.mu.
+func (w *Waiting) makeStray(l *waitingLog) error {
+	d, stray := l.dir, retired.Renamed(l.path, l.token, retired.StraySuffix)
+	if stray == l.path {
+		d.retired.strays.add(stray)
+		return nil
+	}
+	if err := d.fs.Rename(l.path, stray); err != nil {
+		return err
+	}
+	d.retired.strays.add(stray)
+	if w.s.o.Env.Warn != nil {
+		w.s.o.Env.Warn(ids.TopicPartition{}, "the replica of a deleted topic is kept as a stray, because the metadata may have lost its deletion",
+			errors.New(stray))
+	}
+	return d.fs.SyncDir(d.Path)
 }

@@ -24,6 +24,9 @@ const WaitingFile = privatefile.DeletedReplicas
 // noFolder is the token of a replica that never had a record.
 const noFolder = "-"
 
+// The numbers of fields in a line of an older release, and of this one.
+const oldFields, allFields = 11, 13
+
 // waitingLine is a line of WaitingFile.
 type waitingLine struct {
 	key                            ids.TopicIDPartition
@@ -33,6 +36,8 @@ type waitingLine struct {
 	// certain is set if `end` covers all that the replica has acknowledged. After a crash it is only a lower bound.
 	certain bool
 	newer   bool // see retired.Decision
+	// described is guarded by Waiting.mu; see retired.Waiting. Older releases neither write nor read it.
+	described ids.OffsetAndEpoch
 }
 
 // waitingDir is the part of Waiting that belongs to one log directory.
@@ -51,8 +56,10 @@ func (w *Waiting) save(d *Dir, more []*waitingLog) error {
 	var b []byte
 	list := append(w.in(d), more...)
 	for _, l := range list {
+		described := w.factsOf(l).Described
 		b = fmt.Appendln(b, l.key.Topic, l.key.Partition, l.token, l.deletedAt, l.closedAt,
-			int64(l.start), int64(l.flushed), int64(l.watermark), int64(l.end), l.certain, l.newer)
+			int64(l.start), int64(l.flushed), int64(l.watermark), int64(l.end), l.certain, l.newer,
+			int64(described.Offset), int32(described.Epoch))
 	}
 	d.retired.waiting.hasFolders.Store(slices.ContainsFunc(list, func(l *waitingLog) bool { return l.path != "" }))
 	err := partlog.ReplaceFile(d.fs, d.Path+"/"+WaitingFile, b)
@@ -69,10 +76,10 @@ func parseWaitingFile(text []byte) (lines []waitingLine, complete bool) {
 	for line := range strings.Lines(string(text)) {
 		var l waitingLine
 		var topic string
-		_, short := fmt.Sscan(line, &topic, &l.key.Partition, &l.token, &l.deletedAt, &l.closedAt,
-			&l.start, &l.flushed, &l.watermark, &l.end, &l.certain, &l.newer)
+		fields, _ := fmt.Sscan(line, &topic, &l.key.Partition, &l.token, &l.deletedAt, &l.closedAt,
+			&l.start, &l.flushed, &l.watermark, &l.end, &l.certain, &l.newer, &l.described.Offset, &l.described.Epoch)
 		id, invalid := ids.ParseUUID(topic)
-		if short != nil || invalid != nil {
+		if fields != oldFields && fields != allFields || invalid != nil {
 			complete = false
 			continue
 		}

@@ -52,6 +52,7 @@ type plan struct {
 
 	adopted, ambiguous, unknown []string // topics
 	unclean                     []string // topics that allowed unclean elections
+	deleted                     []string // topics that can return
 	moving                      []string // partitions
 }
 

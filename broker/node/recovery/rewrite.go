@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/gregorbroker/gregor/controller/image"
@@ -35,7 +36,24 @@ func (p *plan) rewrite() (err error) {
 		}
 		return true
 	})
-	return p.apply(changes)
+	return p.apply(append(changes, p.renewDeletedTopics()...))
+}
+
+// renewDeletedTopics lets the deleted topics wait for their whole time again. Nobody could undelete them without a quorum, and
+// the lost end of the log may have done so.
+func (p *plan) renewDeletedTopics() (changes []records.Record) {
+	for _, id := range p.image.DeletedIDs() {
+		t := p.image.Deleted(id)
+		if t == nil {
+			continue
+		}
+		t.Until += max(p.Now.UnixMilli()-t.At, 0)
+		res, value := image.DeletedResource(id), t.Values(image.DeletedKey, nil, nil)[image.DeletedKey]
+		changes = append(changes, &records.ConfigRecord{ResourceType: res.Type, ResourceName: res.Name, Name: image.DeletedKey, Value: &value})
+		p.deleted = append(p.deleted, t.Name)
+	}
+	slices.Sort(p.deleted)
+	return changes
 }
 
 func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }

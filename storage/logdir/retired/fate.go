@@ -89,11 +89,43 @@ const AnyEpoch = ids.LeaderEpoch(math.MaxInt32)
 // Status is what the metadata says about the undeletion of a replica.
 type Status struct {
 	State State
-	Name  string // of a topic that has returned
+	Name  string // set if the topic exists, and this broker has the replica
 	// Before is above all leader epochs of a topic that waits. A log with such an epoch was written after the topic had
 	// returned.
 	Before    ids.LeaderEpoch
 	DeletedAt int64 // ms
+	// Metadata is the position of the metadata that says all this.
+	Metadata ids.OffsetAndEpoch
+}
+
+// WentBack reports whether the metadata may lack a deletion that it had at an earlier position: the quorum was recovered
+// since, or its log is shorter. The position is zero if it is unknown.
+func (s Status) WentBack(from ids.OffsetAndEpoch) bool {
+	recovered := s.Metadata.Epoch-from.Epoch >= ids.RecoveryEpochGap/2 // the lost end of the log has used a few of these epochs
+	return from != ids.OffsetAndEpoch{} && (recovered || s.Metadata.Offset < from.Offset || s.Metadata.Epoch < from.Epoch)
+}
+
+// Waiting is what a broker knows about a folder that waits.
+type Waiting struct {
+	Newer bool // see Decision
+	// Described is a position of the metadata that had the deletion.
+	Described ids.OffsetAndEpoch
+}
+
+// Returns reports whether the folder is the replica of a topic that exists. If the metadata is from before the deletion, the
+// topic is back without an undeletion. In other metadata, gregor restore has used the id again.
+func (w Waiting) Returns(s Status) bool {
+	return s.State == Returned || s.Name != "" && s.WentBack(w.Described)
+}
+
+// Fate returns the fate of the folder when no undeletion needs it any more. Only a purge allows its deletion. That the
+// metadata lacks the deletion shows a purge only if the metadata has not gone back, and lacks the topic too.
+func (w Waiting) Fate(s Status) Fate {
+	unexplained := s.State == Unneeded && s.Name != ""
+	if w.Newer || unexplained || s.WentBack(w.Described) {
+		return Compare
+	}
+	return Delete
 }
 
 // State says whether an undeletion needs the folder of a replica.
@@ -192,14 +224,6 @@ func (d Decision) Suffix() string {
 		return DeleteSuffix
 	}
 	return StraySuffix
-}
-
-// AfterWaiting returns the fate of a folder that no undeletion needs any more. See Decision.Newer.
-func AfterWaiting(newer bool) Fate {
-	if newer { // nobody has asked to delete these records
-		return Compare
-	}
-	return Delete
 }
 
 // Unlisted returns the fate of a folder with DeleteSuffix that a starting broker does not find in its list of waiting

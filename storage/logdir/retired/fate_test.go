@@ -60,7 +60,7 @@ func brokenRule(d Departure, f Facts, got Decision) string {
 		"an undeletion finds the folder":                  needed && !copied && got.Fate != Wait,
 		"only the original of a topic that returns waits": got.Fate == Wait && (!f.Original || f.Status.State == Unneeded),
 		"a lost folder does not wait as an empty one":     got.Fate == Wait && !f.HasFolder && f.Watermark > 0,
-		"a purge keeps what was written after a return":   got.Fate == Wait && f.HasFolder && !purged && !sawIt && AfterWaiting(got.Newer) == Delete,
+		"a purge keeps what was written after a return":   got.Fate == Wait && f.HasFolder && !purged && !sawIt && (Waiting{Newer: got.Newer}).Fate(Status{}) == Delete,
 		"no server removes a folder that must stay":       (got.Fate >= Compare || got.Newer) != (got.Suffix() == StraySuffix),
 		"a folder without a topic id is never compared":   got.Fate == Compare && f.Topic.IsZero(),
 		"only a clean move eases the comparison":          got.Committed > 0 && (!covered || d.LastCopy || d.Cause != MovedWhileDown),
@@ -107,6 +107,31 @@ func TestFolderWithoutALineInTheList(t *testing.T) {
 	} {
 		if got := Unlisted(c.name, func() ids.TopicID { return c.topic }, c.complete); got != c.want {
 			t.Errorf("%+v: %d", c, got)
+		}
+	}
+}
+
+func TestOnlyAPurgeDeletesAWaitingFolder(t *testing.T) {
+	at := func(offset ids.Offset, epoch ids.LeaderEpoch) ids.OffsetAndEpoch {
+		return ids.OffsetAndEpoch{Offset: offset, Epoch: epoch}
+	}
+	for name, c := range map[string]struct {
+		described, now ids.OffsetAndEpoch
+		want           Fate
+	}{
+		"purged":                     {at(50, 3), at(90, 9), Delete},
+		"recovered":                  {at(50, 3), at(1e9, 1+ids.RecoveryEpochGap), Compare},
+		"a shorter log":              {at(50, 3), at(40, 4), Compare},
+		"an earlier epoch":           {at(50, 3), at(90, 2), Compare},
+		"recovered before":           {at(1e9, ids.RecoveryEpochGap), at(2e9, 1+ids.RecoveryEpochGap), Delete},
+		"listed by an older release": {at(0, 0), at(1e9, ids.RecoveryEpochGap), Delete},
+	} {
+		w, gone, exists := Waiting{Described: c.described}, Status{Metadata: c.now}, Status{Metadata: c.now, Name: "t"}
+		if got := w.Fate(gone); got != c.want || w.Returns(gone) {
+			t.Errorf("%s, without the topic: fate %d, want %d; returns: %v", name, got, c.want, w.Returns(gone))
+		}
+		if w.Fate(exists) != Compare || w.Returns(exists) != (c.want == Compare) {
+			t.Errorf("%s, with the topic: fate %d; returns: %v", name, w.Fate(exists), w.Returns(exists))
 		}
 	}
 }
