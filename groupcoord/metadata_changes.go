@@ -5,24 +5,35 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-// TopicsDeleted deletes the data that groups have stored for the given topics, such as committed
-// offsets.
+// TopicsDeleted deletes or keeps the data that groups have stored for the given topics, such as committed
+// offsets. SettleKeptOffsets must follow.
 func (s *Service) TopicsDeleted(topics []DeletedTopic) {
 	for _, p := range s.rt.Partitions() {
 		s.rt.Do(p, "", func(sh *shard, _ int64) runtime.Outcome {
 			var out []runtime.Record
 			var deleted []ids.TopicID
 			for _, t := range topics {
+				if t.CanReturn {
+					out = append(out, sh.offsets.Keep(t.Name, t.ID, true)...)
+					continue
+				}
 				if !t.Purged { // by then, another topic may have the name
 					out = append(out, sh.offsets.TopicDeleted(t.Name, t.ID)...)
 				}
-				if !t.CanReturn {
-					deleted = append(deleted, t.ID)
-				}
+				deleted = append(deleted, t.ID)
 			}
 			out = append(out, sh.share.TopicsDeleted(deleted)...)
-			return runtime.Outcome{Records: out, Split: true}
-		}, func(error) {}) // a shard that is loading needs no call: it compares topic ids when offsets are fetched
+			return sh.keeper.retrying(runtime.Outcome{Records: out})
+		}, func(error) {}) // a shard that is loading needs no call: it compares topic ids after the load, and when offsets are fetched
+	}
+}
+
+// SettleKeptOffsets must be called for the topics that were deleted, have returned, or were purged.
+func (s *Service) SettleKeptOffsets(topics []ids.TopicID) {
+	for _, p := range s.rt.Partitions() {
+		s.rt.Do(p, "", func(sh *shard, now int64) runtime.Outcome {
+			return sh.keeper.settle(topics, now)
+		}, func(error) {}) // a shard that is loading needs no call: it settles all topics after the load
 	}
 }
 

@@ -77,6 +77,9 @@ func (s *Service) fetchGroup(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFe
 					return fetchFailed(g, req.Version, bad.Code)
 				}
 			}
+			if sh.keeper.restores(g.Group) {
+				return fetchFailed(g, req.Version, kerr.CoordinatorLoadInProgress.Code)
+			}
 			out := sh.offsets.Fetch(known, committed != nil, req.RequireStable)
 			if known.Topics == nil && req.Version >= fetchByTopicID {
 				out.Topics = s.withIDs(out.Topics)

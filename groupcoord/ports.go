@@ -21,6 +21,10 @@ type Topics interface {
 	// Partitions returns the number of partitions of the topic with this name, 0 if there is
 	// none.
 	Partitions(name string) int32
+	// Find returns the name of the topic with this id, or reports whether it is deleted and can return.
+	Find(id ids.TopicID) (name string, waits bool)
+	// Deleted returns the topics that can return, and those that have returned under another name, with their former names.
+	Deleted() []DeletedTopic
 }
 
 // Caller identifies the client that sent a request. ClientID and Host are stored with the member and
@@ -48,6 +52,6 @@ type Caller struct {
 type DeletedTopic struct {
 	Name string
 	ID   ids.TopicID
-	// CanReturn keeps the states of share groups. Purged is set when the topic is reported again, because it can no longer return.
+	// CanReturn keeps offsets and the states of share groups. Purged is set when the topic is reported again, because it can no longer return.
 	CanReturn, Purged bool
 }

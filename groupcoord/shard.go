@@ -29,6 +29,7 @@ type shard struct {
 	modernKinds []modernKind
 
 	offsets        *offsets.Store
+	keeper         offsetKeeper
 	claims         claims.Table
 	settlements    settlements
 	loaded         bool
@@ -41,6 +42,7 @@ func newShard(partition int32, s *Service, image func() modern.Image) *shard {
 	sh := &shard{
 		s: s, partition: partition, cfg: &s.cfg, logger: s.logger, count: &s.count, image: image, offsets: offsets.New(),
 	}
+	sh.keeper = offsetKeeper{store: sh.offsets, topics: s.topics, hasOffsets: func(id string) bool { return sh.share.Get(id) == nil }}
 	for _, row := range kindTable {
 		k := row.create(sh)
 		sh.kinds = append(sh.kinds, k)
@@ -88,6 +90,9 @@ func (s *shard) Replay(e runtime.Entry, loading bool) error {
 		s.replayOffset(k, v, e)
 	case *records.LegacyOffsetCommitKey:
 		s.replayLegacyOffset(k, value, e)
+	case *records.KeptOffsetKey:
+		v, _ := value.(*records.KeptOffsetValue)
+		s.offsets.ReplayKept(*k, v)
 	case *records.ShareClaimKey:
 		v, _ := value.(*records.ShareClaimValue)
 		return s.claims.Replay(k, v, e.ProducerID)
@@ -169,6 +174,7 @@ func (s *shard) replayLegacyOffset(k *records.LegacyOffsetCommitKey, value recor
 // EndTransaction implements runtime.Machine.
 func (s *shard) EndTransaction(producerID int64, committed bool) {
 	s.offsets.EndTransaction(producerID, committed)
+	s.keeper.transactionEnded()
 	s.endClaims(producerID, committed)
 }
 
@@ -180,7 +186,9 @@ func (s *shard) Loaded(now int64) runtime.Outcome {
 	}
 	s.loaded = true
 	s.settleSoon(s.claims.Unsettled())
-	return s.classic.outcome(s.classic.Loaded(now), nil)
+	out := s.classic.outcome(s.classic.Loaded(now), nil)
+	out.Records = append(out.Records, s.keeper.keepMissed()...) // before the first request
+	return s.keeper.retrying(out)
 }
 
 // Deadline implements runtime.Machine.
@@ -192,6 +200,7 @@ func (s *shard) Deadline() (int64, bool) {
 	}
 	d.add(s.heldHeartbeats.deadline())
 	d.add(s.settlements.due.at, s.settlements.due.set)
+	d.add(s.keeper.due.at, s.keeper.due.set)
 	d.add(s.nextSweep())
 	return d.at, d.set
 }
@@ -225,6 +234,9 @@ func (s *shard) Expire(now int64) runtime.Outcome {
 	if d := s.settlements.due; d.set && d.at <= now {
 		return s.settleDue(now)
 	}
+	if d := s.keeper.due; d.set && d.at <= now {
+		return s.keeper.expire(now)
+	}
 	return s.sweepStep(now)
 }
 
@@ -235,6 +247,7 @@ func (s *shard) ShiftDeadlines(ms int64) {
 	}
 	s.heldHeartbeats.shift(ms)
 	s.settlements.shift(ms)
+	s.keeper.due.at += ms
 	s.sweep.next += ms
 }
 

@@ -4,7 +4,7 @@
 //
 //	replica.OnLeadership ─▶ Service.Lead / Resign
 //	replica.OnHighWatermark ─▶ Service.Committed
-//	image delta ─▶ Service.TopicsDeleted
+//	image delta ─▶ Service.TopicsDeleted, SettleKeptOffsets
 //
 // Invariant: topics are looked up in the current image each time; nothing is cached here.
 package coord
@@ -13,6 +13,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -118,6 +119,7 @@ func (g *Groups) Apply(d *image.Delta, img *image.Image) {
 		g.SettingsChanged()
 	}
 	var gone []groupcoord.DeletedTopic
+	settle := map[ids.TopicID]bool{}
 	for _, t := range d.Purged(img) {
 		gone = append(gone, groupcoord.DeletedTopic{Name: t.Name, ID: t.ID, Purged: true})
 	}
@@ -128,9 +130,20 @@ func (g *Groups) Apply(d *image.Delta, img *image.Image) {
 		for _, t := range changed.Deleted {
 			gone = append(gone, groupcoord.DeletedTopic{Name: t.Name, ID: t.ID, CanReturn: img.Deleted(t.ID) != nil || img.Returned(t.ID) != nil})
 		}
+		for _, c := range changed.Changed {
+			if c.Old == nil && (d.IsSnapshot() || img.Returned(c.New.ID) != nil) { // a snapshot may be from before the deletion
+				settle[c.New.ID] = true
+			}
+		}
 	}
 	if len(gone) > 0 {
 		g.TopicsDeleted(gone)
+	}
+	for _, t := range gone {
+		settle[t.ID] = true
+	}
+	if len(settle) > 0 {
+		g.SettleKeptOffsets(slices.Collect(maps.Keys(settle)))
 	}
 }
 
@@ -179,6 +192,28 @@ func (t topics) Partitions(name string) int32 {
 		return int32(len(x.Partitions))
 	}
 	return 0
+}
+
+// Find implements groupcoord.Topics. It uses one image for both results, because the topic may return at any moment.
+func (t topics) Find(id ids.TopicID) (name string, waits bool) {
+	img := t.image()
+	if x := img.Topics.ByID(id); x != nil {
+		return x.Name, false
+	}
+	return "", img.Deleted(id) != nil
+}
+
+// Deleted implements groupcoord.Topics.
+func (t topics) Deleted() (list []groupcoord.DeletedTopic) {
+	img := t.image()
+	for _, id := range img.DeletedIDs() {
+		if x := img.Deleted(id); x != nil {
+			list = append(list, groupcoord.DeletedTopic{Name: x.Name, ID: id, CanReturn: true})
+		} else if x := img.Returned(id); x != nil && x.Name != img.Topics.ByID(id).Name {
+			list = append(list, groupcoord.DeletedTopic{Name: x.Name, ID: id, CanReturn: true})
+		}
+	}
+	return list
 }
 
 // randomUUID returns a random UUID (version 4) in text form.

@@ -65,11 +65,7 @@ func commitRecord(dst []byte, group string, t *kmsg.OffsetCommitRequestTopic, p 
 	from := len(dst)
 	dst = appendKey(dst, offsetKey{group, t.Topic, p.Partition})
 	to := len(dst)
-	if expire != -1 {
-		dst = records.AppendValue(dst, &v, valueVersionExpiry)
-	} else {
-		dst = appendValue(dst, &v)
-	}
+	dst = appendValue(dst, &v)
 	return runtime.Record{Key: dst[from:to:to], Value: dst[to:len(dst):len(dst)]}, dst
 }
 

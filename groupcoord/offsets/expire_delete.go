@@ -40,9 +40,9 @@ func (s *Store) has(p offsetKey) bool {
 	return ok || s.unstable(p)
 }
 
-// DeleteAll returns the tombstones of all offsets of the group.
+// DeleteAll returns the tombstones of all offsets of the group, including the kept ones.
 func (s *Store) DeleteAll(group string) []runtime.Record {
-	var out []runtime.Record
+	out := s.kept.deleteGroup(group)
 	for _, topic := range s.topicsOf(group) {
 		for _, n := range s.groups[group][topic].sorted() {
 			out = append(out, tombstone(offsetKey{group, topic, n}))
@@ -113,25 +113,29 @@ func (a *Expiration) expired(c *Committed, now int64) bool {
 
 // TopicDeleted returns the tombstones of the offsets of a deleted topic. Offsets committed
 // for another topic of the same name remain.
-func (s *Store) TopicDeleted(name string, id ids.TopicID) []runtime.Record {
-	gone := map[offsetKey]struct{}{}
+func (s *Store) TopicDeleted(name string, id ids.TopicID) (out []runtime.Record) {
+	for _, p := range s.keysOf(name, func(c Committed) bool { return sameTopic(c.TopicID, id) }) {
+		out = append(out, tombstone(p))
+	}
+	return out
+}
+
+// keysOf returns the keys of a topic that have a matching offset, committed or pending, in order.
+func (s *Store) keysOf(name string, matches func(Committed) bool) []offsetKey {
+	found := map[offsetKey]struct{}{}
 	for _, group := range s.byTopic.Of(name) {
 		for n, c := range s.groups[group][name] {
-			if c.TopicID.IsZero() || c.TopicID == id {
-				gone[offsetKey{group, name, n}] = struct{}{}
+			if matches(c) {
+				found[offsetKey{group, name, n}] = struct{}{}
 			}
 		}
 	}
 	for _, places := range s.pending {
 		for p, c := range places {
-			if p.topic == name && (c.TopicID.IsZero() || c.TopicID == id) {
-				gone[p] = struct{}{}
+			if p.topic == name && matches(c) {
+				found[p] = struct{}{}
 			}
 		}
 	}
-	out := make([]runtime.Record, 0, len(gone))
-	for _, p := range slices.SortedFunc(maps.Keys(gone), compareKeys) {
-		out = append(out, tombstone(p))
-	}
-	return out
+	return slices.SortedFunc(maps.Keys(found), compareKeys)
 }

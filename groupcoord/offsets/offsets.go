@@ -56,6 +56,7 @@ type Store struct {
 	byTopic       modern.GroupIndex[string]         // groups with committed offsets
 	count         int
 	last          lastUsed // see partitionsOf
+	kept          keptOffsets
 }
 
 // New returns an empty store.
@@ -68,6 +69,9 @@ func New() *Store {
 
 // Len returns the number of committed offsets.
 func (s *Store) Len() int { return s.count }
+
+// Empty reports whether there are neither committed nor pending offsets.
+func (s *Store) Empty() bool { return s.count == 0 && len(s.pending) == 0 }
 
 // Has reports whether the group has committed or pending offsets.
 func (s *Store) Has(group string) bool { return s.groups[group] != nil || s.openByGroup[group] > 0 }

@@ -42,8 +42,12 @@ func appendKey(dst []byte, p offsetKey) []byte {
 	return wire.AppendInt32(dst, p.partition)
 }
 
-// appendValue appends the value in the latest version.
+// appendValue appends the value in the latest version that has its fields.
 func appendValue(dst []byte, v *records.OffsetCommitValue) []byte {
+	if v.ExpireTimestamp != -1 {
+		expiring := *v // only the copy moves to the heap
+		return records.AppendValue(dst, &expiring, valueVersionExpiry)
+	}
 	dst = wire.AppendInt16(dst, valueLatest)
 	dst = wire.AppendInt64(dst, int64(v.Offset))
 	dst = wire.AppendInt32(dst, int32(v.LeaderEpoch))

@@ -58,6 +58,7 @@ func (s *Store) removePending(p offsetKey, producer int64) {
 
 // EndTransaction applies the marker that ends the producer's transaction.
 func (s *Store) EndTransaction(producer int64, committed bool) {
+	s.kept.endTransaction(producer, committed)
 	for p, c := range s.pending[producer] {
 		s.removePending(p, producer)
 		if old, ok := s.Get(p.group, p.topic, p.partition); committed && (!ok || c.LogOffset > old.LogOffset) {

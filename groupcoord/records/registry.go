@@ -51,6 +51,8 @@ func newKey(key int16) Record {
 		return new(StreamsGroupTopologyKey)
 	case 10000:
 		return new(ShareClaimKey)
+	case 10001:
+		return new(KeptOffsetKey)
 	}
 	return nil
 }
@@ -104,6 +106,8 @@ func newValue(key int16) Record {
 		return new(StreamsGroupTopologyValue)
 	case 10000:
 		return new(ShareClaimValue)
+	case 10001:
+		return new(KeptOffsetValue)
 	}
 	return nil
 }

@@ -22,8 +22,8 @@ func newUndeleteCommand(o *client.Options) *cobra.Command {
 		Long: `Print from which brokers a deleted topic can return, and what may be lost. With
 --execute, bring it back. Repeat the command if it is interrupted.
 
-The topic keeps its id, and the records keep their offsets. Share groups continue
-where they were. The offsets of consumer groups do not return.`,
+The topic keeps its id, and the records keep their offsets. Consumer groups and
+share groups continue where they were.`,
 		Example: `  gregor topic undelete orders -b broker:9092
   gregor topic undelete orders --replace --execute
   gregor topic undelete orders --as orders-old --execute`,
@@ -67,7 +67,10 @@ func printUndeletion(t io.Writer, list []*topic.Undeletion) {
 		for _, x := range u.Transactions {
 			fmt.Fprintf(t, "%d\t%d\t%d\t%s\n", x.Partition, x.First, x.ProducerID, x.Outcome)
 		}
-		fmt.Fprintln(t, "\nWhat may be lost:\n- the offsets of consumer groups: stop the consumers, and set their offsets with 'gregor group reset' after the return")
+		fmt.Fprintln(t, "\nGroups get their offsets back with the topic. Start their consumers afterwards.")
+		if len(u.Losses) > 0 || u.Replaces != "" || u.As != u.Topic {
+			fmt.Fprintln(t, "\nWhat may be lost:")
+		}
 		for _, loss := range u.Losses {
 			fmt.Fprintln(t, "-", loss)
 		}
