@@ -106,6 +106,24 @@ func TestS3OtherDocumentConfirmsNoDeletion(t *testing.T) {
 	wantError(t, store.Delete(t.Context(), "a", "b"), "check the endpoint")
 }
 
+func TestS3QuietDeletionWithoutADocument(t *testing.T) {
+	for _, c := range []struct {
+		status int
+		body   string
+	}{{http.StatusOK, ""}, {http.StatusNoContent, ""}, {http.StatusOK, " \n"}, {http.StatusOK, `<?xml version="1.0" encoding="UTF-8"?>` + "\n"}} {
+		server, store := startS3(t)
+		must(t, put(t, store, "a", nil))
+		requests := failFirst(server, 1, func(w http.ResponseWriter, r *http.Request) {
+			must(t, server.Objects.Delete(r.Context(), "a"))
+			w.WriteHeader(c.status)
+			fmt.Fprint(w, c.body)
+		})
+		if err := store.Delete(t.Context(), "a", "b"); err != nil || requests.Load() != 1 {
+			t.Errorf("%d %q: %d requests: %v", c.status, c.body, requests.Load(), err)
+		}
+	}
+}
+
 func TestLongRetryAfterDoesNotEndTheRetries(t *testing.T) {
 	var requests atomic.Int32
 	for _, store := range everyService(t, serve(t, func(w http.ResponseWriter, r *http.Request) {

@@ -6,6 +6,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -24,6 +25,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/gregorbroker/gregor/internal/backoff"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/storage/objects"
 )
 
@@ -38,7 +40,8 @@ type amazon struct {
 	client       *client
 	credentials  *awsKeys // nil for anonymous access
 	bucket       string
-	endpoint     *url.URL // nil for Amazon's
+	endpoint     *url.URL                   // nil for Amazon's
+	variant      s3.EndpointResolverOptions // FIPS and dual stack
 	pathStyle    bool
 	storageClass types.StorageClass // empty for the bucket's default
 	// region may change once the store has named the bucket's, unless the user has fixed it.
@@ -55,6 +58,7 @@ type amazon struct {
 func (s *amazon) newSDK() *s3.Client {
 	o := s3.Options{
 		Region: *s.region.Load(), HTTPClient: s.client, UsePathStyle: s.pathStyle, Retryer: retry.NewStandard(s3Retries),
+		EndpointOptions: s.variant,
 		// By default the SDK sends a checksum after the body, in an encoding that many compatible servers refuse or store.
 		RequestChecksumCalculation:   aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation:   aws.ResponseChecksumValidationWhenRequired,
@@ -195,18 +199,30 @@ func withMD5(stack *middleware.Stack) error {
 	return smithyhttp.AddContentChecksumMiddleware(stack)
 }
 
-// withDeleteResult keeps the page of a proxy from counting as a deletion without errors.
+// withDeleteResult keeps the page of a proxy from counting as a deletion without errors. Some servers send no document if
+// a quiet deletion has no errors, which the SDK would take for a broken response.
 func (s *amazon) withDeleteResult(o *s3.Options) {
+	const noErrors = "<DeleteResult/>"
 	o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-		return s.client.doChecked(r, func(document []byte) error {
+		empty := false
+		response, err := s.client.doChecked(r, func(document []byte) error {
 			var root struct{ XMLName xml.Name }
-			if xml.Unmarshal(document, &root) != nil || root.XMLName.Local != "DeleteResult" && root.XMLName.Local != "Error" {
+			empty = emptyDocument.MatchString(string(document))
+			isResult := xml.Unmarshal(document, &root) == nil && (root.XMLName.Local == "DeleteResult" || root.XMLName.Local == "Error")
+			if !empty && !isResult {
 				return errors.New("the store did not confirm the deletion: check the endpoint")
 			}
 			return nil
 		})
+		if empty {
+			response.Body, response.ContentLength = io.NopCloser(strings.NewReader(noErrors)), int64(len(noErrors))
+		}
+		return response, err
 	})
 }
+
+// emptyDocument matches white space and an XML declaration, which servers send to keep a connection alive.
+var emptyDocument = lazyregexp.New(`^\s*(<\?xml[^>]*\?>\s*)?$`)
 
 // deleteBatch returns the keys that the server has not deleted. Single requests then retry them or get their errors.
 func (s *amazon) deleteBatch(ctx context.Context, keys []string) (left []string, err error) {

@@ -179,10 +179,18 @@ func (s awsSources) fromWebIdentity() awsSource {
 	if file == "" {
 		return awsSource{}
 	}
-	service := sts.New(sts.Options{Region: s.region, HTTPClient: s.client.forCredentials(), BaseEndpoint: optional(s.Variable("AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"))},
-		sts.WithAPIOptions(requireKeys))
+	service := sts.New(s.stsOptions(), sts.WithAPIOptions(requireKeys))
 	return awsSource{name, stscreds.NewWebIdentityRoleProvider(service, s.Variable("AWS_ROLE_ARN"), tokenFile{file, s.Secrets},
 		func(o *stscreds.WebIdentityRoleOptions) { o.RoleSessionName = s.Variable("AWS_ROLE_SESSION_NAME") })}
+}
+
+// stsOptions says how to reach the service that gives out the credentials of roles.
+func (s awsSources) stsOptions() sts.Options {
+	options := awsOptions{s.Settings, s.profile}
+	_, address := options.endpoint("sts")
+	o := sts.Options{Region: s.region, HTTPClient: s.client.forCredentials(), BaseEndpoint: optional(address)}
+	o.EndpointOptions.UseFIPSEndpoint, o.EndpointOptions.UseDualStackEndpoint = options.variant("sts", address != "")
+	return o
 }
 
 // requireKeys fails a call of STS whose response has no credentials. The SDK's providers would panic.

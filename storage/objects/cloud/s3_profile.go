@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/aws/smithy-go/logging"
 	"github.com/aws/smithy-go/middleware"
 
@@ -30,7 +31,8 @@ type awsProfile struct {
 	name                  string
 	variable              string // that names the profile; empty for the default
 	configFiles, keyFiles []string
-	err                   error // it counts only if the credentials come from the profile
+	options               map[string]string // see readSection
+	err                   error             // it counts only if the credentials come from the profile
 }
 
 func readAWSProfile(s *objects.Settings) awsProfile {
@@ -52,7 +54,8 @@ func (p awsProfile) read() awsProfile {
 	p.SharedConfig, p.err = config.LoadSharedConfigProfile(context.Background(), p.name, func(o *config.LoadSharedConfigOptions) {
 		o.ConfigFiles, o.CredentialsFiles = p.configFiles, p.keyFiles
 	})
-	lines := p.readLines()
+	lines := readSection(slices.Concat(p.configFiles, p.keyFiles), p.name, "profile "+p.name)
+	p.options = lines
 	p.Region, p.RoleARN = cmp.Or(p.Region, lines["region"]), cmp.Or(p.RoleARN, lines["role_arn"])
 	keys := aws.Credentials{AccessKeyID: lines["aws_access_key_id"], SecretAccessKey: lines["aws_secret_access_key"], SessionToken: lines["aws_session_token"]}
 	switch {
@@ -73,27 +76,48 @@ func (p awsProfile) read() awsProfile {
 
 var iniComment = lazyregexp.New(`(^|\s)[#;].*`)
 
-// readLines is for profiles that the SDK skips or refuses: after a byte order mark, without the word "profile" in the
-// config file, or with an option of another tool such as retry_mode=legacy.
-func (p awsProfile) readLines() map[string]string {
+// readSection returns the keys of the sections with one of the titles. A key that is indented below `s3 =` gets the prefix "s3.".
+// It also reads profiles that the SDK skips or refuses: after a byte order mark, without the word "profile" in the config file,
+// or with an option of another tool such as retry_mode=legacy.
+func readSection(files []string, titles ...string) map[string]string {
 	found := map[string]string{}
-	for _, name := range slices.Concat(p.configFiles, p.keyFiles) {
+	for _, name := range files {
 		text, _ := textfile.ReadFile(name) // a service may be denied its home folder
-		inside, lines := false, map[string]string{}
-		for line := range strings.Lines(string(text)) {
-			line = strings.TrimSpace(iniComment.ReplaceAllString(line, ""))
-			if strings.HasPrefix(line, "[") {
-				inside = line == "["+p.name+"]" || line == "[profile "+p.name+"]"
-			} else if i := strings.IndexAny(line, "=:"); inside && i > 0 {
-				lines[strings.TrimSpace(line[:i])] = unquote(strings.TrimSpace(line[i+1:]))
-			}
-		}
+		lines := parseSection(string(text), titles)
 		if lines["aws_access_key_id"] != "" {
 			delete(found, "aws_session_token") // it belongs to the keys of the other file
 		}
 		maps.Copy(found, lines)
 	}
 	return found
+}
+
+func parseSection(text string, titles []string) map[string]string {
+	lines := map[string]string{}
+	inside, parent, parentIndent := false, "", 0
+	for line := range strings.Lines(text) {
+		indent := len(line) - len(strings.TrimLeft(line, " \t"))
+		line = strings.TrimSpace(iniComment.ReplaceAllString(line, ""))
+		if strings.HasPrefix(line, "[") {
+			title := strings.Join(strings.Fields(strings.Trim(line, "[]")), " ")
+			inside, parent = slices.Contains(titles, title), ""
+			continue
+		}
+		i := strings.IndexAny(line, "=:")
+		if !inside || i <= 0 {
+			continue
+		}
+		key, value := strings.TrimSpace(line[:i]), unquote(strings.TrimSpace(line[i+1:]))
+		switch {
+		case parent != "" && indent > parentIndent:
+			lines[parent+"."+key] = value
+		case value == "":
+			lines[key], parent, parentIndent = "", key, indent
+		default:
+			lines[key], parent = value, ""
+		}
+	}
+	return lines
 }
 
 func unquote(text string) string {
@@ -116,11 +140,16 @@ func (s awsSources) fromProfile() awsSource {
 	if !s.profile.hasCredentials() {
 		return awsSource{}
 	}
-	return awsSource{"the AWS profile " + s.profile.name, aws.CredentialsProviderFunc(s.retrieveFromProfile)}
+	var variant sts.EndpointResolverOptions
+	if s.profile.RoleARN != "" || s.profile.SSORoleName != "" {
+		variant = s.stsOptions().EndpointOptions
+	}
+	retrieve := func(ctx context.Context) (aws.Credentials, error) { return s.retrieveFromProfile(ctx, variant) }
+	return awsSource{"the AWS profile " + s.profile.name, aws.CredentialsProviderFunc(retrieve)}
 }
 
 // retrieveFromProfile reads the files again, because somebody may have replaced them.
-func (s awsSources) retrieveFromProfile(ctx context.Context) (keys aws.Credentials, err error) {
+func (s awsSources) retrieveFromProfile(ctx context.Context, variant sts.EndpointResolverOptions) (keys aws.Credentials, err error) {
 	switch p := s.profile.read(); {
 	case p.err != nil:
 		err = p.err
@@ -131,7 +160,7 @@ func (s awsSources) retrieveFromProfile(ctx context.Context) (keys aws.Credentia
 	case cmp.Or(p.RoleARN, p.SSORoleName, p.LoginSession) == "":
 		keys, err = processcreds.NewProviderCommand(credentialProcess(p.CredentialProcess)).Retrieve(ctx)
 	default:
-		keys, err = s.retrieveRole(ctx)
+		keys, err = s.retrieveRole(ctx, variant)
 	}
 	if _, is := errors.AsType[*processcreds.ProviderError](err); is { // that error may quote the output, with its keys
 		err = errors.New("credential_process failed or printed no valid credentials: run its command by hand")
@@ -151,8 +180,9 @@ func (line credentialProcess) NewCommand(ctx context.Context) (*exec.Cmd, error)
 	return cmd, err
 }
 
-func (s awsSources) retrieveRole(ctx context.Context) (aws.Credentials, error) {
+func (s awsSources) retrieveRole(ctx context.Context, variant sts.EndpointResolverOptions) (aws.Credentials, error) {
 	loaded, err := config.LoadDefaultConfig(ctx, config.WithSharedConfigProfile(s.profile.name), config.WithRegion(s.region),
+		config.WithUseFIPSEndpoint(variant.UseFIPSEndpoint), config.WithUseDualStackEndpoint(variant.UseDualStackEndpoint),
 		config.WithSharedConfigFiles(s.profile.configFiles), config.WithSharedCredentialsFiles(s.profile.keyFiles),
 		config.WithHTTPClient(s.buildableClient()), config.WithLogger(logging.Nop{}), config.WithAPIOptions([]func(*middleware.Stack) error{requireKeys}),
 		config.WithEndpointCredentialOptions(func(o *endpointcreds.Options) { o.HTTPClient = s.client.forCredentials() }),

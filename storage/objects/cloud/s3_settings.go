@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/x509"
 	"net/netip"
+	"path/filepath"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -23,13 +24,15 @@ func openS3(set *objects.Settings) objects.Store {
 	}
 	s.region.Store(&region)
 	s.regionFixed = set.Text("s3.region") != ""
-	s.readEndpoint(set)
+	options := awsOptions{set, profile}
+	s.readEndpoint(set, options)
+	s.variant.UseFIPSEndpoint, s.variant.UseDualStackEndpoint = options.variant("s3", s.endpoint != nil)
 	// Compatible servers differ in their support for CRCs, so by default they get the slower MD5.
 	s.sendCRC = set.Boolean("aws.checksum.check.enabled", s.endpoint == nil)
 	if set.Boolean("s3.legacy.md5.plugin.enabled", false) {
 		s.sendCRC = false
 	}
-	s.readTrust(set)
+	s.readTrust(set, options)
 	s.credentials = awsSources{set, s.client, profile, region, s.endpoint != nil && isLoopback(s.endpoint)}.keys()
 	s.sdk = s.newSDK()
 	name := "s3://" + s.bucket
@@ -52,19 +55,21 @@ func readStorageClass(set *objects.Settings) types.StorageClass {
 	return types.StorageClass(class)
 }
 
-func (s *amazon) readEndpoint(set *objects.Settings) {
+func (s *amazon) readEndpoint(set *objects.Settings, options awsOptions) {
 	const key = "s3.endpoint.url"
 	s.endpoint = set.Endpoint(set.Name(key), set.Text(key))
 	// The plugin puts the bucket into the host name of any endpoint. Otherwise only Amazon's hosts get it, because other
 	// servers need a wildcard in DNS for that.
 	virtualHost := s.endpoint != nil && !set.FromURL(key)
 	if s.endpoint == nil {
-		s.endpoint = set.Endpoint(set.FirstVariable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"))
+		s.endpoint = set.Endpoint(options.endpoint("s3"))
+		style := options.profile.options["s3.addressing_style"]
+		virtualHost = style == "virtual" || s.endpoint == nil && style != "path"
 	}
 	// A bucket with a dot does not match a certificate's wildcard.
 	fitsHost := strings.Trim(s.bucket, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
 	if s.endpoint == nil {
-		s.pathStyle = set.Boolean("s3.path.style.access.enabled", false) || !fitsHost
+		s.pathStyle = set.Boolean("s3.path.style.access.enabled", !virtualHost) || !fitsHost
 		return
 	}
 	_, notAnAddress := netip.ParseAddr(s.endpoint.Hostname())
@@ -72,16 +77,27 @@ func (s *amazon) readEndpoint(set *objects.Settings) {
 	s.signBodies = s.endpoint.Scheme == "http" && !isLoopback(s.endpoint)
 }
 
-func (s *amazon) readTrust(set *objects.Settings) {
+func (s *amazon) readTrust(set *objects.Settings, options awsOptions) {
 	trust := s.client.transport.TLSClientConfig
 	trust.InsecureSkipVerify = !set.Boolean("aws.certificate.check.enabled", true)
-	if name := set.Variable("AWS_CA_BUNDLE"); name != "" {
-		certificates, err := textfile.ReadFile(name)
-		trust.RootCAs = x509.NewCertPool()
-		if err != nil {
-			set.Fail("AWS_CA_BUNDLE: %w: name a file with certificates in PEM", err)
-		} else if !trust.RootCAs.AppendCertsFromPEM(certificates) {
-			set.Fail("AWS_CA_BUNDLE: %s has no certificate: name a file with certificates in PEM", name)
-		}
+	option, name := options.value("AWS_CA_BUNDLE", "ca_bundle")
+	if name == "" {
+		return
+	}
+	if rest, inHome := strings.CutPrefix(name, "~/"); inHome {
+		name = filepath.Join(set.Variable("HOME", "USERPROFILE"), rest)
+	}
+	certificates, err := textfile.ReadFile(name)
+	trust.RootCAs = x509.NewCertPool()
+	// A profile serves other tools too, and they read its file only for TLS.
+	unused := option != "AWS_CA_BUNDLE" && (trust.InsecureSkipVerify || s.endpoint != nil && s.endpoint.Scheme == "http")
+	switch valid := trust.RootCAs.AppendCertsFromPEM(certificates); {
+	case valid:
+	case unused:
+		trust.RootCAs = nil
+	case err != nil:
+		set.Fail("%s: %w: name a file with certificates in PEM", option, err)
+	default:
+		set.Fail("%s: %s has no certificate: name a file with certificates in PEM", option, name)
 	}
 }
