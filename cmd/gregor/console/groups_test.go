@@ -229,7 +229,7 @@ func TestGroupsOfAllKindsShowTheirMembers(t *testing.T) {
 	stopApp := start("app", "orders")
 	start("waits", "absent")
 
-	b.await("/groups", "old classic Stable 1", "new consumer Stable 1 –", "app streams Stable 1", "waits streams Not ready 1")
+	b.await("/groups", "old classic Stable 1", "new consumer Stable 1 0", "app streams Stable 1", "waits streams Not ready 1")
 	b.await("/topics/orders/groups", "old classic", "new consumer", "app streams").lacks("waits")
 	for _, name := range []string{"old", "new"} {
 		lag := b.await(groupPath("/group", name), markup+" 127.0.0.1", "Last rebalance")
@@ -240,7 +240,7 @@ func TestGroupsOfAllKindsShowTheirMembers(t *testing.T) {
 	}
 	outdated.finish().has("nothing was changed", "it has members")
 	b.get(groupPath("/group", "waits")).has("Not ready: the source topic absent is missing")
-	b.await(groupPath("/group/tasks", "app"), "0_1 orders – client-m1", "1_0 app-keys-repartition – client-m1").click("Members").has("process-m1 east:8080 zone=east 4 active")
+	b.await(groupPath("/group/tasks", "app"), "0_1 orders 0 client-m1", "1_0 app-keys-repartition 0 client-m1").click("Members").has("process-m1 east:8080 zone=east 4 active")
 
 	c.must(stopApp())
 	b.await(groupPath("/group/delete", "app"), "Also delete its changelogs").submit("internal", "on").
@@ -355,7 +355,7 @@ func TestLargeResetFitsIntoArguments(t *testing.T) {
 	}
 }
 
-func TestGroupIsNotCaughtUpWhereItsLagIsUnknown(t *testing.T) {
+func TestGroupIsNotCaughtUpWhereItHasNoOffset(t *testing.T) {
 	t.Parallel()
 	c := startGroupCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "orders", Partitions: 2, Configs: keptForever}}})
 	c.write(c.cl, "orders", 0, "read", 1)
@@ -364,13 +364,47 @@ func TestGroupIsNotCaughtUpWhereItsLagIsUnknown(t *testing.T) {
 	c.commit("stuck", "orders", 1)
 	c.must(c.client(kgo.ConsumerGroup("stuck"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit()).PollFetches(c.ctx).Err())
 	b := open(t, c.Cluster, "")
-	b.await(groupPath("/group", "stuck"), "orders 0 1 1 0", "orders 1 – 1").has("0 in 1 of 2 partitions", "Records may wait in 1 partition").lacks("Caught up")
+	b.await(groupPath("/group", "stuck"), "orders 0 1 1 0", "orders 1 – 1 1 1 d").has("1 in 2 partitions; 1 of the records").lacks("Caught up")
 	for _, list := range []string{"/groups?q=stuck", "/groups?q=stuck&sort=lag", "/topics/orders/groups?q=stuck"} {
-		b.await(list, "stuck", "Stable 1 0 0 s").lacks("Caught up")
+		b.await(list, "stuck", "Stable 1 1 1 without offset 1 d").lacks("Caught up")
 	}
 	c.commit("unused", "orders", 1, 1)
 	b.await("/groups?q=unused", "Caught up")
 	b.await("/groups?q=ahead", "ahead offsets only Empty 0 0 0 s").has("After the end").lacks("Caught up")
+}
+
+// A consumer that has stopped after 500 of 6,000 records has an offset in only one partition.
+func TestLagIncludesThePartitionsWithoutAnOffset(t *testing.T) {
+	t.Parallel()
+	c := startGroupCluster(t, gregortest.ClusterOptions{Nodes: 3, Topics: []gregortest.Topic{{Name: "orders", Partitions: 120, Configs: keptForever}, {Name: "hidden"}},
+		Users: []gregortest.User{{Name: "admin", Super: true}, {Name: "watcher"}},
+		ACLs:  append(allowedOnAll("watcher", "Group", "Describe"), gregortest.ACL{User: "watcher", Operation: "Describe", Resource: "Topic", Name: "orders"})})
+	writeRecords(t, c.cl, "orders", numberedRecords(805, 1)...)
+	spread := numberedRecords(5195+100, 100)
+	for _, r := range spread {
+		r.Partition++
+	}
+	writeRecords(t, c.cl, "orders", spread...)
+	expired := kadm.Offsets{}
+	for p := range int32(100) {
+		expired.AddOffset("orders", p+1, 1, -1)
+	}
+	_, err := kadm.NewClient(c.cl).DeleteRecords(c.ctx, expired)
+	c.must(err)
+	c.write(c.cl, "hidden", 0, "x", 1)
+	c.commit("stopped", "orders", 500)
+	c.commit("slow", "orders", slices.Concat([]int64{0}, slices.Repeat([]int64{53}, 100))...)
+	c.must(c.client(kgo.ConsumerGroup("fresh"), kgo.ConsumeTopics("orders", "hidden"), kgo.DisableAutoCommit()).PollFetches(c.ctx).Err())
+
+	for user, fresh := range map[string]string{"admin": "6,001 6,001", "watcher": "6,000 6,000"} {
+		b := open(t, c.Cluster, user)
+		b.await("/groups", "stopped offsets only Empty 0 5,500 5,195 without offset", "slow offsets only Empty 0 805", "Stable 1 "+fresh+" without offset").lacks("AUTHORIZATION")
+		b.await("/topics/orders/groups", "Empty 0 5,500 5,195", "Stable 1 6,000 6,000")
+		b.await("/group?name=stopped", "Lag in records 5,500 in 101 partitions; 5,195 of", "orders 0 500 805 305", "orders 1 – 53 52").lacks("deleted")
+		if sorted := b.await("/groups?sort=-lag", "5,500").text(); strings.Index(sorted, "stopped") > strings.Index(sorted, "slow") {
+			t.Errorf("the list is not sorted by the whole lag: %s", sorted)
+		}
+	}
 }
 
 // A blank after group.id in a properties file makes another group.

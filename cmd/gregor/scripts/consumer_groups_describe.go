@@ -56,14 +56,16 @@ func printGroupState(c *call, r *group.Report, rows int) bool {
 }
 
 func printOffsets(c *call, r *group.Report) {
-	if !printGroupState(c, r, len(r.Partitions)) {
+	// Kafka's script counts nothing where the group has no offset, and shows such a partition only if it has a member.
+	partitions := slices.DeleteFunc(slices.Clone(r.Partitions), func(p group.Partition) bool { return p.Committed < 0 && p.Member == "" })
+	if !printGroupState(c, r, len(partitions)) {
 		return
 	}
 	members := map[string]group.Member{}
 	for _, m := range r.Members {
 		members[m.ID] = m
 	}
-	partitions := slices.Clone(r.Partitions) // sorted by the member's number of partitions, highest first; partitions without a member come last
+	// They are sorted by the member's number of partitions, highest first; partitions without a member come last
 	slices.SortStableFunc(partitions, func(a, b group.Partition) int {
 		return cmp.Or(cmp.Compare(members[b.Member].Partitions, members[a.Member].Partitions), cmp.Compare(a.Member, b.Member),
 			cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -71,6 +73,9 @@ func printOffsets(c *call, r *group.Report) {
 	rows := [][]string{{"GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}}
 	for _, p := range partitions {
 		m := members[p.Member]
+		if p.Committed < 0 {
+			p.Lag = -1
+		}
 		rows = append(rows, []string{r.Group, p.Topic, fmt.Sprint(p.Partition), human.Dash(p.Committed), human.Dash(p.End), human.Dash(p.Lag),
 			human.OrDash(m.ID), human.OrDash(m.Host), human.OrDash(m.Client)})
 	}

@@ -93,7 +93,7 @@ func TestDescribeStreamsGroup(t *testing.T) {
 		func(g *describedStreams) bool { return streamsmember.Runs(1)(g) && g.TopologyDescription != nil })
 
 	p.run("group list").want(0, `\napp +streams +streams +Stable +4\nwaits +streams +streams +NotReady +-\n$`, `^$`)
-	p.run("group describe app waits").want(0, `\napp +streams +Stable +\d+ +sticky +1 +1 +4\n(?s:.*)\n1 +2 +1 +app-keys-repartition\n\nTASK.*\n0_0 +2 +m1 +- +- +-\n0_1 +2 +m1 .*\n1_0 +0 +m1 .*\n1_1 +- +m1 .*\n`+
+	p.run("group describe app waits").want(0, `\napp +streams +Stable +\d+ +sticky +1 +1 +4\n(?s:.*)\n1 +2 +1 +app-keys-repartition\n\nTASK.*\n0_0 +2 +m1 +- +- +-\n0_1 +2 +m1 .*\n1_0 +0 +m1 .*\n1_1 +0 +m1 .*\n`+
 		`\nMEMBER.*\nm1 +process-m1 +\S+ +east:8080 +\d+ +4 +0 +0 +zone=east\n\nREBALANCE(?s:.*)\nNot ready: the source topic absent is missing`, `^$`)
 	p.run("group describe app -o json").want(0, `"partitions":4,"pending":0,"process":"process-m1","endpoint":"east:8080","tags":\{"zone":"east"\},"active":4.*`+
 		`"tasks":\[\{"id":"0_0","subtopology":"0","partition":0,"lag":2,"active":\{"member":"m1","lag":-1\},"standbys":\[\],"warmups":\[\],"movesTo":""\}`, `^$`)

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"maps"
 	"slices"
 )
 
@@ -47,30 +46,30 @@ func Describe(ctx context.Context, cl *kgo.Client, name string) (*Report, error)
 	}
 	for topic, owned := range own {
 		for p := range owned {
-			tp := ids.TopicPartition{Topic: topic, Partition: p}
-			if _, ok := committed.offsets[tp]; !ok {
-				committed.offsets[tp] = admin.Offset{Offset: -1}
-			}
+			committed.addUncommitted(ids.TopicPartition{Topic: topic, Partition: p})
 		}
 	}
-	partitions := slices.SortedFunc(maps.Keys(committed.offsets), ids.TopicPartition.Compare)
-	topics, err := admin.DescribeTopicsOf(ctx, cl, partitions)
+	logs, err := readLogs(ctx, cl, committed)
 	if err != nil {
 		return nil, failed(name, err)
 	}
-	partitions = slices.DeleteFunc(partitions, func(tp ids.TopicPartition) bool { return isDeleted(topics.Err(tp.Topic)) })
+	progress, _ := committed.progress(logs) // its error is among those of the partitions
+	r.Lag, r.Uncommitted = progress.Lag, progress.Uncommitted
 	var all []error
-	ends, unknown := topics.ListOffsets(ctx, cl, partitions, admin.LogEnd), map[ids.TopicPartition]bool{}
-	for _, tp := range partitions {
-		r.add(tp, own[tp.Topic][tp.Partition], committed.offsets[tp].Offset, ends[tp].Offset)
-		if err := cmp.Or(committed.offsets[tp].Err, ends[tp].Err); err != nil {
+	unknown := map[ids.TopicPartition]bool{}
+	for _, p := range progress.Partitions {
+		tp := ids.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+		p.Member = own[p.Topic][p.Partition]
+		if isUnused := p.Committed < 0 && p.Lag == 0 && p.Member == ""; !isUnused {
+			r.Partitions = append(r.Partitions, p)
+		}
+		if err := cmp.Or(committed.offsets[tp].Err, logs[tp].err); err != nil {
 			all, unknown[tp] = append(all, failed(name, admin.PartitionError(tp, err))), true
 		}
 	}
 	if r.Streams != nil {
 		r.addTaskLags(unknown)
 	}
-	r.Lag, _ = committed.lag(ends) // its error is among those of the partitions
 	return r, admin.Partial(errors.Join(all...))
 }
 
@@ -194,13 +193,4 @@ func (r *Report) history(tags *kmsg.Tags) error {
 		r.KeepsRebalances, r.Rebalances = true, list
 	}
 	return err
-}
-
-// add adds a partition to the report. Offsets that are not known are -1.
-func (r *Report) add(tp ids.TopicPartition, member string, committed, end int64) {
-	p := Partition{Topic: tp.Topic, Partition: tp.Partition, Committed: committed, End: end, Lag: -1, Member: member}
-	if p.Committed >= 0 && p.End >= 0 {
-		p.Lag = max(p.End-p.Committed, 0)
-	}
-	r.Partitions = append(r.Partitions, p)
 }

@@ -22,9 +22,11 @@ type Listed struct {
 	Type     string `json:"type"` // classic, consumer, share or streams; empty for brokers before 3.8
 	Protocol string `json:"protocol"`
 	State    string `json:"state"`
-	// Lag is the sum for all partitions with a committed offset. It is -1 if there is none, as in a share group, and
-	// if the lag of a partition is not known.
+	// Lag is the sum for all partitions of the topics in which the group has an offset or a member. It is -1 if there is
+	// none, as in a share group, and if the lag of a partition is not known.
 	Lag int64 `json:"lag"`
+	// Uncommitted is the part of Lag in partitions without a committed offset, which count from the start of their logs.
+	Uncommitted int64 `json:"uncommitted"`
 
 	coordinator int32
 }
@@ -49,7 +51,7 @@ func List(ctx context.Context, cl *kgo.Client) ([]Listed, error) {
 			continue
 		}
 		for _, g := range resp.Groups {
-			out = append(out, Listed{g.Group, g.GroupType, g.ProtocolType, g.GroupState, -1, shard.Meta.NodeID})
+			out = append(out, Listed{g.Group, g.GroupType, g.ProtocolType, g.GroupState, -1, 0, shard.Meta.NodeID})
 		}
 	}
 	slices.SortFunc(out, func(a, b Listed) int { return cmp.Compare(a.Group, b.Group) })
@@ -60,39 +62,14 @@ func List(ctx context.Context, cl *kgo.Client) ([]Listed, error) {
 // ListWithLag is List with the lag of each group that commits offsets.
 func ListWithLag(ctx context.Context, cl *kgo.Client) ([]Listed, error) {
 	list, unlisted := List(ctx, cl)
-	var names []string
-	for _, g := range list {
-		if !g.IsShare() {
-			names = append(names, g.Group)
-		}
-	}
-	progress, err := ReadProgress(ctx, cl, names, "")
+	committing := slices.DeleteFunc(slices.Clone(list), func(g Listed) bool { return g.IsShare() })
+	progress, err := ReadProgress(ctx, cl, committing, "")
 	for i := range list {
 		if p, ok := progress[list[i].Group]; ok {
-			list[i].Lag = p.Lag
+			list[i].Lag, list[i].Uncommitted = p.Lag, p.Uncommitted
 		}
 	}
 	return list, errors.Join(unlisted, err)
-}
-
-// lag returns the value of Listed.Lag and Report.Lag, and an error of the committed offsets. Deleted partitions have no end.
-func (c committedOffsets) lag(ends map[ids.TopicPartition]admin.Offset) (int64, error) {
-	if c.err != nil && !errors.Is(c.err, kerr.GroupIDNotFound) {
-		return -1, c.err
-	}
-	sum, counted, known := int64(0), false, true
-	for tp, at := range c.offsets {
-		if at.Err != nil {
-			return -1, admin.PartitionError(tp, at.Err)
-		}
-		if end, exists := ends[tp]; exists && at.Offset >= 0 {
-			sum, counted, known = sum+max(end.Offset-at.Offset, 0), true, known && end.Err == nil
-		}
-	}
-	if !counted || !known {
-		return -1, nil
-	}
-	return sum, nil
 }
 
 // OfType returns the state of each group of a type, such as share, that a broker coordinates.

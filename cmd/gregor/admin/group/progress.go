@@ -1,89 +1,156 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin"
-	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"maps"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // Progress is how far a group has read.
 type Progress struct {
-	Lag        int64       // as Listed.Lag
-	Partitions []Partition // those with a committed offset, in no order, and without their members
+	Lag, Uncommitted int64       // as in Listed
+	Partitions       []Partition // sorted, and without their members
+	Membership       *Membership // nil if it is not known
 }
 
-// ReadProgress returns an entry for each group, also after an error. It counts only one topic, unless that is "".
-// It asks each broker once for the committed offsets and once for the log ends.
-func ReadProgress(ctx context.Context, cl *kgo.Client, names []string, topic string) (map[string]Progress, error) {
-	out := make(map[string]Progress, len(names))
-	committed, read := fetchCommitted(ctx, cl, names...), map[ids.TopicPartition]bool{}
+// ReadProgress returns an entry for each group, also after an error. The groups come from List, and must not be share groups.
+// It counts only one topic, unless that is "". The number of its requests does not grow with that of the groups.
+func ReadProgress(ctx context.Context, cl *kgo.Client, list []Listed, topic string) (map[string]Progress, error) {
+	var names []string
+	for _, g := range list {
+		names = append(names, g.Group)
+	}
+	members, undescribed := memberships(ctx, cl, list)
+	committed := fetchCommitted(ctx, cl, names...)
 	for name, c := range committed {
-		out[name] = Progress{Lag: -1}
-		maps.DeleteFunc(c.offsets, func(tp ids.TopicPartition, _ admin.Offset) bool { return topic != "" && tp.Topic != topic })
-		for tp := range c.offsets {
-			read[tp] = true
-		}
-	}
-	partitions := slices.SortedFunc(maps.Keys(read), ids.TopicPartition.Compare)
-	topics, err := admin.DescribeTopicsOf(ctx, cl, partitions)
-	if err != nil {
-		return out, err
-	}
-	partitions = slices.DeleteFunc(partitions, func(tp ids.TopicPartition) bool { return isDeleted(topics.Err(tp.Topic)) })
-	var all []error
-	ends := topics.ListOffsets(ctx, cl, partitions, admin.LogEnd)
-	for _, tp := range partitions {
-		all = append(all, admin.PartitionError(tp, ends[tp].Err))
-	}
-	for _, name := range names {
-		var r Report
-		for tp, at := range committed[name].offsets {
-			if end, exists := ends[tp]; exists {
-				r.add(tp, "", at.Offset, end.Offset)
+		for read, assigned := range members[name].Topics {
+			for _, id := range assigned {
+				c.addUncommitted(ids.TopicPartition{Topic: read, Partition: id})
 			}
 		}
-		lag, err := committed[name].lag(ends)
-		out[name], all = Progress{lag, r.Partitions}, append(all, failed(name, err))
+		maps.DeleteFunc(c.offsets, func(tp ids.TopicPartition, _ admin.Offset) bool { return topic != "" && tp.Topic != topic })
+	}
+	logs, err := readLogs(ctx, cl, slices.Collect(maps.Values(committed))...)
+	all := []error{undescribed, err}
+	for _, tp := range slices.SortedFunc(maps.Keys(logs), ids.TopicPartition.Compare) {
+		if !logs[tp].isHidden() {
+			all = append(all, admin.PartitionError(tp, logs[tp].err))
+		}
+	}
+	out := make(map[string]Progress, len(names))
+	for _, name := range names {
+		p, err := committed[name].progress(logs)
+		if m, ok := members[name]; ok {
+			p.Membership = &m
+		}
+		out[name], all = p, append(all, failed(name, err))
 	}
 	return out, errors.Join(all...)
 }
 
-// CountUncommitted returns, for each group, the number of assigned partitions that were written to and have no committed
-// offset. Progress.Lag does not include their records. It counts only one topic, unless that is "".
-func CountUncommitted(ctx context.Context, cl *kgo.Client, members map[string]Membership, progress map[string]Progress, topic string) (map[string]int, error) {
-	readers := map[ids.TopicPartition][]string{}
-	for name, m := range members {
-		committed := map[ids.TopicPartition]bool{}
-		for _, p := range progress[name].Partitions {
-			committed[ids.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = true
-		}
-		for read, assigned := range m.Topics {
-			for _, id := range assigned {
-				if tp := (ids.TopicPartition{Topic: read, Partition: id}); !committed[tp] && (topic == "" || read == topic) {
-					readers[tp] = append(readers[tp], name)
-				}
-			}
-		}
+// addUncommitted adds the offset -1 for a partition, unless it has an entry.
+func (c committedOffsets) addUncommitted(tp ids.TopicPartition) {
+	if _, ok := c.offsets[tp]; !ok {
+		c.offsets[tp] = admin.Offset{Offset: -1}
 	}
-	if len(readers) == 0 {
-		return nil, nil
+}
+
+// logRange has the offsets of a log, which are -1 if they are not known. The start is read only for a group without an offset.
+type logRange struct {
+	start, end int64
+	err        error
+}
+
+// isHidden reports whether the user may not describe the topic. The assignment of a classic group names it nevertheless.
+func (l logRange) isHidden() bool { return errors.Is(l.err, kerr.TopicAuthorizationFailed) }
+
+// readLogs returns the logs of the groups' topics, without deleted ones. It adds the other partitions of these topics to the
+// groups: a consumer that is slow or has stopped has never committed in some.
+func readLogs(ctx context.Context, cl *kgo.Client, groups ...committedOffsets) (map[ids.TopicPartition]logRange, error) {
+	names := map[string]bool{}
+	for _, c := range groups {
+		maps.Copy(names, c.topics())
 	}
-	partitions := slices.SortedFunc(maps.Keys(readers), ids.TopicPartition.Compare)
-	topics, err := admin.DescribeTopicsOf(ctx, cl, partitions)
+	topics, err := admin.DescribeTopics(ctx, cl, slices.AppendSeq([]string{}, maps.Keys(names)))
 	if err != nil {
 		return nil, err
 	}
-	counts := map[string]int{}
-	for tp, end := range topics.ListOffsets(ctx, cl, partitions, admin.LogEnd) {
-		if end.Offset > 0 {
-			for _, name := range readers[tp] {
-				counts[name]++
+	all, uncommitted := map[ids.TopicPartition]bool{}, map[ids.TopicPartition]bool{}
+	for _, c := range groups {
+		for name := range c.topics() {
+			for _, tp := range topics.Partitions(name) {
+				c.addUncommitted(tp)
+			}
+		}
+		for tp, at := range c.offsets {
+			if isDeleted(topics.Err(tp.Topic)) {
+				continue
+			}
+			all[tp] = true
+			if at.Offset < 0 {
+				uncommitted[tp] = true
 			}
 		}
 	}
-	return counts, nil
+	starts := topics.ListOffsets(ctx, cl, slices.Collect(maps.Keys(uncommitted)), admin.LogStart)
+	logs := make(map[ids.TopicPartition]logRange, len(all))
+	for tp, end := range topics.ListOffsets(ctx, cl, slices.Collect(maps.Keys(all)), admin.LogEnd) {
+		l := logRange{start: -1, end: end.Offset, err: cmp.Or(end.Err, starts[tp].Err)}
+		if uncommitted[tp] {
+			l.start = starts[tp].Offset
+		}
+		logs[tp] = l
+	}
+	return logs, nil
+}
+
+func (c committedOffsets) topics() map[string]bool {
+	names := map[string]bool{}
+	for tp := range c.offsets {
+		names[tp.Topic] = true
+	}
+	return names
+}
+
+// progress returns the lag of a group and its sorted partitions, and an error of the committed offsets.
+func (c committedOffsets) progress(logs map[ids.TopicPartition]logRange) (out Progress, err error) {
+	if c.err != nil && !errors.Is(c.err, kerr.GroupIDNotFound) {
+		return Progress{Lag: -1}, c.err
+	}
+	counted, known := false, true
+	for _, tp := range slices.SortedFunc(maps.Keys(c.offsets), ids.TopicPartition.Compare) {
+		at := c.offsets[tp]
+		err = cmp.Or(err, admin.PartitionError(tp, at.Err))
+		log, exists := logs[tp]
+		if !exists {
+			continue
+		}
+		p := Partition{Topic: tp.Topic, Partition: tp.Partition, Committed: at.Offset, End: log.end, Lag: -1}
+		switch {
+		case at.Offset < 0 && log.isHidden():
+		case at.Err != nil || log.end < 0 || at.Offset < 0 && log.start < 0:
+			known = false
+		case at.Offset < 0:
+			p.Lag = max(log.end-log.start, 0)
+			out.Uncommitted += p.Lag
+		default:
+			p.Lag = max(log.end-at.Offset, 0)
+		}
+		if p.Lag >= 0 {
+			out.Lag, counted = out.Lag+p.Lag, true
+		}
+		out.Partitions = append(out.Partitions, p)
+	}
+	if !counted || !known || err != nil {
+		out.Lag, out.Uncommitted = -1, 0
+	}
+	return out, err
 }

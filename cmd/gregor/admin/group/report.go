@@ -1,7 +1,7 @@
 // Package group shows, resets and deletes consumer groups and streams groups, and lists the groups of all types. It works
 // with every broker, but only gregor returns the history of rebalances.
 //
-//	list     → ListGroups, OffsetFetch, ListOffsets
+//	list     → ListGroups, the three below for groups with members, OffsetFetch, ListOffsets
 //	describe → ConsumerGroupDescribe, DescribeGroups or StreamsGroupDescribe; OffsetFetch, ListOffsets
 //	reset    → the same, then OffsetCommit
 //	delete   → ListGroups, DeleteGroups
@@ -21,7 +21,8 @@ type Report struct {
 	Epoch           int32                  `json:"epoch"` // group epoch; -1 for a classic group
 	Assignor        string                 `json:"assignor"`
 	Coordinator     int32                  `json:"coordinator"`
-	Lag             int64                  `json:"lag"` // as Listed.Lag
+	Lag             int64                  `json:"lag"`         // as in Listed
+	Uncommitted     int64                  `json:"uncommitted"` // as in Listed
 	Partitions      []Partition            `json:"partitions"`
 	Members         []Member               `json:"members"`
 	Rebalances      []extensions.Rebalance `json:"rebalances"`        // latest rebalances, the oldest first; empty if the server is not gregor
@@ -35,8 +36,8 @@ type Report struct {
 // Rebalance is one rebalance of a group.
 type Rebalance = extensions.Rebalance
 
-// Partition is the progress of a group in a partition. Committed and Lag are -1 if the group has no
-// committed offset.
+// Partition is the progress of a group in a partition. Without a committed offset, Committed is -1, and Lag
+// counts from the start of the log. End and Lag are -1 if they are not known.
 type Partition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`

@@ -31,8 +31,9 @@ func Command() *cobra.Command {
   gregor group reset payments --to earliest --execute`,
 		&cobra.Command{
 			Use: "list", Short: "List the groups of a cluster with their lag", Args: command.NoArgs,
-			Long: `Lists the groups of all types. LAG is the sum for the partitions with a committed offset. A dash
-means that there is none, or that an error follows. 'gregor share list' has the lag of share groups.`,
+			Long: `Lists the groups of all types. LAG is the sum for the topics in which a group has an offset or a member.
+A partition without a committed offset counts from its start; "uncommitted" in JSON is that part. A dash
+means that there is no such topic, or that an error follows. 'gregor share list' has the lag of share groups.`,
 			Example: "  gregor group list -b broker:9092 -o json",
 			RunE:    func(cmd *cobra.Command, _ []string) error { return client.Show(cmd, &o, group.ListWithLag, printList) },
 		},
@@ -46,7 +47,7 @@ func newDescribeCommand(o *client.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "describe GROUP...", Short: "Show the state, members, lag and latest rebalances of groups",
 		Long: `Shows the state of groups, and for each partition the committed offset, the lag and
-the owner. A dash as LAG means that no offset is committed, or that an error follows.
+the owner. Without a committed offset, LAG counts from the start of the partition.
 PENDING marks members that wait for partitions. The last eight rebalances
 follow, each with its reason, its duration and the members that it waited for. Only
 gregor has this history, and it is empty after the group's coordinator has moved.

@@ -79,10 +79,10 @@ func (g describedGroup) membersByID() map[string]group.Member {
 }
 
 func showLag(r *web.Request, g describedGroup) templ.Component {
-	l := groupLag(g.Group, "", group.Progress{Lag: g.Lag, Partitions: g.Partitions})
+	l := groupLag(g.Group, "", group.Progress{Lag: g.Lag, Uncommitted: g.Uncommitted, Partitions: g.Partitions})
 	measure(r, l)
 	ageOf := func(p group.Partition) age {
-		return l.times.inPartition(position(p.Topic, p.Partition, p.Committed), p.Lag)
+		return l.times.inPartition(firstUnread(p), p.Lag)
 	}
 	rows, paging := web.List(r, g.Partitions, nil, web.Orders[group.Partition]{
 		"topic": func(a, b group.Partition) int { return cmp.Compare(a.Topic, b.Topic) },
@@ -98,14 +98,14 @@ func showLag(r *web.Request, g describedGroup) templ.Component {
 func (g describedGroup) countDeleted(r *web.Request) (n int64) {
 	var lagging []ids.TopicPartition
 	for _, p := range g.Partitions {
-		if p.Lag > 0 {
+		if p.Lag > 0 && p.Committed >= 0 {
 			lagging = append(lagging, ids.TopicPartition{Topic: p.Topic, Partition: p.Partition})
 		}
 	}
 	topics, _ := admin.DescribeTopicsOf(r.Context(), r.Client, lagging)
 	starts := topics.ListOffsets(r.Context(), r.Client, lagging, admin.LogStart)
 	for _, p := range g.Partitions {
-		if p.Lag > 0 {
+		if p.Lag > 0 && p.Committed >= 0 {
 			n += max(starts[ids.TopicPartition{Topic: p.Topic, Partition: p.Partition}].Offset-p.Committed, 0)
 		}
 	}
@@ -114,16 +114,11 @@ func (g describedGroup) countDeleted(r *web.Request) (n int64) {
 
 func (g describedGroup) lagNote() string {
 	if g.Lag < 0 && g.problem == nil {
-		return "No offset is committed for a topic that you may see"
+		return "The group reads no topic that you may see"
 	}
-	all, committed := web.Count(len(g.Partitions), "partition", "partitions"), 0
-	for _, p := range g.Partitions {
-		if p.Committed >= 0 {
-			committed++
-		}
-	}
-	if g.Lag >= 0 && committed < len(g.Partitions) {
-		return "in " + web.Number(committed) + " of " + all + "; the rest has no committed offset"
+	all := web.Count(len(g.Partitions), "partition", "partitions")
+	if g.Uncommitted > 0 {
+		return "in " + all + "; " + web.Number(g.Uncommitted) + " of the records are in those without a committed offset"
 	}
 	return "in " + all
 }

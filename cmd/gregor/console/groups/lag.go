@@ -24,8 +24,8 @@ type lag struct {
 	times    recordTimes // of the unread positions
 	samples  []sample    // the last is the present
 
-	uncommitted int  // partitions that have a member and were written to, but have no committed offset
-	afterEnd    bool // a committed offset is after the end of its log
+	uncommitted int64 // the records in partitions without a committed offset
+	afterEnd    bool  // a committed offset is after the end of its log
 }
 
 // age is the age of the oldest unread record.
@@ -40,15 +40,17 @@ func position(topic string, partition int32, offset int64) group.Position {
 	return group.Position{TopicPartition: ids.TopicPartition{Topic: topic, Partition: partition}, Offset: ids.Offset(offset)}
 }
 
+// firstUnread returns the committed offset of a partition with a lag, or the start of its log if there is none.
+func firstUnread(p group.Partition) group.Position {
+	return position(p.Topic, p.Partition, p.End-p.Lag)
+}
+
 // groupLag returns the lag of a group in one topic, or in all for "". The partitions are those of this topic.
 func groupLag(name, topic string, progress group.Progress) *lag {
-	l := &lag{series: seriesKey{name, topic}, records: progress.Lag}
+	l := &lag{series: seriesKey{name, topic}, records: progress.Lag, uncommitted: progress.Uncommitted}
 	for _, p := range progress.Partitions {
 		if p.Lag > 0 {
-			l.unread = append(l.unread, position(p.Topic, p.Partition, p.Committed))
-		}
-		if p.Committed < 0 && p.End > 0 {
-			l.uncommitted++
+			l.unread = append(l.unread, firstUnread(p))
 		}
 		l.afterEnd = l.afterEnd || p.End >= 0 && p.Committed > p.End
 	}

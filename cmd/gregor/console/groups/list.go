@@ -69,45 +69,34 @@ func lagsOf(rows []*row) (lags []*lag) {
 	return lags
 }
 
-// addLags sets the lag of groups in one topic, or in all for "". It returns their committed offsets.
+// addLags sets the members of groups, and their lag in one topic, or in all for "". It returns their progress.
 func addLags(r *web.Request, rows []*row, topic string) (map[string]group.Progress, error) {
-	progress, err := group.ReadProgress(r.Context(), r.Client, namesOf(rows), topic)
-	for _, g := range rows {
-		g.lag = groupLag(g.Group, topic, progress[g.Group])
-	}
-	return progress, err
-}
-
-// addMembers sets the number of members of groups, and completes the lags of addLags. It returns which topics they read.
-func addMembers(r *web.Request, rows []*row, progress map[string]group.Progress, topic string) (map[string]group.Membership, error) {
 	var listed []group.Listed
 	for _, g := range rows {
 		listed = append(listed, g.Listed)
 	}
-	found, err := group.Memberships(r.Context(), r.Client, listed)
-	uncommitted, uncounted := group.CountUncommitted(r.Context(), r.Client, found, progress, topic)
+	progress, err := group.ReadProgress(r.Context(), r.Client, listed, topic)
 	for _, g := range rows {
-		if m, ok := found[g.Group]; ok {
-			g.members, g.lag.uncommitted = m.Members, uncommitted[g.Group]
+		g.lag = groupLag(g.Group, topic, progress[g.Group])
+		if m := progress[g.Group].Membership; m != nil {
+			g.members = m.Members
 		}
 	}
-	return found, errors.Join(err, uncounted)
+	return progress, err
 }
 
 func listGroups(r *web.Request) (web.View, error) {
 	all, _, unlisted := listAll(r)
-	var progress map[string]group.Progress
 	var unread error
 	if sortsByLag(r) {
-		progress, unread = addLags(r, all, "")
+		_, unread = addLags(r, all, "")
 	}
 	rows, paging := web.List(r, all, (*row).searchText, rowOrders)
 	if !sortsByLag(r) {
-		progress, unread = addLags(r, rows, "")
+		_, unread = addLags(r, rows, "")
 	}
-	_, undescribed := addMembers(r, rows, progress, "")
 	measure(r, lagsOf(rows)...)
-	err := web.Explained(r, "group list", errors.Join(unlisted, unread, undescribed))
+	err := web.Explained(r, "group list", errors.Join(unlisted, unread))
 	return web.View{Title: "Groups", Body: groupList(r, rows, paging, err)}, nil
 }
 
@@ -122,10 +111,12 @@ func listReaders(r *web.Request) (web.View, error) {
 	}
 	groups, queues, unlisted := listAll(r)
 	progress, unread := addLags(r, groups, topic)
-	members, undescribed := addMembers(r, groups, progress, topic)
 	groups = slices.DeleteFunc(groups, func(g *row) bool {
-		_, reads := members[g.Group].Topics[topic]
-		return !reads && len(progress[g.Group].Partitions) == 0
+		p, reads := progress[g.Group], false
+		if p.Membership != nil {
+			_, reads = p.Membership.Topics[topic]
+		}
+		return !reads && len(p.Partitions) == 0
 	})
 
 	reports, unsummarized := share.Summarize(r.Context(), r.Client, namesOf(queues))
@@ -136,6 +127,6 @@ func listReaders(r *web.Request) (web.View, error) {
 
 	rows, paging := web.List(r, slices.SortedFunc(slices.Values(slices.Concat(groups, queues)), rowOrders["name"]), (*row).searchText, rowOrders)
 	measure(r, lagsOf(rows)...)
-	err = web.Explained(r, "group list", errors.Join(unlisted, unread, undescribed, unsummarized))
+	err = web.Explained(r, "group list", errors.Join(unlisted, unread, unsummarized))
 	return web.View{Title: topic, Parents: []web.Link{web.Topics}, Body: readerList(r, topic, rows, paging, err)}, nil
 }

@@ -80,8 +80,6 @@ func (l *lag) trend() Trend {
 		return Trend{web.Unknown, "", web.Plain}
 	case l.age.noRecord && l.afterEnd:
 		return Trend{"After the end", "A committed offset is after the end of its log, so the group may skip records.", web.Warning}
-	case l.age.noRecord && l.uncommitted > 0:
-		return Trend{web.Unknown, "Records may wait in " + web.Count(l.uncommitted, "partition", "partitions") + " without a committed offset", web.Plain}
 	case l.age.noRecord:
 		return caughtUp
 	}
