@@ -32,8 +32,8 @@ func ParseConfigs(pairs []string) (map[string]*string, error) {
 	return set, nil
 }
 
-// ResultCreated and ResultDeleted are results of changes, as JSON shows them.
-const ResultCreated, ResultDeleted = "created", "deleted"
+// ResultCreated, ResultExists and ResultDeleted are results of changes, as JSON shows them.
+const ResultCreated, ResultExists, ResultDeleted = "created", "exists", "deleted"
 
 // Topic is a topic as gregor topic shows it. Its JSON names must not change, because scripts use them.
 type Topic struct {

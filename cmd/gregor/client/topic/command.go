@@ -2,7 +2,6 @@
 package topic
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -50,34 +49,6 @@ func Command() *cobra.Command {
 	return cmd
 }
 
-func newCreateCommand(o *client.Options, named cobra.PositionalArgs) *cobra.Command {
-	var partitions int32
-	var replicas int16
-	var configs []string
-	cmd := &cobra.Command{
-		Use: "create TOPIC...", Short: "Create topics, and wait up to 3 s until all brokers know them", Args: named,
-		Example: "  gregor topic create orders --partitions 12 --replicas 3 --config cleanup.policy=compact -b broker:9092",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("partitions") && partitions < 1 && partitions != -1 || cmd.Flags().Changed("replicas") && replicas < 1 && replicas != -1 {
-				return human.Usage("--partitions and --replicas must be at least 1; omit them for the broker's defaults")
-			}
-			set, err := topic.ParseConfigs(configs)
-			if err != nil {
-				return human.Usage("--config %v", err)
-			}
-			return eachTopic(cmd, o, args, human.Result(command.DryRun(cmd), topic.ResultCreated), "", func(ctx context.Context, cl *kgo.Client, name string) error {
-				spec := topic.Spec(name, cmp.Or(partitions, -1), cmp.Or(replicas, -1), set)
-				_, err := topic.Create(ctx, cl, spec, topic.How{ValidateOnly: command.DryRun(cmd)})
-				return err
-			})
-		},
-	}
-	cmd.Flags().Int32Var(&partitions, "partitions", 0, "`number` of partitions (default: the broker's num.partitions)")
-	cmd.Flags().Int16Var(&replicas, "replicas", 0, "`number` of replicas of each partition (default: the broker's default.replication.factor)")
-	cmd.Flags().StringArrayVar(&configs, "config", nil, "`key=value` to set for the topic; may be given several times")
-	return command.Acts(cmd)
-}
-
 func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobra.CompletionFunc) *cobra.Command {
 	var to int
 	cmd := &cobra.Command{
@@ -96,12 +67,12 @@ func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobr
 			if client.WarnOfInternalTopics(cmd, args...) {
 				question = "Add partitions to an internal topic?"
 			}
-			return eachTopic(cmd, o, args, fmt.Sprintf("%s %d partitions", has, to), question, func(ctx context.Context, cl *kgo.Client, name string) error {
+			return eachTopic(cmd, o, args, question, func(ctx context.Context, cl *kgo.Client, name string) (string, error) {
 				err := topic.Grow(ctx, cl, name, int32(to), topic.How{ValidateOnly: command.DryRun(cmd)})
 				if err == nil {
 					grown = append(grown, name)
 				}
-				return err
+				return fmt.Sprintf("%s %d partitions", has, to), err
 			})
 		},
 	}
@@ -109,30 +80,31 @@ func newGrowCommand(o *client.Options, named cobra.PositionalArgs, complete cobr
 	return command.Acts(cmd)
 }
 
-// eachTopic changes topics one after another, and prints a line for each. It goes on after an error.
-func eachTopic(cmd *cobra.Command, o *client.Options, names []string, done, question string, change func(context.Context, *kgo.Client, string) error) error {
+// eachTopic changes topics one after another, and prints the result of each. It goes on after an error.
+func eachTopic(cmd *cobra.Command, o *client.Options, names []string, question string, change func(context.Context, *kgo.Client, string) (string, error)) error {
 	return o.Run(func(cl *kgo.Client) error {
 		if question != "" {
 			if err := o.Confirm(cmd.Context(), cmd, cl, question); err != nil {
 				return err
 			}
 		}
-		var last string
+		last := map[string]string{} // the last topic with each result
 		_, err := client.Each(names, func(ctx context.Context, cl *kgo.Client, name string) (_ any, err error) {
-			if err := change(ctx, cl, name); err != nil {
+			done, err := change(ctx, cl, name)
+			if err != nil {
 				return nil, fmt.Errorf("topic %s: %w", name, err)
 			}
-			last = name
+			last[done] = name
 			if o.JSON() {
 				return nil, command.JSON(cmd.OutOrStdout(), []map[string]string{{"topic": name, "result": done}})
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, done)
 			return nil, err
 		})(cmd.Context(), cl)
-		if done == topic.ResultCreated && last != "" {
-			admin.AwaitTopic(cmd.Context(), cl, last) // brokers learn of topics in the order of their creation
-		} else if done == topic.ResultDeleted && last != "" && !cmd.Flags().Changed("purge") {
-			admin.AwaitDeletion(cmd.Context(), cl, last) // so that the next command finds it among the deleted topics
+		if name := last[topic.ResultCreated]; name != "" {
+			admin.AwaitTopic(cmd.Context(), cl, name) // brokers learn of topics in the order of their creation
+		} else if name := last[topic.ResultDeleted]; name != "" && !cmd.Flags().Changed("purge") {
+			admin.AwaitDeletion(cmd.Context(), cl, name) // so that the next command finds it among the deleted topics
 		}
 		return err
 	})

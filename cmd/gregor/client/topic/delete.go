@@ -35,16 +35,17 @@ If several topics have or had the name, choose one with --id.`,
 			if purge {
 				question += " With --purge this cannot be undone."
 			}
-			return eachTopic(cmd, o, args, human.Result(dryRun, topic.ResultDeleted), question, func(ctx context.Context, cl *kgo.Client, name string) error {
+			done := human.Result(dryRun, topic.ResultDeleted)
+			return eachTopic(cmd, o, args, question, func(ctx context.Context, cl *kgo.Client, name string) (string, error) {
 				switch {
 				case purge:
-					return topic.PurgeNamed(ctx, cl, name, id, dryRun)
+					return done, topic.PurgeNamed(ctx, cl, name, id, dryRun)
 				case dryRun:
 					found, err := admin.DescribeTopics(ctx, cl, []string{name})
-					return cmp.Or(err, found.Err(name))
+					return done, cmp.Or(err, found.Err(name))
 				}
 				results, err := topic.Delete(ctx, cl, []string{name}, 0)
-				return cmp.Or(err, admin.ResultOf(results, name))
+				return done, cmp.Or(err, admin.ResultOf(results, name))
 			})
 		},
 	}
