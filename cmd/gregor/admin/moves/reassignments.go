@@ -104,18 +104,27 @@ func Reassign(ctx context.Context, r kmsg.Requestor, targets map[Key][]int32, ke
 
 // electPreferred makes the first replica of partitions their leader. It returns the errors of single partitions.
 func electPreferred(ctx context.Context, r kmsg.Requestor, all []Key) (map[Key]error, error) {
-	refused := map[Key]error{}
-	for keys := range slices.Chunk(all, maxChanges) {
-		results, err := Elect(ctx, r, keys, false)
-		if err != nil {
-			return nil, fmt.Errorf("elect the preferred leaders: %w", err)
-		}
-		maps.Copy(refused, results)
+	refused, err := ElectEach(ctx, r, all, false)
+	if err != nil {
+		return nil, fmt.Errorf("elect the preferred leaders: %w", err)
 	}
 	maps.DeleteFunc(refused, func(_ Key, err error) bool {
 		return err == nil || errors.Is(err, kerr.ElectionNotNeeded) || errors.Is(err, kerr.UnknownTopicOrPartition)
 	})
 	return refused, nil
+}
+
+// ElectEach is Elect for any number of partitions; nil means none. After an error it returns the results so far.
+func ElectEach(ctx context.Context, r kmsg.Requestor, all []Key, unclean bool) (map[Key]error, error) {
+	out := map[Key]error{}
+	for keys := range slices.Chunk(all, maxChanges) {
+		results, err := Elect(ctx, r, keys, unclean)
+		if err != nil {
+			return out, err
+		}
+		maps.Copy(out, results)
+	}
+	return out, nil
 }
 
 // Elect asks for the preferred leaders of some partitions; nil means all that need it. An unclean election instead

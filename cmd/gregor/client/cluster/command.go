@@ -22,7 +22,7 @@ import (
 // Command returns gregor cluster.
 func Command() *cobra.Command {
 	var o client.Options
-	cmd := command.Group("cluster", "Show brokers and features, and balance, drain and remove brokers",
+	cmd := command.Group("cluster", "Show brokers and features, elect leaders, and balance, drain and remove brokers",
 		`  gregor cluster brokers -b broker:9092
   gregor cluster balance --execute -b broker:9092
   gregor cluster drain 4 --execute -b broker:9092`,
@@ -41,7 +41,7 @@ func Command() *cobra.Command {
 			},
 		},
 		newUpgradeCommand(&o),
-		newBalanceCommand(&o), newDrainCommand(&o), newMovesCommand(&o), newWaitCommand(&o),
+		newBalanceCommand(&o), newDrainCommand(&o), newMovesCommand(&o), newElectCommand(&o), newWaitCommand(&o),
 		newUnregisterCommand(&o), newUnregisterControllerCommand(&o))
 	o.Register(cmd)
 	return cmd
