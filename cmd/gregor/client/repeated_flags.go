@@ -8,18 +8,15 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 )
 
-const (
-	aclFlags   = "topic group transactional-id delegation-token user host"
-	quotaFlags = "user client-id ip"
-)
+const quotaFlags = "user client-id ip"
 
 // namingFlags has, for each command, the flags with a single value that name what the command works on. All their values
 // count. Other such flags are settings, whose last value overrides earlier ones.
 var namingFlags = map[string]string{
-	"acl allow":       aclFlags,
-	"acl deny":        aclFlags,
-	"acl list":        aclFlags + " principal",
-	"acl remove":      aclFlags,
+	"acl allow":       "host",
+	"acl deny":        "host",
+	"acl list":        "host principal",
+	"acl remove":      "host",
 	"logdir cordon":   "broker",
 	"logdir move":     "broker",
 	"logdir uncordon": "broker",

@@ -101,14 +101,19 @@ func PlanAdd(ctx context.Context, cl kmsg.Requestor, entries []kmsg.CreateACLsRe
 	return out, nil
 }
 
-// PlanRemove returns what Remove would.
-func PlanRemove(ctx context.Context, cl kmsg.Requestor, filters []Filter) (out []Entry, _ error) {
+// ListEach returns the entries that any of the filters matches, each once. Remove would remove these.
+func ListEach(ctx context.Context, cl kmsg.Requestor, filters []Filter) (out []Entry, _ error) {
+	seen := map[Entry]bool{}
 	for _, f := range filters {
 		found, err := List(ctx, cl, f)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, slices.DeleteFunc(found, func(e Entry) bool { return slices.Contains(out, e) })...)
+		for _, e := range found {
+			if !seen[e] {
+				seen[e], out = true, append(out, e)
+			}
+		}
 	}
 	return out, nil
 }

@@ -20,7 +20,13 @@ func Ineffective(ctx context.Context, cl *kgo.Client, who string) string {
 	if strings.HasPrefix(who, principal.User+":") {
 		return ""
 	}
-	switch v := brokerSettings(ctx, cl); {
+	return ineffective(brokerSettings(ctx, cl), who)
+}
+
+// ineffective is Ineffective for brokers with the settings v.
+func ineffective(v map[string]string, who string) string {
+	switch {
+	case strings.HasPrefix(who, principal.User+":"):
 	case !strings.HasPrefix(v[prop.AuthorizerClassName.Name()], kafkasClasses), !strings.HasPrefix(v[prop.PrincipalBuilderClass.Name()], kafkasClasses):
 	case !principal.IsGroup(who):
 		return who + " matches nobody: begin it with exactly User: or Group:"

@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,90 +19,37 @@ import (
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 )
 
-// resource has the flags that select the resource of an entry.
-type resource struct {
-	topic, group, transactionalID, token, user, host string
-	cluster, prefixed                                bool
-}
-
-func (r *resource) register(f *pflag.FlagSet) {
-	f.StringVar(&r.topic, "topic", "", "a `topic`; * means all")
-	f.StringVar(&r.group, "group", "", "a `group` of any type; * means all")
-	f.StringVar(&r.transactionalID, "transactional-id", "", "a transactional `id`; * means all")
-	f.StringVar(&r.token, "delegation-token", "", "the `id` of a delegation token")
-	f.StringVar(&r.user, "user", "", "a `user`, whose delegation tokens are created or shown")
-	f.BoolVar(&r.cluster, "cluster", false, "the cluster itself")
-	f.BoolVar(&r.prefixed, "prefixed", false, "the name is the beginning of names")
-	f.StringVar(&r.host, "host", "", "an `address` from which clients connect (default: all)")
-}
-
-// chosen returns the resource that the flags select. The bool is false if the flags select no
-// resource.
-func (r *resource) chosen() (kmsg.ACLResourceType, string, bool, error) {
-	var kind kmsg.ACLResourceType
-	name, found := "", 0
-	for _, f := range []struct {
-		kind kmsg.ACLResourceType
-		name string
-	}{{kmsg.ACLResourceTypeTopic, r.topic}, {kmsg.ACLResourceTypeGroup, r.group}, {kmsg.ACLResourceTypeTransactionalId, r.transactionalID},
-		{kmsg.ACLResourceTypeDelegationToken, r.token}, {kmsg.ACLResourceTypeUser, r.user}} {
-		if f.name != "" {
-			kind, name, found = f.kind, f.name, found+1
-		}
-	}
-	if r.cluster {
-		kind, name, found = kmsg.ACLResourceTypeCluster, "kafka-cluster", found+1
-	}
-	if found > 1 {
-		return kind, name, false, human.Usage("name one of --topic, --group, --transactional-id, --delegation-token, --user and --cluster")
-	}
-	return kind, name, found == 1, nil
-}
-
-// filter returns a filter for the selected resource, or for all resources if none is selected.
-func (r *resource) filter() (acl.Filter, error) {
-	f := acl.AnyEntry()
-	kind, name, found, err := r.chosen()
-	if found {
-		f.ResourceType, f.ResourceName = kind, &name
-	}
-	if r.prefixed {
-		f.ResourcePatternType = kmsg.ACLResourcePatternTypePrefixed
-	}
-	if r.host != "" {
-		f.Host = &r.host
-	}
-	return f, err
-}
-
 // Command returns gregor acl.
 func Command() *cobra.Command {
 	var o client.Options
 	cmd := command.Group("acl", "Show and change who may do what",
 		`  gregor acl allow User:alice read describe --topic orders -b broker:9092
-  gregor acl list --topic orders
+  gregor acl who --topic orders
   gregor acl remove User:alice --topic orders`,
-		newListCommand(&o), newAddCommand(&o, kmsg.ACLPermissionTypeAllow, "allow", "Allow operations to a principal"),
+		newListCommand(&o), newWhoCommand(&o), newAddCommand(&o, kmsg.ACLPermissionTypeAllow, "allow", "Allow operations to a principal"),
 		newAddCommand(&o, kmsg.ACLPermissionTypeDeny, "deny", "Deny operations to a principal, also those that another entry allows"), newRemoveCommand(&o))
 	o.Register(cmd)
 	return cmd
 }
 
 func newListCommand(o *client.Options) *cobra.Command {
-	var r resource
+	var r resources
 	var principal string
 	cmd := &cobra.Command{
 		Use: "list", Short: "List access control entries", Args: command.NoArgs,
 		Example: "  gregor acl list --principal User:alice -b broker:9092 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			f, err := r.filter()
+			filters, err := r.filters(kmsg.ACLResourcePatternTypeAny)
 			if err != nil {
 				return err
 			}
-			if principal != "" {
-				f.Principal = &principal
+			for i := range filters {
+				if principal != "" {
+					filters[i].Principal = &principal
+				}
 			}
-			return client.Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]acl.Entry, error) { return acl.List(ctx, cl, f) }, printEntries)
+			ask := func(ctx context.Context, cl *kgo.Client) ([]acl.Entry, error) { return acl.ListEach(ctx, cl, filters) }
+			return client.Show(cmd, o, ask, printEntries)
 		},
 	}
 	r.register(cmd.Flags())
@@ -111,10 +58,15 @@ func newListCommand(o *client.Options) *cobra.Command {
 }
 
 func newAddCommand(o *client.Options, permission kmsg.ACLPermissionType, verb, short string) *cobra.Command {
-	var r resource
+	var r resources
 	cmd := &cobra.Command{
 		Use: verb + " PRINCIPAL OPERATION...", Short: short,
-		Example: "  gregor acl " + verb + " User:alice read describe --topic orders -b broker:9092",
+		Long: short + `.
+
+With resources of several types, each gets those of the operations that it has: a group
+has no write, and a transactional id no read.`,
+		Example: "  gregor acl " + verb + " User:alice read describe --topic orders -b broker:9092\n" +
+			"  gregor acl " + verb + " User:billing read --topic orders --group billing",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 || !strings.Contains(args[0], ":") {
 				return human.Usage("write a principal and what it may do: gregor acl %s User:alice read --topic orders", verb)
@@ -127,11 +79,11 @@ func newAddCommand(o *client.Options, permission kmsg.ACLPermissionType, verb, s
 				return err
 			}
 			ask := func(ctx context.Context, cl *kgo.Client) ([]acl.Entry, error) {
-				for _, warning := range []string{acl.Ineffective(ctx, cl, args[0]), misleadingName(&entries[0])} {
-					if warning != "" {
-						fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning:", human.Text(warning))
-					}
+				warnings := []string{acl.Ineffective(ctx, cl, args[0])}
+				for i := range entries {
+					warnings = append(warnings, misleadingName(&entries[i]))
 				}
+				warn(cmd, slices.Compact(warnings))
 				if command.DryRun(cmd) {
 					return acl.PlanAdd(ctx, cl, entries)
 				}
@@ -147,62 +99,20 @@ func newAddCommand(o *client.Options, permission kmsg.ACLPermissionType, verb, s
 	return command.Acts(cmd)
 }
 
-func (r *resource) entries(permission kmsg.ACLPermissionType, principal string, operations []string) ([]kmsg.CreateACLsRequestCreation, error) {
-	kind, name, found, err := r.chosen()
-	if err != nil {
-		return nil, err
-	}
-	if !found {
-		return nil, human.Usage("say what the entry is about, for example with --topic")
-	}
-	one := kmsg.CreateACLsRequestCreation{ResourceType: kind, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Principal: principal, Host: "*", PermissionType: permission}
-	if r.prefixed {
-		one.ResourcePatternType = kmsg.ACLResourcePatternTypePrefixed
-	}
-	if r.host != "" {
-		one.Host = r.host
-	}
-	var out []kmsg.CreateACLsRequestCreation
-	for _, text := range operations {
-		if one.Operation, err = kmsg.ParseACLOperation(text); err != nil {
-			return nil, human.Usage("%s is no operation: write all, read, write, create, delete, alter, describe, alter-configs, describe-configs, cluster-action or idempotent-write", text)
-		}
-		out = append(out, one)
-	}
-	return out, nil
-}
-
 func newRemoveCommand(o *client.Options) *cobra.Command {
-	var r resource
+	var r resources
 	var permission string
 	cmd := &cobra.Command{
-		Use: "remove PRINCIPAL [OPERATION...]", Short: "Remove the entries of a principal for a resource", Args: command.Named("name the principal: gregor acl remove User:alice --topic orders"),
+		Use: "remove PRINCIPAL [OPERATION...]", Short: "Remove the entries of a principal for resources", Args: command.Named("name the principal: gregor acl remove User:alice --topic orders"),
 		Example: "  gregor acl remove User:alice read --topic orders -b broker:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f, err := r.filter()
+			filters, err := removalFilters(&r, permission, args[0], args[1:])
 			if err != nil {
 				return err
 			}
-			if f.ResourceName == nil {
-				return human.Usage("say which entries to remove, for example with --topic")
-			}
-			f.Principal = &args[0]
-			if f.PermissionType, err = kmsg.ParseACLPermissionType(permission); err != nil {
-				return human.Usage("--permission %s: write allow, deny or any", permission)
-			}
-			if !r.prefixed {
-				f.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral // as in allow and deny
-			}
-			filters := []acl.Filter{f}
-			for i, text := range args[1:] {
-				if f.Operation, err = kmsg.ParseACLOperation(text); err != nil {
-					return human.AsUsage(err)
-				}
-				filters = append(filters[:i], f)
-			}
 			ask := func(ctx context.Context, cl *kgo.Client) ([]acl.Entry, error) {
 				if command.DryRun(cmd) {
-					return acl.PlanRemove(ctx, cl, filters)
+					return acl.ListEach(ctx, cl, filters)
 				}
 				return acl.Remove(ctx, cl, filters)
 			}
@@ -212,6 +122,42 @@ func newRemoveCommand(o *client.Options) *cobra.Command {
 	r.register(cmd.Flags())
 	cmd.Flags().StringVar(&permission, "permission", "any", "remove only the entries of this `kind`: allow or deny")
 	return command.Acts(cmd)
+}
+
+// removalFilters returns a filter for each resource and operation. No operation means all.
+func removalFilters(r *resources, permission, principal string, operations []string) (out []acl.Filter, _ error) {
+	filters, err := r.filters(kmsg.ACLResourcePatternTypeLiteral) // as in allow and deny
+	if err != nil {
+		return nil, err
+	}
+	if len(operations) == 0 {
+		operations = []string{"any"}
+	}
+	for _, f := range filters {
+		if f.ResourceName == nil {
+			return nil, human.Usage("say which entries to remove, for example with --topic")
+		}
+		f.Principal = &principal
+		if f.PermissionType, err = kmsg.ParseACLPermissionType(permission); err != nil {
+			return nil, human.Usage("--permission %s: write allow, deny or any", permission)
+		}
+		for _, text := range operations {
+			if f.Operation, err = kmsg.ParseACLOperation(text); err != nil {
+				return nil, human.AsUsage(err)
+			}
+			out = append(out, f)
+		}
+	}
+	return out, nil
+}
+
+// warn prints the warnings that are not empty.
+func warn(cmd *cobra.Command, warnings []string) {
+	for _, warning := range warnings {
+		if warning != "" {
+			fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning:", human.Text(warning))
+		}
+	}
 }
 
 func printCount(cmd *cobra.Command, done string) func(io.Writer, []acl.Entry) {

@@ -26,12 +26,20 @@ type resourceType struct {
 }
 
 var resourceTypes = []resourceType{
-	{"TOPIC", "topic", "topics", strings.Fields("READ WRITE CREATE DELETE ALTER DESCRIBE ALTER_CONFIGS DESCRIBE_CONFIGS")},
-	{"GROUP", "group", "groups", strings.Fields("READ DELETE DESCRIBE ALTER_CONFIGS DESCRIBE_CONFIGS")},
-	{"TRANSACTIONAL_ID", "transactional id", "transactional ids", strings.Fields("WRITE DESCRIBE")},
-	{"CLUSTER", "cluster", "clusters", strings.Fields("CREATE ALTER DESCRIBE ALTER_CONFIGS DESCRIBE_CONFIGS CLUSTER_ACTION IDEMPOTENT_WRITE")},
-	{"DELEGATION_TOKEN", "delegation token", "delegation tokens", strings.Fields("DESCRIBE")},
-	{"USER", "user", "users", strings.Fields("CREATE_TOKENS DESCRIBE_TOKENS")},
+	newResourceType(kmsg.ACLResourceTypeTopic, "topic"),
+	newResourceType(kmsg.ACLResourceTypeGroup, "group"),
+	newResourceType(kmsg.ACLResourceTypeTransactionalId, "transactional id"),
+	newResourceType(kmsg.ACLResourceTypeCluster, "cluster"),
+	newResourceType(kmsg.ACLResourceTypeDelegationToken, "delegation token"),
+	newResourceType(kmsg.ACLResourceTypeUser, "user"),
+}
+
+func newResourceType(kind kmsg.ACLResourceType, noun string) resourceType {
+	t := resourceType{name: kind.String(), one: noun, all: noun + "s"}
+	for _, op := range acl.OperationsOn(kind) {
+		t.operations = append(t.operations, op.String())
+	}
+	return t
 }
 
 var operations = strings.Fields("ALL READ WRITE CREATE DELETE ALTER DESCRIBE ALTER_CONFIGS DESCRIBE_CONFIGS CLUSTER_ACTION IDEMPOTENT_WRITE CREATE_TOKENS DESCRIBE_TOKENS")
