@@ -107,3 +107,31 @@ func TestAQuotaIsNamedAsTheCause(t *testing.T) {
 		t.Error(p.link("quota"))
 	}
 }
+
+func TestOneDeadBrokerGetsOneBox(t *testing.T) {
+	t.Parallel()
+	// The controller notices the death at once, or not before the end of the test.
+	for fast, cause := range map[string]string{"true": "it is fenced", "false": "Broker 3 does not answer."} {
+		t.Run(cause, func(t *testing.T) {
+			t.Parallel()
+			c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Nodes: 3, Controllers: 1,
+				Properties: map[string]string{"broker.session.timeout.ms": "600000", "gregor.fast.fencing.enable": fast},
+				Topics:     []gregortest.Topic{{Name: "orders", Partitions: 30}, {Name: "solo", Partitions: 30, Replicas: 1}}}, "")
+			writeRecords(t, cl, "solo", numberedRecords(30, 30)...)
+			o := console.Options{Connection: connection(t, c, "")}
+			o.Connection.Dialer.Timeout = 10 * time.Second
+			b := openWith(t, o)
+			b.await("/", "No problems found")
+			succeed(t, c.Kill(3))
+			p := b.await("/", cause, "Effects")
+			for deadline := time.Now().Add(10 * time.Second); p.alarms() != 1 && time.Now().Before(deadline); { // its parts are loaded one by one
+				p = b.await("/", cause, "Effects")
+			}
+			for _, p := range []*page{p, b.get("/topics"), b.get("/topics/solo"), b.get("/brokers/3")} {
+				if p.alarms() != 1 {
+					t.Errorf("%s has %d red boxes:\n%s", p.url, p.alarms(), p.text())
+				}
+			}
+		})
+	}
+}

@@ -117,9 +117,9 @@ func openProxied(t *testing.T, c *gregortest.Cluster) (*browser, *faultproxy.Pro
 func TestRecordStreams(t *testing.T) {
 	t.Parallel()
 	c, cl := startRecordsCluster(t, gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "search"}, {Name: "tail", Partitions: 2}, {Name: "idle"},
-		{Name: "export", Partitions: 2}, {Name: "copy", Partitions: 2}, {Name: "large"}, {Name: "packed"}}}, "")
+		{Name: "export", Partitions: 2}, {Name: "copy", Partitions: 2}, {Name: "large"}, {Name: "packed"}, {Name: "columns"}, {Name: "escapes"}}}, "")
 	for name, test := range map[string]func(*testing.T, *gregortest.Cluster, *kgo.Client){
-		"search": testSearch, "tail": testLiveTail, "slots": testReaderSlots, "export": testExport, "faults": testStreamFaults, "packed": testPackedBatches,
+		"search": testSearch, "columns": testColumns, "escapes": testEscapesOfJSON, "tail": testLiveTail, "slots": testReaderSlots, "export": testExport, "faults": testStreamFaults, "packed": testPackedBatches,
 	} {
 		t.Run(name, func(t *testing.T) { t.Parallel(); test(t, c, cl) })
 	}

@@ -296,7 +296,7 @@ func testRecordContent(t *testing.T, c *gregortest.Cluster, cl *kgo.Client) {
 	}
 	for path, want := range map[string]string{
 		"0":         markup + "\n\tb\\r\\u202e",
-		"1":         "{\n  \"z\": 18446744073709551615,\n  \"a\": [\n    1.10,\n    {},\n    []\n  ],\n  \"z\": \"\\u00e4,<b>:\"\n}",
+		"1":         "{\n  \"z\": 18446744073709551615,\n  \"a\": [\n    1.10,\n    {},\n    []\n  ],\n  \"z\": \"ä,<b>:\"\n}",
 		"1?as=text": `{"z":18446744073709551615,"a":[1.10,{},[]],"z":"\u00e4,<b>:"}`,
 		"4":         "00000000  00 ff 41                                          |..A|\n",
 		"4?as=text": `\x00\xffA`,

@@ -80,19 +80,28 @@ func (f *flags) whileDecoding(ctx context.Context, read func() error) error {
 	if err := read(); err != nil || f.decoding.failures == 0 {
 		return err
 	}
-	return fmt.Errorf("%s not decoded, but printed as stored", human.Count(f.decoding.failures, "key or value was", "keys or values were"))
+	used := "printed"
+	if f.filter != nil {
+		used = "searched"
+	}
+	return fmt.Errorf("%s not decoded, but %s as stored", human.Count(f.decoding.failures, "key or value was", "keys or values were"), used)
 }
 
 // decodingFormat returns a format that fails if the registry does, so that a group commits no record that it could decode later.
 func (f *flags) decodingFormat(plain fallibleFormat) fallibleFormat {
+	s := selector{filter: f.filter}
+	needsKey := f.JSON() || f.keySeparator != "" || f.filter != nil && (f.queryIn == "" || f.queryIn == "key")
 	return func(ctx context.Context, line *bytes.Buffer, r *kgo.Record) (err error) {
 		var key, value schema.Decoded
-		if f.JSON() || f.keySeparator != "" {
+		if needsKey {
 			if key, err = f.decoding.part(ctx, r, schema.Key, r.Key); err != nil {
 				return err
 			}
 		}
 		if value, err = f.decoding.part(ctx, r, schema.Value, r.Value); err != nil {
+			return err
+		}
+		if selected, err := s.selects(ctx, key.Or(r.Key), value.Or(r.Value), r.Headers); !selected {
 			return err
 		}
 		if !f.JSON() {

@@ -42,12 +42,12 @@ func (f *flags) followAsMember(ctx context.Context, topics []string, from positi
 	}
 	defer cl.CloseAllowingRebalance()
 	defer client.WatchLeaders(ctx, cl, topics, nil)()
-	for left := f.count; f.count <= 0 || left > 0; cl.AllowRebalance() {
-		fetches := cl.PollRecords(ctx, int(left))
+	for ; !print.isFull(); cl.AllowRebalance() {
+		fetches := cl.PollFetches(ctx)
 		records := fetches.Records()
 		data := slices.DeleteFunc(slices.Clone(records), func(r *kgo.Record) bool { return r.Attrs.IsControl() })
 		printed, err := print.Print(ctx, data)
-		if left -= int64(printed); printed < len(data) {
+		if printed < len(data) {
 			records = data[:printed]
 		}
 		if errors.Is(err, context.Canceled) {

@@ -24,7 +24,7 @@ const (
 // ErrCutLine means that a signal has ended a blocked write of a line that is too long for one write to a pipe.
 var ErrCutLine = errors.New("the last line may be incomplete, because nothing read the output after the signal")
 
-// fallibleFormat appends the line of a record. After an error it has appended nothing.
+// fallibleFormat appends the line of a record, or nothing to leave the record out. After an error it has appended nothing.
 type fallibleFormat func(context.Context, *bytes.Buffer, *kgo.Record) error
 
 // Output prints records, and ends between two of them after a signal. It cannot be used after an error.
@@ -34,7 +34,11 @@ type Output struct {
 	pieceBytes int // a write of at most this size is not interrupted
 	buffer     bytes.Buffer
 	ends       []int // of the records in the buffer
+	lines      int64 // that were formatted
+	maxLines   int64 // 0 or less = no limit
 }
+
+func (o *Output) isFull() bool { return o.maxLines > 0 && o.lines >= o.maxLines }
 
 // NewOutput returns an output that prints what format appends for each record.
 func NewOutput(out io.Writer, format func(*bytes.Buffer, *kgo.Record)) *Output {
@@ -54,17 +58,23 @@ func NewOutput(out io.Writer, format func(*bytes.Buffer, *kgo.Record)) *Output {
 	return o
 }
 
-// Print returns the number of records that it has printed whole. After a signal the error is that of ctx, or ErrCutLine.
+// Print returns the number of records that it has printed whole or left out. It stops when the output is full. After a
+// signal the error is that of ctx, or ErrCutLine.
 func (o *Output) Print(ctx context.Context, records []*kgo.Record) (printed int, _ error) {
 	var formatErr error
-	for printed < len(records) && formatErr == nil {
+	for printed < len(records) && formatErr == nil && !o.isFull() {
 		o.buffer.Reset()
 		o.ends = o.ends[:0]
 		for _, r := range records[printed:] {
+			start := o.buffer.Len()
 			if formatErr = o.format(ctx, &o.buffer, r); formatErr != nil {
 				break
 			}
-			if o.ends = append(o.ends, o.buffer.Len()); o.buffer.Len() >= outputBytes {
+			if o.buffer.Len() > start {
+				o.lines++
+			}
+			o.ends = append(o.ends, o.buffer.Len())
+			if o.buffer.Len() >= outputBytes || o.isFull() {
 				break
 			}
 		}

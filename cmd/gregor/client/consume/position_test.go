@@ -10,7 +10,7 @@ func TestParsePosition(t *testing.T) {
 		"start": {kind: atStart}, "earliest": {kind: atStart}, "end": {kind: atEnd}, "latest": {kind: atEnd}, "7": {atOffset, 7}, "1970-01-02": {atTime, 86_400_000},
 		"-7": {beforeEnd, 7}, "-0": {beforeEnd, 0}, "-9223372036854775808": {beforeEnd, math.MaxInt64},
 	} {
-		if got, err := parsePosition(text); got != want || err != nil {
+		if got, err := parsePosition("from", text); got != want || err != nil {
 			t.Errorf("%s is %v, %v; want %v", text, got, err, want)
 		}
 	}

@@ -2,6 +2,7 @@ package consume
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"io"
 	"os"
@@ -18,8 +19,21 @@ func (f *flags) newOutput(out io.Writer) *Output {
 	o := f.plainOutput(out)
 	if f.decoding != nil {
 		o.format = f.decodingFormat(o.format)
+	} else if f.filter != nil {
+		o.format = f.filteringFormat(o.format)
 	}
 	return o
+}
+
+// filteringFormat returns a format that filters the records as they are stored.
+func (f *flags) filteringFormat(plain fallibleFormat) fallibleFormat {
+	s := selector{filter: f.filter}
+	return func(ctx context.Context, line *bytes.Buffer, r *kgo.Record) error {
+		if selected, err := s.selects(ctx, r.Key, r.Value, r.Headers); !selected {
+			return err
+		}
+		return plain(ctx, line, r)
+	}
 }
 
 func (f *flags) plainOutput(out io.Writer) *Output {

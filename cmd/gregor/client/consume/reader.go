@@ -53,6 +53,7 @@ type cursor struct {
 	listed        bool        // next is within the log; false again after OFFSET_OUT_OF_RANGE
 	next, end     int64       // the offsets to print are in [next, end)
 	search        *tailSearch // not nil while [next, end) is a window of the search, and is not printed
+	stop          int64       // the offset of --until; -1 while the search is for that offset
 	asked         bool        // a request is in flight
 
 	failingSince time.Time // zero after a success
@@ -60,8 +61,8 @@ type cursor struct {
 	told         bool // the user knows of the failure
 }
 
-// reader prints partitions up to the end offsets that they had at its start, or without end. It sends Fetch requests
-// itself, because kgo's consumer shows neither temporary errors, nor that it has passed offsets without records.
+// reader prints partitions up to --until, which is at most the end that they had at its start, or without end. It sends
+// Fetch requests itself, because kgo's consumer shows neither temporary errors, nor that it has passed offsets without records.
 // One goroutine owns the reader. Each broker has one request in flight, on a goroutine that gets copies of the cursors.
 type reader struct {
 	*flags
@@ -69,7 +70,6 @@ type reader struct {
 	topics  []string
 	start   position
 	print   *Output
-	left    int64         // records to print; 0 = all
 	offsets *groupOffsets // nil without --group
 	bar     *command.Progress
 	total   int64 // offsets to read, for the bar
@@ -147,7 +147,9 @@ func (r *reader) ask(ctx context.Context) {
 		for _, c := range cursors {
 			r.cursors[c.partition].asked = true
 		}
-		req := request{logread.Reader{Send: r.cl.Broker(int(broker)).Request, Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}, cursors, r.LacksQuorum() && r.offsets == nil}
+		leader := logread.Reader{Send: r.cl.Broker(int(broker)).Request, Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}
+		req := request{Reader: leader, cursors: cursors, stop: r.stop}
+		req.endIsOptional = r.LacksQuorum() && r.offsets == nil && r.stop.kind == atEnd
 		go func() {
 			limited, cancel := context.WithTimeout(ctx, r.timeout)
 			defer cancel()
@@ -166,7 +168,7 @@ func (r *reader) take(ctx context.Context, reply reply) error {
 	for i := range reply.results {
 		r.advance(&reply.results[i], reply.sentAt)
 	}
-	if r.left == 0 { // the broker works while the records are printed
+	if r.count <= 0 { // the broker works while the records are printed
 		r.ask(ctx)
 	}
 	for i := range reply.results {
@@ -189,13 +191,15 @@ func (r *reader) advance(res *result, sentAt time.Time) {
 		res.err = r.place(c, res.offsets)
 		res.next = c.next
 	}
+	if res.err == nil && c.search != nil {
+		if res.err = r.searchTail(c, res); res.err == nil && c.search != nil {
+			return
+		}
+	}
 	if res.err != nil {
 		c.listed = c.listed && !errors.Is(res.err, kerr.OffsetOutOfRange)
 		res.records, res.next = nil, -1
 		r.fail(c, sentAt, res.err)
-		return
-	}
-	if c.search != nil && !r.searchTail(c, res) {
 		return
 	}
 	if r.located != nil {
@@ -214,21 +218,44 @@ func (r *reader) advance(res *result, sentAt time.Time) {
 	}
 }
 
-// searchTail counts the records of a result, and removes them. It reports whether the cursor is now at its first offset.
-func (r *reader) searchTail(c *cursor, res *result) (done bool) {
+// searchTail counts the records of a result, and removes them. When the cursor is at its first offset, c.search is nil.
+func (r *reader) searchTail(c *cursor, res *result) (err error) {
 	for _, record := range res.records {
 		c.search.add(record.Offset)
 	}
 	c.next, c.failingSince, c.told = res.next, time.Time{}, false
-	if res.records, res.next = nil, -1; c.next < c.end {
-		return false
+	res.records, res.next = nil, -1
+	if c.next < c.end {
+		return nil
 	}
-	if res.next, done = c.search.endWindow(); done {
-		r.begin(c, res.next, c.search.log.end)
-	} else {
-		c.next, c.end, res.next = c.search.from, c.search.to, -1
+	switch offset, found := c.search.endWindow(); {
+	case !found:
+		c.readWindow(c.search)
+	case c.stop < 0:
+		c.stop = offset
+		err = r.placeFirst(c, c.search.log)
+	default:
+		r.begin(c, offset)
 	}
-	return done
+	if c.search == nil {
+		res.next = c.next
+	}
+	return err
+}
+
+func (c *cursor) readWindow(s *tailSearch) {
+	c.search, c.next, c.end, c.listed = s, s.from, s.to, true
+}
+
+// placeStop finds the offset of --until and calls placeFirst, or sets a cursor to the first window of the search for that offset.
+func (r *reader) placeStop(c *cursor, log logOffsets) error {
+	if r.stop.needsSearch(log) {
+		c.stop = -1
+		c.readWindow(newTailSearch(log, r.stop.n))
+		return nil
+	}
+	c.stop = r.stop.within(log, log.atStopTime)
+	return r.placeFirst(c, log)
 }
 
 // placeFirst sets a cursor to its first offset, or to the first window of the search for that offset.
@@ -237,20 +264,19 @@ func (r *reader) placeFirst(c *cursor, log logOffsets) (err error) {
 	switch {
 	case committed:
 	case c.from.needsSearch(log):
-		c.search = newTailSearch(log, c.from.n)
-		c.next, c.end, c.listed = c.search.from, c.search.to, true
+		c.readWindow(newTailSearch(log, c.from.n))
 		return nil
 	default:
 		if offset, err = c.from.resolve(c.partition, log); err != nil {
 			return err
 		}
 	}
-	r.begin(c, offset, log.end)
+	r.begin(c, offset)
 	return nil
 }
 
-func (r *reader) begin(c *cursor, offset, logEnd int64) {
-	c.next, c.end, c.search, c.started, c.listed = offset, max(logEnd, offset), nil, true, true
+func (r *reader) begin(c *cursor, offset int64) {
+	c.next, c.end, c.search, c.started, c.listed = offset, max(c.stop, offset), nil, true, true
 	if r.follow {
 		c.end = noEnd
 	} else if c.end != unknownEnd {
@@ -263,7 +289,7 @@ func (r *reader) begin(c *cursor, offset, logEnd int64) {
 func (r *reader) place(c *cursor, log logOffsets) error {
 	switch {
 	case !c.started:
-		return r.placeFirst(c, log)
+		return r.placeStop(c, log)
 	case c.next < log.start:
 		text := fmt.Sprintf("%v: offsets %d to %d were deleted before they were read", c.partition, c.next, min(log.start, c.end)-1)
 		if c.next = min(log.start, c.end); r.follow {
@@ -284,23 +310,20 @@ func (r *reader) place(c *cursor, log logOffsets) error {
 	return nil
 }
 
-// printRecords marks the offsets of the records that it has printed whole.
+// printRecords marks the offsets of the records that it has printed whole, or that the filter has left out.
 func (r *reader) printRecords(ctx context.Context, res *result) error {
-	records := res.records
-	if r.left > 0 {
-		records = records[:min(int64(len(records)), r.left)]
+	if r.located != nil { // it has no output
+		return nil
 	}
-	printed, err := r.print.Print(ctx, records)
-	if r.left > 0 && err == nil {
-		if r.left -= int64(printed); r.left == 0 {
-			err = errEnough
-		}
+	printed, err := r.print.Print(ctx, res.records)
+	if err == nil && r.print.isFull() {
+		err = errEnough
 	}
 	switch {
 	case err == nil && res.next >= 0:
 		r.offsets.mark(res.partition, res.next)
 	case printed > 0:
-		r.offsets.mark(res.partition, records[printed-1].Offset+1)
+		r.offsets.mark(res.partition, res.records[printed-1].Offset+1)
 	}
 	return err
 }

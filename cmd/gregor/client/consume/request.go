@@ -24,6 +24,7 @@ const (
 type request struct {
 	logread.Reader
 	cursors []cursor // either all are listed, or none
+	stop    position // of --until
 	// endIsOptional lets a partition be read from its start although its leader does not know the end.
 	endIsOptional bool
 }
@@ -43,9 +44,9 @@ type result struct {
 	next    int64 // the offset after the fetched batches, which may be empty, aborted or markers
 }
 
-// logOffsets are the offsets of a log. atTime is -1 if no record is as late as the time of --from.
+// logOffsets are the offsets of a log. atTime and atStopTime are -1 if no record is as late as the time of --from, or --until.
 // highWatermark is listed only if --from is an offset and an open transaction may begin before it, at `end`.
-type logOffsets struct{ start, end, atTime, highWatermark int64 }
+type logOffsets struct{ start, end, atTime, atStopTime, highWatermark int64 }
 
 func (q request) send(ctx context.Context) (results []result) {
 	var positions []logread.Position
@@ -66,8 +67,13 @@ func (q request) list(ctx context.Context, positions []logread.Position, results
 	if i := slices.IndexFunc(q.cursors, func(c cursor) bool { return c.from.kind == atTime }); i >= 0 {
 		timestamps = append(timestamps, q.cursors[i].from.n) // --from has one time for all partitions
 	}
+	fromIndex := len(timestamps) - 1
+	if q.stop.kind == atTime {
+		timestamps = append(timestamps, q.stop.n)
+	}
 	for i, l := range q.List(ctx, positions, timestamps...) {
-		results[i].offsets, results[i].err = logOffsets{start: l.Offsets[0], end: l.Offsets[1], atTime: l.Offsets[len(timestamps)-1]}, l.Err
+		results[i].offsets = logOffsets{start: l.Offsets[0], end: l.Offsets[1], atTime: l.Offsets[fromIndex], atStopTime: l.Offsets[len(timestamps)-1]}
+		results[i].err = l.Err
 		lacksOnlyEnd := l.Offsets[0] >= 0 && errors.Is(l.Err, kerr.NotLeaderForPartition)
 		if c := q.cursors[i]; lacksOnlyEnd && q.endIsOptional && c.from.kind == atStart && !c.started {
 			results[i].offsets.end, results[i].err = unknownEnd, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/a-h/templ"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/rawjson"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
@@ -29,7 +30,7 @@ func jobKey(j share.Job) string {
 	if j.Key == nil {
 		return ""
 	}
-	return *j.Key
+	return rawjson.Readable([]byte(*j.Key), false)
 }
 
 func timeLeft(j share.Job) string { return web.Duration(time.Duration(j.LeftMs) * time.Millisecond) }

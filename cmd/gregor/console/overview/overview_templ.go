@@ -442,7 +442,7 @@ func findings(r *web.Request, report *doctor.Report, g grouped, failed error) te
 				return templ_7745c5c3_Err
 			}
 		}
-		templ_7745c5c3_Err = web.Problem(r, failed).Render(ctx, templ_7745c5c3_Buffer)
+		templ_7745c5c3_Err = web.SideProblem(r, failed).Render(ctx, templ_7745c5c3_Buffer)
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
@@ -559,7 +559,7 @@ func brokerTable(r *web.Request, brokers []broker, err error) templ.Component {
 		}
 		ctx = templ.InitializeContext(ctx)
 		ctx = templ.ClearChildren(ctx)
-		templ_7745c5c3_Err = web.Problem(r, err).Render(ctx, templ_7745c5c3_Buffer)
+		templ_7745c5c3_Err = web.SideProblem(r, err).Render(ctx, templ_7745c5c3_Buffer)
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}

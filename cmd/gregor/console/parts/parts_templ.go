@@ -31,7 +31,7 @@ func throughput(r *web.Request, points []web.Point, total int64, unchecked bool,
 		}
 		ctx = templ.InitializeContext(ctx)
 		ctx = templ.ClearChildren(ctx)
-		templ_7745c5c3_Err = web.Problem(r, err).Render(ctx, templ_7745c5c3_Buffer)
+		templ_7745c5c3_Err = web.SideProblem(r, err).Render(ctx, templ_7745c5c3_Buffer)
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}

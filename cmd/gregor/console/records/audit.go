@@ -16,6 +16,8 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/filter"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/rawjson"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/controller/audit"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -110,27 +112,27 @@ var auditEvents = []web.Option{{Text: "All"}, {Value: audit.Changed, Text: "Chan
 	{Value: audit.Denied, Text: "Denied requests"}, {Value: audit.LoggedIn, Text: "Logins"}, {Value: audit.LoginFailed, Text: "Failed logins"}}
 
 // auditFilter selects the entries of one event that contain every word. It returns nil if both are empty.
-func auditFilter(words, event string) (*filter, error) {
+func auditFilter(words, event string) (*filter.Filter, error) {
 	if !slices.ContainsFunc(auditEvents, func(o web.Option) bool { return o.Value == event }) {
 		return nil, web.Invalid("Choose an event from the list.")
 	}
-	var all []matcher
+	var all []filter.Matcher
 	if event != "" {
-		all = append(all, textMatcher(`"event":"`+event+`"`))
+		all = append(all, filter.Text(`"event":"`+event+`"`))
 	}
 	for word := range strings.FieldsSeq(words) {
 		quoted, _ := json.Marshal(word) // an entry has the word in this form
-		all = append(all, textMatcher(string(quoted[1:len(quoted)-1])))
+		all = append(all, filter.Text(string(quoted[1:len(quoted)-1])))
 	}
 	if all == nil {
 		return nil, nil
 	}
-	return &filter{value: true, terms: []matcher{func(ctx context.Context, line []byte) bool {
+	return filter.OfValues(func(ctx context.Context, line []byte) bool {
 		if hash := bytes.LastIndex(line, []byte(`,"previous":"`)); hash >= 0 { // it would match short numbers
 			line = line[:hash]
 		}
-		return !slices.ContainsFunc(all, func(m matcher) bool { return !m(ctx, line) })
-	}}}, nil
+		return !slices.ContainsFunc(all, func(m filter.Matcher) bool { return !m(ctx, line) })
+	}), nil
 }
 
 // shownChanges limits the changes that the page shows of one entry.
@@ -161,8 +163,8 @@ func parseEntry(line content) (e auditEntry) {
 	complete := []byte("{")
 	for rest := bytes.TrimPrefix(fields, complete); ; {
 		var name, value []byte
-		name, rest = nextValue(rest)
-		if value, rest = nextValue(rest); len(value) == 0 || len(rest) == 0 && changes == nil {
+		name, rest = rawjson.NextValue(rest)
+		if value, rest = rawjson.NextValue(rest); len(value) == 0 || len(rest) == 0 && changes == nil {
 			break
 		}
 		complete = slices.Concat(complete, name, []byte(":"), value, []byte(","))
@@ -172,7 +174,7 @@ func parseEntry(line content) (e auditEntry) {
 	}
 	e.time, _ = time.Parse(time.RFC3339, e.Time)
 	e.isCut = line.isCut()
-	for value, rest := nextValue(changes); len(value) > 0; value, rest = nextValue(rest) {
+	for value, rest := rawjson.NextValue(changes); len(value) > 0; value, rest = rawjson.NextValue(rest) {
 		var c auditChange
 		if len(e.changes) == shownChanges || json.Unmarshal(value, &c) != nil {
 			e.isCut = true
@@ -254,7 +256,9 @@ func auditValue(value json.RawMessage) string {
 	case len(value) == 0 || string(value) == "null":
 		return "none"
 	case value[0] == '"':
-		value = unquote(value)
+		value = rawjson.Unquote(value)
+	default:
+		value = rawjson.AppendReadable(nil, value)
 	}
 	if shown := prefix(value, shownPartBytes); len(shown) < len(value) {
 		return string(shown) + "…"

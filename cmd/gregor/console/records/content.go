@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/rawjson"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
 
@@ -66,7 +67,7 @@ func isBinary(data []byte) bool {
 
 // line returns the content as one line: text with escapes, or hex for binary data.
 func (c content) line() string {
-	text, isCut := web.Text(string(c.start)), c.isCut()
+	text, isCut := web.Text(rawjson.Readable(c.start, c.isCut())), c.isCut()
 	if words := c.words(); words != "" {
 		text = words
 	} else if isBinary(c.start) {
@@ -130,16 +131,16 @@ func multiline(text string) string {
 	}
 }
 
-// indent changes only the white space of valid JSON. Unlike json.Indent it stops at shownBytes, because the output
-// for a deeply nested value is far larger than the value.
+// indent changes only the white space and the escapes of valid JSON. Unlike json.Indent it stops at shownBytes, because
+// the output for a deeply nested value is far larger than the value.
 func indent(data []byte) (spans []span, isCut bool) {
 	room, depth := shownBytes, 0
 	newLine := func() string { return "\n" + strings.Repeat("  ", depth) }
-	token, rest := nextToken(data)
+	token, rest := rawjson.NextToken(data)
 	for len(token) > 0 && room > 0 {
-		next, afterNext := nextToken(rest)
+		next, afterNext := rawjson.NextToken(rest)
 		shown := prefix(token, room)
-		s := span{"", web.Text(string(shown))}
+		s := span{"", web.Text(string(rawjson.AppendReadable(nil, shown)))}
 		switch first := token[0]; {
 		case first == '{' || first == '[':
 			depth++
@@ -147,7 +148,7 @@ func indent(data []byte) (spans []span, isCut bool) {
 			s.text += " "
 		case first == '"' && string(next) == ":":
 			s.class = "json-name"
-		case first != '"' && !isPunctuation(first):
+		case first != '"' && !rawjson.IsPunctuation(first):
 			s.class = "json-literal"
 		}
 		opens, closes := token[0] == '{' || token[0] == '[', string(next) == "}" || string(next) == "]"

@@ -126,7 +126,7 @@ func (p *pages) tail(w http.ResponseWriter, r *web.Request) error {
 			e.Skipped = web.ID(t.skipped)
 			e.Note = "Skipped about " + web.Count(t.skipped, "record", "records") + ", because the topic is faster than you can read."
 		}
-		if sendEvent(w, e, tailed(r, v.topic, rows, cmp.Or(err, problems))) != nil || e.Done {
+		if sendEvent(w, e, tailed(r, v, rows, cmp.Or(err, problems))) != nil || e.Done {
 			return nil
 		}
 		select {

@@ -41,7 +41,7 @@ func isLive(r *web.Request) bool { return r.Param("live") != "" }
 // link returns a path with the parameters of the request, changed as in web.Request.With.
 func link(r *web.Request, path string, pairs ...string) string {
 	var kept []string
-	for _, name := range []string{"topic", "event", "q", "by", "in", "from", "until", "partition", "committed", "max-bytes", "max-time"} {
+	for _, name := range []string{"topic", "event", "q", "by", "in", "columns", "from", "until", "partition", "committed", "max-bytes", "max-time"} {
 		kept = append(kept, name, r.Param(name))
 	}
 	return web.URL(path, append(kept, pairs...)...)
@@ -139,12 +139,23 @@ func (v view) consumeCommand() web.Command {
 	return c.Switch("committed", v.committed)
 }
 
-// command returns the command that is nearest to the page, and a note if it prints more.
+// withSearch adds the search of a request to gregor consume.
+func withSearch(r *web.Request, consume web.Command) web.Command {
+	if r.Param("q") == "" {
+		return consume
+	}
+	return consume.Flag("filter", r.Param("q")).Flag("filter-as", r.Param("by")).Flag("filter-in", r.Param("in"))
+}
+
+// command returns the command that is nearest to the page, and a note if it prints other records.
 func (res result) command(r *web.Request) (_ web.Command, note string) {
 	c, paged := withDecode(r, res.consumeCommand(), res.hasDecoded()), res.before != nil || res.after != nil
 	switch {
 	case res.filter != nil:
-		return c.Flag("from", r.Field("from")).Flag("output", "json"), "It does not search. Pipe it into grep or jq."
+		if !res.until.IsZero() {
+			note = "It ends each partition before its first record from Until on, so it leaves out late records."
+		}
+		return withSearch(r, c).Flag("from", r.Field("from")).Flag("until", r.Field("until")), note
 	case len(res.cursors) == 1 && len(res.rows) > 0 && (paged || !res.newestFirst()):
 		first := min(res.rows[0].offset, res.rows[len(res.rows)-1].offset)
 		return c.Flag("from", web.ID(first)).Flag("count", web.ID(len(res.rows))), ""

@@ -25,6 +25,7 @@ type row struct {
 	offset      int64
 	timestamp   int64 // ms
 	key, value  content
+	fields      []field // one for each column of the view
 	headers     int
 	transaction string
 	// rank is the timestamp, corrected by those of its neighbours. On a page it never reverses the order of the offsets of a partition.
@@ -37,6 +38,7 @@ func (r *row) set(c *cursor, record *batch.Record, s *selection, rank int64) {
 	r.cursor, r.offset, r.timestamp, r.headers = c, int64(record.Offset), record.Timestamp, len(record.Headers)
 	r.key.copy(s.readable.Key, rowBytes)
 	r.value.copy(s.readable.Value, s.valueBytes)
+	r.fields = readFields(r.fields, s.columns, s.readable.Value)
 	r.key.origin, r.value.origin = originOf(s.key), originOf(s.value)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/filter"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -35,7 +36,8 @@ type view struct {
 	from          admin.Position // the zero value is the end
 	until         time.Time      // zero if not given
 	before, after cut            // nil if not given
-	filter        *filter        // nil selects all records
+	filter        *filter.Filter // nil selects all records
+	columns       []filter.Path  // fields of the values that the table shows
 	limits        limits
 }
 
@@ -49,7 +51,10 @@ func parseView(r *web.Request) (v view, err error) {
 	if v.from, err = admin.ParsePosition("from", cmp.Or(r.Field("from"), "end")); err != nil {
 		return v, web.Invalid("From: write start, an offset, a date like 2026-01-31, a time like 2026-01-31 12:00 (UTC), or a duration like 15m or 2d.")
 	}
-	if v.filter, err = parseFilter(r.Param("q"), r.Param("by"), r.Param("in")); err != nil {
+	if v.filter, err = filter.Parse(r.Param("q"), r.Param("by"), r.Param("in")); err != nil {
+		return v, web.Invalid("Search: %v.", err)
+	}
+	if v.columns, err = parseColumns(r.Param("columns")); err != nil {
 		return v, err
 	}
 	if text := r.Field("until"); text != "" {
@@ -57,7 +62,7 @@ func parseView(r *web.Request) (v view, err error) {
 		if v.until, ok = admin.ParseTime(text); !ok || v.until.Before(v.from.Time) {
 			return v, web.Invalid("Until: write a time like 2026-01-31 12:00 (UTC), or a duration like 15m or 2d. It must not be before From.")
 		}
-		v.filter = cmp.Or(v.filter, new(filter)) // a late record can be anywhere, so this is a search
+		v.filter = cmp.Or(v.filter, new(filter.Filter)) // a late record can be anywhere, so this is a search
 	}
 	return v, v.parsePaging(r, searchLimits)
 }

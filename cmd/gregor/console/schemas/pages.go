@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/rawjson"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 )
@@ -82,12 +83,15 @@ func subject(r *web.Request, registry *schema.Registry) (web.View, error) {
 	if err == nil && (r.Param("against") != "" || position > 0) {
 		var older schema.Version
 		older, err = registry.Version(ctx, name, against)
-		h.against, h.changes = older.Version, difference(older.Indented(), h.Indented())
+		h.against, h.changes = older.Version, difference(readable(older), readable(h.Version))
 	}
 	compatibility, _ := registry.Compatibility(ctx, name) // the page is useful also without it
 	h.level = compatibility.Level
 	return web.View{Title: name, Parents: []web.Link{web.Schemas}, Body: subjectPage(r, h)}, err
 }
+
+// readable returns a schema as a page shows it.
+func readable(v schema.Version) string { return rawjson.Readable([]byte(v.Indented()), false) }
 
 func byID(r *web.Request, registry *schema.Registry) (web.View, error) {
 	id, err := schema.ParseID(r.Param("id"))

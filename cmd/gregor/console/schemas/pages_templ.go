@@ -797,7 +797,7 @@ func text(r *web.Request, v schema.Version, command web.Command) templ.Component
 				}()
 			}
 			ctx = templ.InitializeContext(ctx)
-			templ_7745c5c3_Err = listing(marked(' ', splitLines(v.Indented()))).Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = listing(marked(' ', splitLines(readable(v)))).Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

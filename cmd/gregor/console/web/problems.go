@@ -112,3 +112,9 @@ func problemLines(r *Request, err error, s *health.State) (lines []string, known
 	}
 	return lines, known
 }
+
+var ofDownBroker = lazyregexp.New(`LEADER_NOT_AVAILABLE|: it is down, `)
+
+func withoutDownBrokers(lines []string) []string {
+	return slices.DeleteFunc(slices.Clone(lines), ofDownBroker.MatchString)
+}

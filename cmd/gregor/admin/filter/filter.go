@@ -1,8 +1,11 @@
-package records
+// Package filter selects records by texts, regular expressions and JSON paths, for gregor consume and the console.
+package filter
 
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"regexp"
 	"regexp/syntax"
@@ -10,7 +13,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
 	"github.com/gregorbroker/gregor/protocol/batch"
 )
 
@@ -21,41 +23,42 @@ const (
 	pieceBytes = 64 << 10
 )
 
-// matcher reports whether a key or value matches. Its result means nothing once ctx has ended.
-type matcher func(ctx context.Context, data []byte) bool
+// Matcher reports whether a key or value matches. Its result means nothing once ctx has ended.
+type Matcher func(ctx context.Context, data []byte) bool
 
-// filter selects records. Only one goroutine may use it.
-type filter struct {
-	terms               []matcher
+// Filter selects records. The zero value selects all. Only one goroutine may use it.
+type Filter struct {
+	terms               []Matcher
 	key, value, headers bool   // the parts that are searched
 	header, decoded     []byte // buffers
 }
 
-// parseFilter returns nil for an empty query.
-func parseFilter(query, by, in string) (_ *filter, err error) {
-	f := &filter{key: in == "" || in == "key", value: in == "" || in == "value", headers: in == "" || in == "headers"}
+// Parse returns nil for an empty query. `as` is text, regex or json, and `in` is key, value or headers. If they are
+// empty, it looks for a text in all parts.
+func Parse(query, as, in string) (_ *Filter, err error) {
+	f := &Filter{key: in == "" || in == "key", value: in == "" || in == "value", headers: in == "" || in == "headers"}
 	switch {
 	case query == "":
 		return nil, nil
 	case !utf8.ValidString(query):
-		return nil, web.Invalid("Search: write UTF-8.")
+		return nil, errors.New("write UTF-8")
 	case !f.key && !f.value && !f.headers:
-		return nil, web.Invalid("in: write key, value or headers, or leave it out.")
-	case by != "" && by != "regex" && by != "json":
-		return nil, web.Invalid("by: write regex or json, or leave it out.")
+		return nil, fmt.Errorf("%q is no part of a record: write key, value or headers", in)
 	}
-	for i, term := range splitTerms(query, by == "json") {
-		var match matcher
+	for i, term := range split(query, " AND ", as == "json") {
+		var match Matcher
 		switch {
 		case i == maxTerms:
-			err = web.Invalid("Search: join at most %d parts with AND.", maxTerms)
-		case by == "json":
+			err = fmt.Errorf("join at most %d parts with AND", maxTerms)
+		case as == "json":
 			match, err = parseCondition(term)
-		case by == "regex":
+		case as == "regex":
 			match, err = parseRegexp(term)
-			match = f.alsoDecoded(match)
+			match = f.inAnySpelling(term, match)
+		case as == "text" || as == "":
+			match = f.inAnySpelling(term, Text(term))
 		default:
-			match = f.alsoDecoded(textMatcher(term))
+			err = fmt.Errorf("%q is no kind of filter: write text, regex or json", as)
 		}
 		if err != nil {
 			return nil, err
@@ -65,13 +68,17 @@ func parseFilter(query, by, in string) (_ *filter, err error) {
 	return f, nil
 }
 
-// matches reports whether each term is in some part of a record. A nil filter matches every record.
-func (f *filter) matches(ctx context.Context, r *batch.Record) bool {
-	return f == nil || !slices.ContainsFunc(f.terms, func(term matcher) bool { return !f.finds(ctx, term, r) })
+// OfValues returns a filter that selects the records whose value matches.
+func OfValues(match Matcher) *Filter { return &Filter{value: true, terms: []Matcher{match}} }
+
+// Matches reports whether each term is in some part of a record. A nil filter matches every record. The result means
+// nothing once ctx has ended.
+func (f *Filter) Matches(ctx context.Context, r *batch.Record) bool {
+	return f == nil || !slices.ContainsFunc(f.terms, func(term Matcher) bool { return !f.finds(ctx, term, r) })
 }
 
 // finds tests a header's name, its value, and the text name=value.
-func (f *filter) finds(ctx context.Context, match matcher, r *batch.Record) bool {
+func (f *Filter) finds(ctx context.Context, match Matcher, r *batch.Record) bool {
 	if f.key && r.Key != nil && match(ctx, r.Key) || f.value && r.Value != nil && match(ctx, r.Value) {
 		return true
 	}
@@ -89,8 +96,8 @@ func (f *filter) finds(ctx context.Context, match matcher, r *batch.Record) bool
 	return false
 }
 
-// textMatcher finds a text in any case.
-func textMatcher(text string) matcher {
+// Text finds a text in any case.
+func Text(text string) Matcher {
 	if strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
 		return regexpMatcher(regexp.MustCompile("(?i)" + regexp.QuoteMeta(strings.ToValidUTF8(text, "\uFFFD"))))
 	}
@@ -121,19 +128,19 @@ func textMatcher(text string) matcher {
 	}
 }
 
-func parseRegexp(expression string) (matcher, error) {
+func parseRegexp(expression string) (Matcher, error) {
 	re, err := regexp.Compile(expression)
 	if err != nil {
-		return nil, web.Invalid("Search: %v. The syntax is that of RE2.", err)
+		return nil, fmt.Errorf("%w; the syntax is that of RE2", err)
 	}
 	parsed, _ := syntax.Parse(expression, syntax.Perl) // regexp.Compile has taken the same steps
 	if program, _ := syntax.Compile(parsed.Simplify()); len(program.Inst) > maxInstructions {
-		return nil, web.Invalid("Search: this expression is too large. Use smaller counts of repetitions.")
+		return nil, errors.New("this expression is too large; use smaller counts of repetitions")
 	}
 	return regexpMatcher(re), nil
 }
 
-func regexpMatcher(re *regexp.Regexp) matcher {
+func regexpMatcher(re *regexp.Regexp) Matcher {
 	return func(ctx context.Context, data []byte) bool {
 		if len(data) <= pieceBytes {
 			return re.Match(data)

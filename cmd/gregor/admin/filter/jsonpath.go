@@ -1,14 +1,15 @@
-package records
+package filter
 
 import (
 	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"strconv"
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/console/web"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/rawjson"
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/serde"
 )
@@ -19,7 +20,7 @@ const maxSteps = 16
 var (
 	stepSyntax       = lazyregexp.New(`^(?:\.([^\s.\[\]=!<>~()|&"']+)|\[(\d{1,9}|\*)\]|\[("(?:[^"\\]|\\.)*")\]|\['([^']*)'\])`)
 	comparisonSyntax = lazyregexp.New(`^\s*(==|!=|<=|>=|=|<|>)\s*("(?:[^"\\]|\\.)*"|'[^']*'|[^\s"'=<>~\[{][^\s"']*)$`)
-	errPathSyntax    = web.Invalid(`Search: write a JSON path of at most %d steps, such as $.items[*].id, and perhaps one comparison, such as == "a" or >= 10.`, maxSteps)
+	errPathSyntax    = fmt.Errorf(`write a JSON path of at most %d steps, such as $.items[*].id, and perhaps one comparison, such as == "a" or >= 10`, maxSteps)
 )
 
 // step selects members of an object, or elements of an array.
@@ -29,18 +30,32 @@ type step struct {
 	index int
 }
 
-// condition is a JSON path with an optional comparison. It works on the bytes of a document, so numbers stay exact,
-// and each of several members with one name counts.
-type condition struct {
-	path     []step
-	operator string // "" if the path only has to exist
-	literal  []byte // JSON
-	text     []byte // of a literal that is a string
+// Path selects values in a JSON document. It works on the bytes, so numbers stay exact, and each of several members
+// with one name counts.
+type Path struct {
+	Text  string // as it was written
+	steps []step
 }
 
-func parseCondition(query string) (matcher, error) {
-	var c condition
-	rest, rooted := strings.CutPrefix(strings.TrimSpace(query), "$")
+// ParsePaths parses paths with commas between them.
+func ParsePaths(list string) (paths []Path, _ error) {
+	if list = strings.Trim(list, ", "); list == "" {
+		return nil, nil
+	}
+	for _, text := range split(list, ",", true) {
+		p, rest, ok := parsePath(text)
+		if !ok || rest != "" {
+			return nil, fmt.Errorf("%q is no JSON path: write paths such as total, $.items[*].id", strings.TrimSpace(text))
+		}
+		paths = append(paths, p)
+	}
+	return paths, nil
+}
+
+// parsePath parses the path with which a text begins.
+func parsePath(text string) (p Path, rest string, ok bool) {
+	text = strings.TrimSpace(text)
+	rest, rooted := strings.CutPrefix(text, "$")
 	if !rooted && !strings.HasPrefix(rest, ".") && !strings.HasPrefix(rest, "[") {
 		rest = "." + rest
 	}
@@ -51,14 +66,41 @@ func parseCondition(query string) (matcher, error) {
 			s.name = nil
 			s.index, _ = strconv.Atoi(m[2]) // not used for *
 		case m[3] != "" && !json.Valid([]byte(m[3])):
-			return nil, errPathSyntax
+			return p, rest, false
 		case m[3] != "":
-			s.name = unquote([]byte(m[3]))
+			s.name = rawjson.Unquote([]byte(m[3]))
 		}
-		c.path, rest = append(c.path, s), rest[len(m[0]):]
+		p.steps, rest = append(p.steps, s), rest[len(m[0]):]
 	}
+	p.Text = strings.TrimSuffix(text, rest)
+	return p, rest, len(p.steps) <= maxSteps
+}
+
+// Document returns a key or value without its schema id. A record of a JSON Schema is JSON also if its schema is unknown.
+func Document(data []byte) []byte {
+	if _, payload, err := serde.Unframe(data, nil); err == nil {
+		return payload.Bytes()
+	}
+	return data
+}
+
+// Any calls f with the JSON of the selected values, until it returns true. For invalid JSON the values mean nothing.
+func (p Path) Any(document []byte, f func(value []byte) bool) bool {
+	return anyValue(p.steps, bytes.TrimSpace(document), f)
+}
+
+// condition is the comparison after a JSON path.
+type condition struct {
+	operator string // "" if the path only has to exist
+	literal  []byte // JSON
+	text     []byte // of a literal that is a string
+}
+
+func parseCondition(query string) (Matcher, error) {
+	var c condition
+	path, rest, ok := parsePath(query)
 	m := comparisonSyntax.FindStringSubmatch(rest)
-	if len(c.path) > maxSteps || m == nil && rest != "" {
+	if !ok || m == nil && rest != "" {
 		return nil, errPathSyntax
 	}
 	if m != nil {
@@ -69,25 +111,22 @@ func parseCondition(query string) (matcher, error) {
 			c.literal, _ = json.Marshal(strings.Trim(m[2], "'")) // a word, or a text in single quotes
 		}
 		if c.literal[0] == '"' {
-			c.text = unquote(c.literal)
+			c.text = rawjson.Unquote(c.literal)
 		}
 	}
+	holds := func(value []byte) bool { return c.operator == "" || c.compare(value) }
 	return func(_ context.Context, data []byte) bool {
-		// A record of a JSON Schema is JSON also if its schema is unknown.
-		if _, payload, err := serde.Unframe(data, nil); err == nil {
-			data = payload.Bytes()
-		}
-		return c.holds(c.path, bytes.TrimSpace(data)) && json.Valid(data)
+		data = Document(data)
+		return path.Any(data, holds) && json.Valid(data)
 	}, nil
 }
 
-// holds reports whether any value at a path satisfies the comparison. For invalid JSON the result means nothing.
-func (c *condition) holds(path []step, value []byte) bool {
+func anyValue(path []step, value []byte, f func([]byte) bool) bool {
 	if len(value) == 0 {
 		return false
 	}
 	if len(path) == 0 {
-		return c.operator == "" || c.compare(value)
+		return f(value)
 	}
 	s, isObject := path[0], value[0] == '{'
 	if !isObject && value[0] != '[' || !s.every && isObject != (s.name != nil) {
@@ -96,13 +135,13 @@ func (c *condition) holds(path []step, value []byte) bool {
 	for index, rest := 0, value[1:]; ; index++ {
 		var name, element []byte
 		if isObject {
-			name, rest = nextValue(rest)
+			name, rest = rawjson.NextValue(rest)
 		}
-		if element, rest = nextValue(rest); len(element) == 0 {
+		if element, rest = rawjson.NextValue(rest); len(element) == 0 {
 			return false
 		}
-		selected := s.every || isObject && bytes.Equal(unquote(name), s.name) || !isObject && index == s.index
-		if selected && c.holds(path[1:], element) {
+		selected := s.every || isObject && bytes.Equal(rawjson.Unquote(name), s.name) || !isObject && index == s.index
+		if selected && anyValue(path[1:], element, f) {
 			return true
 		}
 	}
@@ -113,7 +152,7 @@ func (c *condition) compare(value []byte) bool {
 	var order int
 	switch {
 	case value[0] == '"' && c.literal[0] == '"':
-		order = bytes.Compare(unquote(value), c.text)
+		order = bytes.Compare(rawjson.Unquote(value), c.text)
 	case isNumber(value) && isNumber(c.literal):
 		order = compareNumbers(value, c.literal)
 	case !bytes.Equal(value, c.literal):
@@ -153,67 +192,4 @@ func decimal(number, buffer []byte) (sign int, exponent int64, digits []byte) {
 		return 0, 0, nil
 	}
 	return sign, exponent + int64(len(digits)-len(fraction)), bytes.TrimRight(digits, "0")
-}
-
-// unquote returns the text of a JSON string.
-func unquote(token []byte) []byte {
-	if len(token) >= 2 && bytes.IndexByte(token, '\\') < 0 {
-		return token[1 : len(token)-1]
-	}
-	var text string
-	_ = json.Unmarshal(token, &text) // the document is validated after a match
-	return []byte(text)
-}
-
-// nextValue returns the next value, or nil at the end of the enclosing object or array. It does not recurse, because
-// a record may be nested very deeply.
-func nextValue(data []byte) (value, rest []byte) {
-	token, rest := nextToken(data)
-	if len(token) == 1 && (token[0] == ',' || token[0] == ':') {
-		token, rest = nextToken(rest)
-	}
-	data = data[len(data)-len(rest)-len(token):]
-	for depth := 0; len(token) > 0; token, rest = nextToken(rest) {
-		switch token[0] {
-		case '{', '[':
-			depth++
-		case '}', ']':
-			depth--
-		}
-		if depth == 0 {
-			return data[:len(data)-len(rest)], rest
-		} else if depth < 0 {
-			break
-		}
-	}
-	return nil, nil
-}
-
-// nextToken returns the next string, punctuation mark or word of JSON, or nil at the end.
-func nextToken(data []byte) (token, rest []byte) {
-	for len(data) > 0 && data[0] <= ' ' {
-		data = data[1:]
-	}
-	if len(data) == 0 {
-		return nil, nil
-	}
-	end := 1
-	switch {
-	case data[0] == '"':
-		for ; end < len(data) && data[end] != '"'; end++ {
-			if data[end] == '\\' {
-				end++
-			}
-		}
-		end = min(end+1, len(data))
-	case !isPunctuation(data[0]):
-		for end < len(data) && data[end] > ' ' && !isPunctuation(data[end]) {
-			end++
-		}
-	}
-	return data[:end], data[end:]
-}
-
-func isPunctuation(b byte) bool {
-	return b == ',' || b == ':' || b == '{' || b == '}' || b == '[' || b == ']'
 }
