@@ -24,6 +24,8 @@ const (
 	keyLogDirs         = "log.dirs"
 	keyDefaultFactor   = "default.replication.factor"
 	keyZooKeeper       = "zookeeper.connect"
+	keyAuthorizer      = "authorizer.class.name"
+	keyRegistry        = "gregor.registry.listener"
 	listenerPrefix     = "listener.name."
 )
 

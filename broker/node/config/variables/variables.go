@@ -75,6 +75,9 @@ func Translate(in Input) (Result, error) {
 	t.readProperties()
 	t.setAll(in.Overrides, FromOverride)
 	t.cleanLists()
+	if err := t.refuseOtherService(); err != nil {
+		return t.Result, err
+	}
 	t.replaceZooKeeper()
 	t.completeNode(initial, mayFound)
 	t.repairListenerKeys()

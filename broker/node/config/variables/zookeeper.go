@@ -27,7 +27,20 @@ func (t *translation) replaceZooKeeper() {
 	if strings.TrimSpace(t.Properties[keyBrokerID]) == "-1" { // ZooKeeper would choose the id
 		t.unset(keyBrokerID)
 	}
+	t.replaceAuthorizer()
 	t.ZooKeeperStyle = true
+}
+
+// zooKeeperAuthorizers keep their ACLs in ZooKeeper. They decide like the authorizer of KRaft, and have the same settings.
+var zooKeeperAuthorizers = []string{"kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"}
+
+func (t *translation) replaceAuthorizer() {
+	const standard = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	if class := strings.TrimSpace(t.Properties[keyAuthorizer]); slices.Contains(zooKeeperAuthorizers, class) {
+		t.warn("%s: %s replaces %s, and knows none of the ACLs in ZooKeeper: add them with 'gregor acl', or with kafka-acls --bootstrap-server",
+			t.describe(keyAuthorizer), standard, class)
+		t.Properties[keyAuthorizer] = standard
+	}
 }
 
 // remoteZooKeeper returns a ZooKeeper on another machine, or "".
