@@ -73,6 +73,8 @@ type Options struct {
 	// Security and Connect are those of the connections to other brokers.
 	Security *conn.Security
 	Connect  conn.ConnectFunc
+	// ConnectSelf opens a connection to this broker's handler, whose requests need no permissions.
+	ConnectSelf conn.DialFunc
 
 	KRaftVersion func() int16       // the finalized level of kraft.version
 	OtherHistory func() error       // see api.Cluster

@@ -37,9 +37,12 @@ func (b *Broker) fetchBuffer() int {
 	return 0
 }
 
-// dialCoordinator returns a function that connects to another broker for the requests of one kind of coordinator.
+// dialCoordinator returns a function that connects to a broker for the requests of one kind of coordinator.
 func (b *Broker) dialCoordinator(kind string) coord.DialPeer {
 	return func(ctx context.Context, id ids.NodeID) (coord.Peer, error) {
+		if id == b.o.ID { // this broker may be unable to reach its advertised address, or to log in there
+			return conn.DialNode(ctx, b.o.ConnectSelf, b.clientID(kind))
+		}
 		dial := func(ctx context.Context) (net.Conn, error) {
 			if !coord.CanDoWithout(ctx) {
 				b.reach.dials(id, false)

@@ -58,6 +58,9 @@ func (z *Authorizer) of(c *conn.Call) access {
 	if c.Conn == nil { // the client is unknown, and empty rules allow nothing
 		return access{rules: &authz.Rules{}}
 	}
+	if c.Conn.IsTrusted() {
+		return access{}
+	}
 	return access{rules: z.Rules(), client: clientOf(c), header: &c.Header, auditor: z.Auditor, counts: z}
 }
 

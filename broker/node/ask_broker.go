@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,7 +23,7 @@ func (n *Node) askBroker(ctx context.Context, b *image.Broker, req kmsg.Request)
 			"and inter.broker.listener.name with that listener's security, as on the brokers", n.cfg.ID)
 	}
 	peer, err := conn.DialNode(ctx, func(ctx context.Context) (net.Conn, error) {
-		return n.dialer(n.cfg.InterBroker, dialTimeout).Dial(ctx, net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port))))
+		return n.dialBroker(ctx, advertisedBy(b, listener))
 	}, "gregor-balancer")
 	if err != nil {
 		return nil, err

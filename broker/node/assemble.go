@@ -3,10 +3,8 @@ package node
 import (
 	"context"
 	"crypto/rand"
-	"net"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/gregorbroker/gregor/broker"
@@ -104,7 +102,7 @@ func (n *Node) openAuditLog() (err error) {
 	n.audit, err = audit.Open(audit.Options{Node: n.cfg.ID, Path: path, MaxBytes: v.Long(prop.GregorAuditLogMaxBytes),
 		Refuse: v.String(prop.GregorAuditLogFailure) == "refuse", Topic: v.String(prop.GregorAuditLogTopic),
 		Brokers: func() []string { return brokerAddresses(n.controller.Image(), n.cfg.InterBroker) },
-		Dial:    n.dialer(n.cfg.InterBroker, dialTimeout).Dial, Now: n.o.Now, Logger: n.log})
+		Dial:    n.dialBroker, Now: n.o.Now, Logger: n.log})
 	if err == nil {
 		n.onEnd(func(ending) error { return n.audit.Close() })
 	}
@@ -113,8 +111,8 @@ func (n *Node) openAuditLog() (err error) {
 
 func brokerAddresses(img *image.Image, listener string) (out []string) {
 	img.Cluster.EachBroker(func(b *image.Broker) bool {
-		if at, ok := b.Endpoint(listener); ok && !b.Fenced {
-			out = append(out, net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port))))
+		if address := advertisedBy(b, listener); address != "" && !b.Fenced {
+			out = append(out, address)
 		}
 		return true
 	})
@@ -197,6 +195,7 @@ func (n *Node) assembleBroker(incarnation ids.UUID) (err error) {
 		Config: n.cfg.Values, ExpandPasswords: n.expandPasswords, CheckConfig: n.checkSecurity, SessionBytes: n.cfg.SessionBytes,
 		FS: n.o.FS, Logs: n.folders.logs, Now: n.o.Now, Store: n.o.Store,
 		Links: n.links, InterBroker: n.cfg.InterBroker, Security: n.security[n.cfg.InterBroker], Connect: n.o.Dial,
+		ConnectSelf:  n.connectTrusted,
 		KRaftVersion: func() int16 { return n.controller.KRaftVersion() },
 		OtherHistory: func() error { return n.controller.OtherHistory() },
 		Requests:     func() int64 { return n.listeners.server.Counters().Requests.Load() },

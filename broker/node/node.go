@@ -86,23 +86,25 @@ type Node struct {
 	log *zap.Logger
 
 	// The parts are set once, before the first goroutine that uses them starts.
-	ports        *ports
-	httpAddr     string
-	registryPort net.Listener // nil without a schema registry
-	folders      *folders
-	certificates *certificates
-	logins       *listenerLogins
-	security     securities
-	audit        *audit.Log      // nil without gregor.audit.log.file
-	authorizer   *api.Authorizer // of the broker's requests, but it also counts the controller's decisions; nil without authorizer.class.name
-	links        forward.Links
-	linkSilences sync.Map // the *conn.Silence of the links to each address
-	greeter      greeter
-	greetings    *greetings // nil unless the node has only the controller role
-	controller   *controller.Controller
-	controllers  *controllerServer // nil without the controller role
-	broker       *broker.Broker    // nil without the broker role
-	listeners    *brokerListeners  // nil without the broker role
+	ports           *ports
+	httpAddr        string
+	registryPort    net.Listener         // nil without a schema registry
+	registryStreams *conn.MemoryListener // of the brokers' clients; nil likewise
+	ownAddresses    sync.Map             // the netip.Addr of this node as a client, by listener
+	folders         *folders
+	certificates    *certificates
+	logins          *listenerLogins
+	security        securities
+	audit           *audit.Log      // nil without gregor.audit.log.file
+	authorizer      *api.Authorizer // of the broker's requests, but it also counts the controller's decisions; nil without authorizer.class.name
+	links           forward.Links
+	linkSilences    sync.Map // the *conn.Silence of the links to each address
+	greeter         greeter
+	greetings       *greetings // nil unless the node has only the controller role
+	controller      *controller.Controller
+	controllers     *controllerServer // nil without the controller role
+	broker          *broker.Broker    // nil without the broker role
+	listeners       *brokerListeners  // nil without the broker role
 
 	loginCounts loginCounts
 	serving     atomic.Bool
@@ -127,6 +129,7 @@ type Node struct {
 type Running interface {
 	HTTPAddr() string
 	RegistryURL() string
+	Connector(listener string) conn.ConnectFunc
 	Image() *image.Image
 	Ready(context.Context) error
 	InSync(context.Context) error

@@ -19,6 +19,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -38,7 +39,8 @@ func (n *Node) reserveRegistry() error {
 	if err != nil {
 		return listenError(r.Address, prop.GregorRegistryListener.Name(), err)
 	}
-	n.onAnyEnd(func() { _ = n.registryPort.Close() }) // the server may have closed it
+	n.registryStreams = conn.NewMemoryListener()
+	n.onAnyEnd(func() { _ = errors.Join(n.registryPort.Close(), n.registryStreams.Close()) }) // the server may have closed them
 	return nil
 }
 
@@ -69,7 +71,7 @@ func (n *Node) serveRegistry() {
 		l = tls.NewListener(l, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return o.Security.ServerTLS(), nil }})
 	}
 	errorLog, _ := zap.NewStdLogAt(n.log, zap.DebugLevel) // the level is valid
-	server := &http.Server{Handler: rest.New(o), ErrorLog: errorLog, MaxHeaderBytes: 32 << 10,
+	server := &http.Server{Handler: rest.New(o), ConnContext: identifyStream, ErrorLog: errorLog, MaxHeaderBytes: 32 << 10,
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: 2 * time.Minute, IdleTimeout: 30 * time.Second}
 	o.Store.Start()
 	n.log.Info("Schema registry", zap.String("url", n.RegistryURL()), zap.String("users of", n.cfg.Registry.Listener.Name))
@@ -78,6 +80,7 @@ func (n *Node) serveRegistry() {
 			n.log.Error("The port of the schema registry failed; the node continues without it", zap.Error(err))
 		}
 	})
+	n.background(func(context.Context) { _ = server.Serve(n.registryStreams) }) // it ends only when it is closed
 	n.onEnd(func(how ending) error {
 		if how.clean() {
 			ctx, cancel := context.WithTimeout(n.killed, time.Second)
@@ -87,6 +90,21 @@ func (n *Node) serveRegistry() {
 		_ = server.Close()
 		return nil
 	})
+}
+
+// identifyStream gives the requests on a client's connection to the broker the principal of that connection.
+func identifyStream(ctx context.Context, nc net.Conn) context.Context {
+	s, ok := nc.(*registryStream)
+	if !ok {
+		return ctx
+	}
+	return rest.WithBrokerClient(ctx, rest.BrokerClient{Principal: s.Client().Principal(), ReadOnly: s.readOnly, Expired: s.Expired})
+}
+
+// registryStream is a connection that a client of the broker has switched to the registry.
+type registryStream struct {
+	*conn.SwitchedConn
+	readOnly bool
 }
 
 func (n *Node) registryOptions() rest.Options {

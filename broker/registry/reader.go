@@ -25,7 +25,6 @@ type reader struct {
 	published *subjects.State
 	// complete is set when the reader has reached the end once. A later gap in the offsets may hide a tombstone.
 	complete  bool
-	skipped   int       // invalid records
 	protectAt time.Time // of the next attempt to protect the topic
 }
 
@@ -64,7 +63,9 @@ func (r *reader) catchUp(certain bool) error {
 	}
 	r.complete = true
 	r.compareHighestIDs(img)
-	s.current.Store(&view{r.published, r.topic, r.next, r.leader, r.lostID})
+	published := r.view
+	published.state = r.published
+	s.current.Store(&published)
 	if r.state.HighestStoredID() > recordedID(img) {
 		signal(s.unrecorded)
 	}
@@ -145,7 +146,12 @@ func (r *reader) apply(a *logread.Answer) error {
 }
 
 func (r *reader) logSkipped(offset ids.Offset, err error) {
-	if r.skipped++; r.skipped <= maxSkippedLogged {
+	if r.skipped == 0 {
+		r.firstSkipped = offset
+	}
+	r.skipped++
+	r.skippedAt = time.Now()
+	if r.skipped <= maxSkippedLogged {
 		r.store.o.Logger.Warn("The schema registry skips a record of "+ids.SchemasTopic, zap.Int64("offset", int64(offset)), zap.Error(err))
 	}
 }

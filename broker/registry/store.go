@@ -72,6 +72,10 @@ type view struct {
 	leader ids.LeaderAndEpoch // whose log has exactly these records before next
 	// lostID is the highest id that was given out if the topic lacks it, and otherwise 0.
 	lostID int32
+	// skipped counts the invalid records, of which the first is at firstSkipped. The last was read at skippedAt.
+	skipped      int
+	firstSkipped ids.Offset
+	skippedAt    time.Time
 }
 
 var partition = ids.TopicPartition{Topic: ids.SchemasTopic}

@@ -37,17 +37,17 @@ func explainDenial(err error) error {
 }
 
 // createTopic returns a *subjects.Error if the controller refuses.
-func (s *Store) createTopic(ctx context.Context) error {
+func (s *Store) createTopic(ctx context.Context, validateOnly bool) error {
 	replicas := min(3, int(s.o.Config().Int(prop.OffsetsTopicReplicationFactor)))
 	t := kmsg.CreateTopicsRequestTopic{Topic: ids.SchemasTopic, NumPartitions: 1, ReplicationFactor: int16(replicas)}
 	for _, c := range append([][2]string{{prop.CleanupPolicy.Name(), "compact"}, {prop.CompressionType.Name(), "producer"},
 		{prop.MinInsyncReplicas.Name(), strconv.Itoa((replicas + 1) / 2)}, {prop.MaxMessageBytes.Name(), strconv.Itoa(8 * serde.MaxSchemaBytes)}}, protections...) {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c[0], Value: &c[1]})
 	}
-	code, err := s.requestTopic(ctx, t, false)
+	code, err := s.requestTopic(ctx, t, validateOnly)
 	if code == kerr.InvalidConfig.Code {
 		t.Configs = t.Configs[:len(t.Configs)-1]
-		code, err = s.requestTopic(ctx, t, false)
+		code, err = s.requestTopic(ctx, t, validateOnly)
 	}
 	switch refusal := kerr.ErrorForCode(code); {
 	case refusal == nil || refusal == kerr.TopicAlreadyExists || kerr.IsRetriable(refusal):

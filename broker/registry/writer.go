@@ -81,7 +81,7 @@ func (s *Store) writeAt(ctx context.Context, v *view, records []subjects.Record)
 	s.writer.sent.Store(sent)
 	for decidedOn, delay := v.state, time.Millisecond; ; delay = min(2*delay, retryDelay) {
 		if v.topic.IsZero() {
-			err = s.createTopic(ctx)
+			err = s.createTopic(ctx, false)
 		} else if err = s.append(ctx, v, b); err == nil {
 			_, _ = s.SyncBriefly(ctx) // only saves the next change an attempt
 			return nil, true, nil

@@ -23,6 +23,11 @@ x-environment: &environment
   KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: 2
   KAFKA_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR: 3
   KAFKA_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR: 2
+  # For the web console on localhost:9080, add "127.0.0.1:9080:9080" to the ports of one node, and:
+  # KAFKA_GREGOR_CONSOLE_LISTENER: :9080
+  # KAFKA_GREGOR_CONSOLE_ALLOW_ANONYMOUS: "true"
+  # For a schema registry on localhost:8081 and kafka-1:8081, add "127.0.0.1:8081:8081" to the ports of one node, and:
+  # KAFKA_GREGOR_REGISTRY_LISTENER: :8081
 
 services:
   kafka-1:

@@ -47,6 +47,9 @@ type Conn struct {
 	// sentAfter is the earliest time at which the next request can have been sent, in ns since epoch; see Arrival.
 	sentAfter atomic.Int64
 	login     *login // nil on listeners without SASL
+	trusted   bool   // see IsTrusted
+	// serveSwitched is set by Call.Switch; only the reader uses it.
+	serveSwitched func(*SwitchedConn)
 	// authenticated is always true on listeners without authentication.
 	authenticated atomic.Bool
 	loginDue      int64                               // when the connection becomes slow if it is not authenticated, in ns since epoch
@@ -140,6 +143,9 @@ func (c *Conn) readCalls() error {
 		c.releaseBudget(call)
 		if c.login != nil && c.login.failed != nil {
 			return c.closeAfterReplies(c.login.failed)
+		}
+		if c.serveSwitched != nil {
+			return c.runSwitched()
 		}
 	}
 }

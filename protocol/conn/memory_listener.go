@@ -17,29 +17,44 @@ const pipeBuffer = 256 << 10
 // combined node, the broker talks to the controller over such a connection. The broker uses the same
 // code as for a network connection.
 func Pipe() (net.Listener, DialFunc) {
-	l := &pipeListener{incoming: make(chan net.Conn), done: make(chan struct{})}
+	l := NewMemoryListener()
 	return l, l.dial
 }
 
-type pipeListener struct {
+// MemoryListener is a net.Listener without a port.
+type MemoryListener struct {
 	incoming chan net.Conn
 	done     chan struct{}
 	once     sync.Once
 }
 
-func (l *pipeListener) dial(ctx context.Context) (net.Conn, error) {
-	there, back := newStream(), newStream()
+// NewMemoryListener returns an open listener.
+func NewMemoryListener() *MemoryListener {
+	return &MemoryListener{incoming: make(chan net.Conn), done: make(chan struct{})}
+}
+
+func (l *MemoryListener) dial(ctx context.Context) (net.Conn, error) {
+	client, server := newPipe()
+	if err := l.Offer(ctx, server); err != nil {
+		return nil, err
+	}
+	return client, nil
+}
+
+// Offer waits until Accept has returned nc.
+func (l *MemoryListener) Offer(ctx context.Context, nc net.Conn) error {
 	select {
-	case l.incoming <- &pipeConn{r: there, w: back}:
-		return &pipeConn{r: back, w: there}, nil
+	case l.incoming <- nc:
+		return nil
 	case <-l.done:
-		return nil, &net.OpError{Op: "dial", Net: "pipe", Addr: pipeAddr{}, Err: net.ErrClosed}
+		return &net.OpError{Op: "dial", Net: "pipe", Addr: pipeAddr{}, Err: net.ErrClosed}
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
 }
 
-func (l *pipeListener) Accept() (net.Conn, error) {
+// Accept implements net.Listener.
+func (l *MemoryListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.incoming:
 		return c, nil
@@ -48,12 +63,14 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *pipeListener) Close() error {
+// Close implements net.Listener.
+func (l *MemoryListener) Close() error {
 	l.once.Do(func() { close(l.done) })
 	return nil
 }
 
-func (l *pipeListener) Addr() net.Addr { return pipeAddr{} }
+// Addr implements net.Listener.
+func (l *MemoryListener) Addr() net.Addr { return pipeAddr{} }
 
 type pipeAddr struct{}
 
@@ -172,6 +189,11 @@ func (s *stream) close(end *bool) {
 
 // pipeConn is one end of an in-memory connection.
 type pipeConn struct{ r, w *stream }
+
+func newPipe() (client, server *pipeConn) {
+	there, back := newStream(), newStream()
+	return &pipeConn{r: back, w: there}, &pipeConn{r: there, w: back}
+}
 
 func (c *pipeConn) Read(p []byte) (int, error)  { return c.r.read(p) }
 func (c *pipeConn) Write(p []byte) (int, error) { return c.w.write(p) }

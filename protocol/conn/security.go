@@ -68,6 +68,7 @@ func (d *Dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	reportProgress(ctx)
 	if socket, ok := nc.(interface{ SetReadBuffer(int) error }); ok && d.ReceiveBuffer > 0 {
 		_ = socket.SetReadBuffer(d.ReceiveBuffer) // the error is ignored: a smaller buffer only makes the connection slower
 	}
@@ -80,6 +81,20 @@ func (d *Dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, err
 	}
 	return secured, nil
+}
+
+type progressKey struct{}
+
+// WithProgress returns a context with which a Dialer calls f after each of its steps. A caller can thus limit the steps of a
+// ConnectFunc that dials by itself, and not their sum, which is long for a distant node.
+func WithProgress(ctx context.Context, f func()) context.Context {
+	return context.WithValue(ctx, progressKey{}, f)
+}
+
+func reportProgress(ctx context.Context) {
+	if f, ok := ctx.Value(progressKey{}).(func()); ok {
+		f()
+	}
 }
 
 // SecurityError is the reason why this node or the other node refused a connection. The error remains
@@ -112,6 +127,7 @@ func (s *Security) secure(ctx context.Context, nc net.Conn, address string) (net
 			return nil, refusalOf(fmt.Errorf("TLS handshake with %s: %w", address, err))
 		}
 		nc = t
+		reportProgress(ctx)
 	}
 	if s.Login != nil {
 		in, err := s.Login(ctx, nc, host)
@@ -119,6 +135,7 @@ func (s *Security) secure(ctx context.Context, nc net.Conn, address string) (net
 			return nil, refusalOf(fmt.Errorf("log in to %s: %w", address, err))
 		}
 		nc = in
+		reportProgress(ctx)
 	}
 	return nc, nil
 }

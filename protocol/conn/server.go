@@ -233,6 +233,16 @@ func (s *Server) admit(ln *listener, nc net.Conn) bool {
 // startConn starts the reader of a new connection. If a limit is reached, startConn waits or closes
 // the connection.
 func (s *Server) startConn(ln *listener, nc net.Conn) {
+	c := s.newConn(ln, nc)
+	if !s.waitForSlot(ln, c) {
+		s.counters.Refused.Add(1)
+		nc.Close()
+		return
+	}
+	go c.serve()
+}
+
+func (s *Server) newConn(ln *listener, nc net.Conn) *Conn {
 	if tcp, ok := nc.(SocketBuffers); ok {
 		if n := ln.options.SendBuffer; n > 0 {
 			tcp.SetWriteBuffer(n)
@@ -257,12 +267,7 @@ func (s *Server) startConn(ln *listener, nc net.Conn) {
 	}
 	c.changed.L = &c.mu
 	c.authenticated.Store(ln.options.MaxFrameUnauthenticated == 0)
-	if !s.waitForSlot(ln, c) {
-		s.counters.Refused.Add(1)
-		nc.Close()
-		return
-	}
-	go c.serve()
+	return c
 }
 
 // logEnd logs why a connection ended, unless the client closed it.

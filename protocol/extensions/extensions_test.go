@@ -129,6 +129,9 @@ var payloads = []payload{
 		`{"ID":`+idJSON+`,"LeaderEpoch":3,"Partition":4,"First":5,"ProducerEpoch":6,"Commit":true}`),
 	pin(MarkerErrorTag, 1000063, "failed", "failed"),
 	pin(SchemasBatchTag, 1000081, []byte("batch"), "batch"),
+	pin(ServiceTag, 1000085, ServiceRequest{"A", 2, true, true}, `{"listener":"A","node":2,"registry":true,"check":true}`),
+	pin(ServicesTag, 1000085, Services{true, "http://:1", true, &RegistryHealth{"a", "b", 1, 2, 3}},
+		`{"switched":true,"registry":"http://:1","readOnly":true,"health":{"unreadable":"a","unwritable":"b","skipped":1,"firstSkipped":2,"lostId":3}}`),
 }
 
 func field(number uint32, value string) *kmsg.Tags {

@@ -149,15 +149,17 @@ func TestRegistryMetrics(t *testing.T) {
 	})
 }
 
-// The broker is no super user, so an ACL for somebody else takes its own permission away.
+// The brokers are no super users, so an ACL for somebody else takes their permission away. Broker 1 needs it to read from broker 2.
 func TestRegistryLogsMissingACLs(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c := startRegistries(t, rig.Options{Controllers: 1, Properties: map[string]string{"allow.everyone.if.no.acl.found": "true",
+		c := startRegistries(t, rig.Options{Nodes: 2, Controllers: 1, Properties: map[string]string{"allow.everyone.if.no.acl.found": "true",
 			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}})
 		for _, node := range c.IDs() {
 			c.Must(c.Override(node, "super.users", "User:ANONYMOUS"))
 		}
+		c.Must(c.Override(2, "gregor.registry.listener", ""))
 		c.Restart(c.IDs()...)
+		c.CreateTopic(ids.SchemasTopic, nil, []int32{2})
 		logs := func(text string) { c.Until("the log says: "+text, func() bool { return c.Logged(text) == 1 }) }
 		create := func(acls *kadm.ACLBuilder) { _, err := c.Admin.CreateACLs(c.Ctx, acls); c.Must(err) }
 		acls := func() *kadm.ACLBuilder { return kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral) }

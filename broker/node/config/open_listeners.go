@@ -34,6 +34,11 @@ func authenticates(v *configs.Values, e configs.Endpoint) bool {
 	return strings.HasPrefix(e.Protocol, "SASL_") || e.Protocol == "SSL" && v.Listener(e.Name).String(prop.SSLClientAuth) == "required"
 }
 
+// TrustsMachine reports whether a listener's only protection is that other machines cannot reach it.
+func TrustsMachine(v *configs.Values, e configs.Endpoint) bool {
+	return configs.IsLoopback(e.Host) && !authenticates(v, e)
+}
+
 // RefuseOpenListeners returns an error if gregor.require.authentication is set, and other machines can
 // connect to one of the listeners in the list `all` without authentication.
 func RefuseOpenListeners(v *configs.Values, all []configs.Endpoint) error {

@@ -93,6 +93,13 @@ func (r Registry) isLocal() bool {
 	return configs.IsLoopback(host)
 }
 
+// RegistryAccepts reports whether the port of the registry would accept a client of a listener under the same name.
+func (n *Node) RegistryAccepts(listener string, isLocal bool) bool {
+	r := n.Registry
+	sameUsers := listener == r.Listener.Name || !authenticates(n.Values, r.Listener)
+	return sameUsers && (isLocal || !r.isLocal())
+}
+
 // RegistryWarnings says in which way the registry is open to other machines.
 func (n *Node) RegistryWarnings() []string {
 	switch r := n.Registry; {

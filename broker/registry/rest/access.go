@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"net/http"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,6 +28,31 @@ func topicOf(subject string) string {
 
 func (c *call) mayRead(subject string) bool {
 	return c.rules.Allows(&c.client, opDescribe, kmsg.ACLResourceTypeTopic, topicOf(subject))
+}
+
+// followsReference reports whether a request reads a version that a readable schema references, directly or not.
+// Nobody can decode records without those versions.
+func (c *call) followsReference(r *route) bool {
+	if r.method != http.MethodGet || r.path != "subjects/SUBJECT/versions/VERSION" || c.mayRead(c.subject) {
+		return false
+	}
+	number, _ := subjects.ParseVersion(c.path["VERSION"])
+	wanted, err := c.state.Version(c.subject, number, subjects.WithDeleted)
+	if err != nil || number <= 0 {
+		return false
+	}
+	seen := map[*subjects.Version]bool{}
+	for queue := []*subjects.Version{wanted}; len(queue) > 0; queue = queue[1:] {
+		for _, by := range c.state.Referrers(queue[0], subjects.WithDeleted) {
+			if c.mayRead(by.Subject) {
+				return true
+			}
+			if !seen[by] {
+				seen[by], queue = true, append(queue, by)
+			}
+		}
+	}
+	return false
 }
 
 // require returns an error unless the client may perform an operation on a subject, or on the settings of a context.

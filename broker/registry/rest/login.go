@@ -54,6 +54,9 @@ var errUnauthorized = subjects.Errorf(http.StatusUnauthorized, "Unauthorized")
 func (c *call) identify() (err error) {
 	from, _ := netip.ParseAddrPort(c.request.RemoteAddr) // only ACLs for all hosts match an invalid address
 	c.client = authz.Client{Principal: principal.Anonymous, Host: from.Addr().Unmap()}
+	if known, ok := c.ctx.Value(brokerClientKey{}).(BrokerClient); ok {
+		return c.accept(known)
+	}
 	if c.Security.Sasl == nil {
 		if session := c.request.TLS; session != nil && len(session.PeerCertificates) > 0 && c.Security.Identify != nil {
 			if c.client.Principal, err = c.Security.Identify(session.PeerCertificates[0]); err != nil {

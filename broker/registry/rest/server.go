@@ -86,6 +86,7 @@ type decision struct {
 }
 
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	closeIfExpired(r)
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	c := &call{server: s, ctx: ctx, request: r, query: r.URL.Query(), rules: s.Rules()}
@@ -162,7 +163,7 @@ func (c *call) decide(r *route, state *subjects.State) (err error) {
 	if name, ok := c.path["SUBJECT"]; ok {
 		c.subject = state.ResolveAlias(c.qualify(name))
 	}
-	if r.operation != byHandler {
+	if r.operation != byHandler && !c.followsReference(r) {
 		if err := c.require(r.operation, c.subject); err != nil {
 			return err
 		}

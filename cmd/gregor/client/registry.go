@@ -94,12 +94,13 @@ func OpenRegistry(ctx context.Context, o *Options) (*schema.Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Registry.URLs == nil { // Open explains a wrong address or password at once
-		cl, err := o.Open()
-		if err != nil {
-			return nil, err
-		}
-		cl.Close()
+	if c.Registry.URLs != nil {
+		return schema.Open(ctx, c, nil)
 	}
-	return schema.Open(ctx, c)
+	cl, err := o.Open() // explains a wrong address or password at once
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	return schema.Open(ctx, c, cl)
 }

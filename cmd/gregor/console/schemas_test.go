@@ -35,7 +35,6 @@ func TestRecordsWithSchemas(t *testing.T) {
 		&kgo.Record{Value: []byte("\x00\x00\x00\x00\x01\x02\x10Carl")})
 
 	o := console.Options{Connection: connection(t, c, ""), Logins: true}
-	o.Connection.Registry.OwnURL = c.SchemaRegistryURL(1)
 	b := openWith(t, o)
 	b.post("/login", "method", "password", "name", "ann", "secret", "ann-secret")
 	const big = `{"n":9007199254740993,"who":"Müller"}`
@@ -69,8 +68,11 @@ func TestRecordsWithSchemas(t *testing.T) {
 	b.get("/schemas/subject?name=t-value&version=3").is(http.StatusNotFound)
 	b.get("/schemas/id?id=x").is(http.StatusBadRequest)
 
-	without := open(t, c, "ann") // who may not ask the brokers for the address
-	without.get("/schemas").has("No schema registry", "DESCRIBE_CONFIGS")
+	open(t, c, "ann").records("/topics/t/records").has(big) // without a login page
+	bare, other := startRecordsCluster(t, gregortest.ClusterOptions{Nodes: 1, Topics: []gregortest.Topic{{Name: "t", Partitions: 1}}}, "")
+	writeRecords(t, other, "t", &kgo.Record{Value: []byte("\x00\x00\x00\x00\x02\x02\x0eMüller")})
+	without := open(t, bare, "")
+	without.get("/schemas").has("No schema registry", "gregor.registry.listener")
 	without.records("/topics/t/records").has("schema 2, not decoded", "Müller")
 
 	broken := httptest.NewServer(http.NotFoundHandler())

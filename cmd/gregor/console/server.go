@@ -100,8 +100,8 @@ func (s *Server) Warnings() []string {
 	return nil
 }
 
-// UseRegistry names the schema registry of the console's node, or "". It must be called before Start.
-func (s *Server) UseRegistry(url string) { s.options.Connection.Registry.OwnURL = url }
+// ConnectWith replaces TCP as the way to the brokers. It must be called before Start.
+func (s *Server) ConnectWith(connect conn.ConnectFunc) { s.options.Connection.Dialer.Connect = connect }
 
 // Start serves the console for the cluster with these bootstrap addresses.
 func (s *Server) Start(brokers []string) {

@@ -134,7 +134,7 @@ func serve(ctx context.Context, o node.Options, start startFunc, web *nodeConsol
 	if err != nil {
 		return err
 	}
-	consoleURL := web.startBeside(cfg.Advertised, n.RegistryURL())
+	consoleURL := web.startBeside(n, cfg.Advertised)
 	if web.development {
 		printGreeting(os.Stderr, cfg, n.RegistryURL(), consoleURL)
 	}

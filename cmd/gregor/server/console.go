@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/broker/node"
 	"github.com/gregorbroker/gregor/cmd/gregor/console"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -91,7 +92,7 @@ func (c *nodeConsole) reserve() error {
 }
 
 // start serves the console, and returns its address, or "" if it is off.
-func (c *nodeConsole) start(registryURL string, brokers ...string) string {
+func (c *nodeConsole) start(brokers ...string) string {
 	if c.server != nil && c.optional {
 		_ = c.tolerate(c.server.Listen(true)) // it returns nil for an optional console
 	}
@@ -101,18 +102,19 @@ func (c *nodeConsole) start(registryURL string, brokers ...string) string {
 	for _, warning := range c.warnings() {
 		c.log.Warn(warning)
 	}
-	c.server.UseRegistry(registryURL)
 	c.server.Start(brokers)
 	c.log.Info("Console", zap.String("url", c.server.URL()), zap.Strings("brokers", brokers))
 	return c.server.URL()
 }
 
 // startBeside is start for a node that has written its ports into `advertised`.
-func (c *nodeConsole) startBeside(advertised []configs.Endpoint, registryURL string) string {
+func (c *nodeConsole) startBeside(n node.Running, advertised []configs.Endpoint) string {
 	if c.server == nil {
 		return ""
 	}
-	return c.start(registryURL, clientAddress(advertised[c.listener]))
+	e := advertised[c.listener]
+	c.server.ConnectWith(n.Connector(e.Name))
+	return c.start(clientAddress(e))
 }
 
 func clientAddress(e configs.Endpoint) string {

@@ -87,7 +87,7 @@ func runDevCluster(ctx context.Context, o devOptions) error {
 	case err != nil:
 		return err
 	}
-	printAddresses(os.Stderr, c, o.data, web.start("", clientAddresses(c)...))
+	printAddresses(os.Stderr, c, o.data, web.start(clientAddresses(c)...))
 	failed := awaitFailure(ctx, c)
 	web.close()
 	if err := errors.Join(failed, c.Close()); err != nil {

@@ -27,8 +27,6 @@ func (c Connection) Open(more ...kgo.Opt) (*kgo.Client, error) {
 // Registry says how a user reaches a schema registry. The zero value means the cluster's own, without a login.
 type Registry struct {
 	URLs []string // that the user has named, without passwords
-	// OwnURL is the address of the cluster's registry if the node knows it. Asking the brokers needs a permission.
-	OwnURL string
 	// Authorization and TLS are the user's settings for the registry; both may be empty.
 	Authorization string
 	TLS           func(host string) *tls.Config

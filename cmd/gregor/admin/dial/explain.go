@@ -1,6 +1,7 @@
 package dial
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -38,13 +39,17 @@ func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (pr
 	var dial *net.OpError
 	var slow net.Error
 	usesTLS := d.Security != nil && d.Security.ClientTLS != nil
+	if errors.As(err, &dial) && dial.Addr != nil { // the console of a node dials another address than the advertised one
+		_, dialed, _ := net.SplitHostPort(dial.Addr.String())
+		port = cmp.Or(dialed, port)
+	}
 	switch {
 	case errors.Is(err, errHangs):
 		return errHangs.Err.Error(), firewallCure
 	case errors.Is(err, errControllerPort), errors.Is(err, kerr.UnsupportedVersion) && answersAsController(ctx, d, address):
 		return errControllerPort.Error(), "Use the port of a broker, which is in its advertised.listeners"
 	case errors.As(err, &dns):
-		return fmt.Sprintf("the name %s does not resolve on this machine", host), "Correct the name, or add it to DNS or /etc/hosts"
+		return fmt.Sprintf("the name %s does not resolve on this machine", cmp.Or(dns.Name, host)), "Correct the name, or add it to DNS or /etc/hosts"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Sprintf("nothing listens on port %s", port), "Start the broker, or correct the port"
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):

@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 	"net"
 	"net/http"
@@ -33,43 +34,61 @@ type Registry struct {
 }
 
 // Open returns the registry that the user has named, or else the cluster's own. Only the latter gets the user's login and
-// certificate for the cluster. The caller must close it.
-func Open(ctx context.Context, c dial.Connection) (_ *Registry, err error) {
+// certificate for the cluster. Open asks the brokers with cl, or with a new client if that is nil. The caller must close the result.
+func Open(ctx context.Context, c dial.Connection, cl *kgo.Client) (*Registry, error) {
 	t := &transport{Registry: c.Registry}
 	var clusterTLS func(string) *tls.Config
 	if c.Dialer.Security != nil {
 		clusterTLS = c.Dialer.Security.ClientTLS
 	}
-	isOwn := t.URLs == nil || t.Inherits
+	if t.Connect == nil {
+		t.Connect = c.Dialer.Connect
+	}
+	isOwn, shown := t.URLs == nil || t.Inherits, t.URLs
 	if t.URLs == nil {
-		if t.URLs, err = discover(ctx, c); err != nil {
+		found, err := discover(ctx, c, cl)
+		if err != nil {
+			return nil, err
+		}
+		if shown, err = t.useOwn(found, c.Dialer); err != nil {
 			return nil, err
 		}
 	} else if !isOwn && (t.ClusterLogin != nil && t.Authorization == "" || clusterTLS != nil && t.TLS == nil) {
-		own, _ := discover(ctx, c) // after an error the registry counts as another one
-		isOwn = !slices.ContainsFunc(t.URLs, func(named string) bool { return !slices.Contains(own, named) })
+		own, _ := discover(ctx, c, cl) // after an error the registry counts as another one
+		isOwn = !slices.ContainsFunc(t.URLs, func(named string) bool {
+			return !slices.ContainsFunc(own, func(s *server) bool { return s.port != nil && s.port.String() == named })
+		})
 	}
 	if !isOwn {
 		t.ClusterLogin = nil
 	} else if t.TLS == nil {
 		t.TLS = clusterTLS
 	}
-	if t.Connect == nil {
-		t.Connect = c.Dialer.Connect
-	}
 	t.prepare()
 	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // it would get the login
 	api, err := sr.NewClient(sr.URLs(t.URLs...), sr.UserAgent("gregor"), sr.HTTPClient(&http.Client{Transport: t, Timeout: requestTimeout, CheckRedirect: noRedirect}))
-	return &Registry{api, strings.Join(t.URLs, ","), t}, err
+	return &Registry{api, strings.Join(shown, ","), t}, err
 }
 
 // Close closes the connections.
-func (r *Registry) Close() { r.transport.inner.CloseIdleConnections() }
+func (r *Registry) Close() {
+	r.transport.inner.CloseIdleConnections()
+	r.transport.brokers.inner.CloseIdleConnections()
+}
+
+// Ping returns nil if the registry answers a request that needs no permission.
+func (r *Registry) Ping(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, dial.Timeout)
+	defer cancel()
+	_, err := r.api.SupportedTypes(ctx)
+	return r.explain(err)
+}
 
 // transport adds the login to requests, and limits responses.
 type transport struct {
 	dial.Registry
-	inner http.Transport
+	inner   http.Transport // to the ports of registries
+	brokers brokerRoutes
 }
 
 func (t *transport) prepare() {
@@ -78,14 +97,28 @@ func (t *transport) prepare() {
 		return func(ctx context.Context, _, address string) (net.Conn, error) { return d.Dial(ctx, address) }
 	}
 	t.inner.DialContext, t.inner.TLSHandshakeTimeout = dialerFor(nil), dial.Timeout
-	t.inner.MaxIdleConnsPerHost, t.inner.IdleConnTimeout = parallelRequests, 10*time.Second
+	for _, inner := range []*http.Transport{&t.inner, &t.brokers.inner} {
+		inner.MaxIdleConnsPerHost, inner.IdleConnTimeout = parallelRequests, 10*time.Second
+	}
 	if t.TLS != nil {
 		t.inner.DialTLSContext = dialerFor(&conn.Security{ClientTLS: t.TLS})
 	}
 }
 
-// RoundTrip implements http.RoundTripper. SCRAM and TLS keep the cluster's password off the network, so HTTP must too.
-func (t *transport) RoundTrip(req *http.Request) (_ *http.Response, err error) {
+// RoundTrip implements http.RoundTripper.
+func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, forPort, err := t.brokers.route(req)
+	if forPort != nil {
+		resp, err = t.sendToPort(forPort)
+	}
+	if err == nil {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponseBytes)
+	}
+	return resp, err
+}
+
+// sendToPort adds the login. SCRAM and TLS keep the cluster's password off the network, so HTTP must too.
+func (t *transport) sendToPort(req *http.Request) (_ *http.Response, err error) {
 	header := t.Authorization
 	if header == "" && t.ClusterLogin != nil && (t.Inherits || req.URL.Scheme == "https" || configs.IsLoopback(req.URL.Hostname())) {
 		if header, err = t.ClusterLogin(req.Context()); err != nil {
@@ -96,11 +129,7 @@ func (t *transport) RoundTrip(req *http.Request) (_ *http.Response, err error) {
 		req = req.Clone(req.Context())
 		req.Header.Set("Authorization", header)
 	}
-	resp, err := t.inner.RoundTrip(req)
-	if err == nil {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponseBytes)
-	}
-	return resp, err
+	return t.inner.RoundTrip(req)
 }
 
 // Error is a failed request to a registry.

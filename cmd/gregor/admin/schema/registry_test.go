@@ -16,7 +16,7 @@ import (
 
 func TestAddressOfAListener(t *testing.T) {
 	for listener, want := range map[string]string{":8081": "http://kafka:8081", "https://[::]:1": "https://kafka:1", "other:2": "http://other:2", "localhost:8081": ""} {
-		if got, _ := listenerURL(listener, "kafka"); got != want {
+		if got, err := listenerURL(listener, "kafka"); err == nil && got.String() != want || err != nil && want != "" {
 			t.Errorf("%s gives %q instead of %q", listener, got, want)
 		}
 	}
@@ -29,7 +29,7 @@ func openFake(t *testing.T, settings dial.Registry, handle http.HandlerFunc) *Re
 	settings.Connect = func(ctx context.Context, _ string) (net.Conn, error) {
 		return conn.TCP(ctx, server.Listener.Addr().String())
 	}
-	r, err := Open(t.Context(), dial.Connection{Dialer: new(conn.Dialer), Registry: settings})
+	r, err := Open(t.Context(), dial.Connection{Dialer: new(conn.Dialer), Registry: settings}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,9 +40,10 @@ func openFake(t *testing.T, settings dial.Registry, handle http.HandlerFunc) *Re
 func TestPasswordLeavesTheMachineOnlyEncrypted(t *testing.T) {
 	login := func(context.Context) (string, error) { return "secret", nil }
 	for address, want := range map[string]string{"http://kafka.test:1": "[]", "http://localhost:1": "[secret]"} {
-		r := openFake(t, dial.Registry{OwnURL: address, ClusterLogin: login}, func(w http.ResponseWriter, r *http.Request) {
+		r := openFake(t, dial.Registry{URLs: []string{address}}, func(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprintf(w, "[%q]", r.Header.Get("Authorization"))
 		})
+		r.transport.ClusterLogin = login // as for the cluster's own registry
 		if got, err := r.Subjects(t.Context()); err != nil || fmt.Sprint(got) != want {
 			t.Errorf("%s gets %v: %v", address, got, err)
 		}
@@ -51,7 +52,7 @@ func TestPasswordLeavesTheMachineOnlyEncrypted(t *testing.T) {
 
 func TestBinaryDataCausesFewRequests(t *testing.T) {
 	var requests atomic.Int32
-	r := openFake(t, dial.Registry{OwnURL: "localhost:1"}, func(w http.ResponseWriter, _ *http.Request) {
+	r := openFake(t, dial.Registry{URLs: []string{"http://localhost:1"}}, func(w http.ResponseWriter, _ *http.Request) {
 		requests.Add(1)
 		http.Error(w, `{"error_code":40403,"message":"none"}`, http.StatusNotFound)
 	})

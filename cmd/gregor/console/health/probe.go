@@ -92,8 +92,10 @@ func (p *probe) connect(ctx context.Context) (err error) {
 	d.Connect = func(ctx context.Context, address string) (net.Conn, error) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer p.afterLimit(cancel).Stop()
-		nc, err := connect(ctx, address)
+		limit := p.afterLimit(cancel)
+		defer limit.Stop()
+		step := p.monitor.Limit + p.pause
+		nc, err := connect(conn.WithProgress(ctx, func() { limit.Reset(step) }), address)
 		if err != nil {
 			return nil, err
 		}

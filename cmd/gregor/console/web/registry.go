@@ -9,9 +9,7 @@ import (
 
 // OpenRegistry returns the user's client of the schema registry. It is closed when the request ends.
 func (r *Request) OpenRegistry(ctx context.Context) (*schema.Registry, error) {
-	c := r.User.Connection
-	c.Brokers = r.Monitor.State().Seeds
-	registry, err := schema.Open(ctx, c)
+	registry, err := schema.Open(ctx, r.User.Connection, r.Monitor.Client)
 	if err == nil {
 		context.AfterFunc(r.Context(), registry.Close)
 	}
