@@ -4,13 +4,6 @@
 //	visit      → connects to an address and asks for metadata, as a client does
 //	examine    → visits the bootstrap addresses, then the addresses that the brokers advertise, and runs the checks
 //	the others → one file for each group of checks
-//
-// Package doctor finds the reasons why clients cannot use a cluster, and
-// problems that will soon affect them.
-//
-//	visit      → connects to an address and asks for metadata, as a client does
-//	examine    → visits the bootstrap addresses, then the addresses that the brokers advertise, and runs the checks
-//	the others → one file for each group of checks
 package doctor
 
 import (
@@ -64,6 +57,13 @@ const (
 	RemoteGap             State = "remote-gap"
 	RemoteKept            State = "remote-kept"
 	RestoreUnfinished     State = "restore-unfinished"
+	NoRegistry            State = "no-registry"
+	RegistrySilent        State = "registry-silent"
+	RegistryBehind        State = "registry-behind"
+	RegistryCannotWrite   State = "registry-cannot-write"
+	SchemasAtRisk         State = "schemas-at-risk"
+	SchemasSkipped        State = "schemas-skipped"
+	SchemasLost           State = "schemas-lost"
 )
 
 // Finding is a problem that was found. Its JSON names must not change, because scripts use them.

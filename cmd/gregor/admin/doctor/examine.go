@@ -86,6 +86,7 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 		r.remoteStorage(ctx, answering)
 		r.slowMoves(ctx, answering, moving)
 		r.restores(ctx, answering[0])
+		r.registry(ctx, answering)
 		r.throttles(ctx, answering, moving)
 		r.transactions(ctx, avoiding(d, search.Silent), answering[0], now)
 	}

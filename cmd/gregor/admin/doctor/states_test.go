@@ -61,6 +61,9 @@ var scenarios = map[string]struct {
 	"store":        {storeFails, []State{StoreFailing, CopyBehind, NoStore}},
 	"two stores":   {storesDiffer, []State{StoresDiffer, RemoteGap}},
 	"lost topic":   {topicIsLost, []State{RemoteKept}},
+	"schemas":      {schemasAreEndangered, []State{SchemasAtRisk, SchemasSkipped, RegistryBehind}},
+	"lost schemas": {schemasAreLost, []State{SchemasLost, RegistryCannotWrite, NoOffsetsTopic}},
+	"no registry":  {registryIsMissing, []State{NoRegistry, RegistrySilent}},
 	"restore":      {restoreEnds, []State{RestoreUnfinished}},
 	"answers":      {changedAnswers, []State{DiskNearlyFull, OldBroker}},
 }

@@ -29,13 +29,15 @@ broker that is down are indented below it.
 It finds wrong addresses, ports, passwords and certificates; certificates that expire soon;
 controllers, brokers and replicas that are missing; full and failed disks; moves that cannot
 end and forgotten throttles; transactions and dead letters that wait; streams groups that are not
-ready, or have much state and no standbys; remote storage that fails. docs/reference/doctor.md lists
-all states. Run it where the clients run, because they may see other names and networks.`,
+ready, or have much state and no standbys; remote storage that fails; a schema registry that
+fails or can lose schemas. docs/reference/doctor.md lists all states.
+Run it where the clients run, because they may see other names and networks.`,
 		Example: `  gregor doctor -b broker:9092
   gregor doctor -b broker:9093 --command-config client.properties -o json`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd, &o) },
 	}
 	o.Register(cmd)
+	o.RegisterRegistry()
 	return cmd
 }
 
@@ -43,12 +45,13 @@ func run(cmd *cobra.Command, o *client.Options) error {
 	if _, err := command.WantsJSON(o.Output); err != nil {
 		return err
 	}
-	d, err := o.Dialer()
+	c, err := o.Connection()
 	if err != nil {
 		return err
 	}
 	bar := command.NewProgress(os.Stderr, "visiting brokers")
-	r := doctor.Examine(cmd.Context(), d, o.Brokers, func(known int) { bar.SetTotal(int64(known)); bar.Add(1) })
+	r := doctor.Examine(cmd.Context(), c.Dialer, c.Brokers, func(known int) { bar.SetTotal(int64(known)); bar.Add(1) })
+	r.NamedRegistry(cmd.Context(), c)
 	bar.End()
 	if cmd.Context().Err() != nil {
 		return context.Cause(cmd.Context()) // the findings would blame the cluster
