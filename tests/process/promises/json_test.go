@@ -52,7 +52,6 @@ var jsonCommands = []struct {
 	{"audit verify-topic", "audit", audit.NodeChain{}},
 	{"bench", "--records 10 --size 20 --partitions 1", bench.Result{}},
 	{"cluster brokers", "", clusteradmin.Broker{}},
-	{"cluster elect-leaders", "", clusteradmin.Election{}},
 	{"cluster features", "", clusteradmin.Feature{}},
 	{"cluster balance", "", moves.Entry{}},
 	{"cluster set-feature", "share.version=1 --dry-run", clusteradmin.FeatureChange{}},
@@ -109,7 +108,8 @@ var jsonTypes = map[string]any{
 	"share skip": share.MovedJob{}, "share retry": share.MovedJob{},
 	"topic list --deleted": topic.Deleted{},
 	"cluster drain":        moves.Entry{}, "cluster moves": clusteradmin.Move{},
-	"cluster unregister": clusteradmin.Unregistered{}, "cluster unregister-controller": clusteradmin.Unregistered{},
+	"cluster elect-leaders": clusteradmin.Election{},
+	"cluster unregister":    clusteradmin.Unregistered{}, "cluster unregister-controller": clusteradmin.Unregistered{},
 }
 
 // withoutJSON are the commands that accept --output, and print the same text with each value.
