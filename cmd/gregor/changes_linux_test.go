@@ -38,7 +38,9 @@ func TestDryRunsChangeNothing(t *testing.T) {
 			if c.line == "cluster moves --cancel" {
 				s.beginEndlessMove()
 			}
-			s.Must(s.WaitInSync(s.Ctx))
+			if c.line != "quorum add 5" { // WaitInSync waits until all controllers vote
+				s.Must(s.WaitInSync(s.Ctx))
+			}
 			s.Await(func() error { // the last change may not be complete yet
 				out, changed, err := s.run(c.line+" --dry-run", "")
 				if changed != "" {
@@ -86,11 +88,12 @@ func folderWithControllers(t *testing.T) string {
 }
 
 func newChangeSite(t *testing.T, dir string) changeSite {
-	s := changeSite{rig.Start(t, rig.Options{Nodes: 2, Controllers: 1, LogDirs: 2, SchemaRegistry: true, Properties: map[string]string{
+	s := changeSite{rig.Start(t, rig.Options{Nodes: 2, Controllers: 3, LogDirs: 2, SchemaRegistry: true, Properties: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
 		"default.replication.factor": "1", "min.insync.replicas": "1", "offsets.topic.replication.factor": "1",
 		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
 		"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
+		"controller.quorum.auto.join.enable": "false",
 	}}), map[string]string{"DIR": dir}}
 	s.Must(os.WriteFile(filepath.Join(dir, "s.avsc"), []byte(orderSchema), 0o600))
 	s.CreateTopic("jobs", nil, []int32{1})

@@ -77,6 +77,8 @@ var changes = []change{
 	{previews, "cluster drain 2"},
 	{acts, "logdir uncordon --broker 2"},
 	{previews, "topic set-replicas jobs 2"},
+	{acts, "quorum remove 5"},
+	{acts, "quorum add 5"},
 	{acts, "cluster moves --cancel"},
 	{acts, "cluster set-feature share.version=1"},
 	{acts, "cluster unregister-controller 9"},

@@ -38,7 +38,7 @@ func (s *Server) routes() []route {
 		{apikey.Vote, s.raft()},
 		{apikey.BeginQuorumEpoch, s.raft()},
 		{apikey.EndQuorumEpoch, s.raft()},
-		{apikey.DescribeQuorum, s.raft()},
+		{apikey.DescribeQuorum, s.describeQuorum()},
 		{apikey.AlterPartition, command(a, decide.AlterPartition)},
 		{apikey.UpdateFeatures, command(a, decide.UpdateFeatures)},
 		{apikey.Envelope, s.envelope()},

@@ -79,6 +79,8 @@ var payloads = []payload{
 	pin(LogEndsTag, 1000010, []LogEnd{{Topic: id, End: ids.OffsetAndEpoch{Epoch: ids.NoEpoch}}},
 		unhex(idHex+"00000000 00000000 ffffffff 0000000000000000 00")),
 	pin(ConflictsTag, 1000013, []string{"a b", "c"}, "a b\nc"),
+	pin(ControllersTag, 1000070, map[ids.NodeID][]Listener{4: {{Name: "C", Host: "h", Port: 1}}},
+		`{"4":[{"name":"C","host":"h","port":1}]}`),
 	pin(MetadataOffsetTag, 1000014, 1, unhex("0000000000000001")),
 	pin(StampTag, 1000015, Stamp{Sent: 1, Epoch: 2, Link: 3, Connection: 4},
 		unhex("0000000000000001 00000002 0000000000000003 0000000000000004")),

@@ -21,6 +21,17 @@ const (
 // metadata differs from that of the node that answers.
 var ConflictsTag = Tag[[]string]{1_000_013, encodeLines, decodeLines}
 
+// ControllersTag asks DescribeQuorum for the listeners of the registered controllers. Kafka's response has only those
+// of the voters, and a broker lists no controllers, so a client of a broker could not add a voter without this tag.
+var ControllersTag = Tag[map[ids.NodeID][]Listener]{number: 1_000_070}
+
+// Listener is an endpoint of a controller.
+type Listener struct {
+	Name string `json:"name"`
+	Host string `json:"host"`
+	Port uint16 `json:"port"`
+}
+
 func encodeLines(lines []string) []byte { return []byte(strings.Join(lines, "\n")) }
 
 func decodeLines(data []byte) ([]string, error) {

@@ -44,6 +44,8 @@ var needs = map[string]permissions{
 	"logdir move":          toAlterCluster,
 	"produce":              {topic: "write", cluster: "idempotent-write"},
 	"quorum":               toDescribe,
+	"quorum add":           toAlterCluster,
+	"quorum remove":        toAlterCluster,
 	"quota":                toAlterConfigs,
 	"quota list":           {cluster: "describe-configs"},
 	"restore":              {topic: "create read write delete alter-configs", group: "read alter-configs", cluster: "create alter alter-configs cluster-action"},

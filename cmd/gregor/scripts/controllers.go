@@ -1,11 +1,9 @@
 package scripts
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
@@ -44,7 +42,7 @@ func (c *call) connect(ctx context.Context) (connection kmsg.Requestor, done fun
 		return nil, nil, err
 	}
 	defer first.Close()
-	address, err := activeController(ctx, first.SeedBrokers())
+	address, err := quorum.ActiveController(ctx, first.SeedBrokers())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -53,16 +51,4 @@ func (c *call) connect(ctx context.Context) (connection kmsg.Requestor, done fun
 		return nil, nil, err
 	}
 	return cl.SeedBrokers()[0], cl.Close, nil
-}
-
-// activeController returns the address of the active controller. It asks one controller after the other
-// until one of them answers.
-func activeController(ctx context.Context, controllers []*kgo.Broker) (address string, err error) {
-	for _, b := range controllers {
-		if address, err = quorum.ActiveController(ctx, b); address != "" {
-			return address, nil
-		}
-		err = cmp.Or(err, errors.New("there is no active controller at the moment: try again, or run gregor quorum"))
-	}
-	return "", err
 }

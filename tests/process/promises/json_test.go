@@ -109,7 +109,8 @@ var jsonTypes = map[string]any{
 	"topic list --deleted": topic.Deleted{},
 	"cluster drain":        moves.Entry{}, "cluster moves": clusteradmin.Move{},
 	"cluster elect-leaders": clusteradmin.Election{},
-	"cluster unregister":    clusteradmin.Unregistered{}, "cluster unregister-controller": clusteradmin.Unregistered{},
+	"quorum add":            quorum.Change{}, "quorum remove": quorum.Change{},
+	"cluster unregister": clusteradmin.Unregistered{}, "cluster unregister-controller": clusteradmin.Unregistered{},
 }
 
 // withoutJSON are the commands that accept --output, and print the same text with each value.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/quorum"
 	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -12,13 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 )
-
-// maxFetchDelay is the longest time since its last fetch for which a node follows the active controller.
-const maxFetchDelay = 5 * time.Second
-
-const addVoterCure = "Run 'kafka-metadata-quorum.sh add-controller' with its server.properties, or set controller.quorum.auto.join.enable=true"
 
 type quorumReplica = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 
@@ -26,10 +21,10 @@ type quorumReplica = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 // is the time of the leader's clock, in ms.
 func (r *Report) voters(ctx context.Context, first *visit, brokers []*visit, resp *kmsg.DescribeQuorumResponse, now int64) {
 	p := &resp.Topics[0].Partitions[0]
-	isSilent := func(n quorumReplica) bool { return now-n.LastFetchTimestamp > maxFetchDelay.Milliseconds() }
+	isSilent := func(n quorumReplica) bool { return now-n.LastFetchTimestamp > quorum.MaxFetchDelay.Milliseconds() }
 	observers := slices.DeleteFunc(slices.Clone(p.Observers), isSilent)
 	working := len(slices.DeleteFunc(slices.Clone(p.CurrentVoters), isSilent))
-	reserve := describeReserve(working, len(p.CurrentVoters))
+	reserve := quorum.DescribeReserve(working, len(p.CurrentVoters))
 	for _, v := range p.CurrentVoters {
 		where := fmt.Sprintf("controller %d", v.ReplicaID)
 		successor := slices.IndexFunc(observers, func(o quorumReplica) bool { return o.ReplicaID == v.ReplicaID })
@@ -37,32 +32,23 @@ func (r *Report) voters(ctx context.Context, first *visit, brokers []*visit, res
 		case !isSilent(v):
 		case successor >= 0:
 			r.add(ControllerWithoutVote, where, "it runs with another metadata directory than the one that has the vote, so its disk was replaced; "+reserve,
-				fmt.Sprintf("Run 'kafka-metadata-quorum.sh remove-controller --controller-id %d --controller-directory-id %v'. %s",
-					v.ReplicaID, ids.UUID(v.ReplicaDirectoryID), addVoterCure))
+				fmt.Sprintf("Run 'gregor quorum add %d', which gives the vote to the new disk", v.ReplicaID))
 		default:
 			r.add(ControllerBehind, where, "it does not follow the active controller; "+reserve,
-				"Start it, or read its log; remove it from the voters if it is gone for good", v.ReplicaID)
+				fmt.Sprintf("Start it, or read its log; run 'gregor quorum remove %d' if it is gone for good", v.ReplicaID), v.ReplicaID)
 		}
 		observers = slices.DeleteFunc(observers, func(o quorumReplica) bool { return o.ReplicaID == v.ReplicaID })
 	}
 	known := len(r.Findings)
 	for _, o := range observers {
 		if problem := r.lacksVote(ctx, first, brokers, o.ReplicaID); problem != "" {
-			r.add(ControllerWithoutVote, fmt.Sprintf("controller %d", o.ReplicaID), problem+"; "+reserve, addVoterCure+". Stop it if it was removed on purpose")
+			r.add(ControllerWithoutVote, fmt.Sprintf("controller %d", o.ReplicaID), problem+"; "+reserve,
+				fmt.Sprintf("Run 'gregor quorum add %d'. Stop it if it was removed on purpose", o.ReplicaID))
 		}
 	}
 	if len(r.Findings) == known {
 		r.missingVoters(ctx, brokers, resp)
 	}
-}
-
-// describeReserve says how many more voters may fail.
-func describeReserve(working, voters int) string {
-	spare := working - (voters/2 + 1)
-	if spare <= 0 {
-		return fmt.Sprintf("the quorum has %d of %s, and stops if one more fails", working, human.Count(voters, "voter", "voters"))
-	}
-	return fmt.Sprintf("the quorum has %d of %d voters, and survives the loss of %d more", working, voters, spare)
 }
 
 // lacksVote returns the problem of an observer that should be a voter, or "" for a node that is only a broker.
@@ -82,12 +68,12 @@ func (r *Report) lacksVote(ctx context.Context, first *visit, brokers []*visit, 
 // a recovery, or were removed from a quorum of three. In other quorums the files may only be older than a planned change.
 func (r *Report) missingVoters(ctx context.Context, brokers []*visit, resp *kmsg.DescribeQuorumResponse) {
 	p := &resp.Topics[0].Partitions[0]
-	quorum := "quorum"
+	name := "quorum"
 	switch {
 	case len(brokers) == 0:
 		return
 	case p.LeaderEpoch >= int32(ids.RecoveryEpochGap):
-		quorum = "recovered quorum"
+		name = "recovered quorum"
 	case len(p.CurrentVoters) != 2:
 		return
 	}
@@ -102,8 +88,8 @@ func (r *Report) missingVoters(ctx context.Context, brokers []*visit, resp *kmsg
 		}
 	}
 	if len(named) > 0 {
-		r.add(ControllerBehind, "controllers", fmt.Sprintf("the %s has only %s, and lacks %s", quorum, human.Count(len(p.CurrentVoters), "voter", "voters"), strings.Join(named, ", ")),
-			"Start these controllers with controller.quorum.auto.join.enable=true, or remove them from "+prop.ControllerQuorumBootstrapServers.Name()+" of all nodes")
+		r.add(ControllerBehind, "controllers", fmt.Sprintf("the %s has only %s, and lacks %s", name, human.Count(len(p.CurrentVoters), "voter", "voters"), strings.Join(named, ", ")),
+			"Start these controllers and run 'gregor quorum add' for each, or remove them from "+prop.ControllerQuorumBootstrapServers.Name()+" of all nodes")
 	}
 }
 

@@ -30,7 +30,7 @@ func controllersLoseVotes(p *examined) {
 	p.start(gregortest.ClusterOptions{Nodes: 3})
 	p.has("")
 	p.removeVoter(3)
-	p.has(`controller 3: it has the controller role, but no vote; the quorum has 2 of 2 voters, and stops if one more fails.*add-controller`, ControllerWithoutVote)
+	p.has(`controller 3: it has the controller role, but no vote; the quorum has 2 of 2 voters, and stops if one more fails.*'gregor quorum add 3'`, ControllerWithoutVote)
 	p.must(p.c.Close())
 
 	p.start(gregortest.ClusterOptions{Nodes: 1, Controllers: 3, Properties: map[string]string{"controller.quorum.auto.join.enable": "false"}})
@@ -39,7 +39,7 @@ func controllersLoseVotes(p *examined) {
 	p.has(`controller 4: it does not follow.*2 of 3 voters, and stops`, ControllerBehind)
 	p.must(p.c.WipeDisk(gregortest.Disk{Node: 4}))
 	p.must(p.c.Restart(4))
-	p.has(`controller 4: .*its disk was replaced.*remove-controller --controller-id 4 --controller-directory-id [\w-]{22}'`, ControllerWithoutVote)
+	p.has(`controller 4: .*its disk was replaced.*'gregor quorum add 4'`, ControllerWithoutVote)
 	p.removeVoter(4)
 	p.has(`controller 4: it copies the metadata log`, ControllerWithoutVote)
 	p.must(p.c.Stop(4))

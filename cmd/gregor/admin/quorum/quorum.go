@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -35,6 +36,10 @@ type State struct {
 	Epoch         int32
 	HighWatermark int64
 	Replicas      []Replica // voters first
+
+	// controllers has the listeners of the registered controllers. It is nil unless the request has asked for them, and
+	// the active controller knows the tag.
+	controllers map[ids.NodeID][]extensions.Listener
 }
 
 // Request returns the DescribeQuorum for the metadata log.
@@ -45,7 +50,11 @@ func Request() *kmsg.DescribeQuorumRequest {
 
 // Ask requests the state of the quorum from the active controller.
 func Ask(ctx context.Context, cl kmsg.Requestor) (*State, error) {
-	resp, err := Request().RequestWith(ctx, cl)
+	return ask(ctx, cl, Request())
+}
+
+func ask(ctx context.Context, cl kmsg.Requestor, req *kmsg.DescribeQuorumRequest) (*State, error) {
+	resp, err := req.RequestWith(ctx, cl)
 	if err == nil {
 		err = admin.NewError(resp.ErrorCode, resp.ErrorMessage)
 	}
@@ -60,6 +69,7 @@ func Ask(ctx context.Context, cl kmsg.Requestor) (*State, error) {
 		return nil, err
 	}
 	s := &State{Leader: p.LeaderID, Epoch: p.LeaderEpoch, HighWatermark: p.HighWatermark}
+	s.controllers, _ = extensions.ControllersTag.Get(&resp.UnknownTags)
 	end := int64(0)
 	for _, v := range p.CurrentVoters {
 		if v.ReplicaID == p.LeaderID {
@@ -88,20 +98,6 @@ func Ask(ctx context.Context, cl kmsg.Requestor) (*State, error) {
 		add("observer", &p.Observers[i])
 	}
 	return s, nil
-}
-
-// ActiveController returns the address of the active controller, or "" if the controller that is asked knows none.
-func ActiveController(ctx context.Context, controller kmsg.Requestor) (string, error) {
-	known, err := admin.DescribeCluster(ctx, controller, admin.AllControllers)
-	if err != nil {
-		return "", err
-	}
-	for _, n := range known.Brokers {
-		if n.NodeID == known.ControllerID {
-			return net.JoinHostPort(n.Host, strconv.Itoa(int(n.Port))), nil
-		}
-	}
-	return "", nil
 }
 
 // AddVoter makes a controller a voter (KIP-853).

@@ -3,65 +3,32 @@ package quorum
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/quorum"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/human"
 )
 
-// askAnyNode is Ask for bootstrap servers that may be brokers or controllers (KIP-919).
-func askAnyNode(ctx context.Context, o client.Options, cl *kgo.Client) (*quorum.State, error) {
-	for _, seed := range cl.SeedBrokers() {
-		versions, err := admin.Versions(ctx, seed)
-		if err != nil {
-			continue
-		}
-		if admin.Serves(versions, kmsg.Vote) {
-			return askActive(ctx, o, seed)
-		}
-		break
-	}
-	return quorum.Ask(ctx, cl)
-}
-
-// askActive asks the active controller, which another controller names.
-func askActive(ctx context.Context, o client.Options, controller kmsg.Requestor) (*quorum.State, error) {
-	address, err := quorum.ActiveController(ctx, controller)
-	if err != nil {
-		return nil, err
-	}
-	if address == "" {
-		return nil, errors.New("this controller knows no active controller: start a majority of the controllers, or try again; if most are lost, run gregor quorum recover")
-	}
-	o.Brokers = []string{address}
-	cl, err := o.Open()
-	if err != nil {
-		return nil, err
-	}
-	defer cl.Close()
-	return quorum.Ask(ctx, cl.SeedBrokers()[0])
-}
-
 // Command returns gregor quorum.
 func Command() *cobra.Command {
 	o := client.Options{Controllers: true}
 	cmd := &cobra.Command{
-		Use: "quorum", Short: "Show the controllers, and how far each node has replicated the metadata log", Args: command.NoArgs,
+		Use: "quorum", Args: command.NoArgs, SuggestionsMinimumDistance: 2,
+		Short: "Show the controllers, and how far each node has replicated the metadata log",
 		Example: `  gregor quorum -b broker:9092
   gregor quorum -b controller:9093 -o json | jq 'select(.lag > 0)'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ask := func(ctx context.Context, cl *kgo.Client) ([]quorum.Replica, error) {
-				s, err := askAnyNode(ctx, o, cl)
+				c := quorum.Connect(ctx, cl, o.Open)
+				defer c.Close()
+				s, err := quorum.Ask(ctx, c)
 				if err != nil {
 					return nil, err
 				}
@@ -71,6 +38,7 @@ func Command() *cobra.Command {
 		},
 	}
 	o.Register(cmd)
+	cmd.AddCommand(newAddCommand(), newRemoveCommand())
 	return cmd
 }
 
