@@ -10,7 +10,7 @@
 //	properties  is added to the file of a single node, which must start without a warning.
 //
 // Hosts such as node1 are folders and loopback ports of this machine, and so are the paths below /var, /etc, /mnt, /run
-// and /usr. Blocks run on the host "workstation" unless they name others.
+// and /usr. All hosts have the same /mnt/shared. Blocks run on the host "workstation" unless they name others.
 //
 // A comment, which readers do not see, changes how the next block runs: <!-- test: on node1 node2; retry -->.
 //
@@ -21,6 +21,8 @@
 //	retry          repeat the block until it passes, because the cluster needs a moment
 //	certificates   create the certificates in Go if the machine has no openssl
 //	skip REASON    do not run the block. Its commands, flags and keys are still checked
+//	as admin       on the reference cluster, the block needs more rights than the limited user has
+//	plain REASON   do not run the block on the reference cluster
 //
 // A comment with one of these actions is a step of its own. It does what the text asks of the reader.
 //
@@ -32,4 +34,15 @@
 //	share-consumer GROUP TOPIC ANSWER…   answer one record each with accept or reject, release the others, and leave
 //	streams-member GROUP TOPIC ID        join a streams group that counts the topic's records, and stay in it
 //	streams-stop                         let all those members leave
+//
+// # The reference cluster
+//
+// Each page that includes the start of a development node, of a node from a file or of three combined nodes runs a second
+// time. The cluster of security.md then replaces these nodes: it has TLS, SCRAM, ACLs, an audit log, the registry, the console
+// and tiered storage. Topics that `gregor topic create` creates are tiered. reference_test.go has the details.
+//
+// A page for a development node runs as alice, who has no right on the cluster or on internal topics. The other pages run as
+// admin, and alice must afterwards decode a record that she has written before. This runs one page:
+//
+//	go test ./tests/process/guide -run TestRecipesOnTheReferenceCluster/backup.md -v
 package guide

@@ -3,6 +3,7 @@ package guide
 import (
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -23,9 +24,20 @@ type step struct {
 	output  string
 
 	hosts                       []string
-	file, skip                  string
+	file, skip, plain           string
 	exit                        int
 	append, retry, certificates bool
+	asAdmin                     bool
+}
+
+// resolve returns the page and the anchor of a link from the page of a step. The link may lack the page.
+func (s *step) resolve(link string) (page, anchor string) {
+	page, _, _ = strings.Cut(s.place, ":")
+	file, anchor, _ := strings.Cut(link, "#")
+	if file != "" {
+		page = path.Join(path.Dir(page), file)
+	}
+	return page, anchor
 }
 
 // page is a Markdown file.
@@ -135,6 +147,10 @@ func (s *step) mark(clauses string) error {
 			s.file, s.append = argument, word == "append"
 		case word == "skip" && argument != "":
 			s.skip = argument
+		case word == "plain" && argument != "":
+			s.plain = argument
+		case clause == "as admin":
+			s.asAdmin = true
 		case word == "exit":
 			s.exit, err = strconv.Atoi(argument)
 		case clause == "retry":

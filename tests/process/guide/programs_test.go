@@ -11,19 +11,30 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/streamsmember"
 )
 
-// client connects to the development node.
+// connection returns the first broker of the profile, and an option that logs in as the commands do.
+func (s *site) connection() (broker string, login kgo.Opt) {
+	o := client.Options{Config: s.profile()}
+	d, err := o.Dialer()
+	s.must(err)
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return d.Dial(ctx, address) }
+	return o.Brokers[0], kgo.Dialer(dial)
+}
+
 func (s *site) client(options ...kgo.Opt) *kgo.Client {
-	cl, err := kgo.NewClient(append(options, kgo.SeedBrokers(s.localize(workstation, "localhost:9092")))...)
+	broker, login := s.connection()
+	cl, err := kgo.NewClient(append(options, kgo.SeedBrokers(broker), login)...)
 	s.must(err)
 	return cl
 }
@@ -39,7 +50,7 @@ func (s *site) openTransaction(id, topic string) {
 
 func (s *site) joinStreams(group, topic, id string) {
 	m := streamsmember.Member{Group: group, ID: id, Topology: streamsmember.Counter(group, topic)}
-	leave, err := m.Start(s.localize(workstation, "localhost:9092"))
+	leave, err := m.Start(s.connection())
 	s.must(err)
 	s.members = append(s.members, leave)
 	s.Cleanup(func() { _ = leave() }) // the page may have failed

@@ -35,7 +35,7 @@ func TestRecipes(t *testing.T) {
 	var pages sync.WaitGroup
 	for _, file := range guidePages(t) {
 		pages.Go(func() {
-			t.Run(path.Base(file), func(t *testing.T) {
+			t.Run(testName(file), func(t *testing.T) {
 				p := readPage(t, file)
 				s := newSite(t)
 				for _, st := range p.steps {
@@ -47,6 +47,11 @@ func TestRecipes(t *testing.T) {
 	pages.Wait()
 }
 
+// testName returns the name of a page's test. It is unique, because go test would add a #, which ends the URL of a folder.
+func testName(page string) string {
+	return path.Base(strings.Replace(page, "docs/reference/", "reference-", 1))
+}
+
 func (s *site) do(st step) {
 	if st.skip != "" {
 		return
@@ -54,7 +59,19 @@ func (s *site) do(st step) {
 	if st.hosts == nil {
 		st.hosts = []string{workstation}
 	}
-	s.Logf("%s: %s on %v", st.place, st.kind, st.hosts)
+	if s.reference != nil {
+		s.reference.do(st)
+	} else {
+		s.run(st)
+	}
+}
+
+// fixedVoters are pairs of words that give three combined nodes controller.quorum.voters.
+var fixedVoters = []string{` --initial-controllers "$VOTERS"`, "",
+	"bootstrap.servers=node1:9093,node2:9093,node3:9093", "voters=1@node1:9093,2@node2:9093,3@node3:9093"}
+
+func (s *site) run(st step) {
+	s.Logf("%s %s: %s on %v", time.Now().Format(time.TimeOnly), st.place, st.kind, st.hosts)
 	switch args := strings.Fields(st.text); st.kind {
 	case "sh", "run":
 		s.runScript(st)
@@ -73,10 +90,10 @@ func (s *site) do(st step) {
 		for _, pair := range args[1:] {
 			pairs = append(pairs, strings.SplitN(pair, "=", 2)...)
 		}
-		s.include(st, args[0], pairs...)
+		page, anchor := st.resolve(args[0])
+		s.include(page, anchor, pairs...)
 	case "fixed-voters":
-		s.include(st, "clusters.md#start-three-combined-nodes", ` --initial-controllers "$VOTERS"`, "",
-			"bootstrap.servers=node1:9093,node2:9093,node3:9093", "voters=1@node1:9093,2@node2:9093,3@node3:9093")
+		s.include(clustersPage, "start-three-combined-nodes", fixedVoters...)
 	case "open-transaction":
 		s.openTransaction(args[0], args[1])
 	case "share-consumer":
@@ -94,15 +111,10 @@ func (s *site) do(st step) {
 }
 
 // include runs the steps of a section. The pairs are old and new words.
-func (s *site) include(from step, target string, pairs ...string) {
-	here, _, _ := strings.Cut(from.place, ":")
-	file, anchor, _ := strings.Cut(target, "#")
-	if file != "" {
-		here = path.Join(path.Dir(here), file)
-	}
-	steps := slices.DeleteFunc(readPage(s.T, here).steps, func(st step) bool { return st.section != anchor })
+func (s *site) include(page, anchor string, pairs ...string) {
+	steps := slices.DeleteFunc(readPage(s.T, page).steps, func(st step) bool { return st.section != anchor })
 	if len(steps) == 0 {
-		s.Fatalf("%s: %s has no steps", from.place, target)
+		s.Fatalf("%s#%s has no steps", page, anchor)
 	}
 	words := strings.NewReplacer(pairs...)
 	for _, st := range steps {

@@ -35,6 +35,7 @@ type site struct {
 	ports     map[string]int // by the address in the page
 	servers   map[string]*server
 	members   []func() error // these let the members of streams groups leave
+	reference *reference     // nil unless the reference cluster has replaced the nodes of the page
 }
 
 type server struct {
@@ -72,10 +73,13 @@ func newSite(t *testing.T) *site {
 	s.must(os.MkdirAll(filepath.Join(s.dir, ".config", "gregor"), 0o700))
 	s.must(os.Mkdir(filepath.Join(s.dir, "Library"), 0o700))
 	s.must(os.Symlink("../.config", filepath.Join(s.dir, "Library", "Application Support")))
-	s.write(filepath.Join(s.dir, ".config", "gregor", "local.properties"), []byte(s.localize(workstation, "bootstrap.servers=localhost:9092")))
+	s.write(s.profile(), []byte(s.localize(workstation, "bootstrap.servers=localhost:9092")))
 	s.write(filepath.Join(s.dir, "variables"), nil)
 	return s
 }
+
+// profile returns the client's file that all commands use, unless they name another.
+func (s *site) profile() string { return filepath.Join(s.dir, ".config", "gregor", "local.properties") }
 
 func (s *site) must(err error) {
 	s.Helper()
@@ -105,7 +109,7 @@ func (s *site) home(host string) string {
 }
 
 var (
-	address      = regexp.MustCompile(`\b(localhost|127\.0\.0\.1|[a-z]+\d+):(9\d{3})\b`)
+	address      = regexp.MustCompile(`\b(localhost|127\.0\.0\.1|[a-z]+\d+):(9\d{3}|8081)\b`)
 	absolutePath = regexp.MustCompile(`(^|[\s=:,"']|file://)(/(?:var|etc|mnt|run|usr)/)`)
 )
 
@@ -126,7 +130,7 @@ func (s *site) localize(host, text string) string {
 	})
 	home := s.home(host)
 	text = absolutePath.ReplaceAllString(text, "${1}"+home+"${2}")
-	return strings.ReplaceAll(text, home+"/usr/local/bin", filepath.Join(s.dir, "bin"))
+	return strings.NewReplacer(home+"/usr/local/bin", s.dir+"/bin", home+"/mnt/shared", s.dir+"/shared").Replace(text)
 }
 
 // command returns a shell on a host. It has the variables of earlier blocks, and none of the user's except PATH.

@@ -41,8 +41,8 @@ func Counter(group string, sources ...string) *kmsg.StreamsGroupHeartbeatRequest
 
 // Start joins the group, and sends heartbeats until leave is called. leave returns when the member has left, and may
 // be called again.
-func (m Member) Start(address string) (leave func() error, _ error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("client-"+m.ID))
+func (m Member) Start(address string, options ...kgo.Opt) (leave func() error, _ error) {
+	cl, err := kgo.NewClient(append(options, kgo.SeedBrokers(address), kgo.ClientID("client-"+m.ID))...)
 	if err != nil {
 		return nil, err
 	}
