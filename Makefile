@@ -31,7 +31,7 @@ PROGRAM := '$(CURDIR)/.cache/gregor'
 # ONLY and SKIP are regular expressions that select cases.
 SELECT  = $(if $(ONLY),-run '$(ONLY)') $(if $(SKIP),-skip '$(SKIP)')
 
-.PHONY: help build program run install image deploy-test test test-costly seeds test-all race race-nodes race-faults race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
+.PHONY: help build program run install image deploy-test test test-costly seeds recipes test-all race race-nodes race-faults race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -75,8 +75,11 @@ test-costly: program ## the few tests that `make test` leaves out for their CPU 
 
 RANDOM_TESTS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' 'testing\.Short|testseed\.Count|net/rapid"' .)))
 seeds: program ## the random tests with all their cases, of which `make test` runs the first
-	GOGC=400 GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -skip '^$(COSTLY)$$' -timeout 40m $(filter-out ./tests/cluster/,$(RANDOM_TESTS))
+	GOGC=400 GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -skip '^$(COSTLY)$$' -timeout 40m $(filter-out ./tests/cluster/ ./tests/process/guide/,$(RANDOM_TESTS))
 	GOGC=400 $(GOTEST) $(SYNCTESTS) -run '^TestCommittedRecordsSurviveRemovedFiles$$' ./tests/cluster
+
+recipes: program ## the guide's recipes on a secured cluster with all features, of which `make test` runs one page
+	GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -timeout 40m -run '^TestRecipesOnTheReferenceCluster$$' ./tests/process/guide
 
 test-all: ## all steps of .ci/shares, of which .ci/run takes only a part; it needs hours
 	CI='$(CI)' SHARE=all .ci/run

@@ -31,8 +31,8 @@ const (
 	limitedUser, administrator = "alice", "admin"
 )
 
-// quickPages are the part that `make test` runs: one page for each user.
-var quickPages = []string{"schemas.md", "clusters.md"}
+// quickPage is the part that `make test` runs. `make recipes` runs all pages.
+const quickPage = "schemas.md"
 
 func TestRecipesOnTheReferenceCluster(t *testing.T) {
 	if _, err := exec.LookPath("sh"); err != nil {
@@ -41,7 +41,7 @@ func TestRecipesOnTheReferenceCluster(t *testing.T) {
 	var pages []*page
 	for _, file := range guidePages(t) {
 		p := readPage(t, file)
-		if startsNodes(p) && (!testing.Short() || slices.Contains(quickPages, testName(file))) {
+		if startsNodes(p) && (!testing.Short() || testName(file) == quickPage) {
 			pages = append(pages, p)
 		}
 	}
@@ -209,7 +209,8 @@ func (r *reference) logIn(user string) {
 	text := string(r.read(filepath.Join(home, "admin.properties")))
 	text = strings.NewReplacer(`"admin`, `"`+user, "=ca.pem", "="+filepath.Join(home, "ca.pem")).Replace(text)
 	text += r.localize(workstation, "bootstrap.servers=node1:9092,node2:9092,node3:9092\n")
-	text += r.localize(workstation, "schema.registry.url=https://node1:8081\nbasic.auth.credentials.source=SASL_INHERIT\nschema.registry.ssl.truststore.type=PEM\n") + "schema.registry.ssl.truststore.location=" + filepath.Join(home, "ca.pem") // TEMPORARY
+	text += r.localize(workstation, "schema.registry.url=https://node1:8081\n") + "basic.auth.credentials.source=SASL_INHERIT\n"
+	text += "schema.registry.ssl.truststore.type=PEM\nschema.registry.ssl.truststore.location=" + filepath.Join(home, "ca.pem")
 	r.write(r.profile(), []byte(text))
 }
 
