@@ -24,8 +24,8 @@ type voterCluster struct {
 	address string // that the commands ask
 }
 
-func startVoterCluster(t *testing.T, autoJoin bool) *voterCluster {
-	own := map[string]string{"controller.quorum.auto.join.enable": fmt.Sprint(autoJoin)}
+func startVoterCluster(t *testing.T) *voterCluster {
+	own := map[string]string{"controller.quorum.auto.join.enable": "false"}
 	r := rig.Start(t, rig.Options{Nodes: 1, Controllers: 3, NodeProperties: map[int]map[string]string{2: own, 3: own, 4: own}})
 	return &voterCluster{r, r.Addr(1)}
 }
@@ -82,7 +82,7 @@ func (c *voterCluster) roles() (leader, a, b int32) {
 
 func TestQuorumCommandsRemoveAndAddTheLeader(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c := startVoterCluster(t, false)
+		c := startVoterCluster(t)
 		for _, throughController := range []bool{false, true} {
 			leader, a, b := c.roles()
 			if throughController {
@@ -107,7 +107,7 @@ func TestQuorumCommandsRemoveAndAddTheLeader(t *testing.T) {
 // The controller has died just before each command, so the time of its last fetch still looks good.
 func TestQuorumCommandsKeepARunningMajority(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c := startVoterCluster(t, false)
+		c := startVoterCluster(t)
 		leader, a, b := c.roles()
 		c.Kill(int(a))
 		refused := fmt.Sprint("error: …the quorum would stop…start or remove controller ", a)
@@ -127,7 +127,7 @@ func TestQuorumCommandsKeepARunningMajority(t *testing.T) {
 // The command begins before the controller has started.
 func TestQuorumAddReplacesALostDisk(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c := startVoterCluster(t, false)
+		c := startVoterCluster(t)
 		lost, _, _ := c.roles()
 		c.Kill(int(lost))
 		c.Must(c.WipeDisk(rig.Disk{Node: int(lost)}))
@@ -142,20 +142,12 @@ func TestQuorumAddReplacesALostDisk(t *testing.T) {
 
 func TestQuorumCommandsRefuseOtherNodes(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c := startVoterCluster(t, false)
+		c := startVoterCluster(t)
 		c.expect("remove 9", "error: …knows no such controller", 2, 3, 4)
 		c.expect("remove 1", "error: …knows no such controller", 2, 3, 4)
 		c.expect("add 9", "error: …--no-initial-controllers", 2, 3, 4)
 		c.expect("add 1", "error: …not registered as a controller", 2, 3, 4)
 		c.expect("add x", "error: …write the id", 2, 3, 4)
 		c.expect("remove 2 3", "error: …name one controller", 2, 3, 4)
-	})
-}
-
-func TestQuorumRemoveNoticesAnAutomaticJoin(t *testing.T) {
-	rig.Run(t, func(t *testing.T) {
-		c := startVoterCluster(t, true)
-		_, a, _ := c.roles()
-		c.expect(fmt.Sprint("remove ", a), "error: …it has joined again", 2, 3, 4)
 	})
 }

@@ -209,8 +209,6 @@ func (r *reference) logIn(user string) {
 	text := string(r.read(filepath.Join(home, "admin.properties")))
 	text = strings.NewReplacer(`"admin`, `"`+user, "=ca.pem", "="+filepath.Join(home, "ca.pem")).Replace(text)
 	text += r.localize(workstation, "bootstrap.servers=node1:9092,node2:9092,node3:9092\n")
-	text += r.localize(workstation, "schema.registry.url=https://node1:8081\n") + "basic.auth.credentials.source=SASL_INHERIT\n"
-	text += "schema.registry.ssl.truststore.type=PEM\nschema.registry.ssl.truststore.location=" + filepath.Join(home, "ca.pem")
 	r.write(r.profile(), []byte(text))
 }
 
