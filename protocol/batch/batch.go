@@ -268,6 +268,13 @@ func (v View) ClearProducer() {
 	v.setCRC()
 }
 
+// ClearDeleteHorizon lets the cleaner set a new time for the batch's tombstones, and updates the CRC. The base timestamp
+// stays, because the timestamps of the records are relative to it.
+func (v View) ClearDeleteHorizon() {
+	binary.BigEndian.PutUint16(v[atAttributes:], v.Attributes()&^horizonBit)
+	v.setCRC()
+}
+
 func (v View) setCRC() { binary.BigEndian.PutUint32(v[atCRC:], v.checksum()) }
 
 func (v View) checksum() uint32 { return crc32.Checksum(v[atAttributes:], castagnoli) }
