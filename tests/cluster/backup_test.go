@@ -38,6 +38,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/protocol/sasl"
+	saved "github.com/gregorbroker/gregor/storage/backup"
 	"github.com/gregorbroker/gregor/tests/rig"
 )
 
@@ -46,6 +47,7 @@ type backedUp struct {
 	*rig.Rig
 	folder string
 	user   string // of the commands; the password is "secret"
+	first  int    // the index of the broker that the commands ask
 }
 
 func startBackedUp(t *testing.T, folder string, o rig.Options) *backedUp {
@@ -72,11 +74,14 @@ func (c *backedUp) try(ctx context.Context, line string) (string, error) {
 	var out rig.Output
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
 	root.AddCommand(backup.Command(), restore.Command(), sharecommand.Command(), quotacommand.Command(), acl.Command(), config.Command(), topic.Command())
-	args := strings.Fields(line)
-	root.SetArgs(append(args, map[string][]string{"backup": {"--to", c.folder}, "restore": {"--from", c.folder}}[args[0]]...))
+	args, place := strings.Fields(line), map[string][]string{"backup": {"--to", c.folder}, "restore": {"--from", c.folder}}
+	if len(args) > 1 && slices.Contains([]string{"list", "status", "verify", "prune"}, args[1]) && !slices.Contains(args, "--to") {
+		place["backup"] = place["restore"]
+	}
+	root.SetArgs(append(args, place[args[0]]...))
 	root.SetOut(&out)
 	root.SetErr(&out)
-	err := root.ExecuteContext(client.WithConnection(ctx, dial.Connection{Brokers: c.Addrs()[:1], Dialer: c.dialer()}))
+	err := root.ExecuteContext(client.WithConnection(ctx, dial.Connection{Brokers: c.Addrs()[c.first:][:1], Dialer: c.dialer()}))
 	return fmt.Sprint(out.String(), err), err
 }
 
@@ -213,7 +218,7 @@ func TestBackupRestoresEverythingInANewCluster(t *testing.T) {
 
 		c.user, c.folder = "app", t.TempDir() // the login is restored, and ALTER is not enough
 		c.run("backup", 1, `CLUSTER_AUTHORIZATION_FAILED.*--no-secrets`)
-		if err := c.sendRestored(backup.AppendEmpty(nil, 7, 8)); !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		if err := c.sendRestored(saved.AppendEmpty(nil, 7, 8)); !errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			t.Errorf("batches without CLUSTER_ACTION: %v", err)
 		}
 	})
@@ -239,7 +244,7 @@ func TestBackupBatchesMustContinueAClosedLog(t *testing.T) {
 		o.Nodes = 2
 		c := startBackedUp(t, t.TempDir(), o)
 		const far = 10_000_000_000
-		first, damaged := backup.AppendEmpty(nil, 0, 5), backup.AppendEmpty(nil, 5, 6)
+		first, damaged := saved.AppendEmpty(nil, 0, 5), saved.AppendEmpty(nil, 5, 6)
 		damaged[30]++
 		b := batch.NewBuilder(batch.Options{BaseOffset: 5, Producer: &batch.Producer{ID: 1}})
 		b.Append(1, nil, nil, nil)
@@ -250,8 +255,8 @@ func TestBackupBatchesMustContinueAClosedLog(t *testing.T) {
 			want    error
 		}{
 			{first, nil}, {first, nil}, {nil, kerr.InvalidRecord}, {first[:40], kerr.InvalidRecord}, {damaged, kerr.InvalidRecord}, {ofProducer, kerr.InvalidRecord},
-			{backup.AppendEmpty(nil, 6, 7), kerr.OffsetOutOfRange}, {backup.AppendEmpty(nil, 4, 7), kerr.OffsetOutOfRange},
-			{backup.AppendEmpty(slices.Clone(first), 6, 7), kerr.InvalidRecord}, {backup.AppendEmpty(slices.Clone(first), 5, far), nil},
+			{saved.AppendEmpty(nil, 6, 7), kerr.OffsetOutOfRange}, {saved.AppendEmpty(nil, 4, 7), kerr.OffsetOutOfRange},
+			{saved.AppendEmpty(slices.Clone(first), 6, 7), kerr.InvalidRecord}, {saved.AppendEmpty(slices.Clone(first), 5, far), nil},
 		} {
 			if err := c.sendRestored(step.batches); !errors.Is(err, step.want) {
 				t.Errorf("step %d: %v, want %v", i, err, step.want)
@@ -352,11 +357,11 @@ func TestBackupWithDamagedObjects(t *testing.T) {
 			c.write(c.Client, word)
 			c.run("backup --execute", 0, ``)
 		}
-		whole, file := c.content("t"), c.files("segments/*/0/*.log")[1]
+		whole, file := c.content("t"), c.files("topics/*/*.pack")[1]
 		intact, err := os.ReadFile(file)
 		c.Must(err)
 		damaged := slices.Clone(intact)
-		damaged[len(damaged)-2]++
+		damaged[batch.HeaderSize+2]++
 		c.Must(os.WriteFile(file, damaged, 0o600))
 		c.run("restore t --as u --deep", 1, `failed.*checksum`)
 		c.run("restore t --as u --execute", 1, `failed.*refuses producers.*--skip-damaged`)
@@ -396,7 +401,7 @@ func TestBackupAfterAnInterruptionAndTwiceAtOnce(t *testing.T) {
 		ctx, cancel := context.WithCancel(c.Ctx)
 		var running sync.WaitGroup
 		running.Go(func() { _, _ = c.try(ctx, "backup --execute") })
-		c.Until("t is copied", func() bool { return len(c.files("segments/t-*/0/*.rsm-manifest")) > 0 })
+		c.Until("t is copied", func() bool { return len(c.files("topics/t-*/*.pack")) > 0 })
 		time.Sleep(time.Second) // the upload checks its last object
 		cancel()
 		running.Wait()

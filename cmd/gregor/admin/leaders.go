@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -17,8 +18,8 @@ import (
 // ErrDeleted means that the topic of a Leaders no longer exists.
 var ErrDeleted = errors.New("the topic was deleted during the run")
 
-// unknownFor is the time for which a topic's id must be unknown before the topic counts as deleted. A broker may have old metadata.
-const unknownFor = 5 * time.Second
+// UnknownFor is the time for which a topic's id must be unknown before the topic counts as deleted. A broker may have old metadata.
+const UnknownFor = 5 * time.Second
 
 // Leaders caches the leaders of one topic, and asks again after an error. It is safe for concurrent use.
 type Leaders struct {
@@ -44,7 +45,7 @@ func (l *Leaders) DoWithID(ctx context.Context, partition int32, wait time.Durat
 		}
 		leader, at, err := l.Find(ctx, partition)
 		if err == kerr.UnknownTopicID {
-			l.gone.CompareAndSwap(false, time.Since(seen) > unknownFor)
+			l.gone.CompareAndSwap(false, time.Since(seen) > UnknownFor)
 			return err
 		}
 		if err == nil {
@@ -76,7 +77,7 @@ func (l *Leaders) Describe(ctx context.Context) (*kmsg.MetadataResponseTopic, er
 	if err != nil {
 		return nil, err
 	}
-	l.known.Store(&t)
+	l.Learn(t)
 	return &t, nil
 }
 
@@ -86,12 +87,20 @@ func (l *Leaders) Find(ctx context.Context, partition int32) (leader int32, at l
 	if err != nil {
 		return -1, at, err
 	}
-	for i := range t.Partitions {
-		if p := &t.Partitions[i]; p.Partition == partition && p.Leader >= 0 {
-			return p.Leader, logread.Position{Topic: l.Topic, TopicID: t.TopicID, Partition: partition, LeaderEpoch: p.LeaderEpoch}, nil
-		}
+	i, found := slices.BinarySearchFunc(t.Partitions, partition, func(p kmsg.MetadataResponseTopicPartition, number int32) int {
+		return cmp.Compare(p.Partition, number)
+	})
+	if !found || t.Partitions[i].Leader < 0 {
+		return -1, at, kerr.LeaderNotAvailable
 	}
-	return -1, at, kerr.LeaderNotAvailable
+	p := &t.Partitions[i]
+	return p.Leader, logread.Position{Topic: l.Topic, TopicID: t.TopicID, Partition: partition, LeaderEpoch: p.LeaderEpoch}, nil
+}
+
+// Learn gives the cache a topic's metadata, with its partitions in any order.
+func (l *Leaders) Learn(t kmsg.MetadataResponseTopic) {
+	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+	l.known.Store(&t)
 }
 
 // Forget makes the next call ask the brokers.

@@ -26,7 +26,7 @@ func MarkUsageErrors(cmd *cobra.Command) {
 // FlagError returns a UsageError. After a mistyped subcommand its flags are unknown too, and then the error names
 // the subcommand.
 func FlagError(cmd *cobra.Command, err error) error {
-	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
+	if args := cmd.Flags().Args(); cmd.HasSubCommands() && cmd.ValidateArgs(args) != nil {
 		return NoArgs(cmd, args)
 	}
 	return human.AsUsage(err)

@@ -100,7 +100,9 @@ var jsonCommands = []struct {
 
 // jsonTypes are what the commands print that need a cluster of several nodes, remote storage, a registry, or a job in progress. The tests of cmd/gregor run them.
 var jsonTypes = map[string]any{
-	"backup": backup.Result{}, "restore --from": restore.Copied{},
+	"backup list": backup.Listed{}, "backup status": backup.Status{}, "backup verify": backup.Verified{}, "backup prune": backup.Pruned{},
+	"restore --offsets-only": restore.SavedOffset{},
+	"backup":                 backup.Result{}, "restore --from": restore.Copied{},
 	"restore": restore.Topic{}, "check --store": tiered.Finding{}, "check --store, totals": tiered.Totals{},
 	"schema list": schema.Version{}, "schema get": schema.Version{}, "schema delete": schema.Deletion{},
 	"schema register": schema.Outcome{}, "schema check": schema.Outcome{},

@@ -23,16 +23,27 @@ func Purge(ctx context.Context, cl *kgo.Client, name string) error {
 }
 
 func sendPurge(ctx context.Context, cl *kgo.Client, t kmsg.DeleteTopicsRequestTopic, meant extensions.Purge) error {
+	var tags kmsg.Tags
+	extensions.PurgeTag.Set(&tags, meant)
+	return sendDeletion(ctx, cl, t, tags)
+}
+
+func sendDeletion(ctx context.Context, cl *kgo.Client, t kmsg.DeleteTopicsRequestTopic, tags kmsg.Tags) error {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	if req.Topics = append(req.Topics, t); t.Topic != nil {
 		req.TopicNames = []string{*t.Topic} // before version 6
 	}
-	extensions.PurgeTag.Set(&req.UnknownTags, meant)
+	req.UnknownTags = tags
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil || len(resp.Topics) != 1 {
 		return cmp.Or(err, admin.ErrNoAnswer)
 	}
 	return admin.NewError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+}
+
+// DeleteByID deletes a topic, which then waits for its undeletion as usual. A repeated request cannot hit another topic of its name.
+func DeleteByID(ctx context.Context, cl *kgo.Client, id ids.TopicID) error {
+	return sendDeletion(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: id}, kmsg.Tags{})
 }
 
 // purgeTarget is a topic that has or had a name.

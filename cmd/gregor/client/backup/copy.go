@@ -2,129 +2,188 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
-	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
+	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/storage/backup"
 )
 
 const (
-	// A partition fills one buffer while its previous one is uploaded. The buffers bound the memory for records.
-	parallelCopies, buffers = 6, 8
-	segmentBytes            = 16 << 20
-	fetchBytes              = 1 << 20
-	// progressInterval is the work that a killed run can lose.
-	progressInterval = 10 * time.Second
+	// A share fills one pack while its previous one is uploaded. The packs bound the memory for records.
+	parallelShares, packsInMemory = 6, 8
+	// assumedRecordBytes is for a topic of which nothing has been copied yet.
+	assumedRecordBytes = 4096
 )
 
-func (j *job) waitLimit() time.Duration { return j.waits.Next(j.wait) }
+var errOvertaken = errors.New("records were deleted before they could be copied")
 
-// plan reads the ends of all logs before any is copied, so that they are close in time.
-func (j *job) plan(ctx context.Context) (copies []*partitionCopy) {
-	for _, t := range j.run.Topics {
-		if j.results[t.Name].Result == skipped {
-			continue
-		}
-		if old := j.resumed.Topic(t.Name); old != nil && old.ID == t.ID {
-			copy(t.Partitions, old.Partitions)
-		} else if old != nil {
-			j.notice("%s is another topic than in the last run. Earlier runs still have the former one.", t.Name)
-		}
-		leaders := &admin.Leaders{Client: j.cl, Topic: t.Name, ID: t.ID}
-		for i := range t.Partitions {
-			t.Partitions[i].Lacks = ""
-			copies = append(copies, &partitionCopy{job: j, topic: t, key: t.Key(i), leaders: leaders, stored: &t.Partitions[i]})
-		}
-		for i, o := range t.Offsets {
-			p := copies[len(copies)-len(t.Partitions)+int(o.Partition)]
-			p.committed = append(p.committed, &t.Offsets[i])
-		}
-	}
-	tiered.InParallel(len(copies), func(i int) {
-		p := copies[i]
-		var err error
-		p.start, p.end, err = p.leaders.Range(ctx, p.key.Partition, j.waitLimit())
-		p.fail(err)
-	})
-	copies = slices.DeleteFunc(copies, func(p *partitionCopy) bool { return p.stored.Lacks != "" })
-	for _, p := range copies {
-		j.results[p.key.Topic].NewOffsets += max(p.end-max(p.start, p.stored.End), 0)
-	}
-	return copies
+// topicCopy is a topic during a run.
+type topicCopy struct {
+	*backup.Topic               // its logs have only what is uploaded
+	last          *backup.Topic // in the last run, or nil
+	leaders       *admin.Leaders
+	result        *Result
+	isChosen      bool
+	isChecked     bool // the objects of earlier runs
+
+	cursors []*copying.Cursor // of this round, by partition; none if the topic is not chosen
+	starts  []int64           // of the logs, when the round began
+	// isUrgent is set if records of the topic have been deleted before they could be copied.
+	isUrgent bool
+	// mustRenew is a reason why the saved records cannot be continued.
+	mustRenew error
 }
 
-// copyAll copies the partitions, and then writes the run. If it cannot, it saves its progress.
-func (j *job) copyAll(outer context.Context, copies []*partitionCopy) error {
-	if err := j.saveProgress(outer); err != nil { // shows at once that the store cannot be written
+// addCursors appends cursors for the partitions that have none.
+func (t *topicCopy) addCursors(cursors []*copying.Cursor) []*copying.Cursor {
+	for t.isChosen && len(cursors) < len(t.Partitions) {
+		cursors = append(cursors, &copying.Cursor{Leaders: t.leaders, Partition: int32(len(cursors))})
+	}
+	return cursors
+}
+
+func (t *topicCopy) hasGap() bool {
+	hasGap := func(p backup.Partition) bool { return p.Gap > 0 }
+	return t.isChosen && t.result.Result != deleted && slices.ContainsFunc(t.Partitions, hasGap)
+}
+
+// noteError records why a partition has not reached its end, or that it has no error.
+func (j *job) noteError(t *topicCopy, c *copying.Cursor) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	t.Partitions[c.Partition].Lacks = ""
+	if c.Err != nil {
+		t.Partitions[c.Partition].Lacks = c.Err.Error()
+	}
+	if errors.Is(c.Err, admin.ErrDeleted) {
+		t.result.Result = deleted
+	}
+}
+
+// copyTopics copies the new records of a round.
+func (j *job) copyTopics(ctx context.Context) error {
+	var schemas, others []*topicCopy
+	for _, t := range j.topics {
+		if t.Name == ids.SchemasTopic {
+			schemas = append(schemas, t)
+		} else if t.isChosen {
+			others = append(others, t)
+		}
+	}
+	if err := j.continueTopics(ctx, others); err != nil {
 		return err
 	}
+	// The schemas are last, and get a new end, so that the run has the schema of every record.
+	for _, t := range schemas {
+		for c, end := range copying.List(ctx, j.cl, t.cursors, &j.waits, logread.End) {
+			c.End = end
+		}
+	}
+	return j.continueTopics(ctx, schemas)
+}
+
+func (j *job) continueTopics(ctx context.Context, topics []*topicCopy) error {
+	for _, t := range topics {
+		j.resume(t)
+	}
+	if err := j.copyShares(ctx, topics); err != nil {
+		return err
+	}
+	return j.renew(ctx, topics)
+}
+
+// resume lets each partition continue after its saved records, if these may belong to the present log.
+func (j *job) resume(t *topicCopy) {
+	restarts, causes := map[int32]int64{}, map[int32]error{}
+	j.mu.Lock()
+	if t.CopiedWhole.IsZero() {
+		t.CopiedWhole = j.run.Time
+	}
+	for i, c := range t.cursors {
+		p, start := &t.Partitions[i], t.starts[i]
+		p.Gap = 0
+		switch {
+		case c.Err != nil:
+			continue
+		case p.Since.IsZero():
+		case p.End < start:
+			t.isUrgent, causes[c.Partition] = true, errOvertaken
+		case c.End < p.End:
+			p.History++
+			causes[c.Partition] = copying.ErrDiverged
+		default:
+			p.Start = max(p.Start, start)
+			continue
+		}
+		restarts[c.Partition] = start
+	}
+	if len(restarts) > 0 {
+		t.Restart(restarts, j.roundTime)
+	}
+	j.mu.Unlock()
+	for _, c := range t.cursors {
+		j.noteRestart(t, c.Partition, restarts[c.Partition], causes[c.Partition])
+	}
+}
+
+func (j *job) noteRestart(t *topicCopy, partition int32, start int64, cause error) {
+	if cause != nil && !(t.IsPurged() && cause == errOvertaken) {
+		j.notice("%s-%d is copied from its start at offset %d: %v.", t.Name, partition, start, cause)
+	}
+}
+
+// copyShares copies some topics up to the ends of their cursors. Those whose records are soon deleted are first.
+func (j *job) copyShares(ctx context.Context, topics []*topicCopy) error {
 	dialer, err := j.Dialer()
 	if err != nil {
 		return err
 	}
-	ctx, abort := context.WithCancelCause(outer)
-	defer abort(nil)
-	j.abort, j.free = abort, make(chan []byte, buffers)
-	for range buffers {
-		j.free <- nil
-	}
-	if i := slices.IndexFunc(copies, func(p *partitionCopy) bool { return p.key.Topic == ids.SchemasTopic }); i >= 0 {
-		// The schemas are last, and get a new end, so that the run has the schema of every record.
-		schemas := copies[i]
-		j.copyInParallel(ctx, dialer, slices.Concat(copies[:i], copies[i+1:]))
-		copies = nil
-		if schemas.start, schemas.end, err = schemas.leaders.Range(ctx, schemas.key.Partition, j.waitLimit()); err == nil {
-			copies = append(copies, schemas)
+	var urgent, others []*share
+	for _, t := range topics {
+		if t.isUrgent || t.IsPurged() {
+			urgent = append(urgent, j.divide(t)...)
+		} else {
+			others = append(others, j.divide(t)...)
 		}
-		schemas.fail(err)
 	}
-	j.copyInParallel(ctx, dialer, copies)
-	if ctx.Err() != nil {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), progressInterval)
-		defer cancel()
-		_ = j.saveProgress(last) // without it, the next run only copies more
-		return context.Cause(ctx)
-	}
-	j.run.Topics = slices.DeleteFunc(j.run.Topics, func(t *Topic) bool { return j.results[t.Name].Result == deleted })
-	return j.store.write(ctx, runsKey+j.run.Name+runSuffix, j.run)
-}
-
-func (j *job) copyInParallel(ctx context.Context, dialer *conn.Dialer, copies []*partitionCopy) {
+	shares := append(urgent, others...)
 	var next atomic.Int64
-	ended, tick := make(chan struct{}), time.NewTicker(progressInterval)
-	defer tick.Stop()
-	for range parallelCopies {
-		go func() {
-			via := &connections{j.cl, dialer, map[int32]*conn.Exchange{}}
-			for i := int(next.Add(1)); i <= len(copies) && ctx.Err() == nil; i = int(next.Add(1)) {
-				copies[i-1].fail(copies[i-1].copy(ctx, via))
-			}
-			via.close()
-			ended <- struct{}{}
-		}()
-	}
-	for running := parallelCopies; running > 0; {
-		select {
-		case <-ended:
-			running--
-		case <-tick.C:
-			if err := j.saveProgress(ctx); err != nil {
-				j.abort(err)
-			}
+	parallel.For(parallelShares, min(parallelShares, len(shares)), func(int) {
+		reader := copying.NewReader(j.cl, dialer, &j.waits)
+		defer reader.Close()
+		for i := int(next.Add(1)); i <= len(shares) && ctx.Err() == nil; i = int(next.Add(1)) {
+			shares[i-1].copy(ctx, reader)
 		}
-	}
+	})
+	return ctx.Err()
 }
 
-func (j *job) saveProgress(ctx context.Context) error {
-	progress := &Run{Format: format, Name: j.run.Name}
+// divide gives a topic one share, and so one pack, unless its new records fill more.
+func (j *job) divide(t *topicCopy) []*share {
 	j.mu.Lock()
-	for _, t := range j.run.Topics {
-		progress.Topics = append(progress.Topics, &Topic{Name: t.Name, ID: t.ID, Partitions: slices.Clone(t.Partitions)})
+	defer j.mu.Unlock()
+	recordBytes, newRecords := int64(assumedRecordBytes), int64(0)
+	if saved := t.Summary(); saved.Records > 0 {
+		recordBytes = saved.Bytes / saved.Records
 	}
-	j.mu.Unlock()
-	return j.store.write(ctx, progressKey, progress)
+	for i, c := range t.cursors {
+		newRecords += max(c.End-t.Partitions[i].End, 0)
+	}
+	packs := int(min(float64(newRecords)*float64(recordBytes)/backup.PackBytes+1, parallelShares))
+	shares := make([]*share, min(packs, len(t.cursors)))
+	for i := range shares {
+		shares[i] = &share{job: j, topic: t, at: map[int32]*backup.Partition{}}
+	}
+	for i, c := range t.cursors {
+		s := shares[i%len(shares)]
+		s.cursors = append(s.cursors, c)
+		s.position(c, t.Partitions[i], t.starts[i])
+	}
+	return shares
 }

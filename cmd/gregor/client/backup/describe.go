@@ -15,16 +15,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/acl"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
-	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/storage/backup"
 )
 
 // inheritedKeys decide which records a topic keeps and accepts. They are saved even if the topic has them from the brokers,
@@ -32,11 +31,9 @@ import (
 var inheritedKeys = []string{prop.CleanupPolicy.Name(), prop.RetentionMs.Name(), prop.RetentionBytes.Name(), prop.DeleteRetentionMs.Name(),
 	prop.MinCompactionLagMs.Name(), prop.MaxMessageBytes.Name(), prop.MessageTimestampType.Name()}
 
-// describe reads everything but the records. The order matters: the offsets of groups must belong to the topics' ids, and must
-// not be later than the records. So the topics are listed before and after them: an application may have written its results
-// to a new topic or partition.
-func (j *job) describe(ctx context.Context, names []string) error {
-	if err := logread.Retry(ctx, j.wait, func() error { return j.listTopics(ctx, names) }); err != nil {
+// describe reads everything but the records, and begins the first round. What it cannot read is taken from the last run.
+func (j *job) describe(ctx context.Context) error {
+	if err := j.listTopics(ctx); err != nil {
 		return err
 	}
 	if !j.noSecrets {
@@ -44,54 +41,54 @@ func (j *job) describe(ctx context.Context, names []string) error {
 			return fmt.Errorf("%w\n  the users' credentials cannot be read; --no-secrets leaves them out", err)
 		}
 	}
-	j.read(ctx, "the ACLs", func() (err error) {
-		if j.run.ACLs, err = ACLs(ctx, j.cl); errors.Is(err, kerr.SecurityDisabled) {
-			return nil
-		}
-		return err
-	})
-	j.read(ctx, "the quotas", func() (err error) {
-		j.run.Quotas, err = quota.Describe(ctx, j.cl, nil, false)
-		return err
-	})
-	if len(names) == 0 {
-		j.read(ctx, "any topics that its user may not describe", func() error { return j.checkSeesAllTopics(ctx) })
+	if !j.read(ctx, &j.run.Lacks, "the present ACLs", func() error { return j.readACLs(ctx) }) {
+		j.run.ACLs = j.last.ACLs
 	}
-	others, before := len(j.run.Lacks), &Run{Topics: j.run.Topics}
-	j.readGroups(ctx)
-	j.run.Lacks, j.run.GroupLacks = j.run.Lacks[:others:others], j.run.Lacks[others:]
-	if err := logread.Retry(ctx, j.wait, func() error { return j.listTopics(ctx, names) }); err != nil {
+	if !j.read(ctx, &j.run.Lacks, "the present quotas", func() error { return j.readQuotas(ctx) }) {
+		j.run.Quotas = j.last.Quotas
+	}
+	if len(j.names) == 0 {
+		j.read(ctx, &j.run.Lacks, "any topics that its user may not describe", func() error { return j.checkSeesAllTopics(ctx) })
+	}
+	return j.beginRound(ctx)
+}
+
+// beginRound reads the offsets of groups, and the range of each partition. The order matters. A restored group continues at its
+// offset, or at the log start if that is later. So both are read before any end, and before the topics are listed again: an
+// application may have written its results to a new topic or partition.
+func (j *job) beginRound(ctx context.Context) error {
+	j.roundTime = time.Now().UTC()
+	found := j.readGroups(ctx)
+	before, cursors := slices.Clone(j.topics), map[*topicCopy][]*copying.Cursor{}
+	for _, t := range before {
+		cursors[t] = t.addCursors(nil)
+	}
+	starts := copying.List(ctx, j.cl, inOrder(before, cursors), &j.waits, logread.Start)
+	if err := j.listTopics(ctx); err != nil {
 		return err
 	}
-	tiered.InParallel(len(j.run.Topics), func(i int) {
-		j.read(ctx, "the topic "+j.run.Topics[i].Name, func() error { return j.readSettings(ctx, j.run.Topics[i]) })
-	})
-	j.run.Topics = slices.DeleteFunc(j.run.Topics, func(t *Topic) bool { return t.Configs == nil })
-	for i, t := range j.run.Topics {
-		t.setOffsets(j.offsets[t.Name], before.Topic(t.Name))
-		j.results[t.Name] = &Result{Topic: t.Name, Partitions: len(t.Partitions), Result: possible}
-		if len(names) == 0 || slices.Contains(names, t.Name) || t.Name == ids.SchemasTopic { // records are unreadable without their schemas
-			t.Time = j.run.Time
-			continue
-		}
-		j.results[t.Name].Result = skipped
-		if old := j.last.Topic(t.Name); old != nil && old.ID == t.ID && !old.Time.IsZero() {
-			j.run.Topics[i] = old // with the offsets that belong to its records
+	for _, t := range j.topics {
+		_, wasListed := cursors[t]
+		t.setOffsets(found, wasListed)
+		cursors[t] = t.addCursors(cursors[t])
+	}
+	ends := copying.List(ctx, j.cl, inOrder(j.topics, cursors), &j.waits, logread.End)
+	for _, t := range j.topics {
+		t.cursors, t.starts = cursors[t], nil
+		for i, c := range t.cursors {
+			t.starts, c.End = append(t.starts, starts[c]), ends[c] // a new partition has begun at offset 0
+			t.result.NewOffsets += max(c.End-max(starts[c], t.Partitions[i].End), 0)
+			j.noteError(t, c)
 		}
 	}
 	return ctx.Err()
 }
 
-// setOffsets takes the offsets that were read for the topic's name. `before` is the topic that had the name earlier, or nil.
-func (t *Topic) setOffsets(list []Offset, before *Topic) {
-	for _, o := range list {
-		if before == nil || before.ID != t.ID { // the offset may be that of a former topic
-			o.Offset = 0
-		}
-		if o.Partition >= 0 && int(o.Partition) < len(t.Partitions) {
-			t.Offsets = append(t.Offsets, o)
-		}
+func inOrder(topics []*topicCopy, cursors map[*topicCopy][]*copying.Cursor) (all []*copying.Cursor) {
+	for _, t := range topics {
+		all = append(all, cursors[t]...)
 	}
+	return all
 }
 
 // checkSeesAllTopics asks for a random name and for those in the ACLs, because the list of all topics omits forbidden ones.
@@ -112,48 +109,127 @@ func (j *job) checkSeesAllTopics(ctx context.Context) error {
 	return err
 }
 
-// read repeats f. If it keeps failing, the run goes on without that part, because the rest is still worth a backup.
-func (j *job) read(ctx context.Context, what string, f func() error) {
-	if err := logread.Retry(ctx, max(j.wait-time.Since(j.run.Time), j.wait/20), f); err != nil {
+// read repeats f, and reports whether it has succeeded. Otherwise the run goes on without that part, because the rest is still
+// worth a backup.
+func (j *job) read(ctx context.Context, lacks *[]string, what string, f func() error) bool {
+	err := logread.Retry(ctx, max(j.wait-time.Since(j.run.Time), j.wait/20), f)
+	if err != nil {
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		j.run.Lacks = append(j.run.Lacks, fmt.Sprintf("%s: %v", human.Text(what), err))
+		*lacks = append(*lacks, fmt.Sprintf("%s: %v", human.Text(what), err))
 	}
+	return err == nil
 }
 
-func (j *job) listTopics(ctx context.Context, names []string) error {
-	resp, err := admin.Metadata(ctx, j.cl, nil)
-	if err != nil {
+// listTopics finds the present topics and partitions, and reads the settings of new topics.
+func (j *job) listTopics(ctx context.Context) error {
+	var found []kmsg.MetadataResponseTopic
+	if err := logread.Retry(ctx, j.wait, func() (err error) { found, err = j.askTopics(ctx); return err }); err != nil {
 		return err
 	}
-	j.run.Cluster, j.run.Topics = *cmp.Or(resp.ClusterID, new("")), nil
-	if other := j.last.Cluster; other != "" && other != j.run.Cluster {
-		return logread.Permanent(fmt.Errorf("%s has a backup of the cluster %s, and this is %s; choose another place", j.store, other, j.run.Cluster))
+	var added []*topicCopy
+	j.mu.Lock()
+	for _, t := range j.topics {
+		t.result.Result = deleted // unless it is listed again
 	}
-	for _, m := range resp.Topics {
-		if m.Topic == nil || m.IsInternal || *m.Topic == ids.RemoteMetadataTopic {
-			continue
+	j.topics = nil
+	for _, m := range found {
+		t := j.known[m.TopicID]
+		if t == nil {
+			t = &topicCopy{Topic: &backup.Topic{ID: m.TopicID}}
 		}
-		if err := admin.TopicError(m); err != nil {
-			return err
+		if t.leaders == nil || t.Name != *m.Topic {
+			t = j.addTopic(t, *m.Topic)
+			added = append(added, t)
 		}
-		t := &Topic{Name: *m.Topic, ID: m.TopicID, Replicas: math.MaxInt16, Partitions: make([]Partition, len(m.Partitions))}
-		for _, p := range m.Partitions {
-			t.Replicas, t.Epoch = min(t.Replicas, int16(len(p.Replicas))), max(t.Epoch, p.LeaderEpoch) // a partition that moves has more replicas
-		}
-		j.run.Topics = append(j.run.Topics, t)
+		t.update(m)
+		j.topics, j.results[t.Name] = append(j.topics, t), t.result
 	}
-	slices.SortFunc(j.run.Topics, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
-	for _, name := range names {
-		if j.run.Topic(name) == nil {
-			return logread.Permanent(fmt.Errorf("the topic %q does not exist, or is internal; 'gregor topic list' shows the topics", name))
+	j.mu.Unlock()
+	tiered.InParallel(len(added), func(i int) { j.describeTopic(ctx, added[i]) })
+	for _, t := range j.topics {
+		if t.Configs == nil {
+			delete(j.results, t.Name)
 		}
 	}
+	j.topics = slices.DeleteFunc(j.topics, func(t *topicCopy) bool { return t.Configs == nil })
 	return nil
 }
 
+// addTopic prepares a topic that the run sees for the first time.
+func (j *job) addTopic(t *topicCopy, name string) *topicCopy {
+	if t.Name != name { // it may have been undeleted with another name, and the keys of its objects have the old one
+		t = &topicCopy{Topic: &backup.Topic{Name: name, ID: t.ID}}
+	}
+	t.leaders, t.result = &admin.Leaders{Client: j.cl, Topic: name, ID: t.ID}, &Result{Topic: name}
+	t.isChosen = len(j.names) == 0 || slices.Contains(j.names, name) || name == ids.SchemasTopic // records are unreadable without their schemas
+	if t.isChosen {
+		t.Time = j.run.Time
+	}
+	if old := j.last.Topic(name); old != nil && old.ID == t.ID {
+		t.last, t.Offsets = old, old.Offsets
+	}
+	j.known[t.ID] = t
+	return t
+}
+
+func (t *topicCopy) update(m kmsg.MetadataResponseTopic) {
+	t.Replicas, t.result.Result = math.MaxInt16, skipped
+	if t.isChosen {
+		t.result.Result = possible
+	}
+	for _, p := range m.Partitions {
+		t.Replicas = min(t.Replicas, int16(len(p.Replicas))) // a partition that moves has more replicas
+		t.Epoch = max(t.Epoch, p.LeaderEpoch)
+	}
+	// A broker with old metadata may know fewer partitions.
+	t.Partitions = append(t.Partitions, make([]backup.Partition, max(len(m.Partitions)-len(t.Partitions), 0))...)
+	t.leaders.Learn(m)
+}
+
+// askTopics returns the topics that a backup saves, sorted by name.
+func (j *job) askTopics(ctx context.Context) ([]kmsg.MetadataResponseTopic, error) {
+	resp, err := admin.Metadata(ctx, j.cl, nil)
+	if err != nil {
+		return nil, err
+	}
+	j.run.Cluster = *cmp.Or(resp.ClusterID, new(""))
+	if other := j.last.Cluster; other != "" && other != j.run.Cluster {
+		return nil, logread.Permanent(fmt.Errorf("%s has a backup of the cluster %s, and this is %s; choose another place", j.store, other, j.run.Cluster))
+	}
+	found := slices.DeleteFunc(resp.Topics, func(m kmsg.MetadataResponseTopic) bool {
+		return m.Topic == nil || m.IsInternal || *m.Topic == ids.RemoteMetadataTopic
+	})
+	for _, m := range found {
+		if err := admin.TopicError(m); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortFunc(found, func(a, b kmsg.MetadataResponseTopic) int { return strings.Compare(*a.Topic, *b.Topic) })
+	for _, name := range j.names {
+		if !slices.ContainsFunc(found, func(m kmsg.MetadataResponseTopic) bool { return *m.Topic == name }) {
+			return nil, logread.Permanent(fmt.Errorf("the topic %q does not exist, or is internal; 'gregor topic list' shows the topics", name))
+		}
+	}
+	return found, nil
+}
+
+// describeTopic leaves Topic.Configs nil if the run must leave the topic out.
+func (j *job) describeTopic(ctx context.Context, t *topicCopy) {
+	what := "the topic " + t.Name
+	if t.last != nil {
+		what = "the present settings of " + what
+	}
+	if !j.read(ctx, &j.run.Lacks, what, func() error { return j.readSettings(ctx, t.Topic) }) && t.last != nil {
+		t.Configs, t.Inherited = t.last.Configs, t.last.Inherited
+	}
+	if t.isChosen && t.last == nil && j.last.Topic(t.Name) != nil {
+		j.notice("%s is another topic than in the last run. Earlier runs still have the former one.", t.Name)
+	}
+}
+
 // readSettings leaves Topic.Configs nil if the topic was deleted.
-func (j *job) readSettings(ctx context.Context, t *Topic) error {
+func (j *job) readSettings(ctx context.Context, t *backup.Topic) error {
 	entries, err := config.Describe(ctx, j.cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: t.Name}, true)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		if found, failed := admin.FindTopics(ctx, j.cl, t.Name); failed == nil && found[t.Name].ErrorCode == kerr.UnknownTopicOrPartition.Code {
@@ -186,91 +262,23 @@ func (j *job) readUsers(ctx context.Context) (err error) {
 	cluster, err := admin.Brokers(ctx, j.cl)
 	err = cmp.Or(err, admin.ErrNoAnswer)
 	for i := 0; i < len(cluster.Brokers) && err != nil; i++ {
-		j.run.Users, err = Credentials(ctx, j.cl.Broker(int(cluster.Brokers[i].NodeID)))
+		j.run.Users, err = copying.Credentials(ctx, j.cl.Broker(int(cluster.Brokers[i].NodeID)))
 	}
 	return err
 }
 
-// ACLs returns all access control entries. Unlike acl.List, it keeps operations for which kmsg has no name.
-func ACLs(ctx context.Context, cl kmsg.Requestor) (out []ACL, _ error) {
-	f := acl.AnyEntry()
-	req := &kmsg.DescribeACLsRequest{ResourceType: f.ResourceType, ResourcePatternType: f.ResourcePatternType, Operation: f.Operation, PermissionType: f.PermissionType}
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return nil, err
+func (j *job) readACLs(ctx context.Context) (err error) {
+	if j.run.ACLs, err = copying.ACLs(ctx, j.cl); errors.Is(err, kerr.SecurityDisabled) {
+		return nil
 	}
-	for _, r := range resp.Resources {
-		for _, a := range r.ACLs {
-			out = append(out, ACL{int8(r.ResourceType), r.ResourceName, int8(r.ResourcePatternType), a.Principal, a.Host, int8(a.Operation), int8(a.PermissionType)})
-		}
-	}
-	return out, admin.NewError(resp.ErrorCode, resp.ErrorMessage)
+	return err
 }
 
-// Credentials returns the credentials of all users.
-func Credentials(ctx context.Context, broker kmsg.Requestor) (out []Credential, _ error) {
-	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	extensions.CredentialTag.Ask(&req.UnknownTags)
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return nil, err
+func (j *job) readQuotas(ctx context.Context) error {
+	found, err := quota.Describe(ctx, j.cl, nil, false)
+	j.run.Quotas = nil
+	for _, q := range found {
+		j.run.Quotas = append(j.run.Quotas, backup.Quota{Entity: q.Entity, Key: q.Key, Value: q.Value})
 	}
-	for _, r := range resp.Results {
-		err = cmp.Or(err, kerr.ErrorForCode(r.ErrorCode))
-		for _, c := range r.CredentialInfos {
-			keys, ok := extensions.CredentialTag.Get(&c.UnknownTags)
-			if !ok {
-				return nil, logread.Permanent(errors.New("the brokers run Apache Kafka or an earlier gregor, which return no credentials"))
-			}
-			out = append(out, Credential{r.User, c.Mechanism, c.Iterations, keys})
-		}
-	}
-	return out, cmp.Or(admin.NewError(resp.ErrorCode, resp.ErrorMessage), err)
-}
-
-func (j *job) readGroups(ctx context.Context) {
-	var list []group.Listed
-	j.read(ctx, "some groups", func() (err error) {
-		list, err = group.List(ctx, j.cl)
-		return err
-	})
-	for _, g := range list {
-		j.run.Groups[g.Group] = nil
-	}
-	tiered.InParallel(len(list), func(i int) {
-		j.read(ctx, "the offsets of the group "+list[i].Group, func() error { return j.readOffsets(ctx, list[i]) })
-	})
-	var names []string
-	j.read(ctx, "the settings of groups", func() (err error) {
-		names, err = config.Names(ctx, j.cl, kmsg.ConfigResourceTypeGroupConfig) // also those that have never had a member
-		return err
-	})
-	tiered.InParallel(len(names), func(i int) {
-		j.read(ctx, "the settings of the group "+names[i], func() error {
-			own, err := config.Get(ctx, j.cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: names[i]}, false)
-			j.mu.Lock()
-			defer j.mu.Unlock()
-			j.run.Groups[names[i]] = own
-			return err
-		})
-	})
-}
-
-// readOffsets keeps the offsets of a group only if they are complete.
-func (j *job) readOffsets(ctx context.Context, g group.Listed) error {
-	found, err := ReadOffsets(ctx, j.cl, g.Group, g.IsShare())
-	for name, failed := range found.Errs {
-		if j.run.Topic(name) != nil { // others are deleted, or newer than the run
-			err = failed
-		}
-	}
-	if err != nil {
-		return err
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for name, list := range found.ByTopic {
-		j.offsets[name] = append(j.offsets[name], list...)
-	}
-	return nil
+	return err
 }

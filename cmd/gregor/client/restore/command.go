@@ -16,9 +16,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
@@ -42,6 +44,11 @@ type flags struct {
 
 	from, runName, as     string
 	noGroups, skipDamaged bool
+	untilText             string
+	until                 time.Time // zero without the flag
+	replace, force        bool
+	offsetsOnly           bool
+	groups                []string
 }
 
 // Command returns gregor restore.
@@ -51,8 +58,9 @@ func Command() *cobra.Command {
 		Use: "restore [TOPIC...] --from FOLDER|URL | --store URL|FILE", Short: "Bring back a backup, or tiered topics from their store",
 		Long: `With --from, prints what a backup has, and copies it into the cluster if --execute is given: the
 named topics with their settings, records and groups, or else all topics, users, ACLs and quotas.
-Records keep their offsets. Nothing that the cluster has is replaced, and the backup is only read.
+Records keep their offsets. Without --replace, only a topic that never had a record is replaced.
 A topic refuses producers until it is complete. After an interruption, run the command again.
+--until goes back to a time between two runs. --offsets-only shows and restores only the offsets.
 
 With --store, prints the tiered topics that a store has, and creates them if --execute is given. They
 keep their ids and offsets, and no record is copied. The brokers must use this store, and the old
@@ -62,6 +70,8 @@ A topic that exists gets the segments that its metadata has lost.
 After an interruption, run the command again. A damaged segment is left out, with exit code 1.`,
 		Example: `  gregor restore --from /mnt/backup/kafka --execute
   gregor restore orders --from s3://bucket/prefix --run 12 --as orders-monday --execute
+  gregor restore orders --from /mnt/backup/kafka --until 2026-01-31T13:59:00Z --replace --execute
+  gregor restore orders --from /mnt/backup/kafka --offsets-only --group billing
   gregor restore --store s3://bucket/prefix -b broker:9092
   gregor restore orders --store server.properties --partitions 12 --replicas 3 --execute`,
 		RunE: f.run,
@@ -83,12 +93,38 @@ After an interruption, run the command again. A damaged segment is left out, wit
 	fl.StringVar(&f.as, "as", "", "another `name` for one topic of a backup; groups get no offsets in it")
 	fl.BoolVar(&f.noGroups, "no-groups", false, "leave out the backup's offsets and settings of groups and queues")
 	fl.BoolVar(&f.skipDamaged, "skip-damaged", false, "leave out the records of the backup's damaged objects; the exit code is then 1")
+	fl.StringVar(&f.untilText, "until", "", "restore the backup's records before a `time` like 2026-01-31T13:59:00Z (UTC if it has no zone), or a duration like 2h before now")
+	fl.BoolVar(&f.replace, "replace", false, "delete the named topics first, which then wait for their undeletion; with --offsets-only, replace the offsets that groups have")
+	fl.BoolVar(&f.offsetsOnly, "offsets-only", false, "show the backup's offsets of groups and queues, and give them those that they lack")
+	fl.StringArrayVar(&f.groups, "group", nil, "`name` of a group or a queue for --offsets-only; may be given several times (default: all)")
+	fl.BoolVar(&f.force, "force", false, "restore a backup although the brokers' disks seem too small")
 	return cmd
+}
+
+// checkBackupFlags checks the flags that choose what a backup gives.
+func (f *flags) checkBackupFlags(cmd *cobra.Command, names []string) error {
+	if cmd.Flags().Changed("until") {
+		until, ok := admin.ParseTime(f.untilText)
+		if !ok {
+			return human.Usage("--until %q: write a time like 2026-01-31T13:59:00Z, or a duration like 2h before now", f.untilText)
+		}
+		f.until = until
+	}
+	ofRecords := []string{"as", "until", "no-groups", "skip-damaged", "deep", "replicas", "config", "force"}
+	switch misplaced := slices.IndexFunc(ofRecords, cmd.Flags().Changed); {
+	case f.offsetsOnly && misplaced >= 0:
+		return human.Usage("--%s does not work with --offsets-only", ofRecords[misplaced])
+	case len(f.groups) > 0 && !f.offsetsOnly:
+		return human.Usage("--group works only with --offsets-only")
+	case f.replace && len(names)+len(f.groups) == 0:
+		return human.Usage("--replace needs the names of the topics")
+	}
+	return nil
 }
 
 // check returns the configuration of the topics, or a usage error.
 func (f *flags) check(cmd *cobra.Command, names []string) (map[string]string, error) {
-	other, itsFlags := "--from", []string{"run", "as", "no-groups", "skip-damaged"}
+	other, itsFlags := "--from", []string{"run", "as", "no-groups", "skip-damaged", "until", "replace", "offsets-only", "group", "force"}
 	if f.from != "" {
 		other, itsFlags = "--store", []string{"id", "partitions", "take-over", "same-store", "history"}
 	}
@@ -118,8 +154,10 @@ func (f *flags) check(cmd *cobra.Command, names []string) (map[string]string, er
 			return nil, human.Usage("--config %s: the records of a restored topic stay in remote storage", c)
 		}
 	}
-	_, err := command.WantsJSON(f.Output)
-	return configs, err
+	if _, err := command.WantsJSON(f.Output); err != nil {
+		return nil, err
+	}
+	return configs, f.checkBackupFlags(cmd, names)
 }
 
 func (f *flags) run(cmd *cobra.Command, names []string) error {

@@ -15,12 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/cmd/gregor/human"
+	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/logread"
-	"github.com/gregorbroker/gregor/storage/remote"
+	"github.com/gregorbroker/gregor/storage/backup"
 )
 
 // Copied is a topic of a backup. Its JSON names must not change, because scripts use them.
@@ -33,12 +34,17 @@ type Copied struct {
 	Bytes      int64     `json:"bytes"`
 	Groups     []string  `json:"groups"` // and queues, whose offsets are restored
 	Result     string    `json:"result"`
+	Replaces   string    `json:"replaces,omitempty"` // the id of the topic that is deleted for it
 
-	source  *backup.Topic
+	source  *backup.Selection
 	leaders *admin.Leaders
+	present *presentTopic // that must be deleted first, or nil
 	created bool
-	configs map[string]string // of the finished topic
-	err     error
+	ranges  []Range // of a topic that exists
+	// declared has the own settings of an unused topic that it replaces.
+	declared map[string]string
+	configs  map[string]string // of the finished topic
+	err      error
 }
 
 func (t *Copied) fail(err error) {
@@ -47,22 +53,25 @@ func (t *Copied) fail(err error) {
 	}
 }
 
-// fromBackup restores one run of a backup. It only reads the store, and the brokers never see it.
+// fromBackup restores one run of a backup. The brokers never see the store.
 type fromBackup struct {
 	*flags
 	given  map[string]string // --config
 	whole  bool              // no topic is named
 	cl     *kgo.Client
 	place  *backup.Store
-	saved  *backup.Run
+	runs   []string    // the newest first
+	saved  *backup.Run // with --until, the last one before that time
 	topics []*Copied
-	waits  backup.Waits
+	waits  copying.Waits
 
-	brokers  int
+	brokers  []int32
+	stopped  []int32 // brokers that are registered, and do not run
 	hasStore bool
+	tooLarge error             // the records do not fit on the disks
 	defaults map[string]string // of a new topic
 
-	mu    sync.Mutex // guards notes, and the results of topics while their partitions are copied
+	mu    sync.Mutex // guards notes, and the errors of a topic while its partitions are copied
 	notes []string
 }
 
@@ -72,43 +81,75 @@ func (r *fromBackup) note(format string, args ...any) {
 	r.notes = append(r.notes, human.Text(fmt.Sprintf(format, args...)))
 }
 
-func (r *fromBackup) waitLimit() time.Duration { return r.waits.Next(backup.DefaultWait) }
-
 func retry(ctx context.Context, f func() error) error {
-	return logread.Retry(ctx, backup.DefaultWait, f)
+	return logread.Retry(ctx, copying.DefaultWait, f)
 }
 
 func (f *flags) restoreBackup(cmd *cobra.Command, names []string, configs map[string]string) (err error) {
 	ctx, r := cmd.Context(), &fromBackup{flags: f, given: configs, whole: len(names) == 0}
+	r.waits.Full = copying.DefaultWait
 	if r.place, err = backup.Open(f.from); err != nil {
 		return fmt.Errorf("--from: %w", err)
 	}
 	defer r.place.Close()
-	if err := r.chooseRun(ctx, names); err != nil {
+	selected, err := r.choose(ctx, names)
+	if err != nil {
 		return fmt.Errorf("%s: %w", r.place, err)
 	}
 	if r.cl, err = f.Open(); err != nil {
 		return err
 	}
 	defer r.cl.Close()
+	if f.offsetsOnly {
+		return r.restoreOffsets(cmd, selected)
+	}
 	if err = retry(ctx, func() error { return r.readCluster(ctx) }); err == nil && f.execute {
 		err = f.NameCluster(ctx, cmd, r.cl)
 	}
 	if err != nil {
 		return f.Error(err)
 	}
-	r.addTopics(names)
+	r.addTopics(selected)
+	if f.execute {
+		release, err := r.holdRun(ctx)
+		defer release()
+		if err != nil {
+			return fmt.Errorf("%s: %w", r.place, err)
+		}
+	}
+	err = r.restore(ctx)
+	return errors.Join(r.print(cmd), err)
+}
+
+// holdRun keeps gregor backup prune from removing the run. If a topic remains unfinished, the run stays held for a repetition.
+func (r *fromBackup) holdRun(ctx context.Context) (release func(), _ error) {
+	end, err := r.place.Hold(ctx, r.saved.Name)
+	release = func() {
+		end(!slices.ContainsFunc(r.topics, func(t *Copied) bool { return t.created && t.Result != Restored }))
+	}
+	if backup.IsDamage(err) {
+		return release, fmt.Errorf("run %s has just been pruned; choose another one", r.saved.Name)
+	}
+	if err != nil {
+		r.note("The backup cannot be written, so 'gregor backup prune' does not know of this restore. It fails if its run is removed.")
+	}
+	return release, nil
+}
+
+// restore returns the errors that concern no topic.
+func (r *fromBackup) restore(ctx context.Context) error {
 	r.noteDeleted(ctx)
 	r.noteOlderTopics()
 	r.noteMissingSchemas(ctx)
 	r.eachTopic(ctx, Possible, r.planTopic)
-	r.eachPartition(ctx, r.checkObjects)
-	if f.execute {
+	r.checkSpace(ctx)
+	r.eachTopicOnce(ctx, r.checkObjects)
+	if r.execute {
 		r.eachTopic(ctx, Possible, r.createTopic)
 	}
-	err = r.restoreGroupSettings(ctx) // they may name a topic, and say how its records are delivered
-	if f.execute {
-		r.eachPartition(ctx, r.copyPartition)
+	err := r.restoreGroupSettings(ctx) // they may name a topic, and say how its records are delivered
+	if r.execute {
+		r.eachTopicOnce(ctx, r.copyTopic)
 		r.eachTopic(ctx, Possible, r.setOffsets)
 		r.eachTopic(ctx, Possible, r.openTopic)
 	}
@@ -117,45 +158,13 @@ func (f *flags) restoreBackup(cmd *cobra.Command, names []string, configs map[st
 		err = errors.Join(err, r.add(ctx, "Credentials of users", len(r.saved.Users), r.addUsers),
 			r.add(ctx, "Quotas", len(r.saved.Quotas), r.addQuotas), r.add(ctx, "ACLs", len(r.saved.ACLs), r.addACLs))
 	}
-	return errors.Join(r.print(cmd), err)
+	return err
 }
 
-// chooseRun reads the run that --run names, or else the newest one with records of all named topics.
-func (r *fromBackup) chooseRun(ctx context.Context, names []string) error {
-	runs, err := r.place.Runs(ctx)
-	if err != nil || len(runs) == 0 {
-		return cmp.Or(err, errors.New("it has no finished run of gregor backup; name the place that --to had"))
-	}
-	newest := strings.Join(runs[:min(len(runs), 5)], ", ")
-	for _, name := range runs {
-		if r.runName != "" && name != r.runName && !strings.HasPrefix(name, r.runName+"-") {
-			continue
-		}
-		if r.saved, err = r.place.Run(ctx, name); err != nil {
-			return fmt.Errorf("%w; --run chooses another run, and the newest are %s", err, newest)
-		}
-		if slices.ContainsFunc(names, func(topic string) bool { t := r.saved.Topic(topic); return t == nil || t.Time.IsZero() }) {
-			continue
-		}
-		r.note("This is run %s of the cluster %s. Later records and changes are not in it.", name, r.saved.Cluster)
-		if len(runs) > 1 && r.runName == "" {
-			r.note("--run NUMBER chooses one of the %d runs. The newest are %s.", len(runs), newest)
-		}
-		return nil
-	}
-	if r.saved == nil {
-		return fmt.Errorf("it has no run %s; the newest are %s", r.runName, newest)
-	}
-	return fmt.Errorf("%s has the records of %s; without a topic, the command lists those of a run", strings.TrimSpace("no run "+r.runName), strings.Join(names, " and "))
-}
-
-func (r *fromBackup) addTopics(names []string) {
-	for _, s := range r.saved.Topics {
-		if !r.whole && !slices.Contains(names, s.Name) {
-			continue
-		}
-		t := &Copied{Topic: cmp.Or(r.as, s.Name), Run: r.saved.Name, Saved: s.Time, Replicas: cmp.Or(r.replicas, min(s.Replicas, int16(r.brokers))),
-			Bytes: s.Bytes(), Groups: []string{}, Result: Possible, source: s, err: s.Incomplete()}
+func (r *fromBackup) addTopics(selected []*backup.Selection) {
+	for _, s := range selected {
+		t := &Copied{Topic: cmp.Or(r.as, s.Name), Run: s.Run, Saved: s.Time, Replicas: cmp.Or(r.replicas, min(s.Replicas, int16(len(r.brokers)))),
+			Bytes: s.Bytes(), Groups: []string{}, Result: Possible, source: s, err: errors.Join(s.Incomplete(), s.Doubt)}
 		for _, p := range s.Partitions {
 			t.Partitions = append(t.Partitions, Range{p.Start, p.End})
 		}
@@ -164,13 +173,22 @@ func (r *fromBackup) addTopics(names []string) {
 		}
 		slices.Sort(t.Groups)
 		t.Groups, r.topics = slices.Compact(t.Groups), append(r.topics, t)
+		if s.GroupsStartOver && len(t.Groups) > 0 {
+			r.note("No run has the offsets of some groups in %s before that time. They begin at its start, so that they skip nothing.", t.Topic)
+		}
 	}
 }
 
 // noteOlderTopics warns if a group's offsets are later than the records of another topic.
 func (r *fromBackup) noteOlderTopics() {
+	var latestOffsets time.Time
 	for _, t := range r.topics {
-		if !t.Saved.Equal(r.saved.Time) && slices.ContainsFunc(r.topics, func(in *Copied) bool { return len(in.Groups) > 0 && in.Saved.After(t.Saved) }) {
+		if len(t.Groups) > 0 && t.Saved.After(latestOffsets) {
+			latestOffsets = t.Saved
+		}
+	}
+	for _, t := range r.topics {
+		if t.Saved.Before(r.saved.Time) && latestOffsets.After(t.Saved) {
 			r.note("The run has not saved the records of all topics, such as %s. An application that writes to these does not repeat the missing records, unless you reset its group.", t.Topic)
 			return
 		}
@@ -181,40 +199,28 @@ func (r *fromBackup) noteOlderTopics() {
 func (r *fromBackup) eachTopic(ctx context.Context, result string, step func(context.Context, *Copied) error) {
 	tiered.InParallel(len(r.topics), func(i int) {
 		if t := r.topics[i]; t.Result == result {
-			err := logread.Retry(ctx, r.waitLimit(), func() error { return step(ctx, t) })
+			err := logread.Retry(ctx, r.waits.Next(), func() error { return step(ctx, t) })
 			r.waits.Ended(err)
 			t.fail(err)
 		}
 	})
 }
 
-// eachPartition runs a step for the partitions of the possible topics. The step repeats its own requests.
-func (r *fromBackup) eachPartition(ctx context.Context, step func(context.Context, *Copied, int) error) {
-	var topics []*Copied
-	var numbers []int
-	for _, t := range r.topics {
-		for p := range t.Partitions {
-			topics, numbers = append(topics, t), append(numbers, p)
-		}
-	}
-	tiered.InParallel(len(topics), func(i int) {
-		r.mu.Lock()
-		possible := topics[i].Result == Possible
-		r.mu.Unlock()
-		if !possible {
+// parallelTopics limits the memory for requests that are being filled.
+const parallelTopics = 8
+
+// eachTopicOnce runs a step that reads the store, and repeats its own requests, for the possible topics.
+func (r *fromBackup) eachTopicOnce(ctx context.Context, step func(context.Context, *Copied) error) {
+	parallel.For(parallelTopics, len(r.topics), func(i int) {
+		t := r.topics[i]
+		if t.Result != Possible {
 			return
 		}
-		err := step(ctx, topics[i], numbers[i])
-		if remote.IsDamage(err) {
+		err := step(ctx, t)
+		if backup.IsDamage(err) {
 			err = fmt.Errorf("%w; recover the object, choose another --run, or add --skip-damaged", err)
-		} else {
-			r.waits.Ended(err)
 		}
-		if err != nil {
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			topics[i].fail(fmt.Errorf("partition %d: %w", numbers[i], err))
-		}
+		t.fail(err)
 	})
 }
 
@@ -225,7 +231,7 @@ func (r *fromBackup) print(cmd *cobra.Command) (err error) {
 	} else {
 		err = command.Table(cmd.OutOrStdout(), func(w io.Writer) { printCopied(w, r.topics) })
 	}
-	errs := []error{err}
+	errs := []error{err, r.tooLarge, r.checkReachesTime()}
 	var lacks []string
 	if r.whole {
 		lacks = r.saved.Lacks
@@ -243,11 +249,15 @@ func (r *fromBackup) print(cmd *cobra.Command) (err error) {
 			r.noteChanges(t)
 		}
 	}
+	r.printNotes(cmd)
+	return errors.Join(errs...)
+}
+
+func (r *fromBackup) printNotes(cmd *cobra.Command) {
 	if !r.execute {
 		r.note("Nothing was changed. Add --execute to restore.")
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), strings.Join(r.notes, "\n"))
-	return errors.Join(errs...)
 }
 
 func printCopied(w io.Writer, list []*Copied) {

@@ -11,19 +11,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/storage/backup"
 )
+
+var errHasMembers = logread.Permanent(errors.New("it has members; stop them first"))
 
 // eachGroup runs a step with the saved offsets of each group and queue. These are moved into the log, because a consumer whose
 // offset is out of range may go to the log's end.
 func (r *fromBackup) eachGroup(ctx context.Context, t *Copied, step func(group string, saved []backup.Offset) error) error {
-	byGroup := map[string][]backup.Offset{}
+	byGroup, ranges := map[string][]backup.Offset{}, t.Partitions
+	if t.ranges != nil {
+		ranges = t.ranges
+	}
 	for _, o := range t.source.Offsets {
-		if o.Partition >= 0 && int(o.Partition) < len(t.Partitions) {
-			o.Offset = min(max(o.Offset, t.Partitions[o.Partition].Start), t.Partitions[o.Partition].End)
+		if o.Partition >= 0 && int(o.Partition) < min(len(t.source.Partitions), len(ranges)) {
+			o.Offset = max(min(o.Offset, t.source.Partitions[o.Partition].End), ranges[o.Partition].Start)
 			byGroup[o.Group] = append(byGroup[o.Group], o)
 		}
 	}
@@ -33,10 +39,13 @@ func (r *fromBackup) eachGroup(ctx context.Context, t *Copied, step func(group s
 			err = step(name, byGroup[name])
 		}
 		if errors.Is(err, kerr.UnknownMemberID) {
-			err = logread.Permanent(errors.New("it has members; stop them first"))
+			err = errHasMembers
+		}
+		if err != nil && !r.offsetsOnly {
+			err = fmt.Errorf("%w; or add --no-groups", err)
 		}
 		if err != nil {
-			return fmt.Errorf("group %s: %w; or add --no-groups", human.Text(name), err)
+			return fmt.Errorf("group %s: %w", human.Text(name), err)
 		}
 	}
 	return nil
@@ -54,13 +63,9 @@ func (r *fromBackup) addOffsets(ctx context.Context, t *Copied) error {
 	}
 	lacking := 0
 	err := r.eachGroup(ctx, t, func(group string, saved []backup.Offset) error {
-		present, err := backup.ReadOffsets(ctx, r.cl, group, saved[0].Queue)
-		has := map[int32]bool{}
-		for _, o := range present.ByTopic[t.Topic] {
-			has[o.Partition] = true
-		}
-		saved = slices.DeleteFunc(saved, func(o backup.Offset) bool { return has[o.Partition] })
-		if err = cmp.Or(err, present.Errs[t.Topic]); err != nil || len(saved) == 0 {
+		present, err := r.presentOffsets(ctx, t.Topic, saved[0])
+		saved = slices.DeleteFunc(saved, func(o backup.Offset) bool { _, has := present[o.Partition]; return has })
+		if err != nil || len(saved) == 0 {
 			return err
 		}
 		if lacking++; !r.execute {
@@ -72,6 +77,16 @@ func (r *fromBackup) addOffsets(ctx context.Context, t *Copied) error {
 		r.note("%s exists, and gets the missing offsets of %s.", t.Topic, human.Count(lacking, "group", "groups"))
 	}
 	return err
+}
+
+// presentOffsets returns what the group of a saved offset has in a topic now, by partition.
+func (r *fromBackup) presentOffsets(ctx context.Context, topic string, saved backup.Offset) (map[int32]int64, error) {
+	found, err := copying.ReadOffsets(ctx, r.cl, saved.Group, saved.Queue)
+	present := map[int32]int64{}
+	for _, o := range found.ByTopic[topic] {
+		present[o.Partition] = o.Offset
+	}
+	return present, cmp.Or(err, found.Errs[topic])
 }
 
 func (r *fromBackup) commit(ctx context.Context, topic, group string, list []backup.Offset) error {

@@ -5,158 +5,151 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
+	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gregorbroker/gregor/cmd/gregor/admin"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/protocol/batch"
-	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/logread"
-	"github.com/gregorbroker/gregor/storage/remote"
+	"github.com/gregorbroker/gregor/storage/backup"
 )
 
-// requestBytes is the size from which batches are sent.
-const requestBytes = 1 << 20
+// The partitions of a topic share topicBytes for the requests that are being filled.
+const minRequestBytes, maxRequestBytes, topicBytes = 16 << 10, 1 << 20, 16 << 20
 
-func (r *fromBackup) checkObjects(ctx context.Context, t *Copied, partition int) error {
+func (r *fromBackup) checkObjects(ctx context.Context, t *Copied) error {
 	if r.skipDamaged && r.execute {
 		return nil
 	}
-	err := r.place.Check(ctx, t.source.Key(partition), t.source.Partitions[partition].Segments, r.deep)
-	if remote.IsDamage(err) && r.skipDamaged {
-		r.lacks(t, partition, fmt.Errorf("records will be left out: %w", err))
-		return nil
-	}
-	return err
-}
-
-// lacks reports missing records without ending the topic's restore.
-func (r *fromBackup) lacks(t *Copied, partition int, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	t.err = errors.Join(t.err, fmt.Errorf("%s-%d: %w", t.Topic, partition, err))
-}
-
-// findLeftOut reports the segments up to an offset whose end an earlier command has left out.
-func (r *fromBackup) findLeftOut(ctx context.Context, t *Copied, partition int, end int64) error {
-	for _, s := range t.source.Partitions[partition].Segments {
-		if s.End > end {
-			break
-		}
-		v, err := backup.BatchAt(ctx, t.leaders, int32(partition), r.waitLimit(), s.End-1)
-		switch {
-		case err != nil:
+	for _, part := range t.source.Parts {
+		// A topic is only deleted for records that can be read.
+		err := r.place.Check(ctx, part, r.deep || r.replace && r.execute && t.present != nil)
+		if backup.IsDamage(err) && r.skipDamaged {
+			t.err = errors.Join(t.err, fmt.Errorf("%s: records will be left out: %w", t.Topic, err))
+		} else if err != nil {
 			return err
-		case int64(v.BaseOffset()) >= s.End: // compaction also removes the mark, so only the object can show the damage
-			if err := r.place.EachBatch(ctx, t.source.Key(partition), s, func(batch.View) error { return nil }); err != nil {
-				r.lacks(t, partition, fmt.Errorf("the offsets %v may have been left out: %w", Range{s.Start, s.End}, err))
-			}
-		case isLeftOut(v):
-			r.lacks(t, partition, fmt.Errorf("the offsets %v were left out by --skip-damaged; if their object is whole again, restore the topic with --as", Range{int64(v.BaseOffset()), s.End}))
 		}
 	}
 	return nil
 }
 
-// isLeftOut recognizes the mark of logWriter.leaveOut: an append time without a time, which no broker writes.
-func isLeftOut(v batch.View) bool {
-	return v.Count() == 0 && v.TimestampType() == batch.LogAppendTime && v.MaxTimestamp() == batch.NoTimestamp
+// lacks reports missing records without ending the topic's restore.
+func (r *fromBackup) lacks(t *Copied, partition int32, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t.err = errors.Join(t.err, fmt.Errorf("%s-%d: %w", t.Topic, partition, err))
 }
 
-// copyPartition sends the batches after the partition's high watermark.
-func (r *fromBackup) copyPartition(ctx context.Context, t *Copied, partition int) (err error) {
-	p, w := &t.source.Partitions[partition], &logWriter{leaders: t.leaders, waitLimit: r.waitLimit, partition: int32(partition)}
-	if _, w.next, err = t.leaders.Range(ctx, w.partition, r.waitLimit()); err != nil {
-		return err
-	}
-	if err := r.findLeftOut(ctx, t, partition, w.next); err != nil {
-		return err
-	}
-	for _, s := range p.Segments {
-		if s.End <= w.next {
-			continue
-		}
-		err := r.place.EachBatch(ctx, t.source.Key(partition), s, func(v batch.View) error {
-			if int64(v.NextOffset()) <= max(w.next, p.Start) {
-				return nil
-			}
-			return w.add(ctx, v)
-		})
-		if remote.IsDamage(err) && r.skipDamaged {
-			r.lacks(t, partition, fmt.Errorf("the offsets %v are left out: %w", Range{max(w.next, s.Start), s.End}, err))
-			w.leaveOut(s)
-		} else if err != nil {
+func (r *fromBackup) readParts(ctx context.Context, t *Copied, v backup.Visitor) error {
+	for _, part := range t.source.Parts {
+		if err := r.place.Read(ctx, part, v); err != nil {
 			return err
 		}
 	}
-	w.batches = backup.AppendEmpty(w.batches, w.next, p.End)
+	return nil
+}
+
+// findLeftOut reports the records that an earlier command has left out of a topic with some ranges. It reads the topic,
+// because the damaged objects may be whole again.
+func (r *fromBackup) findLeftOut(ctx context.Context, t *Copied, ranges []Range) error {
+	var cursors []*copying.Cursor
+	for i, p := range t.source.Partitions {
+		from, to := max(ranges[i].Start, p.Start), min(ranges[i].End, p.End)
+		cursors = append(cursors, &copying.Cursor{Leaders: t.leaders, Partition: int32(i), Next: from, End: to, LastEpoch: -1})
+	}
+	dialer, err := r.Dialer()
+	if err != nil {
+		return err
+	}
+	reader, isCompacted, isMarked := copying.NewReader(r.cl, dialer, &r.waits), false, false
+	defer reader.Close()
+	reader.Read(ctx, cursors, func(c *copying.Cursor, f copying.Fetched) error {
+		for _, b := range f.Batches {
+			if copying.IsLeftOut(b.View) {
+				isMarked = true
+				r.lacks(t, c.Partition, fmt.Errorf("the offsets %v were left out by --skip-damaged; if their object is whole again, restore the topic with --as",
+					Range{int64(b.BaseOffset()), int64(b.NextOffset())}))
+			}
+		}
+		isCompacted = isCompacted || f.Compacted > 0
+		return nil
+	})
+	for _, c := range cursors {
+		err = cmp.Or(err, c.Err)
+	}
+	if err != nil || isMarked || !isCompacted || !t.source.IsCompacted() {
+		return err
+	}
+	// Compaction also removes the marks, so only the objects can show the damage.
+	return r.readParts(ctx, t, backup.Visitor{
+		Batch: func(int32, batch.View) error { return nil },
+		Damage: func(partition int32, from, to int64, cause error) error {
+			r.lacks(t, partition, fmt.Errorf("the offsets %v may have been left out: %w", Range{from, to}, cause))
+			return nil
+		},
+	})
+}
+
+// copyTopic sends the batches after the high watermark of each partition.
+func (r *fromBackup) copyTopic(ctx context.Context, t *Copied) error {
+	ranges, err := r.readRanges(ctx, t.leaders, len(t.source.Partitions))
+	if err == nil {
+		err = r.findLeftOut(ctx, t, ranges)
+	}
+	if err != nil {
+		return err
+	}
+	writers := make([]*copying.Writer, len(ranges))
+	for i := range writers {
+		writers[i] = &copying.Writer{Leaders: t.leaders, Waits: &r.waits, Partition: int32(i), Next: ranges[i].End,
+			RequestBytes: min(max(topicBytes/len(writers), minRequestBytes), maxRequestBytes)}
+	}
+	visitor := backup.Visitor{
+		Batch: func(partition int32, v batch.View) error {
+			return inPartition(partition, writers[partition].Add(ctx, v))
+		},
+		Damage: func(partition int32, from, to int64, cause error) error {
+			w := writers[partition]
+			if to <= w.Next {
+				return nil
+			}
+			if !r.skipDamaged {
+				return inPartition(partition, cause)
+			}
+			r.lacks(t, partition, fmt.Errorf("the offsets %v are left out: %w", Range{max(from, w.Next), to}, cause))
+			w.LeaveOut(from, to)
+			return nil
+		},
+	}
+	for _, part := range t.source.Parts {
+		rest := *part
+		rest.Partitions = slices.Clone(part.Partitions)
+		for i := range rest.Partitions[:min(len(rest.Partitions), len(writers))] {
+			rest.Partitions[i].Start = min(max(part.Partitions[i].Start, writers[i].Next), part.Partitions[i].End)
+		}
+		if err := r.place.Read(ctx, &rest, visitor); err != nil {
+			return err
+		}
+	}
+	errs := make([]error, len(writers))
+	tiered.InParallel(len(writers), func(i int) { errs[i] = inPartition(int32(i), r.endPartition(ctx, t, writers[i])) })
+	return cmp.Or(errs...)
+}
+
+func inPartition(partition int32, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("partition %d: %w", partition, err)
+}
+
+func (r *fromBackup) endPartition(ctx context.Context, t *Copied, w *copying.Writer) error {
+	p := &t.source.Partitions[w.Partition]
+	w.Skip(p.End)
 	if err := r.skipSchemaIDs(ctx, t, w); err != nil {
 		return err
 	}
-	if err := w.flush(ctx); err != nil || p.Start == 0 {
+	if err := w.Flush(ctx); err != nil || p.Start == 0 {
 		return err
 	}
-	return w.deleteBefore(ctx, p.Start)
-}
-
-// logWriter sends consecutive batches to a partition. The leader ignores those that it has, so any request may be repeated.
-type logWriter struct {
-	leaders   *admin.Leaders
-	waitLimit func() time.Duration
-	partition int32
-	batches   []byte
-	next      int64 // after the batches
-}
-
-func (w *logWriter) add(ctx context.Context, v batch.View) error {
-	w.batches, w.next = append(backup.AppendEmpty(w.batches, w.next, int64(v.BaseOffset())), v...), int64(v.NextOffset())
-	if v.HasProducerID() { // the cluster may give the id to a new producer, whose batches would look like retries
-		batch.View(w.batches[len(w.batches)-len(v):]).ClearProducer()
-	}
-	if len(w.batches) < requestBytes {
-		return nil
-	}
-	return w.flush(ctx)
-}
-
-// leaveOut replaces the rest of a segment by empty batches. It marks the last one, so that a repeated command sees the loss.
-func (w *logWriter) leaveOut(s backup.Segment) {
-	if from := max(w.next, s.Start); from < s.End {
-		w.batches, w.next = backup.AppendEmpty(backup.AppendEmpty(w.batches, w.next, from), from, s.End), s.End
-		batch.View(w.batches[len(w.batches)-batch.HeaderSize:]).SetTimestamps(batch.LogAppendTime, batch.NoTimestamp)
-	}
-}
-
-func (w *logWriter) flush(ctx context.Context) error {
-	if len(w.batches) == 0 {
-		return nil
-	}
-	defer func() { w.batches = w.batches[:0] }()
-	return w.leaders.Do(ctx, w.partition, w.waitLimit(), func(leader *kgo.Broker, at logread.Position) error {
-		req, p := kmsg.NewPtrProduceRequest(), kmsg.ProduceRequestTopicPartition{Partition: w.partition, Records: []byte{}}
-		extensions.RestoredBatchesTag.Set(&p.UnknownTags, w.batches)
-		req.Acks, req.Topics = -1, []kmsg.ProduceRequestTopic{{Topic: at.Topic, TopicID: at.TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{p}}}
-		resp, err := req.RequestWith(ctx, leader)
-		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			return cmp.Or(err, admin.ErrNoAnswer)
-		}
-		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
-	})
-}
-
-// deleteBefore removes the empty batches before the log start.
-func (w *logWriter) deleteBefore(ctx context.Context, start int64) error {
-	return w.leaders.Do(ctx, w.partition, w.waitLimit(), func(leader *kgo.Broker, at logread.Position) error {
-		req := kmsg.NewPtrDeleteRecordsRequest()
-		req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: at.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: w.partition, Offset: start}}}}
-		resp, err := req.RequestWith(ctx, leader)
-		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			return cmp.Or(err, admin.ErrNoAnswer)
-		}
-		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
-	})
+	return w.DeleteBefore(ctx, p.Start)
 }

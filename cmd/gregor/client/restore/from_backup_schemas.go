@@ -8,10 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/serde/subjects"
-	"github.com/gregorbroker/gregor/storage/remote"
+	"github.com/gregorbroker/gregor/storage/backup"
 )
 
 // minSkippedIDs is the number of schema ids that the old cluster is assumed to have given out after the backup, plus one per second.
@@ -20,24 +21,38 @@ const minSkippedIDs = 100_000
 
 // skipSchemaIDs adds a batch after the records of _schemas. Running clients may still use ids that the backup lacks, and
 // no other schema must get one of these.
-func (r *fromBackup) skipSchemaIDs(ctx context.Context, t *Copied, w *logWriter) error {
-	p := &t.source.Partitions[w.partition]
-	if t.Topic != ids.SchemasTopic || w.partition != 0 || w.next > p.End {
+func (r *fromBackup) skipSchemaIDs(ctx context.Context, t *Copied, w *copying.Writer) error {
+	end := t.source.Partitions[w.Partition].End
+	if t.Topic != ids.SchemasTopic || w.Partition != 0 || w.Next > end {
 		return nil
 	}
 	state, skipped := subjects.NewState(), minSkippedIDs+max(0, int64(time.Since(r.saved.Time).Seconds()))
-	for _, s := range p.Segments {
-		err := r.place.EachBatch(ctx, t.source.Key(0), s, func(v batch.View) error { return state.ApplyBatch(v, func(ids.Offset, error) {}) })
-		if remote.IsDamage(err) && r.skipDamaged {
-			skipped += s.End - s.Start
-		} else if err != nil {
-			return err
-		}
+	err := r.readParts(ctx, t, backup.Visitor{
+		Batch: func(partition int32, v batch.View) error {
+			if partition != 0 {
+				return nil
+			}
+			return state.ApplyBatch(v, func(ids.Offset, error) {})
+		},
+		Damage: func(partition int32, from, to int64, cause error) error {
+			if !r.skipDamaged {
+				return cause
+			}
+			if partition == 0 {
+				skipped += to - from
+			}
+			return nil
+		},
+	})
+	if err != nil {
+		return err
 	}
-	v, err := subjects.Batch(state.SkipIDs(skipped), ids.Offset(p.End), time.Now().UnixMilli())
-	w.batches = append(w.batches, v...)
+	v, err := subjects.Batch(state.SkipIDs(skipped), ids.Offset(end), time.Now().UnixMilli())
+	if err != nil {
+		return err
+	}
 	r.note("The schema registry skips %d ids, because clients may still use those of schemas that are newer than the backup.", skipped)
-	return err
+	return w.Add(ctx, v)
 }
 
 // noteMissingSchemas is for a restore of single topics into a cluster that has no schemas yet.

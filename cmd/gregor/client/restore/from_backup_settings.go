@@ -14,11 +14,12 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/acl"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/storage/backup"
 )
 
 // add runs a step that adds what the cluster lacks, and replaces nothing.
@@ -62,7 +63,7 @@ func (r *fromBackup) addGroupSettings(ctx context.Context) (missing int, failed 
 
 // addUsers leaves out a user who has got another password, which an old one must not bypass with a second mechanism.
 func (r *fromBackup) addUsers(ctx context.Context) (missing int, _ error) {
-	present, err := backup.Credentials(ctx, r.cl)
+	present, err := copying.Credentials(ctx, r.cl)
 	if err != nil {
 		return 0, err
 	}
@@ -101,7 +102,7 @@ func (r *fromBackup) addQuotas(ctx context.Context) (missing int, _ error) {
 		present, err := quota.Describe(ctx, r.cl, q.Entity, true)
 		if err == nil && !slices.ContainsFunc(present, func(p quota.Quota) bool { return p.Key == q.Key }) {
 			if missing++; r.execute {
-				err = quota.Alter(ctx, r.cl, q.Entity, []quota.Quota{q}, nil, false)
+				err = quota.Alter(ctx, r.cl, q.Entity, []quota.Quota{{Key: q.Key, Value: q.Value}}, nil, false)
 			}
 		}
 		if err != nil {
@@ -112,7 +113,7 @@ func (r *fromBackup) addQuotas(ctx context.Context) (missing int, _ error) {
 }
 
 func (r *fromBackup) addACLs(ctx context.Context) (int, error) {
-	present, err := backup.ACLs(ctx, r.cl)
+	present, err := copying.ACLs(ctx, r.cl)
 	has := map[backup.ACL]bool{}
 	for _, a := range present {
 		has[a] = true

@@ -5,12 +5,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,14 +17,15 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/storage/backup"
 )
 
 // readCluster checks that every broker accepts the batches of a backup, and reads what new topics depend on.
@@ -35,8 +34,9 @@ func (r *fromBackup) readCluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.brokers, r.hasStore = len(cluster.Brokers), true
+	r.brokers, r.hasStore = nil, true
 	for _, b := range cluster.Brokers {
+		r.brokers = append(r.brokers, b.NodeID)
 		versions, err := admin.Versions(ctx, r.cl.Broker(int(b.NodeID)), extensions.RestoredBatches)
 		if err != nil {
 			return fmt.Errorf("broker %d: %w", b.NodeID, err)
@@ -50,7 +50,7 @@ func (r *fromBackup) readCluster(ctx context.Context) error {
 		}
 		r.hasStore = r.hasStore && settings.HasRemoteStore()
 	}
-	if err := r.checkRights(ctx); err != nil {
+	if err := cmp.Or(r.findStoppedBrokers(ctx), r.checkRights(ctx)); err != nil {
 		return err
 	}
 	probe, err := topic.Create(ctx, r.cl, defaultsProbe("gregor-restore-"+rand.Text()), creating(true))
@@ -83,19 +83,9 @@ func (r *fromBackup) noteDeleted(ctx context.Context) {
 	}
 }
 
-// idSuffix returns the second half of a restored topic's id, by which a repeated command recognizes the topic. The first half
-// is random: disks and the store may still have data of the old id, or of an earlier restore.
-func idSuffix(t *backup.Topic) []byte {
-	sum := sha256.New()
-	sum.Write(t.ID[:])
-	for _, p := range t.Partitions {
-		fmt.Fprintln(sum, p.Start, p.End)
-		for _, s := range p.Segments {
-			sum.Write(s.ID[:])
-		}
-	}
-	return sum.Sum(nil)[:8]
-}
+// isRestoreOf reports whether a topic id is one that a restore has given to some saved records. Its second half is their
+// fingerprint. The first half is random: disks and the store may still have data of the old id, or of an earlier restore.
+func isRestoreOf(id [16]byte, t *backup.Topic) bool { return bytes.Equal(id[8:], t.Fingerprint()) }
 
 // planTopic finds out whether a topic can be restored or continued. It changes nothing.
 func (r *fromBackup) planTopic(ctx context.Context, t *Copied) error {
@@ -104,62 +94,132 @@ func (r *fromBackup) planTopic(ctx context.Context, t *Copied) error {
 		return err
 	}
 	present := found[t.Topic]
-	t.configs, t.leaders = r.finalConfigs(t.source, time.Now()), &admin.Leaders{Client: r.cl, Topic: t.Topic, ID: present.TopicID}
+	t.present, t.Replaces, t.leaders = nil, "", &admin.Leaders{Client: r.cl, Topic: t.Topic, ID: present.TopicID}
+	t.configs = r.finalConfigs(t, time.Now())
 	if present.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-		if t.leaders.ID, err = ids.RandomUUID(rand.Reader); err != nil {
-			return err
-		}
-		copy(t.leaders.ID[8:], idSuffix(t.source))
-		return r.create(ctx, t, t.configs, true)
+		return r.planNewTopic(ctx, t)
 	}
 	own, err := config.Get(ctx, r.cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: t.Topic}, false)
-	restored := bytes.Equal(present.TopicID[8:], idSuffix(t.source))
-	switch err = cmp.Or(kerr.ErrorForCode(present.ErrorCode), err); {
-	case err != nil:
+	if err = cmp.Or(kerr.ErrorForCode(present.ErrorCode), err); err != nil {
 		return err
-	case restored && admin.IsRestoring(own):
+	}
+	isRestored := isRestoreOf(present.TopicID, t.source.Topic)
+	switch {
+	case isRestored && admin.IsRestoring(own):
 		t.created = true
 		return nil
-	case restored || present.TopicID == t.source.ID:
+	case isRestored && !r.replace:
+		return r.compareExisting(ctx, t)
+	}
+	other := &presentTopic{MetadataResponseTopic: present, configs: own}
+	if other.isUnused, err = r.neverHadRecords(ctx, t.leaders, len(present.Partitions)); err != nil {
+		return err
+	}
+	isOriginal := present.TopicID == t.source.ID
+	switch {
+	case r.replace || other.isUnused && !(isOriginal && t.source.Span() == 0):
+		return r.planReplacement(ctx, t, other)
+	case isOriginal && !r.until.IsZero():
+		return logread.Permanent(errors.New("it exists; --replace puts the earlier state in its place, and --as beside it"))
+	case isOriginal:
 		return r.compareExisting(ctx, t)
 	case admin.IsRestoring(own):
-		return logread.Permanent(errors.New("it has a part of another run; choose that one with --run, or delete the topic"))
+		return logread.Permanent(errors.New("it has a part of another run; choose that one with --run, or add --replace"))
 	}
-	return logread.Permanent(errors.New("the cluster has another topic of this name; delete it, or restore beside it with --as"))
+	return logread.Permanent(errors.New("the cluster has another topic of this name; add --replace, restore beside it with --as, or use --offsets-only"))
 }
 
-// compareExisting leaves a topic as it is. It fails if the topic lacks records of the backup.
-func (r *fromBackup) compareExisting(ctx context.Context, t *Copied) error {
-	for i, p := range t.source.Partitions {
-		if p.Start == p.End {
-			continue
-		}
-		start, end, err := t.leaders.Range(ctx, int32(i), r.waitLimit())
-		if err != nil {
-			return err
-		}
-		same := start <= p.Start && end >= p.End
-		if same && t.leaders.ID == t.source.ID {
-			if same, err = backup.HasEndOf(ctx, t.leaders, int32(i), r.waitLimit(), &p); err != nil {
-				return err
-			}
-		}
-		if !same {
-			return logread.Permanent(fmt.Errorf("it exists, but partition %d has deleted or lost some records of the backup; restore beside it with --as", i))
-		}
-		if t.leaders.ID != t.source.ID {
-			if err := r.findLeftOut(ctx, t, i, p.End); err != nil {
-				return err
-			}
+func (r *fromBackup) planNewTopic(ctx context.Context, t *Copied) error {
+	id, err := ids.RandomUUID(rand.Reader)
+	if err = cmp.Or(err, r.checkReplicas(t)); err != nil {
+		return err
+	}
+	copy(id[8:], t.source.Fingerprint())
+	t.leaders = &admin.Leaders{Client: r.cl, Topic: t.Topic, ID: id}
+	err = r.create(ctx, t, t.configs, true)
+	if t.present != nil && errors.Is(err, kerr.TopicAlreadyExists) { // the controller looks no further, so ask with another name
+		spec := r.specification(t, t.configs)
+		spec.Topic += "-" + rand.Text()[:4]
+		_, err = topic.Create(ctx, r.cl, spec, creating(true))
+		if errors.Is(err, kerr.InvalidTopicException) || errors.Is(err, kerr.PolicyViolation) { // that may concern only the other name
+			return nil
 		}
 	}
-	t.Result = Exists
+	return err
+}
+
+// compareExisting leaves the records of a topic as they are. It reports those of the backup that the topic lacks.
+func (r *fromBackup) compareExisting(ctx context.Context, t *Copied) error {
+	ranges, err := r.compareLogs(ctx, t.leaders, t.source.Topic)
+	if err != nil {
+		return err
+	}
+	for i, p := range t.source.Partitions {
+		if p.Start < p.End && ranges[i].Start > p.Start {
+			t.err = errors.Join(t.err, fmt.Errorf("topic %s: it exists, but partition %d has deleted or lost some records of the backup; "+
+				"restore beside it with --as, or use --offsets-only", t.Topic, i))
+			break
+		}
+	}
+	if t.leaders.ID != t.source.ID {
+		if err := r.findLeftOut(ctx, t, ranges); err != nil {
+			return err
+		}
+	}
+	t.ranges, t.Result = ranges, Exists
 	return nil
 }
 
+// compareLogs returns the ranges of a topic that is the saved one, or was restored from it. It fails if a log has lost its saved end.
+func (r *fromBackup) compareLogs(ctx context.Context, leaders *admin.Leaders, saved *backup.Topic) ([]Range, error) {
+	ranges, err := r.readRanges(ctx, leaders, len(saved.Partitions))
+	if err != nil {
+		return nil, err
+	}
+	var cursors []*copying.Cursor
+	for i, p := range saved.Partitions {
+		c := &copying.Cursor{Leaders: leaders, Partition: int32(i), Next: p.End, LastEpoch: p.LastEpoch, LastCRC: p.LastCRC}
+		if ranges[i].End < p.End {
+			c.Err = copying.ErrDiverged
+		}
+		c.Compare = leaders.ID == saved.ID && max(p.Start, ranges[i].Start) < p.End
+		cursors = append(cursors, c)
+	}
+	dialer, err := r.Dialer()
+	if err != nil {
+		return nil, err
+	}
+	reader := copying.NewReader(r.cl, dialer, &r.waits)
+	defer reader.Close()
+	reader.Read(ctx, cursors, nil) // no cursor has offsets to read
+	for i, c := range cursors {
+		if errors.Is(c.Err, copying.ErrDiverged) {
+			return nil, logread.Permanent(fmt.Errorf("it exists, but partition %d has deleted or lost some records of the backup; add --replace, or restore beside it with --as", i))
+		}
+		err = cmp.Or(err, c.Err)
+	}
+	return ranges, err
+}
+
+func (r *fromBackup) readRanges(ctx context.Context, leaders *admin.Leaders, partitions int) (ranges []Range, _ error) {
+	cursors := make([]*copying.Cursor, partitions)
+	for i := range cursors {
+		cursors[i] = &copying.Cursor{Leaders: leaders, Partition: int32(i)}
+	}
+	starts := copying.List(ctx, r.cl, cursors, &r.waits, logread.Start)
+	ends := copying.List(ctx, r.cl, cursors, &r.waits, logread.End)
+	for i, c := range cursors {
+		if c.Err != nil {
+			return nil, fmt.Errorf("partition %d: %w", i, c.Err)
+		}
+		ranges = append(ranges, Range{starts[c], ends[c]})
+	}
+	return ranges, nil
+}
+
 // finalConfigs returns the settings that a topic gets when it has its records.
-func (r *fromBackup) finalConfigs(t *backup.Topic, now time.Time) map[string]string {
-	out := map[string]string{}
+func (r *fromBackup) finalConfigs(copied *Copied, now time.Time) map[string]string {
+	t, out := copied.source.Topic, map[string]string{}
 	for key, value := range t.Inherited {
 		if r.defaults[key] != value {
 			out[key] = value
@@ -170,7 +230,9 @@ func (r *fromBackup) finalConfigs(t *backup.Topic, now time.Time) map[string]str
 		tiers := strings.HasPrefix(key, "remote.") || strings.HasPrefix(key, "local.retention.")
 		return tiers && !r.keepsTiers(t) || strings.HasSuffix(key, ".throttled.replicas") // these name brokers of the old cluster
 	})
-	if hasExpired(t, now) {
+	maps.Copy(out, copied.declared)
+	planned := backup.Topic{Configs: out, Inherited: r.defaults, Logs: t.Logs}
+	if planned.HasExpired(now) {
 		out[prop.RetentionMs.Name()] = "-1"
 	}
 	maps.Copy(out, r.given)
@@ -181,33 +243,36 @@ func (r *fromBackup) keepsTiers(t *backup.Topic) bool {
 	return r.hasStore && !strings.EqualFold(t.Setting(prop.RemoteLogCopyDisable.Name()), "true")
 }
 
-// hasExpired reports whether the topic's retention could delete restored records at once.
-func hasExpired(t *backup.Topic, now time.Time) bool {
-	ms, err := strconv.ParseInt(t.Setting(prop.RetentionMs.Name()), 10, 64)
-	return err == nil && ms >= 0 && strings.Contains(t.Setting(prop.CleanupPolicy.Name()), "delete") && slices.ContainsFunc(t.Partitions, func(p backup.Partition) bool {
-		return slices.ContainsFunc(p.Segments, func(s backup.Segment) bool { return s.OldestMs > 0 && now.UnixMilli()-s.OldestMs > ms })
-	})
-}
-
 // noteChanges says in what a topic differs from the saved one, unless a flag has asked for it.
 func (r *fromBackup) noteChanges(t *Copied) {
-	if key := prop.RetentionMs.Name(); t.configs[key] == "-1" && t.source.Setting(key) != "-1" && r.given[key] == "" {
-		r.note("%s gets unlimited retention, because its own would delete restored records at once. To set it again: gregor config set topic %[1]s %s=%s", t.Topic, key, t.source.Setting(key))
+	key := prop.RetentionMs.Name()
+	if own := cmp.Or(t.declared[key], t.source.Setting(key)); t.configs[key] == "-1" && own != "-1" && r.given[key] == "" {
+		r.note("%s gets unlimited retention, because its own would delete restored records at once. To set it again: gregor config set topic %[1]s %s=%s", t.Topic, key, own)
 	}
-	if tiered.IsTiered(t.source.Configs) && !r.keepsTiers(t.source) {
+	if tiered.IsTiered(t.source.Configs) && !r.keepsTiers(t.source.Topic) {
 		r.note("%s gets no tiered storage, so the brokers' disks need room for all its records.", t.Topic)
 	}
 	if r.replicas == 0 && t.Replicas < t.source.Replicas {
-		r.note("%s had %d replicas, but the cluster has only %s.", t.Topic, t.source.Replicas, human.Count(r.brokers, "broker", "brokers"))
+		r.note("%s had %d replicas, but the cluster has only %s.", t.Topic, t.source.Replicas, human.Count(len(r.brokers), "broker", "brokers"))
 	}
+	r.noteReplacement(t)
+}
+
+func (r *fromBackup) specification(t *Copied, configs map[string]string) kmsg.CreateTopicsRequestTopic {
+	// Clients that have known the old topic ignore metadata with a lower leader epoch.
+	as := &Topic{Topic: t.Topic, id: t.leaders.ID, epoch: ids.LeaderEpoch(t.source.Epoch), Partitions: make([]*Partition, len(t.Partitions))}
+	if t.present != nil {
+		for _, p := range t.present.Partitions {
+			as.epoch = max(as.epoch, ids.LeaderEpoch(p.LeaderEpoch))
+		}
+	}
+	return as.specification(t.Replicas, configs)
 }
 
 func (r *fromBackup) create(ctx context.Context, t *Copied, configs map[string]string, validateOnly bool) error {
-	// Clients that have known the old topic ignore metadata with a lower leader epoch.
-	as := &Topic{Topic: t.Topic, id: t.leaders.ID, epoch: ids.LeaderEpoch(t.source.Epoch), Partitions: make([]*Partition, len(t.Partitions))}
-	a, err := topic.Create(ctx, r.cl, as.specification(t.Replicas, configs), creating(validateOnly))
-	if err == nil && a.TopicID != as.id {
-		return logread.Permanent(as.checkAnswer(&a, validateOnly))
+	a, err := topic.Create(ctx, r.cl, r.specification(t, configs), creating(validateOnly))
+	if err == nil && a.TopicID != t.leaders.ID {
+		return logread.Permanent((&Topic{id: t.leaders.ID}).checkAnswer(&a, validateOnly))
 	}
 	return err
 }
@@ -216,42 +281,72 @@ func (r *fromBackup) createTopic(ctx context.Context, t *Copied) error {
 	if t.created {
 		return nil
 	}
+	if t.present != nil {
+		if err := r.deletePresent(ctx, t); err != nil {
+			return err
+		}
+	}
 	configs := maps.Clone(t.configs)
 	maps.Copy(configs, admin.Restoring)
 	err := r.create(ctx, t, configs, false)
-	admin.AwaitTopic(ctx, r.cl, t.Topic)
-	if errors.Is(err, kerr.TopicAlreadyExists) { // a repeated request, or a second command
-		if again := r.planTopic(ctx, t); again != nil || t.created || t.Result == Exists {
+	if errors.Is(err, kerr.TopicAlreadyExists) { // a repeated request, a second command, or a client that creates topics
+		admin.AwaitTopic(ctx, r.cl, t.Topic)
+		replaces := t.Replaces
+		again := r.planTopic(ctx, t)
+		t.Replaces = cmp.Or(replaces, t.Replaces)
+		if again != nil || t.created || t.Result == Exists {
 			return again
 		}
+		return errors.New("clients create it again and again; stop them")
 	}
-	t.created = err == nil
+	if err == nil {
+		err = r.awaitCreation(ctx, t)
+	}
 	return err
+}
+
+// awaitCreation waits for the brokers' metadata, which may still have the topic that had the name.
+func (r *fromBackup) awaitCreation(ctx context.Context, t *Copied) error {
+	t.created = true
+	admin.AwaitTopic(ctx, r.cl, t.Topic)
+	return retry(ctx, func() error {
+		_, err := t.leaders.Describe(ctx)
+		return err
+	})
 }
 
 // openTopic gives a topic its own settings, which admit producers.
 func (r *fromBackup) openTopic(ctx context.Context, t *Copied) error {
+	ranges, err := r.readRanges(ctx, t.leaders, len(t.Partitions))
+	if err != nil {
+		return err
+	}
 	for i, p := range t.Partitions { // a partition with one replica may have lost its end in a power cut
-		if _, end, err := t.leaders.Range(ctx, int32(i), r.waitLimit()); err != nil || end < p.End {
-			return cmp.Or(err, logread.Permanent(fmt.Errorf("partition %d ends at offset %d instead of %d", i, end, p.End)))
+		if ranges[i].End < p.End {
+			return logread.Permanent(fmt.Errorf("partition %d ends at offset %d instead of %d", i, ranges[i].End, p.End))
 		}
 	}
-	t.configs = r.finalConfigs(t.source, time.Now())
+	t.configs = r.finalConfigs(t, time.Now())
 	remove := slices.DeleteFunc(slices.Sorted(maps.Keys(admin.Restoring)), func(key string) bool { _, set := t.configs[key]; return set })
 	if err := config.Change(ctx, r.cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: t.Topic}, t.configs, remove); err != nil {
 		return err
 	}
 	t.Result = Restored
-	// A broker that has not seen the change would refuse a producer for good. One that fails here does not serve producers either.
+	r.awaitSettings(ctx, t.Topic, func(own map[string]string) bool { return !admin.IsRestoring(own) })
+	return nil
+}
+
+// awaitSettings waits until all brokers have seen a change of a topic. One that fails here does not serve producers either.
+func (r *fromBackup) awaitSettings(ctx context.Context, name string, hasChanged func(own map[string]string) bool) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	for _, b := range r.cl.DiscoveredBrokers() {
 		_ = retry(ctx, func() error {
-			if own, _ := config.Get(ctx, b, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: t.Topic}, false); admin.IsRestoring(own) {
+			own, err := config.Get(ctx, b, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}, false)
+			if err == nil && !hasChanged(own) {
 				return admin.ErrNoAnswer
 			}
 			return nil
 		})
 	}
-	return nil
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// folder writes the records and the indexes of a segment straight from their buffers, and syncs only these files. They need no
-// temporary name, because no run names the segment yet. Its manifest follows as an ordinary object, which syncs the folders.
+const packSuffix = ".pack"
+
+// folder writes a pack straight from its buffer. It needs no temporary name, because nothing names the pack yet.
 type folder struct {
 	objects.Store
 	root string
@@ -24,22 +25,21 @@ type folder struct {
 func (f folder) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
 	buffer, inMemory := body.(*bytes.Reader)
 	local, err := filepath.Localize(key)
-	if err == nil {
-		_, err = os.Stat(filepath.Join(f.root, root)) // the mount may have vanished
-	}
-	if kind := path.Ext(key); err != nil || !inMemory || kind != ".log" && kind != ".indexes" {
+	if err != nil || !inMemory || path.Ext(key) != packSuffix {
 		return f.Store.Put(ctx, key, body, size)
 	}
 	files, name := privateFS{vfs.OS}, filepath.Join(f.root, local)
-	if err := files.MkdirAll(filepath.Dir(name)); err != nil {
-		return err
-	}
 	file, err := files.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
-	if err != nil {
-		return err
+	if err != nil { // the Store creates the folders durably, and notices a mount that has vanished
+		return f.Store.Put(ctx, key, body, size)
 	}
 	_, err = buffer.WriteTo(io.NewOffsetWriter(file, 0))
-	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+	err = errors.Join(err, file.Sync(), file.Close())
+	for dir := name; err == nil && dir != f.root; { // another upload may have created a folder, and not synced it yet
+		dir = filepath.Dir(dir)
+		err = files.SyncDir(dir)
+	}
+	if err != nil {
 		_ = deletion.Remove(files, name, deletion.Unfinished) // a full disk needs the room for the run's progress
 	}
 	return err

@@ -1,0 +1,161 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
+	"github.com/gregorbroker/gregor/storage/backup"
+)
+
+// groupOffsets is what a round has read.
+type groupOffsets struct {
+	byTopic  map[string][]backup.Offset
+	wasRead  map[string]bool // of each listed group
+	listsAll bool
+}
+
+// isUnknown reports whether a group may have offsets that were not read.
+func (g *groupOffsets) isUnknown(name string) bool {
+	wasRead, isListed := g.wasRead[name]
+	return isListed && !wasRead || !isListed && !g.listsAll
+}
+
+func (j *job) readGroups(ctx context.Context) *groupOffsets {
+	j.run.GroupLacks, j.run.Groups = nil, map[string]map[string]string{}
+	j.readGroupSettings(ctx)
+	found := &groupOffsets{byTopic: map[string][]backup.Offset{}, wasRead: map[string]bool{}}
+	var list []group.Listed
+	found.listsAll = j.read(ctx, &j.run.GroupLacks, "the present offsets of some groups", func() (err error) {
+		list, err = group.List(ctx, j.cl)
+		return err
+	})
+	tiered.InParallel(len(list), func(i int) {
+		name := list[i].Group
+		var offsets map[string][]backup.Offset
+		wasRead := j.read(ctx, &j.run.GroupLacks, "the present offsets of the group "+name, func() (err error) {
+			offsets, err = j.readOffsets(ctx, list[i])
+			return err
+		})
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		found.wasRead[name] = wasRead
+		if _, hasSettings := j.run.Groups[name]; !hasSettings {
+			j.run.Groups[name] = nil
+		}
+		for topic, some := range offsets {
+			found.byTopic[topic] = append(found.byTopic[topic], some...)
+		}
+	})
+	return found
+}
+
+func (j *job) readGroupSettings(ctx context.Context) {
+	var names []string
+	listed := j.read(ctx, &j.run.GroupLacks, "the present settings of groups", func() (err error) {
+		names, err = config.Names(ctx, j.cl, kmsg.ConfigResourceTypeGroupConfig) // also those that have never had a member
+		return err
+	})
+	for name, settings := range j.last.Groups {
+		if !listed && settings != nil {
+			j.run.Groups[name] = settings
+		}
+	}
+	tiered.InParallel(len(names), func(i int) {
+		own := j.last.Groups[names[i]]
+		j.read(ctx, &j.run.GroupLacks, "the present settings of the group "+names[i], func() error {
+			present, err := config.Get(ctx, j.cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: names[i]}, false)
+			if err == nil {
+				own = present
+			}
+			return err
+		})
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.run.Groups[names[i]] = own
+	})
+}
+
+// readOffsets returns the offsets of a group only if they are complete.
+func (j *job) readOffsets(ctx context.Context, g group.Listed) (map[string][]backup.Offset, error) {
+	found, err := copying.ReadOffsets(ctx, j.cl, g.Group, g.IsShare())
+	for name, failed := range found.Errs {
+		// Other topics are deleted, or newer than the round.
+		if slices.ContainsFunc(j.topics, func(t *topicCopy) bool { return t.Name == name }) {
+			err = failed
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return found.ByTopic, nil
+}
+
+// setOffsets takes the offsets that were read for the topic's name, and keeps the earlier ones of groups that could not be
+// read. Those only repeat more records. Unless the topic was listed before they were read, they may be those of a former topic.
+func (t *topicCopy) setOffsets(found *groupOffsets, wasListed bool) {
+	earlier := t.Offsets
+	t.Offsets = nil
+	for _, o := range found.byTopic[t.Name] {
+		if !wasListed {
+			o.Offset = 0
+		}
+		if o.Partition >= 0 && int(o.Partition) < len(t.Partitions) {
+			t.Offsets = append(t.Offsets, o)
+		}
+	}
+	for _, o := range earlier {
+		if found.isUnknown(o.Group) {
+			o.Epoch = carriedEpoch
+			t.Offsets = append(t.Offsets, o)
+		}
+	}
+	slices.SortFunc(t.Offsets, func(a, b backup.Offset) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), strings.Compare(a.Group, b.Group))
+	})
+}
+
+// carriedEpoch is the epoch of an offset from an earlier run or round.
+const carriedEpoch = -2
+
+// rewindDiverged moves back the offsets of groups that have read records which the log has dropped since (KIP-320). Their
+// consumers cannot do that after a restore, because the topic has new leader epochs.
+func (s *share) rewindDiverged(ctx context.Context, partition int32) error {
+	t, at, ends := s.topic, s.at[partition], map[int32]int64{}
+	first, _ := slices.BinarySearchFunc(t.Offsets, partition, func(o backup.Offset, p int32) int { return cmp.Compare(o.Partition, p) })
+	for i := first; i < len(t.Offsets) && t.Offsets[i].Partition == partition; i++ {
+		o := &t.Offsets[i]
+		if o.Epoch == carriedEpoch && at.History != t.lastHistory(partition) {
+			o.Offset = 0
+		}
+		if o.Queue || o.Epoch < 0 || o.Epoch >= at.LastEpoch {
+			continue
+		}
+		end, known := ends[o.Epoch]
+		if !known {
+			var err error
+			if end, err = t.leaders.EndOfEpoch(ctx, partition, s.waits.Next(), o.Epoch); err != nil {
+				return err
+			}
+			ends[o.Epoch] = end
+		}
+		if end >= 0 {
+			o.Offset = min(o.Offset, end)
+		}
+	}
+	return nil
+}
+
+func (t *topicCopy) lastHistory(partition int32) int {
+	if t.last == nil || int(partition) >= len(t.last.Partitions) {
+		return 0
+	}
+	return t.last.Partitions[partition].History
+}
