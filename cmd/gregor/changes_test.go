@@ -49,6 +49,8 @@ var changes = []change{
 	{asks, "txn abort open"},
 	{previews, "backup new --to $DIR/backup"},
 	{previews, "restore new --as copy --from $DIR/backup"},
+	{previews, "backup --to $DIR/backup"},
+	{previews, "backup prune --from $DIR/backup --keep 0s"},
 	{previews, "topic empty new"},
 	{asks, "topic delete new"},
 	{previews, "topic undelete new"},
