@@ -13,7 +13,8 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// These are all reasons for which a partition refuses a client's batch, in the order of the checks.
+// These are all reasons for which a partition refuses a client's batch, in the order of the checks. The handler,
+// api/00_produce.go, has checked the request before: permissions, acks, the topic, and that there is one batch with a known codec.
 //
 // The gate, lockForAppend, looks at the replica. A read passes admitRead, which has the same reasons except that of acks=all.
 //
@@ -34,7 +35,6 @@ import (
 //
 //	it is larger than max.message.bytes                   MESSAGE_TOO_LARGE; also for records of more than 256 MiB after decompression
 //	its length or CRC is wrong                            CORRUPT_MESSAGE
-//	its codec is unknown                                  UNSUPPORTED_COMPRESSION_TYPE
 //	a record is invalid, or breaks the topic's schema     INVALID_RECORD; also for a compacted topic's record without a key
 //	its records cannot be decompressed                    UNKNOWN_SERVER_ERROR
 //	a timestamp is outside the topic's limits             INVALID_TIMESTAMP
