@@ -56,7 +56,7 @@ func (r *fromBackup) setOffsets(ctx context.Context, t *Copied) error {
 	return r.eachGroup(ctx, t, func(group string, saved []backup.Offset) error { return r.commit(ctx, t.Topic, group, saved) })
 }
 
-// addOffsets gives groups and queues the offsets that they lack in a topic that exists, as after its undeletion.
+// addOffsets gives groups and queues the offsets that they lack in a topic that exists.
 func (r *fromBackup) addOffsets(ctx context.Context, t *Copied) error {
 	if t.Saved.IsZero() {
 		return nil
