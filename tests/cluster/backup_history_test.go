@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/broker/node/cluster"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tests/rig"
@@ -415,5 +416,20 @@ func TestBackupOfAThousandRuns(t *testing.T) {
 		}
 		c.run("restore t --as u --execute", 0, ``)
 		c.want("u", c.content("t"))
+	})
+}
+
+func TestRestoreChecksTheDisks(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		old := startBackedUp(t, t.TempDir(), withTopicT())
+		plain := old.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		old.write(plain, strings.Repeat(strings.Repeat("x", 700_000)+" ", 10))
+		old.run("backup --execute", 0, ``)
+		c := startBackedUp(t, old.folder, rig.Options{})
+		c.Must(c.ResizeDisk(cluster.Disk{Node: 1}, 6<<20))
+		c.Until("the broker knows its disk", func() bool { _, err := c.try(c.Ctx, "restore"); return err != nil })
+		c.run("restore --execute", 1, `failed.*needs about 7 MB on each broker, but broker 1 has only`)
+		c.run("topic describe t", 1, ``)
+		c.run("restore --force", 0, `possible.*Warning`)
 	})
 }
