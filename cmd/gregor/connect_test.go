@@ -52,7 +52,7 @@ func TestEveryCommandReportsMistakes(t *testing.T) {
 		if err := execute(with("--bogus")...); !isUsage(err) {
 			t.Errorf("gregor %s --bogus: %v, want a usage error", path, err)
 		}
-		if cmd.HasSubCommands() {
+		if cmd.HasSubCommands() && cmd.Name() != "backup" { // its arguments are topics
 			if err := execute(with("bogus", "-b", address)...); !isUsage(err) || !strings.Contains(err.Error(), "bogus") {
 				t.Errorf("gregor %s bogus: %v, want a usage error", path, err)
 			}
