@@ -44,10 +44,17 @@ nfpms:
       postremove: deploy/packages/postremove
     contents:
       - {src: deploy/systemd/gregor.service, dst: /usr/lib/systemd/system/gregor.service, file_info: {mode: 0644}}
+      - {src: deploy/systemd/gregor-backup.service, dst: /usr/lib/systemd/system/gregor-backup.service, file_info: {mode: 0644}}
+      - {src: deploy/systemd/gregor-backup.timer, dst: /usr/lib/systemd/system/gregor-backup.timer, file_info: {mode: 0644}}
+      - {src: deploy/systemd/backup-metrics, dst: /usr/lib/gregor/backup-metrics, file_info: {mode: 0755}}
       - {dst: /etc/gregor, type: dir, file_info: {mode: 0755}}
-      # The file may get passwords.
+      # These files may get passwords.
       - src: deploy/systemd/server.properties
         dst: /etc/gregor/server.properties
+        type: config|noreplace
+        file_info: {owner: root, group: gregor, mode: 0640}
+      - src: deploy/systemd/backup.env
+        dst: /etc/gregor/backup.env
         type: config|noreplace
         file_info: {owner: root, group: gregor, mode: 0640}
       # Not in /usr/bin, where another Kafka may have scripts with these names.

@@ -263,6 +263,29 @@ groups:
         annotations:
           summary: "Remote segments of {{ $labels.job }} wait for their deletion."
           runbook: docs/guide/troubleshooting.md#tiered-storage
+  - name: gregor-backups
+    rules:
+      # The first two parts use the metrics of `gregor backup status`: the last run is too old, or they have vanished within a day.
+      # The third uses those of kube-state-metrics for the chart's CronJob. It must succeed within its period and two hours.
+      # The period is the longest of the last hours, because a schedule may be uneven. A suspended CronJob has none.
+      - alert: GregorBackupStopped
+        expr: |
+          time() - gregor_backup_last_complete_timestamp_seconds > gregor_backup_max_age_seconds
+          or (
+            group by (job, instance) (last_over_time(gregor_backup_last_complete_timestamp_seconds[1d]))
+            unless on (job, instance) gregor_backup_last_complete_timestamp_seconds
+          )
+          or time() - (kube_cronjob_status_last_successful_time or kube_cronjob_created) > 2 * 3600 + (
+            max_over_time((
+              kube_cronjob_next_schedule_time{cronjob=~".+-gregor-backup"} - (kube_cronjob_status_last_schedule_time or kube_cronjob_created)
+            )[3h:5m])
+            or 0 * kube_cronjob_created{cronjob=~".+-gregor-backup"}
+          )
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup of {{ or $labels.cronjob $labels.instance $labels.job }} has no recent run without gaps."
+          runbook: docs/guide/troubleshooting.md#the-backup-has-stopped
   - name: gregor-security
     rules:
       - alert: GregorCertificateExpires

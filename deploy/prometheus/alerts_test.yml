@@ -392,6 +392,84 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations: {summary: "Remote segments of bad wait for their deletion.", runbook: "docs/guide/troubleshooting.md#tiered-storage"}
+  - name: GregorBackupStopped
+    interval: 5m
+    input_series:
+      - {series: 'gregor_backup_last_complete_timestamp_seconds{job="bad",instance="old",place="a"}', values: 3600x72}
+      - {series: 'gregor_backup_max_age_seconds{job="bad",instance="old",place="a"}', values: 10800x72}
+      - {series: 'gregor_backup_last_complete_timestamp_seconds{job="bad",instance="never"}', values: 0x72}
+      - {series: 'gregor_backup_max_age_seconds{job="bad",instance="never"}', values: 0x72}
+      - {series: 'gregor_backup_last_complete_timestamp_seconds{job="bad",instance="gone",place="a"}', values: 0x6 stale}
+      - {series: 'gregor_backup_max_age_seconds{job="bad",instance="gone",place="a"}', values: 86400x6 stale}
+      - {series: 'gregor_backup_last_complete_timestamp_seconds{job="good",instance="node1",place="a"}', values: 0+300x72}
+      - {series: 'gregor_backup_max_age_seconds{job="good",instance="node1",place="a"}', values: 10800x72}
+      - {series: 'gregor_backup_last_complete_timestamp_seconds{job="good",instance="moved",place="a"}', values: 0x6 stale}
+      - {series: 'gregor_backup_max_age_seconds{job="good",instance="moved",place="a"}', values: 10800x6 stale}
+      - {series: 'gregor_backup_last_complete_timestamp_seconds{job="good",instance="moved",place="b"}', values: _x7 2100+300x65}
+      - {series: 'gregor_backup_max_age_seconds{job="good",instance="moved",place="b"}', values: _x7 10800x65}
+    alert_rule_test:
+      - alertname: GregorBackupStopped
+        eval_time: 5h
+        exp_alerts:
+          - exp_labels: {job: bad, instance: old, place: a, severity: warning}
+            exp_annotations: {summary: "The backup of old has no recent run without gaps.", runbook: "docs/guide/troubleshooting.md#the-backup-has-stopped"}
+          - exp_labels: {job: bad, instance: never, severity: warning}
+            exp_annotations: {summary: "The backup of never has no recent run without gaps.", runbook: "docs/guide/troubleshooting.md#the-backup-has-stopped"}
+          - exp_labels: {job: bad, instance: gone, severity: warning}
+            exp_annotations: {summary: "The backup of gone has no recent run without gaps.", runbook: "docs/guide/troubleshooting.md#the-backup-has-stopped"}
+  - name: the CronJob of the chart has stopped
+    interval: 5m
+    input_series:
+      - {series: 'kube_cronjob_created{cronjob="failing-gregor-backup"}', values: 0x72}
+      - {series: 'kube_cronjob_status_last_successful_time{cronjob="failing-gregor-backup"}', values: 600x72}
+      - {series: 'kube_cronjob_status_last_schedule_time{cronjob="failing-gregor-backup"}', values: 0+300x72}
+      - {series: 'kube_cronjob_next_schedule_time{cronjob="failing-gregor-backup"}', values: 3600+300x72}
+      - {series: 'kube_cronjob_created{cronjob="never-gregor-backup"}', values: 0x72}
+      - {series: 'kube_cronjob_status_last_schedule_time{cronjob="never-gregor-backup"}', values: 0+300x72}
+      - {series: 'kube_cronjob_next_schedule_time{cronjob="never-gregor-backup"}', values: 3600+300x72}
+      - {series: 'kube_cronjob_created{cronjob="hanging-gregor-backup"}', values: 0x72}
+      - {series: 'kube_cronjob_status_last_successful_time{cronjob="hanging-gregor-backup"}', values: 600x72}
+      - {series: 'kube_cronjob_status_last_schedule_time{cronjob="hanging-gregor-backup"}', values: 3600x72}
+      - {series: 'kube_cronjob_next_schedule_time{cronjob="hanging-gregor-backup"}', values: 7200x72}
+      - {series: 'kube_cronjob_created{cronjob="suspended-gregor-backup"}', values: 0x72}
+      - {series: 'kube_cronjob_status_last_successful_time{cronjob="suspended-gregor-backup"}', values: 600x72}
+      - {series: 'kube_cronjob_status_last_schedule_time{cronjob="suspended-gregor-backup"}', values: 0x72}
+      - {series: 'kube_cronjob_created{cronjob="hourly-gregor-backup"}', values: 0x72}
+      - {series: 'kube_cronjob_status_last_successful_time{cronjob="hourly-gregor-backup"}', values: 0+300x72}
+      - {series: 'kube_cronjob_status_last_schedule_time{cronjob="hourly-gregor-backup"}', values: 0+300x72}
+      - {series: 'kube_cronjob_next_schedule_time{cronjob="hourly-gregor-backup"}', values: 3600+300x72}
+      - {series: 'kube_cronjob_created{cronjob="daily-gregor-backup"}', values: 0x72}
+      - {series: 'kube_cronjob_status_last_successful_time{cronjob="daily-gregor-backup"}', values: 600x72}
+      - {series: 'kube_cronjob_status_last_schedule_time{cronjob="daily-gregor-backup"}', values: 0x72}
+      - {series: 'kube_cronjob_next_schedule_time{cronjob="daily-gregor-backup"}', values: 86400x72}
+      - {series: 'kube_cronjob_created{cronjob="new-gregor-backup"}', values: 0x72}
+      - {series: 'kube_cronjob_next_schedule_time{cronjob="new-gregor-backup"}', values: 86400x72}
+      - {series: 'kube_cronjob_created{cronjob="uneven-gregor-backup"}', values: 0x72}
+      - {series: 'kube_cronjob_status_last_successful_time{cronjob="uneven-gregor-backup"}', values: 600x72}
+      - {series: 'kube_cronjob_status_last_schedule_time{cronjob="uneven-gregor-backup"}', values: 0x53 16200x18}
+      - {series: 'kube_cronjob_next_schedule_time{cronjob="uneven-gregor-backup"}', values: 16200x53 19800x18}
+      - {series: 'kube_cronjob_created{cronjob="postgres-backup"}', values: 0x72}
+      - {series: 'kube_cronjob_status_last_schedule_time{cronjob="postgres-backup"}', values: 0+300x72}
+      - {series: 'kube_cronjob_next_schedule_time{cronjob="postgres-backup"}', values: 3600+300x72}
+    alert_rule_test:
+      - {alertname: GregorBackupStopped, eval_time: 2h}
+      - alertname: GregorBackupStopped
+        eval_time: 5h
+        exp_alerts:
+          - exp_labels: {cronjob: failing-gregor-backup, severity: warning}
+            exp_annotations: {summary: "The backup of failing-gregor-backup has no recent run without gaps.", runbook: "docs/guide/troubleshooting.md#the-backup-has-stopped"}
+          - exp_labels: {cronjob: never-gregor-backup, severity: warning}
+            exp_annotations: {summary: "The backup of never-gregor-backup has no recent run without gaps.", runbook: "docs/guide/troubleshooting.md#the-backup-has-stopped"}
+          - exp_labels: {cronjob: hanging-gregor-backup, severity: warning}
+            exp_annotations: {summary: "The backup of hanging-gregor-backup has no recent run without gaps.", runbook: "docs/guide/troubleshooting.md#the-backup-has-stopped"}
+          - exp_labels: {cronjob: suspended-gregor-backup, severity: warning}
+            exp_annotations: {summary: "The backup of suspended-gregor-backup has no recent run without gaps.", runbook: "docs/guide/troubleshooting.md#the-backup-has-stopped"}
+  - name: a cluster without backups has no alert for them
+    interval: 5m
+    input_series:
+      - {series: 'gregor_build_info{job="good",instance="node1"}', values: 1x72}
+    alert_rule_test:
+      - {alertname: GregorBackupStopped, eval_time: 5h}
   - name: GregorCertificateExpires
     interval: 1m
     input_series:

@@ -39,6 +39,7 @@ shellcheck --external-sources --source-path=SCRIPTDIR "${scripts[@]}"
 step helm
 check_values
 check_all_values
+check_backup
 check_dns_wait
 check_voters
 check_peers
@@ -71,9 +72,13 @@ done
 
 step systemd
 # verify demands that the program exists, and reports unknown keys only with --recursive-errors.
-sed 's|=/usr/bin/gregor |=/bin/true |' deploy/systemd/gregor.service >"$scratch/gregor.service"
-systemd-analyze verify --man=no --recursive-errors=no "$scratch/gregor.service"
-systemd-analyze security --offline=true --threshold=20 "$scratch/gregor.service" | tail -n 1
+for unit in deploy/systemd/*.{service,timer}; do
+  sed -E 's#=/usr/(bin/gregor|lib/gregor/backup-metrics)#=/bin/true#' "$unit" >"$scratch/${unit##*/}"
+done
+systemd-analyze verify --man=no --recursive-errors=no "$scratch"/*.{service,timer}
+for unit in "$scratch"/*.service; do
+  systemd-analyze security --offline=true --threshold=20 "$unit" | tail -n 1
+done
 
 step goreleaser
 goreleaser check --quiet || goreleaser check

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the archive and the packages for this machine. In a container with systemd, it then installs, runs, kills,
-# upgrades and removes the deb and the rpm, with the commands of docs/guide/systemd.md.
+# backs up, upgrades and removes the deb and the rpm, with the commands of docs/guide/systemd.md.
 # shellcheck source=tests/deploy/lib.sh
 . "$(dirname "$0")/lib.sh"
 . tests/deploy/host_tools.sh
@@ -13,6 +13,7 @@ if ! isolated; then
 fi
 dist=$PWD/.cache/dist
 properties=/etc/gregor/server.properties
+metrics=/var/lib/gregor-backup/gregor-backup.prom
 
 inside() { podman exec -i host "$@"; }
 unit() { inside systemctl show --value -p "$1" gregor; }
@@ -95,6 +96,45 @@ check_kill() {
   expect_records
 }
 
+backup_metric() { inside sed -n "s/^gregor_backup_$1\({.*}\)\? //p" $metrics; }
+set_backup() { inside sed -i "s|^BACKUP_$1=.*|BACKUP_$1=$2|" /etc/gregor/backup.env; }
+back_up() { inside systemctl reset-failed && inside systemctl start gregor-backup; } # systemd limits the rate of starts
+count_runs() { inside gregor backup list --from /mnt/backup/kafka | tail -n +2 | wc -l; }
+
+check_backup() {
+  local time
+  expect 'the timer' "$(inside systemctl is-enabled gregor-backup.timer)" disabled
+  expect backup.env "$(inside stat -c '%U:%G %a' /etc/gregor/backup.env)" 'root:gregor 640'
+  refuses failed back_up # without a place
+  expect 'the time without a backup' "$(backup_metric last_complete_timestamp_seconds)" 0
+
+  inside install -d -o gregor -g gregor /mnt/backup/kafka
+  set_backup PLACE /mnt/backup/kafka
+  back_up
+  back_up
+  expect 'runs without BACKUP_KEEP' "$(count_runs)" 2
+  set_backup KEEP 0s
+  back_up
+  expect 'runs with BACKUP_KEEP' "$(count_runs)" 1
+  time=$(backup_metric last_complete_timestamp_seconds)
+  ((time > 0)) || fail 'the metrics have no complete run'
+  expect 'the greatest age' "$(backup_metric max_age_seconds)" 10800
+  expect 'the modes of the metrics' "$(inside stat -c %a ${metrics%/*} $metrics | xargs)" '755 644'
+
+  set_backup OPTIONS '"-b localhost:1 --timeout 1s"'
+  set_backup MAX_AGE 1s
+  refuses failed back_up
+  expect 'the metrics after a failed run' "$(backup_metric last_complete_timestamp_seconds) $(backup_metric max_age_seconds)" "$time 1"
+  set_backup PLACE s3:/mistyped
+  refuses failed back_up
+  expect 'the time without a readable place' "$(backup_metric last_complete_timestamp_seconds)" "$time"
+
+  inside gregor topic delete orders
+  await 60 inside runuser -u gregor -- gregor restore orders --from /mnt/backup/kafka --execute
+  expect_records
+  inside systemctl enable --now gregor-backup.timer
+}
+
 check_upgrade() {
   local pid
   pid=$(unit MainPID)
@@ -124,6 +164,7 @@ check_removal() {
   "$1_remove"
   expect 'the unit' "$(unit MainPID) $(unit LoadState)" '0 not-found'
   has ! -e /usr/bin/gregor -a ! -e /usr/lib/gregor -a ! -L /etc/systemd/system/multi-user.target.wants/gregor.service
+  has ! -L /etc/systemd/system/timers.target.wants/gregor-backup.timer -a -d /mnt/backup/kafka/gregor-backup
   has -s /var/lib/gregor/meta.properties -a -d /var/lib/gregor/__cluster_metadata-0 -a -d /mnt/disk2/gregor/orders-0
   expect "another Kafka's script" "$(inside cat /usr/bin/kafka-topics.sh)" other
 }
@@ -147,6 +188,8 @@ for format in deb rpm; do
   check_start
   step "$format: kill -9"
   check_kill
+  step "$format: backup and restore"
+  check_backup
   step "$format: upgrade, and a second disk"
   check_upgrade $format
   check_second_disk

@@ -61,6 +61,16 @@ tieredStorage:
   url: "" # such as s3://bucket/prefix?region=eu-west-1
   secret: "" # a Secret whose keys become variables, such as AWS_ACCESS_KEY_ID, and files in /etc/gregor-store
 
+# A CronJob that runs `gregor backup`. Either url or claim turns it on.
+backup:
+  url: "" # such as s3://bucket/prefix?region=eu-west-1
+  claim: "" # the name of your PersistentVolumeClaim
+  secret: "" # as tieredStorage.secret, which is the default
+  schedule: "@hourly"
+  suspend: false # set it in a new installation until you have restored
+  keep: "" # runs that are older than this, such as 30d, are removed. "" keeps all
+  resources: {} # {} requests 256Mi, with a limit of 1Gi
+
 # The schema registry, at port 8081 of the brokers. It has their certificate, users and ACLs.
 schemaRegistry:
   enabled: false

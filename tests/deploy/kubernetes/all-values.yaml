@@ -22,6 +22,7 @@ extraVolumes: [{name: extra, emptyDir: {}}]
 extraVolumeMounts: [{name: extra, mountPath: /mnt/extra}]
 jobs: {annotations: {job: "yes"}, podAnnotations: {mesh: "no"}}
 tieredStorage: {url: "s3://bucket/prefix", secret: store}
+backup: {url: "s3://vault/kafka", secret: vault, schedule: "5 3 * * *", suspend: true, keep: 30d, resources: {limits: {memory: 2Gi}}}
 console: {enabled: true, readOnly: true, tlsSecret: https, allowedHosts: [console.example.com]}
 topics:
   - {name: orders, partitions: 12, config: {retention.ms: 86400000, cleanup.policy: "compact,delete"}}

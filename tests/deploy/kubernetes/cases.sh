@@ -521,8 +521,8 @@ roles_of() { k exec "$1" -- sed -n 's/^process.roles=//p' /tmp/server.properties
 # recipe TEXT EDIT runs the block of the guide that has the text, after an edit with sed.
 recipe() {
   local block
-  block=$(awk -v RS='```' -v text="$1" 'sub(/^sh\n/, "") && /kubectl/ && index($0, text)' docs/reference/chart.md)
-  [[ -n $block ]] || fail "docs/reference/chart.md has no block with $1"
+  block=$(awk -v RS='```' -v text="$1" 'sub(/^sh\n/, "") && /kubectl/ && index($0, text)' docs/reference/chart.md docs/guide/kubernetes.md)
+  [[ -n $block ]] || fail "the pages of the chart have no block with $1"
   sed -e "$2" -e "s/kubectl /&-n $namespace /" <<<"$block" >"$work/recipe.sh"
   bash -eo pipefail "$work/recipe.sh" >"$work/recipe.log" 2>&1 </dev/null || fail "$(cat "$work"/recipe.{sh,log})"
 }
@@ -556,4 +556,57 @@ test_recovery() {
   is broker roles_of kafka-broker-5
   recover_quorum broker 0 1 2
   read_all_and_uninstall
+}
+
+# read_backup ARGUMENTS runs the guide's Job with a JSON list of arguments, and prints its log.
+read_backup() {
+  recipe 'job restore' "s/\[\"restore\", \"--execute\"\]/$1/"
+  k wait --for condition=Complete job/restore --timeout 5m >/dev/null
+  k logs job/restore
+  k delete job restore >/dev/null
+}
+
+has_job() { k get jobs -l app.kubernetes.io/name=gregor -o jsonpath='{.items[*].status.conditions[*].type}' | grep -w "$1"; }
+has_succeeded() { k get cronjob kafka-gregor-backup -o jsonpath='{.status.lastSuccessfulTime}' | grep .; }
+
+# A cluster with logins is backed up and lost. A new installation, which declares the same topic, gets its records.
+test_backup() {
+  create_namespace backup
+  create_authority
+  issue_certificate 1
+  k create secret generic users --from-literal={node=node,admin=admin}-password >/dev/null
+  k create -f - >/dev/null <<END
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: saved}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
+END
+  cat >"$work/values.yaml" <<END
+brokers: {replicas: 1}
+config: {default.replication.factor: 1, offsets.topic.num.partitions: 1}
+dnsCacheSeconds: 0
+tls: {secret: tls}
+auth: {secret: users}
+topics: [{name: orders, partitions: 1}]
+backup: {claim: saved, schedule: "* * * * *", keep: 30d, suspend: true}
+END
+  local flags=(-n "$namespace" -f tests/deploy/kubernetes/values.yaml -f "$work/values.yaml" --timeout 10m)
+  log_in admin
+  step "$namespace: install, and back up"
+  helm install kafka $chart "${flags[@]}" >/dev/null
+  seq 1000 | outside produce orders >/dev/null
+  k patch cronjob kafka-gregor-backup -p '{"spec": {"suspend": false}}' >/dev/null
+  await 300 has_succeeded
+  k logs -l batch.kubernetes.io/job-name --tail 20 | grep 'KEPT RUNS' >/dev/null || fail 'the Job has not pruned'
+  step "$namespace: a run without a broker fails"
+  k scale statefulset kafka-broker --replicas 0 >/dev/null
+  await 300 has_job Failed
+  step "$namespace: restore into a new installation"
+  helm uninstall kafka -n "$namespace" --cascade foreground --wait --timeout 10m >/dev/null
+  k delete pvc data-kafka-broker-0 >/dev/null
+  helm install kafka $chart "${flags[@]}" >/dev/null
+  await 120 outside topic describe orders
+  is '' outside consume orders
+  read_backup '["restore"]' | grep orders >/dev/null
+  read_backup '["restore", "--execute"]' | grep 'orders .* restored' >/dev/null
+  is "$(seq 1000)" outside consume orders
+  if has_succeeded; then fail 'the restore counts as a backup'; fi
+  helm uninstall kafka -n "$namespace" --wait --timeout 10m >/dev/null
 }

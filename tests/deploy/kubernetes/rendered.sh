@@ -66,6 +66,24 @@ topic|orders|12|-1|cleanup.policy=compact,delete|retention.ms=86400000
 END
 }
 
+check_backup() {
+  local pod='kind("CronJob")[0].spec.jobTemplate.spec.template'
+  refuses 'either backup.url or backup.claim' helm template $chart --set backup.url=s3://a,backup.claim=b
+  refuses url helm template $chart --set backup.url=/mnt/backup
+  refuses keep helm template $chart --set backup.claim=a,backup.keep=month
+  render $chart
+  has 'kind("CronJob") == []'
+  render $chart -f tests/deploy/kubernetes/all-values.yaml
+  has 'kind("CronJob") | every(.metadata.name == "events-gregor-backup" and
+    (.spec | .schedule == "5 3 * * *" and .suspend and .concurrencyPolicy == "Forbid"))'
+  has "$pod"' | .metadata.annotations.mesh == "no" and .metadata.labels["app.kubernetes.io/name"] == null'
+  has "$pod"'.spec | .serviceAccountName == "events" and [.volumes[].secret.secretName | values] == ["tls", "users", "vault", "scraper"]'
+  has "$pod"'.spec.containers[0] | [.envFrom[][].name] == ["extra", "vault"] and .resources == {limits: {memory: "2Gi"}} and
+    (.env | from_entries | .BACKUP_PLACE == "s3://vault/kafka" and .BACKUP_KEEP == "30d")'
+  render $chart --set "backup.claim=a,fullnameOverride=$(name_of_length 45)"
+  has 'kind("CronJob") | every(.metadata.name | length <= 52 and endswith("-gregor-backup"))'
+}
+
 check_dns_wait() {
   render $chart
   has 'file("dns-cache-seconds") == "30"'
@@ -118,7 +136,8 @@ check_upgrade() {
   is "$(identity $old_chart)" identity $chart --set commonLabels.a=b,podLabels.c=d
   cp -R $chart "$1/reused"
   helm show values $old_chart >"$1/reused/values.yaml"
-  for values in brokers.replicas=7 console.enabled=true,serviceAccount.create=true,tieredStorage.url=gs://a,jobs.annotations.a=b,serviceMonitor.enabled=true; do
+  for values in brokers.replicas=7 backup.claim=a,backup.secret=b \
+    console.enabled=true,serviceAccount.create=true,tieredStorage.url=gs://a,jobs.annotations.a=b,serviceMonitor.enabled=true; do
     helm template $chart --set $values >"$1/wanted.yaml"
     helm template "$1/reused" --set $values | diff "$1/wanted.yaml" -
   done

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/gregorbroker/gregor/tests/rig/recorded"
 )
 
@@ -60,7 +61,7 @@ func (c *cluster) testMetrics(t *testing.T) {
 		}
 		return nil
 	})
-	var offered []string
+	offered := backupMetrics(t)
 	for name, m := range metrics {
 		if ofLibrary(name) {
 			if delete(metrics, name); strings.HasPrefix(name, "go_") || runtime.GOOS == "linux" && !strings.HasPrefix(name, "process_network_") {
@@ -85,6 +86,23 @@ func (c *cluster) testMetrics(t *testing.T) {
 	}
 	recorded.List(t, "metrics.txt", offered)
 	recorded.Page(t, "metrics.md", "the help texts in broker/node/monitor", metricsPage(t, metrics))
+}
+
+// backupMetrics returns the promises for the metrics that no node has, because gregor backup status prints them.
+func backupMetrics(t *testing.T) (offered []string) {
+	program, err := node.Build()
+	check(t, err)
+	page, _ := outcome(t, program, "backup", "status", "--from", t.TempDir(), "-o", "prometheus")
+	parser := expfmt.NewTextParser(model.LegacyValidation)
+	families, err := parser.TextToMetricFamilies(strings.NewReader(page))
+	check(t, err)
+	for name, f := range families {
+		offered = append(offered, name+" "+strings.ToLower(f.GetType().String())+" of backup status")
+		for _, label := range f.GetMetric()[0].GetLabel() {
+			offered = append(offered, name+" {"+label.GetName()+"}")
+		}
+	}
+	return offered
 }
 
 // provokeMetrics causes the events without which a metric is missing, as far as fill does not.
@@ -195,6 +213,8 @@ the usual rules of the JMX exporter give to Kafka's beans, and each ´# HELP´ l
 
 A combined node has the metrics of both roles. Counters begin at 0 when the node starts. The label ´quantile´ is %s.
 Metrics with that label or the ending ´_count´ are gauges, although ´promtool check metrics´ expects a summary there.
+The [metrics of backups](monitoring-details.md#backups) come from a command, not from a node: ´gregor_backup_last_complete_timestamp_seconds´,
+´gregor_backup_max_age_seconds´ and ´gregor_backup_incomplete_runs´.
 
 `
 
