@@ -98,6 +98,14 @@ func (s *Store) Begin(ctx context.Context, now time.Time, execute bool) (*Writer
 		if err := w.SaveProgress(ctx, nil); err != nil {
 			return nil, err
 		}
+		// A run that has finished before the lease existed may have lost the packs that only its progress names.
+		present, err := s.Runs(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if len(present) > 0 && RunNumber(present[0]) >= number {
+			return s.Begin(ctx, now, execute)
+		}
 	}
 	for i := 0; i < len(names) && w.Last == nil; i++ {
 		w.Last, err = s.Run(ctx, names[i])
@@ -174,7 +182,21 @@ func (w *Writer) Finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return w.checkLease(ctx) // from now on, a Prune that deletes the lease also sees the run
+	err = w.checkLease(ctx) // from now on, a Prune that deletes the lease also sees the run
+	if errors.Is(err, errPruned) {
+		return w.withdraw(ctx)
+	}
+	return err
+}
+
+// withdraw removes the run if it came too late for Prune. Otherwise it may be the only run that Prune has kept.
+func (w *Writer) withdraw(ctx context.Context) error {
+	for _, t := range w.Run.Topics {
+		if IsDamage(w.store.Check(ctx, t, false)) {
+			return errors.Join(errPruned, w.store.remove(ctx, deletion.Unfinished, []string{runKey(w.Run.Name)}))
+		}
+	}
+	return errPruned
 }
 
 func (w *Writer) checkLease(ctx context.Context) error {

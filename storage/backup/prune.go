@@ -36,7 +36,7 @@ type pruning struct {
 	listed map[string]objects.Object
 	// needed has the keys that the kept runs need, and the folders of topics whose lists cannot be read.
 	needed map[string]bool
-	// oldProgress is the number of the last run of format 1 that has begun, or 0.
+	// oldProgress is the number of the last run of format 1 that may have begun, or 0.
 	oldProgress int
 }
 
@@ -155,7 +155,7 @@ func (p *pruning) chooseRuns(ctx context.Context, runs []string, before time.Tim
 
 // findProtected returns the runs that are kept at any age, with the reasons.
 func (p *pruning) findProtected(ctx context.Context, runs []string, before time.Time) (map[string]string, error) {
-	reasons := map[string]string{}
+	reasons, hasDamaged := map[string]string{}, false
 	for _, name := range runs {
 		r, err := p.store.Run(ctx, name)
 		if IsDamage(err) {
@@ -172,13 +172,41 @@ func (p *pruning) findProtected(ctx context.Context, runs []string, before time.
 			}
 			reasons[name] = "it is the newest"
 		}
-		if len(r.Gaps()) == 0 {
+		if len(r.Gaps()) > 0 {
+			continue
+		}
+		damage := p.checkObjects(ctx, r)
+		switch {
+		case damage != nil && !IsDamage(damage):
+			return nil, damage
+		case damage == nil:
 			reasons[name] = "it is the last complete one"
+		case !hasDamaged:
+			hasDamaged, reasons[name] = true, "its missing objects may come back"
+			p.note("Run %s cannot be restored whole: %v.", name, damage)
+		}
+		if damage == nil {
 			break
 		}
 	}
 	reasons[runs[0]] = cmp.Or(reasons[runs[0]], "it is the newest") // the next run takes its number from it
 	return reasons, nil
+}
+
+// checkObjects is like Store.Check for a whole run, but asks the store only about packs that its list has not shown.
+func (p *pruning) checkObjects(ctx context.Context, r *Run) error {
+	for _, t := range r.Topics {
+		isUnknown := func(r Ref) bool { return r.Level > 0 || p.listed[t.key(r)].Size != r.Size }
+		for pack, err := range p.store.packs(ctx, t, isUnknown) {
+			if err == nil {
+				err = p.store.checkSizes(ctx, t, []Ref{pack})
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (p *pruning) remove(ctx context.Context, keys []string) error {
@@ -284,6 +312,9 @@ func (p *pruning) markAll(ctx context.Context, names []string) (damage, _ error)
 				return nil, errors.New("another 'gregor backup prune' is running, and removes the records")
 			} else if errs[i] != nil {
 				return nil, errs[i]
+			}
+			if r.Format == 1 { // the next run may have read a progress that an earlier Prune has removed since
+				p.oldProgress = max(p.oldProgress, RunNumber(r.Name)+1)
 			}
 			for _, t := range r.Topics {
 				err := p.mark(ctx, t)
