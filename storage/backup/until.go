@@ -42,6 +42,10 @@ type span struct {
 	// byTimestamps is set if `before` is later than the time, and only the timestamps of its records are earlier.
 	byTimestamps bool
 	settled      bool
+	// isCutShort is set if `after` is from a run that was active at the time, because `next`, which may be nil, has lost
+	// some of its records.
+	isCutShort bool
+	next       *Topic
 }
 
 // Until returns some topics with their records before a time, and the run that has the other settings of that time.
@@ -81,7 +85,7 @@ func (s *Store) Until(ctx context.Context, runs []string, at time.Time, names []
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(spans)) {
-		selected, err := s.selectUntil(ctx, spans[topic], at)
+		selected, err := s.selectUntil(ctx, spans[topic], at, hasEarlier)
 		if err != nil {
 			return nil, nil, fmt.Errorf("topic %s: %w", topic, err)
 		}
@@ -110,9 +114,10 @@ func (sp *span) advance(r *Run, t *Topic, at time.Time, hasEarlierRun bool) {
 	case sp.settled:
 	case sp.byTimestamps && !continues(sp.before, t):
 		sp.settled = true
+	case sp.isDuringRun() && !sp.isCoveredBy(t):
+		sp.isCutShort, sp.next, sp.settled = true, t, true
 	case t == nil:
 		sp.before = cmp.Or(sp.before, sp.after)
-		sp.byTimestamps = sp.byTimestamps || !sp.before.Time.Before(at)
 		sp.after, sp.settled = nil, true
 	default:
 		sp.after, sp.run = t, r.Name
@@ -123,6 +128,52 @@ func (sp *span) advance(r *Run, t *Topic, at time.Time, hasEarlierRun bool) {
 			sp.before, sp.byTimestamps, sp.settled = cmp.Or(sp.before, t), true, false
 		}
 	}
+}
+
+// isDuringRun reports whether `after` was saved by a run that began before the time, and ended after it.
+func (sp *span) isDuringRun() bool {
+	return sp.after != nil && !sp.byTimestamps && sp.after.Time.After(cmp.Or(sp.before, &Topic{}).Time)
+}
+
+// isCoveredBy reports whether a later topic begins no later than the records of `after` that `before` lacks.
+func (sp *span) isCoveredBy(t *Topic) bool {
+	if t == nil || !t.IsSameLog(sp.after) {
+		return false
+	}
+	for i, p := range sp.after.Partitions {
+		if sp.before != nil && sp.before.ID == t.ID {
+			p.Start = max(p.Start, sp.before.partition(i).End)
+		}
+		if p.Start < t.partition(i).Start && !t.IsPurged() {
+			return false
+		}
+	}
+	return true
+}
+
+// doubtAboutEnds is for a span that is cut short. A partition is whole if it has a record after the time, or has not grown.
+func (sp *span) doubtAboutEnds(ends []int64) error {
+	isSameLog := sp.next != nil && sp.next.IsSameLog(sp.after) && len(sp.next.Partitions) == len(ends)
+	for i, p := range sp.after.Partitions {
+		if ends[i] == p.End && (!isSameLog || sp.next.Partitions[i].End > p.End) {
+			return fmt.Errorf("%s may lack records after %s: the chosen time is while a run was active, and the next run has lost older records",
+				sp.after.Name, timeText(sp.after.Time))
+		}
+	}
+	return nil
+}
+
+// doubtAboutStarts is for partitions that no run before the time has. Before the first run, a log that has records at the time
+// may simply begin where that run has found it.
+func doubtAboutStarts(before, after *Topic, ends []int64, isNew bool) error {
+	isSuspect := isNew || !after.hasRecordsBefore(ends)
+	for i, p := range after.Partitions {
+		if i >= len(before.Partitions) && p.Start > 0 && (isSuspect || p.Gap > 0) && !after.IsPurged() {
+			return fmt.Errorf("%s-%d lacks the offsets 0-%d, which were deleted before a run saw them, perhaps after the chosen time",
+				after.Name, i, p.Start-1)
+		}
+	}
+	return nil
 }
 
 // IsSameLog reports whether a topic has all offsets up to the ends that an earlier run has saved, with the same meaning.
@@ -164,10 +215,10 @@ func (t *Topic) withPartitions(count int) *Topic {
 	return &out
 }
 
-func (s *Store) selectUntil(ctx context.Context, sp *span, at time.Time) (*Selection, error) {
+func (s *Store) selectUntil(ctx context.Context, sp *span, at time.Time, hasEarlierRun bool) (*Selection, error) {
 	before, after := sp.before, sp.after
 	if before != nil && before.Time.IsZero() && after != nil { // it has only settings
-		before = nil
+		before, hasEarlierRun = nil, before.ID != after.ID
 	}
 	var ends []int64
 	if after != nil {
@@ -188,8 +239,13 @@ func (s *Store) selectUntil(ctx context.Context, sp *span, at time.Time) (*Selec
 		selected.Doubt = fmt.Errorf("%s was deleted before the next run, so the backup lacks its records after %s", before.Name, timeText(before.Time))
 		return selected, nil
 	}
-	selected := join(cmp.Or(before, &Topic{}), after, ends, !sp.byTimestamps)
-	selected.Run, selected.EndsEarly = sp.run, !after.Time.IsZero() && after.Time.Before(at)
+	before = cmp.Or(before, &Topic{})
+	selected := join(before, after, ends, !sp.byTimestamps)
+	selected.Run, selected.EndsEarly = sp.run, !after.Time.IsZero() && after.Time.Before(at) && !sp.isCutShort
+	selected.Doubt = errors.Join(selected.Doubt, doubtAboutStarts(before, after, ends, hasEarlierRun))
+	if sp.isCutShort {
+		selected.Doubt = errors.Join(selected.Doubt, sp.doubtAboutEnds(ends))
+	}
 	return selected, nil
 }
 
@@ -287,6 +343,7 @@ func join(before, after *Topic, ends []int64, hasEarlierOffsets bool) *Selection
 			b.Lacks = ""
 		}
 		sameLog[i] = has
+		isWholeTable := reachesEnd && b.Compacted > a.End && b.Start <= a.Start
 		switch {
 		case has && after.IsPurged(): // its records come again from the offsets of the earlier run
 			*p, *b = *a, Partition{}
@@ -299,7 +356,7 @@ func join(before, after *Topic, ends []int64, hasEarlierOffsets bool) *Selection
 			*p, *b = *a, Partition{}
 			p.Lacks = "they were deleted before the next run, and some may be older than the chosen time"
 			continue
-		case !has || a.History != b.History || reachesEnd && b.Compacted > a.End: // `after` is the whole table
+		case !has || a.History != b.History || isWholeTable:
 			sameLog[i] = has && a.History == b.History
 			*p, *a = *b, Partition{}
 		default:
@@ -311,7 +368,8 @@ func join(before, after *Topic, ends []int64, hasEarlierOffsets bool) *Selection
 			*p = *b
 			p.Start, p.Gap = a.Start, a.Gap
 		}
-		if !reachesEnd && b.Start < b.End && b.Compacted > b.Start {
+		isExact := reachesEnd && a.End == 0 // `after` is taken alone, and up to its end
+		if !isExact && b.Start < b.End && b.Compacted > b.Start {
 			compacted = append(compacted, i)
 		}
 	}
