@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -72,7 +73,7 @@ func (j *job) beginRound(ctx context.Context) error {
 		t.setOffsets(found, wasListed)
 		cursors[t] = t.addCursors(cursors[t])
 	}
-	ends := copying.List(ctx, j.cl, inOrder(j.topics, cursors), &j.waits, logread.End)
+	ends := j.listEnds(ctx, inOrder(j.topics, cursors))
 	for _, t := range j.topics {
 		t.cursors, t.starts = cursors[t], nil
 		for i, c := range t.cursors {
@@ -82,6 +83,31 @@ func (j *job) beginRound(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// listEnds asks again for the topics whose name may have another id now. ListOffsets has only names, and the end of a
+// topic that was created again would look like a log that has lost its records.
+func (j *job) listEnds(ctx context.Context, cursors []*copying.Cursor) map[*copying.Cursor]int64 {
+	ends := copying.List(ctx, j.cl, cursors, &j.waits, logread.End)
+	if len(ends) == 0 {
+		return ends
+	}
+	var names []string
+	for c := range ends {
+		names = append(names, c.Leaders.Topic)
+	}
+	slices.Sort(names)
+	found, _ := admin.FindTopics(ctx, j.cl, slices.Compact(names)...) // after an error, all are asked again
+	var doubtful []*copying.Cursor
+	for _, c := range cursors {
+		if found[c.Leaders.Topic].TopicID != c.Leaders.ID {
+			c.Leaders.Forget()
+			delete(ends, c)
+			doubtful = append(doubtful, c)
+		}
+	}
+	maps.Copy(ends, copying.List(ctx, j.cl, doubtful, &j.waits, logread.End))
+	return ends
 }
 
 func inOrder(topics []*topicCopy, cursors map[*topicCopy][]*copying.Cursor) (all []*copying.Cursor) {
