@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -48,6 +49,26 @@ type backedUp struct {
 	folder string
 	user   string // of the commands; the password is "secret"
 	first  int    // the index of the broker that the commands ask
+	// beforeWrite, if set, is called before a command sends a request.
+	beforeWrite func()
+}
+
+type watchedConn struct {
+	net.Conn
+	beforeWrite func()
+}
+
+func (c watchedConn) Write(data []byte) (int, error) {
+	c.beforeWrite()
+	return c.Conn.Write(data)
+}
+
+func (c *backedUp) connect(ctx context.Context, address string) (net.Conn, error) {
+	opened, err := c.Dial(ctx, address)
+	if err != nil || c.beforeWrite == nil {
+		return opened, err
+	}
+	return watchedConn{opened, c.beforeWrite}, nil
 }
 
 func startBackedUp(t *testing.T, folder string, o rig.Options) *backedUp {
@@ -61,7 +82,7 @@ func startBackedUp(t *testing.T, folder string, o rig.Options) *backedUp {
 }
 
 func (c *backedUp) dialer() *conn.Dialer {
-	d := &conn.Dialer{Timeout: time.Minute, Connect: c.Dial}
+	d := &conn.Dialer{Timeout: time.Minute, Connect: c.connect}
 	if c.user != "" {
 		d.Security = &conn.Security{Login: (&conn.ClientLogin{Mechanism: sasl.ScramSHA256, Start: func(context.Context, string) (sasl.Client, error) {
 			return sasl.NewScramClient(sasl.ScramSHA256, c.user, "secret", false, rand.Reader), nil
@@ -105,26 +126,33 @@ func (c *backedUp) write(cl *kgo.Client, words string) {
 	}
 }
 
-// content returns the log start, the uncommitted records and the log end of partition 0.
-func (c *backedUp) content(topic string) string {
+// read returns the log start, the log end and the uncommitted records of a partition.
+func (c *backedUp) read(topic string, partition int32) (start, end int64, all []*kgo.Record) {
 	c.T.Helper()
 	found, err := admin.FindTopics(c.Ctx, c.Client, topic)
 	c.Must(err)
 	leaders := &admin.Leaders{Client: c.Client, Topic: topic, ID: found[topic].TopicID}
-	next, end, err := leaders.Range(c.Ctx, 0, time.Minute)
+	start, end, err = leaders.Range(c.Ctx, partition, time.Minute)
 	c.Must(err)
-	text := fmt.Sprint(next)
-	for next < end {
-		c.Must(leaders.Do(c.Ctx, 0, time.Minute, func(b *kgo.Broker, at logread.Position) error {
+	for next := start; next < end; {
+		c.Must(leaders.Do(c.Ctx, partition, time.Minute, func(b *kgo.Broker, at logread.Position) error {
 			at.Offset, at.MaxBytes = next, 1<<20
 			answers, _ := logread.Reader{Send: b.Request, MaxBytes: 1 << 20, Wait: time.Second}.Fetch(c.Ctx, at)
 			records, after, err := admin.Records(&answers[0])
-			for _, r := range records {
-				text += fmt.Sprintf(" %d:%s", r.Offset, r.Value)
-			}
-			next = max(next, after)
+			all, next = append(all, records...), max(next, after)
 			return err
 		}))
+	}
+	return start, end, all
+}
+
+// content returns partition 0 as text.
+func (c *backedUp) content(topic string) string {
+	c.T.Helper()
+	start, end, records := c.read(topic, 0)
+	text := fmt.Sprint(start)
+	for _, r := range records {
+		text += fmt.Sprintf(" %d:%s", r.Offset, r.Value)
 	}
 	return fmt.Sprint(text, " ", end)
 }
