@@ -18,6 +18,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
+	saved "github.com/gregorbroker/gregor/storage/backup"
 	"github.com/gregorbroker/gregor/tests/history"
 )
 
@@ -28,7 +29,7 @@ const (
 )
 
 // startBackup backs topics up again and again, and restores some runs beside the original. Time limits interrupt both commands.
-// It also copies topics of other workloads.
+// It also copies topics of other workloads, and prunes beside both commands.
 func startBackup(r *run) (func() error, error) {
 	own, err := r.newStream(backupTopic, 2)
 	if err != nil {
@@ -36,6 +37,9 @@ func startBackup(r *run) (func() error, error) {
 	}
 	own.newProducer("", idempotent).produce(2)
 	b := &backups{r: r, folder: filepath.Join(r.dir, "backup")}
+	if b.app, err = startPurgingApp(r); err != nil {
+		return nil, err
+	}
 	var copies []*restoredCopy
 	rnd := random(r.seed, "backups")
 	repeat := func(ctx context.Context) {
@@ -51,11 +55,12 @@ func startBackup(r *run) (func() error, error) {
 	}
 	r.calm = append(r.calm, sync.OnceValue(func() error { // all workloads have their topics by then
 		for _, s := range r.streams {
-			if s.tiered || slices.Contains([]string{backupTopic, "transactions", "compaction", "deletions"}, s.topic) {
+			if s.tiered || slices.Contains([]string{backupTopic, jobsTopic, resultsTopic, "transactions", "compaction", "deletions"}, s.topic) {
 				b.streams = append(b.streams, s)
 			}
 		}
 		r.write(repeat)
+		r.write(b.keepPruning)
 		return nil
 	}))
 	return func() error { return b.judge(copies) }, os.RemoveAll(b.folder)
@@ -65,6 +70,7 @@ type backups struct {
 	r       *run
 	folder  string
 	streams []*stream
+	app     *purgingApp
 }
 
 // restoredCopy is a topic that gets the newest run, which began at a time. No other run is made until it is done.
@@ -91,7 +97,53 @@ func (b *backups) save(ctx context.Context) error {
 	for _, s := range b.streams {
 		args = append(args, s.topic)
 	}
-	return b.command(ctx, backup.Command(), args...)
+	if err := b.command(ctx, backup.Command(), args...); err != nil {
+		return err
+	}
+	b.checkNewest()
+	return nil
+}
+
+// checkNewest judges the run that has just ended. No prune removes it, or any of its objects.
+func (b *backups) checkNewest() {
+	ctx := context.Background()
+	store, err := saved.Open(b.folder)
+	if err != nil {
+		b.r.violate("wrong-backup: %v", err)
+		return
+	}
+	defer store.Close()
+	names, err := store.Runs(ctx)
+	var newest *saved.Run
+	if err == nil {
+		newest, err = store.Choose(ctx, names, "", func(*saved.Run) error { return nil })
+	}
+	for i := 0; err == nil && i < len(newest.Topics); i++ {
+		err = store.Check(ctx, newest.Topics[i], false)
+	}
+	if err != nil {
+		b.r.violate("wrong-backup: the newest run cannot be read: %v", err)
+		return
+	}
+	b.app.check(newest)
+}
+
+func (b *backups) keepPruning(ctx context.Context) {
+	rnd := random(b.r.seed, "prunes")
+	b.r.every(ctx, b.r.session()/2, func(ctx context.Context) {
+		// In virtual time, the leases of killed runs would never end: files have the times of the real clock.
+		leases, _ := filepath.Glob(filepath.Join(b.folder, "*", "progress", "*"))
+		for _, name := range leases {
+			if info, err := os.Stat(name); err == nil && info.ModTime().After(time.Now()) {
+				_ = os.Chtimes(name, time.Now(), time.Now()) // at worst, more is kept
+			}
+		}
+		keep := time.Duration(rnd.IntN(5)) * b.r.session()
+		err := b.command(ctx, backup.Command(), "prune", "--from", b.folder, "--keep", keep.String())
+		if saved.IsDamage(err) {
+			b.r.violate("wrong-backup: prune: %v", err)
+		}
+	})
 }
 
 func (b *backups) restore(ctx context.Context, c *restoredCopy) error {
