@@ -162,6 +162,9 @@ func (m *backupModel) play() {
 	repeat(5, 8*time.Second, m.prune)
 	repeat(6, 4*time.Second, m.restoreAnything)
 	operators.Wait()
+	for rnd := m.random(8); len(m.keptRuns()) < 4 && !m.T.Failed(); { // the last prune may have left a single run
+		m.backUp(rnd)
+	}
 	time.Sleep(time.Second) // so that a state follows the last run
 	stopChanging()
 	changes.Wait()
