@@ -71,6 +71,7 @@ type backups struct {
 	folder  string
 	streams []*stream
 	app     *purgingApp
+	newest  string // the last run that was complete
 }
 
 // restoredCopy is a topic that gets the newest run, which began at a time. No other run is made until it is done.
@@ -125,6 +126,7 @@ func (b *backups) checkNewest() {
 		b.r.violate("wrong-backup: the newest run cannot be read: %v", err)
 		return
 	}
+	b.newest = newest.Name
 	b.app.check(newest)
 }
 
@@ -147,7 +149,9 @@ func (b *backups) keepPruning(ctx context.Context) {
 }
 
 func (b *backups) restore(ctx context.Context, c *restoredCopy) error {
-	err := b.command(ctx, restore.Command(), c.of.topic, "--from", b.folder, "--as", c.name, "--replicas", fmt.Sprint(b.r.replicas()),
+	// Without --run, a restore refuses a topic that has just deleted nearly all of its records.
+	err := b.command(ctx, restore.Command(), c.of.topic, "--from", b.folder, "--run", b.newest,
+		"--as", c.name, "--replicas", fmt.Sprint(b.r.replicas()),
 		"--config", "cleanup.policy=delete", "--config", "retention.ms=-1", "--config", "retention.bytes=-1")
 	c.done = err == nil
 	return err
