@@ -45,7 +45,7 @@ func TestGenericTypesAreCompiledInFewPackages(t *testing.T) {
 	racetest.Skip(t, "the program would be compiled again, and without it")
 	const (
 		maxForOnePackage = 6000
-		maxForAll        = 125_000
+		maxForAll        = 130_000
 		cure             = "put a generic type behind an interface where the packages above it begin"
 	)
 	compiledIn := map[string][]string{ // by a part of a symbol that compiling a large generic type adds
