@@ -12,8 +12,8 @@ import (
 )
 
 // withoutChanges has the commands that only read, and those that run a server.
-var withoutChanges = strings.Split("acl list,audit verify,audit verify-topic,check,cluster brokers,cluster features,cluster wait,config show,console,"+
-	"doctor,dump,group describe,group list,logdir list,quota list,random-uuid,schema check,schema get,schema list,server,share describe,share jobs,share list,"+
+var withoutChanges = strings.Split("acl list,acl who,audit verify,audit verify-topic,backup list,backup status,backup verify,check,cluster brokers,cluster features,cluster wait,config show,console,"+
+	"doctor,dump,group describe,group list,logdir list,quota list,random-uuid,schema check,schema get,schema list,schema verify,server,share describe,share jobs,share list,"+
 	"topic describe,topic list,txn describe,txn list,user list,version", ",")
 
 // conduct is what a command does without --dry-run and --execute. It must never change, because scripts rely on it.
@@ -64,6 +64,7 @@ var changes = []change{
 	{acts, "quota set --user ann producer_byte_rate=1MB"},
 	{acts, "quota unset --user ann"},
 	{acts, "schema register s $DIR/s.avsc"},
+	{acts, "schema compatibility s --set FULL"},
 	{asks, "schema delete s"},
 	{acts, "share create idle jobs --max-age 7d"},
 	{asks, "share reset idle --to earliest"},
@@ -75,6 +76,7 @@ var changes = []change{
 	{acts, "logdir move jobs --broker 1 --to $DISK"},
 	{acts, "logdir cordon --broker 2"},
 	{acts, "logdir uncordon --broker 2"},
+	{previews, "cluster elect-leaders"},
 	{previews, "cluster balance"},
 	{previews, "cluster drain 2"},
 	{acts, "logdir uncordon --broker 2"},
@@ -92,7 +94,7 @@ func TestEveryChangeHasBothFlags(t *testing.T) {
 	t.Parallel()
 	for _, cmd := range withSubcommands(newRootCommand()) {
 		name := strings.TrimPrefix(cmd.CommandPath(), "gregor ")
-		if cmd.HasSubCommands() || !cmd.Runnable() || slices.Contains(withoutChanges, name) {
+		if isGroup := cmd.HasSubCommands() && cmd.PreRunE == nil; isGroup || !cmd.Runnable() || slices.Contains(withoutChanges, name) {
 			continue
 		}
 		i := slices.IndexFunc(changes, func(c change) bool { return strings.HasPrefix(c.line+" ", name+" ") })

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -57,8 +56,8 @@ type Store struct {
 	IsFolder bool
 }
 
-// Open opens a folder or the URL of a store. It contacts nothing.
-func Open(place string) (*Store, error) {
+// Open opens a folder or the URL of a store. It contacts nothing. `getenv` has the store's credentials.
+func Open(place string, getenv func(string) string) (*Store, error) {
 	if mistypedURL.MatchString(place) { // the backup would be on this machine, and not in the bucket
 		return nil, errors.New("a URL needs two slashes, as in s3://bucket/prefix; write ./ before a folder with such a name")
 	}
@@ -72,7 +71,7 @@ func Open(place string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	in, err := objects.Open(objects.Options{URL: place, Getenv: os.Getenv, FS: privateFS{vfs.OS}})
+	in, err := objects.Open(objects.Options{URL: place, Getenv: getenv, FS: privateFS{vfs.OS}})
 	s := newStore(in, prefix)
 	s.IsFolder = strings.HasPrefix(place, "file://")
 	return s, err

@@ -108,7 +108,7 @@ func startBackupModel(t *testing.T, seed uint64) *backupModel {
 	m.target = startBackedUp(t, m.folder, o)
 	m.beforeWrite, m.target.beforeWrite = m.delays(1, 20*time.Millisecond<<(seed%4)), m.delays(2, 10*time.Millisecond)
 	var err error
-	m.store, err = saved.Open(m.folder)
+	m.store, err = saved.Open(m.folder, os.Getenv)
 	m.Must(err)
 	for _, name := range slices.Concat(modelChains...) {
 		m.create(name)

@@ -108,7 +108,7 @@ func (b *backups) save(ctx context.Context) error {
 // checkNewest judges the run that has just ended. No prune removes it, or any of its objects.
 func (b *backups) checkNewest() {
 	ctx := context.Background()
-	store, err := saved.Open(b.folder)
+	store, err := saved.Open(b.folder, os.Getenv)
 	if err != nil {
 		b.r.violate("wrong-backup: %v", err)
 		return

@@ -43,15 +43,17 @@ func documentedBlocks(t *testing.T, heading string) (blocks []string) {
 // documentedCluster runs the commands of the documentation. It replaces only hosts, ports and folders.
 type documentedCluster struct {
 	*testing.T
-	dir, id string
-	local   *strings.Replacer
+	dir   string
+	ids   []string // the variables that the documentation has the reader set
+	local *strings.Replacer
 }
 
 // shell returns a command that runs a script in a folder.
 func (c *documentedCluster) shell(dir, script string) *exec.Cmd {
 	cmd := exec.Command("sh", "-ec", c.local.Replace(script))
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "PATH="+c.dir+":"+os.Getenv("PATH"), "CLUSTER_ID="+c.id)
+	cmd.Env = append(os.Environ(), "PATH="+c.dir+":"+os.Getenv("PATH"))
+	cmd.Env = append(cmd.Env, c.ids...)
 	return cmd
 }
 
@@ -78,7 +80,7 @@ func (c *documentedCluster) start(n int, properties, commands string) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		c.Fatal(err)
 	}
-	properties = strings.NewReplacer("node.id=1", "node.id="+id, "CLIENTS://node1", "CLIENTS://node"+id, "CONTROLLER://node1", "CONTROLLER://node"+id,
+	properties = strings.NewReplacer("node.id=1", "node.id="+id, "://node1", "://node"+id, "listener=node1", "listener=node"+id, "hosts=node1", "hosts=node"+id,
 		"/node1.pem", "/node"+id+".pem", "/var/lib", dir, "://:", "://node"+id+":").Replace(properties)
 	c.write(dir, "server.properties", properties)
 	format, server, _ := strings.Cut(commands, "\ngregor server")
@@ -114,7 +116,7 @@ func TestDocumentedSecureCluster(t *testing.T) {
 	} else if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	ports, err := rig.Gregor(t).On().FreePorts(2)
+	ports, err := rig.Gregor(t).On().FreePorts(5)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,12 +129,13 @@ func TestDocumentedSecureCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &documentedCluster{T: t, dir: dir, local: strings.NewReplacer("node1", "127.0.0.1", "node2", "127.0.0.2", "node3", "127.0.0.3",
-		"DNS:$host", "IP:$host", ":9092", fmt.Sprint(":", ports[0]), ":9093", fmt.Sprint(":", ports[1]), "/etc/gregor", dir)}
-	c.id = strings.TrimSpace(c.run(dir, "gregor random-uuid"))
+		"DNS:$host", "IP:$host", ":9092", fmt.Sprint(":", ports[0]), ":9093", fmt.Sprint(":", ports[1]), ":9404", fmt.Sprint(":", ports[2]),
+		":8081", fmt.Sprint(":", ports[3]), ":9080", fmt.Sprint(":", ports[4]), "/etc/gregor", dir, "/mnt/shared", dir)}
 	c.run(dir, documentedBlocks(t, "Encrypt connections")[0])
 	blocks := documentedBlocks(t, "Require a login")
+	c.ids = strings.Fields(c.run(dir, blocks[1]))
 	for n := 1; n <= 3; n++ {
-		c.start(n, blocks[0], blocks[1])
+		c.start(n, blocks[0], blocks[2])
 	}
 	for n := 1; n <= 3; n++ {
 		if err := rig.Poll(rig.Context(t), fmt.Sprint("the start of node ", n), func() (bool, error) {
@@ -142,9 +145,8 @@ func TestDocumentedSecureCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.write(dir, "admin.properties", blocks[2])
-	create, _, _ := strings.Cut(blocks[3], "\n")
-	c.run(dir, create)
+	c.write(dir, "admin.properties", blocks[3])
+	c.run(dir, "gregor topic create orders -b node1:9092 --command-config admin.properties")
 	verify := documentedBlocks(t, "Keep an audit log")[1]
 	if err := rig.Poll(rig.Context(t), "the audit log in its topic", func() (bool, error) {
 		out, _ := c.shell(dir, verify).CombinedOutput() // the topic may not exist yet

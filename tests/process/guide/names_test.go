@@ -105,7 +105,7 @@ var (
 		application.id application.server num.standby.replicas session.timeout.ms heartbeat.interval.ms client.tag.zone replication.factor
 		state.dir streams.version directory.id partition.metadata
 		schema.registry.url basic.auth.user.info basic.auth.credentials.source bearer.auth.token
-		group.instance.id message.timeout.ms enable.gapless.guarantee socket.timeout.ms`)
+		auto.offset.reset group.instance.id message.timeout.ms enable.gapless.guarantee socket.timeout.ms`)
 )
 
 func isKey(name string) bool {

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"maps"
 	"slices"
 	"strings"
@@ -92,7 +93,7 @@ func (f *flags) start(cmd *cobra.Command, names []string, execute bool) (err err
 		return human.Usage("--wait must not be negative")
 	}
 	j := newJob(f, names, cmd.ErrOrStderr())
-	if j.store, err = backup.Open(f.to); err != nil {
+	if j.store, err = backup.Open(f.to, os.Getenv); err != nil {
 		return fmt.Errorf("--to: %w", err)
 	}
 	defer j.store.Close()

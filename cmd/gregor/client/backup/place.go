@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -56,7 +57,7 @@ func withRuns(cmd *cobra.Command, do func(ctx context.Context, store *backup.Sto
 	if from == "" {
 		return human.Usage("name the backup: --from FOLDER, or --from s3://bucket/prefix")
 	}
-	store, err := backup.Open(from)
+	store, err := backup.Open(from, os.Getenv)
 	if err != nil {
 		return fmt.Errorf("--from: %w", err)
 	}

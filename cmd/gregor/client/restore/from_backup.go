@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -88,7 +89,7 @@ func retry(ctx context.Context, f func() error) error {
 func (f *flags) restoreBackup(cmd *cobra.Command, names []string, configs map[string]string) (err error) {
 	ctx, r := cmd.Context(), &fromBackup{flags: f, given: configs, whole: len(names) == 0}
 	r.waits.Full = copying.DefaultWait
-	if r.place, err = backup.Open(f.from); err != nil {
+	if r.place, err = backup.Open(f.from, os.Getenv); err != nil {
 		return fmt.Errorf("--from: %w", err)
 	}
 	defer r.place.Close()
