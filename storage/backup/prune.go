@@ -68,15 +68,15 @@ func (p *pruning) prune(ctx context.Context, before time.Time) error {
 		return err
 	}
 	p.KeptRuns = len(runs) - len(p.Runs)
-	var keys []string
-	for _, name := range p.Runs {
-		keys = append(keys, runKey(name))
-	}
+	var keys []string // the leases are first: without its run, the lease of a finished backup would look active
 	for _, l := range ended {
 		// A run that has just finished looks at its lease once more.
 		if p.now.Sub(l.newest.Modified) > overtakenTime || slices.Contains(p.Runs, l.holder) {
 			keys = append(keys, l.keys...)
 		}
+	}
+	for _, name := range p.Runs {
+		keys = append(keys, runKey(name))
 	}
 	if err := p.remove(ctx, keys); err != nil {
 		return err
@@ -107,9 +107,11 @@ func (p *pruning) sortLeases(ctx context.Context, found []objects.Object, runs [
 			continue
 		}
 		active = append(active, l)
-		what := map[bool]string{false: "A backup", true: "A restore"}[l.isRestore]
-		p.note("%s was active at %s. What it uses, from run %d on, is kept until %s.",
-			what, timeText(l.newest.Modified), max(l.uses, 1), timeText(l.newest.Modified.Add(limit)))
+		if l.uses < oldestUsed(active[:len(active)-1]) {
+			what := map[bool]string{false: "A backup", true: "A restore"}[l.isRestore]
+			p.Notes = []string{fmt.Sprintf("%s was active at %s. What it uses, from run %d on, is kept until %s.",
+				what, timeText(l.newest.Modified), max(l.uses, 1), timeText(l.newest.Modified.Add(limit)))}
+		}
 	}
 	return active, ended, nil
 }

@@ -235,6 +235,8 @@ func TestRestoreUntilATime(t *testing.T) {
 		c.run("config set topic t retention.ms=3600000", 0, ``)
 		c.run("backup --execute", 0, ``)
 
+		c.run("restore t --replace --execute --until 1999-01-01", 1, `no records before 1999.*check the time`)
+		c.run("restore t --as ago --execute --until 1ms", 1, `repeat it with --until 2000-`)
 		c.run("restore t --execute --until "+until, 1, `--replace puts`)
 		member := c.NewClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 		c.write(c.Client, "c")
@@ -431,5 +433,19 @@ func TestRestoreChecksTheDisks(t *testing.T) {
 		c.run("restore --execute", 1, `failed.*needs about 7 MB on each broker, but broker 1 has only`)
 		c.run("topic describe t", 1, ``)
 		c.run("restore --force", 0, `possible.*Warning`)
+	})
+}
+
+func TestBackupJobsWithTopicsOfTheirOwn(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startBackedUp(t, t.TempDir(), withTopicT())
+		c.CreateTopic("unfinished", admin.Restoring, []int32{1})
+		c.CreateTopic("stopped", nil, []int32{1})
+		c.run("backup stopped --execute", 0, ``)
+		time.Sleep(time.Minute)
+		c.run("backup t --execute", 0, ``)
+		c.run("backup status --max-age 30s", 1, `is 1m0s old`)
+		c.run("backup status t --max-age 30s", 0, ``)
+		c.run("backup status other", 1, `no complete run`)
 	})
 }

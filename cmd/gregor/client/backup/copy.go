@@ -30,7 +30,8 @@ type topicCopy struct {
 	leaders       *admin.Leaders
 	result        *Result
 	isChosen      bool
-	isChecked     bool // the objects of earlier runs
+	isChecked     bool    // the objects of earlier runs
+	firstNew      []int64 // the offset of each partition from which the run counts records as new
 
 	cursors []*copying.Cursor // of this round, by partition; none if the topic is not chosen
 	starts  []int64           // of the logs, when the round began

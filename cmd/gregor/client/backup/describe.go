@@ -75,10 +75,13 @@ func (j *job) beginRound(ctx context.Context) error {
 	}
 	ends := j.listEnds(ctx, inOrder(j.topics, cursors))
 	for _, t := range j.topics {
-		t.cursors, t.starts = cursors[t], nil
+		t.cursors, t.starts, t.result.NewOffsets = cursors[t], nil, 0
 		for i, c := range t.cursors {
 			t.starts, c.End = append(t.starts, starts[c]), ends[c] // a new partition has begun at offset 0
-			t.result.NewOffsets += max(c.End-max(starts[c], t.Partitions[i].End), 0)
+			if i == len(t.firstNew) {
+				t.firstNew = append(t.firstNew, max(starts[c], t.Partitions[i].End))
+			}
+			t.result.NewOffsets += max(c.End-t.firstNew[i], 0)
 			j.noteError(t, c)
 		}
 	}
@@ -246,7 +249,11 @@ func (j *job) describeTopic(ctx context.Context, t *topicCopy) {
 	if t.last != nil {
 		what = "the present settings of " + what
 	}
-	if !j.read(ctx, &j.run.Lacks, what, func() error { return j.readSettings(ctx, t.Topic) }) && t.last != nil {
+	lacks := &j.run.Lacks
+	if !t.isChosen {
+		lacks = new([]string) // the user has not asked for this topic
+	}
+	if !j.read(ctx, lacks, what, func() error { return j.readSettings(ctx, t.Topic) }) && t.last != nil {
 		t.Configs, t.Inherited = t.last.Configs, t.last.Inherited
 	}
 	if t.isChosen && t.last == nil && j.last.Topic(t.Name) != nil {

@@ -17,7 +17,7 @@ import (
 // Status describes the last complete run of a backup. Its JSON names must not change, because scripts use them.
 type Status struct {
 	Run        int       `json:"run"`           // 0 if no run is complete
-	Time       time.Time `json:"time,omitzero"` // at which it began
+	Time       time.Time `json:"time,omitzero"` // at which it began, or an earlier run whose topics it has carried forward
 	AgeSeconds int64     `json:"ageSeconds"`    // -1 if no run is complete
 	// Incomplete is the number of runs after it.
 	Incomplete int `json:"incomplete"`
@@ -29,12 +29,13 @@ const defaultMaxAge = 26 * time.Hour
 func (f *flags) statusCommand() *cobra.Command {
 	var maxAge time.Duration
 	cmd := &cobra.Command{
-		Use: "status --from FOLDER|URL", Short: "Show the age of a backup's last complete run, for monitoring",
-		Long: `Shows the last run without gaps. The exit code is 1 if there is none, or if it began more than
---max-age ago. -o prometheus prints metrics for node_exporter's text files or a Pushgateway.`,
+		Use: "status [TOPIC...] --from FOLDER|URL", Short: "Show the age of a backup's last complete run, for monitoring",
+		Long: `Shows the last run without gaps. If runs name their topics, its time is that of the topic which was
+saved longest ago, among the named ones or all. The exit code is 1 if there is no such run, or if
+it is older than --max-age. -o prometheus prints metrics for node_exporter's text files or a Pushgateway.`,
 		Example: "  gregor backup status --from /mnt/backup/kafka --max-age 3h\n  gregor backup status --from s3://bucket/prefix -o prometheus",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Args:    cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, names []string) error {
 			switch {
 			case f.Output != "text" && f.Output != "json" && f.Output != "prometheus":
 				return human.Usage("--output %q: write text, json or prometheus", f.Output)
@@ -42,7 +43,7 @@ func (f *flags) statusCommand() *cobra.Command {
 				return human.Usage("--max-age must be positive")
 			}
 			return withRuns(cmd, func(ctx context.Context, store *backup.Store, runs []string) error {
-				s, err := readStatus(ctx, store, runs)
+				s, err := readStatus(ctx, store, runs, names)
 				if err != nil {
 					return err
 				}
@@ -55,15 +56,26 @@ func (f *flags) statusCommand() *cobra.Command {
 	return cmd
 }
 
-func readStatus(ctx context.Context, store *backup.Store, runs []string) (Status, error) {
+func readStatus(ctx context.Context, store *backup.Store, runs, topics []string) (Status, error) {
 	for i, name := range runs {
 		r, err := store.Run(ctx, name)
 		if err != nil && !backup.IsDamage(err) {
 			return Status{}, err
 		}
-		if err == nil && len(r.Gaps()) == 0 {
-			return Status{backup.RunNumber(name), r.Time, max(int64(time.Since(r.Time).Seconds()), 0), i}, nil
+		if err != nil || r.HasRecordsOf(topics) != nil {
+			continue
 		}
+		keepTopics(r, topics)
+		if len(r.Gaps()) > 0 {
+			continue
+		}
+		saved := r.Time
+		for _, t := range r.Topics {
+			if !t.Time.IsZero() && t.Time.Before(saved) {
+				saved = t.Time
+			}
+		}
+		return Status{backup.RunNumber(name), saved, max(int64(time.Since(saved).Seconds()), 0), i}, nil
 	}
 	return Status{AgeSeconds: -1, Incomplete: len(runs)}, nil
 }

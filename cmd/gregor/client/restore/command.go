@@ -60,7 +60,8 @@ func Command() *cobra.Command {
 named topics with their settings, records and groups, or else all topics, users, ACLs and quotas.
 Records keep their offsets. Without --replace, only a topic that never had a record is replaced.
 A topic refuses producers until it is complete. After an interruption, run the command again.
---until goes back to a time between two runs. --offsets-only shows and restores only the offsets.
+--until takes the last run before a time, and later records up to the first with a later timestamp.
+--offsets-only shows and restores only the offsets of groups and queues.
 
 With --store, prints the tiered topics that a store has, and creates them if --execute is given. They
 keep their ids and offsets, and no record is copied. The brokers must use this store, and the old

@@ -112,6 +112,9 @@ func (f *flags) restoreBackup(cmd *cobra.Command, names []string, configs map[st
 	}
 	r.addTopics(selected)
 	if f.execute {
+		if _, err := human.ParseDuration(strings.TrimSuffix(f.untilText, " ago")); err == nil { // it would mean a later time then
+			fmt.Fprintf(cmd.ErrOrStderr(), "If this command is interrupted, repeat it with --until %s.\n", r.untilString())
+		}
 		release, err := r.holdRun(ctx)
 		defer release()
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/backup"
 )
 
@@ -79,8 +80,14 @@ func (r *fromBackup) chooseUntil(ctx context.Context, names []string) ([]*backup
 			return nil, fmt.Errorf("no run has the records of %s at that time; 'gregor backup list %[1]s' shows those that have some", name)
 		}
 	}
+	hasRecords := slices.ContainsFunc(selected, func(s *backup.Selection) bool { return s.Span() > 0 && s.Name != ids.SchemasTopic })
+	if !saved.Ended.Before(r.until) && !hasRecords {
+		return nil, fmt.Errorf("it has no records before %s, and its oldest run began at %s; check the time and its zone",
+			r.untilString(), saved.Time.Format(time.RFC3339))
+	}
 	r.saved = saved
 	r.note("These are the records before %s in the cluster %s. Offsets and settings are those of run %s.", r.untilString(), saved.Cluster, saved.Name)
+	r.note("Each partition ends before its first record with a later timestamp, so a transaction may be there in part.")
 	if early := earlyTopics(selected); r.replace && len(early) > 0 {
 		return nil, fmt.Errorf("no run has saved %s after %s; run gregor backup first, because --replace would delete the records since the last run",
 			early, r.untilString())
