@@ -164,9 +164,10 @@ func (sp *span) doubtAboutEnds(ends []int64) error {
 }
 
 // doubtAboutStarts is for partitions that no run before the time has. Before the first run, a log that has records at the time
-// may simply begin where that run has found it.
+// may simply begin where retention has left it. If a group's application has purged it, the results may be cut off too.
 func doubtAboutStarts(before, after *Topic, ends []int64, isNew bool) error {
-	isSuspect := isNew || !after.hasRecordsBefore(ends)
+	isYoung := after.Time.UnixMilli()-after.Summary().OldestMs < after.retentionMs()/2
+	isSuspect := isNew || !after.hasRecordsBefore(ends) || isYoung && len(after.Offsets) > 0
 	for i, p := range after.Partitions {
 		if i >= len(before.Partitions) && p.Start > 0 && (isSuspect || p.Gap > 0) && !after.IsPurged() {
 			return fmt.Errorf("%s-%d lacks the offsets 0-%d, which were deleted before a run saw them, perhaps after the chosen time",

@@ -236,6 +236,7 @@ func TestRestoreUntilATime(t *testing.T) {
 		c.run("backup --execute", 0, ``)
 
 		c.run("restore t --replace --execute --until 1999-01-01", 1, `no records before 1999.*check the time`)
+		later()
 		c.run("restore t --as ago --execute --until 1ms", 1, `repeat it with --until 2000-`)
 		c.run("restore t --execute --until "+until, 1, `--replace puts`)
 		member := c.NewClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
@@ -447,5 +448,17 @@ func TestBackupJobsWithTopicsOfTheirOwn(t *testing.T) {
 		c.run("backup status --max-age 30s", 1, `is 1m0s old`)
 		c.run("backup status t --max-age 30s", 0, ``)
 		c.run("backup status other", 1, `no complete run`)
+	})
+}
+
+func TestRestoreBeforeTheFirstRunNamesPurgedRecords(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startBackedUp(t, t.TempDir(), withTopicT())
+		c.write(c.Client, "a b")
+		until := later()
+		c.commit("app", 1) // its result of a is later than the time, and so is cut off
+		c.deleteBefore(1)
+		c.run("backup --execute", 0, ``)
+		c.run("restore t --as u --execute --until "+until, 1, `restored.*t-0 lacks the offsets 0-0`)
 	})
 }
