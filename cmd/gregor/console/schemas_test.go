@@ -54,6 +54,10 @@ func TestRecordsWithSchemas(t *testing.T) {
 	}
 	writeRecords(t, cl, "t", &kgo.Record{Value: append(serde.AppendID(nil, 999), `{"city":"Ulm"}`...)})
 	b.searched("/topics/t/records?by=json&q="+url.QueryEscape("$.city == Ulm")).has("schema 999, not decoded", "Ulm")
+	writeRecords(t, cl, "t", &kgo.Record{Value: serde.AppendID(nil, 3)}) // of secret-value
+	if _, text := b.download(list.link("All as JSON lines")); !strings.Contains(text, big) || !strings.Contains(text, `"valueError":"schema 3: `) {
+		t.Errorf("the export of a record with a forbidden id:\n%s", text)
+	}
 	b.get("/topics/t/records/0/0").click("AVRO schema " + first.GUID).has("t-value, version 1")
 	b.get("/topics/t/records/0/1").has("Not decoded: who: the data ends too early")
 	b.get("/topics/t/records/0/2").click("Hex").has("00 00 00 00 02").click("AVRO schema 2").click("t-value, version 2").has("BACKWARD")
@@ -81,5 +85,5 @@ func TestRecordsWithSchemas(t *testing.T) {
 	o.Connection.Registry.URLs = []string{broken.URL}
 	b = openWith(t, o)
 	b.searched("/topics/t/records?q=who").has("searched as stored", "HTTP 404")
-	b.get("/topics/t/records/export?q=who").is(http.StatusBadGateway)
+	b.get("/topics/t/records/export?q=who").is(http.StatusBadGateway).has("raw=on and no search: registry ")
 }

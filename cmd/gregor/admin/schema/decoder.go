@@ -17,7 +17,7 @@ const (
 	maxMisses, missPeriod = 100, time.Minute
 )
 
-var errManyMisses = fmt.Errorf("it was not looked up, because the registry lacks %d other ids of these records", maxMisses)
+var errManyMisses = fmt.Errorf("it was not looked up, because the registry lacks or refuses %d other ids of these records", maxMisses)
 
 // Part is the key or the value of a record.
 type Part int
@@ -66,6 +66,10 @@ func IsUnavailable(err error) bool {
 	return ok && e.Status != http.StatusNotFound && e.Status != http.StatusUnprocessableEntity
 }
 
+// IsOutage reports whether err keeps all records from being decoded. The refusal of one id does not: any writer can put such
+// an id into a record, so a reader that waited for it would never get to the next one.
+func IsOutage(err error) bool { return IsUnavailable(err) && Status(err) != http.StatusForbidden }
+
 // Decoder converts keys and values to JSON. Only one goroutine may use it.
 type Decoder struct {
 	// Open is called when the first schema is needed, and again after it has failed.
@@ -107,7 +111,7 @@ func (d *Decoder) Decode(ctx context.Context, topic string, part Part, data, hea
 	}
 	// A number or a UUID as a key, and any data that begins with the byte 1, often look like an id by chance.
 	byChance := header == nil && (id.IsGUID || part == Key && (len(data) == 8 || len(data) == 16))
-	if err != nil && byChance && (!IsUnavailable(err) || Status(err) == http.StatusForbidden || errors.Is(err, ErrNoRegistry)) {
+	if err != nil && byChance && (!IsOutage(err) || errors.Is(err, ErrNoRegistry)) {
 		return Decoded{}
 	} else if err != nil {
 		out.JSON, out.Err = nil, err
@@ -132,7 +136,7 @@ func (d *Decoder) schema(ctx context.Context, key lookup) (*serde.Schema, error)
 	}
 	s, size, err := d.fetch(ctx, key)
 	switch {
-	case IsUnavailable(err) && Status(err) != http.StatusForbidden:
+	case IsOutage(err):
 		d.outage, d.outageSince = err, time.Now()
 	case err != nil:
 		d.misses[key.part][key] = err
@@ -160,7 +164,7 @@ func (d *Decoder) fetch(ctx context.Context, key lookup) (_ *serde.Schema, size 
 		return nil, 0, err
 	}
 	parsed, size, err := d.registry.parse(ctx, v)
-	if err != nil && v.Type == serde.JSON && !IsUnavailable(err) { // such records can be read without their schema
+	if err != nil && v.Type == serde.JSON && !IsOutage(err) { // such records can be read without their schema
 		parsed, err = serde.Parse(serde.JSON, "true", nil)
 	}
 	return parsed, size, err

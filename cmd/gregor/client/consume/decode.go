@@ -116,7 +116,7 @@ func (f *flags) decodingFormat(plain fallibleFormat) fallibleFormat {
 func (d *decoding) part(ctx context.Context, r *kgo.Record, part schema.Part, data []byte) (schema.Decoded, error) {
 	header := part.HeaderOf(r)
 	out := d.decoder.Decode(ctx, r.Topic, part, data, header)
-	for since := time.Now(); schema.IsUnavailable(out.Err); out = d.decoder.Decode(ctx, r.Topic, part, data, header) {
+	for since := time.Now(); schema.IsOutage(out.Err); out = d.decoder.Decode(ctx, r.Topic, part, data, header) {
 		status := schema.Status(out.Err)
 		mayPass := status == 0 && d.answered || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
 		if ctx.Err() == nil && (!mayPass || time.Since(since) > d.decoder.Timeout) {

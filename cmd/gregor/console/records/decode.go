@@ -60,7 +60,7 @@ func (rd *reader) decodePart(ctx context.Context, record *batch.Record, part sch
 		}
 	}
 	d := rd.decoder.Decode(ctx, rd.topic, part, data, header)
-	if d.Err != nil && schema.IsUnavailable(d.Err) && !errors.Is(d.Err, schema.ErrNoRegistry) {
+	if schema.IsOutage(d.Err) && !errors.Is(d.Err, schema.ErrNoRegistry) {
 		rd.unavailable = d.Err
 	}
 	return d

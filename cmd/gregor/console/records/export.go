@@ -142,7 +142,8 @@ func (rd *reader) undecoded() error {
 	if rd.unavailable == nil {
 		return nil
 	}
-	return fmt.Errorf("%w. An export with raw=on and without a search needs no registry", rd.unavailable)
+	// The cause comes last, because it may end with a full stop.
+	return fmt.Errorf("the export needs the registry, unless it has raw=on and no search: %w", rd.unavailable)
 }
 
 // clientRecord shares the bytes of the record.
