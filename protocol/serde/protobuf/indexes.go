@@ -53,6 +53,13 @@ func find(level []*symbol, name string) (*symbol, []int) {
 	return nil, nil
 }
 
+// HasMessage reports whether a record of s can be the message with this full name.
+func (s *Schema) HasMessage(name string) bool { return hasMessage(s.messages(), name) }
+
+func hasMessage(level []*symbol, name string) bool {
+	return slices.ContainsFunc(level, func(y *symbol) bool { return !y.isMap && y.name == name || hasMessage(y.nested, name) })
+}
+
 func appendIndexes(dst []byte, path []int) []byte {
 	if len(path) == 1 && path[0] == 0 {
 		path = nil

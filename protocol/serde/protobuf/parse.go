@@ -40,6 +40,7 @@ type file struct {
 	messages []*symbol
 
 	hasPlaceholder map[*pb.DescriptorProto]bool
+	mapFirst       string // see Schema.MapFirst
 }
 
 func (s *Schema) addFile(path, text string) (*file, error) {

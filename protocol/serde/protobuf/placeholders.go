@@ -26,6 +26,9 @@ func (f *file) isImplied(m *pb.DescriptorProto) bool {
 func (f *file) inIndexOrder(messages []*pb.DescriptorProto) (ordered []*pb.DescriptorProto) {
 	implied := map[string]*pb.DescriptorProto{} // by the name of its placeholder
 	for _, m := range messages {
+		if f.mapFirst == "" && f.hasMapFirst(m) {
+			f.mapFirst = m.GetName()
+		}
 		m.NestedType = f.inIndexOrder(m.NestedType)
 		if f.isImplied(m) {
 			implied[m.GetName()+placeholderSuffix] = m
@@ -48,6 +51,31 @@ func (f *file) inIndexOrder(messages []*pb.DescriptorProto) (ordered []*pb.Descr
 		}
 	}
 	return ordered
+}
+
+// hasMapFirst reports whether m declares a map before a nested message, and has no placeholders. m must be as it was parsed.
+func (f *file) hasMapFirst(m *pb.DescriptorProto) (found bool) {
+	afterMap := false
+	for _, nested := range m.NestedType {
+		switch {
+		case strings.HasSuffix(nested.GetName(), placeholderSuffix):
+			return false
+		case isMapEntry(nested):
+			afterMap = afterMap || f.isImplied(nested)
+		case afterMap:
+			found = true
+		}
+	}
+	return found
+}
+
+// MapFirst returns the name of a message whose text declares a map before a nested message, or "". A writer that has
+// compiled this text, and counts the entries of maps, gives that nested message another index than readers do.
+func (s *Schema) MapFirst() string {
+	if s.descriptorName != "" {
+		return ""
+	}
+	return s.main.mapFirst
 }
 
 // placeholders says which ones a printer writes.

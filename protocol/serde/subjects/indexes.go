@@ -64,5 +64,6 @@ func (c *candidate) settleForOtherIndexes() (*Version, error) {
 		return c.otherIndexes, nil
 	}
 	return nil, Errorf(NoSchema, "Schema not found: version %d numbers its nested messages differently, so records would be misread. "+
-		"Let the serializer register its schema once, or set normalize if it writes only top-level messages.", c.otherIndexes.Number)
+		"Let the serializer register its schema once, or declare map fields after the nested messages in its file. "+
+		"With normalize the version is found, but records that are nested messages are then misread without an error.", c.otherIndexes.Number)
 }

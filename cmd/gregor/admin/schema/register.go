@@ -22,13 +22,30 @@ type Outcome struct {
 	Version    int      `json:"version,omitempty"`
 	ID         int      `json:"id,omitempty"`
 	DryRun     bool     `json:"dryRun,omitempty"`
+	Warning    string   `json:"-"`
 }
 
 // Offer checks a schema against a subject, and with `registers` adds it as the next version.
 func (r *Registry) Offer(ctx context.Context, subject string, s sr.Schema, registers bool) (Outcome, error) {
 	c := candidate{r, s, Outcome{Subject: subject}}
 	err := c.run(ctx, registers)
+	if err == nil && s.Type == sr.TypeProtobuf {
+		c.Warning = c.mapWarning(ctx)
+	}
 	return c.Outcome, err
+}
+
+// mapRisk is what a map before a nested message causes. The registry cannot tell such records from those of other writers.
+const mapRisk = "A record that is such a nested message is read as another one if Python writes it without registering its " +
+	"schema (auto.register.schemas=false, with normalize.schemas or use.latest.version): declare maps after nested messages"
+
+// mapWarning looks at the file as it is written, because a registry stores all fields before the nested messages.
+func (c *candidate) mapWarning(ctx context.Context) string {
+	parsed, err := c.registry.Parse(ctx, versionOf(sr.SubjectSchema{Subject: c.Subject, Schema: c.schema}))
+	if err != nil || parsed.Protobuf().MapFirst() == "" { // another registry may accept what gregor cannot parse
+		return ""
+	}
+	return fmt.Sprintf("the message %s declares a map before a nested message. %s", parsed.Protobuf().MapFirst(), mapRisk)
 }
 
 // candidate is a schema that should become a version of a subject.

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/sr"
 )
@@ -15,39 +16,48 @@ type Unreadable struct {
 }
 
 // Verify parses each version in the registry. That includes the soft-deleted ones, because records can still have their ids.
-func (r *Registry) Verify(ctx context.Context) (versions int, unreadable []Unreadable, _ error) {
+// The warnings name the newest version of each subject whose nested Protobuf messages could be misread.
+func (r *Registry) Verify(ctx context.Context) (versions int, unreadable []Unreadable, warnings []string, _ error) {
 	ctx = sr.WithParams(ctx, sr.ShowDeleted)
 	subjects, err := r.Subjects(ctx)
 	if err != nil {
-		return 0, nil, err
+		return 0, nil, nil, err
 	}
 	for _, subject := range subjects {
 		numbers, err := r.Numbers(ctx, subject)
 		if IsUnavailable(err) { // otherwise the subject was deleted meanwhile
-			return versions, unreadable, err
+			return versions, unreadable, warnings, err
 		}
+		var warning string
 		for _, number := range numbers {
+			var mapFirst string
 			v, err := r.Version(ctx, subject, number)
 			if err == nil {
-				err = r.compile(ctx, v)
+				mapFirst, err = r.compile(ctx, v)
 			}
 			if IsUnavailable(err) {
-				return versions, unreadable, err
+				return versions, unreadable, warnings, err
 			}
 			versions++
 			if err != nil {
 				unreadable = append(unreadable, Unreadable{subject, number, v.ID, err.Error()})
+			} else if mapFirst != "" {
+				warning = fmt.Sprintf("%s, version %d: the message %s has a map and nested messages, and the registry does not keep "+
+					"their order. Check whether the writers' file has the map first. %s", subject, number, mapFirst, mapRisk)
 			}
 		}
+		if warning != "" {
+			warnings = append(warnings, warning)
+		}
 	}
-	return versions, unreadable, nil
+	return versions, unreadable, warnings, nil
 }
 
-// compile returns why the records of a version cannot be validated, or nil.
-func (r *Registry) compile(ctx context.Context, v Version) error {
+// compile returns why the records of a version cannot be validated, or nil, and the MapFirst of a Protobuf schema.
+func (r *Registry) compile(ctx context.Context, v Version) (mapFirst string, _ error) {
 	parsed, err := r.Parse(ctx, v)
 	if err != nil || parsed.Protobuf() == nil {
-		return err
+		return "", err
 	}
-	return parsed.Protobuf().Compile()
+	return parsed.Protobuf().MapFirst(), parsed.Protobuf().Compile()
 }

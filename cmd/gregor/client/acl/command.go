@@ -83,7 +83,7 @@ has no write, and a transactional id no read.`,
 				for i := range entries {
 					warnings = append(warnings, misleadingName(&entries[i]))
 				}
-				warn(cmd, slices.Compact(warnings))
+				command.Warn(cmd, slices.Compact(warnings)...)
 				if command.DryRun(cmd) {
 					return acl.PlanAdd(ctx, cl, entries)
 				}
@@ -149,15 +149,6 @@ func removalFilters(r *resources, permission, principal string, operations []str
 		}
 	}
 	return out, nil
-}
-
-// warn prints the warnings that are not empty.
-func warn(cmd *cobra.Command, warnings []string) {
-	for _, warning := range warnings {
-		if warning != "" {
-			fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning:", human.Text(warning))
-		}
-	}
 }
 
 func printCount(cmd *cobra.Command, done string) func(io.Writer, []acl.Entry) {

@@ -50,7 +50,7 @@ allow.everyone.if.no.acl.found=true opens the resource to everybody.`,
 						warnings = []string{fmt.Sprintf("no entry applies to %s %s, so only super users may use it, or everybody with "+
 							"allow.everyone.if.no.acl.found=true", asWord(one.Type.String()), one.Name)}
 					}
-					warn(cmd, warnings)
+					command.Warn(cmd, warnings...)
 					all = append(all, found...)
 				}
 				return all, nil

@@ -48,6 +48,7 @@ func withFile(o *client.Options, registers bool, cmd *cobra.Command) *cobra.Comm
 			dryRun := registers && command.DryRun(cmd)
 			c, err := r.Offer(ctx, args[0], s, registers && !dryRun)
 			c.DryRun = dryRun
+			command.Warn(cmd, c.Warning)
 			if err == nil && !c.Compatible {
 				return []schema.Outcome{c}, fmt.Errorf("%s is not compatible with %s", args[1], args[0])
 			}

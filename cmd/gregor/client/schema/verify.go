@@ -22,7 +22,9 @@ func verifyCommand(o *client.Options) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var versions int
 			return show(cmd, o, func(ctx context.Context, r *schema.Registry) (list []schema.Unreadable, err error) {
-				versions, list, err = r.Verify(ctx)
+				var warnings []string
+				versions, list, warnings, err = r.Verify(ctx)
+				command.Warn(cmd, warnings...)
 				if err == nil && len(list) > 0 {
 					err = fmt.Errorf("%d of %s cannot be parsed", len(list), human.Count(versions, "version", "versions"))
 				}
