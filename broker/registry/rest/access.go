@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/controller/authz"
+	"github.com/gregorbroker/gregor/protocol/serde"
 	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 )
 
@@ -26,8 +27,47 @@ func topicOf(subject string) string {
 	return strings.TrimSuffix(subject, "-key")
 }
 
+// topicToRead is topicOf for a client that only reads. It may also use its permission on TOPIC for a subject TOPIC-RECORD,
+// as TopicRecordNameStrategy names them, unless an entry denies it the subject's own name.
+func (c *call) topicToRead(subject string) string {
+	own := topicOf(subject)
+	// RECORD has no hyphen, so that no subject of the topic orders-eu can pass for one of orders.
+	hyphen := strings.LastIndexByte(subject, '-')
+	if own != subject || hyphen < 0 {
+		return own
+	}
+	if allowed, by := c.rules.Decide(&c.client, opDescribe, kmsg.ACLResourceTypeTopic, own); allowed || by != nil {
+		return own
+	}
+	// It takes an entry: allow.everyone.if.no.acl.found must not open a subject that has ACLs.
+	topic, record := subject[:hyphen], subject[hyphen+1:]
+	if allowed, by := c.rules.Decide(&c.client, opDescribe, kmsg.ACLResourceTypeTopic, topic); allowed && by != nil && c.defines(subject, record) {
+		return topic
+	}
+	return own
+}
+
+// defines reports whether the newest version of a subject is a record, or has a message, with this full name.
+func (c *call) defines(subject, record string) bool {
+	newest, err := c.state.Version(subject, subjects.Latest, subjects.WithDeleted)
+	if err != nil || record == "" {
+		return false
+	}
+	parsed, err := c.state.Parse(c.parser, subject, &newest.Schema)
+	if err != nil {
+		if subjects.CodeOf(err) == subjects.TimedOut {
+			c.undecided = err
+		}
+		return false
+	}
+	if file := parsed.Protobuf(); file != nil {
+		return file.HasMessage(record)
+	}
+	return parsed.RecordName(serde.Payload{}) == record
+}
+
 func (c *call) mayRead(subject string) bool {
-	return c.rules.Allows(&c.client, opDescribe, kmsg.ACLResourceTypeTopic, topicOf(subject))
+	return c.rules.Allows(&c.client, opDescribe, kmsg.ACLResourceTypeTopic, c.topicToRead(subject))
 }
 
 // followsReference reports whether a request reads a version that a readable schema references, directly or not.
@@ -63,6 +103,8 @@ func (c *call) require(op kmsg.ACLOperation, scope string) error {
 			return nil
 		}
 		kind, name = kmsg.ACLResourceTypeCluster, authz.ClusterName
+	} else if op == opDescribe {
+		name = c.topicToRead(scope)
 	}
 	allowed, by := c.rules.Decide(&c.client, op, kind, name)
 	if allowed {

@@ -56,26 +56,32 @@ func (c *call) formatted(v *subjects.Version, err error) (schemaReply, error) {
 	return reply, nil
 }
 
-// listed iterates over the readable versions that the parameters select, or over the newest one of each subject.
-func (c *call) listed(newestOnly bool) iter.Seq[*subjects.Version] {
+// listed returns the readable versions that the parameters select, or the newest one of each subject.
+// It must not be called while a page is written, because mayRead needs the parser of the decision.
+func (c *call) listed(newestOnly bool) []*subjects.Version {
 	prefix, f := c.qualify(cmp.Or(c.query.Get("subjectPrefix"), c.context, ":*:")), c.filter()
-	return func(yield func(*subjects.Version) bool) {
-		for v := range c.state.WithPrefix(prefix, f) {
-			if newestOnly {
-				if newest, _ := c.state.Version(v.Subject, subjects.Latest, f); newest != v {
-					continue
-				}
-			}
-			if c.mayRead(v.Subject) && !yield(v) {
-				return
+	var readable []*subjects.Version
+	subject, allowed := "", false
+	for v := range c.state.WithPrefix(prefix, f) {
+		if newestOnly {
+			if newest, _ := c.state.Version(v.Subject, subjects.Latest, f); newest != v {
+				continue
 			}
 		}
+		if v.Subject != subject {
+			subject, allowed = v.Subject, c.mayRead(v.Subject)
+		}
+		if allowed {
+			readable = append(readable, v)
+		}
 	}
+	return readable
 }
 
 func listSchemas(c *call) (any, error) {
+	versions := c.listed(c.flag("latestOnly"))
 	return page(c, func(yield func(schemaReply) bool) {
-		c.listed(c.flag("latestOnly"))(func(v *subjects.Version) bool { return yield(replyOf(v)) })
+		slices.Values(versions)(func(v *subjects.Version) bool { return yield(replyOf(v)) })
 	})
 }
 
@@ -121,7 +127,10 @@ func (c *call) holders(limit int) (readable []*subjects.Version, _ error) {
 		return nil, c.errNoSchema()
 	}
 	_ = c.require(opDescribe, hidden.Subject) // for the audit log; the client must not learn the subject
-	return nil, subjects.Errorf(subjects.Forbidden, "%s may read no subject that has this schema: allow DESCRIBE on its topic.", c.client.Principal)
+	return nil, subjects.Errorf(subjects.Forbidden, "%s may read no subject that has this schema. "+
+		"'gregor schema get --id %s -o json' shows the subject to an administrator. For TOPIC-value, TOPIC-key or TOPIC-RECORD, "+
+		"allow DESCRIBE on the topic TOPIC; for any other, such as a record's name, on a topic with the name of the subject.",
+		c.client.Principal, c.path["ID"]+c.path["GUID"])
 }
 
 func (c *call) holder() (*subjects.Version, error) {

@@ -2,6 +2,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -77,6 +78,8 @@ type decision struct {
 	state   *subjects.State
 	parser  subjects.Parser
 	subject string // in its stored form
+	// undecided is why a permission could not be checked. The client must try again, and not take that for a refusal.
+	undecided error
 
 	reply   any
 	records []subjects.Record
@@ -165,11 +168,11 @@ func (c *call) decide(r *route, state *subjects.State) (err error) {
 	}
 	if r.operation != byHandler && !c.followsReference(r) {
 		if err := c.require(r.operation, c.subject); err != nil {
-			return err
+			return cmp.Or(c.undecided, err)
 		}
 	}
 	c.reply, err = r.handle(c)
-	return err
+	return cmp.Or(c.undecided, err)
 }
 
 // change stores the records of a decision.

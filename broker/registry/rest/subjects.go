@@ -12,8 +12,9 @@ import (
 
 func listSubjects(c *call) (any, error) {
 	deletedOnly := c.filter() == subjects.OnlyDeleted
+	newest := c.listed(true)
 	return page(c, func(yield func(string) bool) {
-		for v := range c.listed(true) {
+		for _, v := range newest {
 			if deletedOnly {
 				if live, _ := c.state.Version(v.Subject, subjects.Latest, subjects.Live); live != nil {
 					continue
