@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"go.uber.org/zap"
 
@@ -36,7 +38,7 @@ func ForNode(v *configs.Values, advertised []configs.Endpoint, log *zap.Logger) 
 	s = &Server{address: address, setting: key.Name(), options: Options{
 		Connection: dial.Connection{Dialer: &conn.Dialer{Security: new(conn.Security), Timeout: dial.Timeout}},
 		Logins:     usesSASL(e), AllowAnonymous: v.Bool(prop.GregorConsoleAllowAnonymous), AllowedHosts: v.List(prop.GregorConsoleAllowedHosts),
-		ClusterName: v.String(prop.GregorConsoleClusterName),
+		ClusterName: asUTF8(v.String(prop.GregorConsoleClusterName)),
 		ReadOnly:    v.Bool(prop.GregorConsoleReadOnly), HideRecords: v.Bool(prop.GregorConsoleHideRecords), Log: log,
 	}}
 	if err := checkHosts(s.options.AllowedHosts); err != nil {
@@ -187,4 +189,20 @@ func (s *Server) loadTrust(v *configs.Values, e configs.Endpoint) error {
 		return c
 	}
 	return err
+}
+
+// asUTF8 repairs a text of a file in UTF-8, which a node reads as ISO-8859-1 like Kafka. Other texts stay as they are:
+// hardly any that is meant as ISO-8859-1 is also valid UTF-8.
+func asUTF8(text string) string {
+	var raw []byte
+	for _, r := range text {
+		if r > unicode.MaxLatin1 {
+			return text
+		}
+		raw = append(raw, byte(r))
+	}
+	if !utf8.Valid(raw) {
+		return text
+	}
+	return string(raw)
 }

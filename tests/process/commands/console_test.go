@@ -382,3 +382,11 @@ func TestConsoleOfADevelopmentNode(t *testing.T) {
 		}
 	}
 }
+
+func TestConsoleOfANodeShowsItsNameInEachSpelling(t *testing.T) {
+	t.Parallel()
+	for written, want := range map[string]string{"Köln Città": "Köln Città", "K\xf6ln": "Köln", `K\u00f6ln \u6771`: "Köln 東"} {
+		b := rig.StartBroker(t, "gregor.console.listener=127.0.0.1:0", "gregor.console.cluster.name="+written)
+		newConsoleTab(t, awaitConsole(b.Program), nil).expect("<title>Topics · "+want+" · gregor</title>", "/topics")
+	}
+}
