@@ -15,9 +15,11 @@ func TestWithCures(t *testing.T) {
 		err     error
 		want    string
 	}{
-		{"share delete", fmt.Errorf("group g: %w", kerr.GroupAuthorizationFailed), "group g: GROUP_AUTHORIZATION_FAILED: the user needs DELETE, ALTER_CONFIGS on the group; " +
+		{"share delete", fmt.Errorf("group g: %w", kerr.GroupAuthorizationFailed), "group g: GROUP_AUTHORIZATION_FAILED: the user needs DELETE, ALTER_CONFIGS on the group " +
+			"(a DENY wins, and 'gregor acl who --group GROUP' shows it); " +
 			"an administrator grants that with 'gregor acl allow User:NAME delete alter-configs --group GROUP'"},
-		{"user create", kerr.ClusterAuthorizationFailed, "CLUSTER_AUTHORIZATION_FAILED: the user needs ALTER on the cluster; " +
+		{"user create", kerr.ClusterAuthorizationFailed, "CLUSTER_AUTHORIZATION_FAILED: the user needs ALTER on the cluster " +
+			"(a DENY wins, and 'gregor acl who --cluster' shows it); " +
 			"an administrator grants that with 'gregor acl allow User:NAME alter --cluster'"},
 		{"quota list", kerr.TopicAuthorizationFailed, "TOPIC_AUTHORIZATION_FAILED: the user lacks a permission on the topic; 'gregor acl list --topic TOPIC' shows its ACLs"},
 		{"consume", errors.Join(fmt.Errorf("t-0: %v", kerr.LeaderNotAvailable), fmt.Errorf("t-1: %w", context.Canceled)),

@@ -84,6 +84,7 @@ func grantCure(operations, resource, flag string) string {
 	if operations == "" {
 		return fmt.Sprintf("the user lacks a permission on the %s; 'gregor acl list %s' shows its ACLs", resource, flag)
 	}
-	return fmt.Sprintf("the user needs %s on the %s; an administrator grants that with 'gregor acl allow User:NAME %s %s'",
-		strings.ToUpper(strings.NewReplacer(" ", ", ", "-", "_").Replace(operations)), resource, operations, flag)
+	return fmt.Sprintf("the user needs %s on the %s (a DENY wins, and 'gregor acl who %s' shows it); "+
+		"an administrator grants that with 'gregor acl allow User:NAME %s %s'",
+		strings.ToUpper(strings.NewReplacer(" ", ", ", "-", "_").Replace(operations)), resource, flag, operations, flag)
 }

@@ -62,6 +62,10 @@ func TestOneACLCommandTakesSeveralResources(t *testing.T) {
 	p.run("acl deny User:ann read --topic orders --group g"+root).want(0, `^2 entries added\n$`, `^Cluster .*\n$`)
 	p.awaitOutput("acl list --principal User:ann"+root, "DENY", 2)
 	p.run("acl who --topic orders --group g"+root).want(0, `\nTOPIC +orders +User:ann +\* +WRITE,DESCRIBE +READ +orders\nGROUP +g +User:ann +\* +DESCRIBE +READ +g\n`, `^$`)
+	p.run("acl deny User:ann describe --topic more"+root).want(0, ``, ``)
+	p.awaitOutput("acl list --principal User:ann"+root, "DENY", 3)
+	p.run("acl who --topic more"+root).want(0, ` READ,WRITE +DESCRIBE `, `^gregor: warning: User:ann is denied DESCRIBE on more, .*\n$`)
+	p.run("acl remove User:ann describe --permission deny --topic more"+root).want(0, ``, ``)
 	p.run("acl remove User:ann read --permission deny"+resources+root).want(0, `^2 entries removed\n$`, ``)
 	p.run("acl remove User:ann"+resources+root).want(0, `^6 entries removed\n$`, ``)
 	p.awaitOutput("acl list"+root, "User:ann", 0)
@@ -182,7 +186,7 @@ func TestWhoAgreesWithTheAuthorizer(t *testing.T) {
 	admin.AwaitTopic(t.Context(), cl, topics[len(topics)-1]) // the broker then has the entries too
 
 	rows := map[string][]acl.Access{}
-	for text := range strings.Lines(runProgram(t, nil, nil, strings.Fields(line)...).want(0, ``, `^$`).stdout) {
+	for text := range strings.Lines(runProgram(t, nil, nil, strings.Fields(line)...).want(0, ``, `^(gregor: warning: .* is denied DESCRIBE on .*\n)*$`).stdout) {
 		var a acl.Access
 		rig.Must(t, json.Unmarshal([]byte(text), &a))
 		rows[a.Name] = append(rows[a.Name], a)

@@ -124,3 +124,12 @@ func TestLagCountsPartitionsWithoutAnOffset(t *testing.T) {
 	p.run("group describe g").want(0, ` 6\n\nTOPIC.*\nt +0 +1 +2 +1 +-\nt +1 +- +5 +5 +-\n$`, `^$`)
 	p.run("kafka-consumer-groups.sh --describe --group g").want(0, `CLIENT-ID *\ng +t +0 +1 +2 +1 [- ]*\n*$`, ``)
 }
+
+func TestJSONFilterNamesTheMissingDecode(t *testing.T) {
+	t.Parallel()
+	p := startProxied(t, rig.Options{Nodes: 1, Topics: []rig.Topic{{Name: "avro", Partitions: 1}, {Name: "plain", Partitions: 1}}})
+	p.runWithInput("\x00\x00\x00\x00\x01\x02\n\x00\x00\x00\x00\x01\x04\n", "produce avro").want(0, ``, ``)
+	p.runWithInput(`{"n":2}`, "produce plain").want(0, ``, ``)
+	p.run("consume avro --filter $.n==1 --filter-as json").want(0, `^$`, `^gregor: the record at offset 0 .* add --decode [^\n]*\n$`)
+	p.run("consume plain --filter $.n==1 --filter-as json").want(0, `^$`, `^$`)
+}

@@ -35,8 +35,8 @@ type Access struct {
 }
 
 // Who returns the access of each principal that an entry for the resource names, sorted. The brokers' own rules decide it.
-// It also returns a warning for the entries that match no client. Brokers reveal neither super.users nor
-// allow.everyone.if.no.acl.found, so the result does not include them.
+// It also returns a warning for the entries that match no client, or that a DENY makes useless. Brokers reveal neither
+// super.users nor allow.everyone.if.no.acl.found, so the result does not include them.
 func Who(ctx context.Context, cl *kgo.Client, r Resource) (out []Access, warnings []string, _ error) {
 	f := AnyEntry()
 	f.ResourceType, f.ResourceName, f.ResourcePatternType = r.Type, &r.Name, kmsg.ACLResourcePatternTypeMatch
@@ -60,10 +60,28 @@ func Who(ctx context.Context, cl *kgo.Client, r Resource) (out []Access, warning
 			applying = append(applying, byPrincipal[anyGroup]...)
 		}
 		for _, host := range hostsOf(applying) {
-			out = append(out, decide(r, who, host, applying))
+			a := decide(r, who, host, applying)
+			out = append(out, a)
+			if a.lacksDescribe() {
+				warnings = append(warnings, fmt.Sprintf("%s is denied DESCRIBE on %s, which clients need to consume or produce, "+
+					"so its READ or WRITE is of no use", who+fromHost(host), r.Name))
+			}
 		}
 	}
 	return out, slices.Compact(slices.Sorted(slices.Values(warnings))), nil
+}
+
+// lacksDescribe reports whether READ or WRITE is of no use, because a client first asks for the leader or the coordinator.
+func (a Access) lacksDescribe() bool {
+	allows := func(op kmsg.ACLOperation) bool { return slices.Contains(a.Allowed, op.String()) }
+	return slices.Contains(a.Denied, kmsg.ACLOperationDescribe.String()) && (allows(kmsg.ACLOperationRead) || allows(kmsg.ACLOperationWrite))
+}
+
+func fromHost(host string) string {
+	if host == anyHost {
+		return ""
+	}
+	return " from " + host
 }
 
 func hostsOf(entries []Entry) (hosts []string) {

@@ -1,14 +1,17 @@
 package consume
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/filter"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/serde"
 )
 
 // parseFilter sets f.filter.
@@ -21,6 +24,16 @@ func (f *flags) parseFilter(cmd *cobra.Command) (err error) {
 		return human.Usage("--filter: %v", err)
 	}
 	return nil
+}
+
+// searchesEncoded reports whether the filter is meant for a part of r that has a schema id, and no JSON object after it.
+func (f *flags) searchesEncoded(r *kgo.Record) bool {
+	part, data := schema.Value, r.Value
+	if f.queryIn == "key" {
+		part, data = schema.Key, r.Key
+	}
+	_, _, err := serde.Unframe(data, part.HeaderOf(r))
+	return data != nil && err == nil && !bytes.HasPrefix(filter.Document(data), []byte("{"))
 }
 
 // selector applies a filter to the records of the client library.

@@ -28,10 +28,16 @@ func (f *flags) newOutput(out io.Writer) *Output {
 // filteringFormat returns a format that filters the records as they are stored.
 func (f *flags) filteringFormat(plain fallibleFormat) fallibleFormat {
 	s := selector{filter: f.filter}
+	mayNeedDecode := f.queryAs == "json" && f.queryIn != "headers" // until a record matches, or the user is told
 	return func(ctx context.Context, line *bytes.Buffer, r *kgo.Record) error {
 		if selected, err := s.selects(ctx, r.Key, r.Value, r.Headers); !selected {
+			if mayNeedDecode && f.searchesEncoded(r) {
+				mayNeedDecode = false
+				command.Notice("the record at offset %d of %s/%d has a schema id: add --decode to search such records as JSON", r.Offset, r.Topic, r.Partition)
+			}
 			return err
 		}
+		mayNeedDecode = false
 		return plain(ctx, line, r)
 	}
 }

@@ -224,7 +224,8 @@ func (o Outcome) asError(topic string) error {
 func WithMissingACL(err error, topic string) error {
 	for _, code := range []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed} {
 		if errors.Is(err, code) {
-			return fmt.Errorf("%s: the user needs WRITE on the topic; 'gregor acl allow User:NAME write --topic %s' grants it", code.Message, topic)
+			return fmt.Errorf("%s: the user needs WRITE on the topic; 'gregor acl allow User:NAME write --topic %s' grants it. "+
+				"A DENY wins, and 'gregor acl who --topic %[2]s' shows it", code.Message, topic)
 		}
 	}
 	return err
