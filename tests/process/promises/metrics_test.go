@@ -267,6 +267,9 @@ func (c *cluster) validateBatch(t *testing.T) {
 	defer client.Close()
 	_, err = kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, map[string]*string{"confluent.value.schema.validation": new("true")}, "validated")
 	check(t, err)
+	t.Cleanup(func() { // doctor reports such a topic in a cluster without a registry
+		run(t, "config", "unset", "topic", "validated", "confluent.value.schema.validation", "-b", c.broker.Addr())
+	})
 	check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "validated"}).FirstErr())
 }
 
