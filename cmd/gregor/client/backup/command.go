@@ -4,7 +4,7 @@
 //	describe   reads everything but the records from the cluster
 //	groups     reads the offsets and settings of groups and queues
 //	copy       copies the topics, several at a time
-//	share      copies some partitions of a topic into packs
+//	portion    copies some partitions of a topic into packs
 //	renew      decides when a topic is copied whole again
 //	place      what the subcommands share
 //	list, status, verify, prune   the subcommands, which need no cluster

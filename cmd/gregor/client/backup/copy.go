@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// A share fills one pack while its previous one is uploaded. The packs bound the memory for records.
-	parallelShares, packsInMemory = 6, 8
+	// A portion fills one pack while its previous one is uploaded. The packs bound the memory for records.
+	parallelPortions, packsInMemory = 6, 8
 	// assumedRecordBytes is for a topic of which nothing has been copied yet.
 	assumedRecordBytes = 4096
 )
@@ -93,7 +93,7 @@ func (j *job) continueTopics(ctx context.Context, topics []*topicCopy) error {
 	for _, t := range topics {
 		j.resume(t)
 	}
-	if err := j.copyShares(ctx, topics); err != nil {
+	if err := j.copyPortions(ctx, topics); err != nil {
 		return err
 	}
 	return j.renew(ctx, topics)
@@ -139,13 +139,13 @@ func (j *job) noteRestart(t *topicCopy, partition int32, start int64, cause erro
 	}
 }
 
-// copyShares copies some topics up to the ends of their cursors. Those whose records are soon deleted are first.
-func (j *job) copyShares(ctx context.Context, topics []*topicCopy) error {
+// copyPortions copies some topics up to the ends of their cursors. Those whose records are soon deleted are first.
+func (j *job) copyPortions(ctx context.Context, topics []*topicCopy) error {
 	dialer, err := j.Dialer()
 	if err != nil {
 		return err
 	}
-	var urgent, others []*share
+	var urgent, others []*portion
 	for _, t := range topics {
 		if t.isUrgent || t.IsPurged() {
 			urgent = append(urgent, j.divide(t)...)
@@ -153,20 +153,20 @@ func (j *job) copyShares(ctx context.Context, topics []*topicCopy) error {
 			others = append(others, j.divide(t)...)
 		}
 	}
-	shares := append(urgent, others...)
+	portions := append(urgent, others...)
 	var next atomic.Int64
-	parallel.For(parallelShares, min(parallelShares, len(shares)), func(int) {
+	parallel.For(parallelPortions, min(parallelPortions, len(portions)), func(int) {
 		reader := copying.NewReader(j.cl, dialer, &j.waits)
 		defer reader.Close()
-		for i := int(next.Add(1)); i <= len(shares) && ctx.Err() == nil; i = int(next.Add(1)) {
-			shares[i-1].copy(ctx, reader)
+		for i := int(next.Add(1)); i <= len(portions) && ctx.Err() == nil; i = int(next.Add(1)) {
+			portions[i-1].copy(ctx, reader)
 		}
 	})
 	return ctx.Err()
 }
 
-// divide gives a topic one share, and so one pack, unless its new records fill more.
-func (j *job) divide(t *topicCopy) []*share {
+// divide gives a topic one portion, and so one pack, unless its new records fill more.
+func (j *job) divide(t *topicCopy) []*portion {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	recordBytes, newRecords := int64(assumedRecordBytes), int64(0)
@@ -176,15 +176,15 @@ func (j *job) divide(t *topicCopy) []*share {
 	for i, c := range t.cursors {
 		newRecords += max(c.End-t.Partitions[i].End, 0)
 	}
-	packs := int(min(float64(newRecords)*float64(recordBytes)/backup.PackBytes+1, parallelShares))
-	shares := make([]*share, min(packs, len(t.cursors)))
-	for i := range shares {
-		shares[i] = &share{job: j, topic: t, at: map[int32]*backup.Partition{}}
+	packs := int(min(float64(newRecords)*float64(recordBytes)/backup.PackBytes+1, parallelPortions))
+	portions := make([]*portion, min(packs, len(t.cursors)))
+	for i := range portions {
+		portions[i] = &portion{job: j, topic: t, at: map[int32]*backup.Partition{}}
 	}
 	for i, c := range t.cursors {
-		s := shares[i%len(shares)]
+		s := portions[i%len(portions)]
 		s.cursors = append(s.cursors, c)
 		s.position(c, t.Partitions[i], t.starts[i])
 	}
-	return shares
+	return portions
 }

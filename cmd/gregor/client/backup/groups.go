@@ -127,7 +127,7 @@ const carriedEpoch = -2
 
 // rewindDiverged moves back the offsets of groups that have read records which the log has dropped since (KIP-320). Their
 // consumers cannot do that after a restore, because the topic has new leader epochs.
-func (s *share) rewindDiverged(ctx context.Context, partition int32) error {
+func (s *portion) rewindDiverged(ctx context.Context, partition int32) error {
 	t, at, ends := s.topic, s.at[partition], map[int32]int64{}
 	first, _ := slices.BinarySearchFunc(t.Offsets, partition, func(o backup.Offset, p int32) int { return cmp.Compare(o.Partition, p) })
 	for i := first; i < len(t.Offsets) && t.Offsets[i].Partition == partition; i++ {

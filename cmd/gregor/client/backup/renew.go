@@ -50,7 +50,7 @@ func (j *job) renew(ctx context.Context, topics []*topicCopy) error {
 			renewed = append(renewed, t)
 		}
 	}
-	if err := j.copyShares(ctx, renewed); err != nil {
+	if err := j.copyPortions(ctx, renewed); err != nil {
 		return err
 	}
 	for _, t := range renewed {

@@ -23,8 +23,8 @@ const maxAttempts = 5
 
 var errTombstones = errors.New("compaction may have removed tombstones since the last run")
 
-// share is some partitions of a topic, which one goroutine copies into packs of its own.
-type share struct {
+// portion is some partitions of a topic, which one goroutine copies into packs of its own.
+type portion struct {
 	*job
 	topic   *topicCopy
 	cursors []*copying.Cursor
@@ -36,7 +36,7 @@ type share struct {
 }
 
 // position lets a cursor continue a saved partition, in a log that has some start.
-func (s *share) position(c *copying.Cursor, p backup.Partition, logStart int64) {
+func (s *portion) position(c *copying.Cursor, p backup.Partition, logStart int64) {
 	s.at[c.Partition] = &p
 	c.Next, c.LastEpoch, c.LastCRC = p.End, p.LastEpoch, p.LastCRC
 	if logStart >= p.End {
@@ -45,7 +45,7 @@ func (s *share) position(c *copying.Cursor, p backup.Partition, logStart int64) 
 	c.Compare = c.HasLast()
 }
 
-func (s *share) copy(ctx context.Context, reader *copying.Reader) {
+func (s *portion) copy(ctx context.Context, reader *copying.Reader) {
 	reader.Waiting = func(c *copying.Cursor, transactionStart int64) {
 		s.notice("%s-%d: waiting for the end of the transaction at offset %d.", s.topic.Name, c.Partition, transactionStart)
 	}
@@ -65,14 +65,14 @@ func (s *share) copy(ctx context.Context, reader *copying.Reader) {
 	}
 }
 
-func (s *share) needsNewStart(c *copying.Cursor) bool {
+func (s *portion) needsNewStart(c *copying.Cursor) bool {
 	// A leader change can bring back records that the former leader has deleted.
 	startsEarlier := c.Err == nil && s.topic.starts[c.Partition] < s.at[c.Partition].Start-s.at[c.Partition].Gap
 	return startsEarlier || errors.Is(c.Err, copying.ErrDiverged) || errors.Is(c.Err, kerr.OffsetOutOfRange)
 }
 
 // startAgain finds out why partitions cannot be continued, and moves their cursors.
-func (s *share) startAgain(ctx context.Context, cursors []*copying.Cursor) {
+func (s *portion) startAgain(ctx context.Context, cursors []*copying.Cursor) {
 	causes := map[*copying.Cursor]error{}
 	for _, c := range cursors {
 		causes[c], c.Err = c.Err, nil
@@ -99,7 +99,7 @@ func (s *share) startAgain(ctx context.Context, cursors []*copying.Cursor) {
 	}
 }
 
-func (s *share) restart(c *copying.Cursor, start int64, cause error) {
+func (s *portion) restart(c *copying.Cursor, start int64, cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.topic
@@ -114,7 +114,7 @@ func (s *share) restart(c *copying.Cursor, start int64, cause error) {
 }
 
 // end records the result of a partition.
-func (s *share) end(ctx context.Context, c *copying.Cursor) {
+func (s *portion) end(ctx context.Context, c *copying.Cursor) {
 	reachedEnd := c.Err == nil
 	if reachedEnd {
 		c.Err = s.rewindDiverged(ctx, c.Partition)
@@ -131,7 +131,7 @@ func (s *share) end(ctx context.Context, c *copying.Cursor) {
 	}
 }
 
-func (s *share) add(ctx context.Context, c *copying.Cursor, f copying.Fetched) error {
+func (s *portion) add(ctx context.Context, c *copying.Cursor, f copying.Fetched) error {
 	at := s.at[c.Partition]
 	if f.Compacted > 0 {
 		if s.mayHaveMissedTombstones(at) {
@@ -160,13 +160,13 @@ func (s *share) add(ctx context.Context, c *copying.Cursor, f copying.Fetched) e
 
 // mayHaveMissedTombstones reports whether an earlier round has saved records so long ago that the tombstones of their keys
 // may have come and gone. Half of the time leaves room for clocks that differ.
-func (s *share) mayHaveMissedTombstones(at *backup.Partition) bool {
+func (s *portion) mayHaveMissedTombstones(at *backup.Partition) bool {
 	ms, _ := strconv.ParseInt(s.topic.Setting(prop.DeleteRetentionMs.Name()), 10, 64)
 	return at.Since.Before(s.roundTime) && time.Since(at.Since).Milliseconds() >= ms/2
 }
 
 // flush starts the upload of the pack, after the previous one has ended.
-func (s *share) flush(ctx context.Context) {
+func (s *portion) flush(ctx context.Context) {
 	if s.pack == nil {
 		return
 	}
