@@ -243,7 +243,11 @@ func (s *Store) selectUntil(ctx context.Context, sp *span, at time.Time, hasEarl
 	before = cmp.Or(before, &Topic{})
 	selected := join(before, after, ends, !sp.byTimestamps)
 	selected.Run, selected.EndsEarly = sp.run, !after.Time.IsZero() && after.Time.Before(at) && !sp.isCutShort
-	selected.Doubt = errors.Join(selected.Doubt, doubtAboutStarts(before, after, ends, hasEarlierRun))
+	earlier, first := before, after
+	if sp.byTimestamps { // no run is before the time
+		earlier, first = &Topic{}, before
+	}
+	selected.Doubt = errors.Join(selected.Doubt, doubtAboutStarts(earlier, first, ends, hasEarlierRun))
 	if sp.isCutShort {
 		selected.Doubt = errors.Join(selected.Doubt, sp.doubtAboutEnds(ends))
 	}
