@@ -64,7 +64,7 @@ var changes = []change{
 	{acts, "quota set --user ann producer_byte_rate=1MB"},
 	{acts, "quota unset --user ann"},
 	{acts, "schema register s $DIR/s.avsc"},
-	{acts, "schema compatibility s --set FULL"},
+	{asks, "schema compatibility s --set FULL"},
 	{asks, "schema delete s"},
 	{acts, "share create idle jobs --max-age 7d"},
 	{asks, "share reset idle --to earliest"},

@@ -37,7 +37,9 @@ func loginFlag(t *testing.T, mechanism, module, user string) string {
 func startWithLimitedUser(t *testing.T) (_ *proxied, root, ann string) {
 	p := startProxied(t, rig.Options{Nodes: 3, Topics: []rig.Topic{{Name: "orders", Partitions: 3}},
 		Users: []rig.User{{Name: "root", Password: "root-secret", Super: true}, {Name: "ann", Password: "ann-secret"}},
-		ACLs:  []rig.ACL{{User: "nobody", Operation: "Read", Resource: "Topic", Name: "unused"}}})
+		ACLs:  []rig.ACL{{User: "nobody", Operation: "Read", Resource: "Topic", Name: "unused"}},
+		// Otherwise a restarted broker may lead again before a test has seen that an election is possible.
+		Properties: map[string]string{"auto.leader.rebalance.enable": "false"}})
 	return p, loginFlag(t, "SCRAM-SHA-256", rig.ScramModule, "root"), loginFlag(t, "SCRAM-SHA-256", rig.ScramModule, "ann")
 }
 
