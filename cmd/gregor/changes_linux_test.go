@@ -38,6 +38,9 @@ func TestDryRunsChangeNothing(t *testing.T) {
 			if c.line == "cluster moves --cancel" {
 				s.beginEndlessMove()
 			}
+			if c.line == "cluster elect-leaders" {
+				s.preferAFollower()
+			}
 			if c.line != "quorum add 5" { // WaitInSync waits until all controllers vote
 				s.Must(s.WaitInSync(s.Ctx))
 			}
@@ -93,7 +96,7 @@ func newChangeSite(t *testing.T, dir string) changeSite {
 		"default.replication.factor": "1", "min.insync.replicas": "1", "offsets.topic.replication.factor": "1",
 		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
 		"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
-		"controller.quorum.auto.join.enable": "false",
+		"controller.quorum.auto.join.enable": "false", "auto.leader.rebalance.enable": "false",
 	}}), map[string]string{"DIR": dir}}
 	s.Must(os.WriteFile(filepath.Join(dir, "s.avsc"), []byte(orderSchema), 0o600))
 	s.CreateTopic("jobs", nil, []int32{1})
@@ -116,6 +119,16 @@ func newChangeSite(t *testing.T, dir string) changeSite {
 	s.Must(err)
 	s.places["DISK"] = disks.Sorted()[0].Dir
 	return s
+}
+
+func (s changeSite) preferAFollower() {
+	s.CreateTopic("reordered", nil, []int32{1, 2})
+	_, err := s.Admin.AlterPartitionAssignments(s.Ctx, kadm.AlterPartitionAssignmentsReq{"reordered": {0: {2, 1}}})
+	s.Must(err)
+	s.Until("an election is possible", func() bool {
+		out, _, _ := s.run("cluster elect-leaders", "")
+		return strings.Contains(out, "possible")
+	})
 }
 
 func (s changeSite) beginEndlessMove() {

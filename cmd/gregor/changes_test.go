@@ -77,6 +77,7 @@ var changes = []change{
 	{acts, "logdir cordon --broker 2"},
 	{acts, "logdir uncordon --broker 2"},
 	{previews, "cluster elect-leaders"},
+	{asks, "topic delete reordered"},
 	{previews, "cluster balance"},
 	{previews, "cluster drain 2"},
 	{acts, "logdir uncordon --broker 2"},
