@@ -153,6 +153,7 @@ func (s *Set) Promote(tp ids.TopicPartition) (*partlog.Log, *Dir, error) {
 	}
 	s.mu.Lock()
 	s.logs[tp] = &entry{f.log, f.dir}
+	s.changes++
 	delete(s.futures, tp)
 	s.mu.Unlock()
 	e.dir.partitions.Add(-1)
@@ -205,6 +206,7 @@ func (s *Set) adopt(tp ids.TopicPartition, id ids.TopicID) (*Dir, error) {
 	s.mu.Lock()
 	delete(s.futures, tp)
 	s.found[tp] = f.dir
+	s.changes++
 	s.mu.Unlock()
 	return f.dir, nil
 }
@@ -220,6 +222,7 @@ func (s *Set) pickDir(tp ids.TopicPartition, named *Dir) (*Dir, error) {
 		return a, nil
 	case a == nil: // the first directory belonged to an earlier topic of this name and was put aside
 		s.found[tp] = b
+		s.changes++
 		delete(s.secondDirs, tp)
 		return b, nil
 	case named == b:
@@ -229,6 +232,7 @@ func (s *Set) pickDir(tp ids.TopicPartition, named *Dir) (*Dir, error) {
 			tp, ErrOffline, a.Path, b.Path)
 	}
 	s.found[tp] = a
+	s.changes++
 	delete(s.secondDirs, tp)
 	b.partitions.Add(-1)
 	to := b.newPath(tp, retired.StraySuffix)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"weak"
 
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -36,6 +37,8 @@ type Set struct {
 	preferred  map[ids.TopicPartition]*Dir // where to create partitions that do not exist yet
 	saved      int64                       // ms, when recovery points were saved last
 	watermark  Offsets                     // the high watermarks in the checkpoint files
+	// changes counts the changes of logs, found and watermark, except those of a checkpoint. Each one outdates Dir.lines.
+	changes int64
 	// deleted holds the partitions that were deleted since the high watermarks of their directory were
 	// saved. The checkpoint file still has their high watermarks, which must not apply to a new partition
 	// of the same name.
@@ -94,6 +97,8 @@ type Dir struct {
 	recovery, starts Offsets
 	listsRemoved     atomic.Bool // see unlistRemoved
 	savesWatermarks  bool        // the file may just be getting lines that Set.watermark lacks; guarded by Set.mu
+	// lines are those of the last checkpoint of high watermarks. They are only worth memory that the collector has not claimed yet.
+	lines weak.Pointer[watermarkLines]
 
 	cleanerMu bubble.Mutex
 	cleaned   Offsets // nil until the file is read

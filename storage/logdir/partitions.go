@@ -74,6 +74,7 @@ func (s *Set) OpenPartition(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *
 		return e.log, e.dir, nil
 	}
 	s.logs[tp] = &entry{log, in}
+	s.changes++
 	if s.found[tp] == nil {
 		in.partitions.Add(1)
 	}
@@ -119,6 +120,7 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 	old := s.deleted[tp]
 	if !lies {
 		delete(s.watermark, tp)
+		s.changes++
 	}
 	o.HighWatermark = s.watermark[tp]
 	s.mu.Unlock()

@@ -128,6 +128,7 @@ func (s *Set) RemovePartition(tp ids.TopicPartition, evidence ...retired.Evidenc
 	delete(s.futures, tp)
 	delete(s.watermark, tp)
 	delete(s.preferred, tp)
+	s.changes++
 }
 
 // RemoveNow is RemovePartition without new evidence, and renames the folders before it returns.

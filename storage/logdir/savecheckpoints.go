@@ -1,13 +1,9 @@
 package logdir
 
 import (
-	"cmp"
 	"errors"
-	"maps"
-	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/partlog"
 )
 
 // SaveCheckpoints writes the recovery-point, log-start and replication checkpoints of
@@ -158,93 +154,4 @@ func (s *Set) saveSoon(d *Dir) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.saved, d.unsaved = 0, true
-}
-
-// watermarkLine is a partition in the checkpoint of high watermarks.
-type watermarkLine struct {
-	tp      ids.TopicPartition
-	log     *partlog.Log // nil if it is not open
-	offset  ids.Offset
-	rank    int32 // of the topic's name, see sortLines
-	unsaved bool  // Set.watermark has another offset, or none
-}
-
-// checkpointWatermarks saves the high watermarks. If hw is nil, it saves the values of the last
-// checkpoint again. One busy partition makes it run every few seconds, so it builds no map of the partitions.
-func (s *Set) checkpointWatermarks(d *Dir, hw HighWatermarks) error {
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
-	lines, deleted := s.watermarkLines(d)
-	lines = slices.DeleteFunc(lines, func(l watermarkLine) bool { return l.log != nil && !l.log.HasDirectory() })
-	sortLines(lines)
-	b := appendHeader(make([]byte, 0, 16+32*len(lines)), len(lines))
-	for i := range lines {
-		l := &lines[i]
-		if l.log != nil && hw != nil {
-			if off, ok := hw(l.tp); ok && off != l.offset {
-				l.offset, l.unsaved = off, true
-			}
-		}
-		b = appendOffset(b, l.tp, l.offset)
-	}
-	err := partlog.ReplaceFile(d.fs, d.Path+"/"+ReplicationFile, b)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if d.savesWatermarks = false; err != nil {
-		return err
-	}
-	for _, l := range lines {
-		if !l.unsaved {
-			continue
-		}
-		if e := s.logs[l.tp]; e != nil && e.log == l.log { // it may have been deleted meanwhile
-			s.watermark[l.tp] = l.offset
-		}
-	}
-	for tp, in := range deleted {
-		if in == d {
-			delete(s.deleted, tp)
-		}
-	}
-	return nil
-}
-
-// watermarkLines returns the partitions of d with their saved high watermarks, and a copy of s.deleted from the same moment.
-func (s *Set) watermarkLines(d *Dir) (lines []watermarkLine, deleted map[ids.TopicPartition]*Dir) {
-	lines = make([]watermarkLine, 0, max(d.partitions.Load(), 0))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	d.savesWatermarks = true
-	for tp, e := range s.logs {
-		if e.dir == d {
-			off, saved := s.watermark[tp]
-			lines = append(lines, watermarkLine{tp: tp, log: e.log, offset: off, unsaved: !saved})
-		}
-	}
-	for tp, in := range s.found {
-		if off, saved := s.watermark[tp]; saved && in == d {
-			lines = append(lines, watermarkLine{tp: tp, offset: off})
-		}
-	}
-	return lines, maps.Clone(s.deleted)
-}
-
-// sortLines sorts by topic and partition. It compares the names of topics only among themselves, not for each partition.
-func sortLines(lines []watermarkLine) {
-	ranks := map[string]int32{}
-	for i := range lines {
-		ranks[lines[i].tp.Topic] = 0
-	}
-	for i, topic := range slices.Sorted(maps.Keys(ranks)) {
-		ranks[topic] = int32(i)
-	}
-	for i := range lines {
-		lines[i].rank = ranks[lines[i].tp.Topic]
-	}
-	slices.SortFunc(lines, func(a, b watermarkLine) int {
-		if a.rank != b.rank {
-			return cmp.Compare(a.rank, b.rank)
-		}
-		return cmp.Compare(a.tp.Partition, b.tp.Partition)
-	})
 }

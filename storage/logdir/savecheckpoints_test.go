@@ -2,8 +2,10 @@ package logdir
 
 import (
 	"bytes"
+	"maps"
 	"math"
 	"runtime"
+	"runtime/debug"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -13,6 +15,7 @@ import (
 
 // The checkpoint of high watermarks follows each change of the partitions.
 func TestWatermarksFollowThePartitions(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would drop outdated lines
 	n := newNode(t, vfs.NewMem(), "/d")
 	a, b, c := ids.TopicPartition{Topic: "a", Partition: 2}, ids.TopicPartition{Topic: "a", Partition: 10}, ids.TopicPartition{Topic: "b"}
 	write := func(tp ids.TopicPartition) { n.must(n.append(n.log(tp, id1))) }
@@ -44,8 +47,24 @@ func TestWatermarksFollowThePartitions(t *testing.T) {
 	}
 }
 
+func TestWatermarksFollowAMove(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would drop outdated lines
+	n := newNode(t, vfs.NewMem(), "/a", "/b")
+	n.must(n.append(n.log(tp0, id1)))
+	n.must(n.copyAll(tp0, id1, n.dir("/b")))
+	n.must(n.s.SaveCheckpoints(n.hw))
+	_, _, err := n.s.Promote(tp0)
+	n.must(err)
+	n.must(n.s.SaveCheckpoints(n.hw))
+	for dir, want := range map[string]Offsets{"/a": {}, "/b": {tp0: 1}} {
+		if got, err := ReadOffsets(n.fs, dir, ReplicationFile); err != nil || !maps.Equal(got, want) {
+			t.Errorf("%s has %v, want %v: %v", dir, got, want, err)
+		}
+	}
+}
+
 // A busy partition causes a checkpoint every few seconds, in which each idle partition must cost little.
-func TestCheckpointOfWatermarksBuildsNoMaps(t *testing.T) {
+func TestCheckpointOfWatermarksKeepsItsLines(t *testing.T) {
 	racetest.Skip(t, "it counts allocations")
 	const logs = 1000
 	n := newNode(t, vfs.NewMem(), "/d")
@@ -61,7 +80,7 @@ func TestCheckpointOfWatermarksBuildsNoMaps(t *testing.T) {
 		least = min(least, (after.TotalAlloc-before.TotalAlloc)/logs)
 	}
 	t.Logf("%d bytes a log", least)
-	if least > 220 {
+	if least > 150 { // the text, and its copies in the file system
 		t.Errorf("a checkpoint allocates %d bytes for each log", least)
 	}
 }

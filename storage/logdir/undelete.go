@@ -156,6 +156,7 @@ func (w *Waiting) rename(l *waitingLog, tp ids.TopicPartition) (err error) {
 	d.partitions.Add(1)
 	s.mu.Lock()
 	s.found[tp], s.watermark[tp], s.saved, d.unsaved = d, min(l.watermark, c.End.Offset), 0, true
+	s.changes++
 	s.mu.Unlock()
 	return d.fs.SyncDir(d.Path)
 }
