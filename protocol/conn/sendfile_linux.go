@@ -122,8 +122,9 @@ func (w *rawWriter) sendNext(fd int) error {
 		w.bufs = skip(w.bufs, n)
 		return nil
 	}
-	call := netpoll.Begin(uintptr(w.file))
-	n, err := unix.Sendfile(fd, w.file, &w.off, min(w.left, maxSend))
+	size := min(w.left, maxSend)
+	call := netpoll.Begin(uintptr(w.file), size)
+	n, err := unix.Sendfile(fd, w.file, &w.off, size)
 	call.End()
 	if err != nil {
 		return os.NewSyscallError("sendfile", err)

@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// slowCall is longer than a read, write or sendfile of 1 MiB that needs only memory.
+	// A read, write or sendfile that needs only memory takes less than slowCall, plus slowByte for each byte.
 	slowCall = 500 * time.Microsecond
+	slowByte = time.Nanosecond
 	// guardedCalls is the number of calls after a slow one that may be slow too. With read-ahead, only one of many
 	// reads waits for the disk.
 	guardedCalls = 64
@@ -32,22 +33,23 @@ var guarded [1024]atomic.Int32
 type FileCall struct {
 	guarded *atomic.Int32
 	began   time.Time
+	limit   time.Duration // a call that takes longer has waited for the disk
 }
 
-// Begin is called before a read or write of the file fd. It calls HandOff only if the file has been slow, so that reads and
-// writes of the page cache wake no thread.
-func Begin(fd uintptr) FileCall {
+// Begin is called before that many bytes of the file fd are read or written. It calls HandOff only if the file has been slow,
+// so that reads and writes of the page cache wake no thread.
+func Begin(fd uintptr, bytes int) FileCall {
 	left := &guarded[fd%uintptr(len(guarded))]
 	if left.Load() > 0 {
 		left.Add(-1)
 		HandOff()
 	}
-	return FileCall{left, time.Now()}
+	return FileCall{left, time.Now(), slowCall + time.Duration(bytes)*slowByte}
 }
 
 // End is called after the read or write.
 func (c FileCall) End() {
-	if time.Since(c.began) > slowCall {
+	if time.Since(c.began) > c.limit {
 		c.guarded.Store(guardedCalls)
 	}
 }

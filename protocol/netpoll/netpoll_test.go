@@ -19,7 +19,7 @@ func handOffs(f func()) uint64 {
 func calls(fd uintptr, n int, d time.Duration) func() {
 	return func() {
 		for range n {
-			c := Begin(fd)
+			c := Begin(fd, 100)
 			c.began = c.began.Add(-d)
 			c.End()
 		}
@@ -37,5 +37,18 @@ func TestOnlyASlowFileHandsOff(t *testing.T) {
 	}
 	if n := handOffs(calls(file, many, fast)); n != guardedCalls {
 		t.Errorf("%d hand-offs after a slow call, want %d", n, guardedCalls)
+	}
+}
+
+func TestALargeCallMayTakeLonger(t *testing.T) {
+	const file, huge = 5002, 1 << 30
+	for took, want := range map[time.Duration]int32{100 * slowCall: 0, 2 * huge * slowByte: guardedCalls} {
+		c := Begin(file, huge)
+		c.guarded.Store(0)
+		c.began = c.began.Add(-took)
+		c.End()
+		if got := c.guarded.Swap(0); got != want {
+			t.Errorf("after %v, the next %d calls hand off, want %d", took, got, want)
+		}
 	}
 }

@@ -17,12 +17,12 @@ type osFS struct{}
 type osFile struct{ *os.File }
 
 func (f osFile) ReadAt(p []byte, off int64) (int, error) {
-	defer netpoll.Begin(f.Fd()).End()
+	defer netpoll.Begin(f.Fd(), len(p)).End()
 	return f.File.ReadAt(p, off)
 }
 
 func (f osFile) WriteAt(p []byte, off int64) (int, error) {
-	defer netpoll.Begin(f.Fd()).End()
+	defer netpoll.Begin(f.Fd(), len(p)).End()
 	return f.File.WriteAt(p, off)
 }
 
