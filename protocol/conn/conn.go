@@ -140,6 +140,7 @@ func (c *Conn) readCalls() error {
 			return errClosing
 		}
 		c.handle(call)
+		c.in.answersLater = !call.finished.Load()
 		c.releaseBudget(call)
 		if c.login != nil && c.login.failed != nil {
 			return c.closeAfterReplies(c.login.failed)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/bits"
 	"net"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -51,6 +52,8 @@ type input struct {
 	// largest is the size of the largest frame received, rounded up. Frames that are too
 	// large for the buffer pool (maxClass) do not count.
 	largest int
+	// answersLater is true if the handler of the last request has returned without a reply.
+	answersLater bool
 }
 
 // nextCall reads a frame and parses its header.
@@ -58,7 +61,11 @@ func (c *Conn) nextCall() (*Call, error) {
 	if c.login != nil && c.login.withoutRequests {
 		return c.nextMessage()
 	}
-	size, err := c.frameSize()
+	readSize := (*Conn).frameSize
+	if c.in.answersLater {
+		readSize = (*Conn).frameSizeOnLargeStack
+	}
+	size, err := readSize(c)
 	if err != nil {
 		return nil, err
 	}
@@ -99,6 +106,18 @@ func (c *Conn) frameSize() (int32, error) {
 	}
 	in.r += 4
 	return size, nil
+}
+
+// frameSizeOnLargeStack is frameSize for a client that waits for a reply, and will then send its next request at once.
+// Each garbage collection halves a stack of which less than a quarter is in use. A handler needs 8 KiB, so thousands
+// of waiting consumers would have their stacks copied twice for each collection.
+//
+//go:noinline
+func (c *Conn) frameSizeOnLargeStack() (int32, error) {
+	var quarter [1024]byte // with the frames around it
+	size, err := c.frameSize()
+	runtime.KeepAlive(&quarter)
+	return size, err
 }
 
 // readFrame reads a frame of the given size, in bytes. The memory of a Produce request comes from the

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"maps"
@@ -76,6 +77,7 @@ func (s *Silence) Exchange(ctx context.Context, dial DialFunc, clientID string) 
 	if err != nil {
 		return nil, err
 	}
+	x.in.Reader = bufio.NewReaderSize(x.nc, peekLarge) // one system call reads the size and the rest of a small response
 	x.in.fetches = true
 	x.in.watch(s, clientID, func(alsoBusy bool) {
 		if alsoBusy {

@@ -84,7 +84,7 @@ func (c *Conn) tryFlush() {
 	}
 	all, err := c.out.tryWrite(c)
 	if !all && err == nil {
-		go func() { c.flushFrom(c.finishBatch(batch, c.out.send(c, false))) }()
+		go c.flushRest(batch)
 		return
 	}
 	c.out.reset(c)
@@ -93,6 +93,12 @@ func (c *Conn) tryFlush() {
 	} else if batch = c.finishBatch(batch, nil); len(batch) > 0 {
 		go c.flushFrom(batch)
 	}
+}
+
+// flushRest writes the bytes of a batch that the socket has not accepted at once, and then does the work of flush.
+func (c *Conn) flushRest(batch []*Call) {
+	err := c.out.send(c, false)
+	c.flushFrom(c.finishBatch(batch, err))
 }
 
 // small reports whether the replies of a batch are at most copyBelow bytes, so that one
