@@ -94,7 +94,8 @@ type fetchCall struct {
 	stream   *fetchStream           // nil if the request has one response
 	access   access
 	readable string // the topic that access has allowed last
-	// wakes lists the partitions whose waiting fetches are woken after the reply. It is nil after the
+	hasRead  bool   // the partitions were read before
+	// wakes lists the partitions whose waiting fetches are woken after a follower's reply. It is nil after the
 	// first read, because only the first read records a follower's progress.
 	wakes *replica.Wakes
 
@@ -163,18 +164,20 @@ func (h *fetch) handle(c *conn.Call, req *kmsg.FetchRequest) {
 		h.followers.seen(f.follower.ID, c.Conn)
 		f.deadline = c.Received.Add(h.replicas.FollowerWait(f.deadline.Sub(c.Received)))
 		c.Exempt = true
+		f.wakes = new(replica.Wakes)
 	} else {
 		f.max = min(f.max, h.quotas.FetchMax(c))
 	}
 	f.min = min(int(req.MinBytes), f.max)
-	var wakes replica.Wakes
-	f.wakes = &wakes
+	wakes := f.wakes // after the read, another goroutine may own f
 	if f.session.Streams() {
 		f.startStream()
 	} else {
 		f.readAndReply()
 	}
-	wakes.Run()
+	if wakes != nil {
+		wakes.Run()
+	}
 }
 
 // prepareReads creates an empty result for each partition of the session. The parameter `again` is true after a wait.
@@ -258,14 +261,14 @@ func (f *fetchCall) readAndReply() {
 
 // readChanged is like readAll. If a request with a watch has read before, it first finds the partitions that have changed meanwhile.
 func (f *fetchCall) readChanged() (bytes int, now bool) {
-	if f.wakes == nil && f.session.Watches() {
+	if f.hasRead && f.session.Watches() {
 		if !f.session.Refresh() && f.stream == nil { // a stream ends with the follower's next request
 			f.last.Store(true)
 		}
 		f.prepareReads(true)
 	}
 	bytes, now = f.readAll()
-	f.wakes = nil
+	f.hasRead, f.wakes = true, nil
 	return bytes, now
 }
 

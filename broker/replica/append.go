@@ -204,7 +204,9 @@ type wake struct {
 }
 
 func (w *Wakes) add(p *Partition, g *progress) {
-	if g.moved == 0 {
+	// A fetch that begins to wait from now on sees the new positions.
+	nobodyWaits := p.Waiters.Len() == 0 && len(g.completed) == 0 && p.topic.onHighWatermark == nil
+	if g.moved == 0 || nobodyWaits {
 		return
 	}
 	if w.list == nil {
