@@ -138,11 +138,11 @@ check-templates: ## the console's *_templ.go files are those of its *.templ file
 	  $(MAKE) -s templates || exit 1; \
 	  test "$$before" = "$$(sums)" || { echo 'make templates has changed files: commit them'; exit 1; }
 
-lint-python: ## ruff for the Python programs of `make scale`, `make chaos` and tests/interop, and mypy for those with type hints
+lint-python: ## ruff for the Python programs of `make scale`, `make chaos`, `make bench` and tests/interop, and mypy for those with type hints
 	python3 -m venv .cache/lint
 	.cache/lint/bin/pip install -q -c tests/process/clients/python/requirements.txt ruff==0.17.8 mypy==2.5.0 confluent-kafka
-	.cache/lint/bin/ruff check --no-cache tests/scale tests/chaos/python tests/interop/python
-	.cache/lint/bin/mypy --strict --cache-dir .cache/mypy tests/chaos/python tests/interop/python
+	.cache/lint/bin/ruff check --no-cache tests/scale tests/chaos/python tests/interop/python tests/bench
+	.cache/lint/bin/mypy --strict --cache-dir .cache/mypy tests/chaos/python tests/interop/python tests/bench
 
 lint-deploy: ## shellcheck, helm, promtool, systemd-analyze and goreleaser check the files of deploy/
 	tests/deploy/lint.sh

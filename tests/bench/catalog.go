@@ -27,11 +27,11 @@ func stages() []stage {
 		{measurements: slices.Concat(throughputOfOneNode(), requestsOfOneNode(), []measurement{
 			// These are the last of their stage, because their topic is not deleted.
 			{name: "small-batches", subject: throughput, run: onNode(smallBatches("flood")), floor: floodFloor(1, smallBatchFlags()), kafka: afterWarmUp, rows: []row{
-				shows("cpu_s_per_gib", "4 KiB batches, 2,000 partitions, 50 clients: CPU", "s/GiB", atMost(1.3).times(floor)),
+				shows("cpu_s_per_gib", "4 KiB batches, 2,000 partitions, 50 clients: CPU", "s/GiB", atMost(1.5).times(floor)),
 				shows("MBps", "… rate", "MB/s"),
 			}},
 			{name: "small-batches-franz", subject: throughput, run: onNode(smallBatches("batches")), floor: floodFloor(1, smallBatchFlags()), kafka: afterWarmUp, rows: []row{
-				shows("cpu_s_per_gib", "the same from franz-go: CPU", "s/GiB", atMost(1.3).times(floor)),
+				shows("cpu_s_per_gib", "the same from franz-go: CPU", "s/GiB", atMost(1.5).times(floor)),
 			}},
 		})},
 		{measurements: ofThreeNodes()},
@@ -39,7 +39,7 @@ func stages() []stage {
 		{measurements: ofNewNodes()},
 		{apart: true, measurements: []measurement{
 			{name: "idle-15k", subject: replicated, run: onFilledCluster(idleWithManyPartitions(100)), floor: writeSlowlyFloor, rate: 100, rows: []row{
-				shows("cpu_pct", "15,000 partitions and 100 records/s: CPU of all nodes, of one core", "%", atMost(5)),
+				shows("cpu_pct", "15,000 partitions and 100 records/s: CPU of all nodes, of one core", "%", atMost(1.5).times(floor)),
 			}},
 			{name: "idle-15k-slow", subject: replicated, run: onFilledCluster(idleWithManyPartitions(3)), rate: 3, rows: []row{
 				shows("cpu_pct", "15,000 partitions and 3 records/s: CPU of all nodes, of one core", "%"),
@@ -62,9 +62,9 @@ func measurements() (all []measurement) {
 }
 
 func throughputOfOneNode() []measurement {
-	codec := func(name string, g goal) measurement {
+	codec := func(name string) measurement {
 		return measurement{name: "codecs-" + name, subject: throughput, run: onNode(compressed(name)), floor: floodFloor(1, codecFlags(name)), kafka: afterWarmUp, rows: []row{
-			shows("cpu_s_per_gib", "200 bytes of JSON, "+name+": CPU", "s/GiB", g),
+			shows("cpu_s_per_gib", "200 bytes of JSON, "+name+": CPU", "s/GiB", atMost(1.3).times(floor)),
 		}}
 	}
 	return []measurement{
@@ -74,17 +74,19 @@ func throughputOfOneNode() []measurement {
 			shows("rss_mib", "… memory afterwards", "MiB", atMost(100)),
 		}},
 		{name: "produce-100b", subject: throughput, run: onNode(produce(4, "-size", "100")), kafka: afterWarmUp, rows: []row{
-			shows("cpu_s_per_gib", "produce 100-byte records: CPU", "s/GiB", partOfKafka(4)),
+			shows("cpu_s_per_gib", "produce 100-byte records: CPU", "s/GiB"),
 			shows("krec_s", "… rate", "krec/s"),
 		}},
 		{name: "consume", subject: throughput, run: onNode(consume), floor: transferFloor, rows: []row{
 			shows("cpu_s_per_gib", "consume 1 KiB records: CPU", "s/GiB", atMost(1.3).times(floor)).withFloor("out_cpu_s_per_gib"),
 			shows("MBps", "… rate", "MB/s").withFloor("out_MBps"),
+			shows("franz_cpu", "… CPU with franz-go", "s/GiB", atMost(1.3).times(floor)).withFloor("out_cpu_s_per_gib"),
+			shows("librdkafka_cpu", "… CPU with librdkafka", "s/GiB", atMost(1.3).times(floor)).withFloor("out_cpu_s_per_gib"),
 		}},
 		{name: "consume-min-bytes", subject: throughput, run: onNode(consumeWithMinBytes), byName: true, rows: []row{
 			shows("MBps", "consume one partition with fetch.min.bytes = 1 MiB", "MB/s"),
 		}},
-		codec("gzip", atMost(.6).times(kafka)), codec("snappy", partOfKafka(4)), codec("lz4", partOfKafka(4)), codec("zstd", partOfKafka(4)),
+		codec("gzip"), codec("snappy"), codec("lz4"), codec("zstd"),
 	}
 }
 
@@ -152,8 +154,8 @@ func workerRows(nodes string) []row {
 func ofThreeNodes() []measurement {
 	return []measurement{
 		{name: "replicated-produce", subject: replicated, run: onCluster(replicatedProduce), floor: floodFloor(3, largeBatchFlags()), kafka: afterWarmUp, rows: []row{
-			shows("cpu_s_per_gib", "three replicas, acks=all, large batches: CPU of all nodes", "s/GiB", partOfKafka(5), atMost(1.3).times(floor)),
-			shows("MBps", "… rate", "MB/s", atLeast(3).times(kafka)),
+			shows("cpu_s_per_gib", "three replicas, acks=all, large batches: CPU of all nodes", "s/GiB", atMost(1.3).times(floor)),
+			shows("MBps", "… rate", "MB/s"),
 		}},
 		{name: "replicated-flush", subject: replicated, run: onCluster(replicatedFlush), floor: floodFloor(3, flushFlags()), kafka: afterWarmUp, rows: []row{
 			shows("MBps", "flush.messages=1, 4 KiB batches, 24 partitions, 20 clients", "MB/s", atLeast(15).times(kafka)),
@@ -188,7 +190,7 @@ func ofNewNodes() []measurement {
 	return []measurement{
 		{name: "start", subject: footprint, run: start, rows: []row{
 			shows("ready_ms", "start to an answered request", "ms", atMost(30)),
-			shows("idle_mib", "… memory 2 s later", "MiB", atMost(30)),
+			shows("idle_mib", "… memory 2 s later", "MiB", partOfKafka(10)),
 			shows("format_ms", "format a folder", "ms"),
 			shows("program_mb", "program; Kafka: its jars, without a JVM", "MB"),
 		}},

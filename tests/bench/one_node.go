@@ -1,12 +1,15 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/gregorbroker/gregor/tests/process/clients"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
@@ -37,7 +40,33 @@ func consume(b *bench, s *node.Server) (figures, error) {
 	if err := exec.Command("sync").Run(); err != nil {
 		return nil, err
 	}
-	return b.kb(s, "fetch", "-t", topic, "-n", "3")
+	f, err := b.kb(s, "fetch", "-t", topic, "-n", "3")
+	if err != nil {
+		return nil, err
+	}
+	franz, err := b.kb(s, "consume", "-t", topic, "-bytes", payload(), "-partition-bytes", "1048576")
+	if err != nil {
+		return nil, err
+	}
+	f["franz_cpu"] = franz["cpu_s_per_gib"]
+	f["librdkafka_cpu"], err = b.consumeWithPython(s, topic)
+	return f, err
+}
+
+// consumeWithPython returns the server's CPU seconds for each GiB that librdkafka reads.
+func (b *bench) consumeWithPython(s *node.Server, topic string) (float64, error) {
+	python, err := clients.PythonInterpreter(filepath.Join(b.root, ".cache"))
+	if err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), stepLimit)
+	defer cancel()
+	before := cpuSeconds(s.PID())
+	out, err := exec.CommandContext(ctx, python, filepath.Join(b.root, "tests", "bench", "consume.py"), s.Addr(), topic, payload()).CombinedOutput()
+	if err != nil {
+		return 0, fmt.Errorf("consume.py: %w: %s", err, out)
+	}
+	return (cpuSeconds(s.PID()) - before) / (float64(*mib) / 1024), nil
 }
 
 func consumeWithMinBytes(b *bench, s *node.Server) (figures, error) {

@@ -34,17 +34,17 @@ func wantParts(t *testing.T, text string, parts ...string) {
 
 func TestTableHasMediansSpreadsAndVerdicts(t *testing.T) {
 	const cpu = "cpu_s_per_gib"
-	rs := new(results).with("small-batches", kafka, cpu, 30, 12, 18).with("small-batches", gregor, cpu, 2, 4, 3).with("small-batches", floor, cpu, 2, 2, 2)
+	rs := new(results).with("small-batches", kafka, cpu, 30, 12, 18).with("small-batches", gregor, cpu, 2, 4, 3).with("small-batches", floor, cpu, 1.5, 1.5, 1.5)
 	rs.with("topics", kafka, "ready_s", 1234.5).with("topics", gregor, "ready_s", .05).with("codecs-lz4", gregor, cpu, 1).with("tiered-s3", gregor, "download_MBps", 900)
 	rs.with("production", kafka, "cpu_pct", 120).with("production", gregor, "cpu_pct", 20)
 	rs.series("e2e", kafka).add(figures{"ack_p50_ms": 113, overloaded: 93})
 	rs.series("idle-15k", kafka).add(figures{"cpu_pct": 197, "rate": 12})
 	rs.series("commits", gregor).fail(errors.New("kbench | commits: exit status 1\nmore of it"))
 	wantParts(t, table(rs, measurements()),
-		"| 18.0 (12.0–30.0) | 3.00 (2.00–4.00) | 0.17 | 2.00 | ≤ 1.3 × floor: **missed** | `small-batches` |",
+		"| 18.0 (12.0–30.0) | 3.00 (2.00–4.00) | 0.17 | 1.50 | ≤ 1.5 × floor: **missed** | `small-batches` |",
 		"| 0.17 |  | ≤ 1/3 of Kafka: reached | `production` |",
 		"| 1234 (one round) | 0.0500 (one round) |",
-		"| ≤ 1/4 of Kafka: not compared | `codecs-lz4` |",
+		"| ≤ 1.3 × floor: not compared | `codecs-lz4` |",
 		"from S3 (MB/s) |  |  |  | 900 (one round) |",
 		"p50 (ms) | overloaded |",
 		"of all nodes, of one core (%) | overloaded |",
