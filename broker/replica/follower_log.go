@@ -181,9 +181,10 @@ func (f following) restartAt(start ids.Offset) (fetchPoint, error) {
 // server's log. Committed records are set aside, because this may be their last copy, unless the topic allows their loss.
 func (f following) truncateLocked(log *partlog.Log, to ids.Offset) (progress, error) {
 	p := f.p
-	end, lacks := log.EndOffset(), log.Defects()   // a truncation cannot lose the records of a hole
+	// A truncation cannot lose the records before the start, or those of a hole.
+	start, end, lacks := log.StartOffset(), log.EndOffset(), log.Defects()
 	if to < log.LocalStartOffset() && p.Tiered() { // the transactions that are open there are known only to the leader and the store
-		to = min(to, log.StartOffset())
+		to = min(to, start)
 	}
 	var err error
 	removesCommitted := lacks.FirstStored(max(to, log.LocalStartOffset())) < max(p.core.highWatermark, p.core.checkpointed)
@@ -195,7 +196,7 @@ func (f following) truncateLocked(log *partlog.Log, to ids.Offset) (progress, er
 	if err != nil {
 		return progress{}, fmt.Errorf("truncate to the leader's log: %w", err)
 	}
-	f.noteTruncationLocked(lacks.FirstStored(log.EndOffset()), end)
+	f.noteTruncationLocked(lacks.FirstStored(max(log.EndOffset(), start)), end)
 	p.maybeAcknowledged = min(p.maybeAcknowledged, log.EndOffset())
 	return p.publishTruncationLocked(log, log.EndOffset()), nil
 }

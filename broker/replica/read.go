@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -60,6 +61,8 @@ func (p *Partition) readLog(log *partlog.Log, o *ReadOptions) (res ReadResult, e
 			res.Diverging = diverging
 			return res, err
 		}
+	} else if res.Diverging, err = p.divergenceOfEmptyLog(o, res.LogStart); err != nil || res.Diverging != noDivergence {
+		return res, err
 	}
 	res.Limit = limitOf(o.Isolation, log, res.LastStable, res.HighWatermark) // no record is beyond the offsets in the result
 	throttled := p.leaderThrottles(o.Follower)
@@ -201,6 +204,23 @@ func (r role) divergence(log *partlog.Log, o ReadOptions, start ids.Offset) (ids
 		return end, nil
 	}
 	return noDivergence, nil
+}
+
+// divergenceOfEmptyLog sends a follower back to this log's start if its own log is empty, starts later, and has no leader
+// epoch to compare. Its start may be from a history that an unclean election has dropped. As the leader, it would then
+// delete the records that have those offsets now. A replica that may be elected has this log's history, and keeps its end.
+func (p *Partition) divergenceOfEmptyLog(o *ReadOptions, start ids.Offset) (ids.OffsetAndEpoch, error) {
+	if o.Follower == nil || o.Follower.LogStart != o.From || o.From <= start {
+		return noDivergence, nil
+	}
+	if !p.lockUnlessStalled() {
+		return noDivergence, errDiskHangs
+	}
+	defer p.mu.Unlock()
+	if slices.Contains(slices.Concat(p.core.isr, p.core.elr, p.core.proposed), o.Follower.ID) {
+		return noDivergence, nil
+	}
+	return ids.OffsetAndEpoch{Offset: start, Epoch: 0}, nil // the follower has no epoch, so it uses only the offset
 }
 
 // endOfEpoch returns the latest leader epoch in the log that is not higher than the argument `epoch`.

@@ -121,6 +121,7 @@ var beyond = []struct {
 		"A follower that does not hear its leader answers a consumer at its high watermark with NOT_LEADER_OR_FOLLOWER, if it is out of sync or hears no controller. Kafka sends empty responses.",
 		"Replica placement over racks advances by one broker after each round of the racks, so that leaders are spread evenly. The placements of Kafka are different but also valid.",
 		"DeleteRecords also waits for eligible leader replicas whose brokers are down. Kafka does not, and the deleted records return if such a replica becomes the leader.",
+		"A follower that returns with an empty log and a later log start continues at the leader's start. In Kafka it keeps its own. After an unclean election it then deletes new records before that offset when it leads again.",
 		"A replica that is removed from a partition is also removed from its eligible leader replicas. Kafka keeps it there.",
 		"AssignReplicasToDirs for a directory that the broker has neither registered nor reported as failed is answered LOG_DIR_NOT_FOUND. Kafka takes the replica offline.",
 		"While its disk is full, a broker assigns replicas to the directory id `Z3JlZ29yOmRpc2stZnVsbA` (AssignReplicasToDirs), so that they count as offline. Kafka takes the directory offline until a restart.",
