@@ -41,6 +41,8 @@ func startMirror(r *run) (func() error, error) {
 		if err != nil {
 			return err
 		}
+		r.purges = &purges{}
+		second.purges = r.purges
 		s := &sites{r: r, rnd: random(r.seed, "mirror"), primary: r, standby: second}
 		s.app = newMirroredApp(r.seed)
 		err = s.exercise()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -223,6 +224,7 @@ func (a *mirroredApp) handle(ctx context.Context, cl *kgo.Client, records []*kgo
 	if len(offsets) > 0 && a.commits.IntN(3) == 0 {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
+		a.site.purges.add(offsets[middleTopic])
 		_, _ = kadm.NewClient(cl).DeleteRecords(ctx, offsets) // a later one deletes them too
 	}
 	return nil
@@ -272,4 +274,26 @@ func appOffsets(ctx context.Context, admin *kadm.Client) (map[topicPartition]int
 	offsets := map[topicPartition]int64{}
 	found.Each(func(o kadm.OffsetResponse) { offsets[topicPartition{o.Topic, o.Partition}] = o.At })
 	return offsets, nil
+}
+
+// purges has the offsets of the middle topic that the application has named in DeleteRecords, on either site.
+type purges struct {
+	mu      sync.Mutex
+	offsets [mirroredPartitions][]int64
+}
+
+func (p *purges) add(offsets map[int32]kadm.Offset) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for partition, o := range offsets {
+		p.offsets[partition] = append(p.offsets[partition], o.At)
+	}
+}
+
+// within returns the offsets after the start of a log and up to its end, in ascending order.
+func (p *purges) within(partition int32, log history.Log) []int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	sorted := slices.Compact(slices.Sorted(slices.Values(p.offsets[partition])))
+	return slices.DeleteFunc(sorted, func(offset int64) bool { return offset <= log.Start || offset > log.End })
 }

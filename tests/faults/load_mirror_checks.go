@@ -64,17 +64,35 @@ func (c *content) readTopic(ctx context.Context, site *run, name string) error {
 	for _, p := range topics[0].Partitions {
 		var logs []history.Log
 		for _, id := range p.Replicas {
-			log := &history.Log{Replica: id, Start: starts[name][p.Partition].Offset, End: ends[name][p.Partition].Offset}
-			read := replicaReader{stream: s, client: site.client, broker: int(id), id: topics[0].TopicID, committed: true,
-				logs: map[int32]*history.Log{p.Partition: log}, next: map[int32]int64{p.Partition: log.Start}}
-			if _, err := read.more(ctx); err != nil {
+			bounds := history.Log{Replica: id, Start: starts[name][p.Partition].Offset, End: ends[name][p.Partition].Offset}
+			log, err := s.readCopy(ctx, topics[0].TopicID, p.Partition, bounds)
+			if err != nil {
 				return err
 			}
-			logs = append(logs, *log)
+			logs = append(logs, log)
 		}
 		c.logs[topicPartition{name, p.Partition}] = logs
 	}
 	return nil
+}
+
+// readCopy reads one replica between the bounds of its leader. A former leader may start later, because it has applied a
+// DeleteRecords that never reached its followers. So it may also be read from an offset that such a request has named.
+func (s *stream) readCopy(ctx context.Context, id [16]byte, partition int32, bounds history.Log) (log history.Log, err error) {
+	starts := []int64{bounds.Start}
+	if s.topic == middleTopic {
+		starts = append(starts, s.r.purges.within(partition, bounds)...)
+	}
+	for _, start := range starts {
+		log = history.Log{Replica: bounds.Replica, Start: start, End: bounds.End}
+		read := replicaReader{stream: s, client: s.r.client, broker: int(log.Replica), id: id, committed: true,
+			logs: map[int32]*history.Log{partition: &log}, next: map[int32]int64{partition: start}}
+		_, err = read.more(ctx)
+		if startsLater := errors.Is(err, kerr.OffsetOutOfRange) && read.next[partition] == start; !startsLater {
+			break
+		}
+	}
+	return log, err
 }
 
 // visible returns the records in a range by offset, and those of the table by key.

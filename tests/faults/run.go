@@ -47,6 +47,8 @@ type run struct {
 	store       *objectstest.S3     // serves the objects in real time
 	faultyStore *objectstest.Faulty // serves them in virtual time
 
+	purges *purges // nil without the workload mirror, whose two runs share it
+
 	// Writers end first, and wait for their answers. Readers end when they have been judged.
 	writing, reading         context.Context
 	stopWriting, stopReading context.CancelFunc
