@@ -98,9 +98,19 @@ func requested(t *testing.T) iter.Seq[request] {
 		}
 	}
 	return func(yield func(request) bool) {
-		for seed := first; seed <= last && (*durationFlag == 0 || time.Since(begin) < *durationFlag) && yield(forced(seed)); seed++ {
+		for seed := first; seed <= last && (*durationFlag == 0 || time.Since(begin) < *durationFlag) && yield(ofLongRun(seed)); seed++ {
 		}
 	}
+}
+
+// ofLongRun gives a tenth of a long run's seeds the workload mirror, which runs alone. The command that replays them names it.
+func ofLongRun(seed uint64) request {
+	q := forced(seed)
+	isFree := q == request{seed: seed}
+	if isFree && inVirtualTime && random(seed, "two clusters").IntN(10) == 0 {
+		q.workloads = mirrorWorkload
+	}
+	return q
 }
 
 // prepare returns the plan of a request, and a new folder for its logs unless -logs names one.

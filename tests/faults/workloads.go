@@ -35,5 +35,5 @@ var workloads = []workload{
 	{"growth", 0.3, startGrowth},
 	{"backup", 0.3, startBackup},
 	{schemasWorkload, 0.4, startSchemas},
-	{mirrorWorkload, 0, startMirror}, // only by name, because it has its own faults and a second cluster
+	{mirrorWorkload, 0, startMirror}, // alone, because it has its own faults and a second cluster; a long run names it
 }
