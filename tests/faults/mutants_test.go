@@ -224,7 +224,7 @@ var knownFaults = []knownFault{
 			New:  "	if MUTANT && d.Fate != Wait || d.Fate == Delete || d.Fate == Wait"}}},
 	{"a mirror commits offsets before their results are copied",
 		staged{11, "", mirrorWorkload, ""}, `skipped-result`,
-		[]mutant.Edit{{File: "cmd/gregor/admin/mirror/rounds.go",
+		[]mutant.Edit{{File: "cmd/gregor/admin/mirror/round_wait.go",
 			Old: "if at.completeAt.After(r.time) &&",
 			New: "if MUTANT && m.step == \"\" || at.completeAt.After(r.time) &&"}}},
 	{"a mirror copies to the source of an unfinished switch",

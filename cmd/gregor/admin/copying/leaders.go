@@ -137,7 +137,7 @@ func listByName(ctx context.Context, cl *kgo.Client, cursors []*Cursor, waits *W
 		return has
 	}
 	askLeaders(ctx, cursors, waits, isDone, func(leader int32, cursors []*Cursor, positions []logread.Position) (errs []error) {
-		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+		ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 		defer cancel()
 		for i, listed := range (logread.Reader{Send: cl.Broker(int(leader)).Request}).List(ctx, positions, timestamp) {
 			if listed.Err == nil {

@@ -19,44 +19,74 @@ type GroupOffsets struct {
 	Errs    map[string]error
 }
 
+// PartitionOffset is a coordinator's answer for one partition. A negative offset means that the group has none.
+type PartitionOffset struct {
+	backup.Offset
+	Topic string
+	Lag   int64 // of a queue, or -1
+	Err   error
+}
+
+// GroupAnswer takes the offsets of one group, which are valid during the call, and the error of the whole group.
+type GroupAnswer func(group string, offsets []PartitionOffset, err error)
+
 // ReadOffsets returns all offsets of a group or a queue. One that does not exist has none.
-func ReadOffsets(ctx context.Context, cl *kgo.Client, group string, isQueue bool) (GroupOffsets, error) {
-	g := GroupOffsets{map[string][]backup.Offset{}, map[string]error{}}
-	read := g.readCommitted
-	if isQueue {
-		read = g.readStarts
-	}
-	if err := read(ctx, cl, group); !errors.Is(err, kerr.GroupIDNotFound) {
-		return g, err
-	}
-	return g, nil
-}
-
-func (g GroupOffsets) readCommitted(ctx context.Context, cl *kgo.Client, name string) error {
-	fetched, ok := kadm.NewClient(cl).FetchManyOffsets(ctx, name)[name]
-	if !ok {
-		return admin.ErrNoAnswer
-	}
-	fetched.Fetched.Each(func(o kadm.OffsetResponse) {
-		g.add(o.Topic, backup.Offset{Group: name, Partition: o.Partition, Offset: o.At, Metadata: o.Metadata, Epoch: o.LeaderEpoch}, o.Err)
-	})
-	return fetched.Err
-}
-
-func (g GroupOffsets) readStarts(ctx context.Context, cl *kgo.Client, name string) error {
-	found := share.AskOffsets(ctx, cl, name)[name]
-	for _, t := range found.Topics {
-		for _, p := range t.Partitions {
-			g.add(t.Topic, backup.Offset{Group: name, Queue: true, Partition: p.Partition, Offset: p.StartOffset}, kerr.ErrorForCode(p.ErrorCode))
+func ReadOffsets(ctx context.Context, cl *kgo.Client, group string, isQueue bool) (g GroupOffsets, err error) {
+	g = GroupOffsets{map[string][]backup.Offset{}, map[string]error{}}
+	ReadGroups(ctx, cl, []string{group}, isQueue, func(_ string, offsets []PartitionOffset, failure error) {
+		for _, o := range offsets {
+			if o.Err != nil {
+				g.Errs[o.Topic] = o.Err
+			} else if o.Offset.Offset >= 0 {
+				g.ByTopic[o.Topic] = append(g.ByTopic[o.Topic], o.Offset)
+			}
 		}
-	}
-	return admin.WithoutMessage(found.Err)
+		if !errors.Is(failure, kerr.GroupIDNotFound) {
+			err = admin.WithoutMessage(failure)
+		}
+	})
+	return g, err
 }
 
-func (g GroupOffsets) add(topic string, o backup.Offset, err error) {
-	if err != nil {
-		g.Errs[topic] = err
-	} else if o.Offset >= 0 {
-		g.ByTopic[topic] = append(g.ByTopic[topic], o)
+// ReadGroups calls `answer` for each name, in their order. It sends one request to each coordinator.
+func ReadGroups(ctx context.Context, cl *kgo.Client, names []string, areQueues bool, answer GroupAnswer) {
+	switch {
+	case len(names) == 0:
+	case areQueues:
+		readStarts(ctx, cl, names, answer)
+	default:
+		readCommitted(ctx, cl, names, answer)
+	}
+}
+
+func readCommitted(ctx context.Context, cl *kgo.Client, names []string, answer GroupAnswer) {
+	fetched := kadm.NewClient(cl).FetchManyOffsets(ctx, names...)
+	var offsets []PartitionOffset
+	for _, name := range names {
+		g, isAnswered := fetched[name]
+		if !isAnswered {
+			g.Err = admin.ErrNoAnswer
+		}
+		offsets = offsets[:0]
+		g.Fetched.Each(func(o kadm.OffsetResponse) {
+			at := backup.Offset{Group: name, Partition: o.Partition, Offset: o.At, Metadata: o.Metadata, Epoch: o.LeaderEpoch}
+			offsets = append(offsets, PartitionOffset{at, o.Topic, -1, o.Err})
+		})
+		answer(name, offsets, g.Err)
+	}
+}
+
+func readStarts(ctx context.Context, cl *kgo.Client, names []string, answer GroupAnswer) {
+	fetched := share.AskOffsets(ctx, cl, names...)
+	var offsets []PartitionOffset
+	for _, name := range names {
+		offsets = offsets[:0]
+		for _, t := range fetched[name].Topics {
+			for _, p := range t.Partitions {
+				at := backup.Offset{Group: name, Queue: true, Partition: p.Partition, Offset: p.StartOffset}
+				offsets = append(offsets, PartitionOffset{at, t.Topic, p.Lag, kerr.ErrorForCode(p.ErrorCode)})
+			}
+		}
+		answer(name, offsets, fetched[name].Err)
 	}
 }

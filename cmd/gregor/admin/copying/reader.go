@@ -3,9 +3,9 @@
 //
 //	reader       fetches many partitions with one request, and notices a log that has changed
 //	leaders      finds their leaders, and repeats requests
-//	connections  has the connections of one reader
+//	connections  has the links of one reader; link is the connection to one broker
 //	writer       sends batches to a topic that refuses producers
-//	offsets      reads the offsets of a group or a queue
+//	offsets      reads the offsets of groups and queues
 //	destination  checks the cluster that gets the copy
 //	settings     reads the settings of topics; translate fits them to the destination, and group_settings has those of groups
 //	access       makes a destination follow the users, quotas and acls of a source
@@ -93,7 +93,7 @@ type Reader struct {
 
 // NewReader returns a reader with connections of its own.
 func NewReader(cl *kgo.Client, dialer *conn.Dialer, waits *Waits) *Reader {
-	return &Reader{connections: connections{cl, dialer, map[int32]*conn.Exchange{}}, waits: waits}
+	return &Reader{connections: connections{cl, dialer, map[int32]*Link{}}, waits: waits}
 }
 
 // Close closes the connections.

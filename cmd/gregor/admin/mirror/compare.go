@@ -52,8 +52,8 @@ func (l *lane) readSpans(ctx context.Context, list []*comparison) {
 	for _, c := range list {
 		from, to = append(from, c.route.from), append(to, c.to)
 	}
-	copies := logread.Reader{Send: l.destination.send}.List(ctx, to, logread.Start, logread.End)
-	sources := logread.Reader{Send: l.source.send}.List(ctx, from, logread.Start, logread.End)
+	copies := logread.Reader{Send: l.destination.Send}.List(ctx, to, logread.Start, logread.End)
+	sources := logread.Reader{Send: l.source.Send}.List(ctx, from, logread.Start, logread.End)
 	for i, c := range list {
 		c.copy = span{copies[i].Offsets[0], copies[i].Offsets[1]}
 		c.source = span{sources[i].Offsets[0], sources[i].Offsets[1]}
@@ -86,7 +86,7 @@ func (l *lane) checkEpochs(ctx context.Context, list []*comparison) {
 	if len(asked) == 0 {
 		return
 	}
-	answers, _ := logread.Reader{Send: l.source.send, MaxBytes: 1}.Fetch(ctx, positions...)
+	answers, _ := logread.Reader{Send: l.source.Send, MaxBytes: 1}.Fetch(ctx, positions...)
 	for i, a := range answers {
 		switch {
 		case a.Err == nil && a.DivergingEpoch.EndOffset >= 0:

@@ -8,12 +8,12 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -87,81 +87,38 @@ func readAllGroups(ctx context.Context, cl *kgo.Client, chosen Selection) (_ gro
 
 // readGroups sends one request to each coordinator. A group without offsets has no entry.
 func readGroups(ctx context.Context, cl *kgo.Client, readers []reader, chosen Selection) (found groups, first error) {
-	var names, queues []string
+	names := map[bool][]string{} // by isQueue
 	for _, r := range readers {
-		if r.isQueue {
-			queues = append(queues, r.name)
-		} else {
-			names = append(names, r.name)
-		}
+		names[r.isQueue] = append(names[r.isQueue], r.name)
 	}
 	found, isChosen := groups{}, map[string]bool{}
-	add := func(r reader, all offsets, errs map[string]error, err error) {
-		maps.DeleteFunc(all, func(tp ids.TopicPartition, o offset) bool {
-			if _, isKnown := isChosen[tp.Topic]; !isKnown {
-				isChosen[tp.Topic] = chosen.Has(tp.Topic)
+	for _, isQueue := range []bool{false, true} {
+		copying.ReadGroups(ctx, cl, names[isQueue], isQueue, func(name string, list []copying.PartitionOffset, err error) {
+			all := make(offsets, len(list))
+			for _, o := range list {
+				if _, isKnown := isChosen[o.Topic]; !isKnown {
+					isChosen[o.Topic] = chosen.Has(o.Topic)
+				}
+				if isChosen[o.Topic] && !isDeletedTopic(o.Err) {
+					err = cmp.Or(err, o.Err)
+				}
+				if isChosen[o.Topic] && o.Offset.Offset >= 0 {
+					tp := ids.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+					all[tp] = offset{at: o.Offset.Offset, metadata: o.Metadata, isOwn: !isQueue && o.Epoch >= 0, unfinished: o.Lag}
+				}
 			}
-			if isChosen[tp.Topic] && !isDeletedTopic(errs[tp.Topic]) {
-				err = cmp.Or(err, errs[tp.Topic])
+			if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+				first = cmp.Or(first, fmt.Errorf("group %s: %w", name, err))
+			} else if len(all) > 0 {
+				found[reader{name, isQueue}] = all
 			}
-			return !isChosen[tp.Topic] || o.at < 0
 		})
-		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-			first = cmp.Or(first, fmt.Errorf("group %s: %w", r.name, err))
-		} else if len(all) > 0 {
-			found[r] = all
-		}
 	}
-	readCommitted(ctx, cl, names, add)
-	readStarts(ctx, cl, queues, add)
 	return found, first
 }
 
-// groupAnswer takes the offsets of one group, the errors of single topics, and that of the group.
-type groupAnswer func(r reader, all offsets, errs map[string]error, err error)
-
 func isDeletedTopic(err error) bool {
 	return errors.Is(err, kerr.UnknownTopicID) || errors.Is(err, kerr.UnknownTopicOrPartition)
-}
-
-func readCommitted(ctx context.Context, cl *kgo.Client, names []string, answer groupAnswer) {
-	if len(names) == 0 {
-		return
-	}
-	fetched := kadm.NewClient(cl).FetchManyOffsets(ctx, names...)
-	for _, name := range names {
-		g, isAnswered := fetched[name]
-		if !isAnswered {
-			g.Err = admin.ErrNoAnswer
-		}
-		count := 0
-		for _, partitions := range g.Fetched {
-			count += len(partitions)
-		}
-		all, errs := make(offsets, count), map[string]error{}
-		g.Fetched.Each(func(o kadm.OffsetResponse) {
-			all[ids.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = offset{o.At, o.Metadata, o.LeaderEpoch >= 0, -1}
-			if o.Err != nil {
-				errs[o.Topic] = cmp.Or(errs[o.Topic], o.Err)
-			}
-		})
-		answer(reader{name: name}, all, errs, g.Err)
-	}
-}
-
-func readStarts(ctx context.Context, cl *kgo.Client, names []string, answer groupAnswer) {
-	if len(names) == 0 {
-		return
-	}
-	fetched := share.AskOffsets(ctx, cl, names...)
-	for _, name := range names {
-		all, errs := offsets{}, map[string]error{}
-		for tp, p := range fetched[name].ByPartition() {
-			all[tp] = offset{at: p.StartOffset, unfinished: p.Lag}
-			errs[tp.Topic] = cmp.Or(errs[tp.Topic], kerr.ErrorForCode(p.ErrorCode))
-		}
-		answer(reader{name, true}, all, errs, fetched[name].Err)
-	}
 }
 
 // commit sets offsets in closed topics. The coordinator refuses those of a topic whose key has changed, and returns

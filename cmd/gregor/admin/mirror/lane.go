@@ -82,8 +82,8 @@ func (l *lane) run(ctx context.Context) {
 }
 
 func (l *lane) close() {
-	l.source.close()
-	l.destination.close()
+	l.source.Close()
+	l.destination.Close()
 }
 
 func (l *lane) takeAssignment() {
@@ -127,7 +127,7 @@ func (l *lane) fail(ctx context.Context, c *cursor, err error) {
 
 // fetch obeys a quota, and repeats a request that the quota has left empty.
 func (l *lane) fetch(ctx context.Context, from *link, positions []logread.Position) []logread.Answer {
-	reader := logread.Reader{Send: from.send, Committed: true, MaxBytes: l.responseBytes, Wait: l.fetchWait}
+	reader := logread.Reader{Send: from.Send, Committed: true, MaxBytes: l.responseBytes, Wait: l.fetchWait}
 	for {
 		answers, pause := reader.Fetch(ctx, positions...)
 		l.noteThrottle(from, pause)
@@ -228,7 +228,7 @@ func (c *cursor) succeed(a *logread.Answer, asked time.Time, hold error) {
 // send returns an error for each write. The leader appends only at its log end, so nothing is skipped or written twice.
 func (l *lane) send(ctx context.Context, writes []write) []error {
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = produceVersion, -1, int32(requestTimeout.Milliseconds()/2)
+	req.Version, req.Acks, req.TimeoutMillis = produceVersion, -1, int32(copying.RequestTimeout.Milliseconds()/2)
 	type place struct {
 		topic     [16]byte
 		partition int32
@@ -246,7 +246,7 @@ func (l *lane) send(ctx context.Context, writes []write) []error {
 		t.Partitions = append(t.Partitions, p)
 		indexes[place{w.to.TopicID, w.to.Partition}], errs[i] = i, admin.ErrNoAnswer
 	}
-	resp, err := l.destination.send(ctx, req)
+	resp, err := l.destination.Send(ctx, req)
 	if err != nil {
 		return slices.Repeat([]error{err}, len(writes))
 	}

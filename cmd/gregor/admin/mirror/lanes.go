@@ -105,8 +105,8 @@ func responseLimit(routes map[laneKey][]route) int32 {
 
 func (m *Mirror) newLane(key laneKey) *lane {
 	return &lane{
-		source:        link{site: "source", rights: "READ on the topic", dialer: m.Source.Dialer, address: key.from},
-		destination:   link{site: "destination", rights: "the rights of a super user", dialer: m.Destination.Dialer, address: key.to},
+		source:        newLink(m.Source.Dialer, key.from, "source", "READ on the topic"),
+		destination:   newLink(m.Destination.Dialer, key.to, "destination", "the rights of a super user"),
 		fetchWait:     m.fetchWait,
 		onFailure:     m.surveySoon.raise,
 		copiedBytes:   &m.copiedBytes,

@@ -1,51 +1,20 @@
 package mirror
 
 import (
-	"context"
 	"fmt"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
-// requestTimeout ends the wait for a broker that hangs.
-const requestTimeout = 30 * time.Second
-
-// link is a lane's connection to one broker. It opens at its first request, and again after an error.
+// link is a lane's connection to one broker.
 type link struct {
+	copying.Link
 	site, rights string // for messages
-	dialer       *conn.Dialer
-	address      string
-	exchange     *conn.Exchange
 }
 
-// send returns a response that is valid until the next call.
-func (k *link) send(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	if k.exchange == nil {
-		nc, err := k.dialer.Dial(ctx, k.address)
-		if err != nil {
-			return nil, err
-		}
-		if k.exchange, err = conn.NewNodeExchange(ctx, nc, ClientID); err != nil {
-			return nil, err
-		}
-	}
-	resp, err := k.exchange.Do(ctx, req)
-	if err != nil {
-		k.close()
-	}
-	return resp, err
-}
-
-func (k *link) close() {
-	if k.exchange != nil {
-		k.exchange.Close()
-		k.exchange = nil
-	}
+func newLink(dialer *conn.Dialer, address, site, rights string) link {
+	return link{copying.Link{Dialer: dialer, Address: address, ClientID: ClientID}, site, rights}
 }
 
 // explain names the broker, unless the error is about both logs.
@@ -54,7 +23,7 @@ func (k *link) explain(err error) error {
 		return err
 	}
 	if isDenied(err) {
-		return fmt.Errorf("the %s at %s: %w; the mirror's user needs %s", k.site, k.address, err, k.rights)
+		return fmt.Errorf("the %s at %s: %w; the mirror's user needs %s", k.site, k.Address, err, k.rights)
 	}
-	return fmt.Errorf("the %s at %s: %w", k.site, k.address, err)
+	return fmt.Errorf("the %s at %s: %w", k.site, k.Address, err)
 }

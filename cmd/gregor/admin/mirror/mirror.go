@@ -183,7 +183,7 @@ func (m *Mirror) runLanes(ctx context.Context) {
 }
 
 func (m *Mirror) readState(ctx context.Context) (*state, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, copying.RequestTimeout)
 	defer cancel()
 	last := m.state.Load()
 	s, err := takeSurvey(ctx, m.Source, m.Destination, m.Topics)

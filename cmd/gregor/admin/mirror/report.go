@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
+	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -239,8 +240,11 @@ func readReports(ctx context.Context, cl *kgo.Client) (found reports, failure er
 	if _, err := admin.Coordinator(ctx, cl, ReportGroup); err != nil {
 		return nil, err
 	}
-	readCommitted(ctx, cl, []string{ReportGroup}, func(_ reader, all offsets, _ map[string]error, err error) {
-		found = reports(all)
+	copying.ReadGroups(ctx, cl, []string{ReportGroup}, false, func(_ string, list []copying.PartitionOffset, err error) {
+		found = make(reports, len(list))
+		for _, o := range list {
+			found[ids.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = offset{at: o.Offset.Offset, metadata: o.Metadata}
+		}
 		if !errors.Is(err, kerr.GroupIDNotFound) {
 			failure = err
 		}

@@ -118,7 +118,7 @@ func (m *Mirror) createSchemas(ctx context.Context, s *survey, p *pair) error {
 	}
 	spec, err := m.specification(s, p, copying.Settings{Own: schema.TopicSettings()})
 	if err == nil {
-		_, err = topic.Create(ctx, m.Destination.Client, spec, topic.How{Timeout: requestTimeout})
+		_, err = topic.Create(ctx, m.Destination.Client, spec, topic.How{Timeout: copying.RequestTimeout})
 	}
 	if err == nil || errors.Is(err, kerr.TopicAlreadyExists) { // another mirror; the next survey shows it
 		return errNotCreated

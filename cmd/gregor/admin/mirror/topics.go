@@ -76,7 +76,7 @@ func (m *Mirror) grow(ctx context.Context, s *survey) map[string]error {
 		}
 		t := kmsg.CreatePartitionsRequestTopic{Topic: p.name, Count: int32(len(p.source.Partitions))}
 		extensions.MirrorTag.Set(&t.UnknownTags, p.copy.closedFor)
-		answers, err := topic.GrowAll(ctx, m.Destination.Client, []kmsg.CreatePartitionsRequestTopic{t}, topic.How{Timeout: requestTimeout})
+		answers, err := topic.GrowAll(ctx, m.Destination.Client, []kmsg.CreatePartitionsRequestTopic{t}, topic.How{Timeout: copying.RequestTimeout})
 		results[p.name] = cmp.Or(err, admin.ResultOf(answers, p.name))
 		if errors.Is(results[p.name], kerr.InvalidPartitions) { // the survey is older than an earlier request
 			results[p.name] = nil
@@ -91,7 +91,7 @@ func (m *Mirror) create(ctx context.Context, s *survey, pairs []*pair, validateO
 	var specs []kmsg.CreateTopicsRequestTopic
 	size := 0
 	send := func() {
-		answers, err := topic.CreateAll(ctx, m.Destination.Client, specs, topic.How{ValidateOnly: validateOnly, Timeout: requestTimeout})
+		answers, err := topic.CreateAll(ctx, m.Destination.Client, specs, topic.How{ValidateOnly: validateOnly, Timeout: copying.RequestTimeout})
 		for _, spec := range specs {
 			results[spec.Topic] = cmp.Or(err, admin.ErrNoAnswer)
 		}

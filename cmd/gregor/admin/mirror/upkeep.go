@@ -17,7 +17,7 @@ func (m *Mirror) runUpkeep(ctx context.Context) {
 	for due := time.Now(); ; {
 		s := m.state.Load()
 		// The destination may have taken over since an old survey, and no key guards a topic that does not exist.
-		limited, cancel := context.WithDeadline(ctx, s.time.Add(requestTimeout))
+		limited, cancel := context.WithDeadline(ctx, s.time.Add(copying.RequestTimeout))
 		if s.copies != nil && !s.isOver() && limited.Err() == nil {
 			m.addPartitions(limited, s.survey)
 			if !time.Now().Before(due) {
@@ -37,7 +37,7 @@ func (m *Mirror) followRest(ctx context.Context, s *survey) {
 	if len(active) == 0 || m.step != "" {
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, 2*requestTimeout)
+	limited, cancel := context.WithTimeout(ctx, 2*copying.RequestTimeout)
 	defer cancel()
 	m.noticeError(ctx, "Settings of topics", m.followSettings(limited, active))
 	m.noticeError(ctx, "Settings of groups", m.followGroupSettings(limited, active[0]))
