@@ -6,10 +6,12 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -25,11 +27,15 @@ type oldBrokerConn struct {
 	versions *kversion.Versions
 	asked    atomic.Pointer[kmsg.ApiVersionsRequest]
 	changed  bytes.Buffer
+	// beforeFetch may be nil.
+	beforeFetch func()
 }
 
 func (c *oldBrokerConn) Write(request []byte) (int, error) {
 	if h, _, err := frame.ParseHeader(request[4:]); err == nil && h.Key == apikey.ApiVersions {
 		c.asked.Store(&kmsg.ApiVersionsRequest{Version: h.Version})
+	} else if err == nil && h.Key == apikey.Fetch && c.beforeFetch != nil {
+		c.beforeFetch()
 	}
 	return c.Conn.Write(request)
 }
@@ -160,4 +166,63 @@ func TestBackupByNameNeverJoinsTwoLogsInOneRun(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The run stands still between two fetches, as during a slow upload. So it sees no error, and the same leader epoch.
+func TestBackupByNameNoticesATopicThatIsReplacedBetweenTwoFetches(t *testing.T) {
+	for name, isWaiting := range map[string]bool{"with records left": false, "at an open transaction": true} {
+		t.Run(name, func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				c := startBackedUp(t, t.TempDir(), withTopicT("max.message.bytes", "2000000"))
+				c.write(c.Client, "a")
+				pausedFetch := int32(2)
+				if isWaiting {
+					c.begin("x", "open")
+					pausedFetch = 4
+				} else {
+					c.writeLarge(4)
+				}
+				var fetches atomic.Int32
+				running, paused, resumed, ended := *c, make(chan struct{}), make(chan struct{}), make(chan string)
+				running.versions = kversion.V2_1_0()
+				running.beforeFetch = func() {
+					if fetches.Add(1) == pausedFetch {
+						close(paused)
+						<-resumed
+					}
+				}
+				go func() {
+					out, _ := running.try(c.Ctx, "backup --execute")
+					ended <- out
+				}()
+				<-paused
+				c.createAgain([]int32{1})
+				c.write(c.NewClient(), "u v w x y z")
+				close(resumed)
+				t.Log(<-ended)
+				c.run("restore t --as u --execute", 0, `restored`)
+				if got, want := c.content("u"), c.content("t"); got != want {
+					t.Errorf("the backup has %.40q, want %q", got, want)
+				}
+			})
+		})
+	}
+}
+
+// writeLarge writes batches of which a fetch of the backup gets only one.
+func (c *backedUp) writeLarge(batches int) {
+	cl := c.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(2_000_000))
+	for range batches {
+		c.write(cl, strings.Repeat("L", 1_200_000))
+	}
+}
+
+func TestBackupByNameCopiesBatchesThatFillAFetch(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startBackedUp(t, t.TempDir(), withTopicT("max.message.bytes", "2000000"))
+		c.writeLarge(4)
+		c.as(kversion.V2_1_0(), func() { c.run("backup --execute", 0, `\nt +1 +4 `) })
+		c.begin("x", "open")
+		c.as(kversion.V2_1_0(), func() { c.run("backup --execute", 1, `a transaction is still open`) })
+	})
 }

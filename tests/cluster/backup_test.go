@@ -31,6 +31,7 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
+	"github.com/gregorbroker/gregor/cmd/gregor/client/consume"
 	quotacommand "github.com/gregorbroker/gregor/cmd/gregor/client/quota"
 	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
 	sharecommand "github.com/gregorbroker/gregor/cmd/gregor/client/share"
@@ -55,6 +56,8 @@ type backedUp struct {
 	registry    dial.Registry // of the commands
 	// versions, if set, are the highest versions of requests that the commands learn from a broker.
 	versions *kversion.Versions
+	// beforeFetch, if set together with versions, is called before a command sends a Fetch.
+	beforeFetch func()
 }
 
 type watchedConn struct {
@@ -70,7 +73,7 @@ func (c watchedConn) Write(data []byte) (int, error) {
 func (c *backedUp) connect(ctx context.Context, address string) (net.Conn, error) {
 	opened, err := c.Dial(ctx, address)
 	if err == nil && c.versions != nil {
-		opened = &oldBrokerConn{Conn: opened, versions: c.versions}
+		opened = &oldBrokerConn{Conn: opened, versions: c.versions, beforeFetch: c.beforeFetch}
 	}
 	if err != nil || c.beforeWrite == nil {
 		return opened, err
@@ -101,7 +104,8 @@ func (c *backedUp) dialer() *conn.Dialer {
 func (c *backedUp) try(ctx context.Context, line string) (string, error) {
 	var out rig.Output
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(backup.Command(), restore.Command(), sharecommand.Command(), quotacommand.Command(), acl.Command(), config.Command(), topic.Command())
+	root.AddCommand(backup.Command(), restore.Command(), sharecommand.Command(), quotacommand.Command(), acl.Command(), config.Command(), topic.Command(),
+		consume.Command())
 	args, place := strings.Fields(line), map[string][]string{"backup": {"--to", c.folder}, "restore": {"--from", c.folder}}
 	if len(args) > 1 && slices.Contains([]string{"list", "status", "verify", "prune"}, args[1]) && !slices.Contains(args, "--to") {
 		place["backup"] = place["restore"]

@@ -61,6 +61,8 @@ type Cursor struct {
 	noticed                bool
 	// epochByName is the leader epoch of the last answer, if the leader has checked neither the topic's id nor LastEpoch.
 	epochByName *int32
+	// lackedRoom means that the last answer had the batch to compare, and no room for the next one.
+	lackedRoom bool
 }
 
 // mayHaveChanged reports whether a leader may have another log than at the last fetch, and would not report that.
@@ -110,6 +112,9 @@ func (r *Reader) Read(ctx context.Context, cursors []*Cursor, each func(*Cursor,
 			if c.Compare {
 				positions[i].Offset--
 			}
+			if c.Compare && c.epochByName != nil { // room for a large batch after the compared one
+				positions[i].MaxBytes = responseBytes
+			}
 		}
 		send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) { return r.send(ctx, leader, req) }
 		answers, pause := logread.Reader{Send: send, Committed: true, MaxBytes: responseBytes, Wait: fetchWait}.Fetch(ctx, positions...)
@@ -128,7 +133,10 @@ func (r *Reader) Read(ctx context.Context, cursors []*Cursor, each func(*Cursor,
 	})
 }
 
-// take returns nil if the answer has moved the cursor.
+// take returns nil if the answer has moved the cursor, or has begun or ended a comparison.
+//
+// A topic may be deleted and created again between two fetches by name, without an error or a new leader epoch. So such
+// an answer counts only if it begins with the last batch, or if the previous one had room for nothing but that batch.
 func (r *Reader) take(c *Cursor, a *logread.Answer, each func(*Cursor, Fetched) error) error {
 	if a.Err == nil && a.DivergingEpoch.EndOffset >= 0 {
 		return logread.Permanent(ErrDiverged)
@@ -139,6 +147,8 @@ func (r *Reader) take(c *Cursor, a *logread.Answer, each func(*Cursor, Fetched) 
 		c.Compare = c.Compare || errors.Is(a.Err, kerr.UnknownTopicOrPartition) && c.HasLast()
 	}
 	f, next, compares := Fetched{Batches: r.batches[:0], LastStable: a.LastStableOffset}, c.Next, c.Compare
+	isSameLog := !a.ByName || !c.HasLast() || c.Compare || c.lackedRoom
+	c.lackedRoom = false
 	for b, err := range a.Batches(0) {
 		switch {
 		case err != nil:
@@ -166,6 +176,11 @@ func (r *Reader) take(c *Cursor, a *logread.Answer, each func(*Cursor, Fetched) 
 		return r.whyNothing(c, a)
 	}
 	if len(f.Batches) == 0 {
+		c.lackedRoom = a.LastStableOffset > c.Next
+		return nil
+	}
+	if !isSameLog {
+		c.Compare = true
 		return nil
 	}
 	if err := each(c, f); err != nil {
@@ -173,6 +188,7 @@ func (r *Reader) take(c *Cursor, a *logread.Answer, each func(*Cursor, Fetched) 
 	}
 	last := f.Batches[len(f.Batches)-1]
 	c.Next, c.LastEpoch, c.LastCRC = next, int32(last.LeaderEpoch()), last.CRC()
+	c.Compare = a.ByName && c.Next < c.End && c.HasLast()
 	return nil
 }
 
