@@ -77,7 +77,8 @@ func Read(ctx context.Context, cl *kgo.Client, names []string) (found admin.Topi
 	}
 	var errs []error
 	moving, err := moves.List(ctx, cl, nil)
-	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) { // users who may only describe topics see no moves
+	// Users who may only describe topics see no moves, and Kafka before 2.4 shows none.
+	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) && !admin.LacksRequest(ctx, cl, kmsg.ListPartitionReassignments) {
 		errs = append(errs, err)
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/logread"
@@ -147,7 +148,7 @@ func (r *reader) ask(ctx context.Context) {
 		for _, c := range cursors {
 			r.cursors[c.partition].asked = true
 		}
-		leader := logread.Reader{Send: r.cl.Broker(int(broker)).Request, Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}
+		leader := logread.Reader{Send: admin.FetchSender(r.cl.Broker(int(broker))), Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}
 		req := request{Reader: leader, cursors: cursors, stop: r.stop}
 		req.endIsOptional = r.LacksQuorum() && r.offsets == nil && r.stop.kind == atEnd
 		go func() {
