@@ -61,8 +61,6 @@ func (p *Partition) readLog(log *partlog.Log, o *ReadOptions) (res ReadResult, e
 			res.Diverging = diverging
 			return res, err
 		}
-	} else if res.Diverging, err = p.divergenceOfEmptyLog(o, res.LogStart); err != nil || res.Diverging != noDivergence {
-		return res, err
 	}
 	res.Limit = limitOf(o.Isolation, log, res.LastStable, res.HighWatermark) // no record is beyond the offsets in the result
 	throttled := p.leaderThrottles(o.Follower)
@@ -93,6 +91,9 @@ func (p *Partition) readLog(log *partlog.Log, o *ReadOptions) (res ReadResult, e
 	if o.Follower != nil && o.Follower.FirstRead {
 		if err := p.recordFetch(log, o, res.Slice.Len > 0); err != nil {
 			res.release()
+			if err == errUnverifiedStart { // the follower has no epoch, so it uses only the offset
+				res.Diverging, res.More, err = ids.OffsetAndEpoch{Offset: res.LogStart, Epoch: 0}, false, nil
+			}
 			return res, err
 		}
 		res.HighWatermark = p.HighWatermark()
@@ -126,6 +127,20 @@ func (r *ReadResult) release() {
 	r.Slice = partlog.Slice{}
 }
 
+// errUnverifiedStart means that a follower must continue at this log's start, which is before its own.
+var errUnverifiedStart = errors.New("the follower's log start may belong to another history")
+
+// cannotVerifyStart reports whether a follower's log is empty, and has no leader epoch to compare. Its start may be from
+// a history that an unclean election has dropped. As the leader, it would then delete the records that have the earlier
+// offsets now. A replica that may be elected has the leader's history, and must keep its end.
+func (c *core) cannotVerifyStart(o *ReadOptions) bool {
+	if o.LastFetchedEpoch != ids.NoEpoch || o.Follower.LogStart != o.From {
+		return false
+	}
+	id := o.Follower.ID
+	return !slices.Contains(c.isr, id) && !slices.Contains(c.elr, id) && !slices.Contains(c.proposed, id)
+}
+
 // recordFetch stores the progress of a follower: the follower has all records before the offset
 // o.From. If more records are committed as a result, their producers are answered at once. Waiting
 // fetches that must be woken are added to the list o.Wakes. It sets o.Verify if the follower does not advance.
@@ -133,6 +148,10 @@ func (p *Partition) recordFetch(log *partlog.Log, o *ReadOptions, hasRecords boo
 	x := p.conditions()
 	if !p.lockUnlessStalled() {
 		return errDiskHangs
+	}
+	if p.core.cannotVerifyStart(o) && o.From > log.StartOffset() {
+		p.mu.Unlock()
+		return errUnverifiedStart
 	}
 	o.Verify = o.Start() == o.From && !o.Follower.Held && p.core.countRepeat(o.Follower.ID, o.From, hasRecords)
 	_, ok := p.core.onFetch(o.Follower, o.From, &x)
@@ -204,23 +223,6 @@ func (r role) divergence(log *partlog.Log, o ReadOptions, start ids.Offset) (ids
 		return end, nil
 	}
 	return noDivergence, nil
-}
-
-// divergenceOfEmptyLog sends a follower back to this log's start if its own log is empty, starts later, and has no leader
-// epoch to compare. Its start may be from a history that an unclean election has dropped. As the leader, it would then
-// delete the records that have those offsets now. A replica that may be elected has this log's history, and keeps its end.
-func (p *Partition) divergenceOfEmptyLog(o *ReadOptions, start ids.Offset) (ids.OffsetAndEpoch, error) {
-	if o.Follower == nil || o.Follower.LogStart != o.From || o.From <= start {
-		return noDivergence, nil
-	}
-	if !p.lockUnlessStalled() {
-		return noDivergence, errDiskHangs
-	}
-	defer p.mu.Unlock()
-	if slices.Contains(slices.Concat(p.core.isr, p.core.elr, p.core.proposed), o.Follower.ID) {
-		return noDivergence, nil
-	}
-	return ids.OffsetAndEpoch{Offset: start, Epoch: 0}, nil // the follower has no epoch, so it uses only the offset
 }
 
 // endOfEpoch returns the latest leader epoch in the log that is not higher than the argument `epoch`.
