@@ -59,18 +59,20 @@ func EachShard[Req kmsg.Request, Resp kmsg.Response](ctx context.Context, cl *kg
 // broker's highest version, which may have no names.
 func FetchSender(broker kmsg.Requestor) func(context.Context, kmsg.Request) (kmsg.Response, error) {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		lacksID := func(t kmsg.FetchRequestTopic) bool { return t.TopicID == [16]byte{} }
-		if fetch, ok := req.(*kmsg.FetchRequest); ok && slices.ContainsFunc(fetch.Topics, lacksID) {
+		if fetch, ok := req.(*kmsg.FetchRequest); ok && fetch.Version <= lastFetchByName {
 			req = fetchByName{fetch}
 		}
 		return broker.Request(ctx, req)
 	}
 }
 
-// fetchByName is a Fetch of at most version 12, the last with the names of topics.
+// lastFetchByName is the last version of Fetch with the names of topics.
+const lastFetchByName = 12
+
+// fetchByName is a Fetch to which kgo gives no later version.
 type fetchByName struct{ *kmsg.FetchRequest }
 
-func (fetchByName) MaxVersion() int16 { return 12 }
+func (fetchByName) MaxVersion() int16 { return lastFetchByName }
 
 // RetryDelay is the pause before a request to a coordinator is repeated.
 const RetryDelay = 100 * time.Millisecond
