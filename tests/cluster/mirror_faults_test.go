@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig"
@@ -212,5 +213,33 @@ func TestMirrorDemotesNoTopicWhileATransactionHidesRecords(t *testing.T) {
 		old.mirror(demote, 0, `t +replace +demoted`)
 		old.run("restore t --as own --execute", 0, "")
 		old.want("own", "0 0:a 1:b 2:c 4")
+	})
+}
+
+// The lane waits for the destination meanwhile. So it sees no error of the source, and the same leader epoch.
+func TestMirrorByNameNoticesATopicThatIsReplacedBetweenTwoFetches(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		old, standby := startSites(t, withTopicT(), rig.Options{})
+		var isSlow atomic.Bool
+		resumed := make(chan struct{})
+		old.versions = kversion.V2_1_0()
+		standby.beforeWrite = func() {
+			if isSlow.Load() {
+				<-resumed
+			}
+		}
+		old.write(old.Client, "a")
+		standby.follow("")
+		standby.awaitContent("t", "0 0:a 1")
+		isSlow.Store(true)
+		old.write(old.Client, "b")
+		time.Sleep(time.Second)
+		old.createAgain([]int32{1})
+		old.write(old.NewClient(), "x y z")
+		time.Sleep(2 * time.Second)
+		close(resumed)
+		time.Sleep(10 * time.Second)
+		standby.want("t", "0 0:a 1:b 2")
+		standby.awaitStatus(1, `t +stopped`)
 	})
 }

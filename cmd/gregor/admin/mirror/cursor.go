@@ -15,6 +15,10 @@ import (
 // never be copied.
 const firstCopyTime, firstCopyPause = 24 * time.Hour, time.Minute
 
+// longestPauseByName is the time after which a lane compares a partition that it fetches by name. The topic may have been
+// deleted and created again meanwhile, which causes neither an error nor a new leader epoch.
+const longestPauseByName = time.Second
+
 // route is what a lane needs to copy a partition. If a leader changes, the partition gets another route, and is compared again.
 type route struct {
 	*partition
@@ -32,10 +36,19 @@ type cursor struct {
 	next       int64 // the copy's end
 	fetchAt    int64 // next, or the source's start if that is later
 	lastTime   int64 // of the copy's last record, in ms
+	// fetchedByName is the time of the last answer, if the source has not checked the topic's id.
+	fetchedByName time.Time
 
 	failures int
 	hadStop  bool // the last failure was a reason to stop
 	retryAt  time.Time
+}
+
+// notePause asks for a comparison if the lane has not fetched the partition by name for too long.
+func (c *cursor) notePause(now time.Time) {
+	if !c.fetchedByName.IsZero() && now.Sub(c.fetchedByName) > longestPauseByName {
+		c.isCompared, c.fetchedByName = false, time.Time{}
+	}
 }
 
 // span is the log start and the high watermark of a partition.

@@ -67,6 +67,9 @@ func (l *lane) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		began := time.Now()
 		l.takeAssignment()
+		for _, c := range l.cursors {
+			c.notePause(began)
+		}
 		due := slices.DeleteFunc(slices.Clone(l.cursors), func(c *cursor) bool {
 			return c.isCompared || c.retryAt.After(began) || c.read().err == errDiverged
 		})
@@ -201,6 +204,9 @@ func (l *lane) prepare(ctx context.Context, cursors []*cursor, answers []logread
 	now := time.Now()
 	for i, c := range cursors {
 		a := &answers[i]
+		if a.ByName {
+			c.fetchedByName = now
+		}
 		out.Batches, out.Next = l.batches, c.next
 		taken, err := c.take(a, &out, now)
 		switch {
