@@ -173,6 +173,18 @@ func (c *cache) forget(k key) {
 	}
 }
 
+// removePassed removes the entries of a segment whose runs end at or before an offset, unless they are pinned.
+func (c *cache) removePassed(segment ids.UUID, offset ids.Offset) {
+	passed := func(r *run) bool { return r.end.next <= offset && r.owner.pins == 0 }
+	for {
+		i := slices.IndexFunc(c.runs[segment], passed)
+		if i < 0 {
+			return
+		}
+		c.remove(c.runs[segment][i].owner)
+	}
+}
+
 // addRun makes a run of a pinned entry available, in place of the entry's runs that it contains.
 func (c *cache) addRun(r *run) {
 	id := r.owner.key.segment

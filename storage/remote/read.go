@@ -153,6 +153,11 @@ func (s *Storage) serve(log remoteLog, i int, r *run, at int, o ReadOptions) (b 
 		b.Aborted, b.NeedsLocalAborts = a.overlapping(o.From, b.End, log.end)
 	}
 	s.hits++
+	// The only reader of a partition downloads into the buffers that it has passed, because new memory costs page faults.
+	// A reader that goes back gets another stream, so blocks that are wanted twice are kept from then on.
+	if p := log.pieces[i]; len(s.streams[p.Partition]) == 1 {
+		s.cache.removePassed(p.ID, o.From)
+	}
 	st.served(o.From, b.End, int64(len(b.Bytes)))
 	return b, r.owner, nil
 }

@@ -105,6 +105,22 @@ func TestReadingAheadBeginsWithTheSecondFetch(t *testing.T) {
 	})
 }
 
+func TestOnlyReaderKeepsNoBlocksThatItHasPassed(t *testing.T) {
+	withStorage(t, Options{}, func(t *testing.T, s *Storage, store testStore, l *testLog) {
+		l.segments(t, s, 1, 128, 4000) // half of the cache
+		l.consume(t, s, 0, 16<<10)
+		if used := s.Stats().CacheBytes; used > 4*s.blockBytes {
+			t.Errorf("the cache has %d bytes after the first reader", used)
+		}
+		l.consume(t, s, 0, 16<<10)
+		before := store.Count(objectstest.Get, logSuffix)
+		l.consume(t, s, 0, 16<<10)
+		if n := store.Count(objectstest.Get, logSuffix) - before; n != 0 {
+			t.Errorf("the third reader has downloaded %d blocks", n)
+		}
+	})
+}
+
 func TestSmallChunksShareARequest(t *testing.T) {
 	o := Options{CacheBytes: 256 << 20, Plugin: map[string]string{"chunk.size": "16384", "compression.enabled": "true"}}
 	withStorage(t, o, func(t *testing.T, s *Storage, store testStore, l *testLog) {

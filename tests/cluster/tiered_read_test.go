@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -148,6 +150,88 @@ func TestFetchWaitsForItsDownloadAndDelaysNoOtherPartition(t *testing.T) {
 		c.store.Set(objectstest.Fault{Op: objectstest.Get, Delay: 50 * time.Millisecond})
 		if got := fmt.Sprint(<-done); got != "[cold]" {
 			t.Fatal(got)
+		}
+	})
+}
+
+// cacheBytes returns the memory that the remote reads of node 1 use.
+func (c *tieredCluster) cacheBytes() float64 {
+	c.T.Helper()
+	page, err := c.Metrics(1)
+	c.Must(err)
+	_, after, _ := strings.Cut(page, "\ngregor_remote_cache_bytes ")
+	var used float64
+	_, err = fmt.Sscan(after, &used)
+	c.Must(err)
+	return used
+}
+
+// The cache of startLongHistory has 64 blocks, and its topic about four times as many.
+const smallCacheBytes, historyRecords = 1 << 20, 4000
+
+// startLongHistory starts a node whose topic "t" has historyRecords in a store that answers after 30 ms.
+func startLongHistory(t *testing.T) *tieredCluster {
+	c := startTiered(t, 1, "gregor.remote.storage.cache.bytes", fmt.Sprint(smallCacheBytes), "gregor.http.listener", "127.0.0.1:0")
+	c.CreateTopic("t", rig.WithDefaults(nil, "remote.storage.enable", "true", "segment.bytes", "1048576", "local.retention.ms", "1"), []int32{1})
+	producer := c.NewClient(kgo.ProducerBatchMaxBytes(5000))
+	var records []*kgo.Record
+	for offset := range int64(historyRecords) {
+		records = append(records, &kgo.Record{Topic: "t", Value: []byte(valueAt(offset))})
+	}
+	c.Must(producer.ProduceSync(c.Ctx, records...).FirstErr())
+	c.awaitOffset("t", localStart, historyRecords)
+	c.store.Set(objectstest.Fault{Op: objectstest.Get, Delay: 30 * time.Millisecond})
+	return c
+}
+
+// readHistory reads the offsets [from, to) of startLongHistory, and checks their values.
+func (c *tieredCluster) readHistory(from, to int64) error {
+	client := c.NewClient(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(from)}}))
+	defer client.Close()
+	for next := from; next < to; {
+		fetches := client.PollFetches(c.Ctx)
+		if err := fetches.Err(); err != nil {
+			return fmt.Errorf("offset %d: %w", next, err)
+		}
+		for _, r := range fetches.Records() {
+			if r.Offset != next || string(r.Value) != valueAt(next) {
+				return fmt.Errorf("got offset %d with the value of %s, want %d", r.Offset, bytes.TrimLeft(r.Value, "0"), next)
+			}
+			next++
+		}
+	}
+	return nil
+}
+
+func TestOneReplayDoesNotFillTheCache(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startLongHistory(t)
+		c.Must(c.readHistory(0, historyRecords))
+		if used := c.cacheBytes(); used > smallCacheBytes/4 {
+			t.Errorf("the cache has %.0f bytes", used)
+		}
+	})
+}
+
+func TestTwentyConsumersAtTheirOwnPlacesShareTheCache(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const consumers, distance = 20, historyRecords / 21
+		c := startLongHistory(t)
+		results := make(chan error, consumers)
+		for i := range int64(consumers) {
+			go func() { results <- c.readHistory(i*distance, (i+2)*distance) }()
+		}
+		peak := 0.0
+		for len(results) < consumers {
+			peak = max(peak, c.cacheBytes())
+			time.Sleep(100 * time.Millisecond)
+		}
+		for range consumers {
+			c.Must(<-results)
+		}
+		// An eighth more is allowed for the batches that span two blocks.
+		if peak < smallCacheBytes/2 || peak > smallCacheBytes*9/8 {
+			t.Errorf("the cache had up to %.0f bytes, and its size is %d", peak, smallCacheBytes)
 		}
 	})
 }
