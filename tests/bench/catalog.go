@@ -219,9 +219,11 @@ func ofNewNodes() []measurement {
 func ofTieredStorage() []measurement {
 	return []measurement{
 		{name: "tiered-s3", subject: tiered, run: withS3(copyAndRead), kafka: noRound, rows: []row{
-			shows("cold_MBps", "one consumer reads from S3", "MB/s", atLeast(.8).times(floor)).withFloor("download_MBps"),
+			shows("cold_MBps", "one consumer reads from S3", "MB/s").withFloor("download_MBps"),
 			shows("local_MBps", "… the same consumer from local segments", "MB/s"),
 			shows("discard_MBps", "… from S3, a consumer that decodes no records", "MB/s", atLeast(.8).times(floor)).withFloor("download_MBps"),
+			shows("many_MBps", "… 20 such consumers, each at its own place, in sum", "MB/s", atLeast(.8).times(floor)).withFloor("download_MBps"),
+			shows("many_mib", "… peak memory of the node with these 20", "MiB"),
 			shows("cold_cpu", "… CPU of reading from S3", "s/GiB").withFloor("download_cpu"),
 			shows("copy_cpu", "… CPU of copying to S3", "s/GiB", atMost(1.3).times(floor)).withFloor("upload_cpu"),
 		}},

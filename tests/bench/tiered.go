@@ -109,6 +109,18 @@ func (l *lab) consume(topic string) (figures, error) {
 	return l.kb(l.Server, "consume", "-t", topic, "-bytes", payload())
 }
 
+// discardAfterRestart reads a remote topic with consumers that decode no records. The restart empties the cache.
+func (l *lab) discardAfterRestart(topic string, consumers int) (figures, error) {
+	_, err := l.Term(time.Minute)
+	if err := errors.Join(err, l.Start()); err != nil {
+		return nil, err
+	}
+	if _, err := awaitOffset(l.cl, topic, latestTieredOffset, 0); err != nil {
+		return nil, err
+	}
+	return l.kb(l.Server, "discard", "-t", topic, "-clients", fmt.Sprint(consumers))
+}
+
 // copyAndRead copies a topic to the store and reads it from there. The floors move the same bytes without a broker.
 func copyAndRead(b *bench, sw node.Software, settings map[string]string) (figures, error) {
 	const topic = "tiered"
@@ -133,14 +145,12 @@ func copyAndRead(b *bench, sw node.Software, settings map[string]string) (figure
 		return nil, err
 	}
 	cold, errCold := l.consume(topic)
-	_, err = l.Term(time.Minute) // empties the cache
-	if err := errors.Join(errCold, err, l.Start()); err != nil {
+	discarded, errOne := l.discardAfterRestart(topic, 1)
+	many, errMany := l.discardAfterRestart(topic, 20)
+	if err := errors.Join(errCold, errOne, errMany); err != nil {
 		return nil, err
 	}
-	if _, err := awaitOffset(l.cl, topic, latestTieredOffset, 0); err != nil {
-		return nil, err
-	}
-	discarded, err := l.kb(l.Server, "discard", "-t", topic)
+	out["many_MBps"], out["many_mib"] = many["MBps"], peakRSS(l.PID())
 	out["cold_MBps"], out["cold_cpu"], out["discard_MBps"] = cold["MBps"], cold["cpu_s_per_gib"], discarded["MBps"]
 	// The floor is the faster of two: the defaults of Amazon's command-line tool, and those of the broker.
 	for _, shape := range []struct{ requests, bytes int }{{10, 8 << 20}, {32, 4 << 20}} {

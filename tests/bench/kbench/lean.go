@@ -235,31 +235,6 @@ func drainLean(ctx context.Context, o options) error {
 	return nil
 }
 
-// discard reads partition 0 once, without decoding its records.
-func discard(ctx context.Context, o options) error {
-	w, err := dialWire(o.addr, "")
-	if err != nil {
-		return err
-	}
-	defer w.conn.Close()
-	used, begin, bytes := cpu(o.pid), time.Now(), int64(0)
-	for offset, end := int64(0), int64(1); offset < end; {
-		p, err := w.fetch(o.topic, offset, int32(o.partitionBytes))
-		if err := errors.Join(err, ctx.Err()); err != nil {
-			return err
-		}
-		for rest := p.RecordBatches; err == nil; { // the last batch may be incomplete, and is fetched again
-			var v batch.View
-			if v, rest, err = batch.Next(rest); err == nil {
-				bytes, offset = bytes+int64(len(v)), int64(v.NextOffset())
-			}
-		}
-		end = p.HighWatermark
-	}
-	reportTransfer("discard", bytes, time.Since(begin), cpu(o.pid)-used)
-	return nil
-}
-
 func (w *wire) fetch(topic string, offset int64, maxBytes int32) (*kmsg.FetchResponseTopicPartition, error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = 12, 500, 1, maxBytes, -1

@@ -22,7 +22,7 @@
 //	pace      sends -rate records/s for the time -d, with a client that needs little CPU [latency of acknowledgements]
 //	load      writes -mbps MB/s in batches of keyed records of -size bytes, until interrupted
 //	drain     reads partition 0 repeatedly at -mbps MB/s, until interrupted
-//	discard   reads partition 0 once, without decoding its records
+//	discard   -clients consumers each read a part of partition 0, without decoding its records
 //	awake     keeps the cores from halting, until interrupted
 //	floor-ack acknowledges records while the disk is as busy as with a broker, until interrupted; baseline of pace
 //	gap       sends a record to each partition every 5 ms, until interrupted, and then reads all records [longest pause]

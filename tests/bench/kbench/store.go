@@ -10,8 +10,13 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/storage/objects"
 	_ "github.com/gregorbroker/gregor/storage/objects/cloud" // adds the stores of the clouds
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
@@ -117,6 +122,73 @@ func download(ctx context.Context, o options) error {
 	wg.Wait()
 	reportTransfer("download", bytes, time.Since(start), cpu(self)-used)
 	return errors.Join(errs...)
+}
+
+// discard reads partition 0 once, without decoding its records. Each of the -clients consumers reads its own part.
+func discard(ctx context.Context, o options) error {
+	end, err := o.endOffset()
+	if err != nil {
+		return err
+	}
+	var bytes atomic.Int64
+	used, err := o.measure(func() error {
+		clients, errs := int64(o.clients), make([]error, o.clients)
+		var wg sync.WaitGroup
+		for i := range clients {
+			wg.Go(func() { errs[i] = o.discardRange(ctx, end*i/clients, end*(i+1)/clients, &bytes) })
+		}
+		wg.Wait()
+		return errors.Join(errs...)
+	})
+	if err != nil {
+		return err
+	}
+	reportTransfer("discard", bytes.Load(), used.took, used.cpu)
+	return nil
+}
+
+// discardRange reads the offsets [from, to), and adds the sizes of the batches that begin there to `bytes`.
+func (o options) discardRange(ctx context.Context, from, to int64, bytes *atomic.Int64) error {
+	w, err := dialWire(o.addr, "")
+	if err != nil {
+		return err
+	}
+	defer w.conn.Close()
+	for offset := from; offset < to; {
+		p, err := w.fetch(o.topic, offset, int32(o.partitionBytes))
+		if err := errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+		for rest := p.RecordBatches; offset < to; {
+			var v batch.View
+			if v, rest, err = batch.Next(rest); err != nil {
+				break // the last batch may be incomplete, and is fetched again
+			}
+			if int64(v.BaseOffset()) >= from {
+				bytes.Add(int64(len(v)))
+			}
+			offset = int64(v.NextOffset())
+		}
+	}
+	return nil
+}
+
+// endOffset returns the high watermark of partition 0.
+func (o options) endOffset() (int64, error) {
+	w, err := dialWire(o.addr, "")
+	if err != nil {
+		return 0, err
+	}
+	defer w.conn.Close()
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Version = 1
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: o.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1}}}}
+	resp, err := w.do(req)
+	if err != nil {
+		return 0, err
+	}
+	p := resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
 }
 
 func reportTransfer(mode string, bytes int64, took time.Duration, used float64) {
