@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 // A mirror's offsets are stored only while their topic has the source in extensions.MirrorTag. The shard checks this when
@@ -15,6 +16,26 @@ import (
 func hasOtherSource(topics Topics, name string, tags *kmsg.Tags) bool {
 	source, tagged := extensions.MirrorTag.Get(tags)
 	return tagged && (source == "" || source != topics.MirrorSource(name))
+}
+
+// markOwnOffsets gives a leader epoch to each offset that a client commits in a copy. Only a mirror's offsets then lack
+// one, so it can tell a consumer that has moved here from a group that the source has reset.
+func markOwnOffsets(topics Topics, req *kmsg.OffsetCommitRequest) {
+	lacksEpoch := func(p kmsg.OffsetCommitRequestTopicPartition) bool { return p.LeaderEpoch < 0 }
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		if !slices.ContainsFunc(t.Partitions, lacksEpoch) || extensions.MirrorTag.In(&t.UnknownTags) {
+			continue
+		}
+		if source := topics.MirrorSource(t.Topic); source == "" || source == extensions.FromBackup {
+			continue
+		}
+		for j := range t.Partitions {
+			if p := &t.Partitions[j]; lacksEpoch(*p) {
+				p.LeaderEpoch = int32(topics.LeaderEpoch(ids.TopicPartition{Topic: t.Topic, Partition: p.Partition}))
+			}
+		}
+	}
 }
 
 // splitCommitBySource returns the part of a request that may be committed, and the answers for the rest.

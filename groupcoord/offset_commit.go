@@ -29,6 +29,7 @@ const maxAtomicOffsets = 100
 // out.Send is called after the reply.
 func (s *Service) CommitOffsets(req *kmsg.OffsetCommitRequest, out runtime.Outbox, reply func(*kmsg.OffsetCommitResponse)) {
 	known, bad := s.splitCommit(req)
+	markOwnOffsets(s.topics, known)
 	answer := func(topics []kmsg.OffsetCommitResponseTopic) {
 		r := kmsg.NewPtrOffsetCommitResponse()
 		r.Version = req.Version

@@ -23,6 +23,8 @@ type Topics interface {
 	Partitions(name string) int32
 	// MirrorSource returns the gregor.mirror.source of a closed topic, and "" for any other name.
 	MirrorSource(name string) string
+	// LeaderEpoch returns the present epoch of a partition, and ids.NoEpoch if there is none.
+	LeaderEpoch(ids.TopicPartition) ids.LeaderEpoch
 	// Find returns the name of the topic with this id, or reports whether it is deleted and can return.
 	Find(id ids.TopicID) (name string, waits bool)
 	// Deleted returns the topics that can return, and those that have returned under another name, with their former names.

@@ -39,10 +39,12 @@ type catalogEntry struct {
 	n  int32
 }
 
-func (c catalog) IDOf(name string) (ids.TopicID, bool) { e, ok := c[name]; return e.id, ok }
-func (c catalog) Partitions(name string) int32         { return c[name].n }
-func (c catalog) MirrorSource(string) string           { return "" }
-func (c catalog) Deleted() []DeletedTopic              { return nil }
+func (c catalog) IDOf(name string) (ids.TopicID, bool)           { e, ok := c[name]; return e.id, ok }
+func (c catalog) Partitions(name string) int32                   { return c[name].n }
+func (c catalog) LeaderEpoch(ids.TopicPartition) ids.LeaderEpoch { return ids.NoEpoch }
+
+func (c catalog) MirrorSource(string) string { return "" }
+func (c catalog) Deleted() []DeletedTopic    { return nil }
 func (c catalog) Find(id ids.TopicID) (string, bool) {
 	name, _ := c.NameOf(id)
 	return name, false

@@ -32,6 +32,7 @@ func (s *Service) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, confirmed fu
 
 func (s *Service) commitInTransaction(req *kmsg.TxnOffsetCommitRequest, confirmed func() error, reply func(*kmsg.TxnOffsetCommitResponse)) {
 	known, unknown := s.splitCommit(commitRequestOf(req))
+	markOwnOffsets(s.topics, known)
 	answer := func(topics []kmsg.OffsetCommitResponseTopic) {
 		reply(txnCommitResponse(req.Version, mergeCommitted(unknown, topics)))
 	}

@@ -197,6 +197,14 @@ func (t topics) Partitions(name string) int32 {
 // MirrorSource implements groupcoord.Topics.
 func (t topics) MirrorSource(name string) string { return t.image().Configs.MirrorSource(name) }
 
+// LeaderEpoch implements groupcoord.Topics.
+func (t topics) LeaderEpoch(tp ids.TopicPartition) ids.LeaderEpoch {
+	if p := t.image().Topics.Partition(tp); p != nil {
+		return p.LeaderEpoch
+	}
+	return ids.NoEpoch
+}
+
 // Find implements groupcoord.Topics. It uses one image for both results, because the topic may return at any moment.
 func (t topics) Find(id ids.TopicID) (name string, waits bool) {
 	img := t.image()

@@ -236,19 +236,27 @@ func TestMirrorFollowsAResetButLeavesAConsumerThatHasMoved(t *testing.T) {
 		old, standby := startSites(t, withTopicT(), rig.Options{})
 		old.write(old.Client, "a b c")
 		old.commit("moved", 1)
+		old.commit("plain", 1)
 		old.commit("reset", 3)
 		_, stop := standby.follow("")
+		standby.awaitCommitted("plain", 1)
 		standby.awaitCommitted("moved", 1)
 		standby.awaitCommitted("reset", 3)
 		stop()
 		standby.Must(standby.Admin.CommitAllOffsets(standby.Ctx, "moved", kadm.Offsets{"t": {0: {Topic: "t", At: 3, LeaderEpoch: 1000}}}))
+		standby.Must(standby.Admin.CommitAllOffsets(standby.Ctx, "plain", kadm.Offsets{"t": {0: {Topic: "t", At: 2, LeaderEpoch: -1}}}))
 		old.commit("reset", 0)
 		standby.awaitStatus(1, `t +silent.*no mirror has reported`)
 		standby.follow("")
 		standby.awaitCommitted("reset", 0)
-		standby.mirror("promote --failover", 0, `groups have read the copies.*: moved\.`)
+		standby.mirror("promote --failover", 0, `groups have read the copies.*: moved, plain\.`)
 		standby.mirror("promote --source other --execute", 0, `promoted`)
 		standby.wantCommitted("moved", 3)
+		standby.wantCommitted("plain", 2)
+		moved := standby.NewClient(kgo.ConsumerGroup("plain"), kgo.ConsumeTopics("t"))
+		if next := moved.PollRecords(standby.Ctx, 1).Records(); len(next) != 1 || next[0].Offset != 2 {
+			t.Fatalf("the group continues with %v", next)
+		}
 	})
 }
 
