@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/storage/backup"
 )
 
@@ -77,13 +78,17 @@ func readCommitted(ctx context.Context, cl *kgo.Client, names []string, answer G
 }
 
 func readStarts(ctx context.Context, cl *kgo.Client, names []string, answer GroupAnswer) {
-	fetched := share.AskOffsets(ctx, cl, names...)
+	fetched := share.AskOutlooks(ctx, cl, names...)
 	var offsets []PartitionOffset
 	for _, name := range names {
 		offsets = offsets[:0]
 		for _, t := range fetched[name].Topics {
 			for _, p := range t.Partitions {
 				at := backup.Offset{Group: name, Queue: true, Partition: p.Partition, Offset: p.StartOffset}
+				// The stored start stays before the jobs that were finished last.
+				if outlook, isKnown := extensions.OutlookTag.Get(&p.UnknownTags); isKnown && p.StartOffset >= 0 {
+					at.Offset = max(at.Offset, int64(outlook.First))
+				}
 				offsets = append(offsets, PartitionOffset{at, t.Topic, p.Lag, kerr.ErrorForCode(p.ErrorCode)})
 			}
 		}

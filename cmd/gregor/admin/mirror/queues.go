@@ -11,7 +11,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
-// A queue's copy begins at its start offset. Only the source knows which jobs were finished after that, and shows it only
+// A queue's copy begins at its first unfinished job. Only the source knows which jobs were finished after that, and shows it only
 // by its lag. The lag of Apache Kafka counts markers. That of gregor leaves out markers, and jobs that wait for their time.
 
 // isApacheKafka reports whether no broker is a gregor that knows waiting jobs.

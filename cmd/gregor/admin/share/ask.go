@@ -104,7 +104,7 @@ func find(ctx context.Context, cl *kgo.Client, names []string) map[string]*found
 	if len(described) == 0 {
 		return out
 	}
-	for name, o := range sendToCoordinators(ctx, cl, OutlookRequest(described...)) {
+	for name, o := range AskOutlooks(ctx, cl, described...) {
 		if f := out[name]; f != nil {
 			f.err = admin.WithoutMessage(o.Err)
 			f.addOffsets(o.Topics)

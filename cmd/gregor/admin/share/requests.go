@@ -60,6 +60,11 @@ func AskOffsets(ctx context.Context, cl *kgo.Client, names ...string) map[string
 	return sendToCoordinators(ctx, cl, offsetsRequest(names...))
 }
 
+// AskOutlooks is AskOffsets, and also asks for extensions.OutlookTag.
+func AskOutlooks(ctx context.Context, cl *kgo.Client, names ...string) map[string]Offsets {
+	return sendToCoordinators(ctx, cl, OutlookRequest(names...))
+}
+
 func sendToCoordinators(ctx context.Context, cl *kgo.Client, req *kmsg.DescribeShareGroupOffsetsRequest) map[string]Offsets {
 	out := map[string]Offsets{}
 	fail := func(req *kmsg.DescribeShareGroupOffsetsRequest, err error) {
