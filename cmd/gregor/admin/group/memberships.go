@@ -26,9 +26,9 @@ type memberQuery struct {
 	kind        string
 }
 
-// memberships returns an entry for each group that its coordinator describes, with one request for each coordinator
+// Memberships returns an entry for each group that its coordinator describes, with one request for each coordinator
 // and type. The groups come from List, and must not be share groups.
-func memberships(ctx context.Context, cl *kgo.Client, list []Listed) (map[string]Membership, error) {
+func Memberships(ctx context.Context, cl *kgo.Client, list []Listed) (map[string]Membership, error) {
 	out, names := make(map[string]Membership, len(list)), map[memberQuery][]string{}
 	for _, g := range list {
 		if q := (memberQuery{g.coordinator, strings.ToLower(g.Type)}); g.State == "Empty" {

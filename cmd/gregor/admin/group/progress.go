@@ -28,7 +28,7 @@ func ReadProgress(ctx context.Context, cl *kgo.Client, list []Listed, topic stri
 	for _, g := range list {
 		names = append(names, g.Group)
 	}
-	members, undescribed := memberships(ctx, cl, list)
+	members, undescribed := Memberships(ctx, cl, list)
 	committed := fetchCommitted(ctx, cl, names...)
 	for name, c := range committed {
 		for read, assigned := range members[name].Topics {

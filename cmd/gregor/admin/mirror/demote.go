@@ -193,7 +193,7 @@ func (m *Mirror) compareAll(ctx context.Context, s *survey, pending map[string]*
 		return differences[name] != nil || equal[name] == len(t.partitions)
 	})
 	for name := range pending {
-		failure = cmp.Or(failure, fmt.Errorf("a partition of %s has no leader", name))
+		failure = cmp.Or(failure, fmt.Errorf("a partition of %s has no leader; start its brokers, or add --exclude", name))
 	}
 	return failure
 }

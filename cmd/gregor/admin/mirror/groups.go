@@ -24,7 +24,7 @@ import (
 type offset struct {
 	at       int64
 	metadata string
-	// isOwn means that a consumer has committed it. A mirror commits no leader epoch.
+	// isOwn means that a consumer has committed it. In a copy, only the offsets of a mirror have no leader epoch.
 	isOwn bool
 	// unfinished is the lag of a queue, or -1.
 	unfinished int64

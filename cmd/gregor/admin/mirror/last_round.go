@@ -103,29 +103,6 @@ func (p *promotion) catchUp(ctx context.Context) (*stillState, error) {
 	return now, err
 }
 
-// checkStopped returns an error if a group that reads the topics has members on the source.
-func (p *promotion) checkStopped(ctx context.Context, r *round) error {
-	var names, unknown []string
-	for _, g := range r.groups.sorted() {
-		if isActive, hasState := r.active[g]; isActive {
-			names = append(names, g.name)
-		} else if !hasState {
-			unknown = append(unknown, g.name)
-		}
-	}
-	if len(unknown) > 0 { // Kafka before 2.6 lists no states
-		described, err := kadm.NewClient(p.Source.Client).DescribeGroups(ctx, unknown...)
-		if err = cmp.Or(err, described.Error()); err != nil {
-			return fmt.Errorf("the source: %w", err)
-		}
-		names = append(names, slices.DeleteFunc(unknown, func(name string) bool { return len(described[name].Members) == 0 })...)
-	}
-	if len(names) > 0 {
-		return fmt.Errorf("these groups have members on the source, which must stop: %s", group.ShortList(names, ", "))
-	}
-	return nil
-}
-
 // checkNoNewTopic is for clients that have run during the wait.
 func (p *promotion) checkNoNewTopic(ctx context.Context, before *survey) error {
 	now, err := listSite(ctx, p.Source.Client, p.chosen)

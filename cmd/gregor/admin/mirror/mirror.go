@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/internal/sleep"
@@ -45,6 +46,7 @@ type Options struct {
 type Mirror struct {
 	Options
 	destination  copying.Destination
+	registered   int    // the destination's brokers at the start, also those that were down
 	step         string // of the origins under which it writes; "" unless it belongs to a promotion
 	fetchWait    time.Duration
 	started      time.Time
@@ -103,7 +105,13 @@ func New(ctx context.Context, o Options) (*Mirror, error) {
 	m := &Mirror{Options: o, fetchWait: idleFetchWait, started: time.Now(), surveySoon: make(signal, 1), upkeepSoon: make(signal, 1),
 		refusals: map[string]error{}, noticed: map[string]string{}}
 	err := logread.Retry(ctx, startWait, func() (err error) {
-		m.destination, err = checkDestination(ctx, o.Destination)
+		if m.destination, err = checkDestination(ctx, o.Destination); err != nil {
+			return err
+		}
+		cluster, err := admin.DescribeCluster(ctx, o.Destination.Client, admin.AllBrokers)
+		if err == nil {
+			m.registered = len(cluster.Brokers)
+		}
 		return err
 	})
 	if err != nil {

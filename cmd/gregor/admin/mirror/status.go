@@ -132,7 +132,8 @@ func (m *Mirror) Status() (list []TopicStatus) {
 	s, now := m.state.Load(), time.Now()
 	isOver := s.isOver()
 	for _, p := range s.sorted() {
-		if isOver || p.role == promoted || p.role == abandoned {
+		isLeftBehind := p.role == changing // a switch has opened only the other topics
+		if isOver && !isLeftBehind || p.role == promoted || p.role == abandoned {
 			continue
 		}
 		t := statusOf(p, m.reportOf(s, p, now), now)

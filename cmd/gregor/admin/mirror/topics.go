@@ -143,9 +143,9 @@ func (m *Mirror) specification(s *survey, p *pair, from copying.Settings) (spec 
 	return spec, nil
 }
 
-// replicasOf counts a broker that has failed since the start, so that a new topic does not get too few replicas for good.
+// replicasOf also counts the brokers that are down, so that a new topic does not get too few replicas for good.
 func (m *Mirror) replicasOf(s *survey, p *pair) int16 {
-	replicas := min(max(len(s.destination.addresses), len(m.destination.Brokers)), math.MaxInt16)
+	replicas := min(max(len(s.destination.addresses), m.registered), math.MaxInt16)
 	for _, partition := range p.source.Partitions {
 		replicas = min(replicas, len(partition.Replicas)) // a partition that moves has more
 	}
