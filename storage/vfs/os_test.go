@@ -23,7 +23,7 @@ func TestSlowFileHandsOffTheNetwork(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	slow := netpoll.Begin(f.(osFile).Fd())
+	slow := netpoll.Begin(f.(osFile).Fd(), 1)
 	time.Sleep(time.Millisecond) // like a read that waits for the disk
 	slow.End()
 	one, before := make([]byte, 1), goroutinesCreated()
