@@ -57,7 +57,7 @@ func (f osFile) Forget(off, n int64) error {
 
 // OpenFile opens name. New files have mode 0644, like Kafka's with the usual umask.
 func (osFS) OpenFile(name string, flag int) (File, error) {
-	f, err := os.OpenFile(name, flag, 0o644)
+	f, err := openFile(name, flag, 0o644)
 	if err != nil {
 		return nil, err
 	}
