@@ -270,7 +270,7 @@ func (e *fetchEncoder) records(res *replica.ReadResult) {
 		s.Release()
 		return
 	}
-	e.regions = append(e.regions, conn.Region{At: len(e.dst), File: s.File, Off: s.Off, Len: s.Len, Release: s.ReleaseFunc()})
+	e.regions = append(e.regions, conn.Region{At: len(e.dst), File: s.SharedFile(), Off: s.Off, Len: s.Len, Release: s.ReleaseFunc()})
 	res.Slice = partlog.Slice{} // the region now owns the slice
 }
 

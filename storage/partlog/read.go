@@ -19,6 +19,7 @@ type Slice struct {
 	FirstOffset ids.Offset // the requested offset; the first batch may begin before it
 	End         ids.Offset // all records have smaller offsets
 	release     func()
+	shared      *sharedRead // nil unless many readers get this slice
 }
 
 // SliceFile is the file of a Slice.
@@ -57,8 +58,9 @@ type hint struct {
 // hints holds positions of batches that are likely to be read next: the batches that were appended
 // last, and the batches at which reads ended.
 type hints struct {
-	ring [16]hint
-	next uint8
+	ring    [16]hint
+	next    uint8
+	repeats repeatedReads
 }
 
 // remember adds a hint. Callers hold mu.
@@ -118,17 +120,28 @@ func (l *Log) Read(from ids.Offset, maxBytes int, limit ids.Offset, minOneBatch 
 			r.file.Release()
 			return Slice{FirstOffset: from}, nil
 		}
-		if r.endOffset >= 0 {
-			l.mu.Lock()
-			// A hint is stored once, or many readers at one offset would push all other hints out. After a truncation
-			// it may be wrong.
-			if _, known := l.hints.find(r.endOffset, r.seg); !known && l.truncations == r.cuts {
-				l.remember(r.endOffset, r.seg, r.end)
-			}
-			l.mu.Unlock()
-		}
-		return Slice{File: r.file.File, Off: r.pos, Len: int(r.end - r.pos), FirstOffset: from, End: r.upTo(), release: r.file.Release}, nil
+		return r.finish(from), nil
 	}
+}
+
+// finish returns the slice that was found, and updates the hints for the next readers.
+func (r *reading) finish(from ids.Offset) Slice {
+	s := Slice{File: r.file.File, Off: r.pos, Len: int(r.end - r.pos), FirstOffset: from, End: r.upTo(), release: r.file.Release}
+	if r.endOffset < 0 {
+		return s
+	}
+	l := r.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.truncations != r.cuts { // the positions may be wrong now
+		return s
+	}
+	// A hint is stored once, or many readers at one offset would push all other hints out.
+	if _, known := l.hints.find(r.endOffset, r.seg); !known {
+		l.remember(r.endOffset, r.seg, r.end)
+	}
+	s.shared = l.hints.repeats.add(&s)
+	return s
 }
 
 // reading holds the state of one call of Read. The method locate creates it under the lock. The later
