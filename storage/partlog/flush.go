@@ -368,7 +368,7 @@ func (l *Log) unloadSealed() error {
 
 // indexTicks is the number of ticks between two writes of the offset and time indexes of a log that is used in each tick. A
 // write opens two files, which costs as much as several small appends.
-const indexTicks = 10
+const indexTicks = 60
 
 // saveActiveIndexes writes the index entries of the active segment for tools that read the files. Callers hold mu.
 func (l *Log) saveActiveIndexes(busy bool) (err error) {
