@@ -114,3 +114,40 @@ func TestMirrorReportsATopicThatAFailoverHasLeftBehind(t *testing.T) {
 		}
 	})
 }
+
+func TestMirrorBringsBackAGroupThatWasResetOnTheStandby(t *testing.T) {
+	for _, how := range []string{"--failover", "--source other --fence"} {
+		t.Run(how, func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				old, standby := startSites(t, withTopicT(), rig.Options{})
+				old.write(old.Client, "a b c")
+				withEpoch := kadm.Offsets{"t": {0: {Topic: "t", At: 3, LeaderEpoch: 0}}} // as Java and librdkafka commit
+				old.Await(func() error { return old.Admin.CommitAllOffsets(old.Ctx, "g", withEpoch) })
+				_, stop := standby.follow("")
+				standby.awaitCommitted("g", 3)
+				stop()
+				standby.mirror("promote --execute "+how, 0, `promoted`)
+				standby.commit("g", 1)
+				if how == "--failover" {
+					old.mirror("demote --source other --execute", 0, `t +keep +demoted`)
+				}
+				old.wantCommitted("g", 3)
+				old.mirror("promote --source other --fence --execute", 0, `promoted`)
+				old.wantCommitted("g", 1)
+			})
+		})
+	}
+}
+
+func TestMirrorNamesAQueueThatItSetsBack(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		old, standby := startSites(t, withTopicT(), rig.Options{})
+		old.write(old.Client, "a b c")
+		old.Must(share.SetStarts(old.Ctx, old.Client, "q", []share.Start{{Topic: "t", Start: 1}}))
+		_, stop := standby.follow("")
+		standby.awaitContent("t", "0 0:a 1:b 2:c 3")
+		stop()
+		standby.Must(share.SetStarts(standby.Ctx, standby.Client, "q", []share.Start{{Topic: "t", Start: 3}}))
+		standby.mirror("promote --source other --execute", 0, `queue q was ahead on the destination`)
+	})
+}

@@ -222,7 +222,7 @@ func TestMirrorCommitsOffsetsOnlyAfterTheirResults(t *testing.T) {
 		standby.awaitStatus(0, `results +copying +2 .*offsets of groups wait: results-0 is behind: a transaction has been open`)
 		standby.wantCommitted("g", 1)
 		standby.want("t", "0 0:a 1:b 2:c 3")
-		standby.mirror("promote --source other --wait 5s --execute", 1, `no switch within 5s: results-0 is behind.*nothing was promoted`)
+		standby.mirror("promote --source other --wait 5s --execute", 1, `no switch within 5s: results-0 is behind: a transaction.*nothing was promoted`)
 
 		old.Must(open.EndTransaction(old.Ctx, kgo.TryAbort))
 		standby.awaitCommitted("g", 2)
@@ -320,6 +320,7 @@ func TestMirrorFailsOverAndSavesTheOldSitesOwnRecords(t *testing.T) {
 		standby.run("topic describe new", 1, "")
 
 		old.mirror("demote --source other --execute", 1, `same +keep.*t +replace +possible +partition 0 has other records.*--save-to`)
+		old.mirror("demote --source other", 1, `stay open, because the source lacks them: new\.`)
 		old.run("config set topic t gregor.deletion.protection=true", 0, "")
 		old.Await(func() error {
 			return old.checkMirror("demote --source other --save-to x", 1, `t must be replaced, but is protected`)

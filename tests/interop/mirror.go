@@ -26,7 +26,8 @@ func (s *suite) mirrors() {
 	s.run("mirror/streams-from-zookeeper", mirrorFromZooKeeper)
 	s.run("mirror/streams-from-a-secured-kafka", mirrorFromSecuredKafka)
 	s.run("mirror/oldest-release", mirrorFromOldestRelease)
-	s.run("mirror/finished-queue", mirrorFinishedQueue)
+	s.run("mirror/finished-queue", func(t *c) { mirrorFinishedQueue(t, (*move).promote) })
+	s.run("mirror/failover-of-a-finished-queue", func(t *c) { mirrorFinishedQueue(t, (*move).failOverWithoutJobs) })
 }
 
 // site is a cluster of one node, and the ways to it.
@@ -215,7 +216,7 @@ func mirrorFromOldestRelease(t *c) {
 }
 
 // mirrorFinishedQueue switches a queue for which Apache Kafka still shows the start before its finished jobs.
-func mirrorFinishedQueue(t *c) {
+func mirrorFinishedQueue(t *c, open func(*move)) {
 	t.useFollowed()
 	m := &move{secured: t.secured()}
 	defer m.end()
@@ -232,7 +233,12 @@ func mirrorFinishedQueue(t *c) {
 	produce(m.source, strings.Repeat("finished\n", 100))
 	m.runAt(m.source, "consume", "jobs", "--share", "workers", "-n", "100")
 	m.awaitCopy("jobs")
-	m.promote()
+	open(m)
 	produce(m.destination, "new\n")
 	m.wants(m.runAt(m.destination, "consume", "jobs", "--share", "workers", "-n", "1"), `^new$`)
+}
+
+func (m *move) failOverWithoutJobs() {
+	m.soon(func() { m.wants(m.runAt(m.destination, "share", "describe", "workers"), `jobs +0 +100 +0`) })
+	m.runAt(m.destination, "mirror", "promote", "--failover", "--execute")
 }

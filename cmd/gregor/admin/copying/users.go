@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -162,6 +163,14 @@ func (c *accessCopy) copyUsers(ctx context.Context) (failed error) {
 	return failed
 }
 
+func mechanismsOf(credentials []backup.Credential) string {
+	var names []string
+	for _, c := range credentials {
+		names = append(names, kadm.ScramMechanism(c.Mechanism).String())
+	}
+	return strings.Join(names, " and ")
+}
+
 func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present []backup.Credential) error {
 	set, outdated := notAmong(wanted, present), notAmong(present, wanted)
 	change := "add the user " + name
@@ -170,8 +179,7 @@ func (c *accessCopy) copyUser(ctx context.Context, name string, wanted, present 
 		return nil
 	case len(wanted) > 0 && wanted[0].Keys == nil:
 		if len(present) == 0 {
-			c.leave("The source does not reveal the password of %s. Create that user in the destination, with %v.",
-				name, kadm.ScramMechanism(wanted[0].Mechanism))
+			c.leave("The source does not reveal the password of %s. Create that user in the destination, with %s.", name, mechanismsOf(wanted))
 		}
 		return nil
 	case len(outdated) == 0 && len(present) > 0 && present[0].Keys == nil: // its password may be another one

@@ -43,6 +43,7 @@ func (m *Mirror) Demote(ctx context.Context, how Demotion) ([]Demoted, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.noticeTopicsWithoutSource(s)
 	differences, err := m.findDifferences(ctx, s, pairs)
 	if err == nil && len(differences) > 0 && how.Save == nil {
 		err = errors.New("some topics have records that the source may lack; add --save-to with the place of a backup for them")
@@ -95,6 +96,17 @@ func (m *Mirror) chooseDemoted(s *survey) (pairs []*pair, _ error) {
 		return nil, errors.New("no chosen topic was a copy of this source, or the source of its copy")
 	}
 	return pairs, nil
+}
+
+// noticeTopicsWithoutSource names the topics that were created just before a failover, or deleted on the source since.
+func (m *Mirror) noticeTopicsWithoutSource(s *survey) {
+	names := slices.DeleteFunc(s.destination.names(), func(name string) bool {
+		return s.pairs[name] != nil || s.destination.topics[name].closedFor != "" || name == ids.SchemasTopic
+	})
+	if len(names) > 0 {
+		m.Notice(fmt.Sprintf("These topics stay open, because the source lacks them: %s. "+
+			"A mirror's --remove-access removes nothing until you delete them, or name them in its --exclude.", group.ShortList(names, ", ")))
+	}
 }
 
 // checkProtection refuses to replace a topic that its operator has protected. A copy has that setting from its source, and
@@ -256,6 +268,9 @@ func (m *Mirror) finishDemotion(ctx context.Context, s *survey, pairs []*pair, d
 		if err := m.create(ctx, s, []*pair{p}, false)[p.name]; err != nil {
 			return fmt.Errorf("topic %s: %w", p.name, err)
 		}
+	}
+	if err := logread.Retry(ctx, changeWait, func() error { return adoptOffsets(ctx, m.Destination.Client, namesOf(kept)) }); err != nil {
+		return err
 	}
 	return changeSteps(ctx, m.Destination.Client, kept, "")
 }

@@ -18,6 +18,7 @@
 //	round_offsets commits the offsets
 //	round_starts  moves the log starts
 //	groups        reads and commits the offsets of groups and queues
+//	own_offsets   tells those of consumers from those of a mirror
 //	schemas       copies a registry that shows no topic
 //	report        tells the destination how far the mirror is
 //	status        reads that
@@ -25,7 +26,7 @@
 //	keys          closes and opens topics
 //	promote       a planned switch
 //	last_round    waits for a source that stands still
-//	queues        keeps a planned switch from repeating jobs
+//	queues        keeps a switch from repeating jobs
 //	failover      a switch without the source
 //	demote        makes the topics of a former source copies
 package mirror

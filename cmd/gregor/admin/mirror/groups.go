@@ -139,7 +139,7 @@ func commit(ctx context.Context, cl *kgo.Client, r reader, list offsets, topics 
 		err = errHasMembers
 	}
 	if err != nil {
-		return fmt.Errorf("group %s on the destination: %w", r.name, err)
+		return fmt.Errorf("the copy of group %s: %w", r.name, err)
 	}
 	return nil
 }
@@ -183,21 +183,4 @@ func commitStarts(ctx context.Context, cl *kgo.Client, name string, list offsets
 		err = cmp.Or(err, admin.ResultOf(results, tp))
 	}
 	return err
-}
-
-// noticeOwnOffsets names the groups that have read a copy. That may be a move, or a drill under the name of a real group.
-func noticeOwnOffsets(ctx context.Context, cl *kgo.Client, pairs []*pair, notice func(string)) {
-	ctx, cancel := context.WithTimeout(ctx, startWait)
-	defer cancel()
-	found, _, _ := readAllGroups(ctx, cl, Selection{Names: namesOf(pairs)}) // the switch works without this advice
-	var names []string
-	for _, g := range found.sorted() {
-		if slices.ContainsFunc(slices.Collect(maps.Values(found[g])), func(o offset) bool { return o.isOwn }) {
-			names = append(names, g.name)
-		}
-	}
-	if len(names) > 0 {
-		notice(fmt.Sprintf("These groups have read the copies, and continue after that, also if they were behind on the source: %s. "+
-			"If that was only a trial, use 'gregor group reset'.", group.ShortList(names, ", ")))
-	}
 }

@@ -124,7 +124,9 @@ func (p *promotion) applyLastRound(ctx context.Context, now *stillState) error {
 	if err := p.finishSchemas(ctx); err != nil {
 		return err
 	}
-	p.skipFinishedJobs(now.groups, now.ends)
+	if p.isFromKafka {
+		skipFinishedJobs(now.groups, now.ends)
+	}
 	inUse, err := p.applyRound(ctx, now.round, groups{}, true)
 	if len(inUse) > 0 {
 		return fmt.Errorf("these groups have members on the destination, and are behind the source there: %s", group.ShortList(inUse, ", "))
@@ -132,10 +134,16 @@ func (p *promotion) applyLastRound(ctx context.Context, now *stillState) error {
 	if err == nil && !p.NoGroups {
 		_, err = copying.CopyGroupSettings(ctx, p.Source.Client, p.Destination.Client, true)
 	}
-	if err != nil {
+	if err == nil {
+		err = p.checkQueues(ctx, now.groups, now.ends)
+	}
+	if err != nil || !p.isFenced {
 		return err
 	}
-	return p.checkQueues(ctx, now.groups, now.ends)
+	if err := adoptOffsets(ctx, p.Source.Client, slices.Sorted(maps.Keys(now.ends))); err != nil {
+		return fmt.Errorf("--fence: %w", err)
+	}
+	return nil
 }
 
 // checkAllCommitted finds records that no consumer sees yet, because a follower hangs. With acks=1 they are acknowledged.

@@ -148,7 +148,9 @@ func (p *promotion) plan(ctx context.Context) ([]End, error) {
 	if err := cmp.Or(r.unread, p.checkStopped(ctx, r)); err != nil {
 		p.Notice(fmt.Sprintf("The switch would wait, because %v.", err))
 	}
-	p.skipFinishedJobs(r.groups, sources)
+	if p.isFromKafka {
+		skipFinishedJobs(r.groups, sources)
+	}
 	if err := p.checkQueues(ctx, r.groups, sources); err != nil {
 		p.Notice(fmt.Sprintf("A switch now would be refused, because %v.", err))
 	}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,17 +30,64 @@ func isApacheKafka(ctx context.Context, cl *kgo.Client) (bool, error) {
 	return true, nil
 }
 
-// skipFinishedJobs moves a queue without lag to the end of a source that stands still. The start that Apache Kafka shows
-// can stay behind finished jobs.
-func (p *promotion) skipFinishedJobs(source groups, ends map[string][]int64) {
+// finishedEnds returns the ends for those queues that begin earlier, but have no lag. The source must have had these ends
+// when the lag was read.
+func finishedEnds(source groups, ends map[string][]int64) groups {
+	found := groups{}
 	for g, list := range source {
 		for tp, o := range list {
-			if p.isFromKafka && g.isQueue && o.unfinished == 0 && int(tp.Partition) < len(ends[tp.Topic]) {
-				o.at = ends[tp.Topic][tp.Partition]
-				list[tp] = o
+			isFinished := g.isQueue && o.unfinished == 0
+			if !isFinished || int(tp.Partition) >= len(ends[tp.Topic]) || o.at >= ends[tp.Topic][tp.Partition] {
+				continue
+			}
+			if found[g] == nil {
+				found[g] = offsets{}
+			}
+			o.at = ends[tp.Topic][tp.Partition]
+			found[g][tp] = o
+		}
+	}
+	return found
+}
+
+// skipFinishedJobs is only for Apache Kafka, whose start of a queue stays before the jobs that were finished last.
+func skipFinishedJobs(source groups, ends map[string][]int64) {
+	for g, list := range finishedEnds(source, ends) {
+		maps.Copy(source[g], list)
+	}
+}
+
+// copiedEnds returns the ends of the copies that the queues read.
+func (s *state) copiedEnds(known groups) map[string][]int64 {
+	ends := map[string][]int64{}
+	for g, list := range known {
+		if !g.isQueue {
+			continue
+		}
+		for tp := range list {
+			if t := s.copies[tp.Topic]; t != nil && t.isActive && ends[tp.Topic] == nil {
+				for _, p := range t.partitions {
+					ends[tp.Topic] = append(ends[tp.Topic], p.read().copied)
+				}
 			}
 		}
 	}
+	return ends
+}
+
+// readRoundWithQueues is readRound for a source that still runs. The queues of an earlier round skip their finished jobs.
+func (m *Mirror) readRoundWithQueues(ctx context.Context, earlier groups) *round {
+	ends := m.state.Load().copiedEnds(earlier)
+	r := m.readRound(ctx)
+	if len(finishedEnds(r.groups, ends)) == 0 {
+		return r
+	}
+	ctx, cancel := context.WithTimeout(ctx, idleRoundInterval)
+	defer cancel()
+	if isKafka, _ := isApacheKafka(ctx, m.Source.Client); isKafka { // in doubt, a failover repeats these jobs
+		skipFinishedJobs(r.groups, ends)
+	}
+	return r
 }
 
 // checkQueues refuses a switch that would repeat jobs.

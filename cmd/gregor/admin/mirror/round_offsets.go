@@ -45,6 +45,9 @@ func (m *Mirror) applyRound(ctx context.Context, r *round, sent groups, isThorou
 		errs[i] = commit(ctx, m.Destination.Client, readers[i], changes[i], s.destination.topics)
 	})
 	for i, g := range readers {
+		if errs[i] == nil && g.isQueue && isAhead(present[g], changes[i]) {
+			m.Notice(fmt.Sprintf("The queue %s was ahead on the destination, and now begins where it does on the source. Later jobs run again.", g.name))
+		}
 		if errors.Is(errs[i], errHasMembers) {
 			errs[i] = nil
 			if isBehind(present[g], changes[i]) {
@@ -64,6 +67,16 @@ func (m *Mirror) applyRound(ctx context.Context, r *round, sent groups, isThorou
 func isBehind(present, wanted offsets) bool {
 	for tp, o := range wanted {
 		if have, has := present[tp]; !has || have.at < o.at {
+			return true
+		}
+	}
+	return false
+}
+
+// isAhead reports whether a queue has finished more jobs than its source.
+func isAhead(present, wanted offsets) bool {
+	for tp, o := range wanted {
+		if have := present[tp]; have.at > o.at && have.unfinished < o.unfinished {
 			return true
 		}
 	}

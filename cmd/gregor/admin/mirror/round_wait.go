@@ -104,6 +104,9 @@ func (m *Mirror) holdOf(s *state, r *round, isSurveyLater bool) error {
 			if err := at.problem(time.Now()); err != nil {
 				return fmt.Errorf("%s-%d is behind: %w", name, i, err)
 			}
+			if at.err != nil && m.step != "" { // a switch may end before the error has lasted
+				behind = fmt.Errorf("%s-%d is behind: %w", name, i, at.err)
+			}
 			behind = cmp.Or(behind, fmt.Errorf("%s-%d is behind", name, i))
 		}
 	}

@@ -84,7 +84,7 @@ func (s *state) hasActiveCopy() bool {
 // runRound updates `sent`, which has the source's offsets that the destination has got from this process.
 func (m *Mirror) runRound(ctx context.Context, sent groups, isThorough bool) (isChanged bool, _ error) {
 	before := m.state.Load()
-	r := m.readRound(ctx)
+	r := m.readRoundWithQueues(ctx, sent)
 	if r.unread == nil {
 		maps.DeleteFunc(sent, func(g reader, _ offsets) bool { return r.groups[g] == nil })
 	}

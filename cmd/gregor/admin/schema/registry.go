@@ -164,7 +164,7 @@ func (r *Registry) explain(err error) error {
 	case failed && strings.Contains(e.text, "certificate"):
 		e.text = failure.Err.Error() + ". Check schema.registry.ssl.truststore.location in the client's properties"
 	case failed:
-		e.text = failure.Err.Error() + ". Check that the registry runs, or name another with --registry"
+		e.text = failure.Err.Error() + ". Check that a registry runs at this address"
 	case !answered:
 	case refusal.StatusCode == http.StatusUnauthorized:
 		e.Status, e.text = refusal.StatusCode, "the login is missing or wrong. Set basic.auth.user.info=USER:PASSWORD in the client's properties; "+
