@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/gregorbroker/gregor/tests/rig/apache"
 )
 
 // pageText is the page without the figures of a run. Each line that begins with @ is replaced: see pageLine.
@@ -180,12 +182,16 @@ func (ref figureRef) find() (measurement, row) {
 func headlines(rs *results) string {
 	text := fmt.Sprintf("Measured at commit %s, on %s. [Benchmarks](%s) has the method, the spread, and where Kafka wins.\n\n| work | Apache Kafka %s | gregor |\n|---|---:|---:|\n",
 		rs.Setup.Commit, rs.Setup.Cores, pageFile, rs.Setup.Kafka)
-	for _, ref := range []figureRef{{"production", "cpu_pct"}, {"production", "ack_p99_ms"}, {"production", "rss_mib"}, {"replicated-kill", "broker_ms"}} {
+	shown := []figureRef{
+		{"production", "cpu_pct"}, {"production", "ack_p99_ms"}, {"production", "rss_mib"},
+		{"replicated-kill", "broker_ms"}, {"share", "krec_s"}, {"mirror-copy-40ms", "MBps"},
+	}
+	for _, ref := range shown {
 		m, r := ref.find()
 		if v := rs.medians(m, r); !math.IsNaN(v[kafka] + v[gregor]) {
 			text += fmt.Sprintf("| %s (%s) | %s | %s |\n", r.what, r.unit, number(v[kafka], 3), number(v[gregor], 3))
 		}
 	}
 	c := charts()[0]
-	return text + fmt.Sprintf("\n![%s](docs/reference/%s)\n", c.title, c.file())
+	return text + fmt.Sprintf("\nKafka's three nodes use most of the cores, which lengthens their p99. Its mirror is MirrorMaker 2 of release %s.\n\n![%s](docs/reference/%s)\n", apache.Version, c.title, c.file())
 }

@@ -188,7 +188,7 @@ func TestEveryMeasurementIsPublished(t *testing.T) {
 			t.Errorf("causes.txt has %s, which is no measurement", name)
 		}
 	}
-	if readme := files["README.md"]; strings.Count(readme, "| 2.00 | 2.00 |\n") != 4 || strings.Contains(readme, "\nold\n") || !strings.HasSuffix(readme, ".svg)\n\n## Next\ntext\n") {
+	if readme := files["README.md"]; strings.Count(readme, "| 2.00 | 2.00 |\n") != 6 || strings.Contains(readme, "\nold\n") || !strings.HasSuffix(readme, ".svg)\n\n## Next\ntext\n") {
 		t.Errorf("README.md is\n%s", readme)
 	}
 	for _, c := range charts() {
