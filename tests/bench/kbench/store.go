@@ -132,13 +132,8 @@ func discard(ctx context.Context, o options) error {
 	}
 	var bytes atomic.Int64
 	used, err := o.measure(func() error {
-		clients, errs := int64(o.clients), make([]error, o.clients)
-		var wg sync.WaitGroup
-		for i := range clients {
-			wg.Go(func() { errs[i] = o.discardRange(ctx, end*i/clients, end*(i+1)/clients, &bytes) })
-		}
-		wg.Wait()
-		return errors.Join(errs...)
+		startOf := func(client int) int64 { return end * int64(client) / int64(o.clients) }
+		return together(o.clients, func(i int) error { return o.discardRange(ctx, startOf(i), startOf(i+1), &bytes) })
 	})
 	if err != nil {
 		return err

@@ -100,9 +100,7 @@ func (m *Mirror) chooseDemoted(s *survey) (pairs []*pair, _ error) {
 
 // noticeTopicsWithoutSource names the topics that were created just before a failover, or deleted on the source since.
 func (m *Mirror) noticeTopicsWithoutSource(s *survey) {
-	names := slices.DeleteFunc(s.destination.names(), func(name string) bool {
-		return s.pairs[name] != nil || s.destination.topics[name].closedFor != "" || name == ids.SchemasTopic
-	})
+	names := slices.DeleteFunc(s.destination.openTopics(), func(name string) bool { return s.pairs[name] != nil })
 	if len(names) > 0 {
 		m.Notice(fmt.Sprintf("These topics stay open, because the source lacks them: %s. "+
 			"A mirror's --remove-access removes nothing until you delete them, or name them in its --exclude.", group.ShortList(names, ", ")))

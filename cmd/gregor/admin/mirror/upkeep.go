@@ -122,6 +122,11 @@ func (m *Mirror) ownTopics(ctx context.Context) (names []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.openTopics(), nil
+}
+
+// openTopics returns the names of the topics to which applications can write.
+func (s *site) openTopics() []string {
 	isOthers := func(name string) bool { return s.topics[name].closedFor != "" || name == ids.SchemasTopic }
-	return slices.DeleteFunc(s.names(), isOthers), nil
+	return slices.DeleteFunc(s.names(), isOthers)
 }
