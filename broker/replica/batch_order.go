@@ -16,7 +16,8 @@ import (
 // sequence numbers alone give wrong answers in three cases. So the broker remembers the batches that have failed.
 //
 //   - A producer that a log does not know may begin with any sequence number: its state may have expired, or the topic
-//     was deleted and created again. But the batch may also have overtaken an earlier one, which could then never be
+//     was deleted and created again. The same holds if the log knows the producer only in part, for example from a marker.
+//     But the batch may also have overtaken an earlier one, which could then never be
 //     stored (KAFKA-15591). It is refused if this broker has just refused an earlier one. The first attempt to begin an
 //     empty log is refused too, because another broker may have refused an earlier batch.
 //   - A batch after a failed one leaves a gap. OUT_OF_ORDER_SEQUENCE_NUMBER would make librdkafka raise its epoch and
@@ -206,7 +207,8 @@ func (p *Partition) checkOrderLocked(log *partlog.Log, records []byte, connectio
 	if invalid != nil || !v.HasProducerID() {
 		return nil // the log reports an invalid batch
 	}
-	known, err := log.KnowsProducer(v.ProducerID())
+	guard, err := log.TransactionGuard(v.ProducerID(), v.ProducerEpoch())
+	known := !guard.AnySequence
 	switch {
 	case err != nil:
 		return err

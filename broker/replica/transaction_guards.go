@@ -12,7 +12,8 @@ import (
 // It is guarded by Partition.mu, and ends with the leadership.
 type transactionGuards struct {
 	// lowestUnconfirmed is used while the coordinator has not confirmed a transaction yet. The key is the id of a producer
-	// without state in the log. The value is the lowest sequence number of the producer's refused batches.
+	// whose next sequence number the log does not know.
+	// The value is the lowest sequence number of the producer's refused batches.
 	lowestUnconfirmed map[int64]int32
 	markers           *appendedMarkers // nil until this leader has appended one
 	// skippedMarkers counts the markers that were not appended, because the topic was closed. They do not change the
@@ -39,7 +40,7 @@ func (g *transactionGuards) checkTransaction(log *partlog.Log, c *TransactionChe
 const maxUnconfirmed = 10_000
 
 func (g *transactionGuards) noteUnconfirmed(c *TransactionCheck) {
-	if !c.guard.Unknown {
+	if !c.guard.AnySequence {
 		return
 	}
 	if g.lowestUnconfirmed == nil || len(g.lowestUnconfirmed) >= maxUnconfirmed {
@@ -50,12 +51,12 @@ func (g *transactionGuards) noteUnconfirmed(c *TransactionCheck) {
 	}
 }
 
-// checkFirstSequence is for producers that the log does not know yet, and keeps their batches in
+// checkFirstSequence is for producers whose next sequence number the log does not know, and keeps their batches in
 // order. The coordinator may fail to confirm the producer's first batch, and then confirm the second
 // one. The second batch must then be refused until the first one is appended. With transaction version
 // 2 the first batch always has the sequence number 0.
 func (g *transactionGuards) checkFirstSequence(c *TransactionCheck) error {
-	if !c.guard.Unknown {
+	if !c.guard.AnySequence {
 		return nil
 	}
 	lowest, refused := g.lowestUnconfirmed[c.ProducerID]

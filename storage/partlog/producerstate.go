@@ -4,11 +4,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
+	"math"
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
+	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -79,6 +81,9 @@ func (l *Log) checkProducer(b *producers.Batch, origin Origin, info *AppendInfo)
 // batch has a producer id, applyAppended loads the state. If the batch aborts a transaction, the
 // transaction is added to the transaction index. Callers hold wmu and mu.
 func (lp *logProducers) applyAppended(s *segment.Segment, h *segment.Header, v batch.View, pb *producers.Batch) error {
+	if lp.state != nil {
+		lp.noteGapBefore(h)
+	}
 	if h.ProducerID < 0 {
 		if lp.state != nil {
 			lp.state.SetEnd(h.Next())
@@ -97,6 +102,15 @@ func (lp *logProducers) applyAppended(s *segment.Segment, h *segment.Header, v b
 	}
 	b.AppendedAt = lp.log.env.Clock()
 	return lp.applyBatch(s, &b)
+}
+
+// noteGapBefore tells the state if compaction has removed the batches before the next one. The batches of a hole may still be
+// copied, so a producer must not continue without them.
+func (lp *logProducers) noteGapBefore(h *segment.Header) {
+	l := lp.log
+	if h.Base > lp.state.End() && lp.state.Len() > 0 && !l.defects.list.Has(defects.Hole) {
+		lp.state.NoteGap(h.Base, l.env.Clock()-l.env.producerExpirationMs())
+	}
 }
 
 func (lp *logProducers) applyBatch(s *segment.Segment, b *producers.Batch) error {
@@ -132,16 +146,6 @@ func (l *Log) TransactionGuard(producerID int64, epoch int16) (producers.Guard, 
 		return producers.Guard{}, l.failUnlessTemporary("load the producer state", err)
 	}
 	return l.producers.state.Guard(producerID, epoch), nil
-}
-
-// KnowsProducer reports whether the log has the producer's state. If not, it accepts any sequence number.
-func (l *Log) KnowsProducer(producerID int64) (bool, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.producers.load(); err != nil {
-		return false, l.failUnlessTemporary("load the producer state", err)
-	}
-	return l.producers.state.Knows(producerID), nil
 }
 
 // OldestTransaction returns the open transaction that keeps the last stable offset from rising. It
@@ -275,7 +279,7 @@ func (lp *logProducers) replayFrom(from ids.Offset) error {
 		}
 		err := lp.replaySegment(s, from)
 		if m := l.defects.holeIn(s); err == nil && m != nil && m.To <= l.logStart {
-			lp.state, err = withoutTransactions(lp.state)
+			lp.state, err = afterDeletedHole(lp.state, m.To)
 		}
 		if err != nil {
 			return err
@@ -285,8 +289,24 @@ func (lp *logProducers) replayFrom(from ids.Offset) error {
 	return nil
 }
 
+// afterDeletedHole returns the state at the end of a hole before the log start. Any producer may have had its last batches there.
+func afterDeletedHole(before *producers.State, end ids.Offset) (*producers.State, error) {
+	st, err := withoutTransactions(before)
+	if err == nil {
+		st.NoteGap(end, math.MaxInt64)
+	}
+	return st, err
+}
+
 func (lp *logProducers) replaySegment(s *segment.Segment, from ids.Offset) error {
-	err := lp.log.eachProducerBatch(s, from, func(b *producers.Batch) error { return lp.applyBatch(s, b) })
+	err := lp.log.replayBatches(s, from, func(h *segment.Header, b *producers.Batch) error {
+		lp.noteGapBefore(h)
+		lp.state.SetEnd(h.Next())
+		if b == nil {
+			return nil
+		}
+		return lp.applyBatch(s, b)
+	})
 	if err != nil || lp.state.Len() == 0 {
 		return err
 	}

@@ -10,9 +10,19 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// eachProducerBatch calls f for the batches that have a producer id. It begins with the batch that
-// contains the start offset, because a log may start inside a batch. Callers hold mu.
+// eachProducerBatch is replayBatches for the batches that have a producer id.
 func (l *Log) eachProducerBatch(s *segment.Segment, from ids.Offset, f func(*producers.Batch) error) error {
+	return l.replayBatches(s, from, func(_ *segment.Header, b *producers.Batch) error {
+		if b == nil {
+			return nil
+		}
+		return f(b)
+	})
+}
+
+// replayBatches calls f for the batches of a segment; b is nil for a batch without a producer id. It begins with the batch that
+// contains the start offset, because a log may start inside a batch. Callers hold mu.
+func (l *Log) replayBatches(s *segment.Segment, from ids.Offset, f func(h *segment.Header, b *producers.Batch) error) error {
 	m := l.defects.holeIn(s)
 	if m != nil && max(from, s.Base) >= m.From {
 		return nil
@@ -31,8 +41,8 @@ func (l *Log) eachProducerBatch(s *segment.Segment, from ids.Offset, f func(*pro
 	reachedGap := false
 	err = scanProducers(segment.NewScanner(file, r.pos, sizeOf(s)), file, func(h *segment.Header, b *producers.Batch) error {
 		counts, err := r.pass(file, h)
-		if err == nil && counts && b != nil && h.Last >= from {
-			err = f(b)
+		if err == nil && counts && h.Last >= from {
+			err = f(h, b)
 		}
 		reachedGap = err == nil && m != nil && h.Next() >= m.From
 		return err

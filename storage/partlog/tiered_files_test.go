@@ -212,7 +212,7 @@ func TestRefillThatTheLocalStartHasPassedKeepsTheAborts(t *testing.T) {
 	if aborted, err := l.AbortedTxns(nil, 10, 20); err != nil || fmt.Sprint(aborted) != "[{7 10}]" {
 		t.Fatalf("the aborted transactions are %v: %v", aborted, err)
 	}
-	if st, err := l.producers.readSnapshot(20); err != nil || !st.Knows(7) {
+	if st, err := l.producers.readSnapshot(20); err != nil || st.Guard(7, 0).Unknown {
 		t.Fatalf("the snapshot at the local start lacks the open transaction: %v", err)
 	}
 }

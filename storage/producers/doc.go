@@ -10,7 +10,8 @@
 //     one of them may be a duplicate, unless its transaction has ended. Of older batches only the range of their
 //     sequences is known (run).
 //   - The next batch begins with the sequence after the last one. Sequences wrap from
-//     2^31−1 to 0. A new epoch begins with sequence 0.
+//     2^31−1 to 0. A new epoch begins with sequence 0. A state that knows a producer only in part accepts
+//     any later sequence (partial.go).
 //   - A transaction is open from its first data batch to its marker. The last stable
 //     offset is the first offset of the oldest transaction that is open, or whose marker
 //     is not below the high watermark.
@@ -29,4 +30,7 @@
 //	version=1: int16 | crc32c of what follows: uint32 | crc32c in the snapshot: uint32 |
 //	n × { producer id: int64 | time of the producer's last append: int64 | last sequence: int32 | last offset: int64 |
 //	      offset delta: int32 | timestamp: int64 | epoch: int16 | length of the run: int32 | its largest base timestamp: int64 }
+//
+// Two kinds of entries have the last sequence −1, and older releases ignore them. With a producer's id, the entry says that its
+// epoch has no batch yet. With the id −1, its offset and timestamp are the arguments of NoteGap.
 package producers

@@ -19,9 +19,11 @@ const (
 	recentHeaderSize = 2 + 4 + 4
 	recentEntrySize  = 8 + 8 + 4 + 8 + 4 + 8 + 2 + 4 + 8
 	recentVersion    = 1
+	gapEntry         = -1 // the producer id of the entry that stores State.gap
 )
 
-// RecentBatch is one of the last five batches of a producer.
+// RecentBatch is one of the last five batches of a producer. Entries with the sequence number -1 are no batches: see the
+// package comment.
 type RecentBatch struct {
 	ProducerID   int64
 	AppendedAt   int64 // of the producer's last batch, in ms
@@ -36,24 +38,34 @@ type RecentBatch struct {
 // EncodeRecent returns the contents of RecentFile. The argument is the result of Encode.
 func (s *State) EncodeRecent(snapshot []byte) []byte {
 	b := append(make([]byte, 6, recentHeaderSize+len(s.producers)*recentEntrySize), snapshot[2:6]...)
+	if s.gap.end > 0 {
+		b = RecentBatch{ProducerID: gapEntry, LastSequence: noSeq, LastOffset: s.gap.end, Timestamp: s.gap.expiredMs}.appendTo(b)
+	}
 	for _, id := range slices.Sorted(maps.Keys(s.producers)) {
 		p := s.producers[id]
+		if p.epochUnused {
+			b = RecentBatch{ProducerID: id, AppendedAt: p.lastAppend, LastSequence: noSeq, LastOffset: ids.NoOffset, epoch: p.epoch}.appendTo(b)
+		}
 		for i := p.n - 1; i >= 0; i-- {
 			w := &p.ring[(p.head+i)%window]
-			b = binary.BigEndian.AppendUint64(b, uint64(id))
-			b = binary.BigEndian.AppendUint64(b, uint64(p.lastAppend))
-			b = binary.BigEndian.AppendUint32(b, uint32(w.lastSeq))
-			b = binary.BigEndian.AppendUint64(b, uint64(w.last))
-			b = binary.BigEndian.AppendUint32(b, uint32(w.delta))
-			b = binary.BigEndian.AppendUint64(b, uint64(w.timestamp))
-			b = binary.BigEndian.AppendUint16(b, uint16(p.epoch))
-			b = binary.BigEndian.AppendUint32(b, uint32(p.run.length))
-			b = binary.BigEndian.AppendUint64(b, uint64(p.run.created))
+			b = RecentBatch{id, p.lastAppend, w.lastSeq, w.last, w.delta, w.timestamp, p.epoch, p.run}.appendTo(b)
 		}
 	}
 	binary.BigEndian.PutUint16(b, recentVersion)
 	binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[6:], castagnoli))
 	return b
+}
+
+func (r RecentBatch) appendTo(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(r.ProducerID))
+	b = binary.BigEndian.AppendUint64(b, uint64(r.AppendedAt))
+	b = binary.BigEndian.AppendUint32(b, uint32(r.LastSequence))
+	b = binary.BigEndian.AppendUint64(b, uint64(r.LastOffset))
+	b = binary.BigEndian.AppendUint32(b, uint32(r.OffsetDelta))
+	b = binary.BigEndian.AppendUint64(b, uint64(r.Timestamp))
+	b = binary.BigEndian.AppendUint16(b, uint16(r.epoch))
+	b = binary.BigEndian.AppendUint32(b, uint32(r.run.length))
+	return binary.BigEndian.AppendUint64(b, uint64(r.run.created))
 }
 
 // ParseRecent parses the contents of RecentFile. Its errors wrap ErrSnapshot.
@@ -92,6 +104,7 @@ func (s *State) AddRecent(recent, snapshot []byte) bool {
 	for _, b := range batches {
 		if p := s.producers[b.ProducerID]; p != nil {
 			p.lastAppend, p.run = b.AppendedAt, b.run
+			p.epochUnused = p.n == 0 && b.LastSequence == noSeq
 			p.addOlder(written{lastSeq: b.LastSequence, delta: b.OffsetDelta, last: b.LastOffset, timestamp: b.Timestamp})
 		}
 	}
@@ -99,10 +112,13 @@ func (s *State) AddRecent(recent, snapshot []byte) bool {
 }
 
 // AddRuns completes a state that was rebuilt from the log, in which retention and compaction leave gaps. RecentFile tells which
-// sequence numbers were stored, also after a recovery or a truncation has removed its snapshot.
+// sequence numbers were stored and where the last gap ends, also after a recovery or a truncation has removed its snapshot.
 func (s *State) AddRuns(recent []byte) {
 	batches, _ := ParseRecent(recent) // an invalid file adds nothing
 	for i, b := range batches {
+		if b.ProducerID == gapEntry {
+			s.NoteGap(min(b.LastOffset, s.end), b.Timestamp)
+		}
 		if p := s.producers[b.ProducerID]; p != nil && (i == 0 || batches[i-1].ProducerID != b.ProducerID) {
 			p.inheritRun(b.epoch, b.LastSequence, b.run)
 		}
@@ -111,11 +127,13 @@ func (s *State) AddRuns(recent []byte) {
 
 // AddOlderBatches completes a state that was loaded after a truncation, from the state before it.
 func (s *State) AddOlderBatches(before *State) {
+	s.NoteGap(min(before.gap.end, s.end), before.gap.expiredMs)
 	for id, p := range s.producers {
 		old := before.producers[id]
 		if old == nil || old.epoch != p.epoch {
 			continue
 		}
+		p.epochUnused = p.epochUnused || p.n == 0 && old.epochUnused
 		p.inheritRun(old.epoch, old.lastSeq(), old.run)
 		for i := old.n - 1; i >= 0; i-- {
 			p.addOlder(old.ring[(old.head+i)%window])

@@ -77,6 +77,7 @@ type producer struct {
 	epoch            int16
 	n                int8 // number of batches in `ring`
 	head             int8 // index of the oldest batch in `ring`
+	epochUnused      bool // the state has seen a marker begin the epoch, and no batch since
 	coordinatorEpoch int32
 	lastTimestamp    int64
 	lastAppend       int64      // AppendedAt of the last batch
@@ -130,6 +131,7 @@ type State struct {
 	// undecidedTxns has the ended transactions whose marker is not below the high watermark.
 	openTxns, undecidedTxns []txn
 	end                     ids.Offset
+	gap                     gap
 }
 
 // End returns the offset up to which batches were applied.
@@ -141,9 +143,6 @@ func (s *State) SetEnd(off ids.Offset) { s.end = off }
 
 // Len returns the number of producers.
 func (s *State) Len() int { return len(s.producers) }
-
-// Knows reports whether the state has an entry for the producer.
-func (s *State) Knows(producerID int64) bool { return s.producers[producerID] != nil }
 
 // Empty reports whether the state has no producers and no undecided transactions.
 func (s *State) Empty() bool { return len(s.producers) == 0 && len(s.undecidedTxns) == 0 }
@@ -187,7 +186,7 @@ func (s *State) Check(b *Batch, r Rules) error {
 		return fmt.Errorf("%w: producer %d, epoch %d, last seen %d", ErrInvalidEpoch, b.ProducerID, b.Epoch, p.epoch)
 	}
 	if r.Sequences {
-		if err := p.checkSequence(b); err != nil {
+		if err := p.checkSequence(b, s.knowsSequence(p, b.Epoch)); err != nil {
 			return err
 		}
 	}
@@ -197,10 +196,12 @@ func (s *State) Check(b *Batch, r Rules) error {
 	return nil
 }
 
-func (p *producer) checkSequence(b *Batch) error {
+// checkSequence accepts a gap before the batch unless the next sequence number is known.
+func (p *producer) checkSequence(b *Batch, known bool) error {
 	last := p.lastSeq()
+	used := b.Epoch == p.epoch && last != noSeq && !Precedes(last, b.FirstSeq)
 	switch {
-	case p.epoch == noEpoch:
+	case !known && !used:
 		return nil
 	case b.Epoch != p.epoch:
 		if b.FirstSeq == 0 {
@@ -211,7 +212,7 @@ func (p *producer) checkSequence(b *Batch) error {
 		return nil
 	}
 	err := ErrOutOfOrderSequence
-	if last != noSeq && !Precedes(last, b.FirstSeq) {
+	if used {
 		err = ErrSequenceUsed
 	}
 	return fmt.Errorf("%w: producer %d, epoch %d: %d after %d", err, b.ProducerID, b.Epoch, b.FirstSeq, last)
@@ -256,6 +257,7 @@ func (s *State) Apply(b *Batch) (CompletedTxn, bool) {
 		s.producers[b.ProducerID] = p
 	}
 	defer s.byAge.update(p)
+	p.epochUnused = b.Marker && s.isUnusedAfter(p, b)
 	p.setEpoch(b.Epoch)
 	p.lastTimestamp, p.lastAppend = b.Timestamp, b.AppendedAt
 	if b.Marker {
@@ -363,9 +365,11 @@ type Guard struct {
 	// Open: the producer has an open transaction in this log with the requested epoch. Its batches need no
 	// confirmation by the coordinator.
 	Open bool
-	// Unknown: the state has no entry for the producer, so Check accepts any sequence number.
+	// Unknown: the state has no entry for the producer.
 	Unknown bool
-	markers uint32
+	// AnySequence: the state does not know the producer's next sequence number, so Check cannot notice a missing batch.
+	AnySequence bool
+	markers     uint32
 }
 
 // Guard returns the guard of a producer. Callers get it before they ask the coordinator, and again
@@ -373,9 +377,9 @@ type Guard struct {
 func (s *State) Guard(producerID int64, epoch int16) Guard {
 	p := s.producers[producerID]
 	if p == nil {
-		return Guard{Unknown: true}
+		return Guard{Unknown: true, AnySequence: true}
 	}
-	return Guard{Open: p.txnFirst != ids.NoOffset && p.epoch == epoch, markers: p.markers}
+	return Guard{Open: p.txnFirst != ids.NoOffset && p.epoch == epoch, AnySequence: !s.knowsSequence(p, epoch), markers: p.markers}
 }
 
 // Clear empties the state. The next batch is expected at the given offset.
