@@ -16,6 +16,34 @@ const sweepGroups = 256
 type sweep struct {
 	next int64    // ms, when the next sweep begins
 	left []string // groups that the current sweep has not examined yet
+
+	// unread has the topics that a group with members has stopped reading, with Retention.Since at the first sweep that found
+	// them so. Otherwise each rebalance would restart their retention time. Each sweep carries over the entries that still
+	// apply from unreadBefore.
+	unread, unreadBefore map[groupTopic]int64
+}
+
+type groupTopic struct{ group, topic string }
+
+// unreadSince implements offsets.Expiration.UnreadSince.
+func (w *sweep) unreadSince(id string, g group, topic string) (int64, bool) {
+	if g.Subscribed(topic) {
+		return 0, false
+	}
+	rule := g.Retention()
+	if g.IsEmpty() {
+		return rule.Since, !rule.Unlimited
+	}
+	key := groupTopic{id, topic}
+	since, found := w.unreadBefore[key]
+	if !found {
+		since = rule.Since
+	}
+	if w.unread == nil {
+		w.unread = map[groupTopic]int64{}
+	}
+	w.unread[key] = since
+	return since, !rule.Unlimited
 }
 
 // nextSweep returns when the sweep continues. A shard without groups needs no sweep.
@@ -34,6 +62,7 @@ func (s *shard) sweepStep(now int64) runtime.Outcome {
 			return runtime.Outcome{}
 		}
 		w.left = s.groupIDs()
+		w.unread, w.unreadBefore = nil, w.unread
 		w.next = now + s.cfg.OffsetsRetentionCheck
 	}
 	n := min(sweepGroups, len(w.left))
@@ -54,7 +83,8 @@ func (s *shard) expired(id string, now int64) []runtime.Record {
 	if g == nil || g.Retention().Permanent {
 		return nil
 	}
-	out, all := s.offsets.Expired(id, offsets.Expiration{Retention: g.Retention(), Time: s.cfg.OffsetsRetention, Subscribed: g.Subscribed}, now)
+	unreadSince := func(topic string) (int64, bool) { return s.sweep.unreadSince(id, g, topic) }
+	out, all := s.offsets.Expired(id, offsets.Expiration{Time: s.cfg.OffsetsRetention, UnreadSince: unreadSince}, now)
 	s.count.expired.Add(uint64(len(out)))
 	if all && g.IsEmpty() {
 		out = append(out, g.Tombstones()...)

@@ -87,18 +87,9 @@ func (gs *Groups) RefreshSession(g *Group, memberID string, now int64) {
 
 // Retention returns the rule by which the group's offsets expire (KIP-211).
 func (g *Group) Retention() offsets.Retention {
-	switch {
-	case g.protocolType == "":
-		return offsets.RetainSinceCommit
-	case g.state == Empty && g.stateSince == -1: // the record has no timestamp
-		return offsets.RetainSinceCommit
-	case g.state == Empty:
-		return offsets.Retention{Since: g.stateSince}
-	case g.protocolType == consumerType && g.topics != nil && g.state == Stable:
-		return offsets.RetainSinceCommit
-	default:
-		return offsets.Retention{Unlimited: true}
-	}
+	knowsTopics := g.protocolType == consumerType && g.topics != nil && g.state == Stable
+	expires := g.protocolType == "" || g.state == Empty || knowsTopics
+	return offsets.Retention{Unlimited: !expires, Since: g.stateSince}
 }
 
 // IsEmpty reports whether the group has no members and does not wait for members to join.

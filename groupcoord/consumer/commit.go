@@ -46,7 +46,7 @@ func (g *Group) CheckCommit(c offsets.Committer) *kerr.Error {
 func (g *Group) CheckOffsetDelete() *kerr.Error { return nil }
 
 // Retention returns the rule by which the group's offsets expire.
-func (g *Group) Retention() offsets.Retention { return offsets.RetainSinceCommit }
+func (g *Group) Retention() offsets.Retention { return offsets.Retention{Since: g.ChangedAt} }
 
 // stale returns the error for an outdated epoch. The error depends on the member's protocol.
 func (m *Member) stale() *kerr.Error {

@@ -23,6 +23,7 @@ func (gs *Groups) Replay(key, value records.Record, loading bool, now int64) {
 		}
 		g = gs.ensure(id)
 	}
+	g.ChangedAt = now
 	w := &recordReplay{g: g, loading: loading, now: now}
 	switch k := key.(type) {
 	case *records.ConsumerGroupMetadataKey:

@@ -32,7 +32,10 @@ type groupState struct {
 	Hash            int64 // of the metadata of the group's topics, see Subscriptions.Hash
 	AssignmentEpoch int32
 	AssignedAt      int64 // ms, when the target assignment was computed; 0: unknown
-	History         rebalance.History
+	// ChangedAt is the timestamp, in ms, of the last record of a consumer group or a streams group. A member that leaves
+	// begins a new epoch, so compaction keeps a record with the time at which the group became empty.
+	ChangedAt int64
+	History   rebalance.History
 
 	table           *tableState
 	stored          bool // the group is in its table

@@ -58,39 +58,35 @@ func (s *Store) DeleteAll(group string) []runtime.Record {
 
 // Retention is the rule by which the offsets of a group expire.
 type Retention struct {
-	Unlimited bool  // no offset expires
-	Permanent bool  // the group has no offsets, and is deleted by requests only
-	Since     int64 // ms, start of the retention time of all offsets; -1: it starts at the commit of each offset
+	Unlimited bool // no offset expires
+	Permanent bool // the group has no offsets, and is deleted by requests only
+	// Since is the time, in ms, of the last change of the group's members or subscriptions, or a later one; -1 if it is unknown.
+	// It comes from the group's records, so every coordinator counts from the same time.
+	Since int64
 }
 
-// RetainSinceCommit is the rule that the retention time of each offset starts when the offset is
-// committed.
-var RetainSinceCommit = Retention{Since: -1}
-
-// Expiration contains the rule, the retention time and the subscriptions that decide whether an offset
-// has expired.
+// Expiration says when the offsets of one group expire. The retention time of an offset starts when the group stops reading
+// its topic, or at its commit if that is later.
 type Expiration struct {
-	Retention
-	Time       int64 // ms, offsets.retention.minutes
-	Subscribed func(topic string) bool
+	Time int64 // ms, offsets.retention.minutes
+	// UnreadSince returns the time, in ms, since which no member reads the topic; false if its offsets must be kept.
+	UnreadSince func(topic string) (int64, bool)
 }
 
 // Expired returns the tombstones of the group's offsets that have expired. The second result is true
 // if the group has no other offsets, neither committed nor pending.
 func (s *Store) Expired(group string, a Expiration, now int64) (out []runtime.Record, all bool) {
-	if a.Unlimited {
-		return nil, !s.Has(group)
-	}
 	all = s.openByGroup[group] == 0
 	for _, topic := range s.topicsOf(group) {
-		if a.Subscribed(topic) {
+		since, unread := a.UnreadSince(topic)
+		if !unread {
 			all = false
 			continue
 		}
 		parts := s.groups[group][topic]
 		for _, n := range parts.sorted() {
 			p := offsetKey{group, topic, n}
-			if c := parts[n]; !a.expired(&c, now) || s.unstable(p) {
+			if c := parts[n]; !a.expired(&c, since, now) || s.unstable(p) {
 				all = false
 				continue
 			}
@@ -100,15 +96,11 @@ func (s *Store) Expired(group string, a Expiration, now int64) (out []runtime.Re
 	return out, all
 }
 
-func (a *Expiration) expired(c *Committed, now int64) bool {
+func (a *Expiration) expired(c *Committed, unreadSince, now int64) bool {
 	if c.ExpireTime != -1 { // the client has set an expiry time
 		return now >= c.ExpireTime
 	}
-	since := a.Since
-	if since == -1 {
-		since = c.CommitTime
-	}
-	return now-since >= a.Time
+	return now-max(unreadSince, c.CommitTime) >= a.Time
 }
 
 // TopicDeleted returns the tombstones of the offsets of a deleted topic. Offsets committed

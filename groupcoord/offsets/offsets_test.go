@@ -204,31 +204,35 @@ func TestAging(t *testing.T) {
 	put("young", 900, -1)
 	put("own", 100, 150)
 	put("read", 100, -1)
-	read := func(topic string) bool { return topic == "read" }
+	unreadSince := func(since int64, read string) Expiration {
+		return Expiration{Time: 500, UnreadSince: func(topic string) (int64, bool) { return since, topic != read }}
+	}
 	for _, c := range []struct {
-		aging Expiration
+		since int64
+		read  string
 		now   int64
 		want  string
 		all   bool
 	}{
-		{Expiration{Retention: Retention{Since: -1}, Time: 500, Subscribed: read}, 599, "own", false},
-		{Expiration{Retention: Retention{Since: -1}, Time: 500, Subscribed: read}, 600, "old own", false},
-		{Expiration{Retention: Retention{Since: 550}, Time: 500, Subscribed: read}, 1049, "own", false},
-		{Expiration{Retention: Retention{Since: 550}, Time: 500, Subscribed: func(string) bool { return false }}, 1050, "old own read young", true},
+		{-1, "read", 599, "own", false},
+		{-1, "read", 600, "old own", false},
+		{550, "read", 1049, "own", false},
+		{550, "", 1050, "old own read", false},
+		{550, "", 1400, "old own read young", true},
 	} {
-		out, all := s.Expired("g", c.aging, c.now)
+		out, all := s.Expired("g", unreadSince(c.since, c.read), c.now)
 		got := ""
 		for _, r := range out {
 			k, _ := records.ParseKey(r.Key)
 			got += " " + k.(*records.OffsetCommitKey).Topic
 		}
 		if got != " "+c.want || all != c.all {
-			t.Errorf("at %d of %+v:%s (all %v), want %s (%v)", c.now, c.aging.Since, got, all, c.want, c.all)
+			t.Errorf("at %d of %+v:%s (all %v), want %s (%v)", c.now, c.since, got, all, c.want, c.all)
 		}
 	}
 	// An offset that a transaction is about to replace doesn't expire.
 	s.Replay(&records.OffsetCommitKey{Group: "g", Topic: "old"}, &records.OffsetCommitValue{ExpireTimestamp: -1}, 9, 7)
-	if out, all := s.Expired("g", Expiration{Retention: Retention{Since: 0}, Time: 1, Subscribed: func(string) bool { return false }}, 9999); len(out) != 3 || all {
+	if out, all := s.Expired("g", unreadSince(0, ""), 9999); len(out) != 3 || all {
 		t.Fatalf("%d expired, all %v", len(out), all)
 	}
 }

@@ -72,4 +72,4 @@ func (g *Group) Subscribed(topic string) bool {
 }
 
 // Retention returns the rule by which the group's offsets expire.
-func (g *Group) Retention() offsets.Retention { return offsets.RetainSinceCommit }
+func (g *Group) Retention() offsets.Retention { return offsets.Retention{Since: g.ChangedAt} }

@@ -44,6 +44,7 @@ func (gs *Groups) Replay(key, value records.Record, loading bool, now int64) {
 		}
 		gs.Add(g)
 	}
+	g.ChangedAt = now
 	w := &recordReplay{g: g, loading: loading, now: now}
 	switch k := key.(type) {
 	case *records.StreamsGroupMetadataKey:
