@@ -3,11 +3,15 @@ package replica
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -60,7 +64,12 @@ func (r strayRemover) run() {
 
 // inSync returns the stray's partition if all its replicas are in sync, and otherwise nil.
 func (r strayRemover) inSync(s *strayCandidate) (*image.Topic, *image.Partition) {
-	if t := r.m.Image().Topics.ByID(s.Topic); t != nil {
+	topics := r.m.Image().Topics
+	t := topics.ByID(s.Topic)
+	if s.Topic.IsZero() {
+		t = topics.ByName(s.TopicName)
+	}
+	if t != nil {
 		if p := t.Partition(s.Partition); p != nil && p.HasLeader() && !p.Recovering && len(p.ISR) == len(p.Replicas) {
 			return t, p
 		}
@@ -76,7 +85,9 @@ func (r strayRemover) settle(s *strayCandidate) bool {
 	}
 	c := comparison{m: r.m, topic: t, stray: s.StrayReplica}
 	err := c.run(p.Leader)
-	if _, now := r.inSync(s); now == nil || now.LeaderEpoch != p.LeaderEpoch || r.m.workers.stopping() {
+	topicNow, now := r.inSync(s)
+	sameLeader := now != nil && topicNow.ID == t.ID && now.LeaderEpoch == p.LeaderEpoch
+	if !sameLeader || r.m.workers.stopping() {
 		return false
 	}
 	var kept string
@@ -136,13 +147,17 @@ func (c *comparison) run(leader ids.NodeID) error {
 	if _, err := c.peers.connect(ctx, leader); err != nil {
 		return err
 	}
-	config := c.m.topicConfig(c.topic.Name).Log
-	c.rules = retired.Comparison{Committed: c.stray.Committed, Compacted: config.Compact}
-	if config.Delete && config.RetentionMs >= 0 {
-		c.rules.ExpiredMs = c.m.opts.Clock() - config.RetentionMs
+	compareFile := c.compareRemains
+	if !c.stray.Topic.IsZero() {
+		compareFile = c.compareSegment
+		config := c.m.topicConfig(c.topic.Name).Log
+		c.rules = retired.Comparison{Committed: c.stray.Committed, Compacted: config.Compact}
+		if config.Delete && config.RetentionMs >= 0 {
+			c.rules.ExpiredMs = c.m.opts.Clock() - config.RetentionMs
+		}
 	}
 	for _, name := range segments {
-		if err := c.compareSegment(name); err != nil {
+		if err := compareFile(name); err != nil {
 			return err
 		}
 	}
@@ -169,6 +184,58 @@ func (c *comparison) compareSegment(name string) error {
 		return nil
 	}
 	return err
+}
+
+// compareRemains compares a file of a stray without a topic id, which a power cut has usually damaged. Invalid bytes before a
+// batch that the leader has are from the leader's history too. Those after the last batch are compared with the leader's bytes.
+func (c *comparison) compareRemains(name string) error {
+	c.fetched = nil
+	next := ids.NoOffset
+	return c.stray.EachWholeBatch(name, func(h segment.Header, stored *io.SectionReader) error {
+		next = h.Next()
+		return c.compare(h, stored)
+	}, func(rest *io.SectionReader) error {
+		if next == ids.NoOffset {
+			next = firstOffsetOf(name, rest)
+		}
+		return c.compareTorn(next, rest)
+	})
+}
+
+// firstOffsetOf returns the base offset in the first bytes of a file, or that in its name if these bytes are lost. A wrong
+// result only makes the comparison fail.
+func firstOffsetOf(name string, contents io.ReaderAt) ids.Offset {
+	var field [8]byte
+	_, _ = contents.ReadAt(field[:], 0)
+	digits, _, _ := strings.Cut(path.Base(name), ".")
+	base, _ := strconv.ParseInt(digits, 10, 64)
+	return ids.Offset(max(base, int64(binary.BigEndian.Uint64(field[:]))))
+}
+
+// compareTorn compares bytes that are no whole batch with the leader's batches from an offset on.
+func (c *comparison) compareTorn(offset ids.Offset, torn *io.SectionReader) error {
+	for left := torn.Size(); left > 0; {
+		if offset < c.start {
+			return fmt.Errorf("%w: offset %d", errLeaderLacks, offset)
+		}
+		theirs, _, err := c.decoder.Next(c.fetched)
+		if err != nil {
+			if err := c.fetch(offset); err != nil {
+				return err
+			}
+			continue
+		}
+		n := int(min(left, int64(theirs.Size)))
+		c.own = slices.Grow(c.own[:0], n)[:n]
+		if _, err := io.ReadFull(torn, c.own); err != nil {
+			return err
+		}
+		if !retired.IsRemnant(c.own, c.fetched) {
+			return fmt.Errorf("%w: offset %d", errLeaderLacks, offset)
+		}
+		c.fetched, offset, left = c.fetched[theirs.Size:], theirs.Next(), left-int64(n)
+	}
+	return nil
 }
 
 func (c *comparison) compare(h segment.Header, stored *io.SectionReader) error {

@@ -16,24 +16,23 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// StrayReplica is a stray directory that was a whole replica. It may be deleted when others are known to have its records.
+// StrayReplica is a stray directory with a replica or a part of one. It may be deleted when others are known to have its records.
 type StrayReplica struct {
 	Dir       *Dir
 	Path      string
-	Topic     ids.TopicID
+	Topic     ids.TopicID // zero for a part of a log, and for a replica that has lost its id
+	TopicName string      // from the folder's name, and perhaps truncated
 	Partition int32
 	Committed ids.Offset // see retired.Decision
 }
 
-// noteStrayReplica ignores the parts of logs that were set aside, which have no topic id.
-func (d *Dir) noteStrayReplica(folder string) {
+func (d *Dir) noteStrayReplica(folder string, topic ids.TopicID) {
 	noted, _ := d.retired.strays.committed.LoadAndDelete(folder)
 	committed, _ := noted.(ids.Offset)
-	tp, _, named := retired.ParseName(path.Base(folder))
-	if id, err := partlog.ReadMetadata(d.fs, folder); named && err == nil && !id.IsZero() {
+	if tp, _, named := retired.ParseName(path.Base(folder)); named {
 		d.retired.strays.mu.Lock()
 		defer d.retired.strays.mu.Unlock()
-		d.retired.strays.replicas = append(d.retired.strays.replicas, StrayReplica{d, folder, id, tp.Partition, committed})
+		d.retired.strays.replicas = append(d.retired.strays.replicas, StrayReplica{d, folder, topic, tp.Topic, tp.Partition, committed})
 	}
 }
 
@@ -45,14 +44,15 @@ func (d *Dir) TakeStrayReplicas() (found []StrayReplica) {
 	return found
 }
 
-// Segments returns the paths of the files with records, the newest first.
+// Segments returns the paths of the files with records, the newest first. Without a topic id, these are all but the auxiliary files.
 func (r StrayReplica) Segments() (paths []string, err error) {
 	entries, err := r.Dir.fs.ReadDir(r.Path)
 	for _, e := range slices.Backward(entries) {
 		if e.IsDir {
 			return nil, fmt.Errorf("it contains the folder %s", e.Name)
 		}
-		if strings.HasSuffix(e.Name, ".log") || strings.HasSuffix(e.Name, ".log.swap") {
+		isSegment := strings.HasSuffix(e.Name, ".log") || strings.HasSuffix(e.Name, ".log.swap")
+		if isSegment || r.Topic.IsZero() && !isAuxiliary(e.Name) {
 			paths = append(paths, r.Path+"/"+e.Name)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/deletion"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
@@ -108,8 +109,7 @@ func (g *Register) measureStraysIn(d *Dir, now int64) {
 	l.mu.Unlock()
 	done := 0
 	for until := env.Clock() + strayBudgetMs; done < len(queued) && env.Clock() <= until; done++ {
-		l.measured = append(l.measured, stray{queued[done], d.sizeOf(queued[done])})
-		d.noteStrayReplica(queued[done])
+		d.measureStray(queued[done])
 	}
 	if max(now-l.checked, l.checked-now) >= strayCheckMs { // it is also due if the clock was set back
 		l.checked = now
@@ -132,6 +132,23 @@ func (g *Register) measureStraysIn(d *Dir, now int64) {
 	}
 }
 
+// measureStray counts a new stray if it may have records, and queues it for the comparison with the leader. A stray without
+// records is deleted, unless it has a topic id: a recovery of the quorum may still adopt it, with its offsets and remote segments.
+func (d *Dir) measureStray(path string) {
+	l := &d.retired.strays
+	topic, err := partlog.ReadMetadata(d.fs, path)
+	switch {
+	case d.mayHaveRecords(path):
+		l.measured = append(l.measured, stray{path, d.sizeOf(path)})
+	case err == nil && topic.IsZero():
+		_ = deletion.RemoveAll(d.fs, path, deletion.NoRecords) // the next start tries again
+		return
+	}
+	if err == nil {
+		d.noteStrayReplica(path, topic)
+	}
+}
+
 // sizeOf returns the bytes of the files in a directory. It leaves out what it cannot read: an error in unused files
 // is no reason to take the log directory offline.
 func (d *Dir) sizeOf(path string) (bytes int64) {
@@ -144,5 +161,5 @@ func (d *Dir) sizeOf(path string) (bytes int64) {
 	return bytes
 }
 
-// Strays counts the stray directories in a log directory.
+// Strays counts the stray directories in a log directory that may have records.
 type Strays = extensions.Strays

@@ -1,14 +1,17 @@
 package logdir
 
 import (
+	"bytes"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
+	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -20,7 +23,7 @@ func TestStraysAreMeasuredUntilTheyAreDeleted(t *testing.T) {
 		n.must(mem.MkdirAll(folder))
 		f, err := mem.OpenFile(folder+"/00000000000000000000.log", os.O_RDWR|os.O_CREATE)
 		n.must(err)
-		_, err = f.WriteAt(make([]byte, size), 0)
+		_, err = f.WriteAt(bytes.Repeat([]byte{1}, size), 0)
 		n.must(err)
 		n.must(f.Close())
 	}
@@ -52,6 +55,44 @@ func TestStraysAreMeasuredUntilTheyAreDeleted(t *testing.T) {
 	measure(Strays{Folders: 1, Bytes: 23})
 	if want := []string{"/d: folders: 1, bytes: 100", "/d: folders: 2, bytes: 123"}; !slices.Equal(warnings, want) {
 		t.Errorf("warnings %q, want %q", warnings, want)
+	}
+}
+
+func TestStraysWithoutRecordsAreNotCounted(t *testing.T) {
+	const log = "00000000000000000000.log"
+	for _, c := range []struct {
+		name          string
+		files         map[string]string
+		kept, counted bool
+	}{
+		{"no file", nil, false, false},
+		{"empty files", map[string]string{log: "", partlog.MetadataFile: ""}, false, false},
+		{"zeros", map[string]string{log: strings.Repeat("\x00", 3*strayChunk)}, false, false},
+		{"auxiliary files", map[string]string{"00000000000000000000.index.deleted": "x", "leader-epoch-checkpoint.tmp": "x",
+			partlog.SegmentListFile: "x", "00000000000000000007.snapshot": "x"}, false, false},
+		{"a topic id", map[string]string{log: "", partlog.MetadataFile: string(partlog.EncodeMetadata(id1))}, true, false},
+		{"one byte before zeros", map[string]string{log: "x" + strings.Repeat("\x00", 3*strayChunk)}, true, true},
+		{"a segment that is marked as deleted", map[string]string{log + ".deleted": "x"}, true, true},
+		{"an unknown file", map[string]string{"notes": "x"}, true, true},
+		{"a folder", map[string]string{"saved/" + log: "x"}, true, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			n := newNode(t, mem, "/d")
+			n.s.CloseUnclean()
+			folder := "/d/" + retired.Name(tp1, newToken(), retired.StraySuffix)
+			n.must(mem.MkdirAll(folder))
+			for name, content := range c.files {
+				n.must(mem.MkdirAll(path.Dir(folder + "/" + name)))
+				n.must(partlog.ReplaceFile(mem, folder+"/"+name, []byte(content)))
+			}
+			n.s = n.open("/d")
+			n.s.Retired.MeasureStrays(n.now)
+			_, err := mem.Stat(folder)
+			if kept, counted := err == nil, n.dir("/d").Strays().Folders > 0; kept != c.kept || counted != c.counted {
+				t.Errorf("kept=%v counted=%v, want %v and %v", kept, counted, c.kept, c.counted)
+			}
+		})
 	}
 }
 

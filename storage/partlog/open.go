@@ -148,6 +148,7 @@ func (o *opening) loadSegments(names []vfs.Entry) (err error) {
 	}
 	if l.end < o.LogStartOffset {
 		// The log ends before its start offset. A crash has removed its end, or the checkpoint belongs to other files.
+		o.aside.onlyDeleted = o.crashExplainsStart()
 		if err := o.dropSegmentsFrom(0, o.LogStartOffset, o.LogStartOffset); err != nil {
 			return err
 		}

@@ -17,14 +17,22 @@ func cutName(base ids.Offset, pos int64) string {
 	return "/" + segment.FileName(base, fmt.Sprintf(".from-byte-%d%s", pos, segment.CutSuffix))
 }
 
-// strayDir is the directory for the data that Open or TruncateAside takes out of a log. It may have the last copy of records, so only the
-// operator deletes it. It is created with its first file.
+// strayDir is the directory for the data that Open or TruncateAside takes out of a log. It may have the last copy of records, so it
+// stays until the leader is known to have them. It is created with its first file.
 type strayDir struct {
 	l          *Log
 	newPath    func() string // see Options.SetAside
 	path       string
 	used       bool
 	durableEnd ids.Offset // the recovery point of the checkpoint
+	// onlyDeleted says that the remaining segments have only records that were deleted on request, so take removes them.
+	onlyDeleted bool
+}
+
+// crashExplainsStart reports whether the log ends before its start because a power cut has taken its unflushed end: a new log
+// start is saved at once, without a flush of the log. Otherwise the checkpoint may belong to other files.
+func (o *opening) crashExplainsStart() bool {
+	return !o.CleanShutdown && o.log.dir.idKnown && o.RecoveryPoint <= o.log.end
 }
 
 func (d *strayDir) create() error {
@@ -42,6 +50,9 @@ func (d *strayDir) create() error {
 // applies to a log that sets nothing aside.
 func (d *strayDir) take(base ids.Offset, suffix string, why deletion.Reason) error {
 	from, name := &d.l.dir.Dir, "/"+segment.FileName(base, segment.LogSuffix)
+	if d.onlyDeleted {
+		return segment.Remove(from, base, suffix, deletion.Retention)
+	}
 	if d.newPath == nil {
 		return segment.Remove(from, base, suffix, why)
 	}

@@ -21,6 +21,7 @@ func TestRecoveryKeepsWhatItTakesOutOfTheLog(t *testing.T) {
 		batches = append(batches, makeBatch(1, testNow, 100, int64(i), batch.Options{BaseOffset: ids.Offset(i)}))
 	}
 	size := len(batches[0])
+	withTopicID := func(f files) { f[MetadataFile] = EncodeMetadata(ids.TopicID{7, 1}) }
 	for _, c := range []struct {
 		name         string
 		point, start ids.Offset
@@ -35,6 +36,7 @@ func TestRecoveryKeepsWhatItTakesOutOfTheLog(t *testing.T) {
 		{"damage without a checkpoint", 0, 0, func(f files) { f[first][70]++ }, 0, 6 * size},
 		{"a missing segment", 3, 0, func(f files) { delete(f, middle) }, 2, 2 * size},
 		{"a log start after the end", 6, 50, func(files) {}, 50, 6 * size},
+		{"such a start, and flushed records are missing", 7, 50, withTopicID, 50, 6 * size},
 		{"a swap file without its end", 6, 0, func(f files) { f[first+".swap"] = batches[0] }, 6, 0},
 		{"a damaged swap file", 6, 0, func(f files) {
 			f[first+".swap"], f[first+".deleted"] = f[first][:size+70], f[first]
@@ -71,5 +73,22 @@ func TestRecoveryKeepsWhatItTakesOutOfTheLog(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestPowerCutAfterDeleteRecordsSetsNothingAside(t *testing.T) {
+	for clean, wantAside := range map[bool]bool{false: false, true: true} {
+		mem, cfg := vfs.NewMem(), DefaultConfig()
+		o := testOptions(mem, testEnv(t), &cfg)
+		l := mustOpen(t, o)
+		_, err := l.AppendAsLeader(makeBatch(3, testNow, 10, 1, batch.Options{}), 0, Client, testNow, nil)
+		if err = errors.Join(err, l.Close(true)); err != nil {
+			t.Fatal(err)
+		}
+		o.CleanShutdown, o.RecoveryPoint, o.LogStartOffset, o.SetAside = clean, 3, 5, func() string { return "/data/aside" }
+		end := mustOpen(t, o).EndOffset()
+		if _, missing := mem.Stat("/data/aside"); end != 5 || (missing == nil) != wantAside {
+			t.Errorf("clean=%v: the log ends at %d, and the stray: %v; want 5 and aside=%v", clean, end, missing, wantAside)
+		}
 	}
 }

@@ -5,11 +5,14 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// Comparison decides whether a stray with the fate Compare may be deleted. It looks at every batch, because neither the
+// Comparison decides whether a stray may be deleted. It looks at every batch, because neither the
 // ISR nor leader epochs prove a copy after an unclean election, a recovery of the quorum, or old metadata.
 //
 // The caller goes through the stray's segments, the newest first. It announces each batch with Begin, and then calls
 // BeforeStart, or Against with the leader's committed batches.
+//
+// A stray without a topic id is compared with the topic of its name, by the zero Comparison. It may belong to another
+// topic, so neither retention nor compaction explains a missing batch.
 type Comparison struct {
 	Committed ids.Offset // see Decision
 	Compacted bool       // the topic's policy
@@ -68,6 +71,16 @@ func (c *Comparison) Against(theirs segment.Header) Step {
 
 // Equal records that the leader has the same bytes for the batch.
 func (c *Comparison) Equal() { c.matched, c.settled = true, c.read }
+
+// IsRemnant reports whether a power cut can have left the stray's bytes of the leader's: each one is equal, or zero.
+func IsRemnant(own, theirs []byte) bool {
+	for i, b := range own {
+		if b != 0 && b != theirs[i] {
+			return false
+		}
+	}
+	return true
+}
 
 // Ending says why the reading of a segment has ended.
 type Ending uint8

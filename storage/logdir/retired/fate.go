@@ -22,7 +22,7 @@ const (
 	Wait
 	// Compare makes it a stray, which is deleted if the leader turns out to have its records. See Comparison.
 	Compare
-	// Keep makes it a stray that only the operator deletes.
+	// Keep makes it a stray without a topic id. It is deleted only if it has no records, or if the topic of its name has the same bytes.
 	Keep
 )
 
@@ -184,7 +184,7 @@ func Decide(f Facts) Decision {
 		return Decision{Fate: Wait, Why: deletion.TopicDeleted, Certain: true}
 	case why != 0:
 		return Decision{Fate: Delete, Why: why}
-	case f.Topic.IsZero(): // no leader to compare it with
+	case f.Topic.IsZero():
 		return Decision{Fate: Keep}
 	}
 	return Decision{Fate: Compare, Committed: f.committed()}

@@ -34,7 +34,7 @@ func (r *Report) disks(ctx context.Context, v *visit) {
 	for _, d := range resp.Dirs {
 		reserve := logdir.Reserve(d.TotalBytes)
 		free := fmt.Sprintf("%s of %s are free", human.Bytes(d.UsableBytes), human.Bytes(d.TotalBytes))
-		if s, _ := extensions.StraysTag.Get(&d.UnknownTags); s.Folders > 0 {
+		if s, _ := extensions.StraysTag.Get(&d.UnknownTags); s.Bytes > 0 { // older brokers also count empty folders
 			free += fmt.Sprintf(", and the unused folders *-stray have %s", human.Bytes(s.Bytes))
 			r.add(DataSetAside, where, fmt.Sprintf("it has set %s aside in %s/*-stray, which may be the last copy of records", human.Bytes(s.Bytes), d.Dir),
 				"The broker's log says why. If the topics in the folders' names lack no records, delete the folders; otherwise see 'Stray folders' on the troubleshooting page")
