@@ -95,12 +95,13 @@ func TestRetentionStartsAgainAfterATopicWasReadAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newQuietGroup(t)
 		g.member.heartbeat(readOnlyU)
+		g.member.heartbeat(nil) // revokes its partitions
 		g.wantAfter(15, 5)
 		second := &consumerClient{h: g.testCoordinator, id: "second"}
 		second.heartbeat(nil)
 		g.wantAfter(2, 5)
 		second.heartbeat(leaveGroup)
 		g.wantAfter(19, 5)
-		g.wantAfter(3, -1) // the new assignment may be written a second later
+		g.wantAfter(2, -1)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/groupcoord/claims"
+	"github.com/gregorbroker/gregor/groupcoord/classic"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/groupcoord/records"
@@ -70,7 +71,7 @@ func rebalanceFields(r *extensions.Rebalance) []zap.Field {
 // a newer broker can be read. If a record is malformed, the load fails, because the content of the
 // record is lost.
 func (s *shard) Replay(e runtime.Entry, loading bool) error {
-	if s.offsets.ReplayRecord(&e, func(group []byte) { s.ensure(group, e.Timestamp) }) {
+	if s.offsets.ReplayRecord(&e, s.ensure) {
 		return nil
 	}
 	key, err := records.ParseKey(e.Key)
@@ -106,13 +107,13 @@ func (s *shard) Replay(e runtime.Entry, loading bool) error {
 }
 
 // ensure creates the group that a committed offset belongs to, unless the group exists.
-func (s *shard) ensure(group []byte, now int64) {
+func (s *shard) ensure(group []byte) {
 	for _, k := range s.modernKinds {
 		if k.Has(group) {
 			return
 		}
 	}
-	s.classic.EnsureBytes(group, now)
+	s.classic.EnsureBytes(group)
 }
 
 // replayModern applies a record of a modern group. If earlier offset commits have created a simple
@@ -152,7 +153,7 @@ func (s *shard) logSkipped(kind int16) {
 
 func (s *shard) replayOffset(k *records.OffsetCommitKey, v *records.OffsetCommitValue, e runtime.Entry) {
 	if _, g := s.find(k.Group); v != nil && g == nil {
-		s.classic.Ensure(k.Group, e.Timestamp)
+		s.classic.Ensure(k.Group, classic.NeverJoined)
 	}
 	s.offsets.Replay(k, v, e.Offset, e.ProducerID)
 }

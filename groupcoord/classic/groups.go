@@ -136,10 +136,13 @@ func (gs *Groups) Ensure(id string, now int64) *Group {
 	return g
 }
 
-// EnsureBytes does the same as Ensure. It copies the id only if the group is new.
-func (gs *Groups) EnsureBytes(id []byte, now int64) {
+// NeverJoined is the time for Ensure if an offset commit creates the group. Its offsets then expire by their own times.
+const NeverJoined = -1
+
+// EnsureBytes is Ensure with NeverJoined. It copies the id only if the group is new.
+func (gs *Groups) EnsureBytes(id []byte) {
 	if gs.byID[string(id)] == nil {
-		gs.Ensure(string(id), now)
+		gs.Ensure(string(id), NeverJoined)
 	}
 }
 
