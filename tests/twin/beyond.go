@@ -61,6 +61,7 @@ var beyond = []struct {
 		"While tiered topics exist, `__remote_log_metadata` cannot be deleted, emptied or given a retention.",
 	}},
 	{aboutTransactions, []string{
+		"A leader that [knows a producer only in part](../internals/producers.md#producers-that-a-replica-knows-only-in-part), for example from a marker, accepts its next sequence number. Kafka answers OUT_OF_ORDER_SEQUENCE_NUMBER, which ends a librdkafka producer.",
 		"A transaction is aborted as soon as its timeout has passed. Kafka searches for such transactions every transaction.abort.timed.out.transaction.cleanup.interval.ms; if this key is set, gregor also waits that long between two searches.",
 		"Before transaction version 2, an EndTxn, TxnOffsetCommit or marker that [may be late](../internals/late-requests.md) gets a retriable error once. Kafka applies it to the producer's next transaction.",
 		"A batch with the sequence numbers of an ended transaction is answered UNKNOWN_PRODUCER_ID, or OUT_OF_ORDER_SEQUENCE_NUMBER for Java, so that its transaction is aborted. Kafka acknowledges it as a retry, and the transaction commits without it.",
@@ -72,6 +73,7 @@ var beyond = []struct {
 		"After the first restart or change of the controller, blocks of producer ids follow the clock and have 15 digits. Kafka counts on, so metadata from a backup gives out ids again, and new records are dropped as retries.",
 	}},
 	{aboutGroups, []string{
+		"The retention time of offsets starts when their group [stops reading the topic](../guide/groups.md#when-offsets-expire), or at a later commit. Kafka counts from the commit, except that it counts only from the last member's departure in an empty classic group.",
 		"If a member repeats a JoinGroup or SyncGroup while the first one waits, the first one is answered REBALANCE_IN_PROGRESS. Kafka never answers it.",
 		"A JoinGroup is answered UNKNOWN_SERVER_ERROR if the metadata of one protocol is larger than `max.message.bytes` of `__consumer_offsets`, or that of all protocols is more than eight times as large. There is no such limit if `offsets.topic.compression.codec` is set. Kafka accepts the member; if it cannot store the group, it answers the SyncGroup of every member with this error.",
 		"A static member of a consumer group may join again with its member id, as after a lost response. Kafka 4.3 answers UNRELEASED_INSTANCE_ID.",
