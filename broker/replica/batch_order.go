@@ -17,8 +17,8 @@ import (
 //
 //   - A producer that a log does not know may begin with any sequence number: its state may have expired, or the topic
 //     was deleted and created again. The same holds if the log knows the producer only in part, for example from a marker.
-//     But the batch may also have overtaken an earlier one, which could then never be
-//     stored (KAFKA-15591). It is refused if this broker has just refused an earlier one. The first attempt to begin an
+//     But the batch may also have overtaken an earlier one, which could then never be stored (KAFKA-15591).
+//     It is refused if this broker has just refused an earlier one. The first attempt to begin an
 //     empty log is refused too, because another broker may have refused an earlier batch.
 //   - A batch after a failed one leaves a gap. OUT_OF_ORDER_SEQUENCE_NUMBER would make librdkafka raise its epoch and
 //     send all unacknowledged batches as new ones, including those that are stored.

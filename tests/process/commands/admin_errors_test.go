@@ -82,7 +82,7 @@ func TestStrayFoldersAndFreeSpaceAreShown(t *testing.T) {
 	if err := os.Mkdir(folder, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(folder, "00000000000000000000.log"), make([]byte, 500), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(folder, "00000000000000000000.log"), []byte(strings.Repeat("x", 500)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	p.Stop(1)
