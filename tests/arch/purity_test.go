@@ -11,7 +11,7 @@ import (
 // only this file is meant.
 var pure = []string{
 	"storage/remote/catalog", "protocol/serde/subjects",
-	"controller/raft", "controller/image", "controller/decide", "controller/authz",
+	"controller/raft", "controller/image", "controller/decide", "controller/authz", "controller/clustertime/agreement.go",
 	"groupcoord/classic", "groupcoord/consumer", "groupcoord/modern", "groupcoord/share", "groupcoord/streams", "groupcoord/offsets", "groupcoord/assignor", "groupcoord/txn/txnstate", "groupcoord/sharestate", "groupcoord/claims",
 	"groupcoord/streams/topology", "groupcoord/streams/sticky",
 	"sharegroup/window", "protocol/jobformat", "broker/backlog/spans.go",
