@@ -51,6 +51,7 @@ type Options struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	// Now is the wall clock for timestamps, retention and expiry; nil means time.Now. Timeouts use Go's timers.
+	// In a cluster, the node ignores this clock while most nodes have another time.
 	Now func() time.Time
 
 	// LookupEnv is the environment of the node, for example for Kafka's EnvVarConfigProvider; nil means os.LookupEnv.

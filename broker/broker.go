@@ -65,6 +65,8 @@ type Options struct {
 	FS   vfs.FS
 	Logs *logdir.Set // Close closes them
 	Now  func() time.Time
+	// ExpiryTime returns the time, in ms since 1970, by which data may be deleted. It is earlier than Now while the clocks are in doubt.
+	ExpiryTime func() int64
 	// Store replaces the remote store that the configuration names. It may be nil.
 	Store objects.Store
 
@@ -159,7 +161,8 @@ func (b *Broker) newTopicCreator(config map[string]string) *forward.TopicCreator
 }
 
 func (b *Broker) newCoordinators(topics *forward.TopicCreator, producerIDs *forward.ProducerIDs) {
-	log, self := b.o.Logger, coord.Broker{Node: b.o.ID, Replicas: b.replicas, Image: b.Image, Config: b.config.Now, Now: b.o.Now}
+	log := b.o.Logger
+	self := coord.Broker{Node: b.o.ID, Replicas: b.replicas, Image: b.Image, Config: b.config.Now, Now: b.o.Now, ExpiryTime: b.o.ExpiryTime}
 	b.shares = coord.NewShareStates(coord.ShareOptions{Broker: self, Dial: b.dialCoordinator("share"),
 		CreateTopic: func() { topics.Create([]string{ids.ShareStateTopic}, nil) }, Logger: log.Named(SharesLogger)})
 	b.claims = coord.NewClaims(self, b.dialCoordinator("claims"))

@@ -31,7 +31,7 @@ func (b *Broker) openRemoteStorage() (err error) {
 		func() int { return b.Image().Cluster.Brokers() }, log)
 	b.tier = tier.New(tier.Options{Node: b.o.ID, ClusterID: b.o.ClusterID, Storage: b.storage, Replicas: b.replicas,
 		Image: b.Image, Applied: b.Applied, Config: b.config.Now, Controller: b.o.Links.Reports, Dial: b.dialCoordinator("tier"),
-		FS: b.o.FS, Dirs: b.onlineDirs, Now: b.o.Now, Logger: log,
+		FS: b.o.FS, Dirs: b.onlineDirs, Now: b.o.Now, ExpiryTime: b.o.ExpiryTime, Logger: log,
 		CreateTopic: func(needed bool) {
 			if needed || unfenced(b.Image()) >= int(forward.SpecOf(b.config.Now(), ids.RemoteMetadataTopic).ReplicationFactor) {
 				topics.Create([]string{ids.RemoteMetadataTopic}, nil)

@@ -26,6 +26,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/api"
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/balancer"
+	"github.com/gregorbroker/gregor/controller/clustertime"
 	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/liveness"
@@ -41,7 +42,7 @@ import (
 // Options configure a Controller.
 type Options struct {
 	// Raft configures the metadata log. The function New sets the field Raft.Listener. The fields NodeID,
-	// ClusterID, CanBeVoter (the controller role), Clock, Seed, Logger and Failed apply to the whole
+	// ClusterID, CanBeVoter (the controller role), Clock, ClusterTime, Seed, Logger and Failed apply to the whole
 	// controller.
 	Raft raftio.Options
 	// Config is the static configuration of this node.
@@ -100,6 +101,9 @@ func New(o Options) (*Controller, error) {
 	if o.Raft.Clock == nil {
 		o.Raft.Clock = time.Now
 	}
+	if o.Raft.ClusterTime == nil {
+		o.Raft.ClusterTime = clustertime.New(clustertime.Options{Node: o.Raft.NodeID, System: o.Raft.Clock})
+	}
 	if o.Raft.Seed == 0 { // a random seed; otherwise two processes could generate the same topic ids
 		o.Raft.Seed = rand.Uint64()
 	}
@@ -114,9 +118,16 @@ func New(o Options) (*Controller, error) {
 		ProcessEnded: func(id ids.NodeID, epoch int64) { c.active.BrokerProcessEnded(id, epoch) },
 		Refuses:      func(id ids.NodeID, epoch int64) { c.active.BrokerRefuses(id, epoch) }})
 	var heartbeats api.HeartbeatMonitor
-	var becameActive func(*image.Image)
 	if o.Config.Bool(prop.GregorFastFencingEnable) {
-		heartbeats, becameActive = c.liveness, c.liveness.CheckBrokers
+		heartbeats = c.liveness
+	}
+	members := &clockMembers{clock: o.Raft.ClusterTime, voters: c.voters}
+	o.Publishers = append(o.Publishers, members.publish)
+	becameActive := func(img *image.Image) {
+		members.update(img)
+		if heartbeats != nil {
+			c.liveness.CheckBrokers(img)
+		}
 	}
 	node := decide.Node{ID: o.Raft.NodeID, Incarnation: o.Incarnation, ClusterID: o.Raft.ClusterID, Config: o.Config}
 	c.active = active.New(active.Options{
@@ -130,7 +141,7 @@ func New(o Options) (*Controller, error) {
 		SnapshotBytes:      o.Config.Long(prop.MetadataLogMaxRecordBytesBetweenSnapshots),
 		SnapshotInterval:   o.Config.Time(prop.MetadataLogMaxSnapshotIntervalMs, time.Millisecond),
 		Clock:              o.Raft.Clock, Seed: o.Raft.Seed, Logger: o.Raft.Logger, Failed: o.Raft.Failed,
-		BecameActive: becameActive,
+		ExpiryTime: o.Raft.ClusterTime.ExpiryTime, BecameActive: becameActive,
 		FormerLeader: func() (ids.NodeID, time.Duration) { return c.node.LastContact() },
 	})
 	o.Raft.Listener = listener{c.active, c.balancer, o.LeaderChanged}
@@ -224,6 +235,11 @@ func (c *Controller) close(closeLog func() error) error {
 	err := closeLog()
 	c.active.Close()
 	return err
+}
+
+func (c *Controller) voters() []ids.NodeID {
+	voters, _ := quorum{c.node}.State()
+	return voters
 }
 
 // voterAddresses returns the address of a voter's controller listener, or nothing if the address is

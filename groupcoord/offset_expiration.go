@@ -67,8 +67,9 @@ func (s *shard) sweepStep(now int64) runtime.Outcome {
 	}
 	n := min(sweepGroups, len(w.left))
 	var out []runtime.Record
+	expiryTime := min(now, s.s.clock.ExpiryTime())
 	for _, id := range w.left[:n] {
-		out = append(out, s.expired(id, now)...)
+		out = append(out, s.expired(id, expiryTime)...)
 	}
 	if w.left = w.left[n:]; len(w.left) == 0 {
 		w.left = nil

@@ -95,6 +95,7 @@ type StreamsOptions struct {
 type Service struct {
 	cfg    Config
 	log    Log
+	clock  Clock
 	topics Topics
 	logger *zap.Logger
 	uuid   func() string
@@ -113,7 +114,7 @@ type Service struct {
 
 // New returns a Service that leads no partition yet.
 func New(o Options) *Service {
-	s := &Service{cfg: o.Config, log: o.Log, topics: o.Topics, logger: o.Logger, uuid: o.NewUUID, logEnds: o.LogEnds}
+	s := &Service{cfg: o.Config, log: o.Log, clock: o.Clock, topics: o.Topics, logger: o.Logger, uuid: o.NewUUID, logEnds: o.LogEnds}
 	if s.consumerProtocol = o.ConsumerProtocol; s.consumerProtocol == nil {
 		s.consumerProtocol = func() bool { return true }
 	}

@@ -38,6 +38,7 @@ type Options struct {
 	// Led returns the leader epoch and the high watermark of a partition, if this broker leads it.
 	Led         func(sharestate.Key) (_ ids.LeaderEpoch, end ids.Offset, leads bool)
 	Now         func() time.Time // the system time, which the timestamps of records have
+	ExpiryTime  func() int64     // ms since 1970; jobs become too old by this time, which is earlier than Now while the clocks are in doubt
 	Clock       func() int64     // ms
 	MaxSessions int              // group.share.max.share.sessions
 }

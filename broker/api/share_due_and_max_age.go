@@ -14,12 +14,13 @@ import (
 // due, are older than the maximum age, or have a time that cannot be read. Kafka lets members acquire
 // offsets without a record, but not every client answers for them, and in an ordered partition they block all others.
 type jobFinder struct {
-	on       bool
-	parks    bool // as window.Settings.Parks
-	schedule window.Schedule
-	now      int64 // ms since 1970
-	maxAgeMs int64 // 0 for no limit
-	parts    []window.Batch
+	on         bool
+	parks      bool // as window.Settings.Parks
+	schedule   window.Schedule
+	now        int64 // ms since 1970
+	maxAgeMs   int64 // 0 for no limit
+	expiryTime int64 // ms since 1970, at which the age of a job is measured
+	parts      []window.Batch
 }
 
 // maxLookAhead limits the offsets to which one read grows because its records cannot be delivered.
@@ -28,6 +29,7 @@ const maxLookAhead = 2000
 func (j *jobFinder) begin(f *shareFetchCall) {
 	if j.on, j.schedule, j.maxAgeMs = f.settings.HasOptions(), f.settings.Schedule, int64(f.settings.MaxAgeMs); j.on {
 		j.now, j.parks = f.h.groups.Now().UnixMilli(), f.settings.Parks()
+		j.expiryTime = min(j.now, f.h.groups.ExpiryTime())
 	}
 }
 
@@ -84,7 +86,7 @@ func (j *jobFinder) partOf(r *batch.Record) window.Batch {
 		part.GiveUp = jobformat.BadTime
 	case due > j.now:
 		part.WaitMs = due - j.now
-	case j.maxAgeMs > 0 && r.Timestamp >= 0 && max(r.Timestamp, due) < j.now-j.maxAgeMs:
+	case j.maxAgeMs > 0 && r.Timestamp >= 0 && max(r.Timestamp, due) < j.expiryTime-j.maxAgeMs:
 		part.GiveUp = jobformat.TooOld
 	}
 	return part

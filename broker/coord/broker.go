@@ -16,4 +16,6 @@ type Broker struct {
 	Image    func() *image.Image    // the current metadata
 	Config   func() *configs.Values // the current configuration
 	Now      func() time.Time       // the wall clock
+	// ExpiryTime is runtime.Clock.ExpiryTime; nil = Now.
+	ExpiryTime func() int64
 }

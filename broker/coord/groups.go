@@ -78,7 +78,7 @@ func NewGroups(o GroupOptions) *Groups {
 			go func() { done(g.LogEnds(list, timeout)) }()
 		},
 		Streams: streams,
-		Clock:   runtime.SystemClock{Wall: o.Now},
+		Clock:   runtime.SystemClock{Wall: o.Now, Expiry: o.ExpiryTime},
 		Logger:  o.Logger,
 		NewUUID: randomUUID,
 	})

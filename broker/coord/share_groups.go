@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord/modern"
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -32,7 +33,8 @@ func NewShareGroups(b Broker, states sharestate.Persister, others *Claims, lette
 	g := shareGroups{b, letters}
 	o := sharegroup.Options{
 		States: states, Settings: g.settings, StartOffset: g.startOffset, Changed: g.changed, Clock: clock, Now: b.Now,
-		Led: g.led, MaxSessions: int(b.Config().Int(prop.GroupShareMaxShareSessions)),
+		ExpiryTime: runtime.SystemClock{Wall: b.Now, Expiry: b.ExpiryTime}.ExpiryTime,
+		Led:        g.led, MaxSessions: int(b.Config().Int(prop.GroupShareMaxShareSessions)),
 	}
 	if letters != nil {
 		o.WriteDeadLetters, o.Deleted, o.Discarded = letters.Write, g.warnOfDeleted, g.warnOfDiscarded

@@ -61,7 +61,7 @@ func NewTransactions(o TransactionOptions) *Transactions {
 	t.Service = txn.New(txn.Options{
 		Config:  transactionConfig(o.Config()),
 		Log:     &log{o.Replicas, ids.TransactionsTopic},
-		Clock:   runtime.SystemClock{Wall: o.Now},
+		Clock:   runtime.SystemClock{Wall: o.Now, Expiry: o.ExpiryTime},
 		Logger:  o.Logger,
 		IDs:     o.IDs,
 		Markers: t.markers,

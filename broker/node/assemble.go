@@ -51,7 +51,7 @@ func (n *Node) assemble() error {
 		n.log.Warn(err.Error())
 	}
 	n.ports.logAddresses(n.cfg, n.log)
-	users := &scramUsers{TokenSecret: string(n.cfg.Values.Secret(prop.DelegationTokenSecretKey)), Now: n.o.Now}
+	users := &scramUsers{TokenSecret: string(n.cfg.Values.Secret(prop.DelegationTokenSecretKey)), Now: n.clock.Now}
 	if err := n.assembleSecurity(stores, users); err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (n *Node) openAuditLog() (err error) {
 	n.audit, err = audit.Open(audit.Options{Node: n.cfg.ID, Path: path, MaxBytes: v.Long(prop.GregorAuditLogMaxBytes),
 		Refuse: v.String(prop.GregorAuditLogFailure) == "refuse", Topic: v.String(prop.GregorAuditLogTopic),
 		Brokers: func() []string { return brokerAddresses(n.controller.Image(), n.cfg.InterBroker) },
-		Dial:    n.dialBroker, Now: n.o.Now, Logger: n.log})
+		Dial:    n.dialBroker, Now: n.clock.Now, Logger: n.log})
 	if err == nil {
 		n.onEnd(func(ending) error { return n.audit.Close() })
 	}
@@ -193,7 +193,7 @@ func (n *Node) assembleBroker(incarnation ids.UUID) (err error) {
 	n.broker, err = broker.New(broker.Options{
 		ID: n.cfg.ID, ClusterID: n.folders.meta.ClusterID, Incarnation: incarnation, Endpoints: endpoints(n.cfg.Advertised),
 		Config: n.cfg.Values, ExpandPasswords: n.expandPasswords, CheckConfig: n.checkSecurity, SessionBytes: n.cfg.SessionBytes,
-		FS: n.o.FS, Logs: n.folders.logs, Now: n.o.Now, Store: n.o.Store,
+		FS: n.o.FS, Logs: n.folders.logs, Now: n.clock.Now, ExpiryTime: n.clock.ExpiryTime, Store: n.o.Store,
 		Links: n.links, InterBroker: n.cfg.InterBroker, Security: n.security[n.cfg.InterBroker], Connect: n.o.Dial,
 		ConnectSelf:  n.connectTrusted,
 		KRaftVersion: func() int16 { return n.controller.KRaftVersion() },

@@ -42,7 +42,7 @@ func (n *Node) quorumOptions() raftio.Options {
 			RetentionMs:      cmp.Or(v.Long(prop.MetadataMaxRetentionMs), 1),
 		},
 		Dial:  n.dialer(cfg.ControllerNames[0], ms(v.Int(prop.ControllerQuorumRequestTimeoutMs))).Dial,
-		Clock: n.o.Now, Logger: n.log.Named(controllerLogger), Failed: n.quorumFailed,
+		Clock: n.clock.Now, ClusterTime: n.clock, Logger: n.log.Named(controllerLogger), Failed: n.quorumFailed,
 	}
 	if !v.IsSet(prop.ControllerQuorumRequestTimeoutMs) {
 		o.Config.Silence = max(o.Config.FetchTimeout/3, 500*time.Millisecond)

@@ -107,10 +107,16 @@ func (n *Node) openLogs() (*logdir.Set, error) {
 		MaxOpenLogs:         n.o.MaxOpenFiles / 4 * 3,
 		HangTimeout:         replica.HangTimeout(v),
 		Env: &partlog.Env{
-			Clock:                func() int64 { return n.o.Now().UnixMilli() },
+			Clock:                func() int64 { return n.clock.Now().UnixMilli() },
+			SystemClock:          func() int64 { return n.o.Now().UnixMilli() },
+			ExpiryClock:          n.clock.ExpiryTime,
 			ProducerExpirationMs: int64(v.Int(prop.ProducerIDExpirationMs)),
 			MaxTxnTimeoutMs:      int64(v.Int(prop.TransactionMaxTimeoutMs)),
 			Random:               rand.Int64N,
+			Expired: func(x partlog.ExpiredSegments) {
+				log.Info("Retention has deleted segments from the disk", zap.Stringer("partition", x.Partition), zap.Int("segments", x.Count),
+					zap.Int64("from", int64(x.From)), zap.Int64("to", int64(x.To)), zap.String("reason", x.Reason))
+			},
 			Warn: func(tp ids.TopicPartition, msg string, err error) {
 				if tp.Topic == "" { // it is about a whole directory
 					log.Warn(msg, zap.Error(err))

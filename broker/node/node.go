@@ -30,6 +30,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/controller"
 	"github.com/gregorbroker/gregor/controller/audit"
+	"github.com/gregorbroker/gregor/controller/clustertime"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/invariant"
@@ -53,8 +54,11 @@ type Options struct {
 	Store objects.Store
 	// MaxOpenFiles is the node's part of the descriptors of the process; 0 = all.
 	MaxOpenFiles int
-	// Now is the wall clock for timestamps, retention and expiry; nil = time.Now. It does not move timeouts.
+	// Now is the wall clock for timestamps, retention and expiry; nil = time.Now. It does not move timeouts. The node ignores it
+	// while most nodes of the cluster have another time.
 	Now func() time.Time
+	// Monotonic is the clock on which the node continues the time of the cluster; nil = that of the system.
+	Monotonic func() time.Time
 	// Reserve binds an address of the node; nil = conn.ReservePort.
 	Reserve func(address string, oneFamily bool) (conn.Port, error)
 	// Dial connects to another node; nil = conn.TCP.
@@ -81,9 +85,10 @@ func (o Options) withDefaults() Options {
 
 // Node is a running node. It is safe for concurrent use.
 type Node struct {
-	o   Options
-	cfg *config.Node
-	log *zap.Logger
+	o     Options
+	cfg   *config.Node
+	log   *zap.Logger
+	clock *clustertime.Clock // the parts read this clock, and not Options.Now
 
 	// The parts are set once, before the first goroutine that uses them starts.
 	ports           *ports
@@ -148,6 +153,7 @@ func Start(ctx context.Context, o Options) (Running, error) {
 	began := time.Now()
 	o = o.withDefaults()
 	n := &Node{o: o, cfg: o.Config, log: o.Log.Logger, ended: make(chan struct{})}
+	n.clock = clustertime.New(clustertime.Options{Node: n.cfg.ID, System: o.Now, Monotonic: o.Monotonic, Logger: n.log})
 	n.failure, n.fail = context.WithCancelCause(context.Background())
 	n.killed, n.kill = context.WithCancel(context.Background())
 	n.mayHandOver, n.giveUpHandOver = context.WithCancelCause(n.killed)

@@ -109,7 +109,7 @@ type registryStream struct {
 
 func (n *Node) registryOptions() rest.Options {
 	o := rest.Options{Store: n.broker.Schemas(), ClusterID: n.folders.meta.ClusterID, Version: n.o.Version, Listener: config.RegistryListener,
-		Security: new(*n.security[n.cfg.Registry.Listener.Name]), Rules: func() *authz.Rules { return nil }, Now: n.o.Now, Logger: n.log}
+		Security: new(*n.security[n.cfg.Registry.Listener.Name]), Rules: func() *authz.Rules { return nil }, Now: n.clock.Now, Logger: n.log}
 	if own := n.certificates.registry; own != nil {
 		o.Security.ServerTLS, o.Security.Identify = own.Server, own.Identify
 	}

@@ -53,7 +53,7 @@ func (m *Manager) expire(s *situation) error {
 			return err
 		}
 	}
-	if len(garbage) == 0 && s.view.Retain(&s.Replica, s.policy, m.nowMs()) == s.LogStart {
+	if len(garbage) == 0 && s.view.Retain(&s.Replica, s.policy, m.o.ExpiryTime()) == s.LogStart {
 		return nil
 	}
 	// This broker may have been deposed, or the retention may have been raised, without its knowledge.
@@ -64,7 +64,7 @@ func (m *Manager) expire(s *situation) error {
 	if s, _ = m.observe(s.task); s == nil || !s.leader || s.Epoch != epoch || s.awaitsRemote {
 		return nil
 	}
-	if start := s.view.Retain(&s.Replica, s.policy, m.nowMs()); start > s.LogStart {
+	if start := s.view.Retain(&s.Replica, s.policy, m.o.ExpiryTime()); start > s.LogStart {
 		if err := s.replica.AdvanceRemoteStart(s.Epoch, start); err != nil {
 			return fmt.Errorf("%w: %w", errLocal, err)
 		}

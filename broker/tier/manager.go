@@ -32,6 +32,7 @@ type Options struct {
 	FS             vfs.FS
 	Dirs           func() []string // the log directories that are online
 	Now            func() time.Time
+	ExpiryTime     func() int64 // ms since 1970; retention counts up to this time, which is earlier than Now while the clocks are in doubt
 	Logger         *zap.Logger
 }
 

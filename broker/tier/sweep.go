@@ -50,7 +50,8 @@ func (m *Manager) sweep(s *situation) error {
 	if err != nil {
 		return err
 	}
-	err = m.store.removeOrphans(s.ctx, s.id, unknown, m.o.Now().Add(-m.orphanAge()), func(o remote.Stored) (deletion.Reason, bool) {
+	oldBefore := time.UnixMilli(m.o.ExpiryTime()).Add(-m.orphanAge())
+	err = m.store.removeOrphans(s.ctx, s.id, unknown, oldBefore, func(o remote.Stored) (deletion.Reason, bool) {
 		why := deletion.Copied
 		if o.Start < s.LogStart {
 			why = deletion.Retention

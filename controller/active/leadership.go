@@ -93,8 +93,12 @@ func (c *core) stepDown() {
 // env returns the state that a decision reads.
 func (c *core) env(now int64) *decide.Env {
 	voters, kraft := c.quorum.State()
+	wall, uncertainty := c.wall(), int64(0)
+	if c.o.ExpiryTime != nil {
+		uncertainty = max(wall-c.o.ExpiryTime(), 0)
+	}
 	return &decide.Env{
-		Node: c.o.Node, Image: c.pending, Now: now, Wall: c.wall(), Rand: c.rand, NextOffset: max(c.appendOffset, c.quorum.EndOffset()),
+		Node: c.o.Node, Image: c.pending, Now: now, Wall: wall, WallUncertainty: uncertainty, Rand: c.rand, NextOffset: max(c.appendOffset, c.quorum.EndOffset()),
 		KRaftVersion: kraft, Voters: voters, Sessions: c.sessions, PartitionIndex: c.partitions, Tokens: &c.tokens,
 	}
 }

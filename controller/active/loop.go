@@ -50,6 +50,9 @@ type Options struct {
 	SnapshotBytes      int64         // metadata.log.max.record.bytes.between.snapshots
 	SnapshotInterval   time.Duration // metadata.log.max.snapshot.interval.ms; 0 disables the interval
 
+	// ExpiryTime is clustertime.Clock.ExpiryTime; nil is Clock.
+	ExpiryTime func() int64
+
 	Clock  func() time.Time // nil is time.Now
 	Seed   uint64           // for replica placement and topic ids
 	Logger *zap.Logger

@@ -100,7 +100,7 @@ func ExpireDelegationToken(who principal.Principal) func(*Env, *kmsg.ExpireDeleg
 // deletes only some of them, and the second result is true.
 func RemoveExpiredTokens(e *Env) (d Decision, more bool) {
 	e.Image.Tokens.Each(func(t *image.Token) bool {
-		if t.ExpiryTime < e.Wall {
+		if t.ExpiryTime < e.Wall-e.WallUncertainty {
 			more = len(d.Records) == MaxRecords
 			if !more {
 				d.add(&records.RemoveDelegationTokenRecord{TokenID: t.ID}, 0)

@@ -91,8 +91,9 @@ func (e deletedTopics) setDeleted(d *Decision, id ids.TopicID, values map[string
 // after which it has work again, or 0 if no topic waits.
 func PurgeDeletedTopics(e *Env) (d Decision, waitMs int64) {
 	var waiting []*image.DeletedTopic
+	now := e.Wall - e.WallUncertainty
 	for _, id := range e.Image.DeletedIDs() {
-		if t := e.Image.Deleted(id); t != nil && t.Until > e.Wall {
+		if t := e.Image.Deleted(id); t != nil && t.Until > now {
 			waiting = append(waiting, t)
 		} else if e.Image.Returned(id) == nil {
 			e.deleted().setDeleted(&d, id, nil)
@@ -103,8 +104,8 @@ func PurgeDeletedTopics(e *Env) (d Decision, waitMs int64) {
 	for i, t := range waiting {
 		if partitions += t.Partitions; i >= maxDeletedTopics || partitions > maxDeletedPartitions {
 			e.deleted().setDeleted(&d, t.ID, nil)
-		} else if waitMs == 0 || t.Until-e.Wall < waitMs {
-			waitMs = t.Until - e.Wall
+		} else if left := max(t.Until-e.Wall, 1); waitMs == 0 || left < waitMs { // the uncertainty can end at any time
+			waitMs = left
 		}
 	}
 	return d, waitMs

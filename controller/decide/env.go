@@ -43,6 +43,8 @@ type Env struct {
 	// Wall is the system time in ms since 1970. It is for times that other nodes and clients compare with
 	// their clocks.
 	Wall int64
+	// WallUncertainty is the time in ms by which Wall may be ahead. Decisions that delete something subtract it.
+	WallUncertainty int64
 	// PartitionIndex returns an index of Image's partitions by broker. The index may be built on the first
 	// call. If the field PartitionIndex is nil, decisions scan all partitions instead.
 	PartitionIndex func() *image.PartitionIndex

@@ -127,6 +127,7 @@ func (n *Node) describe(r *kmsg.DescribeQuorumRequest, reply func(kmsg.Response)
 		n.describeConflicts(r, resp)
 	}
 	n.mu.Unlock()
+	n.describeClocks(r, resp)
 	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: metadataPartition.Topic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}}}
 	reply(resp) // called without the lock mu, because it may write to the connection
 }

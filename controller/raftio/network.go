@@ -108,6 +108,7 @@ func (w *network) attempt(ctx context.Context, m raft.Message) (reply raft.Messa
 		return raft.Message{Body: refused}, nil
 	}
 	attachHistory(req, m)
+	compareClocks := w.node.reportClock(req)
 	stop := w.reportProgress(client, m)
 	resp, err := client.Do(ctx, req)
 	periods := stop()
@@ -130,6 +131,7 @@ func (w *network) attempt(ctx context.Context, m raft.Message) (reply raft.Messa
 		return raft.Message{Body: raft.OtherHistory{}, History: history}, nil
 	}
 	body, err := decodeResponse(resp)
+	compareClocks(resp, body)
 	l.replies.adjust(body, periods)
 	return raft.Message{Body: body, History: history, Connection: connection}, err
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/internal/sleep"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 )
@@ -517,10 +518,14 @@ func (n *Node) Handle(req kmsg.Request, listener string, reply func(kmsg.Respons
 		return
 	}
 	history, _ := historyIn(req)
+	wantsClock := n.receiveClock(req, body)
 	n.step(raft.Message{Body: body, History: history}, func(m raft.Message) {
 		resp := respond(m.Body)
 		if history != nil {
 			attachHistory(resp, m)
+		}
+		if wantsClock {
+			extensions.ClockAnswerTag.Set(tagsOf(resp), n.o.ClusterTime.Answer())
 		}
 		reply(resp)
 	})

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/gregorbroker/gregor/controller/clustertime"
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -68,8 +69,10 @@ type Options struct {
 	// that do not name their history, such as Apache Kafka's. It may be nil.
 	Contradicts func(own, offered Batches) (string, error)
 	Clock       func() time.Time // nil = time.Now
-	Seed        uint64           // for election timeouts; 0 = random
-	Logger      *zap.Logger      // nil = none
+	// ClusterTime gets the clocks of the other nodes. If it is nil, this node compares no clocks.
+	ClusterTime *clustertime.Clock
+	Seed        uint64      // for election timeouts; 0 = random
+	Logger      *zap.Logger // nil = none
 	// Failed is called once, from another goroutine, when the disk failed. The process should end.
 	Failed func(error)
 }

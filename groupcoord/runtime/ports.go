@@ -29,6 +29,8 @@ type Clock interface {
 	// Now returns the time of the system clock, in milliseconds since 1970. This time can jump forward or
 	// back, because the system clock can be adjusted.
 	Now() int64
+	// ExpiryTime returns the time by which stored state may be deleted. It is earlier than Now while the clocks of the nodes are in doubt.
+	ExpiryTime() int64
 	// Monotonic returns the milliseconds since a fixed time in the past. Adjustments of the system clock
 	// do not change the result.
 	Monotonic() int64

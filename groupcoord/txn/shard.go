@@ -177,7 +177,8 @@ func (sh *shard) Expire(now int64) runtime.Outcome {
 		return runtime.Outcome{}
 	}
 	sh.nextExpiry = now + sh.s.o.Config.IDExpirationCheck
-	return runtime.Outcome{Records: sh.store.Expire(now, sh.s.o.Config.IDExpiration), Split: true}
+	expiryTime := min(now, sh.s.o.Clock.ExpiryTime())
+	return runtime.Outcome{Records: sh.store.Expire(expiryTime, sh.s.o.Config.IDExpiration), Split: true}
 }
 
 // abort ends a transaction whose timeout has passed.

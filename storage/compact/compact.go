@@ -50,6 +50,8 @@ type Options struct {
 	FirstDirty ids.Offset // end of the last cleaning, from the cleaner checkpoint
 	Stable     ids.Offset // last stable offset: later records are kept
 	Now        int64      // ms
+	// Uncertainty is the time in ms by which Now may be ahead. Tombstones and min.compaction.lag.ms last that much longer.
+	Uncertainty int64
 	// KeepDeletions keeps all tombstones and transaction markers, and does not start their delete.retention.ms.
 	KeepDeletions bool
 	MaxKeys       int // limit of keys in the map, 0 for none
@@ -92,7 +94,7 @@ func DirtyRatio(sealed partlog.Sealed, o Options, cfg *partlog.Config) (ratio fl
 // cleanable returns the segments that may be compacted.
 func cleanable(sealed partlog.Sealed, o Options, cfg *partlog.Config) []partlog.SealedSegment {
 	for i, s := range sealed.Segments {
-		if s.Next > o.Stable || cfg.MinCompactionLagMs > 0 && s.MaxTimestamp > o.Now-cfg.MinCompactionLagMs {
+		if s.Next > o.Stable || cfg.MinCompactionLagMs > 0 && s.MaxTimestamp > o.Now-o.Uncertainty-cfg.MinCompactionLagMs {
 			return sealed.Segments[:i]
 		}
 	}

@@ -99,7 +99,7 @@ func (c *cleaner) keeps(r *batch.Record, horizon int64) bool {
 
 // expired reports whether the tombstones or the marker of a batch may be removed. horizon is -1 if the batch has none.
 func (c *cleaner) expired(horizon int64) bool {
-	return horizon >= 0 && horizon <= c.o.Now && !c.o.KeepDeletions
+	return horizon >= 0 && horizon <= c.o.Now-c.o.Uncertainty && !c.o.KeepDeletions
 }
 
 // pack encodes the records that are kept. The base timestamp is the timestamp of the first record, or

@@ -110,6 +110,13 @@ type Env struct {
 	Random func(max int64) int64
 	// Warn reports what was found and repaired. May be nil.
 	Warn func(tp ids.TopicPartition, msg string, err error)
+	// Expired reports the segments that ApplyRetention has removed. May be nil.
+	Expired func(ExpiredSegments)
+	// ExpiryClock is the time by which records and producers expire. It is earlier than Clock while the clocks of the nodes are in
+	// doubt. nil = Clock.
+	ExpiryClock func() int64
+	// SystemClock is the clock of this machine, if Clock corrects it. May be nil.
+	SystemClock func() int64
 
 	altered    atomic.Int64 // the current producer.id.expiration.ms, 0 if it was not altered
 	largeBatch bubble.Mutex // held while a batch with more than maxParallelRecordBytes is checked
@@ -121,6 +128,14 @@ type Env struct {
 // SetProducerExpiration alters producer.id.expiration.ms for all logs. The new value must be at least
 // 1. Each log uses the new value from its next Tick on.
 func (e *Env) SetProducerExpiration(ms int64) { e.altered.Store(ms) }
+
+// ExpiryTime returns the time by which records and producers expire, when Clock has returned now.
+func (e *Env) ExpiryTime(now int64) int64 {
+	if e.ExpiryClock == nil {
+		return now
+	}
+	return min(now, e.ExpiryClock())
+}
 
 func (e *Env) producerExpirationMs() int64 {
 	if ms := e.altered.Load(); ms > 0 {

@@ -267,7 +267,7 @@ func (l *Log) Tick(now int64) error {
 		return l.failed
 	}
 	if l.producers.state != nil {
-		l.producers.state.Expire(now, l.env.producerExpirationMs())
+		l.producers.state.Expire(l.env.ExpiryTime(now), l.env.producerExpirationMs())
 	}
 	busy := l.used
 	if busy {

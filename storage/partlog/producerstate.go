@@ -199,7 +199,7 @@ func (lp *logProducers) load() error {
 			return err
 		}
 	}
-	st.Expire(l.env.Clock(), l.env.producerExpirationMs())
+	st.Expire(l.env.ExpiryTime(l.env.Clock()), l.env.producerExpirationMs())
 	lp.state = st
 	if err := lp.replayFrom(st.End()); err != nil {
 		lp.state = nil

@@ -8,6 +8,21 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
+// ExpiredSegments describes the segments that one call of ApplyRetention has removed.
+type ExpiredSegments struct {
+	Partition ids.TopicPartition
+	Count     int
+	From, To  ids.Offset // To is the first offset that the disk still has
+	Reason    string     // for a person; it applies to the last of the segments
+}
+
+// expiry is what retention has to do.
+type expiry struct {
+	segments int  // the number of segments to remove; -1 if the examination was interrupted
+	roll     bool // the active segment of a tiered log has expired, and must be sealed to be copied
+	reason   string
+}
+
 // ApplyRetention removes the oldest segments of the log and returns their number. It removes segments
 // before the start offset and, with cleanup.policy=delete, segments that exceed retention.ms or
 // retention.bytes. Segments that end after hw, the high watermark, are kept. An active segment that
@@ -19,9 +34,12 @@ func (l *Log) ApplyRetention(now int64, hw ids.Offset) (int, error) {
 	if due, err := l.examineSegments(now, hw); !due || err != nil {
 		return 0, err
 	}
-	gone, err := l.detachExpired(now, hw)
+	gone, report, err := l.detachExpired(now, hw)
 	if gone == nil {
 		return 0, err
+	}
+	if l.env.Expired != nil {
+		l.env.Expired(report)
 	}
 	return len(gone.bases), l.discardDetached(gone, now)
 }
@@ -37,32 +55,33 @@ func (l *Log) examineSegments(now int64, hw ids.Offset) (bool, error) {
 	if !l.inUse.Load() { // CloseIdle has kept the state if a transaction was undecided
 		l.producers.release()
 	}
-	n, roll, err := l.expired(now, hw, func(s *segment.Segment) bool {
+	due, err := l.expired(now, hw, func(s *segment.Segment) bool {
 		l.mu.Unlock()
 		l.mu.Lock()
 		return !l.closed && l.segs.contains(s)
 	})
-	return n != 0 || roll, err
+	return due.segments != 0 || due.roll, err
 }
 
 // detachExpired removes the expired segments from the log, but leaves their files. Unless the result is nil, the caller
 // must pass it to discardDetached.
-func (l *Log) detachExpired(now int64, hw ids.Offset) (*detached, error) {
+func (l *Log) detachExpired(now int64, hw ids.Offset) (_ *detached, report ExpiredSegments, _ error) {
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil || l.trash.renaming() != nil {
-		return nil, err
+		return nil, report, err
 	}
-	n, roll, err := l.expired(now, hw, func(*segment.Segment) bool { return true })
-	if roll {
+	due, err := l.expired(now, hw, func(*segment.Segment) bool { return true })
+	n := due.segments
+	if due.roll {
 		if err = l.roll(now); errors.Is(err, ErrDiskFull) { // the next call tries again
 			err = nil
 		}
 	}
 	if err != nil || n == 0 {
-		return nil, err
+		return nil, report, err
 	}
 	if n == len(l.segs) {
 		// The active segment can be removed only after a new one was created. If the disk is too full for a
@@ -70,37 +89,37 @@ func (l *Log) detachExpired(now int64, hw ids.Offset) (*detached, error) {
 		if err := l.roll(now); errors.Is(err, ErrDiskFull) && n > 1 {
 			n--
 		} else if err != nil {
-			return nil, err
+			return nil, report, err
 		}
 	}
 	if err := l.producers.keepBefore(l.nextBase(l.segs[n-1])); err != nil {
-		return nil, err
+		return nil, report, err
 	}
-	return l.detachFront(n), nil
+	report = ExpiredSegments{Partition: l.TP(), Count: n, From: l.segs[0].Base, To: l.segs[n].Base, Reason: due.reason}
+	return l.detachFront(n), report, nil
 }
 
-// expired returns the number of segments to remove. It calls proceed before it uses a segment, and returns -1 if the
-// result is false. `roll` is true if the active segment of a tiered log has expired: it must be sealed to be copied.
+// expired finds the segments to remove. It calls proceed before it uses a segment, and is interrupted if the result is false.
 // Callers hold mu.
-func (l *Log) expired(now int64, hw ids.Offset, proceed func(*segment.Segment) bool) (n int, roll bool, err error) {
+func (l *Log) expired(now int64, hw ids.Offset, proceed func(*segment.Segment) bool) (due expiry, err error) {
 	cfg, segs := l.config.Load(), l.segs
-	rule := l.localRetention(cfg)
+	rule, expiryTime := l.localRetention(cfg), l.env.ExpiryTime(now)
 	var total int64
 	if rule.bytes >= 0 {
 		for _, s := range segs {
 			if !proceed(s) {
-				return -1, false, nil
+				return expiry{segments: -1}, nil
 			}
 			size, err := s.Size()
 			if err != nil {
-				return 0, false, l.errf("retention", err)
+				return due, l.errf("retention", err)
 			}
 			total += size
 		}
 	}
 	for i, s := range segs {
 		if !proceed(s) {
-			return -1, false, nil
+			return expiry{segments: -1}, nil
 		}
 		next := l.end
 		if i+1 < len(segs) {
@@ -108,26 +127,35 @@ func (l *Log) expired(now int64, hw ids.Offset, proceed func(*segment.Segment) b
 		}
 		size, err := s.Size()
 		if err != nil {
-			return n, false, l.errf("retention", err)
+			return due, l.errf("retention", err)
 		}
 		if next > hw || i+1 == len(segs) && size == 0 {
-			return n, false, nil
+			return due, nil
 		}
-		goes := next <= l.start || rule.bytes >= 0 && total-rule.bytes >= size
-		if !goes && rule.ms >= 0 {
+		reason := ""
+		switch {
+		case next <= l.start:
+			reason = "before the log start"
+		case rule.bytes >= 0 && total-rule.bytes >= size:
+			reason = "size limit"
+		case rule.ms >= 0:
 			newest, err := l.retainedSince(segs[i:], cfg, now)
 			if err != nil {
-				return n, false, l.errf("retention", err)
+				return due, l.errf("retention", err)
 			}
-			goes = now-newest > rule.ms
+			if expiryTime-newest > rule.ms {
+				reason = "time limit"
+			}
 		}
-		if !goes || next > max(rule.before, l.start) {
-			return n, goes && i+1 == len(segs), nil
+		if reason == "" || next > max(rule.before, l.start) {
+			due.roll = reason != "" && i+1 == len(segs)
+			return due, nil
 		}
 		total -= size
-		n++
+		due.segments++
+		due.reason = reason
 	}
-	return n, false, nil
+	return due, nil
 }
 
 // retainedSince returns the timestamp from which the retention of segs[0] counts. Missing records, and a segment that has
@@ -221,3 +249,6 @@ func (l *Log) HasDirectory() bool {
 	defer l.mu.Unlock()
 	return l.dir.exists
 }
+
+// ExpiryTime is Env.ExpiryTime of the log's environment.
+func (l *Log) ExpiryTime(now int64) int64 { return l.env.ExpiryTime(now) }

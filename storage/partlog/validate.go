@@ -219,10 +219,15 @@ func (vd *validator) checkContent(v batch.View, info *batch.Info) error {
 }
 
 func (vd *validator) badTime(ts int64) bool {
-	if ts == batch.NoTimestamp {
+	if ts == batch.NoTimestamp || !vd.tooFarFrom(vd.now, ts) {
 		return false
 	}
-	diff := vd.now - ts
+	// When all clocks jump together, as after the sleep of a laptop, the cluster's time follows a moment later than the clients'.
+	return vd.env.SystemClock == nil || vd.tooFarFrom(vd.env.SystemClock(), ts)
+}
+
+func (vd *validator) tooFarFrom(now, ts int64) bool {
+	diff := now - ts
 	return diff > vd.cfg.TimestampBeforeMaxMs || -diff > vd.cfg.TimestampAfterMaxMs
 }
 

@@ -49,6 +49,7 @@ var beyond = []struct {
 		"A Fetch of a batch that is [known to be damaged](../internals/integrity.md#damaged-batches) is answered CORRUPT_MESSAGE, and the batches before it are returned. Kafka checks only the headers of batches: it returns damaged records with error code 0, and only clients that verify checksums notice.",
 	}},
 	{aboutLogs, []string{
+		"A node whose clock is wrong uses [the time of the other nodes](../guide/guarantees.md#clocks) for timestamps, retention and expiry. Each node of Kafka uses its own clock.",
 		"The files, remote segments and share states of a deleted topic are kept for gregor.topic.undelete.ms (one hour), unless a disk needs the space. So are the offsets of its groups, which no request sees meanwhile. Kafka removes the files after file.delete.delay.ms.",
 		"Index files of active segments contain only their entries. Kafka preallocates segment.index.bytes. Each can open the files of the other.",
 		"flush.ms takes effect within a second. Kafka checks it every log.flush.scheduler.interval.ms, which by default is never.",

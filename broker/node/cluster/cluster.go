@@ -40,8 +40,8 @@ type Cluster struct {
 	network      *faultnet.Network
 	authority    *authority // nil without TLS
 	nodePassword string
-	controllers  []string     // their addresses
-	clockOffset  atomic.Int64 // in ns
+	controllers  []string // their addresses
+	clock        wallClock
 	members      atomic.Pointer[[]*member]
 
 	closed context.Context // ends when Close begins
@@ -214,11 +214,6 @@ func (c *Cluster) release(started bool) error {
 	}
 	inprocess.Count(-len(c.all()))
 	return errors.Join(append(errs, c.folder.close(started))...)
-}
-
-// now is the wall clock of the nodes.
-func (c *Cluster) now() time.Time {
-	return time.Now().Round(0).Add(time.Duration(c.clockOffset.Load()))
 }
 
 func (c *Cluster) member(id int) (*member, error) {

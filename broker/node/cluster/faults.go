@@ -160,10 +160,10 @@ func (m *member) mayLoseVote(controllers int, all []*member) error {
 // AdvanceClock moves the wall clock of all nodes forward.
 func (c *Cluster) AdvanceClock(d time.Duration) error {
 	return c.change(nil, func([]*member) error {
-		if d < 0 || c.clockOffset.Load()+int64(d) < 0 {
+		if d < 0 || c.clock.advanced.Load()+int64(d) < 0 {
 			return fmt.Errorf("cannot advance the clock by %v: give 0 or more, and less than 290 years in all", d)
 		}
-		c.clockOffset.Add(int64(d))
+		c.clock.advanced.Add(int64(d))
 		return nil
 	})
 }

@@ -32,6 +32,7 @@ type member struct {
 	outsideQuorum atomic.Bool
 	formatted     atomic.Bool                       // every disk was seen to be formatted, and none was wiped since
 	overrides     atomic.Pointer[map[string]string] // properties; the map is never changed
+	clockError    atomic.Int64                      // the time.Duration by which the node's system clock is ahead
 }
 
 func (m *member) isBroker() bool     { return m.Client != "" }
@@ -143,7 +144,7 @@ func (c *Cluster) newMember(info memberInfo) (*member, error) {
 		dirs = append(dirs, "log-"+strconv.Itoa(i))
 	}
 	for _, name := range dirs {
-		d, err := faultdisk.New(filepath.Join(c.folder.path, nodeFolder(m.ID), name), storageOf(c.o.InMemory, c.folder.kept), c.now)
+		d, err := faultdisk.New(filepath.Join(c.folder.path, nodeFolder(m.ID), name), storageOf(c.o.InMemory, c.folder.kept), c.clock.of(m))
 		if err != nil {
 			return nil, err
 		}

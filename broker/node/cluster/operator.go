@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -82,4 +83,13 @@ func wipeMetadata(controllers []*member) error {
 		}
 	}
 	return nil
+}
+
+// SetClockError sets the system clock of a node ahead of the others, or behind them if ahead is negative. 0 corrects the clock.
+func (c *Cluster) SetClockError(id int, ahead time.Duration) error {
+	m, err := c.member(id)
+	if err == nil {
+		m.clockError.Store(int64(ahead))
+	}
+	return err
 }

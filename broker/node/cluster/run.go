@@ -53,7 +53,8 @@ type run struct {
 func (c *Cluster) launch(m *member) *run {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &run{member: m, host: c.network.NewHost(m.ID), mount: faultdisk.NewMount(m.disks), cancel: cancel, ready: make(chan struct{}), done: make(chan struct{})}
-	o := node.Options{FS: r.mount, Now: c.now, Reserve: r.host.Reserve, Dial: r.host.Dial, Version: c.o.Version, Store: c.o.Store}
+	o := node.Options{FS: r.mount, Now: c.clock.of(m), Monotonic: c.clock.now,
+		Reserve: r.host.Reserve, Dial: r.host.Dial, Version: c.o.Version, Store: c.o.Store}
 	o.Log, r.mute = c.o.Log.Open(zap.Int("node", m.ID))
 	clusterID := c.layout.ClusterID
 	m.run.Store(r)

@@ -33,6 +33,9 @@ func (c *Clock) Now() int64 {
 	return c.steady + c.set
 }
 
+// ExpiryTime implements runtime.Clock.
+func (c *Clock) ExpiryTime() int64 { return c.Now() }
+
 // Monotonic implements runtime.Clock.
 func (c *Clock) Monotonic() int64 {
 	c.mu.Lock()

@@ -13,10 +13,8 @@ import (
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 )
-
-// maxSkew is the maximum difference between two clocks. A larger difference is reported.
-const maxSkew = 5 * time.Second
 
 // quorum asks the cluster for the state of the metadata quorum. The response contains the time of the
 // active controller's clock.
@@ -31,7 +29,9 @@ func (r *Report) quorum(ctx context.Context, d *conn.Dialer, first *visit, broke
 	defer cancel()
 	v := &visit{exchange: conn.NewExchange(nc, clientID), versions: first.versions}
 	began := time.Now()
-	resp, err := describeQuorum().RequestWith(ctx, v)
+	req := describeQuorum()
+	extensions.ClockDifferencesTag.Ask(&req.UnknownTags)
+	resp, err := req.RequestWith(ctx, v)
 	if errors.Is(err, kerr.UnsupportedVersion) {
 		return // the cluster is older than KRaft
 	}
@@ -49,7 +49,7 @@ func (r *Report) quorum(ctx context.Context, d *conn.Dialer, first *visit, broke
 	}
 }
 
-// controllers compares the leader's clock with the local clock, and checks the voters. The request was sent at the local time
+// controllers compares the clocks, and checks the voters. The request was sent at the local time
 // `began`, and the response has just arrived.
 func (r *Report) controllers(ctx context.Context, first *visit, brokers []*visit, resp *kmsg.DescribeQuorumResponse, began time.Time) {
 	p := &resp.Topics[0].Partitions[0]
@@ -66,11 +66,9 @@ func (r *Report) controllers(ctx context.Context, first *visit, brokers []*visit
 	if now <= 0 {
 		return // before Kafka 3.3, the response does not contain the time of the leader's clock
 	}
-	theirs := time.UnixMilli(now)
-	skew := max(began.Sub(theirs), time.Until(theirs))
-	if skew > maxSkew {
-		r.add(ClocksDiffer, fmt.Sprintf("controller %d", p.LeaderID), fmt.Sprintf("its clock and the one of this machine differ by %v", skew.Round(time.Second)), "Synchronize the clocks with NTP")
-	}
+	r.ownClock(p.LeaderID, time.UnixMilli(now), began)
+	differences, _ := extensions.ClockDifferencesTag.Get(&resp.UnknownTags)
+	r.nodeClocks(p.LeaderID, differences)
 	r.voters(ctx, first, brokers, resp, now)
 }
 
