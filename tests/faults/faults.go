@@ -43,6 +43,7 @@ var faults = []fault{
 	{name: "late-bytes", strike: lateBytes, needs: sizes{virtual: 1}},
 	{name: "firewall", strike: firewall, brokers: 2, needs: sizes{virtual: 1}},
 	{name: "stutter", strike: stutter, needs: sizes{virtual: 1}},
+	{name: "wrong-clock", strike: wrongClock, brokers: 3, needs: sizes{virtual: 1}},
 	{name: "certificate", strike: badCertificate, needs: sizes{useTLS: 1}, explains: `certificate`},
 	{name: "slow-disk", strike: slowDisk},
 	{name: "hung-disk", strike: hungDisk, explains: diskErrors},

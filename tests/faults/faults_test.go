@@ -49,7 +49,7 @@ var smallVirtual = []request{
 	{2, few + "brokers=3,split=0,compact=1", "records,compaction,transactions,consumer", "power-all-wipe,isolate,removed-files"},
 	{3, few + "brokers=4,split=0,log-dirs=2", "records,share,deletions,topics,moves,idle", "failed-disk,power-all-unflushed"},
 	{4, few + "brokers=1,split=0", "streams,order,delay", "restart-each,storm"},
-	{8, few + "brokers=3,split=0", "schedule,blocked", "kill"},
+	{8, few + "brokers=3,split=0", "schedule,blocked", "kill,wrong-clock"},
 	{5, few + "brokers=4,split=0,old-protocol=1", "transactions,librdkafka", "freeze,late-bytes,old-copy"},
 	{6, few + "brokers=2,split=0", "tiered", "store-away,wrong-store,disaster"},
 	{7, few + "brokers=3,split=1,old-protocol=0", "transactions,consumer", "cut-one-way,hung-disk,format-controllers,lost-quorum"},
