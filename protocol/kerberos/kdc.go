@@ -155,6 +155,7 @@ func (k *kdcClient) logIn(owner name, keys *keytab.Keytab) (*ticket, error) {
 		return nil, err
 	}
 	req.ReqBody.EType = preferredTypes(keys)
+	req.PAData = nil // the library would send an empty list, which RFC 4120 (section 5.4.1) excludes and ApacheDS refuses
 	reply, err := cl.ASExchange(owner.realm, req, 0)
 	return ticketIn(&reply.KDCRepFields, owner), err
 }

@@ -1,5 +1,5 @@
 // Package kdc is a Kerberos key distribution center for tests that need nothing but Go. It listens on 127.0.0.1,
-// and gives every client the ticket that it asks for. `make interop` uses the KDC of MIT instead.
+// and gives every client with a well-formed request the ticket that it asks for. `make interop` uses the KDC of MIT instead.
 package kdc
 
 import (
@@ -23,6 +23,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
 	"github.com/jcmturner/gokrb5/v8/iana/keyusage"
 	"github.com/jcmturner/gokrb5/v8/iana/msgtype"
+	"github.com/jcmturner/gokrb5/v8/iana/nametype"
 	"github.com/jcmturner/gokrb5/v8/iana/patype"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
@@ -120,6 +121,9 @@ func (k *KDC) serve(l net.Listener) {
 func (k *KDC) answer(request []byte) ([]byte, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if hasEmptySequence(request) {
+		return refuseEmptySequence()
+	}
 	if as := (messages.ASReq{}); as.Unmarshal(request) == nil {
 		key, version, err := k.keys.GetEncryptionKey(as.ReqBody.CName, Realm, 0, aes)
 		if err != nil {
@@ -138,9 +142,40 @@ func (k *KDC) answer(request []byte) ([]byte, error) {
 	if err := errors.Join(granting.Unmarshal(tgs.PAData[0].PADataValue), granting.Ticket.DecryptEncPart(k.keys, nil)); err != nil {
 		return nil, err
 	}
-	reply, err := k.issue(tgs.ReqBody, msgtype.KRB_TGS_REP, granting.Ticket.DecryptedEncPart.Key, keyusage.TGS_REP_ENCPART_SESSION_KEY)
+	sessionKey := granting.Ticket.DecryptedEncPart.Key
+	authenticator, err := crypto.DecryptEncPart(granting.EncryptedAuthenticator, sessionKey, keyusage.TGS_REQ_PA_TGS_REQ_AP_REQ_AUTHENTICATOR)
+	if err != nil {
+		return nil, err
+	}
+	if hasEmptySequence(tgs.PAData[0].PADataValue) || hasEmptySequence(authenticator) {
+		return refuseEmptySequence()
+	}
+	reply, err := k.issue(tgs.ReqBody, msgtype.KRB_TGS_REP, sessionKey, keyusage.TGS_REP_ENCPART_SESSION_KEY)
 	raw, marshalErr := (&messages.TGSRep{KDCRepFields: reply}).Marshal()
 	return raw, errors.Join(err, marshalErr)
+}
+
+// hasEmptySequence reports whether a list in a request is empty. RFC 4120 excludes this for padata, addresses, additional
+// tickets and authorization data, and ApacheDS refuses such a request.
+func hasEmptySequence(der []byte) bool {
+	for len(der) > 0 {
+		var v asn1.RawValue
+		var err error
+		if der, err = asn1.Unmarshal(der, &v); err != nil {
+			return false
+		}
+		isSequence := v.Class == asn1.ClassUniversal && v.Tag == asn1.TagSequence
+		if isSequence && len(v.Bytes) == 0 || v.IsCompound && hasEmptySequence(v.Bytes) {
+			return true
+		}
+	}
+	return false
+}
+
+func refuseEmptySequence() ([]byte, error) {
+	service := types.NewPrincipalName(nametype.KRB_NT_SRV_INST, "krbtgt/"+Realm)
+	refusal := messages.NewKRBError(service, Realm, errorcode.KRB_ERR_GENERIC, "the request has an empty sequence")
+	return refusal.Marshal()
 }
 
 // refuse returns the answer to a wrong key.

@@ -1,10 +1,13 @@
 package kdc
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/jcmturner/gokrb5/v8/client"
+	"github.com/jcmturner/gokrb5/v8/config"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 
 	"github.com/gregorbroker/gregor/protocol/kerberos"
@@ -16,6 +19,26 @@ func ticketsOf(t *testing.T, k *KDC, principal, keytab string) *kerberos.Tickets
 		t.Fatal(err)
 	}
 	return kerberos.NewTickets(config, kerberos.Credentials{Principal: principal, Keytab: keytab}, "kafka", 0)
+}
+
+// The library sends an empty list of padata unless its caller removes the list.
+func TestLoginSendsNoEmptySequence(t *testing.T) {
+	k := Start(t)
+	k.NewKey("kafka/localhost")
+	path := k.NewKey("alice")
+	keys, keysErr := keytab.Load(path)
+	conf, confErr := config.Load(k.Config)
+	if err := errors.Join(keysErr, confErr); err != nil {
+		t.Fatal(err)
+	}
+	library := client.NewWithKeytab("alice", Realm, keys, conf, client.DisablePAFXFAST(true))
+	defer library.Destroy()
+	if err := library.Login(); err == nil || !strings.Contains(err.Error(), "empty sequence") {
+		t.Errorf("the library's own login: %v; want that the KDC refuses its empty sequence", err)
+	}
+	if _, err := ticketsOf(t, k, "alice", path).Start(t.Context(), "localhost"); err != nil {
+		t.Errorf("gregor's login: %v; want a ticket", err)
+	}
 }
 
 // A keytab that was made from a password has the right key, but often not the version of the KDC.
