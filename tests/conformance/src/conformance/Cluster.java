@@ -28,10 +28,19 @@ public final class Cluster {
 
     private static final String APPLIED = "kafka_server_brokermetadatametrics_last_applied_record_offset";
 
+    /**
+     * The shortest time for which a cluster has no broker. gregor restarts in about 0.2 s, and Apache's test broker in 10 s.
+     * ShareConsumerTest.testLeaderRestartWithoutLeadershipChange* needs an outage in which the client drops its metadata
+     * (KIP-899) and its reconnect backoff for the broker ends. After a shorter one, the client fails its own request with a
+     * DisconnectException and sends nothing.
+     */
+    private static final long MIN_OUTAGE_MS = 2000;
+
     public final String clusterId = Uuid.randomUuid().toString();
     private final Spec spec;
     private final Path dir;
     private final NavigableMap<Integer, Node> nodes = new TreeMap<>();
+    private long outageEnd = System.nanoTime();                        // no broker restarts before this time
 
     public Cluster(Spec spec) {
         this.spec = spec;
@@ -142,6 +151,8 @@ public final class Cluster {
         if (n.serves() == on) return;
         try {
             n.shutdown();
+            if (on) TimeUnit.NANOSECONDS.sleep(outageEnd - System.nanoTime());
+            else if (nodes.values().stream().noneMatch(Node::serves)) outageEnd = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(MIN_OUTAGE_MS);
             if (on || n.controller) {
                 n.start(on);
                 n.awaitReady(System.nanoTime() + TimeUnit.SECONDS.toNanos(120));
