@@ -92,7 +92,6 @@ func (t *c) sameScript(ours, kafka *scriptServer, script string, call scriptCall
 		byName = withOurServer
 		if scripts.Find(script) != nil {
 			byName = s.runByName(script, call)
-			byName.failed = byName.failed != call.fails
 		}
 	})
 	if withOurServer != reference {

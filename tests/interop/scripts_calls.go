@@ -23,8 +23,6 @@ var rateScripts = map[string]bool{"kafka-producer-perf-test": true, "kafka-consu
 type scriptCall struct {
 	args  string
 	stdin string
-	// fails means that Kafka's script prints an error and ends with 0. gregor prints the same and ends with 1.
-	fails bool
 }
 
 // scriptTests has the calls of each script. Scripts that only start a server or another class are left
@@ -69,6 +67,7 @@ var scriptTests = []scriptTest{
 		{args: "--topic pWHO --partition 0 --offset 1 --max-messages 1 --property print.partition=true"},
 		{args: "--topic pWHO --from-beginning --max-messages 2 --group hWHO"},
 		{args: "--topic lWHO --from-beginning --max-messages 2 --value-deserializer org.apache.kafka.common.serialization.LongDeserializer --command-property client.id=x"},
+		{args: "--topic pWHO --from-beginning --max-messages 2 --formatter org.apache.kafka.tools.consumer.NoOpMessageFormatter"},
 		{args: "--topic pWHO --offset 1"},
 		{args: "--topic pWHO --partition 0 --offset x"},
 		{args: "--from-beginning"},
@@ -89,17 +88,21 @@ var scriptTests = []scriptTest{
 		{args: "--describe --group gWHO --members"},
 		{args: "--describe --group gWHO --members --state"},
 		{args: "--describe"},
-		{args: "--describe --group absent", fails: true},
+		{args: "--describe --group absent"},
 		{args: "--reset-offsets --group gWHO --topic pWHO --to-earliest --dry-run"},
 		{args: "--reset-offsets --group gWHO --topic pWHO:0 --shift-by 1 --execute"},
 		{args: "--reset-offsets --group gWHO --all-topics --to-latest --export --dry-run"},
 		{args: "--reset-offsets --group gWHO --to-latest"},
+		{args: "--reset-offsets --group gWHO --topic pWHO --by-duration soon --execute"},
+		{args: "--reset-offsets --group absent --topic pWHO --shift-by 1 --execute"},
+		{args: "--delete-offsets --group absent --topic pWHO"},
+		{args: "--describe --group absent --members"},
 		{args: "--list --state"},
 		{args: "--list --type consumer"},
 		{args: "--list --state wrong"},
 		{args: "--delete-offsets --group gWHO --topic pWHO"},
 		{args: "--delete --group gWHO"},
-		{args: "--delete --group gWHO", fails: true},
+		{args: "--delete --group gWHO"},
 		{args: "--list --describe --all-groups"},
 	}},
 	{"kafka-configs", []scriptCall{
@@ -165,12 +168,15 @@ var scriptTests = []scriptTest{
 		{args: "--bootstrap-controller CONTROLLER --command-config DIR/server.properties add-controller --dry-run"},
 		{args: "--bootstrap-controller CONTROLLER --command-config DIR/server.properties add-controller"},
 		{args: "--command-config DIR/server.properties add-controller"},
+		{args: "--bootstrap-controller CONTROLLER --command-config DIR/controller.properties add-controller --dry-run"},
+		{args: "--bootstrap-controller CONTROLLER --command-config DIR/client.properties add-controller --dry-run"},
 		{args: "--bootstrap-controller CONTROLLER add-controller"},
 		{args: "--bootstrap-controller CONTROLLER remove-controller --controller-id 9 --controller-directory-id AAAAAAAAAAAAAAAAAAAAAQ"},
 	}},
 	{"kafka-features", []scriptCall{
 		{args: "upgrade --feature metadata.version=99"},
 		{args: "--bootstrap-controller CONTROLLER describe"},
+		{args: "--bootstrap-controller CONTROLLER describe --node-id 1"},
 		{args: "--bootstrap-controller CONTROLLER upgrade --feature share.version=1 --dry-run"},
 		{args: "--bootstrap-controller CONTROLLER disable --feature no.such"},
 		{args: "--bootstrap-controller CONTROLLER --bootstrap-server SERVER describe"},
@@ -326,16 +332,16 @@ var scriptTests = []scriptTest{
 		{args: "--describe --group yWHO"},
 		{args: "--describe --group yWHO --state"},
 		{args: "--describe --group yWHO --members"},
-		{args: "--describe --group absent", fails: true},
-		{args: "--describe --group gWHO", fails: true},
+		{args: "--describe --group absent"},
+		{args: "--describe --group gWHO"},
 		{args: "--reset-offsets --group yWHO --topic fWHO --to-earliest --dry-run"},
 		{args: "--reset-offsets --group yWHO --topic fWHO --to-latest --execute"},
 		{args: "--describe --group yWHO --offsets --verbose"},
-		{args: "--reset-offsets --group yWHO --topic absent --to-latest --execute", fails: true},
+		{args: "--reset-offsets --group yWHO --topic absent --to-latest --execute"},
 		{args: "--delete-offsets --group yWHO --topic fWHO"},
-		{args: "--delete-offsets --group yWHO --topic fWHO", fails: true},
+		{args: "--delete-offsets --group yWHO --topic fWHO"},
 		{args: "--delete --group yWHO"},
-		{args: "--delete --group yWHO", fails: true},
+		{args: "--delete --group yWHO"},
 		{args: "--describe"},
 		{args: "--list --describe"},
 	}},

@@ -66,6 +66,8 @@ func (s *scriptServer) write(name, text string) {
 func (s *scriptServer) prepare() {
 	s.write("wrong.json", `{"partitions": [{"topic": "p", "partition": 0, "offset": 1}], "version": 2}`)
 	s.write("client.properties", "")
+	s.write("controller.properties", "node.id=7\nprocess.roles=controller\nmetadata.log.dir="+s.srv.LogDir()+"\n"+
+		"advertised.listeners=CONTROLLER://127.0.0.1:1\nlisteners=CONTROLLER://:2\ncontroller.listener.names=CONTROLLER\n")
 	now := time.Now()
 	for _, who := range s.programs {
 		s.topic("p"+who, 1)

@@ -60,10 +60,12 @@ Kafka's scripts end with 1 for an invalid command line too, as in Kafka.`,
 		Long: `Called by the name of one of these scripts, with or without .sh, gregor takes
 the options of Apache Kafka's script and prints the same. It needs no JVM.
 ` + scripts.List() + `--help lists the options of a script, in other words than Kafka's. The only Java
-classes for formats that are supported are deserializers of texts and numbers.
-After an error of a partition, group or broker, a script does the rest and ends
-with 1, also where Kafka's ends with 0. On a terminal it escapes control
-characters in names.`,
+deserializers that are supported are those of texts and numbers.
+After an error of a partition, group or broker, a script prints it and does the
+rest. The exit code is that of Kafka's script, which is often 0 after an error:
+kafka-consumer-groups.sh, for example, exits with 0 for a missing group. Use
+gregor's own commands if a program must notice each error. On a terminal a script
+escapes control characters in names.`,
 		Example: `  ln -s "$(which gregor)" /usr/local/bin/kafka-topics.sh
   kafka-topics.sh --bootstrap-server broker:9092 --list`,
 	}}

@@ -11,7 +11,8 @@ import (
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/cluster"
 )
 
-var clusters = Script{name: "kafka-cluster", summary: "usage: kafka-cluster {cluster-id,unregister,list-endpoints} --bootstrap-server HOST:PORT ...", run: runCluster, options: append([]option{
+var clusters = Script{name: "kafka-cluster", summary: "usage: kafka-cluster {cluster-id,unregister,list-endpoints} --bootstrap-server HOST:PORT ...", helpSucceeds: true, run: runCluster, options: append([]option{
+	shortHelp,
 	{name: "b", arg: "server to connect to", help: "the same as --bootstrap-server"},
 	{name: "C", arg: "controller to connect to", help: "the same as --bootstrap-controller"},
 	{name: "id", arg: "broker", number: true, help: "unregister: the id of the broker"},

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
@@ -51,7 +50,6 @@ func describeQuotas(ctx context.Context, c *call, cl *kgo.Client, types, names [
 	}
 	for _, u := range users {
 		if err := admin.NewError(u.ErrorCode, u.ErrorMessage); err != nil {
-			c.failed = c.failed || !errors.Is(err, kerr.ResourceNotFound) // a user with quotas needs no password
 			_, class, _ := strings.Cut(exception(err, ""), "org.apache.kafka.common.errors.")
 			c.printf("Error retrieving SCRAM credential configs for user-principal '%s': %s\n", u.User, "ExecutionException: org.apache.kafka.common.errors."+class)
 			continue

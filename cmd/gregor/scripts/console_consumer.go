@@ -38,7 +38,7 @@ var consoleConsumerOptions = []option{
 	{name: "timeout-ms", arg: "ms", number: true, help: "end when no record arrives for this time"},
 	{name: "formatter-property", arg: "name=value", repeated: true, help: "print.timestamp, print.key, print.offset, print.delivery, print.epoch, print.partition, print.headers, print.value, key.separator, line.separator, headers.separator, null.literal"},
 	{name: "formatter-config", arg: "file", help: "a file with these properties"},
-	{name: "formatter", arg: "class", help: "only Kafka's DefaultMessageFormatter is supported"},
+	{name: "formatter", arg: "class", help: "Kafka's DefaultMessageFormatter, LoggingMessageFormatter or NoOpMessageFormatter"},
 	{name: "property", arg: "name=value", repeated: true, help: "deprecated: use --formatter-property"},
 	{name: "key-deserializer", arg: "class", help: "Kafka's deserializer for keys, such as org.apache.kafka.common.serialization.LongDeserializer"},
 	{name: "value-deserializer", arg: "class", help: "Kafka's deserializer for values"},
@@ -143,7 +143,7 @@ func runConsoleConsumer(ctx context.Context, c *call) error {
 	if group != "" {
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 		defer cancel()
-		err = errors.Join(err, commitMarked(limited, cl))
+		err = errors.Join(err, tolerate(commitMarked(limited, cl)))
 	}
 	return err
 }
@@ -196,17 +196,27 @@ func (c *call) consume(ctx context.Context, cl *kgo.Client, f *formatter, done f
 			case errors.Is(err, consume.ErrCutLine):
 				return errors.Join(err, done(records[:printed]))
 			case err != nil:
-				return errors.Join(errors.New("Unable to write to standard out, closing consumer."), done(nil))
+				return errors.Join(outputError(err), done(nil))
 			}
 			if err := done(records); err != nil {
 				return err
 			}
 		}
 		if err := fetchErrors(polling, fetches); err != nil {
-			return err
+			return tolerate(err)
 		}
 	}
 	return nil
+}
+
+// outputError returns the error for a failed write to the standard output. A closed pipe is the usual end of
+// `kafka-console-consumer.sh | head`. After another error, such as a full disk, the output lacks records.
+func outputError(cause error) error {
+	err := errors.New("Unable to write to standard out, closing consumer.")
+	if errors.Is(cause, syscall.EPIPE) {
+		return tolerate(err)
+	}
+	return err
 }
 
 // fetchErrors returns the errors of the partitions. The end of the poll's context is no error.

@@ -24,7 +24,14 @@ type formatter struct {
 }
 
 func newFormatter(c *call) (*formatter, error) {
-	if class := c.value("formatter"); class != "" && !strings.HasSuffix(class, ".DefaultMessageFormatter") {
+	class := c.value("formatter")
+	switch class[strings.LastIndex(class, ".")+1:] {
+	case "", "DefaultMessageFormatter":
+	case "LoggingMessageFormatter": // prints the same, and logs each record at a level that Kafka's scripts do not show
+	case "NoOpMessageFormatter":
+		plain := deserializer(c, "")
+		return &formatter{keyText: plain, valueText: plain, headerText: plain}, nil
+	default:
 		return nil, fmt.Errorf("--formatter: %w", noJavaClass(class))
 	}
 	p := map[string]string{"print.value": "true", "key.separator": "\t", "line.separator": "\n", "headers.separator": ",", "null.literal": "null"}

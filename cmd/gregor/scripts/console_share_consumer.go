@@ -89,7 +89,7 @@ func runConsoleShareConsumer(ctx context.Context, c *call) error {
 			err = *r
 		}
 		if err != nil {
-			return errors.New("Printed records were not acknowledged, and will be delivered again: " + exception(err, ""))
+			return tolerate(errors.New("Printed records were not acknowledged, and will be delivered again: " + exception(err, "")))
 		}
 		return nil
 	})

@@ -46,7 +46,7 @@ func describeGroups(ctx context.Context, c *call, cl *kgo.Client) error {
 func printGroupState(c *call, r *group.Report, rows int) bool {
 	switch r.State {
 	case "Dead":
-		c.failf("\nError: Consumer group '%s' does not exist.\n", r.Group)
+		c.printf("\nError: Consumer group '%s' does not exist.\n", r.Group)
 	case "Empty":
 		c.warnf("\nConsumer group '%s' has no active members.\n", r.Group)
 	case "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling":

@@ -67,7 +67,7 @@ func (c *call) reportResets(names []string, plans []*group.Reset, errs []error, 
 	failed := []error{unlisted}
 	for i, err := range errs {
 		if active, ok := errors.AsType[*group.ActiveError](err); ok {
-			c.failf("\nError: Assignments can only be reset if the group '%s' is inactive, but the current state is %s.\n", names[i], active.State)
+			c.printf("\nError: Assignments can only be reset if the group '%s' is inactive, but the current state is %s.\n", names[i], active.State)
 		} else if err != nil {
 			failed = append(failed, groupError(names[i], len(names), err))
 		}
@@ -93,7 +93,7 @@ func (c *call) resetTargets(names []string) (map[string]group.Target, error) {
 			if maps.Copy(wanted, file[name]); len(wanted) > 0 {
 				targets[name] = group.Target{Offsets: wanted}
 			} else if !c.has("all-groups") {
-				c.failf("\nError: No reset plan for group %s found\n", name)
+				c.printf("\nError: No reset plan for group %s found\n", name)
 			}
 		}
 		if len(targets) == 0 && c.has("all-groups") {
@@ -163,7 +163,7 @@ func (c *call) resetTime(now time.Time) (time.Time, error) {
 	if c.has("by-duration") {
 		m := isoDuration.FindStringSubmatch(strings.ToUpper(c.value("by-duration")))
 		if m == nil || strings.Join(m[1:], "") == "" {
-			return now, usage("Text cannot be parsed to a Duration")
+			return now, errors.New("Text cannot be parsed to a Duration")
 		}
 		agoMs := 0.0 // a time.Duration would overflow after 292 years
 		for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
@@ -177,7 +177,7 @@ func (c *call) resetTime(now time.Time) (time.Time, error) {
 			return time.UnixMilli(max(t.UnixMilli(), 0)), nil
 		}
 	}
-	return now, usage("Unparseable date: \"%s\"", c.value("to-datetime"))
+	return now, fmt.Errorf("Unparseable date: \"%s\"", c.value("to-datetime"))
 }
 
 // readResetFile returns the offsets of each group. The lines of the file are group,topic,partition,offset, or
@@ -228,7 +228,7 @@ func printResets(c *call, plans []*group.Reset, table func(rows [][]string)) {
 			tp := ids.TopicPartition{Topic: n.Topic, Partition: n.Partition}
 			switch {
 			case n.Err != nil:
-				c.partitionFailed(plan.Group, tp, n.Err)
+				c.printPartitionError(plan.Group, tp, n.Err)
 				continue
 			case n.Offset != n.Requested:
 				c.warnf("WARN: New offset (%d) is outside the log of topic partition %s. Value will be set to %d\n", n.Requested, tp.String(), n.Offset)
@@ -278,20 +278,21 @@ func deletePartitionOffsets(ctx context.Context, c *call, cl *kgo.Client, topics
 	}
 	deleted, err := group.DeleteOffsets(ctx, cl, name, set)
 	rows := [][]string{{"TOPIC", "PARTITION", "STATUS         "}}
+	failed := false
 	for _, p := range partitions {
 		number, e, status := fmt.Sprint(p.Partition), cmp.Or(err, admin.ResultOf(deleted[p.Topic], p.Partition)), "Successful"
 		if p.Partition < 0 {
 			number, e = "-", topics.Err(p.Topic)
 		}
 		if e != nil {
-			status, c.failed = "Error: "+exception(e, ""), true
+			status, failed = "Error: "+exception(e, ""), true
 		}
 		rows = append(rows, []string{p.Topic, number, fmt.Sprintf("%-15s", status)})
 	}
 	switch {
 	case err != nil:
 		c.printf("\nError: %s\n", explain(err, ""))
-	case c.failed:
+	case failed:
 		c.printf("\nError: Encountered some partition-level error, see the follow-up details.\n")
 	default:
 		c.printf("Request succeeded for deleting offsets from group %s.\n", name)

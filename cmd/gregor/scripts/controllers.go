@@ -3,7 +3,11 @@ package scripts
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net"
+	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin"
@@ -51,4 +55,18 @@ func (c *call) connect(ctx context.Context) (connection kmsg.Requestor, done fun
 		return nil, nil, err
 	}
 	return cl.SeedBrokers()[0], cl.Close, nil
+}
+
+// openNode returns a client whose only seed is the broker or, with --bootstrap-controller, the controller with this id.
+func (c *call) openNode(ctx context.Context, cl kmsg.Requestor, id int64) (*kgo.Client, error) {
+	known, err := admin.DescribeCluster(ctx, cl, c.nodeKind())
+	if err != nil {
+		return nil, inJava(err)
+	}
+	for _, n := range known.Brokers {
+		if int64(n.NodeID) == id {
+			return c.openAt(net.JoinHostPort(n.Host, strconv.Itoa(int(n.Port))))
+		}
+	}
+	return nil, fmt.Errorf("Node %d is not running. kafka-cluster.sh list-endpoints lists the nodes.", id)
 }

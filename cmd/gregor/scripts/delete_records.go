@@ -40,7 +40,7 @@ func runDeleteRecords(ctx context.Context, c *call) error {
 	fmt.Fprintln(c.out, "Records delete operation completed:")
 	for _, p := range slices.SortedFunc(maps.Keys(deleted), ids.TopicPartition.Compare) {
 		if d := deleted[p]; d.Err != nil {
-			c.failf("partition: %s\terror: %s\n", p.String(), exception(d.Err, ""))
+			c.printf("partition: %s\terror: %s\n", p.String(), exception(d.Err, ""))
 		} else {
 			c.printf("partition: %s\tlow_watermark: %d\n", p.String(), d.Offset)
 		}

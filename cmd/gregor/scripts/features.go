@@ -15,10 +15,12 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 )
 
-var features = Script{name: "kafka-features", summary: "usage: kafka-features --bootstrap-server HOST:PORT {describe,upgrade,downgrade,disable,version-mapping,feature-dependencies} ...", run: runFeatures, options: append([]option{
+var features = Script{name: "kafka-features", summary: "usage: kafka-features --bootstrap-server HOST:PORT {describe,upgrade,downgrade,disable,version-mapping,feature-dependencies} ...", helpSucceeds: true, run: runFeatures, options: append([]option{
+	shortHelp,
 	{name: "feature", arg: "name=level", repeated: true, help: "a feature to change, and its new level; disable takes the name only"},
 	{name: "metadata", arg: "level", help: "deprecated: the new level of metadata.version, such as 4.3-IV0"},
 	{name: "release-version", arg: "release", help: "the release whose levels all features get"},
+	{name: "node-id", arg: "id", number: true, help: "describe: the node to ask"},
 	{name: "unsafe", help: "downgrade also if metadata is lost"},
 	{name: "dry-run", help: "only check whether the change is possible"},
 }, brokersOrControllers...)}
@@ -66,6 +68,14 @@ func levelText(feature string, level int16) string {
 }
 
 func describeFeatures(ctx context.Context, c *call, cl kmsg.Requestor) error {
+	if c.has("node-id") {
+		node, err := c.openNode(ctx, cl, c.number("node-id", -1))
+		if err != nil {
+			return err
+		}
+		defer node.Close()
+		cl = node.SeedBrokers()[0]
+	}
 	list, err := cluster.Features(ctx, cl)
 	if err != nil {
 		return errors.New(exception(err, ""))

@@ -85,7 +85,6 @@ func printFoundOffsets(c *call, byName map[string]ids.TopicPartition, found map[
 		case o.Offset >= 0:
 			c.printf("%s:%d:%d\n", p.Topic, p.Partition, o.Offset)
 		case o.Err != nil && (!mayLack || !errors.Is(o.Err, admin.ErrNoAnswer)):
-			c.failed = true
 			c.warnf("Skip getting offsets for topic-partition %s due to error: %s\n", name, exception(o.Err, ""))
 		}
 	}

@@ -26,25 +26,39 @@ var groupTimeout = option{name: "timeout", arg: "ms", number: true, help: "how l
 // terminalError is an error of an action that is printed as it is, to the standard error.
 type terminalError struct{ error }
 
-// runGroupAction connects and runs an action. It prints errors like Kafka's scripts, whose exit code is then 0.
-func (c *call) runGroupAction(ctx context.Context, kind string, action func(context.Context, *call, *kgo.Client) error) error {
+// groupAction is an action such as --describe.
+type groupAction = func(context.Context, *call, *kgo.Client) error
+
+// runGroupAction connects and runs an action. It prints errors like Kafka's scripts. Those for consumer groups and share
+// groups then exit with 0, so programs can poll a group that does not exist yet. That for streams groups exits with 1.
+func (c *call) runGroupAction(ctx context.Context, kind string, action groupAction) error {
+	err := c.connectAndRun(ctx, kind, action)
+	if errors.As(err, new(usageError)) || errors.As(err, new(terminalError)) {
+		return err
+	}
+	for _, err := range each(err) {
+		c.printf("\nError: Executing %s group command failed due to %s\n", kind, exception(err, ""))
+	}
+	if ctx.Err() != nil || err != nil && kind == "streams" {
+		return errPrinted
+	}
+	return nil
+}
+
+func (c *call) connectAndRun(ctx context.Context, kind string, action groupAction) error {
 	var options []kgo.Opt
 	if c.has("timeout") {
 		options = append(options, kgo.RetryTimeout(time.Duration(max(c.number("timeout", 0), 1))*time.Millisecond))
 	}
 	cl, err := c.open(options...)
+	if err != nil && kind == "share" && c.has("reset-offsets") { // as in resetShareOffsets, if the group cannot be described
+		return terminalError{err}
+	}
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	err = action(ctx, c, cl)
-	if errors.As(err, new(usageError)) || errors.As(err, new(terminalError)) {
-		return err
-	}
-	for _, err := range each(err) {
-		c.failf("\nError: Executing %s group command failed due to %s\n", kind, exception(err, ""))
-	}
-	return nil
+	return action(ctx, c, cl)
 }
 
 // groupError returns the error of a group. It names the group if the call is about several.
@@ -55,13 +69,12 @@ func groupError(name string, of int, err error) error {
 	return err
 }
 
-// partitionFailed prints the error of a partition, or of a topic if the partition is -1, and fails the script.
-func (c *call) partitionFailed(name string, p ids.TopicPartition, err error) {
+// printPartitionError prints the error of a partition, or of a topic if the partition is -1.
+func (c *call) printPartitionError(name string, p ids.TopicPartition, err error) {
 	what := p.String()
 	if p.Partition < 0 {
 		what = "topic " + p.Topic
 	}
-	c.failed = true
 	c.warnf("Error: group %s: %s: %s\n", name, what, inJava(err).Error())
 }
 
@@ -165,7 +178,7 @@ func printDeletions(c *call, kind string, results map[string]error) {
 		c.printf("Deletion of requested %s groups (%s) was successful.\n", kind, strings.Join(done, ", "))
 		return
 	}
-	c.failf("\nError: Deletion of some %s groups failed:\n", kind)
+	c.printf("\nError: Deletion of some %s groups failed:\n", kind)
 	for _, name := range failed {
 		c.printf("* Group '%s' could not be deleted due to: %s\n", name, exception(results[name], ""))
 	}

@@ -88,7 +88,7 @@ func printLogDirs(c *call, dirs []logdir.Dir) error {
 		dir := logDirJSON{Partitions: []replicaJSON{}, LogDir: d.Path}
 		if k, ok := errors.AsType[*kerr.Error](d.Err); ok {
 			dir.Error = new(exceptionClass(k))
-			failed = append(failed, fmt.Errorf("broker %d: directory %s: %s", d.Broker, d.Path, exception(k, "")))
+			failed = append(failed, tolerate(fmt.Errorf("broker %d: directory %s: %s", d.Broker, d.Path, exception(k, ""))))
 		}
 		for _, r := range d.Replicas {
 			dir.Partitions = append(dir.Partitions, replicaJSON{fmt.Sprintf("%s-%d", r.Topic, r.Partition), r.Bytes, r.Lag, r.Future})

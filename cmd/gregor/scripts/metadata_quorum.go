@@ -17,7 +17,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
-var metadataQuorum = Script{name: "kafka-metadata-quorum", summary: "usage: kafka-metadata-quorum --bootstrap-server HOST:PORT {describe,add-controller,remove-controller} ...", run: runMetadataQuorum, options: append([]option{
+var metadataQuorum = Script{name: "kafka-metadata-quorum", summary: "usage: kafka-metadata-quorum --bootstrap-server HOST:PORT {describe,add-controller,remove-controller} ...", helpSucceeds: true, run: runMetadataQuorum, options: append([]option{
+	shortHelp,
 	{name: "status", help: "describe: a summary"},
 	{name: "replication", help: "describe: each node that has the metadata log"},
 	{name: "human-readable", help: "describe --replication: times before now"},

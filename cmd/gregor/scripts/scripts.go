@@ -10,7 +10,6 @@
 package scripts
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +39,7 @@ type Script struct {
 	badOption        string
 	badNumber        string
 	usageOnBadOption bool
+	helpSucceeds     bool // --help and -h print to the standard output, and the exit code is 0
 	run              func(context.Context, *call) error
 }
 
@@ -98,7 +98,7 @@ type call struct {
 	in       io.Reader
 	out, err io.Writer
 	terminal bool // out is a terminal
-	failed   bool // the script has printed an error and has gone on
+	failed   bool // the script has printed an error and has gone on, and must exit with 1
 }
 
 // finishTimeout limits the time in which a script completes its writes after a signal.
@@ -113,6 +113,25 @@ func usage(format string, args ...any) error { return usageError{fmt.Sprintf(for
 
 // errPrinted means that the script failed and has already printed the reason.
 var errPrinted = errors.New("the script has printed why it failed")
+
+// toleratedError is an error that Kafka's script prints, and after which it exits with 0.
+type toleratedError struct{ error }
+
+// tolerate returns nil for nil.
+func tolerate(err error) error {
+	if err == nil {
+		return nil
+	}
+	return toleratedError{err}
+}
+
+// isFailure reports whether an error, or one of the joined errors, makes the exit code 1.
+func isFailure(err error) bool {
+	return slices.ContainsFunc(each(err), func(e error) bool { return !errors.As(e, new(toleratedError)) })
+}
+
+// shortHelp is an option of the scripts that have helpSucceeds.
+var shortHelp = option{name: "h", help: "the same as --help"}
 
 // Run runs the script on the standard streams, and returns the exit code.
 func (s *Script) Run(args []string, offline Offline) int {
@@ -134,25 +153,32 @@ func (s *Script) do(ctx context.Context, args []string, offline Offline, in io.R
 		err = usageError{err.Error()}
 	case err != nil:
 		err = fmt.Errorf("%s%w", s.badOption, err)
+	case s.helpSucceeds && parsed.count("help", shortHelp.name) > 0:
+		fmt.Fprintln(stdout, s.summary)
+		printOptions(stdout, s.options)
 	case len(args) == 0 || parsed.has("help"):
 		err = usageError{s.summary}
 	case parsed.has("version"):
 		fmt.Fprintln(out, kafkaVersion)
 		return 0
 	default:
-		err = cmp.Or(s.run(ctx, c), stdout.err)
+		err = s.run(ctx, c)
+	}
+	if !isFailure(err) {
+		err = errors.Join(err, stdout.err)
 	}
 	var u usageError
 	switch {
-	case err == nil && !c.failed:
-		return 0
 	case errors.As(err, &u):
 		fmt.Fprintln(stderr, u.message)
 		printOptions(stderr, s.options)
 	case err != nil && !errors.Is(err, errPrinted):
 		c.printError(errors.New(client.PlainWords(ctx, err.Error())))
 	}
-	return 1
+	if c.failed || isFailure(err) {
+		return 1
+	}
+	return 0
 }
 
 // kafkaVersion is the Kafka release whose scripts this package implements.

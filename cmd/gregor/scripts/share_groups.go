@@ -123,13 +123,13 @@ func deleteShareOffsets(ctx context.Context, c *call, cl *kgo.Client) error {
 		return err
 	}
 	if err != nil {
-		c.failf("\nError: %s\n", explain(err, ""))
+		c.printf("\nError: %s\n", explain(err, ""))
 	}
 	rows := [][]string{{"TOPIC", "STATUS"}}
 	for _, name := range topics {
 		status := "Successful"
 		if e := cmp.Or(err, admin.ResultOf(results, name)); e != nil {
-			status, c.failed = "Error: "+explain(e, ""), true
+			status = "Error: " + explain(e, "")
 		}
 		rows = append(rows, []string{name, status})
 	}
@@ -146,7 +146,7 @@ func resetShareOffsets(ctx context.Context, c *call, cl *kgo.Client) error {
 	switch g := share.AskGroups(ctx, cl, []string{name})[name]; {
 	case errors.Is(g.Err, kerr.GroupIDNotFound): // the reset creates the group
 	case g.Err != nil:
-		return g.Err
+		return terminalError{errors.New(explain(g.Err, ""))}
 	case g.GroupState != "Empty" && g.GroupState != "Dead":
 		return terminalError{fmt.Errorf("Share group '%s' is not empty.", name)}
 	}

@@ -62,7 +62,7 @@ func printShareOffsets(c *call, name string, progress share.Offsets) {
 	for _, tp := range slices.SortedFunc(maps.Keys(partitions), ids.TopicPartition.Compare) {
 		p := partitions[tp]
 		if err := admin.NewError(p.ErrorCode, p.ErrorMessage); err != nil {
-			c.partitionFailed(name, tp, err)
+			c.printPartitionError(name, tp, err)
 		}
 		if p.ErrorCode != 0 || p.StartOffset < 0 {
 			p.LeaderEpoch, p.StartOffset, p.Lag = -1, -1, -1

@@ -16,7 +16,8 @@ import (
 
 // storage implements the subcommands of kafka-storage that are not commands of gregor. For the other
 // subcommands, see OwnCommand.
-var storage = Script{name: "kafka-storage", summary: "usage: kafka-storage {info,format,version-mapping,feature-dependencies,random-uuid} ...", run: runStorage, options: []option{
+var storage = Script{name: "kafka-storage", summary: "usage: kafka-storage {info,format,version-mapping,feature-dependencies,random-uuid} ...", helpSucceeds: true, run: runStorage, options: []option{
+	shortHelp,
 	{name: "config", arg: "file", help: "info: the node's server.properties"},
 	{name: "c", arg: "file", help: "the same"},
 	{name: "release-version", arg: "release", help: "version-mapping: the release"},

@@ -132,7 +132,7 @@ func deleteStreamsGroups(ctx context.Context, c *call, cl *kgo.Client) error {
 func (c *call) ownTopics(g *group.StreamsGroup, groups group.Names) []string {
 	own, doubtful := g.InternalTopics(groups)
 	for _, topic := range doubtful {
-		c.failf("\nError: The internal topic '%s' is not inferred as internal and thus will not be deleted with the group '%s'.\n", topic, g.Group)
+		c.printf("\nError: The internal topic '%s' is not inferred as internal and thus will not be deleted with the group '%s'.\n", topic, g.Group)
 	}
 	return own
 }
@@ -141,7 +141,7 @@ func deleteTopicsOfGroups(ctx context.Context, c *call, cl *kgo.Client, topics m
 	names := slices.Sorted(maps.Keys(topics))
 	_, errs := concurrently(ctx, names, func(name string) ([]string, error) { return group.DeleteTopics(ctx, cl, topics[name]) })
 	if errors.Join(errs...) != nil {
-		c.failf("Deletion of some associated internal topics failed:\n")
+		c.printf("Deletion of some associated internal topics failed:\n")
 	} else if len(names) > 0 {
 		c.printf("Deletion of associated internal topics of the streams groups ('%s') was successful.\n", strings.Join(names, "', '"))
 	}

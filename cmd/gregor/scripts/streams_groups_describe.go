@@ -121,7 +121,8 @@ func printStreamsOffsets(c *call, r streamsReport) {
 		log, current, epoch, lag := r.logs[tp], "-", "-", "-"
 		switch err := cmp.Or(at.Err, log.Err); {
 		case err != nil:
-			c.partitionFailed(r.Group, tp, err)
+			c.failed = true
+			c.printPartitionError(r.Group, tp, err)
 		case isCommitted:
 			current, epoch, lag = fmt.Sprint(at.At), human.Dash(int64(at.LeaderEpoch)), fmt.Sprint(log.End-at.At)
 		default:

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/cmd/gregor/admin/group"
@@ -36,7 +37,10 @@ func resetStreamsOffsets(ctx context.Context, c *call, cl *kgo.Client) error {
 	for i, plan := range plans {
 		if errors.Is(errs[i], errNotInput) {
 			errs[i] = nil
-			c.failf("\nError: One or more topics are not part of the group '%s'.\n", names[i])
+			c.printf("\nError: One or more topics are not part of the group '%s'.\n", names[i])
+		}
+		if plan != nil && plan.Err() != nil {
+			c.failed = true
 		}
 		if plan != nil && groups != nil {
 			c.deleteAfterReset(ctx, cl, plan, groups)
@@ -55,6 +59,12 @@ var errNotInput = errors.New("the group has no committed offset in one of the pa
 // resetStreamsGroup checks all options of a group, and then commits the new offsets.
 func (c *call) resetStreamsGroup(ctx context.Context, cl *kgo.Client, name string, t group.Target, groups group.Names) (*group.Reset, error) {
 	g, err := group.DescribeStreams(ctx, cl, name, false)
+	if errors.Is(err, kerr.GroupIDNotFound) && len(t.Topics) > 0 {
+		// A group of another type gets the same error, but has offsets.
+		if committed, fetchErr := group.Committed(ctx, cl, name); fetchErr == nil && len(committed) == 0 {
+			return nil, errNotInput
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +96,7 @@ func (c *call) resetStreamsGroup(ctx context.Context, cl *kgo.Client, name strin
 // deleteAfterReset deletes the internal topics that the options name. It keeps them unless all offsets are committed.
 func (c *call) deleteAfterReset(ctx context.Context, cl *kgo.Client, plan *group.Reset, groups group.Names) {
 	if plan.Err() != nil {
-		c.failf("\nError: The internal topics of group '%s' are kept, because not all offsets are reset.\n", plan.Group)
+		c.printf("\nError: The internal topics of group '%s' are kept, because not all offsets are reset.\n", plan.Group)
 		return
 	}
 	topics := slices.Compact(slices.Sorted(slices.Values(c.values["delete-internal-topic"])))
@@ -95,6 +105,6 @@ func (c *call) deleteAfterReset(ctx context.Context, cl *kgo.Client, plan *group
 	}
 	_, err := group.DeleteTopics(ctx, cl, topics)
 	for _, err := range each(inJava(err)) {
-		c.failf("\nError: Deleting internal topics for group '%s' failed due to %s\n", plan.Group, err.Error())
+		c.printf("\nError: Deleting internal topics for group '%s' failed due to %s\n", plan.Group, err.Error())
 	}
 }

@@ -23,7 +23,7 @@ func TestShareScripts(t *testing.T) {
 	p.run(groups+"--reset-offsets --group s --topic a --to-latest --execute").want(0, `\ns +a +0 +3\ns +a +1 +3\n$`, `^$`)
 	p.run(groups+"--reset-offsets --group s --topic a:1 --to-earliest --execute").want(0, `NEW-OFFSET\ns +a +1 +0\n$`, `^$`)
 	p.run(groups+"--reset-offsets --group s --all-topics --to-earliest --dry-run").want(0, `\ns +a +0 +0\ns +a +1 +0\n$`, `^$`)
-	p.run(groups+"--describe --group s --group absent").want(1, `START-OFFSET +LAG\ns +a +0 +3 +\S+\ns +a +1 +0 +\S+\n\nError: .*group absent: \S+GroupIdNotFound`, `^$`)
+	p.run(groups+"--describe --group s --group absent").want(0, `START-OFFSET +LAG\ns +a +0 +3 +\S+\ns +a +1 +0 +\S+\n\nError: .*group absent: \S+GroupIdNotFound`, `^$`)
 	p.run(consume+" --release").want(0, `^Delivery:1\tv1\n`, `^Processed a total of 3 messages\n$`)
 	p.run(consume).want(0, `^(Delivery:[2-5]\tv[135]\n){3}$`, `^Processed a total of 3 messages\n$`)
 	p.settles(groups+"--describe --all-groups", 0, `\ns +a +1 +\d +0\n`, ``)
@@ -31,16 +31,16 @@ func TestShareScripts(t *testing.T) {
 	p.run(groups+"--describe --group s --state --verbose").want(0, `GROUP-EPOCH +ASSIGNMENT-EPOCH +#MEMBERS\ns +127\S+  \(1\) +Empty +\d+ +\d+ +0\n`, `no active members`)
 
 	p.failOnly(kmsg.DescribeShareGroupOffsets, "a", 0)
-	p.run(groups+"--describe --group s").want(1, `\ns +a +0 +- +-\ns +a +1 +\d +\d\n`, `^Error: group s: a-0: `)
+	p.run(groups+"--describe --group s").want(0, `\ns +a +0 +- +-\ns +a +1 +\d +\d\n`, `^Error: group s: a-0: `)
 	p.failOnly(kmsg.ListOffsets, "a", 0)
 	p.proxy.Inject(faultproxy.Fault{Key: kmsg.AlterShareGroupOffsets, Name: "b", Partitions: []int32{1}, Error: kerr.TopicAuthorizationFailed})
-	p.run(groups+"--reset-offsets --group s --topic a --topic b:1 --to-earliest --execute").want(1, `NEW-OFFSET\ns +a +1 +0\n$`, `a-0: .*\n.*b-1: \S+TopicAuthorizationException`)
+	p.run(groups+"--reset-offsets --group s --topic a --topic b:1 --to-earliest --execute").want(0, `NEW-OFFSET\ns +a +1 +0\n$`, `a-0: .*\n.*b-1: \S+TopicAuthorizationException`)
 	p.failOnly(kmsg.DeleteShareGroupOffsets, "b")
-	p.run(groups+"--delete-offsets --group s --topic a --topic b").want(1, `\na +Successful\nb +Error: `, `^$`)
+	p.run(groups+"--delete-offsets --group s --topic a --topic b").want(0, `\na +Successful\nb +Error: `, `^$`)
 
 	p.proxy.Reset()
 	p.run("kafka-consumer-groups.sh --reset-offsets --execute --group g --topic a --to-latest").want(0, ``, `^$`)
-	p.run(groups+"--delete --group s --group g").want(1, `Group 'g' is not a share group(?s:.*)deleted successfully: 's'`, `^$`)
+	p.run(groups+"--delete --group s --group g").want(0, `Group 'g' is not a share group(?s:.*)deleted successfully: 's'`, `^$`)
 	p.run("kafka-groups.sh --list").want(0, `PROTOCOL +\ng +Classic +\n$`, `^$`)
 }
 

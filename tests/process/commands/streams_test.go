@@ -101,9 +101,9 @@ func TestDescribeStreamsGroup(t *testing.T) {
 	p.run(script+"--describe --group app --members --verbose").want(0, `\napp +\d+ +0 +m1 +streams +\d+ +process-m1 +client-m1 +ACTIVE: 0:\[0,1\]; 1:\[0,1\]; TARGET-ACTIVE: 0:`, `^$`)
 	p.run(script+"--describe --group app --topology").want(0, `\n    Processor: work1 \(stores: \[app-counts-changelog\]\)\n      --> out1\n      <-- in1\n(?s:.*)Sub-topology: 2 for global store`, `^$`)
 	p.run(script+"--describe --group absent --group app --state").want(1, `\napp +127\S+ \(1\) +sticky +Stable +1\n\nError: .*group absent: \S+GroupIdNotFound`, `^$`)
-	p.run("kafka-consumer-groups.sh --describe --group app").want(1, `GroupIdNotFoundException`, `^$`)
+	p.run("kafka-consumer-groups.sh --describe --group app").want(0, `GroupIdNotFoundException`, `^$`)
 	p.run("group reset app --to earliest --delete-internal-topics --execute").want(1, `^$`, `it has members`)
-	p.run(script+"--delete --group app --delete-all-internal-topics").want(1, `Streams group 'app' is not EMPTY\.\n$`, `^$`)
+	p.run(script+"--delete --group app --delete-all-internal-topics").want(0, `Streams group 'app' is not EMPTY\.\n$`, `^$`)
 
 	p.startWarmup()
 	p.run("group describe app").want(0, `\n1_\d +\S +m1 +- +m2 \(250 behind\) +m2 after its warm-up\n`, `^$`)
@@ -132,12 +132,12 @@ func TestStreamsGroupsDeleteOnlyTheirOwnTopics(t *testing.T) {
 
 	p.run("group reset x-y --to earliest --delete-internal-topics").want(0, `END\na +0 +1 +0 +3\na +1 +1 +0 +3\ntopic x-y-counts-changelog: would be deleted\n`, `^$`)
 	p.run(reset+"--group x --all-input-topics --delete-internal-topic b").want(1, `'b' is not an internal topic of the group 'x'`, `^$`)
-	p.run(reset+"--group x --input-topic b --delete-all-internal-topics").want(1, `not part of the group 'x'`, `^$`)
+	p.run(reset+"--group x --input-topic b --delete-all-internal-topics").want(0, `not part of the group 'x'`, `^$`)
 	p.failOnly(kmsg.ListOffsets, "a", 1)
 	p.run(reset+"--group z --all-input-topics --delete-all-internal-topics").want(1, `topics of group 'z' are kept(?s:.*)\nz +a +0 +3 +\n$`, `a-1: `)
 	p.run("group reset z --to earliest --delete-internal-topics --execute").want(1, `1 of 2 partitions reset`, `internal topics are kept`)
 	p.failOnly(kmsg.StreamsGroupDescribe, "z")
-	p.run(script+"--delete --group z --delete-all-internal-topics").want(1, `Group 'z' could not be deleted`, `^$`)
+	p.run(script+"--delete --group z --delete-all-internal-topics").want(0, `Group 'z' could not be deleted`, `^$`)
 	p.proxy.Reset()
 	p.wantTopics("a\nb\nstore\nx-counts-changelog\nx-keys-repartition\nx-y-counts-changelog\nx-y-keys-repartition\nz-counts-changelog\nz-keys-repartition")
 
@@ -145,7 +145,7 @@ func TestStreamsGroupsDeleteOnlyTheirOwnTopics(t *testing.T) {
 		`plain: it is no streams group.*\n.*topic x-y-counts-changelog is kept`)
 	p.run(reset+"--group z --input-topic a:1 --delete-internal-topic z-keys-repartition").want(0, `\nz +a +1 +3 +\n$`, `^$`)
 	p.run(script+"--delete-offsets --group x-y --all-input-topics").want(0, `\na +0 +Successful *\na +1 +Successful *\n$`, `^$`)
-	p.run(script+"--delete --group plain --group z --delete-all-internal-topics").want(1,
+	p.run(script+"--delete --group plain --group z --delete-all-internal-topics").want(0,
 		`'store' is not inferred as internal(?s:.*)'plain' does not exist or is not a streams group(?s:.*)successfully: 'z'\.\nDeletion of associated internal topics of the streams groups \('z'\) was`, `^$`)
 	p.wantTopics("a\nb\nstore\nx-y-counts-changelog\nx-y-keys-repartition")
 
