@@ -226,6 +226,7 @@ var planted = []struct {
 	{"the last entry of the time index", func(d disk) {
 		d.edit(metaLog+".timeindex", func(b []byte) []byte { return b[:len(b)-12] })
 	}, metaLog + ".timeindex", 24, "the largest of the segment is", false},
+	{"all its entries", func(d disk) { d.write(metaLog+".timeindex", nil) }, metaLog + ".timeindex", 0, "the largest of the segment is", false},
 	{"an index without its log", func(d disk) { d.write("/d/log-none-0/00000000000000000999.index", nil) }, "/d/log-none-0/00000000000000000999.index", -1, "without its .log", true},
 	{"an entry of the transaction index", func(d disk) {
 		d.edit(txnIndex, func(b []byte) []byte { return append(b[:34:34], b[68:]...) })

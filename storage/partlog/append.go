@@ -313,7 +313,7 @@ func (l *Log) ReadyForAppend() bool {
 }
 
 // activeForAppend loads the active segment for appends. It returns nil if there is no active segment.
-// Callers hold wmu and mu.
+// Callers hold wmu and mu. It may release mu, see findMaxTimestamp.
 func (l *Log) activeForAppend(cfg *Config) (*segment.Segment, error) {
 	s := l.segs.active()
 	if s == nil {
@@ -322,7 +322,14 @@ func (l *Log) activeForAppend(cfg *Config) (*segment.Segment, error) {
 	if !l.untouched && s.Loaded() && s.Active {
 		return s, nil
 	}
-	end, err := s.End(cfg.IndexIntervalBytes)
+	var end ids.Offset
+	_, err := s.Log() // a loaded segment keeps the indexes that findMaxTimestamp reads
+	if err == nil {
+		err = l.findMaxTimestamp(s)
+	}
+	if err == nil {
+		end, err = s.End(cfg.IndexIntervalBytes)
+	}
 	if err != nil {
 		return nil, l.failUnlessTemporary("open the active segment", err)
 	}

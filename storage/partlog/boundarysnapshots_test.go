@@ -19,7 +19,9 @@ func afterKill(t *testing.T, l *Log) *Log {
 
 func TestAbortOfRemoteRecordsSurvivesTwoCrashes(t *testing.T) {
 	for name, between := range map[string]func(*testing.T, *Log){
-		"retention comes first": func(*testing.T, *Log) {},
+		"retention comes first": func(t *testing.T, l *Log) {
+			must(t, errors.Join(l.Flush(), l.producers.dropSnapshots(func(ids.Offset) bool { return true })))
+		},
 		"the producers are loaded first": func(t *testing.T, l *Log) {
 			_, err := l.ActiveProducers()
 			if must(t, err); fmt.Sprint(l.producers.snapshots) != "[10 20 30 40]" {
@@ -56,8 +58,8 @@ func TestAbortOfRemoteRecordsSurvivesTwoCrashes(t *testing.T) {
 func TestFullDiskKeepsOnlyTheSegmentsOfAnOpenTransaction(t *testing.T) {
 	disk := vfs.NewFaulty(dataDisk(t))
 	l := afterKill(t, tieredLog(t, disk))
-	must(t, l.Flush())
 	disk.Set(vfs.Fault{Op: vfs.OpWrite, Name: ".snapshot", Err: syscall.ENOSPC})
+	must(t, l.Flush())
 	for _, c := range []struct{ copied, start ids.Offset }{{20, 0}, {30, 30}} {
 		l.SetDeletableEnd(c.copied, l.TruncationCount())
 		if _, err := l.ApplyRetention(testNow+2000, 40); l.LocalStartOffset() != c.start || errors.Is(err, ErrDiskFull) != (c.start == 0) {

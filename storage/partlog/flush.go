@@ -14,8 +14,8 @@ import (
 const EpochsFlushFile = epochs.FileName + ".flush.tmp"
 
 // Flush makes everything before the end offset durable and raises the recovery point to this offset.
-// Callers that arrive during a flush share the next flush. Index files are written when a segment is
-// rolled or closed: an incomplete index file only makes a recovery slower.
+// Callers that arrive during a flush share the next flush. The offset and time index of the active segment are synced only
+// after a truncation: a recovery finds the entries that they lack.
 //
 // A failed sync stops the log. The kernel may have dropped the written pages. The next sync would then
 // succeed although the data of these pages is lost.
@@ -65,6 +65,7 @@ func (l *Log) endFlush(job *flushJob, err error) error {
 		// flush writes them.
 		l.epochsDirty = l.epochsDirty || job.epochs != nil
 		l.txnsDirty = l.txnsDirty || len(job.txns) > 0
+		l.indexesCut = l.indexesCut || job.indexesCut
 		if errors.Is(err, fs.ErrNotExist) && l.dir.Path != job.dir {
 			return errRenamed
 		}
@@ -113,6 +114,7 @@ type flushJob struct {
 	listed     int64     // the version of the segment list that is synced, or 0
 	after      *detached // the flush waits until these segments are renamed; may be nil
 	names      bool      // the directory must be synced
+	indexesCut bool      // `others` has the indexes that a truncation has cut
 }
 
 // planFlush collects what must be synced. It returns nil if nothing must be synced.
@@ -130,7 +132,23 @@ func (l *Log) planFlush(target ids.Offset) (*flushJob, error) {
 	if _, err := l.activeForAppend(l.config.Load()); err != nil {
 		return nil, err
 	}
+	if err := l.indexRecoveredAborts(); err != nil {
+		return nil, err
+	}
 	return l.newFlushJob()
+}
+
+// indexRecoveredAborts completes the transaction indexes before the recovery point passes the markers that a recovery has found.
+// The next recovery would not check these indexes again. A damaged batch does not stop the flush. Callers hold wmu and mu.
+func (l *Log) indexRecoveredAborts() error {
+	if !l.recoveredMarkers {
+		return nil
+	}
+	if err := l.producers.load(); err != nil && !indexMayBeWrong(err) {
+		return l.failUnlessTemporary("load the producer state", err)
+	}
+	l.recoveredMarkers = false
+	return nil
 }
 
 // newFlushJob returns the job that makes the whole log durable. Callers hold wmu and mu.
@@ -145,6 +163,9 @@ func (l *Log) newFlushJob() (*flushJob, error) {
 			return nil, l.failUnlessTemporary("flush", err)
 		}
 		job.files = append(job.files, f)
+		if l.indexesCut || s != l.segs.active() { // Apache Kafka relies on the indexes before the recovery point
+			job.others = append(job.others, s.UnsyncedIndexes()...)
+		}
 		if l.txnsDirty {
 			if err := s.SaveTxns(); err != nil {
 				return nil, l.failUnlessTemporary("flush", err)
@@ -168,7 +189,8 @@ func (l *Log) newFlushJob() (*flushJob, error) {
 	if l.epochsDirty {
 		job.epochs = l.epochs.Encode()
 	}
-	l.epochsDirty, l.txnsDirty = false, false
+	job.indexesCut = l.indexesCut
+	l.epochsDirty, l.txnsDirty, l.indexesCut = false, false, false
 	return job, nil
 }
 
@@ -341,7 +363,7 @@ func (l *Log) unloadSealed() error {
 			s.UsedSinceTick = false
 			continue
 		}
-		err := s.SaveIndexes(false, false)
+		err := s.SaveIndexes(false, true)
 		if err == nil {
 			names := s.UnsyncedIndexes()
 			l.mu.Unlock()

@@ -121,10 +121,14 @@ type unsaved struct {
 	unflushed   int64 // bytes appended since the last flush was planned; truncations are not subtracted
 	epochsDirty bool  // leader-epoch-checkpoint is out of date
 	txnsDirty   bool  // a transaction index is not durable
+	indexesCut  bool  // a power cut may bring back the index entries of truncated batches
 	// epochsRebuilt: the epoch history was rebuilt from the batches. From now on, a batch that contradicts
 	// the history is considered damaged.
 	epochsRebuilt bool
 	skipSaves     uint8 // see indexTicks
+	// recoveredMarkers: the recovery has found markers after the recovery point. The transaction indexes may lack their aborts
+	// until the producer state is loaded.
+	recoveredMarkers bool
 }
 
 // TP returns the topic and partition.

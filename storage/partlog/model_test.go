@@ -354,6 +354,7 @@ func (w *walk) compare() {
 			w.failf("contents differ when read %d bytes at a time", size)
 		}
 	}
+	w.compareTimes()
 }
 
 // seeds calls f once for each of n seeds, in parallel.
@@ -414,6 +415,9 @@ func TestCrash(t *testing.T) {
 				w.step()
 			}
 			w.cutPower()
+			if w.r.IntN(4) == 0 {
+				w.restartAfterRecovery()
+			}
 		}
 		for range 5 {
 			w.append()
@@ -473,6 +477,9 @@ func (w *walk) checkPrefix(flushed, start ids.Offset) {
 		from = max(from, w.m.batches[0].BaseOffset())
 	} else {
 		from = end
+	}
+	if from == w.m.start && w.r.IntN(3) == 0 { // not always, because a search completes the indexes
+		w.compareTimes()
 	}
 	if got := readAll(w.t, w.l, from, 1<<20); !bytes.Equal(got, w.m.bytesFrom(from)) {
 		w.failf("contents from %d differ after the crash", from)

@@ -118,6 +118,9 @@ func (o *opening) loadSegments(names []vfs.Entry) (err error) {
 	}
 	for _, s := range l.segs {
 		s.Aborts = list.aborts[s.Base]
+		if newest, ok := list.newest[s.Base]; ok && newest.size == sizeOf(s) {
+			s.SetDistantMax(newest.offset)
+		}
 		if hasName(names, segment.FileName(s.Base, segment.TxnSuffix)) {
 			s.ExpectAborts()
 		}
@@ -378,6 +381,9 @@ func (o *opening) recover(point ids.Offset) error {
 			OnBatch: func(h *segment.Header) error {
 				if _, ok := known.ForOffset(h.Last); !ok || h.Next() > point {
 					o.recoveredEpoch(h)
+				}
+				if h.Control() && h.Transactional() && h.Next() > point {
+					l.recoveredMarkers = true
 				}
 				return nil
 			},

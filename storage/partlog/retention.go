@@ -60,6 +60,9 @@ func (l *Log) examineSegments(now int64, hw ids.Offset) (bool, error) {
 		l.mu.Lock()
 		return !l.closed && l.segs.contains(s)
 	})
+	if errors.Is(err, ErrChanged) { // a segment was removed while its timestamps were read
+		return true, nil
+	}
 	return due.segments != 0 || due.roll, err
 }
 
@@ -181,13 +184,19 @@ func (l *Log) hasNoAge(s *segment.Segment, cfg *Config) (bool, error) {
 	if l.defects.holeIn(s) != nil {
 		return true, nil
 	}
+	if err := l.findMaxTimestamp(s); err != nil {
+		return false, err
+	}
 	defer l.unloadAgain(s, s.Loaded())
 	return s.HasOnlyPlaceholders(cfg.IndexIntervalBytes)
 }
 
 // newest returns the largest timestamp of a segment. If the segment's records have no timestamps, or
-// damage hides some records, the function returns the time of the last write.
+// damage hides some records, the function returns the time of the last write. It may release mu, see findMaxTimestamp.
 func (l *Log) newest(s *segment.Segment, cfg *Config) (int64, error) {
+	if err := l.findMaxTimestamp(s); err != nil {
+		return 0, err
+	}
 	defer l.unloadAgain(s, s.Loaded())
 	m, err := s.MaxTimestamp(cfg.IndexIntervalBytes)
 	if err == nil {

@@ -112,7 +112,7 @@ func (l *Log) saveBeforeRoll(s *segment.Segment) error {
 	compact, names, files := l.config.Load().Compact, l.dir.namesDirty(), l.dir.fileCount
 	endsAtRecoveryPoint := l.recovered >= l.end
 	var indexes []string
-	if compact {
+	if compact || endsAtRecoveryPoint {
 		indexes = s.UnsyncedIndexes()
 	}
 	defer f.Acquire().Release()

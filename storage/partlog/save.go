@@ -56,7 +56,7 @@ func (l *Log) planSave() (*Saving, error) {
 		}
 		indexes = append(indexes, s.UnsyncedIndexes()...)
 	}
-	l.listActiveAborts()
+	l.listActive()
 	job, err := l.newFlushJob()
 	if err != nil {
 		return nil, err
@@ -65,6 +65,8 @@ func (l *Log) planSave() (*Saving, error) {
 		job.others = append(job.others, name)
 	}
 	job.others, job.names = append(job.others, indexes...), true
+	slices.Sort(job.others)
+	job.others = slices.Compact(job.others) // the flush has some of the indexes already
 	return &Saving{l: l, job: job, active: l.segs.active(), damage: damage}, nil
 }
 

@@ -29,6 +29,11 @@ import (
 //	entry: int64 base offset | int64 base offset of the next segment | int64 bytes, negative if records are missing | uint32 flags | CRC-32
 //
 // A later entry replaces one with the same base offset. The active segment has an entry only for its flags, with 0 as the next offset.
+//
+// If many batches follow the one with a segment's largest timestamp, a second entry follows the segment's entry. It confirms the
+// end of the time index, so that the headers of these batches need not be read after each start. Older releases skip it.
+//
+//	second entry: int64 -1 - base offset | int64 last offset of that batch | int64 bytes | uint32 0 | CRC-32
 const SegmentListFile = privatefile.SegmentList
 
 const listEntrySize = 32
@@ -37,6 +42,13 @@ type listEntry struct {
 	base, next ids.Offset
 	size       int64
 	flags      uint32
+	newest     listedNewest // the second entry; zero if there is none
+}
+
+// listedNewest is the result of Segment.DistantMax for a segment of this size.
+type listedNewest struct {
+	offset ids.Offset
+	size   int64
 }
 
 // The flags of a listEntry.
@@ -54,7 +66,8 @@ const listedCountShift = 6
 type listed struct {
 	sealed  []listEntry          // ordered by offset
 	aborts  map[ids.Offset]int32 // see Segment.Aborts
-	entries int                  // in the file
+	newest  map[ids.Offset]listedNewest
+	entries int // in the file
 }
 
 func (e listEntry) appendTo(b []byte) []byte {
@@ -62,7 +75,11 @@ func (e listEntry) appendTo(b []byte) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(n))
 	}
 	b = binary.BigEndian.AppendUint32(b, e.flags)
-	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[len(b)-listEntrySize+4:]))
+	b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[len(b)-listEntrySize+4:]))
+	if e.newest.size == 0 {
+		return b
+	}
+	return listEntry{base: -1 - e.base, next: e.newest.offset, size: e.newest.size}.appendTo(b)
 }
 
 // readList returns the valid entries of a directory's list.
@@ -75,13 +92,20 @@ func readList(dir *segment.Dir) (listed, error) {
 }
 
 func parseList(b []byte) listed {
-	list, byBase := listed{aborts: map[ids.Offset]int32{}, entries: len(b) / listEntrySize}, map[ids.Offset]listEntry{}
+	list := listed{aborts: map[ids.Offset]int32{}, newest: map[ids.Offset]listedNewest{}, entries: len(b) / listEntrySize}
+	byBase := map[ids.Offset]listEntry{}
 	for ; len(b) >= listEntrySize; b = b[listEntrySize:] {
-		e := listEntry{ids.Offset(binary.BigEndian.Uint64(b)), ids.Offset(binary.BigEndian.Uint64(b[8:])), int64(binary.BigEndian.Uint64(b[16:])), binary.BigEndian.Uint32(b[24:])}
+		e := listEntry{base: ids.Offset(binary.BigEndian.Uint64(b)), next: ids.Offset(binary.BigEndian.Uint64(b[8:])),
+			size: int64(binary.BigEndian.Uint64(b[16:])), flags: binary.BigEndian.Uint32(b[24:])}
 		if crc32.ChecksumIEEE(b[:listEntrySize-4]) != binary.BigEndian.Uint32(b[listEntrySize-4:]) {
 			continue
 		}
-		if list.aborts[e.base] = int32(max(e.flags&listedAborts, e.flags>>listedCountShift)); 0 <= e.base && e.base < e.next {
+		if e.base < 0 {
+			list.newest[-1-e.base] = listedNewest{offset: e.next, size: e.size}
+			continue
+		}
+		delete(list.newest, e.base)
+		if list.aborts[e.base] = int32(max(e.flags&listedAborts, e.flags>>listedCountShift)); e.base < e.next {
 			byBase[e.base] = e
 		}
 	}
@@ -130,8 +154,11 @@ func (l *Log) entryOf(i int) (e listEntry, belongs bool) {
 	if s.Aborts > 1 {
 		e.flags |= uint32(s.Aborts) << listedCountShift
 	}
+	if offset, distant := s.DistantMax(); distant {
+		e.newest = listedNewest{offset: offset, size: sizeOf(s)}
+	}
 	if i+1 == len(l.segs) {
-		return e, s.Aborts > 0
+		return e, s.Aborts > 0 || e.newest.size > 0
 	}
 	size, err := s.Size()
 	if m := l.defects.holeIn(s); m != nil {
@@ -250,8 +277,8 @@ func (l *Log) appendToList(from, to int) {
 	}
 }
 
-// listActiveAborts lists the number of the active segment's aborts, if it has changed. Callers hold mu.
-func (l *Log) listActiveAborts() {
+// listActive appends the entry of the active segment, if it needs one and the entry has changed. Callers hold mu.
+func (l *Log) listActive() {
 	if n := len(l.segs); n > 0 {
 		if e, belongs := l.entryOf(n - 1); belongs && e != l.ensureList().last {
 			l.list.last = e
@@ -295,6 +322,7 @@ func (o *opening) adoptList(list listed) error {
 			return l.planList().write()
 		}
 		e, _ := l.entryOf(i)
+		e.newest = listedNewest{} // list.sealed has none
 		if e.flags, was.flags = e.flags&^listedFlushed, was.flags&^listedFlushed; e != was {
 			return l.planList().write()
 		}

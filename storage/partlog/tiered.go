@@ -91,6 +91,9 @@ func (l *Log) SegmentInfos() ([]SegmentInfo, error) {
 			from = out[len(out)-1].Next
 		}
 		info, ok, err := l.segmentInfo(from)
+		if errors.Is(err, ErrChanged) { // the segment was removed while its timestamps were read
+			return l.SegmentInfos()
+		}
 		if err != nil {
 			return nil, l.readFailed("describe a segment", err)
 		}
@@ -132,6 +135,9 @@ func (l *Log) segmentInfo(from ids.Offset) (info SegmentInfo, ok bool, err error
 		return info, false, nil
 	}
 	s := l.segs[i]
+	if err := l.findMaxTimestamp(s); err != nil {
+		return info, false, err
+	}
 	info = SegmentInfo{Base: s.Base, Next: l.nextBase(s), MaxTimestamp: -1, Active: s == l.segs.active()}
 	if info.Size, err = s.Size(); err == nil && info.Size > 0 {
 		info.MaxTimestamp, err = l.newest(s, l.config.Load())
@@ -142,7 +148,7 @@ func (l *Log) segmentInfo(from ids.Offset) (info SegmentInfo, ok bool, err error
 		ageless, err = l.hasNoAge(s, l.config.Load())
 	}
 	if err == nil && ageless {
-		info.MaxTimestamp, err = l.retainedSince(l.segs[i:], l.config.Load(), l.env.Clock())
+		info.MaxTimestamp, err = l.retainedSince(l.segs[l.segs.floor(s.Base):], l.config.Load(), l.env.Clock())
 	}
 	return info, err == nil, err
 }
@@ -228,8 +234,8 @@ func (l *Log) sealedFiles(base ids.Offset) (f SealedFiles, err error) {
 	s.UsedSinceTick = true
 	l.markUsed()
 	interval, next := l.config.Load().IndexIntervalBytes, l.nextBase(s)
-	offsets, err1 := s.Index(interval)
-	times, err2 := s.Times(interval)
+	times, err1 := s.SealedTimes(interval) // it may complete the offset index too
+	offsets, err2 := s.Index(interval)
 	txns, err3 := l.producers.txnsOf(s)
 	state, err4 := l.producers.snapshotAt(next)
 	file, err5 := s.Log()

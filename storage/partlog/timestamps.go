@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"errors"
 	"io"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -61,13 +62,52 @@ func (l *Log) withSegment(from ids.Offset, f func(*segment.Segment, int32) (bool
 		return 0, true, nil
 	}
 	s := l.segs[i]
+	l.markUsed()
+	if err := l.findMaxTimestamp(s); errors.Is(err, ErrChanged) {
+		return from, false, nil
+	} else if err != nil {
+		return 0, true, err
+	}
 	next = l.nextBase(s)
-	if i+1 < len(l.segs) {
+	isLast := s == l.segs.active()
+	if !isLast {
 		defer l.unloadAgain(s, s.Loaded())
 	}
-	l.markUsed()
 	done, err = f(s, l.config.Load().IndexIntervalBytes)
-	return next, done || i+1 == len(l.segs), err
+	return next, done || isLast, err
+}
+
+// findMaxTimestamp makes sure that Segment.MaxTimestamp needs no long read. Callers hold mu, which is released during such a
+// read. If the segment has left the log meanwhile, the error is ErrChanged or ErrClosed.
+func (l *Log) findMaxTimestamp(s *segment.Segment) error {
+	wasLoaded := s.Loaded()
+	scan, err := s.BeginTailScan(l.config.Load().IndexIntervalBytes)
+	if scan != nil && !scan.IsLong() {
+		scan.Run()
+		scan, err = nil, s.EndTailScan(scan)
+	}
+	l.unloadAgain(s, wasLoaded)
+	if scan == nil {
+		return err
+	}
+	l.mu.Unlock()
+	scan.Run()
+	l.mu.Lock()
+	if l.closed {
+		return ErrClosed
+	}
+	if !l.segs.contains(s) {
+		return ErrChanged
+	}
+	defer l.unloadAgain(s, s.Loaded())
+	if err := s.EndTailScan(scan); err != nil {
+		return err
+	}
+	if _, distant := s.DistantMax(); distant {
+		i := l.segs.floor(s.Base)
+		l.appendToList(i, i+1)
+	}
+	return nil
 }
 
 // unloadAgain unloads a segment that was loaded only to read its timestamps. Without this, a search

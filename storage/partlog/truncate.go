@@ -186,6 +186,7 @@ func (l *Log) truncate(off ids.Offset, durable bool, keep *strayDir) error {
 	l.producers.state, l.decided = nil, false // loaded again when needed
 	l.epochs.TruncateEnd(l.end)
 	if !durable {
+		l.indexesCut = true
 		l.epochsDirty = true // so that the next flush has something to do
 		return nil
 	}

@@ -21,8 +21,9 @@
 //   - In .index, offsets and positions increase strictly.
 //   - In .timeindex, timestamps increase strictly and offsets never decrease.
 //   - Indexes are derived from the log: a missing or invalid index is rebuilt.
-//   - Before the recovery point the log and its index entries are durable. A
-//     recovery reads only the part after the recovery point.
+//   - Before the recovery point the log is durable, and a recovery reads only what its indexes do not cover.
+//   - An index may lack entries at its end. So the largest timestamp is never taken from the time index alone
+//     (max_timestamp.go).
 //
 // A Segment is not safe for concurrent use: the locks of package partlog guard it. Only File is shared
 // with readers, and counts its references.

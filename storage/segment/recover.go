@@ -18,8 +18,8 @@ const CutSuffix = ".cut"
 // RecoverOptions holds what the caller of Recover already knows about the log.
 type RecoverOptions struct {
 	Interval int32
-	// FlushedEnd is the recovery point: batches before it were durable, with their index
-	// entries.
+	// FlushedEnd is the recovery point: batches before it were durable, and so were the index entries
+	// for them that the files have.
 	FlushedEnd ids.Offset
 	// Last is true when no segment follows.
 	Last bool
@@ -74,7 +74,7 @@ func (s *Segment) Recover(o RecoverOptions) (Recovered, error) {
 		return Recovered{}, err
 	}
 	s.size = end
-	start, err := s.keepFlushedIndex(end, o.FlushedEnd)
+	start, newest, err := s.keepFlushedIndex(end, o.FlushedEnd)
 	if err != nil {
 		return Recovered{}, err
 	}
@@ -86,7 +86,7 @@ func (s *Segment) Recover(o RecoverOptions) (Recovered, error) {
 	}
 	buf := readBufs.Get().(*[]byte)
 	defer readBufs.Put(buf)
-	r := &recovery{s: s, o: o, f: f, buf: *buf, out: Recovered{Next: s.Base, Epoch: o.Epoch}, contradictionEnd: -1}
+	r := &recovery{s: s, o: o, f: f, buf: *buf, out: Recovered{Next: s.Base, Epoch: o.Epoch}, newest: newest, contradictionEnd: -1}
 	if r.times, err = s.laterTimeEntries(); err != nil {
 		return Recovered{}, err
 	}
@@ -94,9 +94,9 @@ func (s *Segment) Recover(o RecoverOptions) (Recovered, error) {
 		if start == 0 {
 			return r.out, err
 		}
-		// The index entry did not point to a batch: scan the whole log.
+		// An index entry did not match the log: scan the whole log.
 		s.resetIndexes()
-		r.times = nil
+		r.times, r.newest = nil, nil
 		r.out, start = Recovered{Next: s.Base, Epoch: o.Epoch}, 0
 		if err := r.run(0, end); err != nil {
 			return r.out, err
@@ -121,6 +121,8 @@ type recovery struct {
 	pos int64 // end of the last batch that was kept
 	// times holds the entries of the time index file that no batch has confirmed yet. It is nil if the file is wrong.
 	times TimeIndex
+	// newest is the last time entry before the recovery point, until its batch is read. It may be nil.
+	newest *TimestampOffset
 	// contradictionEnd is the position after the last batch that contradicts the epoch history.
 	// contradictionEpoch is the epoch of this batch.
 	contradictionEnd   int64
@@ -172,8 +174,8 @@ func (r *recovery) run(start, end int64) error {
 			continue
 		}
 		r.s.indexBatch(&h, pos, r.o.Interval)
-		if r.times.Len() > 0 && r.times.At(r.s.Base, 0) == r.s.max {
-			r.times = r.times[timeEntry:]
+		if err := r.compareTimes(&h, pos); err != nil {
+			return err
 		}
 		// The scan began at the first batch because the index is missing or empty.
 		r.s.hasMarkers = r.s.hasMarkers || start == 0 && h.Control() && h.Transactional()
@@ -184,6 +186,23 @@ func (r *recovery) run(start, end int64) error {
 		}
 		r.advance(&h, pos)
 	}
+}
+
+// compareTimes compares the time index file with a batch that was just indexed. It returns an error if the entry on which
+// the recovery relies is wrong. Such an entry may describe batches that a truncation has removed.
+func (r *recovery) compareTimes(h *Header, pos int64) error {
+	if r.times.Len() > 0 && r.times.At(r.s.Base, 0) == r.s.max {
+		r.times = r.times[timeEntry:]
+	}
+	e := r.newest
+	if e == nil || h.Last < e.Offset {
+		return nil
+	}
+	r.newest = nil
+	if len(r.out.Damaged) == 0 && !e.describes(h) {
+		return &CorruptError{r.f.Name(), pos, "the time index has another timestamp for this batch"}
+	}
+	return nil
 }
 
 // checkGap finds a batch whose base offset was raised by damage. No CRC covers the base offset. The damaged batch seems to begin
@@ -394,30 +413,35 @@ func (s *Segment) resetIndexes() {
 // keepFlushedIndex loads the index entries before the recovery point and returns the position of the
 // last entry. A power cut may have removed entries from the end of the time index. Then the largest
 // timestamp of the batches after the remaining entries is unknown. These batches must be read again,
-// so their offset entries are dropped. There is one exception: if the time index looks complete and
-// more than a chunk would have to be read again, all offset entries are kept.
-func (s *Segment) keepFlushedIndex(size int64, flushed ids.Offset) (int64, error) {
+// so their offset entries are dropped. If that is more than a chunk, and their headers show that the time index is
+// complete, all offset entries are kept.
+//
+// The result `newest` is the last time entry, if the caller must still compare it with its batch.
+func (s *Segment) keepFlushedIndex(size int64, flushed ids.Offset) (start int64, newest *TimestampOffset, _ error) {
 	s.resetIndexes()
 	if flushed <= s.Base {
-		return 0, nil
+		return 0, nil, nil
 	}
 	x, err := readIndexFile(s.dir.FS, s.name(IndexSuffix))
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	t, err := readIndexFile(s.dir.FS, s.name(TimeSuffix))
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	x = x[:OffsetIndex(x).valid(s.Base, size, flushed)]
-	known := TimeIndex(t).valid(s.Base, flushed)
-	top, _ := TimeIndex(t[:known]).Last(s.Base)
-	last, ok := OffsetIndex(x).ByOffset(s.Base, top.Offset)
-	if e, _ := OffsetIndex(x).ByOffset(s.Base, flushed); known > 0 && known == len(t) && e.Position-last.Position > chunk {
-		last, ok = e, true
+	top, some := TimeIndex(t[:TimeIndex(t).valid(s.Base, flushed)]).Last(s.Base)
+	if !some {
+		return 0, nil, nil
 	}
-	if !ok {
-		return 0, nil
+	last, _ := OffsetIndex(x).ByOffset(s.Base, top.Offset)
+	newest = &top
+	if e, _ := OffsetIndex(x).ByOffset(s.Base, flushed); e.Position-last.Position > chunk && s.isNewest(top, last.Position, e.Position) {
+		last, newest = e, nil
+	}
+	if last.Position == 0 {
+		return 0, nil, nil
 	}
 	n, tn := OffsetIndex(x).valid(s.Base, size, last.Offset+1), TimeIndex(t).valid(s.Base, last.Offset+1)
 	h := s.loaded
@@ -425,7 +449,21 @@ func (s *Segment) keepFlushedIndex(size int64, flushed ids.Offset) (int64, error
 	h.times = entries{buf: t[:tn:tn], saved: tn, loaded: true, made: tn == len(t)}
 	h.last = last.Position
 	s.max, _ = TimeIndex(h.times.buf).Last(s.Base)
-	return last.Position, nil
+	return last.Position, newest, nil
+}
+
+// isNewest reports whether a time entry describes one of the batches in [from, to), and none of them is newer. It reads only
+// their headers. After an error it returns false, and the recovery meets the same error.
+func (s *Segment) isNewest(e TimestampOffset, from, to int64) bool {
+	sc := NewScanner(s.loaded.log, from, to)
+	defer sc.Close()
+	for found := false; ; {
+		h, _, err := sc.Next()
+		if err != nil || h.MaxTimestamp > e.Timestamp {
+			return err == io.EOF && found
+		}
+		found = found || e.describes(&h)
+	}
 }
 
 // laterTimeEntries returns the entries of the time index file after those that keepFlushedIndex has loaded. Each clean
@@ -459,6 +497,10 @@ func (s *Segment) finishRecovery(r *recovery, end int64) error {
 	}
 	timesFit := r.times != nil && len(r.times) == 0
 	if good == end && indexFits && timesFit && !damaged {
+		// No append completes the files of a sealed segment, so they are written now. A full disk must not prevent the start.
+		if r.o.NextBase > 0 && s.SaveIndexes(true, true) == nil {
+			return nil
+		}
 		// The index files are correct but incomplete. Completing them now would be most of the cost of opening
 		// many small logs. If the log is damaged, the files are written now, because only the index leads to
 		// the batch after the damage.

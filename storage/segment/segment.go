@@ -122,6 +122,8 @@ type indexState struct {
 	noAborts bool
 	// Aborts is the number of entries that the transaction index is known to have had. If the file has fewer, they were lost.
 	Aborts int32
+	// distantMax is the last result of DistantMax, perhaps that of an earlier process: the offset minus Base plus one, or 0.
+	distantMax uint32
 	// `synced` has a number for each index file: the file's size at the last sync by this process, plus
 	// one. The number is 0 if this process has not synced the file, or has written to it since then.
 	synced struct{ offsets, times uint32 }

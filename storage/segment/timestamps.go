@@ -6,55 +6,6 @@ import (
 	"math"
 )
 
-// MaxTimestamp returns the largest timestamp and the last offset of the batch with this timestamp.
-// Without timestamps it returns -1.
-func (s *Segment) MaxTimestamp(interval int32) (TimestampOffset, error) {
-	if s.max.Timestamp != unknown {
-		return s.max, nil
-	}
-	x, err := s.Times(interval)
-	if err != nil || s.max.Timestamp != unknown {
-		return s.max, err
-	}
-	last, some := x.Last(s.Base)
-	if some {
-		// Retention relies on the last entry of the time index. So this entry must match the log and have the
-		// largest timestamp.
-		ok, err := s.TimeEntryMatches(last, interval)
-		if err == nil && ok {
-			ok, err = s.isNewestTimestamp(last, interval)
-		}
-		if err != nil {
-			return s.max, err
-		}
-		if !ok {
-			return s.max, s.rebuild(interval)
-		}
-	}
-	s.max = last
-	return s.max, nil
-}
-
-// isNewestTimestamp reports whether no batch after the entry's batch has a larger timestamp. If more
-// than a chunk of the log follows, it returns true without a check.
-func (s *Segment) isNewestTimestamp(e TimestampOffset, interval int32) (bool, error) {
-	_, pos, ok, err := s.Position(e.Offset, interval)
-	if err != nil || !ok || s.size-pos > chunk {
-		return true, nilIf(err, ErrCorrupt)
-	}
-	sc := NewScanner(s.loaded.log, pos, s.size)
-	defer sc.Close()
-	for {
-		h, _, err := sc.Next()
-		if err == io.EOF || errors.Is(err, ErrCorrupt) {
-			return true, nil
-		}
-		if err != nil || h.MaxTimestamp > e.Timestamp {
-			return false, err
-		}
-	}
-}
-
 // VerifyNewest sets IndexesPartial if the batch with the largest timestamp, or one soon after it, is damaged. The time index may have
 // been built from the damaged log, also by an earlier process. It reads at most a chunk, once. MaxTimestamp must have been called.
 func (s *Segment) VerifyNewest(interval int32) error {
@@ -76,7 +27,12 @@ func (s *Segment) TimeEntryMatches(e TimestampOffset, interval int32) (bool, err
 	if err != nil {
 		return errors.Is(err, ErrCorrupt), nilIf(err, ErrCorrupt)
 	}
-	return ok && h.Base <= e.Offset && h.MaxTimestamp == e.Timestamp, nil
+	return ok && e.describes(&h), nil
+}
+
+// describes reports whether the entry has an offset and the largest timestamp of this batch.
+func (e TimestampOffset) describes(h *Header) bool {
+	return h.Base <= e.Offset && e.Offset <= h.Last && h.MaxTimestamp == e.Timestamp
 }
 
 func nilIf(err, is error) error {
