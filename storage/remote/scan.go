@@ -156,7 +156,8 @@ func (s *Storage) describeFromFiles(ctx context.Context, seg *catalog.Segment) e
 		}
 		seg.NoAborts = err == nil && !slices.ContainsFunc(state.All(), func(p producers.Info) bool { return p.CoordinatorEpoch >= 0 })
 	}
-	err = s.EachBatch(ctx, catalog.Piece{Segment: &open, From: tail.Offset, To: open.Last + 1}, func(v batch.View) (bool, error) {
+	from := min(tail.Offset, newest.Offset) // the time index may lack its last entries
+	err = s.EachBatch(ctx, catalog.Piece{Segment: &open, From: from, To: open.Last + 1}, func(v batch.View) (bool, error) {
 		seg.Last, seg.MaxTimestamp = v.LastOffset(), max(seg.MaxTimestamp, v.MaxTimestamp())
 		return true, nil
 	})
@@ -165,7 +166,7 @@ func (s *Storage) describeFromFiles(ctx context.Context, seg *catalog.Segment) e
 	}
 	history, err := epochs.Parse(checkpoint)
 	if err == nil && seg.Last < seg.Start {
-		err = fmt.Errorf("it has no batch at or after offset %d", tail.Offset)
+		err = fmt.Errorf("it has no batch at or after offset %d", from)
 	}
 	if err != nil {
 		return corrupt(s.layout.folder(seg.Partition)+segmentName(seg), "%v", err)
