@@ -19,6 +19,7 @@
 //   - During a fault, everything that does not need the sick part makes progress. After it, everything does, and all
 //     replicas return to the ISR.
 //   - The histories of all workloads are correct, and every replica has the same records.
+//   - After the last fault, the leaders answer searches by time with the records that were read (searches.go).
 //   - With the workload tiered, all records leave the local disks, and the object store has exactly the finished segments.
 //   - In virtual time, doctor finds something whenever a client stands still, and nothing once the cluster has recovered.
 //   - After a disaster, which may destroy records, gregor deletes no last copy. If a copy cannot be read, doctor finds something.

@@ -39,7 +39,7 @@ var small = []request{
 	{1, "partitions=12,record-bytes=2000,clients=4,segment-bytes=16384,brokers=3,split=0,memory=1,tls=1,login=1", "records,probes,crowd,classic,metadata,once,growth,librdkafka", "kill,full-disk"},
 	{2, "partitions=12,record-bytes=200,clients=2,segment-bytes=4096,brokers=3,split=0,tls=0,login=0,compact=1", "records,compaction,transactions,consumer", "power-all-wipe,isolate"},
 	{3, "partitions=40,record-bytes=100000,clients=1,brokers=4,log-dirs=2,split=0,tls=0,login=0", "records,share,deletions,topics,moves,idle", "failed-disk,power-all-unflushed"},
-	{4, "partitions=8,record-bytes=10,clients=2,brokers=3,log-dirs=1,split=0,memory=1,tls=0,login=0", "streams", "restart-each"},
+	{4, "partitions=8,record-bytes=10,clients=2,brokers=3,log-dirs=1,split=0,memory=1,tls=0,login=0", "streams,times", "restart-each"},
 	{6, "partitions=1,record-bytes=10,clients=1,segment-bytes=4096,brokers=3,log-dirs=1,split=0,memory=1,tls=0,login=0", "tiered", "store-hangs"},
 }
 
@@ -48,7 +48,7 @@ var smallVirtual = []request{
 	{1, few + "brokers=3,split=0,tls=1,login=1", "records,probes,crowd,classic,metadata,once,growth,librdkafka", "kill,full-disk"},
 	{2, few + "brokers=3,split=0,compact=1", "records,compaction,transactions,consumer", "power-all-wipe,isolate,removed-files"},
 	{3, few + "brokers=4,split=0,log-dirs=2", "records,share,deletions,topics,moves,idle", "failed-disk,power-all-unflushed"},
-	{4, few + "brokers=1,split=0", "streams,order,delay", "restart-each,storm"},
+	{4, few + "brokers=1,split=0", "streams,order,delay,times", "restart-each,storm"},
 	{8, few + "brokers=3,split=0", "schedule,blocked", "kill,wrong-clock"},
 	{5, few + "brokers=4,split=0,old-protocol=1", "transactions,librdkafka", "freeze,late-bytes,old-copy"},
 	{6, few + "brokers=2,split=0", "tiered", "store-away,wrong-store,disaster"},

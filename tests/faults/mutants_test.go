@@ -153,6 +153,20 @@ var knownFaults = []knownFault{
 		[]mutant.Edit{{File: "protocol/configs/topic_spec.go",
 			Old: `"flush.messages":      "1",`,
 			New: `"flush.messages": map[bool]string{false: "1", true: "1000000"}[MUTANT],`}}},
+	{"a power cut shortens a time index, and its last entry counts as the segment's newest record",
+		staged{1, plain + "partitions=1,log-dirs=1,tls=0,flush=0", "times", "power-one,restart-each"}, `wrong-search`,
+		[]mutant.Edit{{File: "storage/segment/max_timestamp.go",
+			Old: "	h := &loaded{",
+			New: "	if MUTANT && s.size-from.Position > chunk {\n s.max = last\n return nil, nil\n}\n h := &loaded{"}, {
+			File: "storage/segment/recover.go",
+			Old:  "if r.o.NextBase > 0 && s.SaveIndexes(",
+			New:  "if !MUTANT && r.o.NextBase > 0 && s.SaveIndexes("}, {
+			File: "storage/partlog/flush.go",
+			Old:  "l.indexesCut || s != l.segs.active()",
+			New:  "l.indexesCut || !MUTANT && s != l.segs.active()"}, {
+			File: "storage/partlog/roll.go",
+			Old:  "	if compact || endsAtRecoveryPoint {",
+			New:  "	if compact || !MUTANT && endsAtRecoveryPoint {"}}},
 	{"a late marker ends the next transaction",
 		drawn(func(p *plan) bool {
 			return p.size.on(oldProtocol) && p.has("transactions") && p.redundant() && !p.strikes("disaster") &&

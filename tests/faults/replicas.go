@@ -31,6 +31,9 @@ func (r *run) judgeStreams() error {
 				}
 			})
 		}
+		if err := s.checkSearches(logs); err != nil {
+			return err
+		}
 		if r.tailsLost {
 			if err := s.acceptsRecords(); err != nil {
 				return err

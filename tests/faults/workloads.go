@@ -33,6 +33,7 @@ var workloads = []workload{
 	{"once", 0.4, startExactlyOnce},
 	{"idle", 0.5, startIdle},
 	{"growth", 0.3, startGrowth},
+	{"times", 0.3, startTimes},
 	{"backup", 0.3, startBackup},
 	{schemasWorkload, 0.4, startSchemas},
 	{mirrorWorkload, 0, startMirror}, // alone, because it has its own faults and a second cluster; a long run names it
