@@ -132,23 +132,10 @@ func (l *Log) planFlush(target ids.Offset) (*flushJob, error) {
 	if _, err := l.activeForAppend(l.config.Load()); err != nil {
 		return nil, err
 	}
-	if err := l.indexRecoveredAborts(); err != nil {
+	if err := l.producers.indexRecoveredAborts(); err != nil {
 		return nil, err
 	}
 	return l.newFlushJob()
-}
-
-// indexRecoveredAborts completes the transaction indexes before the recovery point passes the markers that a recovery has found.
-// The next recovery would not check these indexes again. A damaged batch does not stop the flush. Callers hold wmu and mu.
-func (l *Log) indexRecoveredAborts() error {
-	if !l.recoveredMarkers {
-		return nil
-	}
-	if err := l.producers.load(); err != nil && !indexMayBeWrong(err) {
-		return l.failUnlessTemporary("load the producer state", err)
-	}
-	l.recoveredMarkers = false
-	return nil
 }
 
 // newFlushJob returns the job that makes the whole log durable. Callers hold wmu and mu.

@@ -379,12 +379,7 @@ func (o *opening) recover(point ids.Offset) error {
 			Epoch: o.epochBefore(s.Base), Epochs: known,
 			Keep: o.aside.tailKeeper(s.Base), DurableEnd: o.aside.durableEnd, Gapless: !l.Config().Compact,
 			OnBatch: func(h *segment.Header) error {
-				if _, ok := known.ForOffset(h.Last); !ok || h.Next() > point {
-					o.recoveredEpoch(h)
-				}
-				if h.Control() && h.Transactional() && h.Next() > point {
-					l.recoveredMarkers = true
-				}
+				o.recoveredBatch(h, &known, point)
 				return nil
 			},
 		})
@@ -430,6 +425,17 @@ func (o *opening) epochBefore(off ids.Offset) ids.LeaderEpoch {
 		return ids.NoEpoch
 	}
 	return e
+}
+
+// recoveredBatch records what the saved files may lack of a batch. `known` has the epochs before the recovery point.
+func (o *opening) recoveredBatch(h *segment.Header, known *epochs.History, point ids.Offset) {
+	unflushed := h.Next() > point
+	if _, ok := known.ForOffset(h.Last); !ok || unflushed {
+		o.recoveredEpoch(h)
+	}
+	if unflushed && h.Control() && h.Transactional() {
+		o.log.recoveredMarkers = true
+	}
 }
 
 // recoveredEpoch adds a recovered batch's epoch to the history.

@@ -30,6 +30,20 @@ func (lp *logProducers) txnsOf(s *segment.Segment) ([]segment.AbortedTxn, error)
 	return s.Txns()
 }
 
+// indexRecoveredAborts completes the transaction indexes before the recovery point passes the markers that a recovery has found.
+// The next recovery would not check these indexes again. A damaged batch does not stop the flush. Callers hold wmu and mu.
+func (lp *logProducers) indexRecoveredAborts() error {
+	l := lp.log
+	if !l.recoveredMarkers {
+		return nil
+	}
+	if err := lp.load(); err != nil && !indexMayBeWrong(err) {
+		return l.failUnlessTemporary("load the producer state", err)
+	}
+	l.recoveredMarkers = false
+	return nil
+}
+
 // matchTxnIndex compares the entries of a transaction index with the log, because the index file has
 // no checksum. At the last offset of an entry the log must have a marker of the entry's producer. At
 // the first offset it must have a batch of this producer, unless that batch was deleted. checkTxnIndex

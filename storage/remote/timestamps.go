@@ -39,14 +39,17 @@ func (s *Storage) searchPiece(ctx context.Context, p catalog.Piece, ts int64) (f
 		if err != nil && !errors.Is(err, objects.ErrNotFound) { // without the index, the search begins at the first batch
 			return found, false, err
 		}
-		// All records up to the offset of this entry are older than ts.
+		// All records up to the offset of this entry are older than ts, if the entry matches its batch. The broker may have
+		// uploaded entries for batches that a truncation had removed.
 		if e, some := times.ByTime(p.Start, max(ts, 0)-1); some && e.Offset > p.From {
-			matches, err := s.timeEntryMatches(ctx, p.Segment, e)
+			err := s.EachBatch(ctx, catalog.Piece{Segment: p.Segment, From: e.Offset, To: p.Last + 1}, func(v batch.View) (bool, error) {
+				if v.BaseOffset() <= e.Offset && v.MaxTimestamp() == e.Timestamp {
+					p.From = e.Offset
+				}
+				return false, nil
+			})
 			if err != nil {
 				return found, false, err
-			}
-			if matches {
-				p.From = e.Offset
 			}
 		}
 	}
@@ -63,16 +66,6 @@ func (s *Storage) searchPiece(ctx context.Context, p catalog.Piece, ts int64) (f
 		return !ok, err
 	})
 	return found, ok && err == nil, err
-}
-
-// timeEntryMatches reports whether the batch that an entry of the time index points to has the entry's timestamp. The index was
-// uploaded as the broker had it, perhaps with entries for batches that a truncation had removed.
-func (s *Storage) timeEntryMatches(ctx context.Context, seg *catalog.Segment, e segment.TimestampOffset) (matches bool, err error) {
-	err = s.EachBatch(ctx, catalog.Piece{Segment: seg, From: e.Offset, To: seg.Last + 1}, func(v batch.View) (bool, error) {
-		matches = v.BaseOffset() <= e.Offset && v.MaxTimestamp() == e.Timestamp
-		return false, nil
-	})
-	return matches, err
 }
 
 // MaxTimestampOffset returns the first of the records at or after `from` that have the largest timestamp.
