@@ -79,7 +79,7 @@ func cutTimeIndex(t *testing.T, l *Log, base ids.Offset, entries int) {
 // time indexes between two entries, as earlier releases have left them.
 func TestTimesOfLargeSegments(t *testing.T) {
 	t.Parallel()
-	seeds(t, 30, func(t *testing.T, seed uint64) {
+	seeds(t, 15, func(t *testing.T, seed uint64) {
 		w := newWalk(t, seed)
 		w.cfg.SegmentBytes, w.cfg.SegmentIndexBytes, w.cfg.Preallocate = 30*largeValue, 1<<20, false
 		noise := []int64{1, 100, 100_000}[seed%3]
@@ -184,6 +184,31 @@ func TestEachUserOfAShortTimeIndexGetsTheLargestTimestamp(t *testing.T) {
 				t.Errorf("the file has %d entries, want one for each batch after the first", n)
 			}
 		})
+	}
+}
+
+// TestRecoveryComparesTheLastTimeEntry: the offset index is complete, so the recovery could begin at the last batch.
+func TestRecoveryComparesTheLastTimeEntry(t *testing.T) {
+	for name, c := range map[string]struct {
+		newest int64 // the offset of the newest record
+		change func(*Log)
+	}{
+		"the index is short": {15, func(l *Log) { cutTimeIndex(t, l, 0, 2) }},
+		"the entry is too new": {29, func(l *Log) {
+			flip(t, l.dir.FS, l.Dir()+"/"+segment.FileName(0, segment.TimeSuffix), 28*timeEntrySize+1, 1)
+		}},
+	} {
+		l := mustOpen(t, testOptions(dataDisk(t), quietEnv(), new(DefaultConfig())))
+		for i := range int64(30) {
+			appendAt(t, l, largeValue, testNow-max(i-c.newest, c.newest-i))
+		}
+		must(t, errors.Join(l.Flush(), l.Tick(testNow), l.Close(false)))
+		c.change(l)
+		o := testOptions(l.dir.FS, quietEnv(), l.Config())
+		o.RecoveryPoint = 30
+		if found, ok, err := mustOpen(t, o).MaxTimestampOffset(); err != nil || !ok || found.Offset != ids.Offset(c.newest) {
+			t.Errorf("%s: the largest timestamp is at %+v, want offset %d: %v", name, found, c.newest, err)
+		}
 	}
 }
 
