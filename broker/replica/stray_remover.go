@@ -153,7 +153,7 @@ func (c *comparison) run(leader ids.NodeID) error {
 		config := c.m.topicConfig(c.topic.Name).Log
 		c.rules = retired.Comparison{Committed: c.stray.Committed, Compacted: config.Compact}
 		if config.Delete && config.RetentionMs >= 0 {
-			c.rules.ExpiredMs = c.m.opts.Logs.ExpiryTime() - config.RetentionMs
+			c.rules.ExpiredMs = c.m.opts.Logs.ExpiryTime(c.m.opts.Clock()) - config.RetentionMs
 		}
 	}
 	for _, name := range segments {

@@ -201,7 +201,7 @@ func (c *Cleaner) dirtiest(now int64) (best candidate, ok bool) {
 		if err != nil {
 			return
 		}
-		ratio, age := DirtyRatio(sealed, Options{FirstDirty: first, Stable: stable, Now: now, Uncertainty: now - log.ExpiryTime(now)}, cfg)
+		ratio, age := DirtyRatio(sealed, Options{FirstDirty: first, Stable: stable, Now: now, Uncertainty: now - c.Set.ExpiryTime(now)}, cfg)
 		overdue := ratio > 0 && age > cfg.MaxCompactionLagMs
 		if ratio > 0 && (ratio > cfg.MinCleanableRatio || overdue) && (!ok || ratio > best.ratio) {
 			best, ok = candidate{tp: tp, log: log, dir: dir, first: first, ratio: ratio}, true
@@ -227,7 +227,7 @@ func (c *Cleaner) clean(cand candidate, now int64, share *throttle.DutyCycle) er
 	c.mu.Lock()
 	limits := c.Limits
 	c.mu.Unlock()
-	st, err := Clean(cand.log, Options{FirstDirty: cand.first, Stable: stable, Now: now, Uncertainty: now - cand.log.ExpiryTime(now),
+	st, err := Clean(cand.log, Options{FirstDirty: cand.first, Stable: stable, Now: now, Uncertainty: now - c.Set.ExpiryTime(now),
 		KeepDeletions: behind, Stopped: c.Stopped,
 		MaxKeys: limits.MaxKeys, Slots: limits.MaxSlots, Buffer: limits.Buffer, Throttle: c.Throttle, Share: share})
 	if errors.Is(err, segment.ErrCorrupt) && cand.log.TruncationCount() != cuts { // the file has become shorter

@@ -92,8 +92,8 @@ func (s *Set) tickLog(d *Dir, log *partlog.Log, now int64) bool {
 	}, func() bool { return s.o.Env.Clock() > until })
 }
 
-// ExpiryTime returns the time, in ms since 1970, by which records expire.
-func (s *Set) ExpiryTime() int64 { return s.o.Env.ExpiryTime(s.o.Env.Clock()) }
+// ExpiryTime is partlog.Env.ExpiryTime.
+func (s *Set) ExpiryTime(now int64) int64 { return s.o.Env.ExpiryTime(now) }
 
 // SetProducerExpiration alters producer.id.expiration.ms for all logs.
 func (s *Set) SetProducerExpiration(ms int64) { s.o.Env.SetProducerExpiration(ms) }

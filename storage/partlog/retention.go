@@ -258,6 +258,3 @@ func (l *Log) HasDirectory() bool {
 	defer l.mu.Unlock()
 	return l.dir.exists
 }
-
-// ExpiryTime is Env.ExpiryTime of the log's environment.
-func (l *Log) ExpiryTime(now int64) int64 { return l.env.ExpiryTime(now) }
