@@ -16,7 +16,7 @@ func FuzzReplay(f *testing.F) {
 	f.Add([]byte{0, 2, 0, 1, 'g'}, []byte(nil), true)
 	f.Add([]byte{0, 2, 0, 1, 'g'}, []byte("\x00\x03\x00\x08consumer\x00\x00\x00\x01\x00\x05range\xff\xff\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"), false)
 	cfg := DefaultConfig()
-	s0 := New(Options{Config: cfg, Logger: zap.NewNop()})
+	s0 := New(Options{Config: cfg, Clock: runtime.SystemClock{}, Logger: zap.NewNop()})
 	f.Fuzz(func(t *testing.T, key, value []byte, tombstone bool) {
 		if tombstone {
 			value = nil

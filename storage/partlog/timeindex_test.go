@@ -169,9 +169,12 @@ func TestEachUserOfAShortTimeIndexGetsTheLargestTimestamp(t *testing.T) {
 		},
 		"uploaded index": func(l *Log) (int64, error) {
 			files, err := l.OpenSealed(0)
+			if err != nil {
+				return 0, err
+			}
 			defer files.Close()
 			last, _ := segment.TimeIndex(files.TimeIndex).Last(0)
-			return last.Timestamp, err
+			return last.Timestamp, nil
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
