@@ -31,7 +31,7 @@ PROGRAM := '$(CURDIR)/.cache/gregor'
 # ONLY and SKIP are regular expressions that select cases.
 SELECT  = $(if $(ONLY),-run '$(ONLY)') $(if $(SKIP),-skip '$(SKIP)')
 
-.PHONY: help build program run install image deploy-test test test-costly seeds recipes test-all race race-nodes race-faults race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
+.PHONY: help build program run install image deploy-test test stress test-costly seeds recipes test-all race race-nodes race-faults race-packages docs templates record-data check check-api check-templates cross tools browser interop conformance ktls upstream chaos faults virtual sim faults-mutants scale scale-nodes scale-tests lint-python lint-deploy packages bench pgo fuzz soak clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -58,16 +58,31 @@ image: ## the container image localhost/gregor:dev, with podman or Docker; TAG= 
 COSTLY := Test(AProgramInAnotherModule|Version|BrokenDisksAreFound|ARingKeepsItsLeader|Case2And4Blackout|DecisionsOfTheAuthorizer)
 QUICK   = GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -short -skip '^$(COSTLY)$$' -timeout 40m
 # `go test` would compile the packages without tests too, which `make check` does.
-TESTED  = $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...
+TESTED  = $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}'
+# `make test` and `make stress` have the same environment and flags for each kind of package.
+TEST_PLAIN   = GOGC=400 $(QUICK) -p 3 -parallel 8
+TEST_VIRTUAL = GOGC=400 $(QUICK) $(SYNCTESTS)
+TEST_PROCESS = $(QUICK) -p 2 -parallel 6
 
 # The random tests repeat their first cases (-short); `make seeds` runs all, and `make soak` tries new ones. The slowest
 # packages begin first, and more packages and tests run than there are cores, because many wait. `make check` runs vet.
 # tests/process has real timeouts, so it runs last, with few tests at a time.
-test test-costly seeds: export RAPID_SEED ?= 1
+test stress test-costly seeds: export RAPID_SEED ?= 1
 test: program ## the tests that need nothing but Go
-	GOGC=400 $(QUICK) -p 3 -parallel 8 ./tests/sim/... ./tests/twin $$($(TESTED) | grep -vE '/tests/(cluster|faults|process)')
-	GOGC=400 $(QUICK) $(SYNCTESTS) ./tests/cluster ./tests/faults
-	$(QUICK) -p 2 -parallel 6 ./tests/process/...
+	$(TEST_PLAIN) ./tests/sim/... ./tests/twin $$($(TESTED) ./... | grep -vE '/tests/(cluster|faults|process)')
+	$(TEST_VIRTUAL) ./tests/cluster ./tests/faults
+	$(TEST_PROCESS) ./tests/process/...
+
+stress: GOTEST = GO='$(GO)' tests/rig/stress/run '$(or $(COUNT),10)' $$package -vet=off $(if $(ONLY),-run '$(ONLY)')
+stress: program ## repeat PACKAGE (./tests/cluster) COUNT (10) times as in `make test`, half of them beside two busy processes; ONLY= selects tests
+	@packages=$$($(TESTED) $(or $(PACKAGE),./tests/cluster)) && test -n "$$packages" || { echo 'PACKAGE names no package with tests'; exit 1; }; \
+	  status=0; for package in $$packages; do \
+	    case $$package in \
+	      */tests/cluster | */tests/faults) $(TEST_VIRTUAL) ;; \
+	      */tests/process/*) $(TEST_PROCESS) ;; \
+	      *) $(TEST_PLAIN) ;; \
+	    esac || status=1; \
+	  done; exit $$status
 
 test-costly: program ## the few tests that `make test` leaves out for their CPU time
 	GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -p 2 -timeout 40m -run '^$(COSTLY)$$' \
