@@ -136,7 +136,7 @@ func TestRestoreNamesTheRunBeforeAnAccident(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			rig.Run(t, func(t *testing.T) {
-				c := startBackedUp(t, t.TempDir(), withTopicT())
+				c := startBackedUp(t, t.TempDir(), withoutRetentionChecks(withTopicT()))
 				c.write(c.Client, "a b c")
 				c.run("backup --execute", 0, ``)
 				later()

@@ -208,6 +208,12 @@ func withTopicT(configs ...string) rig.Options {
 	return rig.Options{Topics: []rig.Topic{{Name: "t", Partitions: 1, Configs: rig.WithDefaults(nil, configs...)}}}
 }
 
+// withoutRetentionChecks keeps expired records in their logs. The rig's brokers would otherwise delete them at each full second.
+func withoutRetentionChecks(o rig.Options) rig.Options {
+	o.Properties = rig.WithDefaults(o.Properties, "log.retention.check.interval.ms", "3600000")
+	return o
+}
+
 func TestBackupRestoresEverythingInANewCluster(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		o := withTopicT("segment.ms", "86400000")
@@ -381,7 +387,7 @@ func TestBackupRevivesNoDeletedKey(t *testing.T) {
 
 func TestBackupKeepsExpiredRecords(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		c := startBackedUp(t, t.TempDir(), withTopicT("retention.ms", "3600000"))
+		c := startBackedUp(t, t.TempDir(), withoutRetentionChecks(withTopicT("retention.ms", "3600000")))
 		rig.ProduceAt(c.Ctx, t, c.Client, "t", time.Now().Add(-2*time.Hour).UnixMilli(), time.Now().UnixMilli())
 		c.run("backup --execute", 0, ``)
 		c.run("restore t --as u --execute", 0, `gregor config set topic u retention.ms=3600000`)
