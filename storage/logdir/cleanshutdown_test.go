@@ -4,6 +4,8 @@ import (
 	"os"
 	"testing"
 
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -36,6 +38,33 @@ func TestNoCleanShutdownFile(t *testing.T) {
 		faulty.Set()
 		if n.s = n.open("/d"); n.s.CleanShutdown() || len(n.lost) != 0 {
 			t.Errorf("%s: marked clean %v, %d directories failed", name, n.s.CleanShutdown(), len(n.lost))
+		}
+	}
+}
+
+// A power cut has emptied a sealed segment, and the node stops before it has opened the log. Only the cleanup policy tells whether
+// the gap ends the log, so the stop must leave that decision to the next start.
+func TestCleanStopDoesNotAcceptTheGapOfAPowerCut(t *testing.T) {
+	for compact, wantEnd := range map[bool]ids.Offset{false: 0, true: 2} {
+		n := newNode(t, vfs.NewMem(), "/d")
+		l := n.log(tp0, id1)
+		n.must(n.append(l))
+		n.must(l.Roll())
+		n.must(n.append(l))
+		n.s.CloseUnclean()
+		for _, name := range []string{"00000000000000000000.log", partlog.SegmentListFile} {
+			f, err := n.fs.OpenFile("/d/my-topic-0/"+name, os.O_RDWR)
+			n.must(err)
+			n.must(f.Truncate(0))
+			n.must(f.Close())
+		}
+		n.s = n.open("/d")
+		n.must(n.s.Close(1, n.hw))
+
+		n.cfg.Compact = compact
+		n.s = n.open("/d")
+		if end := n.log(tp0, id1).EndOffset(); end != wantEnd || len(n.lost) != 0 {
+			t.Errorf("compacted=%v: the log ends at %d and %d directories have failed, want %d and none", compact, end, len(n.lost), wantEnd)
 		}
 	}
 }

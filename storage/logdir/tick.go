@@ -28,7 +28,8 @@ const (
 // closed log, and for a lack of space or file descriptors.
 func ioFailure(err error) bool {
 	return !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, partlog.ErrClosed) && !errors.Is(err, partlog.ErrDiskFull) &&
-		!errors.Is(err, partlog.ErrMissing) && !errors.Is(err, partlog.ErrTooManyFiles) && !shortage(err)
+		!errors.Is(err, partlog.ErrMissing) && !errors.Is(err, partlog.ErrTooManyFiles) &&
+		!errors.Is(err, partlog.ErrPolicyNeeded) && !shortage(err)
 }
 
 // DiskError reports whether a file system operation failed for another reason than a
@@ -158,7 +159,8 @@ func (s *Set) Close(brokerEpoch int64, hw HighWatermarks) error {
 	return errors.Join(errs...)
 }
 
-// recoverUnopened recovers the partitions that were not opened since an unclean start.
+// recoverUnopened recovers the partitions that were not opened since an unclean start. If that is not possible without
+// the topic's settings, the directory stays unclean, and the next start recovers the partition.
 func (s *Set) recoverUnopened() {
 	s.mu.Lock()
 	var rest []ids.TopicPartition
@@ -175,8 +177,8 @@ func (s *Set) recoverUnopened() {
 	}
 	s.mu.Unlock()
 	cfg := partlog.DefaultConfig()
-	cfg.Compact = true // the cleanup policy is unknown, and a compacted log may have gaps between segments
-	cfg.Tiered = true  // so is this setting, and a tiered log must keep its start and its older epochs
+	cfg.Compact, cfg.PolicyUnknown = true, true // a compacted log may have gaps between batches
+	cfg.Tiered = true                           // this setting is unknown too, and a tiered log must keep its start and its older epochs
 	parallel.For(s.o.Parallel, len(rest), func(i int) {
 		_, _, err := s.OpenPartition(rest[i], ids.TopicID{}, nil, &cfg)
 		if err == nil {
@@ -185,7 +187,8 @@ func (s *Set) recoverUnopened() {
 		if d := s.FoundDir(rest[i]); d != nil {
 			d.dirty.Store(true)
 		}
-		if s.o.Env.Warn != nil && !errors.Is(err, ErrKeptClosed) {
+		postponed := errors.Is(err, ErrKeptClosed) || errors.Is(err, partlog.ErrPolicyNeeded)
+		if s.o.Env.Warn != nil && !postponed {
 			s.o.Env.Warn(rest[i], "cannot recover the log", err)
 		}
 	})

@@ -17,6 +17,10 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
+// ErrPolicyNeeded is returned by Open if Config.PolicyUnknown is set, and the log has a gap after its recovery point. In a compacted
+// log the gap is normal. In any other log a power cut has taken these records, and the log must end before them.
+var ErrPolicyNeeded = errors.New("the log has a gap, and its cleanup policy is unknown")
+
 // Open opens a partition's log. If its directory does not exist, the log is empty and
 // the first append creates it.
 //
@@ -337,12 +341,7 @@ func (o *opening) findEnd(checkpoint ids.Offset) error {
 // recover checks everything after the recovery point.
 func (o *opening) recover(point ids.Offset) error {
 	l := o.log
-	first := 0
-	for i := range l.segs {
-		if l.segs[i].Base <= point {
-			first = i
-		}
-	}
+	first := max(l.segs.floor(point), 0)
 	// Snapshots after the recovery point may not be durable. They are rebuilt from the batches, together
 	// with the transaction indexes. That is not possible across missing records.
 	kept := max(point, l.segs[first].Base)
@@ -364,6 +363,9 @@ func (o *opening) recover(point ids.Offset) error {
 	end := l.segs[first].Base
 	for i := first; i < len(l.segs); i++ {
 		s := l.segs[i]
+		if s.Base > end && l.Config().PolicyUnknown {
+			return ErrPolicyNeeded
+		}
 		continues := s.Base == end || s.Base > end && l.Config().Compact
 		if i > first && !continues {
 			cause := &segment.CorruptError{Path: s.Path(), Reason: "the log ends at offset " + strconv.FormatInt(int64(end), 10)}

@@ -53,10 +53,11 @@ var answered = []string{"broker/replica", "broker/fetchsession", "storage/partlo
 
 // unanswered contains the sentinel errors that no request can cause, and the reason for each.
 var unanswered = map[string]string{
-	"partlog.ErrOutOfOrder": "an append of a follower, not of a client",
-	"partlog.ErrMetadata":   "occurs while a log is opened: the partition is offline then",
-	"partlog.ErrChanged":    "occurs in the cleaner only",
-	"producers.ErrSnapshot": "occurs while a log is opened: the state is rebuilt from the log then",
+	"partlog.ErrOutOfOrder":   "an append of a follower, not of a client",
+	"partlog.ErrMetadata":     "occurs while a log is opened: the partition is offline then",
+	"partlog.ErrChanged":      "occurs in the cleaner only",
+	"partlog.ErrPolicyNeeded": "occurs while a clean stop recovers a log: the next start recovers it then",
+	"producers.ErrSnapshot":   "occurs while a log is opened: the state is rebuilt from the log then",
 }
 
 func TestEverySentinelHasAKafkaCode(t *testing.T) {
