@@ -40,6 +40,16 @@ func (x DeletedLogs) status(key ids.TopicIDPartition) retired.Status {
 	return s
 }
 
+// mayBeCompacted reports whether a topic that waits or has returned is compacted, or is unknown.
+func (x DeletedLogs) mayBeCompacted(id ids.TopicID) bool {
+	img := x.m.Image()
+	if t := img.Deleted(id); t != nil {
+		return x.m.defaults.Load().config(t.Settings()).Log.Compact
+	}
+	t := img.Topics.ByID(id)
+	return t == nil || x.m.topicConfig(t.Name).Log.Compact
+}
+
 // needs is false for a replica that has left this broker since the topic's return, also if it is coming back.
 func (x DeletedLogs) needs(reg *image.Partition) bool {
 	return reg.Has(x.m.opts.Node) && !isBeingAdded(reg, x.m.opts.Node)

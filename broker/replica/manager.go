@@ -136,6 +136,7 @@ func New(o Options) *Manager {
 	m.Deleted = DeletedLogs{m}
 	m.Impairments = newImpairments(m)
 	o.Logs.Retired.Waiting.SetStatusSource(m.Deleted.status)
+	o.Logs.Retired.Waiting.SetPolicySource(m.Deleted.mayBeCompacted)
 	if o.Tasks == nil {
 		m.opts.Tasks = goroutines{}
 	}

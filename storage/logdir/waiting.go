@@ -18,10 +18,11 @@ type Waiting struct {
 	s      *Set
 	status func(ids.TopicIDPartition) retired.Status
 
-	changed atomic.Bool // Review has work
-	current atomic.Bool // Review was called, so the metadata is not that of an earlier time
-	mu      sync.Mutex  // no other lock is acquired while it is held
-	logs    map[ids.TopicIDPartition]*waitingLog
+	changed   atomic.Bool            // Review has work
+	compacted func(ids.TopicID) bool // may be nil
+	current   atomic.Bool            // Review was called, so the metadata is not that of an earlier time
+	mu        sync.Mutex             // no other lock is acquired while it is held
+	logs      map[ids.TopicIDPartition]*waitingLog
 }
 
 // waitingLog is one such replica.
@@ -43,6 +44,9 @@ type waitingLog struct {
 
 // SetStatusSource registers the source of the metadata. It must be called before the first removal, and must not block.
 func (w *Waiting) SetStatusSource(f func(ids.TopicIDPartition) retired.Status) { w.status = f }
+
+// SetPolicySource registers the function that says whether a topic may be compacted. The rules of SetStatusSource apply.
+func (w *Waiting) SetPolicySource(compacted func(ids.TopicID) bool) { w.compacted = compacted }
 
 // MetadataChanged makes the next Review ask for the status of all replicas.
 func (w *Waiting) MetadataChanged() { w.changed.Store(true) }
