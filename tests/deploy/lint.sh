@@ -33,7 +33,7 @@ scripts=()
 while read -r file; do
   [[ -f $file && ! -L $file ]] || continue
   if [[ $file == *.sh ]] || head -n 1 "$file" | grep -qaE '^#!.*[/ ](ba|da)?sh\b|^# shellcheck shell='; then scripts+=("$file"); fi
-done < <(git ls-files --cached --others --exclude-standard deploy tests/deploy tests/browser .ci cmd/toolexec)
+done < <(git ls-files --cached --others --exclude-standard deploy tests/deploy tests/browser .ci cmd/toolexec tests/rig/stress)
 shellcheck --external-sources --source-path=SCRIPTDIR "${scripts[@]}"
 
 step helm
