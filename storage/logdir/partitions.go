@@ -35,7 +35,7 @@ func (s *Set) Unopened() []ids.TopicPartition {
 // dir is the directory that the metadata names, or nil. If an interrupted move has left the partition
 // in two directories, dir is used. A new partition is created in the directory that SetPreferredDir
 // has set. Without a preferred directory it is created in dir, and if dir is nil, in the directory
-// with the most room.
+// with the most room. c is nil if the settings of the topic are unknown.
 func (s *Set) OpenPartition(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *partlog.Config) (*partlog.Log, *Dir, error) {
 	if log, in, ok := s.Partition(tp); ok {
 		return log, in, nil

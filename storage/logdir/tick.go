@@ -176,11 +176,8 @@ func (s *Set) recoverUnopened() {
 		}
 	}
 	s.mu.Unlock()
-	cfg := partlog.DefaultConfig()
-	cfg.Compact, cfg.PolicyUnknown = true, true // a compacted log may have gaps between batches
-	cfg.Tiered = true                           // this setting is unknown too, and a tiered log must keep its start and its older epochs
 	parallel.For(s.o.Parallel, len(rest), func(i int) {
-		_, _, err := s.OpenPartition(rest[i], ids.TopicID{}, nil, &cfg)
+		_, _, err := s.OpenPartition(rest[i], ids.TopicID{}, nil, nil)
 		if err == nil {
 			return
 		}
@@ -194,7 +191,7 @@ func (s *Set) recoverUnopened() {
 	})
 	parallel.For(s.o.Parallel, len(copies), func(i int) {
 		dir := s.FutureDir(copies[i])
-		if _, _, err := s.OpenFuture(copies[i], ids.TopicID{}, dir, &cfg); err != nil {
+		if _, _, err := s.OpenFuture(copies[i], ids.TopicID{}, dir, nil); err != nil {
 			dir.dirty.Store(true)
 		}
 	})

@@ -60,7 +60,7 @@ func (w *Waiting) examine(l *waitingLog, change func(*partlog.Log) error) error 
 	tp, _, _ := retired.ParseName(l.path[len(l.dir.Path)+1:])
 	cfg := partlog.DefaultConfig()
 	cfg.Compact = w.compacted == nil || w.compacted(l.key.Topic) // in any other log, a gap shows that a power cut has taken records
-	cfg.Tiered = true                                            // as in recoverUnopened
+	cfg.Tiered = true                                            // a tiered log must keep its start and its older epochs
 	log, err := l.dir.openLog(partlog.Options{FS: l.dir.fs, Dir: l.path, TP: tp, TopicID: l.key.Topic, Config: &cfg, Env: w.s.o.Env,
 		LogStartOffset: l.start, RecoveryPoint: l.flushed, HighWatermark: l.watermark})
 	if err == nil && !log.HasDirectory() { // somebody has removed the folder

@@ -67,8 +67,8 @@ type Options struct {
 	TP      ids.TopicPartition
 	TopicID ids.TopicID // zero if unknown; written to partition.metadata with the first file
 	OnDisk  ids.TopicID // the id in partition.metadata if the caller has read it, else zero
-	Config  *Config
-	Env     *Env // shared by all logs of a process
+	Config  *Config     // nil if the topic's settings are unknown, see ErrPolicyNeeded
+	Env     *Env        // shared by all logs of a process
 
 	LogStartOffset ids.Offset // from the checkpoint; 0 if the checkpoint has no entry for this log
 	// SnapshotEnd is the end of the newest snapshot of the metadata log. Segments before this offset are

@@ -24,8 +24,6 @@ type Config struct {
 	MaxCompactionLagMs int64 // max.compaction.lag.ms
 	MinCleanableRatio  float64
 	Delete, Compact    bool // cleanup.policy; both may be false
-	// PolicyUnknown says that Compact is only assumed. A recovery that depends on the policy then fails with ErrPolicyNeeded.
-	PolicyUnknown bool
 	// Tiered is remote.storage.enable. The local retention then applies to the segments, and the caller applies
 	// the other one by raising the log start.
 	Tiered               bool

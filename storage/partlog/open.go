@@ -17,7 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
-// ErrPolicyNeeded is returned by Open if Config.PolicyUnknown is set, and the log has a gap after its recovery point. In a compacted
+// ErrPolicyNeeded is returned by Open if Options.Config is nil, and the log has a gap after its recovery point. In a compacted
 // log the gap is normal. In any other log a power cut has taken these records, and the log must end before them.
 var ErrPolicyNeeded = errors.New("the log has a gap, and its cleanup policy is unknown")
 
@@ -32,6 +32,12 @@ var ErrPolicyNeeded = errors.New("the log has a gap, and its cleanup policy is u
 // Damaged batches before the recovery point are reported and not served. They stay in the log,
 // with all batches after them. Sealed segments whose files were removed or shortened become holes.
 func Open(o Options) (*Log, error) {
+	policyUnknown := o.Config == nil
+	if policyUnknown {
+		// These settings remove the least: a compacted log may have gaps, and a tiered log keeps its start and its older epochs.
+		o.Config = new(DefaultConfig())
+		o.Config.Compact, o.Config.Tiered = true, true
+	}
 	l := &Log{tp: o.TP, topicID: o.TopicID, env: o.Env, space: o.Space, epochs: &epochs.History{}}
 	l.hooks = hooks{saveRecoveryPoint: o.SaveRecoveryPoint, beforeTruncate: o.BeforeTruncate, onFailure: o.OnFailure}
 	l.dir.Dir = segment.Dir{FS: o.FS, Path: o.Dir}
@@ -47,7 +53,8 @@ func Open(o Options) (*Log, error) {
 	}
 	if err == nil {
 		l.dir.exists = true
-		op := opening{Options: &o, log: l, aside: &strayDir{l: l, newPath: o.SetAside, durableEnd: o.RecoveryPoint}}
+		op := opening{Options: &o, log: l, policyUnknown: policyUnknown,
+			aside: &strayDir{l: l, newPath: o.SetAside, durableEnd: o.RecoveryPoint}}
 		err = op.load(names)
 		op.aside.report()
 	}
@@ -62,8 +69,9 @@ func Open(o Options) (*Log, error) {
 // opening loads and recovers the files of a log, during Open. Nobody else has the log yet, so it takes no lock.
 type opening struct {
 	*Options
-	log   *Log
-	aside *strayDir
+	log           *Log
+	aside         *strayDir
+	policyUnknown bool // Config.Compact is only assumed
 }
 
 func (o *opening) load(names []vfs.Entry) error {
@@ -363,7 +371,7 @@ func (o *opening) recover(point ids.Offset) error {
 	end := l.segs[first].Base
 	for i := first; i < len(l.segs); i++ {
 		s := l.segs[i]
-		if s.Base > end && l.Config().PolicyUnknown {
+		if s.Base > end && o.policyUnknown {
 			return ErrPolicyNeeded
 		}
 		continues := s.Base == end || s.Base > end && l.Config().Compact
