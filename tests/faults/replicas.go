@@ -196,6 +196,10 @@ func (r replicaReader) fetch(ctx context.Context, req *kmsg.FetchRequest) error 
 				o.IsolationLevel = kgo.ReadCommitted()
 			}
 			got, next := kgo.ProcessFetchPartition(o, &p, kgo.DefaultDecompressor(), nil)
+			if errors.Is(got.Err, kerr.OffsetOutOfRange) && r.lacksUndeletedStart(p.Partition) {
+				err = fmt.Errorf("unrequested-deletion: partition %d starts at %d, and this replica lacks that offset", p.Partition, o.Offset)
+				continue
+			}
 			if got.Err != nil {
 				err = fmt.Errorf("partition %d at offset %d: %w", p.Partition, o.Offset, got.Err)
 				continue
@@ -208,4 +212,15 @@ func (r replicaReader) fetch(ctx context.Context, req *kmsg.FetchRequest) error 
 		}
 	}
 	return err
+}
+
+// lacksUndeletedStart reports, after OFFSET_OUT_OF_RANGE, whether the fetch was for the leader's log start, and no deletion in the
+// history covers that offset.
+func (r replicaReader) lacksUndeletedStart(partition int32) (lacks bool) {
+	start := r.logs[partition].Start
+	r.edit(partition, func(h *history.Partition) {
+		requested := slices.ContainsFunc(h.Deletions, func(d history.Deletion) bool { return d.Before > start })
+		lacks = r.next[partition] == start && !requested
+	})
+	return lacks
 }
