@@ -79,6 +79,9 @@ func (r *Rig) CreateTopic(name string, configs map[string]string, replicas ...[]
 	resp, err := req.RequestWith(r.Ctx, r.Client)
 	r.Must(err)
 	r.Must(refusal(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage))
+	// A broker may learn of the topic after the answer, and would refuse a commit for it. A virtual clock moves only when all
+	// goroutines wait, so by then the metadata has reached each broker that no fault holds back.
+	time.Sleep(time.Nanosecond)
 	return resp.Topics[0].TopicID
 }
 
