@@ -274,7 +274,7 @@ func (c defectCluster) describeAll(out *strings.Builder, peer string, before map
 		}
 		slices.Sort(p.ISR)
 		fmt.Fprintf(out, "%-12s  %s: leader %d, ISR %v, serves %s", d.name, verdict, p.Leader, p.ISR, served)
-		for _, text := range append(findings[d.name], c.logLines(d.name)...) {
+		for _, text := range append(findings[d.name], c.logLines(d.name, whole)...) {
 			out.WriteString(", " + text)
 		}
 		out.WriteString("\n")
@@ -357,9 +357,11 @@ var decisionLines = [][2]string{
 	{"continues after its segments in remote storage", "continued after the store"},
 }
 
-func (c defectCluster) logLines(topic string) (names []string) {
+func (c defectCluster) logLines(topic string, repaired bool) (names []string) {
 	for _, line := range decisionLines {
-		if c.kind == "tiered" && line[1] == "filled a hole" { // the store or the other replica may come first
+		// The store may cover a hole before or after the other replica has answered.
+		isAnswer := line[1] == "filled a hole" || repaired && line[1] == "no copy for a hole"
+		if c.kind == "tiered" && isAnswer {
 			continue
 		}
 		for _, entry := range c.Logs.FilterMessageSnippet(line[0]).All() {
