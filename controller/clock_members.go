@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/gregorbroker/gregor/controller/clustertime"
@@ -13,8 +14,11 @@ type clockMembers struct {
 	clock  *clustertime.Clock
 	voters func() []ids.NodeID
 
-	mu     sync.Mutex // guards offset, and orders the calls of the clock
+	mu     sync.Mutex // guards the fields below, and orders the calls of the clock
 	offset ids.Offset // of the latest image that was used
+	// The clock has the members of these values. Most images change neither.
+	lastCluster *image.Cluster
+	lastVoters  []ids.NodeID
 }
 
 // publish is an image.Publisher. It ignores the delta, because the voters change without one.
@@ -30,6 +34,10 @@ func (m *clockMembers) update(img *image.Image) {
 		return
 	}
 	m.offset = img.Provenance.Last.Offset
+	if img.Cluster == m.lastCluster && slices.Equal(voters, m.lastVoters) {
+		return
+	}
+	m.lastCluster, m.lastVoters = img.Cluster, voters
 	members := clustertime.Members{}
 	img.Cluster.EachBroker(func(b *image.Broker) bool {
 		members[b.ID] = !b.Fenced
