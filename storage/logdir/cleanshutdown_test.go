@@ -42,8 +42,8 @@ func TestNoCleanShutdownFile(t *testing.T) {
 	}
 }
 
-// A power cut has emptied a sealed segment, and the node stops before it has opened the log. Only the cleanup policy tells whether
-// the gap ends the log, so the stop must leave that decision to the next start.
+// A power cut has emptied a sealed segment, and the node stops before it has opened the log. The gap is normal in a compacted log,
+// and ends any other log. The stop does not know the cleanup policy, so the next start must decide.
 func TestCleanStopDoesNotAcceptTheGapOfAPowerCut(t *testing.T) {
 	for compact, wantEnd := range map[bool]ids.Offset{false: 0, true: 2} {
 		n := newNode(t, vfs.NewMem(), "/d")

@@ -16,7 +16,7 @@ import (
 )
 
 // A power cut has emptied a sealed segment and has kept the next one. No client uses the partition before the next clean stop.
-// The log must end before the lost records, because consumers would skip a gap without a notice, or wait at it for ever.
+// The log must end before the lost records, because consumers would skip the gap silently, or wait at the gap indefinitely.
 func TestUnusedLogEndsAtTheGapOfAPowerCut(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := rig.Start(t, rig.Options{Nodes: 1, LogDirs: 1}, kgo.ProducerBatchCompression(kgo.NoCompression()))
