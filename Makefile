@@ -122,11 +122,11 @@ race-packages:
 	$(RACE) -run '^Test(Metrics|LagInSeconds|Throughput|SumsByTopic|AgeOfTheSnapshot|FreedMemoryIsNotRead)' ./tests/cluster
 
 docs: ## write docs/reference/{configuration,metrics,commands}.md, and add what is new to the lists in tests/process/promises/testdata
-	$(GO) test -vet=off -p 1 ./protocol/configs ./broker/registry/rest ./cmd/gregor ./cmd/gregor/scripts ./tests/process/promises -run '^TestPromised' -rewrite
+	$(GO) test -vet=off -p 1 ./protocol/configs ./broker/registry/rest ./cmd/gregor ./tools/scripts ./tests/process/promises -run '^TestPromised' -rewrite
 
 templates: ## format the console's *.templ files, and write their *_templ.go files
-	$(GO) run $(TEMPL) fmt -log-level warn cmd/gregor/console
-	$(GO) run $(TEMPL) generate -log-level warn -include-version=false -path cmd/gregor/console
+	$(GO) run $(TEMPL) fmt -log-level warn tools/console
+	$(GO) run $(TEMPL) generate -log-level warn -include-version=false -path tools/console
 
 record-data: ## at a release: add data folders of this source tree to tests/process/promises, as NAME=v1.2
 	@test -n '$(NAME)' || { echo 'name the release: make record-data NAME=v1.2'; exit 1; }
@@ -135,7 +135,7 @@ record-data: ## at a release: add data folders of this source tree to tests/proc
 check: export GOGC = 400
 check: export GOMEMLIMIT = 4GiB
 check: check-api check-templates ## formatting, vet, staticcheck, the Go API, the console's templates, and functions that nothing calls
-	@files="$$(gofmt -l *.go gregortest testdata internal cmd protocol storage controller groupcoord sharegroup broker tests)"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
+	@files="$$(gofmt -l *.go gregortest testdata internal cmd tools protocol storage controller groupcoord sharegroup broker tests)"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
 	$(GO) vet ./...
 	$(GO) run $(STATICCHECK) ./...
 	$(GO) run $(STATICCHECK) -tags synctests ./internal/bubble
@@ -149,7 +149,7 @@ check-api: ## the root package and gregortest have exactly the API of testdata/p
 	  test -z "$$changes" || { echo "$$changes"; echo 'the Go API may only grow: undo incompatible changes, and add compatible ones to testdata/promised'; exit 1; }
 
 check-templates: ## the console's *_templ.go files are those of its *.templ files
-	@sums() { find cmd/gregor/console -name '*templ*' -type f | sort | xargs cksum; }; before="$$(sums)"; \
+	@sums() { find tools/console -name '*templ*' -type f | sort | xargs cksum; }; before="$$(sums)"; \
 	  $(MAKE) -s templates || exit 1; \
 	  test "$$before" = "$$(sums)" || { echo 'make templates has changed files: commit them'; exit 1; }
 

@@ -7,13 +7,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 func TestEachClientCommandHasPermissions(t *testing.T) {
 	refused := errors.Join(kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed)
 	for _, cmd := range newRootCommand().Commands() {
-		if isClient(cmd) && !strings.Contains(client.WithCures(t.Context(), cmd.Name(), refused), "the user needs") {
+		if isClient(cmd) && !strings.Contains(cli.WithCures(t.Context(), cmd.Name(), refused), "the user needs") {
 			t.Errorf("add gregor %s to client/permissions.go", cmd.Name())
 		}
 	}

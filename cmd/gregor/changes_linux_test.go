@@ -22,12 +22,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/mirror"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/cli/mirror"
 )
 
 // Each command is also run in earnest, which shows that the test would see its change.
@@ -163,7 +163,7 @@ func (s changeSite) run(line, answer string) (output, changed string, err error)
 		root.RemoveCommand(ordinary)
 		root.AddCommand(mirror.CommandWith(map[string]dial.Connection{"other": recordChanges(s.other, &changing)}))
 	}
-	err = root.ExecuteContext(client.WithConnection(ctx, recordChanges(s.Rig, &changing)))
+	err = root.ExecuteContext(cli.WithConnection(ctx, recordChanges(s.Rig, &changing)))
 	if s.files() != before {
 		fmt.Fprint(&changing, "files")
 	}

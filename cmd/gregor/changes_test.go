@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
+	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/cli/command"
 )
 
 // withoutChanges has the commands that only read, and those that run a server.

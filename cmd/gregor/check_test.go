@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/offline"
 	"github.com/gregorbroker/gregor/storage/check"
 	"github.com/gregorbroker/gregor/storage/vfs"
+	"github.com/gregorbroker/gregor/tools/cli/offline"
 )
 
 // kafkas unpacks a data directory of Apache Kafka; see storage/check.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // someArguments are tried until a command accepts one of them.

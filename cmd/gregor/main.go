@@ -26,12 +26,12 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/cmd/gregor/human"
-	"github.com/gregorbroker/gregor/cmd/gregor/offline"
-	"github.com/gregorbroker/gregor/cmd/gregor/scripts"
 	_ "github.com/gregorbroker/gregor/storage/objects/cloud" // adds the stores of the clouds
+	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/cli/offline"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/scripts"
 )
 
 // releaseVersion is the version that `make VERSION=…` sets (-X main.releaseVersion=…). It has no initial
@@ -63,7 +63,7 @@ func run(args []string) int {
 	cmd, ctx := newRootCommand(), context.Background()
 	cmd.SetArgs(args)
 	command.AddCobraCommands(cmd)
-	client.CompleteFlags(cmd)
+	cli.CompleteFlags(cmd)
 	found, _, err := cmd.Find(args)
 	connects := err == nil && isClient(found)
 	if connects {
@@ -72,7 +72,7 @@ func run(args []string) int {
 		defer stop()
 	}
 	if err = cmd.ExecuteContext(ctx); err != nil && connects {
-		command.PrintError(os.Stderr, errors.New(client.WithCures(ctx, strings.TrimPrefix(found.CommandPath(), "gregor "), err)))
+		command.PrintError(os.Stderr, errors.New(cli.WithCures(ctx, strings.TrimPrefix(found.CommandPath(), "gregor "), err)))
 	} else if err != nil {
 		command.PrintError(os.Stderr, err)
 	}

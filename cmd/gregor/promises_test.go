@@ -77,7 +77,7 @@ func TestPromisedReferenceOfCommands(t *testing.T) {
 	page := "# Commands\n`gregor help COMMAND` prints the same as this page. `source <(gregor completion bash)` completes commands, profiles and the names of topics.\n\n" +
 		index + "\n" + recorded.Links(append([]string{"Client flags"}, titles...)...) + "\n\n## Client flags\nThe commands that connect to a cluster have these flags.\n" +
 		flagTable(r.common, func(*pflag.Flag) bool { return true }) + body
-	recorded.Page(t, "commands.md", "the help texts in cmd/gregor", page)
+	recorded.Page(t, "commands.md", "the help texts in tools/cli", page)
 }
 
 // commandReference writes the sections of commands. They leave out the flags that all clients have.

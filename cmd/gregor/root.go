@@ -5,31 +5,31 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/bench"
-	clustercommand "github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/consume"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/group"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/logdir"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/mirror"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/quota"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/txn"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/user"
-	"github.com/gregorbroker/gregor/cmd/gregor/command"
-	"github.com/gregorbroker/gregor/cmd/gregor/console"
-	"github.com/gregorbroker/gregor/cmd/gregor/help"
-	"github.com/gregorbroker/gregor/cmd/gregor/offline"
-	"github.com/gregorbroker/gregor/cmd/gregor/server"
+	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/cli/acl"
+	"github.com/gregorbroker/gregor/tools/cli/backup"
+	"github.com/gregorbroker/gregor/tools/cli/bench"
+	clustercommand "github.com/gregorbroker/gregor/tools/cli/cluster"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/cli/config"
+	"github.com/gregorbroker/gregor/tools/cli/consume"
+	"github.com/gregorbroker/gregor/tools/cli/doctor"
+	"github.com/gregorbroker/gregor/tools/cli/group"
+	"github.com/gregorbroker/gregor/tools/cli/help"
+	"github.com/gregorbroker/gregor/tools/cli/logdir"
+	"github.com/gregorbroker/gregor/tools/cli/mirror"
+	"github.com/gregorbroker/gregor/tools/cli/offline"
+	"github.com/gregorbroker/gregor/tools/cli/produce"
+	"github.com/gregorbroker/gregor/tools/cli/quorum"
+	"github.com/gregorbroker/gregor/tools/cli/quota"
+	"github.com/gregorbroker/gregor/tools/cli/restore"
+	"github.com/gregorbroker/gregor/tools/cli/schema"
+	"github.com/gregorbroker/gregor/tools/cli/server"
+	"github.com/gregorbroker/gregor/tools/cli/share"
+	"github.com/gregorbroker/gregor/tools/cli/topic"
+	"github.com/gregorbroker/gregor/tools/cli/txn"
+	"github.com/gregorbroker/gregor/tools/cli/user"
+	"github.com/gregorbroker/gregor/tools/console"
 )
 
 // clientCommands is the title of the commands that are clients of a cluster.
@@ -90,6 +90,6 @@ to 9094, and their metrics are on the next three ports.`,
 	root.AddCommand(help.Topics()...)
 	command.MarkUsageErrors(root)
 	command.ReadNumbersAsShown(root)
-	client.RepeatNamingFlags(root)
+	cli.RepeatNamingFlags(root)
 	return root
 }

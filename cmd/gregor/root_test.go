@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/human"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // The help of every command has an example.

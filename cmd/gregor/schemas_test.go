@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/serde"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 const orderSchema = `{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}`
@@ -38,7 +38,7 @@ func (s commandRunner) run(input, line string, wanted ...string) string {
 	root.SetOut(&out)
 	root.SetErr(&out)
 	if s.connection != nil {
-		ctx = client.WithConnection(ctx, *s.connection)
+		ctx = cli.WithConnection(ctx, *s.connection)
 	}
 	err := root.ExecuteContext(ctx)
 	if err != nil {

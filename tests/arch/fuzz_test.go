@@ -9,7 +9,7 @@ import (
 // TestFilesAndBatchesAreFuzzed checks that every package that reads files has a fuzz
 // target, and that there are at least twelve such targets.
 func TestFilesAndBatchesAreFuzzed(t *testing.T) {
-	packages := []string{"protocol/batch", "storage/segment", "storage/partlog", "storage/epochs", "storage/producers", "storage/logdir", "storage/compact", "storage/check", "storage/remote", "cmd/gregor/dump"}
+	packages := []string{"protocol/batch", "storage/segment", "storage/partlog", "storage/epochs", "storage/producers", "storage/logdir", "storage/compact", "storage/check", "storage/remote", "tools/cli/dump"}
 	count := map[string]int{}
 	total := 0
 	for _, s := range load(t) {

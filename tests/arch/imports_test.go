@@ -40,10 +40,14 @@ var allowed = []struct {
 	{"internal", nil, "internal has only leaves"},
 	{"gregortest", []string{"broker/node"}, "gregortest has only the signatures of a cluster"},
 	{".", []string{"gregortest", "broker", "controller", "storage", "protocol"}, "the root package starts nodes"},
-	{"cmd/gregor/human", []string{}, "it only formats and parses texts"},
-	{"cmd/gregor/admin", []string{"cmd/gregor/admin", "cmd/gregor/human", "controller", "storage", "protocol"}, "operations do not know their faces"},
-	{"cmd/gregor/console", []string{"cmd/gregor/console", "cmd/gregor/admin", "cmd/gregor/client", "cmd/gregor/command", "cmd/gregor/human", "controller/audit", "controller/balance", "protocol"}, "the console is a client, because a call of the server would bypass the authorizer"},
-	{"cmd", []string{".", "cmd", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "cmd connects the packages"},
+	{"tools/human", []string{}, "it only formats and parses texts"},
+	{"tools/admin/doctor", []string{"tools/admin", "tools/transfer/mirror", "tools/human", "controller", "storage", "protocol"}, "checks do not know their faces"},
+	{"tools/admin", []string{"tools/admin", "tools/human", "controller", "storage", "protocol"}, "operations do not know their faces"},
+	{"tools/console", []string{"tools/console", "tools/admin", "tools/transfer/mirror", "tools/cli", "tools/human", "controller/audit", "controller/balance", "protocol"}, "the console is a client, because a call of the server would bypass the authorizer"},
+	{"tools/transfer/archive", []string{"storage", "protocol/ids", "protocol/invariant", "protocol/batch"}, "the format of a backup handles batches and offsets, not requests"},
+	{"tools/transfer", []string{"tools/transfer", "tools/admin", "tools/human", "controller", "storage", "protocol"}, "engines do not know their commands"},
+	{"tools", []string{".", "tools", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "the tools are above the server"},
+	{"cmd", []string{"tools", "protocol/login", "storage/objects/cloud"}, "cmd only assembles the program"},
 	{"tests", []string{""}, "tests may import anything"},
 }
 
@@ -97,7 +101,7 @@ func mayImport(may []string, dep string) bool {
 
 // The operations on a cluster and their faces reach it only through Kafka's protocol, like any client.
 func TestClientsDoNotImportTheServer(t *testing.T) {
-	clients := []string{"cmd/gregor/admin", "cmd/gregor/client", "cmd/gregor/scripts", "cmd/gregor/console"}
+	notClients := []string{"tools/cli/server", "tools/cli/offline", "tools/cli/dump"}
 	server := []string{"broker", "controller/decide", "sharegroup", "groupcoord"}
 	isIn := func(folders []string, pkg string) bool {
 		return slices.ContainsFunc(folders, func(folder string) bool { return under(pkg, folder) })
@@ -108,7 +112,8 @@ func TestClientsDoNotImportTheServer(t *testing.T) {
 		if s.test {
 			continue
 		}
-		if isIn(clients, s.pkg) && chains[s.pkg] == "" {
+		isClient := under(s.pkg, "tools") && !isIn(notClients, s.pkg)
+		if isClient && chains[s.pkg] == "" {
 			chains[s.pkg], queue = s.pkg, append(queue, s.pkg)
 		}
 		for _, imp := range s.file.Imports {
@@ -126,7 +131,7 @@ func TestClientsDoNotImportTheServer(t *testing.T) {
 			}
 			if chains[dep] = chains[queue[0]] + " → " + dep; isIn(server, dep) {
 				t.Errorf("%s: a client must not import the server. Move what both need to protocol. "+
-					"A command that needs the server's packages belongs in cmd/gregor/offline, dump or server", chains[dep])
+					"A command that needs the server's packages belongs in tools/cli/offline, dump or server", chains[dep])
 			} else {
 				queue = append(queue, dep)
 			}
@@ -137,7 +142,8 @@ func TestClientsDoNotImportTheServer(t *testing.T) {
 // Three faces call each operation, and each has flags and output of its own.
 func TestOperationsHaveNoFlagsAndDoNotPrint(t *testing.T) {
 	for _, s := range load(t) {
-		if s.test || !under(s.pkg, "cmd/gregor/admin") {
+		isOperation := under(s.pkg, "tools/admin") || under(s.pkg, "tools/transfer")
+		if s.test || !isOperation {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {

@@ -7,17 +7,17 @@ import (
 	"testing"
 )
 
-// processWide has the names that belong to the whole process, with the files below cmd's level that may use each.
+// processWide has the names that belong to the whole process, with the files outside of tools that may use each.
 var processWide = map[string][]string{
 	"os.Exit": nil, "signal.Notify": nil, "signal.NotifyContext": nil, "signal.Ignore": nil, "debug.SetMemoryLimit": nil,
 	"os.Stdout": nil, "os.Stderr": {"gregortest/cluster.go"}, "os.Setenv": nil, "os.Getenv": nil, "os.Environ": nil, "os.Chdir": nil, "http.DefaultClient": nil,
 	"os.LookupEnv": {"protocol/configs/environment.go", "broker/node/config/node.go", "protocol/configs/properties/providers.go", "tests/rig/testseed/testseed.go"},
 }
 
-// A program may run many nodes, beside its own work. So only package main decides about the process.
+// A program may run many nodes, beside its own work. So only the program and its tools decide about the process.
 func TestNodesLeaveTheProcessAlone(t *testing.T) {
 	for _, s := range load(t) {
-		if s.test || s.file.Name.Name == "main" || s.pkg == "." || under(s.pkg, "cmd") || under(s.pkg, "tests") {
+		if s.test || s.file.Name.Name == "main" || s.pkg == "." || under(s.pkg, "tools") || under(s.pkg, "tests") {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {
@@ -36,13 +36,14 @@ func TestNodesLeaveTheProcessAlone(t *testing.T) {
 	}
 }
 
-// Programs and the race detector reach only the wiring that is outside of cmd/gregor.
+// Programs and the race detector reach only the wiring that is outside of cmd and tools.
 func TestProgramHasNoPartOfTheServer(t *testing.T) {
 	parts := []string{"broker", "broker/api", "broker/replica", "broker/coord", "broker/lifecycle", "broker/forward", "controller", "controller/active", "sharegroup"}
 	for _, s := range load(t) {
 		for _, imp := range s.file.Imports {
 			dep := strings.TrimPrefix(strings.Trim(imp.Path.Value, `"`), module+"/")
-			if under(s.pkg, "cmd/gregor") && !s.test && slices.Contains(parts, dep) {
+			isProgram := under(s.pkg, "cmd") || under(s.pkg, "tools")
+			if isProgram && !s.test && slices.Contains(parts, dep) {
 				t.Errorf("%s imports %s: broker/node connects the parts of the server", s.path, dep)
 			}
 		}

@@ -24,8 +24,8 @@ var starters = map[string][]string{
 var mayStartNodes = []string{
 	"tests/rig",
 	"tests/process/promises/stored_test.go", // opens the folders of earlier releases
-	"cmd/gregor/console",                    // its tests use the inside of the package
-	"cmd/gregor/admin/doctor",               // likewise
+	"tools/console",                         // its tests use the inside of the package
+	"tools/admin/doctor",                    // likewise
 	"tests/faults",                          // a seed draws the network and the disks
 	"tests/cluster/tiered_sample_test.go",   // starts from a complete server.properties
 }

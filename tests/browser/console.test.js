@@ -1,4 +1,4 @@
-// Drives Chromium through the main jobs of the console. The Go tests in cmd/gregor/console cover the details.
+// Drives Chromium through the main jobs of the console. The Go tests in tools/console cover the details.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";

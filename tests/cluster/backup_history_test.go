@@ -18,9 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/broker/node/cluster"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin"
 )
 
 // stored returns the content of all objects, by name.

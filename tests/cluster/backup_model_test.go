@@ -20,11 +20,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/internal/sleep"
-	saved "github.com/gregorbroker/gregor/storage/backup"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
+	"github.com/gregorbroker/gregor/tools/admin"
+	saved "github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 const (

@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/schema"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/schema"
 )
 
 // hostedRegistry is a registry whose topic no other cluster shows. Its address leads to a proxy.

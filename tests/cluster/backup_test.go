@@ -23,26 +23,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/quota"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/consume"
-	quotacommand "github.com/gregorbroker/gregor/cmd/gregor/client/quota"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
-	sharecommand "github.com/gregorbroker/gregor/cmd/gregor/client/share"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/protocol/sasl"
-	saved "github.com/gregorbroker/gregor/storage/backup"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/quota"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/cli/acl"
+	"github.com/gregorbroker/gregor/tools/cli/backup"
+	"github.com/gregorbroker/gregor/tools/cli/config"
+	"github.com/gregorbroker/gregor/tools/cli/consume"
+	quotacommand "github.com/gregorbroker/gregor/tools/cli/quota"
+	"github.com/gregorbroker/gregor/tools/cli/restore"
+	sharecommand "github.com/gregorbroker/gregor/tools/cli/share"
+	"github.com/gregorbroker/gregor/tools/cli/topic"
+	saved "github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 // backedUp is a cluster with the folder of a backup.
@@ -113,7 +113,7 @@ func (c *backedUp) try(ctx context.Context, line string) (string, error) {
 	root.SetArgs(append(args, place[args[0]]...))
 	root.SetOut(&out)
 	root.SetErr(&out)
-	err := root.ExecuteContext(client.WithConnection(ctx, dial.Connection{Brokers: c.Addrs()[c.first:][:1], Dialer: c.dialer(), Registry: c.registry}))
+	err := root.ExecuteContext(cli.WithConnection(ctx, dial.Connection{Brokers: c.Addrs()[c.first:][:1], Dialer: c.dialer(), Registry: c.registry}))
 	return fmt.Sprint(out.String(), err), err
 }
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/mirror"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/cli/doctor"
+	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 )
 
 // awaitDoctor waits until doctor has an exit code, and an expression matches its output.

@@ -18,16 +18,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/config"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/serde/subjects"
-	saved "github.com/gregorbroker/gregor/storage/backup"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/cli/produce"
+	saved "github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 const closingKey = "gregor.mirror.source"

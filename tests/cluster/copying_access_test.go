@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/copying"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/transfer"
 )
 
 // accessSites are two clusters whose users, quotas and ACLs are copied.
@@ -40,10 +40,10 @@ func startAccessSites(t *testing.T, source, destination rig.Options) *accessSite
 }
 
 // want compares the changes and the tasks with an expression each.
-func (s *accessSites) want(o copying.AccessOptions, wantChanges, wantToDo string) {
+func (s *accessSites) want(o transfer.AccessOptions, wantChanges, wantToDo string) {
 	s.source.T.Helper()
 	time.Sleep(time.Second) // all brokers learn of earlier changes
-	changes, toDo, err := copying.CopyAccess(s.source.Ctx, s.from, s.to, o)
+	changes, toDo, err := transfer.CopyAccess(s.source.Ctx, s.from, s.to, o)
 	s.source.Must(err)
 	for want, lines := range map[string][]string{"^" + wantChanges + "$": changes, "(?s)" + wantToDo: toDo} {
 		if got := strings.Join(lines, "\n"); !regexp.MustCompile(want).MatchString(got) {
@@ -80,7 +80,7 @@ func (c *backedUp) addACL(b *kadm.ACLBuilder, pattern kadm.ACLPattern, operation
 func allowed(user string) *kadm.ACLBuilder { return kadm.NewACLs().Allow("User:" + user).AllowHosts() }
 func denied(user string) *kadm.ACLBuilder  { return kadm.NewACLs().Deny("User:" + user).DenyHosts() }
 
-var adding, removing = copying.AccessOptions{Execute: true}, copying.AccessOptions{Execute: true, Remove: true}
+var adding, removing = transfer.AccessOptions{Execute: true}, transfer.AccessOptions{Execute: true, Remove: true}
 
 func TestCopyAccessAddsAndRemovesOnRequest(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestCopyAccessAddsAndRemovesOnRequest(t *testing.T) {
 		s.source.addACL(denied("*").Topics("*"), kadm.ACLPatternLiteral, kadm.OpWrite)
 		const first = `add the user app\nadd the user old\nset the quota producer_byte_rate of user "app" to 1000\n` +
 			`add the ACL ALLOW User:app DESCRIBE on TOPIC t\nadd the ACL ALLOW User:old DESCRIBE on TOPIC t`
-		s.want(copying.AccessOptions{}, first, `DENY User:\* WRITE on TOPIC \* is not copied`)
+		s.want(transfer.AccessOptions{}, first, `DENY User:\* WRITE on TOPIC \* is not copied`)
 		s.want(adding, first, ``)
 		s.want(adding, ``, `stops the source's producers`)
 
@@ -121,7 +121,7 @@ func TestCopyAccessCopiesEveryDenyForASuperUser(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		s := startAccessSites(t, securedWith(), securedWith())
 		s.source.addACL(denied("*").Topics("*"), kadm.ACLPatternLiteral, kadm.OpDelete)
-		s.want(copying.AccessOptions{Execute: true, Login: "admin"}, `add the ACL DENY User:\* DELETE on TOPIC \*`, `^$`)
+		s.want(transfer.AccessOptions{Execute: true, Login: "admin"}, `add the ACL DENY User:\* DELETE on TOPIC \*`, `^$`)
 	})
 }
 
@@ -165,7 +165,7 @@ func TestCopyGroupSettingsFollowsTheSource(t *testing.T) {
 		s.destination.ConfigureGroup("q", "share.auto.offset.reset", "earliest")
 		s.destination.ConfigureGroup("local", "share.auto.offset.reset", "earliest")
 		for i, want := range []int{1, 1, 0} {
-			if changed, err := copying.CopyGroupSettings(s.source.Ctx, s.from, s.to, i > 0); changed != want || err != nil {
+			if changed, err := transfer.CopyGroupSettings(s.source.Ctx, s.from, s.to, i > 0); changed != want || err != nil {
 				t.Fatalf("call %d: %d, %v", i, changed, err)
 			}
 			time.Sleep(time.Second)

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
-	clustercommand "github.com/gregorbroker/gregor/cmd/gregor/client/cluster"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
-	"github.com/gregorbroker/gregor/cmd/gregor/human"
 	"github.com/gregorbroker/gregor/tests/rig"
+	clustercommand "github.com/gregorbroker/gregor/tools/cli/cluster"
+	"github.com/gregorbroker/gregor/tools/cli/doctor"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // expectOutput runs gregor doctor, or a command of gregor cluster. The pattern must match its output, followed by its error or <nil>.

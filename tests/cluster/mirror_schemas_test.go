@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
 )
 
 // startHostedSites returns a source whose schemas are in a registry elsewhere.

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/mirror"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 )
 
 func TestMirrorSwitchWaitsForAGroupThatHasNotCommitted(t *testing.T) {

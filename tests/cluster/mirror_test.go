@@ -16,12 +16,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/broker/node/faultnet"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/mirror"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	mirrorcommand "github.com/gregorbroker/gregor/cmd/gregor/client/mirror"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/cli"
+	mirrorcommand "github.com/gregorbroker/gregor/tools/cli/mirror"
+	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 )
 
 // site is one of two clusters. Its commands know the other one as "other".
@@ -47,7 +47,7 @@ func (s *site) tryMirror(ctx context.Context, out *rig.Output, line string) erro
 	root.SetArgs(strings.Fields("mirror " + line))
 	root.SetOut(out)
 	root.SetErr(out)
-	return root.ExecuteContext(client.WithConnection(ctx, s.connection()))
+	return root.ExecuteContext(cli.WithConnection(ctx, s.connection()))
 }
 
 func (s *site) checkMirror(line string, code int, want string) error {

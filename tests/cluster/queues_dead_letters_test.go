@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
+	"github.com/gregorbroker/gregor/tools/cli/doctor"
 )
 
 // startCopies starts a share group that copies its dead letters to the topic dlq.g. This topic does not exist yet.

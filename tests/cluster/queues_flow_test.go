@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/node/faultnet"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli/share"
 )
 
 // flowWorker has a session with each broker of a cluster in which the i-th broker leads the i-th partition.

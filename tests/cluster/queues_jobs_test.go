@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli/share"
 )
 
 // share runs gregor share. Its output, with single blanks and "error: " before an error, must have the texts.

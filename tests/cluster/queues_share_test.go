@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/share"
-	sharecommand "github.com/gregorbroker/gregor/cmd/gregor/client/share"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	sharecommand "github.com/gregorbroker/gregor/tools/cli/share"
 )
 
 // joinShareGroup joins the share group g, waits until it has a partition of the topic t, and

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli/doctor"
+	"github.com/gregorbroker/gregor/tools/cli/topic"
 )
 
 const onceSetting = "gregor.share.transactions.enable"

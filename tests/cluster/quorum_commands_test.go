@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/quorum"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	quorumcommand "github.com/gregorbroker/gregor/cmd/gregor/client/quorum"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/quorum"
+	"github.com/gregorbroker/gregor/tools/cli"
+	quorumcommand "github.com/gregorbroker/gregor/tools/cli/quorum"
 )
 
 // voterCluster has the broker 1 and the controllers 2 to 4.
@@ -39,7 +39,7 @@ func (c *voterCluster) run(line string) string {
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
 	to := dial.Connection{Brokers: []string{c.address}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: c.Dial}}
-	if err := cmd.ExecuteContext(client.WithConnection(c.Ctx, to)); err != nil {
+	if err := cmd.ExecuteContext(cli.WithConnection(c.Ctx, to)); err != nil {
 		return out.String() + "error: " + err.Error()
 	}
 	return out.String()

@@ -20,12 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/consume"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/doctor"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -33,6 +27,12 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/cli/consume"
+	"github.com/gregorbroker/gregor/tools/cli/doctor"
+	"github.com/gregorbroker/gregor/tools/cli/produce"
+	"github.com/gregorbroker/gregor/tools/cli/schema"
 )
 
 // outsider returns the dialer of a user who reaches the brokers' ports, but no other.
@@ -64,7 +64,7 @@ func (c registries) runAs(user string, cmd *cobra.Command, line, input, want str
 	cmd.SetIn(strings.NewReader(input))
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
-	err := cmd.ExecuteContext(client.WithConnection(c.Ctx, dial.Connection{Brokers: c.Addrs(), Dialer: c.outsider(user)}))
+	err := cmd.ExecuteContext(cli.WithConnection(c.Ctx, dial.Connection{Brokers: c.Addrs(), Dialer: c.outsider(user)}))
 	got := out.String()
 	if err != nil {
 		got += "error: " + err.Error()

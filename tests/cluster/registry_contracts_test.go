@@ -9,13 +9,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/consume"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/serde"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli/consume"
+	"github.com/gregorbroker/gregor/tools/cli/produce"
+	"github.com/gregorbroker/gregor/tools/cli/schema"
 )
 
 // startWithStored starts a node whose topic _schemas has a record for each line, as another registry or release has left it.

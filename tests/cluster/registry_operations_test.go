@@ -11,13 +11,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli/produce"
+	"github.com/gregorbroker/gregor/tools/cli/schema"
 )
 
 const lostSchemas = "was deleted or has lost schemas"

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/consume"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli/consume"
 )
 
 var validatesPayloads = map[string]string{"confluent.value.schema.validation": "true", "gregor.schema.payload.validation": "true", "retention.ms": "-1"}

@@ -6,10 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/consume"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/produce"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/schema"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli/consume"
+	"github.com/gregorbroker/gregor/tools/cli/produce"
+	"github.com/gregorbroker/gregor/tools/cli/schema"
 )
 
 const shopOrder = `{"type":"record","name":"Order","namespace":"shop","fields":[{"name":"id","type":"long"}]}`

@@ -25,11 +25,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/node/faultnet"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/config"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli/config"
 )
 
 // registries is a cluster whose brokers serve the schema registry.

@@ -18,11 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client/acl"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/node"
+	"github.com/gregorbroker/gregor/tools/cli/acl"
 )
 
 const groupsClaim = "gregor.acl.groups.claim"

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/node/faultnet"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/doctor"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/doctor"
 )
 
 const failureTimeout = "gregor.failure.timeout.ms"

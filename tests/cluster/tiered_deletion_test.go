@@ -5,13 +5,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
 )
 
 func (c *tieredCluster) deleteTopic(name string) {

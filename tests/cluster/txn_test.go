@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/txn"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
+	"github.com/gregorbroker/gregor/tools/admin/txn"
 )
 
 // begin starts a transaction and writes values to a topic.

@@ -15,14 +15,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	topiccommand "github.com/gregorbroker/gregor/cmd/gregor/client/topic"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/cli"
+	topiccommand "github.com/gregorbroker/gregor/tools/cli/topic"
 )
 
 // topicCommand runs gregor topic against broker 1, and checks that its output and error match a pattern.
@@ -34,7 +34,7 @@ func topicCommand(r *rig.Rig, line string, succeeds bool, pattern string) string
 	cmd.SetArgs(strings.Fields(line))
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
-	err := cmd.ExecuteContext(client.WithConnection(r.Ctx, dial.Connection{Brokers: []string{r.Addr(1)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: r.Dial}}))
+	err := cmd.ExecuteContext(cli.WithConnection(r.Ctx, dial.Connection{Brokers: []string{r.Addr(1)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: r.Dial}}))
 	text := fmt.Sprintln(out.String(), err)
 	if (err == nil) != succeeds || !regexp.MustCompile(pattern).MatchString(text) {
 		r.T.Fatalf("gregor topic %s: want success=%v and %q:\n%s", line, succeeds, pattern, text)

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/doctor"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 	"github.com/gregorbroker/gregor/tests/rig/load"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/doctor"
 )
 
 // dialer connects commands as a super user.

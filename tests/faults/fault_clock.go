@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/doctor"
+	"github.com/gregorbroker/gregor/tools/admin/doctor"
 )
 
 // wrongClock sets the system clock of one node ahead or back, by more than any retention in most cases. In half of the cases the

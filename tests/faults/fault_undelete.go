@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/topic"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig/load"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
 )
 
 // undeletion has a topic that is deleted under load, and a witness topic to which its transactions write too.

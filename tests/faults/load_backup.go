@@ -14,12 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/backup"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
-	saved "github.com/gregorbroker/gregor/storage/backup"
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/cli/backup"
+	"github.com/gregorbroker/gregor/tools/cli/restore"
+	saved "github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 const (
@@ -88,7 +88,7 @@ func (b *backups) command(ctx context.Context, cmd *cobra.Command, args ...strin
 	cmd.SetArgs(append(args, "--execute"))
 	cmd.SetOut(io.Discard)
 	cmd.SetErr(&notices)
-	err := cmd.ExecuteContext(client.WithConnection(ctx, dial.Connection{Brokers: b.r.addresses(), Dialer: b.r.dialer()}))
+	err := cmd.ExecuteContext(cli.WithConnection(ctx, dial.Connection{Brokers: b.r.addresses(), Dialer: b.r.dialer()}))
 	b.r.logs.note(fmt.Sprintf("gregor %s: %v: %q", cmd.Name(), err, notices.String()))
 	return err
 }

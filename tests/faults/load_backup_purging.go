@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	saved "github.com/gregorbroker/gregor/storage/backup"
 	"github.com/gregorbroker/gregor/tests/history"
+	saved "github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
 const jobsTopic, resultsTopic = "backup-jobs", "backup-results"

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/mirror"
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 )
 
 // savedTopic is the name under which a backup is restored.

@@ -15,11 +15,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
-	mirrorcommand "github.com/gregorbroker/gregor/cmd/gregor/client/mirror"
-	"github.com/gregorbroker/gregor/cmd/gregor/client/restore"
 	"github.com/gregorbroker/gregor/tests/rig/load"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/cli"
+	mirrorcommand "github.com/gregorbroker/gregor/tools/cli/mirror"
+	"github.com/gregorbroker/gregor/tools/cli/restore"
 )
 
 // mirrorCommand is a command in the process of the test. It is killed or frozen through its connections.
@@ -62,7 +62,7 @@ func (s *sites) launch(site *run, line string, lastRequest int) *mirrorCommand {
 	s.commands.Go(func() {
 		defer close(m.ended)
 		defer cancel()
-		m.err = root.ExecuteContext(client.WithConnection(ctx, m.destination.to(site)))
+		m.err = root.ExecuteContext(cli.WithConnection(ctx, m.destination.to(site)))
 		fmt.Fprintf(m, "has ended with the error %v", m.err)
 	})
 	return m

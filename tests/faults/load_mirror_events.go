@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/mirror"
+	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 )
 
 // A mirrorEvent begins with a healthy pair and a running application. It repairs the clusters, and may leave mirrors frozen.

@@ -10,7 +10,7 @@ import (
 )
 
 // goldenFolder lets Apache Kafka write every kind of file into a small folder, and
-// packs it for the tests of storage/check and cmd/gregor/dump.
+// packs it for the tests of storage/check and tools/cli/dump.
 func (s *suite) goldenFolder() error {
 	t := &c{suite: s, name: "golden"}
 	m := t.mix(48<<10, 1<<20)

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/scripts"
 	"github.com/gregorbroker/gregor/tests/rig/apache"
+	"github.com/gregorbroker/gregor/tools/scripts"
 )
 
 // scripts compares the output of Kafka's scripts. Each call runs with Kafka's own script against gregor

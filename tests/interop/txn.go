@@ -18,9 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tests/rig/node"
+	"github.com/gregorbroker/gregor/tools/admin"
 )
 
 // transactions tests the usual applications of transactions: producers of several clients, a pipeline

@@ -16,11 +16,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/dial"
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // Main is the TestMain of a package that starts nodes or runs the program.
@@ -56,7 +56,7 @@ func commandOver(t testing.TB, cmd *cobra.Command, broker string, args []string,
 	cmd.SetArgs(append([]string{}, args...)) // with nil, cobra would read the arguments of the test
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
-	err := cmd.ExecuteContext(client.WithConnection(Context(t), dial.Connection{Brokers: []string{broker}, Dialer: &conn.Dialer{Timeout: timeLimit, Connect: connect}}))
+	err := cmd.ExecuteContext(cli.WithConnection(Context(t), dial.Connection{Brokers: []string{broker}, Dialer: &conn.Dialer{Timeout: timeLimit, Connect: connect}}))
 	return out.String(), err
 }
 

@@ -18,11 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/acl"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/node"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/acl"
 )
 
 // loginFlag returns the flag with which a command logs in. The password is the name with "-secret".

@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/logdir"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
+	"github.com/gregorbroker/gregor/tools/admin/logdir"
 )
 
 // fillPartitions writes n records to each of the first partitions of a topic. Record i is n-i hours old.

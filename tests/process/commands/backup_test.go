@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/tiered"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
@@ -21,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
+	"github.com/gregorbroker/gregor/tools/admin/tiered"
 )
 
 func TestBackupOfATieredTopicAndOtherServers(t *testing.T) {

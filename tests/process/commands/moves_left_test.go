@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
+	"github.com/gregorbroker/gregor/tools/admin/moves"
 )
 
 // startProxiedMover is start through the proxy. Nobody reads the command's standard output.

@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/admin"
-	"github.com/gregorbroker/gregor/cmd/gregor/admin/moves"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/moves"
 )
 
 // moveTest is a cluster whose replicas a test moves.

@@ -99,7 +99,7 @@ var metricName = regexp.MustCompile(`\b(?:gregor|kafka)_[a-z0-9_]+`)
 // TestMetricsExist compares the guide with the list of metrics, which is generated from the code.
 func TestMetricsExist(t *testing.T) {
 	known := metricName.FindAllString(readPage(t, "docs/reference/metrics.md").prose, -1)
-	known = append(known, metricName.FindAllString(readPage(t, "cmd/gregor/client/mirror/metrics.go").prose, -1)...) // no node has these
+	known = append(known, metricName.FindAllString(readPage(t, "tools/cli/mirror/metrics.go").prose, -1)...) // no node has these
 	found := 0
 	for _, file := range guidePages(t) {
 		for _, name := range metricName.FindAllString(readPage(t, file).prose, -1) {

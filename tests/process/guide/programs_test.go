@@ -18,14 +18,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/cmd/gregor/client"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/streamsmember"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // connection returns the first broker of the profile, and an option that logs in as the commands do.
 func (s *site) connection() (broker string, login kgo.Opt) {
-	o := client.Options{Config: s.profile()}
+	o := cli.Options{Config: s.profile()}
 	d, err := o.Dialer()
 	s.must(err)
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return d.Dial(ctx, address) }

@@ -7,5 +7,5 @@
 // only grow: `make docs` adds new entries and removes none. The same extraction writes
 // docs/reference/configuration.md, metrics.md and commands.md. This package extracts what needs a running
 // cluster. Commands, scripts and properties are extracted by promises_test.go in cmd/gregor,
-// cmd/gregor/scripts and protocol/configs, where their tables are.
+// tools/scripts and protocol/configs, where their tables are.
 package promises

@@ -1,9 +1,0 @@
-//go:build !linux
-
-package backup
-
-import (
-	"github.com/gregorbroker/gregor/storage/vfs"
-)
-
-func bypassCache(f vfs.File) vfs.File { return f }

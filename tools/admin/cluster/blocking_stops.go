@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gregorbroker/gregor/controller/balance"
+	"github.com/gregorbroker/gregor/storage/logdir"
+	"github.com/gregorbroker/gregor/tools/admin/moves"
+	"github.com/gregorbroker/gregor/tools/admin/quorum"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// blockingStops returns a warning for each reason why the stop of one node would block writes, although all are in sync.
+func blockingStops(ctx context.Context, s *moves.Session, state *moves.State, q *quorum.State) (warnings []string, err error) {
+	keys := moves.SortedKeys(state.Partitions)
+	least, configsErr := moves.ReadMinInSync(ctx, s, moves.TopicsOf(keys))
+	full, disksErr := readFullDisks(ctx, s, state.Live, keys)
+	for _, err := range []error{configsErr, disksErr} {
+		if moves.IsPermanent(err) {
+			warnings = append(warnings, fmt.Sprintf("it is not known whether a stop would block writes: %v", err))
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	single := blocked{cause: "only one replica, and will be unavailable while its broker is down", cure: "add replicas with 'gregor topic set-replicas'"}
+	tight := blocked{cause: "no more replicas than min.insync.replicas", cure: "add replicas with 'gregor topic set-replicas', or lower that setting"}
+	noSpace := blocked{cause: "replicas on full disks", cure: "make space, or run 'gregor cluster balance'"}
+	for _, k := range keys {
+		p := state.Partitions[k]
+		needed := min(least[k.Topic], len(p.Replicas)) // the leader's own rule
+		switch writable := moves.Without(p.InSync, full[k]); {
+		case len(p.InSync) == 1:
+			single.add(k, p.InSync)
+		case len(p.InSync) <= needed:
+			tight.add(k, p.InSync)
+		case len(writable) < needed:
+			noSpace.add(k, p.InSync)
+		case len(writable) == needed:
+			noSpace.add(k, writable)
+		}
+	}
+	for _, b := range []blocked{single, tight, noSpace} {
+		if b.count > 0 {
+			warnings = append(warnings, fmt.Sprintf("%s %s: a stop of broker %s blocks writes, such as to %v; %s", human.Count(b.count, "partition has", "partitions have"),
+				b.cause, human.Join(slices.Sorted(maps.Keys(b.brokers)), " or "), b.first, b.cure))
+		}
+	}
+	return append(warnings, quorumStops(state, q)...), nil
+}
+
+// blocked counts the partitions that need certain brokers for the same cause.
+type blocked struct {
+	cause, cure string
+	count       int
+	first       moves.Key
+	brokers     map[int32]bool
+}
+
+func (b *blocked) add(k moves.Key, brokers []int32) {
+	if b.count++; b.count == 1 {
+		b.first, b.brokers = k, map[int32]bool{}
+	}
+	for _, id := range brokers {
+		b.brokers[id] = true
+	}
+}
+
+// readFullDisks returns the brokers that have a partition on a full disk. Such a replica is in sync until the next record.
+func readFullDisks(ctx context.Context, s *moves.Session, brokers []int32, keys []moves.Key) (map[moves.Key][]int32, error) {
+	isFull := func(d balance.Dir) bool { return d.Capacity > 0 && d.Free <= logdir.Reserve(d.Capacity) }
+	disks, err := s.ReadDisks(ctx, brokers, keys[:min(1, len(keys))]) // a broker opens the logs that it describes
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(disks, func(_ int32, d balance.LogDirs) bool { return !slices.ContainsFunc(d.Dirs, isFull) })
+	disks, err = s.ReadDisks(ctx, slices.Sorted(maps.Keys(disks)), nil)
+	full := map[moves.Key][]int32{}
+	for id, d := range disks {
+		for k, log := range d.Logs {
+			if slices.ContainsFunc(d.Dirs, func(dir balance.Dir) bool { return dir.Path == log.Dir && isFull(dir) }) {
+				full[moves.Key(k)] = append(full[moves.Key(k)], id)
+			}
+		}
+	}
+	return full, err
+}
+
+// quorumStops warns of a quorum that needs all its voters. With only one node, there is nobody left to need it.
+func quorumStops(state *moves.State, q *quorum.State) []string {
+	var voters []int32
+	for _, r := range q.Replicas {
+		if r.Role != "observer" {
+			voters = append(voters, r.Node)
+		}
+	}
+	if slices.Sort(voters); len(voters) > 2 || len(voters) == 1 && slices.Equal(voters, state.Live) {
+		return nil
+	}
+	return []string{fmt.Sprintf("a stop of controller %s leaves the quorum without a majority, which blocks writes that need a new leader or producer id; use three controllers",
+		human.Join(voters, " or "))}
+}

@@ -1,0 +1,270 @@
+package dial
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/tools/admin"
+)
+
+const (
+	// checkClientID is the client id of the first connection. Its length, 10, is a line feed on the wire, so an HTTP
+	// server refuses the request at once instead of waiting for the end of a line.
+	checkClientID = "gregor-try"
+	// nextAddressDelay is the time after which the next bootstrap address is tried, while earlier ones have not answered.
+	nextAddressDelay = 250 * time.Millisecond
+	// slowNoticeDelay is the time without an answer after which the user is told that the command still waits.
+	slowNoticeDelay = 1500 * time.Millisecond
+	// recheckDelay is the time after a failed connection at which the address is checked. By then the client has
+	// usually asked another broker, or the command has ended with the error.
+	recheckDelay = 700 * time.Millisecond
+)
+
+// connector opens the connections of a client, and explains why they fail. kgo often tries again without a word,
+// so the connector also reports lasting failures.
+type connector struct {
+	dialer    conn.Dialer
+	bootstrap []string
+	o         Options // without a Notice, it checks no address again
+
+	// checkQuorum sets these two, before any client exists.
+	seeds  []string // replace the bootstrap addresses, unless they are nil
+	outage *outage  // nil unless the quorum was missing
+
+	checking addressSet // for which a recheck is pending
+	told     addressSet // about which a notice was given
+}
+
+// addressSet is safe for concurrent use. A sync.Map would be compiled again in the package of each command.
+type addressSet struct {
+	mu  sync.Mutex
+	has map[string]bool
+}
+
+// add returns false if the set has the address already.
+func (s *addressSet) add(address string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.has == nil {
+		s.has = map[string]bool{}
+	}
+	isNew := !s.has[address]
+	s.has[address] = true
+	return isNew
+}
+
+func (s *addressSet) remove(address string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.has, address)
+}
+
+// dialError says why a connection has failed, with the cure.
+type dialError struct {
+	text  string
+	cause error // kgo decides by the cause whether it tries again
+}
+
+func (e dialError) Error() string { return e.text }
+func (e dialError) Unwrap() error { return e.cause }
+
+func newConnector(d *conn.Dialer, bootstrap []string, o Options) *connector {
+	c := &connector{dialer: *d, bootstrap: bootstrap, o: o}
+	c.dialer.Connect = func(ctx context.Context, address string) (net.Conn, error) {
+		defer c.noticeIfSlow(address).Stop()
+		return conn.TCP(ctx, address)
+	}
+	return c
+}
+
+func (c *connector) noticeIfSlow(address string) *time.Timer {
+	return time.AfterFunc(slowNoticeDelay, func() {
+		c.notice(address, c.describe(address, "there is no answer yet", "Check the address, and look for a firewall between here and the broker"))
+	})
+}
+
+// notice reports one line per address.
+func (c *connector) notice(address, text string) {
+	if c.told.add(address) {
+		c.o.Notice("still trying: %s", text)
+	}
+}
+
+func (c *connector) describe(address, problem, cure string) string {
+	if slices.Contains(c.bootstrap, address) {
+		return fmt.Sprintf("%s: %s. %s", address, problem, cure)
+	}
+	return fmt.Sprintf("a broker advertises %s: %s. %s. If the address is wrong, set advertised.listeners of the broker", address, problem, cure)
+}
+
+// dial is the dialer of kgo.
+func (c *connector) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	if err := c.outage.refuse(address); err != nil {
+		return nil, err
+	}
+	nc, err := c.dialer.Dial(ctx, address)
+	if err == nil && c.outage.lasts() {
+		nc = outageConn{nc, c.outage}
+	}
+	if err == nil || ctx.Err() != nil {
+		return nc, err
+	}
+	if c.o.Notice != nil {
+		c.recheck(address)
+	}
+	problem, cure := Explain(ctx, &c.dialer, address, err)
+	return nil, dialError{c.describe(address, problem, cure), err}
+}
+
+// OnBrokerE2E implements kgo.HookBrokerE2E. A port that expects TLS or a login accepts a connection and then closes it.
+func (c *connector) OnBrokerE2E(broker kgo.BrokerMetadata, _ int16, e2e kgo.BrokerE2E) {
+	if err := e2e.Err(); errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		c.recheck(net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port))))
+	}
+}
+
+// recheck gives a notice if the address still fails after recheckDelay.
+func (c *connector) recheck(address string) {
+	if !c.checking.add(address) {
+		return
+	}
+	time.AfterFunc(recheckDelay, func() {
+		g, err := c.greet(context.Background(), address)
+		if err != nil {
+			problem, cure := Explain(context.Background(), &c.dialer, address, err)
+			c.notice(address, c.describe(address, problem, cure))
+			return // the entry stays, because one notice is enough
+		}
+		g.nc.Close()
+		c.checking.remove(address)
+	})
+}
+
+// check returns as soon as one bootstrap address serves this client. Otherwise its error has one line with the
+// causes and their cures.
+func (c *connector) check(ctx context.Context) (*greeting, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		index    int
+		greeting *greeting
+		text     string // "" means success
+	}
+	results, texts := make(chan result), make([]string, len(c.bootstrap))
+	for started, ended := 0, 0; ended < len(c.bootstrap); {
+		var next <-chan time.Time
+		if i := started; i < len(c.bootstrap) {
+			started, next = i+1, time.After(nextAddressDelay)
+			go func() {
+				g, text := c.checkAddress(ctx, c.bootstrap[i])
+				select {
+				case results <- result{i, g, text}:
+				case <-ctx.Done():
+					if g != nil {
+						g.nc.Close()
+					}
+				}
+			}()
+		}
+		select {
+		case r := <-results:
+			if r.text == "" {
+				return r.greeting, nil
+			}
+			texts[r.index], ended = r.text, ended+1
+		case <-next:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if len(slices.Compact(slices.Clone(texts))) == 1 {
+		return nil, fmt.Errorf("%s: %s", strings.Join(c.bootstrap, ","), texts[0])
+	}
+	for i, address := range c.bootstrap {
+		texts[i] = address + ": " + texts[i]
+	}
+	return nil, errors.New(strings.Join(texts, "; "))
+}
+
+// checkAddress greets an address. If it does not serve this client, checkAddress returns why, with the cure.
+func (c *connector) checkAddress(ctx context.Context, address string) (*greeting, string) {
+	if c.o.NoticesSlowGreeting {
+		defer c.noticeIfSlow(address).Stop()
+	}
+	g, err := c.greet(ctx, address)
+	if err == nil {
+		return g, ""
+	}
+	problem, cure := Explain(ctx, &c.dialer, address, err)
+	return nil, problem + ". " + cure
+}
+
+// greeting is an open connection to an address that serves this client.
+type greeting struct {
+	address  string
+	nc       net.Conn
+	exchange *conn.Exchange
+	forwards bool // it is a broker of a KRaft cluster
+	brokers  []kmsg.MetadataResponseBroker
+}
+
+// greet connects to an address. The caller must close the connection of the result.
+func (c *connector) greet(ctx context.Context, address string) (*greeting, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.dialer.Timeout)
+	defer cancel()
+	nc, err := c.dialer.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	g := &greeting{address: address, nc: nc, exchange: conn.NewExchange(nc, checkClientID)}
+	if err := g.ask(ctx, c.o.Controllers); err != nil {
+		nc.Close()
+		return nil, err
+	}
+	return g, nil
+}
+
+// ask sends ApiVersions, which needs no login, and then a small request that needs one.
+func (g *greeting) ask(ctx context.Context, mayBeController bool) error {
+	resp, err := g.exchange.Do(ctx, kmsg.NewPtrApiVersionsRequest())
+	if err != nil {
+		return fmt.Errorf("%w%w", ErrAccepted, err)
+	}
+	versions := resp.(*kmsg.ApiVersionsResponse)
+	var second kmsg.Request = admin.MetadataRequest([]string{})
+	if isController(versions) {
+		if !mayBeController {
+			return errControllerPort
+		}
+		second = &kmsg.DescribeClusterRequest{EndpointType: 2}
+	}
+	for _, k := range versions.ApiKeys {
+		if k.ApiKey != second.Key() {
+			continue
+		}
+		second.SetVersion(min(k.MaxVersion, second.MaxVersion()))
+		if resp, err = g.exchange.Do(ctx, second); err != nil {
+			return fmt.Errorf("%w%w", ErrAccepted, err)
+		}
+	}
+	if m, ok := resp.(*kmsg.MetadataResponse); ok {
+		g.forwards, g.brokers = admin.Serves(versions, kmsg.DescribeQuorum), m.Brokers
+	}
+	return nil
+}

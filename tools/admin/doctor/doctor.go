@@ -1,0 +1,117 @@
+// Package doctor finds the reasons why clients cannot use a cluster, and
+// problems that will soon affect them.
+//
+//	visit      → connects to an address and asks for metadata, as a client does
+//	examine    → visits the bootstrap addresses, then the addresses that the brokers advertise, and runs the checks
+//	the others → one file for each group of checks
+package doctor
+
+import (
+	"errors"
+	"fmt"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// State is a kind of problem. docs/reference/doctor.md has a row for each.
+type State string
+
+// The states that doctor finds. Scripts use their names.
+const (
+	NoConnection          State = "no-connection"
+	AdvertisedAddress     State = "advertised-address"
+	OldBroker             State = "old-broker"
+	CertificateExpires    State = "certificate-expires"
+	ClocksDiffer          State = "clocks-differ"
+	NoController          State = "no-controller"
+	ControllerBehind      State = "controller-behind"
+	ControllerWithoutVote State = "controller-without-vote"
+	HistoriesDiffer       State = "histories-differ"
+	BrokerFenced          State = "broker-fenced"
+	BrokerImpaired        State = "broker-impaired"
+	NoLeader              State = "no-leader"
+	UnderReplicated       State = "under-replicated"
+	UnderMinISR           State = "under-min-isr"
+	MoveStuck             State = "move-stuck"
+	ThrottleForgotten     State = "throttle-forgotten"
+	DiskNearlyFull        State = "disk-nearly-full"
+	DiskFull              State = "disk-full"
+	DiskFailed            State = "disk-failed"
+	DataSetAside          State = "data-set-aside"
+	RecordsMissing        State = "records-missing"
+	RecordsDamaged        State = "records-damaged"
+	NoOffsetsTopic        State = "no-offsets-topic"
+	TransactionStuck      State = "transaction-stuck"
+	TransactionHanging    State = "transaction-hanging"
+	DeadLettersWait       State = "dead-letters-wait"
+	QueueStandsStill      State = "queue-stands-still"
+	WorkerHangs           State = "worker-hangs"
+	JobsExpire            State = "jobs-expire"
+	JobsDiscarded         State = "jobs-discarded"
+	StreamsNotReady       State = "streams-not-ready"
+	StreamsNoStandbys     State = "streams-no-standbys"
+	StoreFailing          State = "store-failing"
+	CopyBehind            State = "copy-behind"
+	NoStore               State = "no-store"
+	StoresDiffer          State = "stores-differ"
+	RemoteGap             State = "remote-gap"
+	RemoteKept            State = "remote-kept"
+	RestoreUnfinished     State = "restore-unfinished"
+	MirrorSilent          State = "mirror-silent"
+	MirrorStopped         State = "mirror-stopped"
+	MirrorBehind          State = "mirror-behind"
+	SwitchUnfinished      State = "switch-unfinished"
+	NoRegistry            State = "no-registry"
+	RegistrySilent        State = "registry-silent"
+	RegistryBehind        State = "registry-behind"
+	RegistryCannotWrite   State = "registry-cannot-write"
+	SchemasAtRisk         State = "schemas-at-risk"
+	SchemasSkipped        State = "schemas-skipped"
+	SchemasLost           State = "schemas-lost"
+)
+
+// Finding is a problem that was found. Its JSON names must not change, because scripts use them.
+type Finding struct {
+	Where   string `json:"where"`
+	Problem string `json:"problem"`
+	Cure    string `json:"cure"`
+	State   State  `json:"state"`
+}
+
+func (f Finding) String() string {
+	return human.Text(fmt.Sprintf("%s: %s. %s. [%s]", f.Where, f.Problem, f.Cure, f.State))
+}
+
+// Report is the result of an examination.
+type Report struct {
+	Findings   []Finding
+	Cluster    string // id; empty if no broker has answered
+	Brokers    int    // number of brokers that answer at their advertised address
+	Partitions int
+	Notes      []string // what is unusual, but no problem
+	Forbidden  []string // checks that the client has no permission for
+	Failed     []error  // checks that could not be completed
+	// Nodes has the nodes that a finding blames, if it would also appear because they are down.
+	Nodes map[Finding][]int32
+}
+
+func (r *Report) add(state State, where, problem, cure string, nodes ...int32) {
+	if r.Nodes == nil {
+		r.Nodes = map[Finding][]int32{}
+	}
+	f := Finding{where, problem, cure, state}
+	r.Findings, r.Nodes[f] = append(r.Findings, f), nodes
+}
+
+// answered reports whether err is nil. Otherwise it records that the check was not done, unless the broker is too
+// old for the request.
+func (r *Report) answered(check string, err error) bool {
+	switch {
+	case err == nil, errors.Is(err, kerr.UnsupportedVersion):
+	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.GroupAuthorizationFailed):
+		r.Forbidden = append(r.Forbidden, check)
+	default:
+		r.Failed = append(r.Failed, fmt.Errorf("not checked: %s: %w", check, err))
+	}
+	return err == nil
+}

@@ -1,0 +1,134 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer/mirror"
+)
+
+const mirrorsCheck = "mirrors"
+
+// maxMirrorLag is the largest age of a healthy copy, and of its groups' offsets.
+const maxMirrorLag = 5 * time.Minute
+
+// mirroredTopics returns the topics that are closed, but not for a restore. Most clusters have none, so a client that may
+// not describe settings gets no notice.
+func mirroredTopics(ctx context.Context, v *visit) map[string]bool {
+	var names []string
+	for _, t := range v.metadata.Topics {
+		names = append(names, *t.Topic)
+	}
+	closed, key := map[string]bool{}, prop.GregorMirrorSource.Name()
+	for name, values := range new(Report).configs(ctx, v, mirrorsCheck, kmsg.ConfigResourceTypeTopic, names, key) {
+		if values[key] != "" && values[key] != extensions.FromBackup {
+			closed[name] = true
+		}
+	}
+	return closed
+}
+
+// mirrorProblem is what several copies have in common. Without a state it is only a note.
+type mirrorProblem struct {
+	state              State
+	source, text, cure string
+}
+
+// mirrors is a check of the copies that gregor mirror keeps. It reports a problem once, because a mirror may have
+// thousands of topics.
+func (r *Report) mirrors(ctx context.Context, d *conn.Dialer, v *visit, closed map[string]bool) {
+	if len(closed) == 0 {
+		return
+	}
+	cl, err := r.client(d, v)
+	if !r.answered(mirrorsCheck, err) {
+		return
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	list, err := mirror.Status(ctx, cl, slices.Collect(maps.Keys(closed))...)
+	if !r.answered(mirrorsCheck, err) {
+		return
+	}
+	var order []mirrorProblem
+	having := map[mirrorProblem][]mirror.TopicStatus{}
+	for _, t := range list {
+		p := mirrorProblemOf(t)
+		if p.text == "" {
+			continue
+		}
+		if having[p] == nil {
+			order = append(order, p)
+		}
+		having[p] = append(having[p], t)
+	}
+	for _, p := range order {
+		r.addMirrorProblem(p, having[p])
+	}
+}
+
+func (r *Report) addMirrorProblem(p mirrorProblem, topics []mirror.TopicStatus) {
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Topic)
+	}
+	where := fmt.Sprintf("%s of cluster %s (%s)", human.Count(len(names), "copy", "copies"), p.source, firstOf(names))
+	if p.state == "" {
+		r.Notes = append(r.Notes, human.Text(fmt.Sprintf("%s: %s. %s.", where, p.text, p.cure)))
+		return
+	}
+	worst := slices.MaxFunc(topics, func(a, b mirror.TopicStatus) int { return cmp.Compare(a.LagSeconds, b.LagSeconds) })
+	r.add(p.state, where, fmt.Sprintf("%s (%s: %s)", p.text, worst.Topic, mirrorDetails(worst)), p.cure)
+}
+
+// mirrorProblemOf returns no text for a healthy copy.
+func mirrorProblemOf(t mirror.TopicStatus) mirrorProblem {
+	const seeStatus = "Remove that cause; 'gregor mirror status' shows each topic"
+	problem := func(state State, text, cure string) mirrorProblem { return mirrorProblem{state, t.Source, text, cure} }
+	isFirstCopy, limit := t.LagSeconds < 0, maxMirrorLag.Seconds()
+	switch {
+	case t.State == mirror.Switching:
+		return problem(SwitchUnfinished, "producers and mirrors are refused, because a switch is not finished", "Wait for the command, or repeat it")
+	case t.State == mirror.Closed:
+		return problem("", "closed, and no mirror has reported, as after a planned switch", "'gregor mirror run' copies the new records")
+	case t.State == mirror.Silent:
+		return problem(MirrorSilent, "no mirror copies any more",
+			"Start 'gregor mirror run' and read its log. If the source is lost, run 'gregor mirror promote --failover'")
+	case t.State == mirror.Stopped:
+		return problem(MirrorStopped, "the mirror has stopped partitions", seeStatus)
+	case t.State == mirror.Orphaned:
+		return problem("", "deleted in the source", "Delete or promote what is left here")
+	case t.LagSeconds > limit, isFirstCopy && t.Problem != "":
+		return problem(MirrorBehind, "a failover would lose the records of several minutes or more", seeStatus)
+	case isFirstCopy:
+		return problem("", "the first copy is not complete", "'gregor mirror status' shows its progress")
+	case t.OffsetsAgeSeconds > limit, t.OffsetsAgeSeconds < 0 && t.OffsetsProblem != "":
+		return problem(MirrorBehind, "the offsets of groups are old or missing, so applications would repeat much after a failover", seeStatus)
+	}
+	return mirrorProblem{}
+}
+
+// mirrorDetails says how far a copy is behind, and what holds it up.
+func mirrorDetails(t mirror.TopicStatus) string {
+	var parts []string
+	if t.LagSeconds > maxMirrorLag.Seconds() {
+		parts = append(parts, fmt.Sprintf("%v behind", time.Duration(t.LagSeconds)*time.Second))
+	}
+	if t.OffsetsAgeSeconds > maxMirrorLag.Seconds() {
+		parts = append(parts, fmt.Sprintf("offsets %v old", time.Duration(t.OffsetsAgeSeconds)*time.Second))
+	}
+	cause := cmp.Or(t.Problem, t.OffsetsProblem, "the mirror names no cause, so it or its link may be too slow")
+	return strings.Join(append(parts, cause), "; ")
+}

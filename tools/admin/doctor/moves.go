@@ -1,0 +1,128 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/controller/balance"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin"
+	mover "github.com/gregorbroker/gregor/tools/admin/moves"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// moves maps each partition that is moving to the replicas that it gets. It is nil if the moves are not known.
+type moves map[ids.TopicPartition][]int32
+
+func (r *Report) moves(ctx context.Context, v *visit) moves {
+	running, err := mover.Ask(ctx, v, nil)
+	if !r.answered("moves", err) {
+		return nil
+	}
+	out := moves{}
+	for k, move := range running {
+		out[ids.TopicPartition(k)] = move.Adding
+	}
+	return out
+}
+
+// slowMoves is a check that reports moves whose partitions grow faster than they are copied.
+func (r *Report) slowMoves(ctx context.Context, brokers []*visit, moving moves) {
+	state := mover.State{Partitions: map[mover.Key]mover.Partition{}, Moving: map[mover.Key]mover.Reassignment{}}
+	var asked []ids.TopicPartition
+	for _, t := range brokers[0].metadata.Topics {
+		for _, p := range t.Partitions {
+			k := mover.Key{Topic: *t.Topic, Partition: p.Partition}
+			if added := moving[ids.TopicPartition(k)]; len(added) > 0 {
+				state.Partitions[k], state.Moving[k] = mover.Partition{Leader: p.Leader, InSync: p.ISR}, mover.Reassignment{Adding: added}
+				asked = append(asked, ids.TopicPartition(k))
+			}
+		}
+	}
+	if asked == nil {
+		return
+	}
+	look := func() map[mover.Key]mover.Progress {
+		disks := map[int32]balance.LogDirs{}
+		for _, v := range brokers {
+			if resp, err := admin.DescribeLogDirs(ctx, v, asked); err == nil { // the check of the disks reports errors
+				if dirs, err := balance.ReadLogDirs(resp); err == nil {
+					disks[v.broker] = dirs
+				}
+			}
+		}
+		return state.Progress(disks)
+	}
+	var slow affected
+	for k := range mover.FallingBehind(ctx, look(), look) {
+		slow.add(k.Topic, state.Moving[k].Adding)
+	}
+	slow.report(r, MoveStuck, "the move of %s falls behind its producers", "Raise its throttle as 'gregor cluster moves' says, or check the disks and the network of these brokers")
+}
+
+// throttleKeys are the keys of a broker's rate and of the replicas of a topic to which it applies (KIP-73).
+var throttleKeys = map[string]string{
+	"leader.replication.throttled.rate":   "leader.replication.throttled.replicas",
+	"follower.replication.throttled.rate": "follower.replication.throttled.replicas",
+}
+
+// throttlePause is the time that a program has to start its next moves, or to remove its throttles.
+const throttlePause = 2 * time.Second
+
+// throttles is a check that reports replicas that are throttled although no partition is moving.
+func (r *Report) throttles(ctx context.Context, brokers []*visit, moving moves) {
+	if moving == nil || len(moving) > 0 || len(r.throttled(ctx, brokers).topics) == 0 {
+		return
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(throttlePause):
+	}
+	if moving = r.moves(ctx, brokers[0]); moving == nil || len(moving) > 0 {
+		return
+	}
+	if a := r.throttled(ctx, brokers); len(a.topics) > 0 {
+		r.add(ThrottleForgotten, "replication", fmt.Sprintf("no partition is moving, but %s (%s) would catch up only at the throttled rate of %s (%s)",
+			human.Count(len(a.topics), "topic", "topics"), firstOf(slices.Sorted(maps.Keys(a.topics))),
+			human.Count(len(a.brokers), "broker", "brokers"), human.Join(slices.Sorted(maps.Keys(a.brokers)), ", ")),
+			"Run 'gregor cluster moves --clear-throttles'; if another tool has set them, remove leader.replication.throttled.replicas and follower.replication.throttled.replicas with 'gregor config unset topic'")
+	}
+}
+
+// throttled returns the topics that list a replica on a broker with a rate. Neither has an effect without the other.
+func (r *Report) throttled(ctx context.Context, brokers []*visit) (a affected) {
+	limited := map[string][]int32{} // by the key of topics
+	for _, v := range brokers {
+		for key, text := range r.brokerConfigs(ctx, v, "throttles", slices.Collect(maps.Keys(throttleKeys))...) {
+			if rate, err := strconv.ParseInt(text, 10, 64); err == nil && rate < math.MaxInt64 {
+				limited[throttleKeys[key]] = append(limited[throttleKeys[key]], v.broker)
+			}
+		}
+	}
+	if len(limited) == 0 {
+		return a
+	}
+	var topics []string
+	for _, t := range brokers[0].metadata.Topics {
+		topics = append(topics, *t.Topic)
+	}
+	for topic, values := range r.configs(ctx, brokers[0], "throttles", kmsg.ConfigResourceTypeTopic, topics, slices.Collect(maps.Keys(limited))...) {
+		for key, list := range values {
+			list = strings.ReplaceAll(list, " ", "") // entries are partition:broker
+			for _, id := range limited[key] {
+				if list == "*" || strings.Contains(list+",", fmt.Sprintf(":%d,", id)) {
+					a.add(topic, []int32{id})
+				}
+			}
+		}
+	}
+	return a
+}

@@ -1,0 +1,99 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"net"
+	"slices"
+	"strings"
+)
+
+const lostQuorumCure = `If most controllers have lost their disks or addresses, run gregor quorum recover (see "When things are lost" in the guide)`
+
+// findController looks for a broker that reaches the active controller. It opens its own connection, because a broker without
+// a controller holds the request, and the other checks could not use the connection.
+func findController(ctx context.Context, d *conn.Dialer, first *visit) dial.ControllerSearch {
+	if first.version(kmsg.DescribeQuorum.Int16()) < 0 { // the cluster is older than KRaft
+		return dial.ControllerSearch{Via: first.address}
+	}
+	nc, err := d.Dial(ctx, first.address)
+	if err != nil { // the check of the quorum reports this
+		return dial.ControllerSearch{Via: first.address}
+	}
+	defer nc.Close()
+	return dial.FindController(ctx, d, first.address, conn.NewExchange(nc, clientID), first.metadata.Brokers)
+}
+
+// leaveCutOff reports that the first broker reaches no controller, although the one at `via` does. It returns a visit
+// of that one, which has the present metadata.
+func (r *Report) leaveCutOff(ctx context.Context, d *conn.Dialer, first *visit, via string) *visit {
+	r.add(BrokerImpaired, first.address, "this broker reaches no controller, but "+via+" does; its metadata may be outdated, and other replicas take its partitions",
+		"Repair the network, the names or the certificates between it and the controllers; its log has the error")
+	v, err := connect(ctx, d, via)
+	if !r.answered("the present metadata", err) {
+		return first
+	}
+	return v
+}
+
+// noController reports that no controller is active. The list of controllers may be empty.
+func (r *Report) noController(err error, controllers []string) {
+	problem := "no controller is active, or no broker reaches it: topics cannot be created, failed leaders are not replaced, and failed replicas block their partitions"
+	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		problem += fmt.Sprintf(" (%v)", err)
+	}
+	cure := "Start the majority of the controllers"
+	if len(controllers) > 0 {
+		cure += " (" + strings.Join(controllers, ", ") + ")"
+	}
+	r.add(NoController, "controllers", problem, cure+", which the quorum needs, and read their logs. "+lostQuorumCure)
+}
+
+// withoutQuorum reports the missing quorum, and the partitions that stand still because nobody can change their leader or
+// their ISR. The metadata still shows these partitions as healthy.
+func (r *Report) withoutQuorum(ctx context.Context, first *visit, answering []*visit) {
+	if len(answering) == 0 {
+		r.noController(nil, nil)
+		return
+	}
+	r.noController(nil, r.configuredControllers(ctx, answering[0]))
+	var running []int32
+	for _, v := range answering {
+		running = append(running, v.broker)
+	}
+	var leaderless, blocked affected
+	for _, t := range first.metadata.Topics {
+		for _, p := range t.Partitions {
+			switch silent := without(p.ISR, running); {
+			case p.Leader < 0:
+			case !slices.Contains(running, p.Leader):
+				leaderless.add(*t.Topic, []int32{p.Leader})
+			case len(silent) > 0:
+				blocked.add(*t.Topic, silent)
+			}
+		}
+	}
+	leaderless.report(r, NoLeader, "the leader of %s does not answer and cannot be replaced, so clients can neither write nor read there",
+		"Restore the quorum, or start these brokers")
+	blocked.report(r, UnderMinISR, "no record is committed in %s, because a replica that does not answer cannot leave the ISR; only earlier records can be read",
+		"Restore the quorum, or start these brokers")
+}
+
+// avoiding returns a dialer that does not wait again for addresses that were silent.
+func avoiding(d *conn.Dialer, silent map[string]bool) *conn.Dialer {
+	quick, connect := *d, d.Connect
+	if connect == nil {
+		connect = conn.TCP
+	}
+	quick.Connect = func(ctx context.Context, address string) (net.Conn, error) {
+		if silent[address] {
+			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: fmt.Errorf("the broker at %s does not answer", address)}
+		}
+		return connect(ctx, address)
+	}
+	return &quick
+}

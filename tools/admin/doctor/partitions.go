@@ -1,0 +1,127 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// affected counts the partitions that have one problem, and collects the brokers that cause it.
+type affected struct {
+	topics  map[string]int
+	brokers map[int32]bool
+}
+
+func (a *affected) add(topic string, brokers []int32) {
+	if a.topics == nil {
+		a.topics, a.brokers = map[string]int{}, map[int32]bool{}
+	}
+	a.topics[topic]++
+	for _, id := range brokers {
+		a.brokers[id] = true
+	}
+}
+
+// report adds a finding if a partition is affected. The problem has a %s for the partitions; the brokers follow the cure.
+func (a *affected) report(r *Report, state State, problem, cure string) {
+	total := 0
+	for _, n := range a.topics {
+		total += n
+	}
+	if total > 0 {
+		partitions := fmt.Sprintf("%s (%s)", human.Count(total, "partition", "partitions"), firstOf(slices.Sorted(maps.Keys(a.topics))))
+		brokers := slices.Sorted(maps.Keys(a.brokers))
+		r.add(state, "partitions", fmt.Sprintf(problem, partitions), cure+": "+human.Join(brokers, ", "), brokers...)
+	}
+}
+
+// firstOf returns the first three names.
+func firstOf(names []string) string {
+	if len(names) > 3 {
+		names = append(names[:3:3], "…")
+	}
+	return strings.Join(names, ", ")
+}
+
+func without(all, some []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(all), func(id int32) bool { return slices.Contains(some, id) })
+}
+
+// partitions is a check that reports partitions without a leader, replicas that are not in sync, and moves to
+// replicas that are offline. A replica that a move adds is not expected to be in sync.
+func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
+	var leaderless, behind, removed, stuck, refusing affected
+	var running []int32
+	for _, b := range v.metadata.Brokers {
+		running = append(running, b.NodeID)
+	}
+	for _, t := range v.metadata.Topics {
+		for _, p := range t.Partitions {
+			r.Partitions++
+			added := adding[ids.TopicPartition{Topic: *t.Topic, Partition: p.Partition}]
+			replicas, gone := without(p.Replicas, added), []int32(nil)
+			if v.registered != nil {
+				gone = without(replicas, slices.Concat(v.registered, running))
+			}
+			if p.Leader < 0 {
+				leaderless.add(*t.Topic, awaited(replicas, gone, without(running, p.OfflineReplicas)))
+			} else if late := without(without(replicas, gone), p.ISR); len(late) > 0 && len(p.ISR) < len(replicas) {
+				behind.add(*t.Topic, late)
+			}
+			if p.Leader >= 0 && len(gone) > 0 {
+				removed.add(*t.Topic, gone)
+			}
+			if offline := without(added, without(running, p.OfflineReplicas)); len(offline) > 0 {
+				stuck.add(*t.Topic, offline)
+			}
+		}
+	}
+	least := r.minInSync(ctx, v)
+	for _, t := range v.metadata.Topics {
+		for _, p := range t.Partitions {
+			if p.Leader >= 0 && len(p.ISR) < min(least[*t.Topic], len(p.Replicas)) { // the leader's own rule
+				refusing.add(*t.Topic, without(p.Replicas, p.ISR))
+			}
+		}
+	}
+	leaderless.report(r, NoLeader, "no broker leads %s, so clients can neither write nor read there",
+		"'gregor cluster unregister ID --force' ends the wait for a broker that is lost. Start or repair the brokers that have the replicas")
+	behind.report(r, UnderReplicated, "not all replicas are in sync in %s", "Start these brokers, or wait until they have caught up")
+	removed.report(r, UnderReplicated, "replicas of %s are on brokers that are not registered", "Replace them with 'gregor cluster drain ID --execute', or start new brokers with these ids")
+	refusing.report(r, UnderMinISR, "producers with acks=all get NOT_ENOUGH_REPLICAS from %s", "Lower min.insync.replicas only if records may be lost. Start these brokers, or let them catch up")
+	stuck.report(r, MoveStuck, "the move of %s cannot end, because a new replica is offline", "Cancel it with 'gregor cluster moves TOPIC --cancel', or start or repair these brokers")
+}
+
+// awaited returns the replicas that can give a partition a leader again. No election waits for a broker that is unregistered,
+// and one that is online needs no repair; they are named only if there are no others.
+func awaited(replicas, unregistered, online []int32) []int32 {
+	registered := without(replicas, unregistered)
+	for _, some := range [][]int32{without(registered, online), registered} {
+		if len(some) > 0 {
+			return some
+		}
+	}
+	return replicas
+}
+
+// minInSync returns min.insync.replicas of the topics in which a replica is not in sync.
+func (r *Report) minInSync(ctx context.Context, v *visit) map[string]int {
+	var topics []string
+	for _, t := range v.metadata.Topics {
+		if slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) < len(p.Replicas) }) {
+			topics = append(topics, *t.Topic)
+		}
+	}
+	key, least := prop.MinInsyncReplicas.Name(), map[string]int{}
+	for topic, values := range r.configs(ctx, v, key, kmsg.ConfigResourceTypeTopic, topics, key) {
+		least[topic], _ = strconv.Atoi(values[key]) // 0 gives no finding
+	}
+	return least
+}

@@ -1,0 +1,165 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+const retentionCheck = "retention of queues"
+
+// retentionUsed is the part of a topic's retention from which unfinished jobs are reported.
+const retentionUsed = 0.8
+
+// backlog is what a share group has not finished in a topic.
+type backlog struct {
+	group, topic string
+	topicID      ids.TopicID
+	lags         map[int32]int64              // by partition
+	outlooks     map[int32]extensions.Outlook // by partition; none from Apache Kafka and older brokers
+}
+
+// backlogs asks the coordinator of share groups. Other checks report partitions without an answer.
+func (r *Report) backlogs(ctx context.Context, v *visit, groups []string) (out []backlog) {
+	resp, err := share.OutlookRequest(groups...).RequestWith(ctx, v)
+	if !r.answered(retentionCheck, err) {
+		return nil
+	}
+	for _, g := range resp.Groups {
+		for _, t := range g.Topics {
+			b := backlog{g.GroupID, t.Topic, t.TopicID, map[int32]int64{}, map[int32]extensions.Outlook{}}
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 && p.Lag >= 0 {
+					b.lags[p.Partition] = p.Lag
+				}
+				if o, ok := extensions.OutlookTag.Get(&p.UnknownTags); ok {
+					b.outlooks[p.Partition] = o
+				}
+			}
+			out = append(out, b)
+		}
+	}
+	return out
+}
+
+// expiringJobs reports share groups whose unfinished records are about to be deleted.
+func (r *Report) expiringJobs(ctx context.Context, brokers []*visit, backlogs []backlog, stats map[string][]extensions.ShareStats, now time.Time) {
+	policy, byAge, bySize := prop.CleanupPolicy.Name(), prop.RetentionMs.Name(), prop.RetentionBytes.Name()
+	for _, b := range backlogs {
+		maps.DeleteFunc(b.lags, func(p int32, lag int64) bool { // the lag leaves out scheduled jobs
+			return lag == 0 && b.outlooks[p].Scheduled == 0 && !slices.ContainsFunc(stats[b.group], func(s extensions.ShareStats) bool {
+				return s.TopicID == b.topicID && s.Partition == p && s.Scheduled > 0
+			})
+		})
+		if len(b.lags) == 0 {
+			continue
+		}
+		own := r.configs(ctx, brokers[0], retentionCheck, kmsg.ConfigResourceTypeTopic, []string{b.topic}, policy, byAge, bySize)[b.topic]
+		if !strings.Contains(own[policy], "delete") {
+			continue
+		}
+		r.jobsBeyondRetention(b, own[byAge])
+		ms, _ := strconv.ParseFloat(own[byAge], 64)
+		bytes, _ := strconv.ParseFloat(own[bySize], 64)
+		key, before := "", now.UnixMilli()-int64(ms*retentionUsed)
+		for _, v := range brokers {
+			if ms > 0 && before > 0 && r.hasOlderJobs(ctx, v, b, stats[b.group], before) {
+				key = byAge
+			} else if bytes > 0 && r.backlogBytes(ctx, v, b) > bytes*retentionUsed {
+				key = bySize
+			}
+		}
+		if key != "" {
+			r.add(JobsExpire, "share group "+b.group, fmt.Sprintf("its unfinished jobs in %s have used over %.0f%% of %s=%s, and will be deleted without a dead letter", b.topic, 100*retentionUsed, key, own[key]),
+				fmt.Sprintf("Add members, or raise the limit with 'gregor config set topic %s %s=…'", b.topic, key))
+		}
+	}
+}
+
+// jobsBeyondRetention reports scheduled jobs that retention will delete before they are due.
+func (r *Report) jobsBeyondRetention(b backlog, retentionMs string) {
+	var n int64
+	for _, o := range b.outlooks {
+		n += o.Expiring
+	}
+	if n > 0 {
+		r.add(JobsExpire, "share group "+b.group,
+			fmt.Sprintf("%s scheduled beyond retention.ms=%s of %s, and will be deleted without a dead letter", human.Count(int(n), "job is", "jobs are"), retentionMs, b.topic),
+			fmt.Sprintf("Raise the limit above the longest wait with 'gregor config set topic %s retention.ms=…'", b.topic))
+	}
+}
+
+// hasOlderJobs does not use the coordinator's start offset, which may be that of a finished record.
+func (r *Report) hasOlderJobs(ctx context.Context, v *visit, b backlog, stats []extensions.ShareStats, beforeMs int64) bool {
+	young, ends := r.offsetsAt(ctx, v, b.topic, b.lags, beforeMs), r.offsetsAt(ctx, v, b.topic, b.lags, -1)
+	for p, end := range ends {
+		first, ok := young[p]
+		begunBefore := func(s extensions.ShareStats) bool {
+			return !s.OnlyCounters && s.TopicID == b.topicID && s.Partition == p && int64(s.Start) < first
+		}
+		if o, known := b.outlooks[p]; ok && known && int64(o.First) < first {
+			return true
+		}
+		if ok && (first < 0 || b.lags[p] > end-first || slices.ContainsFunc(stats, begunBefore)) {
+			return true
+		}
+	}
+	return false
+}
+
+// backlogBytes estimates the largest backlog in the partitions that a broker leads, from the mean size of their records.
+func (r *Report) backlogBytes(ctx context.Context, v *visit, b backlog) (most float64) {
+	starts, ends := r.offsetsAt(ctx, v, b.topic, b.lags, -2), r.offsetsAt(ctx, v, b.topic, b.lags, -1)
+	led := []ids.TopicPartition{}
+	for p := range starts {
+		led = append(led, ids.TopicPartition{Topic: b.topic, Partition: p})
+	}
+	resp, err := admin.DescribeLogDirs(ctx, v, led)
+	if resp == nil && !r.answered(retentionCheck, err) {
+		return 0
+	}
+	for _, d := range resp.Dirs {
+		for _, t := range d.Topics {
+			for _, p := range t.Partitions {
+				if n := ends[p.Partition] - starts[p.Partition]; n > 0 {
+					kept := b.lags[p.Partition]
+					if o, ok := b.outlooks[p.Partition]; ok { // finished jobs after an unfinished one use the retention too
+						kept = ends[p.Partition] - int64(o.First)
+					}
+					most = max(most, float64(p.Size)*float64(kept)/float64(n))
+				}
+			}
+		}
+	}
+	return most
+}
+
+// offsetsAt returns the result of ListOffsets for those keys of `partitions` that a broker leads.
+func (r *Report) offsetsAt(ctx context.Context, v *visit, topic string, partitions map[int32]int64, timestamp int64) map[int32]int64 {
+	req, out := kmsg.NewPtrListOffsetsRequest(), map[int32]int64{}
+	req.ReplicaID, req.Topics = -1, []kmsg.ListOffsetsRequestTopic{{Topic: topic}}
+	for p := range partitions {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: timestamp})
+	}
+	if resp, err := req.RequestWith(ctx, v); r.answered(retentionCheck, err) && len(resp.Topics) == 1 {
+		for _, p := range resp.Topics[0].Partitions {
+			if p.ErrorCode == 0 {
+				out[p.Partition] = p.Offset
+			}
+		}
+	}
+	return out
+}

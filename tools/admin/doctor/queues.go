@@ -1,0 +1,119 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/tools/admin/group"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// maxLetterWait is the longest time for which dead letters may wait without an error. A longer time is reported.
+const maxLetterWait = 5 * time.Second
+
+// maxStill is the longest time for which a share partition may have begun records without finishing one.
+const maxStill = 15 * time.Minute
+
+// discardedReported is the time for which a job that was given up without a dead letter is reported.
+const discardedReported = time.Hour
+
+// queues has the checks of share groups. A broker knows the groups that it coordinates, and the records of the partitions that
+// it leads, so each broker is asked twice. Nothing is reported about groups and topics that the client may not describe.
+func (r *Report) queues(ctx context.Context, brokers []*visit, mirrored map[string]bool, now time.Time) {
+	var groups []string
+	var backlogs []backlog
+	for _, v := range brokers {
+		states, err := group.OfType(ctx, v, "share")
+		own := slices.Sorted(maps.Keys(states))
+		if r.answered("dead letters", err); len(own) > 0 {
+			groups, backlogs = append(groups, own...), append(backlogs, r.backlogs(ctx, v, own)...)
+		}
+	}
+	if len(groups) == 0 {
+		return
+	}
+	byGroup := map[string][]extensions.ShareStats{}
+	for _, v := range brokers {
+		stats, err := share.AskStats(ctx, v, groups)
+		r.answered("dead letters", err)
+		for _, s := range stats {
+			byGroup[s.Group] = append(byGroup[s.Group], s)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
+		r.deadLetters(group, byGroup[group])
+		r.standstill(group, byGroup[group])
+		r.discardedJobs(group, byGroup[group], now)
+		r.hungWorkers(group, byGroup[group])
+	}
+	r.queuesBeyondTheLog(ctx, brokers, backlogs, byGroup)
+	backlogs = slices.DeleteFunc(backlogs, func(b backlog) bool { return mirrored[b.topic] }) // their members work at the source
+	r.expiringJobs(ctx, brokers, backlogs, byGroup, now)
+}
+
+// deadLetters reports a share group whose dead letters cannot be written.
+func (r *Report) deadLetters(group string, partitions []extensions.ShareStats) {
+	var letters, waitedMs int64
+	var cause string
+	for _, s := range partitions {
+		if s.WaitingDeadLetters > 0 && (s.DeadLetterError != "" || s.DeadLetterWaitMs > maxLetterWait.Milliseconds()) {
+			letters, waitedMs, cause = letters+s.WaitingDeadLetters, max(waitedMs, s.DeadLetterWaitMs), cmp.Or(cause, s.DeadLetterError)
+		}
+	}
+	if letters > 0 {
+		waited := (time.Duration(waitedMs) * time.Millisecond).Round(time.Second)
+		r.add(DeadLettersWait, "share group "+group, fmt.Sprintf("%s, for %v now (%s)", human.Count(int(letters), "dead letter waits", "dead letters wait"), waited, cmp.Or(cause, "their topic does not answer")),
+			"Make the group's dead-letter topic writable; the brokers then write them")
+	}
+}
+
+// discardedJobs reports a share group whose options have recently given up jobs without a dead letter.
+func (r *Report) discardedJobs(group string, partitions []extensions.ShareStats, now time.Time) {
+	var lastMs int64
+	givenUp := map[string]int64{}
+	for _, s := range partitions {
+		lastMs = max(lastMs, s.DiscardedAtMs)
+		for cause, n := range s.GivenUp {
+			givenUp[cause] += n
+		}
+	}
+	ago := now.Sub(time.UnixMilli(lastMs))
+	if ago > discardedReported {
+		return
+	}
+	var counts []string
+	for _, cause := range slices.Sorted(maps.Keys(givenUp)) {
+		counts = append(counts, fmt.Sprintf("%d %s", givenUp[cause], cause))
+	}
+	r.add(JobsDiscarded, "share group "+group,
+		fmt.Sprintf("it gave up a job without a dead letter %v ago (given up so far: %s)", max(0, ago).Round(time.Second), strings.Join(counts, ", ")),
+		fmt.Sprintf("Keep such jobs with 'gregor share create %s TOPIC --dead-letter-topic dlq.TOPIC'. The leaders' logs name offsets", group))
+}
+
+// standstill reports a share group with stopped jobs, or with a partition that finishes none.
+func (r *Report) standstill(group string, partitions []extensions.ShareStats) {
+	var stopped int64
+	var still time.Duration
+	for _, s := range partitions {
+		stopped += s.Stopped
+		if s.StillMs > s.JobTimeoutMs {
+			still = max(still, time.Duration(s.StillMs)*time.Millisecond)
+		}
+	}
+	cure := fmt.Sprintf("Find the job with 'gregor share jobs %s', then use 'gregor share retry' or 'gregor share skip'", group)
+	if stopped > 0 {
+		r.add(QueueStandsStill, "share group "+group, human.Count(int(stopped), "job at the delivery limit blocks its key", "jobs at the delivery limit block their keys"), cure)
+	} else if slices.ContainsFunc(partitions, func(s extensions.ShareStats) bool { return s.ScheduleFull }) {
+		r.add(QueueStandsStill, "share group "+group, "a partition has reached its limit of waiting jobs, so later jobs wait even if they are due",
+			"Spread the scheduled jobs over more partitions, or send those for the far future to a topic of their own. The limit is highest without an order or a delay, and when all brokers are upgraded")
+	} else if still > maxStill {
+		r.add(QueueStandsStill, "share group "+group, fmt.Sprintf("a partition has begun jobs, but has finished none for %v", still.Round(time.Minute)), cure)
+	}
+}

@@ -1,0 +1,156 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/schema"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+const registryCheck = "schema registry"
+
+// registry is a check of the cluster's own schema registry, and of the topics that need one.
+func (r *Report) registry(ctx context.Context, brokers []*visit) {
+	answers := make([]extensions.Services, len(brokers))
+	errs := make([]error, len(brokers))
+	parallel.For(len(brokers), len(brokers), func(i int) { // each broker may wait for the topic
+		answers[i], _, errs[i] = admin.Services(ctx, brokers[i], extensions.ServiceRequest{Check: true})
+	})
+	health, served := map[int32]extensions.RegistryHealth{}, false
+	for i, a := range answers {
+		served = served || a.Registry != ""
+		if r.answered(registryCheck, errs[i]) && a.Health != nil {
+			health[brokers[i].broker] = *a.Health
+		}
+	}
+	r.registryHealth(health)
+	switch v := brokers[0]; {
+	case served && len(health) == 0:
+		r.Forbidden = append(r.Forbidden, registryCheck)
+	case served:
+		r.schemasTopic(ctx, v)
+	case len(health) == len(v.metadata.Brokers): // no broker is Apache Kafka, or may serve it unseen
+		r.validationWithoutRegistry(ctx, v)
+	}
+}
+
+// registryHealth reports each problem once, with the brokers that have it.
+func (r *Report) registryHealth(health map[int32]extensions.RegistryHealth) {
+	having := map[Finding][]int32{}
+	var found []Finding
+	for _, id := range slices.Sorted(maps.Keys(health)) {
+		for _, f := range registryProblems(health[id]) {
+			if having[f] == nil {
+				found = append(found, f)
+			}
+			having[f] = append(having[f], id)
+		}
+	}
+	for _, f := range found {
+		r.add(f.State, "the schema registry of broker "+human.Join(having[f], ", "), f.Problem, f.Cure)
+	}
+}
+
+func registryProblems(h extensions.RegistryHealth) (out []Finding) {
+	add := func(state State, problem, cure string) {
+		out = append(out, Finding{State: state, Problem: strings.TrimSuffix(problem, "."), Cure: cure})
+	}
+	if h.Unreadable != "" {
+		add(RegistryBehind, "it cannot read _schemas to its end, so it refuses changes and does not know new ids: "+h.Unreadable,
+			"Give that topic a leader that this broker reaches and may read from")
+	}
+	if h.Unwritable != "" {
+		add(RegistryCannotWrite, "it refuses changes: "+h.Unwritable, "Remove that cause; existing schemas are still served")
+	}
+	if h.Skipped > 0 {
+		add(SchemasSkipped, fmt.Sprintf("it skips %s of _schemas, the first at offset %d", human.Count(h.Skipped, "invalid record", "invalid records"), h.FirstSkipped),
+			"The broker's log has the reasons. Register missing schemas again, and let only registries write to that topic")
+	}
+	if h.LostID != 0 {
+		add(SchemasLost, fmt.Sprintf("_schemas lacks ids up to %d that were given out, so their records cannot be decoded", h.LostID),
+			"Undelete or restore that topic, or import the schemas with their ids")
+	}
+	return out
+}
+
+// schemasTopic reports the settings with which _schemas can lose schemas.
+func (r *Report) schemasTopic(ctx context.Context, v *visit) {
+	const where = "topic " + ids.SchemasTopic
+	i := slices.IndexFunc(v.metadata.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == ids.SchemasTopic })
+	if i < 0 || len(v.metadata.Topics[i].Partitions) == 0 {
+		return
+	}
+	key := prop.CleanupPolicy.Name()
+	policy, known := r.configs(ctx, v, registryCheck, kmsg.ConfigResourceTypeTopic, []string{ids.SchemasTopic}, key)[ids.SchemasTopic][key]
+	if known && strings.Contains(policy, "delete") {
+		r.add(SchemasAtRisk, where, "retention deletes its schemas, because "+key+" is "+policy, "Run 'gregor config set topic _schemas "+key+"=compact'")
+	}
+	key = prop.OffsetsTopicReplicationFactor.Name()
+	factor, _ := strconv.Atoi(r.brokerConfigs(ctx, v, registryCheck, key)[key]) // 0 gives no finding
+	has, wanted := len(v.metadata.Topics[i].Partitions[0].Replicas), min(3, factor, len(v.metadata.Brokers))
+	if has < wanted {
+		r.add(SchemasAtRisk, where, fmt.Sprintf("it has %s, and a new one would get %d", human.Count(has, "replica", "replicas"), wanted),
+			fmt.Sprintf("Run 'gregor topic set-replicas _schemas %d --execute'", wanted))
+	}
+}
+
+// validationWithoutRegistry is for a cluster that serves no registry. Another registry may still fill its topic _schemas.
+func (r *Report) validationWithoutRegistry(ctx context.Context, v *visit) {
+	// The list of all topics lacks those that the client may not describe. A request by name shows the difference.
+	resp, err := admin.Metadata(ctx, v, []string{ids.SchemasTopic})
+	if err != nil || len(resp.Topics) != 1 || !errors.Is(kerr.ErrorForCode(resp.Topics[0].ErrorCode), kerr.UnknownTopicOrPartition) {
+		return
+	}
+	var names, validated []string
+	for _, t := range v.metadata.Topics {
+		names = append(names, *t.Topic)
+	}
+	ofKeys, ofValues := prop.ConfluentKeySchemaValidation.Name(), prop.ConfluentValueSchemaValidation.Name()
+	// Most clusters have no such topic, so a client that may not describe settings gets no notice.
+	for name, values := range new(Report).configs(ctx, v, registryCheck, kmsg.ConfigResourceTypeTopic, names, ofKeys, ofValues) {
+		if strings.EqualFold(values[ofKeys], "true") || strings.EqualFold(values[ofValues], "true") {
+			validated = append(validated, name)
+		}
+	}
+	slices.Sort(validated)
+	for _, name := range validated {
+		r.add(NoRegistry, "topic "+name, "it refuses records without a registered schema, but no broker serves a registry and _schemas does not exist",
+			"Set "+prop.GregorRegistryListener.Name()+" on a broker and register the schema, or turn the topic's schema validation off")
+	}
+}
+
+// NamedRegistry is a check of each address that the user has named for a schema registry. A refusal is an answer too.
+func (r *Report) NamedRegistry(ctx context.Context, c dial.Connection) {
+	for _, address := range slices.Clone(c.Registry.URLs) {
+		c.Registry.URLs = []string{address}
+		registry, err := schema.Open(ctx, c, nil)
+		if !r.answered(registryCheck, err) {
+			continue
+		}
+		err = registry.Ping(ctx)
+		registry.Close()
+		switch status := schema.Status(err); {
+		case err == nil:
+		case status == http.StatusUnauthorized || status == http.StatusForbidden:
+			r.Forbidden = append(r.Forbidden, registryCheck)
+		default:
+			r.add(RegistrySilent, registryCheck, err.Error(), "In a container, publish its port too")
+		}
+	}
+}

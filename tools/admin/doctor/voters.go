@@ -1,0 +1,101 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin/quorum"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+type quorumReplica = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
+
+// voters is a check that reports the voters that do not fetch, and the controllers that are no voters. The argument now
+// is the time of the leader's clock, in ms.
+func (r *Report) voters(ctx context.Context, first *visit, brokers []*visit, resp *kmsg.DescribeQuorumResponse, now int64) {
+	p := &resp.Topics[0].Partitions[0]
+	isSilent := func(n quorumReplica) bool { return now-n.LastFetchTimestamp > quorum.MaxFetchDelay.Milliseconds() }
+	observers := slices.DeleteFunc(slices.Clone(p.Observers), isSilent)
+	working := len(slices.DeleteFunc(slices.Clone(p.CurrentVoters), isSilent))
+	reserve := quorum.DescribeReserve(working, len(p.CurrentVoters))
+	for _, v := range p.CurrentVoters {
+		where := fmt.Sprintf("controller %d", v.ReplicaID)
+		successor := slices.IndexFunc(observers, func(o quorumReplica) bool { return o.ReplicaID == v.ReplicaID })
+		switch {
+		case !isSilent(v):
+		case successor >= 0:
+			r.add(ControllerWithoutVote, where, "it runs with another metadata directory than the one that has the vote, so its disk was replaced; "+reserve,
+				fmt.Sprintf("Run 'gregor quorum add %d', which gives the vote to the new disk", v.ReplicaID))
+		default:
+			r.add(ControllerBehind, where, "it does not follow the active controller; "+reserve,
+				fmt.Sprintf("Start it, or read its log; run 'gregor quorum remove %d' if it is gone for good", v.ReplicaID), v.ReplicaID)
+		}
+		observers = slices.DeleteFunc(observers, func(o quorumReplica) bool { return o.ReplicaID == v.ReplicaID })
+	}
+	known := len(r.Findings)
+	for _, o := range observers {
+		if problem := r.lacksVote(ctx, first, brokers, o.ReplicaID); problem != "" {
+			r.add(ControllerWithoutVote, fmt.Sprintf("controller %d", o.ReplicaID), problem+"; "+reserve,
+				fmt.Sprintf("Run 'gregor quorum add %d'. Stop it if it was removed on purpose", o.ReplicaID))
+		}
+	}
+	if len(r.Findings) == known {
+		r.missingVoters(ctx, brokers, resp)
+	}
+}
+
+// lacksVote returns the problem of an observer that should be a voter, or "" for a node that is only a broker.
+func (r *Report) lacksVote(ctx context.Context, first *visit, brokers []*visit, id int32) string {
+	if i := slices.IndexFunc(brokers, func(v *visit) bool { return v.broker == id }); i >= 0 {
+		key := prop.ProcessRoles.Name()
+		if strings.Contains(r.brokerConfigs(ctx, brokers[i], "roles of the brokers", key)[key], "controller") {
+			return "it has the controller role, but no vote"
+		}
+	} else if first.registered != nil && !slices.Contains(first.registered, id) {
+		return "it copies the metadata log and is no registered broker, but has no vote"
+	}
+	return ""
+}
+
+// missingVoters reports the controllers that the brokers' files have, and the metadata lacks. They have not joined again after
+// a recovery, or were removed from a quorum of three. In other quorums the files may only be older than a planned change.
+func (r *Report) missingVoters(ctx context.Context, brokers []*visit, resp *kmsg.DescribeQuorumResponse) {
+	p := &resp.Topics[0].Partitions[0]
+	name := "quorum"
+	switch {
+	case len(brokers) == 0:
+		return
+	case p.LeaderEpoch >= int32(ids.RecoveryEpochGap):
+		name = "recovered quorum"
+	case len(p.CurrentVoters) != 2:
+		return
+	}
+	named := r.configuredControllers(ctx, brokers[0])
+	if len(named) <= len(p.CurrentVoters) {
+		return
+	}
+	for _, node := range resp.Nodes {
+		for _, l := range node.Listeners {
+			address := net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
+			named = slices.DeleteFunc(named, func(name string) bool { return strings.HasSuffix("@"+name, "@"+address) })
+		}
+	}
+	if len(named) > 0 {
+		r.add(ControllerBehind, "controllers", fmt.Sprintf("the %s has only %s, and lacks %s", name, human.Count(len(p.CurrentVoters), "voter", "voters"), strings.Join(named, ", ")),
+			"Start these controllers and run 'gregor quorum add' for each, or remove them from "+prop.ControllerQuorumBootstrapServers.Name()+" of all nodes")
+	}
+}
+
+// configuredControllers returns the controllers in the file of a broker, as host:port or id@host:port.
+func (r *Report) configuredControllers(ctx context.Context, v *visit) []string {
+	servers, fixed := prop.ControllerQuorumBootstrapServers.Name(), prop.ControllerQuorumVoters.Name()
+	values := r.brokerConfigs(ctx, v, "controllers", servers, fixed)
+	return strings.Fields(strings.ReplaceAll(cmp.Or(values[servers], values[fixed]), ",", " "))
+}

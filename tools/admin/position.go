@@ -1,0 +1,91 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// PositionHelp lists the forms of a position.
+const PositionHelp = "earliest, latest, an offset, a time like 2026-01-31T12:00:00Z, or a duration like 15m before now"
+
+// Position is a place in each of several logs. The zero value is their end.
+type Position struct {
+	Earliest bool
+	Time     time.Time // the first record that is at least as new, or the end; zero if the position is no time
+	Offset   *int64
+}
+
+// ParsePosition parses the value of a flag.
+func ParsePosition(flag, text string) (Position, error) {
+	if text == "earliest" || text == "start" { // start and end are the words of gregor consume
+		return Position{Earliest: true}, nil
+	}
+	if text == "latest" || text == "end" {
+		return Position{}, nil
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
+		return Position{Offset: &n}, nil
+	}
+	if t, ok := ParseTime(text); ok {
+		return Position{Time: t}, nil
+	}
+	return Position{}, human.Usage("--%s %q: write %s", flag, text, PositionHelp)
+}
+
+// ParseTime parses a date, a time, or a duration before now, such as 15m or 2d. The default zone is UTC. Times before
+// 1970 become 1970, because negative timestamps have special meanings.
+func ParseTime(text string) (time.Time, bool) {
+	t, ok := parseTime(text, time.Now())
+	return time.UnixMilli(max(t.UnixMilli(), 0)).UTC(), ok
+}
+
+func parseTime(text string, now time.Time) (time.Time, bool) {
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.Parse(layout, strings.Replace(strings.TrimSuffix(text, " UTC"), " ", "T", 1)); err == nil {
+			return t, true
+		}
+	}
+	d, err := human.ParseDuration(strings.TrimSuffix(text, " ago"))
+	return now.Add(-d), err == nil && (d > 0 || strings.Contains(text, "d")) // 0d is now
+}
+
+// Range is the offsets of a log, and the offset of a position. Only a position with an Offset can be outside the
+// log. All offsets are -1 if Err is set.
+type Range struct {
+	Start, End, At int64
+	Err            error
+}
+
+// Resolve returns an entry for each partition, with at most three requests to each leader.
+func (p Position) Resolve(ctx context.Context, cl *kgo.Client, ts Topics, partitions []ids.TopicPartition) map[ids.TopicPartition]Range {
+	starts, ends := ts.ListOffsets(ctx, cl, partitions, LogStart), ts.ListOffsets(ctx, cl, partitions, LogEnd)
+	at := ends
+	if p.Earliest {
+		at = starts
+	} else if !p.Time.IsZero() {
+		// The ends were listed before. So if no record is found now, no record before these ends is new enough.
+		at = ts.ListOffsets(ctx, cl, partitions, max(p.Time.UnixMilli(), 0)) // negative timestamps have special meanings
+	}
+	out := make(map[ids.TopicPartition]Range, len(partitions))
+	for _, tp := range partitions {
+		r := Range{starts[tp].Offset, ends[tp].Offset, at[tp].Offset, cmp.Or(starts[tp].Err, ends[tp].Err, at[tp].Err)}
+		switch {
+		case r.Err != nil:
+			r.Start, r.End, r.At = -1, -1, -1
+		case p.Offset != nil:
+			r.At = *p.Offset
+		case r.At < 0 || r.At > r.End:
+			r.At = r.End
+		}
+		out[tp] = r
+	}
+	return out
+}

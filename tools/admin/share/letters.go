@@ -1,0 +1,184 @@
+package share
+
+import (
+	"cmp"
+	"encoding/json"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/protocol/jobformat"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"hash/maphash"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// letterHeaders is the prefix of the headers that say where a dead letter is from (KIP-1191).
+const letterHeaders = "__dlq.errors."
+
+// letter is a record of a dead-letter topic.
+type letter struct {
+	stored *kgo.Record
+	origin topicPartition
+	offset int64 // of the original record
+	cause  jobformat.Cause
+}
+
+// parseLetter returns false if the record is no letter of the group.
+func parseLetter(r *kgo.Record, group string) (l letter, ok bool) {
+	l = letter{stored: r, origin: topicPartition{partition: -1}, offset: -1}
+	for _, h := range r.Headers {
+		switch h.Key {
+		case letterHeaders + "group":
+			ok = string(h.Value) == group
+		case letterHeaders + "topic":
+			l.origin.topic = string(h.Value)
+		case letterHeaders + "partition":
+			l.origin.partition = int32(numberOf(h.Value, 32))
+		case letterHeaders + "offset":
+			l.offset = numberOf(h.Value, 64)
+		}
+		l.cause = cmp.Or(l.cause, causeIn(h)) // the count comes first, and Apache Kafka guesses the message from it
+	}
+	return l, ok && l.origin.topic != "" && l.origin.partition >= 0 && l.offset >= 0
+}
+
+// badTimeMessage begins the message for jobformat.BadTime in all versions of gregor.
+const badTimeMessage = "The header gregor-deliver-at "
+
+// causeIn returns the cause that a header of a letter names, or jobformat.Unknown. Apache Kafka and older brokers write only
+// the message. If a newer leader has stored the cause for them, they copy it into the delivery count.
+func causeIn(h kgo.RecordHeader) (why jobformat.Cause) {
+	switch text := string(h.Value); h.Key {
+	case letterHeaders + "cause":
+		why, _ = CauseNamed(text)
+	case letterHeaders + "delivery.count":
+		why, _ = jobformat.SplitCount(int16(numberOf(h.Value, 16)))
+	case letterHeaders + "message":
+		for c := range jobformat.NumCauses {
+			if text == c.Message() || c == jobformat.BadTime && strings.HasPrefix(text, badTimeMessage) {
+				why = c
+			}
+		}
+	}
+	return why
+}
+
+// CauseNamed is the inverse of Cause.String.
+func CauseNamed(name string) (_ jobformat.Cause, ok bool) {
+	for c := range jobformat.NumCauses {
+		if c.String() == name {
+			return c, true
+		}
+	}
+	return jobformat.Unknown, false
+}
+
+// hasBadTime reports whether a group with scheduled jobs would give the record up.
+func hasBadTime(r *kgo.Record) bool {
+	for _, h := range slices.Backward(r.Headers) {
+		if h.Key == jobformat.DeliverAtHeader {
+			_, ok := jobformat.ParseDue(string(h.Value))
+			return !ok
+		}
+	}
+	return false
+}
+
+// numberOf returns -1 if the text is no number.
+func numberOf(text []byte, bits int) int64 {
+	n, err := strconv.ParseInt(string(text), 10, bits)
+	if err != nil {
+		return -1
+	}
+	return n
+}
+
+// record returns the copy of the original record, addressed to its partition. It is empty if the letter has no copy.
+func (l *letter) record() *kgo.Record {
+	r := &kgo.Record{Topic: l.origin.topic, Partition: l.origin.partition, Key: l.stored.Key, Value: l.stored.Value}
+	for _, h := range l.stored.Headers {
+		if !strings.HasPrefix(h.Key, letterHeaders) {
+			r.Headers = append(r.Headers, h)
+		}
+	}
+	return r
+}
+
+// batchSize returns an upper bound for the size, in bytes, of an uncompressed batch with only this record.
+func batchSize(r *kgo.Record) int {
+	const batchAndRecordFields, headerFields = 96, 10
+	n := batchAndRecordFields + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += headerFields + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+// letterFilter selects letters. A field with its zero value selects all.
+type letterFilter struct {
+	Topics       []string
+	Partitions   []int32
+	Since, Until time.Time
+	Key          *string
+	Causes       []jobformat.Cause
+}
+
+func (f *letterFilter) selectsOrigin(l *letter) bool {
+	written := l.stored.Timestamp
+	return (len(f.Topics) == 0 || slices.Contains(f.Topics, l.origin.topic)) &&
+		(len(f.Partitions) == 0 || slices.Contains(f.Partitions, l.origin.partition)) &&
+		(len(f.Causes) == 0 || slices.Contains(f.Causes, l.cause)) &&
+		!written.Before(f.Since) && (f.Until.IsZero() || written.Before(f.Until))
+}
+
+// selectsKey also accepts a key as 'gregor share jobs' shows it, and JSON that differs only in its escapes.
+func (f *letterFilter) selectsKey(r *kgo.Record) bool {
+	if f.Key == nil || r.Key == nil {
+		return f.Key == nil
+	}
+	key := string(r.Key)
+	return key == *f.Key || human.Text(key) == *f.Key || json.Valid(r.Key) && withUniformEscapes(key) == withUniformEscapes(*f.Key)
+}
+
+var jsonString = lazyregexp.New(`"(?:[^"\\]|\\.)*"`)
+
+// withUniformEscapes decodes each string of a JSON text, and encodes it again.
+func withUniformEscapes(text string) string {
+	return jsonString.ReplaceAllStringFunc(text, func(quoted string) string {
+		var decoded string
+		if json.Unmarshal([]byte(quoted), &decoded) != nil || strings.ContainsRune(decoded, '\ufffd') { // all invalid bytes would be equal
+			return quoted
+		}
+		return strconv.Quote(decoded)
+	})
+}
+
+// recentLimit is the number of letters after which a second letter of a record may not be recognised.
+const recentLimit = 100_000
+
+// recentLetters finds the second letter of a record, which a broker writes after a timeout or an election.
+type recentLetters struct{ newer, older map[letterID]struct{} }
+
+// letterID includes the content, because a topic that was deleted and created again has other records at the same offsets.
+type letterID struct {
+	offset     int64
+	partition  int32
+	topic      uint64
+	key, value uint64
+}
+
+var hashSeed = maphash.MakeSeed()
+
+// add reports whether an earlier letter is about the same record.
+func (r *recentLetters) add(l *letter) bool {
+	id := letterID{l.offset, l.origin.partition, maphash.String(hashSeed, l.origin.topic), maphash.Bytes(hashSeed, l.stored.Key), maphash.Bytes(hashSeed, l.stored.Value)}
+	_, newer := r.newer[id]
+	_, older := r.older[id]
+	if r.newer == nil || len(r.newer) == recentLimit {
+		r.newer, r.older = map[letterID]struct{}{}, r.newer
+	}
+	r.newer[id] = struct{}{}
+	return newer || older
+}

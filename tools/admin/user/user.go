@@ -1,0 +1,185 @@
+// Package user shows and changes the users that log in with SCRAM (KIP-554).
+package user
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/sasl"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// PasswordChange creates a user, or changes all passwords of a user.
+type PasswordChange struct {
+	Creates    bool
+	DryRun     bool
+	Mechanisms []string
+	Iterations int32 // 0 keeps those of an existing credential
+}
+
+// Run calls readPassword after it has checked the user. The function may be nil in a dry run.
+func (c *PasswordChange) Run(ctx context.Context, cl *kgo.Client, name string, readPassword func() (string, error)) ([]User, error) {
+	u, iterations := User{Name: name, Result: "created"}, map[string]int32{}
+	for _, m := range c.Mechanisms {
+		iterations[m] = sasl.MinIterations
+	}
+	switch found, err := Describe(ctx, cl, name); {
+	case c.Creates && errors.Is(err, ErrNoUser):
+	case err != nil:
+		return nil, err
+	case c.Creates:
+		return nil, failed(name, errors.New("it exists; change its password with 'gregor user set-password'"))
+	default:
+		u.Result = "changed"
+		for _, old := range found[0].Credentials { // all of them, or the old password would still work
+			iterations[old.Mechanism] = old.Iterations
+		}
+	}
+	for _, m := range slices.Sorted(maps.Keys(iterations)) {
+		u.Credentials = append(u.Credentials, Credential{m, cmp.Or(c.Iterations, iterations[m])})
+	}
+	u.Result = human.Result(c.DryRun, u.Result)
+	if readPassword == nil {
+		return []User{u}, nil
+	}
+	password, err := readPassword()
+	if err == nil && !c.DryRun {
+		err = store(ctx, cl, u, password)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return []User{u}, nil
+}
+
+// User is a user with credentials. Its JSON names must not change, because scripts use them.
+type User struct {
+	Name        string       `json:"user"`
+	Credentials []Credential `json:"credentials"`
+	Result      string       `json:"result,omitempty"` // of a change: created, changed or deleted
+}
+
+// Credential describes the stored password of one mechanism.
+type Credential struct {
+	Mechanism  string `json:"mechanism"`
+	Iterations int32  `json:"iterations"`
+}
+
+// Mechanisms maps the names of the SCRAM mechanisms to their numbers in requests.
+var Mechanisms = map[string]kadm.ScramMechanism{"SCRAM-SHA-256": kadm.ScramSha256, "SCRAM-SHA-512": kadm.ScramSha512}
+
+// ErrNoUser means that a name has no credentials.
+var ErrNoUser = errors.New("there is no such user; 'gregor user list' shows them")
+
+func failed(name string, err error) error { return fmt.Errorf("user %s: %w", human.Text(name), err) }
+
+// Ask returns the broker's answer for the named users, or for all, sorted. Each has its own error code.
+func Ask(ctx context.Context, cl *kgo.Client, names []string) ([]kmsg.DescribeUserSCRAMCredentialsResponseResult, error) {
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		req.Users = append(req.Users, kmsg.DescribeUserSCRAMCredentialsRequestUser{Name: name})
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err == nil {
+		err = admin.NewError(resp.ErrorCode, resp.ErrorMessage)
+	}
+	if err == nil && len(resp.Results) < len(req.Users) {
+		err = errors.New("the broker did not answer for all users")
+	}
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(resp.Results, func(a, b kmsg.DescribeUserSCRAMCredentialsResponseResult) int { return cmp.Compare(a.User, b.User) })
+	return resp.Results, nil
+}
+
+// Describe returns the named users, or all, sorted. The errors of users are returned together with the others.
+func Describe(ctx context.Context, cl *kgo.Client, names ...string) (out []User, _ error) {
+	results, err := Ask(ctx, cl, names)
+	if err != nil {
+		return nil, err
+	}
+	var all []error
+	for _, r := range results {
+		switch err := admin.NewError(r.ErrorCode, r.ErrorMessage); {
+		case errors.Is(err, kerr.ResourceNotFound):
+			all = append(all, failed(r.User, ErrNoUser))
+		case err != nil:
+			all = append(all, failed(r.User, err))
+		default:
+			u := User{Name: r.User}
+			for _, c := range r.CredentialInfos {
+				u.Credentials = append(u.Credentials, Credential{kadm.ScramMechanism(c.Mechanism).String(), c.Iterations})
+			}
+			slices.SortFunc(u.Credentials, func(a, b Credential) int { return cmp.Compare(a.Mechanism, b.Mechanism) })
+			out = append(out, u)
+		}
+	}
+	return out, errors.Join(all...)
+}
+
+// store sets the password for each credential of a user. A request can change only one credential of a user.
+func store(ctx context.Context, cl *kgo.Client, u User, password string) error {
+	for i, c := range u.Credentials {
+		results, err := Alter(ctx, cl, nil, []kadm.UpsertSCRAM{{User: u.Name, Mechanism: Mechanisms[c.Mechanism], Iterations: c.Iterations, Password: password}})
+		if err = cmp.Or(err, admin.ResultOf(results, u.Name)); err != nil && i > 0 {
+			return failed(u.Name, fmt.Errorf("only %s has the new password; run 'gregor user set-password': %s: %w", u.Credentials[0].Mechanism, c.Mechanism, err))
+		} else if err != nil {
+			return failed(u.Name, err)
+		}
+	}
+	return nil
+}
+
+// Delete deletes users, with one request for each mechanism.
+func Delete(ctx context.Context, cl *kgo.Client, names []string, dryRun bool) (out []User, _ error) {
+	users, err := Describe(ctx, cl, names...)
+	all, byMechanism, failures := []error{err}, map[string][]kadm.DeleteSCRAM{}, map[string]error{}
+	for _, u := range users {
+		for _, c := range u.Credentials {
+			byMechanism[c.Mechanism] = append(byMechanism[c.Mechanism], kadm.DeleteSCRAM{User: u.Name, Mechanism: Mechanisms[c.Mechanism]})
+		}
+	}
+	if dryRun {
+		clear(byMechanism)
+	}
+	for mechanism, deletions := range byMechanism {
+		results, err := Alter(ctx, cl, deletions, nil)
+		for _, d := range deletions {
+			if err := cmp.Or(err, admin.ResultOf(results, d.User)); err != nil {
+				failures[d.User] = fmt.Errorf("%s: %w", mechanism, err)
+			}
+		}
+	}
+	for _, u := range users {
+		if u.Result = human.Result(dryRun, "deleted"); failures[u.Name] != nil {
+			all = append(all, failed(u.Name, failures[u.Name]))
+		} else {
+			out = append(out, u)
+		}
+	}
+	return out, errors.Join(all...)
+}
+
+// Alter deletes and sets credentials with one request, and returns the results by user. It salts the passwords.
+func Alter(ctx context.Context, cl *kgo.Client, deletions []kadm.DeleteSCRAM, upserts []kadm.UpsertSCRAM) (map[string]error, error) {
+	altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, deletions, upserts)
+	results := map[string]error{}
+	for name, r := range altered {
+		results[name] = r.Err
+		if r.Err != nil && r.ErrMessage != "" {
+			results[name] = &admin.Error{Err: r.Err, Message: r.ErrMessage}
+		}
+	}
+	return results, err
+}

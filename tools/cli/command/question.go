@@ -1,0 +1,70 @@
+package command
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// ErrDeclined means that the user has not answered a question with yes.
+var ErrDeclined = errors.New("nothing was changed; answer y within a minute, or add --execute")
+
+// maxAnswerBytes is the length of a terminal's line on Linux. An unread rest of the line would go to the shell.
+const maxAnswerBytes = 4096
+
+// AnswerTimeout limits each wait for a person.
+const AnswerTimeout = time.Minute
+
+// Asks reports whether Confirm would ask: the command was typed at a terminal, without --execute.
+func Asks(cmd *cobra.Command) bool {
+	in, out := asTerminal(cmd.InOrStdin()), asTerminal(cmd.ErrOrStderr())
+	return !isOn(cmd, "execute") && in != nil && out != nil && !belongsToScript(in)
+}
+
+// Confirm asks a question before a command destroys data. It returns nil if the command may go on.
+func Confirm(cmd *cobra.Command, question string) error {
+	if !Asks(cmd) {
+		return nil
+	}
+	in, out := asTerminal(cmd.InOrStdin()), cmd.ErrOrStderr()
+	fmt.Fprintf(out, "%s [y/N] ", human.Text(question))
+	ctx, cancel := context.WithTimeout(cmd.Context(), AnswerTimeout)
+	defer cancel()
+	answer, err := readAnswer(ctx, in, out)
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	switch {
+	case errors.Is(err, errNoKeyboard):
+		fmt.Fprintln(out, "yes")
+		return nil
+	case err != nil: // Ctrl-C, Ctrl-D or the timeout
+		fmt.Fprintln(out)
+	case answer == "y" || answer == "yes":
+		return nil
+	}
+	return ErrDeclined
+}
+
+// errNoKeyboard means that no input reaches a terminal. A script has such a terminal under docker exec -t and ssh -tt.
+var errNoKeyboard = errors.New("the terminal has no input")
+
+func readLine(ctx context.Context, in io.Reader) (string, error) {
+	return bufio.NewReader(io.LimitReader(Interruptible(ctx, in), maxAnswerBytes)).ReadString('\n')
+}
+
+// asTerminal returns nil for anything but a terminal, also for /dev/null.
+func asTerminal(stream any) *os.File {
+	if f, ok := stream.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		return f
+	}
+	return nil
+}

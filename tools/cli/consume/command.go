@@ -1,0 +1,166 @@
+// Package consume implements gregor consume, which prints the records of topics.
+package consume
+
+import (
+	"cmp"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin/filter"
+	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// flags are the flags of gregor consume.
+type flags struct {
+	cli.Options
+	from, until, keySeparator, share, group string
+	query, queryAs, queryIn                 string
+	partitions                              []int32 // nil = all
+	timeout                                 time.Duration
+	follow, committed, decode               bool
+	count                                   int64
+	decoding                                *decoding      // nil without --decode
+	filter                                  *filter.Filter // nil without --filter
+	stop                                    position       // of --until
+}
+
+// Command returns gregor consume.
+func Command() *cobra.Command {
+	var f flags
+	cmd := &cobra.Command{
+		Use: "consume TOPIC...", Short: "Print the records of topics, one a line",
+		Long: `consume prints the values of all records that exist now, and ends. With --follow it
+waits for more. If it cannot read a partition to its end, it prints the others, names
+the partition, and ends with exit code 1.
+With --until it ends each partition where --from would begin it: before that offset, or before the
+first record from that time on. A record that follows with an older timestamp is not printed.
+With --filter it prints only the records that match; --count counts these, and a group commits the others too.
+With --group it begins at the offsets of a consumer group, and commits what it has printed,
+unless --dry-run is given.
+With --group and --follow it joins the group, and shares the partitions with its members.
+With --share it reads as a member of a share group, and accepts each record after it has printed it.
+It ends when no record is available. With --count it locks no more records than it prints.
+With --decode a record that does not fit its schema is printed as stored, and the exit code is 1.
+If the registry fails, it stops before the record.`,
+		Example: `  gregor consume orders -b broker:9092
+  gregor consume orders --from -10 --follow
+  gregor consume orders --from 15m -o json | jq .value
+  gregor consume orders --decode | jq .total
+  gregor consume orders --partition 2 --from 2026-01-31
+  gregor consume orders --from 2h --until 1h --filter 'paid AND Köln'
+  gregor consume orders --decode --filter '$.total >= 100' --filter-as json -n 1
+  gregor consume orders --group export >> orders.txt
+  gregor consume mails --share senders -n 10`,
+		Args: command.Named("name a topic: gregor consume TOPIC ('gregor topic list' shows them)"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.parseFilter(cmd); err != nil {
+				return err
+			}
+			if f.decode {
+				return f.whileDecoding(cmd.Context(), func() error { return f.run(cmd, args) })
+			}
+			return f.run(cmd, args)
+		},
+	}
+	f.Register(cmd)
+	f.RegisterRegistry()
+	cmd.ValidArgsFunction = cli.Complete(&f.Options, cli.Topics)
+	fl := cmd.Flags()
+	fl.StringVar(&f.from, "from", "start", "`position` to begin at: start or earliest, end or latest, an offset, -N for the last N records of each partition, a date like 2026-01-31, a time like 2026-01-31T12:00:00Z (UTC without a zone), or a duration like 15m or 2d before now")
+	fl.StringVar(&f.until, "until", "end", "`position` to end before, written like --from; it never waits for records")
+	fl.StringVar(&f.query, "filter", "", "print only the records that match this `query`; AND joins up to 8 parts")
+	fl.StringVar(&f.queryAs, "filter-as", "text", "`kind` of the filter: text in any case, regex (RE2), or json for a path with a comparison, like $.items[*].id == \"a\"")
+	fl.StringVar(&f.queryIn, "filter-in", "", "`part` of the records that the filter reads: key, value or headers (default: all)")
+	fl.Int32SliceVar(&f.partitions, "partition", nil, "read only the partitions with these `numbers`, comma separated")
+	fl.StringVarP(&f.group, "group", "g", "", "begin at the offsets of this consumer `group`, and commit; --from is for partitions without an offset")
+	fl.DurationVar(&f.timeout, "timeout", 30*time.Second, "give a partition up if it delivers nothing for this `duration`; --follow keeps trying")
+	fl.Int64VarP(&f.count, "count", "n", 0, "end after this `number` of records; 0 is no limit")
+	fl.BoolVarP(&f.follow, "follow", "f", false, "wait for more records at the end")
+	fl.BoolVar(&f.committed, "committed", false, "leave out records of transactions that are open or were aborted")
+	fl.StringVarP(&f.keySeparator, "key-separator", "k", "", "print the key too, and this `text` between key and value")
+	fl.StringVar(&f.share, "share", "", "take the records from this share `group`, so that no other member gets them")
+	fl.BoolVar(&f.decode, "decode", false, "print Avro, Protobuf and JSON Schema records as JSON, with the schemas of a registry")
+	return command.Acts(cmd)
+}
+
+// runShare reads as a member of a share group.
+func (f *flags) runShare(cmd *cobra.Command, topics []string) error {
+	switch given := cmd.Flags().Changed; {
+	case f.share == "":
+		return human.Usage("--share: name a share group ('gregor share list' shows them)")
+	case given("from") || given("committed"):
+		return human.Usage("with --share the group decides what is read; use 'gregor share reset' instead of --from, and 'gregor share create --isolation' instead of --committed")
+	case given("until") || given("filter"):
+		return human.Usage("--share excludes --until and --filter, because a member would use up records that it does not print; leave out --share")
+	case given("group") || given("partition"):
+		return human.Usage("--share excludes --group and --partition, because the share group assigns the partitions")
+	case given("count") && f.count < 1:
+		return human.Usage("--count %d: write a number from 1 on", f.count)
+	}
+	err := f.Run(func(cl *kgo.Client) error {
+		if err := checkTopics(cmd.Context(), cl, topics); err != nil {
+			return err
+		}
+		noticeNewGroup(cmd.Context(), cl, f.share)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	r := shareReader{flags: f, topics: topics, print: f.newOutput(cmd.OutOrStdout()), left: cmp.Or(f.count, -1)}
+	return r.run(cmd.Context())
+}
+
+func (f *flags) run(cmd *cobra.Command, topics []string) error {
+	ctx, out := cmd.Context(), cmd.OutOrStdout()
+	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
+	if f.keySeparator == `\t` {
+		command.Notice(`the key separator is a backslash and a t; write --key-separator $'\t' for a tab`)
+	}
+	from, err := f.parseRange()
+	switch given := cmd.Flags().Changed; {
+	case given("registry") && !f.decode:
+		return human.Usage("--registry needs --decode")
+	case f.timeout <= 0:
+		return human.Usage("--timeout %v: write a duration like 30s", f.timeout)
+	case command.DryRun(cmd) && (given("share") || f.group != "" && f.follow):
+		return human.Usage("a member changes its group, so --dry-run excludes --share, and --group with --follow")
+	case given("share"):
+		return f.runShare(cmd, topics)
+	case err != nil:
+		return err
+	case given("until") && f.follow:
+		return human.Usage("--until ends the command and --follow does not; leave out one of them")
+	case given("group") && f.group == "":
+		return human.Usage("--group: name a consumer group ('gregor group list' shows them)")
+	case slices.ContainsFunc(f.partitions, func(id int32) bool { return id < 0 }):
+		return human.Usage("--partition: write numbers from 0 on")
+	case f.group != "" && f.follow && f.partitions != nil:
+		return human.Usage("with --group and --follow the group assigns the partitions; leave out --partition")
+	}
+	print := f.newOutput(out)
+	print.maxLines = f.count
+	if f.group != "" && f.follow {
+		return f.followAsMember(ctx, topics, from, print)
+	}
+	return f.Run(func(cl *kgo.Client) (err error) {
+		r := reader{flags: f, cl: cl, topics: topics, start: from, print: print}
+		if f.group != "" {
+			if r.offsets, err = f.loadGroup(ctx, cl); err != nil {
+				return err
+			}
+			r.offsets.dryRun = command.DryRun(cmd)
+		}
+		if !f.follow && !isTerminal(out) { // a bar would disturb the records on a terminal
+			r.bar = command.NewProgress(os.Stderr, "reading")
+			defer r.bar.End()
+		}
+		return r.run(ctx)
+	})
+}

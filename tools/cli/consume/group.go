@@ -1,0 +1,136 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// commitInterval is the time between two commits during a long read.
+const commitInterval = 5 * time.Second
+
+// groupOffsets are the offsets of a group for a reader that is not a member. The reader thus gets all partitions,
+// and knows where it ends. The methods do nothing for nil.
+type groupOffsets struct {
+	name          string
+	timeout       time.Duration
+	committedOnly bool // the log may go on after its listed end, in an open transaction
+	dryRun        bool // nothing is committed
+	found         kadm.OffsetResponses
+	printed       kadm.Offsets // not committed yet
+	committedAt   time.Time
+}
+
+// loadGroup reads the committed offsets. It refuses a group with members, whose coordinator would refuse the commit.
+func (f *flags) loadGroup(ctx context.Context, cl *kgo.Client) (*groupOffsets, error) {
+	name := f.group
+	if _, err := admin.Coordinator(ctx, cl, name); err != nil {
+		return nil, err
+	}
+	g, adm := &groupOffsets{name: name, timeout: f.timeout, committedOnly: f.committed, committedAt: time.Now()}, kadm.NewClient(cl)
+	members, err := countMembers(ctx, adm, name)
+	if members > 0 {
+		return nil, fmt.Errorf("group %s has %s: stop them, or join them with --follow", name, human.Count(members, "member", "members"))
+	}
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, fmt.Errorf("group %s: %w", name, err)
+	}
+	if err := g.fetch(ctx, adm); err != nil {
+		return nil, err
+	}
+	if len(g.found) == 0 {
+		command.Notice("group %s has no offsets yet, so it begins at --from", name)
+	}
+	return g, nil
+}
+
+// fetch reads the committed offsets. A group that does not exist has none.
+func (g *groupOffsets) fetch(ctx context.Context, adm *kadm.Client) (err error) {
+	if g.found, err = adm.FetchOffsets(ctx, g.name); err == nil {
+		err = g.found.Error()
+	}
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return fmt.Errorf("group %s: %w", g.name, err)
+	}
+	return nil
+}
+
+// countMembers returns 0 for a group that does not exist.
+func countMembers(ctx context.Context, adm *kadm.Client, name string) (int, error) {
+	if modern, err := adm.DescribeConsumerGroups(ctx, name); err == nil && modern[name].Err == nil {
+		return len(modern[name].Members), nil
+	}
+	classic, err := adm.DescribeGroups(ctx, name)
+	if err == nil && !errors.Is(classic[name].Err, kerr.GroupIDNotFound) {
+		err = classic[name].Err
+	}
+	return len(classic[name].Members), err
+}
+
+// committed returns the committed offset of a partition, or -1.
+func (g *groupOffsets) committed(p partition) int64 {
+	if g != nil {
+		if found, ok := g.found.Lookup(p.topic, p.id); ok {
+			return found.At
+		}
+	}
+	return -1
+}
+
+// start returns the committed offset of a partition, if the log has it.
+func (g *groupOffsets) start(p partition, log logOffsets) (offset int64, ok bool) {
+	switch offset = g.committed(p); {
+	case offset < 0:
+		return 0, false
+	case offset < log.start || offset > log.end && !g.committedOnly:
+		command.Notice("%v: the committed offset %d is not in the log, so the group goes on at --from", p, offset)
+		return 0, false
+	}
+	return offset, true
+}
+
+// mark records that everything before an offset is printed.
+func (g *groupOffsets) mark(p partition, offset int64) {
+	if g == nil {
+		return
+	}
+	if g.printed == nil {
+		g.printed = kadm.Offsets{}
+	}
+	g.printed.AddOffset(p.topic, p.id, offset, -1)
+}
+
+func (g *groupOffsets) commitIfDue(ctx context.Context, cl *kgo.Client) error {
+	if g == nil || time.Since(g.committedAt) < commitInterval {
+		return nil
+	}
+	return g.commit(ctx, cl)
+}
+
+// commit commits the marks, also after a signal.
+func (g *groupOffsets) commit(ctx context.Context, cl *kgo.Client) error {
+	if g == nil || g.printed == nil || g.dryRun {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), g.timeout)
+	defer cancel()
+	printed := g.printed
+	g.printed, g.committedAt = nil, time.Now()
+	return notCommitted(g.name, kadm.NewClient(cl).CommitAllOffsets(ctx, g.name, printed))
+}
+
+func notCommitted(group string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("group %s: the offsets of printed records were not committed, so the group will read them again: %w", group, err)
+}

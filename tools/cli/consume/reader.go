@@ -1,0 +1,364 @@
+package consume
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+)
+
+// errEnough stops the reader when it has printed enough records. It is not a failure.
+var errEnough = errors.New("enough records were read")
+
+const (
+	// retryDelay is the time before a partition is asked again after an error.
+	retryDelay = 200 * time.Millisecond
+	// noticeDelay is the time for which a partition must fail before the user is told.
+	noticeDelay = 5 * time.Second
+	// leaderlessNoticeDelay replaces noticeDelay for a partition without a leader.
+	leaderlessNoticeDelay = time.Second
+	// noEnd is the end of a partition with --follow.
+	noEnd = math.MaxInt64
+	// unknownEnd is the end of a partition whose leader serves its records, but may have been replaced. It is never
+	// reached, so the partition ends with an error.
+	unknownEnd = noEnd - 1
+)
+
+// partition identifies a partition.
+type partition struct {
+	topic string
+	id    int32
+}
+
+func (p partition) String() string { return fmt.Sprintf("topic %s, partition %d", p.topic, p.id) }
+
+// cursor is the state of a partition that is not finished.
+type cursor struct {
+	partition
+	topicID       [16]byte
+	leader, epoch int32
+	from          position
+	started       bool        // next and end are known
+	listed        bool        // next is within the log; false again after OFFSET_OUT_OF_RANGE
+	next, end     int64       // the offsets to print are in [next, end)
+	search        *tailSearch // not nil while [next, end) is a window of the search, and is not printed
+	stop          int64       // the offset of --until; -1 while the search is for that offset
+	asked         bool        // a request is in flight
+
+	failingSince time.Time // zero after a success
+	retryAt      time.Time
+	told         bool // the user knows of the failure
+}
+
+// reader prints partitions up to --until, which is at most the end that they had at its start, or without end. It sends
+// Fetch requests itself, because kgo's consumer shows neither temporary errors, nor that it has passed offsets without records.
+// One goroutine owns the reader. Each broker has one request in flight, on a goroutine that gets copies of the cursors.
+type reader struct {
+	*flags
+	cl      *kgo.Client
+	topics  []string
+	start   position
+	print   *Output
+	offsets *groupOffsets // nil without --group
+	bar     *command.Progress
+	total   int64 // offsets to read, for the bar
+	// located is nil, unless the reader only finds the first offset of each partition for which the group has none.
+	located map[partition]int64
+
+	cursors     map[partition]*cursor
+	seen        map[partition]bool // partitions that have or had a cursor
+	leaderless  map[string]string  // by topic: its partitions without a leader, with the cure
+	refreshedAt time.Time
+	busy        map[int32]bool // brokers with a request in flight
+	replies     chan reply
+	errs        []error // of partitions that were not read completely
+}
+
+// run prints what it can, and then returns the errors of all partitions.
+func (r *reader) run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	r.cursors, r.seen, r.busy, r.replies = map[partition]*cursor{}, map[partition]bool{}, map[int32]bool{}, make(chan reply)
+	r.leaderless = map[string]string{}
+	err := r.findPartitions(ctx)
+	if err == nil {
+		err = r.loop(ctx)
+	}
+	switch {
+	case errors.Is(err, ErrCutLine):
+	case errors.Is(err, errEnough), r.follow && ctx.Err() != nil:
+		err = nil
+	case ctx.Err() != nil:
+		err = fmt.Errorf("not all records were printed: %w", context.Cause(ctx))
+	}
+	return errors.Join(append(r.errs, err, r.offsets.commit(ctx, r.cl))...)
+}
+
+func (r *reader) loop(ctx context.Context) error {
+	tick := time.NewTicker(retryDelay)
+	defer tick.Stop()
+	for (!r.follow || len(r.errs) == 0) && (len(r.cursors) > 0 || r.follow && r.located == nil) {
+		r.ask(ctx)
+		select {
+		case reply := <-r.replies:
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if err := r.take(ctx, reply); err != nil {
+				return err
+			}
+		case <-tick.C:
+			r.refresh(ctx)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// ask sends a request to each idle broker that leads a partition. Offsets are listed before records are fetched.
+func (r *reader) ask(ctx context.Context) {
+	now, toList, toFetch := time.Now(), map[int32][]cursor{}, map[int32][]cursor{}
+	for _, c := range r.cursors { // the random order gives each partition its turn in a response of limited size
+		switch {
+		case c.asked || r.busy[c.leader] || now.Before(c.retryAt):
+		case c.leader < 0:
+			r.fail(c, now, kerr.LeaderNotAvailable)
+		case c.listed:
+			toFetch[c.leader] = append(toFetch[c.leader], *c)
+		default:
+			toList[c.leader] = append(toList[c.leader], *c)
+		}
+	}
+	maps.Copy(toFetch, toList)
+	for broker, cursors := range toFetch {
+		r.busy[broker] = true
+		for _, c := range cursors {
+			r.cursors[c.partition].asked = true
+		}
+		leader := logread.Reader{Send: admin.FetchSender(r.cl.Broker(int(broker))), Committed: r.committed, MaxBytes: fetchBytes, Wait: fetchWait}
+		req := request{Reader: leader, cursors: cursors, stop: r.stop}
+		req.endIsOptional = r.LacksQuorum() && r.offsets == nil && r.stop.kind == atEnd
+		go func() {
+			limited, cancel := context.WithTimeout(ctx, r.timeout)
+			defer cancel()
+			select {
+			case r.replies <- reply{broker, now, req.send(limited)}:
+			case <-ctx.Done():
+			}
+		}()
+	}
+}
+
+// take moves the cursors, and prints the records of a reply.
+func (r *reader) take(ctx context.Context, reply reply) error {
+	delete(r.busy, reply.broker)
+	slices.SortFunc(reply.results, func(a, b result) int { return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.id, b.id)) })
+	for i := range reply.results {
+		r.advance(&reply.results[i], reply.sentAt)
+	}
+	if r.count <= 0 { // the broker works while the records are printed
+		r.ask(ctx)
+	}
+	for i := range reply.results {
+		if err := r.printRecords(ctx, &reply.results[i]); err != nil {
+			return err
+		}
+	}
+	return r.offsets.commitIfDue(ctx, r.cl)
+}
+
+// advance applies a result to its cursor, and removes the records that must not be printed from the result.
+func (r *reader) advance(res *result, sentAt time.Time) {
+	c := r.cursors[res.partition]
+	if c == nil {
+		res.records, res.next = nil, -1
+		return
+	}
+	c.asked = false
+	if res.err == nil && !c.listed {
+		res.err = r.place(c, res.offsets)
+		res.next = c.next
+	}
+	if res.err == nil && c.search != nil {
+		if res.err = r.searchTail(c, res); res.err == nil && c.search != nil {
+			return
+		}
+	}
+	if res.err != nil {
+		c.listed = c.listed && !errors.Is(res.err, kerr.OffsetOutOfRange)
+		res.records, res.next = nil, -1
+		r.fail(c, sentAt, res.err)
+		return
+	}
+	if r.located != nil {
+		r.located[c.partition], res.next = c.next, -1
+		delete(r.cursors, c.partition)
+		return
+	}
+	res.next = min(res.next, c.end)
+	if after := slices.IndexFunc(res.records, func(record *kgo.Record) bool { return record.Offset >= c.end }); after >= 0 {
+		res.records = res.records[:after]
+	}
+	r.bar.Add(res.next - c.next)
+	c.next, c.failingSince, c.told = res.next, time.Time{}, false
+	if c.next >= c.end {
+		delete(r.cursors, c.partition)
+	}
+}
+
+// searchTail counts the records of a result, and removes them. When the cursor is at its first offset, c.search is nil.
+func (r *reader) searchTail(c *cursor, res *result) (err error) {
+	for _, record := range res.records {
+		c.search.add(record.Offset)
+	}
+	c.next, c.failingSince, c.told = res.next, time.Time{}, false
+	res.records, res.next = nil, -1
+	if c.next < c.end {
+		return nil
+	}
+	switch offset, found := c.search.endWindow(); {
+	case !found:
+		c.readWindow(c.search)
+	case c.stop < 0:
+		c.stop = offset
+		err = r.placeFirst(c, c.search.log)
+	default:
+		r.begin(c, offset)
+	}
+	if c.search == nil {
+		res.next = c.next
+	}
+	return err
+}
+
+func (c *cursor) readWindow(s *tailSearch) {
+	c.search, c.next, c.end, c.listed = s, s.from, s.to, true
+}
+
+// placeStop finds the offset of --until and calls placeFirst, or sets a cursor to the first window of the search for that offset.
+func (r *reader) placeStop(c *cursor, log logOffsets) error {
+	if r.stop.needsSearch(log) {
+		c.stop = -1
+		c.readWindow(newTailSearch(log, r.stop.n))
+		return nil
+	}
+	c.stop = r.stop.within(log, log.atStopTime)
+	return r.placeFirst(c, log)
+}
+
+// placeFirst sets a cursor to its first offset, or to the first window of the search for that offset.
+func (r *reader) placeFirst(c *cursor, log logOffsets) (err error) {
+	offset, committed := r.offsets.start(c.partition, log)
+	switch {
+	case committed:
+	case c.from.needsSearch(log):
+		c.readWindow(newTailSearch(log, c.from.n))
+		return nil
+	default:
+		if offset, err = c.from.resolve(c.partition, log); err != nil {
+			return err
+		}
+	}
+	r.begin(c, offset)
+	return nil
+}
+
+func (r *reader) begin(c *cursor, offset int64) {
+	c.next, c.end, c.search, c.started, c.listed = offset, max(c.stop, offset), nil, true, true
+	if r.follow {
+		c.end = noEnd
+	} else if c.end != unknownEnd {
+		r.total += c.end - c.next
+		r.bar.SetTotal(r.total + 1) // a full bar ends, but other brokers may still answer
+	}
+}
+
+// place sets a cursor to its first offset or, after OFFSET_OUT_OF_RANGE, to the next one that exists.
+func (r *reader) place(c *cursor, log logOffsets) error {
+	switch {
+	case !c.started:
+		return r.placeStop(c, log)
+	case c.next < log.start:
+		text := fmt.Sprintf("%v: offsets %d to %d were deleted before they were read", c.partition, c.next, min(log.start, c.end)-1)
+		if c.next = min(log.start, c.end); r.follow {
+			command.Notice("%s", text)
+		} else {
+			r.errs = append(r.errs, errors.New(text))
+		}
+	case c.next > log.end && r.follow:
+		command.Notice("%v: the log was truncated from offset %d to %d", c.partition, c.next, log.end)
+		c.next = log.end
+	case c.next > log.end:
+		return logread.Permanent(fmt.Errorf("the log was truncated to offset %d", log.end))
+	default: // listing again is no progress
+		c.listed = true
+		return kerr.OffsetNotAvailable
+	}
+	c.listed = true
+	return nil
+}
+
+// printRecords marks the offsets of the records that it has printed whole, or that the filter has left out.
+func (r *reader) printRecords(ctx context.Context, res *result) error {
+	if r.located != nil { // it has no output
+		return nil
+	}
+	printed, err := r.print.Print(ctx, res.records)
+	if err == nil && r.print.isFull() {
+		err = errEnough
+	}
+	switch {
+	case err == nil && res.next >= 0:
+		r.offsets.mark(res.partition, res.next)
+	case printed > 0:
+		r.offsets.mark(res.partition, res.records[printed-1].Offset+1)
+	}
+	return err
+}
+
+// failureLimit returns the time after which a partition that fails is given up.
+func (r *reader) failureLimit() time.Duration {
+	if r.LacksQuorum() {
+		return min(r.timeout, dial.RetryWithoutQuorum)
+	}
+	return r.timeout
+}
+
+// fail makes a partition wait for its next attempt, or gives it up.
+func (r *reader) fail(c *cursor, since time.Time, err error) {
+	if c.failingSince.IsZero() {
+		c.failingSince = since
+	}
+	failing := time.Since(c.failingSince)
+	c.retryAt = time.Now().Add(retryDelay)
+	switch {
+	case !logread.IsTemporary(err) || !r.follow && failing >= r.failureLimit():
+		what := "was not read"
+		if c.started {
+			what = fmt.Sprintf("was not read from offset %d on", c.next)
+		}
+		r.errs = append(r.errs, fmt.Errorf("%v %s: %w", c.partition, what, err))
+		delete(r.cursors, c.partition)
+	case c.leader < 0 && failing >= leaderlessNoticeDelay && !c.told && r.leaderless[c.topic] != "":
+		command.Notice("still trying: %s", r.leaderless[c.topic])
+		for _, other := range r.cursors { // one line names all partitions of the topic
+			other.told = other.told || other.topic == c.topic && other.leader < 0
+		}
+	case failing >= noticeDelay && !c.told:
+		c.told = true
+		command.Notice("still trying: %v: %v", c.partition, err)
+	}
+}

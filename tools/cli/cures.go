@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
+)
+
+// WithCures returns the text of an error of a command such as "group delete". It replaces the general descriptions of
+// error codes by the cause and the cure, and keeps the codes. It works on the text, because one error may join many,
+// and because kgo does not export most of its errors.
+func WithCures(ctx context.Context, command string, err error) string {
+	p := permissionsOf(command)
+	var pairs []string
+	for _, c := range []struct {
+		code *kerr.Error
+		text string
+	}{
+		{kerr.TopicAuthorizationFailed, grantCure(p.topic, "topic", "--topic TOPIC")},
+		{kerr.GroupAuthorizationFailed, grantCure(p.group, "group", "--group GROUP")},
+		{kerr.TransactionalIDAuthorizationFailed, grantCure(p.transactionalID, "transactional id", "--transactional-id ID")},
+		{kerr.ClusterAuthorizationFailed, grantCure(p.cluster, "cluster", "--cluster")},
+		{kerr.LeaderNotAvailable, "the partition has no leader; 'gregor doctor' names the brokers to start"},
+		{kerr.CoordinatorNotAvailable, "its coordinator is down or does not exist yet; try again, or run 'gregor doctor'"},
+	} {
+		cured := c.code.Message + ": " + c.text
+		pairs = append(pairs, c.code.Error()+" Authorization failed.", cured, c.code.Error(), cured) // CreateTopics adds these words
+	}
+	return PlainWords(ctx, strings.NewReplacer(pairs...).Replace(err.Error()))
+}
+
+// These match kgo's and Go's errors at the end of a line.
+var (
+	unknownBroker  = lazyregexp.New(`(?m)(^|: )unknown broker$`)
+	timedOut       = lazyregexp.New(`(?m)(?:read|write) tcp \S+->(\S+): i/o timeout$`)
+	connectionDied = lazyregexp.New(`the broker connection has died and the request will be retried on a new connection`)
+	canceled       = lazyregexp.New(`(?m)(^|: )context canceled$`)
+	noAnswer       = lazyregexp.New(`(?m)(^|: )context (canceled|deadline exceeded)$`)
+)
+
+// PlainWords replaces the errors of the client library in a text by the cause and the cure. ctx is the context of the
+// command, which ends at a signal.
+func PlainWords(ctx context.Context, text string) string {
+	text = unknownBroker.ReplaceAllString(text, "${1}the broker does not exist, or is down ('gregor cluster brokers' shows them)")
+	text = timedOut.ReplaceAllString(text, "the broker at $1 does not answer; run 'gregor doctor', and read the broker's log")
+	text = connectionDied.ReplaceAllString(text, "the connection to a broker was lost; try again, or run 'gregor doctor'")
+	if errors.Is(ctx.Err(), context.Canceled) {
+		text = canceled.ReplaceAllString(text, "${1}interrupted")
+	}
+	return noAnswer.ReplaceAllString(text, "${1}a broker did not answer in time; 'gregor doctor' names it")
+}

@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func TestWithCures(t *testing.T) {
+	for _, c := range []struct {
+		command string
+		err     error
+		want    string
+	}{
+		{"share delete", fmt.Errorf("group g: %w", kerr.GroupAuthorizationFailed), "group g: GROUP_AUTHORIZATION_FAILED: the user needs DELETE, ALTER_CONFIGS on the group " +
+			"(a DENY wins, and 'gregor acl who --group GROUP' shows it); " +
+			"an administrator grants that with 'gregor acl allow User:NAME delete alter-configs --group GROUP'"},
+		{"user create", kerr.ClusterAuthorizationFailed, "CLUSTER_AUTHORIZATION_FAILED: the user needs ALTER on the cluster " +
+			"(a DENY wins, and 'gregor acl who --cluster' shows it); " +
+			"an administrator grants that with 'gregor acl allow User:NAME alter --cluster'"},
+		{"quota list", kerr.TopicAuthorizationFailed, "TOPIC_AUTHORIZATION_FAILED: the user lacks a permission on the topic; 'gregor acl list --topic TOPIC' shows its ACLs"},
+		{"consume", errors.Join(fmt.Errorf("t-0: %v", kerr.LeaderNotAvailable), fmt.Errorf("t-1: %w", context.Canceled)),
+			"t-0: LEADER_NOT_AVAILABLE: the partition has no leader; 'gregor doctor' names the brokers to start\nt-1: a broker did not answer in time; 'gregor doctor' names it"},
+		{"logdir list", errors.New("broker 3: read tcp [::1]:5->[::1]:9092: i/o timeout"),
+			"broker 3: the broker at [::1]:9092 does not answer; run 'gregor doctor', and read the broker's log"},
+		{"cluster drain", errors.New("t: unknown broker 7"), "t: unknown broker 7"},
+	} {
+		if got := WithCures(t.Context(), c.command, c.err); got != c.want {
+			t.Errorf("got  %s\nwant %s", got, c.want)
+		}
+	}
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	if got := PlainWords(ctx, "group g: "+ctx.Err().Error()); got != "group g: interrupted" {
+		t.Error(got)
+	}
+}

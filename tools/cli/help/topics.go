@@ -1,0 +1,72 @@
+// Package help has what the program says about itself: the topics of gregor help, and gregor version.
+package help
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/tools/scripts"
+)
+
+// Topics returns the texts of `gregor help TOPIC` that belong to no single command.
+func Topics() []*cobra.Command {
+	return []*cobra.Command{{
+		Use:   "changes",
+		Short: "Dry runs and questions",
+		Long: `Every command that changes something takes --dry-run and --execute.
+  --dry-run  shows what would change; the cluster may still refuse the real change,
+             for example for a missing permission
+  --execute  makes the change, and asks no question
+Without either, these commands only print their plan: backup, backup prune, restore,
+cluster balance, drain and elect-leaders, group reset, mirror promote and demote,
+quorum recover, topic empty, set-replicas and undelete.
+The others make the change. One that destroys data asks first, if you have typed it
+at a terminal. Without a yes within a minute, it changes nothing and ends with 1.
+A prompt for a password has the same limit.
+A command does not ask in a script, under xargs or timeout, or if its standard error
+is redirected. If a script gives it a terminal without input (docker exec -t, ssh -tt),
+it goes on after 6 seconds; --execute saves that time.`,
+		Example: "  gregor topic delete orders --dry-run\n  gregor topic delete orders --execute",
+	}, {
+		Use:   "input",
+		Short: "Numbers and limits",
+		Long: `Numbers are decimal, also with leading zeros. Flags, 'config set' and --config take units:
+  times  500ms, 30s, 15min, 2h, 7d, "3 h 20 min"
+  sizes  800, 50MB, "1.5 GiB"; K is 1000, and Ki is 1024
+A setting also takes "no limit", as the console shows it.
+A command stops reading an input at its limit, also from a pipe:
+  a password                               4 KiB
+  properties, JAAS files, krb5.conf        1 MiB
+  the console's certificate and key        1 MiB
+  JSON and CSV files of Kafka's scripts    64 MiB
+  a line of an audit log                   64 MiB
+  a line of produce                        the largest record, but at least 8 MiB
+  a line of produce --input json           six times that record; at most 128 MiB more
+The largest record is the topic's max.message.bytes. With compression, or if the user
+may not see that value, it is the client's max.request.size (100 MiB by default).`,
+		Example: "  gregor config set topic orders retention.ms=7d retention.bytes=1.5GiB",
+	}, {
+		Use:   "exit-codes",
+		Short: "Exit codes",
+		Long: `All commands end with one of these codes. The reason for 1 and 2 is on stderr.
+  0  success; a node has stopped cleanly
+  1  failure; a node cannot start or go on, or got a second signal;
+     check, dump, doctor or audit has found a problem
+  2  invalid command line; check could not be completed
+Kafka's scripts end with 1 for an invalid command line too, as in Kafka.`,
+		Example: "  gregor doctor -b broker:9092 || echo 'the cluster has a problem'",
+	}, {
+		Use:   "scripts",
+		Short: "Kafka's scripts",
+		Long: `Called by the name of one of these scripts, with or without .sh, gregor takes
+the options of Apache Kafka's script and prints the same. It needs no JVM.
+` + scripts.List() + `--help lists the options of a script, in other words than Kafka's. The only Java
+deserializers that are supported are those of texts and numbers.
+After an error of a partition, group or broker, a script prints it and does the
+rest. The exit code is that of Kafka's script, which is often 0 after an error:
+kafka-consumer-groups.sh, for example, exits with 0 for a missing group. Use
+gregor's own commands if a program must notice each error. On a terminal a script
+escapes control characters in names.`,
+		Example: `  ln -s "$(which gregor)" /usr/local/bin/kafka-topics.sh
+  kafka-topics.sh --bootstrap-server broker:9092 --list`,
+	}}
+}

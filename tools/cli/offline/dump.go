@@ -1,0 +1,81 @@
+package offline
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/gregorbroker/gregor/storage/vfs"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/cli/dump"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// dumpFlags are the flags of gregor dump. They include all flags of kafka-dump-log.
+type dumpFlags struct {
+	output, decoder    string
+	records, printData bool
+	files              []string
+	theirs             map[dump.Decoder]*bool // the flags of kafka-dump-log that select a decoder
+}
+
+// DumpCommand returns gregor dump.
+func DumpCommand() *cobra.Command {
+	f := dumpFlags{}
+	cmd := &cobra.Command{
+		Use:   "dump FILE|DIR...",
+		Short: "Print the files of data folders",
+		Long: `Prints segments, indexes, snapshots, checkpoints and the other files of a data
+folder, Kafka's or gregor's, one line an entry. Nothing is written. Damaged files
+are printed as far as they can be read; the exit code is then 1.
+
+In JSON (-o json) every line is one object with the members "file" and "kind".
+Keys and values that are not text have the name's ending Base64.`,
+		Example: `  gregor dump /var/lib/kafka/data/orders-0/00000000000000000000.log --records
+  gregor dump /var/lib/kafka/data/__cluster_metadata-0 --records -o json | jq 'select(.type=="TopicRecord").data.name'`,
+		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, append(f.files, args...)) },
+	}
+	fl := cmd.Flags()
+	fl.StringVarP(&f.output, "output", "o", "text", "text or json")
+	fl.BoolVarP(&f.records, "records", "r", false, "with the records of every batch")
+	fl.StringVar(&f.decoder, "decoder", "", "`kind` of the records: plain, metadata, groups, transactions, shares or remote (default: as the partition's folder is named)")
+	fl.StringSliceVar(&f.files, "files", nil, "comma-separated files, as kafka-dump-log takes them")
+	fl.BoolVar(&f.printData, "print-data-log", false, "the same as --records")
+	fl.Bool("deep-iteration", false, "accepted for kafka-dump-log's sake; checksums are always verified")
+	f.theirs = map[dump.Decoder]*bool{}
+	for d, name := range map[dump.Decoder]string{dump.Metadata: "cluster-metadata", dump.Groups: "offsets", dump.Transactions: "transaction-log", dump.Shares: "share-group-state",
+		dump.Remote: "remote-log-metadata"} {
+		f.theirs[d] = fl.Bool(name+"-decoder", false, "the same as --records --decoder "+string(d))
+	}
+	fl.VisitAll(func(x *pflag.Flag) {
+		x.Hidden = x.Name == "files" || x.Name == "print-data-log" || x.Name == "deep-iteration" || strings.HasSuffix(x.Name, "-decoder")
+	})
+	return cmd
+}
+
+func (f dumpFlags) run(cmd *cobra.Command, paths []string) error {
+	if len(paths) == 0 {
+		return human.Usage("name a file or folder: gregor dump FILE|DIR...")
+	}
+	asJSON, err := command.WantsJSON(f.output)
+	if err != nil {
+		return err
+	}
+	o := dump.Options{JSON: asJSON, Records: f.records || f.printData, Decoder: dump.Decoder(f.decoder)}
+	for d, said := range f.theirs {
+		if *said {
+			o.Records, o.Decoder = true, d
+		}
+	}
+	if o.Decoder != dump.ByFolder && !slices.Contains(dump.Decoders, o.Decoder) {
+		return human.Usage("--decoder %q: write one of %v", f.decoder, dump.Decoders)
+	}
+	damaged, err := dump.Run(vfs.OS, paths, o, cmd.OutOrStdout())
+	if err == nil && damaged > 0 {
+		err = fmt.Errorf("%d damaged places; the lines with damage describe them", damaged)
+	}
+	return err
+}

@@ -1,0 +1,149 @@
+// Package cli has what the commands that work with a cluster share: the flags and files that say how to connect,
+// questions before a change, the printing of results, and the cures of errors.
+//
+// Each subpackage is one command. It reads flags and prints; the package of the same name below admin does the work.
+// The commands that stream records (produce, consume, bench, backup, restore) have their work in their own packages.
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/login"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// DefaultBroker is the address of a development node.
+const DefaultBroker = "localhost:9092"
+
+// Options are the flags of commands that connect to a cluster.
+type Options struct {
+	Brokers []string
+	Config  string // properties file of a Java client; "" = none
+	Profile string // name of a file in the profile folder; "" = none
+	// Properties are Java client properties. They take precedence over the properties in the file.
+	Properties map[string]string
+	Output     string
+	// RegistryURL is the flag of RegisterRegistry.
+	RegistryURL string
+	// Controllers allows the addresses to be those of controllers.
+	Controllers bool
+	// SkipQuorumCheck keeps Open from looking for the active controller, for a caller that has a time limit of its own.
+	SkipQuorumCheck bool
+
+	cmd     *cobra.Command
+	cluster *dial.Cluster // set when a bootstrap address has answered
+	named   bool          // NameCluster has printed its line
+	warned  bool          // of unknown keys; a command that waits calls Open many times
+}
+
+// Register adds the flags to a command and its subcommands.
+func (o *Options) Register(cmd *cobra.Command) {
+	o.cmd = cmd
+	f := cmd.PersistentFlags()
+	f.StringSliceVarP(&o.Brokers, "bootstrap-server", "b", nil, "`brokers` to ask: host:port, comma separated (default "+DefaultBroker+")")
+	f.StringVar(&o.Config, "command-config", "", "`file` of a Java or librdkafka client with security.protocol, ssl.* and sasl.* properties, and bootstrap.servers")
+	f.StringVarP(&o.Profile, "profile", "p", os.Getenv("GREGOR_PROFILE"), "`name` of a cluster: its command-config is gregor/NAME.properties in your configuration folder, ~/.config on Linux (default $GREGOR_PROFILE)")
+	f.StringVarP(&o.Output, "output", "o", "text", "text or json")
+}
+
+// CompleteFlags lets a shell complete the flags of Options, in a command and its subcommands. cobra then keeps the commands and
+// their contexts in a global table until the process ends, so Register must not do this.
+func CompleteFlags(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		CompleteFlags(sub)
+	}
+	if cmd.PersistentFlags().Lookup("profile") == nil {
+		return
+	}
+	_ = cmd.RegisterFlagCompletionFunc("profile", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+		return Profiles(), cobra.ShellCompDirectiveNoFileComp
+	})
+	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"text", "json"}, cobra.ShellCompDirectiveNoFileComp))
+}
+
+// JSON reports whether the output is JSON. Open must be called first, because it checks the flag.
+func (o *Options) JSON() bool { return o.Output == "json" }
+
+// Open checks the flags and returns a client. The first call connects to the cluster, so that a wrong address or
+// password is an error at once, with its cure. It also looks for the active controller: without one, the client fails
+// where it would wait for it. A signal ends these waits.
+func (o *Options) Open(more ...kgo.Opt) (*kgo.Client, error) {
+	if c, ok := o.given(); ok {
+		o.Brokers = c.Brokers
+		return c.Open(more...)
+	}
+	ctx, stop := command.UntilSignal(context.Background())
+	defer stop()
+	return o.open(ctx, more...)
+}
+
+func (o *Options) open(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
+	if _, err := command.WantsJSON(o.Output); err != nil {
+		return nil, err
+	}
+	if o.cluster == nil {
+		d, err := o.Dialer()
+		if err != nil {
+			return nil, err
+		}
+		o.cluster, err = dial.Check(ctx, d, o.Brokers, dial.Options{
+			Controllers: o.Controllers, SkipQuorumCheck: o.SkipQuorumCheck, Notice: command.Notice,
+			NoticesSlowGreeting: command.IsTerminal(os.Stderr), // a busy broker may be as slow, which is no matter for a script's log
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	cl, err := o.cluster.Open(o.Brokers, more...)
+	if err != nil {
+		return nil, human.AsUsage(err)
+	}
+	return cl, nil
+}
+
+// Dialer returns a dialer with the security settings of the client properties. All connections must
+// use this dialer. Dialer also sets the field Brokers, to addresses of the form host:port.
+func (o *Options) Dialer() (*conn.Dialer, error) {
+	if c, ok := o.given(); ok {
+		o.Brokers = c.Brokers
+		return c.Dialer, nil
+	}
+	props, unknown, err := o.readProperties()
+	if err != nil {
+		return nil, err
+	}
+	if err := o.chooseBrokers(props, unknown); err != nil {
+		return nil, err
+	}
+	if len(unknown) > 0 && !o.warned {
+		o.warned = true
+		command.Notice("%s: ignoring %s", o.file(), strings.Join(unknown, ", "))
+	}
+	security, err := login.Command(props)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", cmp.Or(o.file(), "client properties"), err)
+	}
+	return &conn.Dialer{Security: security, Timeout: dial.Timeout}, nil
+}
+
+// LacksQuorum reports whether Open has found no active controller, and none has answered since.
+func (o *Options) LacksQuorum() bool { return o.cluster.LacksQuorum() }
+
+// Error adds the addresses of the brokers to an error. It names a missing quorum, because that is the likely cause.
+func (o *Options) Error(err error) error {
+	if o.LacksQuorum() && !strings.Contains(err.Error(), dial.ErrNoQuorum.Error()) {
+		err = errors.Join(err, dial.ErrNoQuorum)
+	}
+	return fmt.Errorf("%s: %w", strings.Join(o.Brokers, ","), err)
+}

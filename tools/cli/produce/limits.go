@@ -1,0 +1,92 @@
+package produce
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tools/admin/config"
+)
+
+// batchOverhead is the size of the header of a batch, and recordOverhead the largest size of a record's length,
+// attributes, timestamp and offset.
+const batchOverhead, recordOverhead = 61, 21
+
+// recordSize returns an upper bound for the bytes of a record in a batch. Java's producer uses the same.
+func recordSize(r *kgo.Record) int {
+	field := func(n int) int { return kbin.VarintLen(int32(n)) + n }
+	size := recordOverhead + field(len(r.Key)) + field(len(r.Value)) + kbin.VarintLen(int32(len(r.Headers)))
+	for _, h := range r.Headers {
+		size += field(len(h.Key)) + field(len(h.Value))
+	}
+	return size
+}
+
+// Limit is the largest size of a record in bytes, and the property that sets it.
+type Limit struct {
+	Bytes    int
+	Property string
+}
+
+// TooLargeError means that the client has not sent a record, because it exceeds a Limit.
+type TooLargeError struct {
+	Limit
+	Size int
+}
+
+func (e TooLargeError) Error() string {
+	return fmt.Sprintf("the record has %d bytes, but the client sends at most %d; raise %s in the client's properties", e.Size, e.Bytes, e.Property)
+}
+
+// topicRules are the configurations for which a topic refuses records. The zero value refuses nothing.
+type topicRules struct {
+	maxBytes  int // of a batch
+	compacted bool
+	schemas   schemaRules
+	source    string // gregor.mirror.source, which closes the topic
+}
+
+// describeRules returns the zero value if the user may not see the configuration. The brokers then check each record.
+func describeRules(ctx context.Context, cl *kgo.Client, topic string) (rules topicRules) {
+	entries, _ := config.Describe(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: topic}, true)
+	for _, e := range entries {
+		switch {
+		case e.Value == nil:
+		case e.Key == "max.message.bytes":
+			rules.maxBytes, _ = strconv.Atoi(*e.Value)
+		case e.Key == "gregor.mirror.source":
+			rules.source = *e.Value
+		case e.Key == "cleanup.policy":
+			rules.compacted = strings.Contains(*e.Value, "compact")
+		default:
+			rules.schemas.set(e.Key, *e.Value)
+		}
+	}
+	return rules
+}
+
+// check returns the error with which the topic would certainly refuse a record.
+func (t topicRules) check(r *kgo.Record, compressed bool) error {
+	switch {
+	case t.compacted && r.Key == nil:
+		return fmt.Errorf("%w; the topic is compacted, so each record needs a key", kerr.InvalidRecord)
+	case t.maxBytes > 0 && !compressed && batchOverhead+len(r.Key)+len(r.Value) > t.maxBytes:
+		return t.tooLarge(r)
+	}
+	return t.schemas.check(r)
+}
+
+// tooLarge returns MESSAGE_TOO_LARGE with its cure.
+func (t topicRules) tooLarge(r *kgo.Record) error {
+	limit := "max.message.bytes of the topic"
+	if t.maxBytes > 0 {
+		limit += fmt.Sprintf(", which is %d", t.maxBytes)
+	}
+	return fmt.Errorf("%w; key and value have %d bytes; raise %s", kerr.MessageTooLarge, len(r.Key)+len(r.Value), limit)
+}

@@ -1,0 +1,38 @@
+package topics
+
+import (
+	"strings"
+
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/console/web"
+)
+
+const deletedPath, undeletePath = "/deleted-topics", "/deleted-topics/undelete"
+
+func deletedPage(r *web.Request) (web.View, error) {
+	list, err := topic.ListDeleted(r.Context(), r.Client)
+	if err != nil {
+		return web.View{}, web.Explained(r, "topic list", err)
+	}
+	rows, paging := web.List(r, list, func(t topic.Deleted) string { return t.Topic }, nil)
+	return web.View{Title: "Deleted topics", Parents: []web.Link{web.Topics}, Body: deletedList(r, rows, paging)}, nil
+}
+
+func undeleteForm(r *web.Request) (web.View, error) {
+	name := r.FormValue("topic")
+	return web.View{Title: "Undelete topic " + name, Parents: []web.Link{web.Topics, {Text: "Deleted topics", URL: deletedPath}},
+		Body: web.Input(r, "text", web.Field{Name: "as", Label: "Name", Default: name, Required: true, Help: "Choose another name if a new topic has taken this one. The ACLs of that name then apply."})}, nil
+}
+
+func planUndelete(r *web.Request) (web.Plan, error) {
+	u, err := topic.PlanUndelete(r.Context(), r.Client, r.FormValue("topic"), topic.UndeleteOptions{ID: r.FormValue("id"), As: strings.TrimSpace(r.FormValue("as"))})
+	if err != nil {
+		return web.Plan{}, web.Explained(r, "topic undelete", err)
+	}
+	run := web.Gregor("topic undelete", u.Topic).Flag("id", u.ID).Flag("as", u.As).Switch("accept-loss", len(u.Losses) > 0).Switch("execute", true)
+	plan := web.Plan{Preview: undeletePreview(u), Commands: []web.Command{run}, Button: "Undelete topic", Next: web.TopicURL(u.As)}
+	if len(u.Losses) > 0 {
+		plan.Destroys = u.Topic
+	}
+	return plan, nil
+}

@@ -1,0 +1,149 @@
+package topics
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/logdir"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/console/health"
+	"github.com/gregorbroker/gregor/tools/console/parts"
+	"github.com/gregorbroker/gregor/tools/console/web"
+)
+
+// row is a topic with its totals, which are -1 if they are not known.
+type row struct {
+	*topic.Topic
+	bytes   int64 // of all replicas
+	records int64
+}
+
+var orders = web.Orders[row]{
+	"name":       func(a, b row) int { return cmp.Compare(a.Topic.Topic, b.Topic.Topic) },
+	"partitions": func(a, b row) int { return cmp.Compare(len(a.Partitions), len(b.Partitions)) },
+	"replicas":   func(a, b row) int { return cmp.Compare(a.Replicas, b.Replicas) },
+	"size":       func(a, b row) int { return cmp.Compare(a.bytes, b.bytes) },
+	"state": func(a, b row) int {
+		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(b.UnderReplicated, a.UnderReplicated))
+	},
+}
+
+func listPage(r *web.Request) (web.View, error) {
+	var dirs []logdir.Dir
+	var dirsErr error
+	var asking sync.WaitGroup
+	asking.Go(func() { dirs, dirsErr = parts.LogDirs(r, nil, nil) })
+	found, list, err := topic.Read(r.Context(), r.Client, nil)
+	if asking.Wait(); found == nil {
+		return web.View{}, web.Explained(r, "topic list", err)
+	}
+	sizes := map[string]int64{}
+	for _, d := range dirs {
+		for _, replica := range d.Replicas {
+			sizes[replica.Topic] += replica.Bytes
+		}
+	}
+	var own, internal []row
+	reporting := reportingBrokers(dirs)
+	for i, t := range list {
+		size := sizes[t.Topic]
+		if !isReported(t, reporting) {
+			size = -1
+		}
+		if t.Internal {
+			internal = append(internal, row{&list[i], size, -1})
+		} else {
+			own = append(own, row{&list[i], size, -1})
+		}
+	}
+	rows, paging := web.List(r, slices.Concat(own, internal), func(t row) string { return t.Topic.Topic }, orders)
+	var names []string
+	for _, t := range rows {
+		names = append(names, t.Topic.Topic)
+	}
+	var marks map[string]closedMark
+	asking.Go(func() { marks = closedMarks(r, names...) })
+	err = web.Explained(r, "topic list", errors.Join(err, dirsErr, addRecords(r, found, rows)))
+	asking.Wait()
+	return web.View{Title: web.Topics.Text, Body: topicList(r, rows, marks, paging, err)}, nil
+}
+
+// stateOf returns the tone and the text of a topic.
+func stateOf(t *topic.Topic, s *health.State) (web.Tone, string) {
+	unreachable, stale := 0, false
+	for _, p := range t.Partitions {
+		if stale = stale || s.IsStale(p.InSync...); s.IsSilent(p.Leader) {
+			unreachable++
+		}
+	}
+	switch {
+	case unreachable > 0:
+		return web.Bad, web.Number(unreachable+t.Leaderless) + " unreachable"
+	case t.Leaderless > 0:
+		return web.Bad, web.Number(t.Leaderless) + " without leader"
+	case stale:
+		return web.Warning, "Unknown"
+	case t.UnderReplicated > 0:
+		return web.Warning, web.Number(t.UnderReplicated) + " under-replicated"
+	}
+	return web.Good, "In sync"
+}
+
+// reportingBrokers returns the brokers that have described all their log directories.
+func reportingBrokers(dirs []logdir.Dir) map[int32]bool {
+	reporting := map[int32]bool{}
+	for _, d := range dirs {
+		complete, seen := reporting[d.Broker]
+		reporting[d.Broker] = d.Err == nil && (complete || !seen)
+	}
+	return reporting
+}
+
+// isReported reports whether the sizes of all replicas of a topic are known.
+func isReported(t topic.Topic, reporting map[int32]bool) bool {
+	return !slices.ContainsFunc(t.Partitions, func(p topic.Partition) bool {
+		return slices.ContainsFunc(p.Replicas, func(broker int32) bool { return !reporting[broker] })
+	})
+}
+
+// addRecords counts the offsets between the start and the end of each topic that has all its leaders.
+func addRecords(r *web.Request, found admin.Topics, rows []row) error {
+	limited, cancel := r.WithTimeout(parts.DetailTimeout)
+	defer cancel()
+	var all []ids.TopicPartition
+	for _, t := range rows {
+		all = append(all, found.Partitions(t.Topic.Topic)...)
+	}
+	var starts map[ids.TopicPartition]admin.Offset
+	var asking sync.WaitGroup
+	asking.Go(func() { starts = found.ListOffsets(limited.Context(), r.Client, all, admin.LogStart) })
+	ends := found.ListOffsets(limited.Context(), r.Client, all, admin.LogEnd)
+	asking.Wait()
+	var errs []error
+	for i, t := range rows {
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			tp := ids.TopicPartition{Topic: t.Topic.Topic, Partition: p.Partition}
+			if p.Start, p.End = starts[tp].Offset, ends[tp].Offset; p.Leader >= 0 { // the row shows a missing leader
+				errs = append(errs, admin.PartitionError(tp, cmp.Or(starts[tp].Err, ends[tp].Err)))
+			}
+		}
+		rows[i].records = recordsOf(t.Partitions...)
+	}
+	return errors.Join(errs...)
+}
+
+// recordsOf returns the number of offsets in partitions, or -1 if it is not known for one of them.
+func recordsOf(partitions ...topic.Partition) (n int64) {
+	for _, p := range partitions {
+		if p.Start < 0 || p.End < 0 {
+			return -1
+		}
+		n += max(p.End-p.Start, 0)
+	}
+	return n
+}

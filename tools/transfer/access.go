@@ -1,0 +1,83 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/protocol/principal"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer/archive"
+)
+
+// AccessOptions are the choices of CopyAccess.
+type AccessOptions struct {
+	Execute bool
+	// Remove also takes from the destination what the source does not have.
+	Remove bool
+	// HasTopic chooses the topics whose ACLs are copied; nil means all.
+	HasTopic func(name string) bool
+	// Login is the name with which the destination's client logs in, if that is known. Its rights are never reduced.
+	Login string
+}
+
+// accessCopy is the state of one call of CopyAccess.
+type accessCopy struct {
+	AccessOptions
+	source, destination *kgo.Client
+
+	present       []archive.ACL // of the destination
+	hasAuthorizer bool          // the destination
+	// vital has the principals that the copy itself or the destination's brokers may be.
+	vital map[string]bool
+	// areVitalSuper is set if no ACL gives them the rights that they have. No DENY then applies to them.
+	areVitalSuper bool
+
+	changes, toDo []string
+}
+
+// CopyAccess gives the destination the users, quotas and ACLs of the source. It returns a line for each change that it has
+// made, or would make without Execute, and a sentence for everything that is left to the operator. After an error in one
+// part it goes on with the others. If nothing differs, it sends about nine requests and changes nothing.
+func CopyAccess(ctx context.Context, source, destination *kgo.Client, o AccessOptions) (changes, toDo []string, err error) {
+	c := &accessCopy{AccessOptions: o, source: source, destination: destination}
+	c.present, err = ACLs(ctx, destination)
+	c.hasAuthorizer = err == nil
+	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
+		return nil, nil, fmt.Errorf("the destination's ACLs: %w", err)
+	}
+	c.vital = vitalPrincipals(c.present)
+	c.areVitalSuper = len(c.vital) == 0
+	if o.Login != "" {
+		c.vital[principal.User+":"+o.Login] = true
+	}
+	if v := vendorOf(ctx, source); v != nil {
+		c.leave("The %s cannot be read. Create users and ACLs for the clients that depend on them.", v.rights)
+	}
+	err = errors.Join(c.copyUsers(ctx), c.copyQuotas(ctx), c.copyACLs(ctx)) // the last two may limit this client
+	return c.changes, c.toDo, err
+}
+
+func (c *accessCopy) changed(format string, args ...any) {
+	c.changes = append(c.changes, human.Text(fmt.Sprintf(format, args...)))
+}
+
+func (c *accessCopy) leave(format string, args ...any) {
+	c.toDo = append(c.toDo, human.Text(fmt.Sprintf(format, args...)))
+}
+
+// unread handles the error of a request for the source's users, quotas or ACLs. The destination then keeps its own.
+func (c *accessCopy) unread(what, right string, err error) error {
+	switch {
+	case errors.Is(err, ErrUnavailable):
+		c.leave("The source does not show its %s. If it has any, create them in the destination.", what)
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		c.leave("The source's %s cannot be read. Allow %s on its cluster, or create them in the destination.", what, right)
+	default:
+		return fmt.Errorf("the source's %s: %w", what, err)
+	}
+	return nil
+}

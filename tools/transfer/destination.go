@@ -1,0 +1,97 @@
+package transfer
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/tiered"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+)
+
+// TagsPerRequest is the most private tags that a request may have. A broker closes the connection at more than 1,024.
+const TagsPerRequest = 1000
+
+// Destination is a cluster that accepts batches at their offsets.
+type Destination struct {
+	Brokers      []int32           // that run
+	HasStore     bool              // all of them have remote storage
+	ClosesTopics bool              // all of them obey gregor.mirror.source
+	Defaults     map[string]string // of a new topic
+}
+
+// CheckDestination checks that every broker accepts copied batches from this user, and reads what new topics depend on.
+func CheckDestination(ctx context.Context, cl *kgo.Client) (Destination, error) {
+	cluster, err := admin.Brokers(ctx, cl)
+	if err != nil {
+		return Destination{}, err
+	}
+	d := Destination{HasStore: true, ClosesTopics: true}
+	for _, b := range cluster.Brokers {
+		if err := d.addBroker(ctx, cl.Broker(int(b.NodeID)), b.NodeID); err != nil {
+			return Destination{}, err
+		}
+	}
+	if err := checkRights(ctx, cl); err != nil {
+		return Destination{}, err
+	}
+	d.Defaults, err = TopicDefaults(ctx, cl, "gregor-restore-"+rand.Text())
+	return d, err
+}
+
+func (d *Destination) addBroker(ctx context.Context, broker kmsg.Requestor, id int32) error {
+	versions, err := admin.Versions(ctx, broker, extensions.RestoredBatches, extensions.ClosedTopics)
+	if err != nil {
+		return fmt.Errorf("broker %d: %w", id, err)
+	}
+	peer := extensions.PeerOf(versions)
+	if !extensions.Supports(peer, extensions.RestoredBatches) {
+		return logread.Permanent(fmt.Errorf("broker %d runs Apache Kafka or an earlier gregor, which cannot give records "+
+			"their old offsets; all brokers must run this release", id))
+	}
+	settings, err := tiered.Settings(ctx, broker, id)
+	if err != nil {
+		return fmt.Errorf("broker %d: %w", id, err)
+	}
+	d.Brokers = append(d.Brokers, id)
+	d.HasStore = d.HasStore && settings.HasRemoteStore()
+	d.ClosesTopics = d.ClosesTopics && extensions.Supports(peer, extensions.ClosedTopics)
+	return nil
+}
+
+// checkRights asks for the keys of an unknown user, which needs the same rights as restored batches. A later refusal would
+// leave topics that refuse producers.
+func checkRights(ctx context.Context, cl *kgo.Client) error {
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: rand.Text()}}
+	extensions.CredentialTag.Ask(&req.UnknownTags)
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// TopicDefaults returns the settings that a new topic would get. It validates a topic with a name that the user may create.
+// That topic counts as restored, so no topic rule refuses it.
+func TopicDefaults(ctx context.Context, cl *kgo.Client, name string) (map[string]string, error) {
+	probe := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 1}
+	extensions.RestoreTag.Set(&probe.UnknownTags, extensions.Identity{ID: ids.TopicID([]byte("is never created")), Epoch: 1})
+	answer, err := topic.Create(ctx, cl, probe, topic.How{ValidateOnly: true, Timeout: time.Minute})
+	defaults := map[string]string{}
+	for _, c := range answer.Configs {
+		if c.Value != nil {
+			defaults[c.Name] = *c.Value
+		}
+	}
+	return defaults, err
+}

@@ -1,0 +1,68 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/config"
+)
+
+// resourcesPerRequest keeps a response to DescribeConfigs below 1 MB.
+const resourcesPerRequest = 500
+
+// inheritedKeys decide which records a topic keeps and accepts. They are copied even if the topic has them from the brokers,
+// because those of another cluster may have other values.
+var inheritedKeys = []string{
+	prop.CleanupPolicy.Name(), prop.RetentionMs.Name(), prop.RetentionBytes.Name(), prop.DeleteRetentionMs.Name(),
+	prop.MinCompactionLagMs.Name(), prop.MaxMessageBytes.Name(), prop.MessageTimestampType.Name(),
+	prop.MessageTimestampBeforeMaxMs.Name(), prop.MessageTimestampAfterMaxMs.Name(), timestampDifference,
+}
+
+// Settings are those of one topic or group.
+type Settings struct {
+	Own       map[string]string
+	Inherited map[string]string // the brokers' values of the keys that decide which records a topic keeps and accepts
+	Err       error             // if set, both maps are nil
+}
+
+// ReadSettings returns an entry for each topic.
+func ReadSettings(ctx context.Context, cl *kgo.Client, topics []string) map[string]Settings {
+	return readSettings(ctx, cl, kmsg.ConfigResourceTypeTopic, topics)
+}
+
+func readSettings(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, names []string) map[string]Settings {
+	all := make(map[string]Settings, len(names))
+	for some := range slices.Chunk(names, resourcesPerRequest) {
+		answers, err := config.Ask(ctx, cl, kind, some)
+		for _, name := range some {
+			all[name] = Settings{Err: cmp.Or(err, admin.ErrNoAnswer)}
+		}
+		for i := range answers {
+			all[answers[i].ResourceName] = settingsOf(&answers[i])
+		}
+	}
+	return all
+}
+
+func settingsOf(r *kmsg.DescribeConfigsResponseResource) Settings {
+	if err := admin.NewError(r.ErrorCode, r.ErrorMessage); err != nil {
+		return Settings{Err: err}
+	}
+	s := Settings{Own: map[string]string{}, Inherited: map[string]string{}}
+	for _, c := range r.Configs {
+		switch {
+		case c.Value == nil:
+		case c.Source == kmsg.ConfigSourceDynamicTopicConfig || c.Source == kmsg.ConfigSourceGroupConfig:
+			s.Own[c.Name] = *c.Value
+		case slices.Contains(inheritedKeys, c.Name):
+			s.Inherited[c.Name] = *c.Value
+		}
+	}
+	return s
+}
