@@ -69,16 +69,16 @@ TEST_PROCESS = $(QUICK) -p 2 -parallel 6
 # tests/process has real timeouts, so it runs last, with few tests at a time.
 test stress test-costly seeds: export RAPID_SEED ?= 1
 test: program ## the tests that need nothing but Go
-	$(TEST_PLAIN) ./tests/sim/... ./tests/twin $$($(TESTED) ./... | grep -vE '/tests/(cluster|faults|process)')
-	$(TEST_VIRTUAL) ./tests/cluster ./tests/faults
+	$(TEST_PLAIN) ./tests/faults/cores/... ./tests/twin $$($(TESTED) ./... | grep -vE '/tests/(integration|faults/nodes|process)')
+	$(TEST_VIRTUAL) ./tests/integration ./tests/faults/nodes
 	$(TEST_PROCESS) ./tests/process/...
 
 stress: GOTEST = GO='$(GO)' tests/rig/stress/run '$(or $(COUNT),10)' $$package -vet=off $(if $(ONLY),-run '$(ONLY)')
-stress: program ## repeat PACKAGE (./tests/cluster) COUNT (10) times as in `make test`, half of them beside two busy processes; ONLY= selects tests
-	@packages=$$($(TESTED) $(or $(PACKAGE),./tests/cluster)) && test -n "$$packages" || { echo 'PACKAGE names no package with tests'; exit 1; }; \
+stress: program ## repeat PACKAGE (./tests/integration) COUNT (10) times as in `make test`, half of them beside two busy processes; ONLY= selects tests
+	@packages=$$($(TESTED) $(or $(PACKAGE),./tests/integration)) && test -n "$$packages" || { echo 'PACKAGE names no package with tests'; exit 1; }; \
 	  status=0; for package in $$packages; do \
 	    case $$package in \
-	      */tests/cluster | */tests/faults) $(TEST_VIRTUAL) ;; \
+	      */tests/integration | */tests/faults/nodes) $(TEST_VIRTUAL) ;; \
 	      */tests/process/*) $(TEST_PROCESS) ;; \
 	      *) $(TEST_PLAIN) ;; \
 	    esac || status=1; \
@@ -90,8 +90,8 @@ test-costly: program ## the few tests that `make test` leaves out for their CPU 
 
 RANDOM_TESTS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' 'testing\.Short|testseed\.Count|net/rapid"' .)))
 seeds: program ## the random tests with all their cases, of which `make test` runs the first
-	GOGC=400 GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -skip '^$(COSTLY)$$' -timeout 40m $(filter-out ./tests/cluster/ ./tests/process/guide/,$(RANDOM_TESTS))
-	GOGC=400 $(GOTEST) $(SYNCTESTS) -run '^TestCommittedRecordsSurviveRemovedFiles$$' ./tests/cluster
+	GOGC=400 GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -skip '^$(COSTLY)$$' -timeout 40m $(filter-out ./tests/integration/ ./tests/process/guide/,$(RANDOM_TESTS))
+	GOGC=400 $(GOTEST) $(SYNCTESTS) -run '^TestCommittedRecordsSurviveRemovedFiles$$' ./tests/integration
 
 recipes: program ## the guide's recipes on a secured cluster with all features, of which `make test` runs one page
 	GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -timeout 40m -run '^TestRecipesOnTheReferenceCluster$$' ./tests/process/guide
@@ -114,12 +114,12 @@ race-nodes:
 
 race-faults:
 	@$(NEEDS_CC)
-	$(RACE) ./tests/faults
+	$(RACE) ./tests/faults/nodes
 
 race-packages:
 	@$(NEEDS_CC)
-	$(RACE) $(if $(ALL),$$($(GO) list ./... | grep -v /tests/sim),$(CONCURRENT))
-	$(RACE) -run '^Test(Metrics|LagInSeconds|Throughput|SumsByTopic|AgeOfTheSnapshot|FreedMemoryIsNotRead)' ./tests/cluster
+	$(RACE) $(if $(ALL),$$($(GO) list ./... | grep -v /tests/faults/cores),$(CONCURRENT))
+	$(RACE) -run '^Test(Metrics|LagInSeconds|Throughput|SumsByTopic|AgeOfTheSnapshot|FreedMemoryIsNotRead)' ./tests/integration
 
 docs: ## write docs/reference/{configuration,metrics,commands}.md, and add what is new to the lists in tests/process/promises/testdata
 	$(GO) test -vet=off -p 1 ./protocol/configs ./broker/registry/rest ./cmd/gregor ./tools/scripts ./tests/process/promises -run '^TestPromised' -rewrite
@@ -153,11 +153,11 @@ check-templates: ## the console's *_templ.go files are those of its *.templ file
 	  $(MAKE) -s templates || exit 1; \
 	  test "$$before" = "$$(sums)" || { echo 'make templates has changed files: commit them'; exit 1; }
 
-lint-python: ## ruff for the Python programs of `make scale`, `make chaos`, `make bench` and tests/interop, and mypy for those with type hints
+lint-python: ## ruff for the Python programs of `make scale`, `make faults-processes`, `make bench` and tests/interop, and mypy for those with type hints
 	python3 -m venv .cache/lint
 	.cache/lint/bin/pip install -q -c tests/process/clients/python/requirements.txt ruff==0.17.8 mypy==2.5.0 confluent-kafka
-	.cache/lint/bin/ruff check --no-cache tests/scale tests/chaos/python tests/interop/python tests/bench
-	.cache/lint/bin/mypy --strict --cache-dir .cache/mypy tests/chaos/python tests/interop/python tests/bench
+	.cache/lint/bin/ruff check --no-cache tests/scale tests/faults/processes/python tests/interop/python tests/bench
+	.cache/lint/bin/mypy --strict --cache-dir .cache/mypy tests/faults/processes/python tests/interop/python tests/bench
 
 lint-deploy: ## shellcheck, helm, promtool, systemd-analyze and goreleaser check the files of deploy/
 	tests/deploy/lint.sh
@@ -198,21 +198,21 @@ ktls: ## the tests of kernel TLS, in a virtual machine with a kernel that has it
 upstream: ## what another release of Apache Kafka changes that gregor does not have yet; RELEASE=4.5.0 names it
 	$(GO) run ./tests/twin/upstream $(RELEASE)
 
-chaos: program ## six nodes and real clients while faults strike them, for DURATION (5m); ONLY= and SKIP= select faults; SERVER=apache strikes Apache Kafka
-	$(GO) run ./tests/chaos -binary $(PROGRAM) $(SELECT) $(if $(SERVER),-against $(SERVER)) $(if $(DURATION),-duration $(DURATION)) $(if $(SEED),-seed $(SEED))
+faults-processes: program ## six nodes and real clients while faults strike them, for DURATION (5m); ONLY= and SKIP= select faults; SERVER=apache strikes Apache Kafka
+	$(GO) run ./tests/faults/processes -binary $(PROGRAM) $(SELECT) $(if $(SERVER),-against $(SERVER)) $(if $(DURATION),-duration $(DURATION)) $(if $(SEED),-seed $(SEED))
 
-faults: ## new seeds of the fault test for DURATION (5m), or SEEDS=1-100; JOBS run at a time; VIRTUAL=0 uses real time, sockets and disks
-	@mkdir -p .cache && $(GO) test $(if $(filter 0,$(VIRTUAL)),,$(SYNCTESTS)) -c -o .cache/faults.test ./tests/faults
+faults-nodes: ## new seeds of the fault test for DURATION (5m), or SEEDS=1-100; JOBS run at a time; VIRTUAL=0 uses real time, sockets and disks
+	@mkdir -p .cache && $(GO) test $(if $(filter 0,$(VIRTUAL)),,$(SYNCTESTS)) -c -o .cache/faults.test ./tests/faults/nodes
 	@GOGC=400 .cache/faults.test -test.run '^TestFaults$$' -test.v $(if $(SEEDS),-seeds $(SEEDS)) $(if $(DURATION)$(SEEDS),$(if $(DURATION),-duration $(DURATION)),-duration 5m) $(if $(JOBS),-jobs $(JOBS))
 
 virtual: ## the Go library's tests of virtual time
 	$(GOTEST) $(SYNCTESTS) -run '^TestVirtual' ./tests/process/library
 
-sim: ## the simulations with ten times the seeds of `make test`, and with known bugs that they must find
-	GREGOR_TEST_MUTANTS=1 $(GO) test -vet=off -v ./tests/sim/quorum ./tests/sim/replication -run '^Test(MutantsAreFound|(Quorum|Replication)SurvivesFaults)$$' -seeds 0
+faults-cores: ## the simulations with ten times the seeds of `make test`, and with known bugs that they must find
+	GREGOR_TEST_MUTANTS=1 $(GO) test -vet=off -v ./tests/faults/cores/quorum ./tests/faults/cores/replication -run '^Test(MutantsAreFound|(Quorum|Replication)SurvivesFaults)$$' -seeds 0
 
 faults-mutants: ## put known faults back into the server, and show which check of the fault test finds each; JOBS run at a time
-	GOGC=400 $(GO) test -vet=off $(SYNCTESTS) -v -timeout 2h -parallel $(or $(JOBS),2) ./tests/faults -run '^TestMutantsAreFound$$' -mutants -patience 20s
+	GOGC=400 $(GO) test -vet=off $(SYNCTESTS) -v -timeout 2h -parallel $(or $(JOBS),2) ./tests/faults/nodes -run '^TestMutantsAreFound$$' -mutants -patience 20s
 
 scale: scale-nodes scale-tests ## three nodes with 15,000 PARTITIONS through restarts and kills, then the slow tests of sizes
 
@@ -221,8 +221,8 @@ scale-nodes: program
 
 SCALE = GREGOR_TEST_SCALE=1 GREGOR_TEST_BINARY=$(PROGRAM) $(GOTEST) -p 1 -timeout 40m -run '^TestScale' $(SELECT)
 scale-tests: program
-	$(SCALE) $(filter-out ./tests/cluster/,$(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir='.?*' '^func TestScale' .))))
-	$(SCALE) $(SYNCTESTS) ./tests/cluster
+	$(SCALE) $(filter-out ./tests/integration/,$(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir='.?*' '^func TestScale' .))))
+	$(SCALE) $(SYNCTESTS) ./tests/integration
 
 bench: build ## Apache Kafka and gregor in turn; writes docs/reference/benchmarks.md (BENCH=-resume continues a run)
 	$(GO) run ./tests/bench $(BENCH)
@@ -244,11 +244,11 @@ fuzz: ## every fuzz target for FUZZTIME (30s, or 1000x) each; ONLY=^storage/segm
 	      -test.fuzzminimizetime 100x -test.fuzzcachedir '$(CURDIR)'/.cache/fuzz/$$folder) || { tail -n +1 $$folder/testdata/fuzz/$${target##*/}/*; exit 1; }; \
 	  done
 
-soak: ## the simulation over new seeds, for DURATION (10m) or SEEDS, after the seed in tests/sim/soak/last_seed.txt; then 1,500 seeds of replication, 40,000 recoveries of a log, and new cases of the random tests
-	$(GO) run ./tests/sim/soak $(if $(SEEDS),-seeds $(SEEDS)) $(if $(DURATION),-duration $(DURATION),$(if $(SEEDS),,-duration 10m))
-	$(GO) test ./tests/sim/replication -run TestReplicationSurvivesFaults -seeds 1500 -timeout 60m
+soak: ## the simulation over new seeds, for DURATION (10m) or SEEDS, after the seed in tests/faults/cores/soak/last_seed.txt; then 1,500 seeds of replication, 40,000 recoveries of a log, and new cases of the random tests
+	$(GO) run ./tests/faults/cores/soak $(if $(SEEDS),-seeds $(SEEDS)) $(if $(DURATION),-duration $(DURATION),$(if $(SEEDS),,-duration 10m))
+	$(GO) test ./tests/faults/cores/replication -run TestReplicationSurvivesFaults -seeds 1500 -timeout 60m
 	$(GO) test ./storage/partlog -run TestCrash -seeds 10000 -timeout 60m
-	$(GOTEST) $(SYNCTESTS) ./tests/cluster -run TestCommittedRecordsSurviveRemovedFiles -seeds 3000 -timeout 60m
+	$(GOTEST) $(SYNCTESTS) ./tests/integration -run TestCommittedRecordsSurviveRemovedFiles -seeds 3000 -timeout 60m
 	RAPID_CHECKS=2000 $(GO) test -count 1 -timeout 60m ./protocol/... ./controller/... ./groupcoord/... ./broker/... ./tests/process/crash
 
 clean: ## what builds and test runs left in this folder

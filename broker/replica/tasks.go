@@ -8,7 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/sleep"
 )
 
-// Tasks runs the background work of a Manager. The simulation in tests/sim/replication
+// Tasks runs the background work of a Manager. The simulation in tests/faults/cores/replication
 // replaces goroutines and timers with its own scheduler.
 type Tasks interface {
 	// Go runs f in the background.

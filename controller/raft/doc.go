@@ -1,6 +1,6 @@
 // Package raft is the core of KRaft, Kafka's variant of Raft. It is a pure state machine, driven by
 // Step, Tick, Ready and Advance; it has no goroutine, clock, disk or network. Package raftio connects
-// it to the disk and the network of a node. Package tests/sim/quorum runs it in a simulation with
+// it to the disk and the network of a node. Package tests/faults/cores/quorum runs it in a simulation with
 // injected faults.
 //
 // # Differences from textbook Raft

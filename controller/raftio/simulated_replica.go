@@ -11,7 +11,7 @@ import (
 )
 
 // Replica is a Node without goroutines, clock and network. It has the same core, driver, files and
-// applier as a Node, but works only while one of its methods runs. The simulation in tests/sim/quorum
+// applier as a Node, but works only while one of its methods runs. The simulation in tests/faults/cores/quorum
 // uses it. Times are those of the core, in ms.
 type Replica struct {
 	d       driver

@@ -172,7 +172,7 @@ func TestNoTemplatesOfTheStandardLibrary(t *testing.T) {
 
 // Each test binary above an importer of the SDKs links them, which takes seconds.
 func TestFewPackagesImportTheCloudStores(t *testing.T) {
-	may := []string{".", "cmd/gregor", "storage/objects/cloud", "tests/bench/kbench", "tests/faults", "tests/interop"}
+	may := []string{".", "cmd/gregor", "storage/objects/cloud", "tests/bench/kbench", "tests/faults/nodes", "tests/interop"}
 	for _, s := range load(t) {
 		for _, imp := range s.file.Imports {
 			if imp.Path.Value == strconv.Quote(module+"/storage/objects/cloud") && !slices.Contains(may, s.pkg) {

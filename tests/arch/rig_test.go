@@ -23,11 +23,11 @@ var starters = map[string][]string{
 // mayStartNodes has the folders and files whose tests do not use the rig, besides those of the Go API. The list may only shrink.
 var mayStartNodes = []string{
 	"tests/rig",
-	"tests/process/promises/stored_test.go", // opens the folders of earlier releases
-	"tools/console",                         // its tests use the inside of the package
-	"tools/admin/doctor",                    // likewise
-	"tests/faults",                          // a seed draws the network and the disks
-	"tests/cluster/tiered_sample_test.go",   // starts from a complete server.properties
+	"tests/process/promises/stored_test.go",   // opens the folders of earlier releases
+	"tools/console",                           // its tests use the inside of the package
+	"tools/admin/doctor",                      // likewise
+	"tests/faults/nodes",                      // a seed draws the network and the disks
+	"tests/integration/tiered_sample_test.go", // starts from a complete server.properties
 }
 
 // startsOf returns the calls of starters in a file.
@@ -72,12 +72,12 @@ func TestOnlyTheRigStartsNodes(t *testing.T) {
 	}
 }
 
-// outsideTheRig are calls with which a test of tests/cluster would start or reach a node behind the back of the rig.
+// outsideTheRig are calls with which a test of tests/integration would start or reach a node behind the back of the rig.
 var outsideTheRig = regexp.MustCompile(`^(exec\.Command|os\.Executable|(net|tls)\.(Dial|Listen)|http\.Get|node\.(Run|New|Gregor|Build))`)
 
 func TestClustersNeedNoProcessOrSocket(t *testing.T) {
 	for _, s := range load(t) {
-		if s.pkg != "tests/cluster" {
+		if s.pkg != "tests/integration" {
 			continue
 		}
 		for _, call := range callsIn(s.file, outsideTheRig) {
@@ -93,7 +93,7 @@ func TestOnlyTheRigWaitsForConditions(t *testing.T) {
 	for _, s := range load(t) {
 		for _, d := range s.file.Decls {
 			fn, ok := d.(*ast.FuncDecl)
-			if ok && (under(s.pkg, "tests/cluster") || under(s.pkg, "tests/process")) && slices.ContainsFunc(fn.Type.Params.List, isCondition) && callsIn(fn, sleep) != nil {
+			if ok && (under(s.pkg, "tests/integration") || under(s.pkg, "tests/process")) && slices.ContainsFunc(fn.Type.Params.List, isCondition) && callsIn(fn, sleep) != nil {
 				t.Errorf("%s: call rig.Await, rig.Until or rig.Within", fset.Position(fn.Pos()))
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
 )
 
-// TestEveryDefectIsDecided in tests/cluster has the usual cases. These tests have the moments that whole nodes pass too quickly.
+// TestEveryDefectIsDecided in tests/integration has the usual cases. These tests have the moments that whole nodes pass too quickly.
 
 // withHole returns a replica with 40 committed records, which lacks ten, and its state.
 func withHole(from ids.Offset) (State, Replica) {

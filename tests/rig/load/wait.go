@@ -1,4 +1,4 @@
-// Package load has what the clients of tests/chaos and tests/faults share: waiting, a clock without the stalls of the
+// Package load has what the clients of tests/faults/processes and tests/faults/nodes share: waiting, a clock without the stalls of the
 // machine, and clients that change and watch metadata.
 package load
 

@@ -1,7 +1,0 @@
-// Package cluster tests whole clusters as their clients do. The nodes run in the test's process, started by tests/rig.
-//
-//	go test -tags synctests ./tests/cluster    in virtual time
-//	go test ./tests/cluster                    the same tests in real time
-//
-// A file's name begins with its subject, such as properties, queues or tiered. The files *_cluster_test.go have the helpers of a subject.
-package cluster

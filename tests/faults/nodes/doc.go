@@ -1,0 +1,42 @@
+// Package nodes is the seeded fault test of whole nodes. It starts a cluster of 1 to 9 nodes, runs workloads with
+// franz-go and with a model of librdkafka's producer, strikes single parts with faults, and lets tests/history judge what the clients saw.
+//
+//	go test ./tests/faults/nodes                                  a few small seeds
+//	go test ./tests/faults/nodes -v -seed 7                       one seed, in the process of the test
+//	go test ./tests/faults/nodes -v -seeds 100-199 -jobs 2        a range; each seed has a process of its own
+//	go test ./tests/faults/nodes -v -duration 5m                  new seeds; `make faults-nodes DURATION=2h` also lifts go test's timeout
+//	go test ./tests/faults/nodes -v -seed 7 -faults kill,hung-disk -workloads share -sizes partitions=1000,tls=1
+//	go test -tags synctests ./tests/faults/nodes -v -seed 7       in virtual time, with default timeouts and latencies
+//	go test -tags synctests ./tests/faults/nodes -v -seeds 1-50 -workloads mirror     two clusters, with events of their own
+//
+// A seed decides the plan: the sizes (sizes.go), the workloads, and the order and targets of the faults. The flags
+// -sizes, -workloads and -faults replace these parts of the plan. The scheduling of goroutines is not repeated, so a
+// failure that needs a race may need several runs of its seed. A failed seed prints its plan, the command that replays
+// it, and the folder with the logs of its nodes and the histories of its clients.
+//
+// # What is checked
+//
+//   - During a fault, everything that does not need the sick part makes progress. After it, everything does, and all
+//     replicas return to the ISR.
+//   - The histories of all workloads are correct, and every replica has the same records.
+//   - After the last fault, the leaders answer searches by time with the records that were read (searches.go).
+//   - With the workload tiered, all records leave the local disks, and the object store has exactly the finished segments.
+//   - In virtual time, doctor finds something whenever a client stands still, and nothing once the cluster has recovered.
+//   - After a disaster, which may destroy records, gregor deletes no last copy. If a copy cannot be read, doctor finds something.
+//   - No node ends, or logs an ERROR, unless the present fault explains it. No log contains a password.
+//   - Goroutines, descriptors and heap are released when clients and topics are gone, and after Close.
+//
+// No check asserts a time. A wait fails only if nothing has changed for -patience, without the stalls of the machine.
+// Timeouts and the pauses of the clients grow if the machine is busy (pace.go).
+//
+// # Add a workload
+//
+// Write a function like startDeletions in a new file, and add it to the table in workloads.go. It creates its topics with
+// run.newStream, starts its clients with run.write and run.read, and marks a progress after each successful operation.
+// The run judges all streams; the function that the workload returns judges the rest.
+//
+// # Add a fault
+//
+// Write a function like kill, and add it to the table in faults.go, with the sizes that it needs and the ERROR lines
+// that it explains. It strikes, says with run.goesOn what must make progress meanwhile, and repairs the damage.
+package nodes

@@ -1,0 +1,154 @@
+package nodes
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
+)
+
+// guarantee is what a producer asks for.
+type guarantee int
+
+const (
+	idempotent guarantee = iota
+	acksAll              // retries may store a record twice
+	acksOne              // records may be lost
+)
+
+var codecs = []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+
+// producer sends numbered records to a stream. One goroutine uses it.
+type producer struct {
+	*stream
+	guarantee
+	cl    *kgo.Client
+	rnd   *rand.Rand
+	last  history.Value
+	shape func(*kgo.Record) // may set the key, or make the record a tombstone
+	gap   time.Duration     // that produce waits in addition to each tick
+}
+
+// newProducer returns a producer without a client.
+func (s *stream) newProducer(name string, g guarantee) *producer {
+	return &producer{stream: s, guarantee: g, rnd: random(s.r.seed, s.topic+name), last: history.Value{Producer: s.r.ids.Add(1)}}
+}
+
+// connect gives the producer a new client, with a random codec. The caller closes it.
+func (p *producer) connect(opts ...kgo.Opt) {
+	codecs := codecs
+	if p.r.size.on(virtual) { // franz-go closes its zstd decoders in a finalizer, which runs outside the bubble
+		codecs = codecs[:len(codecs)-1]
+	}
+	opts = append([]kgo.Opt{kgo.ProducerBatchMaxBytes(int32(p.batchBytes)), kgo.ProducerBatchCompression(codecs[p.rnd.IntN(len(codecs))]),
+		kgo.MaxBufferedRecords(1 << 30), kgo.StopProducerOnDataLossDetected()}, opts...)
+	if p.guarantee != idempotent {
+		opts = append(opts, kgo.DisableIdempotentWrite())
+	}
+	if p.guarantee == acksOne {
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()))
+	}
+	p.cl = p.r.newClient(opts...)
+}
+
+// newRecord returns the next record, and adds it to the history. The caller passes the answer to finish.
+func (p *producer) newRecord(partition int32) (_ *kgo.Record, finish func(offset int64, err error) history.Send) {
+	p.last.N++
+	record := &kgo.Record{Topic: p.topic, Partition: partition, Timestamp: time.Now(), Headers: identify(p.last), Value: p.r.value(p.rnd, p.valueBytes)}
+	if p.shape != nil {
+		p.shape(record)
+	}
+	s := history.Send{Value: p.last, Content: seen(record).Content, Invoked: p.r.now(), AcksAll: p.guarantee != acksOne, Idempotent: p.guarantee == idempotent}
+	var index int
+	p.edit(partition, func(h *history.Partition) { index, h.Sends = len(h.Sends), append(h.Sends, s) }) // readers may see it before the answer
+	p.r.unanswered.Add(1)
+	return record, func(offset int64, err error) history.Send {
+		if s.Completed = p.r.now(); err == nil && s.AcksAll { // the offset of a record with acks=1 may be given to another one
+			s.Outcome, s.Offset = history.OK, offset
+		}
+		p.edit(partition, func(h *history.Partition) { h.Sends[index] = s })
+		p.r.unanswered.Add(-1)
+		return s
+	}
+}
+
+// send sends the next record. It calls done with the answer.
+func (p *producer) send(partition int32, done func(history.Send, error)) history.Value {
+	record, finish := p.newRecord(partition)
+	p.cl.Produce(context.Background(), record, func(record *kgo.Record, err error) { done(finish(record.Offset, err), err) })
+	return p.last
+}
+
+const (
+	tick = 20 * time.Millisecond
+	// maxUnanswered is the number of records that wait for one partition. The producer goes on with the other partitions.
+	maxUnanswered = 20
+)
+
+// produce starts to send records to all partitions in turn, at least the given number in each tick. Every partition must
+// make progress.
+func (p *producer) produce(perTick int) {
+	if p.written == nil {
+		p.written = p.watchAll("writes to")
+	}
+	who := fmt.Sprintf("producer %d of %s", p.last.Producer, p.topic)
+	own, written := p.r.watch(&progress{name: who}), p.written
+	perTick = max(perTick, len(p.parts)/100, len(p.parts)*int(p.r.stretched(tick).Milliseconds())/15_000) // a turn must not look like a stall
+	limit := int32(maxUnanswered)
+	if p.tiered && p.guarantee == idempotent { // a replica that begins after remote segments knows only the producer's last batch in them
+		limit = 1
+	}
+	p.r.write(func(ctx context.Context) {
+		p.connect()
+		defer p.cl.Close()
+		waiting := make([]atomic.Int32, len(p.parts))
+		for turn := 0; ctx.Err() == nil; p.r.rest(ctx, tick) {
+			for range perTick {
+				turn++
+				partition := int32(turn % len(p.parts))
+				if waiting[partition].Load() >= limit {
+					continue
+				}
+				waiting[partition].Add(1)
+				p.send(partition, func(s history.Send, err error) {
+					waiting[partition].Add(-1)
+					if p.r.unexpected(who, err); err == nil {
+						own.mark(s.Invoked)
+					}
+					if s.Outcome == history.OK {
+						written[partition].mark(s.Invoked)
+					}
+				})
+			}
+			if p.gap > 0 {
+				load.Pause(ctx, p.gap)
+			}
+		}
+		_ = p.cl.Flush(p.r.reading) // it fails only if the run gives up its clients
+	})
+}
+
+// produceAndWait replaces ProduceSync, which may never return after the client's context has ended.
+func produceAndWait(ctx context.Context, cl *kgo.Client, records ...*kgo.Record) error {
+	answers := make(chan error, len(records))
+	for _, record := range records {
+		cl.Produce(ctx, record, func(_ *kgo.Record, err error) { answers <- err })
+	}
+	for range records {
+		select {
+		case err := <-answers:
+			if err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}

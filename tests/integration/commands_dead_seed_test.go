@@ -1,0 +1,38 @@
+package integration
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/group"
+)
+
+// franz-go asks its brokers and bootstrap addresses in turn for a coordinator. Before version 1.22.5, a request failed if
+// that turn came to one that is down. The client of a command therefore asks here as often as a whole round takes.
+func TestCoordinatorsAreFoundWhileABootstrapBrokerIsDown(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := rig.Start(t, rig.Options{Nodes: 3, Properties: map[string]string{"offsets.topic.num.partitions": "1"}})
+		c.CreateTopic("t", nil, []int32{1, 3})
+		c.Await(func() error { return c.Admin.CommitAllOffsets(c.Ctx, "g", kadm.Offsets{"t": {0: {Topic: "t"}}}) })
+		addresses := c.Addrs()
+		c.Stop(2)
+		for first := range addresses {
+			seeds := slices.Concat(addresses[first:], addresses[:first])
+			cl, err := dial.Connection{Brokers: seeds, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: c.Dial}}.Open()
+			c.Must(err)
+			defer cl.Close()
+			for _, name := range "gabcdefhijkl" { // the client remembers the coordinator of each name
+				offsets, err := group.Committed(c.Ctx, cl, string(name))
+				if err != nil || name == 'g' && len(offsets) != 1 {
+					t.Fatalf("the group %c with the brokers %v: %v, %v", name, seeds, offsets, err)
+				}
+			}
+		}
+	})
+}
