@@ -6,29 +6,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregorbroker/gregor/tools/cli"
-	"github.com/gregorbroker/gregor/tools/cli/acl"
 	"github.com/gregorbroker/gregor/tools/cli/backup"
 	"github.com/gregorbroker/gregor/tools/cli/bench"
-	clustercommand "github.com/gregorbroker/gregor/tools/cli/cluster"
 	"github.com/gregorbroker/gregor/tools/cli/command"
-	"github.com/gregorbroker/gregor/tools/cli/config"
 	"github.com/gregorbroker/gregor/tools/cli/consume"
-	"github.com/gregorbroker/gregor/tools/cli/doctor"
-	"github.com/gregorbroker/gregor/tools/cli/group"
 	"github.com/gregorbroker/gregor/tools/cli/help"
-	"github.com/gregorbroker/gregor/tools/cli/logdir"
 	"github.com/gregorbroker/gregor/tools/cli/mirror"
 	"github.com/gregorbroker/gregor/tools/cli/offline"
 	"github.com/gregorbroker/gregor/tools/cli/produce"
-	"github.com/gregorbroker/gregor/tools/cli/quorum"
-	"github.com/gregorbroker/gregor/tools/cli/quota"
 	"github.com/gregorbroker/gregor/tools/cli/restore"
-	"github.com/gregorbroker/gregor/tools/cli/schema"
 	"github.com/gregorbroker/gregor/tools/cli/server"
-	"github.com/gregorbroker/gregor/tools/cli/share"
-	"github.com/gregorbroker/gregor/tools/cli/topic"
-	"github.com/gregorbroker/gregor/tools/cli/txn"
-	"github.com/gregorbroker/gregor/tools/cli/user"
 	"github.com/gregorbroker/gregor/tools/console"
 )
 
@@ -83,9 +70,9 @@ to 9094, and their metrics are on the next three ports.`,
 		root.AddCommand(commands...)
 	}
 	add("Run a node:", server.Command(version), offline.FormatCommand(), offline.RandomUUIDCommand(), help.VersionCommand(version))
-	add(clientCommands, topic.Command(), produce.Command(), consume.Command(), group.Command(), share.Command(), txn.Command(), config.Command(), acl.Command(),
-		user.Command(), quota.Command(), schema.Command(), logdir.Command(), backup.Command(), restore.Command(), mirror.Command(),
-		clustercommand.Command(), offline.WithRecover(quorum.Command()), bench.Command(), doctor.Command(), console.Command())
+	add(clientCommands, cli.TopicCommand(), produce.Command(), consume.Command(), cli.GroupCommand(), cli.ShareCommand(), cli.TxnCommand(), cli.ConfigCommand(), cli.ACLCommand(),
+		cli.UserCommand(), cli.QuotaCommand(), cli.SchemaCommand(), cli.LogDirCommand(), backup.Command(), restore.Command(), mirror.Command(),
+		cli.ClusterCommand(), offline.WithRecover(cli.QuorumCommand()), bench.Command(), cli.DoctorCommand(), console.Command())
 	add("Examine files:", offline.DumpCommand(), offline.CheckCommand(), offline.AuditCommand())
 	root.AddCommand(help.Topics()...)
 	command.MarkUsageErrors(root)

@@ -34,14 +34,9 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/quota"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/cli"
-	"github.com/gregorbroker/gregor/tools/cli/acl"
 	"github.com/gregorbroker/gregor/tools/cli/backup"
-	"github.com/gregorbroker/gregor/tools/cli/config"
 	"github.com/gregorbroker/gregor/tools/cli/consume"
-	quotacommand "github.com/gregorbroker/gregor/tools/cli/quota"
 	"github.com/gregorbroker/gregor/tools/cli/restore"
-	sharecommand "github.com/gregorbroker/gregor/tools/cli/share"
-	"github.com/gregorbroker/gregor/tools/cli/topic"
 	saved "github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
@@ -104,7 +99,7 @@ func (c *backedUp) dialer() *conn.Dialer {
 func (c *backedUp) try(ctx context.Context, line string) (string, error) {
 	var out rig.Output
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(backup.Command(), restore.Command(), sharecommand.Command(), quotacommand.Command(), acl.Command(), config.Command(), topic.Command(),
+	root.AddCommand(backup.Command(), restore.Command(), cli.ShareCommand(), cli.QuotaCommand(), cli.ACLCommand(), cli.ConfigCommand(), cli.TopicCommand(),
 		consume.Command())
 	args, place := strings.Fields(line), map[string][]string{"backup": {"--to", c.folder}, "restore": {"--from", c.folder}}
 	if len(args) > 1 && slices.Contains([]string{"list", "status", "verify", "prune"}, args[1]) && !slices.Contains(args, "--to") {

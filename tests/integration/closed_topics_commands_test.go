@@ -13,7 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin/share"
-	"github.com/gregorbroker/gregor/tools/cli/doctor"
+	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 )
 
@@ -21,7 +21,7 @@ import (
 func (s *site) awaitDoctor(code int, want string) {
 	s.T.Helper()
 	s.Await(func() error {
-		out, err := s.CommandAt(1, doctor.Command())
+		out, err := s.CommandAt(1, cli.DoctorCommand())
 		if (err == nil) != (code == 0) || !regexp.MustCompile("(?s)"+want).MatchString(out) {
 			return fmt.Errorf("doctor: want exit code %d and %s:\n%s%v", code, want, out, err)
 		}

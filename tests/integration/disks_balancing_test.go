@@ -13,8 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
 	"github.com/gregorbroker/gregor/tests/rig"
-	clustercommand "github.com/gregorbroker/gregor/tools/cli/cluster"
-	"github.com/gregorbroker/gregor/tools/cli/doctor"
+	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -25,9 +24,9 @@ func expectOutput(r *rig.Rig, broker int, line, pattern string) {
 }
 
 func matchOutput(r *rig.Rig, broker int, line, pattern string) error {
-	cmd, args := clustercommand.Command(), strings.Fields(line)
+	cmd, args := cli.ClusterCommand(), strings.Fields(line)
 	if line == "doctor" {
-		cmd, args = doctor.Command(), nil
+		cmd, args = cli.DoctorCommand(), nil
 	}
 	out, err := r.CommandAt(broker, cmd, args...)
 	out += fmt.Sprint(err)

@@ -17,7 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
-	"github.com/gregorbroker/gregor/tools/cli/doctor"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // startCopies starts a share group that copies its dead letters to the topic dlq.g. This topic does not exist yet.
@@ -96,7 +96,7 @@ func TestDeadLettersWaitForTheirTopic(t *testing.T) {
 		if offsets, _ := r.describe(); offsets[0].StartOffset != 0 || offsets[0].Lag != 1 {
 			t.Errorf("while the letter waits, the group has %+v", offsets[0])
 		}
-		if text, err := rig.Command(t, doctor.Command(), r.b.Address); err == nil || !strings.Contains(text, "share group g: 1 dead letter waits") || !strings.Contains(text, "dlq.g does not exist") {
+		if text, err := rig.Command(t, cli.DoctorCommand(), r.b.Address); err == nil || !strings.Contains(text, "share group g: 1 dead letter waits") || !strings.Contains(text, "dlq.g does not exist") {
 			t.Error(text)
 		}
 		r.createLetterTopic()

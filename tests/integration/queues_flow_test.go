@@ -16,7 +16,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/node/faultnet"
 	"github.com/gregorbroker/gregor/tests/rig"
-	"github.com/gregorbroker/gregor/tools/cli/share"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // flowWorker has a session with each broker of a cluster in which the i-th broker leads the i-th partition.
@@ -219,7 +219,7 @@ func TestQueueCreationNamesWhatLosesJobs(t *testing.T) {
 			"e short --dead-letter-topic dlq.jobs --delay 10s":  "",
 			"f table --order key --block-key --retry-delay 10m": "",
 		} {
-			out, err := c.CommandAt(1, share.Command(), strings.Fields("create "+line)...)
+			out, err := c.CommandAt(1, cli.ShareCommand(), strings.Fields("create "+line)...)
 			if err != nil || !strings.Contains(out, want) || strings.Count(out, "warning:") != min(1, len(want)) {
 				t.Errorf("%s: %v, want %q in\n%s", line, err, want, out)
 			}

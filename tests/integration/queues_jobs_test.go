@@ -15,13 +15,13 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
-	"github.com/gregorbroker/gregor/tools/cli/share"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // share runs gregor share. Its output, with single blanks and "error: " before an error, must have the texts.
 func (c *orderCluster) share(line string, want ...string) {
 	c.T.Helper()
-	out, err := c.CommandAt(c.LeaderOf("jobs", 0), share.Command(), strings.Fields(line)...)
+	out, err := c.CommandAt(c.LeaderOf("jobs", 0), cli.ShareCommand(), strings.Fields(line)...)
 	if out = strings.Join(strings.Fields(out), " "); len(want) == 0 || want[0] != "error: " {
 		c.Must(err)
 	} else if err != nil {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin/share"
-	sharecommand "github.com/gregorbroker/gregor/tools/cli/share"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // joinShareGroup joins the share group g, waits until it has a partition of the topic t, and
@@ -60,7 +60,7 @@ func TestShareCommandAndMetrics(t *testing.T) {
 		reader.fetch(kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{AcknowledgeTypes: []int8{1}}) // accepts the first record
 
 		ends := func(args ...string) string {
-			out, err := rig.Command(t, sharecommand.Command(), b.Address, args...)
+			out, err := rig.Command(t, cli.ShareCommand(), b.Address, args...)
 			rig.Must(t, err)
 			return out
 		}

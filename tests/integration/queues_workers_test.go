@@ -15,8 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tests/rig"
-	"github.com/gregorbroker/gregor/tools/cli/doctor"
-	"github.com/gregorbroker/gregor/tools/cli/topic"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 const onceSetting = "gregor.share.transactions.enable"
@@ -47,7 +46,7 @@ func (c *orderCluster) nothingFor(member string, d time.Duration) {
 // wantDoctor checks that the report of gregor doctor has a text, or for "" that it finds nothing.
 func (c *orderCluster) wantDoctor(text string) {
 	c.T.Helper()
-	if out, err := c.CommandAt(1, doctor.Command()); !strings.Contains(out, text) || (err == nil) != (text == "") {
+	if out, err := c.CommandAt(1, cli.DoctorCommand()); !strings.Contains(out, text) || (err == nil) != (text == "") {
 		c.T.Fatalf("doctor: %v, want %q in\n%s", err, text, out)
 	}
 }
@@ -241,7 +240,7 @@ func TestQueueIsNamedWhenPartitionsAreAdded(t *testing.T) {
 		c := startOrder(t, rig.Options{})
 		for i, order := range []string{"none", "key"} {
 			c.ConfigureGroup(c.group, orderSetting, order)
-			out, err := c.CommandAt(1, topic.Command(), "add-partitions", "jobs", "--to", fmt.Sprint(2+i))
+			out, err := c.CommandAt(1, cli.TopicCommand(), "add-partitions", "jobs", "--to", fmt.Sprint(2+i))
 			if err != nil || strings.Contains(out, "share group workers reads jobs in order") != (order == "key") {
 				t.Fatalf("order %s: %v\n%s", order, err, out)
 			}

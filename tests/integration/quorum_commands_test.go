@@ -15,7 +15,6 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/admin/quorum"
 	"github.com/gregorbroker/gregor/tools/cli"
-	quorumcommand "github.com/gregorbroker/gregor/tools/cli/quorum"
 )
 
 // voterCluster has the broker 1 and the controllers 2 to 4.
@@ -33,7 +32,7 @@ func startVoterCluster(t *testing.T) *voterCluster {
 // run returns the output of gregor quorum, and its error after "error: ".
 func (c *voterCluster) run(line string) string {
 	var out rig.Output
-	cmd := quorumcommand.Command()
+	cmd := cli.QuorumCommand()
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.SetArgs(strings.Fields(line))
 	cmd.SetOut(&out)

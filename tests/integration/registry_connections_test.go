@@ -30,9 +30,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/consume"
-	"github.com/gregorbroker/gregor/tools/cli/doctor"
 	"github.com/gregorbroker/gregor/tools/cli/produce"
-	"github.com/gregorbroker/gregor/tools/cli/schema"
 )
 
 // outsider returns the dialer of a user who reaches the brokers' ports, but no other.
@@ -88,19 +86,19 @@ func TestReaderOfATopicSeesItDecoded(t *testing.T) {
 		c := securedRegistries(t, rig.Options{Controllers: 1,
 			NodeProperties: map[int]map[string]string{1: {"gregor.registry.listener": ""}, 2: {"gregor.registry.listener": ""}, 3: {"gregor.audit.log.file": audit}}})
 		const proto = `syntax="proto3"; `
-		c.runAs("admin", schema.Command(), "register cents -", proto+"message Cents { int32 n=1; }", "id 1")
-		c.runAs("admin", schema.Command(), "register money - --reference c.proto=cents", proto+`import "c.proto"; message Money { Cents c=1; }`, "id 2")
-		c.runAs("admin", schema.Command(), "register orders-value - --reference m.proto=money", proto+`import "m.proto"; message Order { Money sum=1; }`, "id 3")
-		c.runAs("admin", schema.Command(), "register cents -", proto+"message Cents { int32 n=1; int32 hidden=2; }", "version 2")
+		c.runAs("admin", cli.SchemaCommand(), "register cents -", proto+"message Cents { int32 n=1; }", "id 1")
+		c.runAs("admin", cli.SchemaCommand(), "register money - --reference c.proto=cents", proto+`import "c.proto"; message Money { Cents c=1; }`, "id 2")
+		c.runAs("admin", cli.SchemaCommand(), "register orders-value - --reference m.proto=money", proto+`import "m.proto"; message Order { Money sum=1; }`, "id 3")
+		c.runAs("admin", cli.SchemaCommand(), "register cents -", proto+"message Cents { int32 n=1; int32 hidden=2; }", "version 2")
 		c.runAs("writer", produce.Command(), "orders --schema orders-value", `{"sum":{"c":{"n":7}}}`, "1 record written")
 		c.runAs("reader", consume.Command(), "orders --decode", "", regexp.QuoteMeta(`{"sum":{"c":{"n":7}}}`))
 
-		c.runAs("reader", schema.Command(), "get cents --version 2", "", "error: .*User:reader lacks")
-		c.runAs("reader", schema.Command(), "get money", "", "error: .*User:reader lacks")
-		c.runAs("reader", schema.Command(), "register orders-key -", orderKey, "error: .*User:reader lacks the permission WRITE")
-		c.runAs("writer", schema.Command(), "register orders-key -", orderKey, "id 5")
-		c.runAs("reader", doctor.Command(), "", "", "no permission: .*schema registry.*Nothing is wrong")
-		c.runAs("admin", doctor.Command(), "", "", "^Nothing is wrong")
+		c.runAs("reader", cli.SchemaCommand(), "get cents --version 2", "", "error: .*User:reader lacks")
+		c.runAs("reader", cli.SchemaCommand(), "get money", "", "error: .*User:reader lacks")
+		c.runAs("reader", cli.SchemaCommand(), "register orders-key -", orderKey, "error: .*User:reader lacks the permission WRITE")
+		c.runAs("writer", cli.SchemaCommand(), "register orders-key -", orderKey, "id 5")
+		c.runAs("reader", cli.DoctorCommand(), "", "", "no permission: .*schema registry.*Nothing is wrong")
+		c.runAs("admin", cli.DoctorCommand(), "", "", "^Nothing is wrong")
 		c.Stop(3)
 		log, err := os.ReadFile(audit)
 		c.Must(err)
@@ -116,8 +114,8 @@ const orderKey = `{"type":"record","name":"Key","fields":[]}`
 func TestClientsOfAnotherListenerOnlyReadTheRegistry(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := securedRegistries(t, rig.Options{Properties: map[string]string{"gregor.registry.broker.listener.name": "INTERNAL"}})
-		c.runAs("admin", schema.Command(), "list -o json", "", `^(\[\])?\s*$`)
-		c.runAs("admin", schema.Command(), "register orders-key -", orderKey, "error: .*not published")
+		c.runAs("admin", cli.SchemaCommand(), "list -o json", "", `^(\[\])?\s*$`)
+		c.runAs("admin", cli.SchemaCommand(), "register orders-key -", orderKey, "error: .*not published")
 		if got := askRegistry(switchedTransport(c.outsider("admin")), "http://"+c.Addr(1), nil, "DELETE /config"); !strings.Contains(got, "may only read") {
 			t.Error(got)
 		}
@@ -159,7 +157,7 @@ func TestDoctorFindsWhyBrokersCannotWriteSchemas(t *testing.T) {
 		c.Until("broker 2 may not write", func() bool {
 			return strings.Contains(c.as("admin", "secret").ask(2, `PUT /config {"compatibility":"NONE"}`), "lacks an ACL")
 		})
-		c.runAs("admin", doctor.Command(), "", "", `registry of broker 2(, 3)?: it refuses changes: the brokers' own user lacks an ACL.*\[registry-cannot-write\].*error: `)
+		c.runAs("admin", cli.DoctorCommand(), "", "", `registry of broker 2(, 3)?: it refuses changes: the brokers' own user lacks an ACL.*\[registry-cannot-write\].*error: `)
 	})
 }
 

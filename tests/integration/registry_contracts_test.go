@@ -13,9 +13,9 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/serde"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/consume"
 	"github.com/gregorbroker/gregor/tools/cli/produce"
-	"github.com/gregorbroker/gregor/tools/cli/schema"
 )
 
 // startWithStored starts a node whose topic _schemas has a record for each line, as another registry or release has left it.
@@ -134,7 +134,7 @@ func TestTakeoverOfSchemasThatCannotBeParsed(t *testing.T) {
 		if out, err := c.CommandAt(1, consume.Command(), "t", "--decode"); out != "{\"a\":1}\n" || err != nil {
 			t.Errorf("a record of such a schema is read as %q: %v", out, err)
 		}
-		out, err := c.CommandAt(1, schema.Command(), "verify")
+		out, err := c.CommandAt(1, cli.SchemaCommand(), "verify")
 		if strings.Count(out, "\n") != 4 || !strings.Contains(out, "schemas.invalid") || err == nil || !strings.Contains(err.Error(), "3 of 213 versions") {
 			t.Errorf("gregor schema verify: %v\n%s", err, out)
 		}

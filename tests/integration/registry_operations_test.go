@@ -16,8 +16,8 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/produce"
-	"github.com/gregorbroker/gregor/tools/cli/schema"
 )
 
 const lostSchemas = "was deleted or has lost schemas"
@@ -168,7 +168,7 @@ func TestRegistryLogsMissingACLs(t *testing.T) {
 		other := acls().Topics(ids.SchemasTopic).Allow("User:backup").AllowHosts("*").Operations(kadm.OpRead)
 		create(other)
 		logs("cannot read _schemas")
-		c.fails(schema.Command(), "list", "the brokers' own user lacks an ACL")
+		c.fails(cli.SchemaCommand(), "list", "the brokers' own user lacks an ACL")
 		_, err := c.Admin.DeleteACLs(c.Ctx, other)
 		c.Must(err)
 		logs("can read _schemas again")
@@ -206,8 +206,8 @@ func TestRegistryDeletionNamesTheReferrers(t *testing.T) {
 		c := startRegistries(t, rig.Options{})
 		c.expect(`POST /subjects/money/versions {"schema":«{"type":"fixed","name":"M","size":1}»} → 200 …
 			POST /subjects/orders/versions {"schema":«["M"]»,"references":[{"name":"M","subject":"money","version":1}]} → 200 …`)
-		c.fails(schema.Command(), "delete money", "First delete version 1 of orders$")
+		c.fails(cli.SchemaCommand(), "delete money", "First delete version 1 of orders$")
 		c.expect("DELETE /subjects/orders → 200 [1]")
-		c.fails(schema.Command(), "delete money --version 1 --permanent", "version 1 of money is only soft.*First delete version 1 of orders permanently$")
+		c.fails(cli.SchemaCommand(), "delete money --version 1 --permanent", "version 1 of money is only soft.*First delete version 1 of orders permanently$")
 	})
 }

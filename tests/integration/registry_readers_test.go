@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/consume"
 	"github.com/gregorbroker/gregor/tools/cli/produce"
-	"github.com/gregorbroker/gregor/tools/cli/schema"
 )
 
 const shopOrder = `{"type":"record","name":"Order","namespace":"shop","fields":[{"name":"id","type":"long"}]}`
@@ -17,13 +17,13 @@ const shopOrder = `{"type":"record","name":"Order","namespace":"shop","fields":[
 func TestForbiddenIDBlocksNoPartition(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := securedRegistries(t, rig.Options{})
-		c.runAs("admin", schema.Command(), "register shop.Order -", shopOrder, "id 1")
-		c.runAs("admin", schema.Command(), "register orders-value -", strings.Replace(shopOrder, "Order", "Own", 1), "id 2")
+		c.runAs("admin", cli.SchemaCommand(), "register shop.Order -", shopOrder, "id 1")
+		c.runAs("admin", cli.SchemaCommand(), "register orders-value -", strings.Replace(shopOrder, "Order", "Own", 1), "id 2")
 		c.runAs("admin", produce.Command(), "orders --schema shop.Order", `{"id":1}`, "1 record written")
 		c.runAs("admin", produce.Command(), "orders --schema orders-value", `{"id":2}`, "1 record written")
 		c.runAs("reader", consume.Command(), "orders --decode -o json", "",
 			`"valueError":"schema 1: [^"]*--id 1 -o json[^"]*name of the subject.*"value":\{"id":2\}.*error: 1 key or value was not decoded`)
-		c.runAs("admin", schema.Command(), "get --id 1 -o json", "", `"subject":"shop.Order"`)
+		c.runAs("admin", cli.SchemaCommand(), "get --id 1 -o json", "", `"subject":"shop.Order"`)
 	})
 }
 
@@ -47,7 +47,7 @@ func TestReaderOfATopicReadsTheSubjectsOfItsRecords(t *testing.T) {
 			{"orders-Local -", proto + "message Local {}"},
 			{"orders-eu-shop.Order - --type avro", shopOrder},
 		} {
-			c.runAs("admin", schema.Command(), "register "+s[0], s[1], "registered")
+			c.runAs("admin", cli.SchemaCommand(), "register "+s[0], s[1], "registered")
 		}
 		c.runAs("admin", produce.Command(), "orders --schema orders-shop.Order", `{"id":1}`, "1 record written")
 		c.runAs("admin", produce.Command(), "orders --schema orders-shop.B.Paid --schema-message shop.B.Paid", `{"sum":{"n":2}}`, "1 record written")
@@ -69,12 +69,12 @@ func TestMapBeforeNestedMessagesIsWarnedOf(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := securedRegistries(t, rig.Options{})
 		const cure = ".*declare maps after nested messages"
-		c.runAs("admin", schema.Command(), "register flat -", `syntax="proto3"; message A { map<bool, bool> m=1; } message B {}`, "^flat: registered")
-		c.runAs("admin", schema.Command(), "register of-python - --type protobuf", compileProto(t, mapFirst).descriptor("shop.proto"), "^of-python: registered")
-		c.runAs("admin", schema.Command(), "verify", "", "^2 versions parsed")
-		c.runAs("admin", schema.Command(), "register first -", mapFirst, "warning: the message Order declares a map before"+cure+".*first: registered")
-		c.runAs("admin", schema.Command(), "verify", "", "warning: first, version 1: the message Order"+cure)
-		c.runAs("admin", schema.Command(), "register last -", `syntax="proto3"; message A { message B {} map<bool, bool> m=1; }`, "^last: registered")
-		c.runAs("admin", schema.Command(), "verify", "", "warning: last, version 1: .*does not keep their order")
+		c.runAs("admin", cli.SchemaCommand(), "register flat -", `syntax="proto3"; message A { map<bool, bool> m=1; } message B {}`, "^flat: registered")
+		c.runAs("admin", cli.SchemaCommand(), "register of-python - --type protobuf", compileProto(t, mapFirst).descriptor("shop.proto"), "^of-python: registered")
+		c.runAs("admin", cli.SchemaCommand(), "verify", "", "^2 versions parsed")
+		c.runAs("admin", cli.SchemaCommand(), "register first -", mapFirst, "warning: the message Order declares a map before"+cure+".*first: registered")
+		c.runAs("admin", cli.SchemaCommand(), "verify", "", "warning: first, version 1: the message Order"+cure)
+		c.runAs("admin", cli.SchemaCommand(), "register last -", `syntax="proto3"; message A { message B {} map<bool, bool> m=1; }`, "^last: registered")
+		c.runAs("admin", cli.SchemaCommand(), "verify", "", "warning: last, version 1: .*does not keep their order")
 	})
 }

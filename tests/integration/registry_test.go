@@ -29,7 +29,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 	"github.com/gregorbroker/gregor/tests/rig"
-	"github.com/gregorbroker/gregor/tools/cli/config"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // registries is a cluster whose brokers serve the schema registry.
@@ -104,7 +104,7 @@ func (c registries) register(node int, subject string, mark any) int {
 }
 
 func (c registries) configure(topic string, settings ...string) error {
-	_, err := c.CommandAt(1, config.Command(), append([]string{"set", "topic", topic}, settings...)...)
+	_, err := c.CommandAt(1, cli.ConfigCommand(), append([]string{"set", "topic", topic}, settings...)...)
 	return err
 }
 

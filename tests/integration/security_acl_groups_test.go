@@ -22,7 +22,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/node"
-	"github.com/gregorbroker/gregor/tools/cli/acl"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 const groupsClaim = "gregor.acl.groups.claim"
@@ -231,7 +231,7 @@ func TestACLGroupsThatMatchNobody(t *testing.T) {
 			r := rig.Start(t, rig.Options{Nodes: 1, Properties: map[string]string{groupsClaim: claim, "super.users": "User:ANONYMOUS",
 				"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}})
 			for who, warns := range map[string]bool{"User:ann": false, "user:ann": true, "group:ops": true, "Group:ops": claim == ""} {
-				if out, err := r.CommandAt(1, acl.Command(), "deny", who, "read", "--topic", "t"); err != nil || strings.Contains(out, "matches nobody") != warns {
+				if out, err := r.CommandAt(1, cli.ACLCommand(), "deny", who, "read", "--topic", "t"); err != nil || strings.Contains(out, "matches nobody") != warns {
 					t.Errorf("%s with the claim %q: %v\n%s", who, claim, err, out)
 				}
 			}

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tests/rig"
-	"github.com/gregorbroker/gregor/tools/cli/config"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // setTopicRules sets rules for the cluster. Each is NAME=VALUE, without the common prefix.
@@ -140,7 +140,7 @@ func TestTopicRulesThatAreInvalid(t *testing.T) {
 		}
 		for pair, want := range map[string]string{"rule.min.replicas=2": "did you mean gregor.topic.rules.min.replicas?",
 			"rules.min.replicas=0": "INVALID_REQUEST: Invalid value 0", "rules.settings=retention.ms=1h..7d": "1 configuration changed"} {
-			if out, err := r.CommandAt(1, config.Command(), "set", "broker", "gregor.topic."+pair); !strings.Contains(fmt.Sprint(out, err), want) {
+			if out, err := r.CommandAt(1, cli.ConfigCommand(), "set", "broker", "gregor.topic."+pair); !strings.Contains(fmt.Sprint(out, err), want) {
 				t.Errorf("%s: got %s%v, want %q", pair, out, err, want)
 			}
 		}

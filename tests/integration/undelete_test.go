@@ -22,14 +22,13 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/cli"
-	topiccommand "github.com/gregorbroker/gregor/tools/cli/topic"
 )
 
 // topicCommand runs gregor topic against broker 1, and checks that its output and error match a pattern.
 func topicCommand(r *rig.Rig, line string, succeeds bool, pattern string) string {
 	r.T.Helper()
 	var out rig.Output
-	cmd := topiccommand.Command()
+	cmd := cli.TopicCommand()
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.SetArgs(strings.Fields(line))
 	cmd.SetOut(&out)
@@ -388,7 +387,7 @@ func TestUndeleteNeedsTheRightToAlterTheCluster(t *testing.T) {
 		srv := rig.StartNode(t, map[string]string{"gregor.audit.log.file": file,
 			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true"})
 		run := func(line string) error {
-			_, err := rig.Command(t, topiccommand.Command(), srv.Addr(), strings.Fields(line)...)
+			_, err := rig.Command(t, cli.TopicCommand(), srv.Addr(), strings.Fields(line)...)
 			return err
 		}
 		for _, line := range []string{"create t", "delete t", "undelete t --execute", "delete t"} {

@@ -44,8 +44,8 @@ func (o *Options) Confirm(ctx context.Context, cmd *cobra.Command, cl *kgo.Clien
 	return command.Confirm(cmd, question)
 }
 
-// Destructive is used with Show. It returns a function that calls Confirm and then ask().
-func Destructive[T any](cmd *cobra.Command, o *Options, question string, ask func(context.Context, *kgo.Client) ([]T, error)) func(context.Context, *kgo.Client) ([]T, error) {
+// destructive is used with Show. It returns a function that calls Confirm and then ask().
+func destructive[T any](cmd *cobra.Command, o *Options, question string, ask func(context.Context, *kgo.Client) ([]T, error)) func(context.Context, *kgo.Client) ([]T, error) {
 	return func(ctx context.Context, cl *kgo.Client) ([]T, error) {
 		if err := o.Confirm(ctx, cmd, cl, question); err != nil {
 			return nil, err

@@ -45,10 +45,10 @@ func Show[T any](cmd *cobra.Command, o *Options, ask func(context.Context, *kgo.
 	})
 }
 
-// Each is used with Show. It returns a function that calls ask() for every name and collects the
+// forEachName is used with Show. It returns a function that calls ask() for every name and collects the
 // results. It goes on after an error, and returns the other results with all errors. ask() puts the name
 // into its error. If it wraps the error with admin.Partial, its result is kept too.
-func Each[T any](names []string, ask func(context.Context, *kgo.Client, string) (T, error)) func(context.Context, *kgo.Client) ([]T, error) {
+func forEachName[T any](names []string, ask func(context.Context, *kgo.Client, string) (T, error)) func(context.Context, *kgo.Client) ([]T, error) {
 	return func(ctx context.Context, cl *kgo.Client) ([]T, error) {
 		var out []T
 		var errs []error

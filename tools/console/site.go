@@ -3,17 +3,9 @@ package console
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/gregorbroker/gregor/tools/cli/acl"
-	"github.com/gregorbroker/gregor/tools/cli/cluster"
+	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/command"
-	"github.com/gregorbroker/gregor/tools/cli/config"
-	"github.com/gregorbroker/gregor/tools/cli/group"
 	"github.com/gregorbroker/gregor/tools/cli/produce"
-	"github.com/gregorbroker/gregor/tools/cli/quota"
-	"github.com/gregorbroker/gregor/tools/cli/share"
-	"github.com/gregorbroker/gregor/tools/cli/topic"
-	"github.com/gregorbroker/gregor/tools/cli/txn"
-	"github.com/gregorbroker/gregor/tools/cli/user"
 	"github.com/gregorbroker/gregor/tools/console/access"
 	"github.com/gregorbroker/gregor/tools/console/groups"
 	"github.com/gregorbroker/gregor/tools/console/operations"
@@ -39,8 +31,8 @@ func newSite(settings web.Settings) *web.Site {
 func commands() *cobra.Command {
 	root := &cobra.Command{Use: "gregor", SilenceErrors: true, SilenceUsage: true}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return human.AsUsage(err) })
-	root.AddCommand(topic.Command(), config.Command(), produce.Command(), group.Command(), share.Command(), txn.Command(),
-		cluster.Command(), user.Command(), acl.Command(), quota.Command())
+	root.AddCommand(cli.TopicCommand(), cli.ConfigCommand(), produce.Command(), cli.GroupCommand(), cli.ShareCommand(), cli.TxnCommand(),
+		cli.ClusterCommand(), cli.UserCommand(), cli.ACLCommand(), cli.QuotaCommand())
 	command.ReadNumbersAsShown(root)
 	return root
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/tools/admin/txn"
 	"github.com/gregorbroker/gregor/tools/cli"
-	txncommand "github.com/gregorbroker/gregor/tools/cli/txn"
 	"github.com/gregorbroker/gregor/tools/console"
 )
 
@@ -89,7 +88,7 @@ func TestTransactions(t *testing.T) {
 	}
 	beginTransaction(t, producer, "orders")
 	outdated.finish("confirm", id).has("Failed", "nothing was changed", "a newer one is open")
-	command := txncommand.Command() // the command checks again, just before it aborts
+	command := cli.TxnCommand() // the command checks again, just before it aborts
 	command.SetArgs([]string{"abort", id, "--started-ms", strconv.FormatInt(before[0].StartedMs, 10)})
 	command.SetOut(io.Discard)
 	command.SetErr(io.Discard)

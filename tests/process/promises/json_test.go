@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	clusteradmin "github.com/gregorbroker/gregor/tools/admin/cluster"
 	"maps"
 	"os"
 	"os/exec"
@@ -20,6 +19,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/gregorbroker/gregor/tests/rig/recorded"
 	"github.com/gregorbroker/gregor/tools/admin/acl"
+	clusteradmin "github.com/gregorbroker/gregor/tools/admin/cluster"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/doctor"
 	"github.com/gregorbroker/gregor/tools/admin/group"
@@ -33,10 +33,10 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/admin/txn"
 	"github.com/gregorbroker/gregor/tools/admin/user"
+	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/backup"
 	"github.com/gregorbroker/gregor/tools/cli/bench"
 	"github.com/gregorbroker/gregor/tools/cli/restore"
-	topiccommand "github.com/gregorbroker/gregor/tools/cli/topic"
 	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 )
 
@@ -89,7 +89,7 @@ var jsonCommands = []struct {
 	{"topic empty", "new", topic.Emptied{}},
 	{"topic delete", "codecs", nil},
 	{"topic undelete", "codecs --accept-loss", topic.Undeletion{}},
-	{"topic describe", "segments", topiccommand.Described{}},
+	{"topic describe", "segments", cli.DescribedTopic{}},
 	{"topic list", "", topic.Topic{}},
 	{"txn describe", "open", txn.Transaction{}},
 	{"txn list", "", txn.Transaction{}},

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregorbroker/gregor/gregortest"
-	"github.com/gregorbroker/gregor/tools/cli/config"
 	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 )
 
@@ -53,7 +52,7 @@ func mirrorFails(p *examined) {
 	p.report(`"time":PAST,"completeAt":PAST`, "a", "b")
 	p.has(`no mirror copies any more \(a: 1h\w+ behind`, MirrorSilent)
 
-	p.run(config.Command, "unset topic a gregor.mirror.source")
+	p.run(ConfigCommand, "unset topic a gregor.mirror.source")
 	_, err := kadm.NewClient(p.cl).AlterTopicConfigs(p.ctx, []kadm.AlterConfig{{Name: "gregor.mirror.source", Value: new("east/id promoting-x")}}, "b")
 	p.must(err)
 	p.has(`1 copy of cluster east \(b\).*gregor mirror promote`, SwitchUnfinished)

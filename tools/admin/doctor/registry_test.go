@@ -11,21 +11,19 @@ import (
 	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
-	"github.com/gregorbroker/gregor/tools/cli/config"
-	"github.com/gregorbroker/gregor/tools/cli/topic"
 )
 
 func schemasAreEndangered(p *examined) {
 	p.start(gregortest.ClusterOptions{Nodes: 3, SchemaRegistry: true})
 	p.has("")
-	p.run(topic.Command, "create _schemas --partitions 1 --replicas 1")
+	p.run(TopicCommand, "create _schemas --partitions 1 --replicas 1")
 	p.has("retention deletes its schemas.*it has 1 replica, and a new one would get 3", SchemasAtRisk)
-	p.run(config.Command, "set topic _schemas cleanup.policy=compact")
-	p.run(topic.Command, "set-replicas _schemas 3 --execute")
+	p.run(ConfigCommand, "set topic _schemas cleanup.policy=compact")
+	p.run(TopicCommand, "set-replicas _schemas 3 --execute")
 	p.has("")
 	p.must(p.cl.ProduceSync(p.ctx, &kgo.Record{Topic: ids.SchemasTopic, Key: []byte("no JSON"), Value: []byte("x")}).FirstErr())
 	p.has("broker 1, 2, 3: it skips 1 invalid record of _schemas, the first at offset 0", SchemasSkipped)
-	p.run(config.Command, "set topic _schemas max.message.bytes=0") // as during a restore
+	p.run(ConfigCommand, "set topic _schemas max.message.bytes=0") // as during a restore
 	p.has("cannot read _schemas to its end.*gregor restore", RegistryBehind)
 }
 
@@ -38,7 +36,7 @@ func schemasAreLost(p *examined) {
 }
 
 func setClusterDefault(p *examined, setting string) error {
-	cmd := config.Command()
+	cmd := ConfigCommand()
 	cmd.SetArgs([]string{"set", "broker", "", setting, "-b", p.address})
 	cmd.SetOut(new(strings.Builder))
 	return cmd.ExecuteContext(p.ctx)
@@ -46,9 +44,9 @@ func setClusterDefault(p *examined, setting string) error {
 
 func registryIsMissing(p *examined) {
 	p.start(gregortest.ClusterOptions{Nodes: 1})
-	p.run(topic.Command, "create orders --config confluent.value.schema.validation=true")
+	p.run(TopicCommand, "create orders --config confluent.value.schema.validation=true")
 	p.has("topic orders: it refuses records", NoRegistry)
-	p.run(topic.Command, "create _schemas") // as another registry does
+	p.run(TopicCommand, "create _schemas") // as another registry does
 	p.has("")
 
 	var named []string

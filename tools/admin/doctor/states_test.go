@@ -5,24 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"github.com/gregorbroker/gregor/gregortest"
-	"github.com/gregorbroker/gregor/protocol/batch"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/gregorbroker/gregor/storage/epochs"
-	"github.com/gregorbroker/gregor/storage/remote/catalog"
-	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
-	"github.com/gregorbroker/gregor/tools/admin"
-	"github.com/gregorbroker/gregor/tools/cli/config"
-	"github.com/gregorbroker/gregor/tools/cli/share"
-	"github.com/gregorbroker/gregor/tools/cli/txn"
-	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 	"maps"
 	"os"
 	"path/filepath"
@@ -32,6 +14,23 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gregorbroker/gregor/gregortest"
+	"github.com/gregorbroker/gregor/protocol/batch"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/epochs"
+	"github.com/gregorbroker/gregor/storage/remote/catalog"
+	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
+	"github.com/gregorbroker/gregor/tools/admin"
 )
 
 // scenarios produce each state in a cluster. A scenario fails unless doctor has found all of its states.
@@ -257,16 +256,16 @@ func busyCluster(p *examined) {
 func brokersStop(p *examined) {
 	p.start(gregortest.ClusterOptions{Nodes: 3, Controllers: 1, Properties: map[string]string{"offsets.topic.replication.factor": "1"}})
 	p.create("moving", "2", 1) // it accepts writes, because it has fewer replicas than min.insync.replicas
-	p.run(config.Command, "set topic moving leader.replication.throttled.replicas=0:1 follower.replication.throttled.replicas=*")
+	p.run(ConfigCommand, "set topic moving leader.replication.throttled.replicas=0:1 follower.replication.throttled.replicas=*")
 	p.has("")
-	p.run(config.Command, "set broker leader.replication.throttled.rate=1 follower.replication.throttled.rate=1")
+	p.run(ConfigCommand, "set broker leader.replication.throttled.rate=1 follower.replication.throttled.rate=1")
 	p.has(`1 topic \(moving\) .* 3 brokers \(1, 2, 3\)`, ThrottleForgotten)
 
 	cl := p.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 8 {
 		p.produce(cl, "moving", 900_000)
 	}
-	p.run(config.Command, "set topic moving min.insync.replicas=1")
+	p.run(ConfigCommand, "set topic moving min.insync.replicas=1")
 	p.move("moving", 3)
 	p.has("")
 	if moves, err := kadm.NewClient(p.cl).ListPartitionReassignments(p.ctx, kadm.TopicsSet{"moving": {0: {}}}); err != nil || len(moves) != 1 {
@@ -342,7 +341,7 @@ func tooFewBrokers(p *examined) {
 	_, err := p.c.AddBroker()
 	p.must(err)
 	p.has("")
-	p.run(config.Command, "set broker 2 cordoned.log.dirs=*")
+	p.run(ConfigCommand, "set broker 2 cordoned.log.dirs=*")
 	p.has("only 1 broker can", NoOffsetsTopic)
 }
 
@@ -360,10 +359,10 @@ func transactionsBlock(p *examined) {
 	p.later = 0
 	known := p.hang(new("known"))
 	p.has(fmt.Sprintf("abort --hanging %d'", known), TransactionHanging)
-	if got := p.run(txn.Command, "list"); !regexp.MustCompile(`BACK\nknown +Hanging .* t-0:1\n`).MatchString(got) {
+	if got := p.run(TxnCommand, "list"); !regexp.MustCompile(`BACK\nknown +Hanging .* t-0:1\n`).MatchString(got) {
 		p.Error(got)
 	}
-	if got, want := p.run(txn.Command, fmt.Sprint("abort --hanging ", known)), fmt.Sprintf("producer %d: the hanging transaction in t-0 is aborted\n", known); got != want {
+	if got, want := p.run(TxnCommand, fmt.Sprint("abort --hanging ", known)), fmt.Sprintf("producer %d: the hanging transaction in t-0 is aborted\n", known); got != want {
 		p.Errorf("%q, want %q", got, want)
 	}
 	stable, err := kadm.NewClient(p.cl).ListCommittedOffsets(p.ctx, "t")
@@ -406,7 +405,7 @@ func (p *examined) hang(id *string) int64 {
 
 func queueStandsStill(p *examined) {
 	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
-	p.run(share.Command, "create g t --order partition --block-key --delivery-limit 2")
+	p.run(ShareCommand, "create g t --order partition --block-key --delivery-limit 2")
 	p.produce(p.cl, "t", 1)
 	cl := p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 	for range 2 {
@@ -414,13 +413,13 @@ func queueStandsStill(p *examined) {
 		p.must(cl.FlushAcks(p.ctx))
 	}
 	p.has("1 job at the delivery limit blocks its key", QueueStandsStill)
-	p.run(config.Command, "set topic t retention.bytes=10")
+	p.run(ConfigCommand, "set topic t retention.bytes=10")
 	p.has("80% of retention.bytes=10", QueueStandsStill, JobsExpire)
 }
 
 func jobIsDiscarded(p *examined) {
 	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
-	p.run(share.Command, "create g t --scheduled")
+	p.run(ShareCommand, "create g t --scheduled")
 	job := &kgo.Record{Topic: "t", Headers: []kgo.RecordHeader{{Key: "gregor-deliver-at", Value: []byte("tomorrow")}}}
 	p.must(p.cl.ProduceSync(p.ctx, job).FirstErr())
 	p.produce(p.cl, "t", 1)
@@ -430,7 +429,7 @@ func jobIsDiscarded(p *examined) {
 
 func workerHangs(p *examined) {
 	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
-	p.run(share.Command, "create g t --job-timeout 100ms")
+	p.run(ShareCommand, "create g t --job-timeout 100ms")
 	p.produce(p.cl, "t", 1)
 	p.must(p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t")).PollFetches(p.ctx).Err())
 	p.has("share group g: 1 member has let its locks expire", WorkerHangs)
@@ -438,8 +437,8 @@ func workerHangs(p *examined) {
 
 func lettersWait(p *examined) {
 	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: "t"}}})
-	p.run(share.Command, "create g t")
-	p.run(config.Command, "set group g errors.deadletterqueue.topic.name=dlq.absent")
+	p.run(ShareCommand, "create g t")
+	p.run(ConfigCommand, "set group g errors.deadletterqueue.topic.name=dlq.absent")
 	p.produce(p.cl, "t", 1)
 	cl := p.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 	fetches := cl.PollFetches(p.ctx)
@@ -502,9 +501,9 @@ func storeFails(p *examined) {
 		p.must(cl.ProduceSync(p.ctx, &kgo.Record{Topic: "t", Value: make([]byte, 600), Timestamp: time.Now().Add(-time.Hour)}).FirstErr())
 	}
 	p.has(`fails for 1 tiered partition \(t\): .*store.* 1.34 KB of 1 tiered partition \(t\) wait`, StoreFailing, CopyBehind)
-	p.run(config.Command, "set topic t remote.copy.lag.ms=7200000")
+	p.run(ConfigCommand, "set topic t remote.copy.lag.ms=7200000")
 	p.has("") // no copy is due, so none fails or is late
-	p.run(config.Command, "unset topic t remote.copy.lag.ms")
+	p.run(ConfigCommand, "unset topic t remote.copy.lag.ms")
 	p.has("", StoreFailing, CopyBehind)
 	leadTo(folder)
 	p.has("")

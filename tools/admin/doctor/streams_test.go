@@ -1,15 +1,16 @@
 package doctor
 
 import (
-	"github.com/gregorbroker/gregor/gregortest"
-	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
-	"github.com/gregorbroker/gregor/tests/rig/streamsmember"
-	"github.com/gregorbroker/gregor/tools/cli/config"
+	"slices"
+	"sync/atomic"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"slices"
-	"sync/atomic"
+
+	"github.com/gregorbroker/gregor/gregortest"
+	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
+	"github.com/gregorbroker/gregor/tests/rig/streamsmember"
 )
 
 func streamsGroups(p *examined) {
@@ -42,7 +43,7 @@ func streamsGroups(p *examined) {
 	p.has("")
 	size.Store(largeStateBytes)
 	p.has("", StreamsNoStandbys)
-	p.run(config.Command, "set group app streams.num.standby.replicas=0")
+	p.run(ConfigCommand, "set group app streams.num.standby.replicas=0")
 	p.has("")
 
 	proxy.Inject(faultproxy.Fault{Key: kmsg.StreamsGroupDescribe, Name: "app", Error: kerr.GroupAuthorizationFailed})

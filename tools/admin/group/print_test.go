@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/tools/admin/group"
+	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/command"
-	groupcommand "github.com/gregorbroker/gregor/tools/cli/group"
 )
 
 func TestLargeGroupShowsWhatNeedsAttention(t *testing.T) {
@@ -17,7 +17,7 @@ func TestLargeGroupShowsWhatNeedsAttention(t *testing.T) {
 	r := group.LargeReport(t, members, each)
 	text := func(all bool) string {
 		var out strings.Builder
-		if err := command.Table(&out, func(t io.Writer) { groupcommand.PrintReport(r, t, time.Time{}, all) }); err != nil {
+		if err := command.Table(&out, func(t io.Writer) { cli.PrintGroupReport(r, t, time.Time{}, all) }); err != nil {
 			t.Fatal(err)
 		}
 		return out.String()

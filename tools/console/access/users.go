@@ -3,7 +3,6 @@ package access
 import (
 	"cmp"
 	"errors"
-	usercommand "github.com/gregorbroker/gregor/tools/cli/user"
 	"slices"
 	"strconv"
 	"strings"
@@ -140,7 +139,7 @@ func passwordOf(r *web.Request) (string, error) {
 	case password != r.PostFormValue("repeat"):
 		return "", web.Invalid("The passwords differ. Type both again.")
 	}
-	if err := usercommand.CheckPassword(password); err != nil {
+	if err := cli.CheckPassword(password); err != nil {
 		return "", web.Invalid("%v", err)
 	}
 	return password, nil

@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/tools/admin/cluster"
+	"github.com/gregorbroker/gregor/tools/admin/moves"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+func newClusterBalanceCommand(o *Options) *cobra.Command {
+	var flags moveFlags
+	cmd := &cobra.Command{
+		Use: "balance", Short: "Spread replicas and leaders evenly over the brokers", Args: command.NoArgs,
+		Long: `Print the moves that empty cordoned brokers, repair racks, relieve full disks,
+and even out replicas, leaders and the disks of each broker. With --execute, run
+them. A broker that is down keeps its replicas, and gets none.`,
+		Example: `  gregor cluster balance -b broker:9092
+  gregor cluster balance --execute --throttle 200MB -b broker:9092`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return flags.Run(cmd, o, moves.Job{}) },
+	}
+	flags.Register(cmd)
+	return cmd
+}
+
+func newClusterDrainCommand(o *Options) *cobra.Command {
+	var flags moveFlags
+	cmd := &cobra.Command{
+		Use: "drain BROKER...", Short: "Move all replicas away from brokers, running or dead",
+		Long: `Print the moves that empty brokers. With --execute, cordon the brokers, so that
+they get no new partitions, and run moves until they are empty. The replicas of
+a dead broker are copied from their leaders.`,
+		Args:    command.Named("name a broker: gregor cluster drain ID ('gregor cluster brokers' shows them)"),
+		Example: "  gregor cluster drain 4 --execute -b broker:9092",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var brokers []int32
+			for text := range strings.FieldsSeq(strings.ReplaceAll(strings.Join(args, " "), ",", " ")) {
+				id, err := parseNodeID(text, "broker")
+				if err != nil {
+					return err
+				}
+				brokers = append(brokers, id)
+			}
+			if len(brokers) == 0 {
+				return human.Usage("write the id of a broker")
+			}
+			return flags.Run(cmd, o, cluster.DrainJob(brokers...))
+		},
+	}
+	flags.Register(cmd)
+	return cmd
+}
+
+func parseNodeID(text, kind string) (int32, error) {
+	id, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || id < 0 {
+		return 0, human.Usage("%s: write the id of a %s", text, kind)
+	}
+	return int32(id), nil
+}

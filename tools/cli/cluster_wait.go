@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin/cluster"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+func newClusterWaitCommand(o *Options) *cobra.Command {
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use: "wait", Short: "Wait until it is safe to stop the next node", Args: command.NoArgs,
+		Long: `Wait until every registered broker answers, every replica is in sync, and every
+controller has caught up. Replicas that a move is adding do not count. The exit
+code is 1 if the time runs out. Warnings name the nodes whose stop would block
+writes nevertheless.`,
+		Example: "  gregor cluster wait --timeout 30m -b broker1:9092,broker2:9092",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if _, err := command.WantsJSON(o.Output); err != nil {
+				return err
+			}
+			if timeout <= 0 {
+				return human.Usage("--timeout must be more than 0, such as 10m")
+			}
+			if _, err := o.Dialer(); err != nil { // waiting does not repair a file
+				return err
+			}
+			o.SkipQuorumCheck = true
+			open := func() (*kgo.Client, error) { return o.Open() }
+			found, err := cluster.Wait(cmd.Context(), open, timeout, func(missing string) {
+				fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", human.Text(missing))
+			})
+			switch {
+			case err != nil:
+				return o.Error(err)
+			case o.JSON():
+				return command.JSON(cmd.OutOrStdout(), []cluster.InSync{found})
+			}
+			for _, line := range found.Warnings {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", human.Text(line))
+			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "In sync: %s, %s and %s.\n", human.Count(found.Brokers, "broker", "brokers"),
+				human.Count(found.Controllers, "controller", "controllers"), human.Count(found.Partitions, "partition", "partitions"))
+			return err
+		},
+	}
+	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "longest `time` to wait")
+	return cmd
+}

@@ -1,0 +1,194 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/tools/admin/config"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// ConfigCommand returns gregor config.
+func ConfigCommand() *cobra.Command {
+	var o Options
+	var all bool
+	show := &cobra.Command{
+		Use: "show KIND [NAME]", Short: "Show the configurations that were set, or all with --all",
+		Example: `  gregor config show topic orders -b broker:9092
+  gregor config show broker            # the default of all brokers
+  gregor config show broker 1 --all -o json`,
+		Args: atLeastConfigArgs(1, "gregor config show KIND [NAME]"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			of, err := configResource(args)
+			if err != nil {
+				return err
+			}
+			ask := func(ctx context.Context, cl *kgo.Client) ([]config.Entry, error) {
+				entries, err := config.Describe(ctx, cl, of, all)
+				return entries, configError(of, err)
+			}
+			return Show(cmd, &o, ask, printConfigEntries)
+		},
+	}
+	show.Flags().BoolVarP(&all, "all", "a", false, "show defaults and the values of configuration files too")
+	cmd := command.Group("config", "Show and change configurations of topics, brokers, groups, loggers and client metrics",
+		`  gregor config show topic orders -b broker:9092
+  gregor config set topic orders retention.ms=86400000
+  gregor config set broker log.cleaner.threads=2      # all brokers`,
+		show,
+		command.Acts(&cobra.Command{
+			Use: "set KIND [NAME] KEY=VALUE...", Short: "Set configurations", Args: atLeastConfigArgs(2, "gregor config set KIND [NAME] KEY=VALUE..."),
+			Example: "  gregor config set topic orders retention.ms=7d retention.bytes=1.5GiB -b broker:9092",
+			RunE:    func(cmd *cobra.Command, args []string) error { return setConfigs(cmd, &o, args) },
+		}),
+		command.Acts(&cobra.Command{
+			Use: "unset KIND NAME KEY...", Short: "Remove configurations, so that the default counts; the name '' means all brokers", Args: atLeastConfigArgs(3, "gregor config unset KIND NAME KEY..., with the name '' for all brokers"),
+			Example: "  gregor config unset topic orders retention.ms -b broker:9092",
+			RunE: func(cmd *cobra.Command, args []string) error {
+				of, err := configResource(args[:2])
+				if err != nil {
+					return err
+				}
+				return changeConfigs(cmd, &o, of, nil, args[2:])
+			},
+		}))
+	for _, sub := range cmd.Commands() {
+		sub.ValidArgs = slices.Sorted(maps.Keys(config.Kinds))
+	}
+	cmd.Long = "Shows and changes configurations. KIND is topic, broker, group, logger or client-metrics."
+	o.Register(cmd)
+	return cmd
+}
+
+func atLeastConfigArgs(n int, form string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) < n {
+			return human.Usage("write %s; KIND is one of %s", form, strings.Join(slices.Sorted(maps.Keys(config.Kinds)), ", "))
+		}
+		return nil
+	}
+}
+
+// configResource parses a kind and a name. The name may be omitted only for brokers.
+func configResource(args []string) (config.Resource, error) {
+	kind, ok := config.Kinds[args[0]]
+	if !ok {
+		return config.Resource{}, human.Usage("%s: write one of %s", args[0], strings.Join(slices.Sorted(maps.Keys(config.Kinds)), ", "))
+	}
+	switch {
+	case len(args) == 2:
+		return config.Resource{Kind: kind, Name: args[1]}, nil
+	case len(args) > 2:
+		return config.Resource{}, human.Usage("name one %s", args[0])
+	case args[0] != "broker":
+		return config.Resource{}, human.Usage("name the %s", args[0])
+	}
+	return config.Resource{Kind: kind}, nil
+}
+
+// configError returns an error that names the resource, or nil if err is nil.
+func configError(r config.Resource, err error) error {
+	for kind, t := range config.Kinds {
+		if err != nil && t == r.Kind && r.Name != "" {
+			return fmt.Errorf("%s %s: %w", kind, human.Text(r.Name), err)
+		}
+	}
+	return err
+}
+
+func setConfigs(cmd *cobra.Command, o *Options, args []string) error {
+	first := slices.IndexFunc(args, func(a string) bool { return strings.Contains(a, "=") })
+	if first < 1 {
+		return human.Usage("write what to set as KEY=VALUE")
+	}
+	of, err := configResource(args[:first])
+	if err != nil {
+		return err
+	}
+	values := map[string]string{}
+	for _, pair := range args[first:] {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok {
+			return human.Usage("%s: write KEY=VALUE", pair)
+		}
+		if values[key], err = config.PlainValue(key, value); err != nil {
+			return human.AsUsage(err)
+		}
+		if of.Kind == config.Kinds["broker"] {
+			warnOfUnknownConfigKey(cmd, key)
+		}
+	}
+	return changeConfigs(cmd, o, of, values, nil)
+}
+
+// warnOfUnknownConfigKey is for the keys of brokers. As in Kafka, a cluster accepts any of them, because a plug-in may read it.
+func warnOfUnknownConfigKey(cmd *cobra.Command, key string) {
+	if _, known := configs.Lookup(configs.Broker, key); known {
+		return
+	}
+	hint := ""
+	if near := configs.Nearest(configs.Broker, key); near != "" {
+		hint = "; did you mean " + near + "?"
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "gregor: warning: %s is unknown, and may have no effect%s\n", human.Text(key), hint)
+}
+
+// questionBeforeConfigChange returns the question before a change, or "" if the change destroys nothing.
+func questionBeforeConfigChange(ctx context.Context, cl *kgo.Client, of config.Resource, set map[string]string, remove []string) string {
+	keys := config.DeletingKeys(ctx, cl, of, set, remove)
+	if len(keys) == 0 {
+		return ""
+	}
+	return "Change " + strings.Join(keys, ", ") + "? That can delete records."
+}
+
+func changeConfigs(cmd *cobra.Command, o *Options, of config.Resource, set map[string]string, remove []string) error {
+	dryRun := command.DryRun(cmd)
+	if of.Kind == config.Kinds["topic"] {
+		WarnOfInternalTopics(cmd, of.Name)
+	}
+	ask := func(ctx context.Context, cl *kgo.Client) (out []config.Changed, _ error) {
+		question := ""
+		if command.Asks(cmd) {
+			question = questionBeforeConfigChange(ctx, cl, of, set, remove)
+		}
+		if err := o.Confirm(ctx, cmd, cl, question); err != nil {
+			return nil, err
+		}
+		if err := config.Alter(ctx, cl, of, set, remove, dryRun); err != nil {
+			return nil, configError(of, err)
+		}
+		for _, key := range slices.Sorted(maps.Keys(set)) {
+			out = append(out, config.Changed{Key: key, Result: human.Result(dryRun, "set")})
+		}
+		for _, key := range remove {
+			out = append(out, config.Changed{Key: key, Result: human.Result(dryRun, "unset")})
+		}
+		return out, nil
+	}
+	return Show(cmd, o, ask, func(t io.Writer, list []config.Changed) {
+		fmt.Fprintln(t, human.Count(len(list), "configuration", "configurations"), human.Result(dryRun, "changed"))
+	})
+}
+
+func printConfigEntries(t io.Writer, list []config.Entry) {
+	fmt.Fprintln(t, "CONFIG\tVALUE\tSOURCE")
+	for _, e := range list {
+		value := "-"
+		if e.Sensitive {
+			value = "(sensitive)"
+		} else if e.Value != nil {
+			value = human.OrDash(human.Text(*e.Value))
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\n", human.Text(e.Key), value, e.Source)
+	}
+}

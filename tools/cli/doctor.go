@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/tools/admin/doctor"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// DoctorCommand returns gregor doctor.
+func DoctorCommand() *cobra.Command {
+	var o Options
+	cmd := &cobra.Command{
+		Use: "doctor", Short: "Find out why clients cannot use a cluster", Args: command.NoArgs,
+		Long: `doctor connects as a client would, visits every address that the brokers advertise,
+and looks at controllers, brokers and partitions. It prints one line for each
+problem, with what cures it, and ends with exit code 1 if there is one. The effects of a
+broker that is down are indented below it.
+It finds wrong addresses, ports, passwords and certificates; certificates that expire soon;
+controllers, brokers and replicas that are missing; full and failed disks; moves that cannot
+end and forgotten throttles; transactions and dead letters that wait; streams groups that are not
+ready, or have much state and no standbys; remote storage that fails; a schema registry that
+fails or can lose schemas; mirrors that have stopped or are behind.
+docs/reference/doctor.md lists all states.
+Run it where the clients run, because they may see other names and networks.`,
+		Example: `  gregor doctor -b broker:9092
+  gregor doctor -b broker:9093 --command-config client.properties -o json`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runDoctor(cmd, &o) },
+	}
+	o.Register(cmd)
+	o.RegisterRegistry()
+	return cmd
+}
+
+func runDoctor(cmd *cobra.Command, o *Options) error {
+	if _, err := command.WantsJSON(o.Output); err != nil {
+		return err
+	}
+	c, err := o.Connection()
+	if err != nil {
+		return err
+	}
+	bar := command.NewProgress(os.Stderr, "visiting brokers")
+	r := doctor.Examine(cmd.Context(), c.Dialer, c.Brokers, func(known int) { bar.SetTotal(int64(known)); bar.Add(1) })
+	r.NamedRegistry(cmd.Context(), c)
+	bar.End()
+	if cmd.Context().Err() != nil {
+		return context.Cause(cmd.Context()) // the findings would blame the cluster
+	}
+	for _, note := range r.Notes {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Note:", note)
+	}
+	if len(r.Forbidden) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Not checked, because the client has no permission: %s.\n", strings.Join(slices.Compact(slices.Sorted(slices.Values(r.Forbidden))), ", "))
+	}
+	if o.JSON() {
+		err = command.JSON(cmd.OutOrStdout(), r.Findings)
+	} else {
+		_, err = fmt.Fprint(cmd.OutOrStdout(), r.String())
+	}
+	switch {
+	case err != nil:
+		return err
+	case len(r.Findings) > 0:
+		return errors.Join(append(distinctFirstLines(r.Failed), errors.New("something is wrong; the lines above say what cures it"))...)
+	case len(r.Failed) > 0:
+		return errors.Join(distinctFirstLines(r.Failed)...)
+	case !o.JSON():
+		fmt.Fprintln(cmd.OutOrStdout(), doctorSummary(r))
+	}
+	return nil
+}
+
+func doctorSummary(r *doctor.Report) string {
+	brokers, partitions := fmt.Sprintf("all %d brokers of cluster %s answer", r.Brokers, human.Text(r.Cluster)), fmt.Sprintf("all %d partitions are in sync", r.Partitions)
+	if r.Brokers == 1 {
+		brokers = fmt.Sprintf("the broker of cluster %s answers", human.Text(r.Cluster))
+	}
+	switch r.Partitions {
+	case 0:
+		partitions = "there are no partitions"
+	case 1:
+		partitions = "the only partition is in sync"
+	}
+	return fmt.Sprintf("Nothing is wrong: %s, and %s.", brokers, partitions)
+}
+
+// distinctFirstLines returns the first line of each different error. A broker that is down causes one for each partition.
+func distinctFirstLines(errs []error) (out []error) {
+	seen := map[string]bool{}
+	for _, err := range errs {
+		line, rest, more := strings.Cut(err.Error(), "\n")
+		if more {
+			line += fmt.Sprintf(" (and %d more)", strings.Count(rest, "\n")+1)
+		}
+		if !seen[line] {
+			seen[line], out = true, append(out, errors.New(line))
+		}
+	}
+	return out
+}

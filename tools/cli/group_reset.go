@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/group"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// groupResetFlags are the flags of gregor group reset.
+type groupResetFlags struct {
+	to         string
+	exact      []string
+	shift      int64
+	partitions []int32
+	group.ResetOptions
+}
+
+func newGroupResetCommand(o *Options) *cobra.Command {
+	var f groupResetFlags
+	cmd := &cobra.Command{
+		Use: "reset GROUP [TOPIC...] --to POSITION", Short: "Move a group to other offsets",
+		Long: `Prints new offsets for a group without members, and commits them if --execute is given. Without
+topics it resets all partitions that have a committed offset. With topics the group may be new.
+An offset before the start of a log becomes the start, and a shift also stops at the end.
+A partition with an error keeps its offset, and the others are reset.
+
+In a streams group, no topics stand for the source topics. --delete-internal-topics also deletes the
+changelogs and repartition topics, unless a partition has an error. The application then starts
+without state, if its local state folders are deleted too.`,
+		Example: `  gregor group reset payments --to earliest -b broker:9092
+  gregor group reset payments --to 2026-01-31T12:00:00Z --execute
+  gregor group reset payments orders --partition 3 --shift 1 --execute
+  gregor group reset wordcount --to earliest --delete-internal-topics --execute`,
+		Args: command.Named("name a group: gregor group reset GROUP --to POSITION ('gregor group list' shows them)"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			t, err := f.target(cmd, args)
+			if err != nil {
+				return err
+			}
+			ask := func(ctx context.Context, cl *kgo.Client) ([]*group.Reset, error) { return f.Run(ctx, cl, args[0], t) }
+			f.Execute = !command.DryRun(cmd)
+			return Show(cmd, o, destructive(cmd, o, "", ask), printGroupResets)
+		},
+	}
+	cmd.Flags().StringVar(&f.to, "to", "", "new `position`: "+admin.PositionHelp)
+	cmd.Flags().Int64Var(&f.shift, "shift", 0, "`number` to add to the committed offsets, instead of --to; negative to read records again")
+	cmd.Flags().StringArrayVar(&f.exact, "offsets", nil, group.ExactOffsetsHelp)
+	cmd.Flags().Int32SliceVar(&f.partitions, "partition", nil, "`numbers` of the partitions of the named topics, comma separated (default: all)")
+	command.Previews(cmd, "commit the new offsets")
+	cmd.Flags().BoolVar(&f.DeleteInternalTopics, "delete-internal-topics", false, internalTopicsHelp)
+	return cmd
+}
+
+func (f *groupResetFlags) target(cmd *cobra.Command, args []string) (t group.Target, err error) {
+	t.OnlySources = true
+	shifts := cmd.Flags().Changed("shift")
+	hasOtherTarget := shifts || cmd.Flags().Changed("to") || len(args) > 1 || len(f.partitions) > 0
+	switch {
+	case slices.Contains(args, ""):
+		return t, human.Usage("the name of a group or topic is empty")
+	case cmd.Flags().Changed("offsets") && hasOtherTarget:
+		return t, human.Usage("--offsets names partitions and offsets; omit topics, --partition, --to and --shift")
+	case cmd.Flags().Changed("offsets"):
+		t.Offsets, err = group.ParseExactOffsets(f.exact...)
+	case shifts == cmd.Flags().Changed("to"):
+		return t, human.Usage("give either --to (%s) or --shift", admin.PositionHelp)
+	case len(f.partitions) > 0 && (len(args) == 1 || slices.Min(f.partitions) < 0):
+		return t, human.Usage("--partition needs a topic and numbers from 0: gregor group reset GROUP TOPIC --partition 0")
+	case shifts:
+		t.Shift = &f.shift
+	default:
+		t.To, err = admin.ParsePosition("to", f.to)
+	}
+	for _, topic := range args[1:] {
+		t.Topics.Add(topic, f.partitions...)
+	}
+	return t, err
+}
+
+func printGroupResets(t io.Writer, list []*group.Reset) {
+	for _, r := range list {
+		fmt.Fprintln(t, "TOPIC\tPARTITION\tPREVIOUS\tNEW\tEND")
+		good := 0
+		for _, n := range r.Partitions {
+			offset := "failed"
+			if n.Err == nil {
+				offset, good = fmt.Sprint(n.Offset), good+1
+			}
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", human.Text(n.Topic), human.Dash(int64(n.Partition)), human.Dash(n.Previous), offset, human.Dash(n.End))
+		}
+		count, done, deleted := human.Count(len(r.Partitions), "partition", "partitions"), "reset", "deleted"
+		if good < len(r.Partitions) {
+			count = fmt.Sprintf("%d of %s", good, count)
+		}
+		if !r.Executed {
+			done, deleted = "would be reset; add --execute to commit", "would be deleted"
+		}
+		printInternalTopics(t, r.InternalTopics, deleted)
+		fmt.Fprintf(t, "%s: %s %s\n", human.Text(r.Group), count, done)
+	}
+}

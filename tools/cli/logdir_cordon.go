@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/tools/admin/logdir"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+func newLogDirCordonCommand(o *Options, cordons bool) *cobra.Command {
+	c, verb, short := logdir.Cordoning{Cordons: cordons}, "uncordon", "Let log directories get new replicas again"
+	if cordons {
+		verb, short = "cordon", "Keep new replicas out of log directories"
+	}
+	cmd := &cobra.Command{
+		Use: verb + " [DIRECTORY...] --broker ID", Short: short,
+		Long:    short + ": the named ones, or all of the broker.\nIt changes the broker's cordoned.log.dirs, and moves no replica.",
+		Example: "  gregor logdir " + verb + " /mnt/disk2/gregor --broker 3 -b broker:9092",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("broker") {
+				return human.Usage("name the broker with --broker ('gregor logdir list' shows them)")
+			}
+			c.Dirs, c.DryRun = args, command.DryRun(cmd)
+			return Show(cmd, o, destructive(cmd, o, "", c.Run), func(t io.Writer, dirs []logdir.Dir) {
+				printLogDirs(t, dirs)
+				if c.DryRun {
+					fmt.Fprintln(t, "This would be the new state. Nothing was changed.")
+				}
+			})
+		},
+	}
+	cmd.Flags().Int32Var(&c.Broker, "broker", 0, "`id` of the broker")
+	return command.Acts(cmd)
+}

@@ -1,0 +1,139 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/protocol/serde"
+	"github.com/gregorbroker/gregor/tools/admin/schema"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// SchemaCommand returns gregor schema.
+func SchemaCommand() *cobra.Command {
+	o := new(Options)
+	cmd := command.Group("schema", "Show, check, register and delete the schemas of a registry",
+		`  gregor schema register orders-value order.avsc -b broker:9092
+  gregor schema list --registry https://registry:8081`,
+		newSchemaListCommand(o), newSchemaGetCommand(o), newSchemaRegisterCommand(o), newSchemaCheckCommand(o), newSchemaCompatibilityCommand(o), newSchemaVerifyCommand(o), newSchemaDeleteCommand(o))
+	o.Register(cmd)
+	o.RegisterRegistry()
+	subjects := Complete(o, func(ctx context.Context, _ *kgo.Client) ([]string, error) {
+		r, err := OpenRegistry(ctx, o)
+		if err != nil {
+			return nil, err
+		}
+		defer r.Close()
+		return r.Subjects(ctx)
+	})
+	for _, sub := range cmd.Commands() {
+		sub.ValidArgsFunction = func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveDefault
+			}
+			return subjects(cmd, args, begun)
+		}
+	}
+	return cmd
+}
+
+// showFromRegistry is like Show for a registry.
+func showFromRegistry[T any](cmd *cobra.Command, o *Options, ask func(context.Context, *schema.Registry) ([]T, error), text func(io.Writer, []T) error) error {
+	r, err := OpenRegistry(cmd.Context(), o)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	list, err := ask(cmd.Context(), r)
+	if err != nil && len(list) == 0 {
+		return err
+	}
+	if o.JSON() {
+		text = command.JSON
+	}
+	return errors.Join(err, text(cmd.OutOrStdout(), list))
+}
+
+func asSingleResult[T any](result T, err error) ([]T, error) {
+	if err != nil {
+		return nil, err
+	}
+	return []T{result}, nil
+}
+
+func schemaArguments(least, most int) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) < least || len(args) > most || len(args) > 0 && args[0] == "" {
+			return human.Usage("write gregor schema %s ('gregor schema list' shows the subjects)", cmd.Use)
+		}
+		return nil
+	}
+}
+
+func newSchemaListCommand(o *Options) *cobra.Command {
+	return &cobra.Command{
+		Use: "list [SUBJECT]", Short: "List the subjects with their latest versions, or all versions of one", Args: schemaArguments(0, 1),
+		Example: "  gregor schema list -b broker:9092\n  gregor schema list orders-value -o json",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return showFromRegistry(cmd, o, func(ctx context.Context, r *schema.Registry) ([]schema.Version, error) { return r.List(ctx, args) }, printSchemaVersions)
+		},
+	}
+}
+
+func printSchemaVersions(out io.Writer, list []schema.Version) error {
+	return command.Table(out, func(t io.Writer) {
+		fmt.Fprintln(t, "SUBJECT\tVERSION\tID\tTYPE")
+		for _, v := range list {
+			fmt.Fprintf(t, "%s\t%d\t%d\t%s\n", human.Text(v.Subject), v.Version, v.ID, v.Type)
+		}
+	})
+}
+
+func newSchemaGetCommand(o *Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "get [SUBJECT]", Short: "Print a version of a subject, or the schema with an id", Args: schemaArguments(0, 1),
+		Example: "  gregor schema get orders-value --version 2 -b broker:9092 > order.avsc\n  gregor schema get --id 7 -o json",
+	}
+	version := cmd.Flags().String("version", "latest", "`number` of the version")
+	idText := cmd.Flags().String("id", "", "`number` or GUID of a schema, as a record has it")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		byID := cmd.Flags().Changed("id")
+		if byID == (len(args) > 0) || byID && cmd.Flags().Changed("version") {
+			return human.Usage("give either a subject, with or without --version, or --id")
+		}
+		var id serde.ID
+		number, err := schema.ParseVersion(*version)
+		if byID {
+			id, err = schema.ParseID(*idText)
+		}
+		if err != nil {
+			return err
+		}
+		return showFromRegistry(cmd, o, func(ctx context.Context, r *schema.Registry) ([]schema.Version, error) {
+			if byID {
+				return asSingleResult(r.ByID(ctx, id, ""))
+			}
+			return asSingleResult(r.Version(ctx, args[0], number))
+		}, printSchema)
+	}
+	return cmd
+}
+
+func printSchema(out io.Writer, found []schema.Version) error {
+	lines := strings.Split(found[0].Indented(), "\n")
+	if file, ok := out.(*os.File); ok && command.IsTerminal(file) {
+		for i, line := range lines {
+			lines[i] = human.Text(line)
+		}
+	}
+	_, err := io.WriteString(out, strings.Join(lines, "\n"))
+	return err
+}

@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+)
+
+// ShareCommand returns gregor share.
+func ShareCommand() *cobra.Command {
+	var o Options
+	cmd := command.Group("share", "Create, show, reset and delete queues (share groups), move their jobs, and redrive dead letters",
+		`  gregor share create senders mails --dead-letter-topic dlq.mails -b broker:9092
+  gregor share list -b broker:9092
+  gregor share describe mails -b broker:9092`,
+		&cobra.Command{
+			Use: "list", Short: "List the share groups of a cluster with their lag", Args: command.NoArgs,
+			Example: "  gregor share list -b broker:9092 -o json",
+			RunE:    func(cmd *cobra.Command, _ []string) error { return Show(cmd, &o, share.List, printShareGroups) },
+		},
+		&cobra.Command{
+			Use: "describe GROUP...", Short: "Show the partitions, locks and members of share groups",
+			Long: `Shows the partitions, locks and members of share groups. The columns of a partition:
+  START         offset before which all records are finished
+  LAG           records that the group has not finished
+  AVAILABLE     those of them that a member can get now
+  ACQUIRED      those of them that a member has locked; if the number stays at
+                share.partition.max.record.locks, the members are too slow or hang
+  CLAIMED       those of them that an open transaction has accepted
+  DELAYED       those of them that wait for the delay before a retry
+  BLOCKED       those of them that wait for an earlier record with the same key
+  ACKNOWLEDGED  accepted records after an unfinished one
+  ARCHIVED      records after an unfinished one that members rejected or failed on
+  OLDEST LOCK   time since the oldest lock was given or renewed
+  REDELIVERIES  records delivered again since the partition has its leader, because
+                members crashed, were too slow, or released them
+  SCHEDULED     records that are not due; the lag does not count them
+A dash means that no member reads the partition now, or that its leader is Apache Kafka.
+GIVEN UP counts, by cause, the jobs that were given up since their partitions have their leaders.`,
+			Example: `  gregor share describe mails -b broker:9092
+  gregor share describe mails -b broker:9092 -o json | jq .lag`,
+			Args: command.Named("name a share group: gregor share describe GROUP ('gregor share list' shows them)"),
+			RunE: func(cmd *cobra.Command, args []string) error {
+				return Show(cmd, &o, forEachName(args, share.Describe), printShareReports)
+			},
+		},
+		newShareCreateCommand(&o), newShareResetCommand(&o), newShareDeleteCommand(&o), newShareRedriveCommand(&o),
+		newShareJobsCommand(&o), newShareSkipCommand(&o), newShareRetryCommand(&o))
+	o.Register(cmd)
+	return cmd
+}

@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+func newShareCreateCommand(o *Options) *cobra.Command {
+	var from string
+	cmd := &cobra.Command{
+		Use: "create GROUP TOPIC...", Short: "Create a queue, or change its settings",
+		Long: `Creates a share group that reads the topics, and stores its start offsets at once. The group
+gets every record from there on, however late its first member starts.
+For a group that exists, it changes only the settings whose flags are given, and starts only
+partitions that have no offset yet. Partitions that were added to a topic start at their beginning.`,
+		Example: `  gregor share create senders mails -b broker:9092
+  gregor share create senders mails --retry-delay 10s --dead-letter-topic dlq.mails
+  gregor share create billing orders --from earliest --order key --exactly-once`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) < 2 || slices.Contains(args, "") {
+				return human.Usage("name a group and its topics: gregor share create GROUP TOPIC")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			c := share.Creation{Topics: slices.Compact(slices.Sorted(slices.Values(args[1:]))), DryRun: command.DryRun(cmd)}
+			if c.From, err = admin.ParsePosition("from", from); err != nil {
+				return err
+			}
+			if c.Set, err = queueSettingsOf(cmd.Flags()); err != nil {
+				return err
+			}
+			err = Show(cmd, o, forEachName(args[:1], share.Named(c.Run)), printCreatedQueues)
+			for _, warning := range c.Warnings {
+				fmt.Fprintln(cmd.ErrOrStderr(), "gregor: warning:", human.Text(warning))
+			}
+			return err
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&from, "from", "latest", "`position` at which a new group begins: "+admin.PositionHelp)
+	f.String("order", "", "`scope` in which records are processed in order: none, partition or key (default none)")
+	f.Int("records-per-key", 0, "with an order, the `number` of records of one key that a member gets at once (default 1)")
+	f.Bool("block-key", false, "with an order, keep a record at the delivery limit, so that it blocks its key until it is skipped or retried")
+	f.Duration("delay", 0, "`time` from the timestamp of a record to its first delivery (default none)")
+	f.Bool("scheduled", false, "deliver a record no earlier than its header gregor-deliver-at says")
+	f.Duration("max-age", 0, "`age` at which a record is given up instead of delivered (default none)")
+	f.Bool("exactly-once", false, "let members accept records in transactions")
+	f.Duration("retry-delay", 0, "`time` before a released or expired record is delivered again; it doubles with each delivery (default none)")
+	f.Duration("max-retry-delay", 0, "longest `time` to which the delay is doubled (default 15m)")
+	f.Duration("lock-duration", 0, "`time` that a member has for a record (default: the broker's group.share.record.lock.duration.ms)")
+	f.Duration("job-timeout", 0, "`time` for which a living member keeps a job, also hours; each member then gets one job at a time (default none)")
+	f.Int("delivery-limit", 0, "`number` of deliveries after which a record is given up (default: the broker's group.share.delivery.count.limit)")
+	f.String("isolation", "", "`level`: read_committed, or read_uncommitted to get aborted records too (default read_committed for a new group)")
+	f.String("dead-letter-topic", "", "`topic` for records that are rejected or given up; it is created and enabled if necessary")
+	f.Bool("copy-records", true, "copy key, value and headers into the dead letters")
+	return command.Acts(cmd)
+}
+
+// queueSettingsOf returns the settings whose flags were given.
+func queueSettingsOf(flags *pflag.FlagSet) (set map[string]string, err error) {
+	set = map[string]string{}
+	choices := map[string][]string{"order": {"none", "partition", "key"}, "isolation": {"read_committed", "read_uncommitted"}}
+	flags.Visit(func(f *pflag.Flag) {
+		key, ok := share.SettingFlags[f.Name]
+		if !ok {
+			return
+		}
+		set[key] = f.Value.String()
+		if words := choices[f.Name]; words != nil && !slices.Contains(words, set[key]) {
+			err = human.Usage("--%s %q: write one of %s", f.Name, set[key], strings.Join(words, ", "))
+		}
+		if d, notDuration := flags.GetDuration(f.Name); notDuration == nil {
+			if set[key] = strconv.FormatInt(d.Milliseconds(), 10); d < 0 || d%time.Millisecond != 0 || d.Milliseconds() > math.MaxInt32 {
+				err = human.Usage("--%s %v: write whole milliseconds between 0 and 596h", f.Name, d)
+			}
+		}
+	})
+	return set, err
+}
+
+func printCreatedQueues(t io.Writer, list []*share.Created) {
+	for _, c := range list {
+		result := c.Result
+		if c.DryRun {
+			result = "would be " + result + "; nothing was changed"
+		}
+		fmt.Fprintf(t, "%s: %s\n", human.Text(c.Group), result)
+		if len(c.Settings) > 0 {
+			fmt.Fprintln(t, "\nSETTING\tVALUE")
+		}
+		for _, key := range slices.Sorted(maps.Keys(c.Settings)) {
+			fmt.Fprintf(t, "%s\t%s\n", human.Text(key), human.Text(c.Settings[key]))
+		}
+		if len(c.Started) > 0 {
+			fmt.Fprintln(t, "\nTOPIC\tPARTITION\tSTART\tEND")
+		}
+		for _, s := range c.Started {
+			fmt.Fprintf(t, "%s\t%d\t%d\t%d\n", s.Topic, s.Partition, s.Start, s.End)
+		}
+	}
+}

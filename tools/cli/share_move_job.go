@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+func newShareSkipCommand(o *Options) *cobra.Command {
+	return newMoveJobCommand(o, extensions.SkipJob, "skipped", "Give up one job of a queue, so that its key continues",
+		`Gives up a job that 'gregor share jobs' lists, as if a member had rejected it. It becomes a dead
+letter if the group has a dead-letter topic. A member that has locked it may still work on it.`)
+}
+
+func newShareRetryCommand(o *Options) *cobra.Command {
+	return newMoveJobCommand(o, extensions.RetryJob, "available", "Deliver one job of a queue again now",
+		`Ends the lock or the delay of a job that 'gregor share jobs' lists. A stopped job gets one more
+delivery, also past --max-age. A member that has locked the job may still work on it.`)
+}
+
+func newMoveJobCommand(o *Options, action, result, short, long string) *cobra.Command {
+	usage := human.Usage("name one job: gregor share %s GROUP TOPIC PARTITION OFFSET ('gregor share jobs GROUP' shows them)", action)
+	return command.Acts(&cobra.Command{
+		Use: action + " GROUP TOPIC PARTITION OFFSET", Short: short, Long: long,
+		Example: "  gregor share " + action + " billing orders 0 1742 -b broker:9092",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 4 || args[0] == "" || args[1] == "" {
+				return usage
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			partition, err1 := strconv.ParseUint(args[2], 10, 31)
+			offset, err2 := strconv.ParseUint(args[3], 10, 63)
+			if err1 != nil || err2 != nil {
+				return usage
+			}
+			m := share.MovedJob{Group: args[0], JobChange: extensions.JobChange{Topic: args[1], Partition: int32(partition), Offset: ids.Offset(offset), Action: action}}
+			job := human.Text(m.Topic) + fmt.Sprint("-", m.Partition)
+			run, is, question := m.Run, "is", ""
+			if command.DryRun(cmd) {
+				run, is = m.Find, "would be"
+			}
+			if action == extensions.SkipJob {
+				question = fmt.Sprintf("Give up offset %d of %v?", m.Offset, job)
+			}
+			return Show(cmd, o, destructive(cmd, o, question, forEachName(args[:1], share.Named(run))), func(t io.Writer, _ []share.MovedJob) {
+				fmt.Fprintf(t, "%s: offset %d of %v %s %s\n", human.Text(m.Group), m.Offset, job, is, result)
+			})
+		},
+	})
+}

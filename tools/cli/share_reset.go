@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/tools/admin"
+	groups "github.com/gregorbroker/gregor/tools/admin/group"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+func newShareResetCommand(o *Options) *cobra.Command {
+	var r share.Resetting
+	var to string
+	var exact []string
+	cmd := &cobra.Command{
+		Use: "reset GROUP [TOPIC...] --to POSITION", Short: "Move a share group to other offsets",
+		Long: `Sets the start offsets of a share group without members, in all its topics or in the named ones.
+Records from there on are delivered again, also finished ones, and their delivery counts begin at 0.
+Dead letters that are not written yet are given up.`,
+		Example: `  gregor share reset senders --to earliest --dry-run -b broker:9092
+  gregor share reset senders --to 2026-01-31T12:00:00Z
+  gregor share reset senders mails --partition 3 --to 1500`,
+		Args: command.Named("name a share group: gregor share reset GROUP --to POSITION ('gregor share list' shows them)"),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			switch r.Topics = args[1:]; {
+			case !cmd.Flags().Changed("offsets"):
+				r.To, err = admin.ParsePosition("to", to)
+			case cmd.Flags().Changed("to") || len(r.Topics) > 0 || len(r.Partitions) > 0:
+				err = human.Usage("--offsets names partitions and offsets; omit topics, --partition and --to")
+			default:
+				r.Exact, err = groups.ParseExactOffsets(exact...)
+			}
+			if err != nil {
+				return err
+			}
+			for tp := range r.Exact {
+				r.Topics = append(r.Topics, tp.Topic)
+			}
+			r.Topics = slices.Compact(slices.Sorted(slices.Values(r.Topics)))
+			ask := forEachName(args[:1], share.Named(r.Run))
+			r.DryRun = command.DryRun(cmd)
+			return Show(cmd, o, destructive(cmd, o, "Discard the progress of "+args[0]+", and set new offsets?", ask), printShareResets)
+		},
+	}
+	cmd.Flags().StringVar(&to, "to", "", "new `position`: "+admin.PositionHelp)
+	cmd.Flags().StringArrayVar(&exact, "offsets", nil, groups.ExactOffsetsHelp)
+	cmd.Flags().Int32SliceVar(&r.Partitions, "partition", nil, "`numbers` of the partitions, comma separated (default: all)")
+	return command.Acts(cmd)
+}
+
+func printShareResets(t io.Writer, list []*share.Reset) {
+	for _, r := range list {
+		fmt.Fprintln(t, "TOPIC\tPARTITION\tPREVIOUS\tSTART\tEND")
+		for _, s := range r.Partitions {
+			fmt.Fprintf(t, "%s\t%d\t%s\t%d\t%d\n", s.Topic, s.Partition, human.Dash(s.Previous), s.Start, s.End)
+		}
+		done := "reset"
+		if r.DryRun {
+			done = "would be reset; nothing was changed"
+		}
+		fmt.Fprintf(t, "%s: %s %s\n", human.Text(r.Group), human.Count(len(r.Partitions), "partition", "partitions"), done)
+	}
+}

@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// TopicCommand returns gregor topic.
+func TopicCommand() *cobra.Command {
+	var o Options
+	named := func(verb string) cobra.PositionalArgs {
+		return command.Named("name a topic: gregor topic " + verb + " TOPIC ('gregor topic list' shows them)")
+	}
+	complete := Complete(&o, Topics)
+	cmd := command.Group("topic", "Show, create, change and delete topics",
+		`  gregor topic list -b broker:9092
+  gregor topic create orders --partitions 12 --replicas 3 --config retention.ms=7d
+  gregor topic describe orders -o json | jq .partitions`,
+		newTopicListCommand(&o),
+		&cobra.Command{
+			Use: "describe TOPIC...", Short: "Show configurations, and leader, replicas and offsets of each partition", Args: named("describe"),
+			Example: "  gregor topic describe orders -b broker:9092", ValidArgsFunction: complete,
+			RunE: func(cmd *cobra.Command, args []string) error {
+				ask := func(ctx context.Context, cl *kgo.Client) ([]DescribedTopic, error) {
+					return describeTopic(ctx, cl, args)
+				}
+				return Show(cmd, &o, ask, printTopics)
+			},
+		},
+		newTopicCreateCommand(&o, named("create")),
+		newTopicGrowCommand(&o, named("add-partitions"), complete),
+		newTopicSetReplicasCommand(&o, complete),
+		newTopicDeleteCommand(&o, named("delete"), complete),
+		newTopicEmptyCommand(&o, complete),
+		newTopicUndeleteCommand(&o))
+	o.Register(cmd)
+	return cmd
+}
+
+func newTopicGrowCommand(o *Options, named cobra.PositionalArgs, complete cobra.CompletionFunc) *cobra.Command {
+	var to int
+	cmd := &cobra.Command{
+		Use: "add-partitions TOPIC... --to NUMBER", Short: "Add partitions; records with a key may then be in another partition than before", Args: named,
+		Example: "  gregor topic add-partitions orders --to 24 -b broker:9092", ValidArgsFunction: complete,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if to < 1 {
+				return human.Usage("say with --to how many partitions the topic is to have")
+			}
+			var grown []string
+			defer func() { warnOfOrderedGroups(cmd, o, grown) }()
+			has, question := "has", ""
+			if command.DryRun(cmd) {
+				has = "would have"
+			}
+			if WarnOfInternalTopics(cmd, args...) {
+				question = "Add partitions to an internal topic?"
+			}
+			return eachTopic(cmd, o, args, question, func(ctx context.Context, cl *kgo.Client, name string) (string, error) {
+				err := topic.Grow(ctx, cl, name, int32(to), topic.How{ValidateOnly: command.DryRun(cmd)})
+				if err == nil {
+					grown = append(grown, name)
+				}
+				return fmt.Sprintf("%s %d partitions", has, to), err
+			})
+		},
+	}
+	cmd.Flags().IntVar(&to, "to", 0, "`number` of partitions that the topic is to have")
+	return command.Acts(cmd)
+}
+
+// eachTopic changes topics one after another, and prints the result of each. It goes on after an error.
+func eachTopic(cmd *cobra.Command, o *Options, names []string, question string, change func(context.Context, *kgo.Client, string) (string, error)) error {
+	return o.Run(func(cl *kgo.Client) error {
+		if question != "" {
+			if err := o.Confirm(cmd.Context(), cmd, cl, question); err != nil {
+				return err
+			}
+		}
+		last := map[string]string{} // the last topic with each result
+		_, err := forEachName(names, func(ctx context.Context, cl *kgo.Client, name string) (_ any, err error) {
+			done, err := change(ctx, cl, name)
+			if err != nil {
+				return nil, fmt.Errorf("topic %s: %w", name, err)
+			}
+			last[done] = name
+			if o.JSON() {
+				return nil, command.JSON(cmd.OutOrStdout(), []map[string]string{{"topic": name, "result": done}})
+			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, done)
+			return nil, err
+		})(cmd.Context(), cl)
+		if name := last[topic.ResultCreated]; name != "" {
+			admin.AwaitTopic(cmd.Context(), cl, name) // brokers learn of topics in the order of their creation
+		} else if name := last[topic.ResultDeleted]; name != "" && !cmd.Flags().Changed("purge") {
+			admin.AwaitDeletion(cmd.Context(), cl, name) // so that the next command finds it among the deleted topics
+		}
+		return err
+	})
+}
+
+func printDeletedTopics(t io.Writer, list []topic.Deleted) {
+	fmt.Fprintln(t, "TOPIC\tID\tPARTITIONS\tDELETED\tKEPT UNTIL")
+	for _, x := range list {
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\n", human.Text(x.Topic), x.ID, x.Partitions, x.DeletedAt.Format(time.RFC3339), x.KeptUntil.Format(time.RFC3339))
+	}
+}
+
+func newTopicListCommand(o *Options) *cobra.Command {
+	var onlyDeleted bool
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the topics of a cluster", Args: command.NoArgs,
+		Example: "  gregor topic list -b broker:9092 -o json",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if onlyDeleted {
+				return Show(cmd, o, topic.ListDeleted, printDeletedTopics)
+			}
+			return Show(cmd, o, topic.List, printTopicList)
+		},
+	}
+	cmd.Flags().BoolVar(&onlyDeleted, "deleted", false, "list the deleted topics that 'gregor topic undelete' can bring back")
+	return cmd
+}

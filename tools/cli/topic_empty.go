@@ -1,0 +1,53 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+func newTopicEmptyCommand(o *Options, complete cobra.CompletionFunc) *cobra.Command {
+	var before []int64
+	cmd := &cobra.Command{
+		Use: "empty TOPIC", Short: "Delete all records of a topic, and keep the topic", ValidArgsFunction: complete,
+		Long: `empty deletes the records that a topic has now. They cannot be undeleted. The topic keeps
+its settings, and its offsets go on. Without --execute it only counts the records.
+It refuses internal and protected topics, and those that are only compacted.`,
+		Example: "  gregor topic empty orders --execute -b broker:9092",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return human.Usage("name one topic: gregor topic empty TOPIC")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return Show(cmd, o, destructive(cmd, o, "", func(ctx context.Context, cl *kgo.Client) ([]topic.Emptied, error) {
+				plan, err := topic.PlanEmpty(ctx, cl, args[0], before)
+				if err != nil || command.DryRun(cmd) {
+					return plan, err
+				}
+				return topic.Empty(ctx, cl, plan)
+			}), printEmptiedTopics)
+		},
+	}
+	cmd.Flags().Int64SliceVar(&before, "before", nil, "keep the records from these `offsets` on: one for each partition, comma separated")
+	command.Previews(cmd, "delete the records")
+	return cmd
+}
+
+func printEmptiedTopics(t io.Writer, list []topic.Emptied) {
+	fmt.Fprintln(t, "TOPIC\tPARTITION\tBEFORE\tRECORDS\tRESULT")
+	for _, p := range list {
+		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%s\n", human.Text(p.Topic), p.Partition, p.Before, p.Records, p.Result)
+	}
+	if len(list) > 0 && list[0].Result != topic.ResultDeleted {
+		fmt.Fprintln(t, "Nothing was changed. Add --execute to delete these records.")
+	}
+}

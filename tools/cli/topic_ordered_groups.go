@@ -1,0 +1,37 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// warnOfOrderedGroups names the share groups with an order that read topics with new partitions. It leaves out the groups
+// that it cannot describe, because the partitions are added all the same.
+func warnOfOrderedGroups(cmd *cobra.Command, o *Options, topics []string) {
+	if len(topics) == 0 {
+		return
+	}
+	_ = o.Run(func(cl *kgo.Client) error {
+		ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
+		defer cancel()
+		ordered := share.OrderedTopics(ctx, cl)
+		for _, group := range slices.Sorted(maps.Keys(ordered)) {
+			for _, topic := range ordered[group] {
+				if slices.Contains(topics, topic) {
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: the share group %s reads %s in order, and new records of a key may now overtake unfinished ones in its old partition; "+
+						"pause the producers until 'gregor share list' shows no lag\n", human.Text(group), topic)
+				}
+			}
+		}
+		return nil
+	})
+}

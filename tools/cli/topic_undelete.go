@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/admin/topic"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+func newTopicUndeleteCommand(o *Options) *cobra.Command {
+	var choice topic.UndeleteOptions
+	var acceptLoss bool
+	cmd := &cobra.Command{
+		Use: "undelete TOPIC", Short: "Bring back a deleted topic with its records and settings",
+		Long: `Print from which brokers a deleted topic can return, and what may be lost. With
+--execute, bring it back. Repeat the command if it is interrupted.
+
+The topic keeps its id, and the records keep their offsets. Consumer groups and
+share groups continue where they were.`,
+		Example: `  gregor topic undelete orders -b broker:9092
+  gregor topic undelete orders --replace --execute
+  gregor topic undelete orders --as orders-old --execute`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) != 1 || args[0] == "" {
+				return human.Usage("name one topic: gregor topic undelete TOPIC ('gregor topic list --deleted' shows them)")
+			}
+			return Show(cmd, o, func(ctx context.Context, cl *kgo.Client) ([]*topic.Undeletion, error) {
+				u, err := topic.Undelete(ctx, cl, args[0], choice, !command.DryRun(cmd), acceptLoss, func() {
+					fmt.Fprintln(cmd.ErrOrStderr(), "Waiting for transactions to end that were open at the deletion.")
+				})
+				if err != nil {
+					err = fmt.Errorf("topic %s: %w", args[0], err)
+				}
+				if u == nil {
+					return nil, err
+				}
+				return []*topic.Undeletion{u}, err
+			}, printUndeletion)
+		},
+	}
+	cmd.Flags().StringVar(&choice.ID, "id", "", "`id` of the topic, if several deleted topics had the name")
+	cmd.Flags().StringVar(&choice.As, "as", "", "new `name` for the topic, if its own is taken")
+	cmd.Flags().BoolVar(&choice.Replace, "replace", false, "delete the topic that has taken the name, in the same step; it can return with --as")
+	command.Previews(cmd, "bring the topic back")
+	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "go on although the plan shows that records may be lost")
+	return cmd
+}
+
+func printUndeletion(t io.Writer, list []*topic.Undeletion) {
+	u := list[0]
+	if len(u.Logs) > 0 {
+		printDeletedTopics(t, []topic.Deleted{u.Deleted})
+		fmt.Fprintln(t, "\nPARTITION\tFROM BROKERS\tSTART\tEND\tON DISK")
+		for _, l := range u.Logs {
+			fmt.Fprintf(t, "%d\t%s\t%d\t%d\t%s\n", l.Partition, human.OrDash(human.Join(l.Brokers, ",")), l.Start, l.End, human.Bytes(l.Bytes))
+		}
+		if len(u.Transactions) > 0 {
+			fmt.Fprintln(t, "\nPARTITION\tOPEN TRANSACTION AT\tPRODUCER\tOUTCOME")
+		}
+		for _, x := range u.Transactions {
+			fmt.Fprintf(t, "%d\t%d\t%d\t%s\n", x.Partition, x.First, x.ProducerID, x.Outcome)
+		}
+		fmt.Fprintln(t, "\nGroups get their offsets back with the topic. Start their consumers afterwards.")
+		if len(u.Losses) > 0 || u.Replaces != "" || u.As != u.Topic {
+			fmt.Fprintln(t, "\nWhat may be lost:")
+		}
+		for _, loss := range u.Losses {
+			fmt.Fprintln(t, "-", loss)
+		}
+		if u.Replaces != "" {
+			fmt.Fprintf(t, "- the topic that has the name now: it is deleted, and can return with 'gregor topic undelete %s --id %s --as NEW-NAME'\n", human.Text(u.As), u.Replaces)
+		}
+		if u.As != u.Topic {
+			fmt.Fprintf(t, "- the protection by the ACLs of %s: those of %s decide who can read the records\n", human.Text(u.Topic), human.Text(u.As))
+		}
+		fmt.Fprintln(t)
+	}
+	if u.Result == topic.ResultUndeleted {
+		fmt.Fprintf(t, "%s: %s\n", human.Text(u.As), topic.ResultUndeleted)
+	} else {
+		fmt.Fprintf(t, "The topic is still deleted. With --execute it returns as %s.\n", human.Text(u.As))
+	}
+}
