@@ -1,8 +1,11 @@
 # Archives, deb and rpm packages, and their checksums. `make packages` builds them from the working tree, and
-# `goreleaser release --clean` from a tag. Neither publishes anything.
+# `make release` gives them a version. Neither publishes anything.
 version: 2
 project_name: gregor
 dist: .cache/dist
+
+snapshot:
+  version_template: '{{ envOrDefault "RELEASE_NUMBER" (printf "%s-SNAPSHOT-%s" .Version .ShortCommit) }}'
 
 before:
   hooks: [deploy/packages/prepare]

@@ -6,9 +6,7 @@
 # shellcheck source=tests/deploy/lib.sh
 . "$(dirname "$0")/lib.sh"
 if ! isolated; then
-  install_podman
-  install_packages containerd containernetworking-plugins openssl curl jq
-  install_conda kubernetes kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns
+  install_kubernetes
   prepare_image
   isolate 10800 "$@"
 fi

@@ -68,6 +68,12 @@ install_conda() {
 
 install_podman() { install_packages podman runc netavark aardvark-dns iptables catatonit; }
 
+install_kubernetes() {
+  install_podman
+  install_packages containerd containernetworking-plugins openssl curl jq
+  install_conda kubernetes kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns
+}
+
 # prepare_image does the steps of `make image` that need the network. It sets BINARY to the image's gregor.
 prepare_image() {
   deploy/image/build --files

@@ -1,17 +1,20 @@
 #!/usr/bin/env bash
 # Builds the archive and the packages for this machine. In a container with systemd, it then installs, runs, kills,
 # backs up, upgrades and removes the deb and the rpm, with the commands of docs/guide/systemd.md.
+# DIST names a folder with these three files and their checksums.txt, to test instead.
 # shellcheck source=tests/deploy/lib.sh
 . "$(dirname "$0")/lib.sh"
 . tests/deploy/host_tools.sh
 if ! isolated; then
   install_podman
   install_packages systemd rpm curl
-  install_goreleaser
-  TARGETS=linux_$(go env GOHOSTARCH) deploy/packages/build >"$cache/packages.log" 2>&1 || fail "$(cat "$cache/packages.log")"
+  if [[ -z ${DIST:-} ]]; then
+    install_goreleaser
+    TARGETS=linux_$(go env GOHOSTARCH) deploy/packages/build >"$cache/packages.log" 2>&1 || fail "$(cat "$cache/packages.log")"
+  fi
   isolate 600 "$@"
 fi
-dist=$PWD/.cache/dist
+dist=${DIST:-$PWD/.cache/dist}
 properties=/etc/gregor/server.properties
 metrics=/var/lib/gregor-backup/gregor-backup.prom
 
