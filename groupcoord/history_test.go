@@ -5,7 +5,6 @@ package groupcoord
 import (
 	"fmt"
 	"maps"
-	"os"
 	goruntime "runtime"
 	"slices"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tests/rig/racetest"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -135,8 +135,6 @@ func TestCostsDoNotGrowWithHistory(t *testing.T) {
 }
 
 func TestScaleCostsDoNotGrowWithHistory(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("GREGOR_TEST_SCALE is not set")
-	}
+	slow.Scale(t)
 	synctest.Test(t, func(t *testing.T) { costsAfterHistory(t, 20_000) })
 }

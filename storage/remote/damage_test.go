@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -15,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/remote/catalog"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 func setEpoch(v batch.View, epoch uint32) { binary.BigEndian.PutUint32(v[12:], epoch) }
@@ -170,9 +170,7 @@ func damageEveryByte(t *testing.T, plugin map[string]string, bits int) {
 func TestNoDamagedByteGivesAWrongResultOrStaysInTheCache(t *testing.T) { damageEveryByte(t, nil, 1) }
 
 func TestScaleNoDamagedBitGivesAWrongResultOrStaysInTheCache(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("set GREGOR_TEST_SCALE=1")
-	}
+	slow.Scale(t)
 	damageEveryByte(t, nil, 8)
 	damageEveryByte(t, map[string]string{"chunk.size": "512", "compression.enabled": "true"}, 1)
 	damageEveryByte(t, withEncryption(t, map[string]string{"chunk.size": "512", "compression.enabled": "true"}, "k1"), 1)

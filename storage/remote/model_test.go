@@ -3,7 +3,6 @@ package remote
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/objects/objectstest"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
@@ -27,9 +27,7 @@ func TestReadsAgreeWithANaiveModel(t *testing.T) { runModel(t, 0, testseed.Count
 func TestRebuiltIndexGetsMemory(t *testing.T) { runModel(t, 200, 205) }
 
 func TestScaleModel(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("set GREGOR_TEST_SCALE=1")
-	}
+	slow.Scale(t)
 	runModel(t, quickSeeds, 1000)
 }
 

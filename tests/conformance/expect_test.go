@@ -48,9 +48,9 @@ func TestMergeAddsAndNeverRemoves(t *testing.T) {
 	}
 }
 
-// For each class that .ci/shares names, expect.txt must mark at least one test that has to pass with gregor.
+// For each class that .ci/suites names, expect.txt must mark at least one test that has to pass with gregor.
 func TestClassesOfCIAreExpected(t *testing.T) {
-	lines, err := readLines("../../.ci/shares")
+	lines, err := readLines("../../.ci/suites")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,16 +65,16 @@ func TestClassesOfCIAreExpected(t *testing.T) {
 	}
 	named := 0
 	for _, line := range lines {
-		if words := strings.Fields(line); words[1] == "conformance" {
-			for _, class := range words[2:] {
+		if words := strings.Fields(line); len(words) > 2 && words[2] == "conformance" {
+			for _, class := range words[3:] {
 				named++
 				if !marked[class] {
-					t.Errorf("%s is in .ci/shares, and none of its tests has to pass", class)
+					t.Errorf("%s is in .ci/suites, and none of its tests has to pass", class)
 				}
 			}
 		}
 	}
 	if named == 0 {
-		t.Error(".ci/shares names no class")
+		t.Error(".ci/suites names no class")
 	}
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the files of deploy/ without running them. `make lint-deploy` calls it.
+# Checks the scripts, the workflows and the files of deploy/ without running them. `make lint` calls it.
 # shellcheck source=tests/deploy/lib.sh
 . "$(dirname "$0")/lib.sh"
 . tests/deploy/host_tools.sh
@@ -13,6 +13,7 @@ install_tools() {
   install_prometheus
   install_goreleaser
   install_conda helm 'kubernetes-helm=4'
+  install_conda actionlint 'actionlint=1'
 }
 
 # A registry may fail for a moment. Each try is a process of its own, because bash ignores `set -e` in a condition.
@@ -33,8 +34,11 @@ scripts=()
 while read -r file; do
   [[ -f $file && ! -L $file ]] || continue
   if [[ $file == *.sh ]] || head -n 1 "$file" | grep -qaE '^#!.*[/ ](ba|da)?sh\b|^# shellcheck shell='; then scripts+=("$file"); fi
-done < <(git ls-files --cached --others --exclude-standard deploy tests/deploy tests/browser .ci cmd/toolexec tests/rig/stress)
+done < <(git ls-files --cached --others --exclude-standard .ci deploy tests/{deploy,browser,lint,bench,rig/stress,rig/fuzz,faults/cores/soak})
 shellcheck --external-sources --source-path=SCRIPTDIR "${scripts[@]}"
+
+step actionlint
+actionlint .github/workflows/*.yml
 
 step helm
 check_values

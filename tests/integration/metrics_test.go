@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 // sentBatches counts the batches that a client has written successfully.
@@ -375,9 +375,7 @@ func TestAgeOfTheSnapshotFollowsTheClockOfTheNode(t *testing.T) {
 
 // Ten times the partitions cost about ten times the CPU, with a group that lags in all of them.
 func TestScaleScrapeOfManyPartitions(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("make scale runs this test")
-	}
+	slow.Scale(t)
 	var costs []float64
 	for _, n := range []int{1500, 15_000} {
 		c := startMonitored(t, rig.Options{})

@@ -3,7 +3,6 @@ package integration
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 // parkedJobs is a partition in which every second job is due at once. A few of the others are due within a minute, and
@@ -124,9 +124,7 @@ func TestQueueOvertakesManyWaitingJobs(t *testing.T) {
 }
 
 func TestScaleAMillionWaitingJobs(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("make scale runs this test")
-	}
+	slow.Scale(t)
 	heapMiB := func() float64 {
 		var m runtime.MemStats
 		runtime.GC()

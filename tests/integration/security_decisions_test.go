@@ -16,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/sasl"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/node"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 var decisionsMetric = regexp.MustCompile(`\ngregor_authorizer_decisions_total\{.*\} (.*)`)
@@ -23,6 +24,7 @@ var decisionsMetric = regexp.MustCompile(`\ngregor_authorizer_decisions_total\{.
 // TestDecisionsOfTheAuthorizer: a request costs at most one decision for each topic, not one for each
 // partition. The client may describe one of 10,000 topics.
 func TestDecisionsOfTheAuthorizer(t *testing.T) {
+	slow.Test(t, "it creates thousands of topics")
 	rig.Run(t, func(t *testing.T) {
 		srv := rig.StartAt(t, node.Place{Format: rig.LoginUsers}, rig.WithLogins(map[string]string{"gregor.http.listener": "127.0.0.1:0",
 			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin;User:node"}))

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 	"github.com/gregorbroker/gregor/tests/rig/streamsmember"
 	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/console"
@@ -296,9 +296,7 @@ func TestTrendOfALag(t *testing.T) {
 }
 
 func TestScaleListsOfGroups(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("set GREGOR_TEST_SCALE=1")
-	}
+	slow.Scale(t)
 	const topics, groupCount = 10_000, 5_000
 	var o gregortest.ClusterOptions
 	for i := range topics {

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
 	"regexp"
 	"runtime"
 	"runtime/debug"
@@ -27,6 +26,7 @@ import (
 
 	"github.com/gregorbroker/gregor/gregortest"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/produce"
 	"github.com/gregorbroker/gregor/tools/console"
@@ -357,9 +357,7 @@ func peakHeap(work func()) int64 {
 }
 
 func TestScaleRecords(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("set GREGOR_TEST_SCALE=1")
-	}
+	slow.Scale(t)
 	topics := []gregortest.Topic{{Name: "big", Partitions: 12, Replicas: 1}, {Name: "packed", Partitions: 12, Replicas: 1}, {Name: "wide", Partitions: 1000, Replicas: 1}, {Name: "huge", Replicas: 1}}
 	c, err := gregortest.StartCluster(t.Context(), gregortest.ClusterOptions{Nodes: 6, Controllers: 1, Topics: topics, Properties: map[string]string{"log.retention.ms": "-1"}})
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/gregortest"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 	"github.com/gregorbroker/gregor/tools/console"
 )
 
@@ -131,9 +131,7 @@ func TestTopicsFollowThePermissionsOfTheUser(t *testing.T) {
 }
 
 func TestScaleListsOfTopics(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("make scale runs it")
-	}
+	slow.Scale(t)
 	var topics []gregortest.Topic
 	for i := range 10_000 {
 		topics = append(topics, gregortest.Topic{Name: fmt.Sprintf("topic-%05d", i), Partitions: 3})

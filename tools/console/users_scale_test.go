@@ -2,7 +2,6 @@ package console_test
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/gregortest"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 	"github.com/gregorbroker/gregor/tools/admin/acl"
 	"github.com/gregorbroker/gregor/tools/admin/moves"
 )
@@ -30,9 +30,7 @@ func logMedian(t *testing.T, b *browser, path string, texts ...string) {
 }
 
 func TestScaleListsOfAccessAndTransactions(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("make scale runs it")
-	}
+	slow.Scale(t)
 	c := startCluster(t, gregortest.ClusterOptions{Users: []gregortest.User{{Name: "root", Super: true}}, Topics: []gregortest.Topic{{Name: "orders", Partitions: 1}}})
 	b, cl := open(t, c, "root"), kafkaClient(t, c, "root")
 	users, quotas := kmsg.NewPtrAlterUserSCRAMCredentialsRequest(), kmsg.NewPtrAlterClientQuotasRequest()
@@ -78,9 +76,7 @@ func TestScaleListsOfAccessAndTransactions(t *testing.T) {
 }
 
 func TestScaleListOfMoves(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("make scale runs it")
-	}
+	slow.Scale(t)
 	var topics []gregortest.Topic
 	targets := map[moves.Key][]int32{}
 	for i := range scaleEntries {

@@ -21,14 +21,6 @@ func TestMain(m *testing.M) {
 	rig.Main(m)
 }
 
-// onlyInMakeScale skips a test that is too slow for `make test`.
-func onlyInMakeScale(t *testing.T) {
-	t.Helper()
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("`make scale` runs this test; it sets GREGOR_TEST_SCALE")
-	}
-}
-
 // This is a smaller version of the round trip in tests/interop. It uses only franz-go, so it needs no
 // other language than Go. It also checks the end of the log after a restart.
 func TestRoundTripInEveryCodec(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 	"github.com/gregorbroker/gregor/tools/admin/doctor"
 )
 
@@ -85,7 +86,7 @@ func TestFullDiskGivesUpLeadership(t *testing.T) {
 
 // When producers fill all disks, one leader remains. A deletion of records reaches all replicas, and they return.
 func TestScaleAllDisksAreFull(t *testing.T) {
-	onlyInMakeScale(t)
+	slow.Scale(t)
 	t.Parallel()
 	w, _ := onSmallDisks(t)
 	w.Create("t", 1, "2", 1, 2, 3)

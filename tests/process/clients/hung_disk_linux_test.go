@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 // freezableDisk mounts a file system, and returns a folder on it. It skips the test where this is not permitted.
@@ -89,7 +90,7 @@ func failHungDisk(t *testing.T, timeoutMs int) {
 
 // A node whose only disk hangs gives its partitions to other leaders, and ends.
 func TestScaleOnlyDiskHangs(t *testing.T) {
-	onlyInMakeScale(t)
+	slow.Scale(t)
 	t.Parallel()
 	sick := freezableDisk(t)
 	own := rig.InDirs(t, sick)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/node"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 // wideTopics is a cluster of three nodes with topics of many partitions.
@@ -141,6 +142,6 @@ func TestManyWrittenPartitions(t *testing.T) {
 }
 
 func TestScaleManyWrittenPartitions(t *testing.T) {
-	onlyInMakeScale(t)
+	slow.Scale(t)
 	newWideTopics(t, 15, 1000).run()
 }

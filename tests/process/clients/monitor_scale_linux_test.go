@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 // peakMemory returns the largest resident size of a process since the last call, in MiB.
@@ -29,7 +30,7 @@ func peakMemory(t *testing.T, pid int) int {
 
 // A page with a million series needs little memory beside that of the groups themselves.
 func TestScaleMetricsOfManyGroups(t *testing.T) {
-	onlyInMakeScale(t)
+	slow.Scale(t)
 	const partitions = 10
 	srv := rig.StartNode(t, map[string]string{"gregor.http.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "50"})
 	adm, groups := rig.AdminOf(t, srv), 0

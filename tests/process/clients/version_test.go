@@ -6,11 +6,14 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 // A program that was built without the Makefile has the version that the go command has recorded. A
 // release has the version that the Makefile sets.
 func TestVersion(t *testing.T) {
+	slow.Test(t, "it links the program again")
 	t.Parallel()
 	makefile, err := os.ReadFile("../../../Makefile")
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 	"github.com/gregorbroker/gregor/tools/admin/logdir"
 )
 
@@ -97,9 +98,7 @@ func TestGroupIsResetAndDeleted(t *testing.T) {
 func TestGroupListAsksEachBrokerOnce(t *testing.T) { testGroupList(t, 60) }
 
 func TestScaleGroupList(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("set GREGOR_TEST_SCALE=1")
-	}
+	slow.Scale(t)
 	testGroupList(t, 10_000)
 }
 

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/faultproxy"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 // letterOf returns a letter as a broker writes it.
@@ -84,9 +84,7 @@ func TestQueueRedrivesRejectedRecords(t *testing.T) {
 func TestQueueRedriveSendsNoLetterTwice(t *testing.T) { redriveWithFaults(t, 80_000) }
 
 func TestScaleRedriveOfAMillionLetters(t *testing.T) {
-	if os.Getenv("GREGOR_TEST_SCALE") == "" {
-		t.Skip("make scale runs it")
-	}
+	slow.Scale(t)
 	redriveWithFaults(t, 1_000_000)
 }
 

@@ -31,7 +31,7 @@ const (
 	limitedUser, administrator = "alice", "admin"
 )
 
-// quickPage is the part that `make test` runs. `make recipes` runs all pages.
+// quickPage is the part that `make test` runs. Without -short, all pages run.
 const quickPage = "schemas.md"
 
 func TestRecipesOnTheReferenceCluster(t *testing.T) {

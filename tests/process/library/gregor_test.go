@@ -19,6 +19,7 @@ import (
 
 	"github.com/gregorbroker/gregor"
 	"github.com/gregorbroker/gregor/tests/rig/racetest"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 func startNode(t *testing.T, o gregor.Options) *gregor.Node {
@@ -156,6 +157,7 @@ func TestANodeThatFindsNoControllerEndsWithItsContext(t *testing.T) {
 
 // TestAProgramInAnotherModule builds testdata/program with the requirements of this module, so it needs no network.
 func TestAProgramInAnotherModule(t *testing.T) {
+	slow.Test(t, "it builds another program")
 	racetest.Skip(t, "the program would be compiled again, and without it")
 	t.Parallel()
 	root, err := filepath.Abs("../../..")

@@ -18,7 +18,7 @@ import (
 // inVirtualTime runs f with three nodes that have the default timeouts.
 func inVirtualTime(t *testing.T, f func(*testing.T, *gregor.Cluster)) {
 	if !bubble.ClockPassesLocks {
-		t.Skip("it needs -tags synctests: use make virtual")
+		t.Skip("it needs -tags synctests: use make test-virtual")
 	}
 	synctest.Test(t, func(t *testing.T) {
 		f(t, start(t, gregor.ClusterOptions{Nodes: 3, InMemory: true, InMemoryNetwork: true, Topics: orders}))

@@ -48,7 +48,6 @@ var build = sync.OnceValues(func() (string, error) {
 	out := filepath.Join(root, ".cache", fmt.Sprintf("gregor-%d", os.Getpid()))
 	cmd := exec.Command("go", "build", "-ldflags=-w", "-o", out, "./cmd/gregor")
 	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if b, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./cmd/gregor: %w\n%s", err, b)
 	}

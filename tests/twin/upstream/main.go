@@ -29,7 +29,7 @@ var releaseProgram []byte
 
 func main() {
 	if len(os.Args) != 2 || os.Args[1] == "" {
-		fail(errors.New("name a release: make upstream RELEASE=4.5.0"))
+		fail(errors.New("name a release: go run ./tests/twin/upstream 4.5.0"))
 	}
 	root, err := node.Root()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/faults/cores/mutant"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 var oneMutant = flag.String("mutant", "", "TestMutantsAreFound: this mutant only; with -seed its log")
@@ -182,6 +183,7 @@ func finding(out string) string {
 
 // TestBrokenDisksAreFound proves that the simulation finds missing and ignored flushes.
 func TestBrokenDisksAreFound(t *testing.T) {
+	slow.Test(t, "it runs hundreds of seeds")
 	for _, m := range brokenDisks {
 		var why atomic.Value
 		each(mutantSeeds, func(s uint64) bool {

@@ -5,12 +5,14 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
 )
 
 // TestARingKeepsItsLeader runs a network in which each voter reaches a majority, but no two voters
 // reach the same majority. Pre-votes and check-quorum could then depose one leader after another. The
 // test expects that one leader stays and commits records.
 func TestARingKeepsItsLeader(t *testing.T) {
+	slow.Test(t, "it runs many seeds")
 	const cut, calm, end = 2000, 5000, 15_000 // ms: when the network partition begins, when the elections after it have ended, and when the run ends
 	held := 0
 	for s := range uint64(150) {

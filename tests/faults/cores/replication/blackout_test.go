@@ -1,11 +1,16 @@
 package replication
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/gregorbroker/gregor/tests/rig/slow"
+)
 
 // TestCase2And4Blackout: all brokers fail at once, and one or two of them lose their disks or their unsynced
 // records. They return one by one, in every order, and the controller may be replaced in between. The
 // invariants fail if a leader lacks a committed batch, and the run fails if the partition stays without a leader.
 func TestCase2And4Blackout(t *testing.T) {
+	slow.Test(t, "it runs many seeds")
 	t.Parallel()
 	orders := [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}}
 	seed := uint64(2000)

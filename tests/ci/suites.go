@@ -1,0 +1,92 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// otherCases is the prefix of the cases that no other part of a target names.
+const otherCases = "*"
+
+// part is one call of make.
+type part struct {
+	suite, name string // such as race and race/nodes
+	minutes     int
+	covers      []string // prefixes of paths
+	requiredBy  []string // prefixes of paths
+
+	target    string
+	variables []string
+	cases     []string // prefixes of names
+}
+
+// parse reads the format that the top of .ci/suites describes.
+func parse(text string) ([]part, error) {
+	var all []part
+	var suite part // the fields that the parts of the current suite share
+	for i, line := range strings.Split(text, "\n") {
+		words := strings.Fields(line)
+		followsPart := len(all) > 0 && all[len(all)-1].suite == suite.suite
+		switch {
+		case len(words) == 0 || strings.HasPrefix(words[0], "#"):
+		case words[0] == "suite" && len(words) > 1:
+			suite = part{suite: words[1], covers: words[2:]}
+		case words[0] == "required" && followsPart:
+			all[len(all)-1].requiredBy = words[1:]
+		default:
+			p, ok := parsePart(suite, words)
+			if !ok {
+				return nil, fmt.Errorf("line %d: want PART MINUTES TARGET below a suite, got %q", i+1, line)
+			}
+			all = append(all, p)
+		}
+	}
+	return all, nil
+}
+
+func parsePart(p part, words []string) (part, bool) {
+	if p.suite == "" || len(words) < 3 {
+		return p, false
+	}
+	p.name = p.suite + "/" + words[0]
+	p.minutes, _ = strconv.Atoi(words[1])
+	p.target = words[2]
+	for _, word := range words[3:] {
+		if strings.Contains(word, "=") {
+			p.variables = append(p.variables, word)
+		} else {
+			p.cases = append(p.cases, word)
+		}
+	}
+	return p, p.minutes > 0
+}
+
+// makeArguments turns the part's prefixes into ONLY, and the longer prefixes of other parts into SKIP.
+func (p part) makeArguments(all []part) []string {
+	takesOthers := slices.Contains(p.cases, otherCases)
+	var skipped []string
+	for _, other := range all {
+		if other.target != p.target || other.name == p.name {
+			continue
+		}
+		for _, prefix := range other.cases {
+			if takesOthers || hasAnyPrefix(prefix, p.cases) {
+				skipped = append(skipped, prefix)
+			}
+		}
+	}
+	args := append([]string{p.target}, p.variables...)
+	if len(p.cases) > 0 && !takesOthers {
+		args = append(args, "ONLY=^("+strings.Join(p.cases, "|")+")")
+	}
+	if len(skipped) > 0 {
+		args = append(args, "SKIP=^("+strings.Join(skipped, "|")+")")
+	}
+	return args
+}
+
+func hasAnyPrefix(text string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
+}
