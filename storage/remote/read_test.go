@@ -342,3 +342,30 @@ func TestLookupByTimeNeedsThreeRoundTrips(t *testing.T) {
 		}
 	})
 }
+
+// The cache has room for one block. Each reader must give up its block so that its transaction index can be rebuilt, and then
+// waits for that block longer than the grace period.
+func TestReaderKeepsItsAbortsWhileItWaitsForABlock(t *testing.T) {
+	withStorage(t, Options{CacheBytes: 1, Class: ApacheClass}, func(t *testing.T, s *Storage, store testStore, _ *testLog) {
+		var logs []*testLog
+		for i := range uint64(6) {
+			l := newTestLog(i)
+			l.addInTxn(7, 10)
+			l.endTxn(7, true)
+			l.upload(t, s).NoAborts = false // as in Kafka 3.9, so the index seems lost
+			logs = append(logs, l)
+		}
+		store.Set(objectstest.Fault{Delay: minGrace})
+		var readers sync.WaitGroup
+		for _, l := range logs {
+			readers.Go(func() {
+				b, err := read(s, l.pieces, committed(l.options(0, 1<<20)))
+				if err != nil || b.End != l.next {
+					t.Errorf("the read ends at %d with error %v, want %d", b.End, err, l.next)
+				}
+				release(b)
+			})
+		}
+		readers.Wait()
+	})
+}

@@ -289,17 +289,14 @@ func (st *stream) deliver(r *run, limit ids.Offset, m *manifest, err error) {
 	st.readAhead()
 }
 
-// unpinAll gives up the stream's entries. They remain in the cache until it needs the room.
-func (st *stream) unpinAll() {
+// unpinBlocks gives up the stream's runs and the entries that it has read ahead. They remain in the cache until it needs the room.
+func (st *stream) unpinBlocks() {
 	st.dropRuns(len(st.runs))
 	var entries []*entry
 	for _, e := range st.ahead {
 		entries = append(entries, e)
 	}
-	if st.aborts != nil {
-		entries = append(entries, st.aborts)
-	}
-	st.ahead, st.aborts = nil, nil
+	st.ahead = nil
 	st.s.unpin(entries...)
 }
 
@@ -314,6 +311,10 @@ func (st *stream) stop() {
 		st.s.sequential--
 	}
 	st.next, st.nextIn, st.missing, st.paused, st.err = st.end, ids.UUID{}, false, false, nil
-	st.unpinAll()
+	st.unpinBlocks()
+	if st.aborts != nil {
+		st.s.unpin(st.aborts)
+		st.aborts = nil
+	}
 	st.wake()
 }

@@ -62,8 +62,10 @@ func (st *stream) sweep(now time.Time) (remove bool) {
 			st.aborts, st.wakers = aborts, wakers
 		}
 	case st.missing:
+		// The stream keeps its aborts, which never hold back a block (see fits). Collecting them again could cost the reader
+		// the run for which it waits now, so it might never have both.
 		if overdue {
-			st.unpinAll()
+			st.unpinBlocks()
 		}
 	case overdue:
 		if len(st.runs) > 0 && st.lastRead.Before(st.heldFrom) {
