@@ -40,16 +40,21 @@ func abortedLog(t *testing.T, clean bool, removed ...string) (*Log, Options) {
 	if err := errors.Join(l.Flush(), l.Close(clean)); err != nil {
 		t.Fatal(err)
 	}
+	removeFiles(o, removed...)
+	if o.CleanShutdown = clean; clean {
+		o.RecoveryPoint = 5
+	}
+	return mustOpen(t, o), o
+}
+
+// removeFiles removes the files with the given beginnings and ends of names.
+func removeFiles(o Options, removed ...string) {
 	names, _ := o.FS.ReadDir(o.Dir)
 	for _, e := range names {
 		if slices.ContainsFunc(removed, func(s string) bool { return strings.HasPrefix(e.Name, s) || strings.HasSuffix(e.Name, s) }) {
 			_ = o.FS.Remove(o.Dir + "/" + e.Name)
 		}
 	}
-	if o.CleanShutdown = clean; clean {
-		o.RecoveryPoint = 5
-	}
-	return mustOpen(t, o), o
 }
 
 func wantAborted(t *testing.T, l *Log) {

@@ -1,10 +1,13 @@
 package partlog
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/producers"
+	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
@@ -39,5 +42,33 @@ func TestProducerBeforeAGapOfCompaction(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The log loses its snapshots and the segment with the last batch of producer 1. The log start passes that hole, so no
+// repair will return the batch. Producer 2 has written after the hole, so its next sequence number is known.
+func TestProducerBeforeADeletedHole(t *testing.T) {
+	cfg := DefaultConfig()
+	o := testOptions(vfs.NewMem(), testEnv(t), &cfg)
+	l := mustOpen(t, o)
+	produce := func(id int64, sequence int32) error {
+		b := makeBatch(1, testNow, 10, 1, batch.Options{Producer: &batch.Producer{ID: id, Sequence: sequence}})
+		_, err := l.AppendAsLeader(b, 0, Client, testNow, nil)
+		return err
+	}
+	if err := errors.Join(produce(1, 0), l.Roll(), produce(1, 1), l.Roll(), produce(2, 0), l.Flush(), l.Close(true)); err != nil {
+		t.Fatal(err)
+	}
+	removeFiles(o, segment.FileName(1, ""), ".snapshot", "recent-batches")
+	o.CleanShutdown, o.RecoveryPoint = true, 3
+	l = mustOpen(t, o)
+	if _, err := l.AdvanceStartOffset(2); err != nil {
+		t.Fatal(err)
+	}
+	if err := produce(1, 2); err != nil {
+		t.Errorf("producer 1 continues after its lost batch: %v, want no error", err)
+	}
+	if err := produce(2, 2); !errors.Is(err, producers.ErrOutOfOrderSequence) {
+		t.Errorf("producer 2 skips a sequence number: %v, want %v", err, producers.ErrOutOfOrderSequence)
 	}
 }
