@@ -313,7 +313,7 @@ func (l *Log) ReadyForAppend() bool {
 }
 
 // activeForAppend loads the active segment for appends. It returns nil if there is no active segment.
-// Callers hold wmu and mu. It may release mu, see findMaxTimestamp.
+// Callers hold wmu and mu. It may release mu, see maxTimestampOf.
 func (l *Log) activeForAppend(cfg *Config) (*segment.Segment, error) {
 	s := l.segs.active()
 	if s == nil {
@@ -323,9 +323,9 @@ func (l *Log) activeForAppend(cfg *Config) (*segment.Segment, error) {
 		return s, nil
 	}
 	var end ids.Offset
-	_, err := s.Log() // a loaded segment keeps the indexes that findMaxTimestamp reads
+	_, err := s.Log() // a loaded segment keeps the indexes that maxTimestampOf reads
 	if err == nil {
-		err = l.findMaxTimestamp(s)
+		_, err = l.maxTimestampOf(s)
 	}
 	if err == nil {
 		end, err = s.End(cfg.IndexIntervalBytes)

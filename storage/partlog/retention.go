@@ -184,7 +184,7 @@ func (l *Log) hasNoAge(s *segment.Segment, cfg *Config) (bool, error) {
 	if l.defects.holeIn(s) != nil {
 		return true, nil
 	}
-	if err := l.findMaxTimestamp(s); err != nil {
+	if m, err := l.maxTimestampOf(s); err != nil || m.Timestamp >= 0 {
 		return false, err
 	}
 	defer l.unloadAgain(s, s.Loaded())
@@ -192,16 +192,14 @@ func (l *Log) hasNoAge(s *segment.Segment, cfg *Config) (bool, error) {
 }
 
 // newest returns the largest timestamp of a segment. If the segment's records have no timestamps, or
-// damage hides some records, the function returns the time of the last write. It may release mu, see findMaxTimestamp.
+// damage hides some records, the function returns the time of the last write. It may release mu, see maxTimestampOf.
 func (l *Log) newest(s *segment.Segment, cfg *Config) (int64, error) {
-	if err := l.findMaxTimestamp(s); err != nil {
+	m, err := l.maxTimestampOf(s)
+	if err != nil {
 		return 0, err
 	}
 	defer l.unloadAgain(s, s.Loaded())
-	m, err := s.MaxTimestamp(cfg.IndexIntervalBytes)
-	if err == nil {
-		err = s.VerifyNewest(cfg.IndexIntervalBytes)
-	}
+	err = s.VerifyNewest(cfg.IndexIntervalBytes)
 	if err != nil || m.Timestamp >= 0 && !s.IndexesPartial {
 		return m.Timestamp, err
 	}

@@ -135,7 +135,7 @@ func (l *Log) segmentInfo(from ids.Offset) (info SegmentInfo, ok bool, err error
 		return info, false, nil
 	}
 	s := l.segs[i]
-	if err := l.findMaxTimestamp(s); err != nil {
+	if _, err := l.maxTimestampOf(s); err != nil { // first, because it may release mu
 		return info, false, err
 	}
 	info = SegmentInfo{Base: s.Base, Next: l.nextBase(s), MaxTimestamp: -1, Active: s == l.segs.active()}

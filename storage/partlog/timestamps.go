@@ -14,16 +14,15 @@ import (
 // is false if there is no such record.
 func (l *Log) OffsetForTimestamp(ts int64) (found TimestampOffset, ok bool, err error) {
 	var passed *defects.Defect // directly before s
-	err = l.eachSegment(func(s *segment.Segment, interval int32) (done bool, err error) {
+	err = l.eachSegment(func(s *segment.Segment, m segment.TimestampOffset, interval int32) (done bool, err error) {
 		if passed != nil {
 			if first, err := s.FirstTimestamp(); err == nil && first >= ts {
 				return false, errHole(passed)
 			}
 		}
 		passed = l.defects.holeIn(s)
-		m, err := s.MaxTimestamp(interval)
-		if err != nil || m.Timestamp < ts {
-			return false, err
+		if m.Timestamp < ts {
+			return false, nil
 		}
 		found, ok, err = l.searchSegment(s, ts, interval)
 		return ok, err
@@ -34,11 +33,14 @@ func (l *Log) OffsetForTimestamp(ts int64) (found TimestampOffset, ok bool, err 
 	return found, ok, nil
 }
 
+// segmentVisitor is called with a segment, its largest timestamp and index.interval.bytes.
+type segmentVisitor func(s *segment.Segment, largest segment.TimestampOffset, interval int32) (done bool, err error)
+
 // eachSegment calls f for the segments that have records at or after the log's start, in order, until
 // f returns true. The first search in a log reads an index of every segment, and there may be
 // thousands of segments. So eachSegment holds the log's lock only during each call, and appends do not
 // have to wait long. If segments are replaced in the meantime, f may see some records twice.
-func (l *Log) eachSegment(f func(s *segment.Segment, interval int32) (done bool, err error)) error {
+func (l *Log) eachSegment(f segmentVisitor) error {
 	from := ids.Offset(0)
 	for {
 		next, done, err := l.withSegment(from, f)
@@ -51,7 +53,7 @@ func (l *Log) eachSegment(f func(s *segment.Segment, interval int32) (done bool,
 
 // withSegment calls f for the segment that contains the given offset. It returns the offset after that
 // segment. It also returns done=true if f has returned true, or if there are no more segments.
-func (l *Log) withSegment(from ids.Offset, f func(*segment.Segment, int32) (bool, error)) (next ids.Offset, done bool, err error) {
+func (l *Log) withSegment(from ids.Offset, f segmentVisitor) (next ids.Offset, done bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -63,7 +65,8 @@ func (l *Log) withSegment(from ids.Offset, f func(*segment.Segment, int32) (bool
 	}
 	s := l.segs[i]
 	l.markUsed()
-	if err := l.findMaxTimestamp(s); errors.Is(err, ErrChanged) {
+	largest, err := l.maxTimestampOf(s)
+	if errors.Is(err, ErrChanged) {
 		return from, false, nil
 	} else if err != nil {
 		return 0, true, err
@@ -73,41 +76,43 @@ func (l *Log) withSegment(from ids.Offset, f func(*segment.Segment, int32) (bool
 	if !isLast {
 		defer l.unloadAgain(s, s.Loaded())
 	}
-	done, err = f(s, l.config.Load().IndexIntervalBytes)
+	done, err = f(s, largest, l.config.Load().IndexIntervalBytes)
 	return next, done || isLast, err
 }
 
-// findMaxTimestamp makes sure that Segment.MaxTimestamp needs no long read. Callers hold mu, which is released during such a
-// read. If the segment has left the log meanwhile, the error is ErrChanged or ErrClosed.
-func (l *Log) findMaxTimestamp(s *segment.Segment) error {
-	wasLoaded := s.Loaded()
-	scan, err := s.BeginTailScan(l.config.Load().IndexIntervalBytes)
-	if scan != nil && !scan.IsLong() {
+// maxTimestampOf returns the largest timestamp of a segment. Callers hold mu, which is released if that takes a long read.
+// If the segment has left the log meanwhile, the error is ErrChanged or ErrClosed.
+func (l *Log) maxTimestampOf(s *segment.Segment) (largest segment.TimestampOffset, err error) {
+	interval, wasLoaded := l.config.Load().IndexIntervalBytes, s.Loaded()
+	scan, err := s.BeginTailScan(interval)
+	isLong := scan != nil && scan.IsLong()
+	if isLong {
+		l.unloadAgain(s, wasLoaded)
+		l.mu.Unlock()
 		scan.Run()
-		scan, err = nil, s.EndTailScan(scan)
+		l.mu.Lock()
+		if l.closed {
+			return largest, ErrClosed
+		}
+		if !l.segs.contains(s) {
+			return largest, ErrChanged
+		}
+		wasLoaded = s.Loaded()
+	} else if scan != nil {
+		scan.Run()
 	}
-	l.unloadAgain(s, wasLoaded)
-	if scan == nil {
-		return err
+	defer l.unloadAgain(s, wasLoaded)
+	if scan != nil {
+		err = s.EndTailScan(scan)
 	}
-	l.mu.Unlock()
-	scan.Run()
-	l.mu.Lock()
-	if l.closed {
-		return ErrClosed
+	if err != nil {
+		return largest, err
 	}
-	if !l.segs.contains(s) {
-		return ErrChanged
-	}
-	defer l.unloadAgain(s, s.Loaded())
-	if err := s.EndTailScan(scan); err != nil {
-		return err
-	}
-	if _, distant := s.DistantMax(); distant {
+	if _, distant := s.DistantMax(); isLong && distant {
 		i := l.segs.floor(s.Base)
 		l.appendToList(i, i+1)
 	}
-	return nil
+	return s.MaxTimestamp(interval)
 }
 
 // unloadAgain unloads a segment that was loaded only to read its timestamps. Without this, a search
@@ -234,10 +239,9 @@ func (l *Log) MaxTimestampOffset() (found TimestampOffset, ok bool, err error) {
 func (l *Log) maxTimestamp() (top segment.TimestampOffset, err error) {
 	top.Timestamp = -1
 	var partly *firstSegmentReader
-	err = l.eachSegment(func(s *segment.Segment, interval int32) (bool, error) {
-		m, err := s.MaxTimestamp(interval)
-		if err != nil || m.Timestamp <= top.Timestamp {
-			return false, err
+	err = l.eachSegment(func(s *segment.Segment, m segment.TimestampOffset, interval int32) (_ bool, err error) {
+		if m.Timestamp <= top.Timestamp {
+			return false, nil
 		}
 		if s.Base < l.start && partly == nil {
 			partly, err = l.readFromStart(s, interval)
