@@ -152,8 +152,7 @@ func (s *Set) Promote(tp ids.TopicPartition) (*partlog.Log, *Dir, error) {
 		return nil, nil, s.openError(tp, f.dir, err)
 	}
 	s.mu.Lock()
-	s.logs[tp] = &entry{f.log, f.dir}
-	s.changes++
+	s.setLog(tp, f.log, f.dir)
 	delete(s.futures, tp)
 	s.mu.Unlock()
 	e.dir.partitions.Add(-1)
@@ -205,8 +204,7 @@ func (s *Set) adopt(tp ids.TopicPartition, id ids.TopicID) (*Dir, error) {
 	}
 	s.mu.Lock()
 	delete(s.futures, tp)
-	s.found[tp] = f.dir
-	s.changes++
+	s.setFound(tp, f.dir)
 	s.mu.Unlock()
 	return f.dir, nil
 }
@@ -221,8 +219,7 @@ func (s *Set) pickDir(tp ids.TopicPartition, named *Dir) (*Dir, error) {
 	case b == nil:
 		return a, nil
 	case a == nil: // the first directory belonged to an earlier topic of this name and was put aside
-		s.found[tp] = b
-		s.changes++
+		s.setFound(tp, b)
 		delete(s.secondDirs, tp)
 		return b, nil
 	case named == b:
@@ -231,8 +228,7 @@ func (s *Set) pickDir(tp ids.TopicPartition, named *Dir) (*Dir, error) {
 		return nil, fmt.Errorf("partition %s: %w: it is in %s and in %s, and the metadata names neither: move one of them away and start again",
 			tp, ErrOffline, a.Path, b.Path)
 	}
-	s.found[tp] = a
-	s.changes++
+	s.setFound(tp, a)
 	delete(s.secondDirs, tp)
 	b.partitions.Add(-1)
 	to := b.newPath(tp, retired.StraySuffix)

@@ -26,18 +26,14 @@ type Set struct {
 	o    Options
 	dirs []*Dir
 
-	mu    bubble.Mutex
-	logs  map[ids.TopicPartition]*entry
-	found map[ids.TopicPartition]*Dir // partitions that exist but were not opened yet
+	mu bubble.Mutex
+	partitionMaps
 	// secondDirs holds the second directory of partitions that exist in two directories. This happens when
 	// a process is killed between the two renames of a move (Promote).
 	secondDirs map[ids.TopicPartition]*Dir
 	futures    map[ids.TopicPartition]*future
 	preferred  map[ids.TopicPartition]*Dir // where to create partitions that do not exist yet
 	saved      int64                       // ms, when recovery points were saved last
-	watermark  Offsets                     // the high watermarks in the checkpoint files
-	// changes counts the changes of logs, found and watermark, except those of a checkpoint. Each one outdates Dir.lines.
-	changes int64
 	// deleted holds the partitions that were deleted since the high watermarks of their directory were
 	// saved. The checkpoint file still has their high watermarks, which must not apply to a new partition
 	// of the same name.
@@ -142,8 +138,8 @@ func Open(o Options) (*Set, error) {
 		o.RecoveryIntervalMs = 60 * 1000
 	}
 	s := &Set{
-		o: o, logs: map[ids.TopicPartition]*entry{}, found: map[ids.TopicPartition]*Dir{}, secondDirs: map[ids.TopicPartition]*Dir{},
-		futures: map[ids.TopicPartition]*future{}, preferred: map[ids.TopicPartition]*Dir{}, watermark: Offsets{}, deleted: map[ids.TopicPartition]*Dir{},
+		o: o, partitionMaps: newPartitionMaps(), secondDirs: map[ids.TopicPartition]*Dir{},
+		futures: map[ids.TopicPartition]*future{}, preferred: map[ids.TopicPartition]*Dir{}, deleted: map[ids.TopicPartition]*Dir{},
 		descriptors: vfs.NewDescriptors(o.MaxOpenLogs), saved: o.Env.Clock(),
 		vanished: map[ids.TopicPartition]defects.Defect{},
 	}
@@ -241,7 +237,7 @@ func (s *Set) openDir(d *Dir) error {
 	d.starts = s.readCheckpoint(d, StartFile)
 	saved := s.readCheckpoint(d, ReplicationFile)
 	for tp, off := range saved {
-		s.watermark[tp] = max(s.watermark[tp], off) // Kafka also stores the high watermarks of copies, which are lower
+		s.setWatermark(tp, max(s.watermark[tp], off)) // Kafka also stores the high watermarks of copies, which are lower
 	}
 	if err := s.list(d); err != nil {
 		return err
@@ -317,7 +313,7 @@ func (s *Set) list(d *Dir) error {
 			if s.found[tp] != nil {
 				s.secondDirs[tp] = d
 			} else {
-				s.found[tp] = d
+				s.setFound(tp, d)
 			}
 		case retired.DeleteSuffix:
 			d.retired.trash = append(d.retired.trash, trash{path: d.Path + "/" + e.Name})

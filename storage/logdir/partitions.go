@@ -73,12 +73,10 @@ func (s *Set) OpenPartition(tp ids.TopicPartition, id ids.TopicID, dir *Dir, c *
 		_ = log.Close(false)
 		return e.log, e.dir, nil
 	}
-	s.logs[tp] = &entry{log, in}
-	s.changes++
 	if s.found[tp] == nil {
 		in.partitions.Add(1)
 	}
-	delete(s.found, tp)
+	s.setLog(tp, log, in)
 	delete(s.Retired.evidence, tp)
 	return log, in, nil
 }
@@ -119,8 +117,7 @@ func (s *Set) openIn(d *Dir, tp ids.TopicPartition, path string, id, onDisk ids.
 	s.mu.Lock()
 	old := s.deleted[tp]
 	if !lies {
-		delete(s.watermark, tp)
-		s.changes++
+		s.deleteWatermark(tp)
 	}
 	o.HighWatermark = s.watermark[tp]
 	s.mu.Unlock()

@@ -123,12 +123,9 @@ func (s *Set) RemovePartition(tp ids.TopicPartition, evidence ...retired.Evidenc
 	if f := s.futures[tp]; f != nil {
 		g.queue(f.dir, removal{tp: tp, path: f.path, log: f.log, evidence: evidence})
 	}
-	delete(s.logs, tp)
-	delete(s.found, tp)
+	s.deletePartition(tp)
 	delete(s.futures, tp)
-	delete(s.watermark, tp)
 	delete(s.preferred, tp)
-	s.changes++
 }
 
 // RemoveNow is RemovePartition without new evidence, and renames the folders before it returns.

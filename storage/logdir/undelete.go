@@ -156,8 +156,9 @@ func (w *Waiting) rename(l *waitingLog, tp ids.TopicPartition) (err error) {
 	d.recovery[tp] = c.End.Offset
 	d.partitions.Add(1)
 	s.mu.Lock()
-	s.found[tp], s.watermark[tp], s.saved, d.unsaved = d, min(l.watermark, c.End.Offset), 0, true
-	s.changes++
+	s.setFound(tp, d)
+	s.setWatermark(tp, min(l.watermark, c.End.Offset))
+	s.saved, d.unsaved = 0, true
 	s.mu.Unlock()
 	return d.fs.SyncDir(d.Path)
 }
