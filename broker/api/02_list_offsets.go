@@ -21,11 +21,14 @@ import (
 // or a later one. Package replica lists the special timestamps. Consumers (replica id -1) only see
 // records before the high watermark or, with read_committed, before the last stable offset. If the
 // request contains a partition twice, the response contains it once, with INVALID_REQUEST. Searches
-// in remote storage run in parallel, within one timeout.
+// in remote storage run in parallel, within one timeout. A follower answers only replica id -2.
 //
 // Versions: 2 isolation, 4 leader epoch (KIP-320), 6 flexible, 7 max timestamp
 // (KIP-734), 8 earliest local (KIP-405), 9 latest tiered (KIP-1005), 10 timeout
 // (KIP-1075), 11 earliest pending upload (KIP-1023).
+
+// debuggingReplica is Kafka's replica id for tools that examine a replica's own log.
+const debuggingReplica = -2
 
 type listOffsets struct {
 	replicas   *replica.Manager
@@ -175,16 +178,17 @@ func (h listOffsets) partition(ctx context.Context, req *kmsg.ListOffsetsRequest
 		out.ErrorCode = kerr.UnsupportedVersion.Code
 		return out
 	}
-	iso := replica.LogEnd
+	o := replica.ListOptions{Isolation: replica.LogEnd, CurrentEpoch: ids.LeaderEpoch(p.CurrentLeaderEpoch)}
+	o.AnyReplica = req.ReplicaID == debuggingReplica
 	if req.ReplicaID == -1 {
-		iso = replica.Isolation(min(max(req.IsolationLevel, 0), 1))
+		o.Isolation = replica.Isolation(min(max(req.IsolationLevel, 0), 1))
 	}
 	part, err := h.replicas.Get(tp)
 	if err != nil {
 		out.ErrorCode = Code(err)
 		return out
 	}
-	found, ok, err := part.ListOffsetWithin(ctx, p.Timestamp, iso, ids.LeaderEpoch(p.CurrentLeaderEpoch))
+	found, ok, err := part.ListOffsetWithin(ctx, p.Timestamp, o)
 	if err != nil {
 		out.ErrorCode = Code(err)
 		if out.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < 5 {

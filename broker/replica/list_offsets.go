@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -23,12 +24,13 @@ func (m *Manager) ListOffset(tp ids.TopicPartition, ts int64, iso Isolation, cur
 // ListOffset does the same as Manager.ListOffset, for this partition. It waits for remote storage for at
 // most remote.list.offsets.request.timeout.ms.
 func (p *Partition) ListOffset(ts int64, iso Isolation, current ids.LeaderEpoch) (partlog.TimestampOffset, bool, error) {
+	o := ListOptions{Isolation: iso, CurrentEpoch: current}
 	if !p.SearchesRemote(ts) {
-		return p.ListOffsetWithin(context.Background(), ts, iso, current)
+		return p.ListOffsetWithin(context.Background(), ts, o)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), p.m.RemoteSearchTimeout())
 	defer cancel()
-	return p.ListOffsetWithin(ctx, ts, iso, current)
+	return p.ListOffsetWithin(ctx, ts, o)
 }
 
 // RemoteSearchTimeout returns remote.list.offsets.request.timeout.ms.
@@ -36,10 +38,23 @@ func (m *Manager) RemoteSearchTimeout() time.Duration {
 	return m.broker.Load().Time(prop.RemoteListOffsetsRequestTimeoutMs, time.Millisecond)
 }
 
+// ListOptions describe the reader that asks for an offset.
+type ListOptions struct {
+	Isolation    Isolation
+	CurrentEpoch ids.LeaderEpoch
+	AnyReplica   bool // a follower answers from its own log
+}
+
 // ListOffsetWithin is ListOffset with a context, which limits the wait for remote storage.
-func (p *Partition) ListOffsetWithin(ctx context.Context, ts int64, iso Isolation, current ids.LeaderEpoch) (res partlog.TimestampOffset, found bool, err error) {
+func (p *Partition) ListOffsetWithin(ctx context.Context, ts int64, o ListOptions) (res partlog.TimestampOffset, found bool, err error) {
 	r := p.role.Load()
-	if err := p.checkLeaderFor(iso, current); err != nil && !(ts == Earliest && onlyLacksLease(err, current)) {
+	follows := r.leader != ids.NoNode && r.leader != p.m.opts.Node
+	if o.AnyReplica && follows {
+		err = cmp.Or(p.refusal(), r.checkEpoch(o.CurrentEpoch))
+	} else {
+		err = p.checkLeaderFor(o.Isolation, o.CurrentEpoch)
+	}
+	if err != nil && !(ts == Earliest && onlyLacksLease(err, o.CurrentEpoch)) {
 		return res, false, err
 	}
 	log, err := p.integrity.unlessInDoubt(p.opened())
@@ -49,8 +64,8 @@ func (p *Partition) ListOffsetWithin(ctx context.Context, ts int64, iso Isolatio
 	// The high watermark of a new leader may be too low. It is reliable only when it has reached the start
 	// offset of the leader epoch (KIP-207). This must be checked before the limit is read, because the high
 	// watermark may rise in between.
-	unsure := iso != LogEnd && p.HighWatermark() < ids.Offset(p.epochStart.Load())
-	visible := p.readLimit(iso, log)
+	unsure := o.Isolation != LogEnd && p.HighWatermark() < ids.Offset(p.epochStart.Load())
+	visible := p.readLimit(o.Isolation, log)
 	none := partlog.TimestampOffset{Timestamp: unknownTimestamp, Offset: ids.NoOffset, LeaderEpoch: ids.NoEpoch}
 	switch ts {
 	case Latest:

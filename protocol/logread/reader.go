@@ -21,7 +21,8 @@ const Start, End = -2, -1
 // LogEnd is End with the records that are not committed yet. It is not a timestamp of the protocol.
 const LogEnd = math.MinInt64
 
-// debuggingReplica is the replica id for which ListOffsets ignores the high watermark.
+// debuggingReplica is the replica id for which ListOffsets ignores the high watermark. Followers answer it too, so only
+// the leader epoch in the request makes a former leader refuse.
 const debuggingReplica = -2
 
 // firstFetchByID is the first version of Fetch with topic ids, which Kafka 3.1 has added.
