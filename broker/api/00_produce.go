@@ -53,7 +53,7 @@ type produce struct {
 }
 
 func newProduce(p Parts) Handle {
-	h := &produce{replicas: p.Replicas, leaders: leaderHints{p.Replicas}, transactions: p.Transactions, access: p.Authorizer, quotas: p.Quotas, deferred: p.deferred,
+	h := &produce{replicas: p.Replicas, leaders: leaderHints{p.Node, p.Replicas}, transactions: p.Transactions, access: p.Authorizer, quotas: p.Quotas, deferred: p.deferred,
 		schemas: p.Schemas}
 	return Typed(h.handle)
 }
@@ -72,6 +72,7 @@ type produceCall struct {
 	// to 0 sends the reply.
 	unfinished atomic.Int32
 	timer      *time.Timer
+	hinted     hintedPartitions
 	wakes      replica.Wakes // fetches to wake after the reply
 	// leadershipFailed is true after this broker has waited to become the leader of a partition, and the wait
 	// has timed out. The request then does not wait for other partitions.
@@ -335,6 +336,7 @@ func (p *produceCall) finishPartition(n int, out *kmsg.ProduceResponseTopicParti
 
 func (p *produceCall) setError(out *kmsg.ProduceResponseTopicPartition, r replica.AppendResult) {
 	out.ErrorCode = Code(r.Err)
+	p.hinted.noteError(out, r.Err)
 	if !omitsLogStart(out.ErrorCode) {
 		out.LogStartOffset = int64(r.LogStartOffset)
 	}
@@ -423,8 +425,8 @@ func (p *produceCall) reply() {
 				continue
 			}
 			failed = out.ErrorCode
-			if p.req.Version >= leaderHintVersion && mayHaveNewLeader(out) {
-				l := p.h.leaders.of(t.Topic, ids.TopicID(t.TopicID), out.Partition)
+			if p.req.Version >= leaderHintVersion && p.hinted.set[out] {
+				l := p.h.leaders.forClient(t.Topic, ids.TopicID(t.TopicID), out.Partition)
 				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = int32(l.Leader), int32(l.Epoch)
 				p.addEndpoint(l.Leader)
 			}

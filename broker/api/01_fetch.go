@@ -68,7 +68,7 @@ type fetch struct {
 }
 
 func newFetch(p Parts) Handle {
-	h := &fetch{p.Replicas, p.Sessions, leaderHints{p.Replicas}, p.Fetch, p.Authorizer, p.Quotas, followerConns{replicas: p.Replicas}, p.referrals, nil}
+	h := &fetch{p.Replicas, p.Sessions, leaderHints{p.Node, p.Replicas}, p.Fetch, p.Authorizer, p.Quotas, followerConns{replicas: p.Replicas}, p.referrals, nil}
 	if n := h.config.WaitingBytes; n > 0 {
 		h.waitMemory = semaphore.New(n)
 	}

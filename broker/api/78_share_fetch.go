@@ -50,7 +50,7 @@ type shareFetch struct {
 }
 
 func newShareFetch(p Parts) Handle {
-	h := &shareFetch{p.Replicas, p.ShareGroups, leaderHints{p.Replicas}, p.Authorizer, p.Fetch.MaxBytes, p.Quotas}
+	h := &shareFetch{p.Replicas, p.ShareGroups, leaderHints{p.Node, p.Replicas}, p.Authorizer, p.Fetch.MaxBytes, p.Quotas}
 	if h.maxBytes == 0 {
 		h.maxBytes = defaultFetchMaxBytes
 	}

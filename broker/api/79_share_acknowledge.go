@@ -16,7 +16,7 @@ import (
 // Versions: 2 renewal of locks (KIP-1222); the response contains the duration of a lock.
 
 func newShareAcknowledge(p Parts) Handle {
-	h := &shareFetch{replicas: p.Replicas, groups: p.ShareGroups, leaders: leaderHints{p.Replicas}, access: p.Authorizer}
+	h := &shareFetch{replicas: p.Replicas, groups: p.ShareGroups, leaders: leaderHints{p.Node, p.Replicas}, access: p.Authorizer}
 	return Typed(h.handleAcknowledge)
 }
 

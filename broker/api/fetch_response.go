@@ -300,11 +300,11 @@ func (e *fetchEncoder) partitionTags(i int) {
 // leaderOf returns the leader of a partition, and adds it to the nodes whose address the response must
 // contain.
 func (e *fetchEncoder) leaderOf(k *fetchsession.Key) ids.LeaderAndEpoch {
-	h := e.f.h
-	l := h.leaders.of(k.Name, k.ID, k.Partition)
-	if e.f.follower == nil && l.Leader == h.referrals.node && !h.replicas.HasLease() { // see referrals.removeOwnHints
-		return ids.LeaderAndEpoch{Leader: ids.NoNode, Epoch: ids.NoEpoch}
+	lookUp := e.f.h.leaders.forClient
+	if e.f.follower != nil {
+		lookUp = e.f.h.leaders.of
 	}
+	l := lookUp(k.Name, k.ID, k.Partition)
 	e.nodes = append(e.nodes, l.Leader)
 	return l
 }

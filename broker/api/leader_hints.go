@@ -1,6 +1,12 @@
 package api
 
 import (
+	"errors"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -9,7 +15,20 @@ import (
 
 // leaderHints looks up the current leader of a partition for clients that asked another
 // broker, so that they need not request metadata first (KIP-951).
-type leaderHints struct{ replicas *replica.Manager }
+type leaderHints struct {
+	node     ids.NodeID
+	replicas *replica.Manager
+}
+
+// forClient is of() for a producer or a consumer. A broker without a lease does not name itself: librdkafka would treat
+// the hint as the result of a lookup, and would not ask another broker (see referrals).
+func (h leaderHints) forClient(name string, id ids.TopicID, partition int32) ids.LeaderAndEpoch {
+	l := h.of(name, id, partition)
+	if l.Leader == h.node && !h.replicas.HasLease() {
+		return ids.LeaderAndEpoch{Leader: ids.NoNode, Epoch: ids.NoEpoch}
+	}
+	return l
+}
 
 // of() returns the leader of a partition. The topic is identified by id, or by name if the id is zero.
 func (h leaderHints) of(name string, id ids.TopicID, partition int32) ids.LeaderAndEpoch {
@@ -23,6 +42,26 @@ func (h leaderHints) of(name string, id ids.TopicID, partition int32) ids.Leader
 	}
 	p := t.Partition(partition)
 	return ids.LeaderAndEpoch{Leader: p.Leader, Epoch: p.LeaderEpoch}
+}
+
+// hintedPartitions is the set of partitions whose leaders a response to Produce names. The leaders are looked up only when
+// the response is complete, because they may change until then.
+type hintedPartitions struct {
+	mu  sync.Mutex // the appends of one request can fail on different goroutines
+	set map[*kmsg.ProduceResponseTopicPartition]bool
+}
+
+// noteError adds a partition if its error means that it may have a new leader.
+func (h *hintedPartitions) noteError(out *kmsg.ProduceResponseTopicPartition, err error) {
+	if Code(err) != kerr.NotLeaderForPartition.Code && !errors.Is(err, errMayBeStored) {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.set == nil {
+		h.set = map[*kmsg.ProduceResponseTopicPartition]bool{}
+	}
+	h.set[out] = true
 }
 
 // endpoint returns the address of an unfenced broker on the given listener.

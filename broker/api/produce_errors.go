@@ -7,7 +7,6 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // leaderHintVersion is the first version of Produce whose response can name the leader (KIP-951).
@@ -44,12 +43,6 @@ func (p *produceCall) needsLeaderError() bool {
 		return true
 	}
 	return p.software == "" && p.req.Version >= leaderHintVersion
-}
-
-// mayHaveNewLeader reports whether the answer for a partition should name its leader.
-func mayHaveNewLeader(out *kmsg.ProduceResponseTopicPartition) bool {
-	mayBeStored := out.ErrorMessage != nil && *out.ErrorMessage == errMayBeStored.text
-	return mayBeStored || out.ErrorCode == kerr.NotLeaderForPartition.Code
 }
 
 // recordFailure tells the replicas of a failed batch, on which the answers to the producer's next batches depend.

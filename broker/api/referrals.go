@@ -11,7 +11,6 @@ import (
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // referrals makes clients ask another broker while this one has no lease, so that its metadata may be outdated.
@@ -83,33 +82,13 @@ func (r *referrals) observe(c *conn.Call) bool {
 	case apikey.Metadata, apikey.FindCoordinator, apikey.InitProducerId:
 		withoutLease, outdated := r.replicas.MayBeOutdated()
 		return outdated && l.add(c.Received, withoutLease)
-	case apikey.Produce:
-		l.wantsLeader.Store(true)
-		c.EditReply(r.removeOwnHints)
-	case apikey.Fetch, apikey.ShareFetch, apikey.ListOffsets:
+	case apikey.Produce, apikey.Fetch, apikey.ShareFetch, apikey.ListOffsets:
 		l.wantsLeader.Store(true)
 	case apikey.ApiVersions:
 		return false
 	}
 	l.lastOther = c.Received
 	return false
-}
-
-// removeOwnHints removes this broker as the current leader (KIP-951) from a response to Produce. librdkafka would take the hint
-// for the result of a lookup, and send none.
-func (r *referrals) removeOwnHints(response kmsg.Response) {
-	resp, ok := response.(*kmsg.ProduceResponse)
-	if !ok {
-		return
-	}
-	for _, t := range resp.Topics {
-		for i := range t.Partitions {
-			if hint := &t.Partitions[i].CurrentLeader; hint.LeaderID == int32(r.node) {
-				hint.Default()
-			}
-		}
-	}
-	resp.Brokers = slices.DeleteFunc(resp.Brokers, func(b kmsg.ProduceResponseBroker) bool { return b.NodeID == int32(r.node) })
 }
 
 // served records that a client has got an answer to its read. It keeps this broker as its leader until it has read all
