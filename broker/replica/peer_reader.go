@@ -109,33 +109,33 @@ type copySource struct {
 	need     integrity.Need
 	replicas integrity.Replicas
 
-	asked   ids.NodeID        // the replica of the latest request
-	answers integrity.Answers // to the requests for which no replica had a copy
+	asked   ids.NodeID              // the replica of the latest request
+	reasons integrity.NoCopyReasons // of the requests for which no replica had a copy
 	// matchesAt is an offset at which the asked replica has the same epoch as the log, or 0.
 	matchesAt ids.Offset
 	// unreached has Unreached and LeaderUnreached of the latest Fetch. They count if its copy is refused.
-	unreached integrity.Answers
+	unreached integrity.NoCopyReasons
 }
 
 // Fetch returns the batches of the first replica that has any.
 func (s *copySource) Fetch(from ids.Offset) ([]byte, error) {
-	var answers integrity.Answers
+	var reasons integrity.NoCopyReasons
 	errs := []error{fmt.Errorf("%w at offset %d", errNoCopy, from)}
 	s.unreached = 0
 	for _, id := range s.need.Sources(s.replicas) {
 		s.matchesAt = s.matchAfterHoles(id) // first, because a replica that matches afterwards may have truncated meanwhile
-		batches, answer, err := s.ask(id, from, segmentFetchBytes)
+		batches, reason, err := s.ask(id, from, segmentFetchBytes)
 		if len(batches) > 0 {
 			return batches, nil
 		}
-		s.unreached |= answer & integrity.Unreached
-		if answer == integrity.Unreached && id == s.replicas.Leader {
+		s.unreached |= reason & integrity.Unreached
+		if reason == integrity.Unreached && id == s.replicas.Leader {
 			s.unreached |= integrity.LeaderUnreached
 		}
-		answers |= answer
+		reasons |= reason
 		errs = append(errs, err)
 	}
-	s.answers |= answers
+	s.reasons |= reasons
 	return nil, errors.Join(errs...)
 }
 
@@ -161,7 +161,7 @@ func (s *copySource) matchAfterHoles(id ids.NodeID) ids.Offset {
 }
 
 // ask returns the batches of one replica, or why there are none.
-func (s *copySource) ask(id ids.NodeID, from ids.Offset, maxBytes int32) ([]byte, integrity.Answers, error) {
+func (s *copySource) ask(id ids.NodeID, from ids.Offset, maxBytes int32) ([]byte, integrity.NoCopyReasons, error) {
 	s.asked = id
 	if s.skips(id) {
 		return nil, integrity.Unreached, fmt.Errorf("broker %d cannot be reached", id)
@@ -172,11 +172,11 @@ func (s *copySource) ask(id ids.NodeID, from ids.Offset, maxBytes int32) ([]byte
 	if got.Err == nil && len(got.RecordBatches) > 0 {
 		return got.RecordBatches, 0, nil
 	}
-	answer := answerOf(got.Err)
-	if answer != integrity.Unreached && id == s.replicas.Leader {
-		answer |= integrity.LeaderLacks
+	reason := reasonOf(got.Err)
+	if reason != integrity.Unreached && id == s.replicas.Leader {
+		reason |= integrity.LeaderLacks
 	}
-	return nil, answer, fmt.Errorf("broker %d: %w", id, cmp.Or(got.Err, errNoRecords))
+	return nil, reason, fmt.Errorf("broker %d: %w", id, cmp.Or(got.Err, errNoRecords))
 }
 
 // skips reports whether a broker is not dialed. A follower fetches nothing while it waits for a segment, so it must not
@@ -189,8 +189,8 @@ func (s *copySource) skips(id ids.NodeID) bool {
 	return b == nil || b.Fenced
 }
 
-// answerOf classifies the error of a response without records, which may be nil.
-func answerOf(err error) integrity.Answers {
+// reasonOf classifies the error of a response without records, which may be nil.
+func reasonOf(err error) integrity.NoCopyReasons {
 	var code *kerr.Error
 	if err != nil && !errors.As(err, &code) {
 		return integrity.Unreached
@@ -217,7 +217,7 @@ func (s *copySource) Admit(h *segment.Header) error {
 	if !s.need.Diverged(c) {
 		return nil
 	}
-	s.answers |= s.unreached
+	s.reasons |= s.unreached
 	return fmt.Errorf("broker %d: %w", s.asked, errDiverged)
 }
 
@@ -230,20 +230,20 @@ func (s *copySource) replaceBatch(base ids.Offset) error {
 		}
 		start := s.log.LocalStartOffset() // the other replicas have deleted the batches before it
 		var copied []byte
-		var answer integrity.Answers
-		if copied, answer, err = s.ask(id, max(base, start), 1); err == nil {
-			answer, err = s.writeBatch(copied, base, start)
+		var reason integrity.NoCopyReasons
+		if copied, reason, err = s.ask(id, max(base, start), 1); err == nil {
+			reason, err = s.writeBatch(copied, base, start)
 		}
 		if err == nil {
 			break
 		}
-		s.answers |= answer
+		s.reasons |= reason
 	}
 	return err
 }
 
 // writeBatch overwrites a damaged batch with the first of the copied ones. If the other replica has deleted the batch, it gets no records.
-func (s *copySource) writeBatch(copied []byte, base, start ids.Offset) (integrity.Answers, error) {
+func (s *copySource) writeBatch(copied []byte, base, start ids.Offset) (integrity.NoCopyReasons, error) {
 	h, _, err := new(segment.Decoder).Next(copied)
 	if err != nil {
 		err = fmt.Errorf("broker %d: %w", s.asked, err)

@@ -106,7 +106,7 @@ func (r *repair) settleLosses() (done bool) {
 	if r.acceptLostStart() && !r.log.Defects().Has(defects.Hole) {
 		return done
 	}
-	r.holeRemains(err, source.answers)
+	r.holeRemains(err, source.reasons)
 	return false
 }
 
@@ -158,13 +158,13 @@ func (r *repair) copyCleanedSegments(source *copySource, facts integrity.Replica
 		if s.Active || !facts.CopiesWithHoles(s.Base, s.Next, cleanedEnd) {
 			continue
 		}
-		answers := source.answers
+		reasons := source.reasons
 		failed := r.log.Refill(s.Base, source)
-		nobodyHasIt := errors.Is(failed, errNoCopy) && !source.answers.Has(integrity.Unreached)
+		nobodyHasIt := errors.Is(failed, errNoCopy) && !source.reasons.Has(integrity.Unreached)
 		if failed != nil && !nobodyHasIt {
 			return failed
 		}
-		source.answers = answers // they say nothing about the holes
+		source.reasons = reasons // they say nothing about the holes
 	}
 	return err
 }
@@ -174,8 +174,8 @@ func (r *repair) segmentCopied() {
 	r.p.tierChanged()
 }
 
-func (r *repair) holeRemains(err error, answers integrity.Answers) {
-	failure := integrity.Failure{Cause: causeOf(err), Answers: answers, Replicas: r.replicas}
+func (r *repair) holeRemains(err error, reasons integrity.NoCopyReasons) {
+	failure := integrity.Failure{Cause: causeOf(err), Reasons: reasons, Replicas: r.replicas}
 	var effects integrity.Effects
 	r.apply(func(s integrity.State, facts integrity.Replica) integrity.State {
 		s, effects = s.HoleRemains(facts, failure)
@@ -279,10 +279,10 @@ func (r *repair) replaceBatch(base ids.Offset) error {
 			zap.Stringer("partition", r.p.TP()), zap.Int64("offset", int64(base)), zap.Int32("broker", int32(source.asked)))
 		return nil
 	}
-	if !slices.Contains(r.log.DamagedBatches(), base) || r.replaceSegment(source.answers) {
+	if !slices.Contains(r.log.DamagedBatches(), base) || r.replaceSegment(source.reasons) {
 		return nil
 	}
-	if r.ctx.Err() != nil || !r.facts().GivesUpBatch(base, source.answers) {
+	if r.ctx.Err() != nil || !r.facts().GivesUpBatch(base, source.reasons) {
 		return err
 	}
 	r.log.GiveUpRepair(base)
@@ -308,10 +308,10 @@ func (r *repair) noteBatch(base ids.Offset, err error) {
 	}
 }
 
-// replaceSegment copies the first damaged segment as a whole, if the answers for a batch call for it. It reports whether it did.
-func (r *repair) replaceSegment(answers integrity.Answers) bool {
+// replaceSegment copies the first damaged segment as a whole, if the copy of one batch did not fit. It reports whether it did.
+func (r *repair) replaceSegment(reasons integrity.NoCopyReasons) bool {
 	base, next := r.log.FirstDamagedSegment()
-	if base == next || !r.facts().CopiesDamagedSegment(next, answers) {
+	if base == next || !r.facts().CopiesDamagedSegment(next, reasons) {
 		return false
 	}
 	source := r.source(integrity.DamagedSegment)

@@ -72,12 +72,12 @@ func (n Need) Diverged(c Copy) bool {
 	return dropped || tooNew
 }
 
-// Answers is the set of reasons for which other replicas have supplied no copy. It is empty after a success.
-type Answers uint8
+// NoCopyReasons is the set of reasons for which other replicas have supplied no copy. It is empty after a success.
+type NoCopyReasons uint8
 
 const (
 	// Unreached: a replica is down or fenced, or cannot answer yet; or its copy cannot be used yet.
-	Unreached Answers = 1 << iota
+	Unreached NoCopyReasons = 1 << iota
 	// Lacks: a replica has answered without the records.
 	Lacks
 	// Damaged: its copy is damaged too, or it has given up the search for these records.
@@ -90,5 +90,5 @@ const (
 	LeaderUnreached
 )
 
-// Has reports whether the set has one of the given answers.
-func (a Answers) Has(some Answers) bool { return a&some != 0 }
+// Has reports whether the set has one of the given reasons.
+func (r NoCopyReasons) Has(some NoCopyReasons) bool { return r&some != 0 }

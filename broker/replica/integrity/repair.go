@@ -32,7 +32,7 @@ type Cause uint8
 const (
 	// NotCommitted: see Replica.MayCopy.
 	NotCommitted Cause = iota
-	// NoCopy: no replica has returned the records. The Answers say why.
+	// NoCopy: no replica has returned the records. The Reasons say why.
 	NoCopy
 	// Diverged: see Need.Diverged.
 	Diverged
@@ -45,7 +45,7 @@ const (
 // Failure is the result of an attempt to fill the holes. Another attempt always follows.
 type Failure struct {
 	Cause    Cause // of the first hole that remains
-	Answers  Answers
+	Reasons  NoCopyReasons
 	Replicas Replicas
 }
 
@@ -63,13 +63,13 @@ func (s State) HoleRemains(r Replica, f Failure) (State, Effects) {
 	}
 	was := s
 	// The leader is asked first, so a diverged copy is its own, or shows that it has none.
-	leaderHasNoFit := f.Cause == Diverged && !f.Answers.Has(LeaderUnreached)
-	if f.Answers.Has(LeaderLacks) || leaderHasNoFit {
+	leaderHasNoFit := f.Cause == Diverged && !f.Reasons.Has(LeaderUnreached)
+	if f.Reasons.Has(LeaderLacks) || leaderHasNoFit {
 		s.leaderLacks = true
 	}
 	awaitsTruncation := f.Cause == Diverged && f.Replicas.Leader != f.Replicas.Self
 	awaitsFollowers := f.Cause == NoCopy && !r.Tiered && r.Defects.FirstStored(r.LogStart) > r.LogStart // see LostStart
-	if !f.Answers.Has(Unreached) && !awaitsTruncation && !awaitsFollowers {
+	if !f.Reasons.Has(Unreached) && !awaitsTruncation && !awaitsFollowers {
 		s.noCopy = true
 	}
 	return s, Effects{RestartFetcher: s.leaderLacks != was.leaderLacks, ReportNoCopy: s.noCopy != was.noCopy}
@@ -108,14 +108,14 @@ func (s State) AcceptLostEnd(r Replica) (_ State, lost defects.Defect, later boo
 
 // CopiesDamagedSegment reports whether a sealed segment that ends at an offset is copied as a whole, after no copy of its
 // damaged batch was written. A compacted log never is, for the reason in CopiesWithHoles.
-func (r Replica) CopiesDamagedSegment(end ids.Offset, answers Answers) bool {
-	return answers.Has(Unfit) && !r.Compacted && r.MayCopy(end)
+func (r Replica) CopiesDamagedSegment(end ids.Offset, reasons NoCopyReasons) bool {
+	return reasons.Has(Unfit) && !r.Compacted && r.MayCopy(end)
 }
 
 // GivesUpBatch reports whether producers no longer wait for the repair of the batch at an offset: each replica has a
 // damaged copy or one that does not fit, or the batch is deleted.
-func (r Replica) GivesUpBatch(base ids.Offset, answers Answers) bool {
-	return !answers.Has(Unreached|Lacks) || base < r.LocalStart
+func (r Replica) GivesUpBatch(base ids.Offset, reasons NoCopyReasons) bool {
+	return !reasons.Has(Unreached|Lacks) || base < r.LocalStart
 }
 
 // replacement describes how often in a row the batch at one offset was replaced.

@@ -22,7 +22,7 @@ func TestWhoWaitsAfterAHoleRemains(t *testing.T) {
 		hole        ids.Offset
 		leader      ids.NodeID
 		cause       Cause
-		answers     Answers
+		reasons     NoCopyReasons
 		joins, ends bool // the follower may join the ISR; the wait of clients ends
 	}{
 		"not committed":                 {10, other, NotCommitted, 0, false, false},
@@ -38,7 +38,7 @@ func TestWhoWaitsAfterAHoleRemains(t *testing.T) {
 		"the disk is full":              {10, other, Failed, 0, false, true},
 	} {
 		s, r := withHole(c.hole)
-		failure := Failure{c.cause, c.answers, Replicas{Self: self, Leader: c.leader}}
+		failure := Failure{c.cause, c.reasons, Replicas{Self: self, Leader: c.leader}}
 		s, effects := s.HoleRemains(r, failure)
 		if s.MayFetch(r) != c.joins || s.ExpectsCopy() == c.ends || effects != (Effects{c.joins, c.ends}) {
 			t.Errorf("%s: the state is %+v, with %+v", name, s, effects)
