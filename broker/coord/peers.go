@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/chans"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -114,7 +115,7 @@ func (p *peers) acquire(ctx context.Context, node ids.NodeID, partitions uint64)
 		go p.connect(node, l)
 	}
 	for waited := idleWait; ; waited += idleWait {
-		if !isClosed(l.dialed) {
+		if !chans.IsClosed(l.dialed) {
 			select {
 			case <-l.dialed:
 			case <-time.After(idleWait):
@@ -123,7 +124,7 @@ func (p *peers) acquire(ctx context.Context, node ids.NodeID, partitions uint64)
 				return nil, ctx.Err()
 			}
 		}
-		dialed := isClosed(l.dialed)
+		dialed := chans.IsClosed(l.dialed)
 		if dialed && l.err == nil {
 			return l, nil
 		}
@@ -134,15 +135,6 @@ func (p *peers) acquire(ctx context.Context, node ids.NodeID, partitions uint64)
 		if dialed {
 			return nil, l.err
 		}
-	}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
 	}
 }
 
@@ -205,7 +197,7 @@ func (p *peers) leave(l *link) {
 	l.requests--
 }
 
-func (l *link) hasEnded() bool { return l.err != nil || l.peer != nil && isClosed(l.peer.Done()) }
+func (l *link) hasEnded() bool { return l.err != nil || l.peer != nil && chans.IsClosed(l.peer.Done()) }
 
 func (l *link) isOpen() bool { return l.peer != nil && !l.failed && !l.hasEnded() }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/internal/chans"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -105,15 +106,6 @@ func registered(m *Manager) {
 	}
 }
 
-func isClosed(ch <-chan struct{}) bool {
-	select {
-	case <-ch:
-		return true
-	default:
-		return false
-	}
-}
-
 func TestBrokerIsUnfencedWithoutTimers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &controller{}
@@ -123,7 +115,7 @@ func TestBrokerIsUnfencedWithoutTimers(t *testing.T) {
 		registered(m)
 		publish(t, m, 6, false, false)
 		synctest.Wait()
-		if isClosed(m.CaughtUp()) || len(c.beats) > 0 {
+		if chans.IsClosed(m.CaughtUp()) || len(c.beats) > 0 {
 			t.Fatal("acted before the image had the registration")
 		}
 		publish(t, m, 7, true, true)
@@ -133,7 +125,7 @@ func TestBrokerIsUnfencedWithoutTimers(t *testing.T) {
 			t.Errorf("first heartbeat: %+v", beat)
 		}
 		synctest.Wait()
-		if isClosed(m.Unfenced()) || m.State() != Recovery {
+		if chans.IsClosed(m.Unfenced()) || m.State() != Recovery {
 			t.Errorf("unfenced by the answer, not by the image; state %v", m.State())
 		}
 		publish(t, m, 8, true, false)

@@ -47,7 +47,7 @@ func connectRepeatedly(ctx context.Context, connect ConnectFunc, address string)
 			go func() {
 				once, cancel := context.WithTimeout(attempts, laterAttemptTimeout)
 				defer cancel()
-				if nc, err := connect(once, address); err == nil || !isTimeout(err) && once.Err() == nil {
+				if nc, err := connect(once, address); err == nil || !IsTimeout(err) && once.Err() == nil {
 					deliver(nc, err)
 				}
 			}()
@@ -55,7 +55,8 @@ func connectRepeatedly(ctx context.Context, connect ConnectFunc, address string)
 	}
 }
 
-func isTimeout(err error) bool {
+// IsTimeout reports whether err is or wraps the timeout of a network operation.
+func IsTimeout(err error) bool {
 	slow, ok := errors.AsType[net.Error](err)
 	return ok && slow.Timeout()
 }

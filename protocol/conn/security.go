@@ -109,7 +109,7 @@ func (e *SecurityError) Unwrap() error { return e.err }
 // refusalOf returns err as a SecurityError. If the connection was only closed or too slow, it returns
 // err unchanged.
 func refusalOf(err error) error {
-	if isDisconnect(err) || errors.Is(err, context.Canceled) || isTimeout(err) {
+	if isDisconnect(err) || errors.Is(err, context.Canceled) || IsTimeout(err) {
 		return err
 	}
 	return &SecurityError{err}

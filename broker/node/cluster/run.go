@@ -17,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/faultnet"
 	"github.com/gregorbroker/gregor/broker/node/format"
 	"github.com/gregorbroker/gregor/broker/node/inprocess"
+	"github.com/gregorbroker/gregor/internal/chans"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 )
@@ -147,23 +148,14 @@ func (r *run) unlessAsked(err error) error {
 func (r *run) isEnding() bool { return ending(r.ending.Load()) != notAsked }
 
 // hasEnded is also true for a nil run.
-func (r *run) hasEnded() bool { return r == nil || isClosed(r.done) }
+func (r *run) hasEnded() bool { return r == nil || chans.IsClosed(r.done) }
 
 // serving returns the node if it has started and is not ending, and otherwise nil.
 func (r *run) serving() node.Running {
-	if r.hasEnded() || r.isEnding() || !isClosed(r.ready) || isClosed(r.node.Failed()) {
+	if r.hasEnded() || r.isEnding() || !chans.IsClosed(r.ready) || chans.IsClosed(r.node.Failed()) {
 		return nil
 	}
 	return r.node
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 // runs returns the runs that have not ended.
@@ -194,7 +186,7 @@ func (c *Cluster) crash(runs []*run) {
 		r.cancel()
 	}
 	for _, r := range runs {
-		if isClosed(r.ready) {
+		if chans.IsClosed(r.ready) {
 			r.node.Kill() // it may be in a clean stop, which would wait for the frozen network
 		}
 		<-r.done
@@ -204,7 +196,7 @@ func (c *Cluster) crash(runs []*run) {
 // stop ends the runs cleanly. It crashes those that take too long, and those that are still starting: they have nothing to
 // hand over, and may wait for a disk.
 func (c *Cluster) stop(runs []*run, how ending) error {
-	c.crash(slices.DeleteFunc(slices.Clone(runs), func(r *run) bool { return isClosed(r.ready) }))
+	c.crash(slices.DeleteFunc(slices.Clone(runs), func(r *run) bool { return chans.IsClosed(r.ready) }))
 	for _, r := range runs {
 		r.ending.CompareAndSwap(int32(notAsked), int32(how))
 		r.cancel()
@@ -240,7 +232,7 @@ func awaitReady(ctx context.Context, runs []*run) error {
 			case <-ctx.Done():
 			}
 			switch {
-			case isClosed(r.ready):
+			case chans.IsClosed(r.ready):
 				return nil
 			case r.hasEnded():
 				return r.err

@@ -2,7 +2,6 @@ package dial
 
 import (
 	"context"
-	"errors"
 	"net"
 	"strconv"
 	"time"
@@ -84,8 +83,7 @@ func askBroker(ctx context.Context, d *conn.Dialer, address string) brokerResult
 // the command then finds and explains them itself.
 func reachesController(ctx context.Context, x *conn.Exchange) bool {
 	err := askController(ctx, x)
-	var slow net.Error
-	return err == nil || ctx.Err() == nil && !(errors.As(err, &slow) && slow.Timeout())
+	return err == nil || (ctx.Err() == nil && !conn.IsTimeout(err))
 }
 
 // askController sends a request that a broker forwards to the active controller, and holds while there is none. The
