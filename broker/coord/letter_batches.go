@@ -60,7 +60,8 @@ func (b *letterBatches) sendAll(rest []window.DeadLetter) (unread error) {
 			}
 		}
 		err := b.sendSome(list)
-		if release(); err != nil {
+		release()
+		if err != nil {
 			return err
 		}
 	}

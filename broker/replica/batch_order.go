@@ -132,6 +132,7 @@ func (t *refusedBatches) admitFirst(tp ids.TopicPartition, topic ids.TopicID, s 
 		r, ok := t.getLocked(byID)
 		retried := ok && r.oldest == s.first
 		if emptyLog && !retried || ok && r.blocks(s.first, now) {
+			// RecordRefusal follows only after the partition is unlocked, when a later batch may have been checked already.
 			t.addLocked(byID, Refusal{Sequences: s}, now)
 			return false
 		}

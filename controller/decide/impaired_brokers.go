@@ -83,17 +83,18 @@ func (l *Sessions) Observe(img *image.Image, id ids.NodeID, epoch int64, report 
 	if s == nil || b == nil || s.epoch != epoch {
 		return false
 	}
-	late := s.report.IntervalMs > 0 && l.overdue(b, now)
+	reportsHealth := s.report.IntervalMs > 0
+	late := reportsHealth && l.overdue(b, now)
 	if late {
 		copy(s.late[:], s.late[1:])
 		s.late[2].from, s.late[2].to = s.beatAt, now
 	}
-	if late || b.Fenced && s.report.IntervalMs > 0 {
+	if late || (b.Fenced && reportsHealth) {
 		s.absentAt = now
 	}
 	oftenLate := late && (s.mostlyLate(now) || s.flaps(l.timeout(b), now))
 	stallsAgain := late && s.stalls
-	if stallsAgain || oftenLate && l.stallsAlone(img, s, now) {
+	if stallsAgain || (oftenLate && l.stallsAlone(img, s, now)) {
 		s.stalls = true
 		s.impair(now)
 	}
@@ -106,7 +107,7 @@ func (l *Sessions) Observe(img *image.Image, id ids.NodeID, epoch int64, report 
 		unreachable := slices.ContainsFunc(links, func(k link) bool { return k.to == id && l.rank(k.from) < 0 })
 		available := s.reached && !unreachable && !l.overdue(img.Cluster.Broker(id), now)
 		s.passedOver = !available || s.onProbation(now) || l.rank(id) >= 0
-		recovered = recovered || was && !s.passedOver
+		recovered = recovered || (was && !s.passedOver)
 	}
 	return recovered
 }

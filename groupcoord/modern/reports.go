@@ -60,9 +60,12 @@ func (r *Reports) Delays(n int, now int64, rebalanceTimeout int32) (waits, begin
 // connection: the network may have delayed the heartbeat. A member that has really returned to this connection
 // repeats it, and is admitted.
 func (r *Reports) Admit(connection uint32, acknowledges bool) *Refusal {
-	if older := int32(connection-r.connection) < 0; older && !acknowledges {
+	older := int32(connection-r.connection) < 0
+	if older && !acknowledges {
 		return nil
-	} else if r.connection = connection; older {
+	}
+	r.connection = connection
+	if older {
 		return &Refusal{Error: kerr.CoordinatorLoadInProgress}
 	}
 	return nil
