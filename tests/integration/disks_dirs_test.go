@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 )
 
 // TestDirectories compares the transcript of Directories with a recorded transcript of Apache Kafka.
@@ -19,7 +19,7 @@ func TestDirectories(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v\n%s\n%s", err, strings.Join(got, "\n"), srv.Output())
 		}
-		want, err := os.ReadFile("../process/clients/testdata/dirs.txt")
+		want, err := os.ReadFile("../rig/clients/testdata/dirs.txt")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,13 +4,13 @@ import (
 	"os"
 	"testing"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 )
 
 // kafkaPipelined holds the responses of Apache Kafka 4.3.1, which processes the requests of a
 // connection one at a time. "make interop" checks that Apache Kafka still gives these responses.
-const kafkaPipelined = "../process/clients/testdata/pipelined-commits.txt"
+const kafkaPipelined = "../rig/clients/testdata/pipelined-commits.txt"
 
 // Pipelined commits get the same responses as commits that are sent one by one.
 func TestPipelinedCommits(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
@@ -37,7 +37,7 @@ func compareTranscripts(t *testing.T, run func(context.Context, *node.Server) ([
 	if err != nil {
 		t.Fatalf("%v\n%s", err, strings.Join(got, "\n"))
 	}
-	want, err := os.ReadFile(filepath.Join("../process/clients/testdata", recorded))
+	want, err := os.ReadFile(filepath.Join("../rig/clients/testdata", recorded))
 	if err != nil {
 		t.Fatal(err)
 	}

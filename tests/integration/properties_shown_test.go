@@ -64,7 +64,7 @@ func sameValue(d *configs.Def) []string {
 // Every configuration key that gregor implements is set in a test of a whole node.
 func TestEveryKeyIsShown(t *testing.T) {
 	t.Parallel()
-	shown := namesIn(t, ".", "../../cmd/gregor", "../../tools", "../../tests/process/clients", "../../tests/process/commands", "../../tests/twin", "../../tests/process/crash", "../../tests/faults/processes", "../../tests/interop", "../../tests/rig")
+	shown := namesIn(t, ".", "../../cmd/gregor", "../../tools", "../../tests/process/system", "../../tests/rig/clients", "../../tests/process/commands", "../../tests/twin", "../../tests/process/crash", "../../tests/faults/processes", "../../tests/interop", "../../tests/rig")
 	for _, kind := range []configs.Kind{configs.Broker, configs.Topic, configs.Group} {
 		for _, d := range configs.All(kind) {
 			isShown := slices.ContainsFunc(sameValue(d), func(name string) bool { return shown[name] })

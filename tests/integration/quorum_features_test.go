@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 )
 
 // TestFeaturesGoUpAndDown compares the transcript that the function Features returns with a recorded
@@ -30,7 +30,7 @@ func TestFeaturesGoUpAndDown(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v\n%s", err, strings.Join(got, "\n"))
 		}
-		want, err := os.ReadFile("../process/clients/testdata/features.txt")
+		want, err := os.ReadFile("../rig/clients/testdata/features.txt")
 		if err != nil {
 			t.Fatal(err)
 		}

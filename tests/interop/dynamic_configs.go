@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
@@ -39,15 +39,15 @@ func (t *c) compareStories(recorded string, story func(context.Context, *node.Se
 }
 
 // compareTranscripts runs a test with Apache Kafka and with the software under test. Both transcripts
-// must be the same as the recorded one, which is a file in tests/process/clients/testdata.
+// must be the same as the recorded one, which is a file in tests/rig/clients/testdata.
 func (t *c) compareTranscripts(recorded string, run func(node.Software) string) {
 	theirs, ours := run(t.home.Light()), run(t.ours)
 	if theirs != ours {
 		t.fatalf("Apache Kafka:\n%s\nours:\n%s", theirs, ours)
 	}
-	golden, err := os.ReadFile(filepath.Join(t.root, "tests", "process", "clients", "testdata", recorded))
+	golden, err := os.ReadFile(filepath.Join(t.root, "tests", "rig", "clients", "testdata", recorded))
 	t.check(err)
 	if theirs != string(golden) {
-		t.fatalf("tests/process/clients/testdata/%s is not what Apache Kafka answers:\n%s", recorded, theirs)
+		t.fatalf("tests/rig/clients/testdata/%s is not what Apache Kafka answers:\n%s", recorded, theirs)
 	}
 }

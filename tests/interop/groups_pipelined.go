@@ -4,13 +4,13 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // pipelined sends several commits on one connection without waiting for the answers. gregor processes
 // them in parallel, Apache Kafka one after another. Both must give the answers that are in the test
-// data of tests/process/clients.
+// data of tests/rig/clients.
 func (s *suite) pipelined() {
 	if s.home == "" {
 		s.skip("groups/commits-in-a-row", "no Apache Kafka", 1)
@@ -24,7 +24,7 @@ func (s *suite) pipelined() {
 		t.check(err)
 		ours, err := clients.PipelinedCommits(s.srv.Addr(), "pipelined")
 		t.check(err)
-		recorded, err := os.ReadFile(filepath.Join(s.root, "tests", "process", "clients", "testdata", "pipelined-commits.txt"))
+		recorded, err := os.ReadFile(filepath.Join(s.root, "tests", "rig", "clients", "testdata", "pipelined-commits.txt"))
 		t.check(err)
 		if ours != theirs || theirs != string(recorded) {
 			t.fatalf("ours:\n%s\nKafka's:\n%s\nrecorded:\n%s", ours, theirs, recorded)

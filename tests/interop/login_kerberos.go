@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 

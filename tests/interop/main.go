@@ -7,7 +7,7 @@
 //	go run ./tests/interop -run 'configs'   the cases whose name matches
 //	go run ./tests/interop -skip '^roll/'   all but the cases whose name matches
 //
-// The command installs the tools that it needs below .cache (see tests/rig/apache, tests/process/clients). If a
+// The command installs the tools that it needs below .cache (see tests/rig/apache, tests/rig/clients). If a
 // tool is missing, the command prints the tool's name and skips the cases that need the tool. The last
 // line of the output is "N passed, N failed, N skipped"; the exit code is 1 if a case failed or no case
 // ran. If the variable CI is set, a missing tool or a skipped case is a failure too.
@@ -33,8 +33,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
 	"github.com/gregorbroker/gregor/tests/rig/apache"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/gregorbroker/gregor/tests/twin"
 )

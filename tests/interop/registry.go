@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protodesc"
 
 	"github.com/gregorbroker/gregor/protocol/serde"
-	"github.com/gregorbroker/gregor/tests/process/clients"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 )
 
 // roundTrips produces, consumes, commits and resumes with every client and codec.

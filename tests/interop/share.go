@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 )
 
 // shareGroups runs Kafka's tools for share groups and Kafka's share consumers. Some consumers are

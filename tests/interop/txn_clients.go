@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 )
 
 // clientTransactions is the number of transactions of each client. Every third one is aborted.
@@ -50,7 +50,7 @@ func (s *suite) python(flavour, topic string) (*exec.Cmd, error) {
 	return s.pythonProgram("transactions.py", flavour, s.srv.Addr(), topic, fmt.Sprint(clientTransactions))
 }
 
-// pythonProgram returns a command that runs a program of tests/process/clients/python.
+// pythonProgram returns a command that runs a program of tests/rig/clients/python.
 func (s *suite) pythonProgram(file string, args ...string) (*exec.Cmd, error) {
 	py, err := clients.PythonInterpreter(s.cache)
 	return exec.Command(py, append([]string{filepath.Join(s.cache, "clients", "python", file)}, args...)...), err

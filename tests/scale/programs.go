@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
 	"github.com/gregorbroker/gregor/tests/rig/apache"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 )
 
 //go:embed java python

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 )
 
 // membersPerGroup is the size of each consumer group of the mode batches.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/tests/history"
-	"github.com/gregorbroker/gregor/tests/process/clients"
 	"github.com/gregorbroker/gregor/tests/rig/apache"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 )
 
 //go:embed java python

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/gregorbroker/gregor/tests/rig/testseed"
 	"github.com/twmb/franz-go/pkg/kadm"

@@ -46,8 +46,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregorbroker/gregor/tests/process/clients"
 	"github.com/gregorbroker/gregor/tests/rig/apache"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
 )
 
 //go:embed Instances.java

@@ -1,0 +1,72 @@
+package system
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/node"
+)
+
+// The letters of many partitions wait for their topic. Together they are larger than the node's memory.
+func TestWaitingLettersFitIntoLittleMemory(t *testing.T) {
+	const partitions, size = 300, 500_000
+	t.Parallel()
+	ctx := rig.Context(t)
+	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 128<<20), map[string]string{"share.coordinator.state.topic.replication.factor": "1",
+		"share.coordinator.state.topic.min.isr": "1", "share.coordinator.state.topic.num.partitions": "1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { rig.End(t, srv) })
+	cl := rig.Client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.BrokerMaxWriteBytes(4<<20))
+	adm := kadm.NewClient(cl)
+	if err := rig.TopicCreated(adm.CreateTopic(ctx, partitions, 1, nil, "jobs")); err != nil {
+		t.Fatal(err)
+	}
+	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers"}
+	for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.jobs",
+		"errors.deadletterqueue.copy.record.enable": "true"} {
+		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
+	}
+	set := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	set.Resources = append(set.Resources, group)
+	if resp, err := set.RequestWith(ctx, cl); err != nil || resp.Resources[0].ErrorCode != 0 {
+		t.Fatal(err, resp)
+	}
+	value := make([]byte, size)
+	rand.NewChaCha8([32]byte{}).Read(value[:100])
+	var records []*kgo.Record
+	for p := range int32(partitions) {
+		records = append(records, &kgo.Record{Topic: "jobs", Partition: p, Value: value})
+	}
+	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	worker := rig.Client(t, srv, kgo.ConsumeTopics("jobs"), kgo.ShareGroup("workers"))
+	for rejected := map[int32]bool{}; len(rejected) < partitions; {
+		for _, r := range worker.PollFetches(ctx).Records() {
+			r.Ack(kgo.AckReject)
+			rejected[r.Partition] = true
+		}
+		if err := worker.FlushAcks(ctx); err != nil || ctx.Err() != nil {
+			t.Fatal(err, ctx.Err())
+		}
+	}
+	if err := rig.TopicCreated(adm.CreateTopic(ctx, 20, 1, map[string]*string{"errors.deadletterqueue.group.enable": kadm.StringPtr("true")}, "dlq.jobs")); err != nil {
+		t.Fatal(err)
+	}
+	rig.Until(t, "the letters are stored", func() bool {
+		if !srv.Alive() {
+			t.Fatal("the node was killed")
+		}
+		ends, _ := adm.ListEndOffsets(ctx, "dlq.jobs")
+		stored := int64(0)
+		ends.Each(func(o kadm.ListedOffset) { stored += o.Offset })
+		return stored >= partitions
+	})
+}

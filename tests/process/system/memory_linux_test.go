@@ -1,0 +1,152 @@
+package system
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/node"
+)
+
+// inCgroup returns software whose server runs in a new cgroup with a memory limit, below the cgroup of the test.
+// It skips the test if it cannot create one.
+func inCgroup(t *testing.T, sw node.Software, limit int) node.Software {
+	t.Helper()
+	own, _ := os.ReadFile("/proc/self/cgroup")
+	root, file := "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
+	m := regexp.MustCompile(`(?m)^\d+:memory:(.*)$`).FindSubmatch(own)
+	if m == nil {
+		root, file = "/sys/fs/cgroup", "memory.max"
+		m = regexp.MustCompile(`(?m)^0::(.*)$`).FindSubmatch(own)
+	}
+	if m == nil {
+		t.Skip("no cgroups")
+	}
+	dir, err := os.MkdirTemp(filepath.Join(root, string(m[1])), "gregor-test-")
+	if err != nil {
+		t.Skip(err)
+	}
+	t.Cleanup(func() { os.Remove(dir) })
+	if _, err := os.Stat(filepath.Join(dir, file)); err != nil {
+		t.Skip(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(limit)), 0); err != nil {
+		t.Skip(err)
+	}
+	server := sw.Server
+	sw.Server = func(config string, overrides ...string) *exec.Cmd {
+		return exec.Command("sh", append([]string{"-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, dir}, server(config, overrides...).Args...)...)
+	}
+	return sw
+}
+
+// The producers have more bytes in flight than the node has memory.
+func TestNodeWithLittleMemorySlowsProducersDown(t *testing.T) {
+	const producers, records, size = 20, 48, 250_000
+	t.Parallel()
+	ctx, cancel := context.WithCancel(rig.Context(t))
+	defer cancel()
+	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 128<<20), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { rig.End(t, srv) })
+	adm := kadm.NewClient(rig.Client(t, srv))
+	if err := rig.TopicCreated(adm.CreateTopic(ctx, 12, 1, nil, "t")); err != nil {
+		t.Fatal(err)
+	}
+	value := make([]byte, size)
+	rand.NewChaCha8([32]byte{}).Read(value)
+	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.ZstdCompression(), kgo.Lz4Compression(), kgo.SnappyCompression()}
+	var all sync.WaitGroup
+	for i := range producers {
+		cl := rig.Client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codecs[i%len(codecs)]), kgo.ManualFlushing())
+		all.Go(func() {
+			for n := range int32(records) {
+				cl.Produce(ctx, &kgo.Record{Topic: "t", Partition: n % 12, Value: value}, nil)
+			}
+			if err := cl.Flush(ctx); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	done := make(chan struct{})
+	go func() { all.Wait(); close(done) }()
+	rig.Until(t, "the producers end", func() bool {
+		select {
+		case <-done:
+			return true
+		default:
+			return !srv.Alive()
+		}
+	})
+	if !srv.Alive() {
+		t.Error("the node was killed")
+		cancel()
+		<-done
+		return
+	}
+	ends, err := adm.ListEndOffsets(ctx, "t")
+	stored := int64(0)
+	ends.Each(func(o kadm.ListedOffset) { stored += o.Offset })
+	if err != nil || stored != producers*records {
+		t.Errorf("%d of %d records are stored: %v", stored, producers*records, err)
+	}
+	rig.LoggedOnce(t, srv, fmt.Sprint("socket.request.max.bytes=", 32<<20))
+}
+
+// Each consumer opens a fetch session for all partitions, and reads only the first byte of its response.
+func TestNodeWithLittleMemoryServesManySlowConsumers(t *testing.T) {
+	const consumers, partitions, size = 300, 600, 9000
+	t.Parallel()
+	ctx := rig.Context(t)
+	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 128<<20), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { rig.End(t, srv) })
+	cl := rig.Client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err := rig.TopicCreated(kadm.NewClient(cl).CreateTopic(ctx, partitions, 1, nil, "t")); err != nil {
+		t.Fatal(err)
+	}
+	var records []*kgo.Record
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.Version, fetch.SessionEpoch, fetch.Topics = 11, 0, []kmsg.FetchRequestTopic{{Topic: "t"}}
+	for p := range int32(partitions) {
+		records = append(records, &kgo.Record{Topic: "t", Partition: p, Value: make([]byte, size)})
+		fetch.Topics[0].Partitions = append(fetch.Topics[0].Partitions, kmsg.FetchRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, PartitionMaxBytes: 1 << 20})
+	}
+	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	request := new(kmsg.RequestFormatter).AppendRequest(nil, fetch, 1)
+	for i := range consumers {
+		c, err := net.Dial("tcp", cl.OptValue(kgo.SeedBrokers).([]string)[0])
+		if err == nil {
+			defer c.Close()
+			_, err = c.Write(request)
+		}
+		if err == nil {
+			_, err = c.Read(make([]byte, 1))
+		}
+		if err != nil {
+			t.Fatalf("consumer %d: %v", i, err)
+		}
+	}
+	if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+		t.Error(err)
+	}
+}
