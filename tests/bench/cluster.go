@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
@@ -24,14 +24,14 @@ const clusterLimit = 3 * time.Minute
 // cluster is three nodes that are broker and controller in one.
 type cluster struct {
 	*bench
-	nodes    []*node.Server
+	nodes    node.Cluster
 	cl       *kgo.Client
 	settings map[string]string // additional properties of the nodes
 	filled   bool              // it has, or is getting, the topics of fill
 	written  time.Time         // when fill had written to them
 
 	links
-	proxies []net.Listener
+	proxies []*loopback.Relay
 	secured []string // the addresses for clients with TLS and SCRAM
 }
 
@@ -52,25 +52,20 @@ func (c *cluster) start(sw node.Software) (err error) {
 	settings := map[string]string{"default.replication.factor": "3", "min.insync.replicas": "2",
 		"transaction.state.log.replication.factor": "3", "transaction.state.log.min.isr": "2"}
 	maps.Copy(settings, c.settings)
-	if c.nodes, err = node.NewQuorumAt([]node.Place{{ID: 1}, {ID: 2}, {ID: 3}}, settings, sw, sw, sw); err != nil {
+	if _, err := c.nodes.Format(node.Combined(3), settings, sw); err != nil {
 		return err
 	}
-	started := make(chan error, len(c.nodes))
-	for _, s := range c.nodes { // no node is ready before a majority runs
+	for _, s := range c.nodes {
 		overrides, err := c.delayLinks(s)
 		if err != nil {
-			started <- err
-			continue
+			return err
 		}
-		go func() { started <- s.Start(overrides...) }()
+		s.Override(overrides...)
 	}
-	for range c.nodes {
-		err = errors.Join(err, <-started)
-	}
-	if err != nil {
+	if err := c.nodes.Start(); err != nil {
 		return err
 	}
-	c.cl, err = kgo.NewClient(kgo.SeedBrokers(strings.Split(c.addresses(), ",")...), kgo.MetadataMinAge(10*time.Millisecond))
+	c.cl, err = kgo.NewClient(kgo.SeedBrokers(c.nodes.Addrs()...), kgo.MetadataMinAge(10*time.Millisecond))
 	return err
 }
 
@@ -78,9 +73,7 @@ func (c *cluster) close() {
 	if c.cl != nil {
 		c.cl.Close()
 	}
-	for _, s := range c.nodes {
-		s.Close()
-	}
+	c.nodes.Close()
 	for _, p := range c.proxies {
 		p.Close()
 	}
@@ -88,13 +81,7 @@ func (c *cluster) close() {
 
 func (c *cluster) name() string { return c.nodes[0].Name() }
 
-func (c *cluster) addresses() string {
-	var list []string
-	for _, s := range c.nodes {
-		list = append(list, s.Addr())
-	}
-	return strings.Join(list, ",")
-}
+func (c *cluster) addresses() string { return strings.Join(c.nodes.Addrs(), ",") }
 
 // kb runs a mode of kbench with all nodes. kbench adds up the CPU time and the memory of the nodes.
 func (c *cluster) kb(mode string, args ...string) (figures, error) {

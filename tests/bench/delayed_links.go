@@ -1,12 +1,11 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"net"
-	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
@@ -63,9 +62,8 @@ func (c *cluster) delayLinks(s *node.Server) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.proxies = append(c.proxies, proxy)
 	behind := fmt.Sprint("127.0.0.1:", ports[0])
-	go serveDelayed(proxy, behind, c.roundTrip/2)
+	c.proxies = append(c.proxies, loopback.StartRelay(proxy, behind, c.roundTrip/2))
 	listeners := fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", s.Addr(), s.Controller())
 	overrides := []string{"inter.broker.listener.name=BROKERS"}
 	if c.certificates == "" {
@@ -76,52 +74,4 @@ func (c *cluster) delayLinks(s *node.Server) ([]string, error) {
 	}
 	listeners += ",BROKERS://"
 	return append(overrides, listeners+behind, "advertised."+listeners+proxy.Addr().String()), nil
-}
-
-func serveDelayed(proxy net.Listener, target string, delay time.Duration) {
-	for {
-		from, err := proxy.Accept()
-		if err != nil {
-			return
-		}
-		to, err := net.Dial("tcp", target)
-		if err != nil {
-			from.Close()
-			continue
-		}
-		go copyDelayed(to, from, delay)
-		go copyDelayed(from, to, delay)
-	}
-}
-
-// delayedChunk is the result of one read.
-type delayedChunk struct {
-	data [128 << 10]byte
-	n    int
-	err  error
-	due  time.Time
-}
-
-var delayedChunks = sync.Pool{New: func() any { return new(delayedChunk) }}
-
-// copyDelayed passes bytes on after the delay, and closes both connections when one fails.
-func copyDelayed(to, from net.Conn, delay time.Duration) {
-	chunks := make(chan *delayedChunk, 1024)
-	go func() {
-		defer close(chunks)
-		for err := error(nil); err == nil; {
-			c := delayedChunks.Get().(*delayedChunk)
-			c.n, err = from.Read(c.data[:])
-			c.err, c.due = err, time.Now().Add(delay)
-			chunks <- c
-		}
-	}()
-	for c := range chunks {
-		time.Sleep(time.Until(c.due))
-		if _, err := to.Write(c.data[:c.n]); errors.Join(err, c.err) != nil {
-			to.Close()
-			from.Close()
-		}
-		delayedChunks.Put(c)
-	}
 }

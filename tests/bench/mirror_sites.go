@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tests/rig/apache"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
@@ -85,7 +86,7 @@ func (s *sites) delaySource(roundTrip time.Duration) ([]string, error) {
 	}
 	s.remote = s.proxy.Addr().String()
 	behind := fmt.Sprint("127.0.0.1:", ports[0])
-	go serveDelayed(s.proxy, behind, roundTrip/2)
+	loopback.StartRelay(s.proxy, behind, roundTrip/2)
 	listeners := fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s,REMOTE://", s.source.Addr(), s.source.Controller())
 	return []string{listeners + behind, "advertised." + listeners + s.remote,
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,REMOTE:PLAINTEXT"}, nil

@@ -20,28 +20,16 @@ func failover(_ *bench, sw node.Software) (figures, error) {
 	if sw.Name == kafka {
 		kills = 5 // each takes several seconds
 	}
-	ctrls, err := node.NewQuorum(100, false, nil, sw, sw, sw)
-	defer func() {
-		for _, s := range ctrls {
-			s.Close()
-		}
-	}()
+	var nodes node.Cluster
+	_, err := nodes.Format(append(node.Controllers(3, false), node.Brokers(1)...), nil, sw)
+	defer nodes.Close()
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range ctrls {
-		if err := s.Start(); err != nil {
-			return nil, err
-		}
-	}
-	broker, err := node.NewAt(sw, node.Place{ID: 1, Roles: "broker", Controller: ctrls[0]}, nil)
-	if err != nil {
+	if err := nodes.StartInOrder(); err != nil {
 		return nil, err
 	}
-	defer broker.Close()
-	if err := broker.Start(); err != nil {
-		return nil, err
-	}
+	ctrls, broker := nodes[:3], nodes[3]
 	cl, err := kgo.NewClient(kgo.SeedBrokers(broker.Addr()))
 	if err != nil {
 		return nil, err
@@ -63,14 +51,14 @@ func failover(_ *bench, sw node.Software) (figures, error) {
 }
 
 // kill waits until all voters follow the leader. Then it kills the leader and starts it again.
-func kill(adm *kadm.Client, ctrls []*node.Server, topic string) (elected, created float64, err error) {
+func kill(adm *kadm.Client, ctrls node.Cluster, topic string) (elected, created float64, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	leads, err := settled(ctx, ctrls)
 	if err != nil {
 		return 0, 0, err
 	}
-	rest := slices.DeleteFunc(slices.Clone(ctrls), func(s *node.Server) bool { return s == leads })
+	rest := ctrls.Without(leads)
 	begin := time.Now()
 	if err := leads.Kill(); err != nil {
 		return 0, 0, err

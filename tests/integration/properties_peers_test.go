@@ -114,8 +114,8 @@ func (n *twoNodes) startSecond(properties ...string) {
 		n.t.Errorf("the node connects again after %v", pause)
 	}
 	address := rig.BoundControllers.FindStringSubmatch(n.first.Stdout.String())[1]
-	go n.controllers.forward(c, address)
-	n.controllers.forwardTo(address)
+	forwarding := n.controllers.forwardTo(address)
+	go forwarding.Serve(c)
 	n.second.AwaitOutput("Kafka Server started")
 	n.second.Address = rig.BoundClients.FindStringSubmatch(n.second.Stdout.String())[1]
 }

@@ -41,50 +41,42 @@ func newRelay(t *testing.T) *relay {
 }
 
 // forwardTo starts to accept connections, and forwards them to the address of the node.
-func (r *relay) forwardTo(address string) {
-	go func() {
-		for {
-			c, err := r.Accept()
-			if err != nil {
-				return // the test has ended
-			}
-			go r.forward(c, address)
-		}
-	}()
+func (r *relay) forwardTo(address string) *loopback.Relay { return loopback.StartRelay(r, address, 0) }
+
+// Accept returns a connection from which only the requests for the node can be read.
+func (r *relay) Accept() (net.Conn, error) {
+	c, err := r.Listener.Accept()
+	return &interceptedConn{Conn: c, relay: r}, err
 }
 
-// forward forwards one connection until either side closes it.
-func (r *relay) forward(c net.Conn, address string) {
-	defer c.Close()
-	node, err := loopback.Dial(address)
-	if err != nil {
-		return
-	}
-	defer node.Close()
-	go func() {
-		defer c.Close()
-		_, _ = io.Copy(c, node)
-	}()
-	for {
+type interceptedConn struct {
+	net.Conn
+	relay  *relay
+	unread []byte // the rest of a request for the node
+}
+
+func (c *interceptedConn) Read(p []byte) (int, error) {
+	for len(c.unread) == 0 {
 		raw := make([]byte, 4)
-		if _, err := io.ReadFull(c, raw); err != nil {
-			return
+		if _, err := io.ReadFull(c.Conn, raw); err != nil {
+			return 0, err
 		}
 		raw = append(raw, make([]byte, binary.BigEndian.Uint32(raw))...)
-		if _, err := io.ReadFull(c, raw[4:]); err != nil {
-			return
+		if _, err := io.ReadFull(c.Conn, raw[4:]); err != nil {
+			return 0, err
 		}
-		to, out := node, raw
-		if resp, taken := r.answer(raw[4:]); taken && resp == nil {
-			_, _ = io.Copy(io.Discard, c)
-			return
-		} else if taken {
-			to, out = c, resp
-		}
-		if _, err := to.Write(out); err != nil {
-			return
+		if resp, taken := c.relay.answer(raw[4:]); !taken {
+			c.unread = raw
+		} else if resp == nil {
+			_, _ = io.Copy(io.Discard, c.Conn)
+			return 0, io.EOF
+		} else if _, err := c.Write(resp); err != nil {
+			return 0, err
 		}
 	}
+	n := copy(p, c.unread)
+	c.unread = c.unread[n:]
+	return n, nil
 }
 
 // answer records a request, and returns the response of the interceptor.

@@ -138,7 +138,7 @@ func TestLaggingNodesBeginWithASnapshot(t *testing.T) {
 		for _, s := range q.Controllers { // each of them may lead later
 			rig.Until(t, fmt.Sprintf("a snapshot of %d", s.ID()), func() bool { return len(snapshotsOf(t, s)) > 0 })
 		}
-		for _, s := range []*node.Server{q.Others(leads)[0], q.Broker} {
+		for _, s := range []*node.Server{q.Controllers.Without(leads)[0], q.Broker} {
 			if code, err := s.Term(time.Minute); err != nil || code != 0 {
 				t.Fatalf("SIGTERM: code %d, %v", code, err)
 			}

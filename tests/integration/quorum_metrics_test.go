@@ -21,7 +21,7 @@ func TestMetricsOfAQuorum(t *testing.T) {
 		err := rig.Poll(rig.Context(t), "metrics of one epoch", func() (bool, error) {
 			leads, says := q.Leader(q.Controllers...)
 			lacks = ""
-			for _, s := range append(q.Others(leads), leads, q.Broker) {
+			for _, s := range append(q.Controllers.Without(leads), leads, q.Broker) {
 				state, active := "follower", 0
 				switch s {
 				case leads:

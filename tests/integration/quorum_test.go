@@ -21,7 +21,7 @@ func TestQuorumOutlivesItsLeaders(t *testing.T) {
 					if err := dead.Kill(); err != nil {
 						t.Fatal(err)
 					}
-					if _, now := q.Leader(q.Others(dead)...); now.Epoch <= before.Epoch {
+					if _, now := q.Leader(q.Controllers.Without(dead)...); now.Epoch <= before.Epoch {
 						t.Errorf("epoch %d after %d", now.Epoch, before.Epoch)
 					}
 					q.GoesOn()
@@ -42,7 +42,7 @@ func TestQuorumWithoutAMajority(t *testing.T) {
 		q := rig.NewQuorum(t, false)
 		q.GoesOn()
 		leads, _ := q.Leader(q.Controllers...)
-		for _, s := range q.Others(leads) {
+		for _, s := range q.Controllers.Without(leads) {
 			if err := s.Kill(); err != nil {
 				t.Fatal(err)
 			}
@@ -59,11 +59,11 @@ func TestQuorumWithoutAMajority(t *testing.T) {
 		if !leads.Alive() {
 			t.Fatalf("it has ended:\n%s", leads.Output())
 		}
-		if err := q.Others(leads)[0].Start(); err != nil {
+		if err := q.Controllers.Without(leads)[0].Start(); err != nil {
 			t.Fatal(err)
 		}
 		q.GoesOn()
-		if err := q.Others(leads)[1].Start(); err != nil {
+		if err := q.Controllers.Without(leads)[1].Start(); err != nil {
 			t.Fatal(err)
 		}
 		q.Judge()

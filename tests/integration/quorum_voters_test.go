@@ -152,7 +152,7 @@ func TestStaticVotersBecomeVotersOfTheLog(t *testing.T) {
 		expectUpgrade(q, false) // a second time
 
 		leads, _ := q.Leader(q.Controllers...)
-		rest := q.Others(leads)
+		rest := q.Controllers.Without(leads)
 		removeVoter(q, rest[0], says.Directories[rest[0].ID()])
 		removeVoter(q, rest[1], says.Directories[rest[1].ID()])
 		awaitVoters(q, leads)
@@ -198,7 +198,7 @@ func TestDescribeQuorumIsForwardedToTheLeader(t *testing.T) {
 			var wrong error
 			err := rig.Poll(rig.Context(t), "answers of one epoch", func() (bool, error) { // ask again if the leader changes meanwhile, as it may on a slow machine
 				leads, says = q.Leader(q.Controllers...)
-				for _, s := range q.Others(leads) {
+				for _, s := range q.Controllers.Without(leads) {
 					if _, err := s.DescribeQuorum(rig.Context(t)); !errors.Is(err, kerr.NotLeaderForPartition) {
 						wrong = fmt.Errorf("%d does not lead and says %w", s.ID(), err)
 						return false, nil

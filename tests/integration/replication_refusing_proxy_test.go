@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
@@ -27,23 +28,23 @@ func TestRefusingProxyFencesNobody(t *testing.T) {
 		}
 		w := &rig.Ward{T: t, Brokers: map[int32]*node.Server{}}
 		w.Controller = rig.NewNode(t, node.Place{ID: 100, Roles: "controller"}, with("listeners", "CONTROLLER://"+address(0)))
-		proxies := []*rig.TCPProxy{rig.NewTCPProxy(t, w.Controller.Controller(), address(0))}
+		proxies := []*loopback.Relay{rig.StartRelay(t, w.Controller.Controller(), address(0))}
 		rig.Must(w.T, w.Controller.Start())
 		for id := 1; id <= 2; id++ {
 			b := rig.StartAt(t, node.Place{ID: id, Roles: "broker", Controller: w.Controller}, with("advertised.listeners", "PLAINTEXT://"+address(id)))
-			p := rig.NewTCPProxy(t, address(id), b.Addr())
+			p := rig.StartRelay(t, address(id), b.Addr())
 			rig.Until(t, "the probes of the controller and the other broker", func() bool { return p.Made() >= id })
 			w.Brokers[int32(id)], proxies = b, append(proxies, p)
 		}
 		for _, p := range proxies {
-			p.L.Close()
+			p.Listener.Close()
 		}
 		for _, p := range proxies {
 			p.Close()
 		}
 		time.Sleep(300 * time.Millisecond) // the length of the outage
 		for i, p := range proxies {
-			proxies[i] = rig.NewTCPProxy(t, p.L.Addr().String(), p.To)
+			proxies[i] = rig.StartRelay(t, p.Addr(), p.Target)
 		}
 		w.Create("t", 1, "1", 1, 2)
 		if lines := logged(w.Controller, "Fencing"); len(lines) > 0 {

@@ -48,9 +48,7 @@ func followedFolders(t *c) {
 	settings["metadata.log.max.record.bytes.between.snapshots"] = "1000" // the first turn writes only about 1600 bytes
 	programs := []node.Software{home.Light(), k.ours}
 	for i, formats := range programs {
-		s, err := node.NewAt(formats, node.Place{Format: []string{"--release-version", release}}, settings)
-		k.check(err)
-		k.servers = append(k.servers, s)
+		s := k.formatNode(formats, node.Place{Format: []string{"--release-version", release}}, settings)
 		k.srv = s
 		for turn, runs := range []node.Software{programs[1-i], formats, programs[1-i]} {
 			s.Become(runs)
@@ -71,9 +69,7 @@ func followedFolders(t *c) {
 // upgradeToFollowed raises the levels of a new gregor node with the script of the release that gregor
 // follows, as docs/guide/upgrade.md describes it.
 func (k *cluster) upgradeToFollowed(home apache.Home, release string) {
-	s, err := node.NewAt(k.ours, node.Place{}, session)
-	k.check(err)
-	k.servers = append(k.servers, s)
+	s := k.formatNode(k.ours, node.Place{}, session)
 	k.start(s)
 	features := func(args ...string) string {
 		out, err := k.exec(home.Tool("kafka-features.sh", append([]string{"--bootstrap-server", s.Addr()}, args...)...), "")

@@ -43,9 +43,7 @@ func compaction(t *c) {
 	m.fillCleaned(theirs)
 	m.stop(theirs)
 
-	ours, err := node.New(m.ours, settings)
-	m.check(err)
-	m.servers = append(m.servers, ours)
+	ours := m.formatNode(m.ours, node.Place{}, settings)
 	m.check(os.RemoveAll(ours.LogDir()))
 	m.check(os.CopyFS(ours.LogDir(), os.DirFS(theirs.LogDir())))
 	began := time.Now().UnixMilli()

@@ -292,9 +292,7 @@ func (m *mix) settle(s *node.Server) {
 
 // single starts the only node of a case.
 func (k *cluster) single(sw node.Software) *node.Server {
-	s, err := node.New(sw, settings)
-	k.check(err)
-	k.servers = append(k.servers, s)
+	s := k.formatNode(sw, node.Place{}, settings)
 	k.check(s.Start())
 	k.srv = s
 	return s

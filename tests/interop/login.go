@@ -56,9 +56,7 @@ func (k *secured) addLogin(sw node.Software, place node.Place, security string) 
 		place.TLS = k.ca.Client()
 	}
 	place.Format = firstUsers
-	s, err := node.NewAt(sw, place, props)
-	k.check(err)
-	k.servers = append(k.servers, s)
+	s := k.formatNode(sw, place, props)
 	k.check(s.Start())
 	return s
 }

@@ -69,9 +69,7 @@ func (m *move) addDestination() {
 func (m *move) addOldKafka(release string, settings map[string]string) *node.Server {
 	sw, err := apache.FetchWithZooKeeper(m.cache, release)
 	m.check(err)
-	s, err := node.New(sw, settings)
-	m.check(err)
-	m.servers = append(m.servers, s)
+	s := m.formatNode(sw, node.Place{}, settings)
 	m.check(s.Start())
 	return s
 }

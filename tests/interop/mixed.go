@@ -44,17 +44,22 @@ var session = map[string]string{
 // cluster is a test case that runs on its own servers.
 type cluster struct {
 	*c
-	servers []*node.Server
+	servers node.Cluster
 	more    map[string]string // additional properties of the nodes that `three` and `addLogin` start
 }
 
 func (t *c) cluster() *cluster { return &cluster{c: t} }
 
+// formatNode formats a node, which is closed at the end of the case.
+func (k *cluster) formatNode(sw node.Software, place node.Place, settings map[string]string) *node.Server {
+	s, err := k.servers.Add(sw, place, settings)
+	k.check(err)
+	return s
+}
+
 // add starts a node, which runs until the end of the case.
 func (k *cluster) add(sw node.Software, place node.Place) *node.Server {
-	s, err := node.NewAt(sw, place, session)
-	k.check(err)
-	k.servers = append(k.servers, s)
+	s := k.formatNode(sw, place, session)
 	k.check(s.Start())
 	return s
 }
@@ -65,13 +70,10 @@ func (k *cluster) end() {
 	if failed == nil {
 		failed = k.checkOutputs()
 	}
-	for _, s := range k.servers {
-		if failed != nil {
-			s.Keep()
-			k.log = append(k.log, "kept: "+s.Dir())
-		}
-		s.Close()
+	if failed != nil {
+		k.log = append(k.log, k.servers.Keep())
 	}
+	k.servers.Close()
 	if failed != nil {
 		panic(failed)
 	}

@@ -65,8 +65,7 @@ func (t *c) isolate(strike func(*isolated, *node.Server)) {
 		places = append(places, node.Place{ID: 100 + i, Roles: "controller", Host: network.Host(i)})
 		software = append(software, network.Inside(i, k.ours))
 	}
-	k.ctrls, err = node.NewQuorumAt(places, nil, software...)
-	k.servers = append(k.servers, k.ctrls...)
+	k.ctrls, err = k.servers.Format(places, nil, software...)
 	k.check(err)
 	for _, s := range k.ctrls {
 		k.check(s.OwnDisk(32))

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -43,25 +42,14 @@ func (s *suite) quorum() {
 
 // controllers starts the first voters of a cluster, with ids from 100 on.
 func (k *cluster) controllers(static bool, software ...node.Software) []*node.Server {
-	made, err := node.NewQuorum(100, static, session, software...)
-	k.servers = append(k.servers, made...)
+	made, err := k.servers.Format(node.Controllers(len(software), static), session, software...)
 	k.check(err)
 	k.start(made...)
 	return made
 }
 
 // start starts several nodes at once.
-func (k *cluster) start(servers ...*node.Server) {
-	errs := make([]error, len(servers))
-	var wg sync.WaitGroup
-	for i, s := range servers {
-		wg.Go(func() { errs[i] = s.Start() })
-	}
-	wg.Wait()
-	for _, err := range errs {
-		k.check(err)
-	}
-}
+func (k *cluster) start(servers ...*node.Server) { k.check(node.Cluster(servers).Start()) }
 
 // leader returns the controller that is the leader, and its DescribeQuorum response. If none of the
 // given controllers is the leader, the function waits for an election.
@@ -369,16 +357,14 @@ func replaceAll(t *c) {
 		known = append(known, s.Controller())
 	}
 	for i, sw := range []node.Software{k.ours, k.ours, k.ours, light, light, light} {
-		s, err := node.NewAt(sw, node.Place{ID: 200 + 100*(i/3) + i%3, Roles: "controller", Controller: first, Joins: true}, session)
-		k.check(err)
-		k.servers, come, known = append(k.servers, s), append(come, s), append(known, s.Controller())
+		s := k.formatNode(sw, node.Place{ID: 200 + 100*(i/3) + i%3, Roles: "controller", Controller: first, Joins: true}, session)
+		come, known = append(come, s), append(known, s.Controller())
 	}
 	bootstrap := "controller.quorum.bootstrap.servers=" + strings.Join(known, ",")
 	var brokers []*node.Server
 	for id, sw := range []node.Software{k.ours, light} {
-		b, err := node.NewAt(sw, node.Place{ID: 1 + id, Roles: "broker", Controller: first}, session)
-		k.check(err)
-		k.servers, brokers = append(k.servers, b), append(brokers, b)
+		b := k.formatNode(sw, node.Place{ID: 1 + id, Roles: "broker", Controller: first}, session)
+		brokers = append(brokers, b)
 		k.check(b.Start(bootstrap))
 	}
 	k.srv = brokers[0]

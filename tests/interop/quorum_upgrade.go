@@ -28,8 +28,7 @@ func (t *c) upgradeVoters(sw node.Software) string {
 	// timeout shortens this wait.
 	settings := maps.Clone(session)
 	settings["controller.quorum.fetch.timeout.ms"] = "1000"
-	ctrls, err := node.NewQuorum(100, true, settings, sw, sw, sw)
-	k.servers = append(k.servers, ctrls...)
+	ctrls, err := k.servers.Format(node.Controllers(3, true), settings, sw)
 	k.check(err)
 	k.start(ctrls...)
 	k.srv = k.add(sw, node.Place{ID: 1, Roles: "broker", Controller: ctrls[0], Static: true})

@@ -53,11 +53,10 @@ func (k *cluster) three(software ...node.Software) {
 	for i := range software {
 		software[i].Ready = 4 * time.Minute // a node is ready only when two of the three nodes run, and the second one may start slowly
 	}
-	var err error
-	k.servers, err = node.NewQuorumAt([]node.Place{{ID: 1}, {ID: 2}, {ID: 3}}, settings, software...)
+	nodes, err := k.servers.Format(node.Combined(3), settings, software...)
 	k.check(err)
-	k.start(k.servers...)
-	k.srv = k.servers[0]
+	k.start(nodes...)
+	k.srv = nodes[0]
 }
 
 // spread creates a topic of three partitions, each with a different preferred leader.

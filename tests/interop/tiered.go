@@ -59,9 +59,8 @@ func (t *c) tiers(settings map[string]string, bucket objects.Store) *tiers {
 }
 
 func (r *tiers) addNode(sw node.Software, place node.Place) *node.Server {
-	s, err := node.NewAt(sw, place, r.more)
-	r.check(err)
-	r.servers, r.srv = append(r.servers, s), s
+	s := r.formatNode(sw, place, r.more)
+	r.srv = s
 	r.start(s)
 	return s
 }

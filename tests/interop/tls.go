@@ -67,9 +67,7 @@ func (k *secured) add(sw node.Software, place node.Place) *node.Server {
 	maps.Copy(p, session)
 	p["listener.security.protocol.map"], p["ssl.client.auth"] = "PLAINTEXT:SSL,CONTROLLER:SSL", "required"
 	p["inter.broker.listener.name"] = "PLAINTEXT" // without this setting, Apache Kafka looks for a listener by security protocol, not by name
-	s, err := node.NewAt(sw, place, p)
-	k.check(err)
-	k.servers = append(k.servers, s)
+	s := k.formatNode(sw, place, p)
 	k.check(s.Start())
 	return s
 }

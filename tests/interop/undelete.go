@@ -54,9 +54,7 @@ func deletedTopicsInSnapshots(t *c, release string) {
 	t.check(err)
 	k := t.cluster()
 	defer k.end()
-	s, err := node.NewAt(home.Light(), node.Place{ID: 1, Static: true}, session) // with a metadata version of this release
-	t.check(err)
-	k.servers = append(k.servers, s)
+	s := k.formatNode(home.Light(), node.Place{ID: 1, Static: true}, session) // with a metadata version of this release
 	s.Become(t.ours)
 	const noSnapshots = "metadata.log.max.record.bytes.between.snapshots=100000000"
 	t.check(s.Start(noSnapshots))

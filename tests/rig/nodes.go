@@ -2,10 +2,7 @@ package rig
 
 import (
 	"context"
-	"errors"
-	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -14,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
@@ -46,23 +44,24 @@ func StartAt(t testing.TB, place node.Place, extra map[string]string) *node.Serv
 // StartThree starts the three voters of a cluster. The first has the given place, and the others have the next ids.
 func StartThree(t testing.TB, first node.Place, extra map[string]string) []*node.Server {
 	t.Helper()
-	sw, places := Gregor(t), slices.Repeat([]node.Place{first}, 3)
-	for i := range places {
-		places[i].ID = max(first.ID, 1) + i
-	}
-	nodes, err := node.NewQuorumAt(places, extra, sw, sw, sw)
+	var nodes node.Cluster
+	_, err := nodes.Format(node.Places(3, first), extra, Gregor(t))
 	for _, srv := range nodes {
 		t.Cleanup(func() { End(t, srv) })
 	}
 	Must(t, err)
-	var started sync.WaitGroup
-	errs := make([]error, len(nodes))
-	for i, srv := range nodes { // no broker is ready before a majority runs
-		started.Go(func() { errs[i] = srv.Start() })
-	}
-	started.Wait()
-	Must(t, errors.Join(errs...))
+	Must(t, nodes.Start())
 	return nodes
+}
+
+// StartRelay listens at one address and forwards to another, until the test ends.
+func StartRelay(t testing.TB, at, to string) *loopback.Relay {
+	t.Helper()
+	listener, err := loopback.Listen(t, at)
+	Must(t, err)
+	r := loopback.StartRelay(listener, to, 0)
+	t.Cleanup(r.Close)
+	return r
 }
 
 // Stop ends a node with SIGTERM, and expects a clean shutdown.

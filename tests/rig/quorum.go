@@ -12,7 +12,7 @@ import (
 // all the time.
 type Quorum struct {
 	T           *testing.T
-	Controllers []*node.Server
+	Controllers node.Cluster
 	Broker      *node.Server
 	topics      *node.Creations
 }
@@ -59,11 +59,6 @@ func ActiveController(t *testing.T, of ...*node.Server) (s *node.Server, says no
 func (q *Quorum) Leader(of ...*node.Server) (*node.Server, node.Quorum) {
 	q.T.Helper()
 	return ActiveController(q.T, of...)
-}
-
-// Others returns all controllers but one.
-func (q *Quorum) Others(but *node.Server) []*node.Server {
-	return slices.DeleteFunc(slices.Clone(q.Controllers), func(s *node.Server) bool { return s == but })
 }
 
 // Judge stops the creation of topics, waits until every voter has all committed records, and compares

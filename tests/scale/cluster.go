@@ -19,7 +19,7 @@ const nodes = 3
 const probeTopic = "probe"
 
 type cluster struct {
-	servers []*node.Server
+	servers node.Cluster
 	client  *kgo.Client
 }
 
@@ -31,31 +31,16 @@ func topicNames() (names []string) {
 	return names
 }
 
-func (c *cluster) seeds() (out []string) {
-	for _, s := range c.servers {
-		out = append(out, s.Addr())
-	}
-	return out
-}
-
 // start starts the nodes and creates the topics.
 func (c *cluster) start(sw node.Software) (err error) {
 	sw.Ready = stepTimeout
-	c.servers, err = node.NewQuorumAt([]node.Place{{ID: 1}, {ID: 2}, {ID: 3}}, map[string]string{"min.insync.replicas": "2"}, sw, sw, sw)
-	if err != nil {
+	if _, err := c.servers.Format(node.Combined(nodes), map[string]string{"min.insync.replicas": "2"}, sw); err != nil {
 		return err
 	}
-	started := make(chan error, nodes)
-	for _, s := range c.servers { // no node is ready before a majority runs
-		go func() { started <- s.Start() }()
-	}
-	for range c.servers {
-		err = errors.Join(err, <-started)
-	}
-	if err != nil {
+	if err := c.servers.Start(); err != nil {
 		return err
 	}
-	if c.client, err = kgo.NewClient(kgo.SeedBrokers(c.seeds()...)); err != nil {
+	if c.client, err = kgo.NewClient(kgo.SeedBrokers(c.servers.Addrs()...)); err != nil {
 		return err
 	}
 	err = c.createTopic(probeTopic, nodes)
@@ -111,11 +96,8 @@ func (c *cluster) close(keep bool) {
 	if c.client != nil {
 		c.client.Close()
 	}
-	for _, s := range c.servers {
-		if keep {
-			s.Keep()
-			fmt.Println("kept:", s.Dir())
-		}
-		s.Close()
+	if keep {
+		fmt.Println(c.servers.Keep())
 	}
+	c.servers.Close()
 }

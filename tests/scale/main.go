@@ -60,7 +60,7 @@ func run() (err error) {
 	if err := c.start(node.Gregor(*binary)); err != nil {
 		return err
 	}
-	l := newLoad(c.seeds())
+	l := newLoad(c.servers.Addrs())
 	defer l.close()
 	if err := l.start(programs); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 
 // Cluster is three brokers of the same software. Broker 1 is also the controller, and receives all
 // requests. Brokers 2 and 3 are stopped and started again.
-type Cluster struct{ nodes [3]*node.Server }
+type Cluster struct{ nodes node.Cluster }
 
 // clusterSettings are the settings of the brokers. Apache Kafka fences a killed broker when its session
 // ends. A shorter session could end on a busy machine although the broker runs. There are no automatic
@@ -26,32 +26,20 @@ var clusterSettings = map[string]string{
 // StartCluster formats and starts three nodes.
 func StartCluster(sw node.Software) (*Cluster, error) {
 	c := &Cluster{}
-	for i := range c.nodes {
-		place := node.Place{ID: i + 1}
-		if i > 0 {
-			place.Roles, place.Controller = "broker", c.nodes[0]
-		}
-		srv, err := node.NewAt(sw, place, clusterSettings)
-		if err == nil {
-			c.nodes[i] = srv
-			err = srv.Start()
-		}
-		if err != nil {
-			c.Close()
-			return nil, fmt.Errorf("node %d: %w", i+1, err)
-		}
+	places := append(node.Combined(1), node.Brokers(3)[1:]...)
+	_, err := c.nodes.Format(places, clusterSettings, sw)
+	if err == nil {
+		err = c.nodes.StartInOrder()
+	}
+	if err != nil {
+		c.Close()
+		return nil, err
 	}
 	return c, nil
 }
 
 // Close stops all nodes.
-func (c *Cluster) Close() {
-	for _, n := range c.nodes {
-		if n != nil {
-			n.Close()
-		}
-	}
-}
+func (c *Cluster) Close() { c.nodes.Close() }
 
 // Output returns the output of all nodes.
 func (c *Cluster) Output() (s string) {

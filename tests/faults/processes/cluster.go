@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"os/exec"
 	"slices"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/history"
 	"github.com/gregorbroker/gregor/tests/rig/clients"
 	"github.com/gregorbroker/gregor/tests/rig/load"
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
@@ -51,11 +51,11 @@ var properties = map[string]string{
 // cluster is three brokers and three controllers, in six nodes or in three. Each node is in a network namespace and on a
 // disk of its own if the machine allows it. The node with the index i has the id i+1.
 type cluster struct {
-	servers []*node.Server
+	servers node.Cluster
 	// software has the programs that each node can run, one or two. A node starts with the first program.
 	software [][]node.Software
-	network  *node.Network // nil if there are no namespaces
-	relays   []*relay      // by broker
+	network  *node.Network     // nil if there are no namespaces
+	relays   []*loopback.Relay // by broker
 	tls      *tls.Config
 	client   *kgo.Client // of the super user
 	admin    *kadm.Client
@@ -81,7 +81,7 @@ func newCluster(software []node.Software, nodes int) (c *cluster, err error) {
 		return c, err
 	}
 	maps.Copy(extra, properties)
-	if err := c.format(software[0], hosts, extra); err != nil {
+	if _, err := c.servers.Format(c.places(hosts), extra, software[0]); err != nil {
 		return c, err
 	}
 	for i := range c.servers {
@@ -89,7 +89,7 @@ func newCluster(software []node.Software, nodes int) (c *cluster, err error) {
 			return c, err
 		}
 	}
-	if err := c.start(c.servers...); err != nil {
+	if err := c.servers.Start(); err != nil {
 		return c, err
 	}
 	return c, c.prepare()
@@ -110,30 +110,16 @@ func (c *cluster) makeNetwork(nodes int) (hosts []string, err error) {
 	return hosts, nil
 }
 
-// format makes the folders of the nodes.
-func (c *cluster) format(sw node.Software, hosts []string, extra map[string]string) (err error) {
-	places := make([]node.Place, len(hosts))
-	for i := range places {
-		places[i] = node.Place{ID: i + 1, Host: hosts[i], TLS: c.tls}
+// places returns the roles of the nodes on the hosts.
+func (c *cluster) places(hosts []string) []node.Place {
+	places := node.Combined(brokers)
+	if len(hosts) > brokers {
+		places = append(node.Brokers(brokers), node.Places(controllers, node.Place{ID: brokers + 1, Roles: "controller"})...)
 	}
-	first := len(hosts) - controllers
-	for i := range first {
-		places[i].Roles, places[first+i].Roles = "broker", "controller"
+	for i, host := range hosts {
+		places[i].Host, places[i].TLS = host, c.tls
 	}
-	if c.servers, err = node.NewQuorumAt(places[first:], extra, sw, sw, sw); err != nil {
-		return err
-	}
-	for i, place := range places[:first] {
-		place.Controller = c.servers[len(c.servers)-1]
-		s, err := node.NewAt(sw, place, extra)
-		if s != nil {
-			c.servers = slices.Insert(c.servers, i, s)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return places
 }
 
 // equip gives the node i its programs, its disk, a port for metrics, and a listener behind a relay.
@@ -144,27 +130,25 @@ func (c *cluster) equip(i int, host string, software []node.Software) error {
 		return err
 	}
 	address := func(host string, port int) string { return net.JoinHostPort(host, fmt.Sprint(ports[port])) }
-	var overrides []string
 	if len(software) == 1 && software[0].Name == "gregor" {
 		c.metrics = append(c.metrics, address(host, 0))
-		overrides = append(overrides, "gregor.http.listener="+c.metrics[i])
+		s.Override("gregor.http.listener=" + c.metrics[i])
 	}
 	if i < brokers {
-		r, err := startRelay(address("127.0.0.1", 1), address(host, 2))
+		listener, err := net.Listen("tcp", address("127.0.0.1", 1))
 		if err != nil {
 			return err
 		}
+		r := loopback.StartRelay(listener, address(host, 2), 0)
 		c.relays = append(c.relays, r)
 		forNodes := "PLAINTEXT://" + s.Addr()
 		if i >= c.firstController() {
 			forNodes += ",CONTROLLER://" + s.Controller()
 		}
-		overrides = append(overrides, "listeners="+forNodes+",CLIENT://"+r.broker, "advertised.listeners="+forNodes+",CLIENT://"+r.address())
+		s.Override("listeners="+forNodes+",CLIENT://"+r.Target, "advertised.listeners="+forNodes+",CLIENT://"+r.Addr())
 	}
 	var programs []node.Software
 	for _, sw := range software {
-		server := sw.Server
-		sw.Server = func(config string, more ...string) *exec.Cmd { return server(config, append(more, overrides...)...) }
 		sw.Ready = healing // a node is ready only when there is a quorum, whose other nodes may start slowly
 		if c.network != nil {
 			sw = c.network.Inside(i, sw)
@@ -180,18 +164,6 @@ func (c *cluster) equip(i int, host string, software []node.Software) error {
 }
 
 func (c *cluster) firstController() int { return len(c.servers) - controllers }
-
-// start starts nodes at the same time, because they may need each other to become ready.
-func (c *cluster) start(servers ...*node.Server) (err error) {
-	started := make(chan error)
-	for _, s := range servers {
-		go func() { started <- s.Start() }()
-	}
-	for range servers {
-		err = errors.Join(err, <-started)
-	}
-	return err
-}
 
 // prepare creates the ACLs and the topics.
 func (c *cluster) prepare() (err error) {
@@ -248,17 +220,12 @@ func (c *cluster) allKnow(topic string) error {
 }
 
 // seeds returns the addresses at which clients reach the brokers without a relay.
-func (c *cluster) seeds() (addrs []string) {
-	for _, s := range c.servers[:brokers] {
-		addrs = append(addrs, s.Addr())
-	}
-	return addrs
-}
+func (c *cluster) seeds() []string { return c.servers.Addrs() }
 
 // relayed returns the addresses of the relays.
 func (c *cluster) relayed() (addrs []string) {
 	for _, r := range c.relays {
-		addrs = append(addrs, r.address())
+		addrs = append(addrs, r.Addr())
 	}
 	return addrs
 }
@@ -320,15 +287,12 @@ func (c *cluster) close() {
 		c.admin.Close()
 	}
 	for _, r := range c.relays {
-		_ = r.listener.Close()
+		r.Close()
 	}
-	for _, s := range c.servers {
-		if c.failed {
-			s.Keep()
-			fmt.Printf("kept: node %d: %s\n", s.ID(), s.Dir())
-		}
-		s.Close()
+	if c.failed {
+		fmt.Println(c.servers.Keep())
 	}
+	c.servers.Close()
 	if c.network != nil {
 		c.network.Close()
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregorbroker/gregor/tests/rig/load"
+	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
 // A fault disturbs the cluster, for example by killing a node, and then repairs the damage. Before the
@@ -77,7 +78,7 @@ func (s *strike) kill() error {
 // killTwo kills two brokers. The remaining replica must not accept records alone.
 func (s *strike) killTwo() error {
 	victim, other := s.servers[s.victim], s.servers[s.other]
-	return errors.Join(victim.Kill(), other.Kill(), s.start(victim, other))
+	return errors.Join(victim.Kill(), other.Kill(), node.Cluster{victim, other}.Start())
 }
 
 // killInTurn kills the nodes one after another. It kills the next node as soon as the previous one has

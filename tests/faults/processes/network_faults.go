@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/gregorbroker/gregor/tests/rig/loopback"
 )
 
 // path is one direction between two nodes, by their indexes.
@@ -88,11 +90,11 @@ func (s *strike) lateMetadata() error {
 func (s *strike) loseAnswers() error {
 	for i := range brokers {
 		r := s.relays[(s.victim+i)%brokers]
-		r.hold(answers)
+		r.Hold(loopback.Responses)
 		time.Sleep(s.between(100, 400))
-		r.disconnect(0)
+		r.Disconnect(0)
 		time.Sleep(s.between(0, 1000))
-		r.release()
+		r.Release()
 		time.Sleep(s.between(500, 1000))
 	}
 	return nil
@@ -101,20 +103,20 @@ func (s *strike) loseAnswers() error {
 // loseAnswersAndKill loses answers and kills the broker, so that the clients repeat their requests at its successors.
 func (s *strike) loseAnswersAndKill() error {
 	r, victim := s.relays[s.victim], s.servers[s.victim]
-	r.hold(answers)
+	r.Hold(loopback.Responses)
 	time.Sleep(s.between(100, 600))
 	err := victim.Kill()
-	r.disconnect(0)
-	r.release()
+	r.Disconnect(0)
+	r.Release()
 	return errors.Join(err, s.load.accepted(withoutVictim), victim.Start())
 }
 
 // delayAnswers is a one-way cut from a broker to its clients, whose connections survive it.
 func (s *strike) delayAnswers() error {
 	r := s.relays[s.victim]
-	r.hold(answers)
+	r.Hold(loopback.Responses)
 	time.Sleep(s.between(1000, 5000))
-	r.release()
+	r.Release()
 	return nil
 }
 
@@ -122,11 +124,11 @@ func (s *strike) delayAnswers() error {
 func (s *strike) delayRequests() error {
 	for i := range brokers {
 		r := s.relays[(s.victim+i)%brokers]
-		r.hold(requests)
+		r.Hold(loopback.Requests)
 		time.Sleep(s.between(100, 400))
 		delay := s.between(300, 2000)
-		r.disconnect(delay)
-		r.release()
+		r.Disconnect(delay)
+		r.Release()
 		time.Sleep(delay)
 	}
 	return nil

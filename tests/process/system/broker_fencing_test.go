@@ -26,7 +26,7 @@ func TestABrokenConnectionFencesNobody(t *testing.T) {
 	hidden := map[string]string{"listeners": "CONTROLLER://" + behind}
 	maps.Copy(hidden, settings)
 	ctrl := rig.NewNode(t, node.Place{ID: 100, Roles: "controller"}, hidden)
-	w := rig.NewTCPProxy(t, ctrl.Controller(), behind)
+	w := rig.StartRelay(t, ctrl.Controller(), behind)
 	if err := ctrl.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ func TestQuorumOutlivesAPausedLeader(t *testing.T) {
 	if err := paused.Pause(); err != nil {
 		t.Skip("processes cannot be paused here: ", err)
 	}
-	_, now := q.Leader(q.Others(paused)...)
+	_, now := q.Leader(q.Controllers.Without(paused)...)
 	if now.Epoch <= before.Epoch {
 		t.Errorf("epoch %d after %d", now.Epoch, before.Epoch)
 	}

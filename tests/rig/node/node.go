@@ -6,6 +6,8 @@
 // sends SIGKILL, Term sends SIGTERM; both wait until the process has ended. Close ends the process and
 // removes the folder, unless Keep was called.
 //
+// A Cluster formats, starts and closes several servers. It gives them their ids, roles and voters.
+//
 // Tests use this package through tests/rig, which can also run the nodes on a simulated Machine.
 //
 // A Network lets a test drop packets between nodes. OwnDisk gives a node a disk that a test can fill.
@@ -21,6 +23,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sort"
 	"strings"
 	"sync"
@@ -52,7 +55,7 @@ type Software struct {
 type Place struct {
 	ID    int    // the node id; 0 stands for the default id 1
 	Roles string // process.roles; "" means both
-	// Controller is one of the quorum's first controllers. It is nil if this node itself is one of them.
+	// Controller is one of the quorum's first controllers. It is nil if this node is formatted together with them.
 	Controller *Server
 	// Static means that the node's configuration lists the quorum in controller.quorum.voters
 	// (kraft.version 0). By default the node uses controller.quorum.bootstrap.servers and --standalone.
@@ -75,6 +78,7 @@ type Server struct {
 	first      *quorum // the first controllers of its cluster
 	dir        string
 	port, ctrl int
+	overrides  []string // see Override
 	keep       bool
 	mounted    bool // the data folder is on its own disk (see OwnDisk)
 	// out is the file output.log in the folder dir. The processes write to this file themselves. With a
@@ -95,16 +99,7 @@ func New(sw Software, extra map[string]string) (*Server, error) {
 
 // NewAt does the same as New, for a node with the given place in a cluster.
 func NewAt(sw Software, place Place, extra map[string]string) (*Server, error) {
-	s, err := reserve(sw, place)
-	if err != nil {
-		return nil, err
-	}
-	if place.Controller != nil {
-		s.first = place.Controller.first
-	} else {
-		s.first = &quorum{voters: []*Server{s}}
-	}
-	return s, s.format(extra)
+	return new(Cluster).Add(sw, place, extra)
 }
 
 // reserve makes a node's folder and chooses its ports.
@@ -245,9 +240,12 @@ func (s *Server) Output() string {
 	return string(text)
 }
 
+// Override adds properties, as name=value, to every later start. They may depend on the ports of the node.
+func (s *Server) Override(properties ...string) { s.overrides = append(s.overrides, properties...) }
+
 // Start starts the process and waits until it answers ApiVersions.
 func (s *Server) Start(overrides ...string) error {
-	cmd := s.sw.Server(s.Config(), overrides...)
+	cmd := s.sw.Server(s.Config(), slices.Concat(overrides, s.overrides)...)
 	cmd.Stdout, cmd.Stderr = s.out, s.out
 	proc, err := s.sw.On().Start(cmd)
 	if err != nil {

@@ -13,37 +13,6 @@ type quorum struct {
 	directories []string // directory ids of the voters, if there are several
 }
 
-// NewQuorum formats the first controllers of a cluster, but does not start them. The parameter
-// `software` contains one element for each controller. The parameter `first` is the id of the first
-// controller, and the other controllers get the following ids. To add another node to the cluster, set
-// Place.Controller to one of these controllers.
-func NewQuorum(first int, static bool, extra map[string]string, software ...Software) ([]*Server, error) {
-	places := make([]Place, len(software))
-	for i := range places {
-		places[i] = Place{ID: first + i, Roles: "controller", Static: static}
-	}
-	return NewQuorumAt(places, extra, software...)
-}
-
-// NewQuorumAt does the same as NewQuorum, with a given Place for each controller.
-func NewQuorumAt(places []Place, extra map[string]string, software ...Software) ([]*Server, error) {
-	q := &quorum{}
-	for i, sw := range software {
-		s, err := reserve(sw, places[i])
-		if err != nil {
-			return q.voters, err
-		}
-		s.first = q
-		q.voters, q.directories = append(q.voters, s), append(q.directories, directoryID())
-	}
-	for _, s := range q.voters {
-		if err := s.format(extra); err != nil {
-			return q.voters, err
-		}
-	}
-	return q.voters, nil
-}
-
 // directoryID returns a random directory id in Kafka's form. The id never begins with '-', because
 // tools would read such an id as an option.
 func directoryID() string {
