@@ -13,6 +13,7 @@
 //
 // CheckTransactions, CheckCommits and CheckShares check transactions, the offsets of groups, and share groups.
 // CheckOrder, CheckDelays and CheckExactlyOnce check share groups with an order, a delay or transactions.
+// RoundRobin checks a consumer of many partitions while it reads.
 // CheckRegisters, CheckAccess, Measure, CheckOutput and CheckUsage check metadata, authorization,
 // availability, server logs and leaks.
 //

@@ -3,7 +3,6 @@ package integration
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -11,7 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,16 +19,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/tests/history"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
-
-// monotonic returns the time in ns. Setting the system's clock does not
-// change it.
-func monotonic() int64 { return int64(time.Since(bubble.Epoch)) }
 
 // traffic is a producer that sends records to every partition of "replicated" with acks=all, until the
 // method `judge` stops it.
@@ -37,16 +32,14 @@ type traffic struct {
 	cl     *kgo.Client
 	cancel context.CancelFunc
 	done   chan struct{}
-
-	mu    sync.Mutex // guards the fields below
-	parts [rig.ReplicatedParts]history.Partition
-	more  chan struct{} // closed and replaced at each acknowledgement
+	sent   *load.History
+	served [rig.ReplicatedParts]atomic.Int64 // when the latest acknowledged record of each partition was sent
 }
 
 func produceTo(t *testing.T, nodes []*node.Server) *traffic {
 	ctx, cancel := context.WithCancel(context.Background())
-	tr := &traffic{cancel: cancel, done: make(chan struct{}), more: make(chan struct{}),
-		cl: rig.ClusterClient(t, nodes, kgo.DefaultProduceTopic("replicated"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))}
+	tr := &traffic{cancel: cancel, done: make(chan struct{}), sent: load.NewHistory("replicated", rig.ReplicatedParts),
+		cl: rig.ClusterClient(t, nodes, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))}
 	go tr.run(ctx)
 	return tr
 }
@@ -55,11 +48,13 @@ func (tr *traffic) run(ctx context.Context) {
 	defer close(tr.done)
 	pause := time.NewTicker(2 * time.Millisecond)
 	defer pause.Stop()
-	for n := int64(1); ctx.Err() == nil; n++ {
+	producer := tr.sent.NewProducer(1, 8)
+	for ctx.Err() == nil {
 		for p := range int32(rig.ReplicatedParts) {
-			began := monotonic()
-			tr.cl.Produce(context.Background(), &kgo.Record{Partition: p, Value: binary.BigEndian.AppendUint64(nil, uint64(n))}, func(r *kgo.Record, err error) {
-				tr.sent(r, n, began, err)
+			producer.Send(context.Background(), tr.cl, p, func(s history.Send, err error) {
+				if err == nil {
+					tr.served[p].Store(s.Invoked)
+				}
 			})
 		}
 		select {
@@ -69,37 +64,12 @@ func (tr *traffic) run(ctx context.Context) {
 	}
 }
 
-func (tr *traffic) sent(r *kgo.Record, n, began int64, err error) {
-	s := history.Send{Value: history.Value{Producer: 1, N: n}, Invoked: began, Completed: monotonic(), AcksAll: true, Idempotent: true, Offset: -1}
-	if err == nil {
-		s.Outcome, s.Offset = history.OK, r.Offset
-	}
-	tr.mu.Lock()
-	defer tr.mu.Unlock()
-	tr.parts[r.Partition].Sends = append(tr.parts[r.Partition].Sends, s)
-	close(tr.more)
-	tr.more = make(chan struct{})
-}
-
 // goesOn waits until every partition has acknowledged a record that was sent after the call.
 func (tr *traffic) goesOn(t *testing.T) {
 	t.Helper()
-	began := monotonic()
-	for ctx := rig.Context(t); ; {
-		tr.mu.Lock()
-		idle := slices.IndexFunc(tr.parts[:], func(p history.Partition) bool {
-			return !slices.ContainsFunc(p.Sends, func(s history.Send) bool { return s.Outcome == history.OK && s.Invoked > began })
-		})
-		more := tr.more
-		tr.mu.Unlock()
-		if idle < 0 {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("partition %d acknowledges nothing", idle)
-		case <-more:
-		}
+	began := tr.sent.Now()
+	for p := range tr.served {
+		rig.Until(t, fmt.Sprint("an acknowledgement of partition ", p), func() bool { return tr.served[p].Load() > began })
 	}
 }
 
@@ -113,24 +83,24 @@ func (tr *traffic) judge(t *testing.T, nodes []*node.Server) {
 		t.Fatal(err)
 	}
 	inSync(t, nodes)
-	for p := range tr.parts {
-		h := &tr.parts[p]
-		h.Name = "replicated-" + string(rune('0'+p))
-		h.Logs = append(h.Logs, readBack(t, nodes, int32(p)))
-		for _, v := range h.Check() {
-			t.Error(v)
-		}
+	var logs []history.Log
+	for p := range int32(rig.ReplicatedParts) {
+		logs = append(logs, readBack(t, nodes, p))
+	}
+	for _, v := range tr.sent.Check(logs) {
+		t.Error(v)
 	}
 	for _, s := range nodes {
 		if code, err := s.Term(time.Minute); err != nil || code != 0 {
 			t.Fatalf("node %d: exit code %d, %v", s.ID(), code, err)
 		}
 	}
-	for p := range tr.parts {
-		first := logBytes(t, nodes[0], tr.parts[p].Name)
+	for p := range rig.ReplicatedParts {
+		name := fmt.Sprint("replicated-", p)
+		first := logBytes(t, nodes[0], name)
 		for _, s := range nodes[1:] {
-			if !bytes.Equal(first, logBytes(t, s, tr.parts[p].Name)) {
-				t.Errorf("%s: nodes 1 and %d hold different records", tr.parts[p].Name, s.ID())
+			if !bytes.Equal(first, logBytes(t, s, name)) {
+				t.Errorf("%s: nodes 1 and %d hold different records", name, s.ID())
 			}
 		}
 	}
@@ -170,7 +140,7 @@ func readBack(t *testing.T, nodes []*node.Server, partition int32) history.Log {
 			t.Fatalf("partition %d at %d of %d: %v", partition, len(out.Records), end.Offset, err)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
-			out.Records = append(out.Records, history.Record{Offset: r.Offset, Value: history.Value{Producer: 1, N: int64(binary.BigEndian.Uint64(r.Value))}})
+			out.Records = append(out.Records, load.Seen(r))
 		})
 	}
 	return out

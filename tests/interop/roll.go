@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/tests/history"
 	"github.com/gregorbroker/gregor/tests/rig/apache"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
@@ -86,18 +89,19 @@ func (k *cluster) leadEverywhere(topics ...string) {
 
 const ledgerTopic = "ledger"
 
-// ledger is three transactional producers. Each transaction writes its name to the three partitions of ledgerTopic.
+// ledger is three transactional producers. Each transaction writes a record to each of the three partitions of ledgerTopic.
 type ledger struct {
 	k         *cluster
 	stopped   atomic.Bool
 	wg        sync.WaitGroup
 	commits   [3]atomic.Int64
-	committed sync.Map // name → bool; it lacks the commits that have ended with an error
+	sent      *load.History
+	ended     [3][]history.Transaction // by producer
 	lastError atomic.Value
 }
 
 func (k *cluster) startLedger() *ledger {
-	l := &ledger{k: k}
+	l := &ledger{k: k, sent: load.NewHistory(ledgerTopic, 3)}
 	for i := range l.commits {
 		l.wg.Go(func() { l.produce(i) })
 	}
@@ -106,12 +110,13 @@ func (k *cluster) startLedger() *ledger {
 
 func (l *ledger) produce(i int) {
 	id := fmt.Sprint(i) // the hashes of these ids are consecutive, so each has its own partition of __transaction_state
+	p := l.sent.NewProducer(int32(i), 8)
 	for n := 0; !l.stopped.Load(); {
 		cl := l.k.kgo(kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
 		var err error
 		for ; err == nil && !l.stopped.Load(); n++ {
 			commit := n%3 > 0
-			if err = l.transact(cl, fmt.Sprint(id, "-", n), commit); err != nil {
+			if err = l.transact(p, cl, commit); err != nil {
 				l.lastError.Store(err.Error())
 			} else if commit {
 				l.commits[i].Add(1)
@@ -122,25 +127,17 @@ func (l *ledger) produce(i int) {
 	}
 }
 
-func (l *ledger) transact(cl *kgo.Client, name string, commit bool) error {
+func (l *ledger) transact(p *load.Producer, cl *kgo.Client, commit bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	defer context.AfterFunc(ctx, cl.Close)() // a batch that was sent ignores its context
-	l.committed.Store(name, false)
-	if err := cl.BeginTransaction(); err != nil {
-		return err
-	}
-	var records []*kgo.Record
-	for p := range int32(3) {
-		records = append(records, &kgo.Record{Topic: ledgerTopic, Partition: p, Value: []byte(name)})
-	}
-	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
-		return err
-	}
-	err := cl.EndTransaction(ctx, kgo.TransactionEndTry(commit))
-	if l.committed.Store(name, commit); commit && err != nil {
-		l.committed.Delete(name)
-	}
+	defer context.AfterFunc(ctx, cl.Close)() // BeginTransaction takes no context
+	ended, err := p.Transact(ctx, cl, func(txn *load.Transaction) (bool, error) {
+		for partition := range int32(3) {
+			txn.Send(partition)
+		}
+		return commit, nil
+	})
+	l.ended[p.ID] = append(l.ended[p.ID], ended)
 	return err
 }
 
@@ -167,20 +164,7 @@ func (l *ledger) stop() {
 
 // verify checks that a consumer sees each committed transaction once in each partition, and no aborted one.
 func (l *ledger) verify() {
-	seen := map[string][3]int{}
-	for _, r := range l.k.committed(ledgerTopic) {
-		counts := seen[string(r.Value)]
-		counts[r.Partition]++
-		seen[string(r.Value)] = counts
-	}
-	for name, counts := range seen {
-		if counts != [3]int{1, 1, 1} {
-			l.k.lostData("the partitions have %v records of transaction %s", counts, name)
-		}
-	}
-	for name, committed := range l.committed.Range {
-		if _, visible := seen[name.(string)]; visible != committed.(bool) {
-			l.k.lostData("transaction %s: committed %v, visible %v", name, committed, visible)
-		}
+	if found := l.sent.CheckCommitted(slices.Concat(l.ended[:]...), l.k.committed(ledgerTopic)); len(found) > 0 {
+		l.k.lostData("%v", found)
 	}
 }

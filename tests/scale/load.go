@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/gregorbroker/gregor/tests/history"
 )
 
 // ticksPerSecond is how often a producer sends records.
@@ -17,10 +19,9 @@ type client struct {
 	name string
 	stop func() // makes the producer end; it then calls load.sentAll
 
-	// load.mu guards these fields. `next` and `read` are indexed by the producer's id.
-	next [][]int // for each partition, the number of the producer's records that the consumer has read
-	read []int   // the sum of `next`
-	sent int     // records that the producer has sent, all acknowledged; -1 until it has ended
+	// load.mu guards these fields.
+	read *history.RoundRobin
+	sent int // records that the producer has sent, all acknowledged; -1 until it has ended
 }
 
 // load runs the clients and checks what they read.
@@ -51,12 +52,8 @@ func (l *load) close() {
 // start starts the probe, the programs and the client of franz-go.
 func (l *load) start(programs []program) error {
 	n := len(programs) + 1
-	for range n {
-		c := &client{read: make([]int, n), sent: -1}
-		for range n {
-			c.next = append(c.next, make([]int, *partitions))
-		}
-		l.clients = append(l.clients, c)
+	for id := range n {
+		l.clients = append(l.clients, &client{read: history.NewRoundRobin(fmt.Sprint("client ", id), n, *partitions), sent: -1})
 	}
 	if err := l.startProbe(); err != nil {
 		return err
@@ -73,15 +70,9 @@ func (l *load) start(programs []program) error {
 func (l *load) consumed(c *client, partition, producer, n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if producer < 0 || producer >= len(l.clients) || partition < 0 || partition >= *partitions {
-		l.cancel(fmt.Errorf("%s has read a record of producer %d in partition %d, which nobody has sent", c.name, producer, partition))
-		return
+	for _, v := range c.read.Read(partition, history.Value{Producer: int32(producer), N: int64(n)}) {
+		l.cancel(fmt.Errorf("%s: %v", c.name, v))
 	}
-	if want := c.next[producer][partition]**partitions + partition; n != want {
-		l.cancel(fmt.Errorf("%s has read record %d of %s in partition %d, but the next one is %d", c.name, n, l.clients[producer].name, partition, want))
-	}
-	c.next[producer][partition]++
-	c.read[producer]++
 }
 
 func (l *load) sentAll(c *client, n int) {
@@ -95,16 +86,15 @@ func (l *load) awaitMore(n int) error {
 	want := make([]int, len(l.clients))
 	l.mu.Lock()
 	for _, c := range l.clients {
-		for id, read := range c.read {
+		for id := range want {
+			read, _ := c.read.Progress(id)
 			want[id] = max(want[id], read+n)
 		}
 	}
 	l.mu.Unlock()
 	return l.awaitEach(func(consumer, producer *client, id int) error {
-		for partition, count := range consumer.next[id] {
-			if next := count**partitions + partition; next < want[id] {
-				return fmt.Errorf("%s has not read record %d of %s", consumer.name, next, producer.name)
-			}
+		if _, next := consumer.read.Progress(id); next < want[id] {
+			return fmt.Errorf("%s has not read record %d of %s", consumer.name, next, producer.name)
 		}
 		return nil
 	})
@@ -116,8 +106,8 @@ func (l *load) finish() (sent int, err error) {
 		c.stop()
 	}
 	err = l.awaitEach(func(consumer, producer *client, id int) error {
-		if consumer.read[id] != producer.sent {
-			return fmt.Errorf("%s has read %d records of %s, which has sent %d", consumer.name, consumer.read[id], producer.name, producer.sent)
+		if read, next := consumer.read.Progress(id); read != producer.sent || next != read {
+			return fmt.Errorf("%s has read %d records of %s, which has sent %d", consumer.name, read, producer.name, producer.sent)
 		}
 		return nil
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // copies names one file or object for each record that exists.
@@ -59,7 +60,7 @@ func (r *run) findCopies() (copies, error) {
 func (c copies) add(name string, data []byte) {
 	got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{RecordBatches: data}, kgo.DefaultDecompressor(), nil)
 	for _, record := range got.Records {
-		c[seen(record).Value] = name
+		c[load.Seen(record).Value] = name
 	}
 }
 
@@ -96,7 +97,7 @@ func (r *run) checkReachable(c copies) {
 	read := map[history.Value]bool{}
 	for last := time.Now(); time.Since(last) < 2*r.session(); time.Sleep(tick) {
 		ctx, cancel := context.WithTimeout(context.Background(), r.session())
-		cl.PollFetches(ctx).EachRecord(func(record *kgo.Record) { read[seen(record).Value], last = true, time.Now() })
+		cl.PollFetches(ctx).EachRecord(func(record *kgo.Record) { read[load.Seen(record).Value], last = true, time.Now() })
 		cancel()
 	}
 	r.eachKept(c, func(s *stream, partition int, sent history.Send) bool {

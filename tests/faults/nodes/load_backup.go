@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/backup"
@@ -35,7 +36,7 @@ func startBackup(r *run) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
-	own.newProducer("", idempotent).produce(2)
+	own.newProducer("", load.Idempotent).produce(2)
 	b := &backups{r: r, folder: filepath.Join(r.dir, "backup")}
 	if b.app, err = startPurgingApp(r); err != nil {
 		return nil, err

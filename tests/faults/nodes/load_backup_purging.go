@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 	saved "github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
@@ -32,9 +33,9 @@ func startPurgingApp(r *run) (*purgingApp, error) {
 		return nil, err
 	}
 	a := &purgingApp{r: r}
-	jobs.newProducer("", acksAll).produce(1)
+	jobs.newProducer("", load.AcksAll).produce(1)
 	position := jobs.follow()
-	r.write(func(ctx context.Context) { a.process(ctx, position, results.newProducer("", acksAll)) })
+	r.write(func(ctx context.Context) { a.process(ctx, position, results.newProducer("", load.AcksAll)) })
 	jobs.deleteRecords(100*time.Millisecond, a.processed)
 	return a, nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // startCompaction writes keys that change all the time, keys that are written once, and keys that are deleted about a
@@ -16,7 +17,7 @@ func startCompaction(r *run) (func() error, error) {
 		return nil, err
 	}
 	s.markCompacted()
-	p := s.newProducer("", idempotent)
+	p := s.newProducer("", load.Idempotent)
 	p.shape = func(record *kgo.Record) {
 		var turn int
 		s.edit(record.Partition, func(h *history.Partition) { turn = len(h.Sends) })

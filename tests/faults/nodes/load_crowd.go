@@ -19,7 +19,7 @@ func startCrowd(r *run) (func() error, error) {
 		return nil, err
 	}
 	for i := range r.size[clients] {
-		p := s.newProducer(fmt.Sprint(i), idempotent)
+		p := s.newProducer(fmt.Sprint(i), load.Idempotent)
 		own := r.watch(&progress{name: fmt.Sprint("client ", i, " of the crowd"), controller: true}) // for a block of producer ids
 		r.write(func(ctx context.Context) {
 			for ctx.Err() == nil {

@@ -53,7 +53,7 @@ func (q *queue) start(r *run, name string, shape func(*kgo.Record)) (judge func(
 	if err := r.retry("the configs of the share group "+name, q.configure); err != nil {
 		return nil, err
 	}
-	p := q.newProducer("jobs", idempotent)
+	p := q.newProducer("jobs", load.Idempotent)
 	p.shape = shape
 	if q.timeout > 0 { // a member gets one job at a time, and the brokers ask each other before each
 		r.say("the share group %s has long jobs", name)
@@ -180,7 +180,7 @@ func (q *queue) answer(ctx context.Context, cl *kgo.Client, session *shareSessio
 		a.Answered = q.r.now()
 		if a.Confirmed = err == nil && session.results[record.Partition]; a.Confirmed && !a.Released {
 			q.finished.mark(q.r.at(record.Timestamp))
-			if seen(record).Value.Producer == q.backlog.Load() { // lazy members may need minutes for these jobs before they get a new one
+			if load.Seen(record).Value.Producer == q.backlog.Load() { // lazy members may need minutes for these jobs before they get a new one
 				q.finished.mark(a.Requested)
 			}
 		}

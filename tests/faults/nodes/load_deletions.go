@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // startDeletions deletes the records that a consumer has read, again and again.
@@ -16,7 +17,7 @@ func startDeletions(r *run) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.newProducer("", acksAll).produce(4) // a new replica cannot know an idempotent producer whose records are deleted
+	s.newProducer("", load.AcksAll).produce(4) // a new replica cannot know an idempotent producer whose records are deleted
 	s.lookUp()
 	position := s.follow()
 	s.deleteRecords(100*time.Millisecond, func() int64 { return position(0) })

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 func startClassicGroup(r *run) (func() error, error) {
@@ -40,7 +41,7 @@ func startGroup(r *run, name string, opts ...kgo.Opt) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.newProducer("", idempotent).produce(2)
+	s.newProducer("", load.Idempotent).produce(2)
 	g := &group{stream: s, committed: s.watchAll("commits for"), commits: make([][]history.Commit, len(s.parts)), fetched: make([][]history.CommittedOffset, len(s.parts))}
 	g.opts = append(opts, kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.RebalanceTimeout(3*r.session()))
 	for range r.size.part(clients, 4, 20) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // startIdle writes to a topic only before the first fault. The position of an idle replica does not show that its disk has
@@ -14,7 +15,7 @@ func startIdle(r *run) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := s.newProducer("", idempotent)
+	p := s.newProducer("", load.Idempotent)
 	p.connect()
 	defer p.cl.Close()
 	for partition := range int32(len(s.parts)) {

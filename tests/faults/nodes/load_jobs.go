@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // jobRules are the options of a queue that decide when a job is delivered or given up.
@@ -71,7 +72,7 @@ func (q *queue) deliverIn(r *kgo.Record, d time.Duration) {
 func (q *queue) refuse(r *kgo.Record) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.unwanted[seen(r).Value] = true
+	q.unwanted[load.Seen(r).Value] = true
 }
 
 // startSchedule starts a queue with scheduled, delayed and expired jobs, of which an operator cancels some.
@@ -104,8 +105,8 @@ func startSchedule(r *run) (func() error, error) {
 
 // parkMany gives one partition so many waiting jobs that only its checkpoint says which jobs between them are finished.
 func (q *queue) parkMany(ctx context.Context) {
-	p := q.newProducer("many", idempotent)
-	q.backlog.Store(p.last.Producer)
+	p := q.newProducer("many", load.Idempotent)
+	q.backlog.Store(p.ID)
 	p.shape = func(record *kgo.Record) {
 		if record.Value = record.Value[:1]; p.rnd.IntN(6) == 0 {
 			q.deliverIn(record, time.Duration(p.rnd.IntN(3000))*time.Millisecond)

@@ -149,7 +149,7 @@ func (a *mirroredApp) produce(ctx context.Context) error {
 		var records []*kgo.Record
 		for _, topic := range []string{inputTopic, eventsTopic, tableTopic, tableTopic} {
 			r := &kgo.Record{Topic: topic, Partition: a.writes.Int32N(mirroredPartitions), Key: fmt.Append(nil, logUniform(a.writes, 1, 60)),
-				Value: fmt.Append(nil, a.lastID), Headers: identify(history.Value{Producer: 1, N: a.lastID})}
+				Value: fmt.Append(nil, a.lastID), Headers: load.Identify(history.Value{Producer: 1, N: a.lastID})}
 			if topic == tableTopic && a.writes.IntN(3) == 0 {
 				r.Value = nil
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // onceGroup is a share group whose members accept their jobs in the transactions that write the results.
@@ -39,14 +40,14 @@ func startExactlyOnce(r *run) (func() error, error) {
 	if err := errors.Join(r.createTopic(r.replicated(g.output.topic, 1)), r.retry("the setting for transactions", g.enable)); err != nil {
 		return nil, err
 	}
-	jobs := s.newProducer("jobs", idempotent)
+	jobs := s.newProducer("jobs", load.Idempotent)
 	jobs.shape = g.order.shape
 	jobs.produce(2)
 	g.output.consume("the reader of results", []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())}, func(p kgo.FetchTopicPartition) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		for _, record := range p.Records {
-			g.results = append(g.results, seen(record).Value)
+			g.results = append(g.results, load.Seen(record).Value)
 		}
 	})
 	for i := range 3 + r.size.part(clients, 4, 5) {
@@ -145,7 +146,7 @@ func (w *onceWorker) record(jobs []*kgo.Record, requested, claimed int64) {
 	for _, job := range jobs {
 		w.order.note(job)
 		w.deliveries[job.Partition] = append(w.deliveries[job.Partition],
-			history.Delivery{Value: seen(job).Value, Offset: job.Offset, Count: job.DeliveryCount(), Requested: requested, Finished: claimed})
+			history.Delivery{Value: load.Seen(job).Value, Offset: job.Offset, Count: job.DeliveryCount(), Requested: requested, Finished: claimed})
 		if claimed == 0 {
 			job.Ack(kgo.AckRelease)
 		} else {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // onceOrder is the order of the share group with transactions. Half of the seeds have one.
@@ -30,7 +31,7 @@ func newOnceOrder(r *run) onceOrder {
 
 func (o *onceOrder) note(job *kgo.Record) {
 	if o.jobs != nil {
-		o.jobs[seen(job).Value] = orderedJob{fmt.Sprint(job.Key, " of partition ", job.Partition), job.Offset}
+		o.jobs[load.Seen(job).Value] = orderedJob{fmt.Sprint(job.Key, " of partition ", job.Partition), job.Offset}
 	}
 }
 

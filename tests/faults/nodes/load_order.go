@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // startOrder starts a queue that is ordered by key or by partition. Some of its records have no key.
@@ -29,5 +31,5 @@ func (q *queue) orderedBy(record *kgo.Record) uint64 {
 	if q.order == "partition" {
 		return 1
 	}
-	return seen(record).Key
+	return load.Seen(record).Key
 }

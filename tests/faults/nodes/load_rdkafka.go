@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 const rdkafkaWorkload = "librdkafka"
@@ -32,9 +33,9 @@ func startRdkafka(r *run) (func() error, error) {
 			timeout = socketTimeout
 		}
 		if i < 2 {
-			writeLikeRdkafka(plain.newProducer(name, idempotent), name, timeout)
+			writeLikeRdkafka(plain.newProducer(name, load.Idempotent), name, timeout)
 		}
-		transactLikeRdkafka(txns.newProducer(name, idempotent), name, timeout, &lists[i])
+		transactLikeRdkafka(txns.newProducer(name, load.Idempotent), name, timeout, &lists[i])
 	}
 	return func() error {
 		var all []history.Transaction

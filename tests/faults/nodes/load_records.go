@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // wideTopic has the partitions and the records of the plan's sizes.
@@ -20,7 +21,7 @@ func startRecords(r *run) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i, g := range []guarantee{idempotent, acksAll, acksOne, idempotent}[:min(r.size[clients], 4, 1+2000/r.size[partitions])] {
+	for i, g := range []load.Guarantee{load.Idempotent, load.AcksAll, load.AcksOne, load.Idempotent}[:min(r.size[clients], 4, 1+2000/r.size[partitions])] {
 		s.newProducer(fmt.Sprint(i), g).produce(4 >> r.size[virtual])
 	}
 	s.follow()

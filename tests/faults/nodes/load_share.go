@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 const deliveryLimit = 10
@@ -135,7 +136,7 @@ func (g *shareGroup) member(ctx context.Context, rnd *rand.Rand) {
 		session.mu.Lock()
 		g.mu.Lock()
 		for i, record := range records {
-			d := history.Delivery{Value: seen(record).Value, Offset: record.Offset, Count: record.DeliveryCount(), Requested: requested}
+			d := history.Delivery{Value: load.Seen(record).Value, Offset: record.Offset, Count: record.DeliveryCount(), Requested: requested}
 			if err == nil && final[i] && session.results[record.Partition] {
 				d.Finished = g.r.now()
 				g.finished.mark(g.r.at(record.Timestamp))

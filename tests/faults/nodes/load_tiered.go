@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 const (
@@ -27,7 +28,7 @@ func startTiered(r *run) (func() error, error) {
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return nil, err
 	}
-	kept.newProducer("", idempotent).produce(1)
+	kept.newProducer("", load.Idempotent).produce(1)
 	kept.watchLocalStart(kept.follow())
 	kept.lookUp()
 	kept.reread(false)
@@ -38,12 +39,12 @@ func startTiered(r *run) (func() error, error) {
 	}
 	committed := txns.reread(true)
 
-	deleted.newProducer("", acksAll).produce(1)
+	deleted.newProducer("", load.AcksAll).produce(1)
 	position := deleted.follow()
 	deleted.deleteRecords(r.timeout/2, func() int64 { return position(0) / 2 }).store = true // a new follower needs the store
 	deleted.newRereader(false).sample()
 
-	expiring.newProducer("", acksAll).produce(1)
+	expiring.newProducer("", load.AcksAll).produce(1)
 	expiring.watchRetention(r.session())
 
 	return func() error {

@@ -55,7 +55,7 @@ func (l *timedLog) sealSegments() error {
 	if l.segments == timedSegments {
 		return nil
 	}
-	p := l.newProducer(fmt.Sprint(l.segments), acksAll)
+	p := l.newProducer(fmt.Sprint(l.segments), load.AcksAll)
 	p.connect(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	defer p.cl.Close()
 	first := l.r.begin.Add(time.Duration(l.segments-timedSegments) * time.Hour)

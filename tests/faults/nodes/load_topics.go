@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // startTopics creates a topic, writes to it, deletes it, and creates it again with the same name. A broker that was away
@@ -104,7 +105,7 @@ func (t *recreator) judge() error {
 	}
 	s := &stream{r: t.r, topic: t.name, parts: make([]history.Partition, t.partitions)}
 	logs, err := s.readReplicas(false)
-	want := seen(&kgo.Record{Value: id[:]}).Sum
+	want := load.Seen(&kgo.Record{Value: id[:]}).Sum
 	for p, replicas := range logs {
 		for _, log := range replicas {
 			for _, record := range log.Records {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // startTransactions runs overlapping transactions with records and offsets, and reads them with read_committed.
@@ -39,7 +40,7 @@ func startTransactions(r *run) (func() error, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, record := range p.Records {
-			live = append(live, seen(record).Value)
+			live = append(live, load.Seen(record).Value)
 			reads.mark(r.at(record.Timestamp))
 		}
 	})
@@ -98,7 +99,7 @@ func (s *stream) transact(n int) (all transactors, err error) {
 		return nil, err
 	}
 	for i := range n {
-		t := &transactor{producer: s.newProducer(fmt.Sprint(i), idempotent), name: fmt.Sprint(s.topic, "-writer-", i), topicID: topics[0].TopicID}
+		t := &transactor{producer: s.newProducer(fmt.Sprint(i), load.Idempotent), name: fmt.Sprint(s.topic, "-writer-", i), topicID: topics[0].TopicID}
 		t.aborts = []int{10, 30}[random(s.r.seed, "aborts").IntN(2)]
 		t.steady = i > 0
 		t.shape = func(r *kgo.Record) { r.Key = r.Headers[0].Value } // compaction keeps every committed record
@@ -129,8 +130,8 @@ func (t *transactor) session(ctx context.Context) {
 	defer cancel()
 	for ok := true; ok && ctx.Err() == nil; t.r.rest(ctx, tick) {
 		limit := time.AfterFunc(4*t.r.session(), cancel)
-		txn, commit := history.Transaction{Outcome: history.Failed}, history.Commit{Offset: int64(len(t.list)), Invoked: t.r.now()}
-		err := t.run(alive, &txn, commit.Offset)
+		commit := history.Commit{Offset: int64(len(t.list)), Invoked: t.r.now()}
+		txn, err := t.Transact(alive, t.cl, func(open *load.Transaction) (bool, error) { return t.fill(alive, open, commit.Offset) })
 		if ok = err == nil; !ok {
 			t.r.logs.note(fmt.Sprintf("%s begins a new epoch: %v", t.name, err))
 		}
@@ -146,44 +147,29 @@ func (t *transactor) session(ctx context.Context) {
 	}
 }
 
-// run runs one transaction. It aborts some of them, and abandons a few.
-func (t *transactor) run(ctx context.Context, txn *history.Transaction, offset int64) error {
-	if err := t.cl.BeginTransaction(); err != nil {
-		return err
+// fill adds records and an offset to a transaction. It aborts some transactions, and abandons a few.
+func (t *transactor) fill(ctx context.Context, txn *load.Transaction, offset int64) (commit bool, _ error) {
+	for range 1 + t.rnd.IntN(4) {
+		txn.Send(t.rnd.Int32N(int32(len(t.parts))))
 	}
-	answers := make(chan error, 4)
-	for range 1 + t.rnd.IntN(cap(answers)) {
-		txn.Values = append(txn.Values, t.send(t.rnd.Int32N(int32(len(t.parts))), func(_ history.Send, err error) { answers <- err }))
-	}
-	for range txn.Values {
-		select {
-		case err := <-answers:
-			if err != nil {
-				return err
-			}
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	if err := txn.Await(ctx); err != nil {
+		return false, err
 	}
 	for err := t.commitOffset(ctx, offset); err != nil; err = t.commitOffset(ctx, offset) {
 		if t.r.pause(ctx, tick); !kerr.IsRetriable(err) {
-			return err
+			return false, err
 		}
 	}
 	t.r.pause(ctx, time.Duration(t.rnd.IntN(100))*time.Millisecond)
 	switch n := t.rnd.IntN(50); {
 	case n < 2 && !t.steady && t.r.writing.Err() == nil:
-		return context.Canceled
+		return false, context.Canceled
 	case n <= t.aborts && t.inARow < 4: // more would look like a client that stands still
 		t.inARow++
-		return t.cl.EndTransaction(ctx, kgo.TryAbort)
+		return false, nil
 	}
-	txn.Outcome, t.inARow = history.Unknown, 0
-	err := t.cl.EndTransaction(ctx, kgo.TryCommit)
-	if err == nil {
-		txn.Outcome = history.OK
-	}
-	return err
+	t.inARow = 0
+	return true, nil
 }
 
 // commitOffset adds an offset to the transaction. With transaction version 2, the coordinator adds the group's partition by itself (KIP-890).

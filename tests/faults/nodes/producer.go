@@ -13,31 +13,24 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
-// guarantee is what a producer asks for.
-type guarantee int
-
-const (
-	idempotent guarantee = iota
-	acksAll              // retries may store a record twice
-	acksOne              // records may be lost
-)
-
 var codecs = []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
 
 // producer sends numbered records to a stream. One goroutine uses it.
 type producer struct {
 	*stream
-	guarantee
+	load.Producer
 	cl    *kgo.Client
 	rnd   *rand.Rand
-	last  history.Value
 	shape func(*kgo.Record) // may set the key, or make the record a tombstone
 	gap   time.Duration     // that produce waits in addition to each tick
 }
 
 // newProducer returns a producer without a client.
-func (s *stream) newProducer(name string, g guarantee) *producer {
-	return &producer{stream: s, guarantee: g, rnd: random(s.r.seed, s.topic+name), last: history.Value{Producer: s.r.ids.Add(1)}}
+func (s *stream) newProducer(name string, g load.Guarantee) *producer {
+	p := &producer{stream: s, rnd: random(s.r.seed, s.topic+name)}
+	p.Producer = load.Producer{ID: s.r.ids.Add(1), Guarantee: g, Now: s.r.now, NewRecord: p.newRecord, Seen: load.Seen,
+		Edit: s.edit, Unanswered: &s.r.unanswered}
+	return p
 }
 
 // connect gives the producer a new client, with a random codec. The caller closes it.
@@ -48,41 +41,27 @@ func (p *producer) connect(opts ...kgo.Opt) {
 	}
 	opts = append([]kgo.Opt{kgo.ProducerBatchMaxBytes(int32(p.batchBytes)), kgo.ProducerBatchCompression(codecs[p.rnd.IntN(len(codecs))]),
 		kgo.MaxBufferedRecords(1 << 30), kgo.StopProducerOnDataLossDetected()}, opts...)
-	if p.guarantee != idempotent {
+	if p.Guarantee != load.Idempotent {
 		opts = append(opts, kgo.DisableIdempotentWrite())
 	}
-	if p.guarantee == acksOne {
+	if p.Guarantee == load.AcksOne {
 		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()))
 	}
 	p.cl = p.r.newClient(opts...)
 }
 
-// newRecord returns the next record, and adds it to the history. The caller passes the answer to finish.
-func (p *producer) newRecord(partition int32) (_ *kgo.Record, finish func(offset int64, err error) history.Send) {
-	p.last.N++
-	record := &kgo.Record{Topic: p.topic, Partition: partition, Timestamp: time.Now(), Headers: identify(p.last), Value: p.r.value(p.rnd, p.valueBytes)}
+func (p *producer) newRecord(v history.Value, partition int32) *kgo.Record {
+	record := load.NewRecord(v, partition)
+	record.Topic, record.Value = p.topic, p.r.value(p.rnd, p.valueBytes)
 	if p.shape != nil {
 		p.shape(record)
 	}
-	s := history.Send{Value: p.last, Content: seen(record).Content, Invoked: p.r.now(), AcksAll: p.guarantee != acksOne, Idempotent: p.guarantee == idempotent}
-	var index int
-	p.edit(partition, func(h *history.Partition) { index, h.Sends = len(h.Sends), append(h.Sends, s) }) // readers may see it before the answer
-	p.r.unanswered.Add(1)
-	return record, func(offset int64, err error) history.Send {
-		if s.Completed = p.r.now(); err == nil && s.AcksAll { // the offset of a record with acks=1 may be given to another one
-			s.Outcome, s.Offset = history.OK, offset
-		}
-		p.edit(partition, func(h *history.Partition) { h.Sends[index] = s })
-		p.r.unanswered.Add(-1)
-		return s
-	}
+	return record
 }
 
 // send sends the next record. It calls done with the answer.
-func (p *producer) send(partition int32, done func(history.Send, error)) history.Value {
-	record, finish := p.newRecord(partition)
-	p.cl.Produce(context.Background(), record, func(record *kgo.Record, err error) { done(finish(record.Offset, err), err) })
-	return p.last
+func (p *producer) send(partition int32, done func(history.Send, error)) {
+	p.Send(context.Background(), p.cl, partition, done)
 }
 
 const (
@@ -97,11 +76,11 @@ func (p *producer) produce(perTick int) {
 	if p.written == nil {
 		p.written = p.watchAll("writes to")
 	}
-	who := fmt.Sprintf("producer %d of %s", p.last.Producer, p.topic)
+	who := fmt.Sprintf("producer %d of %s", p.ID, p.topic)
 	own, written := p.r.watch(&progress{name: who}), p.written
 	perTick = max(perTick, len(p.parts)/100, len(p.parts)*int(p.r.stretched(tick).Milliseconds())/15_000) // a turn must not look like a stall
 	limit := int32(maxUnanswered)
-	if p.tiered && p.guarantee == idempotent { // a replica that begins after remote segments knows only the producer's last batch in them
+	if p.tiered && p.Guarantee == load.Idempotent { // a replica that begins after remote segments knows only the producer's last batch in them
 		limit = 1
 	}
 	p.r.write(func(ctx context.Context) {

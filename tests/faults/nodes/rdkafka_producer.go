@@ -118,9 +118,9 @@ func (k *rdkafka) produce(partition int32, n int) (values []history.Value) {
 	o := &k.outbox[partition]
 	b := &openBatch{sequence: o.next}
 	for range n {
-		record, finish := k.newRecord(partition)
+		record, finish := k.Next(partition)
 		b.records, b.finish = append(b.records, record), append(b.finish, finish)
-		values = append(values, k.last)
+		values = append(values, k.Last())
 	}
 	o.batches, o.next = append(o.batches, b), o.next+int32(n)
 	return values

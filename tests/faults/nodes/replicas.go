@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // judgeStreams reads every replica of every stream, and checks the histories of the partitions.
@@ -206,7 +207,7 @@ func (r replicaReader) fetch(ctx context.Context, req *kmsg.FetchRequest) error 
 			}
 			log := r.logs[p.Partition]
 			for _, record := range got.Records {
-				log.Records = append(log.Records, seen(record))
+				log.Records = append(log.Records, load.Seen(record))
 			}
 			r.next[p.Partition] = next
 		}

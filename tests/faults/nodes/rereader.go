@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // rereader reads the old records of a stream. It ends with the writers.
@@ -64,7 +65,7 @@ func (rr *rereader) readAll(ctx context.Context, begun int64) bool {
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			read := rangeRead{by: who, partition: p.Partition, from: next[p.Partition]}
 			for _, record := range p.Records {
-				read.records, read.to = append(read.records, seen(record)), record.Offset+1
+				read.records, read.to = append(read.records, load.Seen(record)), record.Offset+1
 				if next[p.Partition] = read.to; rr.r.at(record.Timestamp) > begun {
 					complete[p.Partition] = true
 				}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // stream is a topic with the history of its partitions.
@@ -72,7 +73,7 @@ func (s *stream) watchAll(what string) (list []*progress) {
 func (s *stream) recordPoll(poll history.Poll, p kgo.FetchTopicPartition) {
 	poll.Completed = s.r.now()
 	for _, r := range p.Records {
-		poll.Records = append(poll.Records, seen(r))
+		poll.Records = append(poll.Records, load.Seen(r))
 	}
 	s.edit(p.Partition, func(h *history.Partition) { h.Polls = append(h.Polls, poll) })
 }

@@ -1,14 +1,8 @@
 package nodes
 
 import (
-	"encoding/binary"
-	"hash/maphash"
 	"math/rand/v2"
 	"sync/atomic"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/gregorbroker/gregor/tests/history"
 )
 
 // values hands out the values of records. It limits their bytes per phase of the run, so that a fault that lasts long
@@ -46,25 +40,4 @@ func (v *values) value(rnd *rand.Rand, most int) []byte {
 		n = 1 + n%smallValue
 	}
 	return v.text[rnd.IntN(256):][:n]
-}
-
-// identify returns the header that names a record, because a value may be too short for that.
-func identify(v history.Value) []kgo.RecordHeader {
-	return []kgo.RecordHeader{{Key: "id", Value: binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(nil, uint32(v.Producer)), uint64(v.N))}}
-}
-
-var hashSeed = maphash.MakeSeed()
-
-// seen returns a record in the form that tests/history compares. Without the header it has the zero Value, which no
-// producer sends.
-func seen(r *kgo.Record) history.Record {
-	h := history.Record{Offset: r.Offset, Content: history.Content{Sum: maphash.Bytes(hashSeed, r.Value), Timestamp: r.Timestamp.UnixMilli(), Tombstone: r.Value == nil}}
-	if r.Key != nil {
-		h.Key = maphash.Bytes(hashSeed, r.Key)
-	}
-	if len(r.Headers) > 0 && len(r.Headers[0].Value) == 12 {
-		id := r.Headers[0].Value
-		h.Value = history.Value{Producer: int32(binary.BigEndian.Uint32(id)), N: int64(binary.BigEndian.Uint64(id[4:]))}
-	}
-	return h
 }

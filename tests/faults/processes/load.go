@@ -127,22 +127,17 @@ func (l *traffic) produce(ctx context.Context, cl *kgo.Client, id int32) {
 	const ticks = 10 // per second
 	tick := time.NewTicker(time.Second / ticks)
 	defer tick.Stop()
-	for n := int64(1); ; {
+	p := newProducer(id, newRecord)
+	for {
 		for range max(1, *rate/ticks) {
-			at := time.Now()
-			s := history.Send{Value: history.Value{Producer: id, N: n}, Invoked: at.UnixMicro()}
-			r := newRecord(s.Value, int(n%allPartitions), at)
-			s.Content = seenByClient(r).Content
-			cl.Produce(context.Background(), r, func(r *kgo.Record, err error) {
-				s.Completed, s.Offset = time.Now().UnixMicro(), r.Offset
-				if err == nil {
-					s.Outcome = history.OK
-				} else {
+			number := int32((p.Last().N + 1) % allPartitions)
+			p.Send(context.Background(), cl, number, func(s history.Send, err error) {
+				if err != nil {
+					s.Offset = -1
 					l.sendFailed(id, fmt.Sprintf("record %d: %v", s.N, err))
 				}
-				l.addSend(numberOf(r.Topic, r.Partition), s)
+				l.addSend(int(number), s)
 			})
-			n++
 		}
 		select {
 		case <-ctx.Done():

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/load"
 )
 
 // The topics of the load.
@@ -56,11 +57,16 @@ var padding = strings.Repeat("x", 80)
 // the same values.
 func payload(v history.Value) string { return v.String() + "/" + padding }
 
+// newProducer returns a producer whose records are identified by their payloads, like those of the programs.
+func newProducer(id int32, newRecord func(history.Value, int32) *kgo.Record) *load.Producer {
+	return &load.Producer{ID: id, Now: func() int64 { return time.Now().UnixMicro() }, NewRecord: newRecord, Seen: seenByClient}
+}
+
 // newRecord returns the record that a producer of this process sends to the partition with the given number. A
 // tombstone has no value, so a header contains its payload.
-func newRecord(v history.Value, number int, at time.Time) *kgo.Record {
-	r := &kgo.Record{Timestamp: at, Value: []byte(payload(v))}
-	if r.Topic, r.Partition = place(number); number != keysPartition {
+func newRecord(v history.Value, number int32) *kgo.Record {
+	r := &kgo.Record{Timestamp: time.Now(), Value: []byte(payload(v))}
+	if r.Topic, r.Partition = place(int(number)); number != keysPartition {
 		return r
 	}
 	turn := v.N / allPartitions

@@ -54,16 +54,19 @@ func (l *traffic) addTransaction(t transaction) {
 
 // transact runs transactions with franz-go until ctx ends. After a failure, a new client fences the previous one.
 func (l *traffic) transact(ctx context.Context, id int32) {
-	for n := int64(1); ctx.Err() == nil; {
+	p := newProducer(id, func(v history.Value, partition int32) *kgo.Record {
+		return &kgo.Record{Partition: partition, Value: []byte(payload(v))}
+	})
+	for n := 0; ctx.Err() == nil; {
 		cl, err := l.connect(l.relayed(), kgo.TransactionalID(txnName(id)), kgo.TransactionTimeout(10*time.Second),
 			kgo.DefaultProduceTopic(txnTopic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(250*time.Millisecond))
 		if err != nil {
 			l.fail(err)
 			return
 		}
-		for ok := true; ok && ctx.Err() == nil; n += partitions {
+		for ; err == nil && ctx.Err() == nil; n++ {
 			t := transaction{producer: id, invoked: time.Now().UnixMicro(), offset: -1}
-			ok = runTransaction(cl, n, &t)
+			t.Transaction, err = runTransaction(p, cl, n%5 != 0)
 			t.completed = time.Now().UnixMicro()
 			l.addTransaction(t)
 			load.Pause(ctx, 200*time.Millisecond)
@@ -72,33 +75,17 @@ func (l *traffic) transact(ctx context.Context, id int32) {
 	}
 }
 
-// runTransaction writes one record to each partition. It aborts some transactions. The result says
-// whether the producer can go on.
-func runTransaction(cl *kgo.Client, n int64, t *transaction) bool {
+// runTransaction writes one record to each partition, so that the partitions join the transaction one after another.
+func runTransaction(p *load.Producer, cl *kgo.Client, commit bool) (history.Transaction, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	t.Outcome = history.Failed
-	if cl.BeginTransaction() != nil {
-		return false
-	}
-	for p := range int32(partitions) {
-		v := history.Value{Producer: t.producer, N: n + int64(p)}
-		t.Values = append(t.Values, v) // also if the response is lost, because the record may be in the log
-		if err := cl.ProduceSync(ctx, &kgo.Record{Partition: p, Value: []byte(payload(v))}).FirstErr(); err != nil {
-			return false
+	return p.Transact(ctx, cl, func(txn *load.Transaction) (_ bool, err error) {
+		for partition := int32(0); partition < partitions && err == nil; partition++ {
+			txn.Send(partition)
+			err = txn.Await(ctx)
 		}
-	}
-	commit := n/partitions%5 != 0
-	if commit {
-		t.Outcome = history.Unknown
-	}
-	if err := cl.EndTransaction(ctx, kgo.TransactionEndTry(commit)); err != nil {
-		return false
-	}
-	if commit {
-		t.Outcome = history.OK
-	}
-	return true
+		return commit, err
+	})
 }
 
 // watchOffsets fetches the offsets that the transactions commit, again and again until ctx ends.

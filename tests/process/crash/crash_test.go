@@ -8,19 +8,22 @@ package crash
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/gregorbroker/gregor/tests/rig/clients"
-	"github.com/gregorbroker/gregor/tests/rig/node"
-	"github.com/gregorbroker/gregor/tests/rig/testseed"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tests/history"
+	"github.com/gregorbroker/gregor/tests/rig/clients"
+	"github.com/gregorbroker/gregor/tests/rig/load"
+	"github.com/gregorbroker/gregor/tests/rig/node"
+	"github.com/gregorbroker/gregor/tests/rig/testseed"
 )
 
 const (
@@ -35,32 +38,19 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// acked holds the numbers of the acknowledged records, by partition and offset.
+// acked holds the history of one topic, and counts the responses.
 type acked struct {
-	mu      sync.Mutex
-	at      map[place]uint64
-	refused map[string]int // number of refused records by error message
+	*load.History
+	count   atomic.Int64
+	refused sync.Map // the error messages, as keys
 }
 
-type place struct {
-	partition int32
-	offset    int64
-}
-
-func (a *acked) add(r *kgo.Record, err error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (a *acked) add(_ history.Send, err error) {
 	if err != nil {
-		a.refused[fmt.Sprintf("partition %d: %T: %v", r.Partition, err, err)]++
+		a.refused.Store(fmt.Sprintf("%T: %v", err, err), nil)
 		return
 	}
-	a.at[place{r.Partition, r.Offset}] = binary.BigEndian.Uint64(r.Value)
-}
-
-func (a *acked) count() int {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return len(a.at)
+	a.count.Add(1)
 }
 
 // One producer per codec continues while the broker is killed and restarted several times. Each
@@ -85,7 +75,7 @@ func TestAcknowledgedRecordsSurviveKills(t *testing.T) {
 	var wg sync.WaitGroup
 	for _, codec := range clients.Codecs {
 		createTopic(t, ctx, srv.Addr(), topicOf(codec))
-		a := &acked{at: map[place]uint64{}, refused: map[string]int{}}
+		a := &acked{History: load.NewHistory(topicOf(codec), partitions)}
 		promises[codec] = a
 		wg.Add(1)
 		go func() {
@@ -135,36 +125,27 @@ func createTopic(t *testing.T, ctx context.Context, addr, topic string) {
 // that the listener needs TLS or SASL. By default, franz-go then fails all records. With the option
 // AlwaysRetryEOF, franz-go sends the records again.
 func produce(producing, ctx context.Context, t *testing.T, addr, codec string, a *acked) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topicOf(codec)), kgo.ProducerBatchCompression(clients.Kgo[codec]),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ProducerBatchCompression(clients.Kgo[codec]),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.MaxBufferedRecords(2000), kgo.ProducerLinger(time.Millisecond),
 		kgo.AlwaysRetryEOF(), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(10*time.Millisecond),
-		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Error(err)
 		return
 	}
 	defer cl.Close()
-	for n := uint64(0); producing.Err() == nil; n++ {
-		cl.Produce(ctx, &kgo.Record{Value: value(n)}, a.add)
+	p := a.NewProducer(1, valueBytes)
+	for n := int32(0); producing.Err() == nil; n++ {
+		p.Send(ctx, cl, n%partitions, a.add)
 	}
 	if err := cl.Flush(ctx); err != nil {
 		t.Errorf("%s: flush: %v", codec, err)
 	}
 }
 
-// value returns the value of record n: the number n, and bytes that depend on this number.
-func value(n uint64) []byte {
-	v := make([]byte, valueBytes)
-	binary.BigEndian.PutUint64(v, n)
-	for i := 8; i < len(v); i++ {
-		v[i] = byte(n>>(i%5)) ^ byte(i)
-	}
-	return v
-}
-
 func total(ps map[string]*acked) (n int) {
 	for _, a := range ps {
-		n += a.count()
+		n += int(a.count.Load())
 	}
 	return n
 }
@@ -183,8 +164,8 @@ func awaitProgress(t *testing.T, ctx context.Context, ps map[string]*acked, befo
 
 // verify reads the whole topic and compares it with the acknowledged records.
 func verify(t *testing.T, ctx context.Context, addr, topic, codec string, a *acked) {
-	for what, n := range a.refused {
-		t.Errorf("%d records were refused for good, %s", n, what)
+	for what := range a.refused.Range {
+		t.Errorf("records were refused for good: %s", what)
 	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
@@ -197,12 +178,8 @@ func verify(t *testing.T, ctx context.Context, addr, topic, codec string, a *ack
 	}
 	left := int64(0)
 	ends.Each(func(o kadm.ListedOffset) { left += o.Offset })
-	seen, problems := map[uint64]place{}, 0
-	complain := func(format string, args ...any) {
-		if problems++; problems <= 10 {
-			t.Errorf(format, args...)
-		}
-	}
+	t.Logf("%s: %d acknowledged, %d in the log", codec, a.count.Load(), left)
+	logs := make([]history.Log, partitions)
 	for left > 0 {
 		fs := cl.PollFetches(ctx)
 		if err := fs.Err(); err != nil {
@@ -210,27 +187,11 @@ func verify(t *testing.T, ctx context.Context, addr, topic, codec string, a *ack
 		}
 		fs.EachRecord(func(r *kgo.Record) {
 			left--
-			n, at := binary.BigEndian.Uint64(r.Value), place{r.Partition, r.Offset}
-			if string(r.Value) != string(value(n)) {
-				complain("record at %v has changed", at)
-			}
-			if was, dup := seen[n]; dup {
-				complain("record %d is at %v and at %v", n, was, at)
-			}
-			seen[n] = at
+			log := &logs[r.Partition]
+			log.Records, log.End = append(log.Records, load.Seen(r)), r.Offset+1
 		})
 	}
-	for at, n := range a.at {
-		if seen[n] != at {
-			complain("record %d was acknowledged at %v: %s", n, at, found(seen, n))
-		}
+	for _, v := range a.Check(logs) {
+		t.Error(v)
 	}
-	t.Logf("%s: %d acknowledged, %d in the log, %d problems", codec, len(a.at), len(seen), problems)
-}
-
-func found(seen map[uint64]place, n uint64) string {
-	if at, ok := seen[n]; ok {
-		return fmt.Sprintf("it is at %v", at)
-	}
-	return "it is lost"
 }

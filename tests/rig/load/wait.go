@@ -1,5 +1,7 @@
-// Package load has what the clients of tests/faults/processes and tests/faults/nodes share: waiting, a clock without the stalls of the
-// machine, and clients that change and watch metadata.
+// Package load contains the clients that run while a test injects faults. They record what they see, for tests/history.
+//
+// A Producer sends numbered records, and Producer.Transact runs a transaction. A History stores and checks the sends to one
+// topic. Metadata changes and watches the cluster's metadata. Stalls measures the pauses of the machine.
 package load
 
 import (
