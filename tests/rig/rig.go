@@ -11,10 +11,43 @@
 // With -tags synctests, Run uses virtual time. Without the tag the same tests run in real time, because the clock of a
 // bubble stands still while a goroutine waits for an ordinary lock of franz-go or of a node.
 //
-// Start lays the cluster out by itself. StartNode, StartAt and StartBroker give each node a server.properties of its own.
-// Inside Run these nodes are simulated, and package loopback connects to them. Elsewhere they are child processes.
+// # Ways to start nodes
 //
-// The folders below this one have the other tools of tests.
+//   - [Start] lays out a cluster by itself, and returns a [Rig] with clients and faults. Use it unless the test is about
+//     server.properties or the process.
+//   - [StartNode], [StartAt] and [StartThree] format nodes that each have a server.properties. [Quorum] adds a load of topic
+//     creations to such nodes, and [Ward] adds requests to single brokers.
+//   - [StartBroker] and [Launch] run the command line, for tests of its output and exit code.
+//
+// Inside Run, nodes with a server.properties are simulated. Elsewhere they are child processes. A program without a
+// testing.T uses node.Cluster.
+//
+// [Await], [Until] and [Within] wait for a condition. [StartRelay] puts a relay in front of a port.
+//
+// # Packages below this one
+//
+// Servers:
+//
+//   - node formats, starts and stops gregor or Apache Kafka: one Server or a Cluster, with network namespaces and small disks.
+//   - apache downloads Apache Kafka and runs its tools.
+//   - certs makes certificates and access tokens, and kdc is a Kerberos server.
+//
+// Network:
+//
+//   - loopback connects to real and simulated nodes. Its Relay delays, holds or loses bytes.
+//   - faultproxy parses Kafka's protocol, and gives error codes to a client under test.
+//
+// Clients:
+//
+//   - load contains producers and transactions that record a history, which tests/history checks.
+//   - clients installs other client libraries, and contains the scenarios that also run against Apache Kafka.
+//   - streamsapp runs Kafka Streams applications, and streamsmember imitates one member of a streams group.
+//
+// Running tests:
+//
+//   - testseed gives a random test its seed, and racetest keeps a test out of `make race`.
+//   - recorded compares the code with the lists of promises and with generated pages.
+//   - gotest runs `go test` for the Makefile, and stress repeats tests.
 package rig
 
 import (

@@ -1,4 +1,4 @@
-// Command chaos runs six nodes under load, injects faults, and checks that no acknowledged record is lost, moved or
+// Command processes runs six nodes under load, injects faults, and checks that no acknowledged record is lost, moved or
 // duplicated, and that no transaction is torn.
 //
 //	go run ./tests/faults/processes                            test gregor with 5 minutes of faults
@@ -55,7 +55,7 @@ func main() {
 	node.CloseOnInterrupt()
 	violations, err := run()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "chaos:", err)
+		fmt.Fprintln(os.Stderr, "faults-processes:", err)
 		os.Exit(2)
 	}
 	if violations > 0 {
