@@ -7,6 +7,8 @@
 //	c.Start()                           // joins the quorum and starts to call the publishers
 //	conn.Server.Serve(listener, name, c.Handler(), limits)
 //	c.Close()
+//
+// Every controller registers with the active controller, and is also registered after an election (registrar).
 package controller
 
 import (

@@ -21,4 +21,8 @@
 //     or while records wait for a delayed retry or are parked. With an order or long jobs, it also keeps it while records are locked.
 //   - The stored state may be replaced while the partition is loaded, for example by AlterShareGroupOffsets.
 //     A member that begins to fetch therefore gets records only after a check of the state.
+//   - The start offset of a share partition is stored before it is used.
+//   - No member gets a claimed record, also after an election. No claim outlasts its transaction.
+//   - An inherited lock is shortened only to the end that the last leader with this state has reported. That leader
+//     no longer renews the lock (handover.go).
 package sharegroup

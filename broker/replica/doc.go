@@ -63,6 +63,11 @@
 //   - A partition in a failed log directory returns ErrOffline until the process ends.
 //   - A partition serves requests while it moves to another log directory. The logs are
 //     swapped under Partition.mu.
+//   - Records that a leader has sent ahead count only when the follower reports them, and the follower leaves none
+//     out.
+//   - The high watermark waits at most 1.5 times replica.lag.time.max.ms for a follower that has stopped fetching,
+//     even if nobody writes records meanwhile.
+//   - A producer continues in a topic that was created again, and no batch overtakes its first one there.
 //
 // # Locks
 //

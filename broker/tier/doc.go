@@ -29,4 +29,12 @@
 //  4. That record is written only after the active controller has confirmed that this broker's image is current.
 //  5. Objects are written and deleted only in a store with this cluster's mark, and not after another cluster has restored their topic.
 //  6. A leader that may have lost records compares its log with the catalog and the store before it serves.
+//     If its log ends before the store, it continues after the store. No reader passes a gap.
+//  7. The log start passes only records that DeleteRecords has named or that retention has expired.
+//  8. A leader that may have been replaced begins no copy.
+//
+// Faults leave no garbage. When they have ended, every replica deletes its copied segments. The store then contains
+// exactly the objects of finished segments that reach past the log start, and none of a deleted topic. The exception is
+// a whole copy that a replaced leader uploads after its deletion and fails to remove. That copy looks like a segment
+// whose record was lost, so it is kept until the log start passes it.
 package tier

@@ -41,6 +41,7 @@
 //
 //   - The committed image equals the committed log up to the latest transaction boundary.
 //   - While leading, the pending image equals the log up to the latest append.
-//   - Every request gets exactly one reply.
+//   - Every request gets exactly one reply, also after its timeout or if its decision panics. A panic
+//     affects only its own request, and is counted in MetadataErrorCount.
 //   - A record that cannot be replayed is never appended.
 package active

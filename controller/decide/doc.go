@@ -17,6 +17,8 @@
 //   - The same Env and request give the same records.
 //   - The records can be replayed on Env.Image without an error.
 //   - No request makes a decision panic or exceed MaxRecords, except by the records that keep deleted topics or bring one back.
+//   - A new registration of a broker starts a new session.
+//   - A reassignment ends only when all new replicas are in sync. A cancelled one restores the previous replicas.
 //
 // The package is pure: time, randomness and configuration are arguments.
 package decide

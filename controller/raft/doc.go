@@ -92,4 +92,6 @@
 //   - A message from a node with other committed records has no effect (history.go, conflicts.go, probe.go).
 //   - The voter set changes by one voter at a time: a change begins only when the previous change is
 //     committed and the leader has committed a record of its own epoch.
+//   - Committed records never change.
+//   - A voter counts as one replica, also while it gets its directory id (kraft.version 0 to 1).
 package raft

@@ -41,4 +41,5 @@
 //   - A disk error ends the node (Options.Failed), because after a failed flush the page cache may show
 //     records that are not on disk. At the next start, the recovery of partlog reads the disk itself.
 //     A lack of file descriptors does not end the node at an election: it continues when files can be opened.
+//   - The node does not start if committed records that were on this disk are damaged or missing.
 package raftio

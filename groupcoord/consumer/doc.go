@@ -36,4 +36,5 @@
 //     (KAFKA-16147).
 //   - The field `reconciled` is the number of members that are stable in the assignment epoch.
 //   - A heartbeat that changes nothing costs O(1) and does not allocate.
+//   - The group waits for a member at most for that member's rebalance timeout.
 package consumer

@@ -18,4 +18,11 @@
 //
 // A member epoch never exceeds the assignment epoch, and the assignment epoch never exceeds the group
 // epoch.
+//
+// # Invariants
+//
+//   - A partition or an active task that a member has not yet reported moves only after the member has received and
+//     reported the assignment without it. If an outdated report would equal that assignment, the revocation waits
+//     for a newer report, at most for the rebalance timeout (reports.go).
+//   - A heartbeat of a Java client is answered within the interval that the client was given last (pace.go).
 package modern

@@ -50,6 +50,7 @@
 //   - The Done function of an operation runs once, on the shard's goroutine, in append order.
 //   - An idle shard has no goroutine and at most one timer. A few idle goroutines wait to
 //     run the next shard.
+//   - A shard loads its log again if it has skipped a leader epoch.
 package runtime
 
 import (

@@ -21,4 +21,6 @@
 //   - At most one member of a process holds a task, in any role, because they share a state directory.
 //   - The plan of an assignment epoch does not change, except when the group is loaded.
 //   - A heartbeat that changes nothing costs O(1).
+//   - A stateful task stays with a live owner until its warm-up has caught up. All members reach their targets.
+//   - A fenced member cannot commit offsets.
 package streams

@@ -21,7 +21,7 @@ const (
 )
 
 // answerTime returns the time for which a healthy node may hold a request. Only requests whose late and repeated copies do no harm
-// have one (docs/internals/late-requests.md).
+// have one (docs/internals/timeouts-and-retries.md).
 func answerTime(req kmsg.Request, peer *Versions) time.Duration {
 	switch r := req.(type) {
 	case *kmsg.FetchRequest:

@@ -47,6 +47,17 @@
 // The methods return the changes that must be stored. An acknowledgement takes effect when the caller
 // has stored it and calls Stored. All other changes are effective at once, even if they cannot be
 // stored.
+//
+// Invariants:
+//   - With an order, one response or claim at a time holds a key, also after a failover.
+//   - With an order, a delivery is stored before its response, and its lock outlasts the connection and the leader.
+//   - A claim overtakes no unfinished record of its key, unless that record is committed or in the same
+//     transaction.
+//   - A stopped job holds its key until an operator skips or retries the job.
+//   - Each record before a checkpoint's end is in a stored batch, or is unfinished exactly if its time is after the
+//     mark. A reader that ignores the checkpoint loses no job.
+//   - In a group with options, waiting records stop newer ones only at 20,000 unfinished records that are not
+//     parked. The stored state fits into one batch.
 package window
 
 import (

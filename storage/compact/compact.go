@@ -17,6 +17,8 @@
 //   - The last batch of a producer, without records if necessary, because it has the
 //     producer's sequence. The last batch of the cleaned range is kept in the same way.
 //
+// The cleaner keeps the same batches as Kafka's, which tests/interop checks.
+//
 // A cleaning allocates nothing per record. A batch that loses no records is copied unchanged. Messages of the formats 0
 // and 1 become batches of format 2, as in Kafka 4 (KIP-724).
 package compact

@@ -22,6 +22,8 @@
 //   - A directory with an I/O error is offline until the process ends; the others are
 //     not affected. A lack of space or file descriptors does not take a directory
 //     offline.
+//   - The checkpoint entries of a deleted partition never apply to a new one with its name, also after a full disk.
+//   - The cost of periodic work depends on the logs in use, not on the number of all logs.
 //
 // Locks: Set.mu guards the maps and is never held during a log's I/O. Dir.checkpointMu is held while a
 // checkpoint is collected and written. logsInUse.mu may be locked while locks of logs are held. While

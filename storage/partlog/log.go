@@ -32,6 +32,15 @@
 //	         creating files, but not while batches are written, flushed or rolled
 //
 // Retention holds no lock while it renames or removes files (trash.go).
+//
+// Invariants:
+//   - Flushed records survive a power cut. The recovered log is a prefix of the appended one, and ends with a
+//     complete batch.
+//   - A follower that has caught up has its leader's batches, leader epochs, producer state and aborted
+//     transactions.
+//   - After a failed sync of any of its files, this process does not write, sync or read the log again.
+//   - A segment's directory entry is on disk before the next segment's is created, also if the roll happens during
+//     a flush.
 package partlog
 
 import (

@@ -16,6 +16,7 @@
 //     offset is the first offset of the oldest transaction that is open, or whose marker
 //     is not below the high watermark.
 //   - Apart from expiry, the state depends only on the batches before the offset End().
+//   - A producer's state is kept for producer.id.expiration.ms after its last marker. Its epochs may wrap.
 //
 // The package uses no file, lock or clock. Encode and Parse convert the contents of a
 // <offset>.snapshot file, which is the state before that offset:

@@ -1,5 +1,7 @@
 // Package config reads the configuration of a node from server.properties and --override flags, and checks it. Other
 // packages get only the settings that they need.
+//
+// A setting that protects the node takes effect, or the node refuses to start (refuse.go).
 package config
 
 import (

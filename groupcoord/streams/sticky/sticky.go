@@ -17,6 +17,8 @@
 //  4. Standbys stay where the state is.
 //
 // Goals 2 and 3 for standbys hold locally: moving any one standby improves neither.
+//
+// If the assignor gets its own result as the previous assignment, it returns that result unchanged.
 package sticky
 
 import (
