@@ -1,6 +1,6 @@
 """usage: queue_worker.py BOOTSTRAP TRANSACTIONAL_ID
 
-Turns each record of the topic jobs into one record of the topic results. docs/reference/queue-details.md shows the function work.
+Turns each record of the topic jobs into one record of the topic results. docs/reference/queues.md shows the function work.
 """
 
 import faulthandler

@@ -1,5 +1,5 @@
 // Command queueworker turns each record of the topic jobs into one record of the topic results.
-// docs/reference/queue-details.md shows the function work.
+// docs/reference/queues.md shows the function work.
 //
 //	queueworker BOOTSTRAP TRANSACTIONAL_ID
 package main

@@ -98,12 +98,14 @@ var metricName = regexp.MustCompile(`\b(?:gregor|kafka)_[a-z0-9_]+`)
 
 // TestMetricsExist compares the guide with the list of metrics, which is generated from the code.
 func TestMetricsExist(t *testing.T) {
-	known := metricName.FindAllString(readPage(t, "docs/reference/metrics.md").prose, -1)
-	known = append(known, metricName.FindAllString(readPage(t, "tools/cli/mirror/metrics.go").prose, -1)...) // no node has these
+	known := metricName.FindAllString(readPage(t, "tests/process/promises/testdata/metrics.txt").prose, -1)
 	found := 0
 	for _, file := range guidePages(t) {
 		for _, name := range metricName.FindAllString(readPage(t, file).prose, -1) {
-			if found++; !slices.Contains(known, name) {
+			found++
+			isPrefix := strings.HasSuffix(name, "_")
+			matches := func(metric string) bool { return metric == name || isPrefix && strings.HasPrefix(metric, name) }
+			if name != "kafka_exporter" && !slices.ContainsFunc(known, matches) {
 				t.Errorf("%s: there is no metric %s", file, name)
 			}
 		}

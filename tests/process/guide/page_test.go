@@ -54,7 +54,7 @@ var (
 	actions   = []string{"run", "stop", "kill", "include", "fixed-voters", "open-transaction", "share-consumer", "streams-member", "streams-stop"}
 )
 
-// guidePages returns the pages whose recipes run: the guide, and the pages of the reference that have its special cases.
+// guidePages returns the pages whose recipes run: the guide, and the pages of the reference that continue it.
 func guidePages(t *testing.T) []string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, "docs", "guide", "*.md"))
@@ -65,7 +65,7 @@ func guidePages(t *testing.T) []string {
 	for _, f := range files {
 		paths = append(paths, "docs/guide/"+filepath.Base(f))
 	}
-	for _, name := range []string{"chart", "command-details", "doctor", "environment", "folder-copies", "monitoring-details", "moves", "object-stores", "queue-details", "recovery", "security"} {
+	for _, name := range []string{"chart", "doctor", "environment", "metrics", "moves", "object-stores", "profiles", "queues", "recovery", "scripts", "security"} {
 		paths = append(paths, "docs/reference/"+name+".md")
 	}
 	return paths

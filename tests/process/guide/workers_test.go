@@ -13,7 +13,7 @@ func TestWorkersAreThoseOfInterop(t *testing.T) {
 	const maxLines = 30 // of a function
 	programs := []string{"python/queue_order.py", "java/QueueWorker.java", "python/queue_worker.py", "queueworker/main.go"}
 	marked := regexp.MustCompile(`(?s)\n( *)\S+ guide: begin(\n.*\n) *\S+ guide: end\n`)
-	for _, st := range append(readPage(t, "docs/guide/queues.md").steps, readPage(t, "docs/reference/queue-details.md").steps...) {
+	for _, st := range append(readPage(t, "docs/guide/queues.md").steps, readPage(t, "docs/reference/queues.md").steps...) {
 		if len(programs) == 0 || st.kind != "java" && st.kind != "python" && st.kind != "go" {
 			continue
 		}

@@ -1,6 +1,7 @@
 package promises
 
 import (
+	_ "embed"
 	"errors"
 	"fmt"
 	"maps"
@@ -86,7 +87,7 @@ func (c *cluster) testMetrics(t *testing.T) {
 		return // the page would lack rows
 	}
 	recorded.List(t, "metrics.txt", offered)
-	recorded.Page(t, "metrics.md", "the help texts in broker/node/monitor", metricsPage(t, metrics))
+	recorded.Page(t, "metrics.md", "tests/process/promises/metrics.md.tmpl and the help texts in broker/node/monitor", metricsPage(t, metrics))
 }
 
 // backupMetrics returns the promises for the metrics that no node has, because gregor backup status prints them.
@@ -208,52 +209,21 @@ func insert(sorted []string, s string) []string {
 	return sorted
 }
 
-// metricSubjects are the sections of the page. A metric belongs to the first whose pattern matches.
-var metricSubjects = []struct{ title, pattern, note string }{
-	{"Controller", `_controller_`, ""},
-	{"Automatic balancing", `_balancer_`, ""},
-	{"Quorum", `_raft(channel)?metrics_`, "Brokers follow the metadata log as observers."},
-	{"Metadata of a node", `_brokermetadatametrics_|_metadataloader_|_snapshotemitter_|_build_info`, ""},
-	{"Tiered storage", `^gregor_remote_|_brokertopicmetrics_(build)?remote`, "Only brokers with a remote store have these metrics. A series without `topic` is the sum of all topics, or the largest age."},
-	{"Schema registry", `^gregor_registry_`, "Every broker counts refused records. It has the other metrics if it serves [the registry](schema-registry.md), or has validated a batch."},
-	{"Throughput", `_brokertopicmetrics_|^gregor_topic_`, "A series without `topic` is the sum of all topics, also of deleted ones. So add up only the series with `topic!=\"\"`."},
-	{"Topics", `^kafka_(topic|broker)|_partitions_limited`, "The names that begin with `kafka_` are those of kafka_exporter, and each series exists once in a cluster. The leader of a partition has its series.\n" +
-		"The unfenced broker with the lowest id has `kafka_brokers`, `kafka_topic_partitions`, and the series of partitions without a leader."},
-	{"Replication", `_replica|_cluster_partition_(under|atminisr|insync)`, ""},
-	{"Load", `idle_percent|_connection_c|_linux_disk_`, "The two shares of idle time describe the last one to two minutes."},
-	{"Logs", `^(kafka|gregor)_log_`, "A log is opened at its first use after a start. Until then it has no end offset; its other series appear when the broker has listed its files in the background."},
-	{"Transactions", `_transaction_|_laststable`, "The metrics with `producer_id` exist only while a transaction is open."},
-	{"Requests", `_request`, "The quantiles describe the last one to two minutes, and are at most 25 % too high. A request has series after it was first used."},
-	{"Share groups", `_share_?group`, "The leader of a partition has its `gregor_sharegroup_` metrics, except for the lag, the scheduled records and the age of the oldest record, which the coordinator of the share state has.\n" +
-		"Those that end in `_total` remain for 7 days after the last member has left."},
-	{"Streams groups", `_streams_`, "The coordinator of a group has its metrics. A streams group also has the members and the lag of [consumer groups](#consumer-groups)."},
-	{"Consumer groups", `group`, "The coordinator of a group has its metrics. The names that begin with `kafka_consumergroup_` are those of kafka_exporter."},
-	{"Security", `_tls_|authentication|_authorizer_|_audit_`, "Only listeners with TLS have the metrics of certificates."},
-	{"Metrics of clients", `_client_metrics_|^org_`, "A broker shows the metrics of at most 16,384 clients: 1,000 series of each, 100,000 in all, with names and labels of 32 MiB in all.\n" +
-		"It sends the others only to `gregor.client.metrics.otlp.url`."},
-}
-
-const metricsIntroduction = `# Metrics
-A node serves these metrics for Prometheus at ´/metrics´, on the address in ´gregor.http.listener´. Names that begin with ´kafka_´ are those that
-the usual rules of the JMX exporter give to Kafka's beans, and each ´# HELP´ line names the bean. Names that begin with ´gregor_´ exist only in gregor.
-
-A combined node has the metrics of both roles. Counters begin at 0 when the node starts. The label ´quantile´ is %s.
-Metrics with that label or the ending ´_count´ are gauges, although ´promtool check metrics´ expects a summary there.
-The [metrics of backups](monitoring-details.md#backups) come from a command, not from a node: ´gregor_backup_last_complete_timestamp_seconds´,
-´gregor_backup_max_age_seconds´ and ´gregor_backup_incomplete_runs´. A [mirror](../guide/mirror.md) serves its own, which begin with ´gregor_mirror_´.
-
-`
+// metricsTemplate is the text of the page. A line {{metrics PATTERN}} stands for a table, and a metric belongs to the
+// first table whose pattern matches its name.
+//
+//go:embed metrics.md.tmpl
+var metricsTemplate string
 
 func metricsPage(t *testing.T, metrics map[string]*metric) string {
-	rows := make([]string, len(metricSubjects))
+	tables := regexp.MustCompile(`\{\{metrics (.+)\}\}\n`).FindAllStringSubmatch(metricsTemplate, -1)
+	rows := make([]string, len(tables))
 	var quantiles []string
 	for _, name := range slices.Sorted(maps.Keys(metrics)) {
 		m := metrics[name]
-		i := slices.IndexFunc(metricSubjects, func(s struct{ title, pattern, note string }) bool {
-			return regexp.MustCompile(s.pattern).MatchString(name)
-		})
+		i := slices.IndexFunc(tables, func(table []string) bool { return regexp.MustCompile(table[1]).MatchString(name) })
 		if i < 0 || m.help == "" {
-			t.Errorf("%s needs a pattern in metricSubjects, and a help text or a line in broker/node/monitor/meanings.go", name)
+			t.Errorf("%s needs a pattern in metrics.md.tmpl, and a help text or a line in broker/node/monitor/meanings.go", name)
 			continue
 		}
 		var labels []string
@@ -273,18 +243,19 @@ func metricsPage(t *testing.T, metrics map[string]*metric) string {
 		rows[i] += recorded.Row("`"+name+"`", m.kind, strings.Join(labels, ", "), role, recorded.Text(m.help))
 	}
 	var titles []string
-	body := ""
-	for i, s := range metricSubjects {
-		if titles, body = append(titles, s.title), body+"\n## "+s.title+"\n"; s.note != "" {
-			body += s.note + "\n\n"
-		}
-		body += recorded.Header("metric", "type", "labels", "role", "meaning") + rows[i]
+	for _, heading := range regexp.MustCompile(`(?m)^## (.+)`).FindAllStringSubmatch(metricsTemplate, -1) {
+		titles = append(titles, heading[1])
 	}
 	library := slices.DeleteFunc(recorded.Read(t, "metrics.txt"), func(name string) bool { return !ofLibrary(name) })
-	titles = append(titles, "Process")
-	body += "\n## Process\nEvery node has the usual metrics of the Go client of Prometheus. Those of the process depend on the system; on Linux they include these.\n\n`" +
-		strings.Join(library, "`, `") + "`\n"
-	return fmt.Sprintf(strings.ReplaceAll(metricsIntroduction, "´", "`"), "one of "+strings.Join(quantiles, ", ")) + recorded.Links(titles...) + "\n" + body
+	replacements := []string{
+		"{{quantiles}}", strings.Join(quantiles, ", "),
+		"{{sections}}", recorded.Links(titles...),
+		"{{library}}", "`" + strings.Join(library, "`, `") + "`",
+	}
+	for i, table := range tables {
+		replacements = append(replacements, table[0], recorded.Header("metric", "type", "labels", "role", "meaning")+rows[i])
+	}
+	return strings.NewReplacer(replacements...).Replace(metricsTemplate)
 }
 
 func (c *cluster) validateBatch(t *testing.T) {
