@@ -46,8 +46,8 @@ func stages() []stage {
 				shows("rss_mib", "… memory of all nodes", "MiB"),
 			}},
 			{name: "kill-15k", subject: failures, run: onFilledCluster(killWithManyPartitions), kafka: oneRound, rows: []row{
-				shows("broker_ms", "15,000 partitions, kill -9 of a broker: longest pause of acknowledgements", "ms", atMost(500)),
-				shows("controller_ms", "… of the active controller and broker in one", "ms", atMost(500)),
+				shows("broker_ms", "15,000 partitions, kill -9 of a broker: longest pause of acknowledgements", "ms"),
+				shows("controller_ms", "… of the active controller and broker in one", "ms"),
 			}},
 		}},
 		{measurements: slices.Concat(ofTieredStorage(), ofMirror(), ofLongRuns())},
@@ -96,39 +96,39 @@ func requestsOfOneNode() []measurement {
 	}
 	return []measurement{
 		{name: "e2e", subject: latency, run: onNode(endToEnd), kafka: afterWarmUp, rows: []row{
-			shows("ack_p50_ms", "2,000 records/s: acknowledged, p50", "ms", atMost(.15)),
-			shows("ack_p99_ms", "… p99", "ms", atMost(1)),
-			shows("ack_p999_ms", "… p99.9", "ms", atMost(3)),
+			shows("ack_p50_ms", "2,000 records/s: acknowledged, p50", "ms"),
+			shows("ack_p99_ms", "… p99", "ms"),
+			shows("ack_p999_ms", "… p99.9", "ms"),
 			shows("e2e_p50_ms", "… consumed, p50", "ms"),
 			shows("e2e_p99_ms", "… consumed, p99", "ms"),
-			shows("cpu_pct", "… CPU, of one core", "%", atMost(10)),
+			shows("cpu_pct", "… CPU, of one core", "%"),
 		}},
 		{name: "fan-out", subject: latency, run: onNode(fanOut), floor: fanOutFloor, rows: []row{
 			shows("delivery_us", "2,000 consumers at the end of a partition: CPU of a delivery", "µs", atMost(1.5).times(floor)),
 			shows("ack_p50_ms", "… the producer's acknowledgement, p50", "ms"),
-			shows("ack_p99_ms", "… p99", "ms", atMost(10)),
+			shows("ack_p99_ms", "… p99", "ms"),
 		}},
 		{name: "members-20", subject: groups, run: onNode(members("members", 20, 10, "1s")), kafka: oneRound, byName: true, rows: []row{
-			shows("join_all_s", "20 members, 10 partitions: all have joined", "s", atMost(.5)),
+			shows("join_all_s", "20 members, 10 partitions: all have joined", "s"),
 			shows("one_more_s", "… one more", "s"),
 		}},
 		{name: "classic-1k", subject: groups, run: onNode(members("classic", 1000, 10, "1s")), rows: []row{
-			shows("after_last_join_s", "1,000 classic members: rebalance after the last join", "s", atMost(1)),
+			shows("after_last_join_s", "1,000 classic members: rebalance after the last join", "s"),
 		}},
 		{name: "commits", subject: groups, run: onNode(commits(32, 8)), kafka: afterWarmUps, rows: []row{
-			shows("kcommits_per_core_s", "offset commits, 8 at a time on each of 32 connections: per second of CPU", "k", atLeast(100)),
+			shows("kcommits_per_core_s", "offset commits, 8 at a time on each of 32 connections: per second of CPU", "k"),
 			shows("krate", "… rate", "k/s"),
 		}},
 		{name: "commits-1", subject: groups, run: onNode(commits(64, 1)), kafka: afterWarmUp, byName: true, rows: []row{
 			shows("kcommits_per_core_s", "offset commits, one at a time on each of 64 connections: per second of CPU", "k"),
 		}},
 		{name: "metadata-commits", subject: controller, run: onNode(metadataCommits), kafka: afterWarmUp, rows: []row{
-			shows("kcommits_per_core_s", "metadata commits: per second of CPU", "k", atLeast(10)),
+			shows("kcommits_per_core_s", "metadata commits: per second of CPU", "k"),
 			shows("kcommits_s", "… rate", "k/s"),
 		}},
 		{name: "txn", subject: txns, run: onNode(transactions), kafka: afterWarmUps, rows: []row{
-			shows("rate", "transactions of 10 records, one after another", "1/s", atLeast(1500)),
-			shows("p50_ms", "… each, p50", "ms", atMost(.7)),
+			shows("rate", "transactions of 10 records, one after another", "1/s"),
+			shows("p50_ms", "… each, p50", "ms"),
 			shows("cpu_us", "… CPU of a transaction", "µs", partOfKafka(10)),
 		}},
 		{name: "txn-produce", subject: txns, run: onNode(transactionalProduce), byName: true, rows: []row{
@@ -139,7 +139,7 @@ func requestsOfOneNode() []measurement {
 		{name: "share-4", subject: queues, run: onNode(shareConsumers(4)), kafka: afterWarmUp, byName: true, rows: shareRows("4 consumers")},
 		{name: "share-1000", subject: queues, run: onNode(shareConsumers(1000)), byName: true, rows: []row{shows("krec_s", "share group, 1,000 consumers", "krec/s")}},
 		{name: "share-ack", subject: queues, run: onNode(shareAcknowledgements), kafka: afterWarmUp, byName: true, rows: []row{
-			shows("p99_ms", "an acknowledgement is stored, p99", "ms", atMost(2)),
+			shows("p99_ms", "an acknowledgement is stored, p99", "ms"),
 		}},
 	}
 }
@@ -161,7 +161,7 @@ func ofThreeNodes() []measurement {
 			shows("MBps", "flush.messages=1, 4 KiB batches, 24 partitions, 20 clients", "MB/s", atLeast(15).times(kafka)),
 		}},
 		{name: "txn-replicated", subject: txns, run: onCluster(replicatedTransactions), kafka: afterWarmUps, rows: []row{
-			shows("rate", "three replicas: transactions of 10 records, one after another", "1/s", atLeast(300)),
+			shows("rate", "three replicas: transactions of 10 records, one after another", "1/s"),
 			shows("cpu_us", "… CPU of a transaction on all nodes", "µs"),
 		}},
 		{name: "worker-replicated", subject: queues, run: onCluster(workerOnCluster), kafka: noRound, rows: workerRows("three nodes")},
@@ -170,18 +170,18 @@ func ofThreeNodes() []measurement {
 			shows("ack_p99_ms", "… p99", "ms"),
 		}},
 		{name: "replicated-latency-1000", subject: latency, run: onCluster(replicatedLatency(1000)), kafka: noRound, rows: []row{
-			shows("ack_p50_ms", "three replicas, 1,000 records/s: acknowledged, p50", "ms", atMost(1)),
-			shows("ack_p99_ms", "… p99", "ms", atMost(10)),
+			shows("ack_p50_ms", "three replicas, 1,000 records/s: acknowledged, p50", "ms"),
+			shows("ack_p99_ms", "… p99", "ms"),
 		}},
 		{name: "replicated-topics", subject: controller, run: onCluster(replicatedTopics), kafka: oneRound, byName: true, rows: []row{
-			shows("ready_s", "three replicas: 500 topics × 10 partitions have leaders", "s", atMost(.5)),
+			shows("ready_s", "three replicas: 500 topics × 10 partitions have leaders", "s"),
 		}},
 		{name: "replicated-kill", subject: failures, run: onCluster(killedNodes), kafka: oneRound, rows: []row{
-			shows("broker_ms", "kill -9 of a broker: longest pause of acknowledgements", "ms", atMost(500)),
-			shows("controller_ms", "… of the active controller and broker in one", "ms", atMost(1500)),
+			shows("broker_ms", "kill -9 of a broker: longest pause of acknowledgements", "ms"),
+			shows("controller_ms", "… of the active controller and broker in one", "ms"),
 		}},
 		{name: "replicated-stop", subject: failures, run: onCluster(stoppedNodes), kafka: oneRound, byName: true, rows: []row{
-			shows("slowest_ms", "clean stop after much was written: slowest acknowledgement", "ms", atMost(100)),
+			shows("slowest_ms", "clean stop after much was written: slowest acknowledgement", "ms"),
 		}},
 	}
 }
@@ -189,7 +189,7 @@ func ofThreeNodes() []measurement {
 func ofNewNodes() []measurement {
 	return []measurement{
 		{name: "start", subject: footprint, run: start, rows: []row{
-			shows("ready_ms", "start to an answered request", "ms", atMost(30)),
+			shows("ready_ms", "start to an answered request", "ms"),
 			shows("idle_mib", "… memory 2 s later", "MiB", partOfKafka(10)),
 			shows("format_ms", "format a folder", "ms"),
 			shows("program_mb", "program; Kafka: its jars, without a JVM", "MB"),
@@ -198,7 +198,7 @@ func ofNewNodes() []measurement {
 			shows("kib_per_connection", "10,000 idle connections: memory of each", "KiB", atMost(20)),
 		}},
 		{name: "topics", subject: controller, run: onNewNode(createTopics), kafka: oneRound, rows: []row{
-			shows("ready_s", "500 topics × 10 partitions have leaders", "s", atMost(.5)),
+			shows("ready_s", "500 topics × 10 partitions have leaders", "s"),
 			shows("cpu_s", "… CPU", "s"),
 		}},
 		{name: "recovery", subject: failures, run: recovery, kafka: oneRound, rows: []row{
@@ -208,9 +208,9 @@ func ofNewNodes() []measurement {
 		}},
 		// Each partition and each connection is an open file. With other topics, Kafka would exceed the limit.
 		{name: "members-10k", subject: groups, run: onNewNode(members("members", 10_000, 5_000, "5s")), kafka: oneRound, rows: []row{
-			shows("join_all_s", "10,000 members, 5,000 partitions: all have joined", "s", atMost(4)),
-			shows("one_more_s", "… one more", "s", atMost(.5)),
-			shows("steady_cpu_pct", "… CPU while nothing changes, of one core", "%", atMost(6)),
+			shows("join_all_s", "10,000 members, 5,000 partitions: all have joined", "s"),
+			shows("one_more_s", "… one more", "s"),
+			shows("steady_cpu_pct", "… CPU while nothing changes, of one core", "%"),
 			shows("rss_mib", "… memory", "MiB", atMost(300)),
 		}},
 	}
@@ -228,12 +228,12 @@ func ofTieredStorage() []measurement {
 			shows("copy_cpu", "… CPU of copying to S3", "s/GiB", atMost(1.3).times(floor)).withFloor("upload_cpu"),
 		}},
 		{name: "tiered-start", subject: tiered, run: withS3(startWithRemoteSegments), kafka: noRound, rows: []row{
-			shows("clean_s", "100,000 remote segments: start until a remote record is read", "s", atMost(1)),
-			shows("killed_s", "… after kill -9", "s", atMost(1)),
+			shows("clean_s", "100,000 remote segments: start until a remote record is read", "s"),
+			shows("killed_s", "… after kill -9", "s"),
 			shows("replay_s", "… without the snapshot of their metadata", "s"),
 		}},
 		{name: "tiered-replica", subject: tiered, run: withS3(newTieredReplica), kafka: noRound, byName: true, rows: []row{
-			shows("sync_s", "a new replica of a tiered partition is in sync", "s", atMost(5)),
+			shows("sync_s", "a new replica of a tiered partition is in sync", "s"),
 			shows("payload_gb", "… payload of the partition", "GB"),
 			shows("local_mb", "… local segments of its leader", "MB"),
 		}},
@@ -247,16 +247,16 @@ func ofTieredStorage() []measurement {
 // ofLongRuns returns measurements that start their own servers and take minutes.
 func ofLongRuns() []measurement {
 	all := []measurement{
-		{name: "offsets", run: loadOffsets, kafka: oneRound, rows: []row{shows("load_s", "a million committed offsets are loaded", "s", atMost(1))}},
+		{name: "offsets", run: loadOffsets, kafka: oneRound, rows: []row{shows("load_s", "a million committed offsets are loaded", "s")}},
 		{name: "members-100k", run: hundredThousand, kafka: noRound, rows: []row{
-			shows("%-core-steady", "100,000 members and partitions without sockets, clients included: CPU, of one core", "%", atMost(100)),
+			shows("%-core-steady", "100,000 members and partitions without sockets, clients included: CPU, of one core", "%"),
 			shows("heartbeats/s", "… heartbeats", "1/s"),
-			shows("s-one-more", "… one more", "s", atMost(2)),
+			shows("s-one-more", "… one more", "s"),
 			shows("MiB-held", "… memory", "MiB", atMost(2048)),
 		}},
 		// Apache Kafka opens a file for each partition, which exceeds the limit of open files.
 		{name: "partitions-100k", run: hundredThousandPartitions, kafka: noRound, rows: []row{
-			shows("ready_s", "100,000 partitions, records in 3,000, after kill -9: ready", "s", atMost(1)),
+			shows("ready_s", "100,000 partitions, records in 3,000, after kill -9: ready", "s"),
 			shows("kib", "… an idle one, in memory", "KiB", atMost(1)),
 			shows("rss_mib", "… memory", "MiB"),
 		}},
@@ -271,15 +271,15 @@ func ofLongRuns() []measurement {
 			shows("over_pct", "… above quiet", "%", atMost(10)),
 		}},
 		{name: "failover", run: failover, kafka: oneRound, rows: []row{
-			shows("elected_ms", "leader of three controllers killed: the next leads", "ms", atMost(300)),
+			shows("elected_ms", "leader of three controllers killed: the next leads", "ms"),
 			shows("created_ms", "… a topic is created", "ms"),
 			shows("created_max_ms", "… at the worst of 20 (Kafka: of 5)", "ms"),
 		}},
 		{name: "million", run: million, kafka: oneRound, rows: []row{
 			shows("heap_mib", "image of a million partitions", "MiB"),
-			shows("write_mrec_s", "… its snapshot is written", "M records/s", atLeast(1)),
-			shows("load_mrec_s", "… is loaded", "M records/s", atLeast(1)),
-			shows("start_s", "… a controller starts on it and carries out a change (Kafka: with a heap of 6 GiB)", "s", atMost(5)),
+			shows("write_mrec_s", "… its snapshot is written", "M records/s"),
+			shows("load_mrec_s", "… is loaded", "M records/s"),
+			shows("start_s", "… a controller starts on it and carries out a change (Kafka: with a heap of 6 GiB)", "s"),
 			shows("rss_mib", "… its memory then", "MiB", atMost(4096)),
 		}},
 		{name: "replicated-move", run: onNewCluster(movedPartition), floor: moveFloor, rows: []row{

@@ -28,11 +28,11 @@ func ofMirror() []measurement {
 	}
 	following := func(name, shape string, topics int) measurement {
 		return measurement{name: name, subject: mirroring, run: onSites(regions, followAndSwitch(topics)), kafka: noRound, rows: []row{
-			shows("lag_p99_ms", "a mirror follows "+shape+": lag, p99", "ms", atMost(1000)),
+			shows("lag_p99_ms", "a mirror follows "+shape+": lag, p99", "ms"),
 			shows("busy_pct", "… its CPU, of one core", "%"),
-			shows("idle_pct", "… when idle", "%", atMost(5)),
+			shows("idle_pct", "… when idle", "%"),
 			shows("peak_mib", "… its peak memory", "MiB"),
-			shows("promote_s", "… a planned switch", "s", atMost(5)),
+			shows("promote_s", "… a planned switch", "s"),
 		}}
 	}
 	return []measurement{

@@ -55,9 +55,9 @@ func TestTableHasMediansSpreadsAndVerdicts(t *testing.T) {
 }
 
 func TestMissingAndOutdatedCausesAreReported(t *testing.T) {
-	rs := new(results).with("idle", gregor, "kib_per_connection", 21).with("topics", gregor, "ready_s", .1).with("start", gregor, "ready_ms", 31)
-	causes := parseCauses("# name: comment\ntopics: outdated\nstart: Slow: very.\nconsume: not measured\n")
-	want := "| name | figure | cause |\n|---|---|---|\n| `start` | 31.0 ms instead of ≤ 30 | Slow: very. |\n| `idle` | 21.0 KiB instead of ≤ 20 | The cause is not known. |\n"
+	rs := new(results).with("idle", gregor, "kib_per_connection", 21).with("topics", gregor, "ready_s", .1).with("produce", gregor, "rss_mib", 101)
+	causes := parseCauses("# name: comment\ntopics: outdated\nproduce: Large: very.\nconsume: not measured\n")
+	want := "| name | figure | cause |\n|---|---|---|\n| `produce` | 101 MiB instead of ≤ 100 | Large: very. |\n| `idle` | 21.0 KiB instead of ≤ 20 | The cause is not known. |\n"
 	if diff := cmp.Diff(want, missedGoals(rs, causes)); diff != "" {
 		t.Error(diff)
 	}

@@ -25,6 +25,7 @@ func (r row) withFloor(figure string) row {
 }
 
 // goal is a bound for gregor's median. If `of` names a column, the bound is a multiple of that column's median.
+// A time or a rate gets only such a relative bound, because an absolute one holds on only one machine.
 type goal struct {
 	text  string
 	of    string
