@@ -28,7 +28,15 @@ HOST that has the client's address holds. A member of groups may do what its own
 that of a group allows, unless one of these rows denies it.
 
 Brokers do not reveal their super.users, who may do everything. If no entry applies,
-allow.everyone.if.no.acl.found=true opens the resource to everybody.`,
+allow.everyone.if.no.acl.found=true opens the resource to everybody. Brokers do not reveal
+that setting either.
+
+The members of a group are not shown, because only their tokens name the groups. A DENY for
+any group also applies to all delegation tokens. CREATE on the cluster allows creating any
+topic, but is an entry of another resource: add --cluster to see it.
+
+The command needs DESCRIBE on the cluster. It applies the brokers' own rules to the entries
+that they list, and warns of entries that match nobody.`,
 		Example: `  gregor acl who --topic orders -b broker:9092
   gregor acl who --topic orders -o json | jq -r 'select(.allowed | index("WRITE")).principal'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

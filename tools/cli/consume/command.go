@@ -30,24 +30,42 @@ type flags struct {
 	stop                                    position       // of --until
 }
 
+const description = `consume prints the values of all records that exist now, and ends. With --follow it
+waits for more. If it cannot read a partition to its end, it prints the others, names
+the partition, and ends with exit code 1.
+
+With --from OFFSET, a partition that ends before the offset is an error. A notice names
+offsets that were deleted. A time stands for the first offset whose timestamp is at least
+as new, so older records after that offset are printed too.
+With --until it ends each partition where --from would begin it: before that offset, or before the
+first record from that time on. A record that follows with an older timestamp is not printed.
+So --until X and --from X together print each record once, and --until -10 leaves out the
+last 10 records of each partition. If --until is after the end, it means the present end,
+or with --committed the first open transaction.
+
+With --filter it fetches the whole range, and prints only the records that match, like the
+console's search. The filter reads the stored bytes, or with --decode the JSON. --from -10
+counts records before the filter, and --count after it. A group commits the others too.
+
+With --group it begins at the offsets of a consumer group, and commits what it has printed,
+unless --dry-run is given.
+With --group and --follow it joins the group, and shares the partitions with its members.
+Without --follow the group must have no members.
+With --share it reads as a member of a share group, and accepts each record after it has printed it.
+It ends when no record is available. With --count it locks no more records than it prints.
+
+With --decode a record that does not fit its schema is printed as stored, and the exit code is 1.
+If the registry fails, it stops before the record.
+
+Ctrl+C stops the command between two lines. If it must cut a long line because nothing reads
+its output, it says so, and the exit code is 1. A group commits only lines that were printed whole.`
+
 // Command returns gregor consume.
 func Command() *cobra.Command {
 	var f flags
 	cmd := &cobra.Command{
 		Use: "consume TOPIC...", Short: "Print the records of topics, one a line",
-		Long: `consume prints the values of all records that exist now, and ends. With --follow it
-waits for more. If it cannot read a partition to its end, it prints the others, names
-the partition, and ends with exit code 1.
-With --until it ends each partition where --from would begin it: before that offset, or before the
-first record from that time on. A record that follows with an older timestamp is not printed.
-With --filter it prints only the records that match; --count counts these, and a group commits the others too.
-With --group it begins at the offsets of a consumer group, and commits what it has printed,
-unless --dry-run is given.
-With --group and --follow it joins the group, and shares the partitions with its members.
-With --share it reads as a member of a share group, and accepts each record after it has printed it.
-It ends when no record is available. With --count it locks no more records than it prints.
-With --decode a record that does not fit its schema is printed as stored, and the exit code is 1.
-If the registry fails, it stops before the record.`,
+		Long: description,
 		Example: `  gregor consume orders -b broker:9092
   gregor consume orders --from -10 --follow
   gregor consume orders --from 15m -o json | jq .value

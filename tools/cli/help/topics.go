@@ -22,9 +22,14 @@ quorum recover, topic empty, set-replicas and undelete.
 The others make the change. One that destroys data asks first, if you have typed it
 at a terminal. Without a yes within a minute, it changes nothing and ends with 1.
 A prompt for a password has the same limit.
+'config set' and 'config unset' ask only if the new value can delete records that
+are kept today. Kafka's scripts never ask.
+
 A command does not ask in a script, under xargs or timeout, or if its standard error
 is redirected. If a script gives it a terminal without input (docker exec -t, ssh -tt),
-it goes on after 6 seconds; --execute saves that time.`,
+it asks the terminal for its status, and goes on if neither the reply nor a key arrives
+within 6 seconds; --execute saves that time. A script needs --execute if it passes on
+your real terminal (docker exec -it, docker compose exec), or runs in a console of Windows.`,
 		Example: "  gregor topic delete orders --dry-run\n  gregor topic delete orders --execute",
 	}, {
 		Use:   "input",

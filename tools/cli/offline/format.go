@@ -34,6 +34,7 @@ func FormatCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "format -c FILE -t CLUSTER_ID",
 		Short: "Format the directories of a node, like kafka-storage format",
+		Long:  "Formats the directories of a node. It takes the arguments of kafka-storage.sh format.",
 		Example: `  gregor format -c server.properties -t $(gregor random-uuid) --standalone
   gregor format -c server.properties -t 5L6g3nShT-eMCtK--X86sw --initial-controllers 1@a:9093:<directory id>,2@b:9093:<directory id>`,
 		Args: command.NoArgs,

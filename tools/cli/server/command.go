@@ -36,12 +36,16 @@ func Command(version string) *cobra.Command {
 		Use:   "server [FILE] [--from-env] [--override key=value]...",
 		Short: "Run a node with a configuration file, or with environment variables",
 		Long: `Runs a node with a server.properties file of Apache Kafka, and logs to stdout. If
-the node cannot start, the last line has the reason and the cure.
+the node cannot start, the last line has the reason and the fix.
   SIGTERM, SIGINT  clean shutdown with exit code 0, also during the start
   SIGHUP           with TLS or an audit log: read the certificates again and rotate
                    the audit log; otherwise like SIGTERM, but ignored under nohup
   a second signal  end at once with exit code 1, as after a crash
   SIGQUIT          print the stacks of all goroutines to stderr, and continue
+
+It takes the arguments of kafka-server-start.sh. In the file, quotes, ~ and a comment
+after a value are part of the value; gregor warns of them in a path.
+A closed pipe for the log does not stop the node.
 
 With --from-env it reads KAFKA_* and CLUSTER_ID like the images of Apache, Confluent
 and Bitnami, on top of the file and of defaults for one node, and formats empty folders.`,
