@@ -27,7 +27,6 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/command"
-	"github.com/gregorbroker/gregor/tools/cli/mirror"
 )
 
 // Each command is also run in earnest, which shows that the test would see its change.
@@ -161,7 +160,7 @@ func (s changeSite) run(line, answer string) (output, changed string, err error)
 	if s.other != nil {
 		ordinary, _, _ := root.Find([]string{"mirror"})
 		root.RemoveCommand(ordinary)
-		root.AddCommand(mirror.CommandWith(map[string]dial.Connection{"other": recordChanges(s.other, &changing)}))
+		root.AddCommand(cli.MirrorCommandWith(map[string]dial.Connection{"other": recordChanges(s.other, &changing)}))
 	}
 	err = root.ExecuteContext(cli.WithConnection(ctx, recordChanges(s.Rig, &changing)))
 	if s.files() != before {

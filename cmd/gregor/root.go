@@ -6,15 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregorbroker/gregor/tools/cli"
-	"github.com/gregorbroker/gregor/tools/cli/backup"
 	"github.com/gregorbroker/gregor/tools/cli/bench"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/cli/consume"
 	"github.com/gregorbroker/gregor/tools/cli/help"
-	"github.com/gregorbroker/gregor/tools/cli/mirror"
 	"github.com/gregorbroker/gregor/tools/cli/offline"
 	"github.com/gregorbroker/gregor/tools/cli/produce"
-	"github.com/gregorbroker/gregor/tools/cli/restore"
 	"github.com/gregorbroker/gregor/tools/cli/server"
 	"github.com/gregorbroker/gregor/tools/console"
 )
@@ -71,7 +68,7 @@ to 9094, and their metrics are on the next three ports.`,
 	}
 	add("Run a node:", server.Command(version), offline.FormatCommand(), offline.RandomUUIDCommand(), help.VersionCommand(version))
 	add(clientCommands, cli.TopicCommand(), produce.Command(), consume.Command(), cli.GroupCommand(), cli.ShareCommand(), cli.TxnCommand(), cli.ConfigCommand(), cli.ACLCommand(),
-		cli.UserCommand(), cli.QuotaCommand(), cli.SchemaCommand(), cli.LogDirCommand(), backup.Command(), restore.Command(), mirror.Command(),
+		cli.UserCommand(), cli.QuotaCommand(), cli.SchemaCommand(), cli.LogDirCommand(), cli.BackupCommand(), cli.RestoreCommand(), cli.MirrorCommand(),
 		cli.ClusterCommand(), offline.WithRecover(cli.QuorumCommand()), bench.Command(), cli.DoctorCommand(), console.Command())
 	add("Examine files:", offline.DumpCommand(), offline.CheckCommand(), offline.AuditCommand())
 	root.AddCommand(help.Topics()...)

@@ -34,9 +34,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/quota"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/cli"
-	"github.com/gregorbroker/gregor/tools/cli/backup"
 	"github.com/gregorbroker/gregor/tools/cli/consume"
-	"github.com/gregorbroker/gregor/tools/cli/restore"
 	saved "github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
@@ -99,7 +97,7 @@ func (c *backedUp) dialer() *conn.Dialer {
 func (c *backedUp) try(ctx context.Context, line string) (string, error) {
 	var out rig.Output
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(backup.Command(), restore.Command(), cli.ShareCommand(), cli.QuotaCommand(), cli.ACLCommand(), cli.ConfigCommand(), cli.TopicCommand(),
+	root.AddCommand(cli.BackupCommand(), cli.RestoreCommand(), cli.ShareCommand(), cli.QuotaCommand(), cli.ACLCommand(), cli.ConfigCommand(), cli.TopicCommand(),
 		consume.Command())
 	args, place := strings.Fields(line), map[string][]string{"backup": {"--to", c.folder}, "restore": {"--from", c.folder}}
 	if len(args) > 1 && slices.Contains([]string{"list", "status", "verify", "prune"}, args[1]) && !slices.Contains(args, "--to") {

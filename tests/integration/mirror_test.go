@@ -20,7 +20,6 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/cli"
-	mirrorcommand "github.com/gregorbroker/gregor/tools/cli/mirror"
 	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 )
 
@@ -43,7 +42,7 @@ func (s *site) connection() dial.Connection {
 
 func (s *site) tryMirror(ctx context.Context, out *rig.Output, line string) error {
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(mirrorcommand.CommandWith(map[string]dial.Connection{"other": s.other.connection(), "itself": s.connection()}))
+	root.AddCommand(cli.MirrorCommandWith(map[string]dial.Connection{"other": s.other.connection(), "itself": s.connection()}))
 	root.SetArgs(strings.Fields("mirror " + line))
 	root.SetOut(out)
 	root.SetErr(out)

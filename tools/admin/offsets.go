@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -77,3 +78,12 @@ func addShard(out map[ids.TopicPartition]Offset, shard kgo.ResponseShard, timest
 		}
 	}
 }
+
+// OffsetRange is the offsets in [Start, End).
+type OffsetRange struct {
+	Start int64 `json:"start"`
+	End   int64 `json:"end"`
+}
+
+// String returns the first and the last offset.
+func (r OffsetRange) String() string { return fmt.Sprintf("%d-%d", r.Start, r.End-1) }

@@ -84,3 +84,6 @@ func ResultOf[K comparable](results map[K]error, key K) error {
 	}
 	return ErrNoAnswer
 }
+
+// TagsPerRequest is the most private tags that a request may have. A broker closes the connection at more than 1,024.
+const TagsPerRequest = 1000

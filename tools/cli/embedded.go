@@ -3,7 +3,10 @@ package cli
 import (
 	"context"
 
+	"github.com/spf13/cobra"
+
 	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/cli/command"
 )
 
 type connectionKey struct{}
@@ -23,4 +26,12 @@ func (o *Options) given() (c dial.Connection, ok bool) {
 		c, ok = o.cmd.Root().Context().Value(connectionKey{}).(dial.Connection)
 	}
 	return c, ok
+}
+
+// untilSignal returns a context that a signal ends, unless the command runs inside another program.
+func untilSignal(cmd *cobra.Command) (context.Context, context.CancelFunc) {
+	if IsEmbedded(cmd.Context()) {
+		return context.WithCancel(cmd.Context())
+	}
+	return command.UntilSignal(cmd.Context())
 }

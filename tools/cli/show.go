@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // Run opens a client, calls do(), and closes the client. Errors contain the addresses of the brokers.
@@ -37,10 +38,7 @@ func Show[T any](cmd *cobra.Command, o *Options, ask func(context.Context, *kgo.
 			return err
 		}
 		return errors.Join(err, command.PrintOnce(cmd, list, func(list []T) error {
-			if o.JSON() {
-				return command.JSON(cmd.OutOrStdout(), list)
-			}
-			return command.Table(cmd.OutOrStdout(), func(t io.Writer) { text(t, list) })
+			return printValues(cmd.OutOrStdout(), o.JSON(), list, text)
 		}))
 	})
 }
@@ -65,4 +63,33 @@ func forEachName[T any](names []string, ask func(context.Context, *kgo.Client, s
 		}
 		return out, errors.Join(errs...)
 	}
+}
+
+// printValues prints one JSON object per value, or the table that text() writes.
+func printValues[T any](out io.Writer, asJSON bool, list []T, text func(io.Writer, []T)) error {
+	if asJSON {
+		return command.JSON(out, list)
+	}
+	return command.Table(out, func(w io.Writer) { text(w, list) })
+}
+
+// printList prints one JSON object per value, or a table with one row per value.
+func printList[T any](out io.Writer, asJSON bool, list []T, header string, row func(T) string) error {
+	return printValues(out, asJSON, list, func(w io.Writer, list []T) {
+		fmt.Fprintln(w, header)
+		for _, value := range list {
+			fmt.Fprintln(w, row(value))
+		}
+	})
+}
+
+func printNotes(cmd *cobra.Command, notes ...string) {
+	for _, note := range notes {
+		fmt.Fprintln(cmd.ErrOrStderr(), human.Text(note))
+	}
+}
+
+// printLinesTo returns the Notice callback of an operation.
+func printLinesTo(w io.Writer) func(line string) {
+	return func(line string) { fmt.Fprintln(w, line) }
 }

@@ -4,22 +4,17 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/tiered"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 )
-
-// TagsPerRequest is the most private tags that a request may have. A broker closes the connection at more than 1,024.
-const TagsPerRequest = 1000
 
 // Destination is a cluster that accepts batches at their offsets.
 type Destination struct {
@@ -44,7 +39,7 @@ func CheckDestination(ctx context.Context, cl *kgo.Client) (Destination, error) 
 	if err := checkRights(ctx, cl); err != nil {
 		return Destination{}, err
 	}
-	d.Defaults, err = TopicDefaults(ctx, cl, "gregor-restore-"+rand.Text())
+	d.Defaults, err = topic.Defaults(ctx, cl, "gregor-restore-"+rand.Text())
 	return d, err
 }
 
@@ -79,19 +74,4 @@ func checkRights(ctx context.Context, cl *kgo.Client) error {
 		return err
 	}
 	return kerr.ErrorForCode(resp.ErrorCode)
-}
-
-// TopicDefaults returns the settings that a new topic would get. It validates a topic with a name that the user may create.
-// That topic counts as restored, so no topic rule refuses it.
-func TopicDefaults(ctx context.Context, cl *kgo.Client, name string) (map[string]string, error) {
-	probe := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 1}
-	extensions.RestoreTag.Set(&probe.UnknownTags, extensions.Identity{ID: ids.TopicID([]byte("is never created")), Epoch: 1})
-	answer, err := topic.Create(ctx, cl, probe, topic.How{ValidateOnly: true, Timeout: time.Minute})
-	defaults := map[string]string{}
-	for _, c := range answer.Configs {
-		if c.Value != nil {
-			defaults[c.Name] = *c.Value
-		}
-	}
-	return defaults, err
 }

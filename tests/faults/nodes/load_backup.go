@@ -18,8 +18,6 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/load"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/cli"
-	"github.com/gregorbroker/gregor/tools/cli/backup"
-	"github.com/gregorbroker/gregor/tools/cli/restore"
 	saved "github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
@@ -99,7 +97,7 @@ func (b *backups) save(ctx context.Context) error {
 	for _, s := range b.streams {
 		args = append(args, s.topic)
 	}
-	if err := b.command(ctx, backup.Command(), args...); err != nil {
+	if err := b.command(ctx, cli.BackupCommand(), args...); err != nil {
 		return err
 	}
 	b.checkNewest()
@@ -142,7 +140,7 @@ func (b *backups) keepPruning(ctx context.Context) {
 			}
 		}
 		keep := time.Duration(rnd.IntN(5)) * b.r.session()
-		err := b.command(ctx, backup.Command(), "prune", "--from", b.folder, "--keep", keep.String())
+		err := b.command(ctx, cli.BackupCommand(), "prune", "--from", b.folder, "--keep", keep.String())
 		if saved.IsDamage(err) {
 			b.r.violate("wrong-backup: prune: %v", err)
 		}
@@ -151,7 +149,7 @@ func (b *backups) keepPruning(ctx context.Context) {
 
 func (b *backups) restore(ctx context.Context, c *restoredCopy) error {
 	// Without --run, a restore refuses a topic that has just deleted nearly all of its records.
-	err := b.command(ctx, restore.Command(), c.of.topic, "--from", b.folder, "--run", b.newest,
+	err := b.command(ctx, cli.RestoreCommand(), c.of.topic, "--from", b.folder, "--run", b.newest,
 		"--as", c.name, "--replicas", fmt.Sprint(b.r.replicas()),
 		"--config", "cleanup.policy=delete", "--config", "retention.ms=-1", "--config", "retention.bytes=-1")
 	c.done = err == nil

@@ -18,8 +18,6 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/load"
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/cli"
-	mirrorcommand "github.com/gregorbroker/gregor/tools/cli/mirror"
-	"github.com/gregorbroker/gregor/tools/cli/restore"
 )
 
 // mirrorCommand is a command in the process of the test. It is killed or frozen through its connections.
@@ -54,7 +52,7 @@ func (s *sites) launch(site *run, line string, lastRequest int) *mirrorCommand {
 		cancel()
 	})
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(mirrorcommand.CommandWith(map[string]dial.Connection{"other": m.source.to(other)}), restore.Command())
+	root.AddCommand(cli.MirrorCommandWith(map[string]dial.Connection{"other": m.source.to(other)}), cli.RestoreCommand())
 	root.SetArgs(strings.Fields(line))
 	root.SetOut(m)
 	root.SetErr(m)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/tools/cli/backup"
+	"github.com/gregorbroker/gregor/tools/transfer/backup"
 )
 
 // backUp adds a run to the folder "backup" in dir. It fails if a transaction is open.

@@ -30,14 +30,15 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/schema"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/admin/tiered"
+	"github.com/gregorbroker/gregor/tools/admin/tiered/rebuild"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/admin/txn"
 	"github.com/gregorbroker/gregor/tools/admin/user"
 	"github.com/gregorbroker/gregor/tools/cli"
-	"github.com/gregorbroker/gregor/tools/cli/backup"
 	"github.com/gregorbroker/gregor/tools/cli/bench"
-	"github.com/gregorbroker/gregor/tools/cli/restore"
+	"github.com/gregorbroker/gregor/tools/transfer/backup"
 	"github.com/gregorbroker/gregor/tools/transfer/mirror"
+	"github.com/gregorbroker/gregor/tools/transfer/restore"
 )
 
 // jsonCommands are the clients that print JSON, with arguments. If a command prints a Go type, its fields
@@ -102,10 +103,10 @@ var jsonCommands = []struct {
 
 // jsonTypes are what the commands print that need a cluster of several nodes, remote storage, a registry, or a job in progress. The tests of cmd/gregor run them.
 var jsonTypes = map[string]any{
-	"backup list": backup.Listed{}, "backup status": backup.Status{}, "backup verify": backup.Verified{}, "backup prune": backup.Pruned{},
+	"backup list": backup.Listed{}, "backup status": backup.Status{}, "backup verify": backup.Verified{}, "backup prune": cli.PrunedBackup{},
 	"restore --offsets-only": restore.SavedOffset{},
 	"backup":                 backup.Result{}, "restore --from": restore.Copied{},
-	"restore": restore.Topic{}, "check --store": tiered.Finding{}, "check --store, totals": tiered.Totals{},
+	"restore": rebuild.Topic{}, "check --store": tiered.Finding{}, "check --store, totals": tiered.Totals{},
 	"schema list": schema.Version{}, "schema get": schema.Version{}, "schema delete": schema.Deletion{},
 	"schema register": schema.Outcome{}, "schema check": schema.Outcome{},
 	"schema compatibility": schema.Compatibility{}, "schema verify": schema.Unreadable{},

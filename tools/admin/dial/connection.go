@@ -41,3 +41,12 @@ type Registry struct {
 func BasicAuthorization(userInfo string) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(userInfo))
 }
+
+// Connector connects an operation to its cluster. Backups and restores examine their store first, so they get no open client.
+type Connector interface {
+	Open(more ...kgo.Opt) (*kgo.Client, error)
+	Dialer() (*conn.Dialer, error)
+	Connection() (Connection, error)
+	// Error adds the addresses of the brokers to an error of the cluster.
+	Error(err error) error
+}

@@ -23,7 +23,6 @@ import (
 	"github.com/gregorbroker/gregor/protocol/logread"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
-	"github.com/gregorbroker/gregor/tools/transfer"
 )
 
 // Cluster is the way to one of the two clusters.
@@ -102,7 +101,7 @@ const notCompacted time.Duration = -1
 var closingKey, protectionKey = prop.GregorMirrorSource.Name(), prop.GregorDeletionProtection.Name()
 
 // perRequest is the number of topics in a request about settings or offsets. Each may have a tag.
-const perRequest = transfer.TagsPerRequest
+const perRequest = admin.TagsPerRequest
 
 // listSite leaves the settings of the topics out.
 func listSite(ctx context.Context, cl *kgo.Client, chosen Selection) (*site, error) {

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer/archive"
+)
+
+// PrunedBackup is the result of gregor backup prune. Its JSON names must not change, because scripts use them.
+type PrunedBackup struct {
+	Runs     []string `json:"runs"` // that are removed, the oldest first
+	KeptRuns int      `json:"keptRuns"`
+	Objects  int      `json:"objects"`
+	Bytes    int64    `json:"bytes"`
+	Result   string   `json:"result"` // removed, or would be removed
+}
+
+func (f *backupFlags) pruneCommand() *cobra.Command {
+	var keep time.Duration
+	cmd := &cobra.Command{
+		Use: "prune --from FOLDER|URL --keep AGE", Short: "Remove the old runs of a backup",
+		Long: `Prints what it would remove, and removes it if --execute is given: the runs that are older than
+--keep, the records that no other run needs, and what killed runs have left. It keeps the newest
+run, the last complete one, and what a running backup or restore uses.`,
+		Example: "  gregor backup prune --from /mnt/backup/kafka --keep 30d --execute",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			asJSON, err := command.WantsJSON(f.Output)
+			if err != nil {
+				return err
+			}
+			if !cmd.Flags().Changed("keep") || keep < 0 {
+				return human.Usage("say how long runs are kept, such as --keep 30d")
+			}
+			return withBackupRuns(cmd, func(ctx context.Context, store *archive.Store, _ []string) error {
+				now := time.Now()
+				done, err := store.Prune(ctx, now.Add(-keep), now, !command.DryRun(cmd))
+				if err != nil && done.Objects == 0 {
+					return err
+				}
+				return errors.Join(err, printPrunedBackup(cmd, asJSON, done))
+			})
+		},
+	}
+	cmd.Flags().DurationVar(&keep, "keep", 0, "`age` up to which runs are kept, such as 30d")
+	command.Previews(cmd, "remove the runs and their records")
+	return cmd
+}
+
+func printPrunedBackup(cmd *cobra.Command, asJSON bool, done archive.Pruned) error {
+	p := PrunedBackup{append([]string{}, done.Runs...), done.KeptRuns, done.Objects, done.Bytes, human.Result(command.DryRun(cmd), "removed")}
+	slices.Reverse(p.Runs)
+	err := printList(cmd.OutOrStdout(), asJSON, []PrunedBackup{p}, "OLD RUNS\tKEPT RUNS\tOBJECTS\tSIZE\tRESULT", func(p PrunedBackup) string {
+		runs := "0"
+		if n := len(p.Runs); n > 0 {
+			runs = fmt.Sprintf("%d, up to run %d", n, archive.RunNumber(p.Runs[n-1]))
+		}
+		return fmt.Sprintf("%s\t%d\t%d\t%s\t%s", runs, p.KeptRuns, p.Objects, human.Bytes(p.Bytes), p.Result)
+	})
+	printNotes(cmd, done.Notes...)
+	if command.DryRun(cmd) {
+		printNotes(cmd, "Nothing was removed. Add --execute to prune.")
+	}
+	return err
+}

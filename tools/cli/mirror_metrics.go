@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/gregorbroker/gregor/tools/transfer/mirror"
+)
+
+// mirrorTopicGauges have a series for each topic, unless the value is negative.
+var mirrorTopicGauges = []struct {
+	name, help string
+	value      func(mirror.TopicStatus) float64
+}{
+	{"gregor_mirror_lag_records", "Offsets that the source has and the copy lacks.",
+		func(t mirror.TopicStatus) float64 { return float64(t.LagRecords) }},
+	{"gregor_mirror_lag_seconds", "Time since the source had nothing that the copy lacks. It is missing during the first copy.",
+		func(t mirror.TopicStatus) float64 { return t.LagSeconds }},
+	{"gregor_mirror_stopped_partitions", "Partitions that are not copied until the operator acts.",
+		func(t mirror.TopicStatus) float64 { return float64(t.StoppedPartitions) }},
+}
+
+var mirrorStates = []string{mirror.Copying, mirror.Stopped, mirror.Switching, mirror.Orphaned, mirror.Blocked}
+
+func serveMirrorMetrics(address string, m *mirror.Mirror) (listening string, stop func(), _ error) {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return "", nil, err
+	}
+	routes := http.NewServeMux()
+	routes.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+		writeMirrorMetrics(w, m)
+	})
+	server := &http.Server{Handler: routes, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 5 * time.Minute}
+	go server.Serve(listener) // it ends only with Close
+	return listener.Addr().String(), func() { server.Close() }, nil
+}
+
+func writeMirrorMetrics(to io.Writer, m *mirror.Mirror) {
+	w := bufio.NewWriter(to)
+	defer w.Flush()
+	begin := func(name, kind, help string) { fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", name, help, kind) }
+	list, counts, escape := m.Status(), map[string]int{}, strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+	for _, g := range mirrorTopicGauges {
+		begin(g.name, "gauge", g.help)
+		for _, t := range list {
+			if value := g.value(t); value >= 0 {
+				fmt.Fprintf(w, "%s{topic=\"%s\"} %v\n", g.name, escape.Replace(t.Topic), value)
+			}
+		}
+	}
+	for _, t := range list {
+		counts[t.State]++
+	}
+	begin("gregor_mirror_topics", "gauge", "Topics that this mirror should copy, by state.")
+	for _, state := range mirrorStates {
+		fmt.Fprintf(w, "gregor_mirror_topics{state=%q} %d\n", state, counts[state])
+	}
+	begin("gregor_mirror_offsets_age_seconds", "gauge", "Age of the copied offsets of groups and queues, or of this process until it has copied some.")
+	if age, copies := m.OffsetsAge(); copies {
+		fmt.Fprintf(w, "gregor_mirror_offsets_age_seconds %.3f\n", age.Seconds())
+	}
+	begin("gregor_mirror_copied_bytes_total", "counter", "Bytes of the batches that this process has written.")
+	fmt.Fprintf(w, "gregor_mirror_copied_bytes_total %d\n", m.CopiedBytes())
+}

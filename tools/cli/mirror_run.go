@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/tools/cli/command"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer/mirror"
+)
+
+func (f *mirrorFlags) runCommand() *cobra.Command {
+	var metrics string
+	var removeAccess bool
+	cmd := &cobra.Command{
+		Use: "run [TOPIC...] --source CLUSTER", Short: "Copy a cluster until this command is stopped",
+		Long: `Copies the committed records of the named topics, or of all, at their offsets. It also copies new topics
+and partitions, settings, schemas, the offsets of groups and queues, ACLs and quotas. The copies refuse
+producers until 'gregor mirror promote' opens them. The command only reads the source, and keeps no state:
+it may be killed at any time, and two may run at once. --dry-run prints the plan, with what you must
+still create yourself.`,
+		Example: `  gregor mirror run --source old:9092 -b new:9092 --dry-run
+  gregor mirror run --source prod -p standby --remove-access --metrics :9465
+  gregor mirror run --match 'orders.*' --source old:9096 --source-config old.properties`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			o, err := f.options(names)
+			if err != nil {
+				return err
+			}
+			if removeAccess && f.noAccess {
+				return human.Usage("give either --no-access or --remove-access")
+			}
+			o.RemoveAccess, o.Topics.AddsSchemas = removeAccess, true
+			if command.DryRun(cmd) {
+				return f.plan(cmd, o)
+			}
+			return f.run(cmd, o, metrics)
+		},
+	}
+	f.registerSource(cmd)
+	f.registerReplicas(cmd)
+	f.registerNoGroups(cmd)
+	cmd.Flags().StringArrayVar(&f.settings, "config", nil, "`key=value` that every copy has, whatever its source has")
+	cmd.Flags().BoolVar(&f.noAccess, "no-access", false, "leave out ACLs, quotas and users")
+	cmd.Flags().BoolVar(&removeAccess, "remove-access", false, "also remove the ACLs, quotas and passwords that the source does not have, as a standby should")
+	cmd.Flags().StringVar(&metrics, "metrics", "", "serve metrics for Prometheus at this `address`, such as :9465")
+	return command.Acts(cmd)
+}
+
+func (f *mirrorFlags) plan(cmd *cobra.Command, o mirror.Options) error {
+	var after mirrorNotes
+	o.Notice = after.add
+	return f.withMirror(cmd, o, func(ctx context.Context, m *mirror.Mirror) error {
+		list, err := m.Plan(ctx)
+		after.add("Nothing was changed. Leave out --dry-run to copy.")
+		return showMirrorResult(cmd, f.JSON(), list, err, "TOPIC\tPARTITIONS\tREPLICAS\tACTION", func(p mirror.Planned) string {
+			return fmt.Sprintf("%s\t%d\t%d\t%s", human.Text(p.Topic), p.Partitions, p.Replicas, p.Action)
+		}, &after)
+	})
+}
+
+func (f *mirrorFlags) run(cmd *cobra.Command, o mirror.Options, metrics string) error {
+	var logging sync.Mutex
+	o.Notice = func(line string) {
+		logging.Lock()
+		defer logging.Unlock()
+		fmt.Fprintln(cmd.ErrOrStderr(), time.Now().UTC().Format(time.RFC3339), human.Text(line))
+	}
+	return f.withMirror(cmd, o, func(ctx context.Context, m *mirror.Mirror) error {
+		if metrics != "" {
+			address, stop, err := serveMirrorMetrics(metrics, m)
+			if err != nil {
+				return fmt.Errorf("--metrics: %w", err)
+			}
+			defer stop()
+			o.Notice("Metrics are at http://" + address + "/metrics")
+		}
+		m.Run(ctx)
+		return nil
+	})
+}

@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer/mirror"
+)
+
+func (f *mirrorFlags) statusCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "status [TOPIC...]", Short: "Show how far the copies are, and what holds them up",
+		Long: `Asks the destination for the mirror's last report, which is up to 5 s old. LAG counts offsets. BEHIND is the
+time since the source had nothing that the copy lacks, and OFFSETS the age of the offsets of groups and
+queues. The exit code is 1 if a copy has stopped, if no mirror reports on it, or if there is no copy.`,
+		Example: "  gregor mirror status -p standby\n  gregor mirror status orders -o json",
+		Args:    cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return f.Run(func(cl *kgo.Client) error {
+				list, err := mirror.Status(cmd.Context(), cl, names...)
+				if err != nil {
+					return err
+				}
+				return showMirrorResult(cmd, f.JSON(), list, checkMirrorStatus(list, names), "TOPIC\tSTATE\tLAG\tBEHIND\tOFFSETS", func(t mirror.TopicStatus) string {
+					return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", human.Text(t.Topic), t.State, human.Dash(t.LagRecords), ageCell(t.LagSeconds), ageCell(t.OffsetsAgeSeconds))
+				}, mirrorProblemsOf(list))
+			})
+		},
+	}
+}
+
+func ageCell(seconds float64) string {
+	if seconds < 0 {
+		return "-"
+	}
+	d := time.Duration(seconds * float64(time.Second))
+	if d >= time.Minute {
+		return d.Round(time.Second).String()
+	}
+	return fmt.Sprintf("%.1fs", seconds)
+}
+
+// mirrorProblemsOf has one line for each text, because a dead broker or mirror holds up all topics.
+func mirrorProblemsOf(list []mirror.TopicStatus) *mirrorNotes {
+	var texts []string
+	topics, after := map[string][]string{}, &mirrorNotes{}
+	for _, t := range list {
+		if t.Problem != "" && topics[t.Problem] == nil {
+			texts = append(texts, t.Problem)
+		}
+		topics[t.Problem] = append(topics[t.Problem], t.Topic)
+	}
+	for _, text := range texts {
+		subject := topics[text][0]
+		if more := len(topics[text]) - 1; more > 0 {
+			subject += fmt.Sprintf(" and %d more", more)
+		}
+		after.add(subject + ": " + text)
+	}
+	for _, t := range list {
+		if line := "The offsets of groups wait: " + t.OffsetsProblem; t.OffsetsProblem != "" && !slices.Contains(after.lines, line) {
+			after.add(line)
+		}
+	}
+	return after
+}
+
+func checkMirrorStatus(list []mirror.TopicStatus, names []string) error {
+	for _, name := range names {
+		if !slices.ContainsFunc(list, func(t mirror.TopicStatus) bool { return t.Topic == name }) {
+			return fmt.Errorf("%q is no closed copy", name)
+		}
+	}
+	if len(list) == 0 {
+		return errors.New("this cluster has no closed copy; 'gregor mirror run' makes them, and a promotion opens them")
+	}
+	stuck := 0
+	for _, t := range list {
+		if t.NeedsAction() {
+			stuck++
+		}
+	}
+	if stuck > 0 {
+		return fmt.Errorf("%s not follow the source", human.Count(stuck, "topic does", "topics do"))
+	}
+	return nil
+}

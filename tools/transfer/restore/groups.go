@@ -1,0 +1,107 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/share"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer"
+	"github.com/gregorbroker/gregor/tools/transfer/archive"
+)
+
+var errHasMembers = logread.Permanent(errors.New("it has members; stop them first"))
+
+// eachGroup runs a step with the saved offsets of each group and queue. These are moved into the log, because a consumer whose
+// offset is out of range may go to the log's end.
+func (r *restorer) eachGroup(ctx context.Context, t *Copied, step func(group string, saved []archive.Offset) error) error {
+	byGroup, ranges := map[string][]archive.Offset{}, t.Partitions
+	if t.ranges != nil {
+		ranges = t.ranges
+	}
+	for _, o := range t.source.Offsets {
+		if o.Partition >= 0 && int(o.Partition) < min(len(t.source.Partitions), len(ranges)) {
+			o.Offset = max(min(o.Offset, t.source.Partitions[o.Partition].End), ranges[o.Partition].Start)
+			byGroup[o.Group] = append(byGroup[o.Group], o)
+		}
+	}
+	for _, name := range t.Groups {
+		_, err := admin.Coordinator(ctx, r.cl, name)
+		if err == nil && byGroup[name] != nil {
+			err = step(name, byGroup[name])
+		}
+		if errors.Is(err, kerr.UnknownMemberID) {
+			err = errHasMembers
+		}
+		if err != nil && !r.OffsetsOnly {
+			err = fmt.Errorf("%w; or add --no-groups", err)
+		}
+		if err != nil {
+			return fmt.Errorf("group %s: %w", human.Text(name), err)
+		}
+	}
+	return nil
+}
+
+// setOffsets gives groups and queues their offsets in a new topic.
+func (r *restorer) setOffsets(ctx context.Context, t *Copied) error {
+	return r.eachGroup(ctx, t, func(group string, saved []archive.Offset) error { return r.commit(ctx, t.Topic, group, saved) })
+}
+
+// addOffsets gives groups and queues the offsets that they lack in a topic that exists.
+func (r *restorer) addOffsets(ctx context.Context, t *Copied) error {
+	if t.Saved.IsZero() {
+		return nil
+	}
+	lacking := 0
+	err := r.eachGroup(ctx, t, func(group string, saved []archive.Offset) error {
+		present, err := r.presentOffsets(ctx, t.Topic, saved[0])
+		saved = slices.DeleteFunc(saved, func(o archive.Offset) bool { _, has := present[o.Partition]; return has })
+		if err != nil || len(saved) == 0 {
+			return err
+		}
+		if lacking++; !r.Execute {
+			return nil
+		}
+		return r.commit(ctx, t.Topic, group, saved)
+	})
+	if err == nil && lacking > 0 {
+		r.note("%s exists, and gets the missing offsets of %s.", t.Topic, human.Count(lacking, "group", "groups"))
+	}
+	return err
+}
+
+// presentOffsets returns what the group of a saved offset has in a topic now, by partition.
+func (r *restorer) presentOffsets(ctx context.Context, topic string, saved archive.Offset) (map[int32]int64, error) {
+	found, err := transfer.ReadOffsets(ctx, r.cl, saved.Group, saved.Queue)
+	present := map[int32]int64{}
+	for _, o := range found.ByTopic[topic] {
+		present[o.Partition] = o.Offset
+	}
+	return present, cmp.Or(err, found.Errs[topic])
+}
+
+func (r *restorer) commit(ctx context.Context, topic, group string, list []archive.Offset) error {
+	var commits kadm.Offsets
+	var starts []share.Start
+	for _, o := range list {
+		if o.Queue {
+			starts = append(starts, share.Start{Topic: topic, Partition: o.Partition, Start: o.Offset})
+		} else {
+			commits.Add(kadm.Offset{Topic: topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata})
+		}
+	}
+	if starts != nil {
+		return share.SetStarts(ctx, r.cl, group, starts)
+	}
+	resp, err := kadm.NewClient(r.cl).CommitOffsets(ctx, group, commits)
+	return cmp.Or(err, resp.Error())
+}

@@ -1,0 +1,160 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/protocol/logread"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer/archive"
+)
+
+// SavedOffset is a line of gregor restore --offsets-only. Its JSON names must not change, because scripts use them.
+type SavedOffset struct {
+	Group     string `json:"group"`
+	Queue     bool   `json:"queue"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Saved     int64  `json:"saved"`
+	Present   int64  `json:"present"` // -1 if the group has none, or if it is not known
+	Result    string `json:"result"`  // possible, restored, exists or failed
+}
+
+func (r *restorer) isChosenGroup(name string) bool {
+	return len(r.Groups) == 0 || slices.Contains(r.Groups, name)
+}
+
+// hasOffsets returns an error unless a run has offsets in each named topic, and of each named group.
+func (r *restorer) hasOffsets(run *archive.Run, names []string) error {
+	topics, groups := map[string]bool{}, map[string]bool{}
+	for _, t := range run.Select(names) {
+		for _, o := range t.Offsets {
+			if r.isChosenGroup(o.Group) && !t.Time.IsZero() {
+				topics[t.Name], groups[o.Group] = true, true
+			}
+		}
+	}
+	lacksTopic := slices.ContainsFunc(names, func(name string) bool { return !topics[name] })
+	lacksGroup := slices.ContainsFunc(r.Groups, func(name string) bool { return !groups[name] })
+	if len(topics) == 0 || lacksTopic || lacksGroup {
+		return errors.New(strings.TrimSpace("offsets of groups " + human.Text(strings.Join(slices.Concat(r.Groups, names), " "))))
+	}
+	return nil
+}
+
+func (r *restorer) restoreOffsets(ctx context.Context, selected []*archive.Selection) (*Report, error) {
+	if r.Execute {
+		if err := r.BeforeChange(ctx, r.cl); err != nil {
+			return nil, r.Cluster.Error(err)
+		}
+	}
+	var list []SavedOffset
+	var errs []error
+	for _, text := range r.saved.GroupLacks {
+		errs = append(errs, errors.New("the backup lacks "+text))
+	}
+	for _, s := range selected {
+		lines, err := r.restoreOffsetsIn(ctx, s)
+		list = append(list, lines...)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("topic %s: %w", s.Name, err))
+		}
+	}
+	if slices.ContainsFunc(list, func(o SavedOffset) bool { return o.Result == Exists && o.Present != o.Saved }) && !r.Replace {
+		r.note("Groups keep the offsets that they have, unless you add --replace.")
+	}
+	return &Report{Offsets: list, Notes: r.notes}, errors.Join(errs...)
+}
+
+// restoreOffsetsIn returns the saved offsets in a topic also if they cannot be restored.
+func (r *restorer) restoreOffsetsIn(ctx context.Context, s *archive.Selection) (lines []SavedOffset, _ error) {
+	type place struct {
+		group     string
+		partition int32
+	}
+	t, index := &Copied{Topic: s.Name, source: s}, map[place]int{}
+	var groups []string
+	for _, o := range s.Offsets {
+		if r.isChosenGroup(o.Group) && !s.Time.IsZero() {
+			index[place{o.Group, o.Partition}], groups = len(lines), append(groups, o.Group)
+			lines = append(lines, SavedOffset{o.Group, o.Queue, s.Name, o.Partition, o.Offset, -1, Failed})
+		}
+	}
+	if len(lines) == 0 {
+		return nil, nil
+	}
+	if err := retry(ctx, func() error { return r.findSameLog(ctx, t) }); err != nil {
+		return lines, err
+	}
+	step := func(group string, saved []archive.Offset) error {
+		present, err := r.presentOffsets(ctx, t.Topic, saved[0])
+		if err != nil {
+			return err
+		}
+		saved = slices.DeleteFunc(saved, func(o archive.Offset) bool {
+			at, has := present[o.Partition]
+			line, isKept := &lines[index[place{group, o.Partition}]], has && (!r.Replace || at == o.Offset)
+			if has {
+				line.Present = at
+			}
+			if isKept {
+				line.Result = Exists
+			}
+			return isKept
+		})
+		result := Possible
+		if r.Execute && len(saved) > 0 {
+			result, err = Restored, r.commit(ctx, t.Topic, group, saved)
+		}
+		for i := 0; i < len(saved) && err == nil; i++ {
+			lines[index[place{group, saved[i].Partition}]].Result = result
+		}
+		return err
+	}
+	var errs []error
+	slices.Sort(groups)
+	for _, name := range slices.Compact(groups) { // a group that has members does not stop the others
+		t.Groups = []string{name}
+		err := logread.Retry(ctx, r.waits.Next(), func() error { return r.eachGroup(ctx, t, step) })
+		r.waits.Ended(err)
+		errs = append(errs, err)
+	}
+	return lines, errors.Join(errs...)
+}
+
+// findSameLog reads the ranges of a topic, if its offsets mean the same records as in the run.
+func (r *restorer) findSameLog(ctx context.Context, t *Copied) error {
+	found, err := admin.FindTopics(ctx, r.cl, t.Topic)
+	if err != nil {
+		return err
+	}
+	present := found[t.Topic]
+	if present.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		return logread.Permanent(errors.New("it does not exist; undelete it, or restore it without --offsets-only"))
+	}
+	if err := kerr.ErrorForCode(present.ErrorCode); err != nil {
+		return err
+	}
+	isSame := present.TopicID == t.source.ID.InCluster()
+	for i := 0; !isSame && i <= slices.Index(r.runs, r.saved.Name); i++ { // it may have been restored from a later run
+		run, err := r.place.Run(ctx, r.runs[i])
+		if err != nil && !archive.IsDamage(err) {
+			return logread.Permanent(err)
+		}
+		if err == nil {
+			later := run.Topic(t.Topic)
+			isSame = later != nil && later.IsSameLog(t.source.Topic) && isRestoreOf(present.TopicID, later)
+		}
+	}
+	if !isSame {
+		return logread.Permanent(errors.New("the cluster has another topic of this name, in which these offsets mean other records"))
+	}
+	t.ranges, err = r.compareLogs(ctx, &admin.Leaders{Client: r.cl, Topic: t.Topic, ID: present.TopicID}, t.source.Topic)
+	return err
+}
