@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -79,7 +80,7 @@ func awaitChange(ctx context.Context, cl *kgo.Client, name string, before int16)
 	for _, b := range cl.DiscoveredBrokers() {
 		asking.Go(func() {
 			for ctx.Err() == nil && lags(b) {
-				time.Sleep(pause)
+				sleep.For(ctx, pause)
 			}
 		})
 	}

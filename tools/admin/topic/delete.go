@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin"
@@ -78,7 +79,7 @@ type purgeTarget struct {
 func PurgeNamed(ctx context.Context, cl *kgo.Client, name, id string, dryRun bool) error {
 	var list []purgeTarget
 	var err error
-	for until := time.Now().Add(settleTime); ; time.Sleep(askAgainAfter) { // a broker may not know of a new topic yet
+	for until := time.Now().Add(settleTime); ; sleep.For(ctx, askAgainAfter) { // a broker may not know of a new topic yet
 		list, err = findPurgeTargets(ctx, cl, name)
 		list = slices.DeleteFunc(list, func(t purgeTarget) bool { return id != "" && id != t.id.String() })
 		if len(list) > 0 || err != nil || time.Now().After(until) {
@@ -99,7 +100,7 @@ func PurgeNamed(ctx context.Context, cl *kgo.Client, name, id string, dryRun boo
 		return Purge(ctx, cl, name)
 	}
 	err = sendPurge(ctx, cl, kmsg.DeleteTopicsRequestTopic{TopicID: list[0].id}, list[0].purge)
-	for until := time.Now().Add(settleTime); err == nil && time.Now().Before(until); time.Sleep(askAgainAfter) { // so that the next command does not find it
+	for until := time.Now().Add(settleTime); err == nil && time.Now().Before(until); sleep.For(ctx, askAgainAfter) { // so that the next command does not find it
 		if left, _ := findPurgeTargets(ctx, cl, name); !slices.Contains(left, list[0]) {
 			break
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin"
 )
@@ -28,7 +29,7 @@ func Undelete(ctx context.Context, cl *kgo.Client, name string, o UndeleteOption
 	if execute && err == nil && u.hasOpenTransaction() {
 		waiting()
 		for until := time.Now().Add(returnTimeout); err == nil && u.hasOpenTransaction() && time.Now().Before(until); {
-			time.Sleep(2 * time.Second)
+			sleep.For(ctx, 2*time.Second)
 			o.ID = u.ID
 			u, err = PlanUndelete(ctx, cl, name, o)
 		}
@@ -66,9 +67,12 @@ func (u *Undeletion) Execute(ctx context.Context, cl *kgo.Client, acceptLoss boo
 		err = u.create(ctx, cl, false)
 	}
 	if errors.Is(err, kerr.UnknownTopicID) { // the client may have sent the request twice
-		for until := time.Now().Add(settleTime); err != nil && time.Now().Before(until); time.Sleep(askAgainAfter) {
+		for until := time.Now().Add(settleTime); err != nil && time.Now().Before(until); {
 			if t, _ := findDeleted(ctx, cl, u.Topic, u.ID, u.As); t.ReturnedAs != "" {
 				err = nil
+			}
+			if !sleep.For(ctx, askAgainAfter) {
+				break
 			}
 		}
 	}
@@ -100,7 +104,7 @@ func (u *Undeletion) create(ctx context.Context, cl *kgo.Client, validateOnly bo
 }
 
 func (u *Undeletion) awaitLeaders(ctx context.Context, cl *kgo.Client) error {
-	for until := time.Now().Add(returnTimeout); ctx.Err() == nil && time.Now().Before(until); time.Sleep(askAgainAfter) {
+	for until := time.Now().Add(returnTimeout); ctx.Err() == nil && time.Now().Before(until); sleep.For(ctx, askAgainAfter) {
 		resp, err := admin.Metadata(ctx, cl, []string{u.As})
 		if err != nil || len(resp.Topics) != 1 {
 			continue

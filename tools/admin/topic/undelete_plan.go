@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir/retired"
@@ -65,7 +66,7 @@ func PlanUndelete(ctx context.Context, cl *kgo.Client, name string, o UndeleteOp
 	if err := u.validate(ctx, cl, o.Replace); err != nil {
 		return nil, err
 	}
-	for began := time.Now(); ; time.Sleep(askAgainAfter) {
+	for began := time.Now(); ; sleep.For(ctx, askAgainAfter) {
 		all, err := askDeleted(ctx, cl, t.ID)
 		waits := all.slow && ctx.Err() == nil && time.Since(began) < returnTimeout // the recovery of large logs goes on after a request has ended
 		if err != nil && waits {
@@ -84,7 +85,7 @@ func PlanUndelete(ctx context.Context, cl *kgo.Client, name string, o UndeleteOp
 
 // validate asks the controller whether the topic can return. A broker may not know yet of the topic that is to be replaced.
 func (u *Undeletion) validate(ctx context.Context, cl *kgo.Client, replace bool) error {
-	for until := time.Now().Add(settleTime); ; time.Sleep(askAgainAfter) {
+	for until := time.Now().Add(settleTime); ; sleep.For(ctx, askAgainAfter) {
 		err := u.create(ctx, cl, true)
 		if !replace || !errors.Is(err, errNameTaken) || u.Replaces != "" && time.Now().After(until) {
 			return err

@@ -190,7 +190,10 @@ func (f *failover) skipSchemaIDs(ctx context.Context, ends map[string][]int64) e
 	}
 	w := &transfer.Writer{Leaders: t.leaders(f.Client), Waits: &transfer.Waits{Full: changeWait}, ClosedFor: t.closedFor}
 	w.Next = end
-	if err := cmp.Or(w.Add(ctx, v), w.Flush(ctx)); err != nil {
+	if err = w.Add(ctx, v); err == nil {
+		err = w.Flush(ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("topic %s: %w", ids.SchemasTopic, err)
 	}
 	f.notice(fmt.Sprintf("The schema registry skips %d ids, because clients may still use those of schemas that the copy lacks.", skipped))

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/tiered"
@@ -44,7 +45,9 @@ func (r *restorer) checkOwners(ctx context.Context, store *remote.Storage, notic
 	}
 	notice(fmt.Sprintf("Another cluster has used the store recently. Watching for %v whether it still runs.", watch))
 	for end := time.Now().Add(watch); time.Now().Before(end); {
-		time.Sleep(200 * time.Millisecond)
+		if !sleep.For(ctx, 200*time.Millisecond) {
+			return fmt.Errorf("%s: %w", store, ctx.Err())
+		}
 		for owner, was := range before {
 			if is, err := store.ReadMark(ctx, owner); err != nil {
 				return fmt.Errorf("%s: %w", store, err)
