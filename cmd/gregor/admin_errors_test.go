@@ -14,7 +14,7 @@ func TestEachClientCommandHasPermissions(t *testing.T) {
 	refused := errors.Join(kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed)
 	for _, cmd := range newRootCommand().Commands() {
 		if isClient(cmd) && !strings.Contains(cli.WithCures(t.Context(), cmd.Name(), refused), "the user needs") {
-			t.Errorf("add gregor %s to client/permissions.go", cmd.Name())
+			t.Errorf("add gregor %s to tools/cli/permissions.go", cmd.Name())
 		}
 	}
 }

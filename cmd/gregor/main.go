@@ -10,12 +10,13 @@
 //
 // If it is called by the name of a Kafka script, such as kafka-topics.sh, it behaves like that script.
 //
-// This package only assembles the others:
+// This package only assembles the program, and turns errors into exit codes. The commands are in these packages:
 //
-//	server    runs nodes in this process
-//	offline   reads and writes the files of a node
-//	admin     has the operations on a cluster; client, scripts and console are its three faces
-//	command   has what all commands share, and help what the program says about itself
+//	tools/cli           the commands that work with a cluster; its package comment says how to add one
+//	tools/cli/server    runs nodes in this process
+//	tools/cli/offline   reads and writes the files of a node
+//	tools/scripts       Kafka's scripts
+//	tools/console       the web console
 package main
 
 import (

@@ -67,9 +67,11 @@ to 9094, and their metrics are on the next three ports.`,
 		root.AddCommand(commands...)
 	}
 	add("Run a node:", server.Command(version), offline.FormatCommand(), offline.RandomUUIDCommand(), help.VersionCommand(version))
-	add(clientCommands, cli.TopicCommand(), produce.Command(), consume.Command(), cli.GroupCommand(), cli.ShareCommand(), cli.TxnCommand(), cli.ConfigCommand(), cli.ACLCommand(),
-		cli.UserCommand(), cli.QuotaCommand(), cli.SchemaCommand(), cli.LogDirCommand(), cli.BackupCommand(), cli.RestoreCommand(), cli.MirrorCommand(),
-		cli.ClusterCommand(), offline.WithRecover(cli.QuorumCommand()), bench.Command(), cli.DoctorCommand(), console.Command())
+	add(clientCommands, cli.TopicCommand(), produce.Command(), consume.Command(), cli.GroupCommand(),
+		cli.ShareCommand(), cli.TxnCommand(), cli.ConfigCommand(), cli.ACLCommand(), cli.UserCommand(),
+		cli.QuotaCommand(), cli.SchemaCommand(), cli.LogDirCommand(), cli.BackupCommand(), cli.RestoreCommand(),
+		cli.MirrorCommand(), cli.ClusterCommand(), offline.WithRecover(cli.QuorumCommand()), bench.Command(),
+		cli.DoctorCommand(), console.Command())
 	add("Examine files:", offline.DumpCommand(), offline.CheckCommand(), offline.AuditCommand())
 	root.AddCommand(help.Topics()...)
 	command.MarkUsageErrors(root)

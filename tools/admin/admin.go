@@ -1,5 +1,5 @@
 // Package admin and its subpackages have the operations on a cluster. They use only Kafka's protocol, read no flags, and
-// print nothing. The commands (package client), Kafka's scripts and the console are three faces of them.
+// print nothing. The commands (package cli), Kafka's scripts and the console are three faces of them.
 //
 // This package has what the subjects share: errors, metadata, offsets, leaders, coordinators and log directories.
 // Package dial connects. Each other subpackage is one subject, and has the name of its command.

@@ -1,8 +1,3 @@
-// Package cli has what the commands that work with a cluster share: the flags and files that say how to connect,
-// questions before a change, the printing of results, and the cures of errors.
-//
-// Each subpackage is one command. It reads flags and prints; the package of the same name below admin does the work.
-// The commands that stream records (produce, consume, bench, backup, restore) have their work in their own packages.
 package cli
 
 import (

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregorbroker/gregor/tools/admin"
-	groups "github.com/gregorbroker/gregor/tools/admin/group"
+	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -34,7 +34,7 @@ Dead letters that are not written yet are given up.`,
 			case cmd.Flags().Changed("to") || len(r.Topics) > 0 || len(r.Partitions) > 0:
 				err = human.Usage("--offsets names partitions and offsets; omit topics, --partition and --to")
 			default:
-				r.Exact, err = groups.ParseExactOffsets(exact...)
+				r.Exact, err = group.ParseExactOffsets(exact...)
 			}
 			if err != nil {
 				return err
@@ -49,7 +49,7 @@ Dead letters that are not written yet are given up.`,
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "new `position`: "+admin.PositionHelp)
-	cmd.Flags().StringArrayVar(&exact, "offsets", nil, groups.ExactOffsetsHelp)
+	cmd.Flags().StringArrayVar(&exact, "offsets", nil, group.ExactOffsetsHelp)
 	cmd.Flags().Int32SliceVar(&r.Partitions, "partition", nil, "`numbers` of the partitions, comma separated (default: all)")
 	return command.Acts(cmd)
 }

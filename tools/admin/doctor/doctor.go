@@ -4,6 +4,16 @@
 //	visit      → connects to an address and asks for metadata, as a client does
 //	examine    → visits the bootstrap addresses, then the addresses that the brokers advertise, and runs the checks
 //	the others → one file for each group of checks
+//
+// # Adding a check
+//
+//  1. Add a [State] in this file, and its row in docs/reference/doctor.md.
+//  2. Write the check as a method of [Report], and call it in examineAt. restores.go is a short example.
+//  3. Add a scenario that produces the state in a cluster to the table in states_test.go.
+//
+// Run the scenario, and the test that compares the states, the page and the scenarios:
+//
+//	go test ./tools/admin/doctor -run 'TestStates/NAME|TestPageAndCode'
 package doctor
 
 import (

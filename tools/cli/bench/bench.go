@@ -48,9 +48,9 @@ func (l *latencies) add(d time.Duration) {
 	l.times = append(l.times, d)
 }
 
-// produce writes records of random bytes, at most perSecond records per second (0 = as many as
+// measureProduce writes records of random bytes, at most perSecond records per second (0 = as many as
 // possible).
-func produce(ctx context.Context, cl *kgo.Client, topic string, records, size, perSecond int, bar *command.Progress) (Result, error) {
+func measureProduce(ctx context.Context, cl *kgo.Client, topic string, records, size, perSecond int, bar *command.Progress) (Result, error) {
 	value := make([]byte, size)
 	_, _ = rand.Read(value) // never fails
 	l := latencies{times: make([]time.Duration, 0, records)}
@@ -99,8 +99,8 @@ func sleepUntil(ctx context.Context, t time.Time) error {
 // readTimeout limits the wait for the next records, which may be lost with acks=0 or acks=1.
 const readTimeout = 30 * time.Second
 
-// consume reads records from the start of the client's topic.
-func consume(ctx context.Context, cl *kgo.Client, records int, bar *command.Progress) (Result, error) {
+// measureConsume reads records from the start of the client's topic.
+func measureConsume(ctx context.Context, cl *kgo.Client, records int, bar *command.Progress) (Result, error) {
 	began, n, bytes := time.Now(), 0, 0
 	for n < records {
 		limited, cancel := context.WithTimeout(ctx, readTimeout)

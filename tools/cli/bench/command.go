@@ -16,7 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/cli/command"
-	clientproduce "github.com/gregorbroker/gregor/tools/cli/produce"
+	"github.com/gregorbroker/gregor/tools/cli/produce"
 	"github.com/gregorbroker/gregor/tools/human"
 )
 
@@ -66,7 +66,7 @@ func (f *flags) run(cmd *cobra.Command) error {
 	if f.size > maxRecordBytes {
 		return human.Usage("--size %d: write at most %d", f.size, maxRecordBytes)
 	}
-	options, err := clientproduce.Options(f.acks, f.compression)
+	options, err := produce.Options(f.acks, f.compression)
 	if err != nil {
 		return err
 	}
@@ -127,12 +127,12 @@ func (f *flags) measure(ctx context.Context, cl *kgo.Client) (_ []Result, err er
 	bar := command.NewProgress(os.Stderr, "writing and reading")
 	bar.SetTotal(2 * int64(f.records))
 	defer bar.End()
-	produced, err := produce(ctx, cl, topicName, f.records, f.size, f.rate, bar)
+	produced, err := measureProduce(ctx, cl, topicName, f.records, f.size, f.rate, bar)
 	if err != nil {
 		return nil, err
 	}
 	cl.AddConsumeTopics(topicName)
-	consumed, err := consume(ctx, cl, f.records, bar)
+	consumed, err := measureConsume(ctx, cl, f.records, bar)
 	return []Result{produced, consumed}, err
 }
 
