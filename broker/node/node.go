@@ -129,27 +129,10 @@ type Node struct {
 	giveUpHandOver context.CancelCauseFunc
 }
 
-// Running is a *Node that has started. The interface keeps builds short: each package that reaches the fields of a Node
-// compiles the generic types of the whole server again.
-type Running interface {
-	HTTPAddr() string
-	RegistryURL() string
-	Connector(listener string) conn.ConnectFunc
-	Image() *image.Image
-	Ready(context.Context) error
-	InSync(context.Context) error
-	Reload()
-	Failed() <-chan struct{}
-	Err() error
-	Stop() error
-	StopWithCluster() error
-	Kill()
-}
-
 // Start starts a node. It reserves the ports and locks the directories before it writes anything. Then it starts the
 // quorum, registers the broker, and opens the client ports last. If ctx ends first, the error is its cause; afterwards
 // ctx has no effect. After an error nothing of the node is left.
-func Start(ctx context.Context, o Options) (Running, error) {
+func Start(ctx context.Context, o Options) (*Node, error) {
 	began := time.Now()
 	o = o.withDefaults()
 	n := &Node{o: o, cfg: o.Config, log: o.Log.Logger, ended: make(chan struct{})}

@@ -54,7 +54,7 @@ func formatted(t *testing.T) *vfs.Mem {
 	return disk
 }
 
-func mustStart(t *testing.T, o Options) (Running, *kgo.Client) {
+func mustStart(t *testing.T, o Options) (*Node, *kgo.Client) {
 	t.Helper()
 	n, err := Start(t.Context(), o)
 	if err != nil {

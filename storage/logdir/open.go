@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"weak"
 
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -92,8 +93,8 @@ type Dir struct {
 	recovery, starts Offsets
 	listsRemoved     atomic.Bool // see unlistRemoved
 	savesWatermarks  bool        // the file may just be getting lines that Set.watermark lacks; guarded by Set.mu
-	// lines returns those of the last checkpoint of high watermarks, until the garbage collector has freed them. It may be nil.
-	lines func() *watermarkLines
+	// lines are those of the last checkpoint of high watermarks. They are only worth memory that the collector has not claimed yet.
+	lines weak.Pointer[watermarkLines]
 
 	cleanerMu bubble.Mutex
 	cleaned   Offsets // nil until the file is read

@@ -60,7 +60,7 @@ func (s *Set) checkpointWatermarks(d *Dir, hw HighWatermarks) error {
 		}
 	}
 	if s.opened { // Open does not count its changes
-		d.lines = weak.Make(lines).Value // so an idle log needs no more memory
+		d.lines = weak.Make(lines)
 	}
 	return nil
 }
@@ -68,11 +68,8 @@ func (s *Set) checkpointWatermarks(d *Dir, hw HighWatermarks) error {
 // takeLines returns the partitions of d with their saved high watermarks, and a copy of s.deleted from the same moment.
 // Callers hold d.checkpointMu.
 func (s *Set) takeLines(d *Dir) (_ *watermarkLines, deleted map[ids.TopicPartition]*Dir) {
-	var last *watermarkLines
-	if d.lines != nil {
-		last = d.lines()
-	}
-	d.lines = nil // a checkpoint that fails leaves them with values that the file lacks
+	last := d.lines.Value()
+	d.lines = weak.Pointer[watermarkLines]{} // a checkpoint that fails leaves them with values that the file lacks
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d.savesWatermarks = true

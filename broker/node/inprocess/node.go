@@ -36,7 +36,7 @@ type Options struct {
 
 // Node is the implementation of gregor.Node, which documents the methods.
 type Node struct {
-	node      node.Running
+	node      *node.Node
 	addr      string
 	temporary string // the folder to delete at the end, or ""
 	mute      func()

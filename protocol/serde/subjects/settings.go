@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/tidwall/btree"
 )
 
 // Config has the settings of a subject or a context.
@@ -50,7 +52,7 @@ func (s *setting) record(keyType string) Record {
 	return Record{Marshal(recordKey{Type: keyType, Subject: s.Subject}), Marshal(s)}
 }
 
-func applySetting(all table[*setting], scope string, r Record) error {
+func applySetting(all *btree.Map[string, *setting], scope string, r Record) error {
 	next := &setting{keys: settingOf(all, scope).keys.with(string(r.Key))}
 	err := json.Unmarshal(r.Value, next)
 	if err == nil {
@@ -61,7 +63,7 @@ func applySetting(all table[*setting], scope string, r Record) error {
 
 var noSetting = &setting{}
 
-func settingOf(all table[*setting], scope string) *setting {
+func settingOf(all *btree.Map[string, *setting], scope string) *setting {
 	found, _ := all.Get(scope)
 	return cmp.Or(found, noSetting)
 }

@@ -6,21 +6,23 @@ import (
 	"bytes"
 	"cmp"
 	"strings"
+
+	"github.com/tidwall/btree"
 )
 
 // State has the subjects and settings after some records. Only Apply, KeepIDsOf and Snapshot change it.
 type State struct {
-	bySubject, byID, byGUID tree[*Version]
-	uses                    tree[use]
-	configs, modes          table[*setting]   // by scope
-	contexts                table[recordKeys] // that have a CONTEXT record
+	bySubject, byID, byGUID *btree.BTreeG[*Version]
+	uses                    *btree.BTreeG[use]
+	configs, modes          *btree.Map[string, *setting]   // by scope
+	contexts                *btree.Map[string, recordKeys] // that have a CONTEXT record
 
-	highestIDs table[int32] // by context; the entry of anyContext applies to all
+	highestIDs *btree.Map[string, int32] // by context; the entry of anyContext applies to all
 	// highestStored is the highest id of all contexts in the applied records. KeepIDsOf does not raise it.
 	highestStored int32
 	// retiredIDs has the ids whose versions are all permanently deleted, by context and digest. retiredDigests is the reverse, by record.
-	retiredIDs     table[int32]
-	retiredDigests table[string]
+	retiredIDs     *btree.Map[string, int32]
+	retiredDigests *btree.Map[string, string]
 }
 
 // use says that a version is referenced by another one.
@@ -49,8 +51,8 @@ func NewState() *State {
 		uses: newTree(func(a, b use) int {
 			return cmp.Or(strings.Compare(a.subject, b.subject), cmp.Compare(a.number, b.number), compareVersions(a.by, b.by))
 		}),
-		configs: newTable[*setting](), modes: newTable[*setting](), contexts: newTable[recordKeys](),
-		highestIDs: newTable[int32](), retiredIDs: newTable[int32](), retiredDigests: newTable[string](),
+		configs: new(btree.Map[string, *setting]), modes: new(btree.Map[string, *setting]), contexts: new(btree.Map[string, recordKeys]),
+		highestIDs: new(btree.Map[string, int32]), retiredIDs: new(btree.Map[string, int32]), retiredDigests: new(btree.Map[string, string]),
 	}
 }
 
@@ -66,10 +68,10 @@ func compareInContexts(a, b *Version) int {
 // Snapshot returns a copy in constant time. Any number of goroutines may read it while s changes.
 func (s *State) Snapshot() *State {
 	return &State{
-		bySubject: copyTree(s.bySubject), byID: copyTree(s.byID), byGUID: copyTree(s.byGUID), uses: copyTree(s.uses),
-		configs: copyTable(s.configs), modes: copyTable(s.modes), contexts: copyTable(s.contexts),
-		highestIDs: copyTable(s.highestIDs), highestStored: s.highestStored,
-		retiredIDs: copyTable(s.retiredIDs), retiredDigests: copyTable(s.retiredDigests),
+		bySubject: s.bySubject.Copy(), byID: s.byID.Copy(), byGUID: s.byGUID.Copy(), uses: s.uses.Copy(),
+		configs: s.configs.Copy(), modes: s.modes.Copy(), contexts: s.contexts.Copy(),
+		highestIDs: s.highestIDs.Copy(), highestStored: s.highestStored,
+		retiredIDs: s.retiredIDs.Copy(), retiredDigests: s.retiredDigests.Copy(),
 	}
 }
 
@@ -118,4 +120,8 @@ func (s *State) unindex(v *Version) {
 	for _, r := range v.References {
 		s.uses.Delete(use{Qualify(r.Subject, v.Subject), r.Version, v})
 	}
+}
+
+func newTree[T any](compare func(a, b T) int) *btree.BTreeG[T] {
+	return btree.NewBTreeGOptions(func(a, b T) bool { return compare(a, b) < 0 }, btree.Options{NoLocks: true})
 }

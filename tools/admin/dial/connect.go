@@ -44,32 +44,8 @@ type connector struct {
 	seeds  []string // replace the bootstrap addresses, unless they are nil
 	outage *outage  // nil unless the quorum was missing
 
-	checking addressSet // for which a recheck is pending
-	told     addressSet // about which a notice was given
-}
-
-// addressSet is safe for concurrent use. A sync.Map would be compiled again in the package of each command.
-type addressSet struct {
-	mu  sync.Mutex
-	has map[string]bool
-}
-
-// add returns false if the set has the address already.
-func (s *addressSet) add(address string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.has == nil {
-		s.has = map[string]bool{}
-	}
-	isNew := !s.has[address]
-	s.has[address] = true
-	return isNew
-}
-
-func (s *addressSet) remove(address string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.has, address)
+	checking sync.Map // addresses for which a recheck is pending
+	told     sync.Map // addresses about which a notice was given
 }
 
 // dialError says why a connection has failed, with the cure.
@@ -98,7 +74,7 @@ func (c *connector) noticeIfSlow(address string) *time.Timer {
 
 // notice reports one line per address.
 func (c *connector) notice(address, text string) {
-	if c.told.add(address) {
+	if _, told := c.told.LoadOrStore(address, true); !told {
 		c.o.Notice("still trying: %s", text)
 	}
 }
@@ -138,7 +114,7 @@ func (c *connector) OnBrokerE2E(broker kgo.BrokerMetadata, _ int16, e2e kgo.Brok
 
 // recheck gives a notice if the address still fails after recheckDelay.
 func (c *connector) recheck(address string) {
-	if !c.checking.add(address) {
+	if _, pending := c.checking.LoadOrStore(address, true); pending {
 		return
 	}
 	time.AfterFunc(recheckDelay, func() {
@@ -149,7 +125,7 @@ func (c *connector) recheck(address string) {
 			return // the entry stays, because one notice is enough
 		}
 		g.nc.Close()
-		c.checking.remove(address)
+		c.checking.Delete(address)
 	})
 }
 
