@@ -52,6 +52,9 @@ nfpms:
       - {src: deploy/systemd/gregor-mirror.service, dst: /usr/lib/systemd/system/gregor-mirror.service, file_info: {mode: 0644}}
       - {src: deploy/systemd/backup-metrics, dst: /usr/lib/gregor/backup-metrics, file_info: {mode: 0755}}
       - {dst: /etc/gregor, type: dir, file_info: {mode: 0755}}
+      # The files of `gregor init` keep the data and the audit log beside server.properties.
+      - {src: /var/lib/gregor, dst: /etc/gregor/data, type: symlink}
+      - {src: /var/log/gregor, dst: /etc/gregor/logs, type: symlink}
       # These files may get passwords.
       - src: deploy/systemd/server.properties
         dst: /etc/gregor/server.properties

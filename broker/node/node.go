@@ -135,6 +135,9 @@ type Node struct {
 func Start(ctx context.Context, o Options) (*Node, error) {
 	began := time.Now()
 	o = o.withDefaults()
+	if err := formatAtFirstStart(ctx, o); err != nil {
+		return nil, err
+	}
 	n := &Node{o: o, cfg: o.Config, log: o.Log.Logger, ended: make(chan struct{})}
 	n.clock = clustertime.New(clustertime.Options{Node: n.cfg.ID, System: o.Now, Monotonic: o.Monotonic, Logger: n.log})
 	n.failure, n.fail = context.WithCancelCause(context.Background())

@@ -33,6 +33,7 @@ type change struct {
 // changes has a use of each command that changes something. TestDryRunsChangeNothing runs them in this order.
 var changes = []change{
 	{acts, "format -c $DIR/new.properties -t 5L6g3nShT-eMCtK--X86sw --standalone"},
+	{acts, "init $DIR/prod --nodes a,b,c"},
 	{previews, "quorum recover -c $DIR/old.properties"},
 	{acts, "topic create new --partitions 010 --config retention.ms=7d"},
 	{acts, "topic add-partitions new --to 11"},

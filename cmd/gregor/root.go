@@ -66,7 +66,7 @@ to 9094, and their metrics are on the next three ports.`,
 		}
 		root.AddCommand(commands...)
 	}
-	add("Run a node:", server.Command(version), offline.FormatCommand(), offline.RandomUUIDCommand(), help.VersionCommand(version))
+	add("Run a node:", server.Command(version), offline.InitCommand(), offline.FormatCommand(), offline.RandomUUIDCommand(), help.VersionCommand(version))
 	add(clientCommands, cli.TopicCommand(), produce.Command(), consume.Command(), cli.GroupCommand(),
 		cli.ShareCommand(), cli.TxnCommand(), cli.ConfigCommand(), cli.ACLCommand(), cli.UserCommand(),
 		cli.QuotaCommand(), cli.SchemaCommand(), cli.LogDirCommand(), cli.BackupCommand(), cli.RestoreCommand(),

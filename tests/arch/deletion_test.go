@@ -25,6 +25,8 @@ var withoutReason = map[string]int{
 	"controller/raftio: os.O_TRUNC": 2, "storage/partlog: os.O_TRUNC": 1, "storage/segment: os.O_TRUNC": 1,
 	// The unfinished last line of the audit log.
 	"controller/audit: os.Truncate": 3,
+	// The temporary file of a write that has failed.
+	"tools/setup: os.Remove": 1,
 	// The certificates, the lock and the temporary folders of nodes inside another program.
 	"broker/node/cluster: os.WriteFile": 1, "broker/node/cluster: os.Remove": 2, "broker/node/cluster: os.RemoveAll": 2, "broker/node/inprocess: os.RemoveAll": 1,
 }

@@ -29,7 +29,7 @@ var simulatedCommands = map[string]func(p *simulated, args []string, out io.Writ
 
 // load reads a configuration, and mounts its directories.
 func (p *simulated) load(file string, overrides []string) (cfg *config.Node, warnings []string, err error) {
-	props, err := properties.ReadFile(file)
+	props, err := properties.ReadNodeFile(file)
 	if err != nil {
 		return nil, nil, err
 	}

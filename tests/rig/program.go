@@ -51,12 +51,17 @@ func (r *Rig) CommandAt(broker int, cmd *cobra.Command, args ...string) (string,
 }
 
 func commandOver(t testing.TB, cmd *cobra.Command, broker string, args []string, connect func(context.Context, string) (net.Conn, error)) (string, error) {
+	return CommandWith(t, dial.Connection{Brokers: []string{broker}, Dialer: &conn.Dialer{Timeout: timeLimit, Connect: connect}}, cmd, args...)
+}
+
+// CommandWith is Command for a connection with its own addresses and login.
+func CommandWith(t testing.TB, c dial.Connection, cmd *cobra.Command, args ...string) (string, error) {
 	var out Output
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.SetArgs(append([]string{}, args...)) // with nil, cobra would read the arguments of the test
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
-	err := cmd.ExecuteContext(cli.WithConnection(Context(t), dial.Connection{Brokers: []string{broker}, Dialer: &conn.Dialer{Timeout: timeLimit, Connect: connect}}))
+	err := cmd.ExecuteContext(cli.WithConnection(Context(t), c))
 	return out.String(), err
 }
 

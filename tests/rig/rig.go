@@ -17,6 +17,7 @@
 //     server.properties or the process.
 //   - [StartNode], [StartAt] and [StartThree] format nodes that each have a server.properties. [Quorum] adds a load of topic
 //     creations to such nodes, and [Ward] adds requests to single brokers.
+//   - [Init] returns a secured [Production] cluster with the files of gregor init.
 //   - [StartBroker] and [Launch] run the command line, for tests of its output and exit code.
 //
 // Inside Run, nodes with a server.properties are simulated. Elsewhere they are child processes. A program without a
@@ -45,9 +46,9 @@
 //
 // Running tests:
 //
-//   - testseed gives a random test its seed, and racetest keeps a test out of `make race`.
+//   - testseed gives a random test its seed. slow keeps a test out of `make test`, and racetest out of `make race`.
 //   - recorded compares the code with the lists of promises and with generated pages.
-//   - gotest runs `go test` for the Makefile, and stress repeats tests.
+//   - gotest runs `go test` for the Makefile, stress repeats tests, and fuzz runs the fuzz targets.
 package rig
 
 import (

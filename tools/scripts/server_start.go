@@ -47,7 +47,7 @@ func startDaemon(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	props, err := properties.ReadFile(c.words[0])
+	props, err := properties.ReadNodeFile(c.words[0])
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func runStorage(_ context.Context, c *call) error {
 // printDirectories prints the directories of a node, the content of their meta.properties, and the
 // problems found.
 func printDirectories(c *call, file string) error {
-	p, err := properties.ReadFile(file)
+	p, err := properties.ReadNodeFile(file)
 	if err != nil {
 		return err
 	}

@@ -5,10 +5,8 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
 )
-
-// pathKey matches the keys whose values are paths, also with the prefix of a listener.
-var pathKey = lazyregexp.New(`(^|\.)log\.dirs?$|\.(location|file)$`)
 
 // pathMistakes are habits from the shell. A properties file takes them literally, as Kafka does.
 var pathMistakes = []struct {
@@ -23,7 +21,7 @@ var pathMistakes = []struct {
 // PathWarnings returns a warning for each path with quotes, a leading ~ or a trailing comment.
 func PathWarnings(props map[string]string) (out []string) {
 	for _, key := range sortedKeys(props) {
-		if !pathKey.MatchString(key) {
+		if !properties.IsPathKey(key) {
 			continue
 		}
 		var texts []string

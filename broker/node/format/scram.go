@@ -8,8 +8,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/sasl"
 )
 
@@ -118,4 +120,17 @@ func ScramUser(name, password string, rnd io.Reader) (out []records.Record, err 
 		out = append(out, r)
 	}
 	return out, nil
+}
+
+// ConfiguredUser returns the credential of gregor.format.scram, if the key is set.
+func ConfiguredUser(n *config.Node, rnd io.Reader) ([]records.Record, error) {
+	text := string(n.Values.Secret(prop.GregorFormatScram))
+	if text == "" {
+		return nil, nil
+	}
+	r, err := ParseScram(text, rnd)
+	if err != nil {
+		return nil, fmt.Errorf("gregor.format.scram is no argument of %w", err)
+	}
+	return []records.Record{r}, nil
 }

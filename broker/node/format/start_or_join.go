@@ -60,6 +60,9 @@ func (a AtStart) Run() error {
 	var voters []raft.Voter
 	var scram []records.Record
 	if a.Config.Controller && !hasMetadata {
+		if scram, err = ConfiguredUser(a.Config, rand.Reader); err != nil {
+			return err
+		}
 		for _, u := range a.Users {
 			both, err := ScramUser(u[0], u[1], rand.Reader)
 			if scram = append(scram, both...); err != nil {

@@ -27,7 +27,7 @@ func OpenStore(source string) (*remote.Storage, error) {
 	if strings.Contains(source, "://") {
 		return remote.Open(remote.Options{URL: source, Getenv: os.Getenv})
 	}
-	props, err := properties.ReadFile(source)
+	props, err := properties.ReadNodeFile(source)
 	if err != nil {
 		return nil, err
 	}

@@ -1,10 +1,12 @@
 package offline
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/format"
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/configs/properties"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -42,7 +45,7 @@ func FormatCommand() *cobra.Command {
 	}
 	fl := cmd.Flags()
 	fl.StringVarP(&f.config, "config", "c", "", "the node's server.properties (required)")
-	fl.StringVarP(&f.clusterID, "cluster-id", "t", "", "`id` of the cluster (required); gregor random-uuid prints a new one")
+	fl.StringVarP(&f.clusterID, "cluster-id", "t", "", "`id` of the cluster (required, unless the file is from gregor init); gregor random-uuid prints a new one")
 	fl.BoolVarP(&f.ignoreFormatted, "ignore-formatted", "g", false, "skip directories that are formatted instead of failing")
 	fl.StringVarP(&f.release, "release-version", "r", "", "metadata.version to start with, such as 4.4 (default 4.3)")
 	fl.StringArrayVarP(&f.features, "feature", "f", nil, "`name=level` of a feature to start with; may be given several times")
@@ -57,14 +60,19 @@ func (f formatFlags) run(out io.Writer, dryRun bool) error {
 	if f.config == "" {
 		return human.Usage("name the configuration with -c FILE")
 	}
+	props, err := properties.ReadNodeFile(f.config)
+	configuredID := strings.TrimSpace(props[prop.GregorFormatClusterID.Name()])
+	f.clusterID = cmp.Or(f.clusterID, configuredID)
+	if configuredID != "" && configuredID != f.clusterID {
+		return human.Usage("%s names the cluster %s: leave out -t", f.config, configuredID)
+	}
 	if f.clusterID == "" {
 		return human.Usage("name the cluster with -t CLUSTER_ID; `gregor random-uuid` prints a new id")
 	}
 	if f.standalone && f.noInitial || f.standalone && f.initial != "" || f.noInitial && f.initial != "" {
 		return human.Usage("use one of --standalone, --initial-controllers and --no-initial-controllers")
 	}
-	props, err := properties.ReadFile(f.config)
-	if err != nil {
+	if err != nil { // after the errors of usage, which have their own exit code
 		return err
 	}
 	for _, warning := range config.PathWarnings(props) {
@@ -98,15 +106,18 @@ func (f formatFlags) options(node *config.Node) (format.Options, error) {
 	if o.Levels, err = format.NewLevels(given, f.release, len(node.Voters) == 0); err != nil {
 		return o, err
 	}
-	o.Scram, err = f.credentials(o.Levels)
+	o.Scram, err = f.credentials(node, o.Levels)
 	return o, err
 }
 
-func (f formatFlags) credentials(l format.Levels) ([]records.Record, error) {
+func (f formatFlags) credentials(node *config.Node, l format.Levels) ([]records.Record, error) {
 	if len(f.scram) > 0 && !l.MetadataVersion().SupportsScram() {
 		return nil, errors.New("SCRAM is only supported in metadata.version 3.5-IV2 or later")
 	}
-	var out []records.Record
+	out, err := format.ConfiguredUser(node, rand.Reader)
+	if err != nil {
+		return nil, err
+	}
 	for _, arg := range f.scram {
 		r, err := format.ParseScram(arg, rand.Reader)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node"
 	"github.com/gregorbroker/gregor/broker/node/config/variables"
 	"github.com/gregorbroker/gregor/broker/node/format"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -54,6 +55,9 @@ func refuseZooKeeperData(dirs []string) error {
 }
 
 func (s settings) formatEmpty(ctx context.Context, o node.Options) error {
+	if o.Config.Values.String(prop.GregorFormatClusterID) != "" {
+		return nil // the node formats its folders itself
+	}
 	a := format.AtStart{Config: o.Config, ClusterID: s.ClusterID, Setting: "CLUSTER_ID", DefaultID: sharedClusterID,
 		Alone: s.Quorum.Alone, Founder: s.Quorum.Founder, AllowOtherFiles: true, Log: o.Log.Logger,
 		Ask: func(clusterID string, enough func([]format.QuorumView) bool) error {

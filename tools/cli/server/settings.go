@@ -38,7 +38,7 @@ func (f serverFlags) readSettings(file string) (s settings, err error) {
 	in := variables.Input{Overrides: map[string]string{}, Variables: map[string]string{}, IsOwnHost: isOwnHost,
 		ReadFile: func(path string) ([]byte, error) { return configs.ReadRegularFile(path, maxSecretBytes) }}
 	if file != "" || !f.fromEnv {
-		if in.File, err = properties.ReadFile(file); err != nil {
+		if in.File, err = properties.ReadNodeFile(file); err != nil {
 			return s, err
 		}
 	}

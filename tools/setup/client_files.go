@@ -1,0 +1,48 @@
+package setup
+
+import (
+	"fmt"
+
+	"github.com/gregorbroker/gregor/protocol/sasl"
+)
+
+type login struct{ user, password string }
+
+// bootstrapServers names at most three brokers, so that the clients' files stay valid while the cluster grows.
+func bootstrapServers(c Cluster) line {
+	brokers := c.Brokers()
+	return set("bootstrap.servers", addresses(brokers[:min(len(brokers), replicas)], ClientPort))
+}
+
+// javaFile contains the authority's certificate, so that it works from any folder, and as a profile.
+func javaFile(c Cluster, l login, trusted string) file {
+	f := file{comment("For gregor's commands, Kafka's scripts, and Java clients since 2.7."), bootstrapServers(c)}
+	if !c.Secure {
+		return f
+	}
+	return append(f,
+		set("security.protocol", "SASL_SSL"),
+		set("sasl.mechanism", sasl.ScramSHA512),
+		set("sasl.jaas.config", fmt.Sprintf("%s username=%q password=%q;", scramModule, l.user, l.password)),
+		set("ssl.truststore.type", "PEM"),
+		set("ssl.truststore.certificates", trusted))
+}
+
+func librdkafkaFile(c Cluster, l login) file {
+	f := file{
+		comment("For kcat -F, and for librdkafka's clients in Python, Node.js, .NET and Rust."),
+		bootstrapServers(c),
+		comment("Without this key, a producer's retry can store a record twice. Consumers ignore it."),
+		set("enable.idempotence", true),
+	}
+	if !c.Secure {
+		return f
+	}
+	return append(f,
+		set("security.protocol", "SASL_SSL"),
+		set("sasl.mechanism", sasl.ScramSHA512),
+		set("sasl.username", l.user),
+		set("sasl.password", l.password),
+		comment("librdkafka looks in the working directory. To run elsewhere, write the whole path."),
+		set("ssl.ca.location", AuthorityFile))
+}

@@ -1,0 +1,114 @@
+package setup
+
+import (
+	"crypto"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gregorbroker/gregor/internal/textfile"
+)
+
+// keyStore is the content of PEM files.
+type keyStore struct {
+	key   crypto.Signer       // may be nil
+	chain []*x509.Certificate // the key's certificate first
+}
+
+// readKeyStore accepts the blocks in any order, and in the encodings that common tools write.
+func readKeyStore(files ...string) (keyStore, error) {
+	var s keyStore
+	for _, file := range files {
+		text, err := textfile.ReadFile(file)
+		if err != nil {
+			return s, err
+		}
+		block, rest := pem.Decode(text)
+		if block == nil {
+			return s, fmt.Errorf("%s is no PEM file: convert it with openssl", file)
+		}
+		for ; block != nil; block, rest = pem.Decode(rest) {
+			if err := s.add(block); err != nil {
+				return s, fmt.Errorf("%s: %w", file, err)
+			}
+		}
+	}
+	if i := slices.IndexFunc(s.chain, s.hasKeyOf); i > 0 {
+		s.chain[0], s.chain[i] = s.chain[i], s.chain[0]
+	}
+	return s, nil
+}
+
+func (s *keyStore) add(block *pem.Block) error {
+	if strings.Contains(block.Type+block.Headers["Proc-Type"], "ENCRYPTED") {
+		return errors.New("the key has a password: remove it with openssl pkey")
+	}
+	var key any
+	var err error
+	switch block.Type {
+	case "CERTIFICATE":
+		certificate, err := x509.ParseCertificate(block.Bytes)
+		if err == nil && !slices.ContainsFunc(s.chain, certificate.Equal) {
+			s.chain = append(s.chain, certificate)
+		}
+		return err
+	case "PRIVATE KEY":
+		key, err = x509.ParsePKCS8PrivateKey(block.Bytes)
+	case "RSA PRIVATE KEY":
+		key, err = x509.ParsePKCS1PrivateKey(block.Bytes)
+	case "EC PRIVATE KEY":
+		key, err = x509.ParseECPrivateKey(block.Bytes)
+	default:
+		return nil
+	}
+	s.key, _ = key.(crypto.Signer)
+	return err
+}
+
+func (s keyStore) hasKeyOf(c *x509.Certificate) bool {
+	public, ok := c.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
+	return ok && s.key != nil && public.Equal(s.key.Public())
+}
+
+// verify checks the store as a client of the host would, and puts the chain in order. It returns the end of the chain's validity.
+func (s *keyStore) verify(host string, roots []*x509.Certificate, now time.Time) (time.Time, error) {
+	if len(s.chain) == 0 || !s.hasKeyOf(s.chain[0]) {
+		return time.Time{}, errors.New("its files need a certificate and the private key of that certificate")
+	}
+	chains, err := s.chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: pool(roots), Intermediates: pool(s.chain[1:]), CurrentTime: now})
+	if _, isUnknown := errors.AsType[x509.UnknownAuthorityError](err); isUnknown {
+		err = errors.New("the authority of ca.pem has not signed it: add the intermediate certificates to its file, or correct ca.pem")
+	}
+	if err != nil {
+		return time.Time{}, err
+	}
+	whole := chains[0]
+	s.chain = whole[:max(1, len(whole)-1)] // peers have the root
+	return slices.MinFunc(whole, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter, nil
+}
+
+func pool(certificates []*x509.Certificate) *x509.CertPool {
+	p := x509.NewCertPool()
+	for _, c := range certificates {
+		p.AddCert(c)
+	}
+	return p
+}
+
+// text encodes the key as PKCS #8, the only form that Apache Kafka reads.
+func (s keyStore) text() (string, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(s.key)
+	return string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})) + encodeCertificates(s.chain), err
+}
+
+func encodeCertificates(certificates []*x509.Certificate) string {
+	var out strings.Builder
+	for _, c := range certificates {
+		out.Write(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}))
+	}
+	return out.String()
+}
