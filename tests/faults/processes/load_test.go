@@ -15,7 +15,7 @@ func TestRecordsNameThemselves(t *testing.T) {
 	for n := range int64(1000) {
 		want := history.Value{Producer: 2, N: n + 1}
 		number := int(want.N % allPartitions)
-		r := newRecord(want, number, time.Now())
+		r := newRecord(want, int32(number))
 		got := seenByClient(r)
 		if got.Value != want || (got.Key != 0) != (r.Topic == keysTopic) || numberOf(r.Topic, r.Partition) != number {
 			t.Fatalf("record %v of partition %d was read as %+v from %s-%d", want, number, got, r.Topic, r.Partition)
