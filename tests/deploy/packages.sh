@@ -190,6 +190,26 @@ check_removal() {
   expect "another Kafka's script" "$(inside cat /usr/bin/kafka-topics.sh)" other
 }
 
+# check_init starts the service from the files of gregor init, which must use the package's folders.
+check_init() {
+  local admin=(--command-config /root/prod/admin/client.properties)
+  inside gregor init /root/prod --nodes localhost >/dev/null
+  inside sh -c 'install -o gregor -g gregor -m 600 /root/prod/localhost/* /etc/gregor/'
+  inside systemctl enable --now gregor
+  inside gregor topic create orders "${admin[@]}"
+  await 60 inside gregor doctor "${admin[@]}"
+  has -s /var/lib/gregor/meta.properties
+  has -s /var/log/gregor/audit.log
+  inside systemctl stop gregor
+  inside mv /var/lib/gregor /var/lib/not-mounted
+  if inside systemctl start gregor 2>/dev/null; then fail 'the unit has started without its data'; fi
+  await 30 journal_has 'this node has run before'
+  inside systemctl stop gregor
+  inside mv -T /var/lib/not-mounted /var/lib/gregor
+  "$1_remove"
+  has -s /var/lib/gregor/meta.properties
+}
+
 step 'checksums and archive'
 (cd "$dist" && sha256sum -c checksums.txt)
 expect 'files with a checksum' "$(grep -cE '\.(deb|rpm|tar\.gz)$' "$dist/checksums.txt")" 3
@@ -218,5 +238,10 @@ for format in deb rpm; do
   check_second_disk
   step "$format: remove"
   check_removal $format
+  podman rm -f -t 0 host >/dev/null
+  step "$format: gregor init"
+  boot $format-init
+  "${format}_install"
+  check_init $format
   podman rm -f -t 0 host >/dev/null
 done

@@ -43,11 +43,11 @@ func (p *Plan) openAuthority() error {
 		found, err = readKeyStore(p.path(AuthorityFile))
 	case p.request.Certificates != "":
 		found, err = p.readOperatorFiles("ca", ".pem", ".crt")
-	case p.exists(AuthorityKeyFile) || p.exists(AdminFolder) || slices.ContainsFunc(p.before.Nodes, hasKeyStore):
+	case p.exists(AdminFolder) || slices.ContainsFunc(p.before.Nodes, hasKeyStore):
 		err = fmt.Errorf("%s is missing: copy it back from the folder of a node", p.path(AuthorityFile))
 	case p.request.AuthorityKey != "":
 		err = errors.New("--ca-key needs the authority's certificate: name the folder of its ca.pem with --certificates")
-	default:
+	default: // a key that an interrupted run has left has signed nothing
 		found, err = p.createAuthority()
 	}
 	if err == nil && len(found.chain) == 0 {

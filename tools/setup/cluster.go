@@ -17,6 +17,9 @@ type Cluster struct {
 	Secure bool
 	Nodes  []Node // those of earlier runs first
 
+	// usedIDs includes the nodes that have left. A new node would inherit the cordon and the settings of their id.
+	usedIDs []int
+
 	nodePassword, adminPassword, metricsToken string
 }
 
@@ -78,14 +81,10 @@ func (c *Cluster) add(name, roles string) (int, error) {
 	if !n.isBroker() {
 		n.ID = 101
 	}
-	for _, other := range c.Nodes {
-		if other.isBroker() == n.isBroker() {
-			n.ID = max(n.ID, other.ID+1)
-		}
-	}
-	for slices.ContainsFunc(c.Nodes, func(other Node) bool { return other.ID == n.ID }) {
+	for slices.Contains(c.usedIDs, n.ID) {
 		n.ID++
 	}
+	c.usedIDs = append(c.usedIDs, n.ID)
 	c.Nodes = append(c.Nodes, n)
 	return n.ID, nil
 }

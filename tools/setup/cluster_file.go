@@ -20,7 +20,7 @@ import (
 // text returns the content of cluster.properties.
 func (c Cluster) text() string {
 	f := file{comment("Only gregor init reads this file, to add nodes and clients. Keep it as secret as ca.key."),
-		set("cluster.id", c.ID), set("secure", c.Secure)}
+		set("cluster.id", c.ID), set("secure", c.Secure), set("used.ids", human.Join(c.usedIDs, ","))}
 	if c.Secure {
 		f = append(f, set("node.password", c.nodePassword), set("admin.password", c.adminPassword), set("metrics.token", c.metricsToken))
 	}
@@ -88,7 +88,13 @@ func parseCluster(props map[string]string) (Cluster, error) {
 	if c.Secure {
 		c.nodePassword, c.adminPassword, c.metricsToken = need("node.password"), need("admin.password"), need("metrics.token")
 	}
-	for _, id := range strings.Fields(strings.ReplaceAll(need("nodes"), ",", " ")) {
+	list := func(key string) []string { return strings.Fields(strings.ReplaceAll(need(key), ",", " ")) }
+	for _, text := range slices.Concat(list("used.ids"), list("nodes")) {
+		if id, err := strconv.Atoi(text); err == nil && !slices.Contains(c.usedIDs, id) {
+			c.usedIDs = append(c.usedIDs, id)
+		}
+	}
+	for _, id := range list("nodes") {
 		prefix := "node." + id + "."
 		n, err := parseNode(need(prefix+"name"), need(prefix+"roles"))
 		if err == nil {

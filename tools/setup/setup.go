@@ -93,6 +93,9 @@ func NewPlan(r Request) (*Plan, error) {
 		p.put(ClusterFile, after.text())
 	}
 	p.warnOfLayout()
+	if len(r.DataDirs) > 0 && len(named) > len(p.Added) {
+		p.warn("--data changes no %s that exists: edit its log.dirs", NodeFile)
+	}
 	return p, nil
 }
 
@@ -102,8 +105,8 @@ func (p *Plan) planNode(n Node, isNamed bool) error {
 	var err error
 	switch {
 	case p.exists(file):
-		if len(p.request.DataDirs) > 0 && isNamed {
-			p.warn("%s exists, so --data does not apply to it: edit its log.dirs", file)
+		if err := p.refuseFormerNode(file, n); err != nil {
+			return err
 		}
 		err = p.update(file, nodeFile(p.before, n), wanted)
 	case isNamed:
@@ -123,6 +126,18 @@ func (p *Plan) planNode(n Node, isNamed bool) error {
 	}
 	p.putIfMissing(path.Join(n.Folder(), AuthorityFile), p.authority.trusted)
 	return p.planKeyStore(n)
+}
+
+// refuseFormerNode fails if the folder of a new node is left from a node that had the same name.
+func (p *Plan) refuseFormerNode(file string, n Node) error {
+	if !slices.Contains(p.Added, n) {
+		return nil
+	}
+	actual, err := properties.ReadFile(p.path(file))
+	if id := strings.TrimSpace(actual["node.id"]); err == nil && id != fmt.Sprint(n.ID) {
+		return fmt.Errorf("%s belongs to node %s, which has left the cluster: move that folder away", p.path(n.Folder()), id)
+	}
+	return err
 }
 
 // withEditsOfSibling gives a new node the settings that the operator has changed for a node with the same roles.
