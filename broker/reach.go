@@ -6,12 +6,15 @@ import (
 	"sync"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -51,6 +54,7 @@ type attempt struct {
 	onlySpares bool          // it also ends when a silent connection delivers again
 	reported   bool          // the controller must be told of its end
 	end        context.CancelFunc
+	probes     *failure.Last
 }
 
 func newReach(b *Broker) *reach {
@@ -127,6 +131,9 @@ func (r *reach) publish(d *image.Delta, img *image.Image) {
 
 // beginLocked replaces the attempt for a broker, and probes that broker after a pause.
 func (r *reach) beginLocked(id ids.NodeID, a attempt, pause time.Duration) {
+	if a.probes == nil {
+		a.probes = new(failure.Last)
+	}
 	if old := r.attempts[id]; old != nil {
 		old.end()
 		a.reported = a.reported || old.reported
@@ -223,7 +230,7 @@ func (r *reach) probe(ctx context.Context, id ids.NodeID, a *attempt, pause time
 		if reg == nil || reg.Epoch != a.epoch {
 			return
 		}
-		if !reg.Fenced && r.answers(ctx, id, r.failure+r.grace(a)) {
+		if !reg.Fenced && r.answers(ctx, id, a) {
 			return
 		}
 		pause = max(pause, backoff.Delay(firstProbePause, longestProbePause, failures))
@@ -231,12 +238,16 @@ func (r *reach) probe(ctx context.Context, id ids.NodeID, a *attempt, pause time
 }
 
 // answers reports whether a broker completes a handshake in time.
-func (r *reach) answers(ctx context.Context, id ids.NodeID, limit time.Duration) bool {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+func (r *reach) answers(ctx context.Context, id ids.NodeID, a *attempt) bool {
+	ctx, cancel := context.WithTimeout(ctx, r.failure+r.grace(a))
 	defer cancel()
 	c, err := conn.DialNode(ctx, func(ctx context.Context) (net.Conn, error) { return r.b.connect(ctx, id, 0) }, r.b.clientID("probe"))
 	if err == nil {
 		c.Close()
+	}
+	a.probes.Record(err)
+	if cause := a.probes.ToLog(2 * r.failure); cause != nil { // a dead broker is fenced before that time
+		r.b.o.Logger.Warn("Cannot connect to another broker", zap.Int32("broker", int32(id)), zap.Error(cause))
 	}
 	return err == nil
 }

@@ -38,6 +38,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/loglevels"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -71,6 +72,8 @@ type Options struct {
 	Authorizer func() *authz.Rules
 	// Decided is called with the result of each decision of the authorizer; it may be nil.
 	Decided func(allowed bool)
+	// Denied is called for each operation that the authorizer refuses; it may be nil.
+	Denied api.DeniedFunc
 	// Auditor records changes and refusals; it may be nil.
 	Auditor api.Auditor
 	// Loggers are the log levels of this process.
@@ -152,7 +155,8 @@ func New(o Options) (*Controller, error) {
 	if c.node, err = raftio.New(o.Raft); err != nil {
 		return nil, err
 	}
-	c.api, err = api.New(api.Parts{Node: node, Active: c.active, Quorum: quorum{c.node}, Heartbeats: heartbeats, UnstableVersions: o.Config.Bool(prop.UnstableAPIVersionsEnable), Authorizer: o.Authorizer, Decided: o.Decided, Auditor: o.Auditor, Loggers: o.Loggers})
+	c.api, err = api.New(api.Parts{Node: node, Active: c.active, Quorum: quorum{c.node}, Heartbeats: heartbeats, UnstableVersions: o.Config.Bool(prop.UnstableAPIVersionsEnable),
+		Authorizer: o.Authorizer, Decided: o.Decided, Denied: o.Denied, Auditor: o.Auditor, Loggers: o.Loggers})
 	if err != nil {
 		return nil, errors.Join(err, c.node.Close())
 	}
@@ -265,6 +269,9 @@ func (c *Controller) Image() *image.Image { return c.active.Image() }
 
 // LeaderAddress returns the address at which this node reaches the leader, or "" if it is unknown.
 func (c *Controller) LeaderAddress() string { return c.node.LeaderAddress() }
+
+// QuorumFailure returns why this node does not reach the leader of the quorum, or is refused by it.
+func (c *Controller) QuorumFailure() failure.Series { return c.node.Failure() }
 
 // OtherHistory returns an error while this node has no leader because the controllers have another history of the metadata.
 func (c *Controller) OtherHistory() error { return c.node.OtherHistory() }

@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -43,6 +44,7 @@ type registrar struct {
 	groupsClaim string
 	active      ActiveClient
 	log         *zap.Logger
+	last        failure.Last
 
 	registered bool          // the previous image had the registration; only publish uses it
 	replaced   atomic.Bool   // another process has replaced the registration
@@ -137,8 +139,9 @@ func (r *registrar) register(ctx context.Context) bool {
 			err = fmt.Errorf("%w %s", err, *answer.ErrorMessage)
 		}
 	}
-	if err != nil && ctx.Err() == nil {
-		r.log.Warn("Could not register this controller; trying again", zap.Error(err))
+	r.last.Record(err)
+	if cause := r.last.ToLog(0); cause != nil && ctx.Err() == nil {
+		r.log.Warn("Could not register this controller; trying again", zap.Error(cause))
 	}
 	return err == nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/producers"
@@ -168,7 +169,7 @@ func (t *markerTask) finish(tp ids.TopicPartition, err error) bool {
 			zap.Bool("again", again), zap.Error(err))
 	}
 	if again {
-		t.failure.Store(new(err))
+		t.failure.Store(new(failure.WithCure(err)))
 		return false
 	}
 	t.mu.Lock()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -36,13 +37,16 @@ type Options struct {
 	RequestTimeout time.Duration
 	// RetryBackoff is the delay before a request is sent to the same leader again; 0 means 50 ms.
 	RetryBackoff time.Duration
-	Logger       *zap.Logger
+	// QuorumFailure returns why the requests of the quorum fail, through which a node learns the leader. It may be nil.
+	QuorumFailure func() failure.Series
+	Logger        *zap.Logger
 }
 
 // Client sends requests to the active controller. It is safe for concurrent use.
 type Client struct {
 	o              Options
 	warnedOfGroups atomic.Bool
+	last           failure.Last
 
 	// dialLock is a channel that is used as a lock. It is held while a connection is opened, so that all
 	// waiting requests use this connection.
@@ -67,6 +71,9 @@ func New(o Options) *Client {
 	}
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
+	}
+	if o.QuorumFailure == nil {
+		o.QuorumFailure = func() failure.Series { return failure.Series{} }
 	}
 	c := &Client{o: o, dialLock: make(chan struct{}, 1), changed: make(chan struct{}), link: rand.Int64(),
 		leader: ids.LeaderAndEpoch{Leader: ids.NoNode, Epoch: ids.NoEpoch}}
@@ -138,14 +145,15 @@ func (c *Client) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error
 	var obstacle error
 	for {
 		resp, changed, err := c.try(ctx, req)
+		c.record(resp, err)
 		if err == nil || errors.Is(err, ErrClosed) {
 			return resp, err
 		}
-		if ctx.Err() == nil || obstacle == nil {
+		if ctx.Err() == nil || obstacle == nil || failure.IsRefusal(err) {
 			obstacle = err // keep the cause of the failure; do not replace it by the error of ctx
 		}
 		if ctx.Err() != nil || !c.pause(ctx, changed) {
-			return nil, fmt.Errorf("%w; last: %w", ctx.Err(), obstacle)
+			return nil, gaveUpError{failure.WithCure(obstacle), ctx.Err()}
 		}
 		c.o.Logger.Debug("request to the controller is repeated", zap.Int16("key", req.Key()), zap.Error(err))
 	}
@@ -235,7 +243,7 @@ func (c *Client) connect(ctx context.Context) (Peer, <-chan struct{}, error) {
 		if leader.Leader == ids.NoNode {
 			select {
 			case <-ctx.Done():
-				return nil, changed, fmt.Errorf("no controller is known: %w", ctx.Err())
+				return nil, changed, c.whyNoLeader()
 			case <-changed:
 			}
 			continue
@@ -323,8 +331,10 @@ func (c *Client) drop(peer Peer) {
 }
 
 // notController reports whether resp contains the error NOT_CONTROLLER.
-func notController(resp kmsg.Response) bool {
-	code := int16(0)
+func notController(resp kmsg.Response) bool { return errorCode(resp) == kerr.NotController.Code }
+
+// errorCode returns the error that applies to a whole response.
+func errorCode(resp kmsg.Response) (code int16) {
 	switch r := resp.(type) {
 	case *kmsg.EnvelopeResponse:
 		code = r.ErrorCode
@@ -351,5 +361,5 @@ func notController(resp kmsg.Response) bool {
 			}
 		}
 	}
-	return code == kerr.NotController.Code
+	return code
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -73,6 +74,7 @@ type loop struct {
 	// directoriesAdded is true when the controller has accepted the broker's log directories, but the
 	// metadata does not contain them yet.
 	directoriesAdded bool
+	heartbeats       failure.Last
 }
 
 // applyMailbox updates the state according to the mailbox, and reports whether a heartbeat must be sent now.
@@ -130,8 +132,9 @@ func (l *loop) sendHeartbeat() time.Duration {
 		}
 		l.o.Answered(time.Since(sent), r.IsFenced, offset)
 	}
-	if err != nil && l.ctx.Err() == nil && !l.read().stopping { // the caller of Shutdown logs how it has ended
-		l.o.Logger.Warn("heartbeat to the controller failed", zap.Error(err))
+	l.heartbeats.Record(err)
+	if cause := l.heartbeats.ToLog(0); cause != nil && l.ctx.Err() == nil && !l.read().stopping { // the caller of Shutdown logs how it has ended
+		l.o.Logger.Warn("heartbeat to the controller failed", zap.Error(cause))
 	}
 	switch {
 	case err != nil:

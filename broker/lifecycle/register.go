@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,7 +25,7 @@ const registerPause = 50 * time.Millisecond
 func (m *Manager) register() bool {
 	ctx, cancel := context.WithTimeout(m.ctx, m.o.RegistrationTimeout)
 	defer cancel()
-	var refusal error // the last error of the controller; the error of ctx does not replace it
+	var last failure.Last
 	for attempt := 1; ; attempt++ {
 		epoch, err := m.tryRegister(ctx)
 		switch {
@@ -32,19 +33,21 @@ func (m *Manager) register() bool {
 			m.epoch.Store(epoch)
 			m.o.Logger.Debug("registered", zap.Int64("epoch", epoch))
 			return true
-		case errors.Is(err, kerr.InconsistentClusterID):
+		case err == kerr.InconsistentClusterID: // a wrapped code is the answer of one bootstrap server, and the others may be right
 			m.failed <- ErrWrongCluster
 			return false
 		case m.ctx.Err() != nil || m.read().stopping:
 			return false
-		case ctx.Err() == nil || refusal == nil:
-			refusal = err
+		case ctx.Err() == nil || last.Series().Err == nil:
+			last.Record(err)
 		}
 		if ctx.Err() != nil {
-			m.failed <- errors.Join(ErrRegistrationTimeout, refusal)
+			m.failed <- errors.Join(ErrRegistrationTimeout, last.Series().Err)
 			return false
 		}
-		m.o.Logger.Warn("the controller did not accept the registration; the broker tries again. If most controllers are lost for good, see gregor help quorum recover", zap.Error(err))
+		if cause := last.ToLog(0); cause != nil {
+			m.o.Logger.Warn("the controller did not accept the registration; the broker tries again", zap.Error(cause))
+		}
 		if !m.pause(ctx, backoff.Delay(registerPause, m.o.HeartbeatInterval, attempt)) {
 			return false
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/failure"
 )
 
 // askBroker sends one request of the controller to a broker's inter-broker listener.
@@ -26,7 +27,7 @@ func (n *Node) askBroker(ctx context.Context, b *image.Broker, req kmsg.Request)
 		return n.dialBroker(ctx, advertisedBy(b, listener))
 	}, "gregor-balancer")
 	if err != nil {
-		return nil, err
+		return nil, failure.WithCure(err)
 	}
 	defer peer.Close()
 	return peer.Do(ctx, req)

@@ -20,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/remote"
 	"github.com/gregorbroker/gregor/storage/remote/remoteconfig"
@@ -139,14 +140,13 @@ func (n *Node) assembleRoles(users *scramUsers) error {
 	if err != nil {
 		return err
 	}
+	denials := &denialLog{audit: n.audit, log: n.log}
 	if access != nil {
-		n.authorizer = &api.Authorizer{Rules: access.rules.Load}
-		if n.audit != nil {
-			n.authorizer.Auditor = n.audit
-		}
+		n.authorizer = &api.Authorizer{Rules: access.rules.Load, Auditor: denials}
 	}
 	n.greeter = greeter{n: n, changed: make(chan struct{}, 1)}
-	n.links = forward.NewLinks(forward.Options{Dial: n.dialController, RequestTimeout: ms(v.Int(prop.RequestTimeoutMs)), Logger: n.log.Named(brokerLogger)})
+	n.links = forward.NewLinks(forward.Options{Dial: n.dialController, RequestTimeout: ms(v.Int(prop.RequestTimeoutMs)), Logger: n.log.Named(brokerLogger),
+		QuorumFailure: func() failure.Series { return n.controller.QuorumFailure() }})
 	var publish image.Publisher
 	if n.cfg.Broker {
 		if err := n.assembleBroker(incarnation); err != nil {
@@ -165,7 +165,7 @@ func (n *Node) assembleRoles(users *scramUsers) error {
 		Publishers: []image.Publisher{users.Publish, n.greeter.publish}, Local: n.certificates.publishAfter(publish), LeaderChanged: n.controllerChanged,
 		BootstrapPath: filepath.Join(n.cfg.MetadataDir, format.BootstrapFile),
 		Incarnation:   incarnation, Endpoints: endpoints(n.cfg.ControllerAdvertised),
-		Loggers: n.o.Log.levels, Active: n.links.Reports, Probe: n.o.Dial, AskBroker: n.askBroker,
+		Loggers: n.o.Log.levels, Active: n.links.Reports, Probe: n.o.Dial, AskBroker: n.askBroker, Denied: denials.warnIfNode,
 	}
 	if n.audit != nil {
 		o.Auditor = n.audit

@@ -33,6 +33,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/clustertime"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/invariant"
 	"github.com/gregorbroker/gregor/storage/objects"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -191,6 +192,9 @@ func (n *Node) join(ctx context.Context) error {
 	}
 	if err := n.otherHistory(); err != nil {
 		return fmt.Errorf("the broker cannot join its cluster: %w", err)
+	}
+	if failure.IsRefusal(err) { // the error names the fix
+		return fmt.Errorf("the broker cannot join its cluster: %s", strings.ReplaceAll(err.Error(), "\n", ": "))
 	}
 	cluster := n.folders.meta.ClusterID
 	cure := fmt.Sprintf("correct controller.quorum.bootstrap.servers, or use a folder of that cluster (this one's is %s)", cluster)

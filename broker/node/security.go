@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.uber.org/zap"
@@ -39,6 +40,7 @@ func (n *Node) assembleSecurity(stores map[string]listenerStores, users *scramUs
 
 func (n *Node) securityOf(listener string, stores listenerStores) *conn.Security {
 	s := &conn.Security{LoginDone: n.loginDone}
+	s.ForNodes = listener == n.cfg.InterBroker || slices.Contains(n.cfg.ControllerNames, listener)
 	if l := stores.tls; l != nil {
 		s.ServerTLS, s.ClientTLS, s.KernelTLS = l.Server, l.Client, stores.kernelTLS
 		if !usesSASL(stores.protocol) { // with SASL, the client is identified by its login, not by its certificate

@@ -13,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -419,6 +420,9 @@ func (f *fetcher) retryLater(fp *fetchedPartition, err error) {
 	fp.failures++
 	delay, isLongest := f.m.fetchBackoff(fp.failures)
 	if isLongest && !wasLongest { // log only once, when the delay reaches its maximum
+		if failure.IsRefusal(err) {
+			err = failure.WithCure(err)
+		}
 		f.m.incidents.add(copyFailed, fp.p.TP(), 0, zap.Int32("leader", int32(f.leader)), zap.Error(err))
 	}
 	f.delay(fp, delay.Milliseconds())

@@ -91,6 +91,9 @@ func (r *request) decide(op kmsg.ACLOperation, t kmsg.ACLResourceType, name stri
 
 func (r *request) allows(op kmsg.ACLOperation, t kmsg.ACLResourceType, name string) bool {
 	allowed, by := r.decide(op, t, name)
+	if !allowed && r.denied != nil {
+		r.denied(&r.client, &r.header, op)
+	}
 	if !allowed && r.auditor != nil {
 		r.auditor.Denied(&r.client, &r.header, op, t, name, by)
 	}
@@ -117,7 +120,7 @@ func (r *request) editReply(f func(kmsg.Response)) {
 func (s *Server) dispatch(r *request) {
 	r.auditor = s.parts.Auditor
 	if s.parts.Authorizer != nil && !r.local {
-		r.rules, r.decided = s.parts.Authorizer(), s.parts.Decided
+		r.rules, r.decided, r.denied = s.parts.Authorizer(), s.parts.Decided, s.parts.Denied
 		if err := permissions[r.header.Key](r); err != nil {
 			r.fail(err)
 			return

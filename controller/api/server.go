@@ -59,6 +59,9 @@ type HeartbeatMonitor interface {
 	RecordHeartbeat(l liveness.Connection, id ids.NodeID, epoch int64)
 }
 
+// DeniedFunc is called for each operation that the authorizer refuses.
+type DeniedFunc func(*authz.Client, *frame.Header, kmsg.ACLOperation)
+
 // Parts holds what the handlers need.
 type Parts struct {
 	Node   decide.Node
@@ -72,6 +75,7 @@ type Parts struct {
 	Authorizer func() *authz.Rules
 	// Decided is called with the result of each decision of the authorizer; it may be nil.
 	Decided func(allowed bool)
+	Denied  DeniedFunc // may be nil
 	// Auditor records changes and refusals; it may be nil.
 	Auditor Auditor
 	Loggers *loglevels.Levels
@@ -93,6 +97,7 @@ type request struct {
 	local   bool
 	rules   *authz.Rules // nil: the client may do everything
 	auditor Auditor
+	denied  DeniedFunc
 	decided func(allowed bool) // may be nil
 	// granted are the operations that the client may perform. It is set only if the audit log may need it.
 	granted []authz.Grant

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strconv"
 	"sync"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/internal/sleep"
+	"github.com/gregorbroker/gregor/protocol/failure"
 )
 
 // sender copies the lines of the audit log to gregor.audit.log.topic, in their order and with one
@@ -34,6 +36,9 @@ type sender struct {
 	resent  bool          // the present file was sent from its beginning, because it has another chain; used only by run()
 	reached atomic.Int64  // the sequence number of the last entry that was sent
 	wake    chan struct{} // has an element if there are new lines
+	last    failure.Last
+	// waitsSince is the time at which the oldest unsent entry became the next one to send.
+	waitsSince atomic.Pointer[time.Time]
 }
 
 const (
@@ -43,6 +48,8 @@ const (
 	// to maxAuditRetry: each attempt may log in, and each login adds an entry to the audit log.
 	auditRetry    = time.Second
 	maxAuditRetry = 30 * time.Second
+	// quietFailureTime is the time for which only refusals are logged. Other failures are normal while brokers start.
+	quietFailureTime = 20 * time.Second
 )
 
 func newSender(a *Log, o Options) (*sender, error) {
@@ -50,7 +57,7 @@ func newSender(a *Log, o Options) (*sender, error) {
 	s.recent.before = a.chain
 	var err error
 	s.sent, err = a.readSent(a.chain)
-	s.reached.Store(s.sent.Sequence)
+	s.setSent(s.sent)
 	return s, err
 }
 
@@ -67,6 +74,9 @@ func (s *sender) add(line []byte, entry Chain) {
 	if s == nil {
 		return
 	}
+	if s.reached.Load() == entry.Sequence-1 {
+		s.waitsSince.Store(new(time.Now()))
+	}
 	s.recent.add(line, entry)
 	select {
 	case s.wake <- struct{}{}:
@@ -75,16 +85,13 @@ func (s *sender) add(line []byte, entry Chain) {
 }
 
 func (s *sender) run(ctx context.Context) {
-	for last, attempt := "", 1; ; {
+	for attempt := 1; ; {
 		before := s.reached.Load()
 		err := s.connectAndSend(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if err.Error() != last {
-			last = err.Error()
-			s.log.log.Error("Cannot send the audit log to its topic; the entries stay in the file and are sent later", zap.String("topic", s.topic), zap.Error(err))
-		}
+		s.recordFailure(err)
 		if !sleep.For(ctx, backoff.Delay(auditRetry, maxAuditRetry, attempt)) {
 			return
 		}
@@ -92,6 +99,48 @@ func (s *sender) run(ctx context.Context) {
 			attempt = 1
 		}
 	}
+}
+
+var errNoBroker = errors.New("no running broker has the listener that inter.broker.listener.name names on this node")
+
+// recordFailure stores why entries cannot be sent, and logs it.
+func (s *sender) recordFailure(err error) {
+	if errors.Is(err, kgo.ErrRecordTimeout) {
+		err = fmt.Errorf("%w (%w)", err, context.DeadlineExceeded) // a timeout does not replace the error of a dial
+	}
+	if errors.Is(err, kerr.InvalidReplicationFactor) {
+		err = fmt.Errorf("the topic is created when as many brokers have started as default.replication.factor says: %w", err)
+	}
+	s.last.Record(err)
+	if cause := s.last.ToLog(quietFailureTime); cause != nil {
+		s.log.log.Warn("Cannot send the audit log to its topic; the entries stay in the file and are sent later",
+			zap.String("topic", s.topic), zap.Error(cause))
+	}
+}
+
+// dialAndRecord records a failed dial at once, because the producer retries it for a long time and then reports a timeout.
+func (s *sender) dialAndRecord(ctx context.Context, _, address string) (net.Conn, error) {
+	nc, err := s.dial(ctx, address)
+	if err != nil && s.log.Unsent() > 0 {
+		s.recordFailure(fmt.Errorf("the broker at %s: %w", address, err))
+	}
+	return nc, err
+}
+
+// Backlog describes the entries that the topic lacks. It is the zero value if there are none.
+type Backlog struct {
+	Entries int64
+	Since   time.Time // since when entries wait and none was sent, by time.Now; not before the start of the node
+	Err     error     // the last cause, with its fix; nil if no attempt has failed
+}
+
+// Backlog returns the entries that wait for the topic. It does not wait for the disk.
+func (a *Log) Backlog() Backlog {
+	unsent := a.Unsent()
+	if unsent == 0 {
+		return Backlog{}
+	}
+	return Backlog{Entries: unsent, Since: *a.sender.waitsSince.Load(), Err: a.sender.last.Series().Err}
 }
 
 // lastAnswerTimeout is the time for which a node that ends waits for the acknowledgement of a line. Without one, it
@@ -102,6 +151,7 @@ const lastAnswerTimeout = time.Second
 func (s *sender) connectAndSend(ctx context.Context) error {
 	seeds := s.brokers()
 	for ; len(seeds) == 0; seeds = s.brokers() {
+		s.recordFailure(errNoBroker)
 		if !sleep.For(ctx, auditRetry/10) {
 			return nil
 		}
@@ -109,7 +159,7 @@ func (s *sender) connectAndSend(ctx context.Context) error {
 	// The connections stay open. Each new connection would be a login, and each login adds an entry to the
 	// audit log.
 	cl, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.ClientID("gregor-audit-"+strconv.Itoa(int(s.log.node))), kgo.DefaultProduceTopic(s.topic),
-		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return s.dial(ctx, address) }), kgo.ConnIdleTimeout(8*time.Minute),
+		kgo.Dialer(s.dialAndRecord), kgo.ConnIdleTimeout(8*time.Minute),
 		kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(maxAuditRecord), kgo.RecordDeliveryTimeout(30*time.Second), kgo.RetryTimeout(30*time.Second))
 	if err != nil {
 		return err
@@ -180,6 +230,8 @@ func (s *sender) send(ctx context.Context, cl *kgo.Client, line []byte) error {
 
 func (s *sender) setSent(entry Chain) {
 	s.sent = entry
+	s.last.Record(nil)
+	s.waitsSince.Store(new(time.Now()))
 	s.reached.Store(entry.Sequence)
 }
 

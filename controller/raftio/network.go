@@ -13,9 +13,8 @@ import (
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
 )
 
 // network sends the core's requests. It has two connections to each node. One connection is for
@@ -27,13 +26,9 @@ type network struct {
 	line map[lineKey]*line
 	// silences has the watch over the connections to each address.
 	silences map[string]*conn.Silence
-	// warnedAddresses contains the addresses at which a node of another cluster answered. A warning was already
-	// logged for each of them.
-	warnedAddresses map[string]bool
-	// lastSecurityErrors has the last error of each address whose TLS handshake or login fails.
-	lastSecurityErrors map[string]string
-	wait               sync.WaitGroup
-	traffic            conn.Traffic
+	failures failures
+	wait     sync.WaitGroup
+	traffic  conn.Traffic
 }
 
 type lineKey struct {
@@ -53,7 +48,7 @@ type line struct {
 
 func newNetwork(n *Node) *network {
 	return &network{node: n, line: map[lineKey]*line{}, silences: map[string]*conn.Silence{},
-		warnedAddresses: map[string]bool{}, lastSecurityErrors: map[string]string{}}
+		failures: failures{log: n.o.Logger, cluster: n.o.ClusterID, byAddress: map[string]*failure.Last{}}}
 }
 
 // send sends one request and queues the reply. If the node does not reply, send queues a message of
@@ -64,6 +59,7 @@ func (w *network) send(m raft.Message) {
 		defer w.wait.Done()
 		reply, err := w.exchange(m)
 		if err != nil {
+			w.failures.record(w.node.o.address(m.To.Endpoints), err)
 			reply = raft.Message{Body: raft.Unreachable{Refused: peerRefused(err)}}
 		}
 		reply.Call, reply.From = m.Call, m.To.ID
@@ -93,7 +89,6 @@ func (w *network) attempt(ctx context.Context, m raft.Message) (reply raft.Messa
 	l := w.lineTo(lineKey{m.To.ID, fetches})
 	addr := w.node.o.address(m.To.Endpoints)
 	client, connection, err := l.open(ctx, w.node, addr)
-	w.logSecurity(addr, err)
 	if err != nil {
 		return reply, err
 	}
@@ -122,10 +117,7 @@ func (w *network) attempt(ctx context.Context, m raft.Message) (reply raft.Messa
 		}
 		return reply, err
 	}
-	if refusal(resp) == raft.InconsistentCluster && w.firstWarning(addr) {
-		w.node.o.Logger.Warn("A node of another cluster answers: either this node was formatted with a wrong cluster id or has another's folder, or controller.quorum.bootstrap.servers or controller.quorum.voters names another's controller",
-			zap.String("address", addr), zap.String("cluster of this node", w.node.o.ClusterID))
-	}
+	w.failures.recordResponse(addr, resp)
 	history, other := historyIn(resp)
 	if other {
 		return raft.Message{Body: raft.OtherHistory{}, History: history}, nil
@@ -134,49 +126,6 @@ func (w *network) attempt(ctx context.Context, m raft.Message) (reply raft.Messa
 	compareClocks(resp, body)
 	l.replies.adjust(body, periods)
 	return raft.Message{Body: body, History: history, Connection: connection}, err
-}
-
-// logSecurity logs the error of a TLS handshake or a login, unless the last error logged for this
-// address was the same.
-func (w *network) logSecurity(addr string, err error) {
-	var refused *conn.SecurityError
-	errors.As(err, &refused)
-	w.mu.Lock()
-	last := w.lastSecurityErrors[addr]
-	if err == nil {
-		delete(w.lastSecurityErrors, addr)
-	} else if refused != nil {
-		w.lastSecurityErrors[addr] = refused.Error()
-	}
-	w.mu.Unlock()
-	if refused != nil && last != refused.Error() {
-		w.node.o.Logger.Error("Cannot connect to a controller: this node and the controller must accept each other's certificates and logins", zap.Error(refused))
-	}
-}
-
-// firstWarning reports whether the warning about another cluster at addr still has to be logged. It
-// returns true only once per address.
-func (w *network) firstWarning(addr string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	said := w.warnedAddresses[addr]
-	w.warnedAddresses[addr] = true
-	return !said
-}
-
-// refusal returns the top-level error code of a response.
-func refusal(resp kmsg.Response) raft.Code {
-	switch r := resp.(type) {
-	case *kmsg.FetchResponse:
-		return raft.Code(r.ErrorCode)
-	case *kmsg.FetchSnapshotResponse:
-		return raft.Code(r.ErrorCode)
-	case *kmsg.VoteResponse:
-		return raft.Code(r.ErrorCode)
-	case *kmsg.BeginQuorumEpochResponse:
-		return raft.Code(r.ErrorCode)
-	}
-	return raft.None
 }
 
 // reconnect opens a new connection to addr after the previous connection broke, and returns the error of

@@ -514,6 +514,7 @@ func (n *Node) Handle(req kmsg.Request, listener string, reply func(kmsg.Respons
 	}
 	body, respond, refused := decodeRequest(req, o)
 	if refused != nil {
+		n.net.failures.logOwnRefusal(req, refused)
 		reply(refused)
 		return
 	}

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/invariant"
 )
@@ -40,6 +41,9 @@ func (c *Conn) handle(call *Call) {
 	}
 	if c.login != nil && c.handleLogin(call) {
 		return
+	}
+	if c.login == nil && call.Header.Key == apikey.SaslHandshake {
+		c.srv.logRefusal(c, "Failed authentication", errUnexpectedLogin)
 	}
 	call.started = time.Now()
 	c.ln.handler.Handle(call)

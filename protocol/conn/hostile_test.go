@@ -521,12 +521,12 @@ func TestLogOfUnsupportedClients(t *testing.T) {
 		}
 	}
 
-	var l unsupportedLog
+	var l LogLimit
 	now := time.Now()
-	for i := range maxUnsupported {
-		l.due(strconv.Itoa(i), now)
+	for i := range maxLogged {
+		l.Due(strconv.Itoa(i), now)
 	}
-	if l.due("another", now) || l.due("1", now) || !l.due("1", now.Add(unsupportedEvery)) || len(l.last) != 1 {
+	if l.Due("another", now) || l.Due("1", now) || !l.Due("1", now.Add(logInterval)) || len(l.last) != 1 {
 		t.Errorf("%d clients are remembered", len(l.last))
 	}
 }

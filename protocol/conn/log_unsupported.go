@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/apikey"
@@ -35,46 +34,9 @@ func (c *Conn) describeClient(h frame.Header, err error) error {
 	return err
 }
 
-// unsupportedLog logs clients that were disconnected because of an unsupported request. Most of these
-// clients reconnect at once, so each address and client id is logged at most once per minute.
-type unsupportedLog struct {
-	mu   sync.Mutex
-	last map[string]time.Time // by address and client id
-}
-
-const (
-	unsupportedEvery = time.Minute
-	maxUnsupported   = 1000 // clients logged per minute; more are left out
-)
-
-// due() returns true if the client may be logged at the given time. In this case, it also records that
-// the client was logged.
-func (l *unsupportedLog) due(client string, now time.Time) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if at, ok := l.last[client]; ok && now.Sub(at) < unsupportedEvery {
-		return false
-	}
-	if len(l.last) >= maxUnsupported {
-		for name, at := range l.last {
-			if now.Sub(at) >= unsupportedEvery {
-				delete(l.last, name)
-			}
-		}
-		if len(l.last) >= maxUnsupported {
-			return false
-		}
-	}
-	if l.last == nil {
-		l.last = map[string]time.Time{}
-	}
-	l.last[client] = now
-	return true
-}
-
 func (s *Server) logUnsupported(c *Conn, e *unsupportedError) {
 	client, software := shortened(e.header.ClientID), shortened(e.software)
-	if !s.unsupported.due(addrOf(c.nc).String()+" "+client, time.Now()) {
+	if !s.unsupported.Due(addrOf(c.nc).String()+" "+client, time.Now()) {
 		return
 	}
 	if software == "" {

@@ -30,6 +30,8 @@ type login struct {
 // loginError is the reason why a connection was closed before or during a login.
 type loginError struct{ error }
 
+var errUnexpectedLogin = errors.New("the peer tries to log in, but this listener has no SASL")
+
 // errSessionExpired is the error of a request after the end of a session (KIP-368).
 var errSessionExpired = errors.New("the session has expired and the client has not authenticated again")
 

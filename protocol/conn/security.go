@@ -17,6 +17,8 @@ import (
 // this node opens to the listener of the same name on other nodes. The zero value is the security
 // protocol PLAINTEXT.
 type Security struct {
+	// ForNodes means that other nodes connect to the listener, so a refused connection is worth a warning.
+	ForNodes bool
 	// ServerTLS returns the configuration for an accepted connection; nil = no TLS.
 	ServerTLS func() *tls.Config
 	// KernelTLS lets the kernel encrypt the replies on connections that fetch many records.
@@ -144,6 +146,8 @@ func (s *Security) secure(ctx context.Context, nc net.Conn, address string) (net
 // loaded machine need less than a second.
 const handshakeTimeout = 10 * time.Second
 
+var errHandshake = errors.New("TLS handshake")
+
 // handshake runs the TLS handshake of an accepted connection. It then sets the principal of the
 // connection from the client's certificate.
 func (c *Conn) handshake() error {
@@ -156,7 +160,7 @@ func (c *Conn) handshake() error {
 			c.srv.counters.FailedHandshakes.Add(1)
 			c.reportLogin(CertificateLogin, err)
 		}
-		return fmt.Errorf("TLS handshake: %w", err)
+		return fmt.Errorf("%w: %w", errHandshake, err)
 	}
 	c.nc.SetDeadline(time.Time{})
 	c.mu.Lock()

@@ -92,7 +92,8 @@ type Server struct {
 
 	warnedOfKernelTLS atomic.Bool
 
-	unsupported  unsupportedLog
+	unsupported  LogLimit
+	refusals     LogLimit
 	slowAfter    time.Duration // see Options
 	maxSlow      int
 	maxSlowBytes int64
@@ -280,11 +281,29 @@ func (s *Server) logEnd(c *Conn, err error) {
 		s.logUnsupported(c, unsupported)
 		return
 	}
-	if refused := (loginError{}); errors.As(err, &refused) {
-		s.log.Info("Failed authentication", zap.String("listener", c.ln.name), zap.Stringer("peer", c.nc.RemoteAddr()), zap.String("error", shortened(refused.Error())))
-		return
+	switch {
+	case errors.As(err, new(loginError)):
+		s.logRefusal(c, "Failed authentication", err)
+	case errors.Is(err, errHandshake), errors.Is(err, ErrFrameSize): // a TLS handshake looks like a huge frame
+		s.logRefusal(c, "Closed connection", err)
+	default:
+		s.log.Info("Closed connection", peerFields(c, err)...)
 	}
-	s.log.Info("Closed connection", zap.String("listener", c.ln.name), zap.Stringer("peer", c.nc.RemoteAddr()), zap.String("error", shortened(err.Error())))
+}
+
+// logRefusal logs that a peer has the wrong protocol, certificate or login. Nodes try again many times per second.
+func (s *Server) logRefusal(c *Conn, message string, err error) {
+	subject := fmt.Sprintf("%v %s %.80s", addrOf(c.nc), c.ln.name, err) // the rest of the error may contain the time
+	switch {
+	case !c.ln.options.Security.ForNodes || IsTimeout(err):
+		s.log.Info(message, peerFields(c, err)...)
+	case s.refusals.Due(subject, time.Now()):
+		s.log.Warn(message, peerFields(c, err)...)
+	}
+}
+
+func peerFields(c *Conn, err error) []zap.Field {
+	return []zap.Field{zap.String("listener", c.ln.name), zap.Stringer("peer", c.nc.RemoteAddr()), zap.String("error", shortened(err.Error()))}
 }
 
 // shortened returns the first 500 characters of a text for the log. Clients choose parts of these texts, for

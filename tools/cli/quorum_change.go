@@ -38,7 +38,7 @@ controller.quorum.auto.join.enable=true first, or it joins again.`,
 
 type voterOperation func(context.Context, *quorum.Connection, int32, quorum.Options) (quorum.Change, error)
 
-var errNoQuorum = errors.New("only a majority can change the voters; if most are lost for good, run 'gregor quorum recover'")
+var errNoQuorum = errors.New("only a majority can change the voters; 'gregor doctor' says why no broker reaches one, and what to do")
 
 // withVoterChange gives a command its flags and its work. The text `unchanged` describes a controller that needs no change.
 func withVoterChange(do voterOperation, unchanged string, cmd *cobra.Command) *cobra.Command {

@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/controller/raft"
 	"github.com/gregorbroker/gregor/controller/records"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -120,7 +121,11 @@ func (a AtStart) firstVoters(clusterID string, hasData bool) ([]raft.Voter, erro
 			reason := reasonToWait(views, n.ID, static, hasData)
 			if reason != "" && time.Since(reminded) > reminderInterval {
 				reminded = time.Now()
-				a.Log.Info("The metadata folder is empty; waiting before it is formatted", zap.String("reason", reason))
+				level := zap.InfoLevel
+				if slices.ContainsFunc(views, hasRefused) {
+					level = zap.WarnLevel
+				}
+				a.Log.Log(level, "The metadata folder is empty; waiting before it is formatted", zap.String("reason", reason))
 			}
 			return reason == ""
 		})
@@ -134,6 +139,8 @@ func (a AtStart) firstVoters(clusterID string, hasData bool) ([]raft.Voter, erro
 	return Standalone(n, rand.Reader)
 }
 
+func hasRefused(v QuorumView) bool { return failure.IsRefusal(v.Err) }
+
 func hasSeenQuorum(v QuorumView) bool { return v.Err == nil && v.Epoch > 0 }
 
 // reasonToWait says why a controller must not format its empty metadata directory yet, or returns "".
@@ -145,13 +152,17 @@ func reasonToWait(views []QuorumView, self ids.NodeID, static, hasData bool) str
 	seen := hasData || slices.ContainsFunc(views, hasSeenQuorum)
 	if static {
 		if seen && !slices.ContainsFunc(views, func(v QuorumView) bool { return hasSeenQuorum(v) && v.Leader >= 0 && v.Leader != self }) {
+			if i := slices.IndexFunc(views, hasRefused); i >= 0 {
+				return fmt.Sprintf("controller %s: %v", views[i].Address, failure.WithCure(views[i].Err))
+			}
 			return "the other voters have no leader, and a vote of this node could elect one that lacks metadata: start the other controllers; if most are lost, run gregor quorum recover"
 		}
 		return ""
 	}
 	for _, v := range views {
 		if v.Err != nil && !seen {
-			return fmt.Sprintf("controller %s may have the cluster's metadata, and a new cluster needs the answers of all controllers: %v", v.Address, v.Err)
+			return fmt.Sprintf("controller %s may have the cluster's metadata, and a new cluster needs the answers of all controllers: %v",
+				v.Address, failure.WithCure(v.Err))
 		}
 	}
 	return ""

@@ -96,6 +96,7 @@ func (s *Session) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 // Retry calls do() until it succeeds, fails for good, or has failed for the time `limit`.
 func (s *Session) Retry(ctx context.Context, limit time.Duration, do func() error) error {
 	var end time.Time
+	var last error
 	for delay := 20 * time.Millisecond; ; delay = min(2*delay, time.Second) {
 		err := do()
 		if err == nil {
@@ -105,15 +106,24 @@ func (s *Session) Retry(ctx context.Context, limit time.Duration, do func() erro
 			end = time.Now().Add(limit)
 		}
 		if ctx.Err() != nil {
-			return context.Cause(ctx)
+			return withLastAnswer(context.Cause(ctx), last)
 		}
+		last = err
 		if IsPermanent(err) || time.Now().After(end) {
 			return err
 		}
 		if err := admin.Pause(ctx, delay); err != nil {
-			return err
+			return withLastAnswer(err, last)
 		}
 	}
+}
+
+// withLastAnswer adds the error of the last complete attempt to a timeout.
+func withLastAnswer(ended, last error) error {
+	if last == nil || !errors.Is(ended, context.DeadlineExceeded) {
+		return ended
+	}
+	return fmt.Errorf("%w (%w)", last, ended)
 }
 
 // IsPermanent reports whether a broker has returned an error that a retry does not cure.
