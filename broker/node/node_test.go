@@ -264,8 +264,7 @@ func TestAnUnformattedNodeIsToldToUseTheIDOfItsCluster(t *testing.T) {
 }
 
 func TestRequestsAreNotAwaitedLongWhenNobodyCanFinishThem(t *testing.T) {
-	started, _ := mustStart(t, Options{Config: load(t, noEnvironment), FS: formatted(t)})
-	n := started.(*Node)
+	n, _ := mustStart(t, Options{Config: load(t, noEnvironment), FS: formatted(t)})
 	ctx, cancel := n.drainContext(stoppedWithCluster)
 	defer cancel()
 	if end, _ := ctx.Deadline(); time.Until(end) > time.Second {
