@@ -48,6 +48,7 @@ var allowed = []struct {
 	{"tools/transfer", []string{"tools/transfer", "tools/admin", "tools/human", "controller", "storage", "protocol"}, "engines do not know their commands"},
 	{"tools", []string{".", "tools", "broker", "controller", "groupcoord", "sharegroup", "storage", "protocol"}, "the tools are above the server"},
 	{"cmd", []string{"tools", "protocol/login", "storage/objects/cloud"}, "cmd only assembles the program"},
+	{"examples", nil, "readers copy an example into their own module"},
 	{"tests", []string{""}, "tests may import anything"},
 }
 

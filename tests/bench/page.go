@@ -178,20 +178,34 @@ func (ref figureRef) find() (measurement, row) {
 	return m, m.rows[slices.IndexFunc(m.rows, func(r row) bool { return r.figure == ref.figure })]
 }
 
+// headlineFigures are the rows of README's table. Each label must be clear without the rows that surround it in the benchmarks.
+var headlineFigures = []struct {
+	figureRef
+	label string
+}{
+	{figureRef{"production", "cpu_pct"}, "Secured cluster: CPU use, relative to one core"},
+	{figureRef{"production", "ack_p99_ms"}, "Secured cluster: produce latency, p99"},
+	{figureRef{"production", "rss_mib"}, "Secured cluster: memory"},
+	{figureRef{"replicated-kill", "broker_ms"}, "Longest write pause after `kill -9` of a broker"},
+	{figureRef{"share", "krec_s"}, "Queue throughput, one consumer"},
+	{figureRef{"mirror-copy-40ms", "MBps"}, "Mirror throughput, 40 ms link"},
+}
+
+const headlineNotes = `- The secured cluster has three nodes with TLS, SCRAM, ACLs and 1,000 partitions. Kafka's nodes use most of the CPU there, which raises their latency.
+- The write pause applies to a killed **process**, whose closed ports the other nodes notice at once. When a whole **machine** dies, writes pause for
+  [up to 3 s](docs/guide/clusters.md#faster-failover) with the settings of gregor init or the Helm chart, and for 9 to 12 s with the default timeouts.
+- The queue is a share group. The mirror copies lz4 batches, and is compared with MirrorMaker 2 of Kafka ` + apache.Version + "."
+
 // headlines returns the text of README's section with figures.
 func headlines(rs *results) string {
-	text := fmt.Sprintf("Measured at commit %s, on %s. [Benchmarks](%s) has the method, the spread, and where Kafka wins.\n\n| work | Apache Kafka %s | gregor |\n|---|---:|---:|\n",
+	text := fmt.Sprintf("Measured at commit %s, on %s. [Benchmarks](%s) describes the method, the spread, and where Kafka wins.\n\n| measurement | Apache Kafka %s | gregor |\n|---|---:|---:|\n",
 		rs.Setup.Commit, rs.Setup.Cores, pageFile, rs.Setup.Kafka)
-	shown := []figureRef{
-		{"production", "cpu_pct"}, {"production", "ack_p99_ms"}, {"production", "rss_mib"},
-		{"replicated-kill", "broker_ms"}, {"share", "krec_s"}, {"mirror-copy-40ms", "MBps"},
-	}
-	for _, ref := range shown {
-		m, r := ref.find()
+	for _, h := range headlineFigures {
+		m, r := h.find()
 		if v := rs.medians(m, r); !math.IsNaN(v[kafka] + v[gregor]) {
-			text += fmt.Sprintf("| %s (%s) | %s | %s |\n", r.what, r.unit, number(v[kafka], 3), number(v[gregor], 3))
+			text += fmt.Sprintf("| %s (%s) | %s | %s |\n", h.label, r.unit, number(v[kafka], 3), number(v[gregor], 3))
 		}
 	}
 	c := charts()[0]
-	return text + fmt.Sprintf("\nKafka's three nodes use most of the cores, which lengthens their p99. Its mirror is MirrorMaker 2 of release %s.\n\n![%s](docs/reference/%s)\n", apache.Version, c.title, c.file())
+	return text + fmt.Sprintf("\n%s\n\n![%s](docs/reference/%s)\n", headlineNotes, c.title, c.file())
 }

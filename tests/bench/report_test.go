@@ -228,3 +228,28 @@ func TestFiguresOfAGoBenchmark(t *testing.T) {
 		t.Errorf("%v", f)
 	}
 }
+
+// TestHeadlineFigures checks that each row of figures in the main README.md is a row of the benchmarks.
+func TestHeadlineFigures(t *testing.T) {
+	read := func(file string) string {
+		text, err := os.ReadFile(filepath.Join("..", "..", file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	spread := regexp.MustCompile(`(\| [\d.]+) \([^)]*\)`) // README.md has only the medians
+	benchmarks := spread.ReplaceAllString(read(pageFile), "$1")
+	readme := read("README.md")
+	rows := regexp.MustCompile(`(?m)^\| (.*) (\(\S+\) \| [\d.]+ \| [\d.]+ \|)$`).FindAllStringSubmatch(readme, -1)
+	if len(rows) != len(headlineFigures) {
+		t.Fatalf("README.md has %d figures, want %d", len(rows), len(headlineFigures))
+	}
+	for i, h := range headlineFigures {
+		_, r := h.find()
+		if rows[i][1] != h.label || !strings.Contains(benchmarks, "| "+r.what+" "+rows[i][2]) {
+			t.Errorf("README.md has %s, want the label %q and the figures of %q in %s", rows[i][0], h.label, r.what, pageFile)
+		}
+	}
+	wantParts(t, readme, headlineNotes)
+}

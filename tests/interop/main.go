@@ -125,6 +125,7 @@ func (s *suite) all() {
 	s.tools()
 	s.scripts()
 	s.kcat()
+	s.examples()
 	s.controller()
 	s.features()
 	s.dynamicConfigs()

@@ -45,25 +45,33 @@ func (s *suite) queues() {
 }
 
 // javaCommand compiles a class from the folder java, without warnings, and returns the command line that starts it.
-func (t *c) javaCommand(class string) []string {
+func (t *c) javaCommand(class string) []string { return t.javaCommandIn("tests/interop/java", class) }
+
+func (t *c) javaCommandIn(folder, class string) []string {
 	classes := filepath.Join(t.cache, "interop-java")
 	// The manifests of Kafka's jars name files that do not exist, and their annotation processors are not needed.
-	t.check(t.home.Javac(filepath.Join(t.root, "tests", "interop", "java", class+".java"), classes, "-Xlint:all,-path", "-proc:none", "-Werror"))
+	t.check(t.home.Javac(filepath.Join(t.root, folder, class+".java"), classes, "-Xlint:all,-path", "-proc:none", "-Werror"))
 	return []string{"java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
 		"-Dlog4j2.configurationFile=" + filepath.Join(string(t.home), "config", "tools-log4j2.xml"), "-cp", classes + ":" + t.home.Classpath(), class}
 }
 
 // pythonCommand returns the command line that starts a program from the folder python.
 func (t *c) pythonCommand(file string) []string {
+	return t.pythonCommandIn("tests/interop/python", file)
+}
+
+func (t *c) pythonCommandIn(folder, file string) []string {
 	py, err := clients.PythonInterpreter(t.cache)
 	t.check(err)
-	return []string{py, filepath.Join(t.root, "tests", "interop", "python", file)}
+	return []string{py, filepath.Join(t.root, folder, file)}
 }
 
 // goCommand builds a program from a folder of tests/interop, and returns the command line that starts it.
-func (t *c) goCommand(folder string) []string {
-	program := filepath.Join(t.cache, folder)
-	build := exec.Command("go", "build", "-o", program, "./tests/interop/"+folder)
+func (t *c) goCommand(folder string) []string { return t.goCommandIn("tests/interop/" + folder) }
+
+func (t *c) goCommandIn(folder string) []string {
+	program := filepath.Join(t.cache, "interop-go", filepath.Base(folder))
+	build := exec.Command("go", "build", "-o", program, "./"+folder)
 	build.Dir = t.root
 	_, err := t.exec(build, "")
 	t.check(err)

@@ -11,6 +11,7 @@
 //
 // Hosts such as node1 are folders and loopback ports of this machine, and so are the paths below /var, /etc, /mnt, /run
 // and /usr. All hosts have the same /mnt/shared. Blocks run on the host "workstation" unless they name others.
+// Scripts replace scp and sudo, so no command leaves these folders. init_test.go describes the hosts of `gregor init`.
 //
 // A comment, which readers do not see, changes how the next block runs: <!-- test: on node1 node2; retry -->.
 //
@@ -28,8 +29,10 @@
 //
 //	run COMMAND                          like an sh block
 //	stop, kill                           end the servers of the hosts with SIGTERM or SIGKILL
+//	unprivileged                         as the first step: run the page as a user who needs sudo to change /etc, /mnt
+//	                                     and /var. If the test runs as root, that user is nobody
 //	include [PAGE]#ANCHOR [OLD=NEW]…     run the steps of another section, with words replaced
-//	fixed-voters                         start the three nodes of clusters.md with controller.quorum.voters
+//	fixed-voters                         start the three nodes of by-hand.md with controller.quorum.voters
 //	open-transaction ID TOPIC            write a record in a transaction that stays open
 //	share-consumer GROUP TOPIC ANSWER…   answer one record each with accept or reject, release the others, and leave
 //	streams-member GROUP TOPIC ID        join a streams group that counts the topic's records, and stay in it

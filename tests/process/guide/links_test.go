@@ -114,18 +114,3 @@ func TestMetricsExist(t *testing.T) {
 		t.Errorf("found only %d metrics", found)
 	}
 }
-
-// TestHeadlineFigures checks that each row of figures in README.md is a row of the benchmarks.
-func TestHeadlineFigures(t *testing.T) {
-	spread := regexp.MustCompile(`(\| [\d.]+) \([^)]*\)`) // README.md has only the medians
-	benchmarks := spread.ReplaceAllString(readPage(t, "docs/reference/benchmarks.md").prose, "$1")
-	rows := regexp.MustCompile(`(?m)^\| (.*) (\(\S+\) \| [\d.]+ \| [\d.]+ \|)$`).FindAllStringSubmatch(readPage(t, "README.md").prose, -1)
-	for _, m := range rows {
-		if missingLine("| "+m[1]+"…"+m[2]+"…", benchmarks) != "" {
-			t.Errorf("README.md has %s, but docs/reference/benchmarks.md does not", m[0])
-		}
-	}
-	if len(rows) == 0 {
-		t.Error("README.md has no figures")
-	}
-}

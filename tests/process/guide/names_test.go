@@ -97,7 +97,7 @@ func TestCommandsAndFlagsExist(t *testing.T) {
 
 var (
 	dottedName = regexp.MustCompile(`^([a-z][a-z0-9-]*(?:\.[a-z0-9-]+)+)(?:=|$)`)
-	fileName   = regexp.MustCompile(`\.(properties|pem|key|sh|md|go|mod)$`)
+	fileName   = regexp.MustCompile(`\.(properties|pem|key|sh|md|go|mod|xml|py|mjs)$`)
 	// otherNames look like keys of a server, but are keys of clients, features, loggers and ids.
 	otherNames = strings.Fields(`check.crcs enable.idempotence client.rack group.protocol isolation.level max.poll.interval.ms sasl.mechanism security.protocol
 		transaction.timeout.ms kraft.version broker.groups cluster.id max.poll.records fetch.min.bytes share.acquire.mode
@@ -108,7 +108,7 @@ var (
 		auto.offset.reset group.instance.id message.timeout.ms enable.gapless.guarantee socket.timeout.ms
 		metadata.broker.list sasl.mechanisms sasl.username sasl.password sasl.oauthbearer.method https.ca.location sasl.kerberos.keytab
 		sasl.kerberos.principal ssl.ca.location ssl.certificate.location ssl.key.location enable.ssl.certificate.verification
-		ssl.crl.location message.timestamp.difference.max.ms`)
+		bootstrap.servers ssl.crl.location message.timestamp.difference.max.ms`)
 )
 
 func isKey(name string) bool {

@@ -51,7 +51,7 @@ type page struct {
 var (
 	directive = regexp.MustCompile(`^<!-- test: (.*) -->$`)
 	heading   = regexp.MustCompile(`^#+ (.*)`)
-	actions   = []string{"run", "stop", "kill", "include", "fixed-voters", "open-transaction", "share-consumer", "streams-member", "streams-stop"}
+	actions   = []string{"run", "stop", "kill", "unprivileged", "include", "fixed-voters", "open-transaction", "share-consumer", "streams-member", "streams-stop"}
 )
 
 // guidePages returns the pages whose recipes run: the guide, and the pages of the reference that continue it.
@@ -65,7 +65,7 @@ func guidePages(t *testing.T) []string {
 	for _, f := range files {
 		paths = append(paths, "docs/guide/"+filepath.Base(f))
 	}
-	for _, name := range []string{"chart", "doctor", "environment", "metrics", "moves", "object-stores", "profiles", "queues", "recovery", "scripts", "security"} {
+	for _, name := range []string{"chart", "doctor", "environment", "init", "metrics", "moves", "object-stores", "profiles", "queues", "recovery", "scripts", "security"} {
 		paths = append(paths, "docs/reference/"+name+".md")
 	}
 	return paths

@@ -85,6 +85,8 @@ func (s *site) run(st step) {
 		s.end(st.hosts, syscall.SIGTERM)
 	case "kill":
 		s.end(st.hosts, syscall.SIGKILL)
+	case "unprivileged":
+		s.dropPrivileges()
 	case "include":
 		var pairs []string
 		for _, pair := range args[1:] {
@@ -93,7 +95,7 @@ func (s *site) run(st step) {
 		page, anchor := st.resolve(args[0])
 		s.include(page, anchor, pairs...)
 	case "fixed-voters":
-		s.include(clustersPage, "start-three-combined-nodes", fixedVoters...)
+		s.include(byHandPage, "start-three-combined-nodes", fixedVoters...)
 	case "open-transaction":
 		s.openTransaction(args[0], args[1])
 	case "share-consumer":
@@ -104,7 +106,7 @@ func (s *site) run(st step) {
 		for _, leave := range s.members {
 			s.must(leave())
 		}
-	case "go", "java", "python", "json", "mermaid":
+	case "go", "java", "python", "js", "json", "mermaid":
 	default:
 		s.Fatalf("%s: a block of the kind %q does not run: use sh, or skip it with a reason", st.place, st.kind)
 	}
@@ -136,7 +138,7 @@ func (s *site) runScript(st step) {
 		return
 	}
 	m := serverLine.FindStringSubmatch(st.text)
-	if m == nil || strings.Contains(m[1], " --check") || strings.Contains(m[1], " --dry-run") {
+	if m == nil || st.exit != 0 || strings.Contains(m[1], " --check") || strings.Contains(m[1], " --dry-run") {
 		for _, host := range st.hosts {
 			s.runUntilPassed(host, st)
 		}

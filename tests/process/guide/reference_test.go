@@ -21,12 +21,12 @@ import (
 
 const (
 	securityPage = "docs/guide/security.md"
-	clustersPage = "docs/guide/clusters.md"
+	byHandPage   = "docs/guide/by-hand.md"
 
 	developmentNode = "docs/guide/start.md#run-a-development-node"
 	nodeFromFile    = "docs/guide/start.md#run-a-node-from-a-file"
-	combinedNodes   = clustersPage + "#start-three-combined-nodes"
-	splitRoles      = clustersPage + "#start-with-split-roles"
+	combinedNodes   = byHandPage + "#start-three-combined-nodes"
+	splitRoles      = byHandPage + "#start-with-split-roles"
 
 	limitedUser, administrator = "alice", "admin"
 )
@@ -60,7 +60,7 @@ func TestRecipesOnTheReferenceCluster(t *testing.T) {
 
 // startsNodes reports whether the reference cluster can replace the nodes of a page.
 func startsNodes(p *page) bool {
-	return p.path == clustersPage || slices.ContainsFunc(p.steps, func(st step) bool {
+	return p.path == byHandPage || slices.ContainsFunc(p.steps, func(st step) bool {
 		return st.kind == "fixed-voters" || st.kind == "include" && st.plain == "" && isStart(includedSection(st))
 	})
 }
@@ -148,6 +148,7 @@ func (r *reference) start(user string, pairs ...string) {
 		r.Fatal("the page starts a second cluster: mark those steps with plain")
 	}
 	r.user = user
+	r.include(securityPage, "create-the-folders")
 	r.include(securityPage, "encrypt-connections")
 	r.include(securityPage, "require-a-login", pairs...)
 	r.logIn(administrator)
@@ -230,7 +231,8 @@ func (r *reference) writeNodeFiles(st step) {
 	}
 	st.text = strings.Join(lines, "\n")
 	r.run(st)
-	r.run(step{place: st.place, kind: "run", hosts: st.hosts, text: "cp ../node1/etc/gregor/*.pem /etc/gregor"})
+	const prepare = `sudo install -d -o "$USER" /etc/gregor /var/log/gregor && cp ../node1/etc/gregor/*.pem /etc/gregor`
+	r.run(step{place: st.place, kind: "run", hosts: st.hosts, text: prepare})
 }
 
 // ownKey matches the lines of security.md that describe one node, or that the pages set too.

@@ -36,6 +36,10 @@ type site struct {
 	servers   map[string]*server
 	members   []func() error // these let the members of streams groups leave
 	reference *reference     // nil unless the reference cluster has replaced the nodes of the page
+
+	initHosts    map[string]int // the first port of each host that gregor init has named
+	unprivileged bool
+	userID       int // of the commands
 }
 
 type server struct {
@@ -52,17 +56,16 @@ func (s *server) log() string {
 
 func newSite(t *testing.T) *site {
 	s := &site{T: t, dir: t.TempDir(), ports: map[string]int{}, servers: map[string]*server{}}
-	for s.firstPort == 0 {
-		ports, err := node.FreePorts(localPorts)
-		s.must(err)
-		if ports[localPorts-1] == ports[0]+localPorts-1 {
-			s.firstPort = ports[0]
-		}
-	}
+	s.initHosts = map[string]int{}
+	s.userID = os.Geteuid()
+	s.firstPort = s.consecutivePorts(localPorts)
 	program, err := node.Build()
 	s.must(err)
 	s.must(os.Mkdir(filepath.Join(s.dir, "bin"), 0o700))
 	s.must(os.Symlink(program, filepath.Join(s.dir, "bin", "gregor")))
+	for name, script := range map[string]string{"sudo": sudoScript, "scp": scpScript} {
+		s.must(os.WriteFile(filepath.Join(s.dir, "bin", name), []byte(script), 0o700))
+	}
 	if _, err := exec.LookPath("curl"); err != nil {
 		self, err := os.Executable()
 		s.must(err)
@@ -76,6 +79,13 @@ func newSite(t *testing.T) *site {
 	s.write(s.profile(), []byte(s.localize(workstation, "bootstrap.servers=localhost:9092")))
 	s.write(filepath.Join(s.dir, "variables"), nil)
 	return s
+}
+
+// consecutivePorts returns the first of n free ports.
+func (s *site) consecutivePorts(n int) int {
+	first, err := node.FreePortRange(n)
+	s.must(err)
+	return first
 }
 
 // profile returns the client's file that all commands use, unless they name another.
@@ -98,14 +108,28 @@ func (s *site) read(file string) []byte {
 func (s *site) write(file string, text []byte) {
 	s.Helper()
 	s.must(os.WriteFile(file, text, 0o600))
+	s.giveToUser(file)
 }
 
 // home returns the folder of a host, and creates it with the folders that a machine already has.
 func (s *site) home(host string) string {
-	for _, sub := range []string{"etc/gregor", "var/lib", "mnt/backup", "run/secrets"} {
-		s.must(os.MkdirAll(filepath.Join(s.dir, host, sub), 0o700))
+	home := filepath.Join(s.dir, s.folderName(host))
+	if _, err := os.Stat(home); err == nil {
+		return home
 	}
-	return filepath.Join(s.dir, host)
+	folders := strings.Fields(systemFolders)
+	if !s.unprivileged {
+		folders = append(folders, "etc/gregor", "mnt/backup", "run/secrets")
+	}
+	for _, folder := range folders {
+		s.must(os.MkdirAll(filepath.Join(home, folder), 0o700))
+	}
+	if s.unprivileged {
+		s.giveToUser(home)
+		s.setSystemFolders(home, 0o500)
+		s.Cleanup(func() { s.setSystemFolders(home, 0o700) }) // so that they can be removed
+	}
+	return home
 }
 
 var (
@@ -116,6 +140,7 @@ var (
 // localize replaces the addresses and paths in a text for a host.
 func (s *site) localize(host, text string) string {
 	text = strings.NewReplacer("://:", "://"+host+":", "DNS:$host", "IP:127.0.0.1").Replace(text)
+	text = s.localizeInit(text)
 	text = address.ReplaceAllStringFunc(text, func(a string) string {
 		name, digits, _ := strings.Cut(a, ":")
 		if port, _ := strconv.Atoi(digits); (name == "localhost" || name == "127.0.0.1") && port >= 9092 && port < 9092+localPorts {
@@ -137,6 +162,10 @@ func (s *site) localize(host, text string) string {
 func (s *site) command(ctx context.Context, host, script string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "sh", "-eac", `. "$HOME/variables"; cd "$0"`+"\n"+s.localize(host, script), s.home(host))
 	cmd.Env = []string{"HOME=" + s.dir, "GREGOR_PROFILE=local", "PATH=" + filepath.Join(s.dir, "bin") + ":" + os.Getenv("PATH")}
+	cmd.Env = append(cmd.Env, fmt.Sprint("USER=", s.userID))
+	if s.userID != os.Geteuid() {
+		cmd.SysProcAttr = runAs(nobody)
+	}
 	cmd.WaitDelay = time.Second
 	return cmd
 }

@@ -81,7 +81,7 @@ func (c *documentedCluster) start(n int, properties, commands string) {
 		c.Fatal(err)
 	}
 	properties = strings.NewReplacer("node.id=1", "node.id="+id, "://node1", "://node"+id, "listener=node1", "listener=node"+id, "hosts=node1", "hosts=node"+id,
-		"/node1.pem", "/node"+id+".pem", "/var/lib", dir, "://:", "://node"+id+":").Replace(properties)
+		"/node1.pem", "/node"+id+".pem", "/var/lib", dir, "/var/log/gregor", dir, "://:", "://node"+id+":").Replace(properties)
 	c.write(dir, "server.properties", properties)
 	format, server, _ := strings.Cut(commands, "\ngregor server")
 	c.run(dir, format)

@@ -48,6 +48,19 @@ func FreePorts(n int) ([]int, error) {
 	return ports, nil
 }
 
+// FreePortRange returns the first of n consecutive free ports.
+func FreePortRange(n int) (int, error) {
+	for {
+		ports, err := FreePorts(n)
+		if err != nil {
+			return 0, err
+		}
+		if ports[n-1] == ports[0]+n-1 {
+			return ports[0], nil
+		}
+	}
+}
+
 func listen(port int) (net.Listener, error) {
 	return net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 }

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/gregorbroker/gregor/tests/rig/clients"
+	"github.com/gregorbroker/gregor/tests/rig/node"
+)
+
+const examplesFolder = "examples/clients"
+
+// examples runs the programs of docs/guide/clients.md. The commands of that page create their topic, user and ACLs.
+func (s *suite) examples() {
+	if *against == "apache" { // the cases need gregor init
+		return
+	}
+	for _, example := range []struct {
+		name    string
+		command func(*c) []string
+	}{
+		{"java", func(t *c) []string { return t.javaCommandIn(examplesFolder, "Orders") }},
+		{"confluent-python", func(t *c) []string { return t.pythonCommandIn(examplesFolder, "orders.py") }},
+		{"kafka-python", func(t *c) []string { return t.pythonCommandIn(examplesFolder, "orders_kafka_python.py") }},
+		{"franz-go", func(t *c) []string { return t.goCommandIn(examplesFolder) }},
+		{"kafkajs", (*c).nodeExample},
+		{"kcat", (*c).kcatExample},
+	} {
+		s.run("examples/"+example.name+"/plain", func(t *c) { t.runExample(example.command(t), (*exampleSite).startPlain) })
+		s.run("examples/"+example.name+"/secured", func(t *c) { t.runExample(example.command(t), (*exampleSite).startSecured) })
+	}
+}
+
+// nodeExample copies the program, because Node.js looks for packages beside it.
+func (t *c) nodeExample() []string {
+	dir, err := clients.NodeModules(t.cache)
+	t.check(err)
+	source, err := os.ReadFile(filepath.Join(t.root, examplesFolder, "orders.mjs"))
+	t.check(err)
+	program := filepath.Join(dir, "orders.mjs")
+	t.check(os.WriteFile(program, source, 0o600))
+	return []string{"node", program}
+}
+
+func (t *c) kcatExample() []string {
+	t.check(needKcat())
+	return []string{filepath.Join(t.root, examplesFolder, "orders.sh")}
+}
+
+// exampleSite is the working directory of an example, with the servers that run in it.
+type exampleSite struct {
+	*c
+	dir     string
+	servers []*exec.Cmd
+}
+
+func (t *c) runExample(command []string, start func(*exampleSite)) {
+	dir, err := os.MkdirTemp("", "gregor-example-")
+	t.check(err)
+	e := &exampleSite{c: t, dir: dir}
+	defer e.close()
+	program, err := filepath.Abs(t.gregor())
+	t.check(err)
+	t.check(os.Symlink(program, filepath.Join(dir, "gregor")))
+	start(e)
+
+	t.wants(e.mustSucceed(`exec "$@"`, command...), `^ann ordered apples$`)
+	const consume = "gregor consume orders --command-config client.properties"
+	t.wants(e.mustSucceed(consume), `\Aapples\n\z`)
+	t.wantsNot(e.mustSucceed(consume+" --group billing"), "apples") // the example has committed its offset
+}
+
+func (e *exampleSite) startPlain() {
+	address := e.nodeAddress()
+	e.startServer("--listen " + address)
+	e.soon(func() { e.mustSucceed("gregor cluster wait -b " + address) })
+	e.mustSucceed(strings.ReplaceAll(e.recipe("A node without security"), "localhost:9092", address))
+}
+
+func (e *exampleSite) startSecured() {
+	threeHosts := func() string { return e.nodeAddress() + "," + e.nodeAddress() + "," + e.nodeAddress() }
+	e.mustSucceed("gregor init prod --controllers " + threeHosts() + " --brokers " + threeHosts())
+	for file := range strings.FieldsSeq(e.mustSucceed("ls prod/*/server.properties")) {
+		e.startServer("server " + file)
+	}
+	e.soon(func() {
+		e.wants(e.mustSucceed("gregor cluster brokers --command-config prod/admin/client.properties"), `(?s)( active .*){3}`)
+	})
+	e.mustSucceed(e.recipe("A secured cluster"))
+}
+
+// nodeAddress returns a free address. The next ports are free too, because a node derives its other ports from the first.
+func (e *exampleSite) nodeAddress() string {
+	port, err := node.FreePortRange(5)
+	e.check(err)
+	return fmt.Sprint("127.0.0.1:", port)
+}
+
+// recipe returns the first block of commands below a heading of the page.
+func (e *exampleSite) recipe(heading string) string {
+	page, err := os.ReadFile(filepath.Join(e.root, "docs", "guide", "clients.md"))
+	e.check(err)
+	return e.find(string(page), "(?s)^#+ "+heading+"\n.*?```sh\n(.*?)```")
+}
+
+func (e *exampleSite) shell(script string, args ...string) *exec.Cmd {
+	cmd := exec.Command("sh", append([]string{"-ec", script, "sh"}, args...)...)
+	cmd.Dir = e.dir
+	cmd.Env = append(os.Environ(), "PATH="+e.dir+":"+os.Getenv("PATH"), "GREGOR_PROFILE=")
+	return cmd
+}
+
+func (e *exampleSite) mustSucceed(script string, args ...string) string {
+	out, err := e.exec(e.shell(script, args...), "")
+	e.check(err)
+	return out
+}
+
+func (e *exampleSite) startServer(args string) {
+	cmd := e.shell("exec gregor " + args + " >>servers.log 2>&1")
+	e.check(cmd.Start())
+	e.servers = append(e.servers, cmd)
+}
+
+func (e *exampleSite) close() {
+	output, _ := os.ReadFile(filepath.Join(e.dir, "servers.log")) // it is missing if no server has started
+	e.log = append(e.log, "the servers' output:\n"+clip(string(output)))
+	for _, server := range e.servers {
+		_ = server.Process.Kill() // it may have exited
+		_ = server.Wait()
+	}
+	e.check(os.RemoveAll(e.dir))
+}

@@ -1,0 +1,56 @@
+package guide
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/gregorbroker/gregor/tests/rig/apache"
+)
+
+const clientsPage = "docs/guide/clients.md"
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// The programs on the page about clients are the files that tests/interop runs.
+func TestClientsAreTheExamples(t *testing.T) {
+	steps := readPage(t, clientsPage).steps
+	for _, file := range []string{"Orders.java", "orders.py", "orders_kafka_python.py", "orders.go", "orders.mjs", "orders.sh"} {
+		program := strings.TrimSpace(readFile(t, "examples/clients/"+file))
+		if !slices.ContainsFunc(steps, func(st step) bool { return st.text == program }) {
+			t.Errorf("no block of %s equals examples/clients/%s", clientsPage, file)
+		}
+	}
+}
+
+func TestClientsHaveTheTestedVersions(t *testing.T) {
+	page := readFile(t, clientsPage)
+	for _, library := range []struct{ pinnedIn, beforePin, beforeVersionOnPage string }{
+		{"examples/clients/pom.xml", `kafka-clients</artifactId>\s*<version>`, "kafka-clients:"},
+		{"tests/rig/clients/python/requirements.txt", "confluent-kafka==", "confluent-kafka=="},
+		{"tests/rig/clients/python/requirements.txt", "kafka-python==", "kafka-python=="},
+		{"tests/rig/clients/node/package.json", `"kafkajs": "`, "kafkajs@"},
+		{"go.mod", "twmb/franz-go v", "franz-go@v"},
+	} {
+		pin := regexp.MustCompile(library.beforePin + `([\d.]+)`).FindStringSubmatch(readFile(t, library.pinnedIn))
+		if pin == nil {
+			t.Fatalf("%s lacks %s", library.pinnedIn, library.beforePin)
+		}
+		if want := library.beforeVersionOnPage + pin[1]; !strings.Contains(page, want) {
+			t.Errorf("%s lacks %s, the version of %s", clientsPage, want, library.pinnedIn)
+		}
+	}
+	if want := "kafka-clients:" + apache.Version; !strings.Contains(page, want) {
+		t.Errorf("%s lacks %s, which tests/interop uses", clientsPage, want)
+	}
+}
