@@ -71,7 +71,7 @@ func (n *Node) assemble() error {
 			n.greetings = newGreetings(handler)
 			handler = n.greetings
 		}
-		if err := n.controllers.open(n.cfg, n.security, n.ports.controller, handler); err != nil {
+		if err := n.controllers.open(n.cfg, n.security, n.ports.controller, &reporter{n: n, ofController: true, next: handler}); err != nil {
 			return err
 		}
 		n.background(n.watchRivals)
@@ -152,10 +152,11 @@ func (n *Node) assembleRoles(users *scramUsers) error {
 		if err := n.assembleBroker(incarnation); err != nil {
 			return err
 		}
-		publish = n.broker.Publish
+		publish, n.liveConfig = n.broker.Publish, n.broker.Config()
 	} else {
 		publish = n.securityPublisher()
 	}
+	n.liveConfig.Subscribe(n.warnOfMinInSync, prop.MinInsyncReplicas)
 	if n.cfg.Controller {
 		n.controllers = newControllerServer(n.serverOptions(connectionLimits(v, n.cfg.ControllerListeners, n.cfg.InterBroker, hostAddresses{}), controllerLogger))
 		n.onEnd(func(how ending) error { return n.closeServer(n.controllers.server, how) })
@@ -223,6 +224,7 @@ func (n *Node) warnOfReporters(v *configs.Values) {
 // SASL settings in the dynamic configuration of this node.
 func (n *Node) securityPublisher() image.Publisher {
 	current := liveconfig.New(liveconfig.Options{Node: n.cfg.ID, Static: n.cfg.Values, ExpandPasswords: n.expandPasswords})
+	n.liveConfig = current
 	current.Subscribe(n.reloadSecurity)
 	return func(_ *image.Delta, img *image.Image) {
 		current.Update(img)

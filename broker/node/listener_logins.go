@@ -27,6 +27,7 @@ type listenerLogins struct {
 	node    *config.Node
 	log     *zap.Logger
 	current atomic.Pointer[loginSettings]
+	refused atomic.Bool // the last reload has failed
 
 	mu      sync.Mutex // guards builder while it creates settings
 	builder *login.Builder
@@ -132,6 +133,7 @@ func (l *listenerLogins) check(v *configs.Values) error {
 // reload applies the SASL settings of a changed configuration.
 func (l *listenerLogins) reload(v *configs.Values) {
 	next, err := l.create(v, keysWait)
+	l.refused.Store(err != nil)
 	if err != nil {
 		l.log.Error("Cannot use the new SASL settings; the present ones remain in use", zap.Error(err))
 		return

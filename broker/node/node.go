@@ -27,6 +27,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/api"
 	"github.com/gregorbroker/gregor/broker/forward"
 	"github.com/gregorbroker/gregor/broker/lifecycle"
+	"github.com/gregorbroker/gregor/broker/liveconfig"
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/controller"
 	"github.com/gregorbroker/gregor/controller/audit"
@@ -98,6 +99,7 @@ type Node struct {
 	registryStreams *conn.MemoryListener // of the brokers' clients; nil likewise
 	ownAddresses    sync.Map             // the netip.Addr of this node as a client, by listener
 	folders         *folders
+	liveConfig      *liveconfig.Config
 	certificates    *certificates
 	logins          *listenerLogins
 	security        securities

@@ -8,7 +8,6 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/controller/authz"
-	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -24,14 +23,9 @@ type services struct {
 
 // Handle implements conn.Handler.
 func (s *services) Handle(c *conn.Call) {
-	if c.Header.Key == apikey.DescribeCluster {
-		req, _ := c.Request() // the next handler gets the error too
-		if r, ok := req.(*kmsg.DescribeClusterRequest); ok {
-			if wanted, ok := extensions.ServiceTag.Get(&r.UnknownTags); ok {
-				s.answer(c, r, wanted)
-				return
-			}
-		}
+	if r, wanted := serviceRequest(c); r != nil {
+		s.answer(c, r, wanted)
+		return
 	}
 	s.next.Handle(c)
 }
@@ -59,7 +53,7 @@ func (s *services) answer(c *conn.Call, r *kmsg.DescribeClusterRequest, wanted e
 				stream.Close()
 			}
 		})
-	case wanted.Check && s.allows(client, kmsg.ACLOperationDescribe):
+	case wanted.Check && n.allows(client, kmsg.ACLOperationDescribe):
 		go func() {
 			out.Health = new(n.broker.Schemas().Check(context.Background()))
 			c.Reply(response(false))
@@ -75,7 +69,7 @@ func (s *services) mayRelay(c *conn.Call, client *authz.Client, wanted extension
 	if s.listener.Name != n.cfg.InterBroker || wanted.Node != n.cfg.ID {
 		return false
 	}
-	if !s.allows(client, kmsg.ACLOperationClusterAction) {
+	if !n.allows(client, kmsg.ACLOperationClusterAction) {
 		if n.audit != nil {
 			n.audit.Denied(client, &c.Header, kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster, authz.ClusterName, nil)
 		}
@@ -88,7 +82,7 @@ func (s *services) mayRelay(c *conn.Call, client *authz.Client, wanted extension
 	})
 }
 
-func (s *services) allows(client *authz.Client, op kmsg.ACLOperation) bool {
-	z := s.n.authorizer
+func (n *Node) allows(client *authz.Client, op kmsg.ACLOperation) bool {
+	z := n.authorizer
 	return z == nil || z.Rules().Allows(client, op, kmsg.ACLResourceTypeCluster, authz.ClusterName)
 }

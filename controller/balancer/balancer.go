@@ -44,6 +44,7 @@ type Options struct {
 type Metrics struct {
 	Waiting, Running, Obstacles int
 	Paused                      bool
+	Failure                     string // why the sizes of the logs could not be read for the last plan
 }
 
 // Balancer is safe for concurrent use.
@@ -129,7 +130,8 @@ func (b *Balancer) turn(ctx context.Context) (s settings, busy bool) {
 		b.term, b.core = term, newCore(b.o.Logger)
 	}
 	defer func(c *core) {
-		b.metrics.Store(&Metrics{Waiting: len(c.waiting), Running: c.running + len(c.disks.moves), Obstacles: c.obstacles, Paused: c.pause != "" || c.unread != ""})
+		b.metrics.Store(&Metrics{Waiting: len(c.waiting), Running: c.running + len(c.disks.moves), Obstacles: c.obstacles, Paused: c.pause != "" || c.unread != "",
+			Failure: c.unread})
 	}(b.core)
 	if term.Leader != b.o.Self {
 		return s, false

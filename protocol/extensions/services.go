@@ -4,6 +4,7 @@ import "github.com/gregorbroker/gregor/protocol/ids"
 
 var (
 	// ServiceTag of DescribeCluster asks a broker about its schema registry, or to switch the connection to another server of its node.
+	// It also asks any node for its report.
 	ServiceTag = Tag[ServiceRequest]{number: 1_000_085}
 	// ServicesTag is the only content of the response.
 	ServicesTag = Tag[Services]{number: ServiceTag.number}
@@ -19,6 +20,11 @@ type ServiceRequest struct {
 	Registry bool `json:"registry,omitempty"`
 	// Check asks for the health of the registry. It needs DESCRIBE on the cluster.
 	Check bool `json:"check,omitempty"`
+	// Report asks a broker or a controller for reports. It needs DESCRIBE_CONFIGS on the cluster. A controller also
+	// accepts CLUSTER_ACTION, so that a broker can relay the request.
+	Report *ReportRequest `json:"report,omitempty"`
+	// Peer asks a broker or a controller only for Services.Peer. It needs no permission.
+	Peer bool `json:"peer,omitempty"`
 }
 
 // Services is the answer to a ServiceRequest.
@@ -31,6 +37,11 @@ type Services struct {
 	ReadOnly bool `json:"readOnly,omitempty"`
 	// Health is nil without the permission.
 	Health *RegistryHealth `json:"health,omitempty"`
+	// Peer answers ServiceRequest.Peer and ServiceRequest.Report.
+	Peer    *PeerCheck   `json:"peer,omitempty"`
+	Reports []NodeReport `json:"reports,omitempty"`
+	// Forbidden means that the client lacks the permission for reports.
+	Forbidden bool `json:"forbidden,omitempty"`
 }
 
 // RegistryHealth has the problems of a broker's copy of the schema registry.

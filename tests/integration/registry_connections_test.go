@@ -97,7 +97,7 @@ func TestReaderOfATopicSeesItDecoded(t *testing.T) {
 		c.runAs("reader", cli.SchemaCommand(), "get money", "", "error: .*User:reader lacks")
 		c.runAs("reader", cli.SchemaCommand(), "register orders-key -", orderKey, "error: .*User:reader lacks the permission WRITE")
 		c.runAs("writer", cli.SchemaCommand(), "register orders-key -", orderKey, "id 5")
-		c.runAs("reader", cli.DoctorCommand(), "", "", "no permission: .*schema registry.*Nothing is wrong")
+		c.runAs("reader", cli.DoctorCommand(), "", "", "no permission: .*schema registry.*No problem found in what was checked")
 		c.runAs("admin", cli.DoctorCommand(), "", "", "^Nothing is wrong")
 		c.Stop(3)
 		log, err := os.ReadFile(audit)

@@ -28,7 +28,10 @@ It finds wrong addresses, ports, passwords and certificates; certificates that e
 controllers, brokers and replicas that are missing; full and failed disks; moves that cannot
 end and forgotten throttles; transactions and dead letters that wait; streams groups that are not
 ready, or have much state and no standbys; remote storage that fails; a schema registry that
-fails or can lose schemas; mirrors that have stopped or are behind.
+fails or can lose schemas; mirrors that have stopped or are behind; nodes that refuse each other,
+or whose settings differ; background work that has stalled; topics with too few replicas.
+The brokers ask the controllers, so doctor needs no connection to a controller.
+Notes, and the checks that it could not do, go to the standard error.
 docs/reference/doctor.md lists all states.
 Run it where the clients run, because they may see other names and networks.`,
 		Example: `  gregor doctor -b broker:9092
@@ -61,6 +64,9 @@ func runDoctor(cmd *cobra.Command, o *Options) error {
 	if len(r.Forbidden) > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Not checked, because the client has no permission: %s.\n", strings.Join(slices.Compact(slices.Sorted(slices.Values(r.Forbidden))), ", "))
 	}
+	for _, skipped := range r.Skipped {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Not checked: %s.\n", skipped)
+	}
 	if o.JSON() {
 		err = command.JSON(cmd.OutOrStdout(), r.Findings)
 	} else {
@@ -89,6 +95,9 @@ func doctorSummary(r *doctor.Report) string {
 		partitions = "there are no partitions"
 	case 1:
 		partitions = "the only partition is in sync"
+	}
+	if !r.IsComplete() {
+		return fmt.Sprintf("No problem found in what was checked: %s, and %s.", brokers, partitions)
 	}
 	return fmt.Sprintf("Nothing is wrong: %s, and %s.", brokers, partitions)
 }

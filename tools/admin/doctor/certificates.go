@@ -4,9 +4,14 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"github.com/gregorbroker/gregor/protocol/conn"
-	"github.com/gregorbroker/gregor/tools/human"
+	"maps"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // expiryWarning is the time before its end from which a certificate is reported.
@@ -37,18 +42,52 @@ func keepCertificates(d *conn.Dialer, into *[]*x509.Certificate) *conn.Dialer {
 // left out, because it stays trusted after its end.
 func (r *Report) certificate(v *visit, now time.Time) {
 	for i, c := range v.certificates {
-		left := c.NotAfter.Sub(now)
-		if left > expiryWarning || i > 0 && string(c.RawIssuer) == string(c.RawSubject) {
-			continue
+		id := ids.NodeID(v.broker)
+		if i == 0 {
+			r.certificateEnd(id, true, "its certificate", c.NotAfter, now)
+		} else if string(c.RawIssuer) != string(c.RawSubject) {
+			r.certificateEnd(id, true, "the certificate of its issuer "+c.Subject.String(), c.NotAfter, now)
 		}
-		which, when := "its certificate", human.Count(int(left.Round(24*time.Hour).Hours()/24), "day", "days")
-		if i > 0 {
-			which = "the certificate of its issuer " + c.Subject.String()
-		}
-		if left < 24*time.Hour {
-			when = "less than a day"
-		}
-		r.add(CertificateExpires, fmt.Sprintf("broker %d", v.broker), fmt.Sprintf("%s expires in %s, at %s", which, when, c.NotAfter.UTC().Format(time.RFC3339)),
-			"Renew it; new connections fail after that time")
 	}
+}
+
+// reportedCertificates is a check of the listeners that doctor does not visit. A node whose certificate has expired
+// cannot be asked, but the other nodes see that certificate when they connect.
+func (r *Report) reportedCertificates(nodes []nodeReport, now time.Time) {
+	for _, n := range nodes {
+		var ends groups[int64]
+		for _, listener := range slices.Sorted(maps.Keys(n.CertificateEnds)) {
+			ends.add(n.CertificateEnds[listener], listener)
+		}
+		for _, end := range ends.keys {
+			r.certificateEnd(n.Node, n.Broker, "its certificate for "+strings.Join(ends.names[end], ", "), time.UnixMilli(end), now)
+		}
+		for _, l := range n.Links {
+			if l.ExpiredAt != 0 && l.To != ids.NoNode {
+				r.certificateEnd(l.To, l.ToBroker, "its certificate for "+l.Listener, time.UnixMilli(l.ExpiredAt), now)
+			}
+		}
+	}
+}
+
+// certificateEnd identifies a certificate that doctor may see several times.
+type certificateEnd struct {
+	node ids.NodeID
+	atMs int64
+}
+
+func (r *Report) certificateEnd(node ids.NodeID, isBroker bool, which string, end, now time.Time) {
+	left, key := end.Sub(now), certificateEnd{node, end.UnixMilli()}
+	if left > expiryWarning || r.certificateEnds[key] {
+		return
+	}
+	r.certificateEnds[key] = true
+	when := "expires in " + human.Count(int(left.Round(24*time.Hour).Hours()/24), "day", "days")
+	if left < 0 {
+		when = "has expired"
+	} else if left < 24*time.Hour {
+		when = "expires in less than a day"
+	}
+	r.add(CertificateExpires, nodeName(node, isBroker), fmt.Sprintf("%s %s, at %s", which, when, end.UTC().Format(time.RFC3339)),
+		"Renew it; new connections fail after that time")
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin"
 )
 
@@ -33,7 +34,8 @@ func (r *Report) quorum(ctx context.Context, d *conn.Dialer, first *visit, broke
 	extensions.ClockDifferencesTag.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, v)
 	if errors.Is(err, kerr.UnsupportedVersion) {
-		return // the cluster is older than KRaft
+		r.skip("controllers and clocks", "the cluster does not use KRaft")
+		return
 	}
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -59,15 +61,20 @@ func (r *Report) controllers(ctx context.Context, first *visit, brokers []*visit
 	}
 	var now int64 // the time of the leader's clock
 	for _, v := range p.CurrentVoters {
+		r.voterIDs = append(r.voterIDs, ids.NodeID(v.ReplicaID))
 		if v.ReplicaID == p.LeaderID {
 			now = v.LastCaughtUpTimestamp
 		}
 	}
 	if now <= 0 {
+		r.skip("voters and clocks", tooOld)
 		return // before Kafka 3.3, the response does not contain the time of the leader's clock
 	}
 	r.ownClock(p.LeaderID, time.UnixMilli(now), began)
-	differences, _ := extensions.ClockDifferencesTag.Get(&resp.UnknownTags)
+	differences, known := extensions.ClockDifferencesTag.Get(&resp.UnknownTags)
+	if !known {
+		r.skip("the clocks of all nodes but the active controller", notReported)
+	}
 	r.nodeClocks(p.LeaderID, differences)
 	r.voters(ctx, first, brokers, resp, now)
 }
@@ -78,6 +85,9 @@ func (r *Report) fenced(ctx context.Context, v *visit) {
 	resp, err := admin.DescribeCluster(ctx, v, admin.AllBrokers)
 	if !r.answered("fenced brokers", err) {
 		return
+	}
+	if resp.Version < 2 {
+		r.skip("fenced brokers", tooOld)
 	}
 	for _, b := range resp.Brokers {
 		if resp.Version >= 2 {

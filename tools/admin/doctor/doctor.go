@@ -3,6 +3,7 @@
 //
 //	visit      → connects to an address and asks for metadata, as a client does
 //	examine    → visits the bootstrap addresses, then the addresses that the brokers advertise, and runs the checks
+//	nodes      → asks each broker for its report about itself, and for those of the controllers
 //	the others → one file for each group of checks
 //
 // # Adding a check
@@ -19,8 +20,12 @@ package doctor
 import (
 	"errors"
 	"fmt"
-	"github.com/gregorbroker/gregor/tools/human"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/human"
 )
 
 // State is a kind of problem. docs/reference/doctor.md has a row for each.
@@ -33,6 +38,12 @@ const (
 	OldBroker             State = "old-broker"
 	CertificateExpires    State = "certificate-expires"
 	ClocksDiffer          State = "clocks-differ"
+	NodeUnreachable       State = "node-unreachable"
+	NodeRefused           State = "node-refused"
+	SettingsDiffer        State = "settings-differ"
+	SettingOverridden     State = "setting-overridden"
+	WorkStalled           State = "work-stalled"
+	FewReplicas           State = "few-replicas"
 	NoController          State = "no-controller"
 	ControllerBehind      State = "controller-behind"
 	ControllerWithoutVote State = "controller-without-vote"
@@ -100,9 +111,28 @@ type Report struct {
 	Partitions int
 	Notes      []string // what is unusual, but no problem
 	Forbidden  []string // checks that the client has no permission for
+	Skipped    []string // checks that this cluster does not make possible, each with the reason
 	Failed     []error  // checks that could not be completed
 	// Nodes has the nodes that a finding blames, if it would also appear because they are down.
 	Nodes map[Finding][]int32
+
+	voterIDs        []ids.NodeID            // empty if the quorum was not described
+	certificateEnds map[certificateEnd]bool // those that have a finding
+}
+
+// IsComplete reports whether all checks were done.
+func (r *Report) IsComplete() bool { return len(r.Forbidden)+len(r.Skipped)+len(r.Failed) == 0 }
+
+// has reports whether a finding has one of the states.
+func (r *Report) has(states ...State) bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return slices.Contains(states, f.State) })
+}
+
+func (r *Report) skip(check, reason string) {
+	line := human.Text(fmt.Sprintf("%s (%s)", check, oneLine(reason)))
+	if !slices.Contains(r.Skipped, line) {
+		r.Skipped = append(r.Skipped, line)
+	}
 }
 
 func (r *Report) add(state State, where, problem, cure string, nodes ...int32) {
@@ -113,11 +143,14 @@ func (r *Report) add(state State, where, problem, cure string, nodes ...int32) {
 	r.Findings, r.Nodes[f] = append(r.Findings, f), nodes
 }
 
-// answered reports whether err is nil. Otherwise it records that the check was not done, unless the broker is too
-// old for the request.
+const tooOld = "a node is too old for the request"
+
+// answered reports whether err is nil. Otherwise it records that the check was not done.
 func (r *Report) answered(check string, err error) bool {
 	switch {
-	case err == nil, errors.Is(err, kerr.UnsupportedVersion):
+	case err == nil:
+	case errors.Is(err, kerr.UnsupportedVersion):
+		r.skip(check, tooOld)
 	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.GroupAuthorizationFailed):
 		r.Forbidden = append(r.Forbidden, check)
 	default:

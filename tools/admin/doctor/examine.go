@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"slices"
 	"strconv"
 	"time"
 
@@ -27,7 +26,7 @@ func Examine(ctx context.Context, d *conn.Dialer, bootstrap []string, visited fu
 
 // examineAt computes the ages of certificates and transactions from the given time.
 func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited func(known int), now time.Time) *Report {
-	r := &Report{}
+	r := &Report{certificateEnds: map[certificateEnd]bool{}}
 	var first *visit
 	for _, address := range bootstrap {
 		if _, _, err := net.SplitHostPort(address); err != nil {
@@ -41,7 +40,7 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 			problem, cure := dial.Explain(ctx, d, address, err)
 			r.add(NoConnection, address, problem, cure)
 			if errors.Is(err, kerr.UnsupportedVersion) { // a controller does not serve Metadata
-				r.controllerHistory(ctx, d, address)
+				r.controllerHistory(ctx, d, address, now)
 			}
 		case first == nil:
 			first = v
@@ -53,6 +52,12 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 	if first == nil {
 		return r
 	}
+	r.examineCluster(ctx, d, first, func(brokers int) { visited(len(bootstrap) + brokers) }, now)
+	return r
+}
+
+// examineCluster checks the cluster that the first broker describes.
+func (r *Report) examineCluster(ctx context.Context, d *conn.Dialer, first *visit, visited func(brokers int), now time.Time) {
 	if first.metadata.ClusterID != nil {
 		r.Cluster = *first.metadata.ClusterID
 	}
@@ -61,7 +66,7 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 		first, search.Silent = r.leaveCutOff(ctx, d, first, search.Via), nil
 		defer first.nc.Close()
 	}
-	answering := r.brokers(ctx, d, first, search.Silent, func() { visited(len(bootstrap) + len(first.metadata.Brokers)) })
+	answering := r.brokers(ctx, d, first, search.Silent, func() { visited(len(first.metadata.Brokers)) })
 	for _, v := range answering {
 		defer v.nc.Close()
 		r.certificate(v, now)
@@ -71,34 +76,40 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 	if len(answering) == 0 {
 		r.brokerHistory(ctx, first.address, first)
 	}
-	mirrored := mirroredTopics(ctx, first)
+	mirrored := r.mirroredTopics(ctx, first)
 	r.queues(ctx, answering, mirrored, now)
 	r.streamsGroups(ctx, answering)
 	r.fenced(ctx, first)
+	if search.Via != "" {
+		r.quorum(ctx, d, first, answering)
+	}
+	nodes := r.askNodes(ctx, answering)
 	if search.Via == "" {
 		r.withoutQuorum(ctx, first, answering)
-	} else {
-		r.quorum(ctx, d, first, answering)
 	}
 	r.impaired(ctx, answering)
 	moving := r.partitionsAndMoves(ctx, first)
+	r.checkNodes(nodes, now)
 	if len(answering) > 0 {
+		r.fewReplicas(ctx, answering, nodes, moving)
 		r.offsetsTopic(ctx, answering)
 		r.remoteStorage(ctx, answering)
 		r.slowMoves(ctx, answering, moving)
 		r.restores(ctx, answering[0])
-		r.registry(ctx, answering)
+		r.registry(ctx, answering, r.has(NoController) || controllersRefuse(nodes))
 		r.throttles(ctx, answering, moving)
 		r.mirrors(ctx, avoiding(d, search.Silent), answering[0], mirrored)
 		r.transactions(ctx, avoiding(d, search.Silent), answering[0], now)
+	} else {
+		r.skip("disks, settings, groups and transactions", "no broker answers at its advertised address")
 	}
-	return r
 }
 
 // partitionsAndMoves checks the partitions, and returns their moves. It lists the moves before and after the
 // partitions, because a move that begins or ends in between would look like a replica that is not in sync.
 func (r *Report) partitionsAndMoves(ctx context.Context, v *visit) moves {
-	if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.State == NoController }) {
+	if r.has(NoController) {
+		r.skip("moves, voters and clocks", "no controller answers")
 		r.partitions(ctx, v, nil) // only the active controller lists moves
 		return nil
 	}

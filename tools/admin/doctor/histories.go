@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -35,7 +36,7 @@ func (r *Report) brokerHistory(ctx context.Context, where string, v *visit) {
 
 // controllerHistory asks an address that accepts connections but is no broker's. A broker that starts without a quorum or with another history
 // opens no port for clients, so the controllers may be the only nodes that can be asked. The last finding must be that of the address.
-func (r *Report) controllerHistory(ctx context.Context, d *conn.Dialer, address string) {
+func (r *Report) controllerHistory(ctx context.Context, d *conn.Dialer, address string, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
 	nc, err := d.Dial(ctx, address)
@@ -43,15 +44,23 @@ func (r *Report) controllerHistory(ctx context.Context, d *conn.Dialer, address 
 		return // the address has a finding already
 	}
 	defer nc.Close()
-	resp, err := conn.NewExchange(nc, clientID).Do(ctx, describeQuorum())
+	v := &visit{exchange: conn.NewExchange(nc, clientID)}
+	resp, err := v.exchange.Do(ctx, describeQuorum())
 	if err != nil {
 		return
 	}
 	q := resp.(*kmsg.DescribeQuorumResponse)
-	if len(q.Topics) == 1 && len(q.Topics[0].Partitions) == 1 && q.Topics[0].Partitions[0].ErrorCode != 0 { // it does not lead, and perhaps none does
+	nodes := askController(ctx, v)
+	follows := len(q.Topics) == 1 && len(q.Topics[0].Partitions) == 1 && q.Topics[0].Partitions[0].ErrorCode != 0
+	knowsLeader := len(nodes) > 0 && nodes[0].KnowsLeader
+	if follows && !knowsLeader && !controllersRefuse(nodes) {
 		r.Findings[len(r.Findings)-1].Cure += ". " + lostQuorumCure
 	}
 	r.conflicts(address, &q.UnknownTags)
+	r.reportedCertificates(nodes, now)
+	if controllersRefuse(nodes) {
+		r.links(nodes)
+	}
 }
 
 func describeQuorum() *kmsg.DescribeQuorumRequest {

@@ -23,15 +23,14 @@ const mirrorsCheck = "mirrors"
 // maxMirrorLag is the largest age of a healthy copy, and of its groups' offsets.
 const maxMirrorLag = 5 * time.Minute
 
-// mirroredTopics returns the topics that are closed, but not for a restore. Most clusters have none, so a client that may
-// not describe settings gets no notice.
-func mirroredTopics(ctx context.Context, v *visit) map[string]bool {
+// mirroredTopics returns the topics that are closed, but not for a restore.
+func (r *Report) mirroredTopics(ctx context.Context, v *visit) map[string]bool {
 	var names []string
 	for _, t := range v.metadata.Topics {
 		names = append(names, *t.Topic)
 	}
 	closed, key := map[string]bool{}, prop.GregorMirrorSource.Name()
-	for name, values := range new(Report).configs(ctx, v, mirrorsCheck, kmsg.ConfigResourceTypeTopic, names, key) {
+	for name, values := range r.configs(ctx, v, mirrorsCheck, kmsg.ConfigResourceTypeTopic, names, key) {
 		if values[key] != "" && values[key] != extensions.FromBackup {
 			closed[name] = true
 		}
@@ -86,7 +85,7 @@ func (r *Report) addMirrorProblem(p mirrorProblem, topics []mirror.TopicStatus) 
 	}
 	where := fmt.Sprintf("%s of cluster %s (%s)", human.Count(len(names), "copy", "copies"), p.source, firstOf(names))
 	if p.state == "" {
-		r.Notes = append(r.Notes, human.Text(fmt.Sprintf("%s: %s. %s.", where, p.text, p.cure)))
+		r.note(where, p.text, p.cure)
 		return
 	}
 	worst := slices.MaxFunc(topics, func(a, b mirror.TopicStatus) int { return cmp.Compare(a.LagSeconds, b.LagSeconds) })

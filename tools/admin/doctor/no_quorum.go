@@ -53,6 +53,16 @@ func (r *Report) noController(err error, controllers []string) {
 	r.add(NoController, "controllers", problem, cure+", which the quorum needs, and read their logs. "+lostQuorumCure)
 }
 
+// blameRefusals replaces the cure of a missing quorum. Controllers that refuse a connection are running and have their
+// disks, so a recovery would only lose metadata.
+func (r *Report) blameRefusals() {
+	for i, f := range r.Findings {
+		if f.State == NoController {
+			r.Findings[i].Cure = "Controllers are running, but the nodes do not accept each other: fix the findings about certificates and refused nodes"
+		}
+	}
+}
+
 // withoutQuorum reports the missing quorum, and the partitions that stand still because nobody can change their leader or
 // their ISR. The metadata still shows these partitions as healthy.
 func (r *Report) withoutQuorum(ctx context.Context, first *visit, answering []*visit) {

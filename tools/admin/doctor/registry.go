@@ -25,8 +25,9 @@ import (
 
 const registryCheck = "schema registry"
 
-// registry is a check of the cluster's own schema registry, and of the topics that need one.
-func (r *Report) registry(ctx context.Context, brokers []*visit) {
+// registry is a check of the cluster's own schema registry, and of the topics that need one. A registry needs the controllers,
+// so it is not blamed while they fail.
+func (r *Report) registry(ctx context.Context, brokers []*visit, controllersFail bool) {
 	answers := make([]extensions.Services, len(brokers))
 	errs := make([]error, len(brokers))
 	parallel.For(len(brokers), len(brokers), func(i int) { // each broker may wait for the topic
@@ -36,6 +37,10 @@ func (r *Report) registry(ctx context.Context, brokers []*visit) {
 	for i, a := range answers {
 		served = served || a.Registry != ""
 		if r.answered(registryCheck, errs[i]) && a.Health != nil {
+			if controllersFail && a.Health.Unreadable+a.Health.Unwritable != "" {
+				r.skip(registryCheck, "it needs the controllers")
+				a.Health.Unreadable, a.Health.Unwritable = "", ""
+			}
 			health[brokers[i].broker] = *a.Health
 		}
 	}
@@ -114,7 +119,7 @@ func (r *Report) schemasTopic(ctx context.Context, v *visit) {
 func (r *Report) validationWithoutRegistry(ctx context.Context, v *visit) {
 	// The list of all topics lacks those that the client may not describe. A request by name shows the difference.
 	resp, err := admin.Metadata(ctx, v, []string{ids.SchemasTopic})
-	if err != nil || len(resp.Topics) != 1 || !errors.Is(kerr.ErrorForCode(resp.Topics[0].ErrorCode), kerr.UnknownTopicOrPartition) {
+	if !r.answered(registryCheck, err) || len(resp.Topics) != 1 || !errors.Is(kerr.ErrorForCode(resp.Topics[0].ErrorCode), kerr.UnknownTopicOrPartition) {
 		return
 	}
 	var names, validated []string
@@ -122,8 +127,7 @@ func (r *Report) validationWithoutRegistry(ctx context.Context, v *visit) {
 		names = append(names, *t.Topic)
 	}
 	ofKeys, ofValues := prop.ConfluentKeySchemaValidation.Name(), prop.ConfluentValueSchemaValidation.Name()
-	// Most clusters have no such topic, so a client that may not describe settings gets no notice.
-	for name, values := range new(Report).configs(ctx, v, registryCheck, kmsg.ConfigResourceTypeTopic, names, ofKeys, ofValues) {
+	for name, values := range r.configs(ctx, v, registryCheck, kmsg.ConfigResourceTypeTopic, names, ofKeys, ofValues) {
 		if strings.EqualFold(values[ofKeys], "true") || strings.EqualFold(values[ofValues], "true") {
 			validated = append(validated, name)
 		}

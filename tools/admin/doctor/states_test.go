@@ -65,6 +65,9 @@ var scenarios = map[string]struct {
 	"no registry":  {registryIsMissing, []State{NoRegistry, RegistrySilent}},
 	"restore":      {restoreEnds, []State{RestoreUnfinished}},
 	"mirror":       {mirrorFails, []State{MirrorSilent, MirrorStopped, MirrorBehind, SwitchUnfinished}},
+	"settings":     {settingsDisagree, []State{SettingsDiffer, SettingOverridden, FewReplicas}},
+	"balancer":     {balancerIsCutOff, []State{NodeUnreachable, WorkStalled}},
+	"denied":       {nodeIsDenied, []State{NodeRefused, SettingsDiffer}},
 	"answers":      {changedAnswers, []State{DiskNearlyFull, OldBroker}},
 }
 

@@ -1,0 +1,158 @@
+package node
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/controller/authz"
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/protocol/apikey"
+	"github.com/gregorbroker/gregor/protocol/configs"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+)
+
+// reporter answers the requests for a node's report on the listeners of both roles, and passes all other requests on.
+type reporter struct {
+	n            *Node
+	ofController bool
+	next         conn.Handler
+}
+
+// Handle implements conn.Handler.
+func (h *reporter) Handle(c *conn.Call) {
+	r, wanted := serviceRequest(c)
+	if wanted.Report == nil && !wanted.Peer {
+		h.next.Handle(c)
+		return
+	}
+	n := h.n
+	client := &authz.Client{Principal: c.Principal(), Host: hostOf(c.Conn.RemoteAddr())}
+	isNode := n.allows(client, kmsg.ACLOperationClusterAction)
+	isRelay := h.ofController && isNode // the broker has checked its own client
+	out := extensions.Services{Peer: &extensions.PeerCheck{Node: n.cfg.ID}}
+	if !isNode {
+		out.Peer.Denied = client.Principal.String()
+	}
+	resp := r.ResponseKind().(*kmsg.DescribeClusterResponse)
+	go func() {
+		switch {
+		case wanted.Report == nil:
+		case !isRelay && !n.allows(client, kmsg.ACLOperationDescribeConfigs):
+			out.Forbidden = true
+		case len(wanted.Report.Relay) > 0:
+			out.Reports = n.relayReports(n.killed, *wanted.Report)
+		default:
+			out.Reports = []extensions.NodeReport{n.report(n.killed, *wanted.Report)}
+			out.Reports[0].HidesTopics = !h.ofController && n.hidesTopics(client)
+		}
+		extensions.ServicesTag.Set(&resp.UnknownTags, out)
+		c.Reply(resp)
+	}()
+}
+
+// serviceRequest returns nil unless the call is a DescribeCluster with extensions.ServiceTag.
+func serviceRequest(c *conn.Call) (*kmsg.DescribeClusterRequest, extensions.ServiceRequest) {
+	if c.Header.Key == apikey.DescribeCluster {
+		req, _ := c.Request() // the next handler gets the error too
+		if r, ok := req.(*kmsg.DescribeClusterRequest); ok {
+			if wanted, ok := extensions.ServiceTag.Get(&r.UnknownTags); ok {
+				return r, wanted
+			}
+		}
+	}
+	return nil, extensions.ServiceRequest{}
+}
+
+func (n *Node) hidesTopics(client *authz.Client) (hides bool) {
+	if n.authorizer == nil {
+		return false
+	}
+	rules := n.authorizer.Rules()
+	n.controller.Image().Topics.Each(func(t *image.Topic) bool {
+		hides = !rules.Allows(client, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name)
+		return !hides
+	})
+	return hides
+}
+
+func (n *Node) report(ctx context.Context, wanted extensions.ReportRequest) extensions.NodeReport {
+	layers := n.liveConfig.Layers()
+	out := extensions.NodeReport{
+		Node: n.cfg.ID, Broker: n.cfg.Broker, Controller: n.cfg.Controller, KnowsLeader: n.controller.QuorumMetrics().Leader >= 0,
+		Settings: map[string]string{}, CertificateEnds: map[string]int64{},
+		Listeners: n.listenerSecurity(layers.Values), Overrides: overrides(layers),
+		Stalled: n.stalledWork(), Links: n.testLinks(ctx, wanted.Voters),
+	}
+	for _, key := range wanted.Keys {
+		if value, applies := reportedValue(layers.Values, key); applies {
+			out.Settings[key] = value
+		}
+	}
+	for _, c := range n.certificates.states() {
+		if !c.Expires.IsZero() {
+			out.CertificateEnds[c.Listener] = c.Expires.UnixMilli()
+		}
+	}
+	return out
+}
+
+// reportedValue returns a value in a form that can be compared between nodes. It hides what DescribeConfigs hides.
+func reportedValue(v *configs.Values, key string) (value string, applies bool) {
+	raw, _ := v.Raw(key)
+	hasAuthorizer := v.String(prop.AuthorizerClassName) != ""
+	def, known := configs.Lookup(configs.Broker, key)
+	switch {
+	case key == "super.users":
+		return summarizePrincipals(raw), hasAuthorizer
+	case key == "allow.everyone.if.no.acl.found":
+		return strconv.FormatBool(strings.EqualFold(strings.TrimSpace(raw), "true")), hasAuthorizer
+	case !known:
+		return "", false
+	case def.Sensitive && raw != "":
+		return extensions.HiddenValue, true
+	case def.Sensitive || v.Get(key) == nil:
+		return "", true
+	}
+	return configs.Format(v.Get(key)), true
+}
+
+// summarizePrincipals returns the same text for the same set of principals, without their names.
+func summarizePrincipals(list string) string {
+	names := map[string]bool{}
+	for name := range strings.SplitSeq(list, ";") {
+		names[strings.TrimSpace(name)] = true
+	}
+	delete(names, "")
+	if len(names) == 0 {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(strings.Join(slices.Sorted(maps.Keys(names)), ";")))
+	return fmt.Sprintf("a list of %d (checksum %x)", len(names), sum[:3])
+}
+
+func (n *Node) listenerSecurity(v *configs.Values) map[string]string {
+	var ofBroker []configs.Endpoint
+	if n.listeners != nil {
+		ofBroker, _ = n.listeners.listenersIn(v) // after an error, these are the listeners in use
+	}
+	out := map[string]string{}
+	for _, e := range slices.Concat(ofBroker, n.cfg.ControllerListeners) {
+		text := e.Protocol
+		if server := n.logins.server(e.Name); server != nil && usesSASL(e.Protocol) {
+			text += " with " + strings.Join(slices.Sorted(slices.Values(server().Names())), "+")
+		} else if usesTLS(e.Protocol) {
+			text += " with ssl.client.auth=" + strings.ToLower(v.Listener(e.Name).String(prop.SSLClientAuth))
+		}
+		out[e.Name] = text
+	}
+	return out
+}

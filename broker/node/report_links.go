@@ -1,0 +1,144 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
+
+// linkTestTime limits the test of one connection, with TLS and the login.
+const linkTestTime = 4 * time.Second
+
+// testLinks opens a new connection to each other controller, and to one broker.
+func (n *Node) testLinks(ctx context.Context, voters []ids.NodeID) (links []extensions.Link) {
+	addresses, inFile, listener := n.controllerAddresses(voters), n.cfg.ControllerAddresses(), n.cfg.ControllerNames[0]
+	for _, id := range slices.Sorted(maps.Keys(addresses)) {
+		if id != n.cfg.ID {
+			links = append(links, extensions.Link{To: id, Listener: listener, Address: addresses[id], Bootstrap: slices.Contains(inFile, addresses[id])})
+		}
+	}
+	advertised := slices.Collect(maps.Values(addresses))
+	isOnlyVoter := slices.Equal(voters, []ids.NodeID{n.cfg.ID})
+	for _, address := range inFile {
+		if !isOnlyVoter && !slices.Contains(advertised, address) {
+			links = append(links, extensions.Link{To: ids.NoNode, Listener: listener, Address: address, Bootstrap: true})
+		}
+	}
+	if b := n.nextBroker(); b != nil && n.cfg.InterBroker != "" {
+		links = append(links, extensions.Link{To: b.ID, ToBroker: true, Listener: n.cfg.InterBroker, Address: advertisedBy(b, n.cfg.InterBroker)})
+	}
+	parallel.For(len(links), len(links), func(i int) { n.testLink(ctx, &links[i]) })
+	return links
+}
+
+// controllerAddresses returns the addresses of some controllers, or of all if none is named.
+func (n *Node) controllerAddresses(only []ids.NodeID) map[ids.NodeID]string {
+	all := map[ids.NodeID]string{}
+	n.controller.Image().Cluster.EachController(func(c *image.Controller) bool {
+		for _, e := range c.Endpoints {
+			if e.Name == n.cfg.ControllerNames[0] {
+				all[c.ID] = net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+			}
+		}
+		return true
+	})
+	if n.controller.KRaftVersion() == 0 { // a static quorum ignores what its voters advertise
+		for _, v := range n.cfg.Voters {
+			all[ids.NodeID(v.ID)] = net.JoinHostPort(v.Host, strconv.Itoa(v.Port))
+		}
+	}
+	maps.DeleteFunc(all, func(id ids.NodeID, _ string) bool { return len(only) > 0 && !slices.Contains(only, id) })
+	return all
+}
+
+// nextBroker returns the running broker with the next higher id, or else the first. So each broker is tested as a client
+// and as a server, and the number of logins grows only linearly with the cluster.
+func (n *Node) nextBroker() *image.Broker {
+	var others []*image.Broker
+	n.controller.Image().Cluster.EachBroker(func(b *image.Broker) bool {
+		if b.Active() && b.ID != n.cfg.ID {
+			others = append(others, b)
+		}
+		return true
+	})
+	if len(others) == 0 {
+		return nil
+	}
+	slices.SortFunc(others, func(a, b *image.Broker) int { return cmp.Compare(a.ID, b.ID) })
+	return others[max(0, slices.IndexFunc(others, func(b *image.Broker) bool { return b.ID > n.cfg.ID }))]
+}
+
+// testLink stores the result in l.
+func (n *Node) testLink(ctx context.Context, l *extensions.Link) {
+	if l.Address == "" {
+		l.Error = "the broker lacks the listener that inter.broker.listener.name names"
+		return
+	}
+	answer, err := n.askNode(ctx, l.Listener, l.Address, linkTestTime, extensions.ServiceRequest{Peer: true})
+	switch peer := answer.Peer; {
+	case errors.Is(err, context.DeadlineExceeded), conn.IsTimeout(err):
+		l.Error = fmt.Sprint("no answer within ", linkTestTime)
+	case err != nil:
+		l.Error = err.Error()
+		_, l.Refused = errors.AsType[*conn.SecurityError](err)
+		if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && time.Now().After(invalid.Cert.NotAfter) {
+			l.ExpiredAt = invalid.Cert.NotAfter.UnixMilli()
+		}
+	case peer == nil: // Apache Kafka, or an earlier release
+	case l.To != ids.NoNode && peer.Node != l.To:
+		l.Error = fmt.Sprintf("node %d answers there", peer.Node)
+	case peer.Denied != "":
+		l.Error, l.Refused, l.Denied = peer.Denied+" lacks the permission CLUSTER_ACTION", true, peer.Denied
+	}
+}
+
+// relayReports returns the reports of the controllers that give one.
+func (n *Node) relayReports(ctx context.Context, wanted extensions.ReportRequest) []extensions.NodeReport {
+	addresses := slices.Collect(maps.Values(n.controllerAddresses(wanted.Relay)))
+	wanted.Relay = nil
+	reports := make([][]extensions.NodeReport, len(addresses))
+	parallel.For(len(addresses), len(addresses), func(i int) {
+		// Doctor names a controller without a report, and this node's own report has the error of the link.
+		answer, _ := n.askNode(ctx, n.cfg.ControllerNames[0], addresses[i], 2*linkTestTime, extensions.ServiceRequest{Report: &wanted})
+		reports[i] = answer.Reports
+	})
+	return slices.Concat(reports...)
+}
+
+// askNode sends a request on a new connection. The answer is empty if the other node does not know the request.
+func (n *Node) askNode(ctx context.Context, listener, address string, limit time.Duration, wanted extensions.ServiceRequest) (extensions.Services, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	dial := func(ctx context.Context) (net.Conn, error) { return n.dialer(listener, limit).Dial(ctx, address) }
+	peer, err := conn.DialNode(ctx, dial, "gregor-doctor")
+	if err != nil {
+		return extensions.Services{}, err
+	}
+	defer peer.Close()
+	req := kmsg.NewPtrDescribeClusterRequest()
+	extensions.ServiceTag.Set(&req.UnknownTags, wanted)
+	resp, err := peer.Do(ctx, req)
+	if errors.Is(err, kerr.UnsupportedVersion) {
+		return extensions.Services{}, nil
+	} else if err != nil {
+		return extensions.Services{}, err
+	}
+	answer, _ := extensions.ServicesTag.Get(&resp.(*kmsg.DescribeClusterResponse).UnknownTags)
+	return answer, nil
+}

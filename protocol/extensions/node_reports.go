@@ -1,0 +1,80 @@
+package extensions
+
+import "github.com/gregorbroker/gregor/protocol/ids"
+
+// ReportRequest asks a node about itself, for gregor doctor. It names nodes only by their ids, so that a client cannot
+// make a node log in at an address of the client's choice.
+type ReportRequest struct {
+	// Keys are the settings that the report must contain.
+	Keys []string `json:"keys,omitempty"`
+	// Voters are the controllers to which the node tests a connection. If the list is empty, it tests all that it knows.
+	Voters []ids.NodeID `json:"voters,omitempty"`
+	// Relay asks a broker for the reports of these controllers instead of its own. Clients often cannot reach controllers.
+	Relay []ids.NodeID `json:"relay,omitempty"`
+}
+
+// NodeReport is what a node knows about its own configuration and background work. It contains no secret.
+type NodeReport struct {
+	Node       ids.NodeID `json:"node"`
+	Broker     bool       `json:"broker,omitempty"`
+	Controller bool       `json:"controller,omitempty"`
+	// KnowsLeader means that the node knows an active controller.
+	KnowsLeader bool `json:"knowsLeader,omitempty"`
+	// HidesTopics means that the client may not describe some topics.
+	HidesTopics bool `json:"hidesTopics,omitempty"`
+	// Settings maps the requested keys to their effective values. The value of a secret is HiddenValue or "".
+	Settings map[string]string `json:"settings,omitempty"`
+	// Listeners maps the names of the node's listeners to their protocols and mechanisms.
+	Listeners map[string]string `json:"listeners,omitempty"`
+	// CertificateEnds maps the names of listeners to the expiry of their certificates, in ms since 1970.
+	CertificateEnds map[string]int64 `json:"certificateEnds,omitempty"`
+	Overrides       []Override       `json:"overrides,omitempty"`
+	Stalled         []StalledWork    `json:"stalled,omitempty"`
+	Links           []Link           `json:"links,omitempty"`
+}
+
+// HiddenValue replaces a secret that is set.
+const HiddenValue = "set"
+
+// Override is a value of a node's file that has no effect, because the dynamic configuration has another.
+type Override struct {
+	FileKey   string `json:"fileKey"` // differs from Key if it has another unit
+	FileValue string `json:"fileValue"`
+	Key       string `json:"key"`
+	Value     string `json:"value"`
+	// OfNode is false if the dynamic value is the default of all brokers.
+	OfNode bool `json:"ofNode,omitempty"`
+}
+
+// StalledWork is background work whose last attempt has failed.
+type StalledWork struct {
+	Problem string `json:"problem"`
+	Error   string `json:"error"`
+	Cure    string `json:"cure"`
+	// NeedsCluster means that the work also fails while a broker, a leader or the quorum is missing.
+	NeedsCluster bool `json:"needsCluster,omitempty"`
+}
+
+// Link is the result of a new connection to another node. Old connections outlive an expired certificate or a changed password.
+type Link struct {
+	To       ids.NodeID `json:"to"` // ids.NoNode for a bootstrap address that no controller advertises
+	ToBroker bool       `json:"toBroker,omitempty"`
+	Listener string     `json:"listener"`
+	Address  string     `json:"address"`
+	// Bootstrap means that the node's file names the address as that of a controller.
+	Bootstrap bool   `json:"bootstrap,omitempty"`
+	Error     string `json:"error,omitempty"`
+	// Refused means that the error is one of TLS, the login or the permissions.
+	Refused bool `json:"refused,omitempty"`
+	// ExpiredAt is the end of the other node's certificate in ms since 1970, if that is the error.
+	ExpiredAt int64 `json:"expiredAt,omitempty"`
+	// Denied is PeerCheck.Denied.
+	Denied string `json:"denied,omitempty"`
+}
+
+// PeerCheck says whether a node accepts the client as another node.
+type PeerCheck struct {
+	Node ids.NodeID `json:"node"`
+	// Denied is the client's principal if it lacks CLUSTER_ACTION.
+	Denied string `json:"denied,omitempty"`
+}

@@ -1,0 +1,204 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+const nodesCheck = "settings and background work of the nodes"
+
+type nodeReport = extensions.NodeReport
+
+func nameOf(n nodeReport) string { return nodeName(n.Node, n.Broker) }
+
+func nodeName(id ids.NodeID, isBroker bool) string {
+	if isBroker {
+		return fmt.Sprint("broker ", id)
+	}
+	return fmt.Sprint("controller ", id)
+}
+
+// nameList returns the names of nodes. It shortens a long list.
+func nameList(names []string) string {
+	const shown = 6
+	if len(names) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	}
+	return strings.Join(names, ", ")
+}
+
+// groups collects names by something that they share, in the order of their first appearance.
+type groups[K comparable] struct {
+	keys  []K
+	names map[K][]string
+}
+
+func (g *groups[K]) add(key K, name string) {
+	if g.names == nil {
+		g.names = map[K][]string{}
+	}
+	if g.names[key] == nil {
+		g.keys = append(g.keys, key)
+	}
+	g.names[key] = append(g.names[key], name)
+}
+
+// askNodes returns the reports of the brokers, and those of the controllers, which the brokers relay.
+func (r *Report) askNodes(ctx context.Context, brokers []*visit) (nodes []nodeReport) {
+	wanted := extensions.ReportRequest{Keys: comparedKeys(), Voters: r.voterIDs}
+	answers, errs := make([]extensions.Services, len(brokers)), make([]error, len(brokers))
+	parallel.For(len(brokers), len(brokers), func(i int) {
+		answers[i], _, errs[i] = admin.Services(ctx, brokers[i], extensions.ServiceRequest{Report: &wanted})
+	})
+	var forbidding, allowing, foreign []string
+	for i, v := range brokers {
+		name := nodeName(ids.NodeID(v.broker), true)
+		switch a := answers[i]; {
+		case !r.answered(nodesCheck, errs[i]):
+		case a.Peer != nil && int32(a.Peer.Node) != v.broker:
+			r.add(AdvertisedAddress, name+" advertises "+v.address, fmt.Sprintf("broker %d answers there", a.Peer.Node),
+				"Correct advertised.listeners of the broker")
+		case a.Forbidden:
+			forbidding = append(forbidding, name)
+			r.Forbidden = append(r.Forbidden, nodesCheck)
+		case len(a.Reports) == 0:
+			foreign = append(foreign, name)
+			nodes = append(nodes, r.describedBroker(ctx, v))
+		default:
+			allowing = append(allowing, name)
+			nodes = append(nodes, a.Reports[0])
+		}
+	}
+	if len(foreign) > 0 {
+		r.skip("super users, links, other listeners and background work of "+nameList(foreign), notReported)
+	}
+	if len(forbidding) > 0 && len(allowing) > 0 {
+		r.add(SettingsDiffer, nameList(forbidding), "this client may not describe the settings there, but may on "+nameList(allowing),
+			"Give all nodes the same authorizer.class.name, super.users and allow.everyone.if.no.acl.found")
+	}
+	if slices.ContainsFunc(nodes, func(n nodeReport) bool { return n.HidesTopics }) {
+		r.Forbidden = append(r.Forbidden, "some topics")
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	nodes = append(nodes, r.askControllers(ctx, brokers, nodes, wanted)...)
+	slices.SortFunc(nodes, func(a, b nodeReport) int { return cmp.Compare(a.Node, b.Node) })
+	return nodes
+}
+
+const notReported = "Apache Kafka and earlier releases of gregor do not report this"
+
+// describedBroker returns the part of a report that Kafka's DescribeConfigs provides.
+func (r *Report) describedBroker(ctx context.Context, v *visit) nodeReport {
+	keys := slices.DeleteFunc(comparedKeys(), func(key string) bool {
+		return key == superUsers || key == allowEveryone || strings.HasPrefix(key, "gregor.")
+	})
+	id := ids.NodeID(v.broker)
+	settings := r.brokerConfigs(ctx, v, nodesCheck, keys...)
+	for _, key := range names(prop.AuthorizerClassName, prop.BrokerRack) {
+		if _, isSet := settings[key]; !isSet && settings != nil { // the response has null
+			settings[key] = ""
+		}
+	}
+	return nodeReport{Node: id, Broker: true, Controller: slices.Contains(r.voterIDs, id), Settings: settings}
+}
+
+// askControllers gets the report of each controller that is not among the known nodes from the first broker that reaches it.
+func (r *Report) askControllers(ctx context.Context, brokers []*visit, known []nodeReport, wanted extensions.ReportRequest) (out []nodeReport) {
+	asked, reasons := map[ids.NodeID]bool{}, map[ids.NodeID]string{}
+	for _, n := range known {
+		asked[n.Node] = true
+	}
+	for _, n := range known {
+		wanted.Relay = nil
+		for _, l := range n.Links {
+			switch {
+			case l.ToBroker || l.To == ids.NoNode || asked[l.To]:
+			case l.Error != "":
+				reasons[l.To] = fmt.Sprintf("%s cannot ask it: %s", nameOf(n), l.Error)
+			default:
+				asked[l.To], reasons[l.To] = true, "no report has arrived; "+notReported
+				wanted.Relay = append(wanted.Relay, l.To)
+			}
+		}
+		i := slices.IndexFunc(brokers, func(v *visit) bool { return v.broker == int32(n.Node) })
+		if i >= 0 && len(wanted.Relay) > 0 {
+			answer, _, err := admin.Services(ctx, brokers[i], extensions.ServiceRequest{Report: &wanted})
+			r.answered(nodesCheck, err)
+			out = append(out, answer.Reports...)
+		}
+	}
+	var missing groups[string]
+	for _, id := range r.voterIDs {
+		if !hasNode(known, id) && !hasNode(out, id) {
+			missing.add(cmp.Or(reasons[id], "no broker can relay the request"), nodeName(id, false))
+		}
+	}
+	for _, reason := range missing.keys {
+		r.skip("settings, certificates and background work of "+nameList(missing.names[reason]), reason)
+	}
+	return out
+}
+
+func hasNode(nodes []nodeReport, id ids.NodeID) bool {
+	return slices.ContainsFunc(nodes, func(n nodeReport) bool { return n.Node == id })
+}
+
+// checkNodes runs the checks of the nodes' reports. It must follow the checks of the quorum, the brokers and the
+// partitions, whose findings explain some failures.
+func (r *Report) checkNodes(nodes []nodeReport, now time.Time) {
+	r.reportedCertificates(nodes, now)
+	r.links(nodes)
+	if controllersRefuse(nodes) {
+		r.blameRefusals()
+	}
+	r.bootstrapServers(nodes)
+	r.compareSettings(nodes)
+	r.racks(nodes)
+	r.overrides(nodes)
+	r.stalledWork(nodes)
+}
+
+func (r *Report) stalledWork(nodes []nodeReport) {
+	isDown := r.has(NoController, NoLeader, UnderMinISR)
+	for _, n := range nodes {
+		for _, w := range n.Stalled {
+			problem := w.Problem + ": " + oneLine(w.Error)
+			if w.NeedsCluster && isDown {
+				r.note(nameOf(n), problem, "Fix the findings first")
+			} else {
+				r.add(WorkStalled, nameOf(n), problem, w.Cure)
+			}
+		}
+	}
+}
+
+func oneLine(text string) string {
+	return strings.TrimSuffix(strings.ReplaceAll(text, "\n", "; "), ".")
+}
+
+// note adds something that may be deliberate, and so does not change the exit code.
+func (r *Report) note(where, text, advice string) {
+	r.Notes = append(r.Notes, human.Text(fmt.Sprintf("%s: %s. %s.", where, text, advice)))
+}
+
+// askController returns the report of a controller whose address the user has given, if the controller gives one.
+func askController(ctx context.Context, v *visit) []nodeReport {
+	v.versions = &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.DescribeCluster.Int16()}}}
+	answer, _, _ := admin.Services(ctx, v, extensions.ServiceRequest{Report: &extensions.ReportRequest{}}) // the address has a finding already
+	return answer.Reports
+}
