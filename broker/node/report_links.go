@@ -19,6 +19,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -95,8 +96,8 @@ func (n *Node) testLink(ctx context.Context, l *extensions.Link) {
 	case errors.Is(err, context.DeadlineExceeded), conn.IsTimeout(err):
 		l.Error = fmt.Sprint("no answer within ", linkTestTime)
 	case err != nil:
-		l.Error = err.Error()
-		_, l.Refused = errors.AsType[*conn.SecurityError](err)
+		l.Error = failure.WithCure(err).Error()
+		l.Refused = failure.IsRefusal(err)
 		if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && time.Now().After(invalid.Cert.NotAfter) {
 			l.ExpiredAt = invalid.Cert.NotAfter.UnixMilli()
 		}

@@ -1,16 +1,25 @@
 package node
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
+// stallTime is the time for which work that needs other nodes may fail. An election or a restart takes less.
+const stallTime = 15 * time.Second
+
 // stalledWork returns the background work whose last attempt has failed. Doctor has its own checks for replication,
 // transactions, queues, remote storage and the registry.
 func (n *Node) stalledWork() []extensions.StalledWork {
-	out := n.certificates.refused()
+	out := append(n.certificates.refused(), n.stalledAudit()...)
+	if series := n.links.Reports.Failure(); series.Err != nil && time.Since(series.Since) > stallTime {
+		out = append(out, extensions.StalledWork{Problem: "its requests to the active controller fail",
+			Error: series.Err.Error(), Cure: "The logs of both nodes have the details", NeedsCluster: true})
+	}
 	if n.logins.refused.Load() { // the error may quote a JAAS configuration
 		out = append(out, extensions.StalledWork{Problem: "it cannot use its new SASL settings, and keeps the former ones",
 			Error: "its log has the reason", Cure: "Correct the dynamic sasl.* keys of this node"})
@@ -18,6 +27,26 @@ func (n *Node) stalledWork() []extensions.StalledWork {
 	if failure := n.controller.BalancerMetrics().Failure; failure != "" {
 		out = append(out, extensions.StalledWork{Problem: "the balancer pauses, because it cannot read the sizes of the logs",
 			Error: failure, Cure: "Let the controller reach the inter-broker listener, and describe the cluster there", NeedsCluster: true})
+	}
+	return out
+}
+
+func (n *Node) stalledAudit() (out []extensions.StalledWork) {
+	if n.audit == nil {
+		return nil
+	}
+	if err := n.audit.WriteError(); err != nil {
+		out = append(out, extensions.StalledWork{Problem: "it cannot write its audit log",
+			Error: err.Error(), Cure: "Repair or free the disk of gregor.audit.log.file"})
+	}
+	if b := n.audit.Backlog(); b.Entries > 0 && time.Since(b.Since) > stallTime {
+		cause := "no broker has acknowledged them"
+		if b.Err != nil {
+			cause = b.Err.Error()
+		}
+		problem := fmt.Sprintf("the audit topic lacks %d of its entries, and has got none for %v", b.Entries, time.Since(b.Since).Round(time.Second))
+		out = append(out, extensions.StalledWork{Problem: problem, Error: cause, NeedsCluster: true,
+			Cure: "Let this node reach the inter-broker listener and write to that topic; it then sends the entries from its file"})
 	}
 	return out
 }

@@ -23,9 +23,10 @@ import (
 // Log appends entries to gregor.audit.log.file.
 type Log struct {
 	node    ids.NodeID
-	refuse  bool         // refuse changes that cannot be recorded: gregor.audit.log.failure
-	missing atomic.Int64 // entries that could not be written
-	sender  *sender      // nil without gregor.audit.log.topic
+	refuse  bool                  // refuse changes that cannot be recorded: gregor.audit.log.failure
+	missing atomic.Int64          // entries that could not be written
+	failure atomic.Pointer[error] // why the last entry could not be written; nil after a success
+	sender  *sender               // nil without gregor.audit.log.topic
 	limit   sharedLimit
 	now     func() time.Time
 
@@ -35,9 +36,8 @@ type Log struct {
 
 	mu sync.Mutex // guards the fields below
 	logFile
-	line    []byte // buffer
-	failing bool   // the last entry could not be written
-	closed  bool
+	line   []byte // buffer
+	closed bool
 }
 
 // Options configure a Log.
@@ -75,6 +75,14 @@ func Open(o Options) (*Log, error) {
 // Missing returns the number of entries that could not be written.
 func (a *Log) Missing() int64 { return a.missing.Load() }
 
+// WriteError returns why the last entry could not be written, or nil.
+func (a *Log) WriteError() error {
+	if err := a.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 // append writes one line. After an error the file ends with the last complete line.
 func (a *Log) append(e Entry, flush bool) error {
 	a.mu.Lock()
@@ -95,13 +103,15 @@ func (a *Log) append(e Entry, flush bool) error {
 		err = a.write(line, chain, flush)
 	}
 	if err != nil {
-		if a.missing.Add(1); !a.failing && !a.closed {
+		a.missing.Add(1)
+		if a.WriteError() == nil && !a.closed {
 			a.log.Error("Cannot write to the audit log", zap.String("file", a.path), zap.Bool("changes are refused", a.refuse), zap.Error(err))
 		}
-		a.failing = true
+		a.failure.Store(new(err))
 		return err
 	}
-	a.line, a.failing = line, false
+	a.line = line
+	a.failure.Store(nil)
 	a.written.Store(chain.Sequence)
 	a.sender.add(line[:len(line)-1], chain)
 	return nil

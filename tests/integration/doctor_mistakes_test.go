@@ -45,12 +45,12 @@ func (m fileMistake) String() string {
 	if m.variant > 0 {
 		change = fmt.Sprint("wrong", m.variant)
 	}
-	return strings.Join([]string{when, m.role, m.key, change}, ",")
+	return strings.Join([]string{when, m.role, m.key, change}, "_")
 }
 
 func TestDoctorNamesMistakesInFiles(t *testing.T) {
-	few := []string{"restart,follower,authorizer.class.name,dropped", "restart,broker,super.users,wrong1",
-		"first,founder,min.insync.replicas,dropped", "restart,founder,gregor.format.scram,dropped"}
+	few := []string{"restart_follower_authorizer.class.name_dropped", "restart_broker_super.users_wrong1",
+		"first_founder_min.insync.replicas_dropped", "restart_founder_gregor.format.scram_dropped"}
 	const sample = 13
 	for i, m := range allFileMistakes(t) {
 		if slices.Contains(few, m.String()) || (!testing.Short() && i%sample == 0) {
@@ -119,6 +119,27 @@ func examineProduction(p *rig.Production) *doctor.Report {
 	return doctor.Examine(rig.Context(p.T), c.Dialer, c.Brokers, func(int) {})
 }
 
+func (m fileMistake) apply(p *rig.Production) {
+	id, change := editedNodes[m.role], m.key
+	if m.variant > 0 {
+		change += "=" + wrongValue(m.key, m.variant, linesOfNode(p, id)[m.key])
+	}
+	p.Edit(id, change)
+	if change == "log.dirs" { // the default is in /tmp, where other programs may have data
+		p.Edit(id, "log.dir="+p.Path(id, "kafka-logs"))
+	}
+}
+
+// complaintsOf returns the warnings and errors of a node, or only its last words if it has exited. It removes the
+// test's folder, whose name contains the key.
+func complaintsOf(p *rig.Production, id int) []string {
+	text := p.Programs[id].Stdout.String()
+	if p.Programs[id].HasEnded() {
+		text = strings.ReplaceAll(p.Programs[id].Stderr.String(), "\n", " ")
+	}
+	return regexp.MustCompile(`( WARN | ERROR |^gregor: ).*`).FindAllString(strings.ReplaceAll(text, p.Folder, ""), -1)
+}
+
 // launch starts a cluster in which one node has the mistake.
 func (m fileMistake) launch(t *testing.T) *rig.Production {
 	p, id := initWithRacks(t, m.role, rig.Hosts(t, 6)), editedNodes[m.role]
@@ -128,14 +149,7 @@ func (m fileMistake) launch(t *testing.T) *rig.Production {
 		p.AwaitOutput("orders", cli.TopicCommand, "create", "orders", "--partitions", "3")
 		p.Stop(id)
 	}
-	change := m.key
-	if m.variant > 0 {
-		change += "=" + wrongValue(m.key, m.variant, linesOfNode(p, id)[m.key])
-	}
-	p.Edit(id, change)
-	if change == "log.dirs" { // the default is in /tmp, where other programs may have data
-		p.Edit(id, "log.dir="+t.TempDir())
-	}
+	m.apply(p)
 	for _, n := range p.Nodes {
 		if n.ID == id || m.atFirstStart {
 			p.Launch(n.ID)
@@ -145,35 +159,46 @@ func (m fileMistake) launch(t *testing.T) *rig.Production {
 }
 
 func (m fileMistake) check(t *testing.T) {
-	p, id, wrong := m.launch(t), editedNodes[m.role], wrongLines[m.key]
-	node := p.Programs[id]
+	id, wrong := editedNodes[m.role], wrongLines[m.key]
 	cause := regexp.MustCompile(strings.TrimSuffix(regexp.QuoteMeta(m.key)+"|"+wrong.cause, "|"))
-	hasStarted := func() bool { return strings.Contains(node.Stdout.String(), "Kafka Server started") }
-	complaints := func() []string {
-		return regexp.MustCompile(`(?m)( WARN | ERROR |^gregor: ).*`).FindAllString(node.Stdout.String()+node.Stderr.String(), -1)
-	}
-	rig.Within(20*time.Second, func() bool { return node.HasEnded() || hasStarted() })
-	rig.Within(8*time.Second, node.HasEnded) // doctor reports a silent voter after 5 s
-	if node.HasEnded() && cause.MatchString(node.Stderr.String()) {
-		t.Log("refused:", node.Stderr.String())
-		return
-	}
-	if i := slices.IndexFunc(complaints(), cause.MatchString); i >= 0 && !hasStarted() {
-		t.Log("waits:", complaints()[i])
-		return
-	}
-	report := examineProduction(p)
-	aboutNode := regexp.MustCompile(fmt.Sprintf(`^[^:]*(: new connections to |: it refuses the requests of )?(broker|controller) %d\b`, id))
-	for _, f := range report.Findings {
-		if text := f.Where + ": " + f.Problem; aboutNode.MatchString(text) && cause.MatchString(text) {
-			t.Log("found:", f)
+	if !wrong.firstStartDiffers { // many files are refused without a cluster, which saves time
+		p := initWithRacks(t, m.role, rig.Hosts(t, 6))
+		m.apply(p)
+		if rig.Within(time.Second, p.Launch(id).HasEnded) {
+			if !slices.ContainsFunc(complaintsOf(p, id), cause.MatchString) {
+				t.Fatalf("nothing names %s in %s", cause, complaintsOf(p, id))
+			}
+			t.Log("refused:", complaintsOf(p, id))
 			return
+		}
+		p.Programs[id].Kill()
+	}
+	p := m.launch(t)
+	node := p.Programs[id]
+	hasStarted := func() bool { return strings.Contains(node.Stdout.String(), "Kafka Server started") }
+	aboutNode := regexp.MustCompile(fmt.Sprintf(`^[^:]*(: new connections to |: it refuses the requests of )?(broker|controller) %d\b`, id))
+	var report *doctor.Report
+	for _, wait := range []time.Duration{3 * time.Second, 6 * time.Second, 20 * time.Second} { // a voter is silent after 5 s
+		hasEnded := rig.Within(wait, node.HasEnded)
+		if i := slices.IndexFunc(complaintsOf(p, id), cause.MatchString); i >= 0 && (hasEnded || !hasStarted()) {
+			t.Log(map[bool]string{true: "refused:", false: "waits:"}[hasEnded], complaintsOf(p, id)[i])
+			return
+		}
+		report = examineProduction(p)
+		for _, f := range report.Findings {
+			if text := f.Where + ": " + f.Problem; aboutNode.MatchString(text) && cause.MatchString(text) {
+				t.Log("found:", f)
+				return
+			}
+		}
+		if len(report.Findings) == 0 && hasStarted() {
+			break
 		}
 	}
 	note := slices.IndexFunc(report.Notes, func(text string) bool { return aboutNode.MatchString(text) && cause.MatchString(text) })
 	isHarmless := wrong.harmlessIn != "" && regexp.MustCompile(wrong.harmlessIn).MatchString(m.String())
 	if len(report.Findings) > 0 || !report.IsComplete() || (note < 0 && !isHarmless) {
-		t.Fatalf("nothing names %s; started: %v\n%s%v\n%v\n%s", cause, hasStarted(), report, report.Notes, report.Skipped, strings.Join(complaints(), "\n"))
+		t.Fatalf("nothing names %s; started: %v\n%s%v\n%v\n%s", cause, hasStarted(), report, report.Notes, report.Skipped, strings.Join(complaintsOf(p, id), "\n"))
 	}
 	probeNode(p, id)
 	if note >= 0 {

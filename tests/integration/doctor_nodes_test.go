@@ -69,6 +69,18 @@ func TestDoctorNamesARefusedNodeUser(t *testing.T) {
 	})
 }
 
+func TestDoctorNamesUnsentAuditEntries(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		p := startInitialized(t, setup.Request{Controllers: rig.Hosts(t, 1), Brokers: rig.Hosts(t, 1)})
+		const key = "listener.name.brokers.plain.sasl.jaas.config"
+		p.Stop(101)
+		p.Edit(101, key+"="+wrongValue(key, 1, linesOfNode(p, 101)[key]))
+		p.Start()
+		p.AwaitOutput("later", cli.TopicCommand, "create", "later")
+		awaitFindings(p, `controller 101: the audit topic lacks.*SASL_AUTHENTICATION_FAILED.*\[work-stalled]`)
+	})
+}
+
 func TestDoctorNamesTheTopicsOfAGrownCluster(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		p := startInitialized(t, setup.Request{Combined: rig.Hosts(t, 1)})

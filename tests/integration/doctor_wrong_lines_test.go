@@ -63,7 +63,7 @@ var wrongLines = map[string]wrongLine{
 	"listener.name.brokers.plain.sasl.jaas.config": wrongNodeLogin.
 		harmless("(follower|founder).*wrong2", "a controller accepts no logins for the brokers' listener"),
 	"listener.name.controller.plain.sasl.jaas.config": wrongNodeLogin.
-		harmless(",broker,.*wrong2", "a broker accepts no logins for the controllers' listener"),
+		harmless("_broker_.*wrong2", "a broker accepts no logins for the controllers' listener"),
 	"listener.name.clients.sasl.enabled.mechanisms":           {values: []string{"SCRAM-SHA-256"}, cause: "(?i)mechanism"},
 	"listener.name.controller.sasl.enabled.mechanisms":        {values: []string{"SCRAM-SHA-512"}, cause: "(?i)mechanism|security of listener"},
 	"listener.name.clients.scram-sha-512.sasl.jaas.config":    wrongScramModule,

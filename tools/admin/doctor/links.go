@@ -40,7 +40,7 @@ func (r *Report) links(nodes []nodeReport) {
 			r.add(NodeRefused, to, fmt.Sprintf("it refuses the requests of %s, because %s", from, errs[l]),
 				fmt.Sprintf("Add %s to super.users in its file and restart it, or correct the login of the refused nodes", l.Denied))
 		case l.Refused:
-			r.add(NodeRefused, from, problem, "Give both sides the same protocol, mechanism and password for this listener, and certificates that the other trusts")
+			r.add(NodeRefused, from, problem, "Compare the files of both nodes; connections that are already open may hide the problem until a restart")
 		default:
 			r.add(NodeUnreachable, from, problem, fmt.Sprintf("Check that %s runs, its listeners and advertised.listeners, and the firewalls", to))
 		}

@@ -28,16 +28,22 @@ func settingsDisagree(p *examined) {
 	}
 }
 
-func balancerIsCutOff(p *examined) {
-	p.start(gregortest.ClusterOptions{Nodes: 2, Controllers: 1, NodeProperties: map[int]map[string]string{3: {"inter.broker.listener.name": "OTHER",
-		"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,OTHER:PLAINTEXT", "gregor.balance.auto.enable": "true", "gregor.balance.auto.interval.ms": "100"}}})
-	p.has(`controller 3: new connections to broker 1.*controller 3: the balancer pauses.*inter.broker.listener.name`, NodeUnreachable, WorkStalled)
+func followersAreCut(p *examined) {
+	p.start(gregortest.ClusterOptions{Controllers: 3})
+	resp, err := describeQuorum().RequestWith(p.ctx, p.cl)
+	p.must(err)
+	followers := without([]int32{2, 3, 4}, []int32{resp.Topics[0].Partitions[0].LeaderID})
+	p.must(p.c.Cut(int(followers[0]), int(followers[1])))
+	p.has(fmt.Sprintf("controller %d: new connections to controller %d", followers[0], followers[1]), NodeUnreachable)
 }
 
 func nodeIsDenied(p *examined) {
-	p.start(gregortest.ClusterOptions{Nodes: 2, Controllers: 1, NodeProperties: map[int]map[string]string{2: {"super.users": "User:other",
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}}})
-	p.has(`broker 2: it refuses the requests of broker 1, because User:\w+ lacks`, NodeRefused, SettingsDiffer)
+	const wrongLogin = `org.apache.kafka.common.security.plain.PlainLoginModule required username="gregor-node" password="old";`
+	p.start(gregortest.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregortest.Topic{{Name: "t", Replicas: 1}},
+		Properties: map[string]string{"gregor.balance.auto.enable": "true", "gregor.balance.auto.interval.ms": "100",
+			"super.users": "User:ANONYMOUS", "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
+		NodeProperties: map[int]map[string]string{3: {"listener.name.internal.plain.sasl.jaas.config": wrongLogin}}})
+	p.has(`controller 3: new connections to broker 1.*controller 3: the balancer pauses.*SASL_AUTH`, NodeRefused, WorkStalled)
 }
 
 func TestWhichDifferencesAreFindings(t *testing.T) {

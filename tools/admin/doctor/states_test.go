@@ -66,8 +66,8 @@ var scenarios = map[string]struct {
 	"restore":      {restoreEnds, []State{RestoreUnfinished}},
 	"mirror":       {mirrorFails, []State{MirrorSilent, MirrorStopped, MirrorBehind, SwitchUnfinished}},
 	"settings":     {settingsDisagree, []State{SettingsDiffer, SettingOverridden, FewReplicas}},
-	"balancer":     {balancerIsCutOff, []State{NodeUnreachable, WorkStalled}},
-	"denied":       {nodeIsDenied, []State{NodeRefused, SettingsDiffer}},
+	"followers":    {followersAreCut, []State{NodeUnreachable}},
+	"denied":       {nodeIsDenied, []State{NodeRefused, WorkStalled}},
 	"answers":      {changedAnswers, []State{DiskNearlyFull, OldBroker}},
 }
 
