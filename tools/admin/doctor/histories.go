@@ -50,13 +50,14 @@ func (r *Report) controllerHistory(ctx context.Context, d *conn.Dialer, address 
 		return
 	}
 	q := resp.(*kmsg.DescribeQuorumResponse)
+	ofAddress := len(r.Findings) - 1
+	r.conflicts(address, &q.UnknownTags) // before the next response reuses the buffer
 	nodes := askController(ctx, v)
 	follows := len(q.Topics) == 1 && len(q.Topics[0].Partitions) == 1 && q.Topics[0].Partitions[0].ErrorCode != 0
 	knowsLeader := len(nodes) > 0 && nodes[0].KnowsLeader
 	if follows && !knowsLeader && !controllersRefuse(nodes) {
-		r.Findings[len(r.Findings)-1].Cure += ". " + lostQuorumCure
+		r.Findings[ofAddress].Cure += ". " + lostQuorumCure
 	}
-	r.conflicts(address, &q.UnknownTags)
 	r.reportedCertificates(nodes, now)
 	if controllersRefuse(nodes) {
 		r.links(nodes)

@@ -39,15 +39,15 @@ var scenarios = map[string]struct {
 	states []State
 }{
 	"busy":         {busyCluster, nil},
-	"brokers":      {brokersStop, []State{BrokerFenced, NoLeader, UnderReplicated, UnderMinISR, MoveStuck, ThrottleForgotten}},
+	"brokers":      {brokersStop, []State{BrokerFenced, NoLeader, UnderReplicated, UnderMinISR, MoveStuck, ThrottleForgotten, FewReplicas}},
 	"controllers":  {controllersStop, []State{ClocksDiffer, ControllerBehind, NoController}},
 	"votes":        {controllersLoseVotes, []State{ControllerWithoutVote, ControllerBehind}},
 	"histories":    {oldControllerReturns, []State{HistoriesDiffer, NoController, NoConnection}},
 	"disks":        {disksFail, []State{DiskFull, DiskFailed, NoLeader}},
-	"certificates": {certificatesEnd, []State{CertificateExpires, AdvertisedAddress, NoConnection}},
+	"certificates": {certificatesEnd, []State{CertificateExpires, NodeRefused, AdvertisedAddress, NoConnection}},
 	"offsets":      {tooFewBrokers, []State{NoOffsetsTopic}},
 	"transactions": {transactionsBlock, []State{TransactionStuck, TransactionHanging}},
-	"markers":      {markersWait, []State{TransactionStuck}},
+	"markers":      {markersWait, []State{TransactionStuck, NodeUnreachable}},
 	"links":        {linkFails, []State{BrokerImpaired}},
 	"strays":       {unknownFolder, []State{DataSetAside}},
 	"damaged":      {fileDamaged, []State{RecordsDamaged}},
@@ -260,9 +260,9 @@ func brokersStop(p *examined) {
 	p.start(gregortest.ClusterOptions{Nodes: 3, Controllers: 1, Properties: map[string]string{"offsets.topic.replication.factor": "1"}})
 	p.create("moving", "2", 1) // it accepts writes, because it has fewer replicas than min.insync.replicas
 	p.run(ConfigCommand, "set topic moving leader.replication.throttled.replicas=0:1 follower.replication.throttled.replicas=*")
-	p.has("")
+	p.has("", FewReplicas)
 	p.run(ConfigCommand, "set broker leader.replication.throttled.rate=1 follower.replication.throttled.rate=1")
-	p.has(`1 topic \(moving\) .* 3 brokers \(1, 2, 3\)`, ThrottleForgotten)
+	p.has(`1 topic \(moving\) .* 3 brokers \(1, 2, 3\)`, ThrottleForgotten, FewReplicas)
 
 	cl := p.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 8 {
@@ -281,7 +281,7 @@ func brokersStop(p *examined) {
 	p.create("strict", "3", 1, 2)
 	p.create("single", "1", 2)
 	p.create("short", "2", 1)
-	p.has("", BrokerFenced, MoveStuck)
+	p.has("topic short", BrokerFenced, MoveStuck, FewReplicas)
 	p.must(p.c.Stop(2))
 	p.has(`leads 1 partition \(single\).* sync in 2 partitions \(lenient, strict\).*: 2\..*REPLICAS from 1 partition \(strict\)`,
 		BrokerFenced, MoveStuck, NoLeader, UnderReplicated, UnderMinISR)
@@ -335,7 +335,7 @@ func certificatesEnd(p *examined) {
 	p.has("broker 1: its certificate expires in 3 days", CertificateExpires)
 	p.later = 0
 	p.must(p.c.SetCertificate(2, gregortest.WrongHostCertificate))
-	p.has("broker 2 advertises .* is for wrong-host.invalid", AdvertisedAddress)
+	p.has("broker 2 advertises .* is for wrong-host.invalid", AdvertisedAddress, NodeRefused)
 }
 
 func tooFewBrokers(p *examined) {

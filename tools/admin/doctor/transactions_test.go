@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// markersWait cuts the link between two brokers that share no partition, so that nothing else looks wrong.
+// markersWait cuts the link between two brokers that share no partition, so that no replica falls behind.
 func markersWait(p *examined) {
 	p.start(gregortest.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregortest.Topic{{Name: "t", Partitions: 2, Replicas: 1}},
 		Properties: map[string]string{"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1", "gregor.fast.fencing.enable": "false"}})
@@ -16,7 +16,7 @@ func markersWait(p *examined) {
 	p.must(p.c.Cut(1, 2))
 	p.must(cl.EndTransaction(p.ctx, kgo.TryCommit))
 	p.later = 20 * time.Second
-	p.has(`transactional id x: the markers of its transaction have waited for .* in t-[01]`, TransactionStuck)
+	p.has(`transactional id x: the markers of its transaction have waited for .* in t-[01]`, TransactionStuck, NodeUnreachable)
 	p.must(p.c.Heal())
 	p.has("")
 }
