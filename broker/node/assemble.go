@@ -31,7 +31,7 @@ import (
 func (n *Node) assemble() error {
 	certs, stores, err := loadCertificates(n.cfg, n.o.FS, n.log)
 	if err != nil {
-		return err
+		return explainRelativePath(err)
 	}
 	n.certificates = certs
 	if n.ports, err = reservePorts(n.cfg, n.o.Reserve); err != nil {

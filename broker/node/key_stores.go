@@ -1,7 +1,10 @@
 package node
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
 
 	"go.uber.org/zap"
@@ -68,6 +71,15 @@ func loadCertificates(cfg *config.Node, fsys vfs.FS, log *zap.Logger) (*certific
 		certs.registry = l
 	}
 	return certs, out, nil
+}
+
+// explainRelativePath says where the node has looked for a missing file.
+func explainRelativePath(err error) error {
+	missing, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !errors.Is(err, fs.ErrNotExist) || filepath.IsAbs(missing.Path) {
+		return err
+	}
+	return fmt.Errorf("%w: a relative path begins at the working directory, unless the file sets %s", err, prop.GregorFormatClusterID)
 }
 
 // storesOf reads the stores of a listener if it uses TLS. From then on they are replaced when their files change.

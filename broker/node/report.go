@@ -49,15 +49,17 @@ func (h *reporter) Handle(c *conn.Call) {
 		case !isRelay && !n.allows(client, kmsg.ACLOperationDescribeConfigs):
 			out.Forbidden = true
 		case len(wanted.Report.Relay) > 0:
-			out.Reports = n.relayReports(n.killed, *wanted.Report)
+			out.Reports = h.links().relayReports(n.killed, *wanted.Report)
 		default:
-			out.Reports = []extensions.NodeReport{n.report(n.killed, *wanted.Report)}
-			out.Reports[0].HidesTopics = !h.ofController && n.hidesTopics(client)
+			out.Reports = []extensions.NodeReport{h.report(n.killed, *wanted.Report)}
+			out.Reports[0].HidesTopics = !h.ofController && h.hidesTopics(client)
 		}
 		extensions.ServicesTag.Set(&resp.UnknownTags, out)
 		c.Reply(resp)
 	}()
 }
+
+func (h *reporter) links() linkTester { return linkTester{h.n.cfg, h.n.controller, h.n.dialer} }
 
 // serviceRequest returns nil unless the call is a DescribeCluster with extensions.ServiceTag.
 func serviceRequest(c *conn.Call) (*kmsg.DescribeClusterRequest, extensions.ServiceRequest) {
@@ -72,7 +74,8 @@ func serviceRequest(c *conn.Call) (*kmsg.DescribeClusterRequest, extensions.Serv
 	return nil, extensions.ServiceRequest{}
 }
 
-func (n *Node) hidesTopics(client *authz.Client) (hides bool) {
+func (h *reporter) hidesTopics(client *authz.Client) (hides bool) {
+	n := h.n
 	if n.authorizer == nil {
 		return false
 	}
@@ -84,13 +87,14 @@ func (n *Node) hidesTopics(client *authz.Client) (hides bool) {
 	return hides
 }
 
-func (n *Node) report(ctx context.Context, wanted extensions.ReportRequest) extensions.NodeReport {
+func (h *reporter) report(ctx context.Context, wanted extensions.ReportRequest) extensions.NodeReport {
+	n := h.n
 	layers := n.liveConfig.Layers()
 	out := extensions.NodeReport{
 		Node: n.cfg.ID, Broker: n.cfg.Broker, Controller: n.cfg.Controller, KnowsLeader: n.controller.QuorumMetrics().Leader >= 0,
 		Settings: map[string]string{}, CertificateEnds: map[string]int64{},
-		Listeners: n.listenerSecurity(layers.Values), Overrides: overrides(layers),
-		Stalled: n.stalledWork(), Links: n.testLinks(ctx, wanted.Voters),
+		Listeners: h.listenerSecurity(layers.Values), Overrides: overrides(layers),
+		Stalled: h.stalledWork(), Links: h.links().testLinks(ctx, wanted.Voters),
 	}
 	for _, key := range wanted.Keys {
 		if value, applies := reportedValue(layers.Values, key); applies {
@@ -139,7 +143,8 @@ func summarizePrincipals(list string) string {
 	return fmt.Sprintf("a list of %d (checksum %x)", len(names), sum[:3])
 }
 
-func (n *Node) listenerSecurity(v *configs.Values) map[string]string {
+func (h *reporter) listenerSecurity(v *configs.Values) map[string]string {
+	n := h.n
 	var ofBroker []configs.Endpoint
 	if n.listeners != nil {
 		ofBroker, _ = n.listeners.listenersIn(v) // after an error, these are the listeners in use

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/broker/node/config"
+	"github.com/gregorbroker/gregor/controller"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/conn"
@@ -26,41 +28,48 @@ import (
 // linkTestTime limits the test of one connection, with TLS and the login.
 const linkTestTime = 4 * time.Second
 
+// linkTester opens new connections to other nodes, with the certificates and logins of this node.
+type linkTester struct {
+	cfg        *config.Node
+	controller *controller.Controller
+	dialer     func(listener string, timeout time.Duration) *conn.Dialer
+}
+
 // testLinks opens a new connection to each other controller, and to one broker.
-func (n *Node) testLinks(ctx context.Context, voters []ids.NodeID) (links []extensions.Link) {
-	addresses, inFile, listener := n.controllerAddresses(voters), n.cfg.ControllerAddresses(), n.cfg.ControllerNames[0]
+func (t linkTester) testLinks(ctx context.Context, voters []ids.NodeID) (links []extensions.Link) {
+	addresses, inFile, listener := t.controllerAddresses(voters), t.cfg.ControllerAddresses(), t.cfg.ControllerNames[0]
 	for _, id := range slices.Sorted(maps.Keys(addresses)) {
-		if id != n.cfg.ID {
+		if id != t.cfg.ID {
 			links = append(links, extensions.Link{To: id, Listener: listener, Address: addresses[id], Bootstrap: slices.Contains(inFile, addresses[id])})
 		}
 	}
 	advertised := slices.Collect(maps.Values(addresses))
-	isOnlyVoter := slices.Equal(voters, []ids.NodeID{n.cfg.ID})
+	isOnlyVoter := slices.Equal(voters, []ids.NodeID{t.cfg.ID})
 	for _, address := range inFile {
 		if !isOnlyVoter && !slices.Contains(advertised, address) {
 			links = append(links, extensions.Link{To: ids.NoNode, Listener: listener, Address: address, Bootstrap: true})
 		}
 	}
-	if b := n.nextBroker(); b != nil && n.cfg.InterBroker != "" {
-		links = append(links, extensions.Link{To: b.ID, ToBroker: true, Listener: n.cfg.InterBroker, Address: advertisedBy(b, n.cfg.InterBroker)})
+	if b := t.nextBroker(); b != nil && t.cfg.InterBroker != "" {
+		links = append(links, extensions.Link{To: b.ID, ToBroker: true, Listener: t.cfg.InterBroker, Address: advertisedBy(b, t.cfg.InterBroker)})
 	}
-	parallel.For(len(links), len(links), func(i int) { n.testLink(ctx, &links[i]) })
+	parallel.For(len(links), len(links), func(i int) { t.testLink(ctx, &links[i]) })
 	return links
 }
 
 // controllerAddresses returns the addresses of some controllers, or of all if none is named.
-func (n *Node) controllerAddresses(only []ids.NodeID) map[ids.NodeID]string {
+func (t linkTester) controllerAddresses(only []ids.NodeID) map[ids.NodeID]string {
 	all := map[ids.NodeID]string{}
-	n.controller.Image().Cluster.EachController(func(c *image.Controller) bool {
+	t.controller.Image().Cluster.EachController(func(c *image.Controller) bool {
 		for _, e := range c.Endpoints {
-			if e.Name == n.cfg.ControllerNames[0] {
+			if e.Name == t.cfg.ControllerNames[0] {
 				all[c.ID] = net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
 			}
 		}
 		return true
 	})
-	if n.controller.KRaftVersion() == 0 { // a static quorum ignores what its voters advertise
-		for _, v := range n.cfg.Voters {
+	if t.controller.KRaftVersion() == 0 { // a static quorum ignores what its voters advertise
+		for _, v := range t.cfg.Voters {
 			all[ids.NodeID(v.ID)] = net.JoinHostPort(v.Host, strconv.Itoa(v.Port))
 		}
 	}
@@ -70,10 +79,10 @@ func (n *Node) controllerAddresses(only []ids.NodeID) map[ids.NodeID]string {
 
 // nextBroker returns the running broker with the next higher id, or else the first. So each broker is tested as a client
 // and as a server, and the number of logins grows only linearly with the cluster.
-func (n *Node) nextBroker() *image.Broker {
+func (t linkTester) nextBroker() *image.Broker {
 	var others []*image.Broker
-	n.controller.Image().Cluster.EachBroker(func(b *image.Broker) bool {
-		if b.Active() && b.ID != n.cfg.ID {
+	t.controller.Image().Cluster.EachBroker(func(b *image.Broker) bool {
+		if b.Active() && b.ID != t.cfg.ID {
 			others = append(others, b)
 		}
 		return true
@@ -82,16 +91,16 @@ func (n *Node) nextBroker() *image.Broker {
 		return nil
 	}
 	slices.SortFunc(others, func(a, b *image.Broker) int { return cmp.Compare(a.ID, b.ID) })
-	return others[max(0, slices.IndexFunc(others, func(b *image.Broker) bool { return b.ID > n.cfg.ID }))]
+	return others[max(0, slices.IndexFunc(others, func(b *image.Broker) bool { return b.ID > t.cfg.ID }))]
 }
 
 // testLink stores the result in l.
-func (n *Node) testLink(ctx context.Context, l *extensions.Link) {
+func (t linkTester) testLink(ctx context.Context, l *extensions.Link) {
 	if l.Address == "" {
 		l.Error = "the broker lacks the listener that inter.broker.listener.name names"
 		return
 	}
-	answer, err := n.askNode(ctx, l.Listener, l.Address, linkTestTime, extensions.ServiceRequest{Peer: true})
+	answer, err := t.askNode(ctx, l.Listener, l.Address, linkTestTime, extensions.ServiceRequest{Peer: true})
 	switch peer := answer.Peer; {
 	case errors.Is(err, context.DeadlineExceeded), conn.IsTimeout(err):
 		l.Error = fmt.Sprint("no answer within ", linkTestTime)
@@ -106,27 +115,29 @@ func (n *Node) testLink(ctx context.Context, l *extensions.Link) {
 		l.Error = fmt.Sprintf("node %d answers there", peer.Node)
 	case peer.Denied != "":
 		l.Error, l.Refused, l.Denied = peer.Denied+" lacks the permission CLUSTER_ACTION", true, peer.Denied
+	case l.To == ids.NoNode:
+		l.Answered = &peer.Node
 	}
 }
 
 // relayReports returns the reports of the controllers that give one.
-func (n *Node) relayReports(ctx context.Context, wanted extensions.ReportRequest) []extensions.NodeReport {
-	addresses := slices.Collect(maps.Values(n.controllerAddresses(wanted.Relay)))
+func (t linkTester) relayReports(ctx context.Context, wanted extensions.ReportRequest) []extensions.NodeReport {
+	addresses := slices.Collect(maps.Values(t.controllerAddresses(wanted.Relay)))
 	wanted.Relay = nil
 	reports := make([][]extensions.NodeReport, len(addresses))
 	parallel.For(len(addresses), len(addresses), func(i int) {
 		// Doctor names a controller without a report, and this node's own report has the error of the link.
-		answer, _ := n.askNode(ctx, n.cfg.ControllerNames[0], addresses[i], 2*linkTestTime, extensions.ServiceRequest{Report: &wanted})
+		answer, _ := t.askNode(ctx, t.cfg.ControllerNames[0], addresses[i], 2*linkTestTime, extensions.ServiceRequest{Report: &wanted})
 		reports[i] = answer.Reports
 	})
 	return slices.Concat(reports...)
 }
 
 // askNode sends a request on a new connection. The answer is empty if the other node does not know the request.
-func (n *Node) askNode(ctx context.Context, listener, address string, limit time.Duration, wanted extensions.ServiceRequest) (extensions.Services, error) {
+func (t linkTester) askNode(ctx context.Context, listener, address string, limit time.Duration, wanted extensions.ServiceRequest) (extensions.Services, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	dial := func(ctx context.Context) (net.Conn, error) { return n.dialer(listener, limit).Dial(ctx, address) }
+	dial := func(ctx context.Context) (net.Conn, error) { return t.dialer(listener, limit).Dial(ctx, address) }
 	peer, err := conn.DialNode(ctx, dial, "gregor-doctor")
 	if err != nil {
 		return extensions.Services{}, err

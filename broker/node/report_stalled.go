@@ -14,8 +14,9 @@ const stallTime = 15 * time.Second
 
 // stalledWork returns the background work whose last attempt has failed. Doctor has its own checks for replication,
 // transactions, queues, remote storage and the registry.
-func (n *Node) stalledWork() []extensions.StalledWork {
-	out := append(n.certificates.refused(), n.stalledAudit()...)
+func (h *reporter) stalledWork() []extensions.StalledWork {
+	n := h.n
+	out := append(n.certificates.refused(), h.stalledAudit()...)
 	if series := n.links.Reports.Failure(); series.Err != nil && time.Since(series.Since) > stallTime {
 		out = append(out, extensions.StalledWork{Problem: "its requests to the active controller fail",
 			Error: series.Err.Error(), Cure: "The logs of both nodes have the details", NeedsCluster: true})
@@ -31,7 +32,8 @@ func (n *Node) stalledWork() []extensions.StalledWork {
 	return out
 }
 
-func (n *Node) stalledAudit() (out []extensions.StalledWork) {
+func (h *reporter) stalledAudit() (out []extensions.StalledWork) {
+	n := h.n
 	if n.audit == nil {
 		return nil
 	}
@@ -46,7 +48,7 @@ func (n *Node) stalledAudit() (out []extensions.StalledWork) {
 		}
 		problem := fmt.Sprintf("the audit topic lacks %d of its entries, and has got none for %v", b.Entries, time.Since(b.Since).Round(time.Second))
 		out = append(out, extensions.StalledWork{Problem: problem, Error: cause, NeedsCluster: true,
-			Cure: "Let this node reach the inter-broker listener and write to that topic; it then sends the entries from its file"})
+			Cure: "Remove that cause; the node then sends the entries from its file"})
 	}
 	return out
 }

@@ -68,6 +68,8 @@ type Link struct {
 	Refused bool `json:"refused,omitempty"`
 	// ExpiredAt is the end of the other node's certificate in ms since 1970, if that is the error.
 	ExpiredAt int64 `json:"expiredAt,omitempty"`
+	// Answered is the node that has answered at a bootstrap address, if To is not known.
+	Answered *ids.NodeID `json:"answered,omitempty"`
 	// Denied is PeerCheck.Denied.
 	Denied string `json:"denied,omitempty"`
 }

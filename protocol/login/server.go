@@ -165,7 +165,8 @@ var serverHandlers = map[string][]string{
 func (s scope) module() (sasl.LoginModule, error) {
 	m, place, err := s.findModule()
 	if place == "" && err == nil {
-		err = fmt.Errorf("%s is missing: write %s required and the options after it, and end with a semicolon", prefixed(s, prop.SASLJAASConfig), modules[s.mechanism])
+		err = fmt.Errorf("%s is missing: write %s required and the options after it, and end with a semicolon; "+
+			"or replace %s in sasl.enabled.mechanisms or sasl.mechanism.*", prefixed(s, prop.SASLJAASConfig), modules[s.mechanism], s.mechanism)
 	}
 	return m, err
 }

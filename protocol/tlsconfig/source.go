@@ -116,7 +116,7 @@ func (s *source) check(trusted string) error {
 	case s.key != "" && s.keyStore.path != "":
 		return errors.New("ssl.keystore.key and ssl.keystore.location are both set: remove one of them")
 	case s.keyStore.kind != "PEM" && s.keyStore.path != "" && !s.keyStore.hasPassword:
-		return errors.New("ssl.keystore.password is not set")
+		return errors.New("ssl.keystore.password is not set: set it, or set ssl.keystore.type=PEM for a PEM file")
 	case trusted != "" && s.trustStore.kind != "PEM":
 		return fmt.Errorf("ssl.truststore.certificates needs ssl.truststore.type=PEM, which is %s", s.trustStore.kind)
 	case trusted != "" && s.trustStore.path != "":

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -176,15 +177,17 @@ func (m fileMistake) check(t *testing.T) {
 	p := m.launch(t)
 	node := p.Programs[id]
 	hasStarted := func() bool { return strings.Contains(node.Stdout.String(), "Kafka Server started") }
-	aboutNode := regexp.MustCompile(fmt.Sprintf(`^[^:]*(: new connections to |: it refuses the requests of )?(broker|controller) %d\b`, id))
+	aboutNode := regexp.MustCompile(fmt.Sprintf(`^[^:]*(: new connections to |: it refuses the requests of )?(broker|controller|node) %s\b`,
+		cmp.Or(linesOfNode(p, id)["node.id"], fmt.Sprint(id))))
 	var report *doctor.Report
 	for _, wait := range []time.Duration{3 * time.Second, 6 * time.Second, 20 * time.Second} { // a voter is silent after 5 s
 		hasEnded := rig.Within(wait, node.HasEnded)
-		if i := slices.IndexFunc(complaintsOf(p, id), cause.MatchString); i >= 0 && (hasEnded || !hasStarted()) {
+		report = examineProduction(p)
+		hasNoCluster := m.atFirstStart && report.Cluster == ""
+		if i := slices.IndexFunc(complaintsOf(p, id), cause.MatchString); i >= 0 && (hasEnded || !hasStarted() || hasNoCluster) {
 			t.Log(map[bool]string{true: "refused:", false: "waits:"}[hasEnded], complaintsOf(p, id)[i])
 			return
 		}
-		report = examineProduction(p)
 		for _, f := range report.Findings {
 			if text := f.Where + ": " + f.Problem; aboutNode.MatchString(text) && cause.MatchString(text) {
 				t.Log("found:", f)

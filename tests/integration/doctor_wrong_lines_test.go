@@ -14,7 +14,9 @@ type wrongLine struct {
 var (
 	wrongNodeLogin = wrongLine{values: []string{`password="\w+" => password="old"`, `user_node="\w+" => user_node="old"`},
 		cause: "SASL_AUTHENTICATION_FAILED"}
-	wrongScramModule = wrongLine{values: []string{"scram.Scram => plain.Plain"}}
+	wrongMechanism   = wrongLine{values: []string{"SCRAM-SHA-512"}, cause: `replace \S+ in .* sasl.mechanism`}
+	wrongScramModule = wrongLine{values: []string{"scram.Scram => plain.Plain"}}.
+				harmless(".", "SCRAM reads its users from the metadata, and only Apache Kafka needs this line")
 )
 
 func (w wrongLine) harmless(cases, because string) wrongLine {
@@ -24,12 +26,11 @@ func (w wrongLine) harmless(cases, because string) wrongLine {
 
 // wrongLines must contain each key that gregor init writes.
 var wrongLines = map[string]wrongLine{
-	"process.roles": {values: []string{"broker", "controller", "broker,controller"}},
-	"node.id":       {values: []string{`\d$ => 3`}, firstStartDiffers: true},
+	"process.roles": {values: []string{"broker", "controller", "broker,controller"}, cause: "(controller|broker) role"},
+	"node.id":       {values: []string{`\d$ => 3`}, cause: "DUPLICATE_BROKER_REGISTRATION", firstStartDiffers: true},
 	"log.dirs": wrongLine{values: []string{"date"}, firstStartDiffers: true}.
 		harmless("first.*wrong", "a new node may use any folder"),
-	"gregor.format.cluster.id": wrongLine{values: []string{"5L6g3nShT-eMCtK--X86sw"}, cause: "cluster id|not formatted", firstStartDiffers: true}.
-		harmless("restart.*dropped", "only the first start formats"),
+	"gregor.format.cluster.id": {values: []string{"5L6g3nShT-eMCtK--X86sw"}, cause: "cluster id|not formatted", firstStartDiffers: true},
 	"gregor.format.scram": wrongLine{values: []string{"name=admin => name=root"}, firstStartDiffers: true}.
 		harmless("restart|follower|combined", "only the founder's first start creates users"),
 
@@ -39,8 +40,8 @@ var wrongLines = map[string]wrongLine{
 	"listener.security.protocol.map": wrongLine{cause: "security of listener|plaintext|TLS",
 		values: []string{"CLIENTS:SASL_SSL => CLIENTS:SASL_PLAINTEXT", "BROKERS:SASL_SSL => BROKERS:SSL", "CONTROLLER:SASL_SSL => CONTROLLER:SASL_PLAINTEXT"}}.
 		harmless("(follower|founder).*wrong1", "a controller does not use the clients' listener"),
-	"inter.broker.listener.name":          {values: []string{"CLIENTS"}, cause: "(?i)listener.*clients"},
-	"controller.listener.names":           {values: []string{"BROKERS"}},
+	"inter.broker.listener.name":          {values: []string{"CLIENTS"}, cause: "(?i)listener.*clients|inter-broker communication"},
+	"controller.listener.names":           {values: []string{"BROKERS"}, cause: "inter.broker.listener.name must"},
 	"controller.quorum.bootstrap.servers": {values: []string{",.* => ", `:\d+ => :21999`}, firstStartDiffers: true},
 	"controller.quorum.auto.join.enable":  {values: []string{"false"}, cause: "no vote", firstStartDiffers: true},
 
@@ -52,14 +53,14 @@ var wrongLines = map[string]wrongLine{
 	"replica.selector.class":    {values: []string{"RackAwareReplicaSelector"}},
 
 	"ssl.keystore.type":       {values: []string{"PKCS12"}},
-	"ssl.keystore.location":   {values: []string{"ca.pem"}},
-	"ssl.truststore.type":     {values: []string{"PKCS12"}},
+	"ssl.keystore.location":   {values: []string{"ca.pem"}, cause: "key store .*ca.pem: 0 private keys"},
+	"ssl.truststore.type":     {values: []string{"PKCS12"}, cause: "set the store's type to PEM"},
 	"ssl.truststore.location": {values: []string{"node.pem"}, cause: "unknown authority"},
 
 	"gregor.require.authentication":        {values: []string{"false"}},
 	"sasl.enabled.mechanisms":              {values: []string{"SCRAM-SHA-512"}},
-	"sasl.mechanism.inter.broker.protocol": {values: []string{"SCRAM-SHA-512"}},
-	"sasl.mechanism.controller.protocol":   {values: []string{"SCRAM-SHA-512"}},
+	"sasl.mechanism.inter.broker.protocol": wrongMechanism,
+	"sasl.mechanism.controller.protocol":   wrongMechanism,
 	"listener.name.brokers.plain.sasl.jaas.config": wrongNodeLogin.
 		harmless("(follower|founder).*wrong2", "a controller accepts no logins for the brokers' listener"),
 	"listener.name.controller.plain.sasl.jaas.config": wrongNodeLogin.

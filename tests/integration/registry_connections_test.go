@@ -84,7 +84,9 @@ func TestReaderOfATopicSeesItDecoded(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		audit := filepath.Join(t.TempDir(), "audit.log")
 		c := securedRegistries(t, rig.Options{Controllers: 1,
-			NodeProperties: map[int]map[string]string{1: {"gregor.registry.listener": ""}, 2: {"gregor.registry.listener": ""}, 3: {"gregor.audit.log.file": audit}}})
+			NodeProperties: map[int]map[string]string{
+				1: {"gregor.audit.log.file": audit + "1", "gregor.registry.listener": ""}, 2: {"gregor.audit.log.file": audit + "2", "gregor.registry.listener": ""},
+				3: {"gregor.audit.log.file": audit}, 4: {"gregor.audit.log.file": audit + "4"}}})
 		const proto = `syntax="proto3"; `
 		c.runAs("admin", cli.SchemaCommand(), "register cents -", proto+"message Cents { int32 n=1; }", "id 1")
 		c.runAs("admin", cli.SchemaCommand(), "register money - --reference c.proto=cents", proto+`import "c.proto"; message Money { Cents c=1; }`, "id 2")

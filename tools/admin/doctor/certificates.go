@@ -53,8 +53,8 @@ func (r *Report) certificate(v *visit, now time.Time) {
 
 // reportedCertificates is a check of the listeners that doctor does not visit. A node whose certificate has expired
 // cannot be asked, but the other nodes see that certificate when they connect.
-func (r *Report) reportedCertificates(nodes []nodeReport, now time.Time) {
-	for _, n := range nodes {
+func (r nodeChecks) reportedCertificates(now time.Time) {
+	for _, n := range r.nodes {
 		var ends groups[int64]
 		for _, listener := range slices.Sorted(maps.Keys(n.CertificateEnds)) {
 			ends.add(n.CertificateEnds[listener], listener)

@@ -61,7 +61,7 @@ func (r *Report) controllers(ctx context.Context, first *visit, brokers []*visit
 	}
 	var now int64 // the time of the leader's clock
 	for _, v := range p.CurrentVoters {
-		r.voterIDs = append(r.voterIDs, ids.NodeID(v.ReplicaID))
+		r.controllerIDs = append(r.controllerIDs, ids.NodeID(v.ReplicaID))
 		if v.ReplicaID == p.LeaderID {
 			now = v.LastCaughtUpTimestamp
 		}

@@ -116,7 +116,7 @@ type Report struct {
 	// Nodes has the nodes that a finding blames, if it would also appear because they are down.
 	Nodes map[Finding][]int32
 
-	voterIDs        []ids.NodeID            // empty if the quorum was not described
+	controllerIDs   []ids.NodeID            // the voters, and the controllers without a vote; empty if the quorum was not described
 	certificateEnds map[certificateEnd]bool // those that have a finding
 }
 

@@ -83,20 +83,20 @@ func (r *Report) examineCluster(ctx context.Context, d *conn.Dialer, first *visi
 	if search.Via != "" {
 		r.quorum(ctx, d, first, answering)
 	}
-	nodes := r.askNodes(ctx, answering)
+	ofNodes := nodeChecks{r, r.askNodes(ctx, answering)}
 	if search.Via == "" {
 		r.withoutQuorum(ctx, first, answering)
 	}
 	r.impaired(ctx, answering)
 	moving := r.partitionsAndMoves(ctx, first)
-	r.checkNodes(nodes, now)
+	ofNodes.run(now)
 	if len(answering) > 0 {
-		r.fewReplicas(ctx, answering, nodes, moving)
+		ofNodes.fewReplicas(ctx, answering, moving)
 		r.offsetsTopic(ctx, answering)
 		r.remoteStorage(ctx, answering)
 		r.slowMoves(ctx, answering, moving)
 		r.restores(ctx, answering[0])
-		r.registry(ctx, answering, r.has(NoController) || controllersRefuse(nodes))
+		r.registry(ctx, answering, r.has(NoController) || controllersRefuse(ofNodes.nodes))
 		r.throttles(ctx, answering, moving)
 		r.mirrors(ctx, avoiding(d, search.Silent), answering[0], mirrored)
 		r.transactions(ctx, avoiding(d, search.Silent), answering[0], now)

@@ -58,9 +58,10 @@ func (r *Report) controllerHistory(ctx context.Context, d *conn.Dialer, address 
 	if follows && !knowsLeader && !controllersRefuse(nodes) {
 		r.Findings[ofAddress].Cure += ". " + lostQuorumCure
 	}
-	r.reportedCertificates(nodes, now)
+	checks := nodeChecks{r, nodes}
+	checks.reportedCertificates(now)
 	if controllersRefuse(nodes) {
-		r.links(nodes)
+		checks.links()
 	}
 }
 

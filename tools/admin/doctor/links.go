@@ -11,13 +11,17 @@ import (
 
 // links is a check that reports the new connections between nodes that have failed. Nodes that fail at the same address
 // in the same way share a finding.
-func (r *Report) links(nodes []nodeReport) {
+func (r nodeChecks) links() {
 	var failed groups[extensions.Link]
 	errs := map[extensions.Link]string{}
-	for _, n := range nodes {
+	for _, n := range r.nodes {
+		knowsVoters := slices.ContainsFunc(n.Links, func(l extensions.Link) bool { return !l.ToBroker && l.To != ids.NoNode })
 		for _, l := range n.Links {
+			if l.To == ids.NoNode && (knowsVoters || !l.Refused) { // the address may be outdated, which bootstrapServers judges
+				continue
+			}
 			isExpiry := l.ExpiredAt != 0 && l.To != ids.NoNode // the check of the certificates reports it
-			if l.Error == "" || isExpiry || (!l.Refused && r.explainsSilence(n, l, nodes)) {
+			if l.Error == "" || isExpiry || (!l.Refused && r.explainsSilence(l, nodes)) {
 				continue
 			}
 			text := l.Error
@@ -29,9 +33,6 @@ func (r *Report) links(nodes []nodeReport) {
 	for _, l := range failed.keys {
 		from, to := nameList(failed.names[l]), nodeName(l.To, l.ToBroker)
 		if l.To == ids.NoNode {
-			if len(r.voterIDs) > 0 { // no voter advertises the address, so bootstrapServers judges it
-				continue
-			}
 			to = "a controller"
 		}
 		problem := fmt.Sprintf("new connections to %s (%s://%s) fail: %s", to, l.Listener, l.Address, errs[l])
@@ -48,12 +49,9 @@ func (r *Report) links(nodes []nodeReport) {
 }
 
 // explainsSilence reports whether another finding says why a node does not answer on a link.
-func (r *Report) explainsSilence(from nodeReport, l extensions.Link, nodes []nodeReport) bool {
-	if from.Broker && r.has(BrokerImpaired) {
-		return true
-	}
+func (r nodeChecks) explainsSilence(l extensions.Link) bool {
 	if l.ToBroker {
-		return !hasNode(nodes, l.To) && r.has(AdvertisedAddress, BrokerFenced, NoConnection)
+		return !hasNode(r.nodes, l.To) && r.has(AdvertisedAddress, BrokerFenced, NoConnection)
 	}
 	return r.has(NoController) || slices.ContainsFunc(r.Findings, func(f Finding) bool {
 		isDown := f.State == ControllerBehind || f.State == BrokerFenced
@@ -68,14 +66,33 @@ func controllersRefuse(nodes []nodeReport) bool {
 	})
 }
 
+// strayControllers is a check that reports the controllers that run at a bootstrap address, but are unknown to the quorum.
+func (r nodeChecks) strayControllers() {
+	if len(r.controllerIDs) == 0 || r.has(BrokerFenced, AdvertisedAddress) { // the roles of such a broker are not known
+		return
+	}
+	known := slices.Clone(r.controllerIDs)
+	for _, n := range r.nodes {
+		for _, l := range n.Links {
+			if l.Answered == nil || slices.Contains(known, *l.Answered) {
+				continue
+			}
+			known = append(known, *l.Answered)
+			r.add(ControllerWithoutVote, nodeName(*l.Answered, false),
+				"it runs at "+l.Address+", but does not reach the quorum through its controller.quorum.bootstrap.servers",
+				"Correct that key, its login or its cluster id; its log has the error")
+		}
+	}
+}
+
 // bootstrapServers is a check that compares the controllers in each node's file with the voters.
-func (r *Report) bootstrapServers(nodes []nodeReport) {
-	if len(r.voterIDs) == 0 {
+func (r nodeChecks) bootstrapServers() {
+	if len(r.controllerIDs) == 0 {
 		return
 	}
 	const cure = "List all voters there; 'gregor quorum' shows them"
 	var incomplete groups[string]
-	for _, n := range nodes {
+	for _, n := range r.nodes {
 		var lacking []string
 		namesVoter, hasAlias := n.Controller, false
 		for _, l := range n.Links {

@@ -58,7 +58,7 @@ func (g *groups[K]) add(key K, name string) {
 
 // askNodes returns the reports of the brokers, and those of the controllers, which the brokers relay.
 func (r *Report) askNodes(ctx context.Context, brokers []*visit) (nodes []nodeReport) {
-	wanted := extensions.ReportRequest{Keys: comparedKeys(), Voters: r.voterIDs}
+	wanted := extensions.ReportRequest{Keys: comparedKeys(), Voters: r.controllerIDs}
 	answers, errs := make([]extensions.Services, len(brokers)), make([]error, len(brokers))
 	parallel.For(len(brokers), len(brokers), func(i int) {
 		answers[i], _, errs[i] = admin.Services(ctx, brokers[i], extensions.ServiceRequest{Report: &wanted})
@@ -114,7 +114,7 @@ func (r *Report) describedBroker(ctx context.Context, v *visit) nodeReport {
 			settings[key] = ""
 		}
 	}
-	return nodeReport{Node: id, Broker: true, Controller: slices.Contains(r.voterIDs, id), Settings: settings}
+	return nodeReport{Node: id, Broker: true, Controller: slices.Contains(r.controllerIDs, id), Settings: settings}
 }
 
 // askControllers gets the report of each controller that is not among the known nodes from the first broker that reaches it.
@@ -143,7 +143,7 @@ func (r *Report) askControllers(ctx context.Context, brokers []*visit, known []n
 		}
 	}
 	var missing groups[string]
-	for _, id := range r.voterIDs {
+	for _, id := range r.controllerIDs {
 		if !hasNode(known, id) && !hasNode(out, id) {
 			missing.add(cmp.Or(reasons[id], "no broker can relay the request"), nodeName(id, false))
 		}
@@ -158,24 +158,31 @@ func hasNode(nodes []nodeReport, id ids.NodeID) bool {
 	return slices.ContainsFunc(nodes, func(n nodeReport) bool { return n.Node == id })
 }
 
-// checkNodes runs the checks of the nodes' reports. It must follow the checks of the quorum, the brokers and the
-// partitions, whose findings explain some failures.
-func (r *Report) checkNodes(nodes []nodeReport, now time.Time) {
-	r.reportedCertificates(nodes, now)
-	r.links(nodes)
-	if controllersRefuse(nodes) {
-		r.blameRefusals()
-	}
-	r.bootstrapServers(nodes)
-	r.compareSettings(nodes)
-	r.racks(nodes)
-	r.overrides(nodes)
-	r.stalledWork(nodes)
+// nodeChecks are the checks that read the nodes' own reports.
+type nodeChecks struct {
+	*Report
+	nodes []nodeReport
 }
 
-func (r *Report) stalledWork(nodes []nodeReport) {
+// run runs the checks that send no request. It must follow the checks of the quorum, the brokers and the
+// partitions, whose findings explain some failures.
+func (r nodeChecks) run(now time.Time) {
+	r.reportedCertificates(now)
+	r.links()
+	if controllersRefuse(r.nodes) {
+		r.blameRefusals()
+	}
+	r.bootstrapServers()
+	r.strayControllers()
+	r.compareSettings()
+	r.racks()
+	r.overrides()
+	r.stalledWork()
+}
+
+func (r nodeChecks) stalledWork() {
 	isDown := r.has(NoController, NoLeader, UnderMinISR)
-	for _, n := range nodes {
+	for _, n := range r.nodes {
 		for _, w := range n.Stalled {
 			problem := w.Problem + ": " + oneLine(w.Error)
 			if w.NeedsCluster && isDown {

@@ -30,7 +30,7 @@ type shortage struct {
 
 // fewReplicas is a check that reports the topics with fewer replicas than the cluster could give them. Such a topic is a
 // finding only if it contradicts the cluster's own settings.
-func (r *Report) fewReplicas(ctx context.Context, brokers []*visit, nodes []nodeReport, moving moves) {
+func (r nodeChecks) fewReplicas(ctx context.Context, brokers []*visit, moving moves) {
 	usable := slices.DeleteFunc(slices.Clone(brokers), func(v *visit) bool { return v.cordoned })
 	possible := min(len(usable), advisedReplicas)
 	replicas := map[string]int{}
@@ -50,7 +50,7 @@ func (r *Report) fewReplicas(ctx context.Context, brokers []*visit, nodes []node
 	if !r.answered(replicasCheck, err) {
 		return
 	}
-	internal, byDefault := internalFactors(nodes), highest(nodes, prop.DefaultReplicationFactor)
+	internal, byDefault := internalFactors(r.nodes), highest(r.nodes, prop.DefaultReplicationFactor)
 	var all groups[shortage]
 	for _, t := range topics {
 		if err := kerr.ErrorForCode(t.ErrorCode); errors.Is(err, kerr.UnknownTopicOrPartition) || !r.answered(replicasCheck, err) {

@@ -67,6 +67,7 @@ var comparisons = []comparison{
 	{allNodes, advised, "some nodes are less protected than others",
 		names(prop.GregorRequireAuthentication, prop.GregorAuditLogFailure, prop.GregorHTTPSSLEnable, prop.GregorHTTPMetricsToken)},
 	{allNodes, advised, "some nodes have no metrics and health checks", names(prop.GregorHTTPListener)},
+	{allNodes, advised, "a node without it uses log.dir, which is in /tmp by default", names(prop.LogDirs)},
 	{controllerRole, advised, "only some controllers get a vote by themselves", names(prop.ControllerQuorumAutoJoinEnable)},
 	{brokerRole, advised, "the result of a request depends on the broker that gets it",
 		names(prop.OffsetsTopicReplicationFactor, prop.TransactionStateLogReplicationFactor, prop.ShareCoordinatorStateTopicReplicationFactor,
@@ -74,7 +75,7 @@ var comparisons = []comparison{
 }
 
 // ownValues are the keys for which each node has a value of its own. Only their presence is compared.
-var ownValues = names(prop.GregorAuditLogFile, prop.BrokerRack, prop.GregorHTTPListener)
+var ownValues = names(prop.GregorAuditLogFile, prop.BrokerRack, prop.GregorHTTPListener, prop.LogDirs)
 
 func comparedKeys() (keys []string) {
 	for _, c := range comparisons {
@@ -84,10 +85,10 @@ func comparedKeys() (keys []string) {
 }
 
 // compareSettings is a check that reports the settings and listeners in which the nodes differ.
-func (r *Report) compareSettings(nodes []nodeReport) {
+func (r nodeChecks) compareSettings() {
 	for _, c := range comparisons {
 		for _, key := range c.keys {
-			r.compare(nodes, c, key, func(n nodeReport) (string, bool) {
+			r.compare(c, key, func(n nodeReport) (string, bool) {
 				value, known := n.Settings[key]
 				if value != "" && slices.Contains(ownValues, key) {
 					value = extensions.HiddenValue
@@ -97,12 +98,12 @@ func (r *Report) compareSettings(nodes []nodeReport) {
 		}
 	}
 	listeners := map[string]string{}
-	for _, n := range nodes {
+	for _, n := range r.nodes {
 		maps.Copy(listeners, n.Listeners)
 	}
 	c := comparison{scope: allNodes, agreement: withinRoles, effect: "the nodes do not accept the same clients"}
 	for _, name := range slices.Sorted(maps.Keys(listeners)) {
-		r.compare(nodes, c, "the security of listener "+name, func(n nodeReport) (string, bool) {
+		r.compare(c, "the security of listener "+name, func(n nodeReport) (string, bool) {
 			value, known := n.Listeners[name]
 			return value, known
 		})
@@ -110,14 +111,14 @@ func (r *Report) compareSettings(nodes []nodeReport) {
 }
 
 // racks notes that the brokers have too few racks for their replicas, as after a file was copied.
-func (r *Report) racks(nodes []nodeReport) {
+func (r nodeChecks) racks() {
 	var racks groups[string]
-	for _, n := range nodes {
+	for _, n := range r.nodes {
 		if rack := n.Settings[prop.BrokerRack.Name()]; n.Broker && rack != "" {
 			racks.add(rack, nameOf(n))
 		}
 	}
-	if len(racks.keys) >= min(highest(nodes, prop.DefaultReplicationFactor), advisedReplicas) {
+	if len(racks.keys) >= min(highest(r.nodes, prop.DefaultReplicationFactor), advisedReplicas) {
 		return
 	}
 	for _, rack := range racks.keys {
@@ -129,10 +130,10 @@ func (r *Report) racks(nodes []nodeReport) {
 }
 
 // compare names the nodes whose value differs from the most frequent one.
-func (r *Report) compare(nodes []nodeReport, c comparison, subject string, valueOf func(nodeReport) (string, bool)) {
+func (r nodeChecks) compare(c comparison, subject string, valueOf func(nodeReport) (string, bool)) {
 	var all groups[string]
 	ofBrokers, ofControllers := map[string]bool{}, map[string]bool{}
-	for _, n := range nodes {
+	for _, n := range r.nodes {
 		value, known := valueOf(n)
 		if !known || !c.scope(n) {
 			continue
@@ -165,13 +166,13 @@ func (r *Report) compare(nodes []nodeReport, c comparison, subject string, value
 
 // overrides is a check that reports the values in files that have no effect. An operator has usually set the dynamic
 // value on purpose. But the cluster stores min.insync.replicas by itself, and a lower value than the file's can lose records.
-func (r *Report) overrides(nodes []nodeReport) {
+func (r nodeChecks) overrides() {
 	type override struct {
 		extensions.Override
 		resource string
 	}
 	var all groups[override]
-	for _, n := range nodes {
+	for _, n := range r.nodes {
 		for _, o := range n.Overrides {
 			resource := "broker"
 			if o.OfNode {

@@ -48,7 +48,7 @@ var scenarios = map[string]struct {
 	"offsets":      {tooFewBrokers, []State{NoOffsetsTopic}},
 	"transactions": {transactionsBlock, []State{TransactionStuck, TransactionHanging}},
 	"markers":      {markersWait, []State{TransactionStuck, NodeUnreachable}},
-	"links":        {linkFails, []State{BrokerImpaired}},
+	"links":        {linkFails, []State{BrokerImpaired, NodeUnreachable}},
 	"strays":       {unknownFolder, []State{DataSetAside}},
 	"damaged":      {fileDamaged, []State{RecordsDamaged}},
 	"missing":      {filesRemoved, []State{RecordsMissing}},
@@ -586,7 +586,7 @@ func linkFails(p *examined) {
 	p.start(gregortest.ClusterOptions{Nodes: 2, Controllers: 1, Topics: []gregortest.Topic{{Name: "t", Partitions: 2, Replicas: 2}},
 		Properties: map[string]string{"replica.socket.timeout.ms": "1000", "replica.lag.time.max.ms": "600000"}})
 	p.must(p.c.Cut(1, 2))
-	p.has(`broker [12]: .*cannot connect`, BrokerImpaired)
+	p.has(`broker [12]: .*cannot connect`, BrokerImpaired, NodeUnreachable)
 	p.must(p.c.Heal())
 	p.has("")
 }

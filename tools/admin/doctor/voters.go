@@ -23,6 +23,7 @@ func (r *Report) voters(ctx context.Context, first *visit, brokers []*visit, res
 	p := &resp.Topics[0].Partitions[0]
 	isSilent := func(n quorumReplica) bool { return now-n.LastFetchTimestamp > quorum.MaxFetchDelay.Milliseconds() }
 	observers := slices.DeleteFunc(slices.Clone(p.Observers), isSilent)
+	r.sharedIDs(slices.Concat(p.CurrentVoters, p.Observers), now)
 	working := len(slices.DeleteFunc(slices.Clone(p.CurrentVoters), isSilent))
 	reserve := quorum.DescribeReserve(working, len(p.CurrentVoters))
 	for _, v := range p.CurrentVoters {
@@ -41,13 +42,30 @@ func (r *Report) voters(ctx context.Context, first *visit, brokers []*visit, res
 	}
 	known := len(r.Findings)
 	for _, o := range observers {
-		if problem := r.lacksVote(ctx, first, brokers, o.ReplicaID); problem != "" {
+		if problem := r.lacksVote(ctx, first, brokers, o.ReplicaID); problem != "" && !slices.Contains(r.controllerIDs, ids.NodeID(o.ReplicaID)) {
+			r.controllerIDs = append(r.controllerIDs, ids.NodeID(o.ReplicaID))
 			r.add(ControllerWithoutVote, fmt.Sprintf("controller %d", o.ReplicaID), problem+"; "+reserve,
 				fmt.Sprintf("Run 'gregor quorum add %d'. Stop it if it was removed on purpose", o.ReplicaID))
 		}
 	}
 	if len(r.Findings) == known {
 		r.missingVoters(ctx, brokers, resp)
+	}
+}
+
+// sharedIDs reports the ids with which two processes fetch the metadata log.
+func (r *Report) sharedIDs(replicas []quorumReplica, now int64) {
+	const recentMs = 1000 // a running node fetches twice in this time; an older entry may be that of a replaced disk
+	fetching := map[int32]int{}
+	for _, n := range replicas {
+		if now-n.LastFetchTimestamp > recentMs {
+			continue
+		}
+		fetching[n.ReplicaID]++
+		if fetching[n.ReplicaID] == 2 {
+			r.add(SettingsDiffer, fmt.Sprint("node ", n.ReplicaID), "two processes with different disks use this node.id",
+				"Stop the new one, and start it with its own node.id and empty folders")
+		}
 	}
 }
 
