@@ -179,6 +179,10 @@ func (m fileMistake) check(t *testing.T) {
 	hasStarted := func() bool { return strings.Contains(node.Stdout.String(), "Kafka Server started") }
 	aboutNode := regexp.MustCompile(fmt.Sprintf(`^[^:]*(: new connections to |: it refuses the requests of )?(broker|controller|node) %s\b`,
 		cmp.Or(linesOfNode(p, id)["node.id"], fmt.Sprint(id))))
+	namesMistake := func(text string) bool {
+		isOfCluster := m.atFirstStart && m.role == "founder" && wrong.ofCluster != "" && strings.Contains(text, wrong.ofCluster)
+		return isOfCluster || (aboutNode.MatchString(text) && cause.MatchString(text))
+	}
 	var report *doctor.Report
 	for _, wait := range []time.Duration{3 * time.Second, 6 * time.Second, 20 * time.Second} { // a voter is silent after 5 s
 		hasEnded := rig.Within(wait, node.HasEnded)
@@ -189,7 +193,7 @@ func (m fileMistake) check(t *testing.T) {
 			return
 		}
 		for _, f := range report.Findings {
-			if text := f.Where + ": " + f.Problem; aboutNode.MatchString(text) && cause.MatchString(text) {
+			if namesMistake(f.Where + ": " + f.Problem) {
 				t.Log("found:", f)
 				return
 			}
@@ -198,7 +202,7 @@ func (m fileMistake) check(t *testing.T) {
 			break
 		}
 	}
-	note := slices.IndexFunc(report.Notes, func(text string) bool { return aboutNode.MatchString(text) && cause.MatchString(text) })
+	note := slices.IndexFunc(report.Notes, namesMistake)
 	isHarmless := wrong.harmlessIn != "" && regexp.MustCompile(wrong.harmlessIn).MatchString(m.String())
 	if len(report.Findings) > 0 || !report.IsComplete() || (note < 0 && !isHarmless) {
 		t.Fatalf("nothing names %s; started: %v\n%s%v\n%v\n%s", cause, hasStarted(), report, report.Notes, report.Skipped, strings.Join(complaintsOf(p, id), "\n"))
@@ -220,7 +224,7 @@ func probeNode(p *rig.Production, id int) {
 	}
 	p.AwaitOutput("", cli.TopicCommand, "create", "probe", "--partitions", "3", "--if-not-exists") // each broker leads one
 	p.AwaitOutput(`probe +3 +3 `, cli.TopicCommand, "list")
-	p.AwaitOutput(`min.insync.replicas +2 `, cli.ConfigCommand, "show", "topic", "probe", "--all")
+	p.AwaitOutput(`min.insync.replicas +[23] `, cli.ConfigCommand, "show", "topic", "probe", "--all")
 	cl, err := p.Connection("admin/"+setup.JavaFile).Open(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumeTopics("audit"))
 	rig.Must(t, err)
 	defer cl.Close()

@@ -7,6 +7,8 @@ type wrongLine struct {
 	// cause matches a message that names the cause without the key.
 	cause             string
 	firstStartDiffers bool
+	// ofCluster matches doctor's line if the founder's first start has passed the mistake on to the whole cluster.
+	ofCluster string
 	// harmlessIn matches the names of the cases that nothing must report.
 	harmlessIn, because string
 }
@@ -14,7 +16,7 @@ type wrongLine struct {
 var (
 	wrongNodeLogin = wrongLine{values: []string{`password="\w+" => password="old"`, `user_node="\w+" => user_node="old"`},
 		cause: "SASL_AUTHENTICATION_FAILED"}
-	wrongMechanism   = wrongLine{values: []string{"SCRAM-SHA-512"}, cause: `replace \S+ in .* sasl.mechanism`}
+	wrongMechanism   = wrongLine{values: []string{"SCRAM-SHA-512"}, cause: `replace \S+ in .* sasl.mechanism|scram-sha-512.sasl.jaas.config: username and password are missing`}
 	wrongScramModule = wrongLine{values: []string{"scram.Scram => plain.Plain"}}.
 				harmless(".", "SCRAM reads its users from the metadata, and only Apache Kafka needs this line")
 )
@@ -26,12 +28,14 @@ func (w wrongLine) harmless(cases, because string) wrongLine {
 
 // wrongLines must contain each key that gregor init writes.
 var wrongLines = map[string]wrongLine{
-	"process.roles": {values: []string{"broker", "controller", "broker,controller"}, cause: "(controller|broker) role"},
-	"node.id":       {values: []string{`\d$ => 3`}, cause: "DUPLICATE_BROKER_REGISTRATION", firstStartDiffers: true},
+	"process.roles": {values: []string{"broker", "controller", "broker,controller"}, cause: "(controller|broker) role|at least one broker advertised listener"},
+	"node.id": {values: []string{`\d$ => 3`}, cause: "DUPLICATE_BROKER_REGISTRATION",
+		// The quorum does not list a second process with its leader's id, so doctor can name only the address.
+		ofCluster: "has only 2 voters, and lacks", firstStartDiffers: true},
 	"log.dirs": wrongLine{values: []string{"date"}, firstStartDiffers: true}.
 		harmless("first.*wrong", "a new node may use any folder"),
 	"gregor.format.cluster.id": {values: []string{"5L6g3nShT-eMCtK--X86sw"}, cause: "cluster id|not formatted", firstStartDiffers: true},
-	"gregor.format.scram": wrongLine{values: []string{"name=admin => name=root"}, firstStartDiffers: true}.
+	"gregor.format.scram": wrongLine{values: []string{"name=admin => name=root"}, ofCluster: "refuses the user", firstStartDiffers: true}.
 		harmless("restart|follower|combined", "only the founder's first start creates users"),
 
 	"listeners": {values: []string{`:\d+$ => :21999`, `:\d+, => :21998,`}, cause: "nothing listens|connection refused"},
@@ -42,11 +46,11 @@ var wrongLines = map[string]wrongLine{
 		harmless("(follower|founder).*wrong1", "a controller does not use the clients' listener"),
 	"inter.broker.listener.name":          {values: []string{"CLIENTS"}, cause: "(?i)listener.*clients|inter-broker communication"},
 	"controller.listener.names":           {values: []string{"BROKERS"}, cause: "inter.broker.listener.name must"},
-	"controller.quorum.bootstrap.servers": {values: []string{",.* => ", `:\d+ => :21999`}, firstStartDiffers: true},
+	"controller.quorum.bootstrap.servers": {values: []string{",.* => ", `:\d+ => :21999`}, cause: "the controller at [0-9.]+:21999", firstStartDiffers: true},
 	"controller.quorum.auto.join.enable":  {values: []string{"false"}, cause: "no vote", firstStartDiffers: true},
 
 	"default.replication.factor": {values: []string{"2"}, firstStartDiffers: true},
-	"min.insync.replicas": wrongLine{values: []string{"1", "3"}, firstStartDiffers: true}.
+	"min.insync.replicas": wrongLine{values: []string{"1", "3"}, ofCluster: "min.insync.replicas=2 in the file has no effect", firstStartDiffers: true}.
 		harmless("dropped", "the cluster stores the value of its first start"),
 	"gregor.failure.timeout.ms": {values: []string{"20000", "2"}},
 	"broker.rack":               {values: []string{"zone-1"}},
@@ -57,8 +61,9 @@ var wrongLines = map[string]wrongLine{
 	"ssl.truststore.type":     {values: []string{"PKCS12"}, cause: "set the store's type to PEM"},
 	"ssl.truststore.location": {values: []string{"node.pem"}, cause: "unknown authority"},
 
-	"gregor.require.authentication":        {values: []string{"false"}},
-	"sasl.enabled.mechanisms":              {values: []string{"SCRAM-SHA-512"}},
+	"gregor.require.authentication": {values: []string{"false"}},
+	"sasl.enabled.mechanisms": wrongLine{values: []string{"SCRAM-SHA-512"}}.
+		harmless("follower|founder", "the only listener of a controller has its own mechanisms"),
 	"sasl.mechanism.inter.broker.protocol": wrongMechanism,
 	"sasl.mechanism.controller.protocol":   wrongMechanism,
 	"listener.name.brokers.plain.sasl.jaas.config": wrongNodeLogin.

@@ -21,7 +21,7 @@ func (r nodeChecks) links() {
 				continue
 			}
 			isExpiry := l.ExpiredAt != 0 && l.To != ids.NoNode // the check of the certificates reports it
-			if l.Error == "" || isExpiry || (!l.Refused && r.explainsSilence(l, nodes)) {
+			if l.Error == "" || isExpiry || (!l.Refused && r.explainsSilence(l)) {
 				continue
 			}
 			text := l.Error
@@ -57,6 +57,24 @@ func (r nodeChecks) explainsSilence(l extensions.Link) bool {
 		isDown := f.State == ControllerBehind || f.State == BrokerFenced
 		return isDown && slices.Contains(r.Nodes[f], int32(l.To))
 	})
+}
+
+// explainSilentVoters adds the error of a new connection to the finding of each voter that does not follow.
+func (r nodeChecks) explainSilentVoters() {
+	errs := map[int32]string{}
+	for _, n := range r.nodes {
+		for _, l := range n.Links {
+			if l.Error != "" && !l.ToBroker && !l.Refused {
+				errs[int32(l.To)] = fmt.Sprintf(" (%s gets: %s)", nameOf(n), oneLine(l.Error))
+			}
+		}
+	}
+	for i, f := range r.Findings {
+		if blamed := r.Nodes[f]; f.State == ControllerBehind && len(blamed) == 1 {
+			r.Findings[i].Problem += errs[blamed[0]]
+			r.Nodes[r.Findings[i]] = blamed
+		}
+	}
 }
 
 // controllersRefuse reports whether a controller runs, but does not accept a node, or is not accepted by it.

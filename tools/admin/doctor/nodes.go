@@ -169,6 +169,7 @@ type nodeChecks struct {
 func (r nodeChecks) run(now time.Time) {
 	r.reportedCertificates(now)
 	r.links()
+	r.explainSilentVoters()
 	if controllersRefuse(r.nodes) {
 		r.blameRefusals()
 	}
