@@ -279,3 +279,21 @@ func (r *reach) report() extensions.HealthReport {
 	}
 	return out
 }
+
+// Unreached maps the running brokers to which this one cannot connect to the last error.
+func (b *Broker) Unreached() map[ids.NodeID]string {
+	probes := map[ids.NodeID]*failure.Last{}
+	b.reach.mu.Lock()
+	for id, a := range b.reach.attempts {
+		probes[id] = a.probes
+	}
+	b.reach.mu.Unlock()
+	out := map[ids.NodeID]string{}
+	for id, last := range probes {
+		reg, err := b.Image().Cluster.Broker(id), last.Series().Err
+		if err != nil && reg != nil && !reg.Fenced {
+			out[id] = err.Error()
+		}
+	}
+	return out
+}

@@ -61,13 +61,23 @@ func (b *Broker) InSync(img *image.Image) error {
 	}
 	switch reached, awaited := b.lifecycle.Reached(); {
 	case reached || img.Cluster.Brokers() == 1:
-		return nil
+		return b.lostLinks()
 	case len(awaited) == 0:
 		return errors.New("the controller has not confirmed yet that the other brokers can connect to this one")
 	default:
 		return fmt.Errorf("the brokers %v have not connected to this one yet: its name may still lead to its former address; "+
 			"if this lasts, check advertised.listeners, the firewalls and the certificates", awaited)
 	}
+}
+
+// lostLinks returns an error while the controller blames this broker for connections that fail.
+func (b *Broker) lostLinks() error {
+	for _, i := range b.replicas.Impairments.All() {
+		if i.Broker == b.o.ID && !i.Stalls {
+			return fmt.Errorf("the broker is impaired: %s. %s", i.Problem(), i.Cure())
+		}
+	}
+	return nil
 }
 
 // outOfSync counts the replicas of a broker that are not in the ISR, or whose partition has no leader. Replicas that a

@@ -270,6 +270,9 @@ func (c *Controller) Image() *image.Image { return c.active.Image() }
 // LeaderAddress returns the address at which this node reaches the leader, or "" if it is unknown.
 func (c *Controller) LeaderAddress() string { return c.node.LeaderAddress() }
 
+// IsVoter reports whether the voter set contains this node with its present disk.
+func (c *Controller) IsVoter() bool { return c.node.IsVoter() }
+
 // QuorumFailure returns why this node does not reach the leader of the quorum, or is refused by it.
 func (c *Controller) QuorumFailure() failure.Series { return c.node.Failure() }
 

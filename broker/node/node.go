@@ -108,6 +108,7 @@ type Node struct {
 	links           forward.Links
 	linkSilences    sync.Map // the *conn.Silence of the links to each address
 	greeter         greeter
+	membership      *membership
 	greetings       *greetings // nil unless the node has only the controller role
 	controller      *controller.Controller
 	controllers     *controllerServer // nil without the controller role
@@ -143,6 +144,9 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	}
 	n := &Node{o: o, cfg: o.Config, log: o.Log.Logger, ended: make(chan struct{})}
 	n.clock = clustertime.New(clustertime.Options{Node: n.cfg.ID, System: o.Now, Monotonic: o.Monotonic, Logger: n.log})
+	running, stop := context.WithCancel(context.Background())
+	n.onAnyEnd(stop)
+	n.membership = &membership{n: n, running: running, callBack: errNoCallBack}
 	n.failure, n.fail = context.WithCancelCause(context.Background())
 	n.killed, n.kill = context.WithCancel(context.Background())
 	n.mayHandOver, n.giveUpHandOver = context.WithCancelCause(n.killed)

@@ -69,18 +69,3 @@ func (n *Node) Ready(ctx context.Context) error {
 	}
 	return nil
 }
-
-// InSync returns nil if the node is ready, has the whole metadata log, the other nodes have connected to it, and each of its
-// replicas is in the ISR. Another node may then be stopped.
-func (n *Node) InSync(ctx context.Context) error {
-	if err := n.Ready(ctx); err != nil {
-		return err
-	}
-	if err := n.hasAllMetadata(ctx); err != nil {
-		return err
-	}
-	if n.broker == nil {
-		return n.greetedByAll(ctx)
-	}
-	return n.broker.InSync(n.controller.Image())
-}

@@ -30,7 +30,7 @@ type reporter struct {
 // Handle implements conn.Handler.
 func (h *reporter) Handle(c *conn.Call) {
 	r, wanted := serviceRequest(c)
-	if wanted.Report == nil && !wanted.Peer {
+	if wanted.Report == nil && wanted.Status == nil && !wanted.Peer {
 		h.next.Handle(c)
 		return
 	}
@@ -45,6 +45,10 @@ func (h *reporter) Handle(c *conn.Call) {
 	resp := r.ResponseKind().(*kmsg.DescribeClusterResponse)
 	go func() {
 		switch {
+		case wanted.Status != nil && !isRelay && !n.allows(client, kmsg.ACLOperationDescribe):
+			out.Forbidden = true
+		case wanted.Status != nil:
+			out.Statuses = h.statuses(n.killed, *wanted.Status)
 		case wanted.Report == nil:
 		case !isRelay && !n.allows(client, kmsg.ACLOperationDescribeConfigs):
 			out.Forbidden = true

@@ -18,6 +18,7 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/internal/sleep"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/failure"
 )
 
@@ -141,6 +142,18 @@ func (a *Log) Backlog() Backlog {
 		return Backlog{}
 	}
 	return Backlog{Entries: unsent, Since: *a.sender.waitsSince.Load(), Err: a.sender.last.Series().Err}
+}
+
+// Status returns what a client needs to check that the topic is complete.
+func (a *Log) Status() extensions.AuditStatus {
+	if a.sender == nil {
+		return extensions.AuditStatus{}
+	}
+	status := extensions.AuditStatus{Topic: a.sender.topic, Written: a.written.Load(), Sent: a.sender.reached.Load()}
+	if err := a.Backlog().Err; err != nil {
+		status.Error = err.Error()
+	}
+	return status
 }
 
 // lastAnswerTimeout is the time for which a node that ends waits for the acknowledgement of a line. Without one, it

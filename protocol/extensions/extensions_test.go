@@ -140,7 +140,11 @@ var payloads = []payload{
 		`{"ID":`+idJSON+`,"LeaderEpoch":3,"Partition":4,"First":5,"ProducerEpoch":6,"Commit":true}`),
 	pin(MarkerErrorTag, 1000063, "failed", "failed"),
 	pin(SchemasBatchTag, 1000081, []byte("batch"), "batch"),
-	pin(ServiceTag, 1000085, ServiceRequest{"A", 2, true, true, nil, false}, `{"listener":"A","node":2,"registry":true,"check":true}`),
+	pin(ServiceTag, 1000085, ServiceRequest{"A", 2, true, true, nil, nil, false}, `{"listener":"A","node":2,"registry":true,"check":true}`),
+	pin(ServiceTag, 1000085, ServiceRequest{Status: &StatusRequest{[]ids.NodeID{1}, new(ids.NodeID(0))}}, `{"status":{"relay":[1],"callBack":0}}`),
+	pin(ServicesTag, 1000085, Services{Statuses: []NodeStatus{{1, "a", "b", "c", map[ids.NodeID]string{2: "d"}, AuditStatus{"t", 4, 3, "e"}}}},
+		`{"statuses":[{"node":1,"unanswered":"a","unknown":"b","notInSync":"c","unreached":{"2":"d"},`+
+			`"audit":{"topic":"t","written":4,"sent":3,"error":"e"}}]}`),
 	pin(ServiceTag, 1000085, ServiceRequest{Report: &ReportRequest{[]string{"k"}, []ids.NodeID{1}, []ids.NodeID{2}}, Peer: true},
 		`{"report":{"keys":["k"],"voters":[1],"relay":[2]},"peer":true}`),
 	pin(ServicesTag, 1000085, Services{Peer: &PeerCheck{1, "u"}, Forbidden: true, Reports: []NodeReport{{1, true, true, true, true,
@@ -151,7 +155,7 @@ var payloads = []payload{
 			`"overrides":[{"fileKey":"a","fileValue":"b","key":"c","value":"d","ofNode":true}],`+
 			`"stalled":[{"problem":"p","error":"e","cure":"c","needsCluster":true}],"links":[{"to":3,"toBroker":true,"listener":"L",`+
 			`"address":"h:1","bootstrap":true,"error":"e","refused":true,"expiredAt":4,"answered":5,"denied":"u"}]}],"forbidden":true}`),
-	pin(ServicesTag, 1000085, Services{true, "http://:1", true, &RegistryHealth{"a", "b", 1, 2, 3}, nil, nil, false},
+	pin(ServicesTag, 1000085, Services{true, "http://:1", true, &RegistryHealth{"a", "b", 1, 2, 3}, nil, nil, nil, false},
 		`{"switched":true,"registry":"http://:1","readOnly":true,"health":{"unreadable":"a","unwritable":"b","skipped":1,"firstSkipped":2,"lostId":3}}`),
 }
 

@@ -23,6 +23,8 @@ type ServiceRequest struct {
 	// Report asks a broker or a controller for reports. It needs DESCRIBE_CONFIGS on the cluster. A controller also
 	// accepts CLUSTER_ACTION, so that a broker can relay the request.
 	Report *ReportRequest `json:"report,omitempty"`
+	// Status is like Report, but needs only DESCRIBE.
+	Status *StatusRequest `json:"status,omitempty"`
 	// Peer asks a broker or a controller only for Services.Peer. It needs no permission.
 	Peer bool `json:"peer,omitempty"`
 }
@@ -40,7 +42,9 @@ type Services struct {
 	// Peer answers ServiceRequest.Peer and ServiceRequest.Report.
 	Peer    *PeerCheck   `json:"peer,omitempty"`
 	Reports []NodeReport `json:"reports,omitempty"`
-	// Forbidden means that the client lacks the permission for reports.
+	// Statuses answers ServiceRequest.Status.
+	Statuses []NodeStatus `json:"statuses,omitempty"`
+	// Forbidden means that the client lacks the permission for reports or statuses.
 	Forbidden bool `json:"forbidden,omitempty"`
 }
 

@@ -16,9 +16,13 @@ func newClusterWaitCommand(o *Options) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use: "wait", Short: "Wait until it is safe to stop the next node", Args: command.NoArgs,
-		Long: `Wait until every registered broker answers, every replica is in sync, and every
-controller has caught up. Replicas that a move is adding do not count. The exit
-code is 1 if the time runs out. Warnings name the nodes whose stop would block
+		Long: `Wait until every broker and controller says that it is in sync, as on its /insyncz:
+it has all metadata, the other nodes can connect to it, all its replicas are in
+sync, and as a controller it has joined the quorum. Replicas that a move is adding
+do not count. A broker asks the controllers, so the command needs no access to them.
+For Apache Kafka and earlier releases only the metadata is checked, with a warning.
+
+The exit code is 1 if the time runs out. Warnings name the nodes whose stop would block
 writes nevertheless, and do not change the exit code. The causes are partitions
 with one replica or with no more than min.insync.replicas, replicas on full disks,
 and fewer than three controllers. In JSON these lines are in "warnings".`,

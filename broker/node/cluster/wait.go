@@ -129,7 +129,7 @@ func (c *Cluster) inSync(ctx context.Context) error {
 		if n.Image().Provenance.Last.Offset < before.Provenance.Last.Offset {
 			return fmt.Errorf("node %d lacks the newest metadata", r.member.ID)
 		}
-		if err := errors.Join(n.Ready(ctx), n.InSync(ctx)); err != nil {
+		if err := n.InSync(ctx); err != nil {
 			return fmt.Errorf("node %d: %w", r.member.ID, err)
 		}
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,8 @@ import (
 const (
 	// waitPoll is the pause between two looks at the cluster.
 	waitPoll = 250 * time.Millisecond
+	// relayPoll replaces waitPoll while a controller is not in sync, because each relayed request is a login in its audit log.
+	relayPoll = time.Second
 	// waitLine is the shortest time between two lines about what is missing.
 	waitLine = time.Second
 	// probeTimeout is the time after which a broker counts as hanging.
@@ -35,7 +38,7 @@ type InSync struct {
 	Controllers int `json:"controllers"`
 	Partitions  int `json:"partitions"`
 	Single      int `json:"singleReplicaPartitions"` // these are unavailable while their broker is down
-	// Warnings name the nodes whose stop would block writes.
+	// Warnings name the nodes whose stop would block writes, and the nodes that could not be checked completely.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -49,6 +52,7 @@ type waiter struct {
 	isNew bool // the last look has set since, so nothing is known to be missing yet
 	// silent names who has not answered, if the time runs out during a look.
 	silent error
+	pause  time.Duration // before the next look
 }
 
 func (w *waiter) close() {
@@ -66,20 +70,21 @@ func Wait(parent context.Context, open func() (*kgo.Client, error), timeout time
 	var missing error
 	said, saidAt := "", time.Now()
 	for {
+		wasNew := w.isNew
 		found, err := w.look(ctx)
 		if err == nil || moves.IsPermanent(err) {
 			return found, err
 		}
 		if ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
 			missing = err
-		} else if missing == nil {
+		} else if missing == nil || wasNew {
 			missing = w.silent
 		}
 		if text := strings.ReplaceAll(missing.Error(), "\n", "; "); text != said && !w.isNew && time.Since(saidAt) >= waitLine {
 			report(text)
 			said, saidAt = text, time.Now()
 		}
-		if admin.Pause(ctx, waitPoll) != nil {
+		if admin.Pause(ctx, w.pause) != nil {
 			if parent.Err() != nil {
 				return InSync{}, fmt.Errorf("interrupted: %w", missing)
 			}
@@ -88,11 +93,12 @@ func Wait(parent context.Context, open func() (*kgo.Client, error), timeout time
 	}
 }
 
-// look returns an error that says what is missing, or nil.
+// look returns an error that says what is missing, or nil. Each node decides itself whether it is in sync (node.InSync).
+// The metadata shows which nodes are down, and is all that Apache Kafka and earlier releases provide.
 func (w *waiter) look(ctx context.Context) (found InSync, err error) {
 	since := w.since
 	w.silent = errors.New("the cluster does not answer")
-	w.since, w.isNew = nil, false
+	w.since, w.isNew, w.pause = nil, false, waitPoll
 	if w.cl == nil {
 		if w.cl, err = w.open(); err != nil {
 			return found, err
@@ -107,24 +113,45 @@ func (w *waiter) look(ctx context.Context) (found InSync, err error) {
 		w.silent = hanging
 		return found, hanging
 	}
-	w.silent = errors.New("the brokers answer, but the active controller does not")
+	var brokers []status
+	if failed == nil {
+		w.silent = errors.New("a broker has not said whether it is in sync")
+		brokers = brokerStatuses(ctx, s)
+	}
+	if err := ctx.Err(); err != nil {
+		return found, err
+	}
+	failed = errors.Join(failed, checkStatuses(brokers))
+	w.silent = errors.Join(errors.New("the brokers answer, but the active controller does not"), failed)
+	asking, cancel := context.WithTimeout(ctx, probeTimeout) // a broker holds the request while it reaches no controller
+	defer cancel()
+	now, err := quorum.Ask(asking, s)
+	if err != nil && asking.Err() != nil {
+		return found, w.silent
+	} else if err != nil {
+		return found, errors.Join(fmt.Errorf("the quorum does not answer: %w", err), failed)
+	}
 	found, state, err := checkBrokers(ctx, s)
 	if err = errors.Join(err, failed); err != nil {
 		return found, err
 	}
-	now, err := quorum.Ask(ctx, s)
-	if err != nil {
-		return found, fmt.Errorf("the quorum does not answer: %w", err)
-	}
-	if w.since = since; since == nil || since.Epoch != now.Epoch {
+	w.since = since
+	if since == nil || since.Epoch != now.Epoch {
 		w.since, w.isNew = now, true
+		return found, errors.New("the cluster has just come into sync") // a broker may not yet have shown that a node has stopped
 	}
-	if found.Controllers, err = checkVoters(w.since, now); err == nil && w.isNew {
-		err = errors.New("the cluster has just come into sync") // a broker may not yet have shown that a node has stopped
+	found.Controllers, err = checkVoters(since, now)
+	w.silent = cmp.Or(err, errors.New("a controller has not said whether it is in sync"))
+	controllers := controllerStatuses(ctx, s, now, brokers)
+	if failed = checkStatuses(controllers); failed != nil {
+		w.pause = relayPoll
 	}
-	if err == nil {
-		found.Warnings, err = blockingStops(ctx, s, state, now)
+	if err = errors.Join(err, failed); err != nil {
+		return found, err
 	}
+	found.Warnings, err = blockingStops(ctx, s, state, now)
+	found.Warnings = append(found.Warnings, unchecked(slices.Concat(brokers, controllers),
+		"only the metadata was checked for %s, and not whether the other nodes can connect: %s")...)
 	return found, err
 }
 
@@ -182,7 +209,8 @@ func checkBrokers(ctx context.Context, s *moves.Session) (found InSync, _ *moves
 	}
 	errs := []error{state.Err()}
 	for _, id := range moves.Without(slices.Sorted(maps.Keys(registry.Racks)), state.Live) {
-		errs = append(errs, fmt.Errorf("broker %d is down (if it has ended for good, drain and unregister it)", id))
+		errs = append(errs, fmt.Errorf("broker %d is down (if it has ended for good, drain and unregister it; "+
+			"if it runs, its log says why it cannot join)", id))
 	}
 	var lacking []moves.Key
 	for k, p := range state.Partitions {
@@ -203,10 +231,7 @@ func checkBrokers(ctx context.Context, s *moves.Session) (found InSync, _ *moves
 
 // checkVoters returns the number of voters, and an error unless each has fetched all that was committed at `since`.
 func checkVoters(since, now *quorum.State) (voters int, err error) {
-	var clock int64
-	for _, r := range since.Replicas {
-		clock = max(clock, r.LastFetch)
-	}
+	clock := leaderClock(since)
 	for _, r := range now.Replicas {
 		if r.Role != "observer" {
 			voters++

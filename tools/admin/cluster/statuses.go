@@ -1,0 +1,130 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/moves"
+	"github.com/gregorbroker/gregor/tools/admin/quorum"
+)
+
+// runningObserverMs is the time after its last fetch for which an observer counts as running.
+const runningObserverMs = 3000
+
+// status is what one node says about itself.
+type status struct {
+	extensions.NodeStatus
+	role string // broker or controller
+}
+
+func (s status) name() string { return fmt.Sprint(s.role, " ", s.Node) }
+
+func (s status) isKnown() bool { return s.Unanswered == "" && s.Unknown == "" }
+
+func askStatus(ctx context.Context, broker kmsg.Requestor, wanted extensions.StatusRequest) (extensions.Services, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	answer, _, err := admin.Services(ctx, broker, extensions.ServiceRequest{Status: &wanted})
+	return answer, err
+}
+
+// brokerStatuses returns a status for each live broker.
+func brokerStatuses(ctx context.Context, s *moves.Session) (all []status) {
+	byID, _ := moves.EachBroker(s, s.Live(), func(id int32, broker kmsg.Requestor) (extensions.NodeStatus, error) {
+		answer, err := askStatus(ctx, broker, extensions.StatusRequest{})
+		if err != nil {
+			return extensions.NodeStatus{Node: ids.NodeID(id), Unanswered: err.Error()}, nil
+		}
+		return answer.OwnStatus(ids.NodeID(id)), nil
+	})
+	for _, id := range s.Live() {
+		all = append(all, status{byID[id], "broker"})
+	}
+	return all
+}
+
+// controllerStatuses returns a status for each voter and each other running controller that is not among the brokers.
+// A broker relays the request, because the controllers' port is often closed to administrators.
+func controllerStatuses(ctx context.Context, s *moves.Session, q *quorum.State, brokers []status) (all []status) {
+	var wanted extensions.StatusRequest
+	byID, clock := map[ids.NodeID]extensions.NodeStatus{}, leaderClock(q)
+	for _, r := range q.Replicas {
+		switch id := ids.NodeID(r.Node); {
+		case slices.ContainsFunc(brokers, func(b status) bool { return b.Node == id }):
+		case r.Role != "observer":
+			byID[id] = extensions.NodeStatus{Node: id, Unknown: "no broker can relay the request"}
+			wanted.Relay = append(wanted.Relay, id)
+		case clock-r.LastFetch < runningObserverMs:
+			wanted.Relay = append(wanted.Relay, id)
+		}
+	}
+	if i := slices.IndexFunc(brokers, status.isKnown); i >= 0 && len(wanted.Relay) > 0 {
+		via := int32(brokers[i].Node)
+		answers, err := moves.EachBroker(s, []int32{via}, func(_ int32, broker kmsg.Requestor) (extensions.Services, error) {
+			return askStatus(ctx, broker, wanted)
+		})
+		if err != nil {
+			for _, id := range wanted.Relay {
+				byID[id] = extensions.NodeStatus{Node: id, Unanswered: "no answer through " + err.Error()}
+			}
+		}
+		for _, relayed := range answers[via].Statuses {
+			byID[relayed.Node] = relayed
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		all = append(all, status{byID[id], "controller"})
+	}
+	return all
+}
+
+// leaderClock returns the leader's time of a state, in ms since 1970.
+func leaderClock(q *quorum.State) (clock int64) {
+	for _, r := range q.Replicas {
+		clock = max(clock, r.LastFetch)
+	}
+	return clock
+}
+
+// checkStatuses returns an error for each node that does not answer or is not in sync.
+func checkStatuses(nodes []status) error {
+	var errs []error
+	for _, n := range nodes {
+		reason := n.Unanswered + n.NotInSync
+		if reason == "" {
+			continue
+		}
+		// Only the other side knows why it cannot connect.
+		if i := slices.IndexFunc(nodes, func(other status) bool { return other.Unreached[n.Node] != "" }); i >= 0 {
+			reason += fmt.Sprintf(" (%s says: %s)", nodes[i].name(), nodes[i].Unreached[n.Node])
+		} else if len(n.Unreached) > 0 {
+			first := slices.Min(slices.Collect(maps.Keys(n.Unreached)))
+			reason += fmt.Sprintf(" (it cannot connect to broker %d: %s)", first, n.Unreached[first])
+		}
+		errs = append(errs, fmt.Errorf("%s: %s", n.name(), reason))
+	}
+	return errors.Join(errs...)
+}
+
+// unchecked returns a line for each reason why nodes have given no status. The format gets the names and the reason.
+func unchecked(nodes []status, format string) (lines []string) {
+	names := map[string][]string{}
+	for _, n := range nodes {
+		if reason := n.Unanswered + n.Unknown; reason != "" {
+			names[reason] = append(names[reason], n.name())
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(names)) {
+		lines = append(lines, fmt.Sprintf(format, strings.Join(names[reason], ", "), reason))
+	}
+	return lines
+}
