@@ -132,6 +132,7 @@ func TestInitGrowsOneNodeToThree(t *testing.T) {
 		p.Stop(1)
 		p.Start()
 		p.AwaitOutput(threeVoters, cli.QuorumCommand)
+		p.AwaitOutput("refuses acks=all until", cli.TopicCommand, "set-replicas", "orders", "3")
 		for _, topic := range []string{"orders", "audit", "__consumer_offsets", "__transaction_state"} {
 			p.AwaitOutput("has 3 replicas", cli.TopicCommand, "set-replicas", topic, "3", "--execute")
 		}

@@ -232,7 +232,7 @@ func (p *Plan) warnOfLayout() {
 		p.warn("%d controllers survive no more failures than %d", controllers, controllers-1)
 	}
 	if former := len(p.before.Brokers()); !p.IsNew && former < min(brokers, replicas) {
-		p.warn("existing topics keep their %s: when the new nodes run, gregor doctor names the commands that add more",
+		p.warn("existing topics keep their %s: add more with gregor topic set-replicas, as docs/guide/grow.md shows",
 			human.Count(former, "replica", "replicas"))
 	}
 }

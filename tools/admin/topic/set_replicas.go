@@ -53,6 +53,11 @@ func checkReplicas(ctx context.Context, s *moves.Session, v *moves.Survey, topic
 	case replicas == minISR:
 		warn("topic %s has min.insync.replicas=%d, so producers with acks=all will fail while a broker is down", topic, minISR)
 	}
+	// A partition needs at most all its replicas in sync, and the new ones count from the start of the move.
+	if most < min(minISR, replicas) {
+		warn("topic %s has min.insync.replicas=%d, so each partition refuses acks=all until its new replicas have caught up; "+
+			"to avoid that pause, lower the value to %d during the moves", topic, minISR, most)
+	}
 	return nil
 }
 
