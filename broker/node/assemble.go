@@ -45,7 +45,7 @@ func (n *Node) assemble() error {
 	if err := n.openFolders(); err != nil {
 		return err
 	}
-	for _, w := range slices.Concat(n.o.Warnings, certs.warnings(), n.cfg.RegistryWarnings()) {
+	for _, w := range slices.Concat(n.o.Warnings, certs.warnings(), n.cfg.RegistryWarnings(), founderWarnings(n.cfg)) {
 		n.log.Warn(w)
 	}
 	if err := n.cfg.OpenListeners(); err != nil {

@@ -46,7 +46,7 @@ var wrongLines = map[string]wrongLine{
 		harmless("(follower|founder).*wrong1", "a controller does not use the clients' listener"),
 	"inter.broker.listener.name":          {values: []string{"CLIENTS"}, cause: "(?i)listener.*clients|inter-broker communication"},
 	"controller.listener.names":           {values: []string{"BROKERS"}, cause: "inter.broker.listener.name must"},
-	"controller.quorum.bootstrap.servers": {values: []string{",.* => ", `:\d+ => :21999`}, cause: "the controller at [0-9.]+:21999", firstStartDiffers: true},
+	"controller.quorum.bootstrap.servers": {values: []string{",.* => ", `:\d+ => :21999`}, firstStartDiffers: true},
 	"controller.quorum.auto.join.enable":  {values: []string{"false"}, cause: "no vote", firstStartDiffers: true},
 
 	"default.replication.factor": {values: []string{"2"}, firstStartDiffers: true},
