@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -16,7 +17,7 @@ const stallTime = 15 * time.Second
 // transactions, queues, remote storage and the registry.
 func (h *reporter) stalledWork() []extensions.StalledWork {
 	n := h.n
-	out := append(n.certificates.refused(), h.stalledAudit()...)
+	out := slices.Concat(n.certificates.refused(), h.stalledAudit(), h.stalledCompaction())
 	if series := n.links.Reports.Failure(); series.Err != nil && time.Since(series.Since) > stallTime {
 		out = append(out, extensions.StalledWork{Problem: "its requests to the active controller fail",
 			Error: series.Err.Error(), Cure: "The logs of both nodes have the details", NeedsCluster: true})
@@ -51,6 +52,19 @@ func (h *reporter) stalledAudit() (out []extensions.StalledWork) {
 			Cure: "Remove that cause; the node then sends the entries from its file"})
 	}
 	return out
+}
+
+func (h *reporter) stalledCompaction() []extensions.StalledWork {
+	if h.n.broker == nil {
+		return nil
+	}
+	errs := h.n.broker.MetricSources().Replicas.Disks().Uncompacted()
+	if len(errs) == 0 {
+		return nil
+	}
+	cause, _, _ := strings.Cut(errs[0].Error(), "\n") // a panic continues with its stack
+	return []extensions.StalledWork{{Problem: fmt.Sprintf("it has stopped compacting %d of its logs", len(errs)),
+		Error: cause, Cure: "The broker's log names each partition. Remove the cause, and restart the broker"}}
 }
 
 // refused returns one entry for all listeners, because they usually share their files.

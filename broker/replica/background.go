@@ -18,7 +18,9 @@ func (m *Manager) Start() {
 	m.workers.Go(m.openUnopenedLogs)
 	m.workers.Go(scrubber{m.Each, m.disks, &m.workers}.run)
 	if cleanerEnabled(m.broker.Load()) {
-		newCleaner(m).startThread()
+		c := newCleaner(m)
+		m.disks.cleaner.Store(&c.Cleaner)
+		c.startThread()
 	}
 	if m.opts.DialBroker != nil {
 		m.workers.Go(strayRemover{m}.run)

@@ -147,3 +147,11 @@ func (c *cleaner) logFailure(tp ids.TopicPartition, err error) {
 	c.log.Error("The log cannot be compacted and grows until the broker is restarted; all other logs are compacted as before",
 		zap.Stringer("partition", tp), zap.Error(err))
 }
+
+// Uncompacted returns an error for each log that the cleaner has given up.
+func (ds *Disks) Uncompacted() []error {
+	if c := ds.cleaner.Load(); c != nil {
+		return c.Abandoned()
+	}
+	return nil
+}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/compact"
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"go.uber.org/zap"
 )
@@ -31,6 +32,7 @@ type Disks struct {
 	all []*disk // in the order of log.dirs
 	// supervised is false in the simulation, which has no disks that hang and must schedule all goroutines itself.
 	supervised bool
+	cleaner    atomic.Pointer[compact.Cleaner] // nil until it has started
 
 	logs       *logdir.Set
 	broker     *brokerConfig

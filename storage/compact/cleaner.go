@@ -45,6 +45,8 @@ type Cleaner struct {
 	busy map[ids.TopicPartition]*partlog.Log
 	// damaged has the logs of busy that wait for a repair.
 	damaged []candidate
+	// abandoned has the logs of busy that have failed for another reason.
+	abandoned []candidate
 }
 
 // Limits bounds the memory of one cleaning; see Options.
@@ -64,6 +66,7 @@ type candidate struct {
 	first    ids.Offset
 	ratio    float64
 	failedAt int64 // ms
+	failure  error // of an abandoned log
 }
 
 // damagePauseMs keeps the cleaner from spinning on damage that returns after each repair.
@@ -89,16 +92,32 @@ func (c *Cleaner) CleanOne(now int64, share *throttle.DutyCycle) bool {
 		c.Set.FailDir(best.dir, err) // the cleaner then skips all logs of this directory
 		return true
 	}
+	c.mu.Lock()
 	if errors.Is(err, partlog.ErrCorrupt) {
-		c.mu.Lock()
 		best.failedAt = now
 		c.damaged = append(c.damaged, best)
-		c.mu.Unlock()
+	} else {
+		best.failure = err
+		c.abandoned = append(slices.DeleteFunc(c.abandoned, func(a candidate) bool { return a.tp == best.tp }), best)
 	}
+	c.mu.Unlock()
 	if c.OnFailure != nil {
 		c.OnFailure(best.tp, err)
 	}
 	return true
+}
+
+// Abandoned returns an error for each existing log that is not compacted again until the broker restarts.
+func (c *Cleaner) Abandoned() (errs []error) {
+	c.mu.Lock()
+	all := slices.Clone(c.abandoned)
+	c.mu.Unlock()
+	for _, a := range all {
+		if log, _, _ := c.Set.Partition(a.tp); log == a.log {
+			errs = append(errs, a.failure)
+		}
+	}
+	return errs
 }
 
 // brokenDisk reports whether err is an I/O error, which concerns the whole directory.

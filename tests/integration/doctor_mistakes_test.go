@@ -60,10 +60,17 @@ func TestDoctorNamesMistakesInFiles(t *testing.T) {
 	}
 }
 
-func TestScaleDoctorNamesAllMistakesInFiles(t *testing.T) {
+func TestScaleMistakesOfABroker(t *testing.T)       { checkAllMistakes(t, "broker") }
+func TestScaleMistakesOfAFollower(t *testing.T)     { checkAllMistakes(t, "follower") }
+func TestScaleMistakesOfTheFounder(t *testing.T)    { checkAllMistakes(t, "founder") }
+func TestScaleMistakesOfACombinedNode(t *testing.T) { checkAllMistakes(t, "combined") }
+
+func checkAllMistakes(t *testing.T, role string) {
 	slow.Scale(t)
 	for _, m := range allFileMistakes(t) {
-		t.Run(m.String(), func(t *testing.T) { rig.Run(t, m.check) })
+		if m.role == role {
+			t.Run(m.String(), func(t *testing.T) { rig.Run(t, m.check) })
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package integration
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/loopback"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // produce creates the topic t, writes one record to it, and returns the acknowledged record.
@@ -374,6 +376,9 @@ func cannotCompact(b *broker) error {
 		return err
 	}
 	b.AwaitLine("The log cannot be compacted .* key map is too small for a batch")
+	if out, _ := rig.Command(b.T, cli.DoctorCommand(), b.Address); !strings.Contains(out, "stopped compacting 1 of its logs") {
+		return fmt.Errorf("want that doctor names the log, got:\n%s", out)
+	}
 	return nil
 }
 

@@ -21,11 +21,11 @@ const (
 // nodeFile returns the server.properties of a node.
 func nodeFile(c Cluster, n Node) file {
 	f := file{
-		comment("Node " + n.Name() + ". You may edit this file. Relative paths begin at its folder."),
+		comment("Node " + n.Name() + ". You may edit this file."),
 		set("process.roles", n.Roles),
 		set("node.id", n.ID),
 		set("log.dirs", "data"),
-		comment("The first start formats log.dirs for this cluster."),
+		comment("Keep this key. With it, the first start formats log.dirs, and relative paths begin at this file's folder."),
 		set("gregor.format.cluster.id", c.ID),
 	}
 	f = append(f, network(c, n)...)
