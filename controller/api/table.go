@@ -51,7 +51,7 @@ func (s *Server) routes() []route {
 		{apikey.AssignReplicasToDirs, command(a, decide.AssignReplicasToDirs)},
 		{apikey.ControllerRegistration, command(a, decide.RegisterController)},
 		{apikey.AddRaftVoter, s.changeVoters()},
-		{apikey.RemoveRaftVoter, s.changeVoters()},
+		{apikey.RemoveRaftVoter, s.removeVoter()},
 		{apikey.UpdateRaftVoter, s.raft()},
 		{apikey.UnregisterController, command(a, decide.UnregisterController)},
 	}
