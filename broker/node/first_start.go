@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/gregorbroker/gregor/broker/node/format"
@@ -47,10 +45,12 @@ func formatAtFirstStart(ctx context.Context, o Options) error {
 		return fmt.Errorf("%s is not formatted, but this node has run before (%s exists): check log.dirs and the mount; "+
 			"if the disk is lost, move that file away, and the node starts with an empty disk", cfg.MetadataDir, auditFile)
 	}
+	if err := checkOwnAddress(ctx, o); err != nil {
+		return err
+	}
 	a := format.AtStart{Config: cfg, ClusterID: clusterID, Setting: prop.GregorFormatClusterID.Name(), Log: o.Log.Logger}
 	if cfg.Controller {
-		own := cfg.ControllerAdvertised[0]
-		address := net.JoinHostPort(own.HostOrLocalhost(), strconv.Itoa(own.Port))
+		address := dialAddress(cfg.ControllerAdvertised[0])
 		isOwn := func(other string) bool { return strings.EqualFold(other, address) }
 		others := slices.DeleteFunc(slices.Clone(cfg.ControllerAddresses()), isOwn)
 		a.Founder = slices.IndexFunc(cfg.ControllerAddresses(), isOwn) == 0

@@ -177,3 +177,39 @@ func TestInitializedNodeRefusesWrongFormatKeys(t *testing.T) {
 		}
 	})
 }
+
+func TestInitializedNodeRefusesTheFilesOfAnotherMachine(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		p := rig.Init(t, setup.Request{Controllers: rig.Hosts(t, 1), Brokers: rig.Hosts(t, 1)})
+		copies := t.TempDir()
+		rig.Must(t, os.CopyFS(copies, os.DirFS(p.Folder)))
+		elsewhere := rig.Hosts(t, 2)
+		wantRefusals := func(cause string) {
+			for id, listeners := range map[int]string{101: "CONTROLLER://" + elsewhere[0], 1: "BROKERS://" + elsewhere[0] + ",CLIENTS://" + elsewhere[1]} {
+				folder := filepath.Join(copies, p.Node(id).Folder())
+				out := rig.Launch(t, "server", filepath.Join(folder, setup.NodeFile), "--override", "listeners="+listeners).AwaitExit(1)
+				_, err := logdir.ReadMeta(vfs.OS, filepath.Join(folder, "data"))
+				if !strings.Contains(out, cause) || err == nil {
+					t.Errorf("node %d: want %q, and no formatted folder:\n%s", id, cause, out)
+				}
+			}
+		}
+		wantRefusals("connection refused")
+		p.Start()
+		wantRefusals("another process answers there")
+	})
+}
+
+func TestAutoJoinLeavesARunningVoterItsVote(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		p := startInitialized(t, setup.Request{Controllers: rig.Hosts(t, 3), Brokers: rig.Hosts(t, 1), Insecure: true})
+		p.AwaitOutput(threeVoters, cli.QuorumCommand)
+		p.InitAgain(setup.Request{Controllers: rig.Hosts(t, 1)})
+		p.Edit(104, "node.id=103")
+		p.Launch(104).AwaitOutput("voter 103 still runs with another disk")
+		p.AwaitOutput(`103 +follower +`+p.Node(103).Address(setup.ControllerPort), cli.QuorumCommand)
+		if log := p.AwaitOutput(`"added":103`, consume.Command, "audit"); strings.Contains(log, `"removed":103`) {
+			t.Errorf("want no removal of the running voter:\n%s", log)
+		}
+	})
+}

@@ -109,6 +109,7 @@ func TestClusterWaitAwaitsAllControllersOfANewCluster(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		p := rig.Init(t, setup.Request{Controllers: rig.Hosts(t, 3), Brokers: rig.Hosts(t, 3)})
 		advertising(103, "CONTROLLER", "127.0.0.1:22999")(p)
+		rig.Launch(t, "format", "-c", p.Path(103, setup.NodeFile), "-t", p.ID).AwaitExit(0) // the first start would refuse the address
 		p.Start()
 		// Controller 102 may be late too, because the leader handles one request to join at a time.
 		wantUnsafeToStop(p, "only [12] of 3 controllers have joined.*controller 103: ")
