@@ -65,8 +65,8 @@ func (b *Broker) InSync(img *image.Image) error {
 	case len(awaited) == 0:
 		return errors.New("the controller has not confirmed yet that the other brokers can connect to this one")
 	default:
-		return fmt.Errorf("the brokers %v have not connected to this one yet: its name may still lead to its former address; "+
-			"if this lasts, check advertised.listeners, the firewalls and the certificates", awaited)
+		return fmt.Errorf("this broker still waits for a connection from %s: its name may still lead to its former address; "+
+			"if this lasts, check advertised.listeners, the firewalls and the certificates", ids.NameNodes("broker", awaited))
 	}
 }
 

@@ -38,6 +38,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/configs/loglevels"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -259,6 +260,27 @@ func (c *Controller) voterAddresses(id ids.NodeID) []string {
 		}
 	}
 	return nil
+}
+
+// OtherVoters returns the addresses that this node would use in an election.
+func (c *Controller) OtherVoters() map[ids.NodeID]string {
+	out := map[ids.NodeID]string{}
+	for _, id := range c.voters() {
+		if addresses := c.voterAddresses(id); id != c.o.Raft.NodeID && len(addresses) > 0 {
+			out[id] = addresses[0]
+		}
+	}
+	return out
+}
+
+// Duplicates returns the node ids that two processes use. The active controller knows those of all nodes, and each
+// controller notices when another process replaces its own registration. So an id may appear twice.
+func (c *Controller) Duplicates() []extensions.Duplicate {
+	found := c.api.Duplicates()
+	if c.reg != nil && c.reg.replaced.Load() {
+		found = append(found, extensions.Duplicate{Node: c.o.Raft.NodeID})
+	}
+	return found
 }
 
 // Handler returns the handler for controller listeners.

@@ -114,11 +114,12 @@ func (r *registrar) run(ctx context.Context) {
 			return
 		case <-r.wake:
 		}
-		if r.replaced.Swap(false) { // without a pause, two processes with one id would fill the metadata log
+		if r.replaced.Load() { // without a pause, two processes with one id would fill the metadata log
 			r.log.Warn("Another process has registered as this controller: give each node its own node.id", zap.Int32("node.id", int32(r.self)))
 			if !sleep.For(ctx, longestWait) {
 				return
 			}
+			r.replaced.Store(false)
 		}
 		for attempt := 1; r.missing.Load() && !r.register(ctx); attempt++ {
 			if !sleep.For(ctx, backoff.Delay(firstPause, longestWait, attempt)) {

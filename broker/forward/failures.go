@@ -14,10 +14,13 @@ import (
 // Failure returns why this node does not reach the active controller, or is not accepted by it. For Links.Reports
 // this covers the quorum's requests, the registrations and the heartbeats.
 func (c *Client) Failure() failure.Series {
-	if s := c.o.QuorumFailure(); s.Err != nil {
+	if s := c.o.QuorumFailure(); s.IsCurrent() {
 		return s
 	}
-	return c.last.Series()
+	if s := c.last.Series(); s.IsCurrent() {
+		return s
+	}
+	return failure.Series{}
 }
 
 // whyNoLeader returns the error of a request that has waited for a leader until its time was over.

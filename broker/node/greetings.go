@@ -82,18 +82,20 @@ func (n *Node) greetedByAll(ctx context.Context) error {
 	if !n.greetings.awaited() {
 		return nil
 	}
-	running, err := n.runningNodes(ctx)
+	running, err := n.runningNodes(ctx, n.cfg.Values.Timeouts().QuorumFetch)
 	if err != nil {
 		return fmt.Errorf("the active controller does not answer: %w", err)
 	}
 	if missing := n.greetings.missing(running); len(missing) > 0 {
-		return fmt.Errorf("the nodes %v have not connected to this controller yet: its name may still lead to its former address", missing)
+		return fmt.Errorf("this controller still waits for a connection from %s: its name may still lead to its former address",
+			ids.NameNodes("node", missing))
 	}
 	return nil
 }
 
-// runningNodes returns the other nodes that fetch the metadata log. There are none if this node may not describe the quorum.
-func (n *Node) runningNodes(ctx context.Context) (running []ids.NodeID, _ error) {
+// runningNodes returns the other nodes that have fetched the metadata log within a time.
+// There are none if this node may not describe the quorum.
+func (n *Node) runningNodes(ctx context.Context, within time.Duration) (running []ids.NodeID, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	req := kmsg.NewPtrDescribeQuorumRequest()
@@ -113,7 +115,7 @@ func (n *Node) runningNodes(ctx context.Context) (running []ids.NodeID, _ error)
 		latest = max(latest, s.LastFetchTimestamp)
 	}
 	for _, s := range all {
-		fetches := latest-s.LastFetchTimestamp <= n.cfg.Values.Timeouts().QuorumFetch.Milliseconds()
+		fetches := latest-s.LastFetchTimestamp <= within.Milliseconds()
 		if id := ids.NodeID(s.ReplicaID); fetches && id != n.cfg.ID {
 			running = append(running, id)
 		}

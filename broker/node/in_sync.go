@@ -20,8 +20,10 @@ import (
 // /insyncz, gregor cluster wait, the chart and gregortest all use it. A node is in sync if
 //   - it is ready and has the whole metadata log,
 //   - the other nodes have connected to it,
-//   - each of its replicas is in the ISR, and
-//   - as a controller, it has joined the quorum, and so have the other controllers of a new cluster.
+//   - each of its replicas is in the ISR,
+//   - as a controller, it has joined the quorum, and so have the other controllers of a new cluster,
+//   - as a voter, it can connect to each other voter that runs, and
+//   - as a controller, it knows of no node id that two processes use.
 func (n *Node) InSync(ctx context.Context) error {
 	if err := n.Ready(ctx); err != nil {
 		return withCause(err, n.links.Reports.Failure())
@@ -43,7 +45,7 @@ func (n *Node) InSync(ctx context.Context) error {
 
 // withCause adds to the reason of a failed check why the node's requests to the controllers fail.
 func withCause(reason error, s failure.Series) error {
-	if s.Err == nil || strings.Contains(reason.Error(), s.Err.Error()) {
+	if !s.IsCurrent() || strings.Contains(reason.Error(), s.Err.Error()) {
 		return reason
 	}
 	return fmt.Errorf("%w: %w", reason, s.Err)
@@ -58,6 +60,7 @@ var errNoCallBack = errors.New("the active controller has not connected to this 
 type membership struct {
 	n       *Node
 	running context.Context // ends with the node
+	voters  *voterLinks
 
 	mu       sync.Mutex    // guards the fields below
 	callBack error         // the result of the last call back; it remains nil after the first success
@@ -68,6 +71,9 @@ func (m *membership) links() linkTester { return linkTester{m.n.cfg, m.n.control
 
 func (m *membership) check(ctx context.Context) error {
 	n := m.n
+	if found := n.controller.Duplicates(); len(found) > 0 {
+		return fmt.Errorf("%v. %s", found[0], extensions.DuplicateCure)
+	}
 	joinsByItself := n.cfg.Values.Bool(prop.ControllerQuorumAutoJoinEnable) && n.controller.KRaftVersion() > 0
 	switch isVoter := n.controller.IsVoter(); {
 	case !isVoter && joinsByItself:
@@ -78,7 +84,10 @@ func (m *membership) check(ctx context.Context) error {
 	if err := m.othersHaveJoined(); err != nil {
 		return err
 	}
-	return m.reachedByLeader(ctx)
+	if err := m.reachedByLeader(ctx); err != nil {
+		return err
+	}
+	return m.voters.check(ctx)
 }
 
 // othersHaveJoined finds controllers that have never started. Only the files of gregor init are known to name each

@@ -146,7 +146,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n.clock = clustertime.New(clustertime.Options{Node: n.cfg.ID, System: o.Now, Monotonic: o.Monotonic, Logger: n.log})
 	running, stop := context.WithCancel(context.Background())
 	n.onAnyEnd(stop)
-	n.membership = &membership{n: n, running: running, callBack: errNoCallBack}
+	n.membership = &membership{n: n, running: running, callBack: errNoCallBack, voters: &voterLinks{n: n, running: running}}
 	n.failure, n.fail = context.WithCancelCause(context.Background())
 	n.killed, n.kill = context.WithCancel(context.Background())
 	n.mayHandOver, n.giveUpHandOver = context.WithCancelCause(n.killed)

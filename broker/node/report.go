@@ -99,6 +99,7 @@ func (h *reporter) report(ctx context.Context, wanted extensions.ReportRequest) 
 		Settings: map[string]string{}, CertificateEnds: map[string]int64{},
 		Listeners: h.listenerSecurity(layers.Values), Overrides: overrides(layers),
 		Stalled: h.stalledWork(), Links: h.links().testLinks(ctx, wanted.Voters),
+		Duplicates: n.controller.Duplicates(), Members: h.members(),
 	}
 	for _, key := range wanted.Keys {
 		if value, applies := reportedValue(layers.Values, key); applies {
@@ -111,6 +112,25 @@ func (h *reporter) report(ctx context.Context, wanted extensions.ReportRequest) 
 		}
 	}
 	return out
+}
+
+// members returns nil unless this node is the active controller.
+func (h *reporter) members() *extensions.Members {
+	n := h.n
+	if !n.leadsQuorum.Load() {
+		return nil
+	}
+	m := &extensions.Members{Voters: append(slices.Sorted(maps.Keys(n.controller.OtherVoters())), n.cfg.ID)}
+	n.controller.Image().Cluster.EachBroker(func(b *image.Broker) bool {
+		if b.Fenced {
+			m.Fenced = append(m.Fenced, b.ID)
+		} else {
+			m.Unfenced = append(m.Unfenced, b.ID)
+		}
+		return true
+	})
+	slices.Sort(m.Fenced)
+	return m
 }
 
 // reportedValue returns a value in a form that can be compared between nodes. It hides what DescribeConfigs hides.

@@ -154,3 +154,11 @@ func (t linkTester) askNode(ctx context.Context, listener, address string, limit
 	answer, _ := extensions.ServicesTag.Get(&resp.(*kmsg.DescribeClusterResponse).UnknownTags)
 	return answer, nil
 }
+
+// linkError returns the text for a failed request to another node. Commands would blame a broker for Go's text of a timeout.
+func linkError(err error) string {
+	if errors.Is(err, context.DeadlineExceeded) || conn.IsTimeout(err) {
+		return "no answer in time"
+	}
+	return failure.WithCure(err).Error()
+}

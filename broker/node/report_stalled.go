@@ -47,7 +47,7 @@ func (h *reporter) stalledAudit() (out []extensions.StalledWork) {
 		if b.Err != nil {
 			cause = b.Err.Error()
 		}
-		problem := fmt.Sprintf("the audit topic lacks %d of its entries, and has got none for %v", b.Entries, time.Since(b.Since).Round(time.Second))
+		problem := fmt.Sprintf("the audit topic lacks %d of its entries, because sending has failed for %v", b.Entries, time.Since(b.Since).Round(time.Second))
 		out = append(out, extensions.StalledWork{Problem: problem, Error: cause, NeedsCluster: true,
 			Cure: "Remove that cause; the node then sends the entries from its file"})
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/extensions"
-	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/ids"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -48,7 +47,7 @@ func (h *reporter) relayStatuses(ctx context.Context, controllers []ids.NodeID) 
 		}
 		out[i] = answer.OwnStatus(id)
 		if err != nil {
-			reason := fmt.Sprintf("broker %d cannot ask it at %s: %v", n.cfg.ID, addresses[id], failure.WithCure(err))
+			reason := fmt.Sprintf("broker %d cannot ask it at %s: %v", n.cfg.ID, addresses[id], linkError(err))
 			out[i] = extensions.NodeStatus{Node: id, Unanswered: reason}
 		}
 	})

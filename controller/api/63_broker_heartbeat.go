@@ -24,6 +24,7 @@ func (s *Server) brokerHeartbeat() handle {
 		return d, err
 	})
 	return typed(func(r *request, req *kmsg.BrokerHeartbeatRequest) {
+		s.duplicates.recordHeartbeat(ids.NodeID(req.BrokerID), req.BrokerEpoch, r.client.Host)
 		if r.conn != nil && s.parts.Heartbeats != nil {
 			s.parts.Heartbeats.RecordHeartbeat(r.conn, ids.NodeID(req.BrokerID), req.BrokerEpoch)
 		}

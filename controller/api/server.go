@@ -127,13 +127,15 @@ type Server struct {
 	handles              []handle // indexed by API key
 	mutations            mutations
 	links, registrations positions // see admit
+	duplicates           *duplicates
 	// configured is a cache for the result of layers().
 	configured atomic.Pointer[nodeConfig]
 }
 
 // New returns a Server with the handlers of table.go.
 func New(p Parts) (*Server, error) {
-	s := &Server{parts: p, handles: make([]handle, len(apikey.All())), mutations: mutations{buckets: map[image.QuotaHolder]*bucket{}}}
+	s := &Server{parts: p, handles: make([]handle, len(apikey.All())), mutations: mutations{buckets: map[image.QuotaHolder]*bucket{}},
+		duplicates: newDuplicates()}
 	if v := p.Node.Config; v != nil {
 		s.mutations.window = float64(v.Int(prop.ControllerQuotaWindowNum)) * float64(v.Int(prop.ControllerQuotaWindowSizeSeconds))
 	}

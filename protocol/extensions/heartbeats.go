@@ -108,9 +108,9 @@ func (i Impairment) Problem() string {
 	case i.Stalls:
 		return "it stalls most of the time"
 	case len(i.UnreachableFrom) >= len(i.CannotReach):
-		return fmt.Sprintf("the brokers %v cannot connect to it", i.UnreachableFrom)
+		return fmt.Sprintf("%s cannot connect to it", ids.NameNodes("broker", i.UnreachableFrom))
 	}
-	return fmt.Sprintf("it cannot connect to the brokers %v", i.CannotReach)
+	return fmt.Sprintf("it cannot connect to %s", ids.NameNodes("broker", i.CannotReach))
 }
 
 // Cure returns what an operator should do.

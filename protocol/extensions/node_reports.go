@@ -1,6 +1,11 @@
 package extensions
 
-import "github.com/gregorbroker/gregor/protocol/ids"
+import (
+	"fmt"
+	"strings"
+
+	"github.com/gregorbroker/gregor/protocol/ids"
+)
 
 // ReportRequest asks a node about itself, for gregor doctor. It names nodes only by their ids, so that a client cannot
 // make a node log in at an address of the client's choice.
@@ -31,6 +36,34 @@ type NodeReport struct {
 	Overrides       []Override       `json:"overrides,omitempty"`
 	Stalled         []StalledWork    `json:"stalled,omitempty"`
 	Links           []Link           `json:"links,omitempty"`
+	Duplicates      []Duplicate      `json:"duplicates,omitempty"`
+	// Members is set only by the active controller.
+	Members *Members `json:"members,omitempty"`
+}
+
+// Members are the voters and the registered brokers.
+type Members struct {
+	Voters   []ids.NodeID `json:"voters,omitempty"`
+	Unfenced []ids.NodeID `json:"unfenced,omitempty"`
+	Fenced   []ids.NodeID `json:"fenced,omitempty"`
+}
+
+// Duplicate is a node id that two running processes use.
+type Duplicate struct {
+	Node ids.NodeID `json:"node"`
+	// Hosts are the addresses from which the processes connect, as far as they are known.
+	Hosts []string `json:"hosts,omitempty"`
+}
+
+// DuplicateCure names neither process, because the registered one may be the copy.
+const DuplicateCure = "Stop the process that should not have this id; a new node needs its own node.id and empty folders"
+
+func (d Duplicate) String() string {
+	text := fmt.Sprint("two processes use node.id ", d.Node)
+	if len(d.Hosts) > 0 {
+		text += " (requests come from " + strings.Join(d.Hosts, " and ") + ")"
+	}
+	return text
 }
 
 // HiddenValue replaces a secret that is set.

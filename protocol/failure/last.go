@@ -18,21 +18,28 @@ const (
 	causeLifetime = time.Minute
 	// longestPause is the time without an attempt after which a failure begins a new series.
 	longestPause = 2 * time.Minute
+	// currentTime is the time for which a failure counts as current. Loops that retry pause for at most 10 s.
+	currentTime = 12 * time.Second
 )
 
 // Series describes attempts that have all failed. The zero value means that the last attempt has succeeded.
 type Series struct {
 	Err   error     // the last cause, with its fix if one is known
 	Since time.Time // of the first failure, by time.Now
+
+	failedAt time.Time // of the last failure
 }
+
+// IsCurrent reports whether attempts still fail. A loop that is no longer needed ends without a success.
+func (s Series) IsCurrent() bool { return s.Err != nil && time.Since(s.failedAt) < currentTime }
 
 // Last stores the current Series of one loop. The zero value is ready, and safe for concurrent use.
 type Last struct {
 	logged conn.LogLimit
 
-	mu                sync.Mutex
-	series            Series
-	causeAt, failedAt time.Time
+	mu      sync.Mutex
+	series  Series
+	causeAt time.Time
 }
 
 // Record stores the result of an attempt. A nil error ends the series, and a cancelled attempt changes nothing.
@@ -47,10 +54,10 @@ func (l *Last) Record(err error) {
 		return
 	}
 	now := time.Now()
-	if l.series.Err == nil || now.Sub(l.failedAt) > longestPause {
+	if l.series.Err == nil || now.Sub(l.series.failedAt) > longestPause {
 		l.series = Series{Since: now}
 	}
-	l.failedAt = now
+	l.series.failedAt = now
 	hasRecentCause := l.series.Err != nil && !isOnlyTimeout(l.series.Err) && now.Sub(l.causeAt) < causeLifetime
 	if !hasRecentCause || !isOnlyTimeout(err) {
 		l.series.Err, l.causeAt = WithCure(err), now

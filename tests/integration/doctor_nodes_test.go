@@ -17,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/cli/offline"
 	"github.com/gregorbroker/gregor/tools/setup"
 )
 
@@ -106,6 +107,11 @@ func TestDoctorReportsNeedAPermissionAndHideSecrets(t *testing.T) {
 				out, err := rig.CommandWith(t, billing, cli.DoctorCommand())
 				return err == nil && strings.Contains(out, unchecked) && strings.Contains(out, "No problem found in what was checked")
 			})
+		}
+		awaitIncomplete("only the topics visible to this user were checked (0 partitions)")
+		_, err := rig.CommandWith(t, billing, offline.AuditCommand(), "verify-topic", "audit")
+		if !strings.Contains(fmt.Sprint(err), "the user needs READ on the topic") {
+			t.Errorf("want the missing permission, got %v", err)
 		}
 		cl, err := billing.Open()
 		rig.Must(t, err)

@@ -5,6 +5,7 @@ package integration
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -165,7 +166,8 @@ func TestLinksToARestartedNodeComeFirst(t *testing.T) {
 			c.Stop(id)
 			c.Must(c.BreakDials(id, faultnet.DialsHang))
 			c.Restart(id)
-			if err := c.inSync(20 * time.Second); err == nil || !strings.Contains(err.Error(), "have not connected") {
+			want := regexp.MustCompile(fmt.Sprintf("still waits for a connection|cannot connect to controller %d ", id))
+			if err := c.inSync(20 * time.Second); err == nil || !want.MatchString(err.Error()) {
 				c.T.Errorf("node %d cannot be reached, and its check returns %v", id, err)
 			}
 			if n := c.elections() - before; n > 1 {

@@ -18,7 +18,8 @@ func newClusterWaitCommand(o *Options) *cobra.Command {
 		Use: "wait", Short: "Wait until it is safe to stop the next node", Args: command.NoArgs,
 		Long: `Wait until every broker and controller says that it is in sync, as on its /insyncz:
 it has all metadata, the other nodes can connect to it, all its replicas are in
-sync, and as a controller it has joined the quorum. Replicas that a move is adding
+sync, and as a controller it has joined the quorum and can connect to the other
+voters. No two processes may use the same node.id. Replicas that a move is adding
 do not count. A broker asks the controllers, so the command needs no access to them.
 For Apache Kafka and earlier releases only the metadata is checked, with a warning.
 

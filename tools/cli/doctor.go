@@ -22,7 +22,7 @@ func DoctorCommand() *cobra.Command {
 		Use: "doctor", Short: "Find out why clients cannot use a cluster", Args: command.NoArgs,
 		Long: `doctor connects as a client would, visits every address that the brokers advertise,
 and looks at controllers, brokers and partitions. It prints one line for each
-problem, with what cures it, and ends with exit code 1 if there is one. The effects of a
+problem, with its fix, and ends with exit code 1 if there is one. The effects of a
 broker that is down are indented below it.
 It finds wrong addresses, ports, passwords and certificates; certificates that expire soon;
 controllers, brokers and replicas that are missing; full and failed disks; moves that cannot
@@ -31,6 +31,7 @@ ready, or have much state and no standbys; remote storage that fails; a schema r
 fails or can lose schemas; mirrors that have stopped or are behind; nodes that refuse each other,
 or whose settings differ; background work that has stalled; topics with too few replicas.
 The brokers ask the controllers, so doctor needs no connection to a controller.
+If no broker answers, give it a controller's address to see the state of the quorum.
 Notes, and the checks that it could not do, go to the standard error.
 docs/reference/doctor.md lists all states.
 Run it where the clients run, because they may see other names and networks.`,
@@ -76,7 +77,7 @@ func runDoctor(cmd *cobra.Command, o *Options) error {
 	case err != nil:
 		return err
 	case len(r.Findings) > 0:
-		return errors.Join(append(distinctFirstLines(r.Failed), errors.New("something is wrong; the lines above say what cures it"))...)
+		return errors.Join(append(distinctFirstLines(r.Failed), errors.New("something is wrong; the lines above say how to fix it"))...)
 	case len(r.Failed) > 0:
 		return errors.Join(distinctFirstLines(r.Failed)...)
 	case !o.JSON():
@@ -95,6 +96,9 @@ func doctorSummary(r *doctor.Report) string {
 		partitions = "there are no partitions"
 	case 1:
 		partitions = "the only partition is in sync"
+	}
+	if r.MayLackTopics() {
+		partitions = fmt.Sprintf("only the topics visible to this user were checked (%s)", human.Count(r.Partitions, "partition", "partitions"))
 	}
 	if !r.IsComplete() {
 		return fmt.Sprintf("No problem found in what was checked: %s, and %s.", brokers, partitions)

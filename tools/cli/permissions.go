@@ -21,6 +21,7 @@ var needs = map[string]permissions{
 	"acl":                  toAlterCluster,
 	"acl list":             toDescribe,
 	"acl who":              toDescribe,
+	"audit":                {topic: "read", cluster: "describe"},
 	"backup":               {topic: "read describe-configs", group: "describe describe-configs", cluster: "alter describe-configs cluster-action"},
 	"bench":                {topic: "create write read delete"},
 	"check":                {topic: "read describe-configs"},

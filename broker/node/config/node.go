@@ -216,12 +216,22 @@ func Warnings(props map[string]string) []string {
 		}
 	}
 	if v, err := configs.Resolve(props); err == nil {
-		out = slices.Concat(out, checkHeartbeatInterval(v), checkUnusedListeners(v), checkRemoteStorage(v))
+		out = slices.Concat(out, checkHeartbeatInterval(v), checkUnusedListeners(v), checkRemoteStorage(v), checkSuperUsers(props))
 	}
 	if len(idle) > 0 {
 		out = append(out, "these properties have no effect yet: "+strings.Join(idle, ", "))
 	}
 	return out
+}
+
+// checkSuperUsers returns a warning for a list with commas. It is valid, because the name in a certificate has commas too.
+func checkSuperUsers(props map[string]string) []string {
+	list := strings.ReplaceAll(props["super.users"], " ", "")
+	if !strings.Contains(list, ",User:") && !strings.Contains(list, ",Group:") {
+		return nil
+	}
+	return []string{"super.users has a comma between two principals, so they count as one name: " +
+		"separate them with a semicolon, as in User:admin;User:node"}
 }
 
 // checkHeartbeatInterval returns a warning if one late heartbeat would be enough to fence the broker.

@@ -87,6 +87,22 @@ func controllerStatuses(ctx context.Context, s *moves.Session, q *quorum.State, 
 	return all
 }
 
+// checkSharedIDs returns an error if two processes with different disks fetch the metadata log with one id.
+func checkSharedIDs(q *quorum.State) error {
+	clock, directories := leaderClock(q), map[int32]string{}
+	for _, r := range q.Replicas {
+		if clock-r.LastFetch >= runningObserverMs {
+			continue
+		}
+		if other, ok := directories[r.Node]; ok {
+			return fmt.Errorf("node %d has just fetched with two directory ids, %s and %s; if this lasts, two processes use its node.id",
+				r.Node, other, r.Directory)
+		}
+		directories[r.Node] = r.Directory
+	}
+	return nil
+}
+
 // leaderClock returns the leader's time of a state, in ms since 1970.
 func leaderClock(q *quorum.State) (clock int64) {
 	for _, r := range q.Replicas {
@@ -110,6 +126,8 @@ func checkStatuses(nodes []status) error {
 			first := slices.Min(slices.Collect(maps.Keys(n.Unreached)))
 			reason += fmt.Sprintf(" (it cannot connect to broker %d: %s)", first, n.Unreached[first])
 		}
+		// The command would blame a broker for Go's text, but the silent node may be a controller.
+		reason = strings.ReplaceAll(reason, context.DeadlineExceeded.Error(), "timed out")
 		errs = append(errs, fmt.Errorf("%s: %s", n.name(), reason))
 	}
 	return errors.Join(errs...)

@@ -146,7 +146,7 @@ func (w *waiter) look(ctx context.Context) (found InSync, err error) {
 	if failed = checkStatuses(controllers); failed != nil {
 		w.pause = relayPoll
 	}
-	if err = errors.Join(err, failed); err != nil {
+	if err = errors.Join(err, failed, checkSharedIDs(now)); err != nil {
 		return found, err
 	}
 	found.Warnings, err = blockingStops(ctx, s, state, now)

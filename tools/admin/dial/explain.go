@@ -69,7 +69,8 @@ func Explain(ctx context.Context, d *conn.Dialer, address string, err error) (pr
 	case errors.Is(err, kerr.IllegalSaslState):
 		return "the client logs in, but the port requires no login", "Set security.protocol=PLAINTEXT or SSL in the client's properties"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return cause(err), "Set sasl.mechanism to one that the broker accepts"
+		return cause(err), fmt.Sprintf("Check that port %s is for clients and not for other nodes, "+
+			"or set sasl.mechanism to one that the broker accepts", port)
 	case (errors.As(err, &slow) && slow.Timeout() || errors.Is(err, context.DeadlineExceeded)) && errors.Is(err, ErrAccepted):
 		return fmt.Sprintf("the port accepts connections, but does not answer within %v", d.Timeout), "Correct the port if this is no Kafka broker; otherwise read the broker's log"
 	case errors.As(err, &slow) && slow.Timeout(), errors.Is(err, context.DeadlineExceeded):
@@ -121,8 +122,10 @@ func names(c *x509.Certificate) string {
 
 func day(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
-// cause returns the text of an error as one line.
-func cause(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
+// cause returns the text of an error as one line, without a final period.
+func cause(err error) string {
+	return strings.TrimSuffix(strings.ReplaceAll(err.Error(), "\n", "; "), ".")
+}
 
 // probeTimeout limits the time of a connection that only tests which protocol a port uses.
 const probeTimeout = 3 * time.Second

@@ -94,7 +94,7 @@ func (r *Report) fenced(ctx context.Context, v *visit) {
 			v.registered = append(v.registered, b.NodeID)
 		}
 		if b.IsFenced {
-			r.add(BrokerFenced, fmt.Sprintf("broker %d", b.NodeID), "it is fenced: it leads no partition, because it sends no heartbeats", "Start it, or read its log; unregister it if it is gone for good", b.NodeID)
+			r.addFenced(b.NodeID)
 			for _, f := range r.Findings {
 				if f.State == NoConnection && f.Where == net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) { // a bootstrap address
 					r.Nodes[f] = []int32{b.NodeID}
@@ -102,4 +102,9 @@ func (r *Report) fenced(ctx context.Context, v *visit) {
 			}
 		}
 	}
+}
+
+func (r *Report) addFenced(id int32) {
+	r.add(BrokerFenced, fmt.Sprintf("broker %d", id), "it is fenced: it leads no partition, because it sends no heartbeats",
+		"Start it, or read its log; unregister it if it is gone for good", id)
 }

@@ -12,9 +12,10 @@
 //  2. Write the check as a method of [Report], and call it in examineAt. restores.go is a short example.
 //  3. Add a scenario that produces the state in a cluster to the table in states_test.go.
 //
-// Run the scenario, and the test that compares the states, the page and the scenarios:
+// Run the scenario, and the test that compares the states, the page and the scenarios. A scenario has the name
+// of its key in the table, such as "offsets" for the state no-offsets-topic:
 //
-//	go test ./tools/admin/doctor -run 'TestStates/NAME|TestPageAndCode'
+//	go test ./tools/admin/doctor -run 'TestStates/offsets|TestPageAndCode'
 package doctor
 
 import (

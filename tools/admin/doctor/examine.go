@@ -28,6 +28,7 @@ func Examine(ctx context.Context, d *conn.Dialer, bootstrap []string, visited fu
 func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited func(known int), now time.Time) *Report {
 	r := &Report{certificateEnds: map[certificateEnd]bool{}}
 	var first *visit
+	controllers := controllerChecks{nodeChecks: nodeChecks{Report: r}}
 	for _, address := range bootstrap {
 		if _, _, err := net.SplitHostPort(address); err != nil {
 			r.add(NoConnection, address, "this is no address of a broker", "Write host:port")
@@ -40,7 +41,7 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 			problem, cure := dial.Explain(ctx, d, address, err)
 			r.add(NoConnection, address, problem, cure)
 			if errors.Is(err, kerr.UnsupportedVersion) { // a controller does not serve Metadata
-				r.controllerHistory(ctx, d, address, now)
+				controllers.ask(ctx, d, address)
 			}
 		case first == nil:
 			first = v
@@ -50,6 +51,7 @@ func examineAt(ctx context.Context, d *conn.Dialer, bootstrap []string, visited 
 		}
 	}
 	if first == nil {
+		controllers.report(now)
 		return r
 	}
 	r.examineCluster(ctx, d, first, func(brokers int) { visited(len(bootstrap) + brokers) }, now)

@@ -3,12 +3,10 @@ package doctor
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/controller/records"
-	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/tools/admin/quorum"
 )
@@ -31,37 +29,6 @@ func (r *Report) brokerHistory(ctx context.Context, where string, v *visit) {
 	extensions.ConflictsTag.Ask(&req.UnknownTags)
 	if resp, err := req.RequestWith(ctx, v); r.answered("history of the metadata", err) {
 		r.conflicts(where, &resp.UnknownTags)
-	}
-}
-
-// controllerHistory asks an address that accepts connections but is no broker's. A broker that starts without a quorum or with another history
-// opens no port for clients, so the controllers may be the only nodes that can be asked. The last finding must be that of the address.
-func (r *Report) controllerHistory(ctx context.Context, d *conn.Dialer, address string, now time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
-	defer cancel()
-	nc, err := d.Dial(ctx, address)
-	if err != nil {
-		return // the address has a finding already
-	}
-	defer nc.Close()
-	v := &visit{exchange: conn.NewExchange(nc, clientID)}
-	resp, err := v.exchange.Do(ctx, describeQuorum())
-	if err != nil {
-		return
-	}
-	q := resp.(*kmsg.DescribeQuorumResponse)
-	ofAddress := len(r.Findings) - 1
-	r.conflicts(address, &q.UnknownTags) // before the next response reuses the buffer
-	nodes := askController(ctx, v)
-	follows := len(q.Topics) == 1 && len(q.Topics[0].Partitions) == 1 && q.Topics[0].Partitions[0].ErrorCode != 0
-	knowsLeader := len(nodes) > 0 && nodes[0].KnowsLeader
-	if follows && !knowsLeader && !controllersRefuse(nodes) {
-		r.Findings[ofAddress].Cure += ". " + lostQuorumCure
-	}
-	checks := nodeChecks{r, nodes}
-	checks.reportedCertificates(now)
-	if controllersRefuse(nodes) {
-		checks.links()
 	}
 }
 

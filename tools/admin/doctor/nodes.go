@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregorbroker/gregor/internal/parallel"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -19,6 +17,13 @@ import (
 )
 
 const nodesCheck = "settings and background work of the nodes"
+
+const hiddenTopics = "some topics"
+
+// MayLackTopics reports whether the cluster may have topics that the client is not allowed to see.
+func (r *Report) MayLackTopics() bool {
+	return slices.Contains(r.Forbidden, hiddenTopics) || slices.Contains(r.Forbidden, nodesCheck)
+}
 
 type nodeReport = extensions.NodeReport
 
@@ -90,7 +95,7 @@ func (r *Report) askNodes(ctx context.Context, brokers []*visit) (nodes []nodeRe
 			"Give all nodes the same authorizer.class.name, super.users and allow.everyone.if.no.acl.found")
 	}
 	if slices.ContainsFunc(nodes, func(n nodeReport) bool { return n.HidesTopics }) {
-		r.Forbidden = append(r.Forbidden, "some topics")
+		r.Forbidden = append(r.Forbidden, hiddenTopics)
 	}
 	if len(nodes) == 0 {
 		return nil
@@ -170,6 +175,7 @@ func (r nodeChecks) run(now time.Time) {
 	r.reportedCertificates(now)
 	r.links()
 	r.explainSilentVoters()
+	r.explainAutoJoin()
 	if controllersRefuse(r.nodes) {
 		r.blameRefusals()
 	}
@@ -178,11 +184,12 @@ func (r nodeChecks) run(now time.Time) {
 	r.compareSettings()
 	r.racks()
 	r.overrides()
-	r.stalledWork()
+	r.duplicates()
+	r.stalledWork(r.has(NoController, NoLeader, UnderMinISR))
 }
 
-func (r nodeChecks) stalledWork() {
-	isDown := r.has(NoController, NoLeader, UnderMinISR)
+// stalledWork is a check. If a part of the cluster is down, the work that needs the cluster gets only a note.
+func (r nodeChecks) stalledWork(isDown bool) {
 	for _, n := range r.nodes {
 		for _, w := range n.Stalled {
 			problem := w.Problem + ": " + oneLine(w.Error)
@@ -202,11 +209,4 @@ func oneLine(text string) string {
 // note adds something that may be deliberate, and so does not change the exit code.
 func (r *Report) note(where, text, advice string) {
 	r.Notes = append(r.Notes, human.Text(fmt.Sprintf("%s: %s. %s.", where, text, advice)))
-}
-
-// askController returns the report of a controller whose address the user has given, if the controller gives one.
-func askController(ctx context.Context, v *visit) []nodeReport {
-	v.versions = &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.DescribeCluster.Int16()}}}
-	answer, _, _ := admin.Services(ctx, v, extensions.ServiceRequest{Report: &extensions.ReportRequest{}}) // the address has a finding already
-	return answer.Reports
 }

@@ -42,6 +42,18 @@ func (a *affected) report(r *Report, state State, problem, cure string) {
 	}
 }
 
+// catchUpCure returns the cure for replicas that are not in sync.
+func (a *affected) catchUpCure(running []int32) string {
+	switch down := without(slices.Sorted(maps.Keys(a.brokers)), running); len(down) {
+	case 0:
+		return "Wait until these running brokers have caught up, or read their logs"
+	case len(a.brokers):
+		return "Start these brokers, or read their logs if they run"
+	default:
+		return "Start the brokers that are down (" + human.Join(down, ", ") + "), and wait until these have caught up"
+	}
+}
+
 // firstOf returns the first three names.
 func firstOf(names []string) string {
 	if len(names) > 3 {
@@ -93,9 +105,10 @@ func (r *Report) partitions(ctx context.Context, v *visit, adding moves) {
 	}
 	leaderless.report(r, NoLeader, "no broker leads %s, so clients can neither write nor read there",
 		"'gregor cluster unregister ID --force' ends the wait for a broker that is lost. Start or repair the brokers that have the replicas")
-	behind.report(r, UnderReplicated, "not all replicas are in sync in %s", "Start these brokers, or wait until they have caught up")
+	behind.report(r, UnderReplicated, "not all replicas are in sync in %s", behind.catchUpCure(running))
 	removed.report(r, UnderReplicated, "replicas of %s are on brokers that are not registered", "Replace them with 'gregor cluster drain ID --execute', or start new brokers with these ids")
-	refusing.report(r, UnderMinISR, "producers with acks=all get NOT_ENOUGH_REPLICAS from %s", "Lower min.insync.replicas only if records may be lost. Start these brokers, or let them catch up")
+	refusing.report(r, UnderMinISR, "producers with acks=all get NOT_ENOUGH_REPLICAS from %s",
+		"Lower min.insync.replicas only if records may be lost. "+refusing.catchUpCure(running))
 	stuck.report(r, MoveStuck, "the move of %s cannot end, because a new replica is offline", "Cancel it with 'gregor cluster moves TOPIC --cancel', or start or repair these brokers")
 }
 

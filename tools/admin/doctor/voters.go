@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/tools/admin/quorum"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -63,8 +64,40 @@ func (r *Report) sharedIDs(replicas []quorumReplica, now int64) {
 		}
 		fetching[n.ReplicaID]++
 		if fetching[n.ReplicaID] == 2 {
-			r.add(SettingsDiffer, fmt.Sprint("node ", n.ReplicaID), "two processes with different disks use this node.id",
-				"Stop the new one, and start it with its own node.id and empty folders")
+			r.addDuplicate(extensions.Duplicate{Node: ids.NodeID(n.ReplicaID)})
+		}
+	}
+}
+
+// duplicates is a check that reports the ids with which two processes register. Unlike sharedIDs, it finds a copied disk.
+func (r nodeChecks) duplicates() {
+	for _, n := range r.nodes {
+		for _, d := range n.Duplicates {
+			r.addDuplicate(d)
+		}
+	}
+}
+
+// addDuplicate keeps one finding for each id, and prefers the one with addresses.
+func (r *Report) addDuplicate(d extensions.Duplicate) {
+	where := fmt.Sprint("node ", d.Node)
+	i := slices.IndexFunc(r.Findings, func(f Finding) bool { return f.Where == where && f.Cure == extensions.DuplicateCure })
+	if i < 0 {
+		r.add(SettingsDiffer, where, d.String(), extensions.DuplicateCure)
+	} else if len(d.Hosts) > 0 {
+		r.Findings[i].Problem = d.String()
+	}
+}
+
+// explainAutoJoin replaces the cure for the controllers that ask for a vote by themselves.
+func (r nodeChecks) explainAutoJoin() {
+	for _, n := range r.nodes {
+		joins := n.Settings[prop.ControllerQuorumAutoJoinEnable.Name()] == "true"
+		for i, f := range r.Findings {
+			if joins && f.State == ControllerWithoutVote && f.Where == nodeName(n.Node, false) {
+				r.Findings[i].Cure = fmt.Sprintf("Wait, because it joins by itself after its start; its log says what delays that. "+
+					"If it was removed since then, stop it or run 'gregor quorum add %d'", n.Node)
+			}
 		}
 	}
 }
@@ -77,7 +110,7 @@ func (r *Report) lacksVote(ctx context.Context, first *visit, brokers []*visit, 
 			return "it has the controller role, but no vote"
 		}
 	} else if first.registered != nil && !slices.Contains(first.registered, id) {
-		return "it copies the metadata log and is no registered broker, but has no vote"
+		return "it copies the metadata log, but is neither a voter nor a registered broker"
 	}
 	return ""
 }

@@ -2,6 +2,7 @@ package offline
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -32,7 +33,8 @@ not be asked.`,
 				senders := cluster.AwaitAuditSenders(ctx, cl, args[0])
 				topic, isTrimmed, err := readAuditTopic(ctx, cl, args[0])
 				if err != nil {
-					return nil, err // the hashes of a part of the topic prove nothing
+					// The hashes of a part of the topic prove nothing.
+					return nil, errors.New(cli.WithCures(ctx, "audit", err))
 				}
 				warnings, err := senders.Check(topic.Chains, isTrimmed)
 				for _, line := range warnings {
