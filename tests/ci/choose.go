@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// budgetMinutes limits the stated minutes of a run. It is below 30 because some machines are slower.
-const budgetMinutes = 24
+// budgetMinutes limits the stated minutes of a run. With the downloads, a run then takes about 30.
+const budgetMinutes = 28
 
 // change is all that the choice of parts depends on.
 type change struct {
