@@ -101,7 +101,7 @@ func TestServicesOfASecuredClusterWithPublishedPorts(t *testing.T) {
 	(&securedNode{dir: dir}).awaitAudit(t, "User:ann", "HOST")
 	admin.await("Log out", "/login", "name", "admin", "secret", "admin-secret")
 	admin.await("987654321", "/topics/payroll/records")
-	admin.await("<h2>3 problems", "/overview/findings") // the certificate of each broker expires soon
+	admin.await("<h2>5 problems", "/overview/findings") // four certificates expire soon, and only one node has an audit log
 
 	brokers[1].Send(syscall.SIGTERM) // it must not wait for the console's connections
 	if log := brokers[1].AwaitExit(0); strings.Contains(log, "not answered") {

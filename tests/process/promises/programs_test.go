@@ -87,13 +87,14 @@ func startCluster(t *testing.T) *cluster {
 		s, err := node.NewAt(software, place, p)
 		check(t, err)
 		t.Cleanup(s.Close)
-		check(t, s.Start(append(more(s), "gregor.audit.log.file="+filepath.Join(s.Dir(), "audit.log"))...))
+		// Both nodes send to the audit topic, or doctor would report the entries that it lacks.
+		check(t, s.Start(append(more(s), "gregor.audit.log.topic=audit", "gregor.audit.log.file="+filepath.Join(s.Dir(), "audit.log"))...))
 		return s
 	}
 	c.controller = start(node.Place{ID: 2, Roles: "controller", TLS: c.tls}, func(*node.Server) []string { return nil })
 	c.broker = start(node.Place{ID: 1, Roles: "broker", Controller: c.controller}, func(s *node.Server) []string {
 		listeners := fmt.Sprintf("listeners=PLAINTEXT://%s,SASL_PLAINTEXT://%s,SSL://%s", s.Addr(), c.logins, free[3])
-		return []string{listeners, "advertised." + listeners, "gregor.audit.log.topic=audit", "gregor.client.metrics.otlp.url=" + collector.URL}
+		return []string{listeners, "advertised." + listeners, "gregor.client.metrics.otlp.url=" + collector.URL}
 	})
 	return c
 }
