@@ -40,7 +40,8 @@ func (c *cluster) testExitCodes(t *testing.T) {
 		for i := range args {
 			args[i] = words.Replace(args[i])
 		}
-		_, code := outcome(t, programs[args[0]], args[1:]...)
+		out, code := outcome(t, programs[args[0]], args[1:]...)
+		t.Logf("%s: %.1000s", line, out)
 		offered = append(offered, fmt.Sprintf("%s: %d", line, code))
 	}
 	code, err := c.broker.Term(time.Minute)

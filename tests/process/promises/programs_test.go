@@ -2,6 +2,7 @@ package promises
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -54,9 +55,10 @@ func TestPromisedByARunningCluster(t *testing.T) {
 }
 
 func startCluster(t *testing.T) *cluster {
-	ca, err := certs.NewCA("promises")
+	end := time.Now().AddDate(1, 0, 0) // doctor reports certificates that expire soon
+	ca, err := certs.NewCAUntil("promises", nil, end)
 	check(t, err)
-	identity, err := ca.Issue("node", nil)
+	identity, err := ca.Issue("node", func(c *x509.Certificate) { c.NotBefore, c.NotAfter = time.Unix(0, 0), end })
 	check(t, err)
 	common, err := identity.Properties(t.TempDir(), "PEM")
 	check(t, err)
