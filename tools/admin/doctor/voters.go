@@ -110,7 +110,7 @@ func (r *Report) lacksVote(ctx context.Context, first *visit, brokers []*visit, 
 			return "it has the controller role, but no vote"
 		}
 	} else if first.registered != nil && !slices.Contains(first.registered, id) {
-		return "it copies the metadata log, but is neither a voter nor a registered broker"
+		return "it copies the metadata log, but has no vote and is not a registered broker"
 	}
 	return ""
 }
