@@ -169,7 +169,7 @@ func (t *markerTask) finish(tp ids.TopicPartition, err error) bool {
 			zap.Bool("again", again), zap.Error(err))
 	}
 	if again {
-		t.failure.Store(new(failure.WithCure(err)))
+		t.failure.Store(new(failure.WithFix(err)))
 		return false
 	}
 	t.mu.Lock()

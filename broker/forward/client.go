@@ -153,7 +153,7 @@ func (c *Client) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error
 			obstacle = err // keep the cause of the failure; do not replace it by the error of ctx
 		}
 		if ctx.Err() != nil || !c.pause(ctx, changed) {
-			return nil, gaveUpError{failure.WithCure(obstacle), ctx.Err()}
+			return nil, gaveUpError{failure.WithFix(obstacle), ctx.Err()}
 		}
 		c.o.Logger.Debug("request to the controller is repeated", zap.Int16("key", req.Key()), zap.Error(err))
 	}

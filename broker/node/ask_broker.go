@@ -27,7 +27,7 @@ func (n *Node) askBroker(ctx context.Context, b *image.Broker, req kmsg.Request)
 		return n.dialBroker(ctx, advertisedBy(b, listener))
 	}, "gregor-balancer")
 	if err != nil {
-		return nil, failure.WithCure(err)
+		return nil, failure.WithFix(err)
 	}
 	defer peer.Close()
 	return peer.Do(ctx, req)

@@ -167,7 +167,7 @@ func (m *membership) askForCallBack() error {
 	answer, err := m.links().askNode(m.running, n.cfg.ControllerNames[0], leader, 2*linkTestTime, wanted)
 	switch {
 	case err != nil:
-		return fmt.Errorf("this controller cannot open another connection to the active one: %w", failure.WithCure(err))
+		return fmt.Errorf("this controller cannot open another connection to the active one: %w", failure.WithFix(err))
 	case len(answer.Statuses) > 0 && answer.Statuses[0].Unanswered != "":
 		return fmt.Errorf("%s; check this controller's advertised.listeners, its certificate and the firewalls", answer.Statuses[0].Unanswered)
 	}

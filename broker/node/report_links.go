@@ -105,7 +105,7 @@ func (t linkTester) testLink(ctx context.Context, l *extensions.Link) {
 	case errors.Is(err, context.DeadlineExceeded), conn.IsTimeout(err):
 		l.Error = fmt.Sprint("no answer within ", linkTestTime)
 	case err != nil:
-		l.Error = failure.WithCure(err).Error()
+		l.Error = failure.WithFix(err).Error()
 		l.Refused = failure.IsRefusal(err)
 		if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && time.Now().After(invalid.Cert.NotAfter) {
 			l.ExpiredAt = invalid.Cert.NotAfter.UnixMilli()
@@ -160,5 +160,5 @@ func linkError(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) || conn.IsTimeout(err) {
 		return "no answer in time"
 	}
-	return failure.WithCure(err).Error()
+	return failure.WithFix(err).Error()
 }

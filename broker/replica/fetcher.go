@@ -421,7 +421,7 @@ func (f *fetcher) retryLater(fp *fetchedPartition, err error) {
 	delay, isLongest := f.m.fetchBackoff(fp.failures)
 	if isLongest && !wasLongest { // log only once, when the delay reaches its maximum
 		if failure.IsRefusal(err) {
-			err = failure.WithCure(err)
+			err = failure.WithFix(err)
 		}
 		f.m.incidents.add(copyFailed, fp.p.TP(), 0, zap.Int32("leader", int32(f.leader)), zap.Error(err))
 	}

@@ -60,7 +60,7 @@ func (l *Last) Record(err error) {
 	l.series.failedAt = now
 	hasRecentCause := l.series.Err != nil && !isOnlyTimeout(l.series.Err) && now.Sub(l.causeAt) < causeLifetime
 	if !hasRecentCause || !isOnlyTimeout(err) {
-		l.series.Err, l.causeAt = WithCure(err), now
+		l.series.Err, l.causeAt = WithFix(err), now
 	}
 }
 
@@ -78,7 +78,7 @@ func (l *Last) ToLog(after time.Duration) error {
 	if s.Err == nil || (!IsRefusal(s.Err) && time.Since(s.Since) < after) {
 		return nil
 	}
-	kind := cure(s.Err) // the text of the error may contain a port or a time that differs in each attempt
+	kind := fix(s.Err) // the text of the error may contain a port or a time that differs in each attempt
 	if code, ok := errors.AsType[*kerr.Error](s.Err); ok {
 		kind = code.Message
 	}

@@ -15,7 +15,7 @@ func TestTimeoutsReplaceOnlyAnOldAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l Last
 		began := time.Now()
-		l.Record(WithCure(kerr.ClusterAuthorizationFailed))
+		l.Record(WithFix(kerr.ClusterAuthorizationFailed))
 		l.Record(context.DeadlineExceeded)
 		if err := l.ToLog(time.Hour); err == nil || strings.Count(err.Error(), "super.users") != 1 {
 			t.Errorf("want the refusal with one fix, got %v", err)

@@ -153,7 +153,7 @@ func reasonToWait(views []QuorumView, self ids.NodeID, static, hasData bool) str
 	if static {
 		if seen && !slices.ContainsFunc(views, func(v QuorumView) bool { return hasSeenQuorum(v) && v.Leader >= 0 && v.Leader != self }) {
 			if i := slices.IndexFunc(views, hasRefused); i >= 0 {
-				return fmt.Sprintf("controller %s: %v", views[i].Address, failure.WithCure(views[i].Err))
+				return fmt.Sprintf("controller %s: %v", views[i].Address, failure.WithFix(views[i].Err))
 			}
 			return "the other voters have no leader, and a vote of this node could elect one that lacks metadata: start the other controllers; if most are lost, run gregor quorum recover"
 		}
@@ -162,7 +162,7 @@ func reasonToWait(views []QuorumView, self ids.NodeID, static, hasData bool) str
 	for _, v := range views {
 		if v.Err != nil && !seen {
 			return fmt.Sprintf("controller %s may have the cluster's metadata, and a new cluster needs the answers of all controllers: %v",
-				v.Address, failure.WithCure(v.Err))
+				v.Address, failure.WithFix(v.Err))
 		}
 	}
 	return ""

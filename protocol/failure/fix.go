@@ -13,28 +13,28 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
-const protocolCure = "give this listener the same protocol in listener.security.protocol.map of both nodes"
+const protocolFix = "give this listener the same protocol in listener.security.protocol.map of both nodes"
 
-// curedError is an error whose text ends with its fix.
-type curedError struct {
+// errorWithFix is an error whose text ends with its fix.
+type errorWithFix struct {
 	error
-	cure string
+	fix string
 }
 
-func (e curedError) Error() string { return strings.TrimSuffix(e.error.Error(), ".") + ": " + e.cure }
+func (e errorWithFix) Error() string { return strings.TrimSuffix(e.error.Error(), ".") + ": " + e.fix }
 
-func (e curedError) Unwrap() error { return e.error }
+func (e errorWithFix) Unwrap() error { return e.error }
 
-// WithCure adds the fix to an error between two nodes, unless none is known or the error contains it already.
-func WithCure(err error) error {
-	if err == nil || errors.As(err, new(curedError)) || cure(err) == "" {
+// WithFix adds the fix to an error between two nodes, unless none is known or the error contains it already.
+func WithFix(err error) error {
+	if err == nil || errors.As(err, new(errorWithFix)) || fix(err) == "" {
 		return err
 	}
-	return curedError{err, cure(err)}
+	return errorWithFix{err, fix(err)}
 }
 
 // IsRefusal reports whether one node does not accept the other. Such an error lasts until the operator changes something.
-func IsRefusal(err error) bool { return err != nil && refusalCure(err) != "" }
+func IsRefusal(err error) bool { return err != nil && refusalFix(err) != "" }
 
 // IsAnswer reports whether an error shows that a process runs at the other node's address.
 func IsAnswer(err error) bool {
@@ -45,17 +45,17 @@ func isClosedByPeer(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 }
 
-func cure(err error) string {
+func fix(err error) string {
 	switch {
 	case IsRefusal(err):
-		return refusalCure(err)
+		return refusalFix(err)
 	case isClosedByPeer(err):
-		return "the other node has closed the connection; if this lasts, read its log, and " + protocolCure
+		return "the other node has closed the connection; if this lasts, read its log, and " + protocolFix
 	}
 	return ""
 }
 
-func refusalCure(err error) string {
+func refusalFix(err error) string {
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed):
@@ -69,7 +69,7 @@ func refusalCure(err error) string {
 		return "set sasl.mechanism.controller.protocol and sasl.mechanism.inter.broker.protocol to a mechanism " +
 			"in the other node's sasl.enabled.mechanisms"
 	case errors.Is(err, kerr.IllegalSaslState), errors.Is(err, conn.ErrFrameSize), errors.As(err, new(tls.RecordHeaderError)):
-		return "check the port, and " + protocolCure
+		return "check the port, and " + protocolFix
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "add the authority that has signed the other node's certificate to ssl.truststore.location"
 	case errors.As(err, new(x509.HostnameError)):
