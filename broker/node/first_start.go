@@ -50,7 +50,7 @@ func formatAtFirstStart(ctx context.Context, o Options) error {
 	}
 	a := format.AtStart{Config: cfg, ClusterID: clusterID, Setting: prop.GregorFormatClusterID.Name(), Log: o.Log.Logger}
 	if cfg.Controller {
-		address := dialAddress(cfg.ControllerAdvertised[0])
+		address := cfg.ControllerAdvertised[0].DialAddress()
 		isOwn := func(other string) bool { return strings.EqualFold(other, address) }
 		others := slices.DeleteFunc(slices.Clone(cfg.ControllerAddresses()), isOwn)
 		a.Founder = slices.IndexFunc(cfg.ControllerAddresses(), isOwn) == 0

@@ -1,9 +1,7 @@
 package node
 
 import (
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/gregorbroker/gregor/broker/node/config"
@@ -16,8 +14,7 @@ func founderWarnings(cfg *config.Node) []string {
 	if !cfg.Controller || cfg.Values.String(prop.GregorFormatClusterID) == "" || len(cfg.Bootstrap) == 0 {
 		return nil
 	}
-	own := cfg.ControllerAdvertised[0]
-	address := net.JoinHostPort(own.HostOrLocalhost(), strconv.Itoa(own.Port))
+	address := cfg.ControllerAdvertised[0].DialAddress()
 	if slices.ContainsFunc(cfg.ControllerAddresses(), func(listed string) bool { return strings.EqualFold(listed, address) }) {
 		return nil
 	}

@@ -156,7 +156,7 @@ func (p *port) logAddress(cfg *config.Node, log *zap.Logger) {
 	out := ""
 	for _, a := range cfg.Advertised {
 		if a.Name == p.Name {
-			out = addr(configs.Endpoint{Host: a.HostOrLocalhost(), Port: a.Port})
+			out = a.DialAddress()
 			if host := a.HostOrLocalhost(); (host == "localhost" || host == "127.0.0.1") && (p.Host == "" || p.Host == "0.0.0.0" || p.Host == "::") {
 				log.Warn("Clients on other machines cannot connect, because the listener is advertised as "+host+"; set advertised.listeners",
 					zap.String("listener", p.Name))

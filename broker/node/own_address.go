@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -45,7 +44,7 @@ func checkOwnAddress(ctx context.Context, o Options) error {
 	if err != nil {
 		return portError(listeners[bound], err)
 	}
-	address := dialAddress(advertised[public])
+	address := advertised[public].DialAddress()
 	err = connectToSelf(ctx, o, ln, address)
 	switch {
 	case ctx.Err() != nil:
@@ -58,10 +57,6 @@ func checkOwnAddress(ctx context.Context, o Options) error {
 			zap.String("address", address), zap.Error(err))
 	}
 	return nil
-}
-
-func dialAddress(e configs.Endpoint) string {
-	return net.JoinHostPort(e.HostOrLocalhost(), strconv.Itoa(e.Port))
 }
 
 // connectToSelf sends a random token to an address, and returns nil if it arrives at the listener. It closes the listener.

@@ -59,7 +59,7 @@ func (n *Node) connectTrusted(context.Context) (net.Conn, error) {
 // advertises reports whether an address is that of this node's broker for a listener.
 func (n *Node) advertises(listener, address string) bool {
 	return n.broker != nil && slices.ContainsFunc(n.cfg.Advertised, func(e configs.Endpoint) bool {
-		return e.Name == listener && addr(configs.Endpoint{Host: e.HostOrLocalhost(), Port: e.Port}) == address
+		return e.Name == listener && e.DialAddress() == address
 	})
 }
 

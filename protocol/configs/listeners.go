@@ -3,6 +3,7 @@ package configs
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -314,6 +315,11 @@ func (v *Values) ConnectionOverrides() map[string]int {
 
 // HostOrLocalhost returns the host that is advertised for an endpoint.
 func (e Endpoint) HostOrLocalhost() string { return cmp.Or(e.Host, "localhost") }
+
+// DialAddress returns the "host:port" to which a client of an endpoint connects.
+func (e Endpoint) DialAddress() string {
+	return net.JoinHostPort(e.HostOrLocalhost(), strconv.Itoa(e.Port))
+}
 
 // IsLoopback reports whether only this machine can reach a host.
 func IsLoopback(host string) bool {

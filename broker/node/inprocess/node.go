@@ -15,7 +15,6 @@ import (
 	"github.com/gregorbroker/gregor/broker/node"
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/broker/node/format"
-	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
@@ -77,7 +76,7 @@ func Start(ctx context.Context, o Options) (_ *Node, err error) {
 		}
 		return nil, err
 	}
-	n.addr = address(slices.Concat(inner.Config.Advertised, inner.Config.ControllerAdvertised)[0])
+	n.addr = slices.Concat(inner.Config.Advertised, inner.Config.ControllerAdvertised)[0].DialAddress()
 	ctx, n.stop = context.WithCancel(context.Background())
 	go n.supervise(ctx)
 	return n, nil
@@ -94,14 +93,10 @@ func (o Options) load(props map[string]string) (*config.Node, error) {
 func formatOwn(n *config.Node, clusterID string) error {
 	a := format.AtStart{Config: n, ClusterID: clusterID, Setting: "ClusterID"}
 	if all := n.ControllerAddresses(); n.Controller && (len(n.Voters) == 1 ||
-		len(all) == 1 && (all[0] == address(n.ControllerAdvertised[0]) || all[0] == address(n.ControllerListeners[0]))) {
+		len(all) == 1 && (all[0] == n.ControllerAdvertised[0].DialAddress() || all[0] == n.ControllerListeners[0].DialAddress())) {
 		a.Alone, a.Founder, a.DefaultID = true, true, format.NewID().String()
 	}
 	return a.Run()
-}
-
-func address(e configs.Endpoint) string {
-	return net.JoinHostPort(e.HostOrLocalhost(), strconv.Itoa(e.Port))
 }
 
 func (o Options) nodeOptions() node.Options {

@@ -3,7 +3,6 @@ package recovery
 import (
 	"fmt"
 	"io"
-	"net"
 	"strconv"
 	"strings"
 	"time"
@@ -52,7 +51,7 @@ func (p *plan) printPlan(out io.Writer) {
 		}
 	}
 	self := p.Config.ControllerAdvertised[0]
-	fmt.Fprintf(out, "\nPlan:\n  Node %d at %s becomes the only voter of cluster %s.\n", p.Config.ID, net.JoinHostPort(self.HostOrLocalhost(), strconv.Itoa(int(self.Port))), p.clusterID)
+	fmt.Fprintf(out, "\nPlan:\n  Node %d at %s becomes the only voter of cluster %s.\n", p.Config.ID, self.DialAddress(), p.clusterID)
 	fmt.Fprintf(out, "  Its metadata comes from %s.\n", p.source.folder)
 	if p.source.Voters.Len() == 0 && !p.keepsFixedVoters() {
 		fmt.Fprintln(out, "  kraft.version becomes 1, which cannot be undone: replace controller.quorum.voters by controller.quorum.bootstrap.servers.")

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"net"
-	"strconv"
 	"time"
 
 	"go.uber.org/zap"
@@ -114,11 +112,7 @@ func (c *nodeConsole) startBeside(n *node.Node, advertised []configs.Endpoint) s
 	}
 	e := advertised[c.listener]
 	c.server.ConnectWith(n.Connector(e.Name))
-	return c.start(clientAddress(e))
-}
-
-func clientAddress(e configs.Endpoint) string {
-	return net.JoinHostPort(e.HostOrLocalhost(), strconv.Itoa(e.Port))
+	return c.start(e.DialAddress())
 }
 
 func (c *nodeConsole) usesTLS() bool { return c.server != nil && c.server.UsesTLS() }

@@ -129,7 +129,7 @@ func runDev(ctx context.Context, o devOptions) error {
 func printGreeting(w io.Writer, cfg *config.Node, registryURL, consoleURL string) {
 	var lines strings.Builder
 	for _, e := range cfg.Advertised {
-		fmt.Fprintf(&lines, "  Kafka clients connect to %s\n", clientAddress(e))
+		fmt.Fprintf(&lines, "  Kafka clients connect to %s\n", e.DialAddress())
 	}
 	if consoleURL != "" {
 		fmt.Fprintf(&lines, "  The console is at %s\n", consoleURL)
