@@ -5,11 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"strconv"
 	"sync"
 	"testing"
 
@@ -25,30 +20,9 @@ import (
 // It skips the test if it cannot create one.
 func inCgroup(t *testing.T, sw node.Software, limit int) node.Software {
 	t.Helper()
-	own, _ := os.ReadFile("/proc/self/cgroup")
-	root, file := "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
-	m := regexp.MustCompile(`(?m)^\d+:memory:(.*)$`).FindSubmatch(own)
-	if m == nil {
-		root, file = "/sys/fs/cgroup", "memory.max"
-		m = regexp.MustCompile(`(?m)^0::(.*)$`).FindSubmatch(own)
-	}
-	if m == nil {
-		t.Skip("no cgroups")
-	}
-	dir, err := os.MkdirTemp(filepath.Join(root, string(m[1])), "gregor-test-")
+	sw, err := sw.Limited(node.Limits{MemoryBytes: limit})
 	if err != nil {
 		t.Skip(err)
-	}
-	t.Cleanup(func() { os.Remove(dir) })
-	if _, err := os.Stat(filepath.Join(dir, file)); err != nil {
-		t.Skip(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(limit)), 0); err != nil {
-		t.Skip(err)
-	}
-	server := sw.Server
-	sw.Server = func(config string, overrides ...string) *exec.Cmd {
-		return exec.Command("sh", append([]string{"-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, dir}, server(config, overrides...).Args...)...)
 	}
 	return sw
 }

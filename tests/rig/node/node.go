@@ -11,6 +11,7 @@
 // Tests use this package through tests/rig, which can also run the nodes on a simulated Machine.
 //
 // A Network lets a test drop packets between nodes. OwnDisk gives a node a disk that a test can fill.
+// Software.Limited gives it little memory or a slow disk.
 package node
 
 import (

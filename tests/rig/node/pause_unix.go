@@ -21,7 +21,9 @@ const (
 // Pause suspends the process with SIGSTOP. Its connections stay open and get no
 // answer.
 func (s *Server) Pause() error {
-	if err := s.Signal(PauseSignal); err != nil || s.sw.Machine != nil {
+	_, limited := s.sw.Machine.(limitedSystem)
+	simulated := s.sw.Machine != nil && !limited
+	if err := s.Signal(PauseSignal); err != nil || simulated {
 		return err
 	}
 	// One thread gets the signal and stops the others. On a busy machine they go on until that thread runs.

@@ -1,0 +1,146 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// Limits are the resources of one process. Zero means no limit.
+type Limits struct {
+	MemoryBytes int // includes the page cache
+	// These limit the reads from the disk of the temporary folder.
+	ReadBytesPerSecond, ReadsPerSecond int
+}
+
+// Limited returns software that runs each process in new cgroups, below those of the caller. It returns an error if this
+// machine or user cannot create them.
+func (sw Software) Limited(limits Limits) (Software, error) {
+	m := limitedSystem{limits: limits}
+	probe, err := m.createCgroups()
+	probe.remove()
+	if err != nil {
+		return sw, fmt.Errorf("cannot limit a node, which needs root and cgroups on Linux: %w", err)
+	}
+	sw.Machine = m
+	return sw, nil
+}
+
+type limitedSystem struct {
+	system
+	limits Limits
+}
+
+func (m limitedSystem) Start(cmd *exec.Cmd) (Process, error) {
+	groups, err := m.createCgroups()
+	if err == nil {
+		// A shell joins the cgroup first, because a node reads its memory limit when it starts.
+		for _, dir := range groups {
+			cmd.Args = append([]string{"sh", "-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, dir}, cmd.Args...)
+			cmd.Path = "/bin/sh"
+		}
+		err = cmd.Start()
+	}
+	if err != nil {
+		groups.remove()
+		return nil, err
+	}
+	return limitedChild{child{cmd}, groups}, nil
+}
+
+type limitedChild struct {
+	child
+	groups cgroups
+}
+
+func (c limitedChild) Wait() int {
+	defer c.groups.remove()
+	return c.child.Wait()
+}
+
+// cgroups maps the folder of a parent to that of a new cgroup. Version 1 has a parent for each controller.
+type cgroups map[string]string
+
+// cgroupSetting is the name and the content of a cgroup's file.
+type cgroupSetting struct{ file, value string }
+
+// createCgroups returns cgroups that the caller must remove, also after an error.
+func (m limitedSystem) createCgroups() (cgroups, error) {
+	groups := cgroups{}
+	for unit, limit := range map[string]int{"bps": m.limits.ReadBytesPerSecond, "iops": m.limits.ReadsPerSecond} {
+		if limit == 0 {
+			continue
+		}
+		disk, err := diskOf(os.TempDir())
+		if err != nil {
+			return groups, err
+		}
+		v1 := cgroupSetting{"blkio.throttle.read_" + unit + "_device", fmt.Sprintf("%s %d", disk, limit)}
+		v2 := cgroupSetting{"io.max", fmt.Sprintf("%s r%s=%d", disk, unit, limit)}
+		if err := groups.set("blkio", v1, v2); err != nil {
+			return groups, err
+		}
+	}
+	if m.limits.MemoryBytes == 0 {
+		return groups, nil
+	}
+	bytes := fmt.Sprint(m.limits.MemoryBytes)
+	return groups, groups.set("memory", cgroupSetting{"memory.limit_in_bytes", bytes}, cgroupSetting{"memory.max", bytes})
+}
+
+// set writes v1 if the controller is mounted with version 1, and otherwise v2. It creates the cgroup if necessary.
+func (groups cgroups) set(controller string, v1, v2 cgroupSetting) error {
+	own, err := os.ReadFile("/proc/self/cgroup")
+	if err != nil {
+		return err
+	}
+	root, setting := "/sys/fs/cgroup/"+controller, v1
+	path := regexp.MustCompile(`(?m)^\d+:` + controller + `:(.*)$`).FindSubmatch(own)
+	if path == nil {
+		root, setting = "/sys/fs/cgroup", v2
+		path = regexp.MustCompile(`(?m)^0::(.*)$`).FindSubmatch(own)
+	}
+	if path == nil {
+		return fmt.Errorf("the controller %s is not mounted", controller)
+	}
+	parent := filepath.Join(root, string(path[1]))
+	if groups[parent] == "" {
+		dir, err := os.MkdirTemp(parent, "gregor-test-")
+		if err != nil {
+			return err
+		}
+		groups[parent] = dir
+	}
+	file := filepath.Join(groups[parent], setting.file)
+	if _, err := os.Stat(file); err != nil {
+		return fmt.Errorf("%s is not enabled below %s", setting.file, parent)
+	}
+	return os.WriteFile(file, []byte(setting.value), 0)
+}
+
+func (groups cgroups) remove() {
+	for _, dir := range groups {
+		_ = os.Remove(dir) // a cgroup that remains limits no other process
+	}
+}
+
+// diskOf returns MAJOR:MINOR of the whole disk that stores a folder, because a cgroup cannot limit a partition.
+func diskOf(dir string) (string, error) {
+	number, err := exec.Command("findmnt", "-n", "-f", "-o", "MAJ:MIN", "-T", dir).Output()
+	if err != nil {
+		return "", fmt.Errorf("findmnt: %w", err)
+	}
+	device, err := filepath.EvalSymlinks("/sys/dev/block/" + strings.TrimSpace(string(number)))
+	if err != nil {
+		return "", errors.New(dir + " is not on a block device; set TMPDIR")
+	}
+	if _, err := os.Stat(filepath.Join(device, "partition")); err == nil {
+		device = filepath.Dir(device)
+	}
+	number, err = os.ReadFile(filepath.Join(device, "dev"))
+	return strings.TrimSpace(string(number)), err
+}
