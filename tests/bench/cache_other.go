@@ -2,7 +2,14 @@
 
 package main
 
-import "os"
+import (
+	"errors"
+	"os"
+)
 
 // dropCache does nothing: this system has no call to remove a file from the page cache.
 func dropCache(*os.File) error { return nil }
+
+func startWriteback(*os.File, int64) error { return errors.ErrUnsupported }
+
+func isCached(*os.File, int64) (bool, error) { return false, errors.ErrUnsupported }

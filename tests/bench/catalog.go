@@ -19,6 +19,7 @@ const (
 	queues     = "queues"
 	tiered     = "tiered"
 	mirroring  = "mirror"
+	oldRecords = "old"
 )
 
 // stages returns all measurements in the order in which they are made.
@@ -36,6 +37,7 @@ func stages() []stage {
 		})},
 		{measurements: ofThreeNodes()},
 		ofProduction(),
+		ofOldRecords(),
 		{measurements: ofNewNodes()},
 		{apart: true, measurements: []measurement{
 			{name: "idle-15k", subject: replicated, run: onFilledCluster(idleWithManyPartitions(100)), floor: writeSlowlyFloor, rate: 100, rows: []row{

@@ -24,11 +24,12 @@ const clusterLimit = 3 * time.Minute
 // cluster is three nodes that are broker and controller in one.
 type cluster struct {
 	*bench
-	nodes    node.Cluster
-	cl       *kgo.Client
-	settings map[string]string // additional properties of the nodes
-	filled   bool              // it has, or is getting, the topics of fill
-	written  time.Time         // when fill had written to them
+	nodes     node.Cluster
+	cl        *kgo.Client
+	settings  map[string]string // additional properties of the nodes
+	filled    bool              // it has, or is getting, the topics of fill
+	written   time.Time         // when fill had written to them
+	restarted bool              // a node has started since the warm-up
 
 	links
 	proxies []*loopback.Relay
@@ -108,14 +109,17 @@ func (c *cluster) topic(args ...string) (string, error) {
 }
 
 // place creates a topic with one partition on the given nodes. The first node is the leader.
-func (c *cluster) place(topic string, on ...int32) error {
+func (c *cluster) place(topic string, on ...int32) error { return c.placePartitions(topic, 1, on) }
+
+// placePartitions is like place, for any number of partitions.
+func (c *cluster) placePartitions(topic string, partitions int, on []int32) error {
 	ctx, cancel := context.WithTimeout(context.Background(), clusterLimit)
 	defer cancel()
-	assignment := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-	assignment.Replicas = on
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, -1, -1
-	t.ReplicaAssignment = append(t.ReplicaAssignment, assignment)
+	for p := range int32(partitions) {
+		t.ReplicaAssignment = append(t.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: on})
+	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.Topics = 30_000, append(req.Topics, t)
 	resp, err := req.RequestWith(ctx, c.cl)

@@ -16,8 +16,10 @@ import (
 // touchMemoryForPayload writes to more memory than all replicas of the payload need, and frees it. On a virtual
 // machine the first use of a page takes up to ten times as long as a later use, and hosts take back idle
 // memory. So it is called right before each run that fills the page cache.
-func touchMemoryForPayload(replicas int64) {
-	block := make([]byte, min(*mib*replicas*3/2, available()/2)<<20)
+func touchMemoryForPayload(replicas int64) { touchMemory(*mib * replicas * 3 / 2) }
+
+func touchMemory(sizeMiB int64) {
+	block := make([]byte, min(sizeMiB, available()/2)<<20)
 	for i := 0; i < len(block); i += 4096 {
 		block[i] = 1
 	}

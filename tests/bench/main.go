@@ -7,6 +7,7 @@
 //	go run ./tests/bench -only produce,codecs  print a table of these measurements, and write nothing
 //	go run ./tests/bench -only fan-out -servers gregor -rounds 1 -profile DIR
 //	                                           measure without Java, and save the profiles of the measured part
+//	go run ./tests/bench -update-old           measure only old records, and replace their part of the pages
 //	go run ./tests/bench -partitions 100000    measure only the restart of a node with 100,000 partitions
 //
 // Absolute figures differ between machines and between hours, so only figures of one run are compared. In each
@@ -18,6 +19,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -38,6 +40,7 @@ var (
 	rounds = flag.Int("rounds", pageRounds, "rounds, of which the median counts; the page is written with at least 3 only")
 	mib    = flag.Int64("bytes", 1024, "MiB of payload that a throughput run moves at most")
 	binary = flag.String("binary", "", "gregor's binary (default bin/gregor)")
+	kbench = flag.String("kbench", "", "kbench's binary (default: build it)")
 	resume = flag.Bool("resume", false, "continue the run whose results are in .cache")
 	render = flag.Bool("render", false, "write the page from the results in .cache, and measure nothing")
 )
@@ -83,6 +86,9 @@ func run() error {
 		return err
 	}
 	saved := filepath.Join(root, ".cache", "bench.json")
+	if *updateOld {
+		saved, *only = filepath.Join(root, ".cache", "bench-old.json"), cmp.Or(*only, oldPrefix)
+	}
 	if *render {
 		rs, err := loadResults(saved)
 		if err != nil {
@@ -97,7 +103,8 @@ func run() error {
 	if err := b.prepare(); err != nil {
 		return err
 	}
-	forPage := *only == "" && len(b.software) == 2 && *rounds >= pageRounds && *filledTopics == defaultFilledTopics && *profileDir == ""
+	complete := *only == "" && len(b.software) == 2
+	forPage := (complete || *updateOld) && *rounds >= pageRounds && *filledTopics == defaultFilledTopics && *profileDir == ""
 	if !forPage {
 		saved = ""
 	}
@@ -119,13 +126,24 @@ func run() error {
 	return err
 }
 
-// prepare builds kbench, and finds the servers that -servers names.
-func (b *bench) prepare() (err error) {
+func (b *bench) buildKbench() error {
+	if *kbench != "" {
+		b.kbench = *kbench
+		return nil
+	}
 	b.kbench = filepath.Join(b.root, ".cache", "kbench")
 	build := exec.Command("go", "build", "-o", b.kbench, "./tests/bench/kbench")
 	build.Dir = b.root
 	if o, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build kbench: %w\n%s", err, o)
+	}
+	return nil
+}
+
+// prepare builds kbench, and finds the servers that -servers names.
+func (b *bench) prepare() (err error) {
+	if err := b.buildKbench(); err != nil {
+		return err
 	}
 	for name := range strings.SplitSeq(*which, ",") {
 		sw := node.Gregor(b.gregor)

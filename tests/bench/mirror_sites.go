@@ -50,8 +50,7 @@ func onSites(roundTrip time.Duration, measure func(context.Context, *sites, node
 }
 
 func (s *sites) start(roundTrip time.Duration) (err error) {
-	sw := node.Gregor(s.gregor)
-	if s.source.Server, err = node.New(sw, nil); err != nil {
+	if s.source.Server, err = node.New(node.Gregor(s.gregor), nil); err != nil {
 		return err
 	}
 	overrides, err := s.delaySource(roundTrip)
@@ -61,6 +60,11 @@ func (s *sites) start(roundTrip time.Duration) (err error) {
 	if err := s.source.start(overrides...); err != nil {
 		return err
 	}
+	return s.startDestination()
+}
+
+func (s *sites) startDestination() (err error) {
+	sw := node.Gregor(s.gregor)
 	format := sw.Format
 	sw.Format = func(config, _ string, args ...string) *exec.Cmd {
 		return format(config, "bWlycm9yLWJlbmNobWFyaw", args...) // a mirror refuses two clusters with the same id

@@ -35,6 +35,9 @@ func publish(root string, rs *results) error {
 	}
 	causes := parseCauses(causesText)
 	files, err := rendered(rs, causes, string(readme))
+	if err == nil && *updateOld {
+		files, err = withOnlyOldReplaced(root, rs, files)
+	}
 	if err != nil {
 		return err
 	}
@@ -91,7 +94,16 @@ func pageLine(rs *results, causes map[string]string, line string) (string, error
 	case "@kafka-wins":
 		return kafkaWins(rs), nil
 	case "@missed":
-		return missedGoals(rs, causes), nil
+		_, others := rs.splitOld()
+		return missedGoals(others, causes), nil
+	case "@old-missed":
+		old, _ := rs.splitOld()
+		return missedGoals(old, causes), nil
+	case "@old-table":
+		return oldTable(rs), nil
+	case "@old-setup":
+		s := rs.Setup
+		return fmt.Sprintf("This section was measured at commit %s, on %s, with Apache Kafka %s. One server made all its rounds before the other.\n", s.Commit, s.Cores, s.Kafka), nil
 	case "@absent":
 		if absent := slices.DeleteFunc(measurements(), func(m measurement) bool { return m.byName || rs.has(m.name) }); len(absent) > 0 {
 			return "The run was ended before " + names(absent) + ".\n", nil
@@ -207,5 +219,5 @@ func headlines(rs *results) string {
 		}
 	}
 	c := charts()[0]
-	return text + fmt.Sprintf("\n%s\n\n![%s](docs/reference/%s)\n", headlineNotes, c.title, c.file())
+	return text + fmt.Sprintf("\n%s\n\n![%s](docs/reference/%s)\n", headlineNotes+oldHeadline(rs), c.title, c.file())
 }

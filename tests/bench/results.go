@@ -65,10 +65,13 @@ func (b *bench) openResults(file string) (*results, error) {
 	if _, err := fmt.Sscanf(string(version), "gregor %s", &now.Commit); err != nil {
 		return nil, fmt.Errorf("%s version has printed %q: %w", b.gregor, version, err)
 	}
-	if !*resume {
-		return &results{Setup: now, file: file}, nil
+	switch {
+	case *resume:
+		return resumed(file, now)
+	case *updateOld:
+		return keptResults(file, now)
 	}
-	return resumed(file, now)
+	return &results{Setup: now, file: file}, nil
 }
 
 func resumed(file string, now setup) (*results, error) {

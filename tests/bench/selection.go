@@ -45,7 +45,7 @@ func (rs *results) comparison(m measurement, i int, what string) string {
 }
 
 // rateUnits are the units of a complete run in which more is better.
-var rateUnits = []string{"MB/s", "krec/s", "k/s", "1/s", "k"}
+var rateUnits = []string{"MB/s", "krec/s", "k/s", "1/s", "k", diskShareUnit}
 
 // kafkaWins returns a table of the rows in which Kafka's best round is at least as good as gregor's worst.
 // It searches all rows, so that the selection cannot hide one.

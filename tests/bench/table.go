@@ -30,6 +30,7 @@ type goal struct {
 	text  string
 	of    string
 	bound float64
+	extra float64 // is added to a multiple
 	least bool
 }
 
@@ -46,12 +47,18 @@ func (g goal) times(column string) goal {
 	return g
 }
 
+// plus adds a constant, in the row's unit, to a multiple of a column.
+func (g goal) plus(extra float64) goal {
+	g.text, g.extra = fmt.Sprint(g.text, " + ", extra), extra
+	return g
+}
+
 const reached, missed, unknown = "reached", "**missed**", "not compared"
 
 func (g goal) verdict(medians figures) string {
 	v, bound := medians[gregor], g.bound
 	if g.of != "" {
-		bound *= medians[g.of]
+		bound = bound*medians[g.of] + g.extra
 	}
 	switch {
 	case math.IsNaN(v) || math.IsNaN(bound):
