@@ -16,6 +16,7 @@ GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off -timeout 
 SHORT  ?= -short
 TEST    = RAPID_SEED=$${RAPID_SEED-1} GREGOR_TEST_BINARY='$(CURDIR)/.cache/gregor' $(GOTEST) $(SHORT) $(SELECT)
 BUBBLED = ./tests/integration ./tests/faults/nodes
+SCALED  = ./groupcoord ./storage/remote ./tools/console ./tests/process/commands ./tests/process/system
 SERVER  = $(patsubst %,./%/...,broker controller groupcoord internal protocol sharegroup storage)
 
 help:
@@ -105,7 +106,7 @@ scale-nodes: build
 scale-tests: ONLY ?= ^TestScale
 scale-tests: SHORT =
 scale-tests: program
-	GREGOR_TEST_SCALE=1 $(TEST) -p 1 $(SERVER) ./tools/... ./tests/process/...
+	GREGOR_TEST_SCALE=1 $(TEST) -p 1 $(SCALED)
 	GREGOR_TEST_SCALE=1 $(TEST) $(VIRTUAL) $(BUBBLED)
 bench: build ## compare with Apache Kafka, and write the benchmark pages
 	$(GO) run ./tests/bench $(BENCH)
