@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
@@ -41,6 +42,8 @@ type Options struct {
 	ExpiryTime  func() int64     // ms since 1970; jobs become too old by this time, which is earlier than Now while the clocks are in doubt
 	Clock       func() int64     // ms
 	MaxSessions int              // group.share.max.share.sessions
+	// SessionReserve has further sessions, for the applications that have not used up MaxSessions. Service.mu guards it.
+	SessionReserve fair.Reserve
 }
 
 // Settings are the settings of a group.

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/sharegroup/window"
@@ -43,9 +44,10 @@ type session struct {
 	partitions []SessionPartition
 	pace
 	rotation
-	fetchedAt, servedAt int64 // when the member has last asked for records, and last got some here, in ms
-	turnAt              int64 // as extensions.Pause.ServedAt
-	fetchesWhenFree     bool  // as in SessionRequest
+	fetchedAt, servedAt int64       // when the member has last asked for records, and last got some here, in ms
+	turnAt              int64       // as extensions.Pause.ServedAt
+	fetchesWhenFree     bool        // as in SessionRequest
+	reservedFor         *fair.Owner // nil unless the session is from Options.SessionReserve
 }
 
 // SessionPartition is a partition of a session.
@@ -61,6 +63,7 @@ type SessionRequest struct {
 	Group, Member string
 	Epoch         int32
 	Conn          Conn
+	Owner         *fair.Owner
 	Add, Forget   []ids.TopicIDPartition
 	// FetchesWhenFree is true if the client sends no fetch while its application works on records.
 	FetchesWhenFree bool
@@ -165,16 +168,13 @@ func (s *Service) create(r *SessionRequest) ([]SessionPartition, error) {
 	old, x := g.sessions[r.Member], &session{epoch: 1, fetchesWhenFree: r.FetchesWhenFree}
 	replaced := 0 // partitions of the old session
 	if old != nil {
-		replaced = len(old.partitions)
+		replaced, x.reservedFor = len(old.partitions), old.reservedFor
 	}
 	s.partitions -= replaced
-	if old == nil && s.sessions >= s.MaxSessions || s.update(x, r) != nil {
-		s.partitions += replaced
+	if s.update(x, r) != nil || old == nil && !s.takeSlot(x, r.Owner) {
+		s.partitions += replaced - len(x.partitions)
 		s.mu.Unlock()
 		return nil, ErrSessionLimit
-	}
-	if old == nil {
-		s.sessions++
 	}
 	out := x.beginFetch(s.Clock())
 	g.sessions[r.Member], s.groups[r.Group] = x, g
@@ -184,6 +184,27 @@ func (s *Service) create(r *SessionRequest) ([]SessionPartition, error) {
 		r.Conn.OnEnd(func() { s.disconnected(r.Conn) })
 	}
 	return out, nil
+}
+
+// takeSlot counts a new session, unless there are too many. The caller holds s.mu.
+func (s *Service) takeSlot(x *session, owner *fair.Owner) bool {
+	switch {
+	case s.sessions < s.MaxSessions:
+		s.sessions++
+	case s.SessionReserve.Take(*owner, 1):
+		x.reservedFor = owner
+	default:
+		return false
+	}
+	return true
+}
+
+func (s *Service) releaseSlot(x *session) {
+	if x.reservedFor == nil {
+		s.sessions--
+	} else {
+		s.SessionReserve.Add(*x.reservedFor, -1)
+	}
 }
 
 // update adds and removes partitions. If the session would then have too many, update changes nothing and
@@ -266,7 +287,7 @@ func (s *Service) closeIf(m extensions.Member, leave func(p *Partition, member s
 	s.partitions -= len(x.partitions)
 	delete(g.sessions, m.ID)
 	s.answeredAt.Delete(m)
-	s.sessions--
+	s.releaseSlot(x)
 	s.removeIfEmpty(m.Group, g)
 	partitions := slices.Collect(maps.Values(g.partitions))
 	s.mu.Unlock()

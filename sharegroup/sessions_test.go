@@ -3,6 +3,7 @@ package sharegroup
 import (
 	"testing"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -17,5 +18,18 @@ func TestPartitionsOfSessions(t *testing.T) {
 		if err := s.update(&session{}, r); err != want {
 			t.Errorf("%d partitions: %v", n, err)
 		}
+	}
+}
+
+func TestOneApplicationCannotTakeAllSessions(t *testing.T) {
+	s := &Service{Options: Options{MaxSessions: 64, SessionReserve: fair.Reserve{Size: 16}}}
+	for s.takeSlot(&session{}, &fair.Owner{Client: "bulk"}) {
+	}
+	for range 3 {
+		var x session
+		if !s.takeSlot(&x, &fair.Owner{Client: "shop"}) {
+			t.Fatal("another application gets no session")
+		}
+		s.releaseSlot(&x)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/quota"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/wait"
-	"github.com/gregorbroker/gregor/internal/semaphore"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -64,13 +64,13 @@ type fetch struct {
 	quotas     *quota.Service
 	followers  followerConns
 	referrals  *referrals
-	waitMemory *semaphore.Weighted // nil without FetchConfig.WaitingBytes
+	waitMemory *fair.Budget // nil without FetchConfig.WaitingBytes
 }
 
 func newFetch(p Parts) Handle {
 	h := &fetch{p.Replicas, p.Sessions, leaderHints{p.Node, p.Replicas}, p.Fetch, p.Authorizer, p.Quotas, followerConns{replicas: p.Replicas}, p.referrals, nil}
 	if n := h.config.WaitingBytes; n > 0 {
-		h.waitMemory = semaphore.New(n)
+		h.waitMemory = fair.NewBudget(n)
 	}
 	if h.config.MaxBytes == 0 {
 		h.config.MaxBytes = defaultFetchMaxBytes
@@ -99,7 +99,7 @@ type fetchCall struct {
 	// first read, because only the first read records a follower's progress.
 	wakes *replica.Wakes
 
-	reserved int64 // bytes of fetch.waitMemory
+	reserved fair.Holding // bytes of fetch.waitMemory
 	deadline time.Time
 	// last is true if the broker must reply after the next read, even without enough data. This is the
 	// case after the deadline, or when the client has sent another request.
@@ -143,7 +143,7 @@ func (h *fetch) handle(c *conn.Call, req *kmsg.FetchRequest) {
 	f := &fetchCall{h: h, c: c, req: req, version: req.Version, access: h.access.of(c)}
 	isBroker := replicaID(req) >= 0 && f.access.cluster(opClusterAction)
 	var err error
-	if f.session, err = h.sessions.Open(sessionRequest(req, isBroker)); err != nil {
+	if f.session, err = h.sessions.Open(sessionRequest(req, c.Owner(), isBroker)); err != nil {
 		resp := req.ResponseKind().(*kmsg.FetchResponse)
 		resp.ErrorCode = Code(err)
 		c.Reply(resp)
@@ -198,8 +198,9 @@ func replicaID(req *kmsg.FetchRequest) int32 {
 	return req.ReplicaID
 }
 
-func sessionRequest(req *kmsg.FetchRequest, isBroker bool) *fetchsession.Request {
+func sessionRequest(req *kmsg.FetchRequest, owner *fair.Owner, isBroker bool) *fetchsession.Request {
 	r := &fetchsession.Request{ID: req.SessionID, Epoch: req.SessionEpoch, UsesIDs: req.Version >= 13, Privileged: isBroker}
+	r.Owner = owner.Application()
 	if req.Version < 7 {
 		r.ID, r.Epoch = 0, -1
 	}

@@ -144,7 +144,7 @@ func (f *shareFetchCall) openSession() ([]*shareAck, error) {
 		return nil, kerr.InvalidRequest // a request that renews locks must not fetch records
 	}
 	var acks []*shareAck
-	r := sharegroup.SessionRequest{Group: f.group, Member: f.member, Epoch: req.ShareSessionEpoch, Conn: f.c.Conn}
+	r := sharegroup.SessionRequest{Group: f.group, Member: f.member, Epoch: req.ShareSessionEpoch, Conn: f.c.Conn, Owner: f.c.Owner()}
 	software, version := f.c.Conn.Software()
 	r.FetchesWhenFree = software == javaClient || isLibrdkafka(software, version)
 	for i := range req.Topics {

@@ -14,11 +14,10 @@ const (
 // reserveWait reports whether there is memory for the request to wait. If not, the request must be answered now. Its
 // connection then pauses as for a quota, so that the next request waits in the socket. Followers may always wait.
 func (f *fetchCall) reserveWait() bool {
-	if f.h.waitMemory == nil || f.reserved > 0 || f.follower != nil || len(f.reads) <= freePartitions {
+	if f.h.waitMemory == nil || f.reserved.Size() > 0 || f.follower != nil || len(f.reads) <= freePartitions {
 		return true
 	}
-	if n := min(int64(len(f.reads))*waitingPartitionBytes, f.h.config.WaitingBytes); f.h.waitMemory.TryAcquire(n) {
-		f.reserved = n
+	if f.h.waitMemory.TryTake(&f.reserved, f.c.Owner(), int64(len(f.reads))*waitingPartitionBytes) {
 		return true
 	}
 	f.c.Throttle(min(time.Until(f.deadline), maxMemoryPause))
@@ -27,8 +26,8 @@ func (f *fetchCall) reserveWait() bool {
 
 // releaseWait must be called before the reply, so that the client's next request finds the memory.
 func (f *fetchCall) releaseWait() {
-	if f.reserved > 0 {
-		f.h.waitMemory.Release(f.reserved)
+	if f.reserved.Size() > 0 {
+		f.h.waitMemory.Release(&f.reserved)
 	}
 }
 

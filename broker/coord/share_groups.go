@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -35,6 +36,7 @@ func NewShareGroups(b Broker, states sharestate.Persister, others *Claims, lette
 		States: states, Settings: g.settings, StartOffset: g.startOffset, Changed: g.changed, Clock: clock, Now: b.Now,
 		ExpiryTime: runtime.SystemClock{Wall: b.Now, Expiry: b.ExpiryTime}.ExpiryTime,
 		Led:        g.led, MaxSessions: int(b.Config().Int(prop.GroupShareMaxShareSessions)),
+		SessionReserve: b.sessionReserve(),
 	}
 	if letters != nil {
 		o.WriteDeadLetters, o.Deleted, o.Discarded = letters.Write, g.warnOfDeleted, g.warnOfDiscarded
@@ -177,4 +179,12 @@ func isoDuration(text string) time.Duration {
 	n, _ := strconv.Atoi(strings.TrimSuffix(days, "d"))
 	d, _ := time.ParseDuration(strings.ReplaceAll(clock, ",", "."))
 	return d + time.Duration(n)*24*time.Hour
+}
+
+// sessionReserve adds a quarter to the default of group.share.max.share.sessions. A value that is set is exact, as in Kafka.
+func (b Broker) sessionReserve() fair.Reserve {
+	if b.Config().IsSet(prop.GroupShareMaxShareSessions) {
+		return fair.Reserve{}
+	}
+	return fair.Reserve{Size: int64(b.Config().Int(prop.GroupShareMaxShareSessions)) / 4}
 }

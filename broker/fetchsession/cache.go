@@ -17,6 +17,7 @@
 //   - The cache holds at most as many sessions as it has slots. If it is full, a new session can
 //     replace a session that has been unused for staleAfter, or a smaller session that was created
 //     more than staleAfter ago. Only a follower may replace a follower's session that is in use.
+//   - An application with more than half of a full cache loses sessions to the consumers of other applications.
 //   - A follower's fetch reads only the partitions that have changed (wait.Watch), because a
 //     follower may fetch thousands of partitions without new records. So does a consumer's with more than fewPartitions.
 //   - All sessions together contain at most maxPartitions partitions, to limit the memory. A
@@ -30,6 +31,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/distinct"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
@@ -62,13 +64,14 @@ type Cache struct {
 	sessions map[int32]*session
 	// partitions is the number of partitions in all sessions, at most partitionLimit.
 	partitions, partitionLimit int
+	held                       map[fair.Owner]holding // by the consumers of each application
 	evicted                    int64
 }
 
 // New returns a cache with max.incremental.fetch.session.cache.slots slots. The function clock()
 // returns the time in ms since 1970.
 func New(slots int, clock func() int64) *Cache {
-	return &Cache{slots: slots, clock: clock, sessions: map[int32]*session{}, partitionLimit: maxPartitions}
+	return &Cache{slots: slots, clock: clock, sessions: map[int32]*session{}, held: map[fair.Owner]holding{}, partitionLimit: maxPartitions}
 }
 
 // partitionBytes is about the memory that a session needs for one partition.
@@ -85,6 +88,7 @@ type Request struct {
 	ID, Epoch  int32
 	UsesIDs    bool // version 13 and above
 	Privileged bool // the client is a follower
+	Owner      fair.Owner
 	Partitions []Partition
 	Forgotten  []Key
 	Flow       *extensions.Flow // nil unless a follower asks for a stream
@@ -136,7 +140,7 @@ func (c *Cache) openIncremental(r *Request) (*Fetch, error) {
 	s.update(r)
 	s.window.open(r.Flow)
 	if len(s.order) != was {
-		c.partitions += len(s.order) - was
+		c.count(s, 0, len(s.order)-was)
 	}
 	switch {
 	case len(s.order) == 0:
@@ -187,13 +191,13 @@ func dedupe(in []Partition) []Partition {
 // create creates a session for a full fetch and returns its id, or 0 if there is no space
 // for it.
 func (c *Cache) create(f *Fetch, results []Result) int32 {
-	if !c.makeSpace(f.req.Privileged, len(f.Partitions)) {
+	if !c.makeSpace(f.req, len(f.Partitions)) {
 		return 0
 	}
 	now := c.clock()
 	s := &session{
 		id: c.newID(), usesIDs: f.req.UsesIDs, privileged: f.req.Privileged, created: now, lastUsed: now,
-		epoch: nextEpoch(initialEpoch), byKey: make(map[Key]*entry, len(f.Partitions)),
+		owner: f.req.Owner, epoch: nextEpoch(initialEpoch), byKey: make(map[Key]*entry, len(f.Partitions)),
 	}
 	if s.privileged {
 		s.startWatch(now)
@@ -204,7 +208,7 @@ func (c *Cache) create(f *Fetch, results []Result) int32 {
 		s.add(e)
 	}
 	c.sessions[s.id] = s
-	c.partitions += len(s.order)
+	c.count(s, 1, len(s.order))
 	return s.id
 }
 
@@ -216,7 +220,23 @@ func (c *Cache) remove(s *session) {
 		s.watch.Interrupt()
 	}
 	delete(c.sessions, s.id)
-	c.partitions -= len(s.order)
+	c.count(s, -1, -len(s.order))
+}
+
+// holding is the part of the cache that an application has.
+type holding struct{ sessions, partitions int }
+
+// count records that a session was added, removed or resized.
+func (c *Cache) count(s *session, sessions, partitions int) {
+	c.partitions += partitions
+	if s.privileged {
+		return
+	}
+	h := c.held[s.owner]
+	c.held[s.owner] = holding{h.sessions + sessions, h.partitions + partitions}
+	if h.sessions+sessions == 0 {
+		delete(c.held, s.owner)
+	}
 }
 
 // newID returns an unused positive id. The id is random, so that a client cannot guess the id of

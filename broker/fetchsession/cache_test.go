@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/gregorbroker/gregor/broker/wait"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -392,5 +393,25 @@ func TestFollowerReplacesConsumersAtThePartitionLimit(t *testing.T) {
 	second.fetch(Request{Privileged: true, Partitions: parts(0, 1, 2)}, nothing)
 	if sessions, _ := consumer.c.Len(); sessions != 1 || first.id == 0 || second.id != 0 {
 		t.Errorf("%d sessions; the followers have %d and %d", sessions, first.id, second.id)
+	}
+}
+
+func TestOneApplicationCannotKeepTheWholeCache(t *testing.T) {
+	for _, limit := range []struct{ slots, partitions int }{{10, 100}, {100, 10}} {
+		first, _ := newClient(t, limit.slots)
+		first.c.FitInto(int64(limit.partitions) * partitionBytes)
+		open := func(name string) (sessions int) {
+			for range 20 {
+				cl := &client{t: t, c: first.c}
+				cl.fetch(Request{Owner: fair.Owner{Client: name}, Partitions: parts(0)}, nothing)
+				if cl.id != 0 {
+					sessions++
+				}
+			}
+			return sessions
+		}
+		if bulk, shop, again := open("bulk"), open("shop"), open("bulk"); bulk != 10 || shop != 5 || again != 0 {
+			t.Errorf("%+v: bulk got %d sessions, then shop %d, then bulk %d", limit, bulk, shop, again)
+		}
 	}
 }

@@ -6,13 +6,17 @@ const staleAfter = 120_000
 
 // makeSpace evicts sessions until there is space for a new session. The parameter `size` is the number
 // of partitions in the new session. makeSpace returns false if it cannot make enough space.
-func (c *Cache) makeSpace(privileged bool, size int) bool {
+func (c *Cache) makeSpace(r *Request, size int) bool {
+	privileged := r.Privileged
 	for size > c.partitionLimit-c.partitions {
 		s := c.stale()
 		if s == nil && privileged && size <= c.partitionLimit {
 			if s = c.lowestPriority(true); s != nil && s.privileged {
 				s = nil
 			}
+		}
+		if s == nil && c.held[r.Owner].partitions+size <= c.partitionLimit/2 {
+			s = c.leastRecent(func(h holding) bool { return h.partitions > c.partitionLimit/2 })
 		}
 		if s == nil {
 			return false
@@ -23,6 +27,9 @@ func (c *Cache) makeSpace(privileged bool, size int) bool {
 		return true
 	}
 	victim := c.stale()
+	if victim == nil && !privileged && c.held[r.Owner].sessions < c.slots/2 {
+		victim = c.leastRecent(func(h holding) bool { return h.sessions > c.slots/2 })
+	}
 	if victim == nil {
 		victim = c.lowestPriority(privileged)
 		if victim == nil || !victim.lessThan(privileged, size, 0) {
@@ -31,6 +38,21 @@ func (c *Cache) makeSpace(privileged bool, size int) bool {
 	}
 	c.evict(victim)
 	return true
+}
+
+// leastRecent returns the least recently used session of the application that has too much, or nil.
+func (c *Cache) leastRecent(isTooMuch func(holding) bool) (least *session) {
+	for owner, h := range c.held {
+		if !isTooMuch(h) {
+			continue
+		}
+		for _, s := range c.sessions {
+			if !s.privileged && s.owner == owner && (least == nil || s.lastUsed < least.lastUsed) {
+				least = s
+			}
+		}
+	}
+	return least
 }
 
 func (c *Cache) evict(s *session) {

@@ -3,6 +3,7 @@ package fetchsession
 import (
 	"github.com/gregorbroker/gregor/broker/wait"
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -49,6 +50,7 @@ type session struct {
 	id         int32
 	usesIDs    bool
 	privileged bool // the client is a follower
+	owner      fair.Owner
 	created    int64
 	lastUsed   int64
 	epoch      int32 // the epoch that the next request must have

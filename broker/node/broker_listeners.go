@@ -33,7 +33,9 @@ type brokerListeners struct {
 // newBrokerListeners returns listeners that follow the configuration of the node's broker. No port is open yet.
 func newBrokerListeners(n *Node) *brokerListeners {
 	b := &brokerListeners{n: n, log: n.log.Named(brokerLogger), hosts: hostAddresses{}}
-	b.server = conn.NewServer(n.serverOptions(b.limits(n.cfg.Values), brokerLogger))
+	o := n.serverOptions(b.limits(n.cfg.Values), brokerLogger)
+	o.ReplyBytes = n.cfg.ReplyBytes()
+	b.server = conn.NewServer(o)
 	b.setConnectionRates(n.cfg.Values)
 	live := n.broker.Config()
 	live.Subscribe(func(v *configs.Values) { b.server.SetLimits(b.limits(v)) },

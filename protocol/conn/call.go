@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/invariant"
@@ -64,8 +65,9 @@ type Call struct {
 	req       kmsg.Request
 	edit      func(kmsg.Response) // see EditReply
 	class     apikey.Class
-	frame     *block       // the memory of Body; nil if it is not from the buffer pool
-	claimed   atomic.Int64 // bytes taken from the memory budget
+	frame     *block // the memory of Body; nil if it is not from the buffer pool
+	owner     *fair.Owner
+	claimed   fair.Holding // bytes taken from the memory budget
 	overdrawn atomic.Bool  // the call has the overdraft of the memory budget
 	// finished is set by the goroutine that finishes the call, before it writes the fields below.
 	finished atomic.Bool
@@ -76,10 +78,12 @@ type Call struct {
 	done   bool
 	// closeConn says that the connection must be closed because of err, after the replies to earlier
 	// requests are written.
-	closeConn bool
-	err       error
-	out       *block // the encoded reply without its regions; nil = no reply
-	regions   []Region
+	closeConn  bool
+	err        error
+	out        *block // the encoded reply without its regions; nil = no reply
+	regions    []Region
+	unread     int64 // the bytes that unreadReplies counts for the reply
+	aboveLimit bool  // they also count for the owner's share
 }
 
 // Principal returns the client that has authenticated on the connection, or Anonymous.
@@ -225,6 +229,9 @@ func (c *Call) releaseRequest(b *budget) {
 
 // releaseReply releases the memory and the regions of the reply.
 func (c *Call) releaseReply() {
+	if c.unread > 0 {
+		c.Conn.srv.replies.remove(c)
+	}
 	c.out.free()
 	for _, r := range c.regions {
 		if r.Release != nil {

@@ -138,6 +138,7 @@ func (s *Server) checkNow() {
 func (s *Server) checkConns() (period time.Duration, stop bool) {
 	ended := map[*Conn]error{}
 	var slow []slowConn
+	var stalled []stalledConn
 	now := sinceEpoch(time.Now())
 	s.mu.Lock()
 	if s.closing && len(s.conns) == 0 {
@@ -155,6 +156,9 @@ func (s *Server) checkConns() (period time.Duration, stop bool) {
 		} else if due := c.slowFrom(); due != 0 && now > due {
 			slow = append(slow, slowConn{c, due, c.act.held.Load()})
 		}
+		if w := c.act.written.Load(); w != 0 && now-w > int64(c.act.budgetGrace()) {
+			stalled = append(stalled, stalledConn{c, c.unread.Load()})
+		}
 	}
 	for _, c := range s.tooMany() {
 		ended[c] = fmt.Errorf("%w: at most %d may be open (max.connections)", ErrTooMany, s.limits.Total)
@@ -163,6 +167,9 @@ func (s *Server) checkConns() (period time.Duration, stop bool) {
 	s.mu.Unlock()
 	for _, c := range s.tooManySlow(slow) {
 		ended[c] = fmt.Errorf("%w: at most %d may be, with %d bytes of requests", ErrSlow, s.maxSlow, s.maxSlowBytes)
+	}
+	for _, c := range s.replies.toClose(stalled) {
+		ended[c] = fmt.Errorf("%w, and unread replies may have at most %d bytes", ErrStalled, s.replies.limit)
 	}
 	for c, err := range ended {
 		c.end(err)
@@ -211,7 +218,7 @@ func (s *Server) checkPeriod() time.Duration {
 		return minCheckPeriod
 	}
 	p := maxCheckPeriod
-	if s.budget.scarce(sinceEpoch(time.Now())) {
+	if s.budget.scarce(sinceEpoch(time.Now())) || s.replies.exceeded() {
 		p = scarceCheckPeriod
 	}
 	for _, ln := range s.listeners {

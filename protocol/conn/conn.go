@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/principal"
@@ -55,7 +56,9 @@ type Conn struct {
 	loginDue      int64                               // when the connection becomes slow if it is not authenticated, in ns since epoch
 	who           atomic.Pointer[principal.Principal] // nil: anonymous
 	act           activity
-	muted         atomic.Bool // while set, requests are not handled before the time mutedUntil; written only while mu is locked
+	unread        atomic.Int64               // the bytes that unreadReplies counts for this connection
+	unreadOwner   atomic.Pointer[fair.Owner] // of the last such reply
+	muted         atomic.Bool                // while set, requests are not handled before the time mutedUntil; written only while mu is locked
 
 	mu sync.Mutex
 	// changed is signalled when a call is done, the queue has become shorter, or the
@@ -190,11 +193,13 @@ var errClosing = errors.New("closed by a request or by shutdown")
 func (c *Conn) enqueue(call *Call) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for !c.closing && !c.draining && !c.ended && c.mustWait(call) {
+	for c.takesRequests() && c.mustWait(call) {
 		c.waitForChange(true)
 	}
-	c.awaitUnmuteLocked()
-	if c.closing || c.draining || c.ended {
+	if call.claimed.Size() == 0 { // otherwise a pause that has begun since awaitTurnToRead delays the next request
+		c.awaitOwnLimitsLocked(call.Owner())
+	}
+	if !c.takesRequests() {
 		return false
 	}
 	c.queue = append(c.queue, call)
@@ -202,7 +207,24 @@ func (c *Conn) enqueue(call *Call) bool {
 	return true
 }
 
-// mustWait reports whether the next request must wait for the calls in the queue.
+// awaitTurnToRead does the waiting of enqueue before a large request takes memory that other clients need. The request
+// waits in the socket meanwhile. The result is false if the connection handles no more requests.
+func (c *Conn) awaitTurnToRead(owner *fair.Owner) bool {
+	c.act.due.Store(0) // the client is not slow
+	c.Yield()          // it blocks if the client does not read
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.takesRequests() && c.mustWait(nil) {
+		c.waitForChange(true)
+	}
+	c.awaitOwnLimitsLocked(owner)
+	return c.takesRequests()
+}
+
+// takesRequests reports whether the connection may handle another request. The caller holds mu.
+func (c *Conn) takesRequests() bool { return !c.closing && !c.draining && !c.ended }
+
+// mustWait reports whether the next request must wait for the calls in the queue. It is nil if it was not read yet.
 func (c *Conn) mustWait(next *Call) bool {
 	n := len(c.queue)
 	if n == 0 {
@@ -213,7 +235,7 @@ func (c *Conn) mustWait(next *Call) bool {
 	}
 	last := c.queue[n-1]
 	if last.independent != nil {
-		return c.dependsOnQueue(next)
+		return next != nil && c.dependsOnQueue(next)
 	}
 	return !last.done && last.class != apikey.TwoStage
 }
@@ -332,6 +354,10 @@ func (c *Conn) finish(call *Call, mode writeMode) {
 	}
 	call.done, call.notify = true, nil
 	c.pending += size
+	forNode := call.Exempt || c.trusted || call.owner == nil // an Interim has no owner
+	if size > 0 && c.pending > freeReplyBytes && !forNode {
+		c.srv.replies.add(call)
+	}
 	c.closing = c.closing || call.closeConn
 	if call.pause > 0 {
 		c.muteLocked(call.pause)

@@ -31,6 +31,8 @@
 //     once only if the connection has sent a request of that size before (at most
 //     maxEarly bytes in total). A call that waits gives its budget back, except for
 //     Produce.
+//   - A request takes its budget only after the waits for its own client: for a quota, for earlier requests, and for
+//     replies that the client has not read.
 //   - Every call is finished exactly once, by Reply, ReplyLater, ReplyRegions, NoReply
 //     or Close. When a connection ends, all its buffers and file regions are released.
 package conn

@@ -5,15 +5,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregorbroker/gregor/internal/semaphore"
+	"github.com/gregorbroker/gregor/internal/fair"
 )
 
 // budget limits the memory for the requests of all connections together, in bytes. A nil
 // budget has no limit. Waiting requests get their memory in order, so that small requests
 // do not delay a large one indefinitely.
 type budget struct {
-	sem   *semaphore.Weighted
-	limit int64
+	*fair.Budget
 	// overdraft has an element while one request exceeds the budget. Requests whose buffers grow could otherwise
 	// hold the whole budget and wait for each other.
 	overdraft chan struct{}
@@ -26,27 +25,19 @@ func newBudget(limit int64) *budget {
 	if limit <= 0 {
 		return nil
 	}
-	return &budget{sem: semaphore.New(limit), limit: limit, overdraft: make(chan struct{}, 1)}
+	return &budget{Budget: fair.NewBudget(limit), overdraft: make(chan struct{}, 1)}
 }
 
-// acquire takes n bytes, or the whole budget if n is larger. It returns the number of bytes that the
-// caller must release later. If acquire must wait, it first calls the callback `waits`. If ctx ends
-// before the bytes are available, acquire returns 0 and an error.
-func (b *budget) acquire(ctx context.Context, n int64, waits func()) (int64, error) {
-	if b == nil {
-		return 0, nil
-	}
-	n = min(n, b.limit)
-	if b.sem.TryAcquire(n) {
-		return n, nil
+// acquire takes n bytes for a call. If acquire must wait, it first calls the callback `waits`. It returns an error if
+// ctx ends before the bytes are available.
+func (b *budget) acquire(ctx context.Context, call *Call, n int64, waits func()) error {
+	if b == nil || b.TryTake(&call.claimed, call.owner, n) {
+		return nil
 	}
 	b.waiting.Add(1)
 	defer b.waiting.Add(-1)
 	waits()
-	if err := b.sem.Acquire(ctx, n); err != nil {
-		return 0, err
-	}
-	return n, nil
+	return b.Take(ctx, &call.claimed, call.owner, n)
 }
 
 // extend takes n more bytes for a call that has a part of the budget. If they are not available, it calls `waits`,
@@ -55,8 +46,7 @@ func (b *budget) extend(ctx context.Context, call *Call, n int64, waits func()) 
 	if b == nil || call.overdrawn.Load() {
 		return nil
 	}
-	if b.sem.TryAcquire(n) {
-		call.claimed.Add(n)
+	if b.TryTake(&call.claimed, call.owner, n) {
 		return nil
 	}
 	b.waiting.Add(1)
@@ -73,9 +63,7 @@ func (b *budget) extend(ctx context.Context, call *Call, n int64, waits func()) 
 			overdrawn <- false
 		}
 	}()
-	if b.sem.Acquire(either, n) == nil {
-		call.claimed.Add(n)
-	}
+	_ = b.Take(either, &call.claimed, call.owner, n) // it fails if the call has got the overdraft, or ctx has ended
 	cancel()
 	call.overdrawn.Store(<-overdrawn)
 	return ctx.Err()
@@ -86,9 +74,7 @@ func (b *budget) release(call *Call) {
 	if b == nil {
 		return
 	}
-	if n := call.claimed.Swap(0); n > 0 {
-		b.sem.Release(n)
-	}
+	b.Release(&call.claimed)
 	if call.overdrawn.Load() && call.overdrawn.Swap(false) {
 		<-b.overdraft
 	}

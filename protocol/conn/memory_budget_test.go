@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 )
 
@@ -21,7 +22,7 @@ func TestCloseWhileAReaderWaitsForTheBudget(t *testing.T) {
 	waitUntil(t, func() bool { return countGoroutinesIn("claim") == 1 })
 	s.Close()
 	answer(held)
-	if !s.budget.sem.TryAcquire(100 << 10) {
+	if !s.budget.TryTake(&fair.Holding{}, &fair.Owner{}, 100<<10) {
 		t.Error("some of the budget is lost")
 	}
 }
@@ -107,7 +108,7 @@ func TestStalledRequestLosesTheBudget(t *testing.T) {
 
 // Requests whose buffers grow at the same time do not wait for each other indefinitely, and return the whole budget.
 func TestGrowingRequestsAllFinish(t *testing.T) {
-	const limit = 300 << 10
+	const limit = 400 << 10
 	s, dial := serve(t, HandlerFunc(answer), ListenerOptions{}, Options{RequestBytes: limit, CountAllocated: true})
 	body := produce(1, 3<<20)
 	var clients []net.Conn
@@ -123,7 +124,7 @@ func TestGrowingRequestsAllFinish(t *testing.T) {
 	for _, c := range clients {
 		readReply(t, c)
 	}
-	if !s.budget.sem.TryAcquire(limit) || len(s.budget.overdraft) > 0 {
+	if !s.budget.TryTake(&fair.Holding{}, &fair.Owner{}, limit) || len(s.budget.overdraft) > 0 {
 		t.Error("some of the budget is lost")
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -82,8 +83,17 @@ func (c *Conn) awaitUnmute() {
 	}
 }
 
+// awaitOwnLimitsLocked blocks the reader while the connection is muted, or its owner has too many unread replies.
+func (c *Conn) awaitOwnLimitsLocked(owner *fair.Owner) {
+	c.awaitUnmuteLocked()
+	for c.takesRequests() && c.srv.replies.blocks(owner) {
+		c.muteLocked(replyPause)
+		c.awaitUnmuteLocked()
+	}
+}
+
 func (c *Conn) awaitUnmuteLocked() {
-	for c.muted.Load() && !c.closing && !c.draining && !c.ended {
+	for c.muted.Load() && c.takesRequests() {
 		if c.readerWillFlush {
 			c.yieldLocked()
 			continue // mu was released: the state may have changed

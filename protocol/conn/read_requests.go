@@ -54,6 +54,7 @@ type input struct {
 	largest int
 	// answersLater is true if the handler of the last request has returned without a reply.
 	answersLater bool
+	known        knownOwner
 }
 
 // nextCall reads a frame and parses its header.
@@ -84,7 +85,7 @@ func (c *Conn) nextCall() (*Call, error) {
 		call.releaseRequest(c.srv.budget)
 		return nil, err
 	}
-	call.Header, call.bodySize = c.header, len(call.Body)
+	call.Header, call.bodySize, call.owner = c.header, len(call.Body), c.owner()
 	e, _ := apikey.Lookup(call.Header.Key)
 	call.class = e.Class
 	return call, nil
@@ -143,6 +144,10 @@ func (c *Conn) readFrame(call *Call, size int) (raw []byte, err error) {
 
 // readLargeFrame reads a frame that is larger than the connection's buffer.
 func (c *Conn) readLargeFrame(call *Call, size int, pooled bool) ([]byte, error) {
+	call.owner = c.owner()
+	if c.srv.budget != nil && !c.awaitTurnToRead(call.owner) {
+		return nil, errClosing
+	}
 	in := &c.in
 	grant := min(size, firstGrant)
 	if size <= in.largest && c.srv.allocateEarly(size) {
@@ -161,7 +166,7 @@ func (c *Conn) readLargeFrame(call *Call, size int, pooled bool) ([]byte, error)
 	n := copy(raw, in.buf[in.r:in.w])
 	in.r += n
 	for {
-		c.act.held.Store(max(int64(len(raw)), call.claimed.Load()))
+		c.act.held.Store(max(int64(len(raw)), call.claimed.Size()))
 		if err := c.readFull(raw[n:]); err != nil {
 			return nil, err
 		}
@@ -216,9 +221,7 @@ func (in *input) record(size int) {
 // these requests may not have arrived completely. The reader therefore sends the pending replies
 // before it waits.
 func (c *Conn) claim(call *Call, size int) error {
-	n, err := c.srv.budget.acquire(c.srv.ctx, int64(size), c.beginBudgetWait)
-	call.claimed.Store(n)
-	return err
+	return c.srv.budget.acquire(c.srv.ctx, call, int64(size), c.beginBudgetWait)
 }
 
 // beginBudgetWait is called before the reader waits for the memory budget. Meanwhile the connection does not count as slow.

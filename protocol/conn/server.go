@@ -33,6 +33,8 @@ type Options struct {
 	// CountAllocated, it takes only the size of its growing buffer, so that clients cannot delay others by announcing
 	// large requests. One request at a time may then exceed the limit.
 	CountAllocated bool
+	// ReplyBytes limits the memory for replies that clients have not read yet, in bytes; 0 = no limit.
+	ReplyBytes int64
 	// A connection is slow if its request is not complete after SlowAfter plus the request's size divided by slowRate
 	// (gregor.slow.connections.after.ms; 0 = 30 s). It is also slow if its first request has not begun after
 	// SlowAfter, or if it must log in and has not done so by then.
@@ -79,6 +81,7 @@ type Server struct {
 	// requestLog has a line for each request if its level is DEBUG.
 	requestLog     *zap.Logger
 	budget         *budget
+	replies        unreadReplies
 	countAllocated bool                      // see Options
 	broken         func(invariant.Violation) // see Options
 	counters       Counters
@@ -129,6 +132,7 @@ func NewServer(o Options) *Server {
 		slowAfter: o.SlowAfter, maxSlow: o.MaxSlow, maxSlowBytes: o.MaxSlowBytes,
 		maxCopied: o.RequestBytes / 4, limits: *o.Limits, conns: map[*Conn]struct{}{}, perAddress: map[netip.Addr]int{},
 		broken: o.Broken, wake: make(chan struct{}, 1)}
+	s.replies.limit, s.replies.reserve.Size = o.ReplyBytes, o.ReplyBytes/4
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }

@@ -48,3 +48,11 @@ func (n *Node) FitInto(memory int64) (lowered []string, err error) {
 	}
 	return lowered, err
 }
+
+// ReplyBytes returns the memory for the replies that clients have not read yet; 0 = no limit.
+func (n *Node) ReplyBytes() int64 {
+	if n.RequestBytes <= 0 {
+		return 0
+	}
+	return max(n.RequestBytes/2, 4<<20)
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/registry"
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/internal/semaphore"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/serde/subjects"
@@ -50,12 +51,12 @@ type server struct {
 	Options
 	logins      loginCache
 	hashing     *semaphore.Weighted // one password at a time, so that wrong ones cost at most a core
-	largeBodies *semaphore.Weighted
+	largeBodies *fair.Budget
 }
 
 // New returns the handler of all paths.
 func New(o Options) http.Handler {
-	return &server{Options: o, hashing: semaphore.New(1), largeBodies: semaphore.New(maxLargeBodies)}
+	return &server{Options: o, hashing: semaphore.New(1), largeBodies: fair.NewBudget(maxLargeBodies)}
 }
 
 // call is a request that is being answered.
@@ -124,10 +125,11 @@ func (c *call) serve() (err error) {
 	}
 	if r.Method == http.MethodPost || r.Method == http.MethodPut {
 		if r.ContentLength < 0 || r.ContentLength > smallBodyBytes {
-			if c.largeBodies.Acquire(c.ctx, 1) != nil {
+			var held fair.Holding
+			if c.largeBodies.Take(c.ctx, &held, conn.OwnerOf(c.client.Principal, r.UserAgent(), c.client.Host), 1) != nil {
 				return statusError(http.StatusTooManyRequests)
 			}
-			defer c.largeBodies.Release(1)
+			defer c.largeBodies.Release(&held)
 		}
 		if c.body, err = readBody(r); err != nil {
 			return err

@@ -1,0 +1,111 @@
+package conn
+
+import (
+	"encoding/binary"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/apikey"
+)
+
+// inBubble runs a test with a server in virtual time.
+func inBubble(t *testing.T, o Options, h HandlerFunc, test func(*testing.T, *Server, func() net.Conn)) {
+	synctest.Test(t, func(t *testing.T) {
+		l, dial := Pipe()
+		s := NewServer(o)
+		s.Start(l, "TEST", h, ListenerOptions{})
+		defer s.Close()
+		test(t, s, func() net.Conn {
+			c, err := dial(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			return c
+		})
+	})
+}
+
+// ofNeighbour gives a request another client id.
+func ofNeighbour(request []byte) []byte {
+	request[14] = 'n'
+	return request
+}
+
+// A request holds no budget while it waits for a quota, or for an earlier request of its connection.
+func TestRequestWaitsInTheSocket(t *testing.T) {
+	handle := func(c *Call) {
+		switch c.Header.CorrelationID {
+		case 1:
+			c.Throttle(time.Hour)
+			time.AfterFunc(time.Second, func() { answer(c) })
+		case 2: // it waits for other members
+		default:
+			answer(c)
+		}
+	}
+	for _, first := range [][]byte{produce(1, 10), request(apikey.JoinGroup, 0, 2)} {
+		for _, sentBeforePause := range []int{0, 1000} {
+			inBubble(t, Options{RequestBytes: 100 << 10}, handle, func(t *testing.T, _ *Server, dial func() net.Conn) {
+				waiting, c, large := dial(), dial(), produce(3, 90<<10)
+				waiting.Write(first)
+				waiting.Write(large[:sentBeforePause])
+				time.Sleep(2 * time.Second)
+				go waiting.Write(large[sentBeforePause:])
+				synctest.Wait()
+				go c.Write(large)
+				readReply(t, c)
+			})
+		}
+	}
+}
+
+func TestOneApplicationCannotTakeTheWholeBudget(t *testing.T) {
+	handle := func(c *Call) {
+		if c.Header.ClientID == "n" {
+			answer(c)
+		}
+	}
+	inBubble(t, Options{RequestBytes: 4 << 20, CountAllocated: true}, handle, func(t *testing.T, _ *Server, dial func() net.Conn) {
+		for range 50 {
+			go dial().Write(produce(1, 200<<10))
+		}
+		synctest.Wait()
+		c := dial()
+		for _, size := range []int{10, 50 << 10, 200 << 10} {
+			go c.Write(ofNeighbour(produce(1, size)))
+			readReply(t, c)
+		}
+	})
+}
+
+func TestUnreadRepliesHaveACommonLimit(t *testing.T) {
+	const size, limit = 4 << 20, 16 << 20
+	handle := func(c *Call) {
+		reply := make([]byte, size)
+		binary.BigEndian.PutUint32(reply, size-4)
+		c.ReplyWithoutCopy(reply, nil)
+	}
+	inBubble(t, Options{ReplyBytes: limit}, handle, func(t *testing.T, s *Server, dial func() net.Conn) {
+		for range 10 {
+			dial().Write(append(request(apikey.Metadata, 1, 1), request(apikey.Metadata, 1, 2)...))
+			synctest.Wait()
+		}
+		c := dial()
+		c.Write(ofNeighbour(request(apikey.Metadata, 1, 1)))
+		readReply(t, c)
+		synctest.Wait()
+		if bytes, last := s.UnreadReplies(); bytes != limit+size || !last.ClosedAt.IsZero() {
+			t.Errorf("%d bytes are unread, and %v was closed", bytes, last)
+		}
+		time.Sleep(2 * time.Minute)
+		if bytes, last := s.UnreadReplies(); bytes > limit || last.Owner.Client != "c" {
+			t.Errorf("later %d bytes are unread, and %v was closed", bytes, last)
+		}
+		s.Close()
+		if bytes, _ := s.UnreadReplies(); bytes != 0 {
+			t.Errorf("%d bytes remain", bytes)
+		}
+	})
+}

@@ -1,0 +1,107 @@
+package conn
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregorbroker/gregor/internal/fair"
+)
+
+const (
+	// freeReplyBytes is the size up to which the queued replies of a connection are not counted.
+	freeReplyBytes = 4 << 10
+	// replyPause is the time after which a request that waits for unread replies looks at them again.
+	replyPause = 50 * time.Millisecond
+)
+
+// unreadReplies limits the memory of the replies that are not written yet. Regions of files do not count. The size of
+// a reply is known only when it exists, so no reply waits. Above the limit, the requests of owners with a full share wait
+// instead, and connections that do not read are closed.
+type unreadReplies struct {
+	limit int64 // bytes; 0 = none
+	bytes atomic.Int64
+
+	mu      sync.Mutex
+	reserve fair.Reserve // has the replies that were queued above the limit
+	last    StalledReader
+}
+
+// StalledReader is a client whose connection was closed to free the memory of its replies.
+type StalledReader struct {
+	Owner    fair.Owner
+	ClosedAt time.Time
+}
+
+// UnreadReplies returns the bytes of the replies that are not written yet, and the last stalled reader, if any.
+func (s *Server) UnreadReplies() (bytes int64, last StalledReader) {
+	s.replies.mu.Lock()
+	defer s.replies.mu.Unlock()
+	return s.replies.bytes.Load(), s.replies.last
+}
+
+func (u *unreadReplies) exceeded() bool { return u.limit > 0 && u.bytes.Load() > u.limit }
+
+// add counts the reply of a call.
+func (u *unreadReplies) add(call *Call) {
+	call.unread = int64(cap(call.out.mem))
+	u.bytes.Add(call.unread)
+	call.Conn.unreadOwner.Store(call.Owner())
+	call.Conn.unread.Add(call.unread)
+	call.aboveLimit = u.exceeded()
+	u.addToReserve(call, call.unread)
+}
+
+// remove undoes add.
+func (u *unreadReplies) remove(call *Call) {
+	u.bytes.Add(-call.unread)
+	call.Conn.unread.Add(-call.unread)
+	u.addToReserve(call, -call.unread)
+	call.unread = 0
+}
+
+func (u *unreadReplies) addToReserve(call *Call, n int64) {
+	if call.aboveLimit {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		u.reserve.Add(*call.Owner(), n)
+	}
+}
+
+// blocks reports whether the next request of an owner must wait.
+func (u *unreadReplies) blocks(o *fair.Owner) bool {
+	if !u.exceeded() {
+		return false
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.reserve.HasItsShare(*o)
+}
+
+// stalledConn is a connection that has taken no byte of its replies for activity.budgetGrace.
+type stalledConn struct {
+	*Conn
+	bytes int64 // a copy of Conn.unread
+}
+
+// toClose selects the connections with the most bytes, until the rest fits into half of the limit.
+func (u *unreadReplies) toClose(stalled []stalledConn) (out []*Conn) {
+	if !u.exceeded() {
+		return nil
+	}
+	slices.SortFunc(stalled, func(a, b stalledConn) int { return cmp.Compare(b.bytes, a.bytes) })
+	excess := u.bytes.Load() - u.limit/2
+	for _, c := range stalled {
+		if excess > 0 && c.bytes > 0 {
+			out, excess = append(out, c.Conn), excess-c.bytes
+		}
+	}
+	if len(out) > 0 {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		u.last = StalledReader{*out[0].unreadOwner.Load(), time.Now()}
+	}
+	return out
+}
