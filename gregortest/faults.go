@@ -52,7 +52,9 @@ type Link struct {
 }
 
 // SetLink sets the quality of the network between two nodes, or a node and [Clients]. It needs the option InMemoryNetwork.
-func (c *Cluster) SetLink(a, b int, l Link) error { return c.c.SetLink(a, b, faultnet.Link(l)) }
+func (c *Cluster) SetLink(a, b int, l Link) error {
+	return c.c.SetLink(a, b, faultnet.Link{Latency: l.Latency, BytesPerSecond: l.BytesPerSecond})
+}
 
 // Disk names the disks of a node. A disk has one fault at a time, which lasts through Restart.
 type Disk struct {

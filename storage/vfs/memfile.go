@@ -190,3 +190,6 @@ func copyBlock(dst, src []byte, b int64, n int) {
 
 // StartWriteback does nothing. A crash may already keep any part of the data that was not synced.
 func (f *memFile) StartWriteback(int64, int64) {}
+
+func (f *memFile) Cached(_, n int64) int64 { return n }
+func (f *memFile) StartRead(int64, int64)  {}

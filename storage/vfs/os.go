@@ -57,7 +57,13 @@ func (f osFile) Forget(off, n int64) error {
 
 // OpenFile opens name. New files have mode 0644, like Kafka's with the usual umask.
 func (osFS) OpenFile(name string, flag int) (File, error) {
-	f, err := openFile(name, flag, 0o644)
+	var f *os.File
+	var err error
+	if flag == OnlyCached {
+		f, err = openCached(name)
+	} else {
+		f, err = openFile(name, flag, 0o644)
+	}
 	if err != nil {
 		return nil, err
 	}

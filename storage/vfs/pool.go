@@ -15,6 +15,7 @@ type Pool struct {
 	FS
 	descriptors *Descriptors
 	volume      Volume // nil if files can only be synced one by one
+	old         *OldPages
 
 	syncMu bubble.Mutex
 	failed error // of a SyncAll; the system reports an error only once
@@ -302,6 +303,23 @@ func (f *PooledFile) Forget(off, n int64) error {
 func (f *PooledFile) StartWriteback(off, n int64) {
 	_ = f.do(false, func(file File) error { // the next Sync reports errors
 		file.StartWriteback(off, n)
+		return nil
+	})
+}
+
+// Cached implements File.
+func (f *PooledFile) Cached(off, n int64) int64 {
+	_ = f.do(false, func(file File) error { // the read itself reports errors
+		n = file.Cached(off, n)
+		return nil
+	})
+	return n
+}
+
+// StartRead implements File.
+func (f *PooledFile) StartRead(off, n int64) {
+	_ = f.do(false, func(file File) error { // the read itself reports errors
+		file.StartRead(off, n)
 		return nil
 	})
 }

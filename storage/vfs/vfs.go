@@ -23,7 +23,7 @@ import (
 // FS is a file system. All methods are safe for concurrent use. Errors contain the path, and errors.Is
 // finds fs.ErrNotExist and similar errors.
 type FS interface {
-	// OpenFile accepts os.O_RDONLY or os.O_RDWR, with os.O_CREATE, os.O_EXCL and os.O_TRUNC.
+	// OpenFile accepts os.O_RDONLY or os.O_RDWR, with os.O_CREATE, os.O_EXCL and os.O_TRUNC. It also accepts OnlyCached.
 	OpenFile(name string, flag int) (File, error)
 	Remove(name string) error
 	RemoveAll(name string) error
@@ -85,6 +85,11 @@ type File interface {
 	// StartWriteback asks the kernel to begin writing [off, off+n) to the disk, so that a later Sync has less to do. It
 	// makes nothing durable. That Sync reports errors.
 	StartWriteback(off, n int64)
+	// Cached returns how many bytes at the beginning of [off, off+n) are in the page cache, or n if the system does not
+	// tell. It does not wait for the disk. The range must be inside the file.
+	Cached(off, n int64) int64
+	// StartRead asks the kernel to begin reading [off, off+n) into the page cache.
+	StartRead(off, n int64)
 	// Forget drops the cached clean pages of [off, off+n), so that the next read comes from the disk. If a
 	// sync has failed in this process or in an earlier process, the cache may have data that the disk does
 	// not have.

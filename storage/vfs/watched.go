@@ -203,6 +203,11 @@ func (f *watchedFile) StartWriteback(off, n int64) {
 	f.File.StartWriteback(off, n)
 }
 
+func (f *watchedFile) StartRead(off, n int64) {
+	defer f.w.slow.begin().Add(-1)
+	f.File.StartRead(off, n)
+}
+
 func (f *watchedFile) Close() error {
 	defer f.w.slow.begin().Add(-1)
 	return f.File.Close()

@@ -17,11 +17,15 @@ type Fault struct {
 	Hangs bool          // every operation blocks
 	Full  bool          // no file can grow, and no directory can be created
 	Fails bool          // every operation fails with EIO
+	// ColdBytesPerSecond gives the disk a page cache that keeps pages only for CachedFor. The disk reads other pages at this
+	// rate, one request at a time.
+	ColdBytesPerSecond int
 }
 
 type activeFault struct {
 	Fault
 	ended chan struct{}
+	cache *pageCache // nil unless the disk is cold
 }
 
 // Storage says where a disk keeps its files.
@@ -74,7 +78,10 @@ func (d *Disk) Dir() string { return d.dir }
 func (d *Disk) SetFault(f Fault) {
 	var next *activeFault
 	if f != (Fault{}) {
-		next = &activeFault{f, make(chan struct{})}
+		next = &activeFault{Fault: f, ended: make(chan struct{})}
+	}
+	if f.ColdBytesPerSecond > 0 {
+		next.cache = &pageCache{bytesPerSecond: f.ColdBytesPerSecond, readyAt: map[page]time.Time{}}
 	}
 	if old := d.fault.Swap(next); old != nil {
 		close(old.ended)

@@ -3,6 +3,7 @@ package faultdisk
 import (
 	"io"
 	"io/fs"
+	"time"
 
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -86,6 +87,7 @@ func (f *file) do(op string, transfer bool, size int64, run func() error) error 
 }
 
 func (f *file) ReadAt(p []byte, off int64) (n int, err error) {
+	f.awaitPages(off, int64(len(p)))
 	err = f.do("read", true, 0, func() error {
 		n, err = f.f.ReadAt(p, off)
 		return err
@@ -94,6 +96,9 @@ func (f *file) ReadAt(p []byte, off int64) (n int, err error) {
 }
 
 func (f *file) WriteAt(p []byte, off int64) (n int, err error) {
+	if c := f.cache(); c != nil {
+		c.each(f.Name(), off, int64(len(p)), func(p page) { c.readyAt[p] = time.Now() })
+	}
 	err = f.do("write", true, off+int64(len(p)), func() error {
 		n, err = f.f.WriteAt(p, off)
 		return err
@@ -118,6 +123,9 @@ func (f *file) Allocate(size int64) error {
 }
 
 func (f *file) Forget(off, n int64) error {
+	if c := f.cache(); c != nil {
+		c.each(f.Name(), off, n, func(p page) { delete(c.readyAt, p) })
+	}
 	return f.do("fadvise", false, 0, func() error { return f.f.Forget(off, n) })
 }
 

@@ -18,6 +18,8 @@ const window = 4 << 20
 type Link struct {
 	Latency        time.Duration // of one direction
 	BytesPerSecond int           // of each direction of each connection
+	// Shared puts the packets to a node into one queue, as a switch does. The connections of all its shared links then divide the rate.
+	Shared bool
 }
 
 // packet is the data of one write.
@@ -44,6 +46,7 @@ type memoryConn struct {
 	closed    bool
 	// These fields describe what this end sends.
 	link         Link
+	bottleneck   *bottleneck
 	blocked      bool
 	stalledUntil time.Time
 	packets      []packet
@@ -64,6 +67,7 @@ func (c *memoryConn) update() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.setLink(c.net.links[link{c.id, c.other.id}])
+	c.bottleneck = c.net.bottleneckOf(link{c.id, c.other.id})
 	c.frozen = c.host.is(frozen)
 	c.blocked = c.frozen || c.other.host.is(frozen) || c.net.cuts[link{c.id, c.other.id}] || c.net.drops(c.dialed.from, c.dialed.to)
 	if c.host.is(closed) {
@@ -228,7 +232,7 @@ func (c *memoryConn) Write(p []byte) (n int, _ error) {
 func (c *memoryConn) send(size int) time.Time {
 	c.sentAt = latest(c.sentAt, time.Now())
 	if rate := c.link.BytesPerSecond; rate > 0 {
-		c.sentAt = c.sentAt.Add(time.Duration(size) * time.Second / time.Duration(rate))
+		c.sentAt = c.bottleneck.pass(c.sentAt, time.Duration(size)*time.Second/time.Duration(rate))
 	}
 	return c.sentAt.Add(c.link.Latency)
 }

@@ -40,6 +40,7 @@ type Network struct {
 	changed    chan struct{}      // closed and replaced by wake
 	// Only a network in memory uses these fields.
 	links                 map[link]Link
+	bottlenecks           map[int]*bottleneck // by the receiving node
 	listening             map[int]*memoryPort
 	ends                  map[*memoryConn]struct{} // until both ends are closed
 	lastPort, connections int
@@ -48,7 +49,8 @@ type Network struct {
 // New returns a network without ports. It must be closed.
 func New() *Network {
 	return &Network{ports: map[string]*Port{}, cuts: map[link]bool{}, firewalled: map[int]bool{}, conns: map[*Conn]struct{}{}, changed: make(chan struct{}),
-		dialFaults: map[int]DialFault{}, links: map[link]Link{}, listening: map[int]*memoryPort{}, ends: map[*memoryConn]struct{}{}}
+		dialFaults: map[int]DialFault{}, links: map[link]Link{}, bottlenecks: map[int]*bottleneck{},
+		listening: map[int]*memoryPort{}, ends: map[*memoryConn]struct{}{}}
 }
 
 // Cut stops the traffic between node a and each of the others.

@@ -1,0 +1,68 @@
+package vfs
+
+import (
+	"errors"
+	"os"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Cached asks mincore. A read with RWF_NOWAIT would start the kernel's read-ahead, and cachestat also counts the pages
+// that the disk has not delivered yet.
+func (f osFile) Cached(off, n int64) int64 {
+	page := int64(os.Getpagesize())
+	var resident [1024]byte
+	for pos := off &^ (page - 1); pos < off+n; {
+		pages := resident[:min((off+n-pos+page-1)/page, int64(len(resident)))]
+		if err := mincore(f.Fd(), pos, pages); err != nil {
+			return n
+		}
+		for _, flags := range pages {
+			if flags&1 == 0 {
+				return max(pos-off, 0)
+			}
+			pos += page
+		}
+	}
+	return n
+}
+
+// mincore sets one byte for each page from a position on. Nothing touches the mapping, so it reads nothing.
+func mincore(fd uintptr, pos int64, pages []byte) error {
+	size := uintptr(len(pages) * os.Getpagesize())
+	mapping, err := unix.MmapPtr(int(fd), pos, nil, size, unix.PROT_NONE, unix.MAP_SHARED)
+	if err != nil {
+		return err
+	}
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(mapping), size, uintptr(unsafe.Pointer(&pages[0])))
+	err = unix.MunmapPtr(mapping, size)
+	if errno != 0 {
+		return errno
+	}
+	return err
+}
+
+// adviceBytes limits one call of fadvise, because Linux ignores the part that exceeds one request to the disk.
+const adviceBytes = 256 << 10
+
+func (f osFile) StartRead(off, n int64) {
+	for pos := off; pos < off+n; pos += adviceBytes {
+		_ = unix.Fadvise(int(f.Fd()), pos, min(adviceBytes, off+n-pos), unix.FADV_WILLNEED) // the read itself reports errors
+	}
+}
+
+// resolveCached is RESOLVE_CACHED of Linux 5.12.
+const resolveCached = 0x20
+
+// openCached opens a file for reading, unless the kernel would have to read its directory or inode.
+func openCached(name string) (*os.File, error) {
+	fd, err := unix.Openat2(unix.AT_FDCWD, name, &unix.OpenHow{Flags: unix.O_RDONLY | unix.O_CLOEXEC, Resolve: resolveCached})
+	switch {
+	case err == nil:
+		return os.NewFile(uintptr(fd), name), nil
+	case errors.Is(err, unix.EAGAIN):
+		return nil, ErrNotCached
+	}
+	return openFile(name, os.O_RDONLY, 0) // older kernels and some sandboxes lack the call
+}

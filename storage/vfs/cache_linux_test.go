@@ -1,0 +1,76 @@
+package vfs
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// The kernel may evict a page at any time, so this test only requires that pages are cached directly after their use.
+func TestOldPagesInTheRealPageCache(t *testing.T) {
+	const limit, size = 4 << 20, 24<<20 + 100
+	dir := t.TempDir()
+	f, err := OS.OpenFile(filepath.Join(dir, "log"), os.O_RDWR|os.O_CREATE)
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	check(err)
+	defer f.Close()
+	_, err = f.WriteAt(make([]byte, size), 0)
+	check(err)
+	if !IsCached(OS, f.Name(), size) {
+		t.Error("a file that was just written is not cached")
+	}
+	var fs unix.Statfs_t
+	check(unix.Statfs(dir, &fs))
+	if fs.Type != unix.EXT4_SUPER_MAGIC && fs.Type != unix.XFS_SUPER_MAGIC {
+		t.Log("this file system may not drop pages")
+		return
+	}
+	check(f.Sync())
+	old, buf := &OldPages{fsys: OS, limit: limit}, make([]byte, 100_000)
+	for name, read := range map[string]func(off int64) error{
+		"loads": func(off int64) error {
+			old.Load(f, off, int64(len(buf)))
+			return (&CachedOnly{File: f}).Check(off, int64(len(buf)))
+		},
+		"a sequential reader": func(off int64) error {
+			_, err := old.SequentialReader(f, size).ReadAt(buf, off)
+			return err
+		},
+	} {
+		check(f.Forget(0, size))
+		if _, err := (&CachedOnly{File: f}).ReadAt(buf, 5); err != ErrNotCached {
+			t.Errorf("a read of dropped pages returned %v, want ErrNotCached", err)
+		}
+		for off := int64(0); off+int64(len(buf)) <= size; off += int64(len(buf)) {
+			check(read(off))
+		}
+		var cached int64
+		for off := int64(0); off+readUnit <= size; off += readUnit {
+			cached += f.Cached(off, readUnit)
+		}
+		if cached == 0 || cached > 2*limit {
+			t.Errorf("%s: %d bytes are cached, want about %d", name, cached, limit)
+		}
+	}
+}
+
+func BenchmarkCachedMiB(b *testing.B) {
+	f, err := OS.OpenFile(filepath.Join(b.TempDir(), "log"), os.O_RDWR|os.O_CREATE)
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := f.WriteAt(make([]byte, 1<<20), 0); err != nil {
+		b.Fatal(err)
+	}
+	for b.Loop() {
+		f.Cached(0, 1<<20)
+	}
+}

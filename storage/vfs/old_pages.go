@@ -1,0 +1,171 @@
+package vfs
+
+import (
+	"os"
+	"sync"
+)
+
+// OldPages limits the page cache that old records take: those that are read from the disk, and those that are written
+// as a copy. The kernel would evict the newest records for them, and consumers that lag a little would then need the disk
+// too. Above the limit, the ranges that were added first are dropped. Pages that a reader finds in the cache do not count.
+//
+// A nil OldPages has no limit.
+type OldPages struct {
+	fsys  FS
+	limit int64
+
+	mu     sync.Mutex // no I/O is done while mu is held
+	ranges []fileRange
+	bytes  int64
+}
+
+// fileRange names its file, because a descriptor would keep a deleted file on the disk.
+type fileRange struct {
+	name     string
+	from, to int64
+}
+
+const (
+	// readUnit is the alignment of reads from the disk. Cloud disks limit the number of reads, and not only their bytes.
+	readUnit = 64 << 10
+	// loadStep is the number of bytes that one reader puts into the disk's queue at a time.
+	loadStep = 1 << 20
+	// writebackUnit is the number of bytes that Written passes to the disk at a time.
+	writebackUnit = 2 << 20
+	// A new range is merged with one of the latest mergeWindow ranges, while that has less than mergedBytes.
+	mergeWindow = 32
+	mergedBytes = 2 << 20
+)
+
+// LimitOldPages sets the limit of the Pool's OldPages, in bytes. It must be called before the Pool is used.
+func (p *Pool) LimitOldPages(limit int64) { p.old = &OldPages{fsys: p, limit: limit} }
+
+// OldPagesOf returns the OldPages of a log directory's Pool, and nil for other file systems.
+func OldPagesOf(fsys FS) *OldPages {
+	if p, ok := fsys.(*Pool); ok {
+		return p.old
+	}
+	return nil
+}
+
+// Load brings [off, off+n) into the page cache, and reports whether it needed the disk. It leaves errors to the reader
+// that follows.
+func (o *OldPages) Load(f File, off, n int64) (usedDisk bool) {
+	for from := off; from < off+n; from += loadStep {
+		to := min(from+loadStep, off+n)
+		missing := o.startRead(f, from, to)
+		for missing < to {
+			usedDisk = true
+			missing = min(roundUp(missing+1, readUnit), to)
+			if _, err := f.ReadAt(make([]byte, 1), missing-1); err != nil { // waits for the disk's request
+				return true
+			}
+			missing += f.Cached(missing, to-missing)
+		}
+	}
+	return usedDisk
+}
+
+// startRead asks the disk for the part of [from, to) that is not cached, and returns where that part begins. The kernel's
+// own read-ahead is avoided, because its pages could not be counted.
+func (o *OldPages) startRead(f File, from, to int64) (missing int64) {
+	missing = from + f.Cached(from, to-from)
+	if missing < to {
+		r := fileRange{f.Name(), missing &^ (readUnit - 1), roundUp(to, readUnit)}
+		f.StartRead(r.from, r.to-r.from)
+		o.add(r)
+	}
+	return missing
+}
+
+func roundUp(n, unit int64) int64 { return (n + unit - 1) &^ (unit - 1) }
+
+// Reader returns a view of a file of the given size, whose reads from the disk count as old pages.
+func (o *OldPages) Reader(f File, size int64) File { return &oldReader{File: f, old: o, size: size} }
+
+// SequentialReader is like Reader, but the disk reads ahead while the caller works.
+func (o *OldPages) SequentialReader(f File, size int64) File {
+	return &oldReader{File: f, old: o, size: size, readsAhead: true}
+}
+
+type oldReader struct {
+	File
+	old        *OldPages
+	size       int64
+	readsAhead bool
+}
+
+func (r *oldReader) ReadAt(p []byte, off int64) (int, error) {
+	end := off + int64(len(p))
+	if r.readsAhead {
+		end = roundUp(end+loadStep/2, loadStep)
+	}
+	if off < r.size {
+		r.old.startRead(r.File, off, min(end, r.size))
+	}
+	return r.File.ReadAt(p, off)
+}
+
+// Written is called after old records were appended at [from, to). It begins to write the completed units to the disk, and
+// makes nothing durable. Otherwise the next sync would write a whole segment at once, and delay all other logs on the disk.
+func (o *OldPages) Written(f File, from, to int64) {
+	from, to = from&^(writebackUnit-1), to&^(writebackUnit-1)
+	if from < to {
+		f.StartWriteback(from, to-from)
+		o.add(fileRange{f.Name(), from, to})
+	}
+}
+
+// add counts a range, and drops the oldest ones if the limit is exceeded.
+func (o *OldPages) add(r fileRange) {
+	if o == nil {
+		return
+	}
+	var excess []fileRange
+	o.mu.Lock()
+	o.mergeLocked(r)
+	for o.bytes > o.limit && len(o.ranges) > 1 {
+		oldest := o.ranges[0]
+		excess = append(excess, oldest)
+		o.bytes -= oldest.to - oldest.from
+		o.ranges = o.ranges[1:]
+	}
+	o.mu.Unlock()
+	for _, r := range excess {
+		o.drop(r)
+	}
+}
+
+// mergeLocked adds the part of r that no recent range covers. A page looks missing until the disk has delivered it, so
+// readers may report it several times.
+func (o *OldPages) mergeLocked(r fileRange) {
+	var previous *fileRange
+	for i := max(len(o.ranges)-mergeWindow, 0); i < len(o.ranges); i++ {
+		if known := &o.ranges[i]; known.from <= r.from && r.from <= known.to && known.name == r.name {
+			previous, r.from = known, known.to
+		}
+	}
+	if r.from >= r.to {
+		return
+	}
+	o.bytes += r.to - r.from
+	if previous != nil && previous.to-previous.from < mergedBytes {
+		previous.to = r.to
+	} else {
+		o.ranges = append(o.ranges, r)
+	}
+}
+
+// drop removes a range from the cache. It keeps the end of the file, which the next append would have to read again. If the
+// file was renamed or cannot be opened, its pages are left to the kernel.
+func (o *OldPages) drop(r fileRange) {
+	f, err := o.fsys.OpenFile(r.name, os.O_RDONLY)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if end := min(r.to, size&^(readUnit-1)); err == nil && r.from < end {
+		_ = f.Forget(r.from, end-r.from)
+	}
+}
