@@ -32,6 +32,8 @@ import (
 //   - A follower may learn that a broker is the new leader before that broker has the new
 //     metadata. The fetch then waits for the broker's metadata, until MaxWait at most. An error
 //     would be slower, because Apache Kafka's followers pause for a second after an error.
+//   - Records outside the page cache are read from the disk while the request waits, so they delay no other partition
+//     (fetch_cold.go).
 //   - Records in remote storage are downloaded while the request waits, also after it has ended (KIP-405).
 //   - A follower of gregor may ask for a stream of responses (fetch_stream.go).
 //   - Followers serve consumers from version 11 on (KIP-392). So does a leader that may have been replaced.
@@ -95,6 +97,8 @@ type fetchCall struct {
 	access   access
 	readable string // the topic that access has allowed last
 	hasRead  bool   // the partitions were read before
+	repairs  bool   // see isForRepair
+	loads    int    // partitions of the last read that wait for the disk
 	// wakes lists the partitions whose waiting fetches are woken after a follower's reply. It is nil after the
 	// first read, because only the first read records a follower's progress.
 	wakes *replica.Wakes
@@ -103,8 +107,10 @@ type fetchCall struct {
 	deadline time.Time
 	// last is true if the broker must reply after the next read, even without enough data. This is the
 	// case after the deadline, or when the client has sent another request.
-	last   atomic.Bool
-	closed atomic.Bool // the connection has ended
+	last        atomic.Bool
+	closed      atomic.Bool // the connection has ended
+	interrupted atomic.Bool // the client has sent another request
+	awaitsLoads bool        // the request is parked because of mustAwaitLoads
 	// behind is true while the request waits for newer metadata, which the follower already has.
 	behind bool
 	waiter atomic.Pointer[wait.Waiter] // nil until the request is parked for the first time
@@ -166,6 +172,7 @@ func (h *fetch) handle(c *conn.Call, req *kmsg.FetchRequest) {
 		c.Exempt = true
 		f.wakes = new(replica.Wakes)
 	} else {
+		f.repairs = isForRepair(c, &f.access)
 		f.max = min(f.max, h.quotas.FetchMax(c))
 	}
 	f.min = min(int(req.MinBytes), f.max)
@@ -250,6 +257,12 @@ func knownHighWatermark(hw int64) ids.Offset {
 // parks the request.
 func (f *fetchCall) readAndReply() {
 	bytes, now := f.readChanged()
+	f.awaitsLoads = !now && bytes == 0 && f.mustAwaitLoads()
+	if f.awaitsLoads {
+		f.releaseAll()
+		f.park(1, loadRecheck)
+		return
+	}
 	if now || bytes >= f.min || f.last.Load() || !f.reserveWait() {
 		f.releaseWait()
 		f.reply(false)
@@ -278,6 +291,7 @@ func (f *fetchCall) readChanged() (bytes int, now bool) {
 // size limit has left out records.
 func (f *fetchCall) readAll() (bytes int, now bool) {
 	left, first, known, more := f.max, true, 0, false
+	f.loads = 0
 	for i := range f.session.Partitions {
 		r := &f.reads[i]
 		f.readOne(r, i, left, first)
@@ -286,6 +300,9 @@ func (f *fetchCall) readAll() (bytes int, now bool) {
 			known := f.session.Partitions[i].HighWatermark
 			now = now || r.code != 0 || r.res.Diverging.Epoch != ids.NoEpoch || r.preferred != ids.NoNode || known != ids.NoOffset && r.res.HighWatermark > known
 			more = more || r.res.More
+		}
+		if r.res.Loading {
+			f.loads++
 		}
 		if n := r.res.Slice.Len; n > 0 {
 			bytes, left, first = bytes+n, max(left-n, 0), false
@@ -338,7 +355,7 @@ func (f *fetchCall) readOne(r *read, i int, left int, first bool) {
 		r.options = replica.ReadOptions{
 			From: p.Offset, MaxBytes: min(int(p.MaxBytes), left), MinOneBatch: first, Isolation: f.isolation(),
 			CurrentEpoch: p.CurrentEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
-			AnyReplica: f.version >= 11 && replicaID(f.req) < 0, Wakes: f.wakes, Remote: true,
+			AnyReplica: f.version >= 11 && replicaID(f.req) < 0, Wakes: f.wakes, Remote: true, Cold: f.coldPolicy(),
 		}
 		if f.follower != nil {
 			follower := *f.follower
@@ -405,7 +422,7 @@ func (f *fetchCall) mayRead(r *read, p *fetchsession.Partition) bool {
 		return f.follower != nil
 	case name == "" || name == f.readable:
 		return true
-	case isForRepair(f.c, &f.access) || f.access.topic(opRead, name):
+	case f.repairs || f.access.topic(opRead, name):
 		f.readable = name
 		return true
 	}
@@ -480,7 +497,7 @@ func (f *fetchCall) await(w *wait.Waiter, limit time.Duration) {
 	if f.waiter.Swap(w) == nil {
 		f.c.Notify(f.answerNow)
 	}
-	if f.last.Load() { // answerNow was called after the previous waiter had fired, so this waiter must fire now
+	if f.last.Load() && !(f.awaitsLoads && f.mustAwaitLoads()) { // answerNow was called after the previous waiter had fired, so this waiter must fire now
 		w.Fire(wait.Enough)
 	}
 	for i := range f.reads {
@@ -497,7 +514,7 @@ func (f *fetchCall) addToLists(w *wait.Waiter) {
 		if r := &f.reads[i]; r.part != nil {
 			until := f.awaitedPosition()
 			if r.res.Pending {
-				until = wait.Download
+				until = wait.Loaded
 			}
 			r.part.Waiters.Add(w, until, func() bool {
 				if r.behind {
@@ -522,7 +539,7 @@ func (f *fetchCall) awaitedPosition() wait.Position {
 
 // wake is called when a waiter has fired, and reads the partitions again. It may run on the goroutine
 // of a producer that has just been answered. This is safe, because readAndReply does not block: it
-// reads from the page cache and queues the reply.
+// reads only from the page cache, and queues the reply.
 //
 // A request that waited for metadata is answered at its first wake-up. Only the first read of a
 // request records the follower's progress, so the follower must fetch again.
@@ -548,6 +565,7 @@ func (f *fetchCall) wake(why wait.Reason) {
 // moment, f.last ensures that the request does not wait again after the read.
 func (f *fetchCall) answerNow(ev conn.Event) {
 	f.closed.Store(ev == conn.Closed)
+	f.interrupted.Store(ev == conn.NextRequest)
 	f.last.Store(true)
 	f.waiter.Load().Fire(wait.Enough)
 }

@@ -316,7 +316,7 @@ func (f *shareFetchCall) wake(why wait.Reason) {
 		f.last.Store(true)
 	}
 	f.again.Store(false)
-	f.fetch()
+	go f.fetch() // the caller may be a producer, and the member's next records may be on the disk only
 }
 
 // tryAgain ends the wait with another attempt. It may be called before the fetch waits, and after it was answered.

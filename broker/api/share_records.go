@@ -143,7 +143,7 @@ func (p *sharePart) await(f *shareFetchCall, grows bool) {
 	}
 	switch {
 	case p.res.Pending:
-		p.awaits |= wait.Download
+		p.awaits |= wait.Loaded
 	case !grows:
 	case p.options.Isolation == replica.Committed:
 		p.awaits |= wait.LastStable

@@ -142,11 +142,11 @@ func (s *session) addKey(p *entry) {
 func (s *session) wakesAt(p *entry) wait.Position {
 	switch {
 	case !s.privileged: // each request names its isolation level
-		return wait.HighWatermark | wait.LastStable | wait.Download
+		return wait.HighWatermark | wait.LastStable | wait.Loaded
 	case p.HighWatermark == ids.NoOffset:
-		return wait.LogEnd
+		return wait.LogEnd | wait.Loaded
 	}
-	return wait.LogEnd | wait.HighWatermark
+	return wait.LogEnd | wait.HighWatermark | wait.Loaded
 }
 
 // compact removes the partitions for which keep() returns false.

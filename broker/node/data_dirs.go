@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -97,6 +98,9 @@ func existsWithin(fsys vfs.FS, name string, timeout time.Duration) bool {
 	}
 }
 
+// defaultOldPageBytes is for a node that does not know its memory.
+const defaultOldPageBytes = 1 << 30
+
 func (n *Node) openLogs() (*logdir.Set, error) {
 	cfg, v, log := n.cfg, n.cfg.Values, n.log
 	return logdir.Open(logdir.Options{
@@ -105,6 +109,7 @@ func (n *Node) openLogs() (*logdir.Set, error) {
 		RetentionIntervalMs: v.Long(prop.LogRetentionCheckIntervalMs),
 		RecoveryIntervalMs:  int64(min(v.Int(prop.LogFlushOffsetCheckpointIntervalMs), v.Int(prop.LogFlushStartOffsetCheckpointIntervalMs))),
 		MaxOpenLogs:         n.o.MaxOpenFiles / 4 * 3,
+		OldPageBytes:        cmp.Or(cfg.OldPageBytes, defaultOldPageBytes),
 		HangTimeout:         replica.HangTimeout(v),
 		Env: &partlog.Env{
 			Clock:                func() int64 { return n.clock.Now().UnixMilli() },

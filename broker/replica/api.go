@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
@@ -139,6 +140,7 @@ type ReadOptions struct {
 	Remote bool
 	// Verify checks the CRCs also of batches that this process has written or verified before.
 	Verify bool
+	Cold   ColdPolicy
 }
 
 // Start returns the offset at which the records are read.
@@ -151,7 +153,8 @@ func (o *ReadOptions) Start() ids.Offset {
 
 // end returns the offset before which the records are read, if those before `limit` are readable.
 func (o *ReadOptions) end(limit ids.Offset) ids.Offset {
-	if o.Follower != nil && o.Follower.Held {
+	hasNoRoom := o.MaxBytes < batch.MinLegacySize && !o.MinOneBatch
+	if hasNoRoom || (o.Follower != nil && o.Follower.Held) {
 		return o.Start()
 	}
 	return limit
@@ -175,12 +178,12 @@ type ReadResult struct {
 	// leader's (KIP-595). The reader must truncate its log to this offset. Nothing was
 	// read.
 	Diverging ids.OffsetAndEpoch
-	// Pending says that the records are being downloaded. The partition wakes the waiters for wait.Download
-	// when they are there.
-	Pending bool
+	// Pending says that the records are being downloaded, or are being read from the disk if Loading is set too. The
+	// partition wakes the waiters for wait.Loaded when they are there.
+	Pending, Loading bool
 	// WithoutLease says that the leader may have been replaced. Its successor may have a higher high watermark.
 	WithoutLease bool
-	downloads    uint32 // remoteReads.downloads before the read
+	loaded       uint32 // Partition.loaded before the read
 }
 
 // Special timestamps of ListOffsets.

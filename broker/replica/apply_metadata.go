@@ -249,7 +249,7 @@ func (m *Manager) getOrCreate(reg *image.Topic, index int32) *Partition {
 		return p
 	}
 	p := &Partition{m: m, topic: t, index: index, core: core{self: m.opts.Node}}
-	p.integrity.p, p.remote.p = p, p
+	p.integrity.p, p.remote.p, p.cold.p = p, p, p
 	p.core.role = role{leader: ids.NoNode, epoch: ids.NoEpoch}
 	p.role.Store(&role{leader: ids.NoNode, epoch: ids.NoEpoch})
 	if len(t.parts) < len(reg.Partitions) {

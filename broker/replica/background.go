@@ -51,6 +51,7 @@ func (m *Manager) Close() {
 	m.fetchers.close()
 	for _, d := range m.disks.all {
 		d.flushes.close()
+		d.loads.close()
 	}
 	m.disks.StopUnlessHung(m.workers.Wait)
 	m.incidents.flush()

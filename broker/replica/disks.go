@@ -20,7 +20,7 @@ type disk struct {
 	refusedBytes atomic.Int64
 	refusal      chan struct{}
 
-	flushes flushQueue
+	flushes, loads diskQueue
 
 	hangs     atomic.Bool  // see hung_disk.go
 	probing   atomic.Bool  // a probe has not returned yet

@@ -6,6 +6,7 @@
 //	partition.go       applies the decisions of core to a log and wakes the waiting requests
 //	gate.go            whether a partition may serve an append or a read, and what a client learns of a log's error
 //	append.go, read.go Produce and Fetch on a leader
+//	cold_read.go       loads records into the page cache while their fetch waits; disk_queue.go has the queue
 //	batch_order.go     keeps the batches of a producer from overtaking one that has failed
 //	transaction_guards.go, marker_fence.go
 //	                   refuse late batches and markers of transactions
@@ -15,6 +16,8 @@
 //	fetch_stream.go, fetch_link.go
 //	                   let the leader send ahead if the link is long
 //	fetcher.go         builds Fetch requests and handles their responses
+//	fetcher_catch_up.go
+//	                   moves replicas that are behind to fetchers of their own
 //	fetcher_cold.go    opens and creates the files of many partitions beside these requests
 //	fetcher_quota.go   keeps throttled partitions out of these requests
 //	follower_log.go    appends to, truncates and restarts the log of a follower
@@ -58,7 +61,8 @@
 //   - While flush.messages asks for a flush, the leader neither acknowledges nor commits the
 //     records that are not durable, and a follower does not report them.
 //   - At most one ISR proposal per partition is pending at the controller.
-//   - A follower appends and truncates only in the leader epoch in which it sent the fetch.
+//   - A follower appends and truncates only in the leader epoch in which it sent the fetch, and only while the
+//     partition is in the fetcher that sent it.
 //   - A partition uses no file, goroutine or timer before its first use.
 //   - A partition in a failed log directory returns ErrOffline until the process ends.
 //   - A partition serves requests while it moves to another log directory. The logs are
@@ -77,6 +81,6 @@
 // stable offset are atomics. A follower's fetch takes Partition.mu to record its progress.
 //
 // The locks are taken in this order: Partition.mu, then the mutex of the reporter, the
-// mover or a flush queue. The fetcher manager's mutex comes before that of a fetcher. Callbacks
+// mover or a disk queue. The fetcher manager's mutex comes before that of a fetcher. Callbacks
 // run without any lock.
 package replica

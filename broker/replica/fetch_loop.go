@@ -20,19 +20,20 @@ import (
 // fetchLoop sends the requests of a fetcher, from one goroutine.
 type fetchLoop struct {
 	*fetcher
-	ctx    context.Context
-	cancel context.CancelFunc
-	wake   chan struct{} // capacity 1
-	link   linkEstimate
-	outage outage
-	sentAt int64 // when the latest request or attempt to connect began, in ms
+	ctx          context.Context
+	cancel       context.CancelFunc
+	wake         chan struct{} // capacity 1
+	link         linkEstimate
+	outage       outage
+	sentAt       int64 // when the latest request or attempt to connect began, in ms
+	catchUpLimit int   // bytes of the next response of a catch-up fetcher
 
 	peerMu bubble.Mutex
 	peer   Peer // nil while there is no connection
 }
 
 func newFetchLoop(m *Manager, leader ids.NodeID) *fetchLoop {
-	l := &fetchLoop{fetcher: newFetcher(m, leader), wake: make(chan struct{}, 1)}
+	l := &fetchLoop{fetcher: newFetcher(m, leader), wake: make(chan struct{}, 1), catchUpLimit: minCatchUpBytes}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
@@ -165,6 +166,12 @@ func (l *fetchLoop) exchange(req *kmsg.FetchRequest) error {
 	if err != nil {
 		return err
 	}
+	// Apache Kafka reads its disk during the transfer, so that time would say nothing about the link.
+	x := l.streamer()
+	sharesLink := l.catchUp && x != nil
+	if sharesLink {
+		req.MaxBytes = min(req.MaxBytes, int32(l.catchUpLimit))
+	}
 	resp, err := peer.Do(l.ctx, req)
 	if err != nil {
 		return err
@@ -172,6 +179,10 @@ func (l *fetchLoop) exchange(req *kmsg.FetchRequest) error {
 	fetched, ok := resp.(*kmsg.FetchResponse)
 	if !ok {
 		return errors.New("fetch: the response has the wrong type")
+	}
+	if sharesLink {
+		_, bytes := measure(fetched)
+		l.catchUpLimit = nextCatchUpLimit(l.catchUpLimit, bytes, x.TransferTime())
 	}
 	l.observe(fetched)
 	if err := l.handle(fetched); err != nil {

@@ -34,7 +34,7 @@ type probeState struct {
 func (f *fetcher) markProbes(req *kmsg.FetchRequest, named []*fetchedPartition) {
 	var probes []uint32
 	for i, fp := range named {
-		if f.stream.used && fp.probe.due || f.stream.open && (fp.at.offset < fp.probe.until || fp.p.followerThrottles()) {
+		if f.stream.used && fp.probe.due || f.stream.open && (fp.at.offset < fp.probe.until || fp.lagUnknown || fp.p.followerThrottles()) {
 			probes, fp.probe.request = append(probes, uint32(i)), f.stream.requests
 			if f.stream.open && fp.failures > 0 {
 				req.MaxWaitMillis = 0 // only the first read of a request verifies records that are fetched repeatedly
@@ -95,9 +95,17 @@ func (l *fetchLoop) observe(resp *kmsg.FetchResponse) {
 	}
 }
 
+// isFar reports whether the link is long enough for a stream.
+func (l *fetchLoop) isFar() bool {
+	if l.catchUp {
+		return l.link.roundTrip() >= catchUpFarRoundTrip
+	}
+	return l.link.roundTrip() >= farRoundTrip
+}
+
 // wantsStream reports whether the next request belongs into a stream. Only incremental fetches do.
 func (l *fetchLoop) wantsStream() bool {
-	return l.link.roundTrip() >= farRoundTrip && l.epoch != 0 && len(l.moved)+len(l.outOfRange) == 0 && l.streamer() != nil
+	return l.isFar() && l.epoch != 0 && len(l.moved)+len(l.outOfRange) == 0 && l.streamer() != nil
 }
 
 // runStream fetches in a stream while wantsStream is true.

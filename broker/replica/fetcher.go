@@ -27,8 +27,9 @@ import (
 // A request names only the partitions whose position has changed since the previous one.
 // Partitions without traffic therefore cost nothing.
 type fetcher struct {
-	m      *Manager
-	leader ids.NodeID
+	m       *Manager
+	leader  ids.NodeID
+	catchUp bool // see fetcher_catch_up.go
 	// heardAt is the time of the leader's latest response, in ms.
 	heardAt atomic.Int64
 
@@ -66,7 +67,6 @@ type partitionKey struct {
 type fetchedPartition struct {
 	following
 	key        partitionKey
-	removed    atomic.Bool
 	at         fetchPoint
 	start      ids.Offset // the highest log start offset that the leader may be told
 	positioned bool       // whether the position of the next fetch is known
@@ -74,10 +74,12 @@ type fetchedPartition struct {
 	failures   int        // in a row
 	turn       uint64     // orders partitions by when they last got records; 0 if the order is left to the leader
 
-	probe        probeState
-	removedEpoch ids.LeaderEpoch // the last epoch of which a truncation has removed all records; 0 if none
-	truncatedTo  ids.Offset      // the log end after the latest truncation; NoOffset if there was none
-	stalls       int             // truncations in a row that have not ended before the previous one
+	probe probeState
+	truncations
+
+	// See fetcher_catch_up.go.
+	lagUnknown bool  // the replica is outside the ISR, and has had no response yet
+	staysUntil int64 // time before which the partition does not move to the catch-up fetcher, in ms
 
 	// See fetcher_remote.go.
 	leaderStart ids.Offset // the log start offset of the leader
@@ -85,26 +87,41 @@ type fetchedPartition struct {
 	skipFailure atomic.Pointer[error]
 }
 
+// truncations describes the truncations of a follower in one leader epoch.
+type truncations struct {
+	removedEpoch ids.LeaderEpoch // the last epoch of which a truncation has removed all records; 0 if none
+	truncatedTo  ids.Offset      // the log end after the latest truncation; NoOffset if there was none
+	stalls       int             // truncations in a row that have not ended before the previous one
+}
+
+func newFetchedPartition(p *Partition, epoch ids.LeaderEpoch) *fetchedPartition {
+	return &fetchedPartition{following: following{p: p, epoch: epoch}, key: partitionKey{p.TopicID(), p.index},
+		start: ids.NoOffset, truncations: truncations{truncatedTo: ids.NoOffset}, probe: probeState{due: true}}
+}
+
 func newFetcher(m *Manager, leader ids.NodeID) *fetcher {
 	return &fetcher{m: m, leader: leader, parts: map[partitionKey]*fetchedPartition{},
 		inSession: map[partitionKey]*fetchedPartition{}, named: map[partitionKey]*fetchedPartition{}, catchingUp: map[partitionKey]*fetchedPartition{}}
 }
 
-// add starts to fetch the partition p in a leader epoch. If the fetcher already fetches p in another
-// epoch, the fetch restarts in the new epoch.
+// add starts to fetch the partition p in a leader epoch.
 func (f *fetcher) add(p *Partition, epoch ids.LeaderEpoch) {
-	key := partitionKey{p.TopicID(), p.index}
+	fp := newFetchedPartition(p, epoch)
+	fp.lagUnknown = !f.catchUp && !p.inISR(f.m.opts.Node)
+	f.insert(fp)
+}
+
+// insert starts to fetch a partition. If the fetcher already fetches it in another epoch, the fetch restarts in the new epoch.
+func (f *fetcher) insert(fp *fetchedPartition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if old := f.parts[key]; old != nil {
-		if old.epoch == epoch && old.p == p {
+	if old := f.parts[fp.key]; old != nil {
+		if old.epoch == fp.epoch && old.p == fp.p {
 			return
 		}
 		old.removed.Store(true)
 	}
-	fp := &fetchedPartition{following: following{p, epoch}, key: key, start: ids.NoOffset, truncatedTo: ids.NoOffset,
-		probe: probeState{due: true}}
-	f.parts[key] = fp
+	f.parts[fp.key] = fp
 	f.added = append(f.added, fp)
 }
 
@@ -258,6 +275,9 @@ func (f *fetcher) addNamed(req *kmsg.FetchRequest, named []*fetchedPartition) {
 		p.Partition, p.CurrentLeaderEpoch = fp.key.partition, int32(fp.epoch)
 		p.FetchOffset, p.LastFetchedEpoch, p.LogStartOffset = int64(fp.at.offset), int32(fp.at.lastEpoch), int64(min(fp.at.logStart, fp.start))
 		p.PartitionMaxBytes = most
+		if fp.lagUnknown {
+			p.PartitionMaxBytes = 1
+		}
 		if fp.at.highWatermark != ids.NoOffset {
 			p.HighWatermark = int64(fp.at.highWatermark)
 		}
@@ -343,6 +363,8 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 	case err != nil:
 	case r.DivergingEpoch.EndOffset >= 0:
 		at, err = fp.truncate(ids.OffsetAndEpoch{Offset: ids.Offset(r.DivergingEpoch.EndOffset), Epoch: ids.LeaderEpoch(r.DivergingEpoch.Epoch)})
+	case f.learnLag(fp, ids.Offset(r.HighWatermark)):
+		return 0
 	case len(r.RecordBatches) > 0 && fp.p.coldForAppend() &&
 		f.postpone(coldJob{fp: fp, records: r.RecordBatches, highWatermark: ids.Offset(r.HighWatermark), logStart: ids.Offset(r.LogStartOffset)}):
 		return fp.p.followerQuotaDelay(len(r.RecordBatches))
@@ -354,7 +376,11 @@ func (f *fetcher) handlePartition(fp *fetchedPartition, r *kmsg.FetchResponseTop
 		return 0
 	}
 	f.continueAt(fp, at)
-	return f.charge(fp, len(r.RecordBatches), ids.Offset(r.HighWatermark))
+	quotaDelay = f.charge(fp, len(r.RecordBatches), ids.Offset(r.HighWatermark))
+	if r.DivergingEpoch.EndOffset < 0 {
+		f.moveIfDue(fp, ids.Offset(r.HighWatermark))
+	}
+	return quotaDelay
 }
 
 var errEpochsGoBack = errors.New("the leader denies records that it has sent, because the epochs in its log go back: " +

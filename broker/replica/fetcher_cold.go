@@ -11,7 +11,8 @@ import (
 
 // A partition is cold if its log must first be opened, or if its files must be created or loaded before an append. This takes
 // from 0.1 ms to several ms, and all other partitions of the fetcher wait meanwhile, with their producers. So only a few cold
-// partitions are handled between two requests. The others leave the fetch session, and are handled in the background.
+// partitions are handled between two requests, and no append whose indexes have left the page cache. The others leave the
+// fetch session, and are handled in the background.
 const (
 	maxColdPerRequest = 64
 	// openParallel is the number of logs that a fetcher opens in parallel. Opening mostly waits for reads of the disk.
@@ -42,7 +43,12 @@ func (q *coldQueue) busy() bool { return len(q.waiting)+q.running > 0 }
 // postpone reports whether a job is left to the background, and queues it if so. The queue keeps about one response in memory.
 func (f *fetcher) postpone(job coldJob) bool {
 	q := &f.cold
-	if q.steps++; q.steps <= maxColdPerRequest || job.records != nil && q.bytes > int(f.m.broker.Load().Int(prop.ReplicaFetchResponseMaxBytes)) {
+	q.steps++
+	appends := job.records != nil
+	if appends && q.bytes > int(f.m.broker.Load().Int(prop.ReplicaFetchResponseMaxBytes)) {
+		return false
+	}
+	if q.steps <= maxColdPerRequest && !(appends && job.fp.p.log.Load().AppendNeedsDisk()) {
 		return false
 	}
 	job.records = slices.Clone(job.records)

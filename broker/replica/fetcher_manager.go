@@ -23,10 +23,11 @@ type Peer interface {
 // fetchers for each disk, so that a disk that hangs stops only its own partitions. Topics with flush.messages have their own
 // fetchers, so that other topics do not wait for their flushes. After a change of that setting, a partition may keep its fetcher.
 type fetcherID struct {
-	leader ids.NodeID
-	disk   *disk // nil if there is only one
-	n      uint32
-	flush  flushKind
+	leader  ids.NodeID
+	disk    *disk // nil if there is only one
+	n       uint32
+	flush   flushKind
+	catchUp bool // see fetcher_catch_up.go
 }
 
 // fetcherManager assigns follower partitions to fetchers. Each fetcher has one goroutine
@@ -59,28 +60,59 @@ func (s *fetcherManager) assigned(p *Partition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id, was := s.assignments[p]
+	next.catchUp = id.catchUp && id.leader == r.leader
 	if was && (!follows || id != next) {
-		delete(s.assignments, p)
-		if l := s.loops[id]; l.remove(p) {
-			delete(s.loops, id)
-			l.cancel()
-		} else if l.connected() { // otherwise each partition of a dead leader would cause an attempt to reach it
-			l.wakeUp()
-		}
+		s.removeLocked(p)
 	}
 	if !follows || s.closed {
 		return
 	}
-	l := s.loops[next]
+	l := s.assignLocked(p, next)
+	l.add(p, r.epoch)
+	l.wakeUp()
+}
+
+// move replaces a partition's state by `moved`, in the catch-up fetcher or in the usual one. It returns false if the partition
+// has left its fetcher meanwhile.
+func (s *fetcherManager) move(fp, moved *fetchedPartition, catchUp bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	id, assigned := s.assignments[fp.p]
+	if !assigned || fp.removed.Load() || s.closed {
+		return false
+	}
+	s.removeLocked(fp.p)
+	id.catchUp = catchUp
+	l := s.assignLocked(fp.p, id)
+	l.insert(moved)
+	l.wakeUp()
+	return true
+}
+
+// removeLocked takes a partition out of its fetcher, and ends the fetcher if that was its last partition.
+func (s *fetcherManager) removeLocked(p *Partition) {
+	id := s.assignments[p]
+	delete(s.assignments, p)
+	if l := s.loops[id]; l.remove(p) {
+		delete(s.loops, id)
+		l.cancel()
+	} else if l.connected() { // otherwise each partition of a dead leader would cause an attempt to reach it
+		l.wakeUp()
+	}
+}
+
+// assignLocked returns the fetcher to which the caller must add the partition. It starts that fetcher if necessary.
+func (s *fetcherManager) assignLocked(p *Partition, id fetcherID) *fetchLoop {
+	l := s.loops[id]
 	if l == nil {
-		l = newFetchLoop(s.m, r.leader)
-		s.loops[next] = l
+		l = newFetchLoop(s.m, id.leader)
+		l.catchUp = id.catchUp
+		s.loops[id] = l
 		s.m.workers.Add(1)
 		s.m.opts.Tasks.Go(l.run)
 	}
-	s.assignments[p] = next
-	l.add(p, r.epoch)
-	l.wakeUp()
+	s.assignments[p] = id
+	return l
 }
 
 // restart makes p's fetcher read the positions of the log again.

@@ -148,7 +148,7 @@ func (l *fetchLoop) startSkip(fp *fetchedPartition, last ids.OffsetAndEpoch) {
 	})
 }
 
-func (f following) skipRemote(ctx context.Context, logStart ids.Offset, last ids.OffsetAndEpoch) error {
+func (f *following) skipRemote(ctx context.Context, logStart ids.Offset, last ids.OffsetAndEpoch) error {
 	p := f.p
 	next, producers, checkpoint, err := p.m.remote.StateBefore(ctx, p, last.Offset, last.Epoch)
 	if err != nil {

@@ -65,7 +65,7 @@ func continueAfterAnError(t *testing.T, session int32) {
 	if at := offset(req); at != 0 {
 		t.Fatalf("begins at %d", at)
 	}
-	if _, err := (following{p, 0}).replicate(batchAt(0), 0, 0); err != nil { // as if the failed request had appended its record
+	if _, err := (&following{p: p, epoch: 0}).replicate(batchAt(0), 0, 0); err != nil { // as if the failed request had appended its record
 		t.Fatal(err)
 	}
 	if err := f.handle(fetched(session, batchAt(0))); err != nil {
@@ -198,7 +198,7 @@ func TestFirstRecordsOfManyPartitions(t *testing.T) {
 		return err == nil
 	})
 	busy, _ := w.m.Get(tp("t", parts-1))
-	if _, err := (following{busy, 0}).replicate(batchAt(0), 0, 0); err != nil {
+	if _, err := (&following{p: busy, epoch: 0}).replicate(batchAt(0), 0, 0); err != nil {
 		t.Fatal(err)
 	}
 	f.nextRequest(w.m.opts.Clock())
@@ -258,4 +258,22 @@ func TestStreamLeavesNoRecordsOut(t *testing.T) {
 	}
 	deliver("a response from before the probe", 1, 2, 2, 2)
 	deliver("a gap in the leader's log", 2, 2, 4, 5)
+}
+
+// A response may already have passed the fetcher's check when its partition moves to another fetcher.
+func TestFormerFetcherChangesNothing(t *testing.T) {
+	w := newWorld(t)
+	w.create("t", 1, 1, 2, 1)
+	p, former := mustGet(t, w.m), newFetcher(w.m, 2)
+	late := newFetchedPartition(p, 0)
+	former.insert(late)
+	former.remove(p)
+	if _, err := newFetchedPartition(p, 0).replicate(batchAt(0), 0, 0); err != nil {
+		t.Fatal(err)
+	}
+	_, appended := late.replicate(batchAt(1), 2, 0)
+	_, truncated := late.truncateToEnd(0)
+	if end := p.log.Load().EndOffset(); end != 1 || appended != errNotFollowing || truncated != errNotFollowing {
+		t.Errorf("the log ends at %d, want 1; the append returned %v, and the truncation %v", end, appended, truncated)
+	}
 }

@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,58 +23,9 @@ const maxParallelFlushes = 32
 // flushRetryDelay is the pause after a flush that has lacked a file descriptor.
 const flushRetryDelay = 100 * time.Millisecond
 
-// flushQueue has the flushes that wait for one disk. It has no goroutine while it is empty.
-type flushQueue struct {
-	mu      sync.Mutex // no other lock is acquired while mu is held
-	jobs    []func()
-	workers int
-	closed  bool
-}
-
-// queueFlush runs a job in the background, together with other flushes of the partition's disk. The job is dropped if the
-// manager stops.
-func (p *Partition) queueFlush(job func()) {
-	d := p.home.Load()
-	if d == nil { // a directory without an id
-		d = p.m.disks.all[0]
-	}
-	q := &d.flushes
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.closed {
-		return
-	}
-	if q.jobs = append(q.jobs, job); q.workers < maxParallelFlushes {
-		q.workers++
-		p.m.inBackground(q.work)
-	}
-}
-
-func (q *flushQueue) work() {
-	for job := q.next(); job != nil; job = q.next() {
-		job()
-	}
-}
-
-// next removes the oldest job. If there is none, it returns nil, and the worker must end.
-func (q *flushQueue) next() (job func()) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if len(q.jobs) == 0 {
-		q.jobs = nil
-		q.workers--
-		return nil
-	}
-	job, q.jobs[0] = q.jobs[0], nil
-	q.jobs = q.jobs[1:]
-	return job
-}
-
-// close drops the jobs that have not begun. No worker starts afterwards.
-func (q *flushQueue) close() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.jobs, q.closed = nil, true
+// queueFlush runs a job in the background, together with other flushes of the partition's disk.
+func (ds *Disks) queueFlush(p *Partition, job func()) {
+	ds.queuesOf(p).flushes.add(p.m, maxParallelFlushes, job)
 }
 
 // checkFlushLocked tells the core of a leader whether its log waits for a flush, and starts that flush.
@@ -91,7 +41,7 @@ func (p *Partition) startFlushLocked() {
 	c := &p.core
 	if c.flushDue && c.role.leads && !p.flushing && (c.highWatermark >= c.durable || p.maybeAcknowledged > c.durable) {
 		p.flushing = true
-		p.queueFlush(p.flushAsLeader)
+		p.m.disks.queueFlush(p, p.flushAsLeader)
 	}
 }
 
@@ -103,7 +53,7 @@ func (p *Partition) flushAsLeader() {
 	if errors.Is(err, partlog.ErrTooManyFiles) && flushed.Err() == nil { // the records are in the log, so their producers wait
 		p.m.inBackground(func() {
 			p.m.opts.Tasks.Sleep(p.m.workers.stop, nil, flushRetryDelay)
-			p.queueFlush(p.flushAsLeader)
+			p.m.disks.queueFlush(p, p.flushAsLeader)
 		})
 		return
 	}
@@ -162,7 +112,7 @@ func (m *Manager) flushTogether(list []followerFlush) bool {
 	done := make(chan struct{})
 	for i := range list {
 		d := &list[i]
-		d.fp.p.queueFlush(func() {
+		m.disks.queueFlush(d.fp.p, func() {
 			if d.err = d.fp.p.log.Load().FlushIfDue(); left.Add(-1) == 0 {
 				close(done)
 			}

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/broker/wait"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -11,7 +12,7 @@ import (
 )
 
 // errNotFollowing: since the fetch request was sent, the replica has become the leader or was removed,
-// or the leader epoch has changed.
+// or its leader epoch or its fetcher has changed.
 var errNotFollowing = errors.New("the partition no longer follows in this leader epoch")
 
 var errRefilling = errors.New("the replica first copies the segments that it has lost")
@@ -31,19 +32,21 @@ type fetchPoint struct {
 // follower assumes that no consumer uses it.
 const consumerActiveMs = 60_000
 
-// following is a partition as a follower in one leader epoch. Its methods change the log only while that epoch lasts.
+// following is a partition as a follower in one leader epoch. Its methods change the log only while that epoch lasts, and
+// until the partition leaves its fetcher. So a late response cannot undo the work of the next fetcher.
 type following struct {
-	p     *Partition
-	epoch ids.LeaderEpoch
+	p       *Partition
+	epoch   ids.LeaderEpoch
+	removed atomic.Bool
 }
 
 // withLog locks the partition and calls change with its log. Then it wakes the waiting requests
 // and returns the position of the next fetch. If the partition is no longer a follower in the
 // leader epoch, change is not called and the error is errNotFollowing.
-func (f following) withLog(change func(*partlog.Log) (progress, error)) (fetchPoint, error) {
+func (f *following) withLog(change func(*partlog.Log) (progress, error)) (fetchPoint, error) {
 	p := f.p
 	p.mu.Lock()
-	if p.retired.Load() || p.core.role.leads || p.core.role.epoch != f.epoch {
+	if f.removed.Load() || p.retired.Load() || p.core.role.leads || p.core.role.epoch != f.epoch {
 		p.mu.Unlock()
 		return fetchPoint{}, errNotFollowing
 	}
@@ -73,7 +76,7 @@ func (f following) withLog(change func(*partlog.Log) (progress, error)) (fetchPo
 // beginFollowing returns the position of the first fetch in a leader epoch. A log without
 // leader epochs cannot be compared with the leader's log, so its uncommitted records are
 // removed (KIP-101).
-func (f following) beginFollowing() (fetchPoint, error) {
+func (f *following) beginFollowing() (fetchPoint, error) {
 	p := f.p
 	return f.withLog(func(log *partlog.Log) (progress, error) {
 		if !p.integrity.load().MayFetch(p.integrity.factsLocked(log)) {
@@ -88,7 +91,7 @@ func (f following) beginFollowing() (fetchPoint, error) {
 
 // replicate appends the records of a fetch response and applies the leader's high watermark
 // and log start offset.
-func (f following) replicate(records []byte, highWatermark, logStart ids.Offset) (fetchPoint, error) {
+func (f *following) replicate(records []byte, highWatermark, logStart ids.Offset) (fetchPoint, error) {
 	p := f.p
 	return f.withLog(func(log *partlog.Log) (g progress, err error) {
 		var info partlog.AppendInfo
@@ -110,7 +113,7 @@ func (f following) replicate(records []byte, highWatermark, logStart ids.Offset)
 			info.FirstUnstableChanged = true // go on, because only the leader's log start offset can free the disk
 		}
 		if info.Bytes > 0 && log.EndOffset() < highWatermark { // the replica catches up, for example during a move
-			log.StartWriteback(info.Bytes)
+			log.AppendedOld(info.Bytes)
 		}
 		p.core.onReplicated(log.LocalStartOffset(), log.EndOffset(), highWatermark)
 		p.integrity.storeLocked(p.integrity.load().Replicated(log.EndOffset() >= highWatermark))
@@ -135,7 +138,7 @@ func (f following) replicate(records []byte, highWatermark, logStart ids.Offset)
 // the leader's log. The leader chooses its latest epoch that is not higher than the epoch in the fetch
 // request. If this follower's log does not contain the chosen epoch, the next fetch request names an
 // earlier epoch, and the comparison continues (KIP-279).
-func (f following) truncateToLeader(leader ids.OffsetAndEpoch) (fetchPoint, error) {
+func (f *following) truncateToLeader(leader ids.OffsetAndEpoch) (fetchPoint, error) {
 	return f.withLog(func(log *partlog.Log) (progress, error) {
 		return f.truncateLocked(log, divergence(log, leader))
 	})
@@ -156,13 +159,13 @@ func divergence(log *partlog.Log, leader ids.OffsetAndEpoch) ids.Offset {
 
 // truncateToEnd truncates this log to the end of the leader's log. This is necessary if the leader's
 // log is shorter, for example after an unclean election.
-func (f following) truncateToEnd(end ids.Offset) (fetchPoint, error) {
+func (f *following) truncateToEnd(end ids.Offset) (fetchPoint, error) {
 	return f.withLog(func(log *partlog.Log) (progress, error) { return f.truncateLocked(log, end) })
 }
 
 // restartAt removes all records and continues at the leader's log start offset. This is
 // necessary when the leader has deleted records that this follower has not copied.
-func (f following) restartAt(start ids.Offset) (fetchPoint, error) {
+func (f *following) restartAt(start ids.Offset) (fetchPoint, error) {
 	p := f.p
 	return f.withLog(func(log *partlog.Log) (progress, error) {
 		first, end := log.StartOffset(), log.EndOffset()
@@ -179,7 +182,7 @@ func (f following) restartAt(start ids.Offset) (fetchPoint, error) {
 
 // truncateLocked truncates the log to an offset. If this removes records, it writes a message to the
 // server's log. Committed records are set aside, because this may be their last copy, unless the topic allows their loss.
-func (f following) truncateLocked(log *partlog.Log, to ids.Offset) (progress, error) {
+func (f *following) truncateLocked(log *partlog.Log, to ids.Offset) (progress, error) {
 	p := f.p
 	// A truncation cannot lose the records before the start, or those of a hole.
 	start, end, lacks := log.StartOffset(), log.EndOffset(), log.Defects()
@@ -215,7 +218,7 @@ func (p *Partition) publishTruncationLocked(log *partlog.Log, end ids.Offset) pr
 }
 
 // noteTruncationLocked records that the offsets from `to` up to `end` were removed.
-func (f following) noteTruncationLocked(to, end ids.Offset) {
+func (f *following) noteTruncationLocked(to, end ids.Offset) {
 	p := f.p
 	add := func(kind incident, before ids.Offset) {
 		if before = min(before, end); to < before {

@@ -17,7 +17,7 @@ func (c *core) advanceHighWatermark(x *conditions) bool {
 	}
 	hw := c.storedEnd()
 	for i := range c.followers {
-		if f := &c.followers[i]; f.end < hw && (f.inSync || slices.Contains(c.proposed, f.id) || f.caughtUp(c.logEnd, x) && f.eligible(x.brokers) && !c.excludes(f, x)) {
+		if f := &c.followers[i]; f.end < hw && c.waitsFor(f, x) {
 			hw = f.end
 		}
 	}
@@ -26,6 +26,14 @@ func (c *core) advanceHighWatermark(x *conditions) bool {
 	}
 	c.highWatermark = hw
 	return true
+}
+
+// waitsFor reports whether the high watermark must not pass the log end of a follower.
+func (c *core) waitsFor(f *follower, x *conditions) bool {
+	if f.inSync || slices.Contains(c.proposed, f.id) {
+		return true
+	}
+	return f.joining && f.caughtUp(c.logEnd, x) && f.eligible(x.brokers) && !c.excludes(f, x)
 }
 
 // storedEnd returns the offset before which the leader itself has the records as safely as flush.messages requires.

@@ -19,7 +19,10 @@ type follower struct {
 	// follower has sent a fetch request in the current leader epoch.
 	end, start ids.Offset
 	fetched    bool
-	repeats    uint8 // see suspiciousRepeats
+	// joining is set when a follower outside the ISR has caught up. The high watermark then waits for it, or it could never
+	// join under load. That it was caught up before it left or restarted does not count: it may have much to copy.
+	joining bool
+	repeats uint8 // see suspiciousRepeats
 	// brokerEpoch is the epoch of the broker process that fetches. Before version 15, a fetch request does
 	// not contain the epoch, and brokerEpoch is -1.
 	brokerEpoch int64
@@ -61,7 +64,11 @@ func (c *core) trackFollowers(t transition, now int64) {
 		if i >= 0 && !t.began && !t.skippedEpoch { // under another leader, the follower may have truncated its log
 			f = c.followers[i]
 		}
+		wasInSync := f.inSync
 		f.inSync = slices.Contains(c.isr, id)
+		if wasInSync && !f.inSync {
+			f.beginCatchUp()
+		}
 		if at < len(c.directories) {
 			f.dir = c.directories[at]
 		}
@@ -85,6 +92,9 @@ func (f *follower) restart(leaderEnd ids.Offset, now int64) {
 		f.leaderEnd, f.fetchedAt = leaderEnd, now
 	}
 }
+
+// beginCatchUp makes a follower prove with its next fetches that it has caught up.
+func (f *follower) beginCatchUp() { f.joining, f.leaderEnd = false, ids.NoOffset }
 
 // caughtUp reports whether the follower had all records of the leader at any time within the last
 // replica.lag.time.max.ms.
@@ -148,11 +158,14 @@ func (c *core) onFetch(ff *FollowerFetch, fetchOffset ids.Offset, x *conditions)
 		// the position changes.
 		return false, true
 	}
+	if !f.inSync && ff.BrokerEpoch != f.brokerEpoch {
+		f.beginCatchUp()
+	}
 	switch {
 	case fetchOffset >= c.logEnd:
-		f.caughtUpAt = max(f.caughtUpAt, x.now)
+		f.caughtUpAt, f.joining = max(f.caughtUpAt, x.now), true
 	case f.leaderEnd != ids.NoOffset && fetchOffset >= f.leaderEnd: // the follower has all records that the leader had at the previous fetch
-		f.caughtUpAt = max(f.caughtUpAt, f.fetchedAt)
+		f.caughtUpAt, f.joining = max(f.caughtUpAt, f.fetchedAt), true
 	}
 	// In a stream, several fetches arrive before the one that confirms these records. A goal that moved with each would never be reached.
 	if onTheirWay := fetchOffset < f.leaderEnd && f.leaderEnd <= ff.Sent; !onTheirWay {

@@ -215,6 +215,7 @@ func (v *mover) step(p *Partition, throttled bool) (n int, again bool, err error
 	if err != nil {
 		return n, false, v.failed(p, mv, err)
 	}
+	mv.log.AppendedOld(n)
 	if !reached {
 		return n, true, nil
 	}

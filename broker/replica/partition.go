@@ -50,6 +50,7 @@ type Partition struct {
 	unopened atomic.Pointer[partlog.Extent]
 
 	remote remoteReads
+	cold   coldReads
 
 	// Waiters are the fetch requests that wait for records of this partition.
 	Waiters wait.List

@@ -67,8 +67,9 @@ func (p *Partition) readLog(log *partlog.Log, o *ReadOptions) (res ReadResult, e
 	if throttled {
 		res.Wait = p.m.quotas.leader.charge(0)
 	}
+	cold := false
 	if res.Wait == 0 {
-		res.Slice, err = log.Read(o.Start(), o.MaxBytes, o.end(res.Limit), o.MinOneBatch)
+		cold, err = p.cold.read(log, o, &res)
 	}
 	switch {
 	case err == nil:
@@ -83,7 +84,7 @@ func (p *Partition) readLog(log *partlog.Log, o *ReadOptions) (res ReadResult, e
 	if throttled {
 		p.m.quotas.leader.charge(res.Slice.Len)
 	}
-	foundNothing := res.Slice.Len == 0 && o.Start() < o.end(res.Limit)
+	foundNothing := !cold && res.Slice.Len == 0 && o.Start() < o.end(res.Limit)
 	if foundNothing && log.Defects().Has(defects.Damage) { // a damaged header can hide the next batch
 		p.requestRepair()
 	}
@@ -200,7 +201,7 @@ func limitOf(i Isolation, log *partlog.Log, lastStable, highWatermark ids.Offset
 // if more records are readable, or if this broker no longer serves the read.
 func (p *Partition) Moved(o *ReadOptions, res *ReadResult) bool {
 	log := p.log.Load()
-	if log == nil || p.readLimit(o.Isolation, log) != res.Limit || res.Pending && p.remote.downloads.Load() != res.downloads {
+	if log == nil || p.readLimit(o.Isolation, log) != res.Limit || res.Pending && p.cold.loaded.Load() != res.loaded {
 		return true
 	}
 	err := p.checkReadable(o)

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"sync/atomic"
 
-	"github.com/gregorbroker/gregor/broker/wait"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/remote"
@@ -17,9 +15,8 @@ import (
 
 // remoteReads answers the reads and searches of one partition that may need remote storage.
 type remoteReads struct {
-	p         *Partition
-	downloads atomic.Uint32              // grows when a pending read can go on
-	copied    atomic.Pointer[ids.Offset] // see SetCopied; nil until its first call
+	p      *Partition
+	copied atomic.Pointer[ids.Offset] // see SetCopied; nil until its first call
 }
 
 // read completes a read of an offset before the local start. It does not wait for the store: if the
@@ -31,9 +28,9 @@ func (r *remoteReads) read(log *partlog.Log, o *ReadOptions, res *ReadResult) er
 	if o.MaxBytes <= 0 && !o.MinOneBatch || res.Limit < local {
 		return nil
 	}
-	res.downloads = r.downloads.Load()
+	res.loaded = r.p.cold.loaded.Load()
 	b, err := r.p.m.remote.Read(r.p, remote.ReadOptions{
-		From: o.From, MaxBytes: o.MaxBytes, MinOneBatch: o.MinOneBatch, Committed: o.Isolation == Committed, LocalStart: local, Wake: r.downloaded,
+		From: o.From, MaxBytes: o.MaxBytes, MinOneBatch: o.MinOneBatch, Committed: o.Isolation == Committed, LocalStart: local, Wake: r.p.cold.wakePending,
 	})
 	if err != nil {
 		return err
@@ -87,12 +84,6 @@ func (r *remoteReads) addAborted(log *partlog.Log, from, localStart ids.Offset, 
 		}
 	}
 	return nil
-}
-
-// downloaded wakes the reads that are pending.
-func (r *remoteReads) downloaded() {
-	r.downloads.Add(1)
-	r.p.Waiters.Wake(math.MaxInt64, wait.Download, false)
 }
 
 // downloadedBytes is the file of a slice that is in memory.

@@ -123,9 +123,9 @@ const (
 	LastStable                         // read_committed consumers
 	LogEnd                             // followers
 	Released                           // members of share groups: only WakeMember and WakeAll wake them
-	Download                           // readers of records in remote storage
+	Loaded                             // readers of records in remote storage, or outside the page cache
 
-	everything = HighWatermark | LastStable | LogEnd | Released | Download
+	everything = HighWatermark | LastStable | LogEnd | Released | Loaded
 )
 
 // entry is a waiter in a list, with the positions whose changes wake the waiter.

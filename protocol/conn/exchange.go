@@ -27,7 +27,7 @@ type Exchange struct {
 	versions *Versions // nil = requests keep their version
 	buf      []byte    // buffer for responses; only the goroutine that calls Do uses it
 
-	responseTime time.Duration
+	responseTime, transferTime time.Duration
 
 	// held is the correlation id of the request for which Do waits. It is 0 if there is none, or if Hurry was called.
 	held atomic.Int32
@@ -154,8 +154,12 @@ func (x *Exchange) receive(sent time.Time) ([]byte, error) {
 	}
 	raw := x.buf[:size]
 	_, err = io.ReadFull(&x.in, raw)
+	x.transferTime = time.Since(sent) - x.responseTime
 	return raw, err
 }
+
+// TransferTime returns the time from the first to the last byte of the response that Do has returned last.
+func (x *Exchange) TransferTime() time.Duration { return x.transferTime }
 
 // Close closes the connection. If a call of Do is waiting, it fails.
 func (x *Exchange) Close() error {

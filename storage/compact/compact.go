@@ -29,6 +29,7 @@ import (
 	"io"
 	"io/fs"
 	"math"
+	"time"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -36,6 +37,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/throttle"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // ErrTooManyKeys is returned when the keys of one batch exceed MaxKeys.
@@ -192,7 +194,7 @@ func (c *cleaner) each(base ids.Offset, f func(h *segment.Header, v batch.View) 
 	if err != nil {
 		return err
 	}
-	r := segment.NewReader(file, 0, size, c.in)
+	r := segment.NewReader(timedReads{file, c.o.Share}, 0, size, c.in)
 	r.ReadAhead = c.o.Buffer
 	defer func() { c.in = r.Buffer() }()
 	for {
@@ -210,6 +212,19 @@ func (c *cleaner) each(base ids.Offset, f func(h *segment.Header, v batch.View) 
 			return err
 		}
 	}
+}
+
+// timedReads keeps the waits for a slow disk out of the cleaner's share of the CPU. The disk would be idle during pauses for them.
+type timedReads struct {
+	segment.Source
+	share *throttle.DutyCycle
+}
+
+func (r timedReads) ReadAt(p []byte, off int64) (int, error) {
+	began := time.Now()
+	n, err := r.Source.ReadAt(p, off)
+	r.share.Waited(time.Since(began))
+	return n, err
 }
 
 var errFull = errors.New("the key map is full")
@@ -341,7 +356,8 @@ func (c *cleaner) flush(out *segment.Segment) error {
 	if !c.o.Throttle.Wait(len(c.out)) {
 		return ErrStopped
 	}
-	if size, _ := out.Size(); size+int64(len(c.out)) > math.MaxInt32 { // small messages of the old formats grow
+	size, _ := out.Size()
+	if size+int64(len(c.out)) > math.MaxInt32 { // small messages of the old formats grow
 		return fmt.Errorf("partition %s: the cleaned segment %d would exceed 2 GiB: lower segment.bytes, and copy the replica again", c.l.TP(), out.Base)
 	}
 	if err := out.Append(c.out); err != nil {
@@ -350,6 +366,11 @@ func (c *cleaner) flush(out *segment.Segment) error {
 	for i := range c.heads {
 		out.AddBatch(&c.heads[i], c.cfg.IndexIntervalBytes)
 	}
+	file, err := out.Log()
+	if err != nil {
+		return err
+	}
+	vfs.OldPagesOf(c.l.CleanedDir().FS).Written(file, size, size+int64(len(c.out)))
 	c.out, c.heads = c.out[:0], c.heads[:0]
 	return nil
 }

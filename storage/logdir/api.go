@@ -55,11 +55,16 @@ var (
 	ErrCordoned = errors.New("the log directory is cordoned")
 )
 
+// minOldPageBytes keeps the records that were loaded for a fetch in the page cache until they are sent.
+const minOldPageBytes = 32 << 20
+
 // Options are the arguments of Open.
 type Options struct {
 	FS   vfs.FS
 	Dirs []string // absolute, in the order of log.dirs
 	Env  *partlog.Env
+	// OldPageBytes is the limit of vfs.OldPages, which is divided among the directories.
+	OldPageBytes int64
 	// ClusterID and NodeID must match meta.properties; an empty ClusterID accepts any.
 	ClusterID string
 	NodeID    ids.NodeID

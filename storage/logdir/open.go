@@ -158,6 +158,7 @@ func Open(o Options) (*Set, error) {
 		err := d.awaitAnswer(o.HangTimeout)
 		if err == nil {
 			d.fs = vfs.NewPool(watched, d.Path, s.descriptors)
+			d.fs.LimitOldPages(max(o.OldPageBytes/int64(len(o.Dirs)), minOldPageBytes))
 			err = s.openDir(d)
 		} else {
 			d.fs = vfs.NewPool(withoutVolume{watched}, d.Path, s.descriptors)

@@ -17,8 +17,19 @@ import (
 // AbortedTxns appends to dst the aborted transactions that overlap [from, to), in the
 // order of their markers.
 func (l *Log) AbortedTxns(dst []AbortedTxn, from, to ids.Offset) ([]AbortedTxn, error) {
-	for {
-		out, doubtful, err := l.abortedTxns(dst, from, to)
+	for prefetched := ids.NoOffset; ; {
+		out, doubtful, err := l.abortedTxns(dst, from, to, prefetched)
+		if err == errLoadFiles {
+			prefetched = doubtful.Base
+			l.mu.Lock()
+			prefetch, later := l.segs.txnPrefetch(doubtful, l.Config()), l.segs.laterTxnIndexes(doubtful)
+			l.mu.Unlock()
+			prefetch()
+			for _, files := range later {
+				files.Prefetch()
+			}
+			continue
+		}
 		if doubtful == nil || err != nil {
 			return out, err
 		}
@@ -29,8 +40,9 @@ func (l *Log) AbortedTxns(dst []AbortedTxn, from, to ids.Offset) ([]AbortedTxn, 
 }
 
 // abortedTxns does the work of AbortedTxns. If the transaction index of a segment must be checked
-// first, abortedTxns stops and returns this segment.
-func (l *Log) abortedTxns(dst []AbortedTxn, from, to ids.Offset) (_ []AbortedTxn, doubtful *segment.Segment, err error) {
+// first, abortedTxns stops and returns this segment. With errLoadFiles, it returns a segment after the base offset `prefetched`
+// whose files it would have to read.
+func (l *Log) abortedTxns(dst []AbortedTxn, from, to, prefetched ids.Offset) (_ []AbortedTxn, doubtful *segment.Segment, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.producers.load(); err != nil {
@@ -38,6 +50,9 @@ func (l *Log) abortedTxns(dst []AbortedTxn, from, to ids.Offset) (_ []AbortedTxn
 	}
 	first := max(0, l.segs.floor(from))
 	for i, s := range l.segs[first:] {
+		if s.Base > prefetched && s.TxnsNeedFiles() {
+			return dst, s, errLoadFiles
+		}
 		txns, err := l.producers.txnsOf(s)
 		if err != nil {
 			return dst, nil, l.errf("aborted transactions", l.defects.reportAndWrap(err))
@@ -108,8 +123,16 @@ func (lp *logProducers) txnIndexOrdered(s *segment.Segment, later []*segment.Seg
 // order of their markers. Each index is first compared with the batches of its segment, because a
 // wrong index would make the cleaner remove the wrong records.
 func (l *Log) AbortedIndex() ([]segment.AbortedTxn, error) {
-	for {
-		out, doubtful, err := l.abortedIndex()
+	for prefetched := ids.NoOffset; ; {
+		out, doubtful, err := l.abortedIndex(prefetched)
+		if err == errLoadFiles {
+			prefetched = doubtful.Base
+			l.mu.Lock()
+			prefetch := l.segs.txnPrefetch(doubtful, l.Config())
+			l.mu.Unlock()
+			prefetch()
+			continue
+		}
 		if doubtful == nil || err != nil {
 			return out, err
 		}
@@ -119,13 +142,16 @@ func (l *Log) AbortedIndex() ([]segment.AbortedTxn, error) {
 	}
 }
 
-func (l *Log) abortedIndex() (out []segment.AbortedTxn, doubtful *segment.Segment, err error) {
+func (l *Log) abortedIndex(prefetched ids.Offset) (out []segment.AbortedTxn, doubtful *segment.Segment, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.producers.load(); err != nil {
 		return nil, nil, l.errf("aborted transactions", l.defects.reportAndWrap(err))
 	}
 	for _, s := range l.segs {
+		if s.Base > prefetched && s.TxnsNeedFiles() && s.TxnIndex == segment.TxnIndexUnchecked {
+			return nil, s, errLoadFiles
+		}
 		txns, err := l.producers.txnsOf(s)
 		if err != nil {
 			return nil, nil, l.errf("aborted transactions", l.defects.reportAndWrap(err))
@@ -217,7 +243,7 @@ func (l *Log) beginTxnCheck(s *segment.Segment) (*txnCheck, error) {
 		return nil, err
 	}
 	p := &txnCheck{state: st, truncations: l.truncations}
-	p.reading = reading{log: l, seg: s, file: f.Acquire(), index: x, epochs: *l.epochs, base: s.Base, size: sizeOf(s), nextBase: l.nextBase(s)}
+	p.reading = reading{log: l, seg: s, file: l.dir.sequential(f.Acquire(), sizeOf(s)), index: x, epochs: *l.epochs, base: s.Base, size: sizeOf(s), nextBase: l.nextBase(s)}
 	return p, nil
 }
 

@@ -278,6 +278,7 @@ func (l *Log) Tick(now int64) error {
 	if l.producers.state != nil {
 		l.producers.state.Expire(l.env.ExpiryTime(now), l.env.producerExpirationMs())
 	}
+	l.hints.tick(l.end)
 	busy := l.used
 	if busy {
 		l.used, l.lastUse = false, now

@@ -7,6 +7,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/segment"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // Slice is a region of a log file that holds whole batches. Release must be called
@@ -61,12 +62,22 @@ type hints struct {
 	ring    [16]hint
 	next    uint8
 	repeats repeatedReads
+	// The records from recentFrom on were appended within the last two Ticks. They are assumed to be in the page cache, so
+	// that live readers need no system call to find that out.
+	recentFrom, endAtTick ids.Offset
+}
+
+// tick is called by Log.Tick, with the end offset. The hints may be nil.
+func (all *hints) tick(end ids.Offset) {
+	if all != nil {
+		all.recentFrom, all.endAtTick = all.endAtTick, end
+	}
 }
 
 // remember adds a hint. Callers hold mu.
 func (l *Log) remember(off ids.Offset, s *segment.Segment, pos int64) {
 	if l.hints == nil {
-		l.hints = &hints{}
+		l.hints = &hints{recentFrom: l.end, endAtTick: l.end}
 	}
 	h := l.hints
 	h.ring[h.next%uint8(len(h.ring))] = hint{off, s, pos}
@@ -95,26 +106,35 @@ func (all *hints) find(off ids.Offset, s *segment.Segment) (int64, bool) {
 // log, ErrRemote if it is before the local start, and ErrCorrupt if the requested batch is damaged. All returned batches were written or verified
 // by this process.
 func (l *Log) Read(from ids.Offset, maxBytes int, limit ids.Offset, minOneBatch bool) (Slice, error) {
+	return Query{Log: l, From: from, Limit: limit, MaxBytes: maxBytes, MinOneBatch: minOneBatch}.Read()
+}
+
+func (q *Query) run() (Slice, error) {
 	for {
-		r, err := l.locate(from, limit)
+		from := q.From
+		r, err := q.locateCached()
 		if err != nil || r.file == nil {
 			return Slice{FirstOffset: from}, err
 		}
-		err = r.find(from, int64(maxBytes), minOneBatch)
-		if err != nil || r.damage != nil || r.seek < r.verifiedFrom {
-			err = r.verifyRead(from, err)
+		if r.recent {
+			err = r.search(q)
+		} else {
+			err = r.searchOld(q)
 		}
 		switch {
+		case errors.Is(err, vfs.ErrNotCached):
+			r.file.Release()
+			return Slice{FirstOffset: from}, vfs.ErrNotCached
 		case errors.Is(err, errRetry):
 			r.file.Release()
 			continue
 		case err != nil:
 			r.file.Release()
-			return Slice{FirstOffset: from}, l.readFailed("read", err)
+			return Slice{FirstOffset: from}, q.Log.readFailed("read", err)
 		case r.skip:
 			// Compaction removed the segment's last records, so the requested offset is in the next segment.
 			r.file.Release()
-			from = r.nextBase
+			q.From = r.nextBase
 			continue
 		case r.end == r.pos:
 			r.file.Release()
@@ -122,6 +142,15 @@ func (l *Log) Read(from ids.Offset, maxBytes int, limit ids.Offset, minOneBatch 
 		}
 		return r.finish(from), nil
 	}
+}
+
+// search finds the slice, and verifies it if necessary.
+func (r *reading) search(q *Query) error {
+	err := r.find(q.From, int64(q.MaxBytes), q.MinOneBatch)
+	if err != nil || r.damage != nil || r.seek < r.verifiedFrom {
+		return r.verifyRead(q.From, err)
+	}
+	return nil
 }
 
 // finish returns the slice that was found, and updates the hints for the next readers.
@@ -158,6 +187,7 @@ type reading struct {
 	seek         int64 // where the search for the first batch began
 	pos          int64 // position of the first batch; if `exact` is false, a position before this batch
 	exact        bool
+	recent       bool       // see hints.recentFrom
 	firstBase    ids.Offset // base offset of the first batch if it was searched for
 	first        int        // size of the first batch, 0 if unknown
 	end          int64      // end of the slice
@@ -172,8 +202,9 @@ type reading struct {
 }
 
 // locate finds the segment and a position in it without reading the log. If there is nothing to read,
-// the result has no file.
-func (l *Log) locate(from, limit ids.Offset) (reading, error) {
+// the result has no file. If toLoad is not nil and the segment lacks files, locate only stores them there, and returns errLoadFiles.
+func (q *Query) locate(toLoad *segment.Files) (reading, error) {
+	l, from, limit := q.Log, q.From, q.Limit
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -197,6 +228,10 @@ func (l *Log) locate(from, limit ids.Offset) (reading, error) {
 	if m := l.defects.holeIn(s); m != nil && from >= m.From {
 		return reading{}, l.errf("read", errHole(m))
 	}
+	if files := s.FilesToLoad(segment.IndexSuffix); toLoad != nil && !files.None() {
+		*toLoad = files
+		return reading{}, errLoadFiles
+	}
 	r := reading{log: l, seg: s, base: s.Base, epochs: *l.epochs, limit: limit, nextBase: l.end, endOffset: -1, cuts: l.truncations}
 	if i+1 < len(l.segs) {
 		r.nextBase = l.segs[i+1].Base
@@ -214,10 +249,12 @@ func (l *Log) locate(from, limit ids.Offset) (reading, error) {
 	if err != nil {
 		return r, l.diskErr("read", err)
 	}
+	seekOffset := from
 	if !r.exact {
 		e, _ := r.index.ByOffset(s.Base, from)
-		r.pos, r.exact = e.Position, from == s.Base
+		r.pos, r.exact, seekOffset = e.Position, from == s.Base, e.Offset
 	}
+	r.recent = l.hints != nil && seekOffset >= l.hints.recentFrom
 	r.seek, r.end, r.verifiedFrom, r.firstBase = r.pos, r.size, s.VerifiedFrom(), from
 	switch {
 	case limit >= r.nextBase:
@@ -312,7 +349,7 @@ func (r *reading) cut(maxBytes int64, minOne bool) error {
 // findLimit moves the end of the slice to the batch that contains the offset limit.
 func (r *reading) findLimit() error {
 	e, _ := r.index.ByOffset(r.base, r.limit)
-	_, pos, _, err := segment.Seek(r.file, e.Position, r.size, r.limit)
+	_, pos, _, err := segment.Seek(r.file, max(e.Position, r.pos), r.size, r.limit)
 	r.end = max(pos, r.pos)
 	return err
 }

@@ -120,7 +120,7 @@ func (l *Log) OpenSegment(base ids.Offset) (*segment.File, error) {
 	if err != nil {
 		return nil, l.errf("open a segment", err)
 	}
-	return f.Acquire(), nil
+	return l.dir.sequential(f.Acquire(), sizeOf(l.segs[i])), nil
 }
 
 // CleanedDir returns the directory in which a cleaner writes its files. It is the log's directory, but

@@ -26,6 +26,7 @@ func (l *Log) Scrub(at ScrubPoint, budget int64) (next ScrubPoint, read int64, m
 		return at, 0, false, err
 	}
 	defer x.File.Release()
+	x.File = l.dir.sequential(x.File, x.Size)
 	end, err := x.VerifyUpTo(at.pos, min(at.pos+budget, x.Size))
 	read = end - at.pos
 	if l.rebuildEpochs(err) {

@@ -178,14 +178,17 @@ func (l *Log) OpenSealed(base ids.Offset) (SealedFiles, error) {
 	s, err := l.sealed(base)
 	var next ids.Offset
 	var doubtful bool
+	var prefetch func()
 	if err == nil {
 		next, doubtful = l.nextBase(s), (s.Recovered || s.Aborts > 0) && s.TxnIndex < segment.TxnIndexComplete
+		prefetch = l.segs.sealedPrefetch(s, next, &l.dir, l.Config())
 		if m := l.defects.holeIn(s); m != nil {
 			err = l.errf("open a sealed segment", errHole(m))
 		}
 	}
 	l.mu.Unlock()
 	if err == nil {
+		prefetch()
 		_, err = l.flushTo(next)
 	}
 	if err == nil && doubtful {
@@ -265,7 +268,7 @@ func (l *Log) sealedFiles(base ids.Offset) (f SealedFiles, err error) {
 	history := *l.epochs
 	history.TruncateEnd(next)
 	f.OffsetIndex, f.TimeIndex, f.Producers, f.Epochs = slices.Clone(offsets), slices.Clone(times), state, history.Encode()
-	f.Log, f.Size, f.release = file.Acquire(), sizeOf(s), file.Release
+	f.Log, f.Size, f.release = l.dir.sequential(file.Acquire(), sizeOf(s)), sizeOf(s), file.Release
 	return f, nil
 }
 

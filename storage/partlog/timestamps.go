@@ -13,6 +13,17 @@ import (
 // OffsetForTimestamp returns the first record, by offset, whose timestamp is at least ts, in ms. `ok`
 // is false if there is no such record.
 func (l *Log) OffsetForTimestamp(ts int64) (found TimestampOffset, ok bool, err error) {
+	// The search holds the lock, so its pages are read first. It meets the errors of this pass again.
+	var prefetcher *segment.Prefetcher
+	_ = l.eachSegment(func(s *segment.Segment, m segment.TimestampOffset, interval int32) (done bool, err error) {
+		if m.Timestamp >= ts {
+			prefetcher = new(s.Prefetcher(interval))
+		}
+		return prefetcher != nil, nil
+	})
+	if prefetcher != nil {
+		prefetcher.Search(ts)
+	}
 	var passed *defects.Defect // directly before s
 	err = l.eachSegment(func(s *segment.Segment, m segment.TimestampOffset, interval int32) (done bool, err error) {
 		if passed != nil {
@@ -80,22 +91,22 @@ func (l *Log) withSegment(from ids.Offset, f segmentVisitor) (next ids.Offset, d
 	return next, done || isLast, err
 }
 
-// maxTimestampOf returns the largest timestamp of a segment. Callers hold mu, which is released if that takes a long read.
+// maxTimestampOf returns the largest timestamp of a segment. Callers hold mu, which is released if that needs the disk.
 // If the segment has left the log meanwhile, the error is ErrChanged or ErrClosed.
 func (l *Log) maxTimestampOf(s *segment.Segment) (largest segment.TimestampOffset, err error) {
-	interval, wasLoaded := l.config.Load().IndexIntervalBytes, s.Loaded()
+	interval := l.config.Load().IndexIntervalBytes
+	if !s.KnowsMaxTimestamp() && !s.FilesToLoad(segment.IndexSuffix, segment.TimeSuffix).Cached() {
+		if err := l.unlockedFor(s, s.Prefetcher(interval).MaxTimestamp); err != nil {
+			return largest, err
+		}
+	}
+	wasLoaded := s.Loaded()
 	scan, err := s.BeginTailScan(interval)
 	isLong := scan != nil && scan.IsLong()
 	if isLong {
 		l.unloadAgain(s, wasLoaded)
-		l.mu.Unlock()
-		scan.Run()
-		l.mu.Lock()
-		if l.closed {
-			return largest, ErrClosed
-		}
-		if !l.segs.contains(s) {
-			return largest, ErrChanged
+		if err := l.unlockedFor(s, scan.Run); err != nil {
+			return largest, err
 		}
 		wasLoaded = s.Loaded()
 	} else if scan != nil {
@@ -113,6 +124,20 @@ func (l *Log) maxTimestampOf(s *segment.Segment) (largest segment.TimestampOffse
 		l.appendToList(i, i+1)
 	}
 	return s.MaxTimestamp(interval)
+}
+
+// unlockedFor releases mu during a read of a segment. It returns ErrClosed or ErrChanged if the segment has left the log meanwhile.
+func (l *Log) unlockedFor(s *segment.Segment, read func()) error {
+	l.mu.Unlock()
+	read()
+	l.mu.Lock()
+	if l.closed {
+		return ErrClosed
+	}
+	if !l.segs.contains(s) {
+		return ErrChanged
+	}
+	return nil
 }
 
 // unloadAgain unloads a segment that was loaded only to read its timestamps. Without this, a search
@@ -270,6 +295,10 @@ func (l *Log) maxTimestamp() (top segment.TimestampOffset, err error) {
 func (l *Log) recordAtTime(top segment.TimestampOffset) (found TimestampOffset, ok bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if i := l.segs.floor(top.Offset); i >= 0 {
+		prefetcher := l.segs[i].Prefetcher(l.config.Load().IndexIntervalBytes)
+		_ = l.unlockedFor(l.segs[i], func() { prefetcher.Search(top.Timestamp) }) // the segment is looked up again
+	}
 	i := l.segs.floor(top.Offset)
 	if l.closed || i < 0 {
 		return found, false, nil

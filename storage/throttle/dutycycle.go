@@ -4,7 +4,7 @@ import "time"
 
 // DutyCycle limits the share of the time that a background worker uses. The worker works for a short
 // time and then pauses, so that other work does not have to wait long. If the worker waits during its
-// work, for example for a sync, this time counts as work.
+// work, for example for a sync, this time counts as work, unless the worker calls Waited.
 //
 // The worker does not pause if there is no other work. If it needs a long time to finish its work, its
 // pauses become shorter (HalvePauseAfter). Only one goroutine may use a DutyCycle.
@@ -49,6 +49,14 @@ func (s *DutyCycle) Step() bool {
 	going := s.Pause(rest)
 	s.workingSince = time.Now()
 	return going
+}
+
+// Waited records that the worker has just waited for some time without using the CPU. If that was as long as a pause, it
+// replaces the next one.
+func (s *DutyCycle) Waited(d time.Duration) {
+	if s != nil && d >= s.WorkTime*time.Duration(s.PauseFactor) {
+		s.workingSince = time.Now()
+	}
 }
 
 // Done records that the worker has nothing to do.

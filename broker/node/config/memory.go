@@ -22,6 +22,7 @@ var memoryShares = []struct {
 // FitInto sizes the node's buffers for the given amount of memory, in bytes. It changes no property that is set.
 // It returns the properties that it has lowered, as key=value.
 func (n *Node) FitInto(memory int64) (lowered []string, err error) {
+	n.OldPageBytes = memory / 8
 	if !n.Values.IsSet(prop.QueuedMaxRequestBytes) {
 		n.RequestBytes = memory / 8
 	}

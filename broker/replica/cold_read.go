@@ -1,0 +1,195 @@
+package replica
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/gregorbroker/gregor/broker/wait"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/vfs"
+)
+
+// Records are cold if they are not in the page cache. A fetch does not wait for the disk, because its other partitions would
+// wait too. It starts a load, which brings the records into the cache in the background, and then wakes the fetch.
+
+// ColdPolicy says what a read does about cold records.
+type ColdPolicy uint8
+
+const (
+	// WaitForDisk returns them.
+	WaitForDisk ColdPolicy = iota
+	// LoadCold returns no records, starts a load, and sets ReadResult.Loading.
+	LoadCold
+	// SkipCold returns no records. It is for a request that waits for enough loads already.
+	SkipCold
+)
+
+const (
+	// maxParallelLoads is the number of loads that run at a time on one disk. Any other read waits behind them.
+	maxParallelLoads = 4
+	// A load reads as many bytes as the reader has asked for, within these bounds.
+	minLoadBytes = 256 << 10
+	maxLoadBytes = 4 << 20
+	// maxLoads is the number of loads that a partition remembers, including those that have not ended.
+	maxLoads = 8
+	// loadTrustedMs is the time for which loaded records are read even if they seem cold. Otherwise a reader would never get
+	// records that are evicted early, or whose file system has a cache of its own. It is the default of max.poll.interval.ms.
+	loadTrustedMs = 300_000
+)
+
+// load brings the records at one offset into the page cache.
+type load struct {
+	from     ids.Offset
+	bytes    int
+	ended    bool
+	wereCold bool
+	endedAt  int64 // ms
+}
+
+// loadTable has the loads of one partition.
+type loadTable struct {
+	mu      sync.Mutex // no other lock is acquired while mu is held
+	loads   []load     // oldest first
+	skipped ids.Offset // the offset that SkipCold has last found cold, or NoOffset
+}
+
+// find returns the load at an offset, and whether a read there is known to be cold. The receiver may be nil.
+func (c *loadTable) find(o *ReadOptions, now func() int64) (l load, knownCold bool) {
+	if c == nil {
+		return load{}, false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i := c.indexLocked(o.Start())
+	switch {
+	case i < 0:
+		return load{}, o.Cold == SkipCold && c.skipped == o.Start()
+	case c.loads[i].ended && now()-c.loads[i].endedAt > loadTrustedMs:
+		c.loads = slices.Delete(c.loads, i, i+1)
+		return load{}, false
+	}
+	return c.loads[i], !c.loads[i].ended
+}
+
+func (c *loadTable) indexLocked(from ids.Offset) int {
+	return slices.IndexFunc(c.loads, func(l load) bool { return l.from == from })
+}
+
+// begin reports whether the caller must run a load. If not, the end of another load wakes the reader, or has just done so.
+func (c *loadTable) begin(from ids.Offset, bytes int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.indexLocked(from) >= 0 {
+		return false
+	}
+	if len(c.loads) == maxLoads {
+		oldest := slices.IndexFunc(c.loads, func(l load) bool { return l.ended })
+		if oldest < 0 {
+			return false
+		}
+		c.loads = slices.Delete(c.loads, oldest, oldest+1)
+	}
+	c.loads = append(c.loads, load{from: from, bytes: bytes})
+	return true
+}
+
+func (c *loadTable) end(from ids.Offset, wereCold bool, now int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := &c.loads[c.indexLocked(from)]
+	l.ended, l.wereCold, l.endedAt = true, wereCold, now
+}
+
+// forget removes an ended load whose records were found in the cache. A later reader at its offset must not trust it.
+func (c *loadTable) forget(from ids.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.loads = slices.DeleteFunc(c.loads, func(l load) bool { return l.from == from && l.ended })
+}
+
+func (c *loadTable) skip(from ids.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.skipped = from
+}
+
+// coldReads applies ReadOptions.Cold to the reads of one partition.
+type coldReads struct {
+	p      *Partition
+	table  atomic.Pointer[loadTable] // nil until a read has met cold records
+	loaded atomic.Uint32             // grows when a pending read can go on
+}
+
+// read sets res.Slice, or reports that it has left out cold records.
+func (c *coldReads) read(log *partlog.Log, o *ReadOptions, res *ReadResult) (cold bool, err error) {
+	q := partlog.Query{Log: log, From: o.Start(), Limit: o.end(res.Limit), MaxBytes: o.MaxBytes, MinOneBatch: o.MinOneBatch}
+	if o.Cold == WaitForDisk || q.From >= q.Limit {
+		res.Slice, err = q.Read()
+		return false, err
+	}
+	res.loaded = c.loaded.Load() // first, so that Moved notices every load that ends from now on
+	earlier, cold := c.table.Load().find(o, c.p.m.opts.Monotonic)
+	if earlier.ended {
+		q.MaxBytes = min(q.MaxBytes, earlier.bytes)
+	}
+	if !cold {
+		res.Slice, err = q.TryRead()
+		cold = errors.Is(err, vfs.ErrNotCached)
+	}
+	switch {
+	case cold && !earlier.ended:
+		c.leaveOut(log, o, res)
+		return true, nil
+	case cold:
+		res.Slice, err = q.Read()
+	case earlier.ended:
+		c.table.Load().forget(q.From)
+	}
+	// The disk would be idle until the reader returns. The load that has woken this read may still count as running.
+	continuesCold := earlier.wereCold && res.Slice.Len > 0 && res.Slice.End < q.Limit
+	if continuesCold && c.p.m.disks.queuesOf(c.p).loads.running() <= 1 {
+		c.startLoad(log, o, res.Slice.End)
+	}
+	return false, err
+}
+
+func (c *coldReads) leaveOut(log *partlog.Log, o *ReadOptions, res *ReadResult) {
+	if c.table.Load() == nil {
+		c.table.CompareAndSwap(nil, &loadTable{skipped: ids.NoOffset})
+	}
+	if o.Cold == SkipCold {
+		c.table.Load().skip(o.Start())
+		return
+	}
+	c.startLoad(log, o, o.Start())
+	res.Pending, res.Loading = true, true
+}
+
+// startLoad loads the records at an offset for a reader. Errors are left to the read that follows.
+func (c *coldReads) startLoad(log *partlog.Log, o *ReadOptions, from ids.Offset) {
+	p, table, isolation := c.p, c.table.Load(), o.Isolation
+	bytes := min(max(o.MaxBytes, minLoadBytes), maxLoadBytes)
+	if !table.begin(from, bytes) {
+		return
+	}
+	p.m.disks.queuesOf(p).loads.add(p.m, maxParallelLoads, func() {
+		q := partlog.Query{Log: log, From: from, Limit: p.readLimit(isolation, log), MaxBytes: bytes, MinOneBatch: true}
+		s, wereCold, err := q.Load()
+		s.Release()
+		if err == nil && isolation == Committed && s.Len > 0 {
+			_, _ = log.AbortedTxns(nil, from, s.End)
+		}
+		table.end(from, wereCold, p.m.opts.Monotonic())
+		c.wakePending()
+	})
+}
+
+// wakePending wakes the reads that wait for a load, or for a download from remote storage.
+func (c *coldReads) wakePending() {
+	c.loaded.Add(1)
+	c.p.Waiters.Wake(math.MaxInt64, wait.Loaded, false)
+}
