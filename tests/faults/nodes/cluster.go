@@ -123,6 +123,11 @@ func (r *run) startCluster() (err error) {
 	}
 	r.client = r.newClient(kgo.WithContext(context.Background()), r.as(superUser, load.Secret))
 	r.admin = kadm.NewClient(r.client)
+	for _, id := range r.cluster.IDs() {
+		if err := r.repairDisk(cluster.Disk{Node: id}); err != nil {
+			return err
+		}
+	}
 	return r.drawLatencies()
 }
 

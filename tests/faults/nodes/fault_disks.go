@@ -19,7 +19,14 @@ func (r *run) failDisk(d cluster.Disk) error {
 	return r.cluster.SetDiskFault(d, faultdisk.Fault{Fails: true})
 }
 
-func (r *run) repairDisk(d cluster.Disk) error { return r.cluster.SetDiskFault(d, faultdisk.Fault{}) }
+// repairDisk gives a disk the condition that it has without a fault.
+func (r *run) repairDisk(d cluster.Disk) error {
+	var healthy faultdisk.Fault
+	if r.size.on(virtual) && r.size.on(coldDisks) {
+		healthy.ColdBytesPerSecond = 30 << 20
+	}
+	return r.cluster.SetDiskFault(d, healthy)
+}
 
 // onDisk returns a call of a method of the cluster for a disk, for inOrder.
 func onDisk(method func(cluster.Disk) error, d cluster.Disk) func() error {

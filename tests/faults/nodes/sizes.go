@@ -27,11 +27,12 @@ const (
 	steps        size = "steps"        // number of faults
 	oldProtocol  size = "old-protocol" // transactions have version 1, so a producer keeps its epoch
 	// Virtual time needs the build tag synctests, and is then the default. The sizes after it count only in virtual time.
-	virtual  size = "virtual"
-	latency  size = "latency-us" // the most between two nodes, or a node and the clients
-	laziness size = "laziness"   // the factor for the pauses of the clients
-	hold     size = "hold"       // the most seconds by which a long step is prolonged
-	fast     size = "fast"       // gregor.failure.timeout.ms=2000: 1 = on the nodes with odd ids, as during a rolling restart; 2 = on all
+	virtual   size = "virtual"
+	latency   size = "latency-us" // the most between two nodes, or a node and the clients
+	laziness  size = "laziness"   // the factor for the pauses of the clients
+	hold      size = "hold"       // the most seconds by which a long step is prolonged
+	fast      size = "fast"       // gregor.failure.timeout.ms=2000: 1 = on the nodes with odd ids, as during a rolling restart; 2 = on all
+	coldDisks size = "cold-disks" // records leave the page cache after a few seconds, and are slow to read
 )
 
 // ranges has the lowest and the highest value of each size. A draw is log-uniform, except for switches, brokers and steps.
@@ -42,6 +43,7 @@ var ranges = []struct {
 	{partitions, 1, 5000}, {recordBytes, 1, 20_000_000}, {clients, 1, 1000}, {segmentBytes, 2048, 64 << 20},
 	{brokers, 1, 6}, {logDirs, 1, 3}, {split, 0, 1}, {memory, 0, 1}, {flush, 0, 1}, {compact, 0, 1}, {useTLS, 0, 1}, {login, 0, 1},
 	{steps, 2, 12}, {oldProtocol, 0, 1}, {virtual, 0, 1}, {latency, 50, 40_000}, {laziness, 12, 150}, {hold, 15, 500}, {fast, 0, 2},
+	{coldDisks, 0, 1},
 }
 
 type sizes map[size]int
