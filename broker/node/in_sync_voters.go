@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/internal/chans"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -75,7 +76,7 @@ func (l *voterLinks) refresh(addresses map[ids.NodeID]string) map[ids.NodeID]*vo
 		switch last := l.tests[id]; {
 		case last == nil || last.address != address:
 			tests[id] = l.begin(address, 0)
-		case !last.hasEnded() || time.Since(last.ended) < voterTestLifetime:
+		case !chans.IsClosed(last.done) || time.Since(last.ended) < voterTestLifetime:
 			tests[id] = last
 		case last.err != nil:
 			tests[id] = l.begin(address, 0)
@@ -119,15 +120,6 @@ func (l *voterLinks) connect(address string) error {
 	return err
 }
 
-func (t *voterTest) hasEnded() bool {
-	select {
-	case <-t.done:
-		return true
-	default:
-		return false
-	}
-}
-
 func (t *voterTest) await(ctx context.Context) error {
 	select {
 	case <-t.done:
@@ -135,7 +127,7 @@ func (t *voterTest) await(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	switch {
-	case t.hasEnded():
+	case chans.IsClosed(t.done):
 		return t.err
 	case time.Since(t.began) < t.grace:
 		return nil
