@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/textfile"
+	"github.com/gregorbroker/gregor/protocol/tlsconfig"
 )
 
 // keyStore is the content of PEM files.
@@ -47,8 +48,6 @@ func (s *keyStore) add(block *pem.Block) error {
 	if strings.Contains(block.Type+block.Headers["Proc-Type"], "ENCRYPTED") {
 		return errors.New("the key has a password: remove it with openssl pkey")
 	}
-	var key any
-	var err error
 	switch block.Type {
 	case "CERTIFICATE":
 		certificate, err := x509.ParseCertificate(block.Bytes)
@@ -56,17 +55,12 @@ func (s *keyStore) add(block *pem.Block) error {
 			s.chain = append(s.chain, certificate)
 		}
 		return err
-	case "PRIVATE KEY":
-		key, err = x509.ParsePKCS8PrivateKey(block.Bytes)
-	case "RSA PRIVATE KEY":
-		key, err = x509.ParsePKCS1PrivateKey(block.Bytes)
-	case "EC PRIVATE KEY":
-		key, err = x509.ParseECPrivateKey(block.Bytes)
-	default:
-		return nil
+	case "PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY":
+		key, err := tlsconfig.ParsePrivateKey(string(pem.EncodeToMemory(block)), "")
+		s.key, _ = key.(crypto.Signer)
+		return err
 	}
-	s.key, _ = key.(crypto.Signer)
-	return err
+	return nil
 }
 
 func (s keyStore) hasKeyOf(c *x509.Certificate) bool {
