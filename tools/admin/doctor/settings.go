@@ -150,7 +150,9 @@ func (r nodeChecks) compare(c comparison, subject string, valueOf func(nodeRepor
 		return
 	}
 	differsInRole := len(ofBrokers) > 1 || len(ofControllers) > 1
-	isFinding := c.agreement == everywhere || (c.agreement != advised && differsInRole) || (c.agreement == onControllers && ofControllers[""])
+	mustAgreeInRole := c.agreement != advised
+	missingOnController := c.agreement == onControllers && ofControllers[""]
+	isFinding := c.agreement == everywhere || (mustAgreeInRole && differsInRole) || missingOnController
 	slices.SortStableFunc(all.keys, func(a, b string) int { return len(all.names[b]) - len(all.names[a]) })
 	usual := all.keys[0]
 	for _, value := range all.keys[1:] {
