@@ -41,10 +41,7 @@ func QuorumCommand() *cobra.Command {
 }
 
 func printQuorumReplicas(t io.Writer, list []quorum.Replica) {
-	now := int64(0) // time of the leader's clock
-	for _, r := range list {
-		now = max(now, r.LastFetch)
-	}
+	now := quorum.LeaderClock(list)
 	fmt.Fprintln(t, "NODE\tROLE\tADDRESS\tDIRECTORY\tEPOCH\tLOG END\tLAG\tLAST FETCH")
 	for _, r := range list {
 		ago := "-"

@@ -56,7 +56,7 @@ func brokerStatuses(ctx context.Context, s *moves.Session) (all []status) {
 // A broker relays the request, because the controllers' port is often closed to administrators.
 func controllerStatuses(ctx context.Context, s *moves.Session, q *quorum.State, brokers []status) (all []status) {
 	var wanted extensions.StatusRequest
-	byID, clock := map[ids.NodeID]extensions.NodeStatus{}, leaderClock(q)
+	byID, clock := map[ids.NodeID]extensions.NodeStatus{}, quorum.LeaderClock(q.Replicas)
 	for _, r := range q.Replicas {
 		switch id := ids.NodeID(r.Node); {
 		case slices.ContainsFunc(brokers, func(b status) bool { return b.Node == id }):
@@ -89,7 +89,7 @@ func controllerStatuses(ctx context.Context, s *moves.Session, q *quorum.State, 
 
 // checkSharedIDs returns an error if two processes with different disks fetch the metadata log with one id.
 func checkSharedIDs(q *quorum.State) error {
-	clock, directories := leaderClock(q), map[int32]string{}
+	clock, directories := quorum.LeaderClock(q.Replicas), map[int32]string{}
 	for _, r := range q.Replicas {
 		if clock-r.LastFetch >= runningObserverMs {
 			continue
@@ -101,14 +101,6 @@ func checkSharedIDs(q *quorum.State) error {
 		directories[r.Node] = r.Directory
 	}
 	return nil
-}
-
-// leaderClock returns the leader's time of a state, in ms since 1970.
-func leaderClock(q *quorum.State) (clock int64) {
-	for _, r := range q.Replicas {
-		clock = max(clock, r.LastFetch)
-	}
-	return clock
 }
 
 // checkStatuses returns an error for each node that does not answer or is not in sync.

@@ -231,7 +231,7 @@ func checkBrokers(ctx context.Context, s *moves.Session) (found InSync, _ *moves
 
 // checkVoters returns the number of voters, and an error unless each has fetched all that was committed at `since`.
 func checkVoters(since, now *quorum.State) (voters int, err error) {
-	clock := leaderClock(since)
+	clock := quorum.LeaderClock(since.Replicas)
 	for _, r := range now.Replicas {
 		if r.Role != "observer" {
 			voters++

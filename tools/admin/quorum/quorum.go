@@ -42,6 +42,15 @@ type State struct {
 	controllers map[ids.NodeID][]extensions.Listener
 }
 
+// LeaderClock returns the time at which the leader has described the replicas, in ms since 1970. The leader reports
+// its clock as its own last fetch.
+func LeaderClock(replicas []Replica) (clock int64) {
+	for _, r := range replicas {
+		clock = max(clock, r.LastFetch)
+	}
+	return clock
+}
+
 // Request returns the DescribeQuorum for the metadata log.
 func Request() *kmsg.DescribeQuorumRequest {
 	log := kmsg.DescribeQuorumRequestTopic{Topic: ids.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}

@@ -102,11 +102,7 @@ func sinceFetch(s *quorum.State, replica quorum.Replica) time.Duration {
 	if replica.LastFetch < 0 {
 		return -1
 	}
-	now := int64(0)
-	for _, other := range s.Replicas {
-		now = max(now, other.LastFetch)
-	}
-	return time.Duration(now-replica.LastFetch) * time.Millisecond
+	return time.Duration(quorum.LeaderClock(s.Replicas)-replica.LastFetch) * time.Millisecond
 }
 
 // lagOf returns -1 for a replica that has not fetched from the present leader.
