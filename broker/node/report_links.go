@@ -155,7 +155,7 @@ func (t linkTester) askNode(ctx context.Context, listener, address string, limit
 	return answer, nil
 }
 
-// linkError returns the text for a failed request to another node. Commands would blame a broker for Go's text of a timeout.
+// linkError returns the text for a failed request to another node. Operators read it on /insyncz.
 func linkError(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) || conn.IsTimeout(err) {
 		return "no answer in time"

@@ -51,5 +51,5 @@ func PlainWords(ctx context.Context, text string) string {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		text = canceled.ReplaceAllString(text, "${1}interrupted")
 	}
-	return noAnswer.ReplaceAllString(text, "${1}a broker did not answer in time; 'gregor doctor' names it")
+	return noAnswer.ReplaceAllString(text, "${1}a node did not answer in time; 'gregor doctor' names it")
 }

@@ -23,7 +23,7 @@ func TestWithCures(t *testing.T) {
 			"an administrator grants that with 'gregor acl allow User:NAME alter --cluster'"},
 		{"quota list", kerr.TopicAuthorizationFailed, "TOPIC_AUTHORIZATION_FAILED: the user lacks a permission on the topic; 'gregor acl list --topic TOPIC' shows its ACLs"},
 		{"consume", errors.Join(fmt.Errorf("t-0: %v", kerr.LeaderNotAvailable), fmt.Errorf("t-1: %w", context.Canceled)),
-			"t-0: LEADER_NOT_AVAILABLE: the partition has no leader; 'gregor doctor' names the brokers to start\nt-1: a broker did not answer in time; 'gregor doctor' names it"},
+			"t-0: LEADER_NOT_AVAILABLE: the partition has no leader; 'gregor doctor' names the brokers to start\nt-1: a node did not answer in time; 'gregor doctor' names it"},
 		{"logdir list", errors.New("broker 3: read tcp [::1]:5->[::1]:9092: i/o timeout"),
 			"broker 3: the broker at [::1]:9092 does not answer; run 'gregor doctor', and read the broker's log"},
 		{"cluster drain", errors.New("t: unknown broker 7"), "t: unknown broker 7"},

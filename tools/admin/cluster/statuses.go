@@ -34,6 +34,9 @@ func askStatus(ctx context.Context, broker kmsg.Requestor, wanted extensions.Sta
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	answer, _, err := admin.Services(ctx, broker, extensions.ServiceRequest{Status: &wanted})
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = errors.New("timed out") // it also appears in lines of progress
+	}
 	return answer, err
 }
 
@@ -118,8 +121,6 @@ func checkStatuses(nodes []status) error {
 			first := slices.Min(slices.Collect(maps.Keys(n.Unreached)))
 			reason += fmt.Sprintf(" (it cannot connect to broker %d: %s)", first, n.Unreached[first])
 		}
-		// The command would blame a broker for Go's text, but the silent node may be a controller.
-		reason = strings.ReplaceAll(reason, context.DeadlineExceeded.Error(), "timed out")
 		errs = append(errs, fmt.Errorf("%s: %s", n.name(), reason))
 	}
 	return errors.Join(errs...)
