@@ -36,6 +36,9 @@ type TailScan struct {
 
 // BeginTailScan returns nil if the largest timestamp is known without a scan. Otherwise the caller must call Run and EndTailScan.
 func (s *Segment) BeginTailScan(interval int32) (*TailScan, error) {
+	if s.max.Timestamp == unknown && !s.Loaded() {
+		s.readMaxFromEnds()
+	}
 	if s.max.Timestamp != unknown {
 		return nil, nil
 	}

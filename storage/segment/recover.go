@@ -437,7 +437,7 @@ func (s *Segment) keepFlushedIndex(size int64, flushed ids.Offset) (start int64,
 	}
 	last, _ := OffsetIndex(x).ByOffset(s.Base, top.Offset)
 	newest = &top
-	if e, _ := OffsetIndex(x).ByOffset(s.Base, flushed); e.Position-last.Position > chunk && s.isNewest(top, last.Position, e.Position) {
+	if e, _ := OffsetIndex(x).ByOffset(s.Base, flushed); e.Position-last.Position > chunk && top.isNewest(s.loaded.log, last.Position, e.Position) {
 		last, newest = e, nil
 	}
 	if last.Position == 0 {
@@ -454,8 +454,8 @@ func (s *Segment) keepFlushedIndex(size int64, flushed ids.Offset) (start int64,
 
 // isNewest reports whether a time entry describes one of the batches in [from, to), and none of them is newer. It reads only
 // their headers. After an error it returns false, and the recovery meets the same error.
-func (s *Segment) isNewest(e TimestampOffset, from, to int64) bool {
-	sc := NewScanner(s.loaded.log, from, to)
+func (e TimestampOffset) isNewest(log *File, from, to int64) bool {
+	sc := NewScanner(log, from, to)
 	defer sc.Close()
 	for found := false; ; {
 		h, _, err := sc.Next()
