@@ -17,9 +17,11 @@ var ErrChanged = errors.New("the log has changed since it was listed")
 
 // SealedSegment is a segment that a cleaner may read and replace.
 type SealedSegment struct {
-	Base, Next   ids.Offset // Next is the base offset of the following segment
-	Size         int64
-	MaxTimestamp int64 // ms; the time of the last write if no record has a timestamp
+	Base, Next ids.Offset // Next is the base offset of the following segment
+	Size       int64
+	// MaxTimestamp is in ms, and is the time of the last write if no record has a timestamp. It is read only if the
+	// topic has a compaction lag, and is MaxInt64 otherwise.
+	MaxTimestamp int64
 	// Oldest is the timestamp of the first batch in ms if max.compaction.lag.ms is set,
 	// else MaxTimestamp.
 	Oldest int64
@@ -61,9 +63,10 @@ func (l *Log) Sealed() (Sealed, error) {
 
 // describe returns a segment's description for a cleaner. Callers hold mu.
 func (l *Log) describe(s *segment.Segment, next ids.Offset) (SealedSegment, error) {
-	out, cfg := SealedSegment{Base: s.Base, Next: next}, l.config.Load()
+	out, cfg := SealedSegment{Base: s.Base, Next: next, MaxTimestamp: math.MaxInt64}, l.config.Load()
+	hasLag := cfg.MinCompactionLagMs > 0 || cfg.MaxCompactionLagMs != math.MaxInt64
 	var err error
-	if out.Size, err = s.Size(); err == nil {
+	if out.Size, err = s.Size(); err == nil && hasLag {
 		out.MaxTimestamp, err = l.newest(s, cfg)
 	}
 	out.Oldest = out.MaxTimestamp

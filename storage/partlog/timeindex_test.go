@@ -160,6 +160,9 @@ func TestEachUserOfAShortTimeIndexGetsTheLargestTimestamp(t *testing.T) {
 			return newest, nil
 		},
 		"cleaner": func(l *Log) (int64, error) {
+			withLag := *l.Config()
+			withLag.MinCompactionLagMs = 1
+			l.SetConfig(&withLag)
 			sealed, err := l.Sealed()
 			return sealed.Segments[0].MaxTimestamp, err
 		},
