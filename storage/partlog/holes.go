@@ -23,13 +23,22 @@ var ErrMissing = fmt.Errorf("%w: a segment's file was removed or shortened", Err
 // FindMissing returns the ranges at or after `start` that a partition's directory lacks before its last segment. It
 // changes nothing. The result `end` is the offset up to which the directory has had sealed segments.
 func FindMissing(dir *segment.Dir, bases []ids.Offset, start ids.Offset) (missing defects.List, end ids.Offset, err error) {
-	list, err := readList(dir)
-	if err != nil || len(list.sealed) == 0 {
-		return nil, 0, err
-	}
+	return compareWithList(dir, existingSegments(dir, bases), start)
+}
+
+func existingSegments(dir *segment.Dir, bases []ids.Offset) segments {
 	segs := make([]*segment.Segment, len(bases))
 	for i, base := range bases {
 		segs[i] = segment.Existing(dir, base, 0)
+	}
+	return segs
+}
+
+// compareWithList is FindMissing for a caller that also needs the sizes, which the segments keep.
+func compareWithList(dir *segment.Dir, segs segments, start ids.Offset) (missing defects.List, end ids.Offset, err error) {
+	list, err := readList(dir)
+	if err != nil || len(list.sealed) == 0 {
+		return nil, 0, err
 	}
 	missing, err = findMissing(dir, segs, list.sealed, start)
 	return missing, list.sealed[len(list.sealed)-1].next, err

@@ -60,8 +60,10 @@ func Summarize(fsys vfs.FS, dir string, start, clean ids.Offset, c *Config) (Sum
 		return g, nil
 	}
 	slices.Sort(bases)
+	files := &segment.Dir{FS: fsys, Path: dir}
+	segs := existingSegments(files, bases)
 	if listed {
-		missing, end, err := FindMissing(&segment.Dir{FS: fsys, Path: dir}, bases, start)
+		missing, end, err := compareWithList(files, segs, start)
 		if err != nil {
 			return g, err
 		}
@@ -70,7 +72,7 @@ func Summarize(fsys vfs.FS, dir string, start, clean ids.Offset, c *Config) (Sum
 	if last := bases[len(bases)-1]; last > bases[0] {
 		g.HasWork = g.HasWork || bases[1] <= start || c.Compact && last > max(clean, bases[0])
 	}
-	oldest, total, err := segmentSizes(fsys, dir, bases)
+	oldest, total, err := segmentSizes(segs)
 	if err != nil {
 		return g, err
 	}
@@ -88,14 +90,14 @@ func Summarize(fsys vfs.FS, dir string, start, clean ids.Offset, c *Config) (Sum
 }
 
 // segmentSizes returns the size of the oldest segment, and that of all.
-func segmentSizes(fsys vfs.FS, dir string, bases []ids.Offset) (oldest, total int64, err error) {
-	for i, base := range bases {
-		st, err := fsys.Stat(dir + "/" + segment.FileName(base, segment.LogSuffix))
+func segmentSizes(segs segments) (oldest, total int64, err error) {
+	for i, s := range segs {
+		size, err := s.Size()
 		if err != nil {
 			return 0, 0, err
 		}
-		if total += st.Size; i == 0 {
-			oldest = st.Size
+		if total += size; i == 0 {
+			oldest = size
 		}
 	}
 	return oldest, total, nil
