@@ -92,8 +92,22 @@ type TierState struct {
 	// LacksTransactions means that the replica needs a call of SetRemoteTransactions.
 	LacksTransactions bool
 
+	partition   *Partition
 	log         *partlog.Log
 	truncations int64
+}
+
+// SegmentTimestamp is partlog.Log.SegmentTimestamp for one of the Segments. The error is partlog.ErrChanged if the
+// state is out of date.
+func (s *TierState) SegmentTimestamp(base ids.Offset) (int64, error) {
+	timestamp, err := s.log.SegmentTimestamp(base)
+	switch {
+	case errors.Is(err, partlog.ErrChanged), s.log.TruncationCount() != s.truncations:
+		return 0, partlog.ErrChanged
+	case err != nil:
+		return 0, s.partition.handleLogError(err)
+	}
+	return timestamp, nil
 }
 
 // TierState opens the log if necessary, and may read the disk.
@@ -107,6 +121,7 @@ func (p *Partition) TierState() (s TierState, err error) {
 	if s.log, err = p.opened(); err != nil {
 		return s, err
 	}
+	s.partition = p
 	r := p.role.Load()
 	s.Leads, s.Epoch, s.truncations, s.LastStable = r.leads, r.epoch, s.log.TruncationCount(), p.LastStable()
 	s.Doubt, s.LogStart, s.LocalStart = p.integrity.load().Doubt(), s.log.StartOffset(), s.log.LocalStartOffset()

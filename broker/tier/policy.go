@@ -13,8 +13,7 @@ func replicaOf(state *replica.TierState) catalog.Replica {
 		LocalMs: state.LocalRetentionMs, LocalBytes: state.LocalRetentionBytes,
 		Segments: make([]catalog.Local, len(state.Segments))}
 	for i, s := range state.Segments {
-		r.Segments[i] = catalog.Local{Base: s.Base, Next: s.Next, Size: s.Size, Timestamp: s.MaxTimestamp,
-			Incomplete: s.Incomplete}
+		r.Segments[i] = catalog.Local{Base: s.Base, Next: s.Next, Size: s.Size, Undated: true, Incomplete: s.Incomplete}
 	}
 	return r
 }

@@ -125,6 +125,25 @@ func (s *situation) log() *catalog.Log { return s.shard.catalog.Log(s.id.Key()) 
 
 // observe returns nil if nothing may be decided for the replica now. An event will then schedule its refresh.
 func (m *Manager) observe(t *task) (*situation, error) {
+	s, err := m.observeUndated(t)
+	if s == nil {
+		return nil, err
+	}
+	for local := range s.view.NeededTimestamps(&s.Replica, s.copied, s.policy, m.nowMs()) {
+		local.Timestamp, err = s.state.SegmentTimestamp(local.Base)
+		if errors.Is(err, partlog.ErrChanged) {
+			return m.observe(t)
+		}
+		if err != nil { // the replica reports the failure of its disk
+			return nil, errLater
+		}
+		local.Undated = false
+	}
+	return s, nil
+}
+
+// observeUndated is observe without the timestamps of the local segments.
+func (m *Manager) observeUndated(t *task) (*situation, error) {
 	if !m.started.Load() {
 		return nil, nil
 	}

@@ -65,7 +65,6 @@ type Log struct {
 	env     *Env
 	space   *DiskSpace // may be nil
 	config  atomic.Pointer[Config]
-	infos   atomic.Pointer[sealedInfos] // nil unless the log is tiered
 	hooks
 
 	flushMu bubble.Mutex
@@ -165,7 +164,6 @@ func (l *Log) SetConfig(c *Config) {
 	l.drawJitter()
 	if !c.Tiered { // the log gives up its remote records
 		l.deletableEnd = 0
-		l.infos.Store(nil) // the cleaner may now change segments
 		l.moveStart(l.start)
 	}
 }

@@ -145,7 +145,6 @@ func (d damagedBatch) replaced(f *segment.File, h *segment.Header) {
 	// All reports in this segment may have had one cause. Damage that still exists is reported again.
 	l.defects.forgetDamage(s, 0)
 	l.markUsed()
-	l.infos.Store(nil)
 	l.hints, l.epochsRebuilt = nil, false
 	if e, ok := l.epochs.ForOffset(h.Last); ok && h.Contradicts(e) {
 		l.epochs, l.epochsDirty = withEpochOf(l.epochs, h), true

@@ -7,7 +7,6 @@ import (
 	"math"
 	"os"
 	"slices"
-	"sort"
 
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -69,88 +68,62 @@ func (l *Log) SetDeletableEnd(end ids.Offset, truncations int64) bool {
 
 // SegmentInfo describes a local segment.
 type SegmentInfo struct {
-	Base, Next   ids.Offset
-	Size         int64
-	MaxTimestamp int64 // ms; the time of the last write if the records have none
-	Active       bool
-	Incomplete   bool // its size and timestamp change when Refill brings its records back
+	Base, Next ids.Offset
+	Size       int64
+	Active     bool
+	Incomplete bool // its size and timestamp change when Refill brings its records back
 }
 
-// sealedInfos keeps the descriptions of sealed segments, because each copy needs them all.
-type sealedInfos struct {
-	list        []SegmentInfo // immutable; may begin with deleted segments
-	truncations int64
-}
-
-// SegmentInfos describes all local segments, in order. It holds the lock only for one segment at a time.
+// SegmentInfos describes all local segments, in order. It opens no file.
 func (l *Log) SegmentInfos() ([]SegmentInfo, error) {
-	known := l.knownInfos()
-	out := append(make([]SegmentInfo, 0, len(known.list)+2), known.list...)
-	for from := ids.Offset(0); len(out) == 0 || !out[len(out)-1].Active; {
-		if len(out) > 0 {
-			from = out[len(out)-1].Next
-		}
-		info, ok, err := l.segmentInfo(from)
-		if errors.Is(err, ErrChanged) { // the segment was removed while its timestamps were read
-			return l.SegmentInfos()
-		}
-		if err != nil {
-			return nil, l.readFailed("describe a segment", err)
-		}
-		if !ok {
-			return out, nil
-		}
-		out = append(out, info)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return nil, l.errf("describe a segment", ErrClosed)
 	}
-	if sealed := out[:len(out)-1]; len(sealed) > len(known.list) && !slices.ContainsFunc(sealed, func(s SegmentInfo) bool { return s.Incomplete }) {
-		l.infos.Store(&sealedInfos{slices.Clone(sealed), known.truncations})
+	out := make([]SegmentInfo, len(l.segs))
+	for i, s := range l.segs {
+		size, err := s.Size()
+		if err != nil {
+			return nil, l.diskErr("describe a segment", err)
+		}
+		out[i] = SegmentInfo{Base: s.Base, Next: l.end, Size: size, Active: i+1 == len(l.segs), Incomplete: l.defects.holeIn(s) != nil}
+		if !out[i].Active {
+			out[i].Next = l.segs[i+1].Base
+		}
 	}
 	return out, nil
 }
 
-// knownInfos returns the kept descriptions that are still right.
-func (l *Log) knownInfos() sealedInfos {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	out := sealedInfos{truncations: l.truncations}
-	if kept := l.infos.Load(); kept != nil && kept.truncations == l.truncations && len(l.segs) > 0 {
-		gone := sort.Search(len(kept.list), func(i int) bool { return kept.list[i].Base >= l.segs[0].Base })
-		out.list = kept.list[gone:]
-		if m := l.defects.holes(); len(m) > 0 { // the file may have been removed since
-			out.list = out.list[:sort.Search(len(out.list), func(i int) bool { return out.list[i].Base >= m[0].Segment })]
+// SegmentTimestamp returns the largest timestamp of the segment with a base offset, in ms. That is the time of the last
+// write if the records have none, and -1 for an empty segment. The first call after a start reads the segment's files.
+// The error is ErrChanged if the log no longer has the segment.
+func (l *Log) SegmentTimestamp(base ids.Offset) (_ int64, err error) {
+	defer func() { // runs without mu
+		if err != nil && !errors.Is(err, ErrChanged) {
+			err = l.readFailed("describe a segment", err)
 		}
-	}
-	return out
-}
-
-// segmentInfo describes the first segment whose base offset is at least `from`.
-func (l *Log) segmentInfo(from ids.Offset) (info SegmentInfo, ok bool, err error) {
+	}()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
-		return info, false, ErrClosed
+		return 0, ErrClosed
 	}
-	i := l.segs.floor(from-1) + 1
-	if i == len(l.segs) {
-		return info, false, nil
+	i := l.segs.floor(base)
+	if i < 0 || l.segs[i].Base != base {
+		return 0, ErrChanged
 	}
-	s := l.segs[i]
-	if _, err := l.maxTimestampOf(s); err != nil { // first, because it may release mu
-		return info, false, err
+	s, cfg := l.segs[i], l.config.Load()
+	ageless, err := l.hasNoAge(s, cfg) // it may release mu, so i is no longer valid
+	switch {
+	case err != nil:
+		return 0, err
+	case ageless:
+		return l.retainedSince(l.segs[l.segs.floor(base):], cfg, l.env.Clock())
+	case sizeOf(s) == 0:
+		return -1, nil
 	}
-	info = SegmentInfo{Base: s.Base, Next: l.nextBase(s), MaxTimestamp: -1, Active: s == l.segs.active()}
-	if info.Size, err = s.Size(); err == nil && info.Size > 0 {
-		info.MaxTimestamp, err = l.newest(s, l.config.Load())
-	}
-	info.Incomplete = l.defects.holeIn(s) != nil
-	ageless := info.Incomplete
-	if err == nil && info.Size > 0 {
-		ageless, err = l.hasNoAge(s, l.config.Load())
-	}
-	if err == nil && ageless {
-		info.MaxTimestamp, err = l.retainedSince(l.segs[l.segs.floor(s.Base):], l.config.Load(), l.env.Clock())
-	}
-	return info, err == nil, err
+	return l.newest(s, cfg)
 }
 
 // SealedFiles are the files of a sealed segment. They stay readable until Close is called, even if the segment is deleted.
@@ -261,9 +234,6 @@ func (l *Log) sealedFiles(base ids.Offset) (f SealedFiles, err error) {
 	}
 	for _, t := range txns {
 		f.TxnIndex = segment.AppendAbortedTxn(f.TxnIndex, t)
-	}
-	if kept := l.infos.Load(); kept != nil && slices.ContainsFunc(kept.list, func(i SegmentInfo) bool { return i.Base == base && i.Size != sizeOf(s) }) {
-		l.infos.Store(nil) // a refill has left out the batches before the log start
 	}
 	history := *l.epochs
 	history.TruncateEnd(next)

@@ -99,8 +99,14 @@ func TestExpiredActiveSegmentOfATieredLogIsSealedAndKept(t *testing.T) {
 	must(t, err)
 	expire(t, l, 0)
 	infos, err := l.SegmentInfos()
-	if must(t, err); len(infos) != 2 || infos[0].Next != 10 || infos[0].Active || infos[0].MaxTimestamp != testNow || !infos[1].Active {
+	if must(t, err); len(infos) != 2 || infos[0].Next != 10 || infos[0].Active || !infos[1].Active {
 		t.Fatalf("%+v", infos)
+	}
+	if timestamp, err := l.SegmentTimestamp(0); err != nil || timestamp != testNow {
+		t.Fatal(timestamp, err)
+	}
+	if _, err := l.SegmentTimestamp(5); !errors.Is(err, ErrChanged) {
+		t.Fatalf("a segment that does not exist: %v", err)
 	}
 }
 

@@ -51,8 +51,10 @@ func (w *walk) compareTimes() {
 			}
 		}
 		isWhole := s.Base >= w.m.start && s.Size > 0 // the model has dropped the batches before the start
-		if isWhole && s.MaxTimestamp != want {
-			w.failf("segment %d has the largest timestamp %d, want %d", s.Base, s.MaxTimestamp, want)
+		got, err := w.l.SegmentTimestamp(s.Base)
+		w.must(err)
+		if isWhole && got != want {
+			w.failf("segment %d has the largest timestamp %d, want %d", s.Base, got, want)
 		}
 	}
 }
@@ -167,8 +169,7 @@ func TestEachUserOfAShortTimeIndexGetsTheLargestTimestamp(t *testing.T) {
 			return sealed.Segments[0].MaxTimestamp, err
 		},
 		"remote metadata": func(l *Log) (int64, error) {
-			infos, err := l.SegmentInfos()
-			return infos[0].MaxTimestamp, err
+			return l.SegmentTimestamp(0)
 		},
 		"uploaded index": func(l *Log) (int64, error) {
 			files, err := l.OpenSealed(0)

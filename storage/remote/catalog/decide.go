@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -12,7 +13,13 @@ type Local struct {
 	Base, Next ids.Offset
 	Size       int64
 	Timestamp  int64 // the largest one, in ms; the time of the last write if the records have none
+	Undated    bool  // Timestamp was not read, so the segment does not expire by time; see NeededTimestamps
 	Incomplete bool  // its file was removed or shortened
+}
+
+// isOlder reports whether the segment is known to exceed a time limit. A negative limit means none.
+func (s Local) isOlder(limitMs, nowMs int64) bool {
+	return limitMs >= 0 && !s.Undated && nowMs-s.Timestamp > limitMs
 }
 
 // Replica is the state of a replica that decisions are based on.
@@ -37,13 +44,38 @@ func (r *Replica) LocallyExpired(nowMs int64) ids.Offset {
 	}
 	for _, s := range r.Segments[:max(len(r.Segments)-1, 0)] {
 		size -= s.Size
-		age := nowMs - s.Timestamp
-		if s.Next > end && (r.LocalBytes < 0 || size < r.LocalBytes) && (r.LocalMs < 0 || age >= 0 && age <= r.LocalMs) {
+		if s.Next > end && (r.LocalBytes < 0 || size < r.LocalBytes) && !r.exceedsLocalMs(s, nowMs) {
 			break
 		}
 		end = max(end, s.Next)
 	}
 	return end
+}
+
+func (r *Replica) exceedsLocalMs(s Local, nowMs int64) bool {
+	inFuture := !s.Undated && s.Timestamp > nowMs
+	return s.isOlder(r.LocalMs, nowMs) || r.LocalMs >= 0 && inFuture
+}
+
+// NeededTimestamps yields the segments whose timestamps the decisions depend on: the oldest ones up to the first that
+// has not expired, and the next one to copy. The caller must set each timestamp before it continues. The other segments
+// can stay undated, so that a start need not open their files.
+func (v *View) NeededTimestamps(r *Replica, copied ids.Offset, p Policy, nowMs int64) iter.Seq[*Local] {
+	return func(yield func(*Local) bool) {
+		expiredEnd := max(r.LocallyExpired(nowMs), v.Retain(r, p, nowMs))
+		backlog := r.Backlog(copied, p, nowMs)
+		for i := range r.Segments {
+			s := &r.Segments[i]
+			mayExpire := i == 0 || s.Base <= expiredEnd
+			isNextCopy := backlog.Segments > 0 && s.Base == backlog.Oldest.Base
+			if (mayExpire || isNextCopy) && !yield(s) {
+				return
+			}
+			if mayExpire && (r.exceedsLocalMs(*s, nowMs) || s.isOlder(p.RetentionMs, nowMs)) {
+				expiredEnd = max(expiredEnd, s.Next)
+			}
+		}
+	}
 }
 
 // Without returns a view in which a segment does not count for Copied.
@@ -145,7 +177,7 @@ func (v *View) Retain(r *Replica, p Policy, nowMs int64) ids.Offset {
 	start := r.LogStart
 	v.eachPart(r, func(part Local) bool {
 		size -= part.Size
-		expired := p.RetentionMs >= 0 && nowMs-part.Timestamp > p.RetentionMs || p.RetentionBytes >= 0 && size >= p.RetentionBytes
+		expired := part.isOlder(p.RetentionMs, nowMs) || p.RetentionBytes >= 0 && size >= p.RetentionBytes
 		if !expired || part.Next > limit {
 			return false
 		}

@@ -37,7 +37,7 @@ func replica(logStart ids.Offset, bounds ...ids.Offset) *Replica {
 	end := bounds[len(bounds)-1]
 	r := &Replica{Epoch: 9, LogStart: logStart, LocalStart: bounds[0], LastStable: end, End: end, Epochs: []epochs.Entry{{Start: logStart}}}
 	for i, base := range bounds[:len(bounds)-1] {
-		r.Segments = append(r.Segments, Local{base, bounds[i+1], 100 * int64(bounds[i+1]-base), int64(bounds[i+1] - 1), false})
+		r.Segments = append(r.Segments, Local{Base: base, Next: bounds[i+1], Size: 100 * int64(bounds[i+1]-base), Timestamp: int64(bounds[i+1] - 1)})
 	}
 	return r
 }
@@ -301,4 +301,39 @@ func TestUnfinishedCopyOfOtherRecordsIsKept(t *testing.T) {
 	apply(c, Started(segment(0, 5, 0)))
 	apply(c, Started(segment(10, 15, 0)))
 	expect(t, "garbage", garbage(finish(c, segment(0, 10, 0), segment(10, 20, 1)), r), "[0,5)")
+}
+
+func TestNeededTimestampsGiveTheSameDecisionsAsAll(t *testing.T) {
+	const now = 90
+	for seed := range uint64(5000) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		limit := func(most int64) int64 { return max(-1, random.Int64N(2*most)-most/2) }
+		all := replica(ids.Offset(random.IntN(21)), 20, 30, 40, 50, 60, 70, 80)
+		all.LocalMs, all.LocalBytes = limit(50), limit(6000)
+		policy := Policy{RetentionMs: limit(50), RetentionBytes: limit(8000), CopyLagMs: limit(50), CopyLagBytes: limit(6000),
+			CopyDisabled: random.IntN(4) == 0}
+		few, timestamps := *all, map[ids.Offset]int64{}
+		few.Segments = nil
+		for i := range all.Segments {
+			s := &all.Segments[i]
+			s.Timestamp, s.Incomplete = random.Int64N(100), random.IntN(20) == 0
+			timestamps[s.Base] = s.Timestamp
+			few.Segments = append(few.Segments, Local{Base: s.Base, Next: s.Next, Size: s.Size, Incomplete: s.Incomplete, Undated: true})
+		}
+		var copies []*Segment
+		for i := range ids.Offset(2 + random.IntN(6)) {
+			copies = append(copies, segment(10*i, 10*i+10, 0))
+		}
+		view := finish(New(), copies...).View(all.Epochs, nil)
+		copied := view.Copied(all)
+		for s := range view.NeededTimestamps(&few, copied, policy, now) {
+			s.Timestamp, s.Undated = timestamps[s.Base], false
+		}
+		decide := func(r *Replica) string {
+			return fmt.Sprint(r.LocallyExpired(now), view.Retain(r, policy, now), r.Backlog(copied, policy, now))
+		}
+		if got, want := decide(&few), decide(all); got != want {
+			t.Fatalf("seed %d: got %s, want %s", seed, got, want)
+		}
+	}
 }
