@@ -71,6 +71,7 @@ type Dir struct {
 	unsaved       bool  // recovery points may have changed since they were saved; guarded by Set.mu
 	retained      int64 // ms, when retention ran last
 	savedTogether int64 // ms, when Tick last saved all idle logs together
+	busy          busyPass
 	space         partlog.DiskSpace
 	lastSpace     atomic.Pointer[spaceSample]
 	retired       retiredFolders
@@ -147,7 +148,7 @@ func Open(o Options) (*Set, error) {
 	s.Retired.init(s)
 	for _, p := range o.Dirs {
 		watched := vfs.Watch(o.FS)
-		d := &Dir{Path: path.Clean(p), watched: watched, retained: o.Env.Clock()}
+		d := &Dir{Path: path.Clean(p), watched: watched, retained: o.Env.Clock(), busy: busyPass{began: o.Env.Clock()}}
 		d.hooks = s.hooksOf(d)
 		d.space.Reclaim = func(bytes int) {
 			if s.Retired.Waiting.reclaim(d, bytes) {

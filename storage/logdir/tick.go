@@ -59,6 +59,7 @@ func (s *Set) Tick(now int64, hw HighWatermarks) (next int64) {
 		}
 		awake := slices.DeleteFunc(s.inUse.list(), func(l logInUse) bool { return l.dir != d })
 		awake = slices.DeleteFunc(awake, func(l logInUse) bool { return !s.tickLog(d, l.log, now) })
+		s.saveNextBusy(d, awake, now)
 		s.closeIdle(d, awake, now)
 		s.applyRetention(d, now, hw)
 		if d.Err() == nil {

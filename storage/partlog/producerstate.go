@@ -418,17 +418,38 @@ func (l *Log) ActiveProducers() ([]ProducerState, error) {
 	return out, nil
 }
 
-// dropStraySnapshots removes the snapshots that CloseIdle wrote in the middle of segments. The newest
-// snapshot of the log is always kept.
+// dropStraySnapshots removes the snapshots that saves have written in the middle of segments. It keeps the newest
+// snapshot, and its predecessor if that is in the active segment. A recovery needs the predecessor until the checkpoint
+// has the new recovery point, and would otherwise read the whole segment.
 func (lp *logProducers) dropStraySnapshots() error {
-	if len(lp.snapshots) == 0 {
+	n := len(lp.snapshots)
+	if n < 2 {
 		return nil
 	}
-	newest := lp.snapshots[len(lp.snapshots)-1]
+	keptFrom := lp.snapshots[n-1]
+	if active := lp.log.segs.active(); active != nil && lp.snapshots[n-2] > active.Base {
+		keptFrom = lp.snapshots[n-2]
+	}
 	return lp.dropSnapshots(func(off ids.Offset) bool {
 		i := lp.log.segs.floor(off)
-		return off != newest && (i < 0 || lp.log.segs[i].Base != off)
+		return off < keptFrom && (i < 0 || lp.log.segs[i].Base != off)
 	})
+}
+
+// bytesAfterSnapshot returns about how many bytes of the active segment follow the newest snapshot. It reads no file,
+// and returns 0 if the segment is not loaded for appends.
+func (lp *logProducers) bytesAfterSnapshot() int64 {
+	s := lp.log.segs.active()
+	if s == nil || !s.Active {
+		return 0
+	}
+	n := len(lp.snapshots)
+	if n == 0 {
+		return sizeOf(s)
+	}
+	index, _ := s.Index(lp.log.Config().IndexIntervalBytes) // it is in memory
+	saved, _ := index.ByOffset(s.Base, lp.snapshots[n-1])
+	return sizeOf(s) - saved.Position
 }
 
 // LastProducerBatch identifies the last data batch of a producer, or its last marker if no data batch

@@ -120,9 +120,12 @@ func (s *Saving) End(synced error) error {
 	defer l.wmu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.closed {
+		return nil
+	}
 	sameRecords := l.end == s.job.end && l.truncations == s.job.generation
-	if l.closed || l.recovered < l.end || !sameRecords || l.segs.active() != s.active {
-		return nil // the log was changed in the meantime
+	if l.recovered < l.end || !sameRecords || l.segs.active() != s.active { // the log was changed in the meantime
+		return l.producers.dropStraySnapshots()
 	}
 	l.untouched = s.damage == nil
 	l.dir.createdSynced.Store(l.dir.created.Load() + 1)
@@ -145,6 +148,18 @@ func (l *Log) save() error {
 			return err
 		}
 	}
+}
+
+// SaveIfGrown saves the log if its active segment has grown by minBytes since the last save, and reports whether it has
+// tried. A recovery reads only what follows a save. A preallocated segment is left alone, because a save would trim it.
+func (l *Log) SaveIfGrown(minBytes int64) (bool, error) {
+	l.mu.Lock()
+	due := l.usable() == nil && !l.Config().Preallocate && l.producers.bytesAfterSnapshot() >= minBytes
+	l.mu.Unlock()
+	if !due {
+		return false, nil
+	}
+	return true, l.save()
 }
 
 // Idle reports whether the log is in use, but was not used for the given time, in ms.
