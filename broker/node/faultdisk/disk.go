@@ -47,6 +47,8 @@ type Disk struct {
 	now     func() time.Time
 	fs      vfs.FS
 	fault   atomic.Pointer[activeFault] // nil while the disk is healthy
+
+	observer atomic.Pointer[func(Read)] // may be nil
 }
 
 // New returns the disk of a directory, which it creates if necessary. Files in memory get their modification times from now.

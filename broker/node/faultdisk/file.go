@@ -90,6 +90,7 @@ func (f *file) ReadAt(p []byte, off int64) (n int, err error) {
 	f.awaitPages(off, int64(len(p)))
 	err = f.do("read", true, 0, func() error {
 		n, err = f.f.ReadAt(p, off)
+		f.disk.observe("read", f.f.Name(), n)
 		return err
 	})
 	return n, err

@@ -120,6 +120,7 @@ func (m *Mount) do(op, name string, transfer bool, f func(*Disk, vfs.FS) error) 
 // OpenFile implements vfs.FS.
 func (m *Mount) OpenFile(name string, flag int) (out vfs.File, err error) {
 	err = m.do("open", name, false, func(d *Disk, s vfs.FS) error {
+		d.observe("open", name, 0)
 		f, err := s.OpenFile(name, flag)
 		if err == nil {
 			out = &file{m.track(d, f), f}
@@ -158,7 +159,8 @@ func (m *Mount) MkdirAll(name string) error {
 
 // ReadDir implements vfs.FS.
 func (m *Mount) ReadDir(name string) (list []vfs.Entry, err error) {
-	err = m.do("readdir", name, false, func(_ *Disk, s vfs.FS) error {
+	err = m.do("readdir", name, false, func(d *Disk, s vfs.FS) error {
+		d.observe("readdir", name, 0)
 		list, err = s.ReadDir(name)
 		return err
 	})
@@ -167,7 +169,8 @@ func (m *Mount) ReadDir(name string) (list []vfs.Entry, err error) {
 
 // Stat implements vfs.FS.
 func (m *Mount) Stat(name string) (info vfs.Info, err error) {
-	err = m.do("stat", name, false, func(_ *Disk, s vfs.FS) error {
+	err = m.do("stat", name, false, func(d *Disk, s vfs.FS) error {
+		d.observe("stat", name, 0)
 		info, err = s.Stat(name)
 		return err
 	})
