@@ -217,6 +217,7 @@ func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.Produc
 		p.finishPartition(n, out, replica.AppendResult{Err: err, AppendInfo: partlog.AppendInfo{LogStartOffset: p.logStart(part, err)}})
 		return
 	}
+	p.c.Conn.Usage.Transferred(p.c.Received, part.TP().Topic, len(v), 0)
 	b := unconfirmed{n: n, part: part, batch: v, out: out, seen: seen}
 	if v.IsTransactional() {
 		b.check = p.h.replicas.NewTransactionCheck(v.ProducerID(), v.ProducerEpoch(), v.BaseSequence(), p.req.Version >= implicitAdd)

@@ -15,6 +15,7 @@ import (
 // The next request on a connection therefore need not wait until the commit is replicated.
 func newOffsetCommit(g Groups) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.OffsetCommitRequest) {
+		countCommit(c, r)
 		g.CommitOffsets(r, c.Conn, func(resp *kmsg.OffsetCommitResponse) { c.ReplyLater(resp) })
 	})
 }

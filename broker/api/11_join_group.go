@@ -13,6 +13,9 @@ import (
 // assignment.
 func newJoinGroup(g Groups) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.JoinGroupRequest) {
-		g.JoinGroup(caller(c), r, func(resp *kmsg.JoinGroupResponse) { c.Reply(resp) })
+		g.JoinGroup(caller(c), r, func(resp *kmsg.JoinGroupResponse) {
+			countJoin(c, r.Group, r.MemberID == "", resp.ErrorCode)
+			c.Reply(resp)
+		})
 	})
 }

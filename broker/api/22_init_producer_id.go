@@ -43,9 +43,13 @@ func newInitProducerID(p Parts) Handle {
 	return Typed(func(c *conn.Call, req kmsg.Request) {
 		switch r := req.(type) {
 		case *kmsg.InitProducerIDRequest:
-			h.handle(c, r, false, false, func(resp *kmsg.InitProducerIDResponse) { c.Reply(resp) })
+			h.handle(c, r, false, false, func(resp *kmsg.InitProducerIDResponse) {
+				countProducer(c, r, resp)
+				c.Reply(resp)
+			})
 		case *frame.InitProducerIDRequest:
 			h.handle(c, &r.InitProducerIDRequest, r.Enable2PC, r.KeepPreparedTxn, func(resp *kmsg.InitProducerIDResponse) {
+				countProducer(c, &r.InitProducerIDRequest, resp)
 				out := r.ResponseKind().(*frame.InitProducerIDResponse)
 				out.InitProducerIDResponse = *resp
 				c.Reply(out)

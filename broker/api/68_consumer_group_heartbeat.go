@@ -14,6 +14,9 @@ func newConsumerGroupHeartbeat(g Groups, access *Authorizer) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.ConsumerGroupHeartbeatRequest) {
 		who := memberCaller(c)
 		who.Describes = access.describes(c)
-		g.ConsumerGroupHeartbeat(who, r, func(resp *kmsg.ConsumerGroupHeartbeatResponse) { c.Reply(resp) })
+		g.ConsumerGroupHeartbeat(who, r, func(resp *kmsg.ConsumerGroupHeartbeatResponse) {
+			countJoin(c, r.Group, r.MemberEpoch == 0, resp.ErrorCode)
+			c.Reply(resp)
+		})
 	})
 }

@@ -11,6 +11,9 @@ import (
 func newShareGroupHeartbeat(g Groups) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.ShareGroupHeartbeatRequest) {
 		who := memberCaller(c)
-		g.ShareGroupHeartbeat(who, r, func(resp *kmsg.ShareGroupHeartbeatResponse) { c.Reply(resp) })
+		g.ShareGroupHeartbeat(who, r, func(resp *kmsg.ShareGroupHeartbeatResponse) {
+			countJoin(c, r.GroupID, r.MemberEpoch == 0, resp.ErrorCode)
+			c.Reply(resp)
+		})
 	})
 }

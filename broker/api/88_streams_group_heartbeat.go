@@ -37,6 +37,7 @@ func newStreamsGroupHeartbeat(g Groups, creator *forward.InternalTopics, authori
 		}
 		origin := forward.OriginOf(c)
 		g.StreamsGroupHeartbeat(memberCaller(c), r, func(resp *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.CreateTopicsRequestTopic) {
+			countJoin(c, r.Group, r.MemberEpoch == 0, resp.ErrorCode)
 			if len(missing) == 0 {
 				c.Reply(resp)
 				return

@@ -23,7 +23,7 @@ type Log struct {
 func NewLog(core zapcore.Core, level zapcore.Level) Log {
 	levels := loglevels.New(level, loggerNames())
 	levels.Set("kafka.request.logger", "WARN") // as in the log4j2.yaml of Kafka; a debug level for everything should not log each request
-	return Log{zap.New(levels.Wrap(core)), levels}
+	return Log{zap.New(levels.Wrap(limitedCore{core, new(lineCounts)})), levels}
 }
 
 // The names of the loggers, besides root. The loggers below brokerLogger have names such as

@@ -58,6 +58,12 @@ func (s *services) answer(c *conn.Call, r *kmsg.DescribeClusterRequest, wanted e
 			out.Health = new(n.broker.Schemas().Check(context.Background()))
 			c.Reply(response(false))
 		}()
+	case wanted.Usage != nil:
+		out.Forbidden = !n.allows(client, kmsg.ACLOperationDescribe)
+		if !out.Forbidden {
+			out.Usage = s.usage(client, *wanted.Usage)
+		}
+		c.Reply(response(false))
 	default:
 		c.Reply(response(false))
 	}

@@ -71,7 +71,7 @@ to 9094, and their metrics are on the next three ports.`,
 		cli.ShareCommand(), cli.TxnCommand(), cli.ConfigCommand(), cli.ACLCommand(), cli.UserCommand(),
 		cli.QuotaCommand(), cli.SchemaCommand(), cli.LogDirCommand(), cli.BackupCommand(), cli.RestoreCommand(),
 		cli.MirrorCommand(), cli.ClusterCommand(), offline.WithRecover(cli.QuorumCommand()), bench.Command(),
-		cli.DoctorCommand(), console.Command())
+		cli.DoctorCommand(), cli.TopCommand(), console.Command())
 	add("Examine files:", offline.DumpCommand(), offline.CheckCommand(), offline.AuditCommand())
 	root.AddCommand(help.Topics()...)
 	command.MarkUsageErrors(root)

@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/principal"
+	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
 // Limits of a connection's queue. When one of these limits is reached, the reader stops reading
@@ -29,6 +30,8 @@ type Conn struct {
 	// InTransaction is for handlers: the client has tried to add to a transaction, and has sent no commit since. Only the
 	// goroutine of Handle may use it.
 	InTransaction bool
+	// Usage counts every request. Handlers add what only they know, such as the topics.
+	Usage usage.Meter
 
 	srv    *Server
 	number uint32 // selects the counters for the requests of this connection
@@ -105,7 +108,10 @@ func (c *Conn) Principal() principal.Principal {
 
 // SetPrincipal records who has authenticated on the connection. Requests that are handled afterwards
 // belong to this principal.
-func (c *Conn) SetPrincipal(p principal.Principal) { c.who.Store(&p) }
+func (c *Conn) SetPrincipal(p principal.Principal) {
+	c.who.Store(&p)
+	c.Usage.SetUser(p.Name)
+}
 
 // SetAuthenticated ends the effect of ListenerOptions.MaxFrameUnauthenticated.
 func (c *Conn) SetAuthenticated() { c.authenticated.Store(true) }
@@ -129,6 +135,7 @@ func (c *Conn) serve() {
 	}
 	c.drain()
 	c.end(err)
+	c.Usage.Close(time.Now())
 }
 
 func (c *Conn) readCalls() error {

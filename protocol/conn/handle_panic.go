@@ -44,6 +44,7 @@ func (c *Conn) handle(call *Call) {
 	}
 	if c.login == nil && call.Header.Key == apikey.SaslHandshake {
 		c.srv.logRefusal(c, "Failed authentication", errUnexpectedLogin)
+		c.countFailedLogin(errUnexpectedLogin)
 	}
 	call.started = time.Now()
 	c.ln.handler.Handle(call)

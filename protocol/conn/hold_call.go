@@ -21,7 +21,10 @@ func (c *Conn) hold(call *Call, release func()) bool {
 
 // SetSoftware records the client's name and version from its ApiVersions request (KIP-511).
 // Only the goroutine of Handle may call it.
-func (c *Conn) SetSoftware(name, version string) { c.software = [2]string{name, version} }
+func (c *Conn) SetSoftware(name, version string) {
+	c.software = [2]string{name, version}
+	c.Usage.SetSoftware(name + " " + version)
+}
 
 // Software returns the client's name and version, or empty strings if it has not sent them
 // on this connection. Only the goroutine of Handle may call it.

@@ -24,6 +24,9 @@ type LoginResult struct {
 }
 
 func (c *Conn) reportLogin(mechanism string, err error) {
+	if err != nil {
+		c.countFailedLogin(err)
+	}
 	done := c.ln.options.Security.LoginDone
 	if done == nil {
 		return

@@ -81,9 +81,13 @@ func (c *Conn) nextCall() (*Call, error) {
 	c.srv.counters.Requests.Add(1)
 	c.srv.counters.BytesIn.Add(int64(size) + 4)
 	// c.header keeps the client id. A new string is allocated only when the client id changes.
+	formerID := c.header.ClientID
 	if call.Body, err = c.header.Parse(raw); err != nil {
 		call.releaseRequest(c.srv.budget)
 		return nil, err
+	}
+	if c.header.ClientID != formerID {
+		c.Usage.SetClientID(c.header.ClientID)
 	}
 	call.Header, call.bodySize, call.owner = c.header, len(call.Body), c.owner()
 	e, _ := apikey.Lookup(call.Header.Key)

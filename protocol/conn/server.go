@@ -17,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/internal/sleep"
 	"github.com/gregorbroker/gregor/protocol/invariant"
 	"github.com/gregorbroker/gregor/protocol/ktls"
+	"github.com/gregorbroker/gregor/protocol/usage"
 )
 
 // ErrServerClosed is the error that Serve returns after Shutdown or Close.
@@ -86,6 +87,7 @@ type Server struct {
 	broken         func(invariant.Violation) // see Options
 	counters       Counters
 	requests       requestTable
+	usage          *usage.Table
 	early          atomic.Int64    // bytes allocated for requests that have not arrived yet, at most maxEarly
 	copied         atomic.Int64    // bytes of regions that were copied and are not written yet
 	maxCopied      int64           // see pieceSize; 0 or less = no limit
@@ -131,7 +133,7 @@ func NewServer(o Options) *Server {
 	s := &Server{log: o.Logger, requestLog: o.Logger.Named(RequestLogger), budget: newBudget(o.RequestBytes), countAllocated: o.CountAllocated, requests: newRequestTable(),
 		slowAfter: o.SlowAfter, maxSlow: o.MaxSlow, maxSlowBytes: o.MaxSlowBytes,
 		maxCopied: o.RequestBytes / 4, limits: *o.Limits, conns: map[*Conn]struct{}{}, perAddress: map[netip.Addr]int{},
-		broken: o.Broken, wake: make(chan struct{}, 1)}
+		broken: o.Broken, usage: usage.NewTable(time.Now()), wake: make(chan struct{}, 1)}
 	s.replies.limit, s.replies.reserve.Size = o.ReplyBytes, o.ReplyBytes/4
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -226,6 +228,7 @@ func (s *Server) admit(ln *listener, nc net.Conn) bool {
 	delay, refuse := ln.options.Quotas.Accept(ln.name, addrOf(nc))
 	if refuse > 0 {
 		s.counters.Refused.Add(1)
+		s.countRefusal(ln, nc)
 		time.AfterFunc(refuse, func() { nc.Close() })
 		return false
 	}
@@ -258,6 +261,7 @@ func (s *Server) newConn(ln *listener, nc net.Conn) *Conn {
 	}
 	c := &Conn{srv: s, number: uint32(s.counters.Accepted.Load()), ln: ln, nc: nc, raw: rawOf(nc), act: activity{slowAfter: s.slowAfter}}
 	c.sentAfter.Store(sinceEpoch(time.Now()))
+	s.openMeter(&c.Usage, ln, nc)
 	if cfg := ln.options.Security.ServerTLS; cfg != nil {
 		c.transport = &tlsTransport{Conn: nc, act: &c.act}
 		config := cfg()

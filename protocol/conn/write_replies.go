@@ -31,6 +31,9 @@ func (c *Conn) flushFrom(batch []*Call) {
 	for len(batch) > 0 {
 		if batch[0].closeConn {
 			err := batch[0].err
+			if !batch[0].Received.IsZero() { // otherwise the call is no request
+				c.countUsage(batch[0], time.Now())
+			}
 			c.stopWriting()
 			c.end(err)
 			return
@@ -53,6 +56,7 @@ func (c *Conn) finishBatch(batch []*Call, err error) []*Call {
 		}
 		c.srv.requests.count(call, c.out.began, sent)
 		c.srv.logRequest(call, sent)
+		c.countUsage(call, sent)
 		call.releaseReply()
 		batch[i] = nil
 	}

@@ -140,7 +140,13 @@ var payloads = []payload{
 		`{"ID":`+idJSON+`,"LeaderEpoch":3,"Partition":4,"First":5,"ProducerEpoch":6,"Commit":true}`),
 	pin(MarkerErrorTag, 1000063, "failed", "failed"),
 	pin(SchemasBatchTag, 1000081, []byte("batch"), "batch"),
-	pin(ServiceTag, 1000085, ServiceRequest{"A", 2, true, true, nil, nil, false}, `{"listener":"A","node":2,"registry":true,"check":true}`),
+	pin(ServiceTag, 1000085, ServiceRequest{"A", 2, true, true, nil, nil, false, nil}, `{"listener":"A","node":2,"registry":true,"check":true}`),
+	pin(ServiceTag, 1000085, ServiceRequest{Usage: &UsageRequest{2, true}}, `{"usage":{"periods":2,"topics":true}}`),
+	pin(ServicesTag, 1000085, Services{Usage: []UsagePeriod{{9, []UsageRow{{UsageKey{"u", "c", "a", "t"}, "s", "g", UsageCounts{
+		BytesIn: 1, BytesOut: 2, Requests: 3, FailedRequests: 4, HandlerNanos: 5, ThrottleNanos: 6, OpenConnections: 7, NewConnections: 8, RefusedConnections: 9,
+		FailedLogins: 10, NewProducers: 11, ProduceRequests: 12, MetadataRequests: 13, Commits: 14, SmallCommits: 15, NewMembers: 16}}}}}},
+		`{"usage":[{"ms":9,"rows":[{"user":"u","clientId":"c","address":"a","topic":"t","software":"s","group":"g",`+
+			`"counts":[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16]}]}]}`),
 	pin(ServiceTag, 1000085, ServiceRequest{Status: &StatusRequest{[]ids.NodeID{1}, new(ids.NodeID(0))}}, `{"status":{"relay":[1],"callBack":0}}`),
 	pin(ServicesTag, 1000085, Services{Statuses: []NodeStatus{{1, "a", "b", "c", map[ids.NodeID]string{2: "d"}, AuditStatus{"t", 4, 3, "e"}}}},
 		`{"statuses":[{"node":1,"unanswered":"a","unknown":"b","notInSync":"c","unreached":{"2":"d"},`+
@@ -157,7 +163,7 @@ var payloads = []payload{
 			`"stalled":[{"problem":"p","error":"e","cure":"c","needsCluster":true}],"links":[{"to":3,"toBroker":true,"listener":"L",`+
 			`"address":"h:1","bootstrap":true,"error":"e","refused":true,"expiredAt":4,"answered":5,"denied":"u"}],`+
 			`"duplicates":[{"node":6,"hosts":["h"]}],"members":{"voters":[7],"unfenced":[8],"fenced":[9]}}],"forbidden":true}`),
-	pin(ServicesTag, 1000085, Services{true, "http://:1", true, &RegistryHealth{"a", "b", 1, 2, 3}, nil, nil, nil, false},
+	pin(ServicesTag, 1000085, Services{true, "http://:1", true, &RegistryHealth{"a", "b", 1, 2, 3}, nil, nil, nil, false, nil},
 		`{"switched":true,"registry":"http://:1","readOnly":true,"health":{"unreadable":"a","unwritable":"b","skipped":1,"firstSkipped":2,"lostId":3}}`),
 }
 

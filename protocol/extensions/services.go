@@ -27,6 +27,8 @@ type ServiceRequest struct {
 	Status *StatusRequest `json:"status,omitempty"`
 	// Peer asks a broker or a controller only for Services.Peer. It needs no permission.
 	Peer bool `json:"peer,omitempty"`
+	// Usage asks a broker what its clients do. It needs DESCRIBE on the cluster.
+	Usage *UsageRequest `json:"usage,omitempty"`
 }
 
 // Services is the answer to a ServiceRequest.
@@ -44,8 +46,10 @@ type Services struct {
 	Reports []NodeReport `json:"reports,omitempty"`
 	// Statuses answers ServiceRequest.Status.
 	Statuses []NodeStatus `json:"statuses,omitempty"`
-	// Forbidden means that the client lacks the permission for reports or statuses.
+	// Forbidden means that the client lacks the permission for reports, statuses or usage.
 	Forbidden bool `json:"forbidden,omitempty"`
+	// Usage has the running period, and then earlier ones. Several rows of a period may have the same key.
+	Usage []UsagePeriod `json:"usage,omitempty"`
 }
 
 // RegistryHealth has the problems of a broker's copy of the schema registry.

@@ -41,6 +41,7 @@
 // Clients:
 //
 //   - load contains producers and transactions that record a history, which tests/history checks.
+//   - careless contains applications with the usual mistakes, such as a producer for each request.
 //   - clients installs other client libraries, and contains the scenarios that also run against Apache Kafka.
 //   - streamsapp runs Kafka Streams applications, and streamsmember imitates one member of a streams group.
 //

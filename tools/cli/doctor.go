@@ -29,7 +29,8 @@ controllers, brokers and replicas that are missing; full and failed disks; moves
 end and forgotten throttles; transactions and dead letters that wait; streams groups that are not
 ready, or have much state and no standbys; remote storage that fails; a schema registry that
 fails or can lose schemas; mirrors that have stopped or are behind; nodes that refuse each other,
-or whose settings differ; background work that has stalled; topics with too few replicas.
+or whose settings differ; background work that has stalled; topics with too few replicas;
+applications that create producers, connect, commit, join or fail to log in all the time.
 The brokers ask the controllers, so doctor needs no connection to a controller.
 If no broker answers, give it a controller's address to see the state of the quorum.
 Notes, and the checks that it could not do, go to the standard error.

@@ -31,6 +31,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/admin/tiered"
 	"github.com/gregorbroker/gregor/tools/admin/tiered/rebuild"
+	"github.com/gregorbroker/gregor/tools/admin/top"
 	"github.com/gregorbroker/gregor/tools/admin/topic"
 	"github.com/gregorbroker/gregor/tools/admin/txn"
 	"github.com/gregorbroker/gregor/tools/admin/user"
@@ -77,6 +78,7 @@ var jsonCommands = []struct {
 	{"quota set", "--user json producer_byte_rate=1MB", quota.Quota{}},
 	{"quota list", "", quota.Quota{}},
 	{"quota unset", "--user json", quota.Quota{}},
+	{"top", "", top.Row{}},
 	{"quorum", "", quorum.Replica{}},
 	{"share create", "created segments", share.Created{}},
 	{"share reset", "created --to earliest", share.Reset{}},

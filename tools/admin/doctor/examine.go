@@ -95,6 +95,7 @@ func (r *Report) examineCluster(ctx context.Context, d *conn.Dialer, first *visi
 	if len(answering) > 0 {
 		ofNodes.fewReplicas(ctx, answering, moving)
 		r.offsetsTopic(ctx, answering)
+		clientChecks{r}.run(ctx, answering)
 		r.remoteStorage(ctx, answering)
 		r.slowMoves(ctx, answering, moving)
 		r.restores(ctx, answering[0])

@@ -68,6 +68,7 @@ var scenarios = map[string]struct {
 	"settings":     {settingsDisagree, []State{SettingsDiffer, SettingOverridden, FewReplicas}},
 	"followers":    {followersAreCut, []State{NodeUnreachable}},
 	"denied":       {nodeIsDenied, []State{NodeRefused, WorkStalled}},
+	"clients":      {clientsAreCareless, habitStates},
 	"answers":      {changedAnswers, []State{DiskNearlyFull, OldBroker}},
 }
 

@@ -1,4 +1,4 @@
-// Package access has the console's pages for users, ACLs and quotas, and the actions on them.
+// Package access has the console's pages for clients, users, ACLs and quotas, and the actions on them.
 package access
 
 import (
@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/tools/admin/top"
 	"github.com/gregorbroker/gregor/tools/console/web"
 )
 
@@ -15,6 +16,10 @@ const refreshInterval = 5 * time.Second
 // Add adds the routes of this package.
 func Add(s *web.Site) {
 	alter, alterConfigs := web.OnCluster(kmsg.ACLOperationAlter), web.OnCluster(kmsg.ACLOperationAlterConfigs)
+	for _, tab := range clientTabs {
+		s.Page(tab.URL, func(r *web.Request) (web.View, error) { return listClients(r, top.Query{By: tab.by}) })
+	}
+
 	s.Page("/users", listUsers)
 	s.Action("/users/create", web.Action{Form: createUserForm, Plan: planCreateUser, Needs: alter})
 	s.Action("/users/password", web.Action{Form: passwordForm, Plan: planPassword, Needs: alter})

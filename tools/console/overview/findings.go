@@ -83,6 +83,8 @@ func pageOf(f doctor.Finding) string {
 		return web.Moves.URL
 	case doctor.TransactionStuck, doctor.TransactionHanging:
 		return web.Transactions.URL
+	case doctor.ProducerPerRequest, doctor.ConnectionPerRequest, doctor.CommitPerRecord, doctor.RebalanceLoop, doctor.MetadataStorm, doctor.LoginLoop:
+		return web.Clients.URL
 	}
 	return ""
 }

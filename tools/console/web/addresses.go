@@ -14,6 +14,7 @@ var (
 	Queues       = Link{"Queues", "/queues"}
 	Transactions = Link{"Transactions", "/transactions"}
 	Moves        = Link{"Moves", "/moves"}
+	Clients      = Link{"Clients", "/clients"}
 	Users        = Link{"Users", "/users"}
 	ACLs         = Link{"ACLs", "/acls"}
 	Quotas       = Link{"Quotas", "/quotas"}

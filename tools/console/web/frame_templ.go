@@ -647,6 +647,7 @@ var sections = []struct {
 	{Queues, "", "M3 11l2-7h10l2 7v5H3zM3 11h4l1 2h4l1-2h4"},
 	{Transactions, "Operation", "M10 17a7 7 0 1 0 0-14 7 7 0 0 0 0 14zM7 10l2 2 4-4"},
 	{Moves, "", "M3 7h13l-3-3M17 13H4l3 3"},
+	{Clients, "", "M4 5h12M4 10h8M4 15h4"},
 	{Users, "Access", "M10 10a3 3 0 1 0 0-6 3 3 0 0 0 0 6zM4 17a6 4.5 0 0 1 12 0"},
 	{ACLs, "", "M10 3l6 2v5c0 3.5-3 6-6 7-3-1-6-3.5-6-7V5z"},
 	{Quotas, "", "M4.5 15.5a7 7 0 1 1 11 0M10 11l3-3"},

@@ -1,0 +1,43 @@
+package api
+
+import (
+	"hash/maphash"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+)
+
+var commitSeed = maphash.MakeSeed()
+
+// countCommit adds a commit to the usage of its client. The hash does not depend on the order of the partitions.
+func countCommit(c *conn.Call, r *kmsg.OffsetCommitRequest) {
+	partitions, offsets := maphash.String(commitSeed, r.Group), int64(0)
+	for i := range r.Topics {
+		t := &r.Topics[i]
+		topic := maphash.String(commitSeed, t.Topic) + maphash.Bytes(commitSeed, t.TopicID[:])
+		for j := range t.Partitions {
+			partitions += maphash.Comparable(commitSeed, topic+uint64(t.Partitions[j].Partition))
+			offsets += t.Partitions[j].Offset
+		}
+	}
+	c.Conn.Usage.Committed(c.Received, r.Group, partitions, offsets)
+}
+
+// countProducer adds a new producer to the usage of its client. A producer that only wants another epoch is not new.
+func countProducer(c *conn.Call, req *kmsg.InitProducerIDRequest, resp *kmsg.InitProducerIDResponse) {
+	if req.ProducerID < 0 && resp.ErrorCode == 0 {
+		c.Conn.Usage.Count(time.Now(), extensions.NewProducers)
+	}
+}
+
+// countJoin adds a new member to the usage of its client, unless the response's code refuses the member. Healthy
+// clients repeat their requests while a coordinator loads.
+func countJoin(c *conn.Call, group string, isNew bool, code int16) {
+	if isNew && (code == 0 || code == kerr.MemberIDRequired.Code) {
+		c.Conn.Usage.Joined(time.Now(), group)
+	}
+}

@@ -1,0 +1,235 @@
+package usage
+
+import (
+	"sync"
+	"time"
+
+	"github.com/gregorbroker/gregor/protocol/apikey"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+)
+
+// maxPerMeter limits the topics, and the sets of committed partitions, that a meter distinguishes in one period.
+const maxPerMeter = 256
+
+// Meter counts for one connection. It is safe for concurrent use. The zero value reports to no table.
+type Meter struct {
+	mu        sync.Mutex
+	table     *Table // nil if the connection is not counted
+	period    int64  // the number of the period to which the counts belong
+	periodEnd time.Time
+	row       Row
+	hasID     bool
+	topics    map[string]*topicCounts
+	committed map[uint64]int64 // see Committed
+	// The time between these two is a part of a pause that is not counted yet. A pause can last for many periods.
+	pausedFrom, pausedUntil time.Time
+}
+
+type topicCounts struct{ in, out, requests int64 }
+
+// Open begins to count a new connection. It must precede all other calls.
+func (m *Meter) Open(t *Table, now time.Time, user, address string) {
+	m.table, m.row.User, m.row.Address = t, user, address
+	m.row.Counts[extensions.NewConnections] = 1
+	m.beginPeriod(t.numberAt(now))
+}
+
+// Close moves the last counts to the table. Later counts are dropped.
+func (m *Meter) Close(now time.Time) {
+	m.lockAt(now)
+	defer m.mu.Unlock()
+	m.countPause(now)
+	m.flush()
+	m.table = nil
+}
+
+// SetUser names the user, also for the requests of the login.
+func (m *Meter) SetUser(name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.row.User = Shorten(name)
+}
+
+// SetClientID names the client of the following requests. A proxy may use several ids on one connection.
+func (m *Meter) SetClientID(id string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.hasID {
+		m.flush()
+	}
+	m.row.ClientID, m.hasID = Shorten(id), true
+}
+
+// SetSoftware names the client's library and its version.
+func (m *Meter) SetSoftware(software string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.row.Software = Shorten(software)
+}
+
+// Request describes a request that has ended.
+type Request struct {
+	Key               apikey.Key
+	BytesIn, BytesOut int
+	Handler, Throttle time.Duration
+	Failed            bool
+	OfBroker          bool // the connection is no client's, and is no longer counted
+}
+
+// Answered counts a request.
+func (m *Meter) Answered(now time.Time, r Request) {
+	m.lockAt(now)
+	defer m.mu.Unlock()
+	if r.OfBroker {
+		m.table = nil
+	}
+	c := &m.row.Counts
+	c[extensions.Requests]++
+	c[extensions.BytesIn] += int64(r.BytesIn)
+	c[extensions.BytesOut] += int64(r.BytesOut)
+	c[extensions.HandlerNanos] += int64(r.Handler)
+	if r.Throttle > 0 {
+		m.countPause(now)
+		m.pausedUntil = now.Add(max(r.Throttle, m.pausedUntil.Sub(now)))
+	}
+	if r.Failed {
+		c[extensions.FailedRequests]++
+	}
+	switch r.Key {
+	case apikey.Produce:
+		c[extensions.ProduceRequests]++
+	case apikey.Metadata:
+		c[extensions.MetadataRequests]++
+	}
+}
+
+// Count counts one event.
+func (m *Meter) Count(now time.Time, event extensions.UsageCounter) {
+	m.lockAt(now)
+	defer m.mu.Unlock()
+	m.row.Counts[event]++
+}
+
+// Transferred counts the bytes of records that a request has sent to, or read from, one partition of a topic.
+func (m *Meter) Transferred(now time.Time, topic string, in, out int) {
+	if in+out == 0 {
+		return
+	}
+	m.lockAt(now)
+	defer m.mu.Unlock()
+	if m.table == nil {
+		return
+	}
+	c := m.topics[topic]
+	if c == nil && len(m.topics) >= maxPerMeter {
+		topic, c = Several, m.topics[Several]
+	}
+	if c == nil {
+		if m.topics == nil {
+			m.topics = map[string]*topicCounts{}
+		}
+		c = new(topicCounts)
+		m.topics[topic] = c
+	}
+	c.in += int64(in)
+	c.out += int64(out)
+	c.requests++
+}
+
+// Joined counts a new member of a group.
+func (m *Meter) Joined(now time.Time, group string) {
+	m.lockAt(now)
+	defer m.mu.Unlock()
+	m.row.Group = Shorten(group)
+	m.row.Counts[extensions.NewMembers]++
+}
+
+// Committed counts a commit, given a hash of its group and partitions and the sum of its offsets. The difference to the
+// last sum for that hash is the number of records that the consumer has processed in between.
+func (m *Meter) Committed(now time.Time, group string, partitions uint64, offsets int64) {
+	m.lockAt(now)
+	defer m.mu.Unlock()
+	m.row.Group = Shorten(group)
+	m.row.Counts[extensions.Commits]++
+	last, isKnown := m.committed[partitions]
+	if isKnown && (offsets == last || offsets == last+1) {
+		m.row.Counts[extensions.SmallCommits]++
+	}
+	if m.committed == nil {
+		m.committed = map[uint64]int64{}
+	}
+	if isKnown || len(m.committed) < maxPerMeter {
+		m.committed[partitions] = offsets
+	}
+}
+
+// lockAt locks the meter, and ends its period if that is due. All busy connections end their periods at the same
+// moment, so they do not queue for the table: a later request tries again.
+func (m *Meter) lockAt(now time.Time) {
+	m.mu.Lock()
+	if m.table == nil || now.Before(m.periodEnd) {
+		return
+	}
+	if now.Sub(m.periodEnd) >= Period/10 {
+		m.table.mu.Lock()
+	} else if !m.table.mu.TryLock() {
+		return
+	}
+	defer m.table.mu.Unlock()
+	for running := m.table.numberAt(now); m.period < running; {
+		m.countPause(m.periodEnd)
+		m.flushLocked()
+		m.beginPeriod(max(m.period+1, running-KeptPeriods+1))
+	}
+}
+
+func (m *Meter) beginPeriod(number int64) {
+	m.period = number
+	m.periodEnd = m.table.began.Add(time.Duration(m.period+1) * Period)
+	m.pausedFrom, m.committed = m.periodEnd.Add(-Period), nil
+}
+
+// countPause counts the part of a pause that lies before a time.
+func (m *Meter) countPause(before time.Time) {
+	if before.After(m.pausedFrom) {
+		paused := min(before.Sub(m.pausedFrom), m.pausedUntil.Sub(m.pausedFrom))
+		m.row.Counts[extensions.ThrottleNanos] += int64(max(paused, 0))
+		m.pausedFrom = before
+	}
+}
+
+// collect moves the counts to the table, and returns a row that counts the open connection.
+func (m *Meter) collect(now time.Time) (open Row, isCounted bool) {
+	m.lockAt(now)
+	defer m.mu.Unlock()
+	m.countPause(now)
+	m.flush()
+	open = m.row
+	open.Counts[extensions.OpenConnections] = 1
+	return open, m.table != nil
+}
+
+// flush moves the counts to the table. The caller holds the meter's lock.
+func (m *Meter) flush() {
+	if m.table != nil {
+		m.table.mu.Lock()
+		defer m.table.mu.Unlock()
+		m.flushLocked()
+	}
+}
+
+// flushLocked is flush for a caller that holds the table's lock too.
+func (m *Meter) flushLocked() {
+	if p := m.table.periodLocked(m.period); p != nil {
+		if m.row.Counts != (extensions.UsageCounts{}) {
+			p.clients.add(&m.row)
+		}
+		row := Row{UsageKey: m.row.UsageKey, Software: m.row.Software}
+		for topic, c := range m.topics {
+			row.Topic = topic
+			row.Counts = extensions.UsageCounts{extensions.BytesIn: c.in, extensions.BytesOut: c.out, extensions.Requests: c.requests}
+			p.topics.add(&row)
+		}
+	}
+	m.row.Counts, m.topics = extensions.UsageCounts{}, nil
+}

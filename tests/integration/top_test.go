@@ -1,0 +1,196 @@
+package integration
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregorbroker/gregor/protocol/conn"
+	"github.com/gregorbroker/gregor/protocol/login"
+	"github.com/gregorbroker/gregor/protocol/usage"
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tests/rig/careless"
+	"github.com/gregorbroker/gregor/tools/admin/dial"
+	"github.com/gregorbroker/gregor/tools/admin/top"
+	"github.com/gregorbroker/gregor/tools/cli"
+)
+
+func topRows(c *rig.Rig, args ...string) (rows []top.Row) {
+	c.T.Helper()
+	out, err := c.CommandAt(1, cli.TopCommand(), append(args, "-o", "json")...)
+	c.Must(err)
+	for line := range strings.Lines(out) {
+		var row top.Row
+		c.Must(json.Unmarshal([]byte(line), &row))
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// startCareless runs an application until the result is called or the test ends.
+func startCareless(c *rig.Rig, name string, mistake careless.Mistake, interval time.Duration) (stop func()) {
+	app := careless.Application{Name: name, Options: []kgo.Opt{kgo.SeedBrokers(c.Addrs()...),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return c.Dial(ctx, address) })}}
+	ctx, cancel := context.WithCancel(c.Ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := app.Repeat(ctx, mistake, interval); err != nil {
+			c.T.Error(err)
+		}
+	})
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	c.T.Cleanup(stop)
+	return stop
+}
+
+func awaitDoctorText(c *rig.Rig, expression string) (out string) {
+	c.T.Helper()
+	c.Await(func() error {
+		if out, _ = c.CommandAt(1, cli.DoctorCommand()); !regexp.MustCompile(expression).MatchString(out) {
+			return fmt.Errorf("want %s in:\n%s", expression, out)
+		}
+		return nil
+	})
+	c.T.Log(out)
+	return out
+}
+
+func TestTopSumsTheBrokersAndNamesMissingOnes(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := rig.Start(t, rig.Options{Nodes: 3})
+		c.CreateTopic("orders", nil, []int32{1, 2}, []int32{2, 3}, []int32{3, 1})
+		const writer = "shop\x1b[2J\n"
+		producer := c.NewClient(kgo.ClientID(writer), kgo.SoftwareNameAndVersion("till", "1.2"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		consumer := c.NewClient(kgo.ClientID("reader"), kgo.ConsumeTopics("orders"))
+		startCareless(c, "load", func(ctx context.Context, _ *careless.Application, step int64) error {
+			producer.ProduceSync(ctx, &kgo.Record{Topic: "orders", Partition: int32(step % 3), Value: make([]byte, 10_000)})
+			return consumer.PollFetches(ctx).Err()
+		}, 100*time.Millisecond)
+		isAbout := func(got, want float64) bool { return got > 0.9*want && got < 1.1*want }
+		awaitRows := func(args string, holds func(first top.Row, rows int) bool) {
+			c.Await(func() error {
+				if rows := topRows(c, strings.Fields(args)...); len(rows) == 0 || !holds(rows[0], len(rows)) {
+					return fmt.Errorf("%s: %+v", args, rows)
+				}
+				return nil
+			})
+		}
+		awaitRows("--client-id shop*", func(r top.Row, rows int) bool { return rows == 1 && r.NewProducers > 0 && r.Connections >= 3 })
+		time.Sleep(2 * usage.Period)
+		awaitRows("--sort in", func(r top.Row, _ int) bool {
+			return r.ClientID == writer && isAbout(r.BytesIn, 1e5) && isAbout(r.Requests, 10)
+		})
+		awaitRows("--sort in --broker 2", func(r top.Row, _ int) bool { return isAbout(r.BytesIn, 1e5/3) })
+		awaitRows("--sort out --topic orders", func(r top.Row, rows int) bool { return rows == 2 && r.ClientID == "reader" })
+		for _, by := range []string{"user", "address", "topic"} { // replication would double the bytes that leave
+			awaitRows("--by "+by, func(r top.Row, rows int) bool {
+				return rows == 1 && r.Name(by) != "" && isAbout(r.BytesIn, 1e5) && isAbout(r.BytesOut, 1e5)
+			})
+		}
+		for _, args := range []string{"--by group", "--by topic --sort errors", "--broker 9"} {
+			if out, err := c.CommandAt(1, cli.TopCommand(), strings.Fields(args)...); err == nil {
+				t.Errorf("%s prints %s", args, out)
+			}
+		}
+
+		c.Kill(3)
+		out, err := c.CommandAt(1, cli.TopCommand())
+		if !strings.Contains(fmt.Sprint(err), "clients of broker 3 are missing") || !regexp.MustCompile(`ANONYMOUS +shop\\x1b\[2J\\n .* till 1.2\n`).MatchString(out) {
+			t.Errorf("%v:\n%s", err, out)
+		}
+	})
+}
+
+func TestTopNeedsAPermissionAndShowsFailedLogins(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := rig.Start(t, rig.Options{Topics: []rig.Topic{{Name: "salaries"}},
+			Users: []rig.User{{Name: "root", Password: "p", Super: true}, {Name: "watcher", Password: "p"}, {Name: "guest", Password: "p"}},
+			ACLs:  []rig.ACL{{User: "watcher", Operation: "Describe", Resource: "Cluster"}}}, kgo.SASL(rig.Scram256("root", "p")))
+		awaitAs := func(user, expression string, command func() *cobra.Command, args ...string) {
+			security, err := login.Command(map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256",
+				"sasl.jaas.config": rig.ScramModule + `username="` + user + `" password="p";`})
+			c.Must(err)
+			connection := dial.Connection{Brokers: c.Addrs(), Dialer: &conn.Dialer{Security: security, Timeout: time.Minute, Connect: c.Dial}}
+			c.Await(func() error {
+				if out := fmt.Sprint(rig.CommandWith(t, connection, command(), args...)); !regexp.MustCompile(expression).MatchString(out) {
+					return fmt.Errorf("%s wants %s in:\n%s", user, expression, out)
+				}
+				return nil
+			})
+		}
+		c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "salaries"}).FirstErr())
+		awaitAs("root", `\nsalaries +root `, cli.TopCommand, "--by", "topic,user")
+		awaitAs("watcher", `SOFTWARE\n\* +root .*\n<nil>`, cli.TopCommand, "--by", "topic,user")
+		awaitAs("guest", `^[^\n]*CLUSTER_AUTHORIZATION_FAILED`, cli.TopCommand)
+
+		startCareless(c, "billing", careless.WrongPassword(rig.Scram256("billing", "outdated")), 150*time.Millisecond)
+		time.Sleep(3 * usage.Period)
+		awaitAs("root", `user billing, client id billing, address 127.0.0.1: its login fails .*\[login-loop]`, cli.DoctorCommand)
+		awaitAs("root", `"user":"billing".*"errorsPerSec":[1-9].*"failedLoginsPerSec":[1-9]`, cli.TopCommand, "-o", "json")
+		if lines, notices := c.Logged("Failed authentication"), c.Logged("Further lines"); lines != 100 || notices != 1 {
+			t.Errorf("the log has %d failed logins and %d notices", lines, notices)
+		}
+		c.Until("the next minute has lines again", func() bool { return c.Logged("Failed authentication") > 100 })
+	})
+}
+
+func TestDoctorNamesCarelessClients(t *testing.T) {
+	for state, m := range map[string]struct {
+		mistake      careless.Mistake
+		interval     time.Duration
+		names, quota string
+	}{
+		"producer-per-request":   {careless.NewProducer, 150 * time.Millisecond, `app-\*, address 127.0.0.1`, ""},
+		"connection-per-request": {careless.NewConnection, 80 * time.Millisecond, "app, address 127.0.0.1", "--ip 127.0.0.1 connection_creation_rate=10"},
+		"commit-per-record":      {careless.CommitAfter(1), 7 * time.Millisecond, `app, address 127.0.0.1, group app-\d+`, ""},
+		"rebalance-loop":         {careless.NewMember, time.Second, "app, address 127.0.0.1, group app", ""},
+		"metadata-storm":         {careless.ListTopics, time.Millisecond, "app, address 127.0.0.1", "--user ANONYMOUS --client-id app request_percentage="},
+	} {
+		t.Run(state, func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				c := rig.Start(t, rig.Options{Topics: []rig.Topic{{Name: careless.Topic}}})
+				if state == "commit-per-record" {
+					startCareless(c, "healthy", careless.CommitAfter(50), m.interval)
+				}
+				stop := startCareless(c, "app", m.mistake, m.interval)
+				time.Sleep(3 * usage.Period)
+				out := awaitDoctorText(c, "^user ANONYMOUS, client id "+m.names+": .*"+m.quota+`.*\[`+state+"]\n$")
+				if m.quota != "" {
+					advice := regexp.MustCompile(`'gregor quota (.*?)'`).FindStringSubmatch(out)[1]
+					_, err := c.CommandAt(1, cli.QuotaCommand(), append(strings.Fields(advice), "--dry-run")...)
+					c.Must(err)
+				}
+				stop()
+				time.Sleep(usage.Period)
+				awaitDoctorText(c, "^Nothing is wrong")
+			})
+		})
+	}
+}
+
+func TestTopShowsThrottling(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := rig.Start(t, rig.Options{Topics: []rig.Topic{{Name: careless.Topic}}})
+		_, err := c.CommandAt(1, cli.QuotaCommand(), "set", "--client-id", "bulk", "producer_byte_rate=10kB")
+		c.Must(err)
+		startCareless(c, "bulk", careless.Write(10_000), 100*time.Millisecond)
+		c.Until("the producer pauses", func() bool {
+			first := topRows(c, "--sort", "throttled")[0]
+			return first.ClientID == "bulk" && first.Throttled > 50
+		})
+		time.Sleep(3 * usage.Period)
+		awaitDoctorText(c, `^Note: .*client id bulk.*: the brokers throttle it.*\nNothing is wrong`)
+	})
+}

@@ -1,0 +1,146 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gregorbroker/gregor/internal/fair"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
+	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/protocol/usage"
+	"github.com/gregorbroker/gregor/tools/admin/top"
+)
+
+const clientsCheck = "the behaviour of clients"
+
+// judgedPeriods is the number of complete periods in which a habit must show.
+const judgedPeriods = usage.KeptPeriods - 1
+
+// maxOffenders limits the findings of one state.
+const maxOffenders = 5
+
+// ownClientID matches the client ids of gregor's tools, and of the nodes of gregor and Apache Kafka.
+var ownClientID = lazyregexp.New(`^(gregor$|gregor-|broker-[0-9*]|raft-client-)`)
+
+// sample is a row of one broker in one period. The running period has the age 0, and only its open connections count.
+type sample struct {
+	*usage.Row
+	age int
+}
+
+// clientChecks are the checks of what clients have done recently.
+type clientChecks struct{ *Report }
+
+// run must follow the checks of the nodes and the partitions, whose findings explain the retries of healthy clients.
+func (r clientChecks) run(ctx context.Context, brokers []*visit) {
+	answers, errs := make([][]extensions.UsagePeriod, len(brokers)), make([]error, len(brokers))
+	parallel.For(len(brokers), len(brokers), func(i int) {
+		answers[i], errs[i] = top.Ask(ctx, brokers[i], extensions.UsageRequest{Periods: 1 + judgedPeriods})
+	})
+	var foreign []string
+	for i, err := range errs {
+		if errors.Is(err, top.ErrNotCounted) {
+			foreign = append(foreign, nodeName(ids.NodeID(brokers[i].broker), true))
+		} else {
+			r.answered(clientsCheck, err)
+		}
+	}
+	if len(foreign) > 0 {
+		r.skip(clientsCheck+" on "+nameList(foreign), notReported)
+	}
+	r.judge(answers)
+}
+
+func (r clientChecks) judge(brokers [][]extensions.UsagePeriod) {
+	var samples []sample
+	limitedAddresses := map[string]bool{}
+	for _, periods := range brokers {
+		for age, p := range periods[:min(len(periods), 1+judgedPeriods)] {
+			for i := range p.Rows {
+				if row := &p.Rows[i]; row.Counts[extensions.RefusedConnections] > 0 {
+					limitedAddresses[row.Address] = true
+				} else if !ownClientID.MatchString(row.ClientID) {
+					samples = append(samples, sample{row, age})
+				}
+			}
+		}
+	}
+	isDown := r.has(NoController, NoLeader, UnderMinISR, BrokerFenced, BrokerImpaired, AdvertisedAddress, NoOffsetsTopic)
+	for _, h := range habits {
+		var offenders []*suspect
+		offenders, samples = findOffenders(h, samples)
+		for _, o := range offenders[:min(len(offenders), maxOffenders)] {
+			switch {
+			case isDown && h.followsOutages:
+				r.note(o.where(), o.problem(), "The findings may be the cause, so fix them first")
+			case o.isThrottled() || o.reconnects() && limitedAddresses[o.names().Address]:
+				r.note(o.where(), o.problem()+"; the brokers throttle it", h.cure)
+			default:
+				r.add(h.state, o.where(), o.problem(), h.cure+o.quotaAdvice())
+			}
+		}
+		if more := len(offenders) - maxOffenders; more > 0 {
+			r.note("clients", fmt.Sprintf("%s applies to %d more", h.state, more), "'gregor top -o json' lists all clients")
+		}
+	}
+	throttled, _ := findOffenders(exceedsQuota, samples)
+	for _, o := range throttled[:min(len(throttled), maxOffenders)] {
+		r.note(o.where(), "the brokers throttle it", "See 'gregor top --sort throttled' and 'gregor quota list'")
+	}
+}
+
+// suspectKeys are the ways to tell applications apart. An application may run on many machines, share its library's
+// default id with healthy applications, number its ids, or draw them at random.
+var suspectKeys = []func(usage.Key) (_ usage.Key, applies bool){
+	func(k usage.Key) (usage.Key, bool) {
+		return usage.Key{User: k.User, ClientID: k.ClientID}, usage.IsExact(k.ClientID)
+	},
+	func(k usage.Key) (usage.Key, bool) { return k, usage.IsExact(k.ClientID) && usage.IsExact(k.Address) },
+	func(k usage.Key) (usage.Key, bool) {
+		family := fair.Family(k.ClientID)
+		return usage.Key{User: k.User, ClientID: family}, family != usage.Several
+	},
+	func(k usage.Key) (usage.Key, bool) {
+		k.ClientID = fair.Family(k.ClientID)
+		return k, usage.IsExact(k.Address)
+	},
+	func(k usage.Key) (usage.Key, bool) {
+		return usage.Key{User: k.User, Address: k.Address}, usage.IsExact(k.Address)
+	},
+}
+
+// findOffenders returns the applications with a habit, the worst first, and the samples of all others.
+func findOffenders(h habit, samples []sample) (offenders []*suspect, others []sample) {
+	for _, keyOf := range suspectKeys {
+		suspects := map[usage.Key]*suspect{}
+		others = nil
+		for _, s := range samples {
+			key, applies := keyOf(s.UsageKey)
+			if !applies {
+				others = append(others, s)
+				continue
+			}
+			if suspects[key] == nil {
+				suspects[key] = &suspect{habit: h, sum: usage.Row{UsageKey: key}}
+			}
+			suspects[key].add(s)
+		}
+		for _, s := range suspects {
+			if s.hasHabit() {
+				offenders = append(offenders, s)
+			} else {
+				others = append(others, s.samples...)
+			}
+		}
+		samples = others
+	}
+	slices.SortFunc(offenders, func(a, b *suspect) int {
+		return cmp.Or(cmp.Compare(b.events(), a.events()), cmp.Compare(a.where(), b.where()))
+	})
+	return offenders, others
+}

@@ -1,0 +1,98 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/gregorbroker/gregor/gregortest"
+	ext "github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/protocol/usage"
+	"github.com/gregorbroker/gregor/tests/rig/careless"
+	"github.com/gregorbroker/gregor/tests/rig/slow"
+)
+
+var habitStates = []State{ProducerPerRequest, ConnectionPerRequest, CommitPerRecord, RebalanceLoop, MetadataStorm, LoginLoop}
+
+// clientsAreCareless takes three periods of real time. tests/integration has the details, in virtual time.
+func clientsAreCareless(p *examined) {
+	slow.Test(p.T, "it waits for 30 s of real time")
+	p.start(gregortest.ClusterOptions{Topics: []gregortest.Topic{{Name: careless.Topic}}})
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(p.ctx)
+	defer cancel()
+	start := func(name string, mistake careless.Mistake, interval time.Duration) {
+		app := careless.Application{Name: name, Options: []kgo.Opt{kgo.SeedBrokers(p.address)}}
+		running.Go(func() {
+			if err := app.Repeat(ctx, mistake, interval); err != nil {
+				p.Error(err)
+			}
+		})
+	}
+	start("producing", careless.NewProducer, 50*time.Millisecond)
+	start("connecting", careless.NewConnection, 50*time.Millisecond)
+	start("committing", careless.CommitAfter(1), time.Millisecond)
+	start("joining", careless.NewMember, time.Second)
+	start("listing", careless.ListTopics, time.Millisecond)
+	start("guessing", careless.WrongPassword(plain.Auth{User: "offender", Pass: "outdated"}.AsMechanism()), 500*time.Millisecond)
+	time.Sleep(judgedPeriods * usage.Period)
+	p.has("guessing.*producing.*joining.*connecting.*committing.*listing", habitStates...)
+}
+
+func TestHabitsAreToldFromHealthyLoad(t *testing.T) {
+	type counts = ext.UsageCounts
+	type app struct {
+		id, address     string // # is the number of the instance
+		instances, open int
+		periods         int
+		eachPeriod      counts
+	}
+	storm := counts{ext.MetadataRequests: 50_000, ext.HandlerNanos: 5e8}
+	starts := counts{ext.NewProducers: 100, ext.NewMembers: 100, ext.NewConnections: 400, ext.Requests: 2000, ext.MetadataRequests: 1000}
+	fleet := app{"rdkafka", "host#", 900, 3, 3, counts{ext.MetadataRequests: 5, ext.Commits: 10, ext.SmallCommits: 10}}
+	for name, c := range map[string]struct {
+		apps []app
+		want string
+	}{
+		"a large fleet":      {[]app{fleet}, `^$`},
+		"a deployment":       {[]app{{"shop", "nat", 1, 1200, 3, starts}}, `^$`},
+		"a burst":            {[]app{{"shop", "a", 1, 1, 2, storm}}, `^$`},
+		"a load balancer":    {[]app{{"", "a", 1, 0, 3, counts{ext.NewConnections: 500, ext.FailedLogins: 500}}}, `^$`},
+		"busy short jobs":    {[]app{{"job", "a", 1, 9, 3, counts{ext.NewProducers: 60, ext.ProduceRequests: 9000}}}, `^$`},
+		"nodes and tools":    {[]app{{"gregor-mirror", "a", 1, 1, 3, storm}, {"broker-#-fetcher-0", "a", 2, 0, 3, starts}}, `^$`},
+		"one in a fleet":     {[]app{fleet, {"rdkafka", "bad", 1, 1, 3, storm}}, `^user u, client id rdkafka, address bad: [^'\n]*\n$`},
+		"a careless fleet":   {[]app{{"web-#", "host#", 90, 0, 3, counts{ext.NewProducers: 2}}}, `^user u, client id web-\*: .* 18 times .*\n$`},
+		"random ids":         {[]app{{"x#y", "a", 90, 0, 3, counts{ext.NewProducers: 2}}}, `^user u, address a: .*\n$`},
+		"a quota":            {[]app{{"shop", "a", 1, 1, 3, storm}}, `--user u --client-id shop request_percentage=0.2'`},
+		"a name for a shell": {[]app{{"$(x)\n", "a", 1, 1, 3, storm}}, `client id \$\(x\)\\n, .* --client-id ID `},
+		"many offenders":     {[]app{{"shop-#", "a", 20, 1, 3, storm}}, `^(.*\n){5}$`},
+	} {
+		periods := make([]ext.UsagePeriod, usage.KeptPeriods)
+		for _, a := range c.apps {
+			for i := range a.instances {
+				number := strings.NewReplacer("#", fmt.Sprint(i))
+				key := usage.Key{User: "u", ClientID: number.Replace(a.id), Address: number.Replace(a.address)}
+				periods[0].Rows = append(periods[0].Rows, usage.Row{UsageKey: key, Counts: counts{ext.OpenConnections: int64(a.open)}})
+				for age := 1; age <= a.periods; age++ {
+					periods[age].Rows = append(periods[age].Rows, usage.Row{UsageKey: key, Counts: a.eachPeriod})
+				}
+			}
+		}
+		r, down := clientChecks{&Report{}}, clientChecks{&Report{Findings: []Finding{{State: NoLeader}}}}
+		r.judge([][]ext.UsagePeriod{periods})
+		if !regexp.MustCompile(c.want).MatchString(r.String()) {
+			t.Errorf("%s: want %s, got\n%s", name, c.want, r)
+		}
+		if down.judge([][]ext.UsagePeriod{periods}); len(down.Findings) > 1 {
+			t.Errorf("%s: clients are blamed during an outage: %v", name, down.Findings)
+		}
+	}
+}

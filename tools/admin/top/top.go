@@ -1,0 +1,77 @@
+// Package top asks all brokers what their clients do, and sums the answers by user, client id, address or topic.
+package top
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/internal/parallel"
+	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/tools/admin"
+)
+
+// brokerTimeout limits the wait for one broker, so that a broker that hangs does not hide the others.
+const brokerTimeout = 5 * time.Second
+
+// ErrNotCounted is the error of a broker that does not know the request.
+var ErrNotCounted = errors.New("it does not count usage, because it is Apache Kafka or an earlier release of gregor")
+
+// Ask returns the periods of one broker, beginning with the running one.
+func Ask(ctx context.Context, broker kmsg.Requestor, wanted extensions.UsageRequest) ([]extensions.UsagePeriod, error) {
+	answer, _, err := admin.Services(ctx, broker, extensions.ServiceRequest{Usage: &wanted})
+	switch {
+	case err != nil:
+		return nil, err
+	case answer.Forbidden:
+		return nil, kerr.ClusterAuthorizationFailed
+	case len(answer.Usage) == 0:
+		return nil, ErrNotCounted
+	}
+	return answer.Usage, nil
+}
+
+// Read returns the rates of the last 10 to 20 seconds, the largest first. If brokers are missing, it returns the sums
+// of the others, and an admin.Partial error that names each missing broker.
+func Read(ctx context.Context, cl *kgo.Client, q Query) ([]Row, error) {
+	cluster, err := admin.DescribeCluster(ctx, cl, admin.AllBrokers)
+	if err != nil {
+		return nil, err
+	}
+	brokers := cluster.Brokers
+	if q.Broker != nil {
+		brokers = slices.DeleteFunc(brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID != *q.Broker })
+		if len(brokers) == 0 {
+			return nil, fmt.Errorf("there is no broker %d; 'gregor cluster brokers' lists the brokers", *q.Broker)
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	answers, errs := make([][]extensions.UsagePeriod, len(brokers)), make([]error, len(brokers))
+	parallel.For(len(brokers), len(brokers), func(i int) {
+		if brokers[i].IsFenced {
+			errs[i] = errors.New("it is fenced")
+			return
+		}
+		wanted := extensions.UsageRequest{Periods: 2, Topics: q.HasTopics()}
+		answers[i], errs[i] = Ask(limited, cl.Broker(int(brokers[i].NodeID)), wanted)
+	})
+	if denied := error(kerr.ClusterAuthorizationFailed); slices.Contains(errs, denied) && !slices.Contains(errs, nil) {
+		return nil, denied
+	}
+	for i, err := range errs {
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = fmt.Errorf("it has not answered within %v", brokerTimeout)
+		}
+		if err != nil {
+			errs[i] = fmt.Errorf("the clients of broker %d are missing: %w", brokers[i].NodeID, err)
+		}
+	}
+	return q.sum(answers), admin.Partial(errors.Join(errs...))
+}
