@@ -38,6 +38,7 @@ func stages() []stage {
 		{measurements: ofThreeNodes()},
 		ofProduction(),
 		ofOldRecords(),
+		ofNeighbours(),
 		{measurements: ofNewNodes()},
 		{apart: true, measurements: []measurement{
 			{name: "idle-15k", subject: replicated, run: onFilledCluster(idleWithManyPartitions(100)), floor: writeSlowlyFloor, rate: 100, rows: []row{

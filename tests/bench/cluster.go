@@ -33,7 +33,7 @@ type cluster struct {
 
 	links
 	proxies []*loopback.Relay
-	secured []string // the addresses for clients with TLS and SCRAM
+	secured []string // the addresses for clients that log in
 }
 
 // onNewCluster returns a measurement on a cluster that has done nothing before.
@@ -56,8 +56,12 @@ func (c *cluster) start(sw node.Software) (err error) {
 	if _, err := c.nodes.Format(node.Combined(3), settings, sw); err != nil {
 		return err
 	}
+	addListeners := c.delayLinks
+	if c.logins {
+		addListeners = c.addLoginListener
+	}
 	for _, s := range c.nodes {
-		overrides, err := c.delayLinks(s)
+		overrides, err := addListeners(s)
 		if err != nil {
 			return err
 		}

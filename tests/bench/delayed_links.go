@@ -47,6 +47,7 @@ func produceToOnePartition(c *cluster) (figures, error) {
 type links struct {
 	roundTrip    time.Duration // that proxies add between brokers
 	certificates string        // the folder of securedSettings; "" for plaintext
+	logins       bool          // see addLoginListener; it excludes the other fields
 }
 
 // delayLinks starts a proxy for a node, and returns the properties that make the other brokers use it.

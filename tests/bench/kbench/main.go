@@ -26,6 +26,7 @@
 //	awake     keeps the cores from halting, until interrupted
 //	floor-ack acknowledges records while the disk is as busy as with a broker, until interrupted; baseline of pace
 //	gap       sends a record to each partition every 5 ms, until interrupted, and then reads all records [longest pause]
+//	careless  -clients instances of an application repeat a -mistake, until interrupted
 //	idle      opens -n connections that are idle for the time -d
 //	members   -n members join a KIP-848 group; nothing changes for the time -d; then another member joins
 //	classic   -n members join a classic group [time from the last join until all members have their partitions]
@@ -67,7 +68,7 @@ type options struct {
 	partitions, rf, rate, n      int
 	bytes                        int64
 	linger, duration             time.Duration
-	group, samples               string
+	group, samples, mistake      string
 	dir, cold, copy, address     string
 	ready, http, profile, config string
 	perRequest, leader           int
@@ -119,6 +120,7 @@ func parse(args []string) options {
 	fs.IntVar(&o.leader, "leader", -1, "the node that will be killed (steady)")
 	fs.StringVar(&o.http, "http", "", "HTTP addresses of gregor's nodes, to save their profiles")
 	fs.StringVar(&o.profile, "profile", "kbench", "beginning of the names of the profiles' files")
+	fs.StringVar(&o.mistake, "mistake", "", "what the application does wrong (careless)")
 	_ = fs.Parse(args) // ExitOnError
 	return o
 }
@@ -128,7 +130,7 @@ func main() {
 		"create": create, "topics": topics, "produce": produce, "consume": consume, "e2e": endToEnd, "pace": paceLean, "load": loadLean, "drain": drainLean, "discard": discard, "awake": awake, "floor-ack": floorAck, "gap": gap, "idle": idle,
 		"members": members, "classic": classic, "commits": commits, "fill-offsets": fillOffsets, "loaded": awaitLoaded, "changes": changes, "txn": transactions, "share": share, "share-ack": shareAcknowledgements, "share-txn": shareTransactions, "s3": serveS3, "upload": upload, "download": download, "floor": floor, floorServerMode: floorServer,
 		"batches": batches, "flood": flood, "flood-floor": floodFloor, floorLogMode: floorLog, "fetch": fetchAll, "fan-out": fanOut, "touch": touch, "steady": steady,
-		"steady-floor": steadyFloor, "fan-out-floor": fanOutFloor, floorFanMode: floorFan,
+		"steady-floor": steadyFloor, "fan-out-floor": fanOutFloor, floorFanMode: floorFan, "careless": beCareless,
 	}
 	if len(os.Args) < 2 || modes[os.Args[1]] == nil {
 		fmt.Fprintln(os.Stderr, "usage: kbench", strings.Join(slices.Sorted(maps.Keys(modes)), "|"), "[flags]")
