@@ -40,7 +40,7 @@ func Ask(ctx context.Context, broker kmsg.Requestor, wanted extensions.UsageRequ
 // Read returns the rates of the last 10 to 20 seconds, the largest first. If brokers are missing, it returns the sums
 // of the others, and an admin.Partial error that names each missing broker.
 func Read(ctx context.Context, cl *kgo.Client, q Query) ([]Row, error) {
-	cluster, err := admin.DescribeCluster(ctx, cl, admin.AllBrokers)
+	cluster, err := describeCluster(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
@@ -74,4 +74,17 @@ func Read(ctx context.Context, cl *kgo.Client, q Query) ([]Row, error) {
 		}
 	}
 	return q.sum(answers), admin.Partial(errors.Join(errs...))
+}
+
+// describeCluster repeats a slow request. kgo asks the brokers in turn, and would wait for long at one that hangs.
+func describeCluster(ctx context.Context, cl *kgo.Client) (*kmsg.DescribeClusterResponse, error) {
+	for wait := time.Second; wait < brokerTimeout; wait *= 2 {
+		limited, cancel := context.WithTimeout(ctx, wait)
+		resp, err := admin.DescribeCluster(limited, cl, admin.AllBrokers)
+		cancel()
+		if err == nil {
+			return resp, nil
+		}
+	}
+	return admin.DescribeCluster(ctx, cl, admin.AllBrokers)
 }
