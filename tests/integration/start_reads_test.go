@@ -111,7 +111,7 @@ func (s *storedLogs) rest() {
 	rig.Metrics(s.t, s.nodes[0])
 }
 
-// checkStartReads allows one stat for each segment, which finds files that were shortened. All else is limited per partition.
+// checkStartReads allows one stat for each sealed segment, which finds files that were shortened. All else is limited per partition.
 func checkStartReads(t *testing.T, nodes, partitions int, configs ...string) {
 	const segments, batchesPerSegment = 25, 3
 	s := newStoredLogs(t, nodes, partitions, append(configs, "internal.segment.bytes", "600", "index.interval.bytes", "1")...)
@@ -123,7 +123,7 @@ func checkStartReads(t *testing.T, nodes, partitions int, configs ...string) {
 		if listings < partitions || listings > 2*partitions {
 			t.Errorf("%d folders were listed for %d partitions", listings, partitions)
 		}
-		if n := reads.ops["stat"]; n < segments*partitions || n > segments*listings+3*partitions {
+		if n := reads.ops["stat"]; n < (segments-1)*partitions || n > segments*listings+3*partitions {
 			t.Errorf("%d stats for %d segments", n, segments*partitions)
 		}
 		if n := len(reads.segments); n > 2*partitions {
