@@ -29,6 +29,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/loglevels"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -61,6 +62,9 @@ type Options struct {
 	ExpandPasswords func(props map[string]string) (map[string]string, error)
 	CheckConfig     func(*configs.Values) error
 	SessionBytes    int64 // limits the memory of fetch sessions; 0 = only their number is limited
+	// Tables count what clients create. The logs already use the table of producers.
+	Tables     fair.Tables
+	TableBytes int64 // the default of gregor.client.state.max.bytes; 0 = no limit
 
 	FS   vfs.FS
 	Logs *logdir.Set // Close closes them
@@ -106,6 +110,7 @@ type Broker struct {
 	shares        *coord.ShareStates
 	claims        *coord.Claims
 	readers       *sharegroup.Service // share groups that read from this broker
+	sessions      *fetchsession.Cache
 	quotas        *quota.Service
 	telemetry     *telemetry.Service
 	clientMetrics *telemetry.Forwarder // nil unless gregor.client.metrics.otlp.url is set
@@ -140,6 +145,8 @@ func New(o Options) (*Broker, error) {
 	b.telemetry = telemetry.New(v.Int(prop.TelemetryMaxBytes), monotonicMs, b.clientMetrics)
 	b.config.Subscribe(b.replicas.SetBroker) // every key, because most of them are defaults of topics
 	b.config.Subscribe(b.cordon, prop.CordonedLogDirs)
+	b.config.Subscribe(b.limitClientState, prop.GregorClientStateMaxBytes)
+	b.limitClientState(v)
 	var err error
 	if b.handler, err = b.newHandler(topics, producerIDs); err != nil {
 		b.StopServices()
@@ -162,7 +169,7 @@ func (b *Broker) newTopicCreator(config map[string]string) *forward.TopicCreator
 
 func (b *Broker) newCoordinators(topics *forward.TopicCreator, producerIDs *forward.ProducerIDs) {
 	log := b.o.Logger
-	self := coord.Broker{Node: b.o.ID, Replicas: b.replicas, Image: b.Image, Config: b.config.Now, Now: b.o.Now, ExpiryTime: b.o.ExpiryTime}
+	self := coord.Broker{Node: b.o.ID, Replicas: b.replicas, Image: b.Image, Config: b.config.Now, Now: b.o.Now, ExpiryTime: b.o.ExpiryTime, Tables: b.o.Tables}
 	b.shares = coord.NewShareStates(coord.ShareOptions{Broker: self, Dial: b.dialCoordinator("share"),
 		CreateTopic: func() { topics.Create([]string{ids.ShareStateTopic}, nil) }, Logger: log.Named(SharesLogger)})
 	b.claims = coord.NewClaims(self, b.dialCoordinator("claims"))
@@ -179,14 +186,14 @@ func (b *Broker) newCoordinators(topics *forward.TopicCreator, producerIDs *forw
 
 func (b *Broker) newHandler(topics *forward.TopicCreator, producerIDs *forward.ProducerIDs) (*api.Server, error) {
 	o, v := b.o, b.o.Config
-	sessions := fetchsession.New(int(v.Int(prop.MaxIncrementalFetchSessionCacheSlots)), monotonicMs)
+	b.sessions = fetchsession.New(int(v.Int(prop.MaxIncrementalFetchSessionCacheSlots)), monotonicMs)
 	if o.SessionBytes > 0 {
-		sessions.FitInto(o.SessionBytes)
+		b.sessions.FitInto(o.SessionBytes)
 	}
 	return api.New(api.Parts{
 		Node: o.ID, Logger: o.Logger, UnstableVersions: v.Bool(prop.UnstableAPIVersionsEnable),
 		Replicas: b.replicas, Tier: b.tier, Schemas: b.schemas,
-		Sessions: sessions,
+		Sessions: b.sessions, Producers: o.Tables.Producers,
 		Fetch: api.FetchConfig{MaxBytes: v.Int(prop.FetchMaxBytes), Rack: v.String(prop.BrokerRack),
 			RackAware: v.String(prop.ReplicaSelectorClass) == configs.RackAwareSelector, WaitingBytes: 2 * o.SessionBytes},
 		ProducerIDs: producerIDs, Transactions: b.txns,

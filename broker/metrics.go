@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/gregorbroker/gregor/broker/coord"
+	"github.com/gregorbroker/gregor/broker/fetchsession"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/broker/telemetry"
 	"github.com/gregorbroker/gregor/broker/tier"
@@ -19,11 +20,12 @@ type MetricSources struct {
 	Telemetry     *telemetry.Service
 	ClientMetrics *telemetry.Forwarder // may be nil
 	Tier          *tier.Manager        // may be nil
+	FetchSessions *fetchsession.Cache
 }
 
 // MetricSources returns the parts that have metrics.
 func (b *Broker) MetricSources() MetricSources {
-	return MetricSources{b.replicas, b.groups, b.txns, b.shares, b.readers, b.telemetry, b.clientMetrics, b.tier}
+	return MetricSources{b.replicas, b.groups, b.txns, b.shares, b.readers, b.telemetry, b.clientMetrics, b.tier, b.sessions}
 }
 
 // TopicName returns the name of a topic, false if it does not exist.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -21,7 +22,7 @@ func Code(err error) int16 {
 		return 0
 	case errors.Is(err, runtime.ErrNotCoordinator):
 		return kerr.NotCoordinator.Code
-	case errors.Is(err, runtime.ErrLoading):
+	case errors.Is(err, runtime.ErrLoading), errors.Is(err, fair.ErrFull):
 		return kerr.CoordinatorLoadInProgress.Code
 	case errors.Is(err, runtime.ErrCommitTimeout):
 		return kerr.CoordinatorNotAvailable.Code

@@ -41,6 +41,7 @@ type groupKind interface {
 	Name() string // the type in ListGroups
 	IDs() []string
 	Len() int
+	Members() int // of all groups
 	Rebalances() uint64
 	find(id string) group // nil if there is none
 

@@ -36,6 +36,9 @@ func (s *Service) JoinGroup(c Caller, req *kmsg.JoinGroupRequest, reply func(*km
 		}
 		j := classic.JoinRequest{Req: req, ClientID: c.ClientID, Host: c.Host, Connection: c.Connection}
 		if req.MemberID == "" {
+			if err := sh.admitMember(c.Admit, req.Group, classic.MetadataBytes(req.Protocols)); err != nil {
+				return runtime.Outcome{Done: func(int64, error) { answer(joinFailed("", code(err))) }}
+			}
 			j.Suffix = s.uuid()
 		}
 		return sh.kindOf(req.Group).joinGroup(j, answer, now)
@@ -72,11 +75,7 @@ func (s *shard) refuseLargeMetadata(c Caller, req *kmsg.JoinGroupRequest, answer
 // detachProtocols copies the protocols out of the request's buffer, into one allocation,
 // so that a member does not retain the whole buffer.
 func detachProtocols(protocols []kmsg.JoinGroupRequestProtocol) {
-	n := 0
-	for i := range protocols {
-		n += len(protocols[i].Metadata)
-	}
-	buf := make([]byte, 0, n)
+	buf := make([]byte, 0, classic.MetadataBytes(protocols))
 	for i := range protocols {
 		at := len(buf)
 		buf = append(buf, protocols[i].Metadata...)

@@ -3,6 +3,7 @@ package groupcoord
 import (
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -26,13 +27,14 @@ type memberHeartbeat struct {
 	group, member string
 	epoch         int32 // as in the request
 	hold          func(release func()) bool
+	admit         fair.Admission
 	paced         bool  // Caller.Paced
 	receivedAt    int64 // ms
 }
 
 // start queues the heartbeat on its group's shard.
 func (b *memberHeartbeat) start(of heartbeatOfKind, s *Service, c Caller, group, member string, epoch int32) {
-	*b = memberHeartbeat{of: of, s: s, group: group, member: member, epoch: epoch}
+	*b = memberHeartbeat{of: of, s: s, group: group, member: member, epoch: epoch, admit: c.Admit}
 	if s.holds(c) {
 		b.hold, b.paced = c.Hold, c.Paced
 	}
@@ -47,6 +49,11 @@ func (s *Service) holds(c Caller) bool { return c.Hold != nil && s.cfg.MaxHeartb
 // heartbeat. handle answers the earlier heartbeat without new information, so that only the current
 // connection receives new information.
 func (b *memberHeartbeat) handle(sh *shard, now int64) runtime.Outcome {
+	if b.epoch == modern.EpochJoin {
+		if err := sh.admitMember(b.admit, b.group, 0); err != nil {
+			return runtime.Outcome{Done: func(int64, error) { b.of.refuse(modern.Refuse(kerr.CoordinatorLoadInProgress, "%v", err)) }}
+		}
+	}
 	b.receivedAt = now
 	answerEarlier := sh.heldHeartbeats.supersede(b.group, b.member)
 	r, _, bad := b.of.decide(sh, false, now)

@@ -3,6 +3,7 @@ package groupcoord
 import (
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,7 +28,7 @@ const maxAtomicOffsets = 100
 // individually; the other offsets are committed together. When CommitOffsets returns, the commit is
 // queued, so the connection's next request may be handled before the reply. If out is not nil,
 // out.Send is called after the reply.
-func (s *Service) CommitOffsets(req *kmsg.OffsetCommitRequest, out runtime.Outbox, reply func(*kmsg.OffsetCommitResponse)) {
+func (s *Service) CommitOffsets(admit fair.Admission, req *kmsg.OffsetCommitRequest, out runtime.Outbox, reply func(*kmsg.OffsetCommitResponse)) {
 	known, bad := s.splitCommit(req)
 	markOwnOffsets(s.topics, known)
 	answer := func(topics []kmsg.OffsetCommitResponseTopic) {
@@ -55,6 +56,9 @@ func (s *Service) CommitOffsets(req *kmsg.OffsetCommitRequest, out runtime.Outbo
 				}
 				answer(mergeCommitted(refused, commitFailed(allowed, bad.Code)))
 			}}
+		}
+		if err := sh.admitOffsets(admit, allowed); err != nil {
+			return runtime.Outcome{Out: out, Done: func(int64, error) { failed(code(err)) }}
 		}
 		records, topics := offsets.Commit(allowed, int(s.cfg.OffsetMetadataMaxBytes), now)
 		_, exists := sh.find(req.Group) // if the group already exists, the following commits do not depend on this commit

@@ -11,7 +11,7 @@ import (
 
 // OffsetCommit calls CommitOffsets without an outbox.
 func (s *Service) OffsetCommit(req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
-	s.CommitOffsets(req, nil, reply)
+	s.CommitOffsets(nil, req, nil, reply)
 }
 
 // outbox counts the replies that were added and sent, and the calls of Send.
@@ -39,7 +39,7 @@ func TestCommitsOfAGroupShareAnAppend(t *testing.T) {
 		before := h.log.Appends(h.svc.PartitionOf("g"))
 		out := &outbox{}
 		commit := func(offset int64) {
-			h.svc.CommitOffsets(commitOf("g", "t", 8, offset), out, func(r *kmsg.OffsetCommitResponse) {
+			h.svc.CommitOffsets(nil, commitOf("g", "t", 8, offset), out, func(r *kmsg.OffsetCommitResponse) {
 				if c := r.Topics[0].Partitions[0].ErrorCode; c != 0 {
 					t.Errorf("commit of %d: %v", offset, kerr.ErrorForCode(c))
 				}
@@ -69,7 +69,7 @@ func TestEveryCommitIsAnswered(t *testing.T) {
 		out := &outbox{}
 		var codes []int16
 		commit := func(topic string) {
-			h.svc.CommitOffsets(commitOf("g", topic, 8, 1), out, func(r *kmsg.OffsetCommitResponse) {
+			h.svc.CommitOffsets(nil, commitOf("g", topic, 8, 1), out, func(r *kmsg.OffsetCommitResponse) {
 				out.in++
 				codes = append(codes, r.Topics[0].Partitions[0].ErrorCode)
 			})
@@ -118,7 +118,7 @@ func TestCommitsDependOnEarlierOperations(t *testing.T) {
 			if generation < 0 {
 				req.MemberID = ""
 			}
-			h.svc.CommitOffsets(req, nil, func(r *kmsg.OffsetCommitResponse) {
+			h.svc.CommitOffsets(nil, req, nil, func(r *kmsg.OffsetCommitResponse) {
 				codes = append(codes, r.Topics[0].Partitions[0].ErrorCode)
 			})
 		}

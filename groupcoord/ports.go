@@ -2,6 +2,7 @@ package groupcoord
 
 import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -38,6 +39,8 @@ type Caller struct {
 	Host     string // "/" and the address, in Kafka's form: "/127.0.0.1"
 	// Connection is higher for a connection that was accepted later.
 	Connection uint32
+	// Admit is asked before the request adds a group or a member.
+	Admit fair.Admission
 	// Hold asks the connection to hold a heartbeat. If Hold is nil, heartbeats may not be held. If Hold
 	// returns false, the heartbeat must be answered now. If Hold returns true, the connection later calls
 	// release() when another request arrives, the connection closes, or the server stops. It calls

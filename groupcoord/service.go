@@ -36,6 +36,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/groupcoord/streams"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/staterecords"
@@ -66,6 +67,8 @@ type Options struct {
 	Logger  *zap.Logger
 	// NewUUID returns the random part of new member ids.
 	NewUUID func() string
+	// Tables count the groups and members. They may be nil.
+	Tables fair.Tables
 }
 
 // ShareOptions are the parameters for share groups.
@@ -102,6 +105,7 @@ type Service struct {
 	topics Topics
 	logger *zap.Logger
 	uuid   func() string
+	tables fair.Tables
 	rt     *runtime.Runtime[*shard]
 
 	background backgroundTasks
@@ -117,7 +121,7 @@ type Service struct {
 
 // New returns a Service that leads no partition yet.
 func New(o Options) *Service {
-	s := &Service{cfg: o.Config, log: o.Log, clock: o.Clock, topics: o.Topics, logger: o.Logger, uuid: o.NewUUID, logEnds: o.LogEnds}
+	s := &Service{cfg: o.Config, log: o.Log, clock: o.Clock, topics: o.Topics, logger: o.Logger, uuid: o.NewUUID, logEnds: o.LogEnds, tables: o.Tables}
 	if s.consumerProtocol = o.ConsumerProtocol; s.consumerProtocol == nil {
 		s.consumerProtocol = func() bool { return true }
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/groupcoord/records"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
 
@@ -37,6 +38,8 @@ type shard struct {
 	heldHeartbeats heldHeartbeats
 	sweep          sweep
 	loggedUnknown  map[int16]struct{} // record types for which a skipped record was already logged
+
+	groupsPart, membersPart fair.Part
 }
 
 func newShard(partition int32, s *Service, image func() modern.Image) *shard {
@@ -254,6 +257,8 @@ func (s *shard) ShiftDeadlines(ms int64) {
 
 // Unloaded implements runtime.Machine.
 func (s *shard) Unloaded() {
+	s.groupsPart.Set(s.s.tables.Groups, 0, 0)
+	s.membersPart.Set(s.s.tables.Members, 0, 0)
 	s.classic.unload()
 	s.heldHeartbeats.failAll(runtime.ErrNotCoordinator)
 	for i, k := range s.kinds {

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/protocol/batch"
-	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
 
@@ -148,8 +148,8 @@ func (s *shard) picture() string {
 		}
 	}
 	for _, id := range []string{classicGroup, modernGroup} {
-		s.offsets.EachOf(id, func(topic string, topicID ids.TopicID, partition int32, offset ids.Offset) {
-			fmt.Fprintf(&out, "%s %s %v %d=%d\n", id, topic, topicID, partition, offset)
+		s.offsets.EachOf(id, func(topic string, partition int32, c offsets.Committed) {
+			fmt.Fprintf(&out, "%s %s %v %d=%d\n", id, topic, c.TopicID, partition, c.Offset)
 		})
 	}
 	return out.String()

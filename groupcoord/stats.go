@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -78,6 +79,8 @@ type GroupInfo struct {
 	State   string
 	Members int
 	Offsets []GroupOffset
+	// LastCommit is the time of the newest offset, in ms since 1970; 0 if there is none.
+	LastCommit int64
 }
 
 // GroupOffset is one committed offset.
@@ -122,8 +125,9 @@ func (l *groupInfos) add(sh *shard, names []string) {
 		info := GroupInfo{Group: id, Type: listed.GroupType, State: listed.GroupState, Members: g.Members()}
 		first := len(l.offsets)
 		l.offsets = slices.Grow(l.offsets, sh.offsets.CountOf(id))
-		sh.offsets.EachOf(id, func(topic string, topicID ids.TopicID, partition int32, offset ids.Offset) {
-			l.offsets = append(l.offsets, GroupOffset{topic, topicID, partition, offset})
+		sh.offsets.EachOf(id, func(topic string, partition int32, c offsets.Committed) {
+			l.offsets = append(l.offsets, GroupOffset{topic, c.TopicID, partition, c.Offset})
+			info.LastCommit = max(info.LastCommit, c.CommitTime)
 		})
 		info.Offsets = l.offsets[first:]
 		l.groups = append(l.groups, info)

@@ -3,6 +3,7 @@ package groupcoord
 import (
 	"github.com/gregorbroker/gregor/groupcoord/offsets"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,15 +23,15 @@ const txnCommitByTopicID = 6
 // The function `confirmed`, if not nil, is called just before the offsets are appended. It returns a
 // *kerr.Error if the group's partition no longer belongs to the transaction. In this case, the offsets
 // are not appended.
-func (s *Service) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, confirmed func() error, reply func(*kmsg.TxnOffsetCommitResponse)) {
+func (s *Service) TxnOffsetCommit(admit fair.Admission, req *kmsg.TxnOffsetCommitRequest, confirmed func() error, reply func(*kmsg.TxnOffsetCommitResponse)) {
 	if s.share.Transactional != nil && s.share.Transactional(req.Group) {
-		s.acceptInTransaction(req, confirmed, reply)
+		s.acceptInTransaction(admit, req, confirmed, reply)
 	} else {
-		s.commitInTransaction(req, confirmed, reply)
+		s.commitInTransaction(admit, req, confirmed, reply)
 	}
 }
 
-func (s *Service) commitInTransaction(req *kmsg.TxnOffsetCommitRequest, confirmed func() error, reply func(*kmsg.TxnOffsetCommitResponse)) {
+func (s *Service) commitInTransaction(admit fair.Admission, req *kmsg.TxnOffsetCommitRequest, confirmed func() error, reply func(*kmsg.TxnOffsetCommitResponse)) {
 	known, unknown := s.splitCommit(commitRequestOf(req))
 	markOwnOffsets(s.topics, known)
 	answer := func(topics []kmsg.OffsetCommitResponseTopic) {
@@ -65,6 +66,9 @@ func (s *Service) commitInTransaction(req *kmsg.TxnOffsetCommitRequest, confirme
 			if err := confirmed(); err != nil {
 				return runtime.Outcome{Done: func(int64, error) { fail(err) }}
 			}
+		}
+		if err := sh.admitOffsets(admit, known); err != nil {
+			return runtime.Outcome{Done: func(int64, error) { fail(err) }}
 		}
 		records, topics := offsets.Commit(known, int(s.cfg.OffsetMetadataMaxBytes), now)
 		o := runtime.Outcome{Records: records, Split: len(records) > maxAtomicOffsets, Done: func(_ int64, err error) {

@@ -6,6 +6,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/claims"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
@@ -16,7 +17,7 @@ import (
 //
 // The request is refused if the group does not exist. Otherwise the late request of a deleted group's member
 // would succeed, and would create a classic group.
-func (s *Service) acceptInTransaction(req *kmsg.TxnOffsetCommitRequest, confirmed func() error, reply func(*kmsg.TxnOffsetCommitResponse)) {
+func (s *Service) acceptInTransaction(admit fair.Admission, req *kmsg.TxnOffsetCommitRequest, confirmed func() error, reply func(*kmsg.TxnOffsetCommitResponse)) {
 	commit := commitRequestOf(req)
 	r := &claimRequest{group: req.Group, producer: claims.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, confirmed: confirmed}
 	r.done = func(err error) {
@@ -27,7 +28,7 @@ func (s *Service) acceptInTransaction(req *kmsg.TxnOffsetCommitRequest, confirme
 	s.do(req.Group, func(sh *shard, _ int64) runtime.Outcome {
 		switch {
 		case sh.checkShareGroup(req.Group) != nil: // the setting has no meaning for other kinds of groups
-			s.commitInTransaction(req, confirmed, reply)
+			s.commitInTransaction(admit, req, confirmed, reply)
 		case unreadable != nil:
 			s.logger.Warn("a transaction cannot accept records of a share group", zap.String("group", req.Group), zap.Int64("producerId", req.ProducerID), zap.Error(unreadable))
 			r.done(errClaimRefused)

@@ -33,7 +33,7 @@ func (h *testCoordinator) txnCommit(r *kmsg.TxnOffsetCommitRequest) int16 {
 }
 
 func (h *testCoordinator) confirmedTxnCommit(r *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) {
-	h.svc.TxnOffsetCommit(r, nil, reply)
+	h.svc.TxnOffsetCommit(nil, r, nil, reply)
 }
 
 func (h *testCoordinator) endTransaction(producer int64, commit bool) error {

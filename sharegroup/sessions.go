@@ -186,6 +186,13 @@ func (s *Service) create(r *SessionRequest) ([]SessionPartition, error) {
 	return out, nil
 }
 
+// Sessions returns the number of sessions.
+func (s *Service) Sessions() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sessions + int(s.SessionReserve.Taken())
+}
+
 // takeSlot counts a new session, unless there are too many. The caller holds s.mu.
 func (s *Service) takeSlot(x *session, owner *fair.Owner) bool {
 	switch {

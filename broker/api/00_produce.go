@@ -10,6 +10,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/registry"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -31,6 +32,7 @@ import (
 //   - A repeated batch of an idempotent producer succeeds with the offset of the first append. If that offset is
 //     no longer known, the answer is DUPLICATE_SEQUENCE_NUMBER, which clients report as a success.
 //   - A topic with gregor.mirror.source answers POLICY_VIOLATION, and takes only copies (backups.go).
+//   - A new producer of an application that has too many gets NOT_ENOUGH_REPLICAS (client_state.go).
 //   - The error code of a failed batch depends on what the client concludes from it (produce_errors.go).
 //
 // Versions: 3 record batches, 5 log start offset, 7 zstd allowed, 8 record errors (KIP-467), 9
@@ -46,6 +48,7 @@ type produce struct {
 	transactions Transactions
 	access       *Authorizer
 	quotas       *quota.Service
+	producers    *fair.Table
 	deferred     *deferredAppends
 
 	schemas       *registry.Store
@@ -54,7 +57,7 @@ type produce struct {
 
 func newProduce(p Parts) Handle {
 	h := &produce{replicas: p.Replicas, leaders: leaderHints{p.Node, p.Replicas}, transactions: p.Transactions, access: p.Authorizer, quotas: p.Quotas, deferred: p.deferred,
-		schemas: p.Schemas}
+		schemas: p.Schemas, producers: p.Producers}
 	return Typed(h.handle)
 }
 
@@ -228,7 +231,7 @@ func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.Produc
 func (p *produceCall) appendBatch(b unconfirmed) {
 	n, part, out := b.n, b.part, b.out
 	o := replica.AppendOptions{Acks: p.req.Acks, Origin: partlog.Client, Epoch: ids.NoEpoch, Wakes: &p.wakes, Transaction: b.check, Inspection: b.seen,
-		Connection: p.c.Conn.Number()}
+		Connection: p.c.Conn.Number(), NewProducers: p}
 	// After an append, the request's memory may have been released.
 	stamp, sequences := b.batch.MaxTimestamp(), replica.SequencesOf(b.batch)
 	part.Append(b.batch, o, func(r replica.AppendResult) {

@@ -16,6 +16,6 @@ import (
 func newOffsetCommit(g Groups) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.OffsetCommitRequest) {
 		countCommit(c, r)
-		g.CommitOffsets(r, c.Conn, func(resp *kmsg.OffsetCommitResponse) { c.ReplyLater(resp) })
+		g.CommitOffsets(admission(c), r, c.Conn, func(resp *kmsg.OffsetCommitResponse) { c.ReplyLater(resp) })
 	})
 }

@@ -89,7 +89,7 @@ func (h initProducerID) handle(c *conn.Call, req *kmsg.InitProducerIDRequest, tw
 		if twoPhase {
 			req.TransactionTimeoutMillis = txnstate.NoTimeout
 		}
-		h.transactions.InitProducerID(req, reply)
+		h.transactions.InitProducerID(admission(c), req, reply)
 		return
 	}
 	reply(resp)

@@ -15,6 +15,6 @@ func newTxnOffsetCommit(t Transactions) Handle {
 	return Typed(func(c *conn.Call, r *kmsg.TxnOffsetCommitRequest) {
 		arrival := c.Arrival()
 		c.Conn.Yield() // CommitOffsets may wait for the transaction coordinator
-		t.CommitOffsets(arrival, r, func(resp *kmsg.TxnOffsetCommitResponse) { c.Reply(resp) })
+		t.CommitOffsets(admission(c), arrival, r, func(resp *kmsg.TxnOffsetCommitResponse) { c.Reply(resp) })
 	})
 }

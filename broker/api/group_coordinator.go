@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 )
@@ -32,7 +33,7 @@ type Groups interface {
 	DescribeGroups(*kmsg.DescribeGroupsRequest, func(*kmsg.DescribeGroupsResponse))
 	ListGroups(*kmsg.ListGroupsRequest, func(*kmsg.ListGroupsResponse))
 	DeleteGroups(*kmsg.DeleteGroupsRequest, func(*kmsg.DeleteGroupsResponse))
-	CommitOffsets(*kmsg.OffsetCommitRequest, runtime.Outbox, func(*kmsg.OffsetCommitResponse))
+	CommitOffsets(fair.Admission, *kmsg.OffsetCommitRequest, runtime.Outbox, func(*kmsg.OffsetCommitResponse))
 	OffsetFetch(*kmsg.OffsetFetchRequest, func(*kmsg.OffsetFetchResponse))
 	OffsetDelete(*kmsg.OffsetDeleteRequest, func(*kmsg.OffsetDeleteResponse))
 	ConsumerGroupHeartbeat(groupcoord.Caller, *kmsg.ConsumerGroupHeartbeatRequest, func(*kmsg.ConsumerGroupHeartbeatResponse))
@@ -53,7 +54,7 @@ type Groups interface {
 
 // caller returns the client id and host of a request, which the coordinator stores.
 func caller(c *conn.Call) groupcoord.Caller {
-	return groupcoord.Caller{ClientID: c.Header.ClientID, Host: javaHost(c.Conn.RemoteAddr()), Connection: c.Conn.Number()}
+	return groupcoord.Caller{ClientID: c.Header.ClientID, Host: javaHost(c.Conn.RemoteAddr()), Connection: c.Conn.Number(), Admit: admission(c)}
 }
 
 // javaHost formats an address as Java does, because Kafka stores and displays the

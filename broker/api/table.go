@@ -14,6 +14,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/tier"
 	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/groupcoord/claims"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/apikey"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/loglevels"
@@ -46,6 +47,7 @@ type Parts struct {
 	Transactions     Transactions        // the transaction coordinator
 	Authorizer       *Authorizer         // nil: clients may do everything
 	Quotas           *quota.Service      // nil: clients have no limits
+	Producers        *fair.Table         // nil: clients may have any number of producers
 	Telemetry        *telemetry.Service  // the metrics of clients
 	ShareStates      ShareStates         // the share-state coordinator
 	ShareGroups      *sharegroup.Service // the share groups that read from this broker

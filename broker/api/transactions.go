@@ -7,6 +7,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/txn"
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -17,7 +18,7 @@ import (
 
 // Transactions is the transaction coordinator, as the handlers see it.
 type Transactions interface {
-	InitProducerID(*kmsg.InitProducerIDRequest, func(*kmsg.InitProducerIDResponse))
+	InitProducerID(fair.Admission, *kmsg.InitProducerIDRequest, func(*kmsg.InitProducerIDResponse))
 	AddPartitions(txn.Addition, func(code int16))
 	VerifyPartitions(txn.Addition, func(code int16, has []bool))
 	AddOffsets(*kmsg.AddOffsetsToTxnRequest, int32, func(*kmsg.AddOffsetsToTxnResponse))
@@ -28,7 +29,7 @@ type Transactions interface {
 	Describe(id string, reply func(kmsg.DescribeTransactionsResponseTransactionState))
 	List(*kmsg.ListTransactionsRequest, func(*kmsg.ListTransactionsResponse))
 	// CommitOffsets may wait for the transaction coordinator.
-	CommitOffsets(conn.Arrival, *kmsg.TxnOffsetCommitRequest, func(*kmsg.TxnOffsetCommitResponse))
+	CommitOffsets(fair.Admission, conn.Arrival, *kmsg.TxnOffsetCommitRequest, func(*kmsg.TxnOffsetCommitResponse))
 	// Admit asks the transaction's coordinator, on this or another broker, whether the producer may write
 	// to the partitions. It waits for the response.
 	Admit(txn.Addition) []int16

@@ -80,6 +80,7 @@ func NewGroups(o GroupOptions) *Groups {
 		Streams: streams,
 		Clock:   runtime.SystemClock{Wall: o.Now, Expiry: o.ExpiryTime},
 		Logger:  o.Logger,
+		Tables:  o.Tables,
 		NewUUID: randomUUID,
 	})
 	replicas.OnLeadership(ids.OffsetsTopic, func(partition int32, leader bool, epoch ids.LeaderEpoch) {

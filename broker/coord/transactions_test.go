@@ -19,7 +19,7 @@ func (w *world) txnCommit(producer int64, epoch int16, offset int64) int16 {
 	r.Version, r.Group, r.ProducerID, r.ProducerEpoch = 5, "g", producer, epoch
 	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: 2, Offset: offset, LeaderEpoch: -1}}}}
 	code := int16(-1)
-	w.groups.TxnOffsetCommit(r, nil, func(r *kmsg.TxnOffsetCommitResponse) { code = r.Topics[0].Partitions[0].ErrorCode })
+	w.groups.TxnOffsetCommit(nil, r, nil, func(r *kmsg.TxnOffsetCommitResponse) { code = r.Topics[0].Partitions[0].ErrorCode })
 	synctest.Wait()
 	return code
 }

@@ -64,6 +64,7 @@ func NewTransactions(o TransactionOptions) *Transactions {
 		Clock:   runtime.SystemClock{Wall: o.Now, Expiry: o.ExpiryTime},
 		Logger:  o.Logger,
 		IDs:     o.IDs,
+		Table:   o.Tables.TransactionalIDs,
 		Markers: t.markers,
 		Partitions: func() int32 {
 			return topics{o.Image}.Partitions(ids.TransactionsTopic)

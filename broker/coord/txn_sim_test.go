@@ -90,7 +90,7 @@ func (p *simProducer) init() {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.Version, req.TransactionalID, req.TransactionTimeoutMillis = 5, &p.id, 2000
 		answer := make(chan *kmsg.InitProducerIDResponse, 1)
-		p.w.txns.InitProducerID(req, func(r *kmsg.InitProducerIDResponse) { answer <- r })
+		p.w.txns.InitProducerID(nil, req, func(r *kmsg.InitProducerIDResponse) { answer <- r })
 		r := <-answer
 		p.now, p.seq = txnstate.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch}, map[int32]int32{}
 		return kerr.ErrorForCode(r.ErrorCode)
@@ -151,7 +151,7 @@ func (p *simProducer) commitOffsets(by txnstate.Producer, number int) error {
 	}
 	time.Sleep(time.Millisecond)
 	answer := make(chan int16, 1)
-	p.w.groups.TxnOffsetCommit(req, confirmed, func(r *kmsg.TxnOffsetCommitResponse) { answer <- r.Topics[0].Partitions[0].ErrorCode })
+	p.w.groups.TxnOffsetCommit(nil, req, confirmed, func(r *kmsg.TxnOffsetCommitResponse) { answer <- r.Topics[0].Partitions[0].ErrorCode })
 	return kerr.ErrorForCode(<-answer)
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/groupcoord/txn"
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,14 +25,14 @@ const maxConfirmations = 3
 // CommitOffsets handles TxnOffsetCommit, versions 0 to 6. The offsets may begin the producer's
 // transaction in the group's partition. In this case CommitOffsets first asks the transaction's
 // coordinator and waits for the answer.
-func (t *Transactions) CommitOffsets(a conn.Arrival, req *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) {
+func (t *Transactions) CommitOffsets(admit fair.Admission, a conn.Arrival, req *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) {
 	tp := ids.TopicPartition{Topic: ids.OffsetsTopic, Partition: t.groups.PartitionOf(req.Group)}
 	confirmed, code := t.confirmOffsets(tp, req)
 	if code != 0 {
 		reply(refusedOffsets(req, code))
 		return
 	}
-	t.groups.TxnOffsetCommit(req, func() error {
+	t.groups.TxnOffsetCommit(admit, req, func() error {
 		switch {
 		case req.Version < implicitOffsets && !t.lateOffsets.admit(a, producerPartition{req.ProducerID, tp}, tp):
 			return kerr.CoordinatorLoadInProgress

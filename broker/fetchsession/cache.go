@@ -83,6 +83,13 @@ func (c *Cache) FitInto(bytes int64) {
 	c.partitionLimit = int(min(bytes/partitionBytes, maxPartitions))
 }
 
+// Len returns the number of sessions, and of their partitions.
+func (c *Cache) Len() (sessions, partitions int) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return len(c.sessions), c.partitions
+}
+
 // Request is the part of a fetch request that concerns sessions.
 type Request struct {
 	ID, Epoch  int32

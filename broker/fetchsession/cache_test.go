@@ -377,13 +377,6 @@ func TestLargeConsumersReadWhatChanged(t *testing.T) {
 	}
 }
 
-// Len returns the number of sessions and of the partitions in them.
-func (c *Cache) Len() (sessions, partitions int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.sessions), c.partitions
-}
-
 func TestFollowerReplacesConsumersAtThePartitionLimit(t *testing.T) {
 	consumer, _ := newClient(t, 10)
 	consumer.c.FitInto(5 * partitionBytes)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/node/format"
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/logdir"
@@ -103,6 +104,7 @@ const defaultOldPageBytes = 1 << 30
 
 func (n *Node) openLogs() (*logdir.Set, error) {
 	cfg, v, log := n.cfg, n.cfg.Values, n.log
+	n.tables = fair.NewTables()
 	return logdir.Open(logdir.Options{
 		FS: n.o.FS, Dirs: cfg.LogDirs, ClusterID: n.folders.meta.ClusterID, NodeID: cfg.ID,
 		OnFailure:           n.directoryFailed,
@@ -117,6 +119,7 @@ func (n *Node) openLogs() (*logdir.Set, error) {
 			ExpiryClock:          n.clock.ExpiryTime,
 			ProducerExpirationMs: int64(v.Int(prop.ProducerIDExpirationMs)),
 			MaxTxnTimeoutMs:      int64(v.Int(prop.TransactionMaxTimeoutMs)),
+			Producers:            n.tables.Producers,
 			Random:               rand.Int64N,
 			Expired: func(x partlog.ExpiredSegments) {
 				log.Info("Retention has deleted segments from the disk", zap.Stringer("partition", x.Partition), zap.Int("segments", x.Count),

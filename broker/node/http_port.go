@@ -79,7 +79,7 @@ func (n *Node) sources() []monitor.Source {
 		list = append(list, monitor.Balancer(n.controller.BalancerMetrics))
 	}
 	if n.audit != nil {
-		list = append(list, monitor.Audit(n.audit.Missing, n.audit.Unsent))
+		list = append(list, monitor.Audit(n.audit.Missing, n.audit.Unsent, n.audit.RotatedBytes))
 	}
 	if n.authorizer != nil {
 		list = append(list, monitor.Authorizer(n.authorizer.Allowed.Load, n.authorizer.Denied.Load))
@@ -93,10 +93,12 @@ func (n *Node) sources() []monitor.Source {
 		if of.Tier != nil {
 			list = append(list, monitor.RemoteStorage(of.Tier.Stats))
 		}
+		list = append(list, monitor.ClientState(b.ClientState, n.listeners.server, of.FetchSessions, of.ShareGroups))
+		maxGroups := int(n.cfg.Values.Int(prop.GregorMetricsGroupsMax))
 		partitions := func() int { return b.Image().Topics.PartitionCount() }
 		list = append(list, monitor.LimitPartitions(int(n.cfg.Values.Int(prop.GregorMetricsPartitionsMax)), partitions,
-			monitor.Replicas(of.Replicas), monitor.Topics(n.cfg.ID, b.Image), monitor.Lag(of.Groups.EachGroup, b.LogEnds, b.RecordAges),
-			monitor.ShareLag(of.ShareStates.Each, b.TopicName, b.ShareBacklogs, b.RecordAges), monitor.ShareGroups(of.ShareGroups.Each, b.TopicName))...)
+			monitor.Replicas(of.Replicas), monitor.Topics(n.cfg.ID, b.Image), monitor.Lag(maxGroups, of.Groups.EachGroup, b.LogEnds, b.RecordAges),
+			monitor.ShareLag(maxGroups, of.ShareStates.Each, b.TopicName, b.ShareBacklogs, b.RecordAges), monitor.ShareGroups(of.ShareGroups.Each, b.TopicName))...)
 	}
 	return list
 }

@@ -33,6 +33,8 @@ import (
 	"github.com/gregorbroker/gregor/controller/audit"
 	"github.com/gregorbroker/gregor/controller/clustertime"
 	"github.com/gregorbroker/gregor/controller/image"
+	"github.com/gregorbroker/gregor/internal/fair"
+	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/failure"
 	"github.com/gregorbroker/gregor/protocol/invariant"
@@ -113,6 +115,7 @@ type Node struct {
 	controller      *controller.Controller
 	controllers     *controllerServer // nil without the controller role
 	broker          *broker.Broker    // nil without the broker role
+	tables          fair.Tables       // of the broker and its logs
 	listeners       *brokerListeners  // nil without the broker role
 
 	loginCounts loginCounts
@@ -182,6 +185,8 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	if n.audit != nil {
 		n.background(n.audit.Send)
+		retentionMs := n.cfg.Values.Long(prop.GregorAuditLogRetentionMs)
+		n.background(func(ctx context.Context) { n.audit.ApplyRetention(ctx, retentionMs, n.clock.ExpiryTime) })
 	}
 	n.serving.Store(true)
 	return nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -91,6 +92,9 @@ func (h *reporter) hidesTopics(client *authz.Client) (hides bool) {
 	return hides
 }
 
+// stalledReaderTime is the time for which reports name a client that has not read its replies.
+const stalledReaderTime = 2 * time.Minute
+
 func (h *reporter) report(ctx context.Context, wanted extensions.ReportRequest) extensions.NodeReport {
 	n := h.n
 	layers := n.liveConfig.Layers()
@@ -100,6 +104,12 @@ func (h *reporter) report(ctx context.Context, wanted extensions.ReportRequest) 
 		Listeners: h.listenerSecurity(layers.Values), Overrides: overrides(layers),
 		Stalled: h.stalledWork(), Links: h.links().testLinks(ctx, wanted.Voters),
 		Duplicates: n.controller.Duplicates(), Members: h.members(),
+	}
+	if n.broker != nil {
+		out.ClientState = n.broker.ClientState()
+		if _, last := n.listeners.server.UnreadReplies(); time.Since(last.ClosedAt) < stalledReaderTime {
+			out.StalledReader = &last.Owner
+		}
 	}
 	for _, key := range wanted.Keys {
 		if value, applies := reportedValue(layers.Values, key); applies {

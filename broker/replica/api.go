@@ -51,6 +51,8 @@ type AppendOptions struct {
 	Transaction *TransactionCheck
 	// Connection is the number of the client's connection.
 	Connection uint32
+	// NewProducers is asked before the first batch of a producer that the log does not know. nil accepts all.
+	NewProducers interface{ AdmitProducer() error }
 	// Fence is set for the markers of gregor's coordinators.
 	Fence *MarkerFence
 	// At is the offset that the batch must get, or nil. If the log ends elsewhere, the error is partlog.ErrOffsetOutOfRange.

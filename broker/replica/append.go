@@ -135,7 +135,7 @@ func (p *Partition) writeLocked(log *partlog.Log, batches []byte, o AppendOption
 		}
 	}
 	if err == nil && o.Origin == partlog.Client {
-		err = p.checkOrderLocked(log, batches, o.Connection)
+		err = p.checkOrderLocked(log, batches, &o)
 	}
 	if err == nil && o.Fence != nil {
 		err = p.guards.checkMarker(o.Fence, p.topic.id, p.core.role.epoch)

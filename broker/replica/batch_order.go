@@ -202,8 +202,9 @@ func (m *Manager) RecordRefusal(tp ids.TopicPartition, topic ids.TopicID, r Refu
 	m.refused.addLocked(k, r, m.opts.Monotonic())
 }
 
-// checkOrderLocked returns an error if a client's batch must not be stored before an earlier one.
-func (p *Partition) checkOrderLocked(log *partlog.Log, records []byte, connection uint32) error {
+// checkOrderLocked returns an error if a client's batch must not be stored before an earlier one, or if its
+// producer is one too many.
+func (p *Partition) checkOrderLocked(log *partlog.Log, records []byte, o *AppendOptions) error {
 	v, _, invalid := batch.Next(records)
 	if invalid != nil || !v.HasProducerID() {
 		return nil // the log reports an invalid batch
@@ -214,9 +215,11 @@ func (p *Partition) checkOrderLocked(log *partlog.Log, records []byte, connectio
 	case err != nil:
 		return err
 	case known && v.IsTransactional():
-		return p.m.refused.checkPredecessor(p.TP(), p.TopicID(), SequencesOf(v), connection)
-	case known || p.m.refused.admitFirst(p.TP(), p.TopicID(), SequencesOf(v), log.EndOffset() == 0, p.m.opts.Monotonic()):
-		return nil
+		return p.m.refused.checkPredecessor(p.TP(), p.TopicID(), SequencesOf(v), o.Connection)
+	case !known && !p.m.refused.admitFirst(p.TP(), p.TopicID(), SequencesOf(v), log.EndOffset() == 0, p.m.opts.Monotonic()):
+		return fmt.Errorf("producer %d begins with sequence number %d: %w", v.ProducerID(), v.BaseSequence(), ErrMayOvertake)
+	case guard.Unknown && o.NewProducers != nil:
+		return o.NewProducers.AdmitProducer()
 	}
-	return fmt.Errorf("producer %d begins with sequence number %d: %w", v.ProducerID(), v.BaseSequence(), ErrMayOvertake)
+	return nil
 }

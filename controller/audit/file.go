@@ -22,6 +22,8 @@ const (
 	postrotateTime = time.Minute
 	// chainFileSize is the fixed size of the file with the end of the chain, so that it can be overwritten on a full disk.
 	chainFileSize = 128
+	// rotatedLayout is the format of the time in the name of a rotated file.
+	rotatedLayout = "20060102T150405Z"
 )
 
 // logFile is the file that has the name gregor.audit.log.file. Other programs may rename, delete or truncate it at
@@ -212,7 +214,7 @@ func (f *logFile) moveAway() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	name := fmt.Sprintf("%s.%s-%012d", target, time.Now().UTC().Format("20060102T150405Z"), f.chain.Sequence)
+	name := fmt.Sprintf("%s.%s-%012d", target, time.Now().UTC().Format(rotatedLayout), f.chain.Sequence)
 	for _, err := os.Lstat(name); err == nil; _, err = os.Lstat(name) {
 		name += "_"
 	}

@@ -34,6 +34,8 @@ type Log struct {
 	waiting atomic.Int64 // entries of appendBriefly that are not written yet
 	stalled atomic.Bool  // one of them has waited for auditWait
 
+	rotatedBytes atomic.Int64
+
 	mu sync.Mutex // guards the fields below
 	logFile
 	line   []byte // buffer

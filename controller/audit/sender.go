@@ -197,7 +197,7 @@ func (s *sender) connectAndSend(ctx context.Context) error {
 }
 
 // create creates the topic unless it exists. The topic has only one partition, so that the entries of
-// all nodes are in one order. Its records are never deleted.
+// all nodes are in one order. Its records stay until an operator sets its retention.ms.
 func (s *sender) create(ctx context.Context, cl *kgo.Client) error {
 	size := strconv.Itoa(maxAuditRecord)
 	_, err := kadm.NewClient(cl).CreateTopic(ctx, 1, -1, map[string]*string{"retention.ms": kadm.StringPtr("-1"), "max.message.bytes": &size}, s.topic)

@@ -56,6 +56,19 @@ groups:
         annotations:
           summary: "A log directory of {{ $labels.instance }} is full, and refuses records."
           runbook: docs/guide/troubleshooting.md#disks
+      - alert: GregorClientStateGrows
+        expr: gregor_client_state_bytes > 0.5 * (gregor_client_state_limit_bytes > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.table }} on {{ $labels.instance }} take more than half of their memory."
+          runbook: docs/guide/troubleshooting.md#too-many-producers-or-groups
+      - alert: GregorClientStateRefused
+        expr: increase(gregor_client_state_refusals_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new {{ $labels.table }} of an application."
+          runbook: docs/guide/troubleshooting.md#too-many-producers-or-groups
       - alert: GregorProduceSlow
         expr: kafka_network_requestmetrics_totaltimems{request="Produce",quantile="0.99"} > 1000
         for: 10m

@@ -100,6 +100,32 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, instance: node1, severity: critical}
             exp_annotations: {summary: "A log directory of node1 is full, and refuses records.", runbook: "docs/guide/troubleshooting.md#disks"}
+  - name: GregorClientStateGrows
+    interval: 1m
+    input_series:
+      - {series: 'gregor_client_state_bytes{job="bad",instance="node1",table="groups"}', values: 60x30}
+      - {series: 'gregor_client_state_limit_bytes{job="bad",instance="node1",table="groups"}', values: 100x30}
+      - {series: 'gregor_client_state_bytes{job="good",instance="node1",table="groups"}', values: 40x30}
+      - {series: 'gregor_client_state_limit_bytes{job="good",instance="node1",table="groups"}', values: 100x30}
+      - {series: 'gregor_client_state_bytes{job="unlimited",instance="node1",table="groups"}', values: 60x30}
+      - {series: 'gregor_client_state_limit_bytes{job="unlimited",instance="node1",table="groups"}', values: 0x30}
+    alert_rule_test:
+      - alertname: GregorClientStateGrows
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, table: groups, severity: warning}
+            exp_annotations: {summary: "The groups on node1 take more than half of their memory.", runbook: "docs/guide/troubleshooting.md#too-many-producers-or-groups"}
+  - name: GregorClientStateRefused
+    interval: 1m
+    input_series:
+      - {series: 'gregor_client_state_refusals_total{job="bad",instance="node1",table="groups"}', values: 0+1x30}
+      - {series: 'gregor_client_state_refusals_total{job="good",instance="node1",table="groups"}', values: 5x30}
+    alert_rule_test:
+      - alertname: GregorClientStateRefused
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, instance: node1, table: groups, severity: critical}
+            exp_annotations: {summary: "node1 refuses new groups of an application.", runbook: "docs/guide/troubleshooting.md#too-many-producers-or-groups"}
   - name: GregorProduceSlow
     interval: 1m
     input_series:

@@ -12,6 +12,16 @@ func (gs *Groups) consistent() error {
 		}
 		alarms += n
 	}
+	var want totals
+	for _, g := range gs.byID {
+		want.members += len(g.pending)
+		for _, m := range g.members.byID {
+			want.add(m, 1)
+		}
+	}
+	if gs.totals != want {
+		return fmt.Errorf("the totals are %+v, want %+v", gs.totals, want)
+	}
 	if alarms != gs.timers.Len() {
 		return fmt.Errorf("%d alarms are set, %d belong to someone", gs.timers.Len(), alarms)
 	}

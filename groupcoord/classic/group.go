@@ -22,6 +22,7 @@ type Group struct {
 	generation   int32
 	leader       string
 
+	totals    *totals // of the shard
 	members   memberList
 	instances map[string]*Member
 	pending   map[string]*pendingMember // member ids that were assigned and have not joined yet
@@ -168,8 +169,9 @@ func (g *Group) setUnsynced(m *Member, v bool) {
 	}
 }
 
-// countProtocols adds n to the number of members that support each of m's protocols.
+// countProtocols adds n to the number of members that support each of m's protocols, and to the totals.
 func (g *Group) countProtocols(m *Member, n int) {
+	g.totals.add(m, n)
 	if g.supported == nil {
 		g.supported = map[string]int{}
 	}

@@ -21,6 +21,7 @@ type Groups struct {
 	timers        timer.Queue[timerTarget]
 	completed     uint64 // number of completed rebalances
 	notifications []notification
+	totals        totals
 }
 
 // New returns the Groups of one shard, which contain no group yet.
@@ -130,7 +131,7 @@ func (gs *Groups) Len() int { return len(gs.byID) }
 func (gs *Groups) Ensure(id string, now int64) *Group {
 	g := gs.byID[id]
 	if g == nil {
-		g = &Group{ID: id, state: Empty, previous: Dead, stateSince: now, written: true}
+		g = &Group{ID: id, state: Empty, previous: Dead, stateSince: now, written: true, totals: &gs.totals}
 		gs.byID[id] = g
 	}
 	return g
@@ -156,7 +157,9 @@ func (gs *Groups) Shift(ms int64) { gs.timers.Shift(ms) }
 func (gs *Groups) remove(g *Group) {
 	for m := g.members.first; m != nil; m = m.next {
 		gs.timers.Cancel(&m.sessionTimer)
+		gs.totals.add(m, -1)
 	}
+	gs.totals.members -= len(g.pending)
 	for _, p := range g.pending {
 		gs.timers.Cancel(&p.sessionTimer)
 	}

@@ -112,6 +112,7 @@ func (gs *Groups) dropPending(g *Group, memberID string) bool {
 	}
 	gs.timers.Cancel(&p.sessionTimer)
 	delete(g.pending, memberID)
+	gs.totals.members--
 	if p.awaited {
 		g.awaitedIDs--
 	}
@@ -166,6 +167,7 @@ func (gs *Groups) joinNew(g *Group, j *JoinRequest, now int64, e *Effects) {
 	p := &pendingMember{id: id, session: int64(j.Req.SessionTimeoutMillis), awaited: true}
 	p.sessionTimer.Value = timerTarget{kind: pendingTimer, group: g, pending: p}
 	g.pending[id] = p
+	gs.totals.members++
 	g.awaitedIDs++
 	gs.timers.Set(&p.sessionTimer, now+min(p.session, pendingWait))
 	j.refuse(e, id, kerr.MemberIDRequired)

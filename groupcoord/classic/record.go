@@ -112,7 +112,7 @@ func (gs *Groups) Replay(id string, v *records.GroupMetadataValue, loading bool,
 	}
 	g := &Group{
 		ID: id, state: Stable, previous: Dead, stateSince: v.CurrentStateTimestamp, protocolType: v.ProtocolType,
-		protocol: v.Protocol, generation: v.Generation, written: true,
+		protocol: v.Protocol, generation: v.Generation, written: true, totals: &gs.totals,
 	}
 	if len(v.Members) == 0 {
 		g.state = Empty

@@ -78,6 +78,7 @@ func (g *Group[M]) AddMember(id string, m M) {
 	g.byID[id] = m
 	at, _ := g.IndexOf(id)
 	g.List = slices.Insert(g.List, at, m)
+	g.table.members++
 	g.table.withMembers[g.ID] = struct{}{}
 }
 
@@ -88,6 +89,7 @@ func (g *Group[M]) RemoveMember(m M) {
 	g.SetInstance(m, nil)
 	at, _ := g.IndexOf(base.ID)
 	g.List = slices.Delete(g.List, at, at+1)
+	g.table.members--
 	if delete(g.byID, base.ID); len(g.List) == 0 {
 		delete(g.table.withMembers, g.ID)
 	}

@@ -45,6 +45,7 @@ type tableState struct {
 	notifications []notification
 	events        []LogEvent // caused by replayed records
 	rebalances    uint64
+	members       int
 	// settingsVersion grows when settings change. A group with an older version reads its
 	// settings again.
 	settingsVersion uint64
@@ -103,6 +104,7 @@ func (t *Table[G, M]) Remove(g G) {
 	}
 	t.timers.Cancel(&base.wakeTimer)
 	base.stored = false
+	t.members -= len(base.List)
 	delete(t.byID, base.ID)
 	delete(t.withMembers, base.ID)
 }
@@ -128,6 +130,9 @@ func (t *tableState) ForgetSettings() { t.settingsVersion++ }
 
 // SettingsVersion returns a number above 0, which grows with each call of ForgetSettings.
 func (t *tableState) SettingsVersion() uint64 { return t.settingsVersion }
+
+// Members returns the number of members in all groups.
+func (t *tableState) Members() int { return t.members }
 
 // Rebalances returns how many times the epoch of any group has grown.
 func (t *tableState) Rebalances() uint64 { return t.rebalances }

@@ -52,6 +52,24 @@ func Commit(req *kmsg.OffsetCommitRequest, maxMetadata int, now int64) ([]runtim
 	return out, topics
 }
 
+// Additions returns the number of partitions in a commit that have no offset yet, and the size of their metadata.
+func (s *Store) Additions(req *kmsg.OffsetCommitRequest) (count, metadataBytes int) {
+	topics := s.groups[req.Group]
+	for _, t := range req.Topics {
+		parts := topics[t.Topic]
+		for _, p := range t.Partitions {
+			if _, exists := parts[p.Partition]; exists {
+				continue
+			}
+			count++
+			if p.Metadata != nil {
+				metadataBytes += len(*p.Metadata)
+			}
+		}
+	}
+	return count, metadataBytes
+}
+
 // commitRecord appends a record's key and value to dst, and returns the record and the
 // extended dst.
 func commitRecord(dst []byte, group string, t *kmsg.OffsetCommitRequestTopic, p *kmsg.OffsetCommitRequestTopicPartition, expire, now int64) (runtime.Record, []byte) {

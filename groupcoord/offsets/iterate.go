@@ -1,7 +1,5 @@
 package offsets
 
-import "github.com/gregorbroker/gregor/protocol/ids"
-
 // CountOf returns the number of offsets that a group has committed.
 func (s *Store) CountOf(group string) int {
 	n := 0
@@ -12,11 +10,11 @@ func (s *Store) CountOf(group string) int {
 }
 
 // EachOf calls f with every offset that a group has committed, in order.
-func (s *Store) EachOf(group string, f func(topic string, id ids.TopicID, partition int32, offset ids.Offset)) {
+func (s *Store) EachOf(group string, f func(topic string, partition int32, c Committed)) {
 	for _, topic := range s.topicsOf(group) {
 		parts := s.groups[group][topic]
 		for _, n := range parts.sorted() {
-			f(topic, parts[n].TopicID, n, parts[n].Offset)
+			f(topic, n, parts[n])
 		}
 	}
 }

@@ -55,6 +55,7 @@ type Store struct {
 	openByGroup   map[string]int                    // number of keys with pending offsets, by group
 	byTopic       modern.GroupIndex[string]         // groups with committed offsets
 	count         int
+	metadataBytes int
 	last          lastUsed // see partitionsOf
 	kept          keptOffsets
 }
@@ -69,6 +70,9 @@ func New() *Store {
 
 // Len returns the number of committed offsets.
 func (s *Store) Len() int { return s.count }
+
+// MetadataBytes returns the size of the metadata of the committed offsets.
+func (s *Store) MetadataBytes() int { return s.metadataBytes }
 
 // Empty reports whether there are neither committed nor pending offsets.
 func (s *Store) Empty() bool { return s.count == 0 && len(s.pending) == 0 }
@@ -94,9 +98,17 @@ func (s *Store) put(p offsetKey, c Committed) {
 		topics[p.topic] = parts
 		s.byTopic.Add(p.topic, p.group)
 	}
+	s.set(parts, p.partition, c)
+}
+
+func (s *Store) set(parts partitions, partition int32, c Committed) {
+	if s.metadataBytes > 0 { // most clients send none
+		s.metadataBytes -= len(parts[partition].Metadata)
+	}
 	before := len(parts)
-	parts[p.partition] = c
+	parts[partition] = c
 	s.count += len(parts) - before
+	s.metadataBytes += len(c.Metadata)
 }
 
 func (s *Store) remove(p offsetKey) {
@@ -106,6 +118,7 @@ func (s *Store) remove(p offsetKey) {
 		return
 	}
 	s.count--
+	s.metadataBytes -= len(parts[p.partition].Metadata)
 	s.last = lastUsed{} // s.last may be a map that is deleted below
 	delete(parts, p.partition)
 	if len(parts) == 0 {

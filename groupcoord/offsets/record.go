@@ -115,10 +115,7 @@ func (s *Store) ReplayRecord(e *runtime.Entry, ensure func(group []byte)) bool {
 	}
 	c.LogOffset = e.Offset
 	ensure(k.group)
-	parts := s.partitionsOf(k.group, k.topic)
-	before := len(parts)
-	parts[k.partition] = c
-	s.count += len(parts) - before
+	s.set(s.partitionsOf(k.group, k.topic), k.partition, c)
 	return true
 }
 

@@ -73,6 +73,7 @@ func (s *shard[M]) activate(end ids.Offset) {
 	now := s.now()
 	s.gather(s.machine.Loaded(now), "", now)
 	s.flush(now)
+	s.measure()
 }
 
 // fail ends a load that returned an error. The shard remains until the leadership changes. It refuses

@@ -108,6 +108,12 @@ type Machine interface {
 	Unloaded()
 }
 
+// Measured is a Machine that reports its size.
+type Measured interface {
+	// Measure is called after the load, and after each round of operations.
+	Measure()
+}
+
 // Outcome is the result of an operation's decision.
 type Outcome struct {
 	Records []Record

@@ -166,8 +166,15 @@ func (s *shard[M]) run() {
 		}
 		s.expire(now)
 		s.flush(now)
+		s.measure()
 		s.parked.outboxes.send()
 		s.recycleInbox(tasks)
+	}
+}
+
+func (s *shard[M]) measure() {
+	if m, ok := any(s.machine).(Measured); ok {
+		m.Measure()
 	}
 }
 

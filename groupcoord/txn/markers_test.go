@@ -46,7 +46,7 @@ func newTestTransactions(t *testing.T) *testTransactions {
 	id := "x"
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, 60_000
-	c.InitProducerID(req, func(r *kmsg.InitProducerIDResponse) { c.succeeds(r.ErrorCode) })
+	c.InitProducerID(nil, req, func(r *kmsg.InitProducerIDResponse) { c.succeeds(r.ErrorCode) })
 	return c
 }
 

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,13 +25,17 @@ func knownFenced(code, version, since int16) int16 {
 
 // InitProducerID handles versions 0 to 5. The request must have a transactional id that is not empty,
 // and an allowed timeout.
-func (s *Service) InitProducerID(req *kmsg.InitProducerIDRequest, reply func(*kmsg.InitProducerIDResponse)) {
+func (s *Service) InitProducerID(admit fair.Admission, req *kmsg.InitProducerIDRequest, reply func(*kmsg.InitProducerIDResponse)) {
 	var expected *txnstate.Producer
 	if req.Version >= 3 && req.ProducerID != -1 {
 		expected = &txnstate.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
 	}
 	id := *req.TransactionalID
 	s.run(id, func(store *txnstate.Store, x txnstate.Context) txnstate.Decision {
+		isNew := store.Get(id) == nil && x.FreshID < 0 // the second run, with a producer id, is admitted already
+		if isNew && admit.Check(s.o.Table, idBytes) != nil {
+			return txnstate.Decision{Err: kerr.CoordinatorLoadInProgress}
+		}
 		return store.Init(id, req.TransactionTimeoutMillis, expected, x)
 	}, func(d txnstate.Decision, err error) {
 		r := kmsg.NewPtrInitProducerIDResponse()

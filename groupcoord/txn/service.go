@@ -32,6 +32,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/staterecords"
@@ -79,6 +80,7 @@ type Options struct {
 	Logger  *zap.Logger
 	IDs     ProducerIDs
 	Markers MarkerWriter
+	Table   *fair.Table // counts the transactional ids; may be nil
 	// Partitions returns the number of partitions of __transaction_state, or 0 if this topic does not
 	// exist yet.
 	Partitions func() int32

@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/gregorbroker/gregor/groupcoord/timer"
 	"github.com/gregorbroker/gregor/groupcoord/txn/txnstate"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"go.uber.org/zap"
 )
@@ -32,6 +33,7 @@ type shard struct {
 	nextExpiry    int64
 	nextAborts    int64 // earliest time of the next abort, in ms; see Config.AbortCheck
 	unloaded      atomic.Bool
+	counted       fair.Part
 }
 
 func newShard(s *Service, partition int32) *shard {
@@ -210,9 +212,16 @@ func (sh *shard) ShiftDeadlines(ms int64) {
 	sh.nextAborts += ms
 }
 
+// idBytes is about the memory of a transactional id.
+const idBytes = 400
+
+// Measure implements runtime.Measured.
+func (sh *shard) Measure() { sh.counted.Set(sh.s.o.Table, sh.store.Len(), sh.store.Len()*idBytes) }
+
 // Unloaded implements runtime.Machine.
 func (sh *shard) Unloaded() {
 	sh.unloaded.Store(true)
+	sh.counted.Set(sh.s.o.Table, 0, 0)
 	for _, list := range sh.waiting {
 		for _, a := range list {
 			if a.IsSet() {

@@ -75,3 +75,36 @@ func TestBudgetServesAnOwnerBeforeTheWaitersOfAnother(t *testing.T) {
 		}
 	})
 }
+
+func TestTableGivesSharesBackWhenEntriesAreRemoved(t *testing.T) {
+	table, o := NewTables().Groups, &Owner{Client: "shop"}
+	table.SetLimit(6400)
+	var loaded Part
+	for _, c := range []struct{ bytes, admitted int }{{64_000, 100}, {64_000, 0}, {32_000, 50}} {
+		loaded.Set(table, 1, c.bytes)
+		n := 0
+		for table.Admit(o, 1) {
+			n++
+		}
+		if creator := table.Stats().Creator; n != c.admitted || creator != nil {
+			t.Errorf("at %d bytes, %d were admitted and %v is blamed; want %d and nobody", c.bytes, n, creator, c.admitted)
+		}
+	}
+}
+
+func TestTableNamesWhatTheCreatorsHaveInCommon(t *testing.T) {
+	for want, owner := range map[string]func(i int) Owner{
+		"user u, client id a, address 10.0.0.1": func(int) Owner { return Owner{"u", "a", host(1)} },
+		"client id a":                           func(i int) Owner { return Owner{"", "a", host(i)} },
+		"address 10.0.0.1":                      func(i int) Owner { return Owner{"", fmt.Sprint(i), host(1)} },
+		"user u":                                func(i int) Owner { return Owner{"u", fmt.Sprint(i), host(i)} },
+	} {
+		table := NewTables().Groups
+		for i := range 1000 {
+			table.Admit(new(owner(i)), 1)
+		}
+		if got := fmt.Sprint(table.Stats().Creator); got != want || len(table.creators) > maxCreators {
+			t.Errorf("%s is named among %d, want %s", got, len(table.creators), want)
+		}
+	}
+}

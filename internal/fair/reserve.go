@@ -35,6 +35,9 @@ func scopesOf(o Owner) [levels]scope {
 // largest returns the most that Take gives at once. It leaves a share for another application at the same address.
 func (r *Reserve) largest() int64 { return max(r.Size/4, 1) }
 
+// Taken returns what all owners hold.
+func (r *Reserve) Taken() int64 { return r.held[scope{level: ofAll}] }
+
 // HasItsShare reports whether the owner itself holds a full share.
 func (r *Reserve) HasItsShare(o Owner) bool { return 16*r.held[scope{ofOwner, o}] >= r.Size }
 

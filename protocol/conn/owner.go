@@ -2,6 +2,9 @@ package conn
 
 import (
 	"net/netip"
+	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/principal"
@@ -29,6 +32,14 @@ func (c *Call) Owner() *fair.Owner {
 		return &fair.Owner{}
 	}
 	return c.owner
+}
+
+// WarnOfOwner logs a warning about the request's application, at most once a minute.
+func (c *Call) WarnOfOwner(message string, detail zap.Field) {
+	s := c.Conn.srv
+	if s.refusals.Due(message+c.Owner().Application().String(), time.Now()) {
+		s.log.Warn(message, zap.Stringer("application", c.Owner()), detail)
+	}
 }
 
 // owner returns the owner of the last request. The next one counts for the same owner until its header is parsed.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -39,6 +40,10 @@ type NodeReport struct {
 	Duplicates      []Duplicate      `json:"duplicates,omitempty"`
 	// Members is set only by the active controller.
 	Members *Members `json:"members,omitempty"`
+	// ClientState has the tables that the clients of a broker can grow.
+	ClientState []fair.TableStats `json:"clientState,omitempty"`
+	// StalledReader has recently lost a connection, because unread replies took too much memory.
+	StalledReader *fair.Owner `json:"stalledReader,omitempty"`
 }
 
 // Members are the voters and the registered brokers.

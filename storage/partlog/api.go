@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregorbroker/gregor/internal/bubble"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/internal/semaphore"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -117,6 +118,8 @@ type Env struct {
 	ExpiryClock func() int64
 	// SystemClock is the clock of this machine, if Clock corrects it. May be nil.
 	SystemClock func() int64
+	// Producers counts the producer states that the logs have loaded. May be nil.
+	Producers *fair.Table
 
 	altered    atomic.Int64 // the current producer.id.expiration.ms, 0 if it was not altered
 	largeBatch bubble.Mutex // held while a batch with more than maxParallelRecordBytes is checked

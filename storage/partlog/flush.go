@@ -279,6 +279,7 @@ func (l *Log) Tick(now int64) error {
 		l.producers.state.Expire(l.env.ExpiryTime(now), l.env.producerExpirationMs())
 	}
 	l.hints.tick(l.end)
+	l.producers.count()
 	busy := l.used
 	if busy {
 		l.used, l.lastUse = false, now

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/deletion"
@@ -20,10 +21,24 @@ import (
 // aborted transactions (txnindex.go). All of it follows from the batches, and is rebuilt from them if it is lost. Its methods
 // need Log.mu, which the log's own methods take.
 type logProducers struct {
-	log       *Log
-	state     *producers.State // nil until needed
-	truncated *producers.State // the state before a truncation, until the state is loaded again
-	snapshots []ids.Offset     // end offsets of the .snapshot files, ascending
+	log        *Log
+	state      *producers.State // nil until needed
+	truncated  *producers.State // the state before a truncation, until the state is loaded again
+	snapshots  []ids.Offset     // end offsets of the .snapshot files, ascending
+	counted    fair.Part
+	releasedAt int64 // when an idle log has last dropped the state, in ms
+}
+
+// count updates Env.Producers. The producers of an idle log count until all have expired, because the next append loads them again.
+func (lp *logProducers) count() {
+	env := lp.log.env
+	switch {
+	case lp.state != nil && !lp.log.closed:
+		lp.counted.Set(env.Producers, lp.state.Len(), lp.state.Len()*producers.EntryBytes)
+	case lp.counted == fair.Part{}:
+	case lp.log.closed || env.Clock()-lp.releasedAt >= env.producerExpirationMs():
+		lp.counted.Set(env.Producers, 0, 0)
+	}
 }
 
 // producerBatch describes a batch. `first` is the offset of the batch's first record.
@@ -101,6 +116,7 @@ func (lp *logProducers) applyAppended(s *segment.Segment, h *segment.Header, v b
 		b = producerBatch(h, v, h.Base)
 	}
 	b.AppendedAt = lp.log.env.Clock()
+	defer lp.count()
 	return lp.applyBatch(s, &b)
 }
 
@@ -215,6 +231,7 @@ func (lp *logProducers) load() error {
 		lp.truncated = nil
 	}
 	lp.state.AdvanceHighWatermark(l.committed)
+	lp.count()
 	return nil
 }
 
@@ -485,8 +502,9 @@ func (l *Log) LastProducerBatches() (map[int64]LastProducerBatch, error) {
 // release releases the producer state, except while a transaction is undecided. The caller must
 // have saved the state in a snapshot.
 func (lp *logProducers) release() {
-	if _, unstable := lp.unstableOffset(); !unstable {
-		lp.log.decided = lp.log.decided || lp.state != nil
-		lp.state = nil
+	if _, unstable := lp.unstableOffset(); !unstable && lp.state != nil {
+		lp.log.decided = true
+		lp.state, lp.releasedAt = nil, lp.log.env.Clock()
 	}
+	lp.count()
 }

@@ -224,6 +224,7 @@ func (l *Log) Close(clean bool) error {
 		return nil
 	}
 	l.closed = true
+	l.producers.count()
 	l.trash.awaitRenamed()
 	l.withListFile(func(list *segmentList) { list.closed = true })
 	l.unloadAll()

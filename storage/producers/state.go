@@ -30,6 +30,9 @@ const (
 	noSeq   = -1
 )
 
+// EntryBytes is about the memory of one producer in a State.
+const EntryBytes = 240
+
 // Batch describes a batch.
 type Batch struct {
 	ProducerID    int64

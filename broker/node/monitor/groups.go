@@ -105,8 +105,10 @@ func sum(by map[string]int) (n float64) {
 
 // Lag returns the committed offsets and the lag of groups. The metrics in records have the names that
 // kafka_exporter uses. A partition has no lag metric if its high watermark is not known.
-func Lag(each func(func(groupcoord.GroupInfo)), ends Ends, ages Ages) Source {
+// It shows at most maxEmpty groups without members.
+func Lag(maxEmpty int, all func(func(groupcoord.GroupInfo)), ends Ends, ages Ages) Source {
 	return func(p *Page) {
+		each := limitEmptyGroups(p, maxEmpty, all)
 		known := lags{sums: map[string]ids.Offset{}, incomplete: map[string]bool{}}
 		known.ends = ends.ofAll(p, func(add func(ids.TopicPartition)) {
 			each(func(g groupcoord.GroupInfo) {
@@ -126,6 +128,27 @@ func Lag(each func(func(groupcoord.GroupInfo)), ends Ends, ages Ages) Source {
 			}
 		})
 		p.Own("gregor_consumergroup_lag_seconds_missing", "Committed offsets whose lag in seconds is not known in this scrape.", float64(known.missing))
+	}
+}
+
+// limitEmptyGroups returns the groups with members, and a selection of the others.
+func limitEmptyGroups(p *Page, limit int, all func(func(groupcoord.GroupInfo))) func(func(groupcoord.GroupInfo)) {
+	shown := once(p, "shown groups", func() shownGroups {
+		var empty []candidate
+		all(func(g groupcoord.GroupInfo) {
+			if g.Members == 0 {
+				empty = append(empty, candidate{name: g.Group, lastCommit: g.LastCommit})
+			}
+		})
+		return selectGroups(empty, limit)
+	})
+	shown.addOmitted(p, "consumer")
+	return func(f func(groupcoord.GroupInfo)) {
+		all(func(g groupcoord.GroupInfo) {
+			if g.Members > 0 || shown.has(g.Group) {
+				f(g)
+			}
+		})
 	}
 }
 

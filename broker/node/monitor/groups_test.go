@@ -44,7 +44,7 @@ func TestLagOfGroups(t *testing.T) {
 		}
 		return map[ids.TopicPartition]ids.Offset{{Topic: "t"}: 10, {Topic: "t", Partition: 1}: 11}
 	}
-	got := page(t, Lag(each, ends, noAges))
+	got := page(t, Lag(1<<30, each, ends, noAges))
 	for _, want := range []string{
 		`kafka_consumergroup_lag{consumergroup="g",partition="0",topic="t"} 3`,
 		`kafka_consumergroup_lag{consumergroup="g",partition="1",topic="t"} 0`, // the log was truncated below the committed offset
@@ -66,7 +66,7 @@ func TestLagOfGroups(t *testing.T) {
 // Group names can contain arbitrary bytes. Such a name does not prevent the output of the other
 // metrics.
 func TestAGroupsNameThatIsNoText(t *testing.T) {
-	got := page(t, Lag(func(f func(groupcoord.GroupInfo)) {
+	got := page(t, Lag(1<<30, func(f func(groupcoord.GroupInfo)) {
 		for _, name := range []string{"\xff\xfe-g", "ü\ufffd\n\"", "\xff\xfd-g", "last"} {
 			f(groupcoord.GroupInfo{Group: name, Members: 1, Offsets: []groupcoord.GroupOffset{{Topic: "t", Offset: 1}}})
 		}
@@ -111,7 +111,7 @@ func TestCoordinatorShowsKafkasBeans(t *testing.T) {
 }
 
 func TestSumsWithAnUnknownLagAreMissing(t *testing.T) {
-	lag := Lag(func(f func(groupcoord.GroupInfo)) {
+	lag := Lag(1<<30, func(f func(groupcoord.GroupInfo)) {
 		f(groupcoord.GroupInfo{Group: "first", Offsets: []groupcoord.GroupOffset{{Topic: "t", Partition: 1}, {Topic: "t"}}})
 		f(groupcoord.GroupInfo{Group: "last", Offsets: []groupcoord.GroupOffset{{Topic: "t"}, {Topic: "t", Partition: 1}}})
 		f(groupcoord.GroupInfo{Group: "known", Offsets: []groupcoord.GroupOffset{{Topic: "t"}}})

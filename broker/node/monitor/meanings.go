@@ -3,6 +3,9 @@ package monitor
 // meanings has the help texts of the metrics that have the name of a JMX bean. gregor's own metrics have
 // theirs where they are added. docs/reference/metrics.md is generated from both.
 var meanings = map[string]string{
+	"kafka_server_fetchsessioncache_numincrementalfetchsessions":         "Fetch sessions of consumers and followers.",
+	"kafka_server_fetchsessioncache_numincrementalfetchpartitionscached": "Partitions in all fetch sessions.",
+
 	"kafka_server_brokertopicmetrics_remotecopyrequests_total":             "Attempts to copy a segment to remote storage.",
 	"kafka_server_brokertopicmetrics_remotecopyerrors_total":               "Attempts to copy a segment that have failed.",
 	"kafka_server_brokertopicmetrics_remotecopybytes_total":                "Bytes of the segments that were copied to remote storage.",

@@ -51,7 +51,7 @@ func parsePage(t *testing.T, text string) map[string]int {
 // manyGroups returns the lag of groups with long names and three partitions each. It counts the calls of Ends.
 func manyGroups(groups int, asked *atomic.Int32) Source {
 	prefix := strings.Repeat("g", 1000)
-	return Lag(func(f func(groupcoord.GroupInfo)) {
+	return Lag(1<<30, func(f func(groupcoord.GroupInfo)) {
 		for i := range groups {
 			f(groupcoord.GroupInfo{Group: prefix + strconv.Itoa(i), Offsets: []groupcoord.GroupOffset{{Topic: "t"}, {Topic: "t", Partition: 1}, {Topic: "u"}}})
 		}

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 
@@ -60,10 +61,20 @@ func ShareAcknowledgements(records func(kind int8) int64) Source {
 }
 
 // ShareLag returns the lag, in records and in seconds, of all share groups whose state this broker coordinates,
-// including groups without members.
-func ShareLag(each func(func(sharestate.Summary)), name func(ids.TopicID) (string, bool), ends func([]sharestate.Backlog) []groupcoord.LogEnd, ages Ages) Source {
+// including groups without members. It shows at most maxGroups.
+func ShareLag(maxGroups int, each func(func(sharestate.Summary)), name func(ids.TopicID) (string, bool), ends func([]sharestate.Backlog) []groupcoord.LogEnd, ages Ages) Source {
 	return func(p *Page) {
-		lags := once(p, "share groups", func() map[groupPartition]shareLag { return askForShareLags(p, each, name, ends) })
+		shown := once(p, "shown share groups", func() shownGroups {
+			groups := map[candidate]bool{}
+			each(func(s sharestate.Summary) {
+				if s.HasLag() {
+					groups[candidate{name: s.Backlog.Group}] = true
+				}
+			})
+			return selectGroups(slices.Collect(maps.Keys(groups)), maxGroups)
+		})
+		shown.addOmitted(p, "share")
+		lags := once(p, "share groups", func() map[groupPartition]shareLag { return askForShareLags(p, shown, each, name, ends) })
 		oldest := once(p, "ages of share groups", func() map[groupPartition]int64 {
 			return ages.of(p, func(add func(string, extensions.Position)) {
 				for at, l := range lags {
@@ -97,11 +108,11 @@ type shareLag struct {
 }
 
 // askForShareLags returns the lags that are known.
-func askForShareLags(p *Page, each func(func(sharestate.Summary)), name func(ids.TopicID) (string, bool), ends func([]sharestate.Backlog) []groupcoord.LogEnd) map[groupPartition]shareLag {
+func askForShareLags(p *Page, shown shownGroups, each func(func(sharestate.Summary)), name func(ids.TopicID) (string, bool), ends func([]sharestate.Backlog) []groupcoord.LogEnd) map[groupPartition]shareLag {
 	var states []sharestate.State
 	var backlogs []sharestate.Backlog
 	each(func(s sharestate.Summary) {
-		if s.HasLag() { // otherwise the group has not read from the partition yet
+		if s.HasLag() && shown.has(s.Backlog.Group) { // without a lag, the group has not read from the partition yet
 			states, backlogs = append(states, s.State), append(backlogs, s.Backlog)
 		}
 	})

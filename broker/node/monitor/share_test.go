@@ -24,7 +24,7 @@ func TestLagOfShareGroups(t *testing.T) {
 		state(shareTopic, 1, sharestate.State{StartOffset: -1, DeliveryCompleteCount: -1})
 		state(ids.TopicID{2}, 0, sharestate.State{}) // the topic was deleted
 	}
-	got := page(t, ShareLag(each, shareTopicName, func(list []sharestate.Backlog) []groupcoord.LogEnd {
+	got := page(t, ShareLag(1<<30, each, shareTopicName, func(list []sharestate.Backlog) []groupcoord.LogEnd {
 		return slices.Repeat([]groupcoord.LogEnd{{Offset: 10}}, len(list))
 	}, func([]extensions.Position) map[extensions.Position]int64 {
 		return map[extensions.Position]int64{{TopicPartition: ids.TopicPartition{Topic: "t"}, Offset: 4}: 2000}

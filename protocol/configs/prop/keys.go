@@ -82,6 +82,7 @@ var (
 	GregorAuditLogFailure                                = String{"gregor.audit.log.failure"}                                 // broker
 	GregorAuditLogFile                                   = String{"gregor.audit.log.file"}                                    // broker
 	GregorAuditLogMaxBytes                               = Long{"gregor.audit.log.max.bytes"}                                 // broker
+	GregorAuditLogRetentionMs                            = Long{"gregor.audit.log.retention.ms"}                              // broker
 	GregorAuditLogTopic                                  = String{"gregor.audit.log.topic"}                                   // broker
 	GregorBalanceAutoDeadBrokerTimeoutMs                 = Long{"gregor.balance.auto.dead.broker.timeout.ms"}                 // broker
 	GregorBalanceAutoEnable                              = Bool{"gregor.balance.auto.enable"}                                 // broker
@@ -89,6 +90,7 @@ var (
 	GregorBalanceAutoRate                                = Long{"gregor.balance.auto.rate"}                                   // broker
 	GregorClientMetricsOTLPHeaders                       = Secret{"gregor.client.metrics.otlp.headers"}                       // broker
 	GregorClientMetricsOTLPURL                           = String{"gregor.client.metrics.otlp.url"}                           // broker
+	GregorClientStateMaxBytes                            = Long{"gregor.client.state.max.bytes"}                              // broker
 	GregorConsoleAllowAnonymous                          = Bool{"gregor.console.allow.anonymous"}                             // broker
 	GregorConsoleAllowedHosts                            = List{"gregor.console.allowed.hosts"}                               // broker
 	GregorConsoleBrokerListenerName                      = String{"gregor.console.broker.listener.name"}                      // broker
@@ -107,6 +109,7 @@ var (
 	GregorHTTPMetricsToken                               = Secret{"gregor.http.metrics.token"}                                // broker
 	GregorHTTPPprofEnable                                = Bool{"gregor.http.pprof.enable"}                                   // broker
 	GregorHTTPSSLEnable                                  = Bool{"gregor.http.ssl.enable"}                                     // broker
+	GregorMetricsGroupsMax                               = Int{"gregor.metrics.groups.max"}                                   // broker
 	GregorMetricsPartitionsMax                           = Int{"gregor.metrics.partitions.max"}                               // broker
 	GregorMirrorSource                                   = String{"gregor.mirror.source"}                                     // topic
 	GregorRegistryBrokerListenerName                     = String{"gregor.registry.broker.listener.name"}                     // broker

@@ -32,7 +32,7 @@ func peakMemory(t *testing.T, pid int) int {
 func TestScaleMetricsOfManyGroups(t *testing.T) {
 	slow.Scale(t)
 	const partitions = 10
-	srv := rig.StartNode(t, map[string]string{"gregor.http.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "50"})
+	srv := rig.StartNode(t, map[string]string{"gregor.http.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "50", "gregor.metrics.groups.max": "50000"})
 	adm, groups := rig.AdminOf(t, srv), 0
 	if err := rig.TopicCreated(adm.CreateTopic(rig.Context(t), partitions, 1, nil, "t")); err != nil {
 		t.Fatal(err)

@@ -185,6 +185,8 @@ func (r nodeChecks) run(now time.Time) {
 	r.racks()
 	r.overrides()
 	r.duplicates()
+	r.clientState()
+	r.unreadReplies()
 	r.stalledWork(r.has(NoController, NoLeader, UnderMinISR))
 }
 

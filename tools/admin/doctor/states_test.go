@@ -49,6 +49,8 @@ var scenarios = map[string]struct {
 	"transactions": {transactionsBlock, []State{TransactionStuck, TransactionHanging}},
 	"markers":      {markersWait, []State{TransactionStuck, NodeUnreachable}},
 	"links":        {linkFails, []State{BrokerImpaired, NodeUnreachable}},
+	"client state": {groupsPileUp, []State{ClientStateGrows, ClientStateFull}},
+	"replies":      {repliesPileUp, []State{RepliesUnread}},
 	"strays":       {unknownFolder, []State{DataSetAside}},
 	"damaged":      {fileDamaged, []State{RecordsDamaged}},
 	"missing":      {filesRemoved, []State{RecordsMissing}},

@@ -1,0 +1,51 @@
+package groupcoord
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregorbroker/gregor/internal/fair"
+)
+
+// About the memory of each entry, in bytes, without the metadata of offsets and members.
+const (
+	groupBytes  = 2000
+	modernBytes = 3000 // what a group of the newer protocols needs in addition
+	offsetBytes = 150
+	memberBytes = 1500
+)
+
+// Measure implements runtime.Measured.
+func (s *shard) Measure() {
+	groups, members := 0, 0
+	for _, k := range s.kinds {
+		groups += k.Len()
+		members += k.Members()
+	}
+	ofGroups := groups*groupBytes + (groups-s.classic.Len())*modernBytes
+	s.groupsPart.Set(s.s.tables.Groups, groups, ofGroups+s.offsets.Len()*offsetBytes+s.offsets.MetadataBytes())
+	s.membersPart.Set(s.s.tables.Members, members, members*memberBytes+s.classic.MetadataBytes())
+}
+
+// admitMember returns an error if the client may not add a member with that many bytes of metadata, or its new group.
+func (s *shard) admitMember(admit fair.Admission, group string, metadata int) error {
+	if err := admit.Check(s.s.tables.Groups, s.bytesIfNew(group)); err != nil {
+		return err
+	}
+	return admit.Check(s.s.tables.Members, int64(memberBytes+metadata))
+}
+
+// admitOffsets returns an error if a commit has new offsets, and the client may not add them.
+func (s *shard) admitOffsets(admit fair.Admission, req *kmsg.OffsetCommitRequest) error {
+	count, metadata := s.offsets.Additions(req)
+	if count == 0 {
+		return nil
+	}
+	return admit.Check(s.s.tables.Groups, s.bytesIfNew(req.Group)+int64(count*offsetBytes+metadata))
+}
+
+func (s *shard) bytesIfNew(group string) int64 {
+	if _, g := s.find(group); g != nil {
+		return 0
+	}
+	return groupBytes
+}

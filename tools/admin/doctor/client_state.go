@@ -1,0 +1,82 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/gregorbroker/gregor/internal/fair"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+// clientTables has the words for each table that clients can grow.
+var clientTables = []struct{ name, entries, cure string }{
+	{fair.Producers, "states of producers",
+		"Let the application keep one producer instead of creating many; unused states expire after producer.id.expiration.ms"},
+	{fair.TransactionalIDs, "transactional ids",
+		"Give each instance of the application a fixed transactional.id; unused ids expire after transactional.id.expiration.ms"},
+	{fair.Groups, "groups with their offsets",
+		"Give the application a fixed group.id, and remove abandoned groups with 'gregor group delete'"},
+	{fair.Members, "members of groups", "Let the application close the consumers that it no longer uses"},
+}
+
+// clientState reports each table that has reached half of its limit, with the figures of the fullest broker.
+func (r nodeChecks) clientState() {
+	for _, table := range clientTables {
+		brokers, fullest := r.halfFull(table.name)
+		if len(brokers) == 0 {
+			continue
+		}
+		state := ClientStateGrows
+		problem := fmt.Sprintf("%d %s take %d %% of their limit of %s",
+			fullest.Entries, table.entries, percentOf(fullest), human.Bytes(fullest.Limit))
+		if fullest.Creator != nil {
+			problem += fmt.Sprintf("; the largest creator is %v", fullest.Creator)
+		}
+		if fullest.Bytes >= fullest.Limit {
+			state = ClientStateFull
+		}
+		if state == ClientStateFull && fullest.LastRefused != nil {
+			problem += fmt.Sprintf("; more were last refused to %v", fullest.LastRefused)
+		}
+		r.add(state, nameList(brokers), problem, table.cure+". If all are needed, add memory or raise gregor.client.state.max.bytes")
+	}
+}
+
+// halfFull returns the brokers on which a table is at least half full. The owners may come from any of them, because a
+// follower knows none.
+func (r nodeChecks) halfFull(table string) (brokers []string, fullest fair.TableStats) {
+	for _, n := range r.nodes {
+		for _, t := range n.ClientState {
+			if t.Table != table || percentOf(t) < 50 {
+				continue
+			}
+			brokers = append(brokers, nameOf(n))
+			if percentOf(t) > percentOf(fullest) {
+				fullest, t = t, fullest
+			}
+			fullest.Creator, fullest.LastRefused = cmp.Or(fullest.Creator, t.Creator), cmp.Or(fullest.LastRefused, t.LastRefused)
+		}
+	}
+	return brokers, fullest
+}
+
+func percentOf(t fair.TableStats) int64 {
+	if t.Limit <= 0 {
+		return 0
+	}
+	return 100 * t.Bytes / t.Limit
+}
+
+// unreadReplies reports the clients whose connections were closed to free the memory of their replies.
+func (r nodeChecks) unreadReplies() {
+	var brokers groups[fair.Owner]
+	for _, n := range r.nodes {
+		if n.StalledReader != nil {
+			brokers.add(*n.StalledReader, nameOf(n))
+		}
+	}
+	for _, owner := range brokers.keys {
+		r.add(RepliesUnread, owner.String(), "its unread replies have used up the memory for replies on "+nameList(brokers.names[owner]),
+			"Find out why the application hangs or does not poll; until then its connections are closed")
+	}
+}
