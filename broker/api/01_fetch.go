@@ -99,6 +99,7 @@ type fetchCall struct {
 	hasRead  bool   // the partitions were read before
 	repairs  bool   // see isForRepair
 	loads    int    // partitions of the last read that wait for the disk
+	unserved int    // partitions of the last read whose records are left for a later response
 	// wakes lists the partitions whose waiting fetches are woken after a follower's reply. It is nil after the
 	// first read, because only the first read records a follower's progress.
 	wakes *replica.Wakes
@@ -291,7 +292,7 @@ func (f *fetchCall) readChanged() (bytes int, now bool) {
 // size limit has left out records.
 func (f *fetchCall) readAll() (bytes int, now bool) {
 	left, first, known, more := f.max, true, 0, false
-	f.loads = 0
+	f.loads, f.unserved = 0, 0
 	for i := range f.session.Partitions {
 		r := &f.reads[i]
 		f.readOne(r, i, left, first)
@@ -301,8 +302,11 @@ func (f *fetchCall) readAll() (bytes int, now bool) {
 			now = now || r.code != 0 || r.res.Diverging.Epoch != ids.NoEpoch || r.preferred != ids.NoNode || known != ids.NoOffset && r.res.HighWatermark > known
 			more = more || r.res.More
 		}
+		lacksRoom := bytes > 0 && r.res.More && r.res.Slice.Len == 0 && !r.res.Pending && r.res.Wait == 0
 		if r.res.Loading {
 			f.loads++
+		} else if lacksRoom {
+			f.unserved++
 		}
 		if n := r.res.Slice.Len; n > 0 {
 			bytes, left, first = bytes+n, max(left-n, 0), false

@@ -6,9 +6,9 @@ import (
 	"github.com/gregorbroker/gregor/broker/replica"
 )
 
-// maxLoadsPerFetch is the number of partitions whose cold records one request waits for. The records of more partitions might
+// maxLoadsPerFetch is the number of partitions whose records are loaded ahead of a client. The records of more partitions might
 // leave the page cache again before the client fetches them.
-const maxLoadsPerFetch = 16
+const maxLoadsPerFetch = 8
 
 // loadRecheck is the time after which a request that waits for loads beyond its deadline reads its partitions again.
 const loadRecheck = time.Second
@@ -18,7 +18,7 @@ func (f *fetchCall) coldPolicy() replica.ColdPolicy {
 	switch {
 	case f.repairs: // a repair concludes from an empty response that this replica lacks the records
 		return replica.WaitForDisk
-	case f.loads < maxLoadsPerFetch:
+	case f.loads+f.unserved < maxLoadsPerFetch:
 		return replica.LoadCold
 	}
 	return replica.SkipCold

@@ -29,26 +29,39 @@ const (
 )
 
 const (
-	// maxParallelLoads is the number of loads that run at a time on one disk. Any other read waits behind them.
+	// maxParallelLoads is the number of loads that run at a time on one disk.
 	maxParallelLoads = 4
 	// A load reads as many bytes as the reader has asked for, within these bounds.
 	minLoadBytes = 256 << 10
 	maxLoadBytes = 4 << 20
 	// maxLoads is the number of loads that a partition remembers, including those that have not ended.
 	maxLoads = 8
-	// loadTrustedMs is the time for which loaded records are read even if they seem cold. Otherwise a reader would never get
-	// records that are evicted early, or whose file system has a cache of its own. It is the default of max.poll.interval.ms.
-	loadTrustedMs = 300_000
+	// loadKeptMs is the time for which an ended load is remembered. It is the default of max.poll.interval.ms.
+	loadKeptMs = 300_000
+	// maxLoadAttempts is the number of loads at one offset after which a read waits for the disk itself. Otherwise a slow
+	// reader would never get records that are evicted between its fetches.
+	maxLoadAttempts = 3
 )
 
 // load brings the records at one offset into the page cache.
 type load struct {
 	from     ids.Offset
 	bytes    int
+	attempts int
+	loadResult
+}
+
+// loadResult is zero until a load has ended.
+type loadResult struct {
 	ended    bool
 	wereCold bool
+	// stayCold means that the records seemed cold directly afterwards too, as on a file system with a cache of its own.
+	stayCold bool
 	endedAt  int64 // ms
 }
+
+// isFutile reports whether another load would not help a reader that has found the records cold.
+func (l load) isFutile() bool { return l.ended && (l.stayCold || l.attempts >= maxLoadAttempts) }
 
 // loadTable has the loads of one partition.
 type loadTable struct {
@@ -68,7 +81,7 @@ func (c *loadTable) find(o *ReadOptions, now func() int64) (l load, knownCold bo
 	switch {
 	case i < 0:
 		return load{}, o.Cold == SkipCold && c.skipped == o.Start()
-	case c.loads[i].ended && now()-c.loads[i].endedAt > loadTrustedMs:
+	case c.loads[i].ended && now()-c.loads[i].endedAt > loadKeptMs:
 		c.loads = slices.Delete(c.loads, i, i+1)
 		return load{}, false
 	}
@@ -79,12 +92,16 @@ func (c *loadTable) indexLocked(from ids.Offset) int {
 	return slices.IndexFunc(c.loads, func(l load) bool { return l.from == from })
 }
 
-// begin reports whether the caller must run a load. If not, the end of another load wakes the reader, or has just done so.
+// begin reports whether the caller must run a load. If not, the end of another load wakes the reader.
 func (c *loadTable) begin(from ids.Offset, bytes int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.indexLocked(from) >= 0 {
-		return false
+	if i := c.indexLocked(from); i >= 0 {
+		earlier := c.loads[i]
+		if earlier.ended {
+			c.loads[i] = load{from: from, bytes: bytes, attempts: earlier.attempts + 1}
+		}
+		return earlier.ended
 	}
 	if len(c.loads) == maxLoads {
 		oldest := slices.IndexFunc(c.loads, func(l load) bool { return l.ended })
@@ -93,18 +110,17 @@ func (c *loadTable) begin(from ids.Offset, bytes int) bool {
 		}
 		c.loads = slices.Delete(c.loads, oldest, oldest+1)
 	}
-	c.loads = append(c.loads, load{from: from, bytes: bytes})
+	c.loads = append(c.loads, load{from: from, bytes: bytes, attempts: 1})
 	return true
 }
 
-func (c *loadTable) end(from ids.Offset, wereCold bool, now int64) {
+func (c *loadTable) end(from ids.Offset, result loadResult) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := &c.loads[c.indexLocked(from)]
-	l.ended, l.wereCold, l.endedAt = true, wereCold, now
+	c.loads[c.indexLocked(from)].loadResult = result
 }
 
-// forget removes an ended load whose records were found in the cache. A later reader at its offset must not trust it.
+// forget removes an ended load whose records were read, so that a later reader at its offset begins again.
 func (c *loadTable) forget(from ids.Offset) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,13 +156,14 @@ func (c *coldReads) read(log *partlog.Log, o *ReadOptions, res *ReadResult) (col
 		res.Slice, err = q.TryRead()
 		cold = errors.Is(err, vfs.ErrNotCached)
 	}
-	switch {
-	case cold && !earlier.ended:
+	if cold && !earlier.isFutile() {
 		c.leaveOut(log, o, res)
 		return true, nil
-	case cold:
+	}
+	if cold {
 		res.Slice, err = q.Read()
-	case earlier.ended:
+	}
+	if earlier.ended && !(cold && earlier.stayCold) {
 		c.table.Load().forget(q.From)
 	}
 	// The disk would be idle until the reader returns. The load that has woken this read may still count as running.
@@ -180,10 +197,12 @@ func (c *coldReads) startLoad(log *partlog.Log, o *ReadOptions, from ids.Offset)
 		q := partlog.Query{Log: log, From: from, Limit: p.readLimit(isolation, log), MaxBytes: bytes, MinOneBatch: true}
 		s, wereCold, err := q.Load()
 		s.Release()
+		again, stillMissing := q.TryRead()
+		again.Release()
 		if err == nil && isolation == Committed && s.Len > 0 {
 			_, _ = log.AbortedTxns(nil, from, s.End)
 		}
-		table.end(from, wereCold, p.m.opts.Monotonic())
+		table.end(from, loadResult{ended: true, wereCold: wereCold, stayCold: stillMissing != nil, endedAt: p.m.opts.Monotonic()})
 		c.wakePending()
 	})
 }

@@ -3,6 +3,7 @@ package vfs
 import (
 	"os"
 	"sync"
+	"sync/atomic"
 )
 
 // OldPages limits the page cache that old records take: those that are read from the disk, and those that are written
@@ -11,8 +12,9 @@ import (
 //
 // A nil OldPages has no limit.
 type OldPages struct {
-	fsys  FS
-	limit int64
+	fsys    FS
+	limit   int64
+	waiting atomic.Int64 // calls of Load that need the disk
 
 	mu     sync.Mutex // no I/O is done while mu is held
 	ranges []fileRange
@@ -28,7 +30,8 @@ type fileRange struct {
 const (
 	// readUnit is the alignment of reads from the disk. Cloud disks limit the number of reads, and not only their bytes.
 	readUnit = 64 << 10
-	// loadStep is the number of bytes that one reader puts into the disk's queue at a time.
+	// loadStep is the number of bytes that all loads together put into the disk's queue. Any other read waits behind them,
+	// such as that of an append to a page that was evicted.
 	loadStep = 1 << 20
 	// writebackUnit is the number of bytes that Written passes to the disk at a time.
 	writebackUnit = 2 << 20
@@ -51,11 +54,20 @@ func OldPagesOf(fsys FS) *OldPages {
 // Load brings [off, off+n) into the page cache, and reports whether it needed the disk. It leaves errors to the reader
 // that follows.
 func (o *OldPages) Load(f File, off, n int64) (usedDisk bool) {
-	for from := off; from < off+n; from += loadStep {
-		to := min(from+loadStep, off+n)
+	from := off + f.Cached(off, n)
+	if from >= off+n {
+		return false
+	}
+	waiting := new(atomic.Int64)
+	if o != nil {
+		waiting = &o.waiting
+	}
+	waiting.Add(1)
+	defer waiting.Add(-1)
+	for to := from; from < off+n; from = to {
+		to = min(roundUp(from+max(loadStep/waiting.Load(), readUnit), readUnit), off+n)
 		missing := o.startRead(f, from, to)
 		for missing < to {
-			usedDisk = true
 			missing = min(roundUp(missing+1, readUnit), to)
 			if _, err := f.ReadAt(make([]byte, 1), missing-1); err != nil { // waits for the disk's request
 				return true
@@ -63,7 +75,7 @@ func (o *OldPages) Load(f File, off, n int64) (usedDisk bool) {
 			missing += f.Cached(missing, to-missing)
 		}
 	}
-	return usedDisk
+	return true
 }
 
 // startRead asks the disk for the part of [from, to) that is not cached, and returns where that part begins. The kernel's
@@ -97,11 +109,12 @@ type oldReader struct {
 
 func (r *oldReader) ReadAt(p []byte, off int64) (int, error) {
 	end := off + int64(len(p))
-	if r.readsAhead {
-		end = roundUp(end+loadStep/2, loadStep)
-	}
-	if off < r.size {
-		r.old.startRead(r.File, off, min(end, r.size))
+	switch {
+	case off >= r.size:
+	case r.readsAhead:
+		r.old.startRead(r.File, off, min(roundUp(end+loadStep/2, loadStep), r.size))
+	default:
+		r.old.Load(r.File, off, min(end, r.size)-off)
 	}
 	return r.File.ReadAt(p, off)
 }

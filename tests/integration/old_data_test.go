@@ -292,3 +292,21 @@ func TestOldDataIsNeverAnsweredWithNothing(t *testing.T) {
 		poll.Wait()
 	})
 }
+
+// The first consumer leaves loads behind, whose records are evicted again. The next one must not wait for the disk because of them.
+func TestOldDataAfterAReaderHasLeft(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startOldData(t, nearTrip)
+		c.CreateTopic("old", nil, slices.Repeat([][]int32{{1}}, 20)...)
+		c.fill("old", 20)
+		c.coolDown()
+		first := c.NewClient(kgo.ConsumeTopics("old"))
+		c.Must(first.PollFetches(c.Ctx).Err())
+		first.Close()
+		time.Sleep(2 * faultdisk.CachedFor)
+		c.besideLiveWrites(3*nearTrip, func() {
+			slowest := c.consumeOld(map[string]map[int32]kgo.Offset{"old": fromStart(20), "t": {0: kgo.NewOffset().AtEnd()}})
+			c.expectAtMost("the slowest delivery", slowest, 3*time.Millisecond)
+		})
+	})
+}
