@@ -9,6 +9,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/producers"
 	"github.com/gregorbroker/gregor/storage/segment"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // AppendAsLeader appends one batch. If origin is Raft or Backup, it appends one or more batches. `now` is the
@@ -44,6 +45,7 @@ func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 	if cfg.LogAppendTime {
 		info.LogAppendTime = now
 	}
+	defer vfs.OldPagesOf(l.dir.FS).BeginAppend(len(batches)).End()
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	h, reason := segment.ParseHeader(v)
@@ -127,6 +129,7 @@ func (l *Log) appendRaft(buf []byte, epoch ids.LeaderEpoch, info AppendInfo, cfg
 // batch that overlaps the log causes ErrOutOfOrder.
 func (l *Log) AppendAsFollower(batches []byte, epoch ids.LeaderEpoch) (AppendInfo, error) {
 	info := AppendInfo{FirstOffset: ids.NoOffset, LastOffset: ids.NoOffset, MaxTimestamp: batch.NoTimestamp, LogAppendTime: batch.NoTimestamp}
+	defer vfs.OldPagesOf(l.dir.FS).BeginAppend(len(batches)).End()
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	next := l.endForWriter()

@@ -4,6 +4,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // OldPages limits the page cache that old records take: those that are read from the disk, and those that are written
@@ -12,9 +13,10 @@ import (
 //
 // A nil OldPages has no limit.
 type OldPages struct {
-	fsys    FS
-	limit   int64
-	waiting atomic.Int64 // calls of Load that need the disk
+	fsys        FS
+	limit       int64
+	waiting     atomic.Int64              // calls of Load that need the disk
+	pausedUntil atomic.Pointer[time.Time] // see append_priority.go
 
 	mu     sync.Mutex // no I/O is done while mu is held
 	ranges []fileRange
@@ -65,6 +67,7 @@ func (o *OldPages) Load(f File, off, n int64) (usedDisk bool) {
 	waiting.Add(1)
 	defer waiting.Add(-1)
 	for to := from; from < off+n; from = to {
+		o.yieldToAppends()
 		to = min(roundUp(from+max(loadStep/waiting.Load(), readUnit), readUnit), off+n)
 		missing := o.startRead(f, from, to)
 		for missing < to {

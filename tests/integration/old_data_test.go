@@ -51,6 +51,7 @@ func (c oldDataCluster) fill(topic string, partitions int) time.Time {
 func (c oldDataCluster) coolDown() {
 	c.write(0, 4, 10, time.Second)
 	c.Must(c.SetDiskFault(rig.Disk{Node: 1, LogDir: 1}, faultdisk.Fault{ColdBytesPerSecond: oldDiskRate}))
+	c.write(0, 1, 10, 0) // reads the last page of t again
 }
 
 // besideLiveWrites runs the work while t gets 100 records per second, and returns its duration. No acknowledgement may take longer than
@@ -303,10 +304,36 @@ func TestOldDataAfterAReaderHasLeft(t *testing.T) {
 		first := c.NewClient(kgo.ConsumeTopics("old"))
 		c.Must(first.PollFetches(c.Ctx).Err())
 		first.Close()
-		time.Sleep(2 * faultdisk.CachedFor)
+		c.write(0, 4, 10, faultdisk.CachedFor/2)
 		c.besideLiveWrites(3*nearTrip, func() {
 			slowest := c.consumeOld(map[string]map[int32]kgo.Offset{"old": fromStart(20), "t": {0: kgo.NewOffset().AtEnd()}})
 			c.expectAtMost("the slowest delivery", slowest, 3*time.Millisecond)
 		})
+	})
+}
+
+// Each of these appends must read the last page of its log, while a consumer keeps the disk busy.
+func TestOldDataYieldsToAppendsThatNeedTheDisk(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const partitions = 20
+		c := startOldData(t, nearTrip)
+		c.CreateTopic("idle", nil, slices.Repeat([][]int32{{1}}, partitions)...)
+		c.CreateTopic("old", nil, slices.Repeat([][]int32{{1}}, 4)...)
+		writeAll := func() time.Duration {
+			began := time.Now()
+			for p := range int32(partitions) {
+				c.Must(c.Client.ProduceSync(c.Ctx, &kgo.Record{Topic: "idle", Partition: p}).FirstErr())
+			}
+			return time.Since(began)
+		}
+		writeAll()
+		c.fill("old", 4)
+		c.Must(c.SetDiskFault(rig.Disk{Node: 1, LogDir: 1}, faultdisk.Fault{ColdBytesPerSecond: 25 << 20}))
+		c.write(0, 3, 10, time.Second)
+		var consumer sync.WaitGroup
+		consumer.Go(func() { c.consumeOld(map[string]map[int32]kgo.Offset{"old": fromStart(4)}) })
+		time.Sleep(50 * time.Millisecond)
+		c.expectAtMost("all appends", writeAll(), 250*time.Millisecond) // the consumer needs 460 ms
+		consumer.Wait()
 	})
 }

@@ -98,6 +98,7 @@ func (f *file) ReadAt(p []byte, off int64) (n int, err error) {
 
 func (f *file) WriteAt(p []byte, off int64) (n int, err error) {
 	if c := f.cache(); c != nil {
+		f.awaitPages(off-off%vfs.BlockSize, off%vfs.BlockSize) // the kernel reads a page before it changes a part of it
 		c.each(f.Name(), off, int64(len(p)), func(p page) { c.readyAt[p] = time.Now() })
 	}
 	err = f.do("write", true, off+int64(len(p)), func() error {

@@ -1,0 +1,47 @@
+package vfs
+
+import "time"
+
+// An append reads the disk if the last page or the indexes of its segment were evicted. Loads keep the disk's queue full, and
+// the appends of one connection run in turn, so each would wait for that queue again. After a slow append, the loads therefore
+// pause for twice as long as it took. The queue drains in the first half, and the appends behind it then find the disk idle.
+const (
+	slowAppend   = 5 * time.Millisecond
+	maxLoadPause = 100 * time.Millisecond
+	// maxTimedAppend is a size in bytes. A larger append may be slow without any read.
+	maxTimedAppend = 256 << 10
+)
+
+// TimedAppend is an append that has begun.
+type TimedAppend struct {
+	old   *OldPages // nil if it is not timed
+	began time.Time
+}
+
+// BeginAppend is called before an append of n bytes. It reads the clock only while loads use the disk.
+func (o *OldPages) BeginAppend(n int) TimedAppend {
+	if o == nil || n > maxTimedAppend || o.waiting.Load() == 0 {
+		return TimedAppend{}
+	}
+	return TimedAppend{o, time.Now()}
+}
+
+// End is called after the append.
+func (a TimedAppend) End() {
+	if a.old == nil {
+		return
+	}
+	if took := time.Since(a.began); took > slowAppend {
+		a.old.pausedUntil.Store(new(time.Now().Add(min(2*took, maxLoadPause))))
+	}
+}
+
+// yieldToAppends is called before each step of a load. It waits only once, so that loads always make progress.
+func (o *OldPages) yieldToAppends() {
+	if o == nil {
+		return
+	}
+	if until := o.pausedUntil.Load(); until != nil {
+		time.Sleep(time.Until(*until))
+	}
+}
