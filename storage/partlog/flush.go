@@ -272,6 +272,10 @@ func (l *Log) Tick(now int64) error {
 	filesErr := errors.Join(l.emptyTrash(now), l.updateList())
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	savesIndexes := !l.used || l.skipSaves == 0
+	if s := l.segs.active(); s != nil && savesIndexes && s.HasUnsavedIndexes() {
+		_ = l.unlockedFor(s, l.dir.indexEndsPrefetch(s.Base)) // the state is examined again
+	}
 	if l.closed || l.failed != nil {
 		return l.failed
 	}

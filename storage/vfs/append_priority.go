@@ -18,9 +18,12 @@ type TimedAppend struct {
 	began time.Time
 }
 
+// Loading reports whether a load uses the disk now.
+func (o *OldPages) Loading() bool { return o != nil && o.waiting.Load() > 0 }
+
 // BeginAppend is called before an append of n bytes. It reads the clock only while loads use the disk.
 func (o *OldPages) BeginAppend(n int) TimedAppend {
-	if o == nil || n > maxTimedAppend || o.waiting.Load() == 0 {
+	if n > maxTimedAppend || !o.Loading() {
 		return TimedAppend{}
 	}
 	return TimedAppend{o, time.Now()}

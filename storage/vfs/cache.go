@@ -25,7 +25,7 @@ func IsCached(fsys FS, name string, n int64) bool {
 	return err != nil || f.Cached(0, n) == n
 }
 
-// Prefetch brings the first n bytes of a file into the page cache. It leaves errors to the reader that follows.
+// Prefetch brings the last n bytes of a file into the page cache. It leaves errors to the reader that follows.
 func Prefetch(fsys FS, name string, n int64) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY)
 	if err != nil {
@@ -33,7 +33,8 @@ func Prefetch(fsys FS, name string, n int64) {
 	}
 	defer f.Close()
 	if size, err := f.Size(); err == nil {
-		(*OldPages)(nil).Load(f, 0, min(n, size))
+		n = min(n, size)
+		(*OldPages)(nil).Load(f, size-n, n)
 	}
 }
 
