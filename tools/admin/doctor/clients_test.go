@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/gregorbroker/gregor/gregortest"
+	"github.com/gregorbroker/gregor/internal/parallel"
 	ext "github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/usage"
 	"github.com/gregorbroker/gregor/tests/rig/careless"
@@ -39,12 +41,21 @@ func clientsAreCareless(p *examined) {
 	}
 	start("producing", careless.NewProducer, 50*time.Millisecond)
 	start("connecting", careless.NewConnection, 50*time.Millisecond)
-	start("committing", careless.CommitAfter(1), time.Millisecond)
+	start("committing", manyAtOnce(careless.CommitAfter(1)), 250*time.Millisecond)
 	start("joining", careless.NewMember, time.Second)
-	start("listing", careless.ListTopics, time.Millisecond)
+	start("listing", manyAtOnce(careless.ListTopics), 250*time.Millisecond)
 	start("guessing", careless.WrongPassword(plain.Auth{User: "offender", Pass: "outdated"}.AsMechanism()), 500*time.Millisecond)
 	time.Sleep(judgedPeriods * usage.Period)
 	p.has("guessing.*producing.*joining.*connecting.*committing.*listing", habitStates...)
+}
+
+// manyAtOnce lets an application reach its rate on a busy machine, where each round trip is slow.
+func manyAtOnce(mistake careless.Mistake) careless.Mistake {
+	return func(ctx context.Context, a *careless.Application, step int64) error {
+		errs := make([]error, 100)
+		parallel.For(len(errs), len(errs), func(i int) { errs[i] = mistake(ctx, a, step) })
+		return errors.Join(errs...)
+	}
 }
 
 func TestHabitsAreToldFromHealthyLoad(t *testing.T) {
