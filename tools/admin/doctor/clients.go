@@ -34,10 +34,14 @@ type sample struct {
 }
 
 // clientChecks are the checks of what clients have done recently.
-type clientChecks struct{ *Report }
+type clientChecks struct {
+	*Report
+	samples          []sample // of the applications that have no finding yet
+	limitedAddresses []string // a quota has refused their connections
+}
 
 // run must follow the checks of the nodes and the partitions, whose findings explain the retries of healthy clients.
-func (r clientChecks) run(ctx context.Context, brokers []*visit) {
+func (r *clientChecks) run(ctx context.Context, brokers []*visit) {
 	answers, errs := make([][]extensions.UsagePeriod, len(brokers)), make([]error, len(brokers))
 	parallel.For(len(brokers), len(brokers), func(i int) {
 		answers[i], errs[i] = top.Ask(ctx, brokers[i], extensions.UsageRequest{Periods: 1 + judgedPeriods})
@@ -46,39 +50,39 @@ func (r clientChecks) run(ctx context.Context, brokers []*visit) {
 	for i, err := range errs {
 		if errors.Is(err, top.ErrNotCounted) {
 			foreign = append(foreign, nodeName(ids.NodeID(brokers[i].broker), true))
-		} else {
-			r.answered(clientsCheck, err)
+		} else if r.answered(clientsCheck, err) {
+			r.addPeriods(answers[i])
 		}
 	}
 	if len(foreign) > 0 {
 		r.skip(clientsCheck+" on "+nameList(foreign), notReported)
 	}
-	r.judge(answers)
+	r.judge()
 }
 
-func (r clientChecks) judge(brokers [][]extensions.UsagePeriod) {
-	var samples []sample
-	limitedAddresses := map[string]bool{}
-	for _, periods := range brokers {
-		for age, p := range periods[:min(len(periods), 1+judgedPeriods)] {
-			for i := range p.Rows {
-				if row := &p.Rows[i]; row.Counts[extensions.RefusedConnections] > 0 {
-					limitedAddresses[row.Address] = true
-				} else if !ownClientID.MatchString(row.ClientID) {
-					samples = append(samples, sample{row, age})
-				}
+// addPeriods takes the samples from the answer of one broker.
+func (r *clientChecks) addPeriods(periods []extensions.UsagePeriod) {
+	for age, p := range periods[:min(len(periods), 1+judgedPeriods)] {
+		for i := range p.Rows {
+			if row := &p.Rows[i]; row.Counts[extensions.RefusedConnections] > 0 {
+				r.limitedAddresses = append(r.limitedAddresses, row.Address)
+			} else if !ownClientID.MatchString(row.ClientID) {
+				r.samples = append(r.samples, sample{row, age})
 			}
 		}
 	}
+}
+
+func (r *clientChecks) judge() {
 	isDown := r.has(NoController, NoLeader, UnderMinISR, BrokerFenced, BrokerImpaired, AdvertisedAddress, NoOffsetsTopic)
 	for _, h := range habits {
 		var offenders []*suspect
-		offenders, samples = findOffenders(h, samples)
+		offenders, r.samples = findOffenders(h, r.samples)
 		for _, o := range offenders[:min(len(offenders), maxOffenders)] {
 			switch {
 			case isDown && h.followsOutages:
 				r.note(o.where(), o.problem(), "The findings may be the cause, so fix them first")
-			case o.isThrottled() || o.reconnects() && limitedAddresses[o.names().Address]:
+			case o.isThrottled() || o.reconnects() && slices.Contains(r.limitedAddresses, o.names().Address):
 				r.note(o.where(), o.problem()+"; the brokers throttle it", h.cure)
 			default:
 				r.add(h.state, o.where(), o.problem(), h.cure+o.quotaAdvice())
@@ -88,7 +92,7 @@ func (r clientChecks) judge(brokers [][]extensions.UsagePeriod) {
 			r.note("clients", fmt.Sprintf("%s applies to %d more", h.state, more), "'gregor top -o json' lists all clients")
 		}
 	}
-	throttled, _ := findOffenders(exceedsQuota, samples)
+	throttled, _ := findOffenders(exceedsQuota, r.samples)
 	for _, o := range throttled[:min(len(throttled), maxOffenders)] {
 		r.note(o.where(), "the brokers throttle it", "See 'gregor top --sort throttled' and 'gregor quota list'")
 	}

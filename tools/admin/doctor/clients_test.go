@@ -97,12 +97,15 @@ func TestHabitsAreToldFromHealthyLoad(t *testing.T) {
 				}
 			}
 		}
-		r, down := clientChecks{&Report{}}, clientChecks{&Report{Findings: []Finding{{State: NoLeader}}}}
-		r.judge([][]ext.UsagePeriod{periods})
-		if !regexp.MustCompile(c.want).MatchString(r.String()) {
-			t.Errorf("%s: want %s, got\n%s", name, c.want, r)
+		r, down := clientChecks{Report: &Report{}}, clientChecks{Report: &Report{Findings: []Finding{{State: NoLeader}}}}
+		for _, checks := range []*clientChecks{&r, &down} {
+			checks.addPeriods(periods)
+			checks.judge()
 		}
-		if down.judge([][]ext.UsagePeriod{periods}); len(down.Findings) > 1 {
+		if !regexp.MustCompile(c.want).MatchString(r.String()) {
+			t.Errorf("%s: want %s, got\n%s", name, c.want, r.Report)
+		}
+		if len(down.Findings) > 1 {
 			t.Errorf("%s: clients are blamed during an outage: %v", name, down.Findings)
 		}
 	}

@@ -95,7 +95,8 @@ func (r *Report) examineCluster(ctx context.Context, d *conn.Dialer, first *visi
 	if len(answering) > 0 {
 		ofNodes.fewReplicas(ctx, answering, moving)
 		r.offsetsTopic(ctx, answering)
-		clientChecks{r}.run(ctx, answering)
+		ofClients := clientChecks{Report: r}
+		ofClients.run(ctx, answering)
 		r.remoteStorage(ctx, answering)
 		r.slowMoves(ctx, answering, moving)
 		r.restores(ctx, answering[0])
