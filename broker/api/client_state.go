@@ -12,8 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/producers"
 )
 
-// refusalPause slows a client whose new state was refused. Five batches in flight must get their answers well within the
-// time for which the replicas remember a refused batch.
+// refusalPause slows a client whose new state was refused.
 const refusalPause = 500 * time.Millisecond
 
 // auditClient begins the client id with which nodes write their audit logs.

@@ -33,6 +33,9 @@ const (
 	// refusalMs is the time, in ms, for which a refused batch keeps the later ones of an unknown producer out. It is
 	// limited, because the refused batch may have been stored by another broker, in a topic that no longer exists.
 	refusalMs = 10_000
+	// overLimitMs is that time for the batch of a producer that was one too many. It is certainly missing in this log, and a quota
+	// may hold the next batch in its socket for minutes. A client that gives the batch up continues with another epoch.
+	overLimitMs = 3_600_000
 	// maxRefusals is the size of one generation of refusedBatches.
 	maxRefusals = 20_000
 	// maxTopicName is the length of the longest valid name of a topic.
@@ -79,12 +82,17 @@ func refusalKeys(tp ids.TopicPartition, topic ids.TopicID, s Sequences) (byID, b
 type refusals struct {
 	oldest     int32 // the lowest first sequence number
 	oldestAtMs int64
+	overLimit  bool // the oldest was refused because its producer was one too many
 	latest     Refusal
 }
 
 // blocks reports whether a batch with the given sequence number must wait for the oldest refused one.
 func (r refusals) blocks(sequence int32, now int64) bool {
-	return producers.Precedes(r.oldest, sequence) && now-r.oldestAtMs < refusalMs
+	lasts := int64(refusalMs)
+	if r.overLimit {
+		lasts = overLimitMs
+	}
+	return producers.Precedes(r.oldest, sequence) && now-r.oldestAtMs < lasts
 }
 
 // refusedBatches has the refusals of each producer and partition. Its mutex is taken last.
@@ -111,6 +119,7 @@ func (t *refusedBatches) deleteLocked(keys ...refusalKey) {
 func (t *refusedBatches) addLocked(k refusalKey, latest Refusal, now int64) {
 	r, ok := t.getLocked(k)
 	if !ok || !r.blocks(latest.first, now) {
+		r.overLimit = r.overLimit && r.oldest == latest.first
 		r.oldest, r.oldestAtMs = latest.first, now
 	}
 	r.latest = latest
@@ -118,6 +127,17 @@ func (t *refusedBatches) addLocked(k refusalKey, latest Refusal, now int64) {
 		t.newer, t.older = map[refusalKey]refusals{}, t.newer
 	}
 	t.newer[k] = r
+}
+
+// addOverLimit records that admitFirst has accepted a batch, but its producer was one too many.
+func (t *refusedBatches) addOverLimit(tp ids.TopicPartition, topic ids.TopicID, s Sequences, now int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	key, _ := refusalKeys(tp, topic, s)
+	t.addLocked(key, Refusal{Sequences: s}, now)
+	r := t.newer[key]
+	r.overLimit = true
+	t.newer[key] = r
 }
 
 // admitFirst reports whether a batch may be the first one of its producer in the partition.
@@ -219,7 +239,10 @@ func (p *Partition) checkOrderLocked(log *partlog.Log, records []byte, o *Append
 	case !known && !p.m.refused.admitFirst(p.TP(), p.TopicID(), SequencesOf(v), log.EndOffset() == 0, p.m.opts.Monotonic()):
 		return fmt.Errorf("producer %d begins with sequence number %d: %w", v.ProducerID(), v.BaseSequence(), ErrMayOvertake)
 	case guard.Unknown && o.NewProducers != nil:
-		return o.NewProducers.AdmitProducer()
+		if err := o.NewProducers.AdmitProducer(); err != nil {
+			p.m.refused.addOverLimit(p.TP(), p.TopicID(), SequencesOf(v), p.m.opts.Monotonic())
+			return err
+		}
 	}
 	return nil
 }

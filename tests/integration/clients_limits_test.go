@@ -124,6 +124,28 @@ func TestTooManyProducersStopOnlyTheirApplication(t *testing.T) {
 	})
 }
 
+// A quota can keep a producer's second batch in the socket until long after the first one was refused.
+func TestNoBatchOvertakesThatOfOneProducerTooMany(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startMonitored(t, rig.Options{Properties: map[string]string{stateLimit: "2400"}})
+		topic, careless := c.CreateTopic("orders", nil, []int32{1}), tenant{c, "careless", 1}
+		var refused int
+		untilRefused(c, kerr.NotEnoughReplicas, func(n int) error {
+			refused = 1e6 + n
+			_, err := careless.produce(topic, refused, 0)
+			return err
+		})
+		setOnAllBrokers(c, stateLimit, "-1")
+		time.Sleep(20 * time.Second)
+		if _, err := careless.produce(topic, refused, 1); !kerr.IsRetriable(err) {
+			t.Fatalf("the second batch got %v, want an error after which the client begins with the first", err)
+		}
+		_, first := careless.produce(topic, refused, 0)
+		_, second := careless.produce(topic, refused, 1)
+		c.Must(errors.Join(first, second))
+	})
+}
+
 // startCoordinators starts one node with the topic orders, and makes it create the internal topics.
 func startCoordinators(t *testing.T, properties map[string]string) (*rig.Rig, [16]byte) {
 	c := startMonitored(t, rig.Options{Properties: properties})
