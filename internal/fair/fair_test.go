@@ -108,3 +108,19 @@ func TestTableNamesWhatTheCreatorsHaveInCommon(t *testing.T) {
 		}
 	}
 }
+
+func TestTableLetsAnOwnerReplaceItsEntries(t *testing.T) {
+	table, leak, shop := NewTables().Members, &Owner{Client: "leak"}, &Owner{Client: "shop"}
+	table.SetLimit(6400)
+	var leaked, member Part
+	for n := 1; table.Admit(leak, 10); n++ {
+		leaked.Set(table, n, 10*n)
+	}
+	for round := range 1000 {
+		if good, bad := table.Admit(shop, 10), table.Admit(leak, 10); !good || bad {
+			t.Fatalf("round %d: shop admitted: %v, leak admitted: %v; want only shop", round, good, bad)
+		}
+		member.Set(table, 1, 10)
+		member.Set(table, 0, 0)
+	}
+}

@@ -47,7 +47,7 @@ func (t Tables) All() []*Table { return []*Table{t.Producers, t.TransactionalIDs
 // exists, so it also serves in a table that was loaded with far too many entries.
 //
 // Entries do not store their owners, because Kafka's files have no place for them. When entries are removed, the
-// table assumes that all owners have lost the same fraction.
+// table assumes that all owners have lost the same fraction, unless creditRemovals applies.
 type Table struct {
 	name           string
 	entries, bytes atomic.Int64
@@ -94,6 +94,9 @@ func (t *Table) Admit(o *Owner, bytes int64) bool {
 	defer t.mu.Unlock()
 	t.applyRemovals()
 	isFull := t.limit > 0 && t.bytes.Load() >= t.limit
+	if isFull {
+		t.creditRemovals(*o)
+	}
 	if isFull && !t.reserve.Take(*o, min(bytes, t.reserve.largest())) {
 		t.refusals++
 		t.lastRefused = o
@@ -104,6 +107,16 @@ func (t *Table) Admit(o *Owner, bytes int64) bool {
 		t.addCreator(s, bytes)
 	}
 	return true
+}
+
+// creditRemovals lets an owner that is within its share replace removed entries. They are probably its own, as when a
+// consumer leaves and joins again.
+func (t *Table) creditRemovals(o Owner) {
+	credit := min(t.removed.Load(), t.reserve.held[scope{ofOwner, o}])
+	if credit > 0 && !t.reserve.HasItsShare(o) {
+		t.removed.Add(-credit)
+		t.reserve.Add(o, -credit)
+	}
 }
 
 // applyRemovals does nothing until a sixteenth of the table was removed, because it visits all owners.
