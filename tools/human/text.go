@@ -12,13 +12,13 @@ import (
 // Text escapes the control characters and invalid bytes in a text from the cluster, such as the name of a group.
 // A terminal would execute them, and a tab or a line break would forge a column or a row.
 func Text(s string) string {
-	if utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl) {
+	if utf8.ValidString(s) && !strings.ContainsFunc(s, isControl) {
 		return s
 	}
 	var out strings.Builder
 	for s != "" {
 		r, size := utf8.DecodeRuneInString(s)
-		if unicode.IsControl(r) || r == utf8.RuneError && size == 1 {
+		if isControl(r) || r == utf8.RuneError && size == 1 {
 			quoted := fmt.Sprintf("%q", s[:size])
 			out.WriteString(quoted[1 : len(quoted)-1])
 		} else {
@@ -69,3 +69,6 @@ func Result(dryRun bool, done string) string {
 	}
 	return done
 }
+
+// isControl also covers the characters that reverse the direction of the text after them.
+func isControl(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }

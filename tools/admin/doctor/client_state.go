@@ -36,7 +36,7 @@ func (r nodeChecks) clientState() {
 			state = ClientStateFull
 		}
 		if state == ClientStateFull && fullest.LastRefused != nil {
-			problem += fmt.Sprintf("; more were last refused to %v", fullest.LastRefused)
+			problem += fmt.Sprintf("; more were last refused to %v, which may not be the cause", fullest.LastRefused)
 		}
 		r.add(state, nameList(brokers), problem, table.cure+". If all are needed, add memory or raise gregor.client.state.max.bytes")
 	}

@@ -123,12 +123,12 @@ func (s *suspect) quotaAdvice() string {
 	ownsNames := usage.IsExact(s.sum.User) && usage.IsExact(s.sum.ClientID) && s.sum.Address == ""
 	switch {
 	case s.reconnects() && n.Address != "" && s.rate() > 2*advisedConnections:
-		return fmt.Sprintf(advice, "--ip "+word(n.Address, "ADDRESS"), quota.ConnectionRate, float64(advisedConnections),
+		return fmt.Sprintf(advice, "--ip "+word(n.Address, "<the address>"), quota.ConnectionRate, float64(advisedConnections),
 			"that connect from this address")
 	case !s.reconnects() && ownsNames && s.rate() > 2*advisedEvents:
 		secondsPerEvent := float64(s.sum.Counts[extensions.HandlerNanos]) / 1e9 / float64(s.events())
 		percent := min(max(100*secondsPerEvent*advisedEvents, 0.01), 10)
-		return fmt.Sprintf(advice, "--user "+word(n.User, "NAME")+" --client-id "+word(n.ClientID, "ID"), quota.RequestTime, percent,
+		return fmt.Sprintf(advice, "--user "+word(n.User, "<the user>")+" --client-id "+word(n.ClientID, "<the client id>"), quota.RequestTime, percent,
 			"with these names")
 	}
 	return ""

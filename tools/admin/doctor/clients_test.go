@@ -83,7 +83,7 @@ func TestHabitsAreToldFromHealthyLoad(t *testing.T) {
 		"a careless fleet":   {[]app{{"web-#", "host#", 90, 0, 3, counts{ext.NewProducers: 2}}}, `^user u, client id web-\*: .* 18 times .*\n$`},
 		"random ids":         {[]app{{"x#y", "a", 90, 0, 3, counts{ext.NewProducers: 2}}}, `^user u, address a: .*\n$`},
 		"a quota":            {[]app{{"shop", "a", 1, 1, 3, storm}}, `--user u --client-id shop request_percentage=0.2'`},
-		"a name for a shell": {[]app{{"$(x)\n", "a", 1, 1, 3, storm}}, `client id \$\(x\)\\n, .* --client-id ID `},
+		"a name for a shell": {[]app{{"$(x)\n", "a", 1, 1, 3, storm}}, `client id \$\(x\)\\n, .* --client-id <the client id> `},
 		"many offenders":     {[]app{{"shop-#", "a", 20, 1, 3, storm}}, `^(.*\n){5}$`},
 	} {
 		periods := make([]ext.UsagePeriod, usage.KeptPeriods)
