@@ -21,22 +21,31 @@ import (
 // aborted transactions (txnindex.go). All of it follows from the batches, and is rebuilt from them if it is lost. Its methods
 // need Log.mu, which the log's own methods take.
 type logProducers struct {
-	log        *Log
-	state      *producers.State // nil until needed
-	truncated  *producers.State // the state before a truncation, until the state is loaded again
-	snapshots  []ids.Offset     // end offsets of the .snapshot files, ascending
-	counted    fair.Part
+	log       *Log
+	state     *producers.State  // nil until needed
+	truncated *producers.State  // the state before a truncation, until the state is loaded again
+	snapshots []ids.Offset      // end offsets of the .snapshot files, ascending
+	counted   *countedProducers // nil until the log has had a producer
+}
+
+// countedProducers is what a log has in Env.Producers.
+type countedProducers struct {
+	fair.Part
 	releasedAt int64 // when an idle log has last dropped the state, in ms
 }
 
 // count updates Env.Producers. The producers of an idle log count until all have expired, because the next append loads them again.
 func (lp *logProducers) count() {
 	env := lp.log.env
+	if lp.counted == nil && lp.state != nil && lp.state.Len() > 0 {
+		lp.counted = new(countedProducers)
+	}
 	switch {
+	case lp.counted == nil:
 	case lp.state != nil && !lp.log.closed:
 		lp.counted.Set(env.Producers, lp.state.Len(), lp.state.Len()*producers.EntryBytes)
-	case lp.counted == fair.Part{}:
-	case lp.log.closed || env.Clock()-lp.releasedAt >= env.producerExpirationMs():
+	case lp.counted.Part == fair.Part{}:
+	case lp.log.closed || env.Clock()-lp.counted.releasedAt >= env.producerExpirationMs():
 		lp.counted.Set(env.Producers, 0, 0)
 	}
 }
@@ -504,7 +513,10 @@ func (l *Log) LastProducerBatches() (map[int64]LastProducerBatch, error) {
 func (lp *logProducers) release() {
 	if _, unstable := lp.unstableOffset(); !unstable && lp.state != nil {
 		lp.log.decided = true
-		lp.state, lp.releasedAt = nil, lp.log.env.Clock()
+		lp.state = nil
+		if lp.counted != nil {
+			lp.counted.releasedAt = lp.log.env.Clock()
+		}
 	}
 	lp.count()
 }
