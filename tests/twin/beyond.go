@@ -32,6 +32,7 @@ var beyond = []struct {
 	{aboutRequests, []string{
 		"A malformed request closes its connection, as in Kafka. gregor also refuses input that Kafka's decoder accepts: tagged fields of another version, known tags of the wrong size, more than 1024 unknown tags in a request, requests with more than 1,048,576 elements in their arrays (such as partitions), and requests that would need more than 1 MiB + 16 times their size (at most 64 MiB) of memory.",
 		"The records of a produced batch may take at most 256 MiB when decompressed (MESSAGE_TOO_LARGE beyond). Kafka limits only single records, by max.decompressed.message.bytes.",
+		"Producers, transactional ids, groups, members and unread replies have [limits that follow from the node's memory](limits.md). Kafka has none. A quarter of `queued.max.request.bytes` is kept for applications that use little.",
 		"All fetch sessions together have at most 1,048,576 partitions. Beyond that a Fetch gets no session, as when all session slots are in use. Kafka limits only the number of sessions.",
 		"All share sessions together have at most 1,048,576 partitions, and one session at most 100,000. Beyond the total, each session may still have an equal part of it. Beyond that a ShareFetch is answered SHARE_SESSION_LIMIT_REACHED. Kafka limits only the number of sessions.",
 		"A client may create at most 10,000 delegation tokens, each with at most 100 renewers, whose principals have at most 4 KiB together. Beyond that CreateDelegationToken is answered POLICY_VIOLATION. Kafka has no limit.",
@@ -116,6 +117,8 @@ var beyond = []struct {
 		"If a second reassignment adds replicas, those of the first one stay in AddingReplicas if they [wait for their broker or a leader](../internals/replication.md#tombstones). A cancellation removes them too. Kafka treats them as old replicas.",
 		"A partition without a leader gets one as soon as its configuration allows an unclean election. Kafka waits up to unclean.leader.election.interval.ms.",
 		"After a crash of all replicas in sync, the controller [compares their logs or waits](../internals/replication.md#unclean-recovery). Kafka elects the last leader at once, even with an empty disk.",
+		"Producers do not wait for a broker that has returned and [still catches up](../internals/replication.md#replicas-that-catch-up). In Kafka the high watermark waits for it if it was in sync within replica.lag.time.max.ms.",
+		"A Fetch response leaves out the partitions whose records are [still being read from the disk](../internals/old-records.md), if other partitions have records. Kafka waits for all of them.",
 		"A preferred replica leads two seconds after it has joined the ISR. Kafka waits up to leader.imbalance.check.interval.seconds.",
 		"AlterPartition is answered INELIGIBLE_REPLICA if it adds a replica whose log directory is offline. Kafka adds the replica.",
 		"A change of min.insync.replicas keeps the eligible leader replicas of partitions without a leader. In Kafka such a partition then needs an unclean election.",

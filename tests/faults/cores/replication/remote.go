@@ -123,7 +123,11 @@ func (t *tier) refresh(p *replica.Partition, state *replica.TierState) {
 		return
 	}
 	for _, s := range state.Segments {
-		r.Segments = append(r.Segments, catalog.Local{Base: s.Base, Next: s.Next, Size: s.Size, Timestamp: s.MaxTimestamp})
+		timestamp, err := state.SegmentTimestamp(s.Base)
+		if err != nil {
+			return
+		}
+		r.Segments = append(r.Segments, catalog.Local{Base: s.Base, Next: s.Next, Size: s.Size, Timestamp: timestamp})
 	}
 	view := l.View(state.Epochs, nil)
 	copied := view.Copied(&r)
