@@ -49,11 +49,12 @@ func (r *run) examine(except ...doctor.State) (lines []string) {
 }
 
 // examineService leaves out the findings that stay after a repair until an operator deletes a file. They would hide a silent doctor.
-// So would the true findings about what the workloads of queues do on purpose.
+// So would the true findings about what the crowd and the workloads of queues do on purpose.
 func (r *run) examineService() []string {
 	return slices.DeleteFunc(r.examine(doctor.DataSetAside), func(line string) bool {
 		missing := strings.Contains(line, string(doctor.RecordsMissing)) && strings.Contains(line, probesTopic+"-")
-		return missing || slices.ContainsFunc(r.queues, func(q *queue) bool { return q.causes(line) })
+		wrongPassword := r.has("crowd") && strings.Contains(line, string(doctor.LoginLoop)) && strings.HasPrefix(line, "user "+appUser+",")
+		return missing || wrongPassword || slices.ContainsFunc(r.queues, func(q *queue) bool { return q.causes(line) })
 	})
 }
 
