@@ -299,7 +299,10 @@ func (f *fetchCall) readAll() (bytes int, now bool) {
 		if !r.unknown {
 			known++
 			known := f.session.Partitions[i].HighWatermark
-			now = now || r.code != 0 || r.res.Diverging.Epoch != ids.NoEpoch || r.preferred != ids.NoNode || known != ids.NoOffset && r.res.HighWatermark > known
+			// A follower's high watermark cannot pass its log end. While it gets no records, it would ask again without a pause.
+			awaitsRecords := r.res.More && r.res.Slice.Len == 0 && known >= f.session.Partitions[i].Offset
+			hasNewWatermark := known != ids.NoOffset && r.res.HighWatermark > known && !awaitsRecords
+			now = now || r.code != 0 || r.res.Diverging.Epoch != ids.NoEpoch || r.preferred != ids.NoNode || hasNewWatermark
 			more = more || r.res.More
 		}
 		lacksRoom := bytes > 0 && r.res.More && r.res.Slice.Len == 0 && !r.res.Pending && r.res.Wait == 0

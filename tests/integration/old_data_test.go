@@ -337,3 +337,24 @@ func TestOldDataYieldsToAppendsThatNeedTheDisk(t *testing.T) {
 		consumer.Wait()
 	})
 }
+
+// A follower with consumers names its high watermark, and gets a higher one at once. While it waits for cold records, it
+// cannot use that, and would repeat its request without a pause.
+func TestOldDataHoldsTheFetchOfAFollowerWithConsumers(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := startOldData(t, nearTrip)
+		id := c.CreateTopic("old", nil, []int32{1, 3})
+		c.Stop(3)
+		c.fill("old", 1)
+		c.coolDown()
+		req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+		p.HighWatermark, p.PartitionMaxBytes = 0, 1<<20
+		req.ReplicaState.ID, req.MaxWaitMillis, req.MinBytes = 3, 500, 1
+		req.Topics = []kmsg.FetchRequestTopic{{TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		resp, err := req.RequestWith(c.Ctx, c.Client.Broker(1))
+		c.Must(err)
+		if got := resp.Topics[0].Partitions[0]; len(got.RecordBatches) == 0 && bubble.ClockPassesLocks {
+			t.Errorf("the response has no records: %+v", got)
+		}
+	})
+}
