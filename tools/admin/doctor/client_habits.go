@@ -15,7 +15,7 @@ type habit struct {
 	isWasteful func(c *extensions.UsageCounts) bool
 	// followsOutages means that healthy clients do the same while a part of the cluster is down.
 	followsOutages bool
-	problem, cure  string // the problem has a %s for the rate
+	problem, fix   string // the problem has a %s for the rate
 }
 
 // exceedsQuota is no mistake, but explains why an application is slow. Its rate means a pause for half of the time.
@@ -27,18 +27,18 @@ var habits = []habit{{
 	// Without a request there is no client id, so the peer may be a node or a port scanner.
 	isWasteful: func(c *extensions.UsageCounts) bool { return c[extensions.Requests] >= c[extensions.FailedLogins] },
 	problem:    "its login fails %s",
-	cure:       "Correct its password or mechanism, or stop it; the brokers' logs have the reason",
+	fix:        "Correct its password or mechanism, or stop it; the brokers' logs have the reason",
 }, {
 	state: ProducerPerRequest, event: extensions.NewProducers, minRate: 5, perConnection: 1, followsOutages: true,
 	isWasteful: func(c *extensions.UsageCounts) bool {
 		return c[extensions.ProduceRequests] <= 5*c[extensions.NewProducers]
 	},
 	problem: "it creates a producer %s and hardly uses it, while the brokers must remember each one",
-	cure:    "Create one producer when the application starts, and share it",
+	fix:     "Create one producer when the application starts, and share it",
 }, {
 	state: RebalanceLoop, event: extensions.NewMembers, minRate: 0.2, perConnection: 1, followsOutages: true,
 	problem: "it joins as a new member %s, and each join causes a rebalance",
-	cure:    "Keep the consumer open, and poll within max.poll.interval.ms; 'gregor group describe' shows the reasons",
+	fix:     "Keep the consumer open, and poll within max.poll.interval.ms; 'gregor group describe' shows the reasons",
 }, {
 	state: ConnectionPerRequest, event: extensions.NewConnections, minRate: 10, perConnection: 3, followsOutages: true,
 	isWasteful: func(c *extensions.UsageCounts) bool {
@@ -46,14 +46,14 @@ var habits = []habit{{
 		return requests >= 1 && requests < 10 // the checks of a load balancer send none
 	},
 	problem: "it opens a connection %s, and closes it after a few requests",
-	cure:    "Create one client when the application starts, and keep it open",
+	fix:     "Create one client when the application starts, and keep it open",
 }, {
 	state: CommitPerRecord, event: extensions.SmallCommits, minRate: 100, perConnection: 150, followsOutages: true,
 	isWasteful: func(c *extensions.UsageCounts) bool { return 4*c[extensions.SmallCommits] >= 3*c[extensions.Commits] },
 	problem:    "it commits after at most one record %s, and each commit is a replicated write",
-	cure:       "Commit every few seconds, as enable.auto.commit does",
+	fix:        "Commit every few seconds, as enable.auto.commit does",
 }, {
 	state: MetadataStorm, event: extensions.MetadataRequests, minRate: 100, perConnection: 300, followsOutages: true,
 	problem: "it asks for metadata %s",
-	cure:    "Do not list or describe topics for each record, and check metadata.max.age.ms and retry.backoff.ms",
+	fix:     "Do not list or describe topics for each record, and check metadata.max.age.ms and retry.backoff.ms",
 }}

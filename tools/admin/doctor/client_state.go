@@ -9,7 +9,7 @@ import (
 )
 
 // clientTables has the words for each table that clients can grow.
-var clientTables = []struct{ name, entries, cure string }{
+var clientTables = []struct{ name, entries, fix string }{
 	{fair.Producers, "states of producers",
 		"Let the application keep one producer instead of creating many; unused states expire after producer.id.expiration.ms"},
 	{fair.TransactionalIDs, "transactional ids",
@@ -38,7 +38,7 @@ func (r nodeChecks) clientState() {
 		if state == ClientStateFull && fullest.LastRefused != nil {
 			problem += fmt.Sprintf("; more were last refused to %v, which may not be the cause", fullest.LastRefused)
 		}
-		r.add(state, nameList(brokers), problem, table.cure+". If all are needed, add memory or raise gregor.client.state.max.bytes")
+		r.add(state, nameList(brokers), problem, table.fix+". If all are needed, add memory or raise gregor.client.state.max.bytes")
 	}
 }
 

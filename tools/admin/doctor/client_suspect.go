@@ -109,7 +109,7 @@ func (s *suspect) problem() string {
 // shellWord matches the names that a command may contain. Clients choose the names, and operators paste the command.
 var shellWord = lazyregexp.New(`^[\w:][\w@%+=:,./-]*$`)
 
-// quotaAdvice returns a further sentence for the cure, or "" if no quota would reduce the load much.
+// quotaAdvice returns a further sentence for the fix, or "" if no quota would reduce the load much.
 func (s *suspect) quotaAdvice() string {
 	const advice = ". Until then, 'gregor quota set %s %s=%.2g' slows down all clients %s"
 	word := func(name, placeholder string) string {

@@ -83,9 +83,9 @@ func (r *clientChecks) judge() {
 			case isDown && h.followsOutages:
 				r.note(o.where(), o.problem(), "The findings may be the cause, so fix them first")
 			case o.isThrottled() || o.reconnects() && slices.Contains(r.limitedAddresses, o.names().Address):
-				r.note(o.where(), o.problem()+"; the brokers throttle it", h.cure)
+				r.note(o.where(), o.problem()+"; the brokers throttle it", h.fix)
 			default:
-				r.add(h.state, o.where(), o.problem(), h.cure+o.quotaAdvice())
+				r.add(h.state, o.where(), o.problem(), h.fix+o.quotaAdvice())
 			}
 		}
 		if more := len(offenders) - maxOffenders; more > 0 {
