@@ -17,7 +17,7 @@ import (
 )
 
 // carelessDialer gives the application an address of its own, so that a quota can name it. Only Linux has this address.
-var carelessDialer = net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+var carelessDialer = net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}, Control: choosePortLate}
 
 // beCareless runs the instances of an application without pauses.
 func beCareless(ctx context.Context, o options) error {
