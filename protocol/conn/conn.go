@@ -233,6 +233,9 @@ func (c *Conn) takesRequests() bool { return !c.closing && !c.draining && !c.end
 
 // mustWait reports whether the next request must wait for the calls in the queue. It is nil if it was not read yet.
 func (c *Conn) mustWait(next *Call) bool {
+	if c.isBehindWithReading() {
+		return true
+	}
 	n := len(c.queue)
 	if n == 0 {
 		return false

@@ -339,7 +339,7 @@ func TestUnansweredCallsAreBounded(t *testing.T) {
 	}
 }
 
-// The reader stops when the replies that the client has not read add up to maxQueuedBytes.
+// The reader stops when the replies that another node has not read add up to maxQueuedBytes.
 func TestUnreadRepliesAreBounded(t *testing.T) {
 	const size = 1 << 20
 	calls, answered, over := make(chan *Call), make(chan struct{}), make(chan struct{})
@@ -363,6 +363,7 @@ func TestUnreadRepliesAreBounded(t *testing.T) {
 				for countStacks("conn.(*rawReader).read(") == 0 {
 					time.Sleep(100 * time.Microsecond)
 				}
+				call.Exempt = true
 				large(call, make([]byte, size))
 				n.Add(1)
 			case <-over:

@@ -3,6 +3,8 @@ package conn
 import (
 	"encoding/binary"
 	"net"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,11 +85,7 @@ func TestOneApplicationCannotTakeTheWholeBudget(t *testing.T) {
 
 func TestUnreadRepliesHaveACommonLimit(t *testing.T) {
 	const size, limit = 4 << 20, 16 << 20
-	handle := func(c *Call) {
-		reply := make([]byte, size)
-		binary.BigEndian.PutUint32(reply, size-4)
-		c.ReplyWithoutCopy(reply, nil)
-	}
+	handle := replyWith(size, new(atomic.Int64))
 	inBubble(t, Options{ReplyBytes: limit}, handle, func(t *testing.T, s *Server, dial func() net.Conn) {
 		for range 10 {
 			dial().Write(append(request(apikey.Metadata, 1, 1), request(apikey.Metadata, 1, 2)...))
@@ -112,12 +110,47 @@ func TestUnreadRepliesHaveACommonLimit(t *testing.T) {
 }
 
 func TestStalledReaderIsNamedBelowTheLimit(t *testing.T) {
-	for bytes, want := range map[int64]string{100: "", 900: "asleep"} {
-		u, c := &unreadReplies{limit: 1000}, &Conn{}
-		u.bytes.Store(bytes)
+	for _, x := range []struct {
+		connections int
+		bytes       int64
+		want        string
+	}{{1, 1 << 20, ""}, {1, 15 << 20, "asleep"}, {40, 8 << 10, "asleep"}, {1000, 0, ""}} {
+		u, c := &unreadReplies{limit: 16 << 20}, &Conn{}
+		u.bytes.Store(int64(x.connections) * x.bytes)
 		c.unreadOwner.Store(&fair.Owner{Client: "asleep"})
-		if closed := u.toClose([]stalledConn{{c, bytes}}); len(closed) > 0 || u.last.Owner.Client != want {
-			t.Errorf("with %d bytes, %d connections are closed and %q is named, want none and %q", bytes, len(closed), u.last.Owner.Client, want)
+		closed := u.toClose(slices.Repeat([]stalledConn{{c, x.bytes}}, x.connections))
+		if len(closed) > 0 || u.last.Owner.Client != x.want {
+			t.Errorf("%+v: %d connections are closed and %q is named, want none closed", x, len(closed), u.last.Owner.Client)
 		}
+	}
+}
+
+// replyWith returns a handler that answers with so many bytes, and counts its calls.
+func replyWith(bytes int, calls *atomic.Int64) HandlerFunc {
+	return func(c *Call) {
+		calls.Add(1)
+		reply := make([]byte, bytes)
+		binary.BigEndian.PutUint32(reply, uint32(bytes-4))
+		c.ReplyWithoutCopy(reply, nil)
+	}
+}
+
+func TestRepliesAreNotComputedFarAheadOfTheirClient(t *testing.T) {
+	const requests = 20
+	var calls atomic.Int64
+	atOnce := replyWith(4<<20, &calls)
+	for name, handle := range map[string]HandlerFunc{"at once": atOnce, "later": func(c *Call) { time.AfterFunc(time.Second, func() { atOnce(c) }) }} {
+		calls.Store(0)
+		inBubble(t, Options{}, handle, func(t *testing.T, _ *Server, dial func() net.Conn) {
+			c := dial()
+			c.Write(slices.Repeat(request(apikey.Metadata, 1, 1), requests))
+			time.Sleep(time.Minute)
+			if n := calls.Load(); n != 1 {
+				t.Errorf("answered %s: %d requests were handled before a reply was read, want 1", name, n)
+			}
+			for range requests {
+				readReply(t, c)
+			}
+		})
 	}
 }

@@ -30,6 +30,17 @@ func rawOf(nc net.Conn) syscall.RawConn {
 	return raw
 }
 
+// limitUnsent limits the bytes that wait in a socket, which may be nil. Unlike a small send buffer, this does not limit
+// the bytes in flight, so long links keep their rate. The connection also works if the kernel refuses the option.
+func limitUnsent(socket syscall.RawConn, bytes int) {
+	if socket == nil {
+		return
+	}
+	_ = socket.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes)
+	})
+}
+
 // rawWriter writes to a socket, one operation at a time. The arguments of an operation are fields, and
 // the functions for RawConn are created only once. This avoids an allocation for each write.
 type rawWriter struct {

@@ -4,8 +4,11 @@ import (
 	"net"
 	"os"
 	"runtime/metrics"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/gregorbroker/gregor/protocol/netpoll"
 )
@@ -45,4 +48,25 @@ func TestSlowSendfileHandsOffTheNetwork(t *testing.T) {
 	if n := created[0].Value.Uint64() - before; n < calls {
 		t.Errorf("%d hand-offs for %d calls", n, calls)
 	}
+}
+
+func TestSocketOfASmallNodeKeepsFewUnsentBytes(t *testing.T) {
+	conns := make(chan *Conn, 1)
+	_, dial := serve(t, HandlerFunc(func(c *Call) {
+		conns <- c.Conn
+		replyWith(16<<20, new(atomic.Int64))(c)
+	}), ListenerOptions{}, Options{ReplyBytes: 16 << 20})
+	c := dial()
+	c.Write(commit(1))
+	socket := (<-conns).raw
+	waitUntil(t, func() bool { return countStacks("poll.(*pollDesc).waitWrite(") > 0 })
+	var unsent int
+	var err error
+	if failed := socket.Control(func(fd uintptr) { unsent, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD) }); failed != nil || err != nil {
+		t.Fatal(failed, err)
+	}
+	if unsent > 2*minSocketBytes { // the kernel completes its last packet
+		t.Errorf("the socket has %d unsent bytes, want about %d", unsent, minSocketBytes)
+	}
+	readReply(t, c)
 }

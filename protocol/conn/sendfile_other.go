@@ -11,6 +11,9 @@ import (
 // used.
 func rawOf(net.Conn) syscall.RawConn { return nil }
 
+// limitUnsent does nothing where rawOf returns nil.
+func limitUnsent(syscall.RawConn, int) {}
+
 // rawWriter is never used where rawOf returns nil.
 type rawWriter struct{}
 

@@ -260,6 +260,9 @@ func (s *Server) newConn(ln *listener, nc net.Conn) *Conn {
 		}
 	}
 	c := &Conn{srv: s, number: uint32(s.counters.Accepted.Load()), ln: ln, nc: nc, raw: rawOf(nc), act: activity{slowAfter: s.slowAfter}}
+	if n := s.replies.socketBytes(); n < maxSocketBytes && ln.options.SendBuffer <= 0 {
+		limitUnsent(c.raw, int(n))
+	}
 	c.sentAfter.Store(sinceEpoch(time.Now()))
 	s.openMeter(&c.Usage, ln, nc)
 	if cfg := ln.options.Security.ServerTLS; cfg != nil {

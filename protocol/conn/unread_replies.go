@@ -15,6 +15,12 @@ const (
 	freeReplyBytes = 4 << 10
 	// replyPause is the time after which a request that waits for unread replies looks at them again.
 	replyPause = 50 * time.Millisecond
+	// repliesAheadBytes is the size of unwritten replies from which a client's next request waits. One read can bring a
+	// hundred requests, whose replies would otherwise all be computed before the first one is written.
+	repliesAheadBytes = 64 << 10
+	// The bounds of unreadReplies.socketBytes. The upper one is the largest send buffer that Linux chooses by default.
+	minSocketBytes = 128 << 10
+	maxSocketBytes = 4 << 20
 )
 
 // unreadReplies limits the memory of the replies that are not written yet. Regions of files do not count. The size of
@@ -43,6 +49,21 @@ func (s *Server) UnreadReplies() (bytes int64, last StalledReader) {
 }
 
 func (u *unreadReplies) exceeded() bool { return u.limit > 0 && u.bytes.Load() > u.limit }
+
+// socketBytes returns how many unsent bytes a socket may keep. They count for the memory limit of the node's
+// container, where 40 full send buffers would take 160 MiB. A small value costs more system calls for large replies.
+func (u *unreadReplies) socketBytes() int64 {
+	if u.limit == 0 {
+		return maxSocketBytes
+	}
+	return min(max(u.limit/128, minSocketBytes), maxSocketBytes)
+}
+
+// isBehindWithReading reports whether the client must take replies before its next request is handled. Replies behind
+// an unfinished call do not count, because that call may wait for a later request. The caller holds mu.
+func (c *Conn) isBehindWithReading() bool {
+	return c.unread.Load() >= repliesAheadBytes && (c.writing || c.headDone())
+}
 
 // add counts the reply of a call.
 func (u *unreadReplies) add(call *Call) {
@@ -91,7 +112,9 @@ type stalledConn struct {
 func (u *unreadReplies) toClose(stalled []stalledConn) (out []*Conn) {
 	var held int64
 	for _, c := range stalled {
-		held += c.bytes
+		if c.bytes > 0 { // otherwise it is a consumer that is busy between two polls
+			held += c.bytes + u.socketBytes()
+		}
 	}
 	isMuch := u.limit > 0 && held > u.limit/4
 	if held == 0 || (!isMuch && !u.exceeded()) {
