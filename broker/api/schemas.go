@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregorbroker/gregor/broker/registry"
 	"github.com/gregorbroker/gregor/broker/replica"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
@@ -26,7 +27,7 @@ func (p *produceCall) validateSchemas(part *replica.Partition, v batch.View) (*p
 	if rules == nil || p.hasDeadLetters() {
 		return nil, nil
 	}
-	seen, err := p.h.schemas.Validate(part, rules, v, p.c.Conn.Yield)
+	seen, err := p.h.schemas.Validate(part, rules, v, registry.Producer{Owner: p.c.Owner(), Yield: p.c.Conn.Yield})
 	if subjects.CodeOf(err) != 0 {
 		err = withMessage{kerr.NotEnoughReplicas, err.Error()} // all clients retry it, and know that nothing was stored
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/serde/subjects"
 )
 
@@ -21,28 +22,31 @@ const (
 var errNotChecked = subjects.Errorf(subjects.TimedOut,
 	"The records were not checked within %v: try again, send smaller batches, or simplify the schema.", maxCheckTime)
 
-// turns shares some cores between the checks of payloads. A topic has at most one check for each core, and these checks
-// run in rotation. So a topic's share depends neither on the cost of its records nor on the number of its producers.
+// turns shares some cores between the checks of payloads. Applications get the cores in rotation, and so do the checks of
+// one application. A topic has at most one check for each core. So an application's share depends neither on the cost
+// of its records nor on the number of its topics and producers.
 type turns struct {
-	begun, running slots
+	cores          int
+	begun, running *fair.Turns
 
 	mu     sync.Mutex
 	topics map[string]*topicChecks // that have a check, which may be waiting
 }
 
 type topicChecks struct {
-	begun slots
+	begun *fair.Turns
 	count int // guarded by turns.mu
 }
 
 func newTurns(cores int) *turns {
-	return &turns{begun: make(slots, checksPerCore*cores), running: make(slots, cores), topics: map[string]*topicChecks{}}
+	return &turns{cores: cores, begun: fair.NewTurns(checksPerCore * cores), running: fair.NewTurns(cores), topics: map[string]*topicChecks{}}
 }
 
 // turn is the right of one check to use a core.
 type turn struct {
 	of      *turns
 	topic   string
+	owner   *fair.Owner
 	checks  *topicChecks
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -51,14 +55,14 @@ type turn struct {
 }
 
 // admit waits until a check may begin. It returns nil after maxCheckTime. Otherwise the caller must call end.
-func (all *turns) admit(ctx context.Context, topic string) *turn {
-	t := &turn{of: all, topic: topic, checks: all.join(topic)}
+func (all *turns) admit(ctx context.Context, topic string, owner *fair.Owner) *turn {
+	t := &turn{of: all, topic: topic, owner: owner, checks: all.join(topic)}
 	t.ctx, t.cancel = context.WithTimeout(ctx, maxCheckTime)
-	if t.checks.begun.take(t.ctx) {
-		if all.begun.take(t.ctx) {
+	if t.checks.begun.Take(t.ctx, t.owner) {
+		if all.begun.Take(t.ctx, t.owner) {
 			return t
 		}
-		t.checks.begun.release()
+		t.checks.begun.Release()
 	}
 	t.leave()
 	return nil
@@ -69,7 +73,7 @@ func (all *turns) join(topic string) *topicChecks {
 	defer all.mu.Unlock()
 	checks := all.topics[topic]
 	if checks == nil {
-		checks = &topicChecks{begun: make(slots, cap(all.running))}
+		checks = &topicChecks{begun: fair.NewTurns(all.cores)}
 		all.topics[topic] = checks
 	}
 	checks.count++
@@ -84,8 +88,8 @@ func (t *turn) proceed() bool {
 	if !t.since.IsZero() && time.Since(t.since) < turnLength {
 		return true
 	}
-	t.releaseCore() // a channel serves its senders in their order
-	t.expired = t.ctx.Err() != nil || !t.of.running.take(t.ctx)
+	t.releaseCore()
+	t.expired = t.ctx.Err() != nil || !t.of.running.Take(t.ctx, t.owner)
 	if !t.expired {
 		t.since = time.Now()
 	}
@@ -94,15 +98,15 @@ func (t *turn) proceed() bool {
 
 func (t *turn) releaseCore() {
 	if !t.since.IsZero() {
-		t.of.running.release()
+		t.of.running.Release()
 		t.since = time.Time{}
 	}
 }
 
 func (t *turn) end() {
 	t.releaseCore()
-	t.of.begun.release()
-	t.checks.begun.release()
+	t.of.begun.Release()
+	t.checks.begun.Release()
 	t.leave()
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/gregorbroker/gregor/broker/replica"
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/serde"
@@ -20,10 +21,16 @@ const (
 	maxBatchSchemas = 64
 )
 
-// Validate checks the records of a client's batch, and returns the result for its append. It calls yield before it waits.
+// Producer is the client whose batch is checked.
+type Producer struct {
+	Owner *fair.Owner
+	Yield func() // is called before the check waits
+}
+
+// Validate checks the records of a client's batch, and returns the result for its append.
 // An error of the type *subjects.Error means that the batch cannot be checked now.
-func (s *Store) Validate(p *replica.Partition, rules *replica.SchemaRules, v batch.View, yield func()) (*partlog.Inspection, error) {
-	result, err := s.inspectWithCurrent(p, rules, v, yield)
+func (s *Store) Validate(p *replica.Partition, rules *replica.SchemaRules, v batch.View, from Producer) (*partlog.Inspection, error) {
+	result, err := s.inspectWithCurrent(p, rules, v, from)
 	if err == nil && len(result.Records) > 0 {
 		s.refusals.add(s.o.Logger, p.TP(), int64(v.Count()), result.Records[0].Message)
 	}
@@ -31,36 +38,36 @@ func (s *Store) Validate(p *replica.Partition, rules *replica.SchemaRules, v bat
 }
 
 // inspectWithCurrent reads the topic to its end before it refuses an id.
-func (s *Store) inspectWithCurrent(p *replica.Partition, rules *replica.SchemaRules, v batch.View, yield func()) (*partlog.Inspection, error) {
+func (s *Store) inspectWithCurrent(p *replica.Partition, rules *replica.SchemaRules, v batch.View, from Producer) (*partlog.Inspection, error) {
 	known := s.Known()
 	if known != nil {
-		if result, unknownID, err := s.inspect(known, p, rules, v, yield); !unknownID {
+		if result, unknownID, err := s.inspect(known, p, rules, v, from); !unknownID {
 			return result, err
 		}
 	}
-	yield()
+	from.Yield()
 	state, err := s.SyncBriefly(s.ctx)
 	if err != nil {
 		return nil, err
 	}
-	result, _, err := s.inspect(state, p, rules, v, yield)
+	result, _, err := s.inspect(state, p, rules, v, from)
 	return result, err
 }
 
-func (s *Store) inspect(state *subjects.State, p *replica.Partition, rules *replica.SchemaRules, v batch.View, yield func()) (_ *partlog.Inspection, unknownID bool, _ error) {
+func (s *Store) inspect(state *subjects.State, p *replica.Partition, rules *replica.SchemaRules, v batch.View, from Producer) (_ *partlog.Inspection, unknownID bool, _ error) {
 	c := &batchCheck{store: s, state: state, topic: p.TP().Topic, payloads: rules.Payloads,
 		key: newFieldCheck("key", serde.KeyHeader, rules.Key, rules.Payloads), value: newFieldCheck("value", serde.ValueHeader, rules.Value, rules.Payloads)}
 	slow := c.key.parses || c.value.parses
 	if slow {
-		yield()
-		c.turn = s.checking.admit(s.ctx, c.topic)
+		from.Yield()
+		c.turn = s.checking.admit(s.ctx, c.topic, from.Owner)
 		if c.turn == nil {
 			return nil, false, errNotChecked
 		}
 		defer c.turn.end()
 		c.pause = c.turn.proceed
 	}
-	result, err := p.Inspect(v, slow, c.visit)
+	result, err := p.Inspect(v, from.Owner, slow, c.visit)
 	if slow && c.turn.expired {
 		return nil, false, errNotChecked
 	}

@@ -59,8 +59,8 @@ type AppendOptions struct {
 	At *ids.Offset
 	// Source is the value of extensions.MirrorTag for the origin Backup, or nil. The topic must be closed with it.
 	Source *string
-	// Inspection is the result of Partition.Inspect for the batch, or nil.
-	Inspection *partlog.Inspection
+	// Sender names the client's application, and has the result of Partition.Inspect for the batch.
+	Sender partlog.Sender
 	// If the field Wakes is not nil, the append does not wake the waiting fetches. It adds the partition
 	// to this list, and the caller calls Wakes.Run after it has answered the producer.
 	Wakes *Wakes

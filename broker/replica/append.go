@@ -147,7 +147,7 @@ func (p *Partition) writeLocked(log *partlog.Log, batches []byte, o AppendOption
 		return err
 	}
 	now := p.m.opts.Clock() // not conditions.now, which ignores changes of the system time
-	result.AppendInfo, err = log.AppendAsLeader(batches, p.core.role.epoch, o.Origin, now, o.Inspection)
+	result.AppendInfo, err = log.AppendAsLeader(batches, p.core.role.epoch, o.Origin, now, &o.Sender)
 	if o.Origin == partlog.Client && (result.Duplicate || result.MayBeRetry) {
 		err = p.findRetriedLocked(log, batches, &result.AppendInfo, err)
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
@@ -35,7 +36,7 @@ func schemaRules(v *configs.Values) *SchemaRules {
 func (p *Partition) SchemaRules() *SchemaRules { return p.topic.settings().Schemas }
 
 // Inspect is partlog.Log.Inspect for a partition that this broker leads.
-func (p *Partition) Inspect(v batch.View, slow bool, visit batch.Visitor) (*partlog.Inspection, error) {
+func (p *Partition) Inspect(v batch.View, owner *fair.Owner, slow bool, visit batch.Visitor) (*partlog.Inspection, error) {
 	if err := cmp.Or(p.refusal(), p.CheckLeader(ids.NoEpoch)); err != nil {
 		return nil, err
 	}
@@ -43,5 +44,5 @@ func (p *Partition) Inspect(v batch.View, slow bool, visit batch.Visitor) (*part
 	if err != nil {
 		return nil, err
 	}
-	return log.Inspect(v, slow, visit), nil
+	return log.Inspect(v, owner, slow, visit), nil
 }

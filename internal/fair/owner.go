@@ -1,11 +1,13 @@
 // Package fair shares memory between applications, so that a careless one cannot take all of it.
 //
-// All limits follow one rule. The common part is open to everybody, and costs no accounting. When it is used up, a
+// All limits of memory follow one rule. The common part is open to everybody, and costs no accounting. When it is used up, a
 // [Reserve] gives each [Owner] a small share. The application that has used up the common part soon has its share too, and
 // then waits or is refused. Other applications need less than a share, and go on.
 //
 //   - A [Budget] is for memory that its holder gives back, such as that of a request.
 //   - A [Table] is for state that outlives its client, such as groups.
+//
+// [Turns] shares work that ends by itself, such as decompression.
 package fair
 
 import (

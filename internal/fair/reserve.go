@@ -48,7 +48,8 @@ func (r *Reserve) Take(o Owner, n int64) bool {
 	}
 	scopes := scopesOf(o)
 	exceeds := func(l level, quarters int64) bool { return r.held[scopes[l]]+n > r.Size*quarters/4 }
-	if exceeds(ofApplication, 2) || exceeds(ofMachine, 2) || o.User != "" && exceeds(ofUser, 3) || exceeds(ofAll, 4) {
+	userHasEnough := o.User != "" && exceeds(ofUser, 3)
+	if exceeds(ofApplication, 2) || exceeds(ofMachine, 2) || userHasEnough || exceeds(ofAll, 4) {
 		return false
 	}
 	r.Add(o, n)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/internal/fair"
-	"github.com/gregorbroker/gregor/internal/semaphore"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
 )
@@ -125,7 +124,7 @@ type Env struct {
 	largeBatch bubble.Mutex // held while a batch with more than maxParallelRecordBytes is checked
 	searches   searchBudget
 	makeSlots  sync.Once
-	codecSlots *semaphore.Weighted // see validator.takeSlot
+	codecSlots *fair.Turns // see validator.takeSlot
 }
 
 // SetProducerExpiration alters producer.id.expiration.ms for all logs. The new value must be at least

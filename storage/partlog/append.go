@@ -13,7 +13,7 @@ import (
 )
 
 // AppendAsLeader appends one batch. If origin is Raft or Backup, it appends one or more batches. `now` is the
-// current time in ms. `seen` is the result of Inspect for the same batch, or nil.
+// current time in ms. The sender may be nil.
 //
 // The bytes of the argument are changed: AppendAsLeader sets the offset, the leader epoch and, if the
 // topic uses LogAppendTime, the timestamps. A batch that must be recompressed is stored as a copy.
@@ -24,7 +24,7 @@ import (
 // wrapped in ErrFailed and stops the log, unless the log could be restored (disk full).
 //
 // No append flushes. A caller that acknowledges records must ask FlushDue first.
-func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origin, now int64, seen *Inspection) (AppendInfo, error) {
+func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origin, now int64, from *Sender) (AppendInfo, error) {
 	info := AppendInfo{FirstOffset: ids.NoOffset, LastOffset: ids.NoOffset, MaxTimestamp: batch.NoTimestamp, LogAppendTime: batch.NoTimestamp}
 	cfg := l.config.Load()
 	if origin == Raft {
@@ -33,7 +33,10 @@ func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 	if origin == Backup {
 		return l.appendRestored(batches, epoch, info)
 	}
-	vd := validator{env: l.env, cfg: cfg, origin: origin, now: now, seen: seen}
+	vd := validator{env: l.env, cfg: cfg, origin: origin, now: now}
+	if from != nil {
+		vd.owner, vd.seen = from.Owner, from.Inspection
+	}
 	v, err := vd.check(batches)
 	if err != nil {
 		if origin == Client && l.storedBeforeRefusal(batches, err, &info) {

@@ -4,21 +4,21 @@ import (
 	"context"
 	"runtime"
 
-	"github.com/gregorbroker/gregor/internal/semaphore"
+	"github.com/gregorbroker/gregor/internal/fair"
 )
 
 // takeSlot waits until the batch may be decompressed or compressed. A codec needs up to several MiB, and
 // the scheduler interrupts it. Without a limit, each connection could therefore hold such memory at the same time.
 func (vd *validator) takeSlot() {
 	e := vd.env
-	e.makeSlots.Do(func() { e.codecSlots = semaphore.New(2 * int64(runtime.GOMAXPROCS(0))) })
-	vd.hasSlot = e.codecSlots.Acquire(context.Background(), 1) == nil
+	e.makeSlots.Do(func() { e.codecSlots = fair.NewTurns(2 * runtime.GOMAXPROCS(0)) })
+	vd.hasSlot = e.codecSlots.Take(context.Background(), vd.owner)
 }
 
 // releaseSlot gives the slot back, if the validator has one.
 func (vd *validator) releaseSlot() {
 	if vd.hasSlot {
 		vd.hasSlot = false
-		vd.env.codecSlots.Release(1)
+		vd.env.codecSlots.Release()
 	}
 }

@@ -1,8 +1,15 @@
 package partlog
 
 import (
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
 )
+
+// Sender is what the caller of an append knows about the client's batch. Both fields may be nil.
+type Sender struct {
+	Owner      *fair.Owner // applications take turns at decompression
+	Inspection *Inspection // the result of Inspect for the same batch
+}
 
 // Inspection is the result of reading the records of a client's batch before its append, which then does not decompress them again.
 type Inspection struct {
@@ -15,8 +22,8 @@ type Inspection struct {
 
 // Inspect calls visit for each record of a client's batch, and takes no lock of the log. If slow is set, visit runs
 // without a slot for codecs, so the caller must limit the number of such calls.
-func (l *Log) Inspect(v batch.View, slow bool, visit batch.Visitor) *Inspection {
-	vd := validator{env: l.env, cfg: l.config.Load()}
+func (l *Log) Inspect(v batch.View, owner *fair.Owner, slow bool, visit batch.Visitor) *Inspection {
+	vd := validator{env: l.env, cfg: l.config.Load(), owner: owner}
 	if err := vd.size(v); err != nil {
 		return &Inspection{Refusal: err}
 	}

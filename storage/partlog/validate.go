@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
@@ -35,6 +36,7 @@ type validator struct {
 	origin  Origin
 	now     int64
 	seen    *Inspection // may be nil
+	owner   *fair.Owner // may be nil
 	errs    []RecordError
 	anyTime bool // the field errs has an error about a timestamp
 	hasSlot bool // see takeSlot
