@@ -51,7 +51,7 @@ func (s *Service) holds(c Caller) bool { return c.Hold != nil && s.cfg.MaxHeartb
 func (b *memberHeartbeat) handle(sh *shard, now int64) runtime.Outcome {
 	if b.epoch == modern.EpochJoin {
 		if err := sh.admitMember(b.admit, b.group, 0); err != nil {
-			return runtime.Outcome{Done: func(int64, error) { b.of.refuse(modern.Refuse(kerr.CoordinatorLoadInProgress, "%v", err)) }}
+			return runtime.Outcome{Done: func(int64, error) { b.of.refuse(tableIsFull(err)) }}
 		}
 	}
 	b.receivedAt = now
@@ -72,6 +72,11 @@ func (b *memberHeartbeat) handle(sh *shard, now int64) runtime.Outcome {
 		}
 	}
 	return o
+}
+
+// tableIsFull turns the error of a fair.Admission into one that clients retry.
+func tableIsFull(err error) *modern.Refusal {
+	return modern.Refuse(kerr.CoordinatorLoadInProgress, "%v", err)
 }
 
 // tryHold holds the heartbeat if its client allows this. It reports whether the heartbeat is held.

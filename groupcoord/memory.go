@@ -12,6 +12,9 @@ const (
 	modernBytes = 3000 // what a group of the newer protocols needs in addition
 	offsetBytes = 150
 	memberBytes = 1500
+	// shareStateBytes is for each partition of a share group. The states are spread over all brokers, but count for the
+	// group's coordinator, because only that broker knows the client that creates them.
+	shareStateBytes = 400
 )
 
 // Measure implements runtime.Measured.
@@ -21,7 +24,7 @@ func (s *shard) Measure() {
 		groups += k.Len()
 		members += k.Members()
 	}
-	ofGroups := groups*groupBytes + (groups-s.classic.Len())*modernBytes
+	ofGroups := groups*groupBytes + (groups-s.classic.Len())*modernBytes + s.share.States()*shareStateBytes
 	s.groupsPart.Set(s.s.tables.Groups, groups, ofGroups+s.offsets.Len()*offsetBytes+s.offsets.MetadataBytes())
 	s.membersPart.Set(s.s.tables.Members, members, members*memberBytes+s.classic.MetadataBytes())
 }
@@ -32,6 +35,12 @@ func (s *shard) admitMember(admit fair.Admission, group string, metadata int) er
 		return err
 	}
 	return admit.Check(s.s.tables.Members, int64(memberBytes+metadata))
+}
+
+// admitShareStates returns an error if a subscription has new partitions, and the client may not add their states.
+func (s *shard) admitShareStates(admit fair.Admission, req *kmsg.ShareGroupHeartbeatRequest) error {
+	count := s.share.NewStates(req.GroupID, req.SubscribedTopicNames, s.image())
+	return admit.Check(s.s.tables.Groups, int64(count*shareStateBytes))
 }
 
 // admitOffsets returns an error if a commit has new offsets, and the client may not add them.

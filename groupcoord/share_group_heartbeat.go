@@ -38,6 +38,11 @@ func (b *shareHeartbeat) decide(sh *shard, wasHeld bool, now int64) (_ *modern.R
 	if kind, g := sh.find(b.group); g != nil && kind != sh.share {
 		return nil, false, notFound(sh.missing(b.group, sh.share))
 	}
+	if !wasHeld && b.epoch != modern.EpochLeave {
+		if err := sh.admitShareStates(b.admit, b.Req); err != nil {
+			return nil, false, tableIsFull(err)
+		}
+	}
 	b.WasHeld = wasHeld
 	b.reply, b.decision, bad = sh.share.Heartbeat(&b.HeartbeatRequest, sh.context(now))
 	return &b.reply.Reply, b.decision.Regrouped, bad

@@ -53,6 +53,7 @@ type Groups struct {
 	modern.Table[*Group, *Member]
 	cfg        Config
 	withStates modern.GroupIndex[ids.TopicID] // groups whose partitionStates name the topic
+	states     int                            // the sum of partitionStates.count
 }
 
 // New returns an empty Groups.
@@ -95,6 +96,23 @@ func (gs *Groups) IsBehind(group, member string) bool {
 	return g == nil || g.Member(member) == nil || g.Member(member).Epoch < g.AssignmentEpoch
 }
 
+// States returns the number of share partitions of all groups.
+func (gs *Groups) States() int { return gs.states }
+
+// NewStates returns the number of share partitions that a subscription adds to a group, which need not exist.
+func (gs *Groups) NewStates(group string, topics []string, image modern.Image) (count int) {
+	var known partitionStates
+	if g := gs.Get(group); g != nil {
+		known = g.states
+	}
+	for _, name := range topics {
+		if t, exists := image.Topic(name); exists {
+			count += max(int(t.Partitions)-known.countOf(t.ID), 0)
+		}
+	}
+	return count
+}
+
 // newGroup returns an empty group that is not yet in the table.
 func (gs *Groups) newGroup(id string) *Group {
 	return &Group{
@@ -109,5 +127,6 @@ func (gs *Groups) remove(g *Group) {
 		gs.Subscriptions.Release(m.Topics)
 	}
 	g.states.eachTopic(func(id ids.TopicID) { gs.withStates.Remove(id, g.ID) })
+	gs.states -= g.states.count()
 	gs.Remove(g)
 }

@@ -89,6 +89,21 @@ func (s *partitionStates) eachTopic(f func(ids.TopicID)) {
 	}
 }
 
+// count returns the number of partitions whose state exists or is being created.
+func (s *partitionStates) count() (n int) {
+	for _, list := range []topics{s.initializing, s.initialized} {
+		for _, t := range list {
+			n += len(t.partitions)
+		}
+	}
+	return n
+}
+
+// countOf is count for one topic.
+func (s *partitionStates) countOf(id ids.TopicID) int {
+	return len(s.initializing[id].partitions) + len(s.initialized[id].partitions)
+}
+
 // assignable returns those partitions of the topic t that can be assigned.
 func (s *partitionStates) assignable(t modern.Topic) []int32 {
 	list := s.initialized[t.ID].partitions

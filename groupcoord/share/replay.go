@@ -198,11 +198,13 @@ func (w *recordReplay) partitionStates(v *records.ShareGroupStatePartitionMetada
 	s := &w.g.states
 	old, index := s.initializing, &w.g.groups.withStates
 	s.eachTopic(func(id ids.TopicID) { index.Remove(id, w.g.ID) })
+	w.g.groups.states -= s.count()
 	s.initializing, s.initialized, s.deleting = topics{}, topics{}, map[ids.TopicID]string{}
 	if v == nil {
 		return
 	}
 	s.initializing, s.initialized = topicsOf(v.InitializingTopics), topicsOf(v.InitializedTopics)
+	w.g.groups.states += s.count()
 	for _, t := range v.DeletingTopics {
 		s.deleting[t.TopicID] = t.TopicName
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -227,6 +228,38 @@ func TestCoordinatorsRefuseOnlyTheCarelessApplication(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestPartitionsOfQueuesCountForTheirCreator(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const groupBytes, partitionBytes, partitions = 5000, 400, 50
+		c, _ := startCoordinators(t, map[string]string{stateLimit: "400000", "gregor.topic.undelete.ms": "0"})
+		c.CreateTopic("jobs", nil, slices.Repeat([][]int32{{1}}, partitions)...)
+		join := func(name string, n int) error {
+			req := &kmsg.ShareGroupHeartbeatRequest{GroupID: fmt.Sprint(name, n), MemberID: "m", SubscribedTopicNames: []string{"jobs"}}
+			return kerr.ErrorForCode(tenant{c, name, 1}.ask(n, req).(*kmsg.ShareGroupHeartbeatResponse).ErrorCode)
+		}
+		if n := untilRefused(c, kerr.CoordinatorLoadInProgress, func(n int) error { return join("careless", n) }); n != 17 {
+			t.Fatalf("%d queues were accepted, want 16 and one from the reserve", n)
+		}
+		c.Must(join("careless", 1)) // this queue needs no new state
+		c.Must(join("shop", 1))
+		wantQueues := func(queues, partitions int) {
+			t.Helper()
+			wantSeries(c, series{ofTable("bytes", "groups"): float64(queues * (groupBytes + partitions*partitionBytes))}, 1)
+		}
+		wantQueues(18, partitions)
+		c.Restart(1)
+		wantQueues(18, partitions)
+		c.Await(func() error { // until its member's session ends
+			_, err := c.Admin.DeleteGroup(c.Ctx, "careless1")
+			return err
+		})
+		wantQueues(17, partitions)
+		_, err := c.Admin.DeleteTopic(c.Ctx, "jobs")
+		c.Must(err)
+		wantQueues(17, 0)
+	})
 }
 
 func TestAbandonedGroupsDoNotFillTheMetrics(t *testing.T) {
