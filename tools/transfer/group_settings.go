@@ -27,7 +27,12 @@ func GroupSettings(ctx context.Context, cl *kgo.Client) (map[string]Settings, er
 
 // AddGroupSettings gives settings to the groups that have none, and returns their number.
 func AddGroupSettings(ctx context.Context, cl *kgo.Client, wanted map[string]map[string]string, execute bool) (int, error) {
-	return setGroupSettings(ctx, cl, wanted, execute, func(present map[string]string) bool { return len(present) == 0 })
+	return SetGroupSettings(ctx, cl, wanted, execute, func(wanted, present map[string]string) (map[string]string, []string, error) {
+		if len(present) > 0 {
+			return nil, nil, nil
+		}
+		return wanted, nil, nil
+	})
 }
 
 // CopyGroupSettings gives each group that has settings in the source the same ones in the destination. It returns the number
@@ -45,32 +50,44 @@ func CopyGroupSettings(ctx context.Context, source, destination *kgo.Client, mov
 	if failed != nil {
 		failed = fmt.Errorf("the settings of the source's groups: %w", failed)
 	}
-	changed, err = setGroupSettings(ctx, destination, wanted, execute, func(map[string]string) bool { return true })
+	changed, err = SetGroupSettings(ctx, destination, wanted, execute, replaceSettings)
 	return changed, errors.Join(failed, err)
 }
 
-// setGroupSettings leaves out the keys of vendors.
-func setGroupSettings(ctx context.Context, cl *kgo.Client, wanted map[string]map[string]string, execute bool,
-	mayReplace func(present map[string]string) bool) (changed int, failed error) {
+// SettingsRule chooses the changes to one group's settings. An error leaves that group as it is.
+type SettingsRule func(wanted, present map[string]string) (set map[string]string, remove []string, _ error)
+
+func replaceSettings(wanted, present map[string]string) (set map[string]string, remove []string, _ error) {
+	remove = slices.DeleteFunc(slices.Sorted(maps.Keys(present)), func(key string) bool {
+		_, stays := wanted[key]
+		return stays
+	})
+	return wanted, remove, nil
+}
+
+// SetGroupSettings applies a rule to each group whose settings differ from the wanted ones, and returns the number of groups
+// that the rule changes. It leaves out the keys of vendors.
+func SetGroupSettings(ctx context.Context, cl *kgo.Client, wanted map[string]map[string]string, execute bool, rule SettingsRule) (changed int, failed error) {
 	names := slices.Sorted(maps.Keys(wanted))
 	found := readSettings(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, names)
 	for _, name := range names {
-		set, present, err := maps.Clone(wanted[name]), found[name].Own, found[name].Err
-		maps.DeleteFunc(set, func(key, _ string) bool {
+		known, present, err := maps.Clone(wanted[name]), found[name].Own, found[name].Err
+		maps.DeleteFunc(known, func(key, _ string) bool {
 			_, isKnown := configs.Lookup(configs.Group, key)
 			return !isKnown
 		})
-		differs := err == nil && !maps.Equal(set, present) && mayReplace(present)
-		if differs && execute {
-			remove := slices.DeleteFunc(slices.Sorted(maps.Keys(present)), func(key string) bool {
-				_, stays := set[key]
-				return stays
-			})
+		var set map[string]string
+		var remove []string
+		if err == nil && !maps.Equal(known, present) {
+			set, remove, err = rule(known, present)
+		}
+		hasChanges := err == nil && len(set)+len(remove) > 0
+		if hasChanges && execute {
 			err = config.Change(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: name}, set, remove)
 		}
 		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", human.Text(name), err))
-		} else if differs {
+		} else if hasChanges {
 			changed++
 		}
 	}

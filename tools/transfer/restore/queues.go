@@ -12,12 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/config"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/human"
+	"github.com/gregorbroker/gregor/tools/transfer"
 	"github.com/gregorbroker/gregor/tools/transfer/archive"
 )
 
@@ -31,38 +31,49 @@ func (r *restorer) restoreQueueSettings(ctx context.Context, queue string) error
 	if len(saved) == 0 {
 		return nil
 	}
-	resource := config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: queue}
-	present, err := config.Get(ctx, r.cl, resource, false)
-	if err != nil {
-		return fmt.Errorf("its settings: %w", err)
+	var changes map[string]string
+	rule := func(wanted, present map[string]string) (map[string]string, []string, error) {
+		changes = r.chooseQueueSettings(queue, wanted, present)
+		if len(changes) > 0 && r.Execute {
+			if active, err := r.findActiveGroup(ctx, queue); active != "" || err != nil {
+				return nil, nil, cmp.Or(err, errHasMembers)
+			}
+		}
+		return changes, nil, nil
 	}
-	changes := map[string]string{}
+	count, err := transfer.SetGroupSettings(ctx, r.cl, map[string]map[string]string{queue: saved}, r.Execute, rule)
+	switch {
+	case errors.Is(err, errHasMembers):
+		return errHasMembers
+	case err != nil:
+		return fmt.Errorf("the settings of %w", err)
+	case count == 0:
+		return nil
+	case r.Execute:
+		resource := config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: queue}
+		r.awaitSettings(ctx, resource, func(own map[string]string) bool { return admin.HasSettings(own, changes) })
+	}
 	var pairs []string
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		pairs = append(pairs, key+"="+changes[key])
+	}
+	r.note("The queue %s gets the saved settings %s.", queue, strings.Join(pairs, ", "))
+	return nil
+}
+
+// chooseQueueSettings returns the saved settings that a queue gets, and adds a note for each different value that it keeps.
+func (r *restorer) chooseQueueSettings(queue string, saved, present map[string]string) map[string]string {
+	changes := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(saved)) {
-		_, isKnown := configs.Lookup(configs.Group, key)
 		switch value, isSet := present[key]; {
-		case !isKnown || value == saved[key]:
+		case value == saved[key]:
 		case isSet && !r.Replace:
 			r.note("The queue %s keeps %s=%s; the backup has %s.", queue, key, value, saved[key])
 		default:
 			changes[key] = saved[key]
-			pairs = append(pairs, key+"="+saved[key])
 		}
 	}
-	if len(changes) == 0 {
-		return nil
-	}
-	if r.Execute {
-		if active, err := r.findActiveGroup(ctx, queue); active != "" || err != nil {
-			return cmp.Or(err, errHasMembers)
-		}
-		if err := config.Change(ctx, r.cl, resource, changes, nil); err != nil {
-			return fmt.Errorf("its settings: %w", err)
-		}
-		r.awaitSettings(ctx, resource, func(own map[string]string) bool { return admin.HasSettings(own, changes) })
-	}
-	r.note("The queue %s gets the saved settings %s.", queue, strings.Join(pairs, ", "))
-	return nil
+	return changes
 }
 
 // queuesOf returns the queues that get offsets in a topic.
