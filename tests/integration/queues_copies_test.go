@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin"
+	"github.com/gregorbroker/gregor/tools/admin/share"
 )
 
 // queueSite is a cluster in which the queue "workers" reads the topic "jobs".
@@ -446,8 +447,15 @@ func TestRestoreWarnsOfJobsAfterAnUnfinishedOne(t *testing.T) {
 		old.write(old.Client, "a b c")
 		old.run("backup --execute", 0, "")
 		c := startBackedUp(t, old.folder, rig.Options{})
-		for _, line := range []string{"restore", "restore --execute", "restore t --offsets-only --replace"} {
+		for _, line := range []string{"restore", "restore --execute"} {
 			c.run(line, 0, `Up to 2 later jobs will run too`)
 		}
+		c.Must(share.SetStarts(c.Ctx, c.Client, "q", []share.Start{{Topic: "t", Start: 3}}))
+		for _, line := range []string{"restore", "restore t --offsets-only"} {
+			if out, err := c.try(c.Ctx, line); err != nil || strings.Contains(out, "later jobs") {
+				t.Errorf("%s: want no warning for a queue that keeps its offsets, got %v:\n%s", line, err, out)
+			}
+		}
+		c.run("restore t --offsets-only --replace", 0, `Up to 2 later jobs will run too`)
 	})
 }

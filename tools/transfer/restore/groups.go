@@ -20,10 +20,9 @@ import (
 
 var errHasMembers = logread.Permanent(errors.New("it has members; stop them first"))
 
-// eachGroup runs a step with the saved offsets of each group in t.Groups. It clamps the offsets to the log's range, because a
-// consumer whose offset is out of range may reset to the log end and skip records.
-func (r *restorer) eachGroup(ctx context.Context, t *Copied, step func(group string, saved []archive.Offset) error) error {
-	r.noteRepeatedJobs(t)
+// offsetsByGroup returns the saved offsets. It clamps them to the log's range, because a consumer whose offset is out of range
+// may reset to the log end and skip records.
+func (t *Copied) offsetsByGroup() map[string][]archive.Offset {
 	byGroup, ranges := map[string][]archive.Offset{}, t.Partitions
 	if t.existingRanges != nil {
 		ranges = t.existingRanges
@@ -34,17 +33,33 @@ func (r *restorer) eachGroup(ctx context.Context, t *Copied, step func(group str
 			byGroup[o.Group] = append(byGroup[o.Group], o)
 		}
 	}
+	return byGroup
+}
+
+// groupStep works on the saved offsets of one group in one topic.
+type groupStep func(group string, saved []archive.Offset) error
+
+// eachGroup runs a step for each group in t.Groups, until one fails.
+func (r *restorer) eachGroup(ctx context.Context, t *Copied, step groupStep) error {
+	byGroup := t.offsetsByGroup()
 	for _, name := range t.Groups {
-		_, err := admin.Coordinator(ctx, r.cl, name)
-		if err == nil && byGroup[name] != nil {
-			err = step(name, byGroup[name])
+		if err := r.runGroupStep(ctx, name, byGroup[name], step); err != nil {
+			return err
 		}
-		if errors.Is(err, kerr.UnknownMemberID) {
-			err = errHasMembers
-		}
-		if err != nil {
-			return r.groupError(name, err)
-		}
+	}
+	return nil
+}
+
+func (r *restorer) runGroupStep(ctx context.Context, group string, saved []archive.Offset, step groupStep) error {
+	_, err := admin.Coordinator(ctx, r.cl, group)
+	if err == nil && saved != nil {
+		err = step(group, saved)
+	}
+	if errors.Is(err, kerr.UnknownMemberID) {
+		err = errHasMembers
+	}
+	if err != nil {
+		return r.groupError(group, err)
 	}
 	return nil
 }
@@ -58,7 +73,7 @@ func (r *restorer) groupError(group string, err error) error {
 
 // commitOffsets gives groups and queues their offsets in a new topic.
 func (r *restorer) commitOffsets(ctx context.Context, t *Copied) error {
-	return r.eachGroup(ctx, t, func(group string, saved []archive.Offset) error { return r.commit(ctx, t.Topic, group, saved) })
+	return r.eachGroup(ctx, t, func(group string, saved []archive.Offset) error { return r.commit(ctx, t, group, saved) })
 }
 
 // commitMissingOffsets gives groups and queues the offsets that they lack in a topic that exists.
@@ -74,7 +89,7 @@ func (r *restorer) commitMissingOffsets(ctx context.Context, t *Copied) error {
 			return err
 		}
 		lacking++
-		return r.commit(ctx, t.Topic, group, saved)
+		return r.commit(ctx, t, group, saved)
 	})
 	if err == nil && lacking > 0 {
 		r.note("%s exists, and gets the missing offsets of %s.", t.Topic, human.Count(lacking, "group", "groups"))
@@ -93,11 +108,12 @@ func (r *restorer) presentOffsets(ctx context.Context, topic string, saved archi
 }
 
 // commit sets a group's offsets in a topic, or only plans that. A queue gets no offsets unless it has got its settings.
-func (r *restorer) commit(ctx context.Context, topic, group string, list []archive.Offset) error {
+func (r *restorer) commit(ctx context.Context, t *Copied, group string, list []archive.Offset) error {
 	if list[0].Queue {
 		if err := r.restoreQueueSettings(ctx, group); err != nil {
 			return err
 		}
+		r.noteRepeatedJobs(t, group, list)
 	}
 	if !r.Execute {
 		return nil
@@ -106,9 +122,9 @@ func (r *restorer) commit(ctx context.Context, topic, group string, list []archi
 	var starts []share.Start
 	for _, o := range list {
 		if o.Queue {
-			starts = append(starts, share.Start{Topic: topic, Partition: o.Partition, Start: o.Offset})
+			starts = append(starts, share.Start{Topic: t.Topic, Partition: o.Partition, Start: o.Offset})
 		} else {
-			commits.Add(kadm.Offset{Topic: topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata})
+			commits.Add(kadm.Offset{Topic: t.Topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata})
 		}
 	}
 	if starts != nil {

@@ -101,12 +101,12 @@ func (r *restorer) restoreOffsetsIn(ctx context.Context, s *archive.Selection) (
 		byGroup[line.Group][line.Partition] = &lines[i]
 	}
 	step := func(group string, saved []archive.Offset) error {
-		return r.restoreOffsetsOf(ctx, t.Topic, saved, byGroup[group])
+		return r.restoreOffsetsOf(ctx, t, saved, byGroup[group])
 	}
+	saved := t.offsetsByGroup()
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(byGroup)) { // a group that has members does not stop the others
-		t.Groups = []string{name}
-		err := logread.Retry(ctx, r.waits.Next(), func() error { return r.eachGroup(ctx, t, step) })
+		err := logread.Retry(ctx, r.waits.Next(), func() error { return r.runGroupStep(ctx, name, saved[name], step) })
 		r.waits.Ended(err)
 		errs = append(errs, err)
 	}
@@ -114,9 +114,9 @@ func (r *restorer) restoreOffsetsIn(ctx context.Context, s *archive.Selection) (
 }
 
 // restoreOffsetsOf restores the offsets of one group in a topic, and writes the result of each partition into its line.
-func (r *restorer) restoreOffsetsOf(ctx context.Context, topic string, saved []archive.Offset, lines map[int32]*SavedOffset) error {
+func (r *restorer) restoreOffsetsOf(ctx context.Context, t *Copied, saved []archive.Offset, lines map[int32]*SavedOffset) error {
 	group, isQueue := saved[0].Group, saved[0].Queue
-	present, err := r.presentOffsets(ctx, topic, saved[0])
+	present, err := r.presentOffsets(ctx, t.Topic, saved[0])
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (r *restorer) restoreOffsetsOf(ctx context.Context, topic string, saved []a
 		r.noteMissingQueueTopics(ctx, group)
 	}
 	if len(changes) > 0 {
-		err = r.commit(ctx, topic, group, changes)
+		err = r.commit(ctx, t, group, changes)
 	} else if isQueue && r.Replace {
 		err = r.restoreQueueSettings(ctx, group)
 	}
@@ -150,7 +150,7 @@ func (r *restorer) restoreOffsetsOf(ctx context.Context, topic string, saved []a
 			line.Result = Restored
 		}
 		if o.Offset > line.Saved {
-			r.note("%s has deleted records after the saved offsets of %s, which therefore continues at the log start.", topic, group)
+			r.note("%s has deleted records after the saved offsets of %s, which therefore continues at the log start.", t.Topic, group)
 		}
 	}
 	return nil

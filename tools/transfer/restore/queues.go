@@ -88,8 +88,9 @@ func queuesOf(t *Copied) (queues []string) {
 
 // planQueueSettings lets a dry run report the settings that commitOffsets would change.
 func (r *restorer) planQueueSettings(ctx context.Context, t *Copied) error {
-	r.noteRepeatedJobs(t)
+	byGroup := t.offsetsByGroup()
 	for _, queue := range queuesOf(t) {
+		r.noteRepeatedJobs(t, queue, byGroup[queue])
 		if err := r.restoreQueueSettings(ctx, queue); err != nil {
 			return r.groupError(queue, err)
 		}
@@ -97,20 +98,16 @@ func (r *restorer) planQueueSettings(ctx context.Context, t *Copied) error {
 	return nil
 }
 
-// noteRepeatedJobs warns of each queue that begins before the end of a topic. A backup has only its start, which a single
+// noteRepeatedJobs warns if a queue gets start offsets before the end of a topic. A backup has only these starts, which a single
 // scheduled job can hold back for days.
-func (r *restorer) noteRepeatedJobs(t *Copied) {
-	later := map[string]int{}
-	for _, o := range t.source.Offsets {
-		if o.Queue && o.Partition >= 0 && int(o.Partition) < len(t.source.Partitions) {
-			later[o.Group] += int(max(t.source.Partitions[o.Partition].End-o.Offset-1, 0))
-		}
+func (r *restorer) noteRepeatedJobs(t *Copied, queue string, starts []archive.Offset) {
+	later := 0
+	for _, o := range starts {
+		later += int(max(t.source.Partitions[o.Partition].End-o.Offset-1, 0))
 	}
-	for _, queue := range queuesOf(t) {
-		if later[queue] > 0 {
-			r.note("The queue %s begins at its first unfinished job in %s. Up to %s will run too, even if finished or skipped.",
-				queue, t.Topic, human.Count(later[queue], "later job", "later jobs"))
-		}
+	if later > 0 {
+		r.note("The queue %s begins at its first unfinished job in %s. Up to %s will run too, even if finished or skipped.",
+			queue, t.Topic, human.Count(later, "later job", "later jobs"))
 	}
 }
 

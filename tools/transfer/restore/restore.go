@@ -117,13 +117,15 @@ type restorer struct {
 
 	mu    sync.Mutex // guards notes, and the errors of a topic while its partitions are copied
 	notes []string
+	noted map[string]bool // the lines in notes
 }
 
 func (r *restorer) note(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	line := human.Text(fmt.Sprintf(format, args...))
-	if !slices.Contains(r.notes, line) { // steps are retried, and a queue may read several topics
+	if !r.noted[line] { // steps are retried, and a queue may read several topics
+		r.noted[line] = true
 		r.notes = append(r.notes, line)
 	}
 }
@@ -135,7 +137,7 @@ func retry(ctx context.Context, f func() error) error {
 // Run restores a run of a backup, or only plans that. The report is nil if the restore could not begin. Otherwise the error
 // names everything that has failed, and that the backup lacks.
 func Run(ctx context.Context, store *archive.Store, o Options) (*Report, error) {
-	r := &restorer{Options: o, store: store, isWholeCluster: len(o.Topics) == 0}
+	r := &restorer{Options: o, store: store, isWholeCluster: len(o.Topics) == 0, noted: map[string]bool{}}
 	r.waits.Full = transfer.DefaultWait
 	selected, err := r.choose(ctx, o.Topics)
 	if err != nil {
