@@ -3,10 +3,8 @@ package chaos
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -19,8 +17,6 @@ import (
 )
 
 const (
-	// maxFrame exceeds Kafka's default limit for a request. The start of a TLS handshake reads as a larger size.
-	maxFrame = 200 << 20
 	// refusalDelay lets the client send its next batches before it learns of a refusal.
 	refusalDelay = 500 * time.Millisecond
 	// maxPipelined is the number of a connection's requests without an answer at which the relay stops reading.
@@ -123,9 +119,9 @@ func (r *relay) serve(socket net.Conn, c *connection) {
 
 func (r *relay) forwardRequests(ctx context.Context, socket, broker net.Conn, c *connection, pending chan<- *exchange) {
 	for in := bufio.NewReader(socket); ; {
-		raw, err := readFrame(in)
-		if errors.Is(err, errNoFrame) {
-			r.run.traffic.fail(err)
+		raw, err := frame.ReadWhole(in)
+		if errors.Is(err, frame.ErrNoFrame) {
+			r.run.traffic.fail(errNotPlainText)
 		}
 		if err != nil {
 			c.closedByClient.Store(ctx.Err() == nil)
@@ -163,7 +159,7 @@ func (r *relay) readAnswers(ctx context.Context, broker net.Conn) <-chan []byte 
 	r.running.Go(func() {
 		defer close(answers)
 		for ctx.Err() == nil {
-			raw, err := readFrame(broker)
+			raw, err := frame.ReadWhole(broker)
 			if err != nil {
 				return
 			}
@@ -227,20 +223,4 @@ func (r *relay) deliver(ctx context.Context, socket net.Conn, e *exchange, raw [
 	return err == nil
 }
 
-var errNoFrame = errors.New("a client could not connect, because it does not speak Kafka's protocol in plain text; turn its TLS off")
-
-// readFrame returns a frame with its size.
-func readFrame(from io.Reader) ([]byte, error) {
-	var prefix [4]byte
-	if _, err := io.ReadFull(from, prefix[:]); err != nil {
-		return nil, err
-	}
-	size := binary.BigEndian.Uint32(prefix[:])
-	if size > maxFrame {
-		return nil, errNoFrame
-	}
-	raw := make([]byte, 4+size)
-	copy(raw, prefix[:])
-	_, err := io.ReadFull(from, raw[4:])
-	return raw, err
-}
+var errNotPlainText = errors.New("a client could not connect, because it does not speak Kafka's protocol in plain text; turn its TLS off")

@@ -4,8 +4,6 @@
 package faultproxy
 
 import (
-	"encoding/binary"
-	"io"
 	"net"
 	"runtime"
 	"slices"
@@ -169,7 +167,7 @@ func (p *Proxy) serve(at *port, client net.Conn) {
 	var waiting sync.Map // exchanges by correlation id
 	p.running.Go(func() { p.answer(client, broker, &waiting) })
 	for {
-		raw, err := readFrame(client)
+		raw, err := frame.ReadWhole(client)
 		if err != nil {
 			return
 		}
@@ -195,7 +193,7 @@ func (p *Proxy) serve(at *port, client net.Conn) {
 func (p *Proxy) answer(client, broker net.Conn, waiting *sync.Map) {
 	defer client.Close()
 	for {
-		raw, err := readFrame(broker)
+		raw, err := frame.ReadWhole(broker)
 		if err != nil {
 			return
 		}
@@ -211,23 +209,4 @@ func (p *Proxy) answer(client, broker net.Conn, waiting *sync.Map) {
 			return
 		}
 	}
-}
-
-// maxFrame is the size of the largest frame, in bytes. The start of a TLS handshake reads as a larger size.
-const maxFrame = 200 << 20
-
-// readFrame returns a frame with its size prefix.
-func readFrame(r io.Reader) ([]byte, error) {
-	var prefix [4]byte
-	if _, err := io.ReadFull(r, prefix[:]); err != nil {
-		return nil, err
-	}
-	size := binary.BigEndian.Uint32(prefix[:])
-	if size > maxFrame {
-		return nil, io.ErrUnexpectedEOF
-	}
-	raw := make([]byte, 4+size)
-	copy(raw, prefix[:])
-	_, err := io.ReadFull(r, raw[4:])
-	return raw, err
 }
