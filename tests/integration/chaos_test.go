@@ -9,6 +9,7 @@ import (
 	"net"
 	"regexp"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -32,6 +33,14 @@ type chaosApp struct {
 
 // underChaos runs an application with 30 s of faults, unless it returns earlier.
 func underChaos(t *testing.T, seed uint64, app func(chaosApp)) judge.Report {
+	return underChaosUntil(t, seed, app, func(running context.Context, run *chaos.Run) chaos.Ending {
+		run.AwaitClients(running)
+		return chaos.Ending{IsOwn: running.Err() != nil}
+	})
+}
+
+// underChaosUntil calls `afterFaults` before it stops the application.
+func underChaosUntil(t *testing.T, seed uint64, app func(chaosApp), afterFaults func(context.Context, *chaos.Run) chaos.Ending) judge.Report {
 	network := faultnet.NewInMemory()
 	defer network.Close()
 	host := network.NewHost(1)
@@ -66,8 +75,7 @@ func underChaos(t *testing.T, seed uint64, app func(chaosApp)) judge.Report {
 		app(chaosApp{t, running, connect})
 	})
 	run.Inject(running, 30*time.Second)
-	run.AwaitClients(running)
-	end := chaos.Ending{IsOwn: running.Err() != nil}
+	end := afterFaults(running, run)
 	stop()
 	exited.Wait()
 	return run.Finish(t.Context(), end)
@@ -175,6 +183,29 @@ func TestChaosVerdicts(t *testing.T) {
 			}
 			if got := fmt.Sprintln(report.Result, kinds, report.Notes, report.Reason); !regexp.MustCompile(c.want).MatchString(got) {
 				t.Errorf("want %s, got %s%+v", c.want, got, report)
+			}
+		})
+	}
+}
+
+func TestChaosDoesNotPassIfTheWaitForClientsIsInterrupted(t *testing.T) {
+	givesUp := func(a chaosApp) {
+		a.writeUntilError()
+		<-a.ctx.Done()
+	}
+	for name, end := range map[string]chaos.Ending{
+		"runs elsewhere":     {},
+		"handles the signal": {IsOwn: true, WasAskedToExit: true},
+	} {
+		runAs(t, name, func(t *testing.T) {
+			report := underChaosUntil(t, 17, givesUp, func(running context.Context, run *chaos.Run) chaos.Ending {
+				interrupted, cancel := context.WithTimeout(running, chaos.ReturnTime/10)
+				defer cancel()
+				run.AwaitClients(interrupted)
+				return end
+			})
+			if report.Result != judge.Inconclusive || !strings.Contains(report.Reason, "interrupted") {
+				t.Errorf("want an inconclusive run, got %s: %s", report.Result, report.Reason)
 			}
 		})
 	}

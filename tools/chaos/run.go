@@ -52,6 +52,8 @@ type Run struct {
 	client  *kgo.Client // bypasses the relay
 	relay   *relay
 	traffic *traffic
+	// hasJudgedClients is set once AwaitClients has reached a verdict.
+	hasJudgedClients bool
 }
 
 // Start starts the cluster. With its default properties, the cluster loses no write with acks=all during any of the faults.
@@ -86,19 +88,23 @@ func (r *Run) Say(format string, args ...any) { r.Event(r.traffic.now(), fmt.Spr
 
 // AwaitClients gives an application that still runs the ReturnTime to recover from the last fault, and then judges the clients
 // that have not. It must be called before the application is stopped, because a signal also interrupts a correct program.
+// If the context ends first, the run can pass only if the application has exited by itself.
 func (r *Run) AwaitClients(ctx context.Context) {
 	const poll = time.Second
 	for waited := time.Duration(0); sleep.For(ctx, poll); waited += poll {
-		switch {
-		case !r.traffic.hasAbsentClients():
-			r.traffic.fail(r.traffic.checkStillWorking())
-			return
-		case waited == 0:
+		areAbsent := r.traffic.hasAbsentClients()
+		if areAbsent && waited == 0 {
 			r.Say("waiting up to %v for clients that have not recovered", ReturnTime)
-		case waited >= ReturnTime:
-			r.traffic.judgeAbsentClients(false, r.isOngoing)
-			return
 		}
+		if areAbsent && waited < ReturnTime {
+			continue
+		}
+		hasFindings := areAbsent && r.traffic.judgeAbsentClients(false, r.isOngoing)
+		if !hasFindings {
+			r.traffic.fail(r.traffic.checkStillWorking())
+		}
+		r.hasJudgedClients = true
+		return
 	}
 }
 
@@ -109,6 +115,8 @@ func (r *Run) HasConnections() bool { return r.relay.connected.Load() > 0 }
 type Ending struct {
 	// IsOwn means that the application has chosen when to exit, so it could have finished its work.
 	IsOwn bool
+	// WasAskedToExit means that the application still ran after AwaitClients. IsOwn is then set if it has handled the signal.
+	WasAskedToExit bool
 	// Status is the exit status of an application that has failed by itself, and otherwise 0.
 	Status int
 	// Unfinished says why the run must not pass, or is nil.
@@ -119,7 +127,10 @@ type Ending struct {
 func (r *Run) Finish(ctx context.Context, end Ending) judge.Report {
 	r.relay.close()
 	r.traffic.fail(end.Unfinished)
-	if end.IsOwn {
+	hasExitedByItself := end.IsOwn && !end.WasAskedToExit
+	if !r.hasJudgedClients && !hasExitedByItself { // an absent client is no finding either, because it did not get its time
+		r.traffic.fail(errors.New("the run was interrupted before it had checked that all clients have recovered"))
+	} else if end.IsOwn {
 		r.traffic.judgeAbsentClients(true, r.isOngoing)
 	}
 	r.traffic.fail(r.abortTransactions(ctx))

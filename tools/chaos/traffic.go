@@ -240,7 +240,7 @@ func (t *traffic) hasAbsentClients() bool {
 }
 
 // judgeAbsentClients asks `isOngoing` about a transaction whose end was requested without an answer. No case is judged twice.
-func (t *traffic) judgeAbsentClients(hasExited bool, isOngoing func(id string) bool) {
+func (t *traffic) judgeAbsentClients(hasExited bool, isOngoing func(id string) bool) (hasFindings bool) {
 	found, abandoned := t.absentClients(hasExited)
 	maps.DeleteFunc(abandoned, func(id string, x transaction) bool { return x.mayHaveEnded && !isOngoing(id) })
 	t.mu.Lock()
@@ -253,6 +253,7 @@ func (t *traffic) judgeAbsentClients(hasExited bool, isOngoing func(id string) b
 		t.report.AddOpenTransaction(id, abandoned[id].Transaction)
 		t.transactions[id].end()
 	}
+	return len(found)+len(abandoned) > 0
 }
 
 func (t *traffic) conclude(status int) judge.Report {

@@ -30,6 +30,7 @@ type application struct {
 	cmd          *exec.Cmd
 	exited       chan struct{} // nil without a command
 	isTerminated bool
+	hasStopped   bool // awaitExit has seen the end of the command and of its children
 }
 
 func (a *application) start(addresses string) error {
@@ -76,6 +77,7 @@ func (a *application) awaitExit(ctx context.Context, isConnected func() bool) {
 			busyAt = time.Now()
 		}
 		if hasExited && (isGroupEmpty(a.cmd.Process) || time.Since(busyAt) > cleanUpTime) {
+			a.hasStopped = true
 			return
 		}
 	}
@@ -102,8 +104,12 @@ func (a *application) ending() chaos.Ending {
 	if wait, ok := a.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && wait.Signaled() {
 		status = signalBase + int(wait.Signal())
 	}
-	if a.isTerminated && status == terminatedStatus {
-		return chaos.Ending{}
+	end := chaos.Ending{WasAskedToExit: a.isTerminated}
+	if a.isTerminated && !a.hasStopped {
+		end.Unfinished = errors.New("the children of the command did not exit after SIGTERM, and were killed")
 	}
-	return chaos.Ending{IsOwn: true, Status: status}
+	if !a.isTerminated || status != terminatedStatus {
+		end.IsOwn, end.Status = true, status
+	}
+	return end
 }
