@@ -160,7 +160,7 @@ func (s *sites) repeat(site *run, line string, isDone func() (bool, error)) erro
 func isOpen(site *run) (open bool, _ error) {
 	err := site.retry("the status", func(ctx context.Context) error {
 		list, err := mirror.Status(ctx, site.client)
-		open = !slices.ContainsFunc(list, func(t mirror.TopicStatus) bool { return t.State != mirror.Moved })
+		open = !slices.ContainsFunc(list, func(t mirror.TopicStatus) bool { return !t.HasMoved })
 		return err
 	})
 	return open, err

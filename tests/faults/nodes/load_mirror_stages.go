@@ -92,7 +92,7 @@ func (s *sites) moveFirstStage() error {
 	line := fmt.Sprintf("mirror promote %s %s --source other --execute --wait 30s", eventsTopic, tableTopic)
 	err := s.repeat(s.standby, line, func() (bool, error) {
 		err := s.standby.retry("the status", readStates)
-		return haveMoved(), err
+		return !slices.ContainsFunc(states, func(t mirror.TopicStatus) bool { return !t.HasMoved }), err
 	})
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@
 //	own_offsets        distinguishes the commits of consumers from those of a mirror
 //	schemas            copies a registry that shows no topic
 //	moved              watches the topics that were promoted before the others; moved_names remembers deleted ones
+//	moved_old_topics   reads their old topics on the source
 //	report             stores the mirror's progress in the destination; report_format is how
 //	verdict            judges a report
 //	status             lists the verdicts

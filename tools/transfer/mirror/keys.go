@@ -126,13 +126,7 @@ func deleteTopic(ctx context.Context, cl *kgo.Client, t *siteTopic) error {
 
 // listOffsets returns logread.Start, End or LogEnd of topics, by name and partition.
 func listOffsets(ctx context.Context, cl *kgo.Client, topics []*siteTopic, timestamp int64) (map[string][]int64, error) {
-	var cursors []*transfer.Cursor
-	for _, t := range topics {
-		leaders := t.leaders(cl)
-		for i := range t.Partitions {
-			cursors = append(cursors, &transfer.Cursor{Leaders: leaders, Partition: int32(i)})
-		}
-	}
+	cursors := cursorsOf(cl, topics)
 	listed := transfer.List(ctx, cl, cursors, &transfer.Waits{Full: changeWait}, timestamp)
 	offsets := map[string][]int64{}
 	for _, c := range cursors {
@@ -144,13 +138,15 @@ func listOffsets(ctx context.Context, cl *kgo.Client, topics []*siteTopic, times
 	return offsets, nil
 }
 
-// listSpans returns the log starts and the high watermarks.
-func listSpans(ctx context.Context, cl *kgo.Client, topics []*siteTopic) (starts, ends map[string][]int64, err error) {
-	if starts, err = listOffsets(ctx, cl, topics, logread.Start); err != nil {
-		return nil, nil, err
+// cursorsOf returns a cursor for each partition of the topics, in order.
+func cursorsOf(cl *kgo.Client, topics []*siteTopic) (cursors []*transfer.Cursor) {
+	for _, t := range topics {
+		leaders := t.leaders(cl)
+		for i := range t.Partitions {
+			cursors = append(cursors, &transfer.Cursor{Leaders: leaders, Partition: int32(i)})
+		}
 	}
-	ends, err = listOffsets(ctx, cl, topics, logread.End)
-	return starts, ends, err
+	return cursors
 }
 
 func (t *siteTopic) leaders(cl *kgo.Client) *admin.Leaders {

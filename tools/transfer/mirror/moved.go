@@ -72,11 +72,11 @@ func (m *Mirror) runMoveWatcher(ctx context.Context) {
 }
 
 func (w *moveWatcher) watch(ctx context.Context, s *survey) error {
-	ctx, cancel := context.WithTimeout(ctx, startWait)
+	ctx, cancel := context.WithTimeout(ctx, 2*startWait) // time remains to report a source that hangs
 	defer cancel()
 	maps.DeleteFunc(w.points, func(name string, _ *switchPoint) bool { return s.pairs[name] == nil || s.pairs[name].role != promoted })
-	pairs, results := s.with(promoted), map[string]report{}
-	if len(pairs) == 0 {
+	open, results := s.openPairs(), map[string]report{}
+	if len(open) == 0 {
 		w.setPromoted(results)
 		return nil
 	}
@@ -84,29 +84,43 @@ func (w *moveWatcher) watch(ctx context.Context, s *survey) error {
 	if err != nil {
 		return fmt.Errorf("the destination: %w", err)
 	}
-	starts, ends, err := listSpans(ctx, w.Source.Client, sourcesOf(pairs))
-	if err != nil {
-		return fmt.Errorf("the source: %w", err)
+	var moved []*pair
+	for _, p := range open {
+		last := stored.of(p)
+		from, _ := parseOrigin(last.MovedFrom)
+		isWatched := from.cluster == s.source.id // the old topic may be deleted or unreadable
+		if p.role == promoted {
+			isWatched = s.isMoved(p, last)
+			results[p.name] = report{}
+		}
+		if isWatched {
+			moved = append(moved, p)
+			results[p.name] = last
+		}
 	}
+	oldTopics := readOldTopics(ctx, w.Source.Client, moved)
 	list, now := offsets{}, time.Now()
 	var renewed []*switchPoint
-	for _, p := range pairs {
-		last := stored.of(p)
-		if !s.isMoved(p, last) {
-			results[p.name] = report{}
-			continue
-		}
-		at := w.pointOf(s, p, last, ends[p.name])
-		r := report{Time: now.UTC(), MovedFrom: at.origin.String()}
-		if p.source.closedFor == "" {
-			r.Lag = at.laterOffsets(s.originFor(p), starts[p.name], ends[p.name])
+	for _, p := range moved {
+		last, old := results[p.name], oldTopics[p.name]
+		r := report{Time: now.UTC(), MovedFrom: last.MovedFrom}
+		var at *switchPoint
+		switch {
+		case old.err != nil:
+			r = reportOfUnchecked(s, p, last, old.err, now)
+		case p.source != nil:
+			at = w.pointOf(s, p, last, old.ends)
+			r.MovedFrom = at.origin.String()
+			if p.source.closedFor == "" {
+				r.Lag = at.laterOffsets(s.originFor(p), old.starts, old.ends)
+			}
 		}
 		results[p.name] = r
-		if !now.Before(at.storeAt) {
+		if at != nil && !now.Before(at.storeAt) {
 			renewed = append(renewed, at)
 			list.addMoved(p, r, at.ends)
 		} else if last.MovedFrom != "" {
-			list.addMoved(p, r, map[int32]int64{0: at.ends[0]})
+			list.addMoved(p, r, map[int32]int64{0: last.movedEnds[0]})
 		}
 	}
 	w.setPromoted(results)
@@ -120,6 +134,20 @@ func (w *moveWatcher) watch(ctx context.Context, s *survey) error {
 		at.storeAt = now.Add(storeEndsInterval)
 	}
 	return nil
+}
+
+// reportOfUnchecked keeps the last count of later offsets, because a failed read does not show that the records are gone.
+func reportOfUnchecked(s *survey, p *pair, last report, cause error, now time.Time) report {
+	r := report{Time: now.UTC(), MovedFrom: last.MovedFrom, Lag: last.Lag, Problem: shortText(cause)}
+	if last.MovedFrom == "" { // the last report is from the topic's time as a copy
+		r.MovedFrom, r.Lag = s.originFor(p).String(), 0
+		return r
+	}
+	isBrief := last.Problem == "" && now.Sub(last.Time) < problemAfter
+	if isBrief {
+		return last
+	}
+	return r
 }
 
 func (w *moveWatcher) pointOf(s *survey, p *pair, last report, presentEnds []int64) *switchPoint {
@@ -232,7 +260,7 @@ func (m *Mirror) readMoved(ctx context.Context) (moved transfer.Moved, open []st
 	return moved, open, nil
 }
 
-// noticeStages names what a stage leaves unfinished: moved topics that are split, and dead-letter topics that stay closed.
+// noticeStages names what a stage leaves unfinished: moved topics that are split or unchecked, and dead-letter topics that stay closed.
 // It ignores errors, because the switch works without this advice.
 func noticeStages(ctx context.Context, cl *kgo.Client, pairs []*pair, notice func(string)) {
 	ctx, cancel := context.WithTimeout(ctx, startWait)
@@ -240,9 +268,9 @@ func noticeStages(ctx context.Context, cl *kgo.Client, pairs []*pair, notice fun
 	states, _ := Status(ctx, cl)
 	chosen, staysClosed := Selection{Names: namesOf(pairs)}, map[string]bool{}
 	for _, t := range states {
-		if t.State == Split {
+		if t.HasMoved && t.NeedsAction() {
 			notice(t.Topic + ": " + t.Problem + ".")
-		} else if t.State != Moved && !chosen.isNamed(t.Topic) {
+		} else if !t.HasMoved && !chosen.isNamed(t.Topic) {
 			staysClosed[t.Topic] = true
 		}
 	}

@@ -49,8 +49,10 @@ func (m *Mirror) planTopics(ctx context.Context, s *survey) (list []Planned, _ e
 		problem = cmp.Or(problem, refusals[p.name], failures[p.name])
 		switch {
 		case s.isMoved(p, last.of(p)):
-			row.Action, row.Problem = Moved, statusOfMoved(p.name, last.of(p), time.Now()).Problem
-			if row.Problem != "" {
+			row.Action = Moved
+			r := last.of(p)
+			if t := statusOfMoved(p.name, r, time.Now()); r.MovedFrom != "" && t.NeedsAction() {
+				row.Problem = t.Problem
 				errs = append(errs, fmt.Errorf("topic %s: %s", p.name, row.Problem))
 			}
 		case problem != nil:

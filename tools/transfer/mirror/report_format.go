@@ -47,6 +47,7 @@ type report struct {
 	Skipped    int64     `json:"skipped,omitempty"`
 	SkippedAt  time.Time `json:"skippedAt,omitzero"`
 	// MovedFrom is the former origin of a moved topic. The offsets are then its ends at the switch, and Lag counts later ones.
+	// With a Problem, the old topic could not be read, and Lag is the last known count.
 	MovedFrom string `json:"movedFrom,omitempty"`
 	// The next fields are about other topics of the cluster Source. MovedNames lists some that have moved. Blocked maps a few
 	// topics without a copy to their problems, in the first topic's report.

@@ -39,7 +39,7 @@ func Status(ctx context.Context, cl *kgo.Client, names ...string) ([]TopicStatus
 	}
 	for _, t := range reports.moved(now) {
 		isMoveOver := len(pairs) == 0 && len(names) == 0 && now.Sub(t.Reported) > SilentAfter
-		if s.topics[t.Topic] != nil && !isMoveOver {
+		if s.topics[t.Topic] != nil && (!isMoveOver || t.NeedsAction()) {
 			byName[t.Topic] = t
 		}
 	}
@@ -54,10 +54,10 @@ func compareTopics(a, b TopicStatus) int { return strings.Compare(a.Topic, b.Top
 // Status returns the present state of the topics that a running mirror should copy, sorted by name.
 func (m *Mirror) Status() (list []TopicStatus) {
 	s, now := m.state.Load(), time.Now()
-	blocked := m.blockedTopics(s)
+	blocked, moved := m.blockedTopics(s), m.movedTopics(s, now)
+	list = slices.Collect(maps.Values(moved))
 	for _, p := range s.sorted() {
-		if r, _ := m.reportOfPromoted(p); r.MovedFrom != "" {
-			list = append(list, statusOfMoved(p.name, r, now))
+		if moved[p.name].HasMoved {
 			continue
 		}
 		isLeftBehind := p.role == changing // a switch has opened only the other topics
@@ -78,15 +78,24 @@ func (m *Mirror) Status() (list []TopicStatus) {
 	return list
 }
 
-// reportOfPromoted returns false unless the moveWatcher has seen the topic open. The report is empty if the topic has not moved.
-func (m *Mirror) reportOfPromoted(p *pair) (report, bool) {
-	if p.role != promoted {
-		return report{}, false
-	}
+// movedTopics returns the moveWatcher's results for the moved topics that are still open.
+func (m *Mirror) movedTopics(s *state, now time.Time) map[string]TopicStatus {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r, isKnown := m.promoted[p.name]
-	return r, isKnown
+	moved := map[string]TopicStatus{}
+	for name, r := range m.promoted {
+		present := s.destination.topics[name]
+		isOpen := present != nil && present.closedFor == ""
+		if r.MovedFrom == "" || !isOpen {
+			continue
+		}
+		t := statusOfMoved(name, r, now)
+		if t.State == Moved && now.Sub(r.Time) > SilentAfter { // this process should have checked it
+			t.State = Behind
+		}
+		moved[name] = t
+	}
+	return moved
 }
 
 // blockedTopics returns the causes for the topics that get no copy until the operator acts.

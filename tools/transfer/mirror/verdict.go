@@ -49,6 +49,8 @@ type TopicStatus struct {
 	// Problem and OffsetsProblem say what delays the records and the offsets.
 	Problem        string `json:"problem,omitempty"`
 	OffsetsProblem string `json:"offsetsProblem,omitempty"`
+	// HasMoved marks an open topic. Its state is Moved, Split, or Behind while the mirror cannot read the old topic.
+	HasMoved bool `json:"-"`
 }
 
 // NeedsAction reports whether the state is a fault.
@@ -70,17 +72,25 @@ func statusWithoutCopy(topic, source, state, problem string, reported time.Time)
 		LagRecords: -1, LagSeconds: -1, OffsetsAgeSeconds: -1}
 }
 
+// statusOfMoved keeps a topic split until a mirror has seen its old topic without the later records. An old report alone is no
+// fault, because the operator may exclude a moved topic, and stops the mirror after the last stage.
 func statusOfMoved(topic string, r report, now time.Time) TopicStatus {
 	from, _ := parseOrigin(r.MovedFrom)
 	t := statusWithoutCopy(topic, from.cluster, Moved, "", r.Time)
-	if now.Sub(r.Time) > SilentAfter { // no mirror watches the old topic, which may be deleted
-		return t
+	t.HasMoved = true
+	switch {
+	case now.Sub(r.Time) > SilentAfter:
+		t.Problem = "no mirror has checked the old topic since " + r.Time.Format(time.RFC3339)
+	case r.Problem != "":
+		t.State, t.Problem = Behind, "the mirror cannot check the old topic: "+r.Problem
+	default:
+		t.LagRecords = 0
 	}
-	t.LagRecords = r.Lag
 	if r.Lag > 0 {
-		t.State = Split
-		t.Problem = "the old topic has got records since the switch, which only the source has; " +
+		const split = "the old topic has got records since the switch, which only the source has; " +
 			"move their producer, send the records again, and delete them on the source"
+		t.State, t.LagRecords = Split, r.Lag
+		t.Problem = strings.TrimSuffix(split+"; "+t.Problem, "; ")
 	}
 	return t
 }

@@ -1,0 +1,84 @@
+//go:build synctests
+
+package integration
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/transfer/mirror"
+)
+
+// allowLongWaits lets a test of both sites last until reports and offsets count as old.
+func (s *site) allowLongWaits() {
+	ctx, cancel := context.WithTimeout(s.T.Context(), 2*mirror.MaxLag)
+	s.T.Cleanup(cancel)
+	s.Ctx, s.other.Ctx = ctx, ctx
+}
+
+func TestMirrorCallsATopicSplitUntilItSeesTheFix(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		old, standby := startSites(t, withTopics(withTopicT(), "last"), rig.Options{})
+		standby.allowLongWaits()
+		_, stop := standby.follow("")
+		standby.awaitStatus(0, `last +copying +0 +\d.*\nt +copying +0 +\d`)
+		standby.mirror("promote t --source other --execute", 0, `promoted`)
+		old.write(old.Client, "x y")
+		standby.awaitStatus(1, `\nt +split +2 `)
+		standby.mirror("promote --source other --execute", 0, `promoted`)
+		stop()
+		time.Sleep(mirror.SilentAfter + time.Second)
+		standby.mirror("status t", 1, `\nt +split +2 .*no mirror has checked the old topic since`)
+		standby.mirror("status", 1, `OFFSETS\nt +split +2 `)
+		standby.mirror("status last", 0, `last +moved +- .*no mirror has checked the old topic since`)
+
+		old.run("topic delete t --purge", 0, "")
+		standby.follow("")
+		standby.awaitStatus(0, `last +moved +0 .*\nt +moved +0 `)
+	})
+}
+
+func TestMirrorWatchesOldTopicsBesideOneWithoutALeader(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		old, standby := startSites(t, rig.Options{Nodes: 2, Controllers: 1}, rig.Options{})
+		standby.allowLongWaits()
+		brokers, err := old.Admin.BrokerMetadata(old.Ctx)
+		old.Must(err)
+		healthy, failing := brokers.Brokers[0].NodeID, brokers.Brokers[1].NodeID
+		for name, broker := range map[string]int32{"clean": failing, "dirty": failing, "stays": healthy, "t": healthy} {
+			old.CreateTopic(name, map[string]string{"min.insync.replicas": "1"}, []int32{broker})
+		}
+		standby.follow("--no-groups")
+		standby.awaitStatus(0, `(copying +0 +\d.*){4}`)
+		standby.mirror("promote clean dirty t --source other --no-groups --execute", 0, `promoted`)
+		old.send("dirty", "x")
+		standby.awaitStatus(1, `dirty +split +1 `)
+
+		old.Stop(int(failing))
+		old.send("t", "x")
+		standby.awaitStatus(1, `clean +behind +- .*dirty +split +1 .*\nt +split +1 .*clean: the mirror cannot check the old topic: partition 0`)
+		old.Restart(int(failing))
+		standby.awaitStatus(1, `clean +moved +0 .*dirty +split +1 `)
+	})
+}
+
+func TestMirrorDoesNotMistakeAHiddenOldTopicForADeletedOne(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		old, standby := startSites(t, withTopics(securedWith("reader"), "stays"), rig.Options{})
+		standby.allowLongWaits()
+		operator := &backedUp{Rig: old.Rig, user: "admin"}
+		operator.run("acl allow User:reader all --topic t", 0, "")
+		operator.run("acl allow User:reader all --topic stays", 0, "")
+		old.user = "reader"
+		standby.follow("--no-groups --no-access")
+		standby.awaitStatus(0, `(copying +0 +\d.*){2}`)
+		standby.mirror("promote t --failover --execute", 0, `promoted`)
+		operator.run("acl remove User:reader --topic t", 0, "")
+		time.Sleep(mirror.SilentAfter)
+		standby.awaitStatus(1, `\nt +behind .*TOPIC_AUTHORIZATION_FAILED`)
+		operator.run("acl allow User:reader describe --topic t", 0, "")
+		standby.awaitStatus(1, `\nt +behind .*needs DESCRIBE_CONFIGS`)
+	})
+}
