@@ -82,3 +82,36 @@ func TestMirrorDoesNotMistakeAHiddenOldTopicForADeletedOne(t *testing.T) {
 		standby.awaitStatus(1, `\nt +behind .*needs DESCRIBE_CONFIGS`)
 	})
 }
+
+func TestMirrorShowsTheAgeOfAStreamsGroupThatItHoldsBack(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const changelog = "app-store-changelog"
+		old, standby := startSites(t, withTopicT(), withTopics(rig.Options{}, changelog))
+		standby.allowLongWaits()
+		standby.send(changelog, "own")
+		old.write(old.Client, "a b c")
+		old.commit("app", 1)
+		_, stop := standby.follow("")
+		standby.awaitCommitted("app", 1)
+		old.run("topic create "+changelog, 0, "")
+		standby.awaitStatus(1, `changelog +blocked`)
+		old.commit("app", 2)
+		time.Sleep(mirror.MaxLag)
+		const held = `\nt +offsets-behind +0 +\S+ +5m.*write to a topic without a copy: app\n`
+		standby.awaitStatus(1, held)
+
+		stop()
+		standby.follow("")
+		old.commit("other", 3)
+		standby.awaitCommitted("other", 3)
+		for range 5 { // the short wait of each round must not replace the cause
+			time.Sleep(5 * time.Second)
+			standby.mirror("status t", 1, held)
+		}
+		standby.wantCommitted("app", 1)
+
+		standby.run("topic delete "+changelog+" --purge", 0, "")
+		standby.awaitCommitted("app", 2)
+		standby.awaitStatus(0, `\nt +copying`)
+	})
+}

@@ -89,6 +89,7 @@ func (m *Mirror) runRounds(ctx context.Context) {
 	sent, recommitAt := groups{}, time.Time{}
 	var lastRound, lastWork time.Time
 	var copied int64
+	var hasFailed bool
 	for began := time.Now(); ctx.Err() == nil; began = time.Now() {
 		if bytes := m.CopiedBytes(); bytes != copied {
 			copied, lastWork = bytes, began
@@ -99,9 +100,9 @@ func (m *Mirror) runRounds(ctx context.Context) {
 			if isThorough {
 				recommitAt = began.Add(recommitInterval)
 			}
-			isChanged, err := m.runRound(ctx, sent, isThorough)
+			isChanged, err := m.runRound(ctx, sent, isThorough, hasFailed)
 			m.setOffsets(began, err)
-			lastRound = began
+			lastRound, hasFailed = began, err != nil
 			if isChanged || err != nil {
 				lastWork = time.Now()
 			}
@@ -121,7 +122,7 @@ func (s *state) hasActiveCopy() bool {
 
 // runRound takes one snapshot and applies it. It updates `sent`, the offsets that this process has committed on the destination.
 // A thorough round also commits the offsets that have not changed.
-func (m *Mirror) runRound(ctx context.Context, sent groups, isThorough bool) (isChanged bool, _ error) {
+func (m *Mirror) runRound(ctx context.Context, sent groups, isThorough, followsFailure bool) (isChanged bool, _ error) {
 	before := m.state.Load()
 	r := m.readRoundWithQueues(ctx, sent)
 	wanted := before.inActiveCopies(r.groups)
@@ -134,8 +135,12 @@ func (m *Mirror) runRound(ctx context.Context, sent groups, isThorough bool) (is
 	}
 	applyEarly := func() { m.noticeError(ctx, "First offsets of groups", m.applyEarly(ctx, r, sent)) }
 	earlyAt := time.Now().Add(roundInterval)
+	waitBegan := time.Now()
 	whileWaiting := func(hold error) {
-		m.setOffsets(time.Time{}, hold)
+		// Every round waits briefly, which must not hide why the last one was incomplete.
+		if !followsFailure || time.Since(waitBegan) > problemAfter {
+			m.setOffsets(time.Time{}, hold)
+		}
 		if time.Now().After(earlyAt) {
 			applyEarly()
 			earlyAt = time.Now().Add(idleRoundInterval)
@@ -149,20 +154,36 @@ func (m *Mirror) runRound(ctx context.Context, sent groups, isThorough bool) (is
 			return isChanged, fmt.Errorf("%s has been open since the offsets were read", name)
 		}
 	}
-	isPartial := r.leaveOutWriters(m.state.Load())
+	held := r.leaveOutWriters(m.state.Load())
 	inUse, err := m.applyRound(ctx, r, sent, isThorough)
 	if isThorough {
 		m.setGroupsInUse(inUse)
 	}
-	if isPartial {
+	if len(held) > 0 {
 		applyEarly()
 	}
-	return isChanged, cmp.Or(r.unread, err)
+	return isChanged, cmp.Or(r.unread, err, errorOfHeldGroups(held, wanted, sent))
+}
+
+// errorOfHeldGroups names the groups that a round has left out, unless the destination already has their offsets. The error keeps
+// the round from counting as complete, so the reported age of the offsets is that of these groups.
+func errorOfHeldGroups(held []reader, wanted, sent groups) error {
+	var names []string
+	for _, g := range held {
+		if !maps.EqualFunc(wanted[g], sent[g], isSamePlace) {
+			names = append(names, g.name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	return fmt.Errorf("these groups write to a topic without a copy: %s", group.ShortList(names, ", "))
 }
 
 // leaveOutWriters removes the groups that are known to write to a topic without a copy, and the log starts of their inputs.
-// It reports whether there are any. Kafka Streams begins the names of its internal topics with the name of its group.
-func (r *round) leaveOutWriters(s *state) (isPartial bool) {
+// It returns these groups. Kafka Streams begins the names of its internal topics with the name of its group.
+func (r *round) leaveOutWriters(s *state) (held []reader) {
 	for g, list := range r.groups {
 		if !slices.ContainsFunc(r.uncopied, func(topic string) bool { return strings.HasPrefix(topic, g.name+"-") }) {
 			continue
@@ -171,9 +192,9 @@ func (r *round) leaveOutWriters(s *state) (isPartial bool) {
 			delete(r.starts, s.partition(tp))
 		}
 		delete(r.groups, g)
-		isPartial = true
+		held = append(held, g)
 	}
-	return isPartial
+	return held
 }
 
 // inActiveCopies returns the offsets in the partitions that this process copies. It shares the maps of groups that have no others.
