@@ -57,7 +57,7 @@ func Failover(ctx context.Context, destination Cluster, chosen Selection, execut
 // checkUncopied names the chosen topics of the source that had no copy. The offsets of groups have not waited for their records.
 func (f *failover) checkUncopied(chosen Selection) error {
 	names := map[string]bool{}
-	for _, t := range f.reports.blocked() {
+	for _, t := range f.reports.byTopic().blocked() {
 		if chosen.Has(t.Topic) && t.Topic != ids.SchemasTopic {
 			names[t.Topic] = true
 		}

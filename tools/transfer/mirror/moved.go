@@ -124,7 +124,7 @@ func (w *moveWatcher) watch(ctx context.Context, s *survey) error {
 		}
 	}
 	w.setPromoted(results)
-	if s.isOver && len(stored.moved(now)) == 0 { // all topics have switched at once
+	if s.isOver && len(stored.byTopic().moved(now)) == 0 { // all topics have switched at once
 		return nil
 	}
 	if err := commitReports(ctx, w.Destination.Client, list, s.destination.topics); err != nil {
@@ -204,7 +204,7 @@ func recordSwitch(ctx context.Context, cl *kgo.Client, pairs []*pair, ends map[s
 	if err != nil {
 		return
 	}
-	if len(s.closedCopies()) == 0 && len(stored.moved(time.Now())) == 0 {
+	if len(s.closedCopies()) == 0 && len(stored.byTopic().moved(time.Now())) == 0 {
 		_, _ = kadm.NewClient(cl).DeleteGroup(ctx, ReportGroup)
 		return
 	}

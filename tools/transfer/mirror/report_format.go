@@ -143,9 +143,11 @@ func (all reports) of(p *pair) (first report) {
 	return first
 }
 
-// byTopic returns the reports on all topics, of any era.
-func (all reports) byTopic() map[string]report {
-	found := map[string]report{}
+// topicReports maps each topic to its report, of any era, without the parts of the other partitions.
+type topicReports map[string]report
+
+func (all reports) byTopic() topicReports {
+	found := topicReports{}
 	for tp, o := range all {
 		var r report
 		if tp.Partition == 0 && json.Unmarshal([]byte(o.metadata), &r) == nil {
@@ -155,9 +157,17 @@ func (all reports) byTopic() map[string]report {
 	return found
 }
 
+// of returns the report of a copy, which is empty if there is none from its present era.
+func (all topicReports) of(p *pair) report {
+	if r := all[p.name]; r.Era == p.origin.era {
+		return r
+	}
+	return report{}
+}
+
 // moved returns the states of the moved topics, sorted by name.
-func (all reports) moved(now time.Time) (list []TopicStatus) {
-	for name, r := range all.byTopic() {
+func (all topicReports) moved(now time.Time) (list []TopicStatus) {
+	for name, r := range all {
 		if r.MovedFrom != "" {
 			list = append(list, statusOfMoved(name, r, now))
 		}
@@ -167,8 +177,8 @@ func (all reports) moved(now time.Time) (list []TopicStatus) {
 }
 
 // blocked returns the topics without a copy that the reports name, sorted by name.
-func (all reports) blocked() (list []TopicStatus) {
-	for _, r := range all.byTopic() {
+func (all topicReports) blocked() (list []TopicStatus) {
+	for _, r := range all {
 		for name, problem := range r.Blocked {
 			list = append(list, statusWithoutCopy(name, r.Source, Blocked, problem, r.Time))
 		}

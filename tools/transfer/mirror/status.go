@@ -27,10 +27,11 @@ func Status(ctx context.Context, cl *kgo.Client, names ...string) ([]TopicStatus
 		return nil, err
 	}
 	pairs := s.closedCopies()
-	reports, err := readReports(ctx, cl)
+	stored, err := readReports(ctx, cl)
 	if err != nil {
 		return nil, fmt.Errorf("group %s: %w", ReportGroup, err)
 	}
+	reports := stored.byTopic()
 	byName, now := map[string]TopicStatus{}, time.Now()
 	for _, t := range reports.blocked() {
 		if chosen.Has(t.Topic) && now.Sub(t.Reported) <= SilentAfter {
