@@ -27,7 +27,7 @@ func GroupSettings(ctx context.Context, cl *kgo.Client) (map[string]Settings, er
 
 // AddGroupSettings gives settings to the groups that have none, and returns their number.
 func AddGroupSettings(ctx context.Context, cl *kgo.Client, wanted map[string]map[string]string, execute bool) (int, error) {
-	return SetGroupSettings(ctx, cl, wanted, execute, func(wanted, present map[string]string) (map[string]string, []string, error) {
+	return setGroupSettings(ctx, cl, wanted, execute, func(wanted, present map[string]string) (map[string]string, []string, error) {
 		if len(present) > 0 {
 			return nil, nil, nil
 		}
@@ -50,7 +50,7 @@ func CopyGroupSettings(ctx context.Context, source, destination *kgo.Client, mov
 	if failed != nil {
 		failed = fmt.Errorf("the settings of the source's groups: %w", failed)
 	}
-	changed, err = SetGroupSettings(ctx, destination, wanted, execute, replaceSettings)
+	changed, err = setGroupSettings(ctx, destination, wanted, execute, replaceSettings)
 	return changed, errors.Join(failed, err)
 }
 
@@ -65,31 +65,43 @@ func replaceSettings(wanted, present map[string]string) (set map[string]string, 
 	return wanted, remove, nil
 }
 
-// SetGroupSettings applies a rule to each group whose settings differ from the wanted ones, and returns the number of groups
-// that the rule changes. It leaves out the keys of vendors.
-func SetGroupSettings(ctx context.Context, cl *kgo.Client, wanted map[string]map[string]string, execute bool, rule SettingsRule) (changed int, failed error) {
+// setGroupSettings applies a rule to each group, and returns the number of groups that the rule changes.
+func setGroupSettings(ctx context.Context, cl *kgo.Client, wanted map[string]map[string]string, execute bool, rule SettingsRule) (changed int, failed error) {
 	names := slices.Sorted(maps.Keys(wanted))
 	found := readSettings(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, names)
 	for _, name := range names {
-		known, present, err := maps.Clone(wanted[name]), found[name].Own, found[name].Err
-		maps.DeleteFunc(known, func(key, _ string) bool {
-			_, isKnown := configs.Lookup(configs.Group, key)
-			return !isKnown
-		})
-		var set map[string]string
-		var remove []string
-		if err == nil && !maps.Equal(known, present) {
-			set, remove, err = rule(known, present)
-		}
-		hasChanges := err == nil && len(set)+len(remove) > 0
-		if hasChanges && execute {
-			err = config.Change(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: name}, set, remove)
-		}
+		isChanged, err := rule.apply(ctx, cl, name, wanted[name], found[name], execute)
 		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", human.Text(name), err))
-		} else if hasChanges {
+		} else if isChanged {
 			changed++
 		}
 	}
 	return changed, failed
+}
+
+// SetSettingsOfGroup applies a rule to one group, and reports whether the rule changes it.
+func SetSettingsOfGroup(ctx context.Context, cl *kgo.Client, name string, wanted map[string]string, execute bool, rule SettingsRule) (bool, error) {
+	found := readSettings(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, []string{name})
+	return rule.apply(ctx, cl, name, wanted, found[name], execute)
+}
+
+// apply leaves out the keys of vendors, and asks the rule only if the other settings differ.
+func (rule SettingsRule) apply(ctx context.Context, cl *kgo.Client, name string, wanted map[string]string, present Settings, execute bool) (bool, error) {
+	known := maps.Clone(wanted)
+	maps.DeleteFunc(known, func(key, _ string) bool {
+		_, isKnown := configs.Lookup(configs.Group, key)
+		return !isKnown
+	})
+	if present.Err != nil || maps.Equal(known, present.Own) {
+		return false, present.Err
+	}
+	set, remove, err := rule(known, present.Own)
+	if err != nil || len(set)+len(remove) == 0 {
+		return false, err
+	}
+	if execute {
+		err = config.Change(ctx, cl, config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: name}, set, remove)
+	}
+	return err == nil, err
 }

@@ -41,13 +41,13 @@ func (r *restorer) restoreQueueSettings(ctx context.Context, queue string) error
 		}
 		return changes, nil, nil
 	}
-	count, err := transfer.SetGroupSettings(ctx, r.cl, map[string]map[string]string{queue: saved}, r.Execute, rule)
+	isChanged, err := transfer.SetSettingsOfGroup(ctx, r.cl, queue, saved, r.Execute, rule)
 	switch {
 	case errors.Is(err, errHasMembers):
 		return errHasMembers
 	case err != nil:
-		return fmt.Errorf("the settings of %w", err)
-	case count == 0:
+		return fmt.Errorf("its settings: %w", err)
+	case !isChanged:
 		return nil
 	case r.Execute:
 		resource := config.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: queue}
