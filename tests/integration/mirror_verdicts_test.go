@@ -4,10 +4,12 @@ package integration
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/cli"
 	"github.com/gregorbroker/gregor/tools/transfer/mirror"
 )
 
@@ -59,6 +61,9 @@ func TestMirrorWatchesOldTopicsBesideOneWithoutALeader(t *testing.T) {
 		old.Stop(int(failing))
 		old.send("t", "x")
 		standby.awaitStatus(1, `clean +behind +- .*dirty +split +1 .*\nt +split +1 .*clean: the mirror cannot check the old topic: partition 0`)
+		if out, _ := standby.CommandAt(1, cli.DoctorCommand()); !strings.Contains(out, "(clean): moved here, but the mirror would miss") {
+			t.Errorf("doctor does not name the unchecked topic:\n%s", out)
+		}
 		old.Restart(int(failing))
 		standby.awaitStatus(1, `clean +moved +0 .*dirty +split +1 `)
 	})
@@ -80,6 +85,23 @@ func TestMirrorDoesNotMistakeAHiddenOldTopicForADeletedOne(t *testing.T) {
 		standby.awaitStatus(1, `\nt +behind .*TOPIC_AUTHORIZATION_FAILED`)
 		operator.run("acl allow User:reader describe --topic t", 0, "")
 		standby.awaitStatus(1, `\nt +behind .*needs DESCRIBE_CONFIGS`)
+	})
+}
+
+func TestMirrorStatusFailsForACopyThatItMayNotDescribe(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		secured := securedWith("viewer")
+		secured.Topics = nil
+		_, standby := startSites(t, withTopics(withTopicT(), "hidden"), secured)
+		standby.user = "admin"
+		standby.follow("--no-groups --no-access")
+		standby.awaitStatus(0, `(copying +0 +\d.*){2}`)
+		for _, right := range []string{"all --topic t", "describe --topic hidden", "describe --group " + mirror.ReportGroup} {
+			standby.run("acl allow User:viewer "+right, 0, "")
+		}
+		viewer := &site{&backedUp{Rig: standby.Rig, user: "viewer"}, standby.other}
+		viewer.mirror("status t", 0, `t +copying`)
+		viewer.mirror("status", 1, `topic hidden`)
 	})
 }
 

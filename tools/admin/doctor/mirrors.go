@@ -118,6 +118,8 @@ func mirrorProblemOf(t mirror.TopicStatus) mirrorProblem {
 		return problem(MirrorStopped, "the mirror cannot create the copy", seeStatus)
 	case t.State == mirror.Split:
 		return problem(MirrorSplit, "moved here, but a producer still writes to the source", seeStatus)
+	case t.HasMoved && t.NeedsAction():
+		return problem(MirrorBehind, "moved here, but the mirror would miss a producer that still writes to the source", seeStatus)
 	case t.State == mirror.OffsetsBehind:
 		return problem(MirrorBehind, "the offsets of groups are old or missing, so applications would repeat much after a failover", seeStatus)
 	case t.NeedsAction():

@@ -56,7 +56,7 @@ func markOfCopy(t mirror.TopicStatus) closedMark {
 	switch {
 	case t.State == mirror.Moved:
 		return closedMark{web.Plain, t.State, "This topic has moved here from cluster " + t.Source + "."}
-	case t.State == mirror.Split, t.State == mirror.Blocked:
+	case t.HasMoved, t.State == mirror.Blocked:
 		return closedMark{web.Bad, "mirror " + t.State, "The mirror reports: " + problem}
 	case t.State == mirror.Closed:
 		m.short = "closed"

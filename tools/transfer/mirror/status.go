@@ -32,6 +32,13 @@ func Status(ctx context.Context, cl *kgo.Client, names ...string) ([]TopicStatus
 		return nil, fmt.Errorf("group %s: %w", ReportGroup, err)
 	}
 	reports := stored.byTopic()
+	wouldBeMissing := func(name string) bool {
+		r, hasReport := reports[name]
+		return hasReport && r.MovedFrom == "" && s.topics[name].closedFor == ""
+	}
+	if err := s.checkDescribed(wouldBeMissing); err != nil {
+		return nil, err
+	}
 	byName, now := map[string]TopicStatus{}, time.Now()
 	for _, t := range reports.blocked() {
 		if chosen.Has(t.Topic) && now.Sub(t.Reported) <= SilentAfter {
