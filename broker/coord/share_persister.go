@@ -12,6 +12,7 @@ import (
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
+	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/staterecords"
 )
@@ -266,7 +267,9 @@ func (p *SharePersister) send(r shareRoute, o *shareOperation) {
 // exchange sends requests, one after another, until no operation of the route is waiting.
 func (p *SharePersister) exchange(r shareRoute, list []*shareOperation) {
 	for len(list) > 0 {
-		p.request(r, list)
+		for part := range slices.Chunk(list, frame.MaxUnknownTags) { // an operation may have a private tag
+			p.request(r, part)
+		}
 		p.mu.Lock()
 		if list = p.routes[r]; len(list) == 0 {
 			delete(p.routes, r)

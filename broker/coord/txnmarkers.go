@@ -21,6 +21,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/failure"
+	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/producers"
@@ -102,7 +103,9 @@ func (t *markerTask) send(partitions []ids.TopicPartition, attempt int) {
 		case t.w.node:
 			go t.writeHere(img, m, list, attempt)
 		default:
-			go t.sendTo(node, markerRequest(img, m, list), list, attempt)
+			for part := range slices.Chunk(list, frame.MaxUnknownTags) { // each topic has a private tag
+				go t.sendTo(node, markerRequest(img, m, part), part, attempt)
+			}
 		}
 	}
 }

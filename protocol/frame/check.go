@@ -29,10 +29,11 @@ const maxElements = 1 << 20
 const (
 	costTagMap   = 512
 	costTagEntry = 128
-	// maxUnknownTags is the largest number of unknown tagged fields in a message. No known client sends
-	// unknown tagged fields.
-	maxUnknownTags = 1024
 )
+
+// MaxUnknownTags is the largest number of unknown tagged fields in a request. No known client sends any, but the private
+// tags of gregor's nodes and tools count too.
+const MaxUnknownTags = 1024
 
 var (
 	errShort   = errors.New("ends within a field")
@@ -64,7 +65,7 @@ func check(d direction, key apikey.Key, version int16, body []byte, limit int64)
 	if sh == nil {
 		return 0, fmt.Errorf("%w: %v version %d", ErrUnsupportedVersion, key, version)
 	}
-	s := scan{buf: body, limit: limit}
+	s := scan{buf: body, limit: limit, isResponse: d == response}
 	if d == request {
 		s.maxElements = maxElements
 	}
@@ -89,6 +90,7 @@ type scan struct {
 	pos         int
 	cost, limit int64
 	unknown     int // unknown tags so far
+	isResponse  bool
 	err         error
 	// elements is the number of array elements so far. If maxElements is 0, there is no limit.
 	elements, maxElements int
@@ -313,13 +315,17 @@ func (s *scan) tagged(t *tagged, size int) {
 
 func (s *scan) unknownTag(size int, first bool) {
 	s.pos += size
-	s.charge(costTagEntry)
+	s.unknown++
+	cost := int64(costTagEntry)
 	if first {
-		s.charge(costTagMap)
+		cost += costTagMap
 	}
-	if s.unknown++; s.unknown > maxUnknownTags {
+	if s.isResponse { // it may have a small private tag for each partition, and the client cannot know their number
+		s.limit = min(s.limit+cost, maxResponseBudget)
+	} else if s.unknown > MaxUnknownTags {
 		s.fail(errTags)
 	}
+	s.charge(cost)
 }
 
 // nullableString reads a string of the header, which never has the compact form.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/protocol/extensions"
+	"github.com/gregorbroker/gregor/tools/admin"
 	"github.com/gregorbroker/gregor/tools/admin/group"
 	"github.com/gregorbroker/gregor/tools/admin/share"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -32,8 +33,10 @@ func (r *Report) queues(ctx context.Context, brokers []*visit, mirrored map[stri
 	for _, v := range brokers {
 		states, err := group.OfType(ctx, v, "share")
 		own := slices.Sorted(maps.Keys(states))
-		if r.answered("dead letters", err); len(own) > 0 {
-			groups, backlogs = append(groups, own...), append(backlogs, r.backlogs(ctx, v, own)...)
+		r.answered("dead letters", err)
+		groups = append(groups, own...)
+		for part := range slices.Chunk(own, admin.TagsPerRequest) {
+			backlogs = append(backlogs, r.backlogs(ctx, v, part)...)
 		}
 	}
 	if len(groups) == 0 {

@@ -62,7 +62,11 @@ func AskOffsets(ctx context.Context, cl *kgo.Client, names ...string) map[string
 
 // AskOutlooks is AskOffsets, and also asks for extensions.OutlookTag.
 func AskOutlooks(ctx context.Context, cl *kgo.Client, names ...string) map[string]Offsets {
-	return sendToCoordinators(ctx, cl, OutlookRequest(names...))
+	out := map[string]Offsets{}
+	for part := range slices.Chunk(names, admin.TagsPerRequest) {
+		maps.Copy(out, sendToCoordinators(ctx, cl, OutlookRequest(part...)))
+	}
+	return out
 }
 
 func sendToCoordinators(ctx context.Context, cl *kgo.Client, req *kmsg.DescribeShareGroupOffsetsRequest) map[string]Offsets {
@@ -89,7 +93,7 @@ func offsetsRequest(names ...string) *kmsg.DescribeShareGroupOffsetsRequest {
 	return req
 }
 
-// OutlookRequest returns a request for the offsets of groups, which also asks for extensions.OutlookTag.
+// OutlookRequest returns a request for the offsets of at most admin.TagsPerRequest groups, which also asks for extensions.OutlookTag.
 func OutlookRequest(names ...string) *kmsg.DescribeShareGroupOffsetsRequest {
 	req := offsetsRequest(names...)
 	for i := range req.Groups {

@@ -61,7 +61,7 @@ type Replica struct {
 	Remote     *extensions.RemoteLog // nil if the broker is Apache Kafka
 }
 
-// partitionsPerRequest keeps a response below the 1024 unknown tagged fields that package frame accepts.
+// partitionsPerRequest limits the memory of a response, which has a private tag for each partition.
 const partitionsPerRequest = 900
 
 // Replicas asks a broker for its replicas of some partitions.
