@@ -116,7 +116,6 @@ func TestTopSumsTheBrokersAndNamesMissingOnes(t *testing.T) {
 func TestTopShowsTheOthersWhileABrokerDoesNotAnswer(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := rig.Start(t, rig.Options{Nodes: 3})
-		c.Must(c.NewClient(kgo.SeedBrokers(c.Addr(1)), kgo.ClientID("shop")).Ping(c.Ctx))
 		connect := func(ctx context.Context, address string) (net.Conn, error) {
 			if address != c.Addr(3) {
 				return c.Dial(ctx, address)
@@ -124,15 +123,18 @@ func TestTopShowsTheOthersWhileABrokerDoesNotAnswer(t *testing.T) {
 			frozen, _ := net.Pipe()
 			return frozen, nil
 		}
-		var out rig.Output
-		cmd := cli.TopCommand()
-		cmd.SetArgs([]string{})
-		cmd.SetOut(&out)
-		cmd.SetErr(&out)
-		way := dial.Connection{Brokers: []string{c.Addr(1)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: connect}}
-		err := cmd.ExecuteContext(cli.WithConnection(c.Ctx, way))
-		if !strings.Contains(fmt.Sprint(err), "clients of broker 3 are missing") || !strings.Contains(out.String(), "shop") {
-			t.Errorf("want the client shop and an error about broker 3, got %v:\n%s", err, &out)
+		for _, second := range []int{2, 3} { // kgo sends its first requests to the addresses in turn
+			c.Must(c.NewClient(kgo.SeedBrokers(c.Addr(1)), kgo.ClientID("shop")).Ping(c.Ctx))
+			var out rig.Output
+			cmd := cli.TopCommand()
+			cmd.SetArgs([]string{})
+			cmd.SetOut(&out)
+			cmd.SetErr(&out)
+			way := dial.Connection{Brokers: []string{c.Addr(1), c.Addr(second)}, Dialer: &conn.Dialer{Timeout: time.Minute, Connect: connect}}
+			err := cmd.ExecuteContext(cli.WithConnection(c.Ctx, way))
+			if !strings.Contains(fmt.Sprint(err), "clients of broker 3 are missing") || !strings.Contains(out.String(), "shop") {
+				t.Errorf("want the client shop and an error about broker 3, got %v:\n%s", err, &out)
+			}
 		}
 	})
 }

@@ -76,15 +76,33 @@ func Read(ctx context.Context, cl *kgo.Client, q Query) ([]Row, error) {
 	return q.sum(answers), admin.Partial(errors.Join(errs...))
 }
 
-// describeCluster repeats a slow request. kgo asks the brokers in turn, and would wait for long at one that hangs.
-func describeCluster(ctx context.Context, cl *kgo.Client) (*kmsg.DescribeClusterResponse, error) {
+// describeCluster also lets the client learn the brokers' addresses. Otherwise all later requests would wait for one
+// Metadata request, which may go to a broker that hangs.
+func describeCluster(ctx context.Context, cl *kgo.Client) (cluster *kmsg.DescribeClusterResponse, err error) {
+	err = repeatWhileSlow(ctx, func(ctx context.Context) error {
+		_, err := cl.Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = repeatWhileSlow(ctx, func(ctx context.Context) (err error) {
+		cluster, err = admin.DescribeCluster(ctx, cl, admin.AllBrokers)
+		return err
+	})
+	return cluster, err
+}
+
+// repeatWhileSlow is for a request that any broker can answer. kgo asks the brokers in turn, and would wait for long at
+// one that hangs.
+func repeatWhileSlow(ctx context.Context, ask func(context.Context) error) error {
 	for wait := time.Second; wait < brokerTimeout; wait *= 2 {
 		limited, cancel := context.WithTimeout(ctx, wait)
-		resp, err := admin.DescribeCluster(limited, cl, admin.AllBrokers)
+		err := ask(limited)
 		cancel()
 		if err == nil {
-			return resp, nil
+			return nil
 		}
 	}
-	return admin.DescribeCluster(ctx, cl, admin.AllBrokers)
+	return ask(ctx)
 }
