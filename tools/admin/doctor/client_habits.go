@@ -16,6 +16,8 @@ type habit struct {
 	// followsOutages means that healthy clients do the same while a part of the cluster is down.
 	followsOutages bool
 	problem, fix   string // the problem has a %s for the rate
+	// quotaRisk is a further sentence about the harm that a quota can do to the application, or "".
+	quotaRisk string
 }
 
 // exceedsQuota is no mistake, but explains why an application is slow. Its rate means a pause for half of the time.
@@ -52,6 +54,7 @@ var habits = []habit{{
 	isWasteful: func(c *extensions.UsageCounts) bool { return 4*c[extensions.SmallCommits] >= 3*c[extensions.Commits] },
 	problem:    "it commits after at most one record %s, and each commit is a replicated write",
 	fix:        "Commit every few seconds, as enable.auto.commit does",
+	quotaRisk:  ". Under a quota, a consumer that commits asynchronously loses its partitions, because its heartbeats wait behind its commits",
 }, {
 	state: MetadataStorm, event: extensions.MetadataRequests, minRate: 100, perConnection: 300, followsOutages: true,
 	problem: "it asks for metadata %s",

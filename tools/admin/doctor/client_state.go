@@ -15,7 +15,7 @@ var clientTables = []struct{ name, entries, fix string }{
 	{fair.TransactionalIDs, "transactional ids",
 		"Give each instance of the application a fixed transactional.id; unused ids expire after transactional.id.expiration.ms"},
 	{fair.Groups, "groups with their offsets",
-		"Give the application a fixed group.id, and remove abandoned groups with 'gregor group delete'"},
+		"Give the application a fixed group.id, and remove abandoned groups with 'gregor group delete' or 'gregor share delete'"},
 	{fair.Members, "members of groups", "Let the application close the consumers that it no longer uses"},
 }
 
@@ -29,6 +29,9 @@ func (r nodeChecks) clientState() {
 		state := ClientStateGrows
 		problem := fmt.Sprintf("%d %s take %d %% of their limit of %s",
 			fullest.Entries, table.entries, percentOf(fullest), human.Bytes(fullest.Limit))
+		if len(brokers) > 1 {
+			problem += " on the fullest broker"
+		}
 		if fullest.Creator != nil {
 			problem += fmt.Sprintf("; the largest creator is %v", fullest.Creator)
 		}

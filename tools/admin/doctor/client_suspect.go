@@ -57,6 +57,18 @@ func (s *suspect) isThrottled() bool {
 	})
 }
 
+// withoutUnfinishedLogins removes the samples of an offender's connections that were closed before their login. They
+// have no user, and would otherwise look like a second application.
+func (s *suspect) withoutUnfinishedLogins(samples []sample) []sample {
+	own := map[usage.Key]bool{}
+	for _, one := range s.samples {
+		own[usage.Key{ClientID: fair.Family(one.ClientID), Address: one.Address}] = true
+	}
+	return slices.DeleteFunc(samples, func(one sample) bool {
+		return one.User == "" && own[usage.Key{ClientID: fair.Family(one.ClientID), Address: one.Address}]
+	})
+}
+
 // mainName returns the name that three quarters of the events have, or "". The samples may include healthy neighbours.
 func (s *suspect) mainName(nameOf func(sample) string) string {
 	events, total := map[string]int64{}, int64(0)
@@ -124,12 +136,12 @@ func (s *suspect) quotaAdvice() string {
 	switch {
 	case s.reconnects() && n.Address != "" && s.rate() > 2*advisedConnections:
 		return fmt.Sprintf(advice, "--ip "+word(n.Address, "<the address>"), quota.ConnectionRate, float64(advisedConnections),
-			"that connect from this address")
+			"and brokers that connect from this address")
 	case !s.reconnects() && ownsNames && s.rate() > 2*advisedEvents:
 		secondsPerEvent := float64(s.sum.Counts[extensions.HandlerNanos]) / 1e9 / float64(s.events())
 		percent := min(max(100*secondsPerEvent*advisedEvents, 0.01), 10)
 		return fmt.Sprintf(advice, "--user "+word(n.User, "<the user>")+" --client-id "+word(n.ClientID, "<the client id>"), quota.RequestTime, percent,
-			"with these names")
+			"with these names") + s.habit.quotaRisk
 	}
 	return ""
 }

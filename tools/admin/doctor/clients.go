@@ -79,11 +79,12 @@ func (r *clientChecks) judge() {
 		var offenders []*suspect
 		offenders, r.samples = findOffenders(h, r.samples)
 		for _, o := range offenders[:min(len(offenders), maxOffenders)] {
+			r.samples = o.withoutUnfinishedLogins(r.samples)
 			switch {
 			case isDown && h.followsOutages:
 				r.note(o.where(), o.problem(), "The findings may be the cause, so fix them first")
 			case o.isThrottled() || o.reconnects() && slices.Contains(r.limitedAddresses, o.names().Address):
-				r.note(o.where(), o.problem()+"; the brokers throttle it", h.fix)
+				r.note(o.where(), o.problem()+"; the brokers throttle it", h.fix+h.quotaRisk)
 			default:
 				r.add(h.state, o.where(), o.problem(), h.fix+o.quotaAdvice())
 			}
@@ -94,7 +95,8 @@ func (r *clientChecks) judge() {
 	}
 	throttled, _ := findOffenders(exceedsQuota, r.samples)
 	for _, o := range throttled[:min(len(throttled), maxOffenders)] {
-		r.note(o.where(), "the brokers throttle it", "See 'gregor top --sort throttled' and 'gregor quota list'")
+		r.note(o.where(), "the brokers throttle it, because of a quota or a limit of their memory",
+			"See 'gregor top --sort throttled' and 'gregor quota list'")
 	}
 }
 

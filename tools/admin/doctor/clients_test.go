@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -84,6 +85,7 @@ func TestHabitsAreToldFromHealthyLoad(t *testing.T) {
 		"random ids":         {[]app{{"x#y", "a", 90, 0, 3, counts{ext.NewProducers: 2}}}, `^user u, address a: .*\n$`},
 		"a quota":            {[]app{{"shop", "a", 1, 1, 3, storm}}, `--user u --client-id shop request_percentage=0.2'`},
 		"a name for a shell": {[]app{{"$(x)\n", "a", 1, 1, 3, storm}}, `client id \$\(x\)\\n, .* --client-id <the client id> `},
+		"a risky quota":      {[]app{{"shop", "a", 1, 1, 3, counts{ext.Commits: 20_000, ext.SmallCommits: 20_000}}}, `quota set .* asynchronously loses`},
 		"many offenders":     {[]app{{"shop-#", "a", 20, 1, 3, storm}}, `^(.*\n){5}$`},
 	} {
 		periods := make([]ext.UsagePeriod, usage.KeptPeriods)
@@ -108,5 +110,21 @@ func TestHabitsAreToldFromHealthyLoad(t *testing.T) {
 		if len(down.Findings) > 1 {
 			t.Errorf("%s: clients are blamed during an outage: %v", name, down.Findings)
 		}
+	}
+}
+
+func TestUnfinishedLoginsOfAnOffenderAreNoSecondFinding(t *testing.T) {
+	connects := ext.UsageCounts{ext.NewConnections: 500, ext.Requests: 600}
+	period := ext.UsagePeriod{Rows: []usage.Row{
+		{UsageKey: usage.Key{User: "u", ClientID: "rdkafka", Address: "a"}, Counts: ext.UsageCounts{ext.NewProducers: 500}},
+		{UsageKey: usage.Key{ClientID: "rdkafka", Address: "a"}, Counts: connects},
+		{UsageKey: usage.Key{ClientID: "rdkafka", Address: "b"}, Counts: connects},
+	}}
+	r := clientChecks{Report: &Report{}}
+	r.addPeriods(slices.Repeat([]ext.UsagePeriod{period}, usage.KeptPeriods))
+	r.judge()
+	const want = `^user u, .*\nclient id rdkafka, address b: .*\n$`
+	if !regexp.MustCompile(want).MatchString(r.String()) {
+		t.Errorf("want %s, got\n%s", want, r.Report)
 	}
 }
