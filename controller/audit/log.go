@@ -85,6 +85,9 @@ func (a *Log) WriteError() error {
 	return nil
 }
 
+// maxKeptLine is the largest buffer that the next line uses again. The deletion of many groups is a line of megabytes.
+const maxKeptLine = 64 << 10
+
 // append writes one line. After an error the file ends with the last complete line.
 func (a *Log) append(e Entry, flush bool) error {
 	a.mu.Lock()
@@ -112,7 +115,9 @@ func (a *Log) append(e Entry, flush bool) error {
 		a.failure.Store(new(err))
 		return err
 	}
-	a.line = line
+	if cap(line) <= maxKeptLine {
+		a.line = line
+	}
 	a.failure.Store(nil)
 	a.written.Store(chain.Sequence)
 	a.sender.add(line[:len(line)-1], chain)

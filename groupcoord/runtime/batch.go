@@ -126,7 +126,14 @@ func (g *openBatch) fail(now int64, err error, outboxes *outboxes) {
 	}
 }
 
+// maxKeptBytes is the size of a batch up to which its memory is used again. A broker has up to 150 shards, and one
+// deletion of many groups would leave megabytes in each.
+const maxKeptBytes = 64 << 10
+
 func (g *openBatch) reset() {
+	if g.bytes > maxKeptBytes {
+		g.records, g.builder = nil, nil
+	}
 	clear(g.records)
 	if clear(g.scopes); len(g.operations) > 1024 {
 		g.scopes = nil // clear takes time for the largest size that a map has ever had
