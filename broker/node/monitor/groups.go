@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/gregorbroker/gregor/groupcoord"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -136,9 +137,14 @@ func limitEmptyGroups(p *Page, limit int, all func(func(groupcoord.GroupInfo))) 
 	shown := once(p, "shown groups", func() shownGroups {
 		var empty []candidate
 		all(func(g groupcoord.GroupInfo) {
-			if g.Members == 0 {
-				empty = append(empty, candidate{name: g.Group, lastCommit: g.LastCommit})
+			if g.Members > 0 {
+				return
 			}
+			c := candidate{name: g.Group, lastCommit: g.LastCommit}
+			if time.Since(time.UnixMilli(g.LastCommit)) > idleAfter {
+				c.idleOffsets = len(g.Offsets)
+			}
+			empty = append(empty, c)
 		})
 		return selectGroups(empty, limit)
 	})

@@ -3,15 +3,24 @@ package monitor
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/gregorbroker/gregor/internal/fair"
 )
 
+const (
+	// idleAfter is the time without a commit after which a group without members may be abandoned.
+	idleAfter = 10 * time.Minute
+	// idleOffsetsPerGroup, times the limit for groups, limits the offsets of idle groups. An offset has three series.
+	idleOffsetsPerGroup = 20
+)
+
 // candidate is a group whose series may be left out.
 type candidate struct {
-	name       string
-	lastCommit int64 // ms; 0 if it is unknown
-	rank       int   // among the groups of the same fair.Family
+	name        string
+	lastCommit  int64 // ms; 0 if it is unknown
+	idleOffsets int   // the number of its offsets if it has not committed for idleAfter
+	rank        int   // among the groups of the same fair.Family
 }
 
 // shownGroups are the candidates that get series. The zero value shows all.
@@ -21,9 +30,14 @@ type shownGroups struct {
 }
 
 // selectGroups keeps the candidates that have committed last. The families of names take turns, so that an
-// application that invents groups cannot hide the lag of another one that has crashed.
+// application that invents groups cannot hide the lag of another one that has crashed. For the same reason, the first
+// group of a family may have any number of offsets.
 func selectGroups(all []candidate, limit int) shownGroups {
-	if len(all) <= limit {
+	offsetsLeft, idleOffsets := int64(limit)*idleOffsetsPerGroup, int64(0)
+	for _, c := range all {
+		idleOffsets += int64(c.idleOffsets)
+	}
+	if len(all) <= limit && idleOffsets <= offsetsLeft {
 		return shownGroups{}
 	}
 	order := func(a, b candidate) int {
@@ -37,9 +51,17 @@ func selectGroups(all []candidate, limit int) shownGroups {
 		sizes[family]++
 	}
 	slices.SortFunc(all, order)
-	shown := shownGroups{map[string]bool{}, len(all) - limit}
-	for _, c := range all[:limit] {
-		shown.names[c.name] = true
+	shown := shownGroups{map[string]bool{}, len(all)}
+	for _, c := range all {
+		var cost int64
+		if c.rank > 0 {
+			cost = int64(c.idleOffsets)
+		}
+		if len(shown.names) < limit && cost <= offsetsLeft {
+			shown.names[c.name] = true
+			shown.omitted--
+			offsetsLeft -= cost
+		}
 	}
 	return shown
 }
