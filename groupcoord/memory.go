@@ -12,9 +12,9 @@ const (
 	modernBytes = 3000 // what a group of the newer protocols needs in addition
 	offsetBytes = 150
 	memberBytes = 1500
-	// shareStateBytes is for each partition of a share group. The states are spread over all brokers, but count for the
-	// group's coordinator, because only that broker knows the client that creates them.
-	shareStateBytes = 400
+	// shareStateBytes is for each partition of a share group, with what its leader remembers of the lag. The states are
+	// spread over all brokers, but count for the group's coordinator, because only that broker knows the client that creates them.
+	shareStateBytes = 1000
 )
 
 // Measure implements runtime.Measured.

@@ -232,7 +232,7 @@ func TestCoordinatorsRefuseOnlyTheCarelessApplication(t *testing.T) {
 
 func TestPartitionsOfQueuesCountForTheirCreator(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
-		const groupBytes, partitionBytes, partitions = 5000, 400, 50
+		const groupBytes, partitionBytes, partitions = 5000, 1000, 20
 		c, _ := startCoordinators(t, map[string]string{stateLimit: "400000", "gregor.topic.undelete.ms": "0"})
 		c.CreateTopic("jobs", nil, slices.Repeat([][]int32{{1}}, partitions)...)
 		join := func(name string, n int) error {
