@@ -111,13 +111,13 @@ func routes(p Parts) []route {
 		{apikey.ListOffsets, newListOffsets(p)},
 		{apikey.Metadata, metadataHandler(p)},
 		{apikey.OffsetCommit, newOffsetCommit(p.Groups)},
-		{apikey.OffsetFetch, newOffsetFetch(p.Groups)},
+		{apikey.OffsetFetch, inTurns(newOffsetFetch(p.Groups))},
 		{apikey.FindCoordinator, findCoordinatorHandler(p)},
 		{apikey.JoinGroup, newJoinGroup(p.Groups)},
 		{apikey.Heartbeat, newHeartbeat(p.Groups)},
 		{apikey.LeaveGroup, newLeaveGroup(p.Groups)},
 		{apikey.SyncGroup, newSyncGroup(p.Groups)},
-		{apikey.DescribeGroups, newDescribeGroups(p.Groups)},
+		{apikey.DescribeGroups, inTurns(newDescribeGroups(p.Groups))},
 		{apikey.ListGroups, newListGroups(p.Groups)},
 		{apikey.SaslHandshake, saslHandshakeHandler()},
 		{apikey.ApiVersions, apiVersionsHandler(p.Cluster, p.Node, p.UnstableVersions, p.Telemetry)},
@@ -134,7 +134,7 @@ func routes(p Parts) []route {
 		{apikey.DescribeAcls, describeACLsHandler(p.Cluster, p.Authorizer)},
 		{apikey.CreateAcls, createACLsHandler(p.Forward, p.Config)},
 		{apikey.DeleteAcls, deleteACLsHandler(p.Forward)},
-		{apikey.DescribeConfigs, describeConfigsHandler(p.Cluster, p.Config, p.Node, p.Loggers)},
+		{apikey.DescribeConfigs, inTurns(describeConfigsHandler(p.Cluster, p.Config, p.Node, p.Loggers))},
 		{apikey.AlterConfigs, alterConfigsHandler(p)},
 		{apikey.AlterReplicaLogDirs, newAlterReplicaLogDirs(p)},
 		{apikey.DescribeLogDirs, newDescribeLogDirs(p)},
@@ -162,7 +162,7 @@ func routes(p Parts) []route {
 		{apikey.DescribeTransactions, newDescribeTransactions(p.Transactions)},
 		{apikey.ListTransactions, newListTransactions(p.Transactions)},
 		{apikey.ConsumerGroupHeartbeat, newConsumerGroupHeartbeat(p.Groups, p.Authorizer)},
-		{apikey.ConsumerGroupDescribe, newConsumerGroupDescribe(p.Groups)},
+		{apikey.ConsumerGroupDescribe, inTurns(newConsumerGroupDescribe(p.Groups))},
 		{apikey.GetTelemetrySubscriptions, getTelemetrySubscriptionsHandler(p.Telemetry)},
 		{apikey.PushTelemetry, pushTelemetryHandler(p.Telemetry)},
 		{apikey.ListConfigResources, listConfigResourcesHandler(p.Cluster)},
@@ -177,7 +177,7 @@ func routes(p Parts) []route {
 func shareRoutes(p Parts) []route {
 	return []route{
 		{apikey.ShareGroupHeartbeat, newShareGroupHeartbeat(p.Groups, p.ShareGroups)},
-		{apikey.ShareGroupDescribe, newShareGroupDescribe(p.Groups)},
+		{apikey.ShareGroupDescribe, inTurns(newShareGroupDescribe(p.Groups))},
 		{apikey.ShareFetch, newShareFetch(p)},
 		{apikey.ShareAcknowledge, newShareAcknowledge(p)},
 		{apikey.InitializeShareGroupState, newInitializeShareGroupState(p.ShareStates, p.Authorizer)},
@@ -185,7 +185,7 @@ func shareRoutes(p Parts) []route {
 		{apikey.WriteShareGroupState, newWriteShareGroupState(p.ShareStates, p.Authorizer)},
 		{apikey.DeleteShareGroupState, newDeleteShareGroupState(p.ShareStates, p.Authorizer)},
 		{apikey.ReadShareGroupStateSummary, newReadShareGroupStateSummary(p)},
-		{apikey.DescribeShareGroupOffsets, newDescribeShareGroupOffsets(p)},
+		{apikey.DescribeShareGroupOffsets, inTurns(newDescribeShareGroupOffsets(p))},
 		{apikey.AlterShareGroupOffsets, newAlterShareGroupOffsets(p)},
 		{apikey.DeleteShareGroupOffsets, newDeleteShareGroupOffsets(p.Groups)},
 	}
@@ -195,7 +195,7 @@ func shareRoutes(p Parts) []route {
 func streamsRoutes(p Parts) []route {
 	return []route{
 		{apikey.StreamsGroupHeartbeat, newStreamsGroupHeartbeat(p.Groups, p.InternalTopics, p.Authorizer)},
-		{apikey.StreamsGroupDescribe, newStreamsGroupDescribe(p.Groups)},
+		{apikey.StreamsGroupDescribe, inTurns(newStreamsGroupDescribe(p.Groups))},
 		{apikey.StreamsGroupTopologyDescriptionUpdate, newStreamsGroupTopologyDescriptionUpdate(p.Groups)},
 	}
 }

@@ -50,16 +50,21 @@ func (s *Store) fetchAll(group string, stable bool) []kmsg.OffsetFetchResponseGr
 	return out
 }
 
+// noMetadata is shared by all answers, so that an offset needs no allocation. It is never changed.
+var noMetadata = new(string)
+
 // fetched returns the answer for one partition.
 func fetched(partition int32, c Committed, ok, unstable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
 	p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-	empty := ""
-	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = partition, -1, -1, &empty
+	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = partition, -1, -1, noMetadata
 	switch {
 	case unstable:
 		p.ErrorCode = kerr.UnstableOffsetCommit.Code
 	case ok:
-		p.Offset, p.LeaderEpoch, p.Metadata = int64(c.Offset), int32(c.LeaderEpoch), &c.Metadata
+		p.Offset, p.LeaderEpoch = int64(c.Offset), int32(c.LeaderEpoch)
+		if c.Metadata != "" {
+			p.Metadata = new(c.Metadata)
+		}
 	}
 	return p
 }

@@ -64,6 +64,7 @@ type Call struct {
 
 	req       kmsg.Request
 	edit      func(kmsg.Response) // see EditReply
+	endTurn   func()              // see AwaitTurn
 	class     apikey.Class
 	frame     *block // the memory of Body; nil if it is not from the buffer pool
 	owner     *fair.Owner

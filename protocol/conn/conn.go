@@ -351,6 +351,9 @@ const (
 // finish marks a call as done. If the next reply is ready, finish also starts to write replies, unless
 // the mode is bySend or another goroutine is going to write them.
 func (c *Conn) finish(call *Call, mode writeMode) {
+	if call.endTurn != nil {
+		defer call.endTurn() // after the reply is counted
+	}
 	call.releaseRequest(c.srv.budget)
 	size := 0
 	if call.out != nil {

@@ -154,3 +154,36 @@ func TestRepliesAreNotComputedFarAheadOfTheirClient(t *testing.T) {
 		})
 	}
 }
+
+func TestLargeRepliesAreBuiltInTurns(t *testing.T) {
+	const size, limit, buildTime = 4 << 20, 16 << 20, 100 * time.Millisecond
+	var turns *fair.Turns
+	var built atomic.Int64
+	handle := func(c *Call) {
+		c.AwaitTurn(turns)
+		if c.Header.CorrelationID != 0 { // otherwise the call waits for a sick peer
+			time.AfterFunc(buildTime, func() { replyWith(size, &built)(c) })
+		}
+	}
+	inBubble(t, Options{ReplyBytes: limit}, handle, func(t *testing.T, _ *Server, dial func() net.Conn) {
+		turns = fair.NewTurns(1)
+		wantBuilt := func(after time.Duration, want int64) {
+			t.Helper()
+			time.Sleep(after)
+			synctest.Wait()
+			if n := built.Load(); n != want {
+				t.Fatalf("%d replies were built, want %d", n, want)
+			}
+		}
+		for i := range int32(20) {
+			dial().Write(request(apikey.Metadata, 1, i))
+			synctest.Wait()
+		}
+		wantBuilt(maxTurn+2*buildTime, 2)
+		wantBuilt(20*buildTime, limit/size+1) // nobody reads them
+		c := dial()
+		c.Write(ofNeighbour(request(apikey.Metadata, 1, 1)))
+		wantBuilt(buildTime, limit/size+2)
+		readReply(t, c)
+	})
+}

@@ -5,11 +5,31 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // estimateSize returns the approximate size of an encoded response in bytes, or 0 if there is no estimate for
 // its type. Without an estimate the buffer grows in steps, which allocates about five times the size of a
 // large response.
-func estimateSize(resp kmsg.Response) (size int) {
-	described, ok := resp.(*kmsg.DescribeConfigsResponse)
-	if !ok {
-		return 0
+func estimateSize(resp kmsg.Response) int {
+	switch r := resp.(type) {
+	case *kmsg.DescribeConfigsResponse:
+		return sizeOfConfigs(r)
+	case *kmsg.OffsetFetchResponse:
+		return sizeOfOffsets(r)
 	}
+	return 0
+}
+
+func sizeOfOffsets(fetched *kmsg.OffsetFetchResponse) (size int) {
+	const perGroup, perTopic, perPartition = 16, 20, 21 // the lengths, and the fields of fixed size
+	for _, g := range fetched.Groups {
+		size += perGroup + len(g.Group)
+		for _, t := range g.Topics {
+			size += perTopic + len(t.Topic)
+			for i := range t.Partitions {
+				size += perPartition + textSize(t.Partitions[i].Metadata)
+			}
+		}
+	}
+	return size
+}
+
+func sizeOfConfigs(described *kmsg.DescribeConfigsResponse) (size int) {
 	const perResource, perKey, perSynonym = 11, 14, 5 // the lengths, and the fields of fixed size
 	for i := range described.Resources {
 		r := &described.Resources[i]
