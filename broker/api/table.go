@@ -159,7 +159,7 @@ func routes(p Parts) []route {
 		{apikey.DescribeCluster, describeClusterHandler(p.Cluster, p.Authorizer)},
 		{apikey.DescribeProducers, newDescribeProducers(p)},
 		{apikey.UnregisterBroker, unregisterBrokerHandler(p.Forward)},
-		{apikey.DescribeTransactions, newDescribeTransactions(p.Transactions)},
+		{apikey.DescribeTransactions, inTurns(newDescribeTransactions(p.Transactions))},
 		{apikey.ListTransactions, newListTransactions(p.Transactions)},
 		{apikey.ConsumerGroupHeartbeat, newConsumerGroupHeartbeat(p.Groups, p.Authorizer)},
 		{apikey.ConsumerGroupDescribe, inTurns(newConsumerGroupDescribe(p.Groups))},

@@ -7,7 +7,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 )
 
-// maxNarrowRead is the number of groups or resources up to which a request does not wait for a turn.
+// maxNarrowRead is the number of groups, ids or resources up to which a request does not wait for a turn.
 const maxNarrowRead = 16
 
 // inTurns lets a handler answer one wide request at a time. Monitors ask for all groups or topics at once, and the
@@ -22,7 +22,7 @@ func inTurns(handle Handle) Handle {
 	})
 }
 
-// widthOf returns the number of groups or resources that a request reads.
+// widthOf returns the number of groups, ids or resources that a request reads.
 func widthOf(req kmsg.Request) int {
 	switch r := req.(type) {
 	case *kmsg.OffsetFetchRequest:
@@ -37,6 +37,8 @@ func widthOf(req kmsg.Request) int {
 		return len(r.Groups)
 	case *kmsg.DescribeShareGroupOffsetsRequest:
 		return len(r.Groups)
+	case *kmsg.DescribeTransactionsRequest:
+		return len(r.TransactionalIDs)
 	case *kmsg.DescribeConfigsRequest:
 		return len(r.Resources)
 	}

@@ -14,8 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
+	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/tests/rig"
+	"github.com/gregorbroker/gregor/tools/admin/top"
 )
 
 // A read waits until earlier commits are replicated. So all monitors ask before the first reply exists.
@@ -75,5 +77,33 @@ func TestIdleGroupsWithManyOffsetsDoNotFillTheMetrics(t *testing.T) {
 		c.Ctx = ctx
 		members := func(group string) string { return fmt.Sprintf(`kafka_consumergroup_members{consumergroup=%q}`, group) }
 		wantSeries(c, series{omitted: 2, members("shop"): 0, members("run-3"): 0, members("run-2"): absent}, 1)
+	})
+}
+
+func TestDoctorDoesNotReadUnusedTransactionalIDs(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		const ids, idBytes = 200, 10_000
+		c, _ := startCoordinators(t, nil)
+		for i := range ids {
+			req := kmsg.NewPtrInitProducerIDRequest()
+			req.TransactionalID, req.TransactionTimeoutMillis = new(fmt.Sprintf("%0*d", idBytes, i)), 1000
+			_, err := req.RequestWith(c.Ctx, c.Client)
+			c.Must(err)
+		}
+		wantSeries(c, series{ofTable("entries", "transactional-ids"): ids}, 1)
+		awaitDoctorText(c, "Nothing is wrong")
+		periods, err := top.Ask(c.Ctx, c.Client.Broker(1), extensions.UsageRequest{Periods: 2})
+		c.Must(err)
+		var read int64
+		for _, period := range periods {
+			for _, row := range period.Rows {
+				if row.ClientID == "gregor-doctor" {
+					read += row.Counts[extensions.BytesOut]
+				}
+			}
+		}
+		if read == 0 || read >= ids*idBytes {
+			t.Errorf("doctor has read %d bytes, want some, but less than the ids take", read)
+		}
 	})
 }

@@ -31,7 +31,7 @@ coordinator, so that no timeout ends it. OPEN FOR then counts from its last reco
 			Example: "  gregor txn list -b broker:9092 -o json",
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				ask := func(ctx context.Context, cl *kgo.Client) ([]txn.Transaction, error) {
-					return txn.List(ctx, cl, time.Now())
+					return txn.List(ctx, cl, txn.Filter{}, time.Now())
 				}
 				return Show(cmd, &o, ask, printTransactions)
 			},

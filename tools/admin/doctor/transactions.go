@@ -27,7 +27,7 @@ func (r *Report) transactions(ctx context.Context, d *conn.Dialer, v *visit, now
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	list, err := txn.List(ctx, cl, now)
+	list, err := txn.List(ctx, cl, txn.Filter{OnlyOpen: true}, now) // a careless application leaves countless finished ones
 	r.answered("transactions", err)
 	for _, t := range list {
 		held := slices.DeleteFunc(t.Partitions, func(p txn.Partition) bool { return p.Held == 0 && !t.MarkersWait(now) })

@@ -117,7 +117,7 @@ func withoutRunning(ctx context.Context, cl *kgo.Client, open []Hanging) ([]Hang
 	for _, h := range open {
 		producers = append(producers, h.ProducerID)
 	}
-	names, err := listIDs(ctx, cl, slices.Compact(slices.Sorted(slices.Values(producers))))
+	names, err := listIDs(ctx, cl, Filter{Producers: slices.Compact(slices.Sorted(slices.Values(producers)))})
 	if err != nil {
 		return nil, err
 	}

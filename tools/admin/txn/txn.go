@@ -67,15 +67,15 @@ func Describe(ctx context.Context, cl *kgo.Client, names ...string) ([]Transacti
 	var unlisted error
 	all := len(names) == 0
 	if all {
-		names, unlisted = listIDs(ctx, cl, nil)
+		names, unlisted = listIDs(ctx, cl, Filter{})
 	}
 	out, err := describeIDs(ctx, cl, names, all)
 	return out, errors.Join(unlisted, err, complete(ctx, cl, out))
 }
 
-// List returns what Describe returns for all ids, and one entry for each producer with hanging transactions.
-func List(ctx context.Context, cl *kgo.Client, now time.Time) ([]Transaction, error) {
-	names, unlisted := listIDs(ctx, cl, nil)
+// List returns what Describe returns for the selected ids, and one entry for each producer with hanging transactions.
+func List(ctx context.Context, cl *kgo.Client, f Filter, now time.Time) ([]Transaction, error) {
+	names, unlisted := listIDs(ctx, cl, f)
 	out, undescribed := describeIDs(ctx, cl, names, true)
 	var unsearched error
 	if unlisted == nil { // without all coordinators, the search would only repeat their errors
@@ -88,7 +88,7 @@ func List(ctx context.Context, cl *kgo.Client, now time.Time) ([]Transaction, er
 
 // States is like Describe for all ids, but asks only the coordinators. [AddHeld] adds what the partitions know.
 func States(ctx context.Context, cl *kgo.Client) ([]Transaction, error) {
-	names, unlisted := listIDs(ctx, cl, nil)
+	names, unlisted := listIDs(ctx, cl, Filter{})
 	out, err := describeIDs(ctx, cl, names, true)
 	slices.SortFunc(out, compareTransactions)
 	return out, errors.Join(unlisted, err)
@@ -111,6 +111,7 @@ func ByProducer(hanging []Hanging) (out []Transaction) {
 // Filter selects transactional ids. Its zero value selects all.
 type Filter struct {
 	Producers []int64
+	OnlyOpen  bool
 	OpenForMs *int64 // only transactions that have been open for longer
 	Pattern   string // a regular expression for the ids
 }
@@ -126,6 +127,9 @@ type Listing struct {
 func ListByBroker(ctx context.Context, cl *kgo.Client, f Filter) (out []Listing) {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.ProducerIDFilters, req.DurationFilterMillis = f.Producers, *cmp.Or(f.OpenForMs, new(int64(-1)))
+	if f.OnlyOpen {
+		req.StateFilters = []string{"Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEpochFence"}
+	}
 	if f.Pattern != "" {
 		req.TransactionalIDPattern = &f.Pattern
 	}
@@ -145,10 +149,10 @@ func ListByBroker(ctx context.Context, cl *kgo.Client, f Filter) (out []Listing)
 	return out
 }
 
-// listIDs returns the transactional ids of the producers, or of all if there are none.
-func listIDs(ctx context.Context, cl *kgo.Client, producers []int64) (names []string, _ error) {
+// listIDs returns the transactional ids that a filter selects.
+func listIDs(ctx context.Context, cl *kgo.Client, f Filter) (names []string, _ error) {
 	var failed []error
-	for _, l := range ListByBroker(ctx, cl, Filter{Producers: producers}) {
+	for _, l := range ListByBroker(ctx, cl, f) {
 		if l.Err != nil && l.Broker < 0 {
 			return nil, l.Err
 		} else if l.Err != nil {
