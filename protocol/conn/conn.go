@@ -233,7 +233,8 @@ func (c *Conn) takesRequests() bool { return !c.closing && !c.draining && !c.end
 
 // mustWait reports whether the next request must wait for the calls in the queue. It is nil if it was not read yet.
 func (c *Conn) mustWait(next *Call) bool {
-	if c.isBehindWithReading() {
+	holdsBudget := next != nil && next.claimed.Size() > 0 // such a request must not wait for its client
+	if !holdsBudget && c.isBehindWithReading() {
 		return true
 	}
 	n := len(c.queue)

@@ -155,6 +155,22 @@ func TestRepliesAreNotComputedFarAheadOfTheirClient(t *testing.T) {
 	}
 }
 
+// The reply to the first request stalls while the second request, which has its budget, is still arriving.
+func TestRequestWithBudgetDoesNotWaitForUnreadReplies(t *testing.T) {
+	var calls atomic.Int64
+	handle := func(c *Call) { time.AfterFunc(time.Second, func() { replyWith(4<<20, &calls)(c) }) }
+	inBubble(t, Options{RequestBytes: 1 << 20}, handle, func(t *testing.T, _ *Server, dial func() net.Conn) {
+		c, large := dial(), produce(2, 90<<10)
+		for _, part := range [][]byte{append(produce(1, 10), large[:1000]...), large[1000:]} {
+			c.Write(part)
+			time.Sleep(2 * time.Second)
+		}
+		if n := calls.Load(); n != 2 {
+			t.Errorf("%d requests were handled, want 2", n)
+		}
+	})
+}
+
 func TestLargeRepliesAreBuiltInTurns(t *testing.T) {
 	const size, limit, buildTime = 4 << 20, 16 << 20, 100 * time.Millisecond
 	var turns *fair.Turns
