@@ -283,13 +283,6 @@ func open(ctx context.Context, cl *kgo.Client, pairs []*pair, step string, ends 
 	return nil
 }
 
-func sourcesOf(pairs []*pair) (list []*siteTopic) {
-	for _, p := range pairs {
-		list = append(list, p.source)
-	}
-	return list
-}
-
 func copiesOf(pairs []*pair) (list []*siteTopic) {
 	for _, p := range pairs {
 		list = append(list, p.copy)
