@@ -36,8 +36,8 @@ func reserveGoroutines(n int) {
 func TestIdleLogsAreSmall(t *testing.T) {
 	racetest.Skip(t, "it counts allocations")
 	const logs = 600
-	fsys := vfs.OS
-	n := newNode(t, fsys, t.TempDir())
+	t.Chdir(t.TempDir()) // each log stores its path, whose length must not depend on TMPDIR
+	n := newNode(t, vfs.OS, "var/lib/gregor/data")
 	reserveGoroutines(1000)
 	before := liveHeap()
 	for i := range int32(logs) {
