@@ -1,9 +1,9 @@
 package coord
 
 import (
-	"sync"
 	"time"
 
+	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -19,44 +19,26 @@ const (
 // letterTurns limits the memory for letters. When a dead-letter topic becomes writable, all share partitions with
 // waiting letters begin to copy their records at the same time.
 type letterTurns struct {
-	all chan struct{}
-
-	mu         sync.Mutex
-	partitions map[ids.TopicPartition]*partitionTurns
-}
-
-type partitionTurns struct {
-	taken chan struct{}
-	users int // that have a turn or wait for one; guarded by letterTurns.mu
+	all        chan struct{}
+	partitions *fair.PerKey[ids.TopicPartition, chan struct{}]
 }
 
 func newLetterTurns() *letterTurns {
-	return &letterTurns{all: make(chan struct{}, turnsInAll), partitions: map[ids.TopicPartition]*partitionTurns{}}
+	newLimit := func() chan struct{} { return make(chan struct{}, turnsPerPartition) }
+	return &letterTurns{all: make(chan struct{}, turnsInAll), partitions: fair.NewPerKey[ids.TopicPartition](newLimit)}
 }
 
 // take waits until a batch for a dead-letter partition may be read and sent. The caller must call release.
 func (t *letterTurns) take(to ids.TopicPartition) (release func()) {
-	t.mu.Lock()
-	p := t.partitions[to]
-	if p == nil {
-		p = &partitionTurns{taken: make(chan struct{}, turnsPerPartition)}
-		t.partitions[to] = p
-	}
-	p.users++
-	t.mu.Unlock()
-
-	p.taken <- struct{}{}
+	ofPartition := t.partitions.Join(to)
+	ofPartition <- struct{}{}
 	t.all <- struct{}{}
 	slow := time.AfterFunc(slowTurn, func() { <-t.all })
 	return func() {
 		if slow.Stop() {
 			<-t.all
 		}
-		<-p.taken
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if p.users--; p.users == 0 {
-			delete(t.partitions, to)
-		}
+		<-ofPartition
+		t.partitions.Leave(to)
 	}
 }

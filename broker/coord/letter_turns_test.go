@@ -25,8 +25,8 @@ func TestPartitionsThatDoNotAnswerHoldNoOtherLettersBack(t *testing.T) {
 			t.Errorf("the healthy partition has waited for %v, and the others have %d batches", time.Since(start), len(began))
 		}
 		close(answer)
-		if synctest.Wait(); len(began) != cap(began) || len(turns.partitions) != 0 || len(turns.all) != 0 {
-			t.Errorf("%d batches were sent; %d partitions and %d turns remain", len(began), len(turns.partitions), len(turns.all))
+		if synctest.Wait(); len(began) != cap(began) || turns.partitions.Len() != 0 || len(turns.all) != 0 {
+			t.Errorf("%d batches were sent; %d partitions and %d turns remain", len(began), turns.partitions.Len(), len(turns.all))
 		}
 	})
 }

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/gregorbroker/gregor/internal/fair"
@@ -26,20 +25,16 @@ var errNotChecked = subjects.Errorf(subjects.TimedOut,
 // one application. A topic has at most one check for each core. So an application's share depends neither on the cost
 // of its records nor on the number of its topics and producers.
 type turns struct {
-	cores          int
 	begun, running *fair.Turns
-
-	mu     sync.Mutex
-	topics map[string]*topicChecks // that have a check, which may be waiting
-}
-
-type topicChecks struct {
-	begun *fair.Turns
-	count int // guarded by turns.mu
+	topics         *fair.PerKey[string, *fair.Turns] // limits the checks that have begun
 }
 
 func newTurns(cores int) *turns {
-	return &turns{cores: cores, begun: fair.NewTurns(checksPerCore * cores), running: fair.NewTurns(cores), topics: map[string]*topicChecks{}}
+	return &turns{
+		begun:   fair.NewTurns(checksPerCore * cores),
+		running: fair.NewTurns(cores),
+		topics:  fair.NewPerKey[string](func() *fair.Turns { return fair.NewTurns(cores) }),
+	}
 }
 
 // turn is the right of one check to use a core.
@@ -47,7 +42,7 @@ type turn struct {
 	of      *turns
 	topic   string
 	owner   *fair.Owner
-	checks  *topicChecks
+	ofTopic *fair.Turns
 	ctx     context.Context
 	cancel  context.CancelFunc
 	since   time.Time // zero while the check has no core
@@ -56,28 +51,16 @@ type turn struct {
 
 // admit waits until a check may begin. It returns nil after maxCheckTime. Otherwise the caller must call end.
 func (all *turns) admit(ctx context.Context, topic string, owner *fair.Owner) *turn {
-	t := &turn{of: all, topic: topic, owner: owner, checks: all.join(topic)}
+	t := &turn{of: all, topic: topic, owner: owner, ofTopic: all.topics.Join(topic)}
 	t.ctx, t.cancel = context.WithTimeout(ctx, maxCheckTime)
-	if t.checks.begun.Take(t.ctx, t.owner) {
+	if t.ofTopic.Take(t.ctx, t.owner) {
 		if all.begun.Take(t.ctx, t.owner) {
 			return t
 		}
-		t.checks.begun.Release()
+		t.ofTopic.Release()
 	}
 	t.leave()
 	return nil
-}
-
-func (all *turns) join(topic string) *topicChecks {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	checks := all.topics[topic]
-	if checks == nil {
-		checks = &topicChecks{begun: fair.NewTurns(all.cores)}
-		all.topics[topic] = checks
-	}
-	checks.count++
-	return checks
 }
 
 // proceed waits for a core, unless the check has had one for less than turnLength. It returns false after maxCheckTime.
@@ -106,16 +89,11 @@ func (t *turn) releaseCore() {
 func (t *turn) end() {
 	t.releaseCore()
 	t.of.begun.Release()
-	t.checks.begun.Release()
+	t.ofTopic.Release()
 	t.leave()
 }
 
 func (t *turn) leave() {
 	t.cancel()
-	t.of.mu.Lock()
-	defer t.of.mu.Unlock()
-	t.checks.count--
-	if t.checks.count == 0 {
-		delete(t.of.topics, t.topic)
-	}
+	t.of.topics.Leave(t.topic)
 }

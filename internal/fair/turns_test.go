@@ -32,8 +32,8 @@ func TestApplicationsTakeTurns(t *testing.T) {
 			order += <-served
 			synctest.Wait()
 		}
-		if order != "abcabaaa" || len(turns.queues) > 0 {
-			t.Errorf("the order is %s and %d queues remain, want abcabaaa and none", order, len(turns.queues))
+		if order != "abcabaaa" || turns.queues.Len() > 0 {
+			t.Errorf("the order is %s and %d queues remain, want abcabaaa and none", order, turns.queues.Len())
 		}
 	})
 }
