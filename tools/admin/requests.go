@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregorbroker/gregor/internal/sleep"
+	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
@@ -85,5 +86,6 @@ func ResultOf[K comparable](results map[K]error, key K) error {
 	return ErrNoAnswer
 }
 
-// TagsPerRequest is the most private tags that a request may have. A broker closes the connection at more than 1,024.
-const TagsPerRequest = 1000
+// TagsPerRequest is the most private tags on the topics, partitions or groups of a request. It leaves room for tags on
+// the request itself.
+const TagsPerRequest = frame.MaxUnknownTags - 24
