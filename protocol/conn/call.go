@@ -52,7 +52,7 @@ type Call struct {
 	// count for any quota.
 	Exempt bool
 
-	started time.Time     // when the handler was called; zero for the requests of a login
+	started time.Time     // when the handler was called, plus its wait in AwaitTurn; zero for the requests of a login
 	worked  atomic.Int64  // time in ns that the handler took, if it returned before the call was finished
 	replied time.Time     // when the call was finished
 	pause   time.Duration // see Throttle

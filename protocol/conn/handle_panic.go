@@ -49,6 +49,6 @@ func (c *Conn) handle(call *Call) {
 	call.started = time.Now()
 	c.ln.handler.Handle(call)
 	if !call.finished.Load() {
-		call.worked.Store(int64(time.Since(call.started)))
+		call.worked.Store(max(int64(time.Since(call.started)), 1)) // 0 means that the handler still runs
 	}
 }

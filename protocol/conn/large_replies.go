@@ -17,6 +17,9 @@ func (c *Call) AwaitTurn(turns *fair.Turns) {
 	srv, owner := c.Conn.srv, c.Owner()
 	srv.budget.release(c) // the call may wait for its own client below
 	c.Conn.Yield()
+	// The wait is time in the queue. As work, it would count for the quota of a client that has not caused it.
+	worked := time.Since(c.started)
+	defer func() { c.started = time.Now().Add(-worked) }()
 	for mayWait := true; turns.Take(srv.ctx, owner); {
 		if !mayWait || !srv.replies.blocks(owner) {
 			release := sync.OnceFunc(turns.Release)

@@ -18,6 +18,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/frame"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/admin/top"
+	"github.com/gregorbroker/gregor/tools/cli"
 )
 
 // A read waits until earlier commits are replicated. So all monitors ask before the first reply exists.
@@ -53,6 +54,37 @@ func TestMonitorsOfAllGroupsStayWithinTheMemoryForReplies(t *testing.T) {
 		replies := int(scrape(c, 1)["gregor_client_unread_reply_bytes"]) / (groups * partitions * metadataBytes)
 		if replies != 1 {
 			t.Errorf("%d replies are in memory, want one, which exceeds the limit", replies)
+		}
+	})
+}
+
+// The read of the careless application keeps its turn, because a commit is not replicated.
+func TestWaitForATurnDoesNotCountForTheQuota(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := rig.Start(t, rig.Options{Nodes: 3, Properties: map[string]string{"offsets.topic.num.partitions": "1"}})
+		c.CreateTopic("__consumer_offsets", nil, []int32{1, 2})
+		c.CreateTopic("t", nil, []int32{1})
+		_, err := c.CommandAt(1, cli.QuotaCommand(), "set", "--client-id", "monitor-1", "request_percentage=1")
+		c.Must(err)
+		var offsets kadm.Offsets
+		offsets.AddOffset("t", 0, 0, -1)
+		c.Await(func() error { return c.Admin.CommitAllOffsets(c.Ctx, "0", offsets) })
+		all := &kmsg.OffsetFetchRequest{Version: 8}
+		for i := range 20 {
+			all.Groups = append(all.Groups, kmsg.OffsetFetchRequestGroup{Group: fmt.Sprint(i)})
+		}
+		c.Must(c.SetDiskFault(rig.Disk{Node: 2}, faultdisk.Fault{Hangs: true}))
+		go c.Admin.CommitAllOffsets(c.Ctx, "0", offsets)
+		time.Sleep(10 * time.Millisecond)
+		careless, err := c.Dial(c.Ctx, c.Addr(1))
+		c.Must(err)
+		defer careless.Close()
+		_, err = careless.Write(frame.AppendRequest(nil, all, 1, "careless"))
+		c.Must(err)
+		time.Sleep(10 * time.Millisecond)
+		time.AfterFunc(2*time.Second, func() { _ = c.SetDiskFault(rig.Disk{Node: 2}, faultdisk.Fault{}) }) // it has worked for this disk
+		if ms := (tenant{c, "monitor", 1}).ask(1, all).(*kmsg.OffsetFetchResponse).ThrottleMillis; ms > 0 {
+			t.Errorf("the monitor is throttled for %d ms, although it has only waited", ms)
 		}
 	})
 }
