@@ -25,6 +25,18 @@ func auditLogAt(t *testing.T, path, failure string) *Log {
 	return a
 }
 
+func TestAuditLogDoesNotKeepTheMemoryOfALongLine(t *testing.T) {
+	a := auditLogAt(t, filepath.Join(t.TempDir(), "audit.log"), "refuse")
+	for _, size := range []int{1, 2 * maxKeptLine, 1} {
+		if err := a.append(Entry{Changes: []Change{{Old: strings.Repeat("x", size)}}}, false); err != nil {
+			t.Fatal(err)
+		}
+		if kept := cap(a.line); kept == 0 || kept > maxKeptLine {
+			t.Errorf("after a value of %d bytes, the buffer has %d bytes", size, kept)
+		}
+	}
+}
+
 // TestAuditLogCannotBeWritten: if the log cannot be written, gregor.audit.log.failure decides whether
 // a change is still made. The hash chain continues after the failure.
 func TestAuditLogCannotBeWritten(t *testing.T) {

@@ -3,8 +3,12 @@ package system
 import (
 	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
+	"os"
+	"regexp"
+	"strconv"
 	"sync"
 	"testing"
 
@@ -122,5 +126,53 @@ func TestNodeWithLittleMemoryServesManySlowConsumers(t *testing.T) {
 	}
 	if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
 		t.Error(err)
+	}
+}
+
+// sendQueueOfPeer returns the bytes that the kernel keeps for sending at the other end of a loopback connection.
+func sendQueueOfPeer(t *testing.T, c net.Conn) int64 {
+	line := regexp.MustCompile(fmt.Sprintf(`:%04X \w+:%04X 01 (\w+):`, c.RemoteAddr().(*net.TCPAddr).Port, c.LocalAddr().(*net.TCPAddr).Port))
+	var found [][]byte
+	rig.Until(t, "the kernel lists the socket", func() bool { // a read can miss a line while other sockets are closed
+		sockets, err := os.ReadFile("/proc/net/tcp")
+		rig.Must(t, err)
+		found = line.FindSubmatch(sockets)
+		return found != nil
+	})
+	bytes, err := strconv.ParseInt(string(found[1]), 16, 64)
+	rig.Must(t, err)
+	return bytes
+}
+
+// Send buffers count for the memory limit of a container, and Linux lets each grow to 4 MiB.
+func TestNodeWithLittleMemoryKeepsLittleInTheSocketOfASlowConsumer(t *testing.T) {
+	const records, recordBytes, readBytes, limit = 16, 500_000, 64 << 10, 512 << 10
+	t.Parallel()
+	ctx := rig.Context(t)
+	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 256<<20), nil)
+	rig.Must(t, err)
+	t.Cleanup(func() { rig.End(t, srv) })
+	cl := rig.Client(t, srv, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	rig.Must(t, rig.TopicCreated(kadm.NewClient(cl).CreateTopic(ctx, 1, 1, nil, "t")))
+	for range records {
+		rig.Must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, recordBytes)}).FirstErr())
+	}
+	c, err := net.Dial("tcp", srv.Addr())
+	rig.Must(t, err)
+	defer c.Close()
+	rig.Must(t, c.(*net.TCPConn).SetReadBuffer(readBytes)) // the send queue also contains the bytes in flight
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.Version = 4
+	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{PartitionMaxBytes: records * recordBytes}}}}
+	_, err = c.Write(new(kmsg.RequestFormatter).AppendRequest(nil, fetch, 1))
+	rig.Must(t, err)
+	var largest int64
+	for range 20 {
+		_, err := io.CopyN(io.Discard, c, readBytes)
+		rig.Must(t, err)
+		largest = max(largest, sendQueueOfPeer(t, c))
+	}
+	if largest == 0 || largest > limit {
+		t.Errorf("the node's socket has kept up to %d bytes, want some, but at most %d", largest, limit)
 	}
 }
