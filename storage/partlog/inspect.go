@@ -20,28 +20,32 @@ type Inspection struct {
 	info batch.Info
 }
 
-// Inspect calls visit for each record of a client's batch, and takes no lock of the log. If slow is set, visit runs
-// without a slot for codecs, so the caller must limit the number of such calls.
+// Inspect checks the records of a client's batch, and takes no lock of the log. It calls visit, which may be nil, for each
+// record. If slow is set, visit runs without a slot for codecs, so the caller must limit the number of such calls.
 func (l *Log) Inspect(v batch.View, owner *fair.Owner, slow bool, visit batch.Visitor) *Inspection {
 	vd := validator{env: l.env, cfg: l.config.Load(), owner: owner}
 	if err := vd.size(v); err != nil {
 		return &Inspection{Refusal: err}
 	}
-	if v.Codec() != batch.None {
-		vd.takeSlot()
-		defer vd.releaseSlot()
+	info, err := vd.inspect(v, slow, visit)
+	if err != nil {
+		return &Inspection{Refusal: recordsErr(err)}
+	}
+	return &Inspection{info: info}
+}
+
+func (vd *validator) inspect(v batch.View, slow bool, visit batch.Visitor) (batch.Info, error) {
+	defer vd.releaseSlot()
+	if visit == nil {
+		return vd.validate(v) // which does not need all records in memory
 	}
 	it, release, err := vd.iterate(v)
 	if err != nil {
-		return &Inspection{Refusal: recordsErr(err)}
+		return batch.Info{}, err
 	}
 	defer release()
 	if slow {
 		vd.releaseSlot()
 	}
-	info, err := it.Visit(visit)
-	if err != nil {
-		return &Inspection{Refusal: recordsErr(err)}
-	}
-	return &Inspection{info: info}
+	return it.Visit(visit)
 }

@@ -124,10 +124,7 @@ func (vd *validator) records(v batch.View) (batch.View, error) {
 	recompress := vd.cfg.Recompress && vd.cfg.Codec != v.Codec()
 	walk := vd.origin == Client || v.Codec() == batch.None || recompress || vd.cfg.Compact || vd.cfg.TimestampBeforeMaxMs != math.MaxInt64
 	info := batch.Info{MaxTimestamp: v.MaxTimestamp(), MinTimestamp: v.MaxTimestamp(), NullKey: -1, Contiguous: true}
-	if walk && v.Codec() != batch.None || recompress {
-		vd.takeSlot()
-		defer vd.releaseSlot()
-	}
+	defer vd.releaseSlot()
 	if walk {
 		var err error
 		if info, err = vd.validate(v); err != nil {
@@ -159,6 +156,7 @@ func (vd *validator) validate(v batch.View) (batch.Info, error) {
 	if vd.seen != nil {
 		return vd.seen.info, nil
 	}
+	vd.takeSlot(v.Codec())
 	info, err := v.Validate(maxParallelRecordBytes)
 	if !errors.Is(err, batch.ErrTooLarge) {
 		return info, err
@@ -171,6 +169,7 @@ func (vd *validator) validate(v batch.View) (batch.Info, error) {
 
 // iterate decompresses the records into memory. The caller must call release.
 func (vd *validator) iterate(v batch.View) (it *batch.Iterator, release func(), err error) {
+	vd.takeSlot(v.Codec())
 	it, err = v.Iterate(maxParallelBuffer)
 	if !errors.Is(err, batch.ErrTooLarge) {
 		return it, func() { it.Release() }, err
@@ -268,6 +267,7 @@ func (vd *validator) rebuild(v batch.View) (batch.View, error) {
 	if vd.cfg.LogAppendTime {
 		o.TimestampType, o.LogAppendTime = batch.LogAppendTime, vd.now
 	}
+	vd.takeSlot(o.Codec)
 	it, release, err := vd.iterate(v)
 	if err != nil {
 		return nil, recordsErr(err)
