@@ -221,10 +221,6 @@ func (p *produceCall) append(n int, t *kmsg.ProduceRequestTopic, in *kmsg.Produc
 		return
 	}
 	p.c.Conn.Usage.Transferred(p.c.Received, part.TP().Topic, len(v), 0)
-	if seen == nil && v.Codec() != batch.None {
-		// Append would decompress with the partition's lock, so other applications would wait behind each connection of this one.
-		seen, _ = part.Inspect(v, p.c.Owner(), false, nil) // Append reports a partition that cannot be written, and names its leader
-	}
 	b := unconfirmed{n: n, part: part, batch: v, out: out, seen: seen}
 	if v.IsTransactional() {
 		b.check = p.h.replicas.NewTransactionCheck(v.ProducerID(), v.ProducerEpoch(), v.BaseSequence(), p.req.Version >= implicitAdd)
@@ -359,7 +355,7 @@ func (p *produceCall) setError(out *kmsg.ProduceResponseTopicPartition, r replic
 	case errors.As(r.Err, &m):
 		out.ErrorMessage = kmsg.StringPtr(m.text)
 		out.LogStartOffset = -1
-	case len(r.RecordErrors) > 0 || errors.Is(r.Err, replica.ErrMayOvertake) || errors.Is(r.Err, replica.ErrClosedTopic):
+	case len(r.RecordErrors) > 0, errors.Is(r.Err, replica.ErrMayOvertake), errors.Is(r.Err, replica.ErrClosedTopic), errors.Is(r.Err, batch.ErrTooLarge):
 		out.ErrorMessage = kmsg.StringPtr(r.Err.Error())
 	}
 }

@@ -114,6 +114,7 @@ func (n *Node) openLogs() (*logdir.Set, error) {
 		OldPageBytes:        cmp.Or(cfg.OldPageBytes, defaultOldPageBytes),
 		HangTimeout:         replica.HangTimeout(v),
 		Env: &partlog.Env{
+			BatchBufferBytes:     n.cfg.BatchBufferBytes,
 			Clock:                func() int64 { return n.clock.Now().UnixMilli() },
 			SystemClock:          func() int64 { return n.o.Now().UnixMilli() },
 			ExpiryClock:          n.clock.ExpiryTime,

@@ -25,6 +25,12 @@ func (m *Manager) Append(tp ids.TopicPartition, batches []byte, o AppendOptions,
 
 // Append does the same as Manager.Append, for a partition that the caller has already looked up.
 func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResult)) {
+	// Codecs are slow. With the lock, followers and other applications would wait behind each connection of this client.
+	log := p.log.Load()
+	usesCodec := o.needsCodec(log, batches) && p.refusal() == nil && !o.awaitsConfirmation(log)
+	if usesCodec {
+		log.Prepare(batches, p.m.opts.Clock(), &o.Sender)
+	}
 	log, leader, err := p.lockForAppend(o, len(batches))
 	if err != nil {
 		done(AppendResult{AppendInfo: nothingAppended, Err: err, Leader: leader})
@@ -50,6 +56,17 @@ func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResu
 		return
 	}
 	p.announce(&g, false)
+}
+
+// needsCodec reports whether the append decompresses or compresses a client's batch. The log is nil until it is opened.
+func (o *AppendOptions) needsCodec(log *partlog.Log, batches []byte) bool {
+	return o.Origin == partlog.Client && log != nil && log.NeedsCodec(batches)
+}
+
+// awaitsConfirmation reports whether the append will probably end with ErrUnconfirmed, before it reads the records.
+func (o *AppendOptions) awaitsConfirmation(log *partlog.Log) bool {
+	c := o.Transaction
+	return c != nil && !c.Confirmed && log.LacksTransaction(c.ProducerID, c.Epoch)
 }
 
 // AppendLocal appends like Append, but returns without waiting for the high watermark. Coordinators

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/internal/fair"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/vfs"
@@ -119,12 +118,15 @@ type Env struct {
 	SystemClock func() int64
 	// Producers counts the producer states that the logs have loaded. May be nil.
 	Producers *fair.Table
+	// BatchBufferBytes limits the decompressed size of a client's batch that must be in memory as a whole. Recompression
+	// needs several times as much. 0 = maxRecordBytes.
+	BatchBufferBytes int64
 
 	altered    atomic.Int64 // the current producer.id.expiration.ms, 0 if it was not altered
-	largeBatch bubble.Mutex // held while a batch with more than maxParallelRecordBytes is checked
 	searches   searchBudget
 	makeSlots  sync.Once
 	codecSlots *fair.Turns // see validator.takeSlot
+	largeBatch *fair.Turns // see takeLargeTurn
 }
 
 // SetProducerExpiration alters producer.id.expiration.ms for all logs. The new value must be at least

@@ -33,18 +33,16 @@ func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 	if origin == Backup {
 		return l.appendRestored(batches, epoch, info)
 	}
-	vd := validator{env: l.env, cfg: cfg, origin: origin, now: now}
-	if from != nil {
-		vd.owner, vd.seen = from.Owner, from.Inspection
-	}
-	v, err := vd.check(batches)
+	checked := l.checkBatch(batches, cfg, origin, now, from)
+	v, err := checked.batch, checked.refusal
 	if err != nil {
 		if origin == Client && l.storedBeforeRefusal(batches, err, &info) {
 			return info, nil
 		}
-		info.RecordErrors, info.LogStartOffset = vd.errs, l.StartOffset()
+		info.RecordErrors, info.LogStartOffset = checked.recordErrors, l.StartOffset()
 		return info, l.errf("append", err)
 	}
+	checked.setTimestamps(now)
 	if cfg.LogAppendTime {
 		info.LogAppendTime = now
 	}

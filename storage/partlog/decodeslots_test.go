@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 
@@ -40,5 +41,31 @@ func TestApplicationsTakeTurnsAtDecompression(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		})
+	}
+}
+
+func TestPreparedBatchGetsTheTimeAndTheSettingsOfItsAppend(t *testing.T) {
+	for _, recompress := range []bool{false, true} {
+		cfg := DefaultConfig()
+		cfg.LogAppendTime, cfg.Recompress, cfg.Codec = true, recompress, batch.Lz4
+		l := mustOpen(t, testOptions(vfs.NewMem(), testEnv(t), &cfg))
+		defer l.Close(true)
+		appendAfter := func(change func()) (AppendInfo, error) {
+			var from Sender
+			b := makeBatch(3, testNow, 10, 1, batch.Options{Codec: batch.Gzip})
+			l.Prepare(b, testNow, &from)
+			change()
+			return l.AppendAsLeader(b, 0, Client, testNow+500, &from)
+		}
+		for _, change := range []func(){func() {}, func() { l.config.Store(new(cfg)) }} {
+			if info, err := appendAfter(change); err != nil || info.MaxTimestamp != testNow+500 {
+				t.Errorf("recompress=%v: got %+v, %v; want the time of the append", recompress, info, err)
+			}
+		}
+		smaller := cfg
+		smaller.MaxMessageBytes = 1
+		if _, err := appendAfter(func() { l.config.Store(&smaller) }); !errors.Is(err, ErrMessageTooLarge) {
+			t.Errorf("recompress=%v: got %v, want a refusal by the new settings", recompress, err)
+		}
 	}
 }

@@ -5,10 +5,12 @@ import (
 	"github.com/gregorbroker/gregor/protocol/batch"
 )
 
-// Sender is what the caller of an append knows about the client's batch. Both fields may be nil.
+// Sender is what the caller of an append knows about the client's batch. Each field may be nil.
 type Sender struct {
 	Owner      *fair.Owner // applications take turns at decompression
 	Inspection *Inspection // the result of Inspect for the same batch
+
+	prepared *checkedBatch // see Log.Prepare
 }
 
 // Inspection is the result of reading the records of a client's batch before its append, which then does not decompress them again.
@@ -20,32 +22,25 @@ type Inspection struct {
 	info batch.Info
 }
 
-// Inspect checks the records of a client's batch, and takes no lock of the log. It calls visit, which may be nil, for each
-// record. If slow is set, visit runs without a slot for codecs, so the caller must limit the number of such calls.
+// Inspect calls visit for each record of a client's batch, and takes no lock of the log. If slow is set, visit runs
+// without a slot for codecs, so the caller must limit the number of such calls.
 func (l *Log) Inspect(v batch.View, owner *fair.Owner, slow bool, visit batch.Visitor) *Inspection {
-	vd := validator{env: l.env, cfg: l.config.Load(), owner: owner}
+	vd := validator{env: l.env, cfg: l.config.Load(), origin: Client, owner: owner}
 	if err := vd.size(v); err != nil {
 		return &Inspection{Refusal: err}
 	}
-	info, err := vd.inspect(v, slow, visit)
-	if err != nil {
-		return &Inspection{Refusal: recordsErr(err)}
-	}
-	return &Inspection{info: info}
-}
-
-func (vd *validator) inspect(v batch.View, slow bool, visit batch.Visitor) (batch.Info, error) {
 	defer vd.releaseSlot()
-	if visit == nil {
-		return vd.validate(v) // which does not need all records in memory
-	}
 	it, release, err := vd.iterate(v)
 	if err != nil {
-		return batch.Info{}, err
+		return &Inspection{Refusal: recordsErr(err)}
 	}
 	defer release()
 	if slow {
 		vd.releaseSlot()
 	}
-	return it.Visit(visit)
+	info, err := it.Visit(visit)
+	if err != nil {
+		return &Inspection{Refusal: recordsErr(err)}
+	}
+	return &Inspection{info: info}
 }

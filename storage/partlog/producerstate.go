@@ -173,6 +173,13 @@ func (l *Log) TransactionGuard(producerID int64, epoch int16) (producers.Guard, 
 	return l.producers.state.Guard(producerID, epoch), nil
 }
 
+// LacksTransaction reports whether the producer is known to have no open transaction. It does not load the producer state.
+func (l *Log) LacksTransaction(producerID int64, epoch int16) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.state != nil && !l.producers.state.Guard(producerID, epoch).Open
+}
+
 // OldestTransaction returns the open transaction that keeps the last stable offset from rising. It
 // does not load the producer state.
 func (l *Log) OldestTransaction() (producers.OpenTransaction, bool) {

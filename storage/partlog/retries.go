@@ -184,8 +184,7 @@ func (e *Env) isCopy(stored, sent batch.View, recent bool) bool {
 	if stored.CRC() == sent.CRC() {
 		return true
 	}
-	e.largeBatch.Lock() // both batches are decompressed
-	defer e.largeBatch.Unlock()
+	defer e.takeLargeTurn(nil).Release() // both batches are decompressed
 	return sameRecords(stored, sent, recent || stored.TimestampType() == batch.LogAppendTime)
 }
 

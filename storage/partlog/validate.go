@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -19,9 +20,9 @@ const (
 	// maxParallelRecordBytes is the size up to which batches are checked in parallel. Larger batches are
 	// checked one at a time in the whole process (Env.largeBatch).
 	maxParallelRecordBytes = 64 << 20
-	// maxParallelBuffer replaces maxParallelRecordBytes if all records of the batch must be in memory at
-	// once. This is necessary to recompress the records or to report invalid records.
-	maxParallelBuffer = 16 << 20
+	// minParallelBuffer replaces maxParallelRecordBytes if all records of the batch must be in memory at once, as for
+	// recompression. A node with enough memory allows a sixteenth of validator.bufferLimit.
+	minParallelBuffer = 4 << 20
 )
 
 // validator validates the batch of a leader's append and adapts it to the topic. It
@@ -40,6 +41,8 @@ type validator struct {
 	errs    []RecordError
 	anyTime bool // the field errs has an error about a timestamp
 	hasSlot bool // see takeSlot
+
+	maxTimestamp int64 // of the checked records
 }
 
 // singleBatch returns the only batch in buf after a check of its size and CRC.
@@ -76,7 +79,7 @@ func (vd *validator) size(v batch.View) error {
 	return nil
 }
 
-// check returns the batch as it will be stored, except for offset and leader epoch.
+// check returns the batch as it will be stored, except for offset, leader epoch and timestamps.
 func (vd *validator) check(buf []byte) (batch.View, error) {
 	v, err := vd.singleBatch(buf)
 	if err != nil {
@@ -94,9 +97,6 @@ func (vd *validator) check(buf []byte) (batch.View, error) {
 		return nil, err
 	}
 	if v.IsControl() {
-		if vd.cfg.LogAppendTime {
-			v.SetTimestamps(batch.LogAppendTime, vd.now)
-		}
 		return v, nil
 	}
 	if vd.seen != nil && vd.seen.Refusal != nil {
@@ -130,6 +130,11 @@ func (vd *validator) records(v batch.View) (batch.View, error) {
 		if info, err = vd.validate(v); err != nil {
 			return nil, recordsErr(err)
 		}
+		if v.Codec() != batch.None && vd.cfg.Compact { // the cleaner of each replica will decompress the whole batch
+			if err := vd.checkBufferSize(info.Size); err != nil {
+				return nil, recordsErr(err)
+			}
+		}
 		if v.Codec() != batch.None && info.Size > int(vd.cfg.MaxRecordBytes) {
 			if err := vd.checkRecordSizes(v); err != nil {
 				return nil, err
@@ -139,14 +144,9 @@ func (vd *validator) records(v batch.View) (batch.View, error) {
 	if err := vd.checkContent(v, &info); err != nil {
 		return nil, err
 	}
+	vd.maxTimestamp = info.MaxTimestamp
 	if recompress || !info.Contiguous && v.Codec() != batch.None {
 		return vd.rebuild(v)
-	}
-	switch {
-	case vd.cfg.LogAppendTime:
-		v.SetTimestamps(batch.LogAppendTime, vd.now)
-	case info.MaxTimestamp != v.MaxTimestamp() || v.TimestampType() != batch.CreateTime:
-		v.SetTimestamps(batch.CreateTime, info.MaxTimestamp) // search by time needs the right value
 	}
 	return v, nil
 }
@@ -161,27 +161,50 @@ func (vd *validator) validate(v batch.View) (batch.Info, error) {
 	if !errors.Is(err, batch.ErrTooLarge) {
 		return info, err
 	}
-	vd.releaseSlot() // small batches must not wait for the large ones
-	vd.env.largeBatch.Lock()
-	defer vd.env.largeBatch.Unlock()
+	defer vd.takeLargeTurn().Release()
 	return v.Validate(maxRecordBytes)
 }
 
 // iterate decompresses the records into memory. The caller must call release.
 func (vd *validator) iterate(v batch.View) (it *batch.Iterator, release func(), err error) {
 	vd.takeSlot(v.Codec())
-	it, err = v.Iterate(maxParallelBuffer)
+	it, err = v.Iterate(max(vd.bufferLimit()/16, minParallelBuffer))
 	if !errors.Is(err, batch.ErrTooLarge) {
 		return it, func() { it.Release() }, err
 	}
-	large := &vd.env.largeBatch // a variable, so that the closure does not move vd to the heap
-	vd.releaseSlot()
-	large.Lock()
-	if it, err = v.Iterate(maxRecordBytes); err != nil {
-		large.Unlock()
+	large := vd.takeLargeTurn()
+	if it, err = vd.iterateLarge(v); err != nil {
+		large.Release()
 		return nil, nil, err
 	}
-	return it, func() { it.Release(); large.Unlock() }, nil
+	return it, func() { it.Release(); large.Release() }, nil
+}
+
+// iterateLarge first measures the records as a stream. A lower limit for Iterate would also refuse small batches with a large
+// zstd window.
+func (vd *validator) iterateLarge(v batch.View) (*batch.Iterator, error) {
+	if vd.bufferLimit() < maxRecordBytes {
+		info, err := v.Validate(maxRecordBytes)
+		if err = cmp.Or(err, vd.checkBufferSize(info.Size)); err != nil {
+			return nil, err
+		}
+	}
+	return v.Iterate(maxRecordBytes)
+}
+
+// bufferLimit returns the size up to which the records of the batch may be decompressed into memory.
+func (vd *validator) bufferLimit() int64 {
+	if vd.origin != Client || vd.env.BatchBufferBytes == 0 {
+		return maxRecordBytes
+	}
+	return min(max(vd.env.BatchBufferBytes, minParallelBuffer), maxRecordBytes)
+}
+
+func (vd *validator) checkBufferSize(size int) error {
+	if limit := vd.bufferLimit(); int64(size) > limit {
+		return fmt.Errorf("%w: %d bytes without compression, and the broker has memory for %d; send smaller batches", batch.ErrTooLarge, size, limit)
+	}
+	return nil
 }
 
 // checkRecordSizes refuses a compressed batch that has a larger record than the topic accepts. It is only
@@ -285,6 +308,7 @@ func (vd *validator) rebuild(v batch.View) (batch.View, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidRecord, err)
 	}
+	vd.maxTimestamp = out.MaxTimestamp()
 	return out, vd.size(out)
 }
 

@@ -56,6 +56,7 @@ func TestManyConnectionsGetNoMoreTurnsAtProduce(t *testing.T) {
 		records  int64
 	}{
 		"decompression": {nil, batch.Gzip, 200_000},
+		"compression":   {map[string]string{"compression.type": "gzip"}, batch.None, 60_000},
 		"schema ids":    {map[string]string{"confluent.value.schema.validation": "true"}, batch.Gzip, 200_000},
 		"payloads":      {validatesPayloads, batch.None, 60_000},
 	} {

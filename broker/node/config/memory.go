@@ -27,6 +27,7 @@ func (n *Node) FitInto(memory int64) (lowered []string, err error) {
 		n.RequestBytes = memory / 8
 	}
 	n.SessionBytes = memory / 16
+	n.BatchBufferBytes = memory / 16
 	n.TableBytes = memory / 10
 	props := n.Values.Props()
 	for _, s := range memoryShares {

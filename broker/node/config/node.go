@@ -52,6 +52,8 @@ type Node struct {
 	RequestBytes int64
 	// SessionBytes limits the memory for fetch sessions; 0 unless FitInto has chosen it. Waiting fetches get twice as much.
 	SessionBytes int64
+	// BatchBufferBytes limits a batch that is decompressed as a whole; 0 unless FitInto has chosen it.
+	BatchBufferBytes int64
 	// TableBytes is the default of gregor.client.state.max.bytes; 0 unless FitInto has chosen it.
 	TableBytes int64
 

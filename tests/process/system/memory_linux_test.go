@@ -2,6 +2,7 @@ package system
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -174,5 +176,38 @@ func TestNodeWithLittleMemoryKeepsLittleInTheSocketOfASlowConsumer(t *testing.T)
 	}
 	if largest == 0 || largest > limit {
 		t.Errorf("the node's socket has kept up to %d bytes, want some, but at most %d", largest, limit)
+	}
+}
+
+// Zeros shrink to a few KB, so max.message.bytes does not limit these batches.
+func TestNodeWithLittleMemoryRefusesBatchesThatItCannotDecompress(t *testing.T) {
+	const fitting, huge, producers = 16_000_000, 95_000_000, 6
+	t.Parallel()
+	ctx := rig.Context(t)
+	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 256<<20), nil)
+	rig.Must(t, err)
+	t.Cleanup(func() { rig.End(t, srv) })
+	zeros := make([]byte, huge)
+	send := func(topic string, size int, want error) {
+		cl := rig.Client(t, srv, kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(100e6))
+		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: topic, Key: zeros[:1], Value: zeros[:size]}).FirstErr(); !errors.Is(err, want) {
+			t.Errorf("%d bytes for the topic %s: got %v, want %v", size, topic, err, want)
+		}
+	}
+	for topic, c := range map[string]struct {
+		settings map[string]*string
+		refusal  error
+	}{
+		"plain":        {nil, nil},
+		"recompressed": {map[string]*string{"compression.type": new("lz4")}, kerr.MessageTooLarge},
+		"compacted":    {map[string]*string{"cleanup.policy": new("compact")}, kerr.MessageTooLarge},
+	} {
+		rig.Must(t, rig.TopicCreated(rig.AdminOf(t, srv).CreateTopic(ctx, 1, 1, c.settings, topic)))
+		send(topic, huge, c.refusal)
+		var all sync.WaitGroup
+		for range producers {
+			all.Go(func() { send(topic, fitting, nil) })
+		}
+		all.Wait()
 	}
 }

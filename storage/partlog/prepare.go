@@ -1,0 +1,49 @@
+package partlog
+
+import "github.com/gregorbroker/gregor/protocol/batch"
+
+// checkedBatch is a leader's verdict on a batch. It does not depend on the state of the log.
+type checkedBatch struct {
+	cfg          *Config
+	batch        batch.View // as it will be stored, except for offset, leader epoch and timestamps
+	maxTimestamp int64      // of the records
+	refusal      error
+	recordErrors []RecordError
+}
+
+// NeedsCodec reports whether the append of a client's batch decompresses or compresses it.
+func (l *Log) NeedsCodec(buf []byte) bool {
+	v, _, err := batch.Next(buf)
+	cfg := l.config.Load()
+	compresses := cfg.Recompress && cfg.Codec != batch.None
+	return err == nil && (v.Codec() != batch.None || compresses)
+}
+
+// Prepare checks and recompresses a client's batch, so that the caller need not hold its own lock meanwhile. It stores
+// the result in `from`, which the caller passes to AppendAsLeader with the same batch. It does not change buf.
+func (l *Log) Prepare(buf []byte, now int64, from *Sender) {
+	from.prepared = new(l.checkBatch(buf, l.config.Load(), Client, now, from))
+}
+
+// checkBatch uses the result of Prepare, unless the topic's configuration has changed since. `from` may be nil.
+func (l *Log) checkBatch(buf []byte, cfg *Config, origin Origin, now int64, from *Sender) checkedBatch {
+	vd := validator{env: l.env, cfg: cfg, origin: origin, now: now}
+	if from != nil {
+		if from.prepared != nil && from.prepared.cfg == cfg {
+			return *from.prepared
+		}
+		vd.owner, vd.seen = from.Owner, from.Inspection
+	}
+	v, err := vd.check(buf)
+	return checkedBatch{cfg: cfg, batch: v, maxTimestamp: vd.maxTimestamp, refusal: err, recordErrors: vd.errs}
+}
+
+// setTimestamps is no part of Prepare, because append times must have the order of the offsets.
+func (c *checkedBatch) setTimestamps(now int64) {
+	switch {
+	case c.cfg.LogAppendTime:
+		c.batch.SetTimestamps(batch.LogAppendTime, now)
+	case !c.batch.IsControl():
+		c.batch.SetTimestamps(batch.CreateTime, c.maxTimestamp) // search by time needs the right value
+	}
+}
