@@ -29,7 +29,7 @@ func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResu
 	log := p.log.Load()
 	usesCodec := o.needsCodec(log, batches) && p.refusal() == nil && !o.awaitsConfirmation(log)
 	if usesCodec {
-		log.Prepare(batches, p.m.opts.Clock(), &o.Sender)
+		log.Checker().Prepare(batches, p.m.opts.Clock(), &o.Sender)
 	}
 	log, leader, err := p.lockForAppend(o, len(batches))
 	if err != nil {
@@ -60,7 +60,7 @@ func (p *Partition) Append(batches []byte, o AppendOptions, done func(AppendResu
 
 // needsCodec reports whether the append decompresses or compresses a client's batch. The log is nil until it is opened.
 func (o *AppendOptions) needsCodec(log *partlog.Log, batches []byte) bool {
-	return o.Origin == partlog.Client && log != nil && log.NeedsCodec(batches)
+	return o.Origin == partlog.Client && log != nil && log.Checker().NeedsCodec(batches)
 }
 
 // awaitsConfirmation reports whether the append will probably end with ErrUnconfirmed, before it reads the records.

@@ -35,7 +35,7 @@ func schemaRules(v *configs.Values) *SchemaRules {
 // SchemaRules returns nil if the topic has no validation.
 func (p *Partition) SchemaRules() *SchemaRules { return p.topic.settings().Schemas }
 
-// Inspect is partlog.Log.Inspect for a partition that this broker leads.
+// Inspect is partlog.Checker.Inspect for a partition that this broker leads.
 func (p *Partition) Inspect(v batch.View, owner *fair.Owner, slow bool, visit batch.Visitor) (*partlog.Inspection, error) {
 	if err := cmp.Or(p.refusal(), p.CheckLeader(ids.NoEpoch)); err != nil {
 		return nil, err
@@ -44,5 +44,5 @@ func (p *Partition) Inspect(v batch.View, owner *fair.Owner, slow bool, visit ba
 	if err != nil {
 		return nil, err
 	}
-	return log.Inspect(v, owner, slow, visit), nil
+	return log.Checker().Inspect(v, owner, slow, visit), nil
 }

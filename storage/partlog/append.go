@@ -33,10 +33,11 @@ func (l *Log) AppendAsLeader(batches []byte, epoch ids.LeaderEpoch, origin Origi
 	if origin == Backup {
 		return l.appendRestored(batches, epoch, info)
 	}
-	checked := l.checkBatch(batches, cfg, origin, now, from)
+	checker := Checker{l, cfg}
+	checked := checker.check(batches, origin, now, from)
 	v, err := checked.batch, checked.refusal
 	if err != nil {
-		if origin == Client && l.storedBeforeRefusal(batches, err, &info) {
+		if origin == Client && checker.storedBeforeRefusal(batches, err, &info) {
 			return info, nil
 		}
 		info.RecordErrors, info.LogStartOffset = checked.recordErrors, l.StartOffset()

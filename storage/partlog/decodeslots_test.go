@@ -19,7 +19,7 @@ func TestApplicationsTakeTurnsAtDecompression(t *testing.T) {
 			return err
 		},
 		"inspection": func(l *Log, b []byte) error {
-			return l.Inspect(b, shop, false, func(int32, []byte, []byte, []batch.Header) {}).Refusal
+			return l.Checker().Inspect(b, shop, false, func(int32, []byte, []byte, []batch.Header) {}).Refusal
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -53,7 +53,7 @@ func TestPreparedBatchGetsTheTimeAndTheSettingsOfItsAppend(t *testing.T) {
 		appendAfter := func(change func()) (AppendInfo, error) {
 			var from Sender
 			b := makeBatch(3, testNow, 10, 1, batch.Options{Codec: batch.Gzip})
-			l.Prepare(b, testNow, &from)
+			l.Checker().Prepare(b, testNow, &from)
 			change()
 			return l.AppendAsLeader(b, 0, Client, testNow+500, &from)
 		}

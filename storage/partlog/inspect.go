@@ -10,7 +10,7 @@ type Sender struct {
 	Owner      *fair.Owner // applications take turns at decompression
 	Inspection *Inspection // the result of Inspect for the same batch
 
-	prepared *checkedBatch // see Log.Prepare
+	prepared *checkedBatch // see Checker.Prepare
 }
 
 // Inspection is the result of reading the records of a client's batch before its append, which then does not decompress them again.
@@ -24,8 +24,8 @@ type Inspection struct {
 
 // Inspect calls visit for each record of a client's batch, and takes no lock of the log. If slow is set, visit runs
 // without a slot for codecs, so the caller must limit the number of such calls.
-func (l *Log) Inspect(v batch.View, owner *fair.Owner, slow bool, visit batch.Visitor) *Inspection {
-	vd := validator{env: l.env, cfg: l.config.Load(), origin: Client, owner: owner}
+func (c Checker) Inspect(v batch.View, owner *fair.Owner, slow bool, visit batch.Visitor) *Inspection {
+	vd := validator{env: c.log.env, cfg: c.cfg, origin: Client, owner: owner}
 	if err := vd.size(v); err != nil {
 		return &Inspection{Refusal: err}
 	}

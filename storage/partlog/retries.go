@@ -65,7 +65,8 @@ func sentBatch(buf []byte) (batch.View, producers.Batch, bool) {
 
 // storedBeforeRefusal is like isRecentRetry, for a client's batch that the validation has refused. Since the first
 // attempt, its timestamps may have become too old, or the topic may have got lower size limits or compaction.
-func (l *Log) storedBeforeRefusal(buf []byte, refusal error, info *AppendInfo) bool {
+func (c Checker) storedBeforeRefusal(buf []byte, refusal error, info *AppendInfo) bool {
+	l := c.log
 	_, b, ok := sentBatch(buf)
 	if !ok || !errors.Is(refusal, ErrInvalidTimestamp) && !errors.Is(refusal, ErrMessageTooLarge) && !errors.Is(refusal, ErrInvalidRecord) {
 		return false

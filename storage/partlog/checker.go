@@ -2,6 +2,15 @@ package partlog
 
 import "github.com/gregorbroker/gregor/protocol/batch"
 
+// Checker checks the batches for a leader's log, with the configuration that the log had when Log.Checker was called.
+type Checker struct {
+	log *Log
+	cfg *Config
+}
+
+// Checker returns a Checker with the current configuration.
+func (l *Log) Checker() Checker { return Checker{l, l.config.Load()} }
+
 // checkedBatch is a leader's verdict on a batch. It does not depend on the state of the log.
 type checkedBatch struct {
 	cfg          *Config
@@ -12,30 +21,29 @@ type checkedBatch struct {
 }
 
 // NeedsCodec reports whether the append of a client's batch decompresses or compresses it.
-func (l *Log) NeedsCodec(buf []byte) bool {
+func (c Checker) NeedsCodec(buf []byte) bool {
 	v, _, err := batch.Next(buf)
-	cfg := l.config.Load()
-	compresses := cfg.Recompress && cfg.Codec != batch.None
+	compresses := c.cfg.Recompress && c.cfg.Codec != batch.None
 	return err == nil && (v.Codec() != batch.None || compresses)
 }
 
 // Prepare checks and recompresses a client's batch, so that the caller need not hold its own lock meanwhile. It stores
 // the result in `from`, which the caller passes to AppendAsLeader with the same batch. It does not change buf.
-func (l *Log) Prepare(buf []byte, now int64, from *Sender) {
-	from.prepared = new(l.checkBatch(buf, l.config.Load(), Client, now, from))
+func (c Checker) Prepare(buf []byte, now int64, from *Sender) {
+	from.prepared = new(c.check(buf, Client, now, from))
 }
 
-// checkBatch uses the result of Prepare, unless the topic's configuration has changed since. `from` may be nil.
-func (l *Log) checkBatch(buf []byte, cfg *Config, origin Origin, now int64, from *Sender) checkedBatch {
-	vd := validator{env: l.env, cfg: cfg, origin: origin, now: now}
+// check uses the result of Prepare, unless the topic's configuration has changed since. `from` may be nil.
+func (c Checker) check(buf []byte, origin Origin, now int64, from *Sender) checkedBatch {
+	vd := validator{env: c.log.env, cfg: c.cfg, origin: origin, now: now}
 	if from != nil {
-		if from.prepared != nil && from.prepared.cfg == cfg {
+		if from.prepared != nil && from.prepared.cfg == c.cfg {
 			return *from.prepared
 		}
 		vd.owner, vd.seen = from.Owner, from.Inspection
 	}
 	v, err := vd.check(buf)
-	return checkedBatch{cfg: cfg, batch: v, maxTimestamp: vd.maxTimestamp, refusal: err, recordErrors: vd.errs}
+	return checkedBatch{cfg: c.cfg, batch: v, maxTimestamp: vd.maxTimestamp, refusal: err, recordErrors: vd.errs}
 }
 
 // setTimestamps is no part of Prepare, because append times must have the order of the offsets.
