@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregorbroker/gregor/broker/node/faultdisk"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/login"
 	"github.com/gregorbroker/gregor/protocol/usage"
@@ -218,5 +219,27 @@ func TestTopShowsThrottling(t *testing.T) {
 		})
 		time.Sleep(3 * usage.Period)
 		awaitDoctorText(c, `^Note: .*client id bulk.*: the brokers throttle it.*\nNothing is wrong`)
+	})
+}
+
+// A slow disk stands for costly batches, because work takes no virtual time.
+func TestDoctorNotesWhoTakesMostOfTheTime(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c := rig.Start(t, rig.Options{Nodes: 1, Controllers: 1, Topics: []rig.Topic{{Name: careless.Topic}}})
+		startCareless(c, "shop", careless.Write(10), time.Second)
+		for i := range 4 {
+			startCareless(c, fmt.Sprint("bulk-", i), careless.Write(1000), 100*time.Millisecond)
+		}
+		time.Sleep(3 * usage.Period)
+		awaitDoctorText(c, `^Nothing is wrong`)
+		c.Must(c.SetDiskFault(rig.Disk{Node: 1}, faultdisk.Fault{Delay: 50 * time.Millisecond}))
+		time.Sleep(3 * usage.Period)
+		awaitDoctorText(c, `^Note: .*client id bulk-\*.*: its requests are slow.*\nNothing is wrong`)
+		_, err := c.CommandAt(1, cli.QuotaCommand(), "set", "--user", "ANONYMOUS", "producer_byte_rate=2kB")
+		c.Must(err)
+		time.Sleep(3 * usage.Period)
+		if out := awaitDoctorText(c, `client id bulk-\*.*: the brokers throttle it`); strings.Count(out, "bulk-") != 1 {
+			t.Errorf("want one note about the application in:\n%s", out)
+		}
 	})
 }

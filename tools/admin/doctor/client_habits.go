@@ -23,6 +23,16 @@ type habit struct {
 // exceedsQuota is no mistake, but explains why an application is slow. Its rate means a pause for half of the time.
 var exceedsQuota = habit{event: extensions.ThrottleNanos, minRate: 0.5e9}
 
+// takesMostTime need not be a mistake, but explains why other applications are slow. On average, each broker is always
+// handling a request of the application. The main application of a healthy cluster has much faster requests.
+func takesMostTime(brokers int, nanosOfAll int64) habit {
+	const slowRequestNanos = 10e6
+	return habit{event: extensions.HandlerNanos, minRate: 1e9 * float64(brokers), isWasteful: func(c *extensions.UsageCounts) bool {
+		own := c[extensions.HandlerNanos]
+		return 4*own >= 3*nanosOfAll && own >= slowRequestNanos*c[extensions.Requests]
+	}}
+}
+
 // habits begin with the causes, because a client gets only one finding. A new producer, for example, also connects.
 var habits = []habit{{
 	state: LoginLoop, event: extensions.FailedLogins, minRate: 0.5,

@@ -38,6 +38,8 @@ type clientChecks struct {
 	*Report
 	samples          []sample // of the applications that have no finding yet
 	limitedAddresses []string // a quota has refused their connections
+	brokerCount      int      // that have answered
+	handlerNanos     int64    // of all applications in the complete periods
 }
 
 // run must follow the checks of the nodes and the partitions, whose findings explain the retries of healthy clients.
@@ -62,12 +64,16 @@ func (r *clientChecks) run(ctx context.Context, brokers []*visit) {
 
 // addPeriods takes the samples from the answer of one broker.
 func (r *clientChecks) addPeriods(periods []extensions.UsagePeriod) {
+	r.brokerCount++
 	for age, p := range periods[:min(len(periods), 1+judgedPeriods)] {
 		for i := range p.Rows {
 			if row := &p.Rows[i]; row.Counts[extensions.RefusedConnections] > 0 {
 				r.limitedAddresses = append(r.limitedAddresses, row.Address)
 			} else if !ownClientID.MatchString(row.ClientID) {
 				r.samples = append(r.samples, sample{row, age})
+				if age > 0 {
+					r.handlerNanos += row.Counts[extensions.HandlerNanos]
+				}
 			}
 		}
 	}
@@ -77,7 +83,7 @@ func (r *clientChecks) judge() {
 	isDown := r.has(NoController, NoLeader, UnderMinISR, BrokerFenced, BrokerImpaired, AdvertisedAddress, NoOffsetsTopic)
 	for _, h := range habits {
 		var offenders []*suspect
-		offenders, r.samples = findOffenders(h, r.samples)
+		offenders, r.samples = findOffenders(h, suspectKeys, r.samples)
 		for _, o := range offenders[:min(len(offenders), maxOffenders)] {
 			r.samples = o.withoutUnfinishedLogins(r.samples)
 			switch {
@@ -93,20 +99,32 @@ func (r *clientChecks) judge() {
 			r.note("clients", fmt.Sprintf("%s applies to %d more", h.state, more), "'gregor top -o json' lists all clients")
 		}
 	}
-	throttled, _ := findOffenders(exceedsQuota, r.samples)
+	throttled, others := findOffenders(exceedsQuota, familyKeys, r.samples)
 	for _, o := range throttled[:min(len(throttled), maxOffenders)] {
 		r.note(o.where(), "the brokers throttle it, because of a quota or a limit of their memory",
 			"See 'gregor top --sort throttled' and 'gregor quota list'")
 	}
+	busy, _ := findOffenders(takesMostTime(r.brokerCount, r.handlerNanos), familyKeys, others)
+	for _, o := range busy {
+		r.note(o.where(), "its requests are slow and take most of the brokers' time, so other clients may have to wait",
+			"See 'gregor top --by user'. If the disks are healthy, limit it with 'gregor quota set', or add brokers")
+	}
 }
+
+// suspectKey maps the names of a client to those of its application.
+type suspectKey func(usage.Key) (_ usage.Key, applies bool)
 
 // suspectKeys are the ways to tell applications apart. An application may run on many machines, share its library's
 // default id with healthy applications, number its ids, or draw them at random.
-var suspectKeys = []func(usage.Key) (_ usage.Key, applies bool){
+var suspectKeys = append([]suspectKey{
 	func(k usage.Key) (usage.Key, bool) {
 		return usage.Key{User: k.User, ClientID: k.ClientID}, usage.IsExact(k.ClientID)
 	},
 	func(k usage.Key) (usage.Key, bool) { return k, usage.IsExact(k.ClientID) && usage.IsExact(k.Address) },
+}, familyKeys...)
+
+// familyKeys treat the numbered client ids of an application as one.
+var familyKeys = []suspectKey{
 	func(k usage.Key) (usage.Key, bool) {
 		family := fair.Family(k.ClientID)
 		return usage.Key{User: k.User, ClientID: family}, family != usage.Several
@@ -121,8 +139,8 @@ var suspectKeys = []func(usage.Key) (_ usage.Key, applies bool){
 }
 
 // findOffenders returns the applications with a habit, the worst first, and the samples of all others.
-func findOffenders(h habit, samples []sample) (offenders []*suspect, others []sample) {
-	for _, keyOf := range suspectKeys {
+func findOffenders(h habit, keys []suspectKey, samples []sample) (offenders []*suspect, others []sample) {
+	for _, keyOf := range keys {
 		suspects := map[usage.Key]*suspect{}
 		others = nil
 		for _, s := range samples {

@@ -128,3 +128,28 @@ func TestUnfinishedLoginsOfAnOffenderAreNoSecondFinding(t *testing.T) {
 		t.Errorf("want %s, got\n%s", want, r.Report)
 	}
 }
+
+func TestOnlySlowRequestsThatTakeMostOfTheTimeAreNoted(t *testing.T) {
+	for name, c := range map[string]struct {
+		requests, ownNanos, otherNanos int64
+		notes                          int
+	}{
+		"costly batches":   {1000, 20e9, 2e9, 1},
+		"fast requests":    {100_000, 20e9, 2e9, 0},
+		"all are slow":     {1000, 20e9, 20e9, 0},
+		"brokers are idle": {100, 5e9, 0, 0},
+	} {
+		period := ext.UsagePeriod{Rows: []usage.Row{
+			{UsageKey: usage.Key{User: "bulk", Address: "a"}, Counts: ext.UsageCounts{ext.Requests: c.requests, ext.HandlerNanos: c.ownNanos}},
+			{UsageKey: usage.Key{User: "shop", Address: "a"}, Counts: ext.UsageCounts{ext.Requests: 1000, ext.HandlerNanos: c.otherNanos}},
+		}}
+		r := clientChecks{Report: &Report{}}
+		for range 3 {
+			r.addPeriods(slices.Repeat([]ext.UsagePeriod{period}, usage.KeptPeriods))
+		}
+		r.judge()
+		if len(r.Notes) != c.notes || len(r.Findings) > 0 {
+			t.Errorf("%s: want %d notes and no finding, got %q and %v", name, c.notes, r.Notes, r.Findings)
+		}
+	}
+}
