@@ -66,7 +66,7 @@ func underChaosUntil(t *testing.T, seed uint64, app func(chaosApp), afterFaults 
 		if err != nil {
 			t.Error(err)
 		}
-		t.Cleanup(cl.Close)
+		context.AfterFunc(running, cl.Close) // without Close, ProduceSync may wait indefinitely for a buffered record
 		return cl
 	}
 	var exited sync.WaitGroup
