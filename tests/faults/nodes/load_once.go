@@ -42,6 +42,9 @@ func startExactlyOnce(r *run) (func() error, error) {
 	}
 	jobs := s.newProducer("jobs", load.Idempotent)
 	jobs.shape = g.order.shape
+	if !r.size.on(virtual) {
+		jobs.isAhead = g.hasBacklog
+	}
 	jobs.produce(2)
 	g.output.consume("the reader of results", []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())}, func(p kgo.FetchTopicPartition) {
 		g.mu.Lock()
@@ -60,6 +63,15 @@ func startExactlyOnce(r *run) (func() error, error) {
 		})
 	}
 	return g.judge, nil
+}
+
+// hasBacklog reports whether many jobs have no result yet. Only a new job counts as progress, so workers that lack CPU
+// and fall ever further behind would look like a hang.
+func (g *onceGroup) hasBacklog(sent int) bool {
+	const maxBacklog = 200
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return sent-len(g.results) > maxBacklog
 }
 
 // enable turns transactions on. The broker that has the later configs of shareGroup.configure also has this one.

@@ -23,6 +23,8 @@ type producer struct {
 	rnd   *rand.Rand
 	shape func(*kgo.Record) // may set the key, or make the record a tombstone
 	gap   time.Duration     // that produce waits in addition to each tick
+	// isAhead makes produce slow down until the readers have caught up. It may be nil.
+	isAhead func(sent int) bool
 }
 
 // newProducer returns a producer without a client.
@@ -87,7 +89,7 @@ func (p *producer) produce(perTick int) {
 		p.connect()
 		defer p.cl.Close()
 		waiting := make([]atomic.Int32, len(p.parts))
-		for turn := 0; ctx.Err() == nil; p.r.rest(ctx, tick) {
+		for turn, sent := 0, 0; ctx.Err() == nil; p.r.rest(ctx, tick) {
 			for range perTick {
 				turn++
 				partition := int32(turn % len(p.parts))
@@ -95,6 +97,7 @@ func (p *producer) produce(perTick int) {
 					continue
 				}
 				waiting[partition].Add(1)
+				sent++
 				p.send(partition, func(s history.Send, err error) {
 					waiting[partition].Add(-1)
 					if p.r.unexpected(who, err); err == nil {
@@ -104,6 +107,9 @@ func (p *producer) produce(perTick int) {
 						written[partition].mark(s.Invoked)
 					}
 				})
+			}
+			if p.isAhead != nil && p.isAhead(sent) {
+				load.Pause(ctx, time.Second)
 			}
 			if p.gap > 0 {
 				load.Pause(ctx, p.gap)
