@@ -14,7 +14,7 @@ SELECT  = $(if $(ONLY),-run '$(ONLY)') $(if $(SKIP),-skip '$(SKIP)')
 # Under CI, a test fails if it is skipped for a reason that .ci/skips does not list.
 GOTEST  = $(if $(CI),$(GO) run ./tests/rig/gotest,$(GO) test) -vet=off -timeout 60m
 SHORT  ?= -short
-TEST    = RAPID_SEED=$${RAPID_SEED-1} GREGOR_TEST_BINARY='$(CURDIR)/.cache/gregor' tests/rig/with-space $(GOTEST) $(SHORT) $(SELECT)
+TEST    = RAPID_SEED=$${RAPID_SEED-1} GREGOR_TEST_BINARY='$(CURDIR)/.cache/gregor' $(GOTEST) $(SHORT) $(SELECT)
 BUBBLED = ./tests/integration ./tests/faults/nodes
 SCALED  = ./groupcoord ./storage/remote ./tools/console ./tests/process/commands ./tests/process/system
 SERVER  = $(patsubst %,./%/...,broker controller groupcoord internal protocol sharegroup storage)

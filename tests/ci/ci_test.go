@@ -119,9 +119,8 @@ func TestTheRunFollowsFromTheCommit(t *testing.T) {
 		program() { printf '#!/bin/sh\n%s\n' "$2" >$1; chmod +x $1; }
 		`
 	// Beside the test, the budget has room for only one part.
-	setUp := fmt.Sprintf(`git init -q; mkdir -p server web queue tests/lint tests/rig; echo bin >.gitignore
+	setUp := fmt.Sprintf(`git init -q; mkdir -p server web queue tests/lint; echo bin >.gitignore
 		program bin/make 'echo "@$1"; [ "$1" != "$FAILS" ]'; program bin/go 'shift 2; ci "$@"'; program tests/lint/go true
-		program tests/rig/with-space '"$@"'
 		printf '%%s\n' 'suite always' 'test %d test' 'suite race' 'nodes 1 race' 'required server/' \
 			'suite web web/' 'pages 1 browser' 'suite queues queue/' 'jobs 1 jobs' >.ci/suites; commit`, budgetMinutes-1)
 	for _, c := range []struct{ script, want string }{

@@ -13,9 +13,11 @@ import (
 
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tests/rig/node"
+	"github.com/gregorbroker/gregor/tests/rig/tempdir"
 )
 
 func TestMain(m *testing.M) {
+	tempdir.AvoidFullDisk()
 	rig.Main(m)
 }
 

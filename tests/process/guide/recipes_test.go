@@ -16,12 +16,14 @@ import (
 	"time"
 
 	"github.com/gregorbroker/gregor/tests/rig/node"
+	"github.com/gregorbroker/gregor/tests/rig/tempdir"
 )
 
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "curl" {
 		os.Exit(curl(os.Args[1:]))
 	}
+	tempdir.AvoidFullDisk()
 	code := m.Run()
 	node.Clean()
 	os.Exit(code)

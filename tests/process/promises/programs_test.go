@@ -25,9 +25,11 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/certs"
 	"github.com/gregorbroker/gregor/tests/rig/node"
 	"github.com/gregorbroker/gregor/tests/rig/recorded"
+	"github.com/gregorbroker/gregor/tests/rig/tempdir"
 )
 
 func TestMain(m *testing.M) {
+	tempdir.AvoidFullDisk()
 	defer node.Clean()
 	m.Run()
 }
