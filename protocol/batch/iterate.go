@@ -100,12 +100,17 @@ func (it *Iterator) read(r *Record) (h pending, ok bool) {
 	if it.w.err != nil {
 		return h, it.finish(h.end)
 	}
-	r.Offset = it.view.BaseOffset() + ids.Offset(r.OffsetDelta)
-	r.Timestamp = it.view.BaseTimestamp() + r.TimestampDelta
-	if it.view.TimestampType() == LogAppendTime {
-		r.Timestamp = it.view.MaxTimestamp()
-	}
+	it.view.resolveDeltas(r)
 	return h, true
+}
+
+// resolveDeltas sets the offset and the timestamp of a record.
+func (v View) resolveDeltas(r *Record) {
+	r.Offset = v.BaseOffset() + ids.Offset(r.OffsetDelta)
+	r.Timestamp = v.BaseTimestamp() + r.TimestampDelta
+	if v.TimestampType() == LogAppendTime {
+		r.Timestamp = v.MaxTimestamp()
+	}
 }
 
 func (it *Iterator) finish(end int) bool {

@@ -3,7 +3,6 @@ package batch
 import (
 	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -161,14 +160,12 @@ func (b *blockReader) release() {
 
 // validateStream is Validate for records that are decompressed as a stream.
 func (v View) validateStream(limit int64) (Info, error) {
-	r, release, err := decompressStream(v.Codec(), v.Payload(), limit)
+	s, err := openRecordStream(v, limit)
 	if err != nil {
 		return Info{}, err
 	}
-	defer release()
-	s := recordStream{in: streamBuffers.Get().(*bufio.Reader)}
-	defer func() { s.in.Reset(nil); streamBuffers.Put(s.in) }()
-	s.in.Reset(r)
+	defer s.close()
+	var r Record
 	sum := newSummary(v)
 	for i := int32(0); i < v.Count(); {
 		if i, err = s.wholeRecords(&sum, i); err != nil {
@@ -177,7 +174,7 @@ func (v View) validateStream(limit int64) (Info, error) {
 		if i == v.Count() {
 			break
 		}
-		b, err := s.record()
+		b, err := s.record(&r)
 		if err != nil {
 			return sum.info, recordFault(err, i)
 		}
@@ -199,142 +196,4 @@ func recordFault(err error, i int32) error {
 		return err
 	}
 	return fmt.Errorf("%w: record %d: %w", ErrInvalid, i, err)
-}
-
-// recordStream reads records from a stream of decompressed data.
-type recordStream struct {
-	in   *bufio.Reader
-	read int64 // bytes read
-	left int64 // remaining bytes of the current record
-}
-
-// wholeRecords reads records as long as the next record is complete in the buffer and is accepted by
-// walker.tryFast. It returns the index of the next record.
-func (s *recordStream) wholeRecords(sum *summary, i int32) (int32, error) {
-	if _, err := s.in.Peek(1); err != nil && err != io.EOF {
-		return i, err
-	}
-	buf, _ := s.in.Peek(s.in.Buffered())
-	w := walker{buf: buf}
-	for ; i < sum.count; i++ {
-		b, ok := w.tryFast()
-		if !ok {
-			break
-		}
-		sum.add(&b, i)
-	}
-	_, err := s.in.Discard(w.at)
-	s.read += int64(w.at)
-	return i, err
-}
-
-// record() reads a record of any size, one field after the other.
-func (s *recordStream) record() (b brief, err error) {
-	s.left = 10 // the longest varint has 10 bytes
-	size, err := s.varint()
-	if err != nil {
-		return b, err
-	}
-	if s.left = size; size < minRecordSize-1 {
-		return b, errLength
-	}
-	if err = s.skip(1); err != nil { // attributes
-		return b, err
-	}
-	if b.timestampDelta, err = s.varlong(); err != nil {
-		return b, err
-	}
-	offsetDelta, err := s.varint()
-	if err != nil {
-		return b, err
-	}
-	b.offsetDelta = int32(offsetDelta)
-	key, err := s.span()
-	if err != nil {
-		return b, err
-	}
-	b.nullKey = key < 0
-	if _, err = s.span(); err != nil {
-		return b, err
-	}
-	return b, s.headers()
-}
-
-// headers reads the headers of a record.
-func (s *recordStream) headers() error {
-	count, err := s.varint()
-	if err != nil {
-		return err
-	}
-	if count < 0 || count > s.left/minHeaderSize {
-		return errLength
-	}
-	for range count {
-		key, err := s.span()
-		if err == nil && key < 0 {
-			err = errLength
-		}
-		if err == nil {
-			_, err = s.span()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if s.left != 0 {
-		return errRest
-	}
-	return nil
-}
-
-// span reads a length and skips that number of bytes. It returns the length, which is negative for
-// null.
-func (s *recordStream) span() (int64, error) {
-	n, err := s.varint()
-	if err != nil || n < 0 {
-		return n, err
-	}
-	return n, s.skip(n)
-}
-
-func (s *recordStream) skip(n int64) error {
-	if n > s.left {
-		return errLength
-	}
-	s.left -= n
-	s.read += n
-	_, err := s.in.Discard(int(n))
-	return shortAtEnd(err)
-}
-
-// varint reads a varint of 32 bits.
-func (s *recordStream) varint() (int64, error) {
-	before := s.left
-	v, err := s.varlong()
-	if err == nil && (before-s.left > 5 || v != int64(int32(v))) {
-		err = errVarint
-	}
-	return v, err
-}
-
-func (s *recordStream) varlong() (int64, error) {
-	b, err := s.in.Peek(int(min(s.left, binary.MaxVarintLen64)))
-	if err != nil && err != io.EOF {
-		return 0, err
-	}
-	v, n := binary.Varint(b)
-	if n <= 0 {
-		return 0, varintError(n)
-	}
-	s.left -= int64(n)
-	s.read += int64(n)
-	_, err = s.in.Discard(n)
-	return v, err
-}
-
-func shortAtEnd(err error) error {
-	if err == io.EOF {
-		return errShort
-	}
-	return err
 }

@@ -1,0 +1,210 @@
+package batch
+
+import (
+	"bufio"
+	"encoding/binary"
+	"io"
+	"math"
+	"slices"
+)
+
+// recordStream reads records from a stream of decompressed data.
+type recordStream struct {
+	in      *bufio.Reader
+	release func() // of the decompressor
+	read    int64  // bytes read
+
+	// Sizes up to which fields are kept instead of skipped. maxField is for keys and headers.
+	maxField, maxValue int64
+
+	// The current record.
+	size         int32 // without its length
+	left         int64 // remaining bytes
+	fields       []byte
+	skippedValue bool
+}
+
+// skipAll is a size that even empty fields exceed.
+const skipAll = -1
+
+// openRecordStream returns a stream that skips keys, values and headers. The caller must close it.
+func openRecordStream(v View, limit int64) (*recordStream, error) {
+	r, release, err := decompressStream(v.Codec(), v.Payload(), limit)
+	if err != nil {
+		return nil, err
+	}
+	s := &recordStream{in: streamBuffers.Get().(*bufio.Reader), release: release, maxField: skipAll, maxValue: skipAll}
+	s.in.Reset(r)
+	return s, nil
+}
+
+// keepFields gives records their keys and headers, and their values up to a size.
+func (s *recordStream) keepFields(maxValue int64) {
+	s.maxField, s.maxValue = math.MaxInt32, maxValue
+}
+
+func (s *recordStream) close() {
+	s.in.Reset(nil)
+	streamBuffers.Put(s.in)
+	s.release()
+}
+
+// wholeRecords reads records as long as the next record is complete in the buffer and is accepted by
+// walker.tryFast. It returns the index of the next record.
+func (s *recordStream) wholeRecords(sum *summary, i int32) (int32, error) {
+	if _, err := s.in.Peek(1); err != nil && err != io.EOF {
+		return i, err
+	}
+	buf, _ := s.in.Peek(s.in.Buffered())
+	w := walker{buf: buf}
+	for ; i < sum.count; i++ {
+		b, ok := w.tryFast()
+		if !ok {
+			break
+		}
+		sum.add(&b, i)
+	}
+	_, err := s.in.Discard(w.at)
+	s.read += int64(w.at)
+	return i, err
+}
+
+// record() reads a record of any size, one field after the other.
+func (s *recordStream) record(r *Record) (b brief, err error) {
+	s.left = 10 // the longest varint has 10 bytes
+	size, err := s.varint()
+	if err != nil {
+		return b, err
+	}
+	if s.left = size; size < minRecordSize-1 {
+		return b, errLength
+	}
+	s.size, s.fields = int32(size), s.fields[:0]
+	attributes, err := s.keep(1)
+	if err != nil {
+		return b, err
+	}
+	if b.timestampDelta, err = s.varlong(); err != nil {
+		return b, err
+	}
+	offsetDelta, err := s.varint()
+	if err != nil {
+		return b, err
+	}
+	b.offsetDelta = int32(offsetDelta)
+	r.Attributes, r.TimestampDelta, r.OffsetDelta = int8(attributes[0]), b.timestampDelta, b.offsetDelta
+	var length int64
+	if r.Key, length, err = s.span(s.maxField); err != nil {
+		return b, err
+	}
+	b.nullKey = length < 0
+	if r.Value, length, err = s.span(s.maxValue); err != nil {
+		return b, err
+	}
+	s.skippedValue = length > s.maxValue
+	return b, s.headers(r)
+}
+
+// headers reads the headers of a record.
+func (s *recordStream) headers(r *Record) error {
+	count, err := s.varint()
+	if err != nil {
+		return err
+	}
+	if count < 0 || count > s.left/minHeaderSize {
+		return errLength
+	}
+	r.Headers = r.Headers[:0]
+	for range count {
+		key, length, err := s.span(s.maxField)
+		if err != nil {
+			return err
+		}
+		if length < 0 {
+			return errLength
+		}
+		value, _, err := s.span(s.maxField)
+		if err != nil {
+			return err
+		}
+		if s.maxField != skipAll {
+			r.Headers = append(r.Headers, Header{key, value})
+		}
+	}
+	if s.left != 0 {
+		return errRest
+	}
+	return nil
+}
+
+// span reads a length, which is negative for null, and that number of bytes. It skips them if they are more than `most`.
+func (s *recordStream) span(most int64) (field []byte, length int64, err error) {
+	switch length, err = s.varint(); {
+	case err != nil || length < 0:
+	case length > most:
+		err = s.skip(length)
+	default:
+		field, err = s.keep(length)
+	}
+	return field, length, err
+}
+
+// keep reads n bytes, which are valid until the next record.
+func (s *recordStream) keep(n int64) ([]byte, error) {
+	if n > s.left {
+		return nil, errLength
+	}
+	s.left -= n
+	s.read += n
+	from, to := len(s.fields), len(s.fields)+int(n)
+	for at := from; at < to; at = len(s.fields) {
+		step := min(to-at, max(at, streamBuffer)) // a damaged length must not decide the memory
+		s.fields = slices.Grow(s.fields, step)[:at+step]
+		if _, err := io.ReadFull(s.in, s.fields[at:]); err != nil {
+			return nil, shortAtEnd(err)
+		}
+	}
+	return s.fields[from:to:to], nil
+}
+
+func (s *recordStream) skip(n int64) error {
+	if n > s.left {
+		return errLength
+	}
+	s.left -= n
+	s.read += n
+	_, err := s.in.Discard(int(n))
+	return shortAtEnd(err)
+}
+
+// varint reads a varint of 32 bits.
+func (s *recordStream) varint() (int64, error) {
+	before := s.left
+	v, err := s.varlong()
+	if err == nil && (before-s.left > 5 || v != int64(int32(v))) {
+		err = errVarint
+	}
+	return v, err
+}
+
+func (s *recordStream) varlong() (int64, error) {
+	b, err := s.in.Peek(int(min(s.left, binary.MaxVarintLen64)))
+	if err != nil && err != io.EOF {
+		return 0, err
+	}
+	v, n := binary.Varint(b)
+	if n <= 0 {
+		return 0, varintError(n)
+	}
+	s.left -= int64(n)
+	s.read += int64(n)
+	_, err = s.in.Discard(n)
+	return v, err
+}
+
+func shortAtEnd(err error) error {
+	if err == io.EOF {
+		return errShort
+	}
+	return err
+}
