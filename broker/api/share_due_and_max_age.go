@@ -1,8 +1,6 @@
 package api
 
 import (
-	"math"
-
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
@@ -51,10 +49,10 @@ func (p *sharePart) findJobs(whole window.Batch, h *segment.Header, pos int64, f
 		keyDecoders <- struct{}{}
 		defer func() { <-keyDecoders }()
 	}
-	var it batch.Iterator
+	var it batch.Scanner
 	defer it.Release()
 	whole.First = max(whole.First, from)
-	if it.Reset(v, math.MaxInt32) == nil {
+	if it.Reset(v) == nil {
 		for r := &b.record; it.Next(r); {
 			if r.Offset < whole.First || r.Offset > whole.Last {
 				continue

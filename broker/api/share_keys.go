@@ -4,7 +4,6 @@ import (
 	"errors"
 	"hash/maphash"
 	"io"
-	"math"
 	"runtime"
 	"sync"
 
@@ -108,9 +107,9 @@ func (b *keyBuffers) add(h *segment.Header, v batch.View, from ids.Offset, each 
 		keyDecoders <- struct{}{}
 		defer func() { <-keyDecoders }()
 	}
-	var it batch.Iterator
+	var it batch.Scanner
 	defer it.Release()
-	if it.Reset(v, math.MaxInt32) != nil { // the topic's limit was checked when the batch was produced
+	if it.Reset(v) != nil {
 		return h.Next()
 	}
 	for r := &b.record; it.Next(r); {

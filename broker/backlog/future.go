@@ -1,8 +1,6 @@
 package backlog
 
 import (
-	"math"
-
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -62,9 +60,9 @@ func (f future) update(s *scanner, q *Query, ranges rangeCursor) future {
 
 // add adds the records of a batch, and reports whether there was room. Records that cannot be decoded are due.
 func (f *future) add(v batch.View, q *Query, ranges *rangeCursor) bool {
-	var it batch.Iterator
+	var it batch.Scanner
 	defer it.Release()
-	if it.Reset(v, math.MaxInt32) != nil {
+	if it.Reset(v) != nil {
 		return true
 	}
 	for r := new(batch.Record); it.Next(r); f.end = max(f.end, r.Offset+1) {

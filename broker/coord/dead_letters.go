@@ -1,14 +1,15 @@
 package coord
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
-	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/configs/prop"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -25,7 +26,9 @@ type DeadLetterOptions struct {
 	States *ShareStates // provides the connections to other brokers
 	// CreateTopic starts to create a dead-letter topic.
 	CreateTopic func(topic string)
-	Logger      *zap.Logger
+	// MaxValueBytes limits the decompressed value of a record that is copied; 0 = no limit.
+	MaxValueBytes int64
+	Logger        *zap.Logger
 }
 
 // DeadLetters writes the records that a share group no longer delivers to the group's dead-letter
@@ -38,8 +41,6 @@ type DeadLetters struct {
 	DeadLetterOptions
 	peers *peers
 	turns *letterTurns
-	// largeBatch is locked while a batch of more than parallelLetterBytes is decompressed.
-	largeBatch bubble.Mutex
 }
 
 // NewDeadLetters returns a DeadLetters.
@@ -74,11 +75,14 @@ func (d *DeadLetters) write(w *sharegroup.LetterWrite) sharegroup.LetterResult {
 	topic := own[prop.ErrorsDeadletterqueueTopicName.Name()]
 	b := &letterBatches{
 		now:      d.Now,
-		source:   letterSource{log: &log{d.Replicas, source.TP().Topic}, key: w.Key, largeBatch: &d.largeBatch},
+		source:   letterSource{log: &log{d.Replicas, source.TP().Topic}, key: w.Key},
 		maxBytes: d.maxBytes(topic), send: func(batch []byte) error { return d.send(w.Key, topic, batch) },
 		takeTurn: func() func() { return d.turns.take(destination(w.Key, topic, d.Image().Topics.ByName(topic))) },
 	}
 	b.source.copies = strings.EqualFold(own[prop.ErrorsDeadletterqueueCopyRecordEnable.Name()], "true")
+	if b.source.copies {
+		b.source.maxValueBytes = cmp.Or(d.MaxValueBytes, math.MaxInt32)
+	}
 	err = d.checkName(topic, source.TP().Topic)
 	giveUp := err != nil
 	if err == nil {

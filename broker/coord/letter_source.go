@@ -2,13 +2,13 @@ package coord
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
 	"strconv"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
-	"github.com/gregorbroker/gregor/internal/bubble"
 	"github.com/gregorbroker/gregor/protocol/batch"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/protocol/jobformat"
@@ -18,13 +18,11 @@ import (
 // letterHeaders is the prefix of the headers that say where a dead letter is from, and why.
 const letterHeaders = "__dlq.errors."
 
-// Limits for the decompressed size of a batch with original records, in bytes.
-const (
-	parallelLetterBytes = 4 << 20   // larger batches are decompressed one at a time
-	maxLetterBytes      = 256 << 20 // a log accepts no larger batch
+// Reasons why a letter lacks the copy of its record.
+var (
+	errRecordGone = errors.New("the record was deleted from its topic before it could be copied")
+	errNoMemory   = errors.New("without compression, the record is larger than a sixteenth of the broker's memory")
 )
-
-var errRecordGone = errors.New("the record was deleted from its topic before it could be copied")
 
 // letter is the dead letter for one offset.
 type letter struct {
@@ -62,27 +60,32 @@ func (l *letter) copy(r *batch.Record, codec batch.Codec) {
 
 // letterSource makes letters from the original records.
 type letterSource struct {
-	log        *log
-	key        sharestate.Key
-	copies     bool // errors.deadletterqueue.copy.record.enable
-	largeBatch *bubble.Mutex
+	log           *log
+	key           sharestate.Key
+	copies        bool  // errors.deadletterqueue.copy.record.enable
+	maxValueBytes int64 // of a copy; 0 without copies
 }
 
 // read returns the letters for the first offsets of `wanted`, one for each offset, and at least one. It reads one batch
 // of the log, and stops when the letters have the given size in bytes.
 func (s *letterSource) read(wanted []window.DeadLetter, size int) (out []letter, _ error) {
-	v, it, release, err := s.open(wanted[0].First)
-	if err != nil && s.copies {
-		return nil, fmt.Errorf("read offset %d of %v: %w", wanted[0].First, s.log.tp(s.key.Partition), err)
-	}
-	defer release()
+	v, err := s.batchAt(wanted[0].First)
 	logStart, _, _, _ := s.log.replicas.Offsets(s.log.tp(s.key.Partition))
+	it := batch.Scanner{MaxValueBytes: s.maxValueBytes}
+	defer it.Release()
+	scans := v != nil && s.needsRecords(v)
+	if scans {
+		err = it.Reset(v)
+	}
 	r := batch.Record{Offset: ids.NoOffset}
 	for w, at := range offsetsOf(wanted) {
 		if size <= 0 && len(out) > 0 || v != nil && at > v.LastOffset() && len(out) > 0 {
 			break
 		}
-		for it != nil && r.Offset < at && it.Next(&r) {
+		for scans && err == nil && r.Offset < at && it.Next(&r) {
+		}
+		if err = cmp.Or(err, it.Err()); err != nil && s.copies {
+			return nil, fmt.Errorf("read offset %d of %v: %w", at, s.log.tp(s.key.Partition), err)
 		}
 		l := letter{offset: at, deliveries: w.Deliveries, origin: s.origin(w, at)}
 		l.headers = l.origin
@@ -90,7 +93,9 @@ func (s *letterSource) read(wanted []window.DeadLetter, size int) (out []letter,
 		case err != nil: // the letter needs nothing from the log
 		case inBatch && v.IsControl():
 			l.noRecord = true
-		case inBatch && it == nil:
+		case inBatch && !scans:
+		case r.Offset == at && s.copies && it.SkippedValue():
+			l.lost = errNoMemory
 		case r.Offset == at && s.copies:
 			l.copy(&r, v.Codec())
 		case r.Offset == at:
@@ -117,32 +122,26 @@ func offsetsOf(list []window.DeadLetter) iter.Seq2[*window.DeadLetter, ids.Offse
 	}
 }
 
-// open returns the first batch that ends at or after an offset, or nil if there is none. The iterator is nil unless the
-// records are needed, to copy them or to find the gaps between them. The caller must call release.
-func (s *letterSource) open(at ids.Offset) (v batch.View, it *batch.Iterator, release func(), err error) {
-	release = func() {}
+// batchAt returns the first batch that ends at or after an offset, or nil if there is none.
+func (s *letterSource) batchAt(at ids.Offset) (batch.View, error) {
 	data, err := s.log.Read(s.key.Partition, at, 1)
 	if err != nil || len(data) == 0 {
-		return nil, nil, release, err
+		return nil, err
 	}
-	if v, _, err = batch.Next(data); err == nil {
+	v, _, err := batch.Next(data)
+	if err == nil {
 		err = v.VerifyCRC() // the letter gets a new checksum, which would hide the damage
 	}
 	if err != nil {
-		return nil, nil, release, err
+		return nil, err
 	}
-	if v.IsControl() || !s.copies && v.Count() == v.LastOffsetDelta()+1 {
-		return v, nil, release, nil
-	}
-	if it, err = v.Iterate(parallelLetterBytes); err == nil {
-		return v, it, it.Release, nil
-	}
-	s.largeBatch.Lock()
-	if it, err = v.Iterate(maxLetterBytes); err != nil {
-		s.largeBatch.Unlock()
-		return nil, nil, release, err
-	}
-	return v, it, func() { it.Release(); s.largeBatch.Unlock() }, nil
+	return v, nil
+}
+
+// needsRecords reports whether the records of a batch must be read, to copy them or to find the gaps between them.
+func (s *letterSource) needsRecords(v batch.View) bool {
+	hasGaps := v.Count() != v.LastOffsetDelta()+1
+	return !v.IsControl() && (s.copies || hasGaps)
 }
 
 // origin returns the headers that describe the original record and the reason why it was rejected.

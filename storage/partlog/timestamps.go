@@ -214,16 +214,16 @@ func searchBatch(f *segment.File, h *segment.Header, at int64, match func(*batch
 	return found, ok, err
 }
 
-// eachRecord calls a function for the records of a batch, until the function returns false.
+// eachRecord calls a function for the records of a batch, until the function returns false. The records may lack their values.
 func eachRecord(f *segment.File, h *segment.Header, at int64, each func(*batch.Record) bool) error {
 	stored := make([]byte, h.Size)
 	if _, err := f.ReadAt(stored, at); err != nil {
 		return err
 	}
 	_, v, err := new(segment.Decoder).Next(stored)
-	var it *batch.Iterator
+	var it batch.Scanner
 	if err == nil {
-		it, err = v.Iterate(maxRecordBytes)
+		err = it.Reset(v)
 	}
 	if err != nil {
 		return &segment.CorruptError{Path: f.Name(), Pos: at, Reason: err.Error()}

@@ -1,7 +1,6 @@
 package partlog
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -15,7 +14,7 @@ import (
 // batch can use up the memory of a Kafka broker. The limits do not depend on the size of the
 // compressed batch, because compression can make repetitive logs several hundred times smaller.
 const (
-	// maxRecordBytes is the limit for all batches. Search by time and the cleaner use the same limit.
+	// maxRecordBytes is the limit for all batches. The cleaner uses the same limit.
 	maxRecordBytes = 256 << 20
 	// maxParallelRecordBytes is the size up to which batches are checked in parallel. Larger batches are
 	// checked one at a time in the whole process (Env.largeBatch).
@@ -43,6 +42,7 @@ type validator struct {
 	hasSlot bool // see takeSlot
 
 	maxTimestamp int64 // of the checked records
+	recordBytes  int   // without compression; 0 until the records are measured
 }
 
 // singleBatch returns the only batch in buf after a check of its size and CRC.
@@ -130,8 +130,9 @@ func (vd *validator) records(v batch.View) (batch.View, error) {
 		if info, err = vd.validate(v); err != nil {
 			return nil, recordsErr(err)
 		}
+		vd.recordBytes = info.Size
 		if v.Codec() != batch.None && vd.cfg.Compact { // the cleaner of each replica will decompress the whole batch
-			if err := vd.checkBufferSize(info.Size); err != nil {
+			if err := vd.checkBufferSize(); err != nil {
 				return nil, recordsErr(err)
 			}
 		}
@@ -183,11 +184,15 @@ func (vd *validator) iterate(v batch.View) (it *batch.Iterator, release func(), 
 // iterateLarge first measures the records as a stream. A lower limit for Iterate would also refuse small batches with a large
 // zstd window.
 func (vd *validator) iterateLarge(v batch.View) (*batch.Iterator, error) {
-	if vd.bufferLimit() < maxRecordBytes {
+	if vd.recordBytes == 0 && vd.bufferLimit() < maxRecordBytes {
 		info, err := v.Validate(maxRecordBytes)
-		if err = cmp.Or(err, vd.checkBufferSize(info.Size)); err != nil {
+		if err != nil {
 			return nil, err
 		}
+		vd.recordBytes = info.Size
+	}
+	if err := vd.checkBufferSize(); err != nil {
+		return nil, err
 	}
 	return v.Iterate(maxRecordBytes)
 }
@@ -200,9 +205,9 @@ func (vd *validator) bufferLimit() int64 {
 	return min(max(vd.env.BatchBufferBytes, minParallelBuffer), maxRecordBytes)
 }
 
-func (vd *validator) checkBufferSize(size int) error {
-	if limit := vd.bufferLimit(); int64(size) > limit {
-		return fmt.Errorf("%w: %d bytes without compression, and the broker has memory for %d; send smaller batches", batch.ErrTooLarge, size, limit)
+func (vd *validator) checkBufferSize() error {
+	if limit := vd.bufferLimit(); int64(vd.recordBytes) > limit {
+		return fmt.Errorf("%w: %d bytes without compression, and the broker has memory for %d; send smaller batches", batch.ErrTooLarge, vd.recordBytes, limit)
 	}
 	return nil
 }
@@ -210,11 +215,16 @@ func (vd *validator) checkBufferSize(size int) error {
 // checkRecordSizes refuses a compressed batch that has a larger record than the topic accepts. It is only
 // called if all records together are larger.
 func (vd *validator) checkRecordSizes(v batch.View) error {
-	it, release, err := vd.iterate(v)
-	if err != nil {
+	if vd.recordBytes > minParallelBuffer {
+		defer vd.takeLargeTurn().Release()
+	} else {
+		vd.takeSlot(v.Codec())
+	}
+	var it batch.Scanner
+	if err := it.Reset(v); err != nil {
 		return recordsErr(err)
 	}
-	defer release()
+	defer it.Release()
 	var r batch.Record
 	for i := int32(0); it.Next(&r); i++ {
 		if it.Size() > vd.cfg.MaxRecordBytes {

@@ -12,9 +12,6 @@ import (
 	"github.com/gregorbroker/gregor/storage/segment"
 )
 
-// maxRecordBytes bounds the records of a batch after decompression, as in partlog.
-const maxRecordBytes = 256 << 20
-
 // OffsetForTimestamp returns the first record at or after `from` whose timestamp is at least ts, in ms.
 func (s *Storage) OffsetForTimestamp(ctx context.Context, pieces []catalog.Piece, ts int64, from ids.Offset) (found partlog.TimestampOffset, ok bool, err error) {
 	for _, p := range pieces {
@@ -150,7 +147,8 @@ func (s *Storage) EachBatch(ctx context.Context, p catalog.Piece, each func(batc
 
 // eachRecord calls a function for the records of a batch that belong to the piece, until it returns false.
 func eachRecord(p catalog.Piece, v batch.View, each func(partlog.TimestampOffset) bool) error {
-	it, err := v.Iterate(maxRecordBytes)
+	var it batch.Scanner
+	err := it.Reset(v)
 	if err == nil {
 		defer it.Release()
 		var r batch.Record

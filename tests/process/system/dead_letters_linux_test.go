@@ -1,6 +1,7 @@
 package system
 
 import (
+	"maps"
 	"math/rand/v2"
 	"testing"
 
@@ -12,32 +13,42 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
+func startSmallQueueNode(t *testing.T) *node.Server {
+	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 128<<20), map[string]string{"share.coordinator.state.topic.replication.factor": "1",
+		"share.coordinator.state.topic.min.isr": "1", "share.coordinator.state.topic.num.partitions": "1"})
+	rig.Must(t, err)
+	t.Cleanup(func() { rig.End(t, srv) })
+	return srv
+}
+
+// configureWorkers lets the share group "workers" copy its rejected records to dlq.jobs.
+func configureWorkers(t *testing.T, cl *kgo.Client, more map[string]string) {
+	settings := map[string]string{"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.jobs",
+		"errors.deadletterqueue.copy.record.enable": "true"}
+	maps.Copy(settings, more)
+	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers"}
+	for name, value := range settings {
+		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
+	}
+	set := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	set.Resources = append(set.Resources, group)
+	if resp, err := set.RequestWith(rig.Context(t), cl); err != nil || resp.Resources[0].ErrorCode != 0 {
+		t.Fatal(err, resp)
+	}
+}
+
 // The letters of many partitions wait for their topic. Together they are larger than the node's memory.
 func TestWaitingLettersFitIntoLittleMemory(t *testing.T) {
 	const partitions, size = 300, 500_000
 	t.Parallel()
 	ctx := rig.Context(t)
-	srv, err := node.Run(inCgroup(t, rig.Gregor(t), 128<<20), map[string]string{"share.coordinator.state.topic.replication.factor": "1",
-		"share.coordinator.state.topic.min.isr": "1", "share.coordinator.state.topic.num.partitions": "1"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { rig.End(t, srv) })
+	srv := startSmallQueueNode(t)
 	cl := rig.Client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.BrokerMaxWriteBytes(4<<20))
 	adm := kadm.NewClient(cl)
 	if err := rig.TopicCreated(adm.CreateTopic(ctx, partitions, 1, nil, "jobs")); err != nil {
 		t.Fatal(err)
 	}
-	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers"}
-	for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.jobs",
-		"errors.deadletterqueue.copy.record.enable": "true"} {
-		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
-	}
-	set := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	set.Resources = append(set.Resources, group)
-	if resp, err := set.RequestWith(ctx, cl); err != nil || resp.Resources[0].ErrorCode != 0 {
-		t.Fatal(err, resp)
-	}
+	configureWorkers(t, cl, nil)
 	value := make([]byte, size)
 	rand.NewChaCha8([32]byte{}).Read(value[:100])
 	var records []*kgo.Record

@@ -200,6 +200,7 @@ func TestNodeWithLittleMemoryRefusesBatchesThatItCannotDecompress(t *testing.T) 
 	}{
 		"plain":        {nil, nil},
 		"recompressed": {map[string]*string{"compression.type": new("lz4")}, kerr.MessageTooLarge},
+		"limited":      {map[string]*string{"max.decompressed.message.bytes": new("20000000")}, kerr.InvalidRecord},
 		"compacted":    {map[string]*string{"cleanup.policy": new("compact")}, kerr.MessageTooLarge},
 	} {
 		rig.Must(t, rig.TopicCreated(rig.AdminOf(t, srv).CreateTopic(ctx, 1, 1, c.settings, topic)))
