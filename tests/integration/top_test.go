@@ -227,19 +227,21 @@ func TestDoctorNotesWhoTakesMostOfTheTime(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := rig.Start(t, rig.Options{Nodes: 1, Controllers: 1, Topics: []rig.Topic{{Name: careless.Topic}}})
 		startCareless(c, "shop", careless.Write(10), time.Second)
-		for i := range 4 {
-			startCareless(c, fmt.Sprint("bulk-", i), careless.Write(1000), 100*time.Millisecond)
+		for range 4 {
+			startCareless(c, "bulk", careless.Write(1000), 100*time.Millisecond)
 		}
 		time.Sleep(3 * usage.Period)
 		awaitDoctorText(c, `^Nothing is wrong`)
 		c.Must(c.SetDiskFault(rig.Disk{Node: 1}, faultdisk.Fault{Delay: 50 * time.Millisecond}))
 		time.Sleep(3 * usage.Period)
-		awaitDoctorText(c, `^Note: .*client id bulk-\*.*: its requests are slow.*\nNothing is wrong`)
-		_, err := c.CommandAt(1, cli.QuotaCommand(), "set", "--user", "ANONYMOUS", "producer_byte_rate=2kB")
+		note := awaitDoctorText(c, `^Note: .*client id bulk.*: its requests are slow.*--client-id bulk producer_byte_rate=.*\nNothing is wrong`)
+		_, advice, _ := strings.Cut(note, "'gregor quota ")
+		advice, _, _ = strings.Cut(advice, "'")
+		_, err := c.CommandAt(1, cli.QuotaCommand(), strings.Fields(advice)...)
 		c.Must(err)
 		time.Sleep(3 * usage.Period)
-		if out := awaitDoctorText(c, `client id bulk-\*.*: the brokers throttle it`); strings.Count(out, "bulk-") != 1 {
-			t.Errorf("want one note about the application in:\n%s", out)
+		if out := awaitDoctorText(c, `client id bulk.*: the brokers throttle it`); strings.Count(out, "Note: ") != 1 {
+			t.Errorf("want one note in:\n%s", out)
 		}
 	})
 }

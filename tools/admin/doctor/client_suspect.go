@@ -121,26 +121,53 @@ func (s *suspect) problem() string {
 // shellWord matches the names that a command may contain. Clients choose the names, and operators paste the command.
 var shellWord = lazyregexp.New(`^[\w:][\w@%+=:,./-]*$`)
 
+func shellWordOr(name, placeholder string) string {
+	if shellWord.MatchString(name) {
+		return name
+	}
+	return placeholder
+}
+
+// byteQuotaAdvice returns the end of a sentence about an application with slow requests. A quota for time would not
+// hold many connections back, because its pauses last at most a second.
+func (s *suspect) byteQuotaAdvice(brokers int, others []sample) string {
+	const advisedPercent = 5 // of the bytes that saturate the brokers
+	n, counts := s.names(), &s.sum.Counts
+	entity := "--user " + shellWordOr(n.User, "<the user>")
+	hasOneID := usage.IsExact(n.ClientID)
+	if hasOneID {
+		entity += " --client-id " + shellWordOr(n.ClientID, "<the client id>")
+	}
+	hitsOthers := slices.ContainsFunc(others, func(one sample) bool {
+		hasNames := one.User == n.User && (!hasOneID || one.ClientID == n.ClientID)
+		return hasNames && one.Counts[extensions.ProduceRequests] > 0
+	})
+	isProducer := 2*counts[extensions.ProduceRequests] >= counts[extensions.Requests]
+	switch {
+	case !isProducer:
+		return "limit it with 'gregor quota set'"
+	case hitsOthers || !usage.IsExact(n.User):
+		return "give it a user of its own, so that a quota slows down no other producer"
+	}
+	perBroker := float64(counts[extensions.BytesIn]) / (judgedPeriods * usage.Period).Seconds() / float64(brokers)
+	return fmt.Sprintf("limit it to %d %% of its bytes: 'gregor quota set %s %s=%.0f' slows down all clients with these names",
+		advisedPercent, entity, quota.ProducerRate, max(perBroker*advisedPercent/100, 1))
+}
+
 // quotaAdvice returns a further sentence for the fix, or "" if no quota would reduce the load much.
 func (s *suspect) quotaAdvice() string {
 	const advice = ". Until then, 'gregor quota set %s %s=%.2g' slows down all clients %s"
-	word := func(name, placeholder string) string {
-		if shellWord.MatchString(name) {
-			return name
-		}
-		return placeholder
-	}
 	n := s.names()
 	// The key has an address if the other clients with these names are healthy.
 	ownsNames := usage.IsExact(s.sum.User) && usage.IsExact(s.sum.ClientID) && s.sum.Address == ""
 	switch {
 	case s.reconnects() && n.Address != "" && s.rate() > 2*advisedConnections:
-		return fmt.Sprintf(advice, "--ip "+word(n.Address, "<the address>"), quota.ConnectionRate, float64(advisedConnections),
+		return fmt.Sprintf(advice, "--ip "+shellWordOr(n.Address, "<the address>"), quota.ConnectionRate, float64(advisedConnections),
 			"and brokers that connect from this address")
 	case !s.reconnects() && ownsNames && s.rate() > 2*advisedEvents:
 		secondsPerEvent := float64(s.sum.Counts[extensions.HandlerNanos]) / 1e9 / float64(s.events())
 		percent := min(max(100*secondsPerEvent*advisedEvents, 0.01), 10)
-		return fmt.Sprintf(advice, "--user "+word(n.User, "<the user>")+" --client-id "+word(n.ClientID, "<the client id>"), quota.RequestTime, percent,
+		return fmt.Sprintf(advice, "--user "+shellWordOr(n.User, "<the user>")+" --client-id "+shellWordOr(n.ClientID, "<the client id>"), quota.RequestTime, percent,
 			"with these names") + s.habit.quotaRisk
 	}
 	return ""

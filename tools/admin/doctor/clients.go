@@ -99,15 +99,16 @@ func (r *clientChecks) judge() {
 			r.note("clients", fmt.Sprintf("%s applies to %d more", h.state, more), "'gregor top -o json' lists all clients")
 		}
 	}
-	throttled, others := findOffenders(exceedsQuota, familyKeys, r.samples)
+	// A quota that is too weak must not hide that the application still takes the time.
+	busy, others := findOffenders(takesMostTime(r.brokerCount, r.handlerNanos), familyKeys, r.samples)
+	for _, o := range busy {
+		r.note(o.where(), "its requests are slow and take most of the brokers' time, so other clients may have to wait",
+			"See 'gregor top --by user'. If the disks are healthy, add brokers, or "+o.byteQuotaAdvice(r.brokerCount, others))
+	}
+	throttled, _ := findOffenders(exceedsQuota, familyKeys, others)
 	for _, o := range throttled[:min(len(throttled), maxOffenders)] {
 		r.note(o.where(), "the brokers throttle it, because of a quota or a limit of their memory",
 			"See 'gregor top --sort throttled' and 'gregor quota list'")
-	}
-	busy, _ := findOffenders(takesMostTime(r.brokerCount, r.handlerNanos), familyKeys, others)
-	for _, o := range busy {
-		r.note(o.where(), "its requests are slow and take most of the brokers' time, so other clients may have to wait",
-			"See 'gregor top --by user'. If the disks are healthy, limit it with 'gregor quota set', or add brokers")
 	}
 }
 

@@ -153,3 +153,31 @@ func TestOnlySlowRequestsThatTakeMostOfTheTimeAreNoted(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowProducerGetsAByteQuotaThatSparesOthers(t *testing.T) {
+	for _, c := range []struct {
+		ids             [2]string
+		otherUser       string
+		produceRequests int64
+		want            string
+	}{
+		{[2]string{"load", "load"}, "bulk", 500, "'gregor quota set --user bulk --client-id load producer_byte_rate=1500'"},
+		{[2]string{"load-1", "load-2"}, "shop", 500, "'gregor quota set --user bulk producer_byte_rate=1500'"},
+		{[2]string{"load-1", "load-2"}, "bulk", 500, "give it a user of its own"},
+		{[2]string{"load", "load"}, "shop", 0, "limit it with 'gregor quota set'"},
+	} {
+		rows := []usage.Row{{UsageKey: usage.Key{User: c.otherUser, ClientID: "web", Address: "b"}, Counts: ext.UsageCounts{ext.Requests: 9, ext.ProduceRequests: 9}}}
+		for _, id := range c.ids { // a weak quota already throttles the application
+			counts := ext.UsageCounts{ext.Requests: 500, ext.ProduceRequests: c.produceRequests, ext.BytesIn: 150_000, ext.HandlerNanos: 10e9, ext.ThrottleNanos: 10e9}
+			rows = append(rows, usage.Row{UsageKey: usage.Key{User: "bulk", ClientID: id, Address: "a"}, Counts: counts})
+		}
+		r := clientChecks{Report: &Report{}}
+		for range 3 {
+			r.addPeriods(slices.Repeat([]ext.UsagePeriod{{Rows: rows}}, usage.KeptPeriods))
+		}
+		r.judge()
+		if len(r.Notes) != 1 || !strings.Contains(fmt.Sprint(r.Notes), c.want) {
+			t.Errorf("want one note with %q, got %q", c.want, r.Notes)
+		}
+	}
+}
