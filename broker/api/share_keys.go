@@ -51,6 +51,7 @@ func (p *sharePart) ReadTimes(from, to ids.Offset) (sharegroup.LogKeys, error) {
 
 func (b *keyBuffers) addKey(off ids.Offset) {
 	if key := b.record.Key; key != nil {
+		key = key[:min(len(key), batch.CutKeyBytes)] // a key has the same hash in a record that is cut
 		b.keys = append(b.keys, window.Key{Offset: off, Hash: maphash.Bytes(keySeed, key)})
 	}
 }

@@ -26,9 +26,9 @@ type DeadLetterOptions struct {
 	States *ShareStates // provides the connections to other brokers
 	// CreateTopic starts to create a dead-letter topic.
 	CreateTopic func(topic string)
-	// MaxValueBytes limits the decompressed value of a record that is copied; 0 = no limit.
-	MaxValueBytes int64
-	Logger        *zap.Logger
+	// MaxCopyBytes limits the size to which a record is decompressed for its copy; 0 = no limit.
+	MaxCopyBytes int64
+	Logger       *zap.Logger
 }
 
 // DeadLetters writes the records that a share group no longer delivers to the group's dead-letter
@@ -74,14 +74,13 @@ func (d *DeadLetters) write(w *sharegroup.LetterWrite) sharegroup.LetterResult {
 	own := d.group(w.Key.Group)
 	topic := own[prop.ErrorsDeadletterqueueTopicName.Name()]
 	b := &letterBatches{
-		now:      d.Now,
-		source:   letterSource{log: &log{d.Replicas, source.TP().Topic}, key: w.Key},
+		source:   letterSource{log: &log{d.Replicas, source.TP().Topic}, key: w.Key, now: d.Now},
 		maxBytes: d.maxBytes(topic), send: func(batch []byte) error { return d.send(w.Key, topic, batch) },
 		takeTurn: func() func() { return d.turns.take(destination(w.Key, topic, d.Image().Topics.ByName(topic))) },
 	}
 	b.source.copies = strings.EqualFold(own[prop.ErrorsDeadletterqueueCopyRecordEnable.Name()], "true")
 	if b.source.copies {
-		b.source.maxValueBytes = cmp.Or(d.MaxValueBytes, math.MaxInt32)
+		b.source.maxCopyBytes = cmp.Or(d.MaxCopyBytes, math.MaxInt32)
 	}
 	err = d.checkName(topic, source.TP().Topic)
 	giveUp := err != nil

@@ -20,7 +20,6 @@ const letterBatchBytes = 1 << 19
 type letterBatches struct {
 	source   letterSource
 	maxBytes int // of a batch of the dead-letter topic
-	now      func() time.Time
 	send     func(batch []byte) error
 	takeTurn func() (release func()) // see letterTurns
 
@@ -96,11 +95,12 @@ func (b *letterBatches) sendSome(list []letter) error {
 // record. If that does not help, it gives the record up, and sends only the headers that say where the record is.
 func (b *letterBatches) sendRefused(one []letter, err error) error {
 	l := &one[0]
-	if l.codec != batch.None {
+	if l.codec != batch.None && l.packed == nil {
 		err = b.sendBatch(one, l.codec)
 	}
 	if isRefusal(err) {
-		l.lost, l.key, l.value, l.headers = err, nil, nil, l.origin
+		l.lost, l.headers = err, l.origin
+		l.key, l.value, l.packed = nil, nil, nil
 		err = b.sendBatch(one, batch.None)
 	}
 	if err != nil && !isRefusal(err) {
@@ -112,12 +112,23 @@ func (b *letterBatches) sendRefused(one []letter, err error) error {
 
 var errLetterTooLarge = errors.New("the letter is larger than max.message.bytes of the dead-letter topic")
 
-func (b *letterBatches) sendBatch(list []letter, codec batch.Codec) error {
-	builder, now := batch.NewBuilder(batch.Options{Codec: codec}), b.now().UnixMilli()
-	for i := range list {
-		builder.Append(now, list[i].key, list[i].value, list[i].headers)
+// buildLetters returns a batch with the letters. A packed letter needs a batch of its own.
+func buildLetters(list []letter, codec batch.Codec, now time.Time) (batch.View, error) {
+	if len(list) == 1 && list[0].packed != nil {
+		return list[0].packed, nil
 	}
-	v, err := builder.Bytes()
+	builder := batch.NewBuilder(batch.Options{Codec: codec})
+	for i := range list {
+		if list[i].packed != nil {
+			return nil, errLetterTooLarge
+		}
+		builder.Append(now.UnixMilli(), list[i].key, list[i].value, list[i].headers)
+	}
+	return builder.Bytes()
+}
+
+func (b *letterBatches) sendBatch(list []letter, codec batch.Codec) error {
+	v, err := buildLetters(list, codec, b.source.now())
 	switch {
 	case err != nil:
 		return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"strconv"
+	"time"
 
 	"github.com/gregorbroker/gregor/groupcoord/sharestate"
 	"github.com/gregorbroker/gregor/protocol/batch"
@@ -17,6 +18,10 @@ import (
 
 // letterHeaders is the prefix of the headers that say where a dead letter is from, and why.
 const letterHeaders = "__dlq.errors."
+
+// packedLetterBytes is the size above which the letter of a compressed record is compressed at once. Many letters can
+// wait for their topic, while only one of them reads a large batch at a time.
+const packedLetterBytes = 1 << 20
 
 // Reasons why a letter lacks the copy of its record.
 var (
@@ -35,12 +40,13 @@ type letter struct {
 	headers    []batch.Header // those of the record, and then origin
 	origin     []batch.Header
 	codec      batch.Codec // of the record's batch
+	packed     batch.View  // if set, it has the whole letter, and replaces key, value and headers
 }
 
 // size returns about the size of the letter in a batch, in bytes.
 func (l *letter) size() int {
 	const lengths = 10 // maximum size of two length fields
-	n := 3*lengths + len(l.key) + len(l.value)
+	n := 3*lengths + len(l.packed) + len(l.key) + len(l.value)
 	for _, h := range l.headers {
 		n += lengths + len(h.Key) + len(h.Value)
 	}
@@ -48,22 +54,42 @@ func (l *letter) size() int {
 }
 
 // copy adds key, value and headers of the original record.
-func (l *letter) copy(r *batch.Record, codec batch.Codec) {
-	l.key, l.value, l.codec, l.headers = bytes.Clone(r.Key), bytes.Clone(r.Value), codec, nil
+func (l *letter) copy(r *batch.Record, codec batch.Codec, now time.Time) {
+	l.key, l.value, l.codec, l.headers = r.Key, r.Value, codec, nil
 	for _, h := range r.Headers {
 		if !bytes.HasPrefix(h.Key, []byte(letterHeaders)) {
-			l.headers = append(l.headers, batch.Header{Key: bytes.Clone(h.Key), Value: bytes.Clone(h.Value)})
+			l.headers = append(l.headers, h)
 		}
 	}
+	own := len(l.headers)
 	l.headers = append(l.headers, l.origin...)
+	if codec != batch.None && l.size() > packedLetterBytes {
+		l.pack(now)
+	}
+	if l.packed != nil {
+		return
+	}
+	l.key, l.value = bytes.Clone(l.key), bytes.Clone(l.value)
+	for i, h := range l.headers[:own] {
+		l.headers[i] = batch.Header{Key: bytes.Clone(h.Key), Value: bytes.Clone(h.Value)}
+	}
+}
+
+// pack compresses the letter, if that makes it smaller.
+func (l *letter) pack(now time.Time) {
+	if v, err := buildLetters([]letter{*l}, l.codec, now); err == nil && len(v) < l.size() {
+		l.key, l.value, l.headers = nil, nil, nil
+		l.packed = bytes.Clone(v) // the builder's buffer has much unused capacity
+	}
 }
 
 // letterSource makes letters from the original records.
 type letterSource struct {
-	log           *log
-	key           sharestate.Key
-	copies        bool  // errors.deadletterqueue.copy.record.enable
-	maxValueBytes int64 // of a copy; 0 without copies
+	log          *log
+	key          sharestate.Key
+	copies       bool  // errors.deadletterqueue.copy.record.enable
+	maxCopyBytes int64 // 0 without copies
+	now          func() time.Time
 }
 
 // read returns the letters for the first offsets of `wanted`, one for each offset, and at least one. It reads one batch
@@ -71,7 +97,7 @@ type letterSource struct {
 func (s *letterSource) read(wanted []window.DeadLetter, size int) (out []letter, _ error) {
 	v, err := s.batchAt(wanted[0].First)
 	logStart, _, _, _ := s.log.replicas.Offsets(s.log.tp(s.key.Partition))
-	it := batch.Scanner{MaxValueBytes: s.maxValueBytes}
+	it := batch.Scanner{WholeRecordBytes: s.maxCopyBytes}
 	defer it.Release()
 	scans := v != nil && s.needsRecords(v)
 	if scans {
@@ -94,10 +120,10 @@ func (s *letterSource) read(wanted []window.DeadLetter, size int) (out []letter,
 		case inBatch && v.IsControl():
 			l.noRecord = true
 		case inBatch && !scans:
-		case r.Offset == at && s.copies && it.SkippedValue():
+		case r.Offset == at && s.copies && it.IsCut():
 			l.lost = errNoMemory
 		case r.Offset == at && s.copies:
-			l.copy(&r, v.Codec())
+			l.copy(&r, v.Codec(), s.now())
 		case r.Offset == at:
 		case at >= logStart && w.Cause == jobformat.Undeliverable: // members acquire the gaps in a batch, but do not reject them
 			l.noRecord = true
@@ -105,6 +131,9 @@ func (s *letterSource) read(wanted []window.DeadLetter, size int) (out []letter,
 			l.lost = errRecordGone
 		}
 		out, size = append(out, l), size-l.size()
+		if l.packed != nil {
+			break // other scanners wait while letters are compressed
+		}
 	}
 	return out, nil
 }

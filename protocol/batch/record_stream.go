@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"encoding/binary"
 	"io"
-	"math"
 	"slices"
 )
 
@@ -14,18 +13,13 @@ type recordStream struct {
 	release func() // of the decompressor
 	read    int64  // bytes read
 
-	// Sizes up to which fields are kept instead of skipped. maxField is for keys and headers.
-	maxField, maxValue int64
+	wholeRecord int64 // see Scanner.WholeRecordBytes; 0 skips all keys, values and headers
 
 	// The current record.
-	size         int32 // without its length
-	left         int64 // remaining bytes
-	fields       []byte
-	skippedValue bool
+	size   int32 // without its length
+	left   int64 // remaining bytes
+	fields []byte
 }
-
-// skipAll is a size that even empty fields exceed.
-const skipAll = -1
 
 // openRecordStream returns a stream that skips keys, values and headers. The caller must close it.
 func openRecordStream(v View, limit int64) (*recordStream, error) {
@@ -33,15 +27,12 @@ func openRecordStream(v View, limit int64) (*recordStream, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &recordStream{in: streamBuffers.Get().(*bufio.Reader), release: release, maxField: skipAll, maxValue: skipAll}
+	s := &recordStream{in: streamBuffers.Get().(*bufio.Reader), release: release}
 	s.in.Reset(r)
 	return s, nil
 }
 
-// keepFields gives records their keys and headers, and their values up to a size.
-func (s *recordStream) keepFields(maxValue int64) {
-	s.maxField, s.maxValue = math.MaxInt32, maxValue
-}
+func (s *recordStream) isCut() bool { return int64(s.size) > s.wholeRecord }
 
 func (s *recordStream) close() {
 	s.in.Reset(nil)
@@ -94,14 +85,13 @@ func (s *recordStream) record(r *Record) (b brief, err error) {
 	b.offsetDelta = int32(offsetDelta)
 	r.Attributes, r.TimestampDelta, r.OffsetDelta = int8(attributes[0]), b.timestampDelta, b.offsetDelta
 	var length int64
-	if r.Key, length, err = s.span(s.maxField); err != nil {
+	if r.Key, length, err = s.span(CutKeyBytes); err != nil {
 		return b, err
 	}
 	b.nullKey = length < 0
-	if r.Value, length, err = s.span(s.maxValue); err != nil {
+	if r.Value, _, err = s.span(cutFieldBytes); err != nil {
 		return b, err
 	}
-	s.skippedValue = length > s.maxValue
 	return b, s.headers(r)
 }
 
@@ -116,18 +106,18 @@ func (s *recordStream) headers(r *Record) error {
 	}
 	r.Headers = r.Headers[:0]
 	for range count {
-		key, length, err := s.span(s.maxField)
+		key, length, err := s.span(cutFieldBytes)
 		if err != nil {
 			return err
 		}
 		if length < 0 {
 			return errLength
 		}
-		value, _, err := s.span(s.maxField)
+		value, _, err := s.span(cutFieldBytes)
 		if err != nil {
 			return err
 		}
-		if s.maxField != skipAll {
+		if s.wholeRecord > 0 {
 			r.Headers = append(r.Headers, Header{key, value})
 		}
 	}
@@ -137,16 +127,22 @@ func (s *recordStream) headers(r *Record) error {
 	return nil
 }
 
-// span reads a length, which is negative for null, and that number of bytes. It skips them if they are more than `most`.
-func (s *recordStream) span(most int64) (field []byte, length int64, err error) {
-	switch length, err = s.varint(); {
-	case err != nil || length < 0:
-	case length > most:
-		err = s.skip(length)
-	default:
-		field, err = s.keep(length)
+// span reads a length, which is negative for null, and that number of bytes. A cut record keeps at most cutBytes of them.
+func (s *recordStream) span(cutBytes int64) (field []byte, length int64, err error) {
+	if length, err = s.varint(); err != nil || length < 0 {
+		return nil, length, err
 	}
-	return field, length, err
+	if s.wholeRecord == 0 {
+		return nil, length, s.skip(length)
+	}
+	kept := length
+	if s.isCut() {
+		kept = min(length, cutBytes)
+	}
+	if field, err = s.keep(kept); err != nil {
+		return nil, length, err
+	}
+	return field, length, s.skip(length - kept)
 }
 
 // keep reads n bytes, which are valid until the next record.

@@ -6,16 +6,25 @@ import (
 	"runtime"
 )
 
-// largeScans limits the streams of all scanners, because each needs several MiB for its decompressor.
-var largeScans = make(chan struct{}, runtime.GOMAXPROCS(0))
+// A record that a Scanner has cut keeps this many bytes of its key, and of each other field.
+const (
+	CutKeyBytes   = 64 << 10
+	cutFieldBytes = 128
+)
+
+// Limits for the streams of all scanners. Each stream needs several MiB for its decompressor, and more for whole records.
+var (
+	streamSlots     = make(chan struct{}, runtime.GOMAXPROCS(0))
+	wholeRecordSlot = make(chan struct{}, 1)
+)
 
 // Scanner reads the records of a batch that was validated before. Unlike Iterator, it decompresses a large batch as a
-// stream and skips large values, so its memory does not grow with the batch. A record is valid until the next call.
+// stream and cuts large records, so its memory does not grow with the batch. A record is valid until the next call.
 //
 // Scanners of large batches wait for each other. So a caller must not wait for anything between Reset and Release.
 type Scanner struct {
-	// MaxValueBytes is the size up to which a record has its value. A larger value may be nil; see SkippedValue.
-	MaxValueBytes int64
+	// WholeRecordBytes is the size up to which a record is never cut. At least 4 MiB apply. It must not change after Reset.
+	WholeRecordBytes int64
 
 	it     Iterator      // with a stream, it has only the batch, the index and the error
 	stream *recordStream // nil unless the batch is large
@@ -30,14 +39,21 @@ func (s *Scanner) Reset(v View) error {
 	return s.openStream(v)
 }
 
+func (s *Scanner) slots() chan struct{} {
+	if s.WholeRecordBytes > keptScratch {
+		return wholeRecordSlot
+	}
+	return streamSlots
+}
+
 func (s *Scanner) openStream(v View) (err error) {
-	largeScans <- struct{}{}
+	s.slots() <- struct{}{}
 	if s.stream, err = openRecordStream(v, math.MaxInt32); err != nil {
-		<-largeScans
+		<-s.slots()
 		return err
 	}
 	s.it.view = v
-	s.stream.keepFields(s.MaxValueBytes)
+	s.stream.wholeRecord = max(s.WholeRecordBytes, keptScratch)
 	return nil
 }
 
@@ -63,10 +79,10 @@ func (s *Scanner) nextOfStream(r *Record) bool {
 	return true
 }
 
-// SkippedValue reports whether the last record lacks its value.
-func (s *Scanner) SkippedValue() bool { return s.stream != nil && s.stream.skippedValue }
+// IsCut reports whether the last record may lack the ends of its key, value and headers.
+func (s *Scanner) IsCut() bool { return s.stream != nil && s.stream.isCut() }
 
-// Size is like Iterator.Size. It includes a skipped value.
+// Size is like Iterator.Size. It includes the bytes that were cut off.
 func (s *Scanner) Size() int32 {
 	if s.stream == nil {
 		return s.it.Size()
@@ -83,6 +99,6 @@ func (s *Scanner) Release() {
 	if s.stream != nil {
 		s.stream.close()
 		s.stream = nil
-		<-largeScans
+		<-s.slots()
 	}
 }

@@ -9,18 +9,19 @@ import (
 )
 
 // compareScanWithIteration reads a small batch as if it were large. The batch may be invalid.
-func compareScanWithIteration(t *testing.T, v View, maxValue int64) {
+func compareScanWithIteration(t *testing.T, v View, wholeRecord int64) {
 	t.Helper()
 	it, err := v.Iterate(keptScratch)
 	if err != nil {
 		return
 	}
 	defer it.Release()
-	s := Scanner{MaxValueBytes: maxValue}
+	var s Scanner
 	if err := s.openStream(v); err != nil {
 		t.Fatal(err)
 	}
 	defer s.Release()
+	s.stream.wholeRecord = wholeRecord
 	var got, want Record
 	for i := range v.Count() {
 		isValid := it.Next(&want)
@@ -30,11 +31,15 @@ func compareScanWithIteration(t *testing.T, v View, maxValue int64) {
 		if !isValid {
 			return
 		}
-		isSkipped := int64(len(want.Value)) > maxValue
-		if isSkipped {
-			want.Value = nil
+		isCut := int64(it.Size()) > wholeRecord
+		if isCut {
+			cut := func(b []byte, n int) []byte { return b[:min(len(b), n)] }
+			want.Key, want.Value = cut(want.Key, CutKeyBytes), cut(want.Value, cutFieldBytes)
+			for i, h := range want.Headers {
+				want.Headers[i] = Header{cut(h.Key, cutFieldBytes), cut(h.Value, cutFieldBytes)}
+			}
 		}
-		if !reflect.DeepEqual(got, want) || s.SkippedValue() != isSkipped || s.Size() != it.Size() {
+		if !reflect.DeepEqual(got, want) || s.IsCut() != isCut || s.Size() != it.Size() {
 			t.Fatalf("record %d: got %+v of %d bytes, want %+v of %d", i, got, s.Size(), want, it.Size())
 		}
 	}
@@ -51,36 +56,35 @@ func TestScannerKeepsNullAndEmptyFieldsApart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	compareScanWithIteration(t, v, 0)
+	compareScanWithIteration(t, v, 1)
 }
 
-func TestScannerNeedsLessMemoryThanTheBatch(t *testing.T) {
+func TestScannerNeedsLessMemoryThanOneField(t *testing.T) {
 	racetest.Skip(t, "it counts allocations")
-	const records, valueBytes = 1000, 100_000
-	value := make([]byte, valueBytes)
-	for _, c := range codecs[1:] {
-		b := NewBuilder(Options{Codec: c, Level: DefaultLevel})
-		for range records {
-			b.Append(1, nil, value, nil)
-		}
-		v, err := b.Bytes()
-		if err != nil {
-			t.Fatal(err)
-		}
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		s := Scanner{MaxValueBytes: valueBytes}
-		if err := s.Reset(v); err != nil {
-			t.Fatal(err)
-		}
-		read := 0
-		for r := new(Record); s.Next(r); {
-			read += len(r.Value)
-		}
-		s.Release()
-		runtime.ReadMemStats(&after)
-		if allocated := int(after.TotalAlloc - before.TotalAlloc); read != records*valueBytes || allocated > read/3 {
-			t.Errorf("%v: %d bytes were allocated for values of %d bytes", c, allocated, read)
-		}
+	field := make([]byte, 40e6)
+	b := NewBuilder(Options{Codec: Snappy})
+	b.Append(1, field, nil, nil)
+	b.Append(1, nil, field, nil)
+	b.Append(1, nil, nil, []Header{{[]byte("large"), field}, {[]byte("small"), []byte("kept")}})
+	v, err := b.Bytes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	var s Scanner
+	if err := s.Reset(v); err != nil {
+		t.Fatal(err)
+	}
+	defer s.Release()
+	var last Record
+	for s.Next(&last) {
+	}
+	runtime.ReadMemStats(&after)
+	if s.Err() != nil || last.Offset != 2 || string(last.Headers[1].Value) != "kept" {
+		t.Errorf("the scan has ended at offset %d: %v", last.Offset, s.Err())
+	}
+	if allocated := int(after.TotalAlloc - before.TotalAlloc); allocated > len(field) {
+		t.Errorf("%d bytes were allocated", allocated)
 	}
 }

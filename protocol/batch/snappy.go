@@ -45,6 +45,19 @@ func compressSnappy(dst, src []byte) []byte {
 	return dst
 }
 
+// SingleBlockSize returns the decompressed size of a batch that is one block of snappy, and 0 for other batches.
+// Such a block cannot be decompressed as a stream.
+func (v View) SingleBlockSize() int {
+	if v.Codec() != Snappy || bytes.HasPrefix(v.Payload(), xerialHeader[:xerialMagicSize]) {
+		return 0
+	}
+	size, err := s2.DecodedLen(v.Payload())
+	if err != nil || size > len(v.Payload())*snappyMaxRatio {
+		return 0 // decompression reports the damage
+	}
+	return size
+}
+
 func decompressSnappy(dst, src []byte, limit int64) ([]byte, error) {
 	if !bytes.HasPrefix(src, xerialHeader[:xerialMagicSize]) {
 		return snappyBlock(dst, src, limit)

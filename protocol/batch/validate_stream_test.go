@@ -64,7 +64,7 @@ func TestStreamValidatesLikeMemory(t *testing.T) {
 			if (err1 == nil) != (err2 == nil) || errors.Is(err1, ErrInvalid) != errors.Is(err2, ErrInvalid) || err1 == nil && got != want {
 				t.Fatalf("round %d, %v: in memory %+v, %v; as a stream %+v, %v", round, c, want, err1, got, err2)
 			}
-			compareScanWithIteration(t, v, []int64{0, 100, keptScratch}[round%3])
+			compareScanWithIteration(t, v, []int64{1, 200, keptScratch}[round%3])
 		}
 	}
 }

@@ -214,7 +214,7 @@ func searchBatch(f *segment.File, h *segment.Header, at int64, match func(*batch
 	return found, ok, err
 }
 
-// eachRecord calls a function for the records of a batch, until the function returns false. The records may lack their values.
+// eachRecord calls a function for the records of a batch, until the function returns false. Large records are cut.
 func eachRecord(f *segment.File, h *segment.Header, at int64, each func(*batch.Record) bool) error {
 	stored := make([]byte, h.Size)
 	if _, err := f.ReadAt(stored, at); err != nil {

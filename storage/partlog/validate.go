@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -152,15 +153,20 @@ func (vd *validator) records(v batch.View) (batch.View, error) {
 	return v, nil
 }
 
-// validate checks the records. The memory that it needs does not depend on the number of records.
+// validate checks the records. Unless they are a single block, its memory does not depend on their size.
 func (vd *validator) validate(v batch.View) (batch.Info, error) {
 	if vd.seen != nil {
 		return vd.seen.info, nil
 	}
-	vd.takeSlot(v.Codec())
-	info, err := v.Validate(maxParallelRecordBytes)
-	if !errors.Is(err, batch.ErrTooLarge) {
-		return info, err
+	vd.recordBytes = v.SingleBlockSize()
+	if err := vd.checkBufferSize(); err != nil {
+		return batch.Info{}, err
+	}
+	if int64(vd.recordBytes) <= vd.parallelBufferLimit() {
+		vd.takeSlot(v.Codec())
+		if info, err := v.Validate(maxParallelRecordBytes); !errors.Is(err, batch.ErrTooLarge) {
+			return info, err
+		}
 	}
 	defer vd.takeLargeTurn().Release()
 	return v.Validate(maxRecordBytes)
@@ -169,7 +175,7 @@ func (vd *validator) validate(v batch.View) (batch.Info, error) {
 // iterate decompresses the records into memory. The caller must call release.
 func (vd *validator) iterate(v batch.View) (it *batch.Iterator, release func(), err error) {
 	vd.takeSlot(v.Codec())
-	it, err = v.Iterate(max(vd.bufferLimit()/16, minParallelBuffer))
+	it, err = v.Iterate(vd.parallelBufferLimit())
 	if !errors.Is(err, batch.ErrTooLarge) {
 		return it, func() { it.Release() }, err
 	}
@@ -184,6 +190,7 @@ func (vd *validator) iterate(v batch.View) (it *batch.Iterator, release func(), 
 // iterateLarge first measures the records as a stream. A lower limit for Iterate would also refuse small batches with a large
 // zstd window.
 func (vd *validator) iterateLarge(v batch.View) (*batch.Iterator, error) {
+	vd.recordBytes = cmp.Or(vd.recordBytes, v.SingleBlockSize())
 	if vd.recordBytes == 0 && vd.bufferLimit() < maxRecordBytes {
 		info, err := v.Validate(maxRecordBytes)
 		if err != nil {
@@ -204,6 +211,8 @@ func (vd *validator) bufferLimit() int64 {
 	}
 	return min(max(vd.env.BatchBufferBytes, minParallelBuffer), maxRecordBytes)
 }
+
+func (vd *validator) parallelBufferLimit() int64 { return max(vd.bufferLimit()/16, minParallelBuffer) }
 
 func (vd *validator) checkBufferSize() error {
 	if limit := vd.bufferLimit(); int64(vd.recordBytes) > limit {

@@ -1,6 +1,7 @@
 package system
 
 import (
+	"bytes"
 	"maps"
 	"math/rand/v2"
 	"testing"
@@ -39,11 +40,15 @@ func configureWorkers(t *testing.T, cl *kgo.Client, more map[string]string) {
 
 // The letters of many partitions wait for their topic. Together they are larger than the node's memory.
 func TestWaitingLettersFitIntoLittleMemory(t *testing.T) {
-	const partitions, size = 300, 500_000
 	t.Parallel()
+	t.Run("many", func(t *testing.T) { storeWaitingLetters(t, 300, 500_000) })
+	t.Run("large", func(t *testing.T) { storeWaitingLetters(t, 20, 8_000_000) })
+}
+
+func storeWaitingLetters(t *testing.T, partitions int32, size int) {
 	ctx := rig.Context(t)
 	srv := startSmallQueueNode(t)
-	cl := rig.Client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.BrokerMaxWriteBytes(4<<20))
+	cl := rig.Client(t, srv, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(9e6), kgo.BrokerMaxWriteBytes(10e6))
 	adm := kadm.NewClient(cl)
 	if err := rig.TopicCreated(adm.CreateTopic(ctx, partitions, 1, nil, "jobs")); err != nil {
 		t.Fatal(err)
@@ -52,14 +57,14 @@ func TestWaitingLettersFitIntoLittleMemory(t *testing.T) {
 	value := make([]byte, size)
 	rand.NewChaCha8([32]byte{}).Read(value[:100])
 	var records []*kgo.Record
-	for p := range int32(partitions) {
+	for p := range partitions {
 		records = append(records, &kgo.Record{Topic: "jobs", Partition: p, Value: value})
 	}
 	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	worker := rig.Client(t, srv, kgo.ConsumeTopics("jobs"), kgo.ShareGroup("workers"))
-	for rejected := map[int32]bool{}; len(rejected) < partitions; {
+	for rejected := map[int32]bool{}; len(rejected) < int(partitions); {
 		for _, r := range worker.PollFetches(ctx).Records() {
 			r.Ack(kgo.AckReject)
 			rejected[r.Partition] = true
@@ -78,6 +83,11 @@ func TestWaitingLettersFitIntoLittleMemory(t *testing.T) {
 		ends, _ := adm.ListEndOffsets(ctx, "dlq.jobs")
 		stored := int64(0)
 		ends.Each(func(o kadm.ListedOffset) { stored += o.Offset })
-		return stored >= partitions
+		return stored >= int64(partitions)
 	})
+	for _, r := range pollRunningNode(t, srv, rig.Client(t, srv, kgo.ConsumeTopics("dlq.jobs"))) {
+		if !bytes.Equal(r.Value, value) {
+			t.Fatalf("a letter has another value than its record, of %d bytes", len(r.Value))
+		}
+	}
 }
