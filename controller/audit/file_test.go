@@ -40,6 +40,8 @@ func copyFile(from, to string) error {
 }
 
 // Each mode of logrotate is followed by an entry, by SIGHUP, or by a start after kill -9.
+//
+// Before each line, the node checks that the file still has its name and size.
 func TestAuditLogIsRotatedByAnotherProgram(t *testing.T) {
 	for mode, rotate := range map[string]func(string) error{
 		"create":       func(p string) error { return errors.Join(os.Rename(p, p+".1"), os.WriteFile(p, nil, 0o600)) },

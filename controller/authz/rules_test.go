@@ -53,6 +53,7 @@ func naive(acls map[ids.UUID]*image.ACL, allowOthers bool, c *Client, op kmsg.AC
 	return !denied && (allowed || !found && allowOthers)
 }
 
+// This test covers the class of Kafka's CVE-2024-27309: an entry that denies is lost when others are removed.
 func TestRulesAgreeWithNaiveModel(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 1))

@@ -142,6 +142,12 @@ func meetOtherHistory(t *testing.T, other otherHistory, does string) {
 }
 
 // TestBrokerFollowsWithoutHistories lets a broker miss records, elections and snapshots of a leader that names no history.
+//
+// Apache Kafka and earlier releases send no history. A conflict with them goes unnoticed in these cases:
+//   - The other log is already longer and has fitting epochs, or arrives as a later snapshot.
+//   - Their snapshot has replaced the first batch of an epoch. Until the next election, only that epoch's number is
+//     compared.
+//   - gregor starts on one of their folders for the first time, and meets an old copy from the last epoch.
 func TestBrokerFollowsWithoutHistories(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &wires{dial: map[string]conn.DialFunc{}}

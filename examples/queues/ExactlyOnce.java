@@ -6,7 +6,7 @@ import org.apache.kafka.common.*;
 import org.apache.kafka.common.serialization.*;
 
 /**
- * Turns each record of the topic jobs into one record of the topic results. docs/guide/queues.md shows the method work.
+ * Turns each record of the topic jobs into one record of the topic results. docs/guide/queues.md explains it.
  *
  * usage: ExactlyOnce BOOTSTRAP TRANSACTIONAL_ID
  */
@@ -46,7 +46,6 @@ public class ExactlyOnce {
         return job + " java";
     }
 
-    // guide: begin
     static volatile boolean stopping; // a shutdown hook sets it, and waits for work
 
     static void work(String brokers, String id) {
@@ -61,6 +60,7 @@ public class ExactlyOnce {
         while (!stopping) {
             var records = jobs.poll(Duration.ofSeconds(1));
             if (records.isEmpty()) continue;
+            // guide: begin
             var claims = new HashMap<TopicPartition, OffsetAndMetadata>();
             for (var p : records.partitions()) claims.put(p, claim(records.records(p)));
             var outcome = AcknowledgeType.ACCEPT;
@@ -75,6 +75,7 @@ public class ExactlyOnce {
                 outcome = AcknowledgeType.RELEASE;
             }
             for (var r : records) jobs.acknowledge(r, outcome);
+            // guide: end
         }
         jobs.close(); // sends the last answers
     }
@@ -88,5 +89,4 @@ public class ExactlyOnce {
         }
         return new OffsetAndMetadata(0, ranges.toString());
     }
-    // guide: end
 }

@@ -1,6 +1,6 @@
 """usage: exactly_once.py BOOTSTRAP TRANSACTIONAL_ID
 
-Turns each record of the topic jobs into one record of the topic results. docs/reference/queues.md shows the function work.
+Turns each record of the topic jobs into one record of the topic results. docs/guide/queues.md explains it.
 """
 
 import faulthandler
@@ -29,7 +29,6 @@ def process(record: Message) -> str:
     return job + " python"
 
 
-# guide: begin
 def work(brokers: str, worker_id: str) -> None:
     stop = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stop.set())
@@ -70,7 +69,6 @@ def claims(records: list[Message]) -> list[TopicPartition]:
         else:
             ranges.append([offset, offset])
     return [TopicPartition("jobs", p, 0, "accept:" + ",".join(f"{a}-{b}" for a, b in ranges)) for p, ranges in partitions.items()]
-# guide: end
 
 
 if __name__ == "__main__":

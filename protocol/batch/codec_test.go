@@ -80,6 +80,10 @@ func TestLevels(t *testing.T) {
 
 // A decompression bomb is a small input with a very large output. Its decompression must not need more
 // memory than the limit allows.
+//
+// This test covers the classes of these vulnerabilities of Kafka:
+//   - CVE-2026-111073: compressed client metrics use up the memory.
+//   - CVE-2023-34455: the length of a Snappy block uses up the memory.
 func TestBombs(t *testing.T) {
 	racetest.Skip(t, "it counts allocations")
 	zeros := make([]byte, 64<<20)
@@ -178,6 +182,7 @@ func TestSnappyForms(t *testing.T) {
 	}
 }
 
+// This test covers the class of Kafka's CVE-2023-34455: the length of a Snappy block uses up the memory.
 func FuzzDecompress(f *testing.F) {
 	for _, g := range goldenBatches(f) {
 		if v := View(g.bytes); v.Codec() != None {

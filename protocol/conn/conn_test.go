@@ -356,6 +356,7 @@ func TestRegionBeyondTheFileClosesTheConnection(t *testing.T) {
 	}
 }
 
+// This test covers the class of Kafka's CVE-2026-83525: FetchSnapshot without topics ends the controller.
 func TestPanicCostsOnlyItsConnection(t *testing.T) {
 	s, dial := serve(t, HandlerFunc(func(c *Call) {
 		if c.Header.CorrelationID == 13 {

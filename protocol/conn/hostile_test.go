@@ -26,6 +26,9 @@ var echo = HandlerFunc(func(c *Call) {
 })
 
 // Each of these frames closes the connection on which it arrives. Other connections are not affected.
+//
+// This test covers the class of Kafka's CVE-2026-111115: the number of tags in a request header uses up the memory
+// before the login.
 func TestHostileFrames(t *testing.T) {
 	size := func(n uint32, rest string) string { return string(binary.BigEndian.AppendUint32(nil, n)) + rest }
 	header := func(s string) string { return size(uint32(len(s)), s) }
@@ -409,6 +412,7 @@ func TestBudget(t *testing.T) {
 	readReply(t, a)
 }
 
+// This test covers the class of Kafka's CVE-2022-34917: a large request uses up the memory before the login.
 func TestFramesBeforeAuthentication(t *testing.T) {
 	_, dial := serve(t, HandlerFunc(func(c *Call) {
 		c.Conn.SetAuthenticated()

@@ -224,6 +224,8 @@ func TestHeaderErrors(t *testing.T) {
 
 // checkRequest refuses a body whose counts or lengths exceed its size, before memory is allocated for
 // them.
+//
+// This test covers the class of Kafka's CVE-2026-111108: the length of an array uses up the memory before the login.
 func TestHostileBodies(t *testing.T) {
 	metadata9 := Header{Key: apikey.Metadata, Version: 9}
 	cases := []struct {

@@ -11,6 +11,8 @@ import (
 
 // FuzzRequest verifies that no frame causes a panic. A frame that passes the check must decode within
 // its memory budget. If the decoded request is encoded again, the result must pass the check too.
+//
+// This test covers the class of Kafka's CVE-2026-111108: the length of an array uses up the memory before the login.
 func FuzzRequest(f *testing.F) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	eachVersion(func(d direction, m *schema.Message, version int16) {

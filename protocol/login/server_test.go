@@ -9,6 +9,10 @@ import (
 )
 
 // A listener is not opened if gregor could not check its clients as the configuration requires.
+//
+// This test covers the classes of these vulnerabilities of Kafka:
+//   - CVE-2026-110985: without the URL of the keys, the signatures of tokens are not checked.
+//   - CVE-2025-27819, CVE-2025-27818, CVE-2023-25194: the configuration names a Java class that runs foreign code.
 func TestServerRefuses(t *testing.T) {
 	const (
 		plain  = "listener.name.clients.plain."

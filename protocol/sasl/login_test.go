@@ -6,6 +6,7 @@ import (
 	"time"
 )
 
+// This test covers the class of Kafka's CVE-2017-12610: a login with PLAIN or SCRAM acts for another user.
 func TestPlain(t *testing.T) {
 	m := NewPlain(map[string]string{"alice": "secret", "empty": ""})
 	for message, want := range map[string]string{

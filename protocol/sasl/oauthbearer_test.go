@@ -42,6 +42,7 @@ func sign(t testing.TB, key any, alg jose.SignatureAlgorithm, id string, claims 
 	return token
 }
 
+// This test covers the class of Kafka's CVE-2026-33557: any token is accepted.
 func TestAccessTokens(t *testing.T) {
 	key := newKey(t)
 	public := jose.JSONWebKey{Key: &key.PublicKey, KeyID: "k1", Algorithm: "ES256", Use: "sig"}

@@ -116,6 +116,7 @@ func TestScramNonceOfOldLibrdkafka(t *testing.T) {
 	}
 }
 
+// This test covers the class of Kafka's CVE-2024-56128: SCRAM does not check the server's nonce.
 func TestScramRefusesBadMessages(t *testing.T) {
 	m := NewScram(ScramSHA256, newUsers(t, "alice", "secret"), "decoy")
 	for _, first := range []string{"", "n,,", "y,,n=alice,r=x", "p=tls-unique,,n=alice,r=x", "n,,n=alice", "n,,n=alice,r=", "n,,n=al=ice,r=x",

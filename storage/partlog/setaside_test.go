@@ -76,6 +76,15 @@ func TestRecoveryKeepsWhatItTakesOutOfTheLog(t *testing.T) {
 	}
 }
 
+// This test covers an exception. In general, these parts of a log are set aside:
+//   - The segments after a gap or a cut, and those of a log that ends before its start offset. The latter are deleted
+//     if a power cut explains them.
+//   - Invalid bytes at the end of a log, if they were flushed or contain a whole batch. Without space for the copy, the
+//     log is not opened.
+//   - The old segments of a damaged .swap file of the cleaner. If all of them still exist, only that file is dropped.
+//   - The records that a follower truncates, if some were below its high watermark. Without space for the copy, the
+//     follower waits. With unclean.leader.election.enable=true it keeps nothing.
+//   - The local records that the store may lack, if a leader's log ends before its remote segments.
 func TestPowerCutAfterDeleteRecordsSetsNothingAside(t *testing.T) {
 	for clean, wantAside := range map[bool]bool{false: false, true: true} {
 		mem, cfg := vfs.NewMem(), DefaultConfig()

@@ -7,6 +7,8 @@ import (
 
 // TestSecretsAreComparedInConstantTime checks that the SASL mechanisms compare bytes only with crypto/subtle and
 // crypto/hmac.
+//
+// This test covers the class of Kafka's CVE-2021-38153: the time of a comparison tells how much of a password is right.
 func TestSecretsAreComparedInConstantTime(t *testing.T) {
 	variable := map[string]bool{"bytes.Equal": true, "bytes.Compare": true, "slices.Equal": true, "reflect.DeepEqual": true}
 	constant := 0

@@ -208,6 +208,10 @@ func TestBackupByNameNeverJoinsTwoLogsInOneRun(t *testing.T) {
 }
 
 // The run stands still between two fetches, as during a slow upload. So it sees no error, and the same leader epoch.
+//
+// Kafka before 3.1 fetches by name, and does not report a topic that was created again. Each fetch therefore begins
+// with the last copied batch, which doubles the traffic for batches of 1 MB. If two batches exceed 2 MiB, they need two
+// fetches, and a replacement between those is not noticed.
 func TestBackupByNameNoticesATopicThatIsReplacedBetweenTwoFetches(t *testing.T) {
 	for name, isWaiting := range map[string]bool{"with records left": false, "at an open transaction": true} {
 		t.Run(name, func(t *testing.T) {

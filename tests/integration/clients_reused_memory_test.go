@@ -15,6 +15,9 @@ import (
 
 // Requests are received into buffers that are reused. Records of one producer must not get into the
 // topic of another producer, and no record may change. With the race detector, package conn also overwrites each freed buffer.
+//
+// This test covers the class of Kafka's CVE-2026-35554: a buffer is reused too early, and records get into another
+// topic.
 func TestFreedMemoryIsNotRead(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		b := startBroker(t)

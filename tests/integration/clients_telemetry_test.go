@@ -36,6 +36,8 @@ func clientMetric(name string, value float64) []byte {
 }
 
 // Clients learn which metrics to send, and /metrics shows them.
+//
+// This test covers the class of Kafka's CVE-2026-111073: compressed client metrics use up the memory.
 func TestMetricsOfClients(t *testing.T) {
 	t.Parallel()
 	rig.Simulate(t) // the web server has a socket

@@ -177,6 +177,12 @@ func (p *oldProducer) setSource(source string) {
 	})
 }
 
+// A skipped marker is acknowledged when the whole log is committed, because an earlier attempt may have appended it. It
+// also waits for the broker's next heartbeat, because no follower would reveal that another leader has the transaction.
+// The leader remembers its fence, and has transactions confirmed again, so late markers and batches do no harm after
+// the topic has opened. The log does not learn the producer's new epoch: without
+// transaction.partition.verification.enable, a fenced producer of transaction version 1 can then begin a transaction
+// that hangs.
 func TestClosedTopicGetsNoMarkerWithoutATransaction(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		p := newOldProducer(t)

@@ -131,6 +131,8 @@ func TestQueueLongJobsWaitOneMinuteForAStoppedBroker(t *testing.T) {
 	})
 }
 
+// A broker that has delivered long jobs during the restart of the preferred leader keeps the partition, unless as many
+// jobs wait for the returning broker.
 func TestQueueInterimLeaderStaysWhileItsLongJobRuns(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := startRestartable(t, 1, "--job-timeout 1h")

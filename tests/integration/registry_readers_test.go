@@ -65,6 +65,8 @@ func TestReaderOfATopicReadsTheSubjectsOfItsRecords(t *testing.T) {
 	})
 }
 
+// Serializers disagree on whether a map field takes a message index. Confluent's serializer for Python counts maps, the
+// one for JavaScript does not, and the one for Java counts them only without normalize.schemas.
 func TestMapBeforeNestedMessagesIsWarnedOf(t *testing.T) {
 	rig.Run(t, func(t *testing.T) {
 		c := securedRegistries(t, rig.Options{})

@@ -28,6 +28,9 @@ func (b *broker) alter(node, name, value string) error {
 
 // A client with permission to change the configuration cannot make the node read files or environment
 // variables, or connect to other addresses.
+//
+// This test covers the class of Kafka's CVE-2025-27817, CVE-2024-31141: a client's configuration makes the server read
+// files, variables or addresses.
 func TestNetworkSetsNoSources(t *testing.T) {
 	t.Parallel()
 	rig.Simulate(t) // the web server has a socket

@@ -9,6 +9,11 @@ import (
 
 // TestPermissionsEqualKafkas sends every request from clients that have a single permission. It compares
 // the responses with the recorded responses of Apache Kafka 4.3.1.
+//
+// This test covers the classes of these vulnerabilities of Kafka:
+//   - CVE-2026-41115: ConsumerGroupDescribe needs another permission than documented.
+//   - CVE-2018-17196: Produce writes into a transaction without permission.
+//   - CVE-2018-1288: Fetch in the name of a follower disturbs replication.
 func TestPermissionsEqualKafkas(t *testing.T) {
 	loopback.NeedAllAddresses(t)
 	compareWith(t, "testdata/guests", AskAsGuests)
@@ -16,6 +21,8 @@ func TestPermissionsEqualKafkas(t *testing.T) {
 
 // TestLoginsEqualKafkas compares the responses to login requests with the recorded responses of Apache
 // Kafka 4.3.1.
+//
+// This test covers the class of Kafka's CVE-2024-56128: SCRAM does not check the server's nonce.
 func TestLoginsEqualKafkas(t *testing.T) { compareWith(t, "testdata/logins", AskLogins) }
 
 // TestAccessTokensEqualKafkas compares the responses to access tokens with the recorded responses of Apache

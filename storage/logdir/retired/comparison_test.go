@@ -54,6 +54,14 @@ func compareBatch(c *Comparison, own byte, offset int, leader string) Ending {
 	return Complete
 }
 
+// A stray is deleted if the leader has not changed during the comparison, and one of these rules covers every batch:
+//  1. The leader has the same bytes.
+//  2. The batch is before the leader's log start, and the leader has the same bytes for another batch.
+//  3. The batch is before the leader's log start, and older than retention.ms.
+//  4. The broker has read the move since its start, with no unclean election or snapshot before it. The leader has
+//     deleted the batch, or has compacted it and has the same bytes for a later one.
+//
+// Only the first two rules apply to a stray without a topic id.
 func TestWhenAStrayIsDeleted(t *testing.T) {
 	doubted, moved, compacted := Comparison{}, Comparison{Committed: 2}, Comparison{Committed: 2, Compacted: true}
 	for _, c := range []struct {

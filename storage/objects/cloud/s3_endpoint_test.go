@@ -19,6 +19,14 @@ func withProfile(t *testing.T, url, variables, profile string) objects.Options {
 }
 
 // These requests are never sent.
+//
+// The URL comes first, then the variables, and then the profile. These are the details:
+//   - AWS_ENDPOINT_URL_S3 comes before AWS_ENDPOINT_URL, and endpoint_url in "services" before the profile's own. The
+//     options for another server also apply to STS.
+//   - use_dualstack_endpoint below "s3" overrides its variable.
+//   - addressing_style below "s3" applies unless the URL or a setting names the server. Other keys there have no
+//     effect.
+//   - The options for FIPS and IPv6 are ignored with another server.
 func TestEndpointsOfAmazonsTools(t *testing.T) {
 	const (
 		own      = "endpoint_url = https://profile.test\n"

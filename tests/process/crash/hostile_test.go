@@ -93,6 +93,10 @@ type target struct {
 	bound      int64 // see memoryBound
 }
 
+// This test covers the classes of these vulnerabilities of Kafka:
+//   - CVE-2026-111115: the number of tags in a request header uses up the memory before the login.
+//   - CVE-2026-83525: FetchSnapshot without topics ends the controller.
+//   - CVE-2022-34917: a large request uses up the memory before the login.
 func TestHostileInput(t *testing.T) {
 	bin, err := node.Build()
 	if err != nil {

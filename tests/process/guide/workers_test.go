@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// The workers on the pages about queues are the marked parts of the programs that tests/interop runs.
+// The workers on the page about queues are the marked parts of the programs that tests/interop runs.
 func TestWorkersAreThoseOfInterop(t *testing.T) {
 	const maxLines = 30 // of a function
-	programs := []string{"worker.py", "ExactlyOnce.java", "exactly_once.py", "exactlyonce/main.go"}
+	programs := []string{"worker.py", "ExactlyOnce.java"}
 	marked := regexp.MustCompile(`(?s)\n( *)\S+ guide: begin(\n.*\n) *\S+ guide: end\n`)
-	for _, st := range append(readPage(t, "docs/guide/queues.md").steps, readPage(t, "docs/reference/queues.md").steps...) {
-		if len(programs) == 0 || st.kind != "java" && st.kind != "python" && st.kind != "go" {
+	for _, st := range readPage(t, "docs/guide/queues.md").steps {
+		if len(programs) == 0 || st.kind != "java" && st.kind != "python" {
 			continue
 		}
 		file := programs[0]

@@ -23,6 +23,9 @@ import (
 	"github.com/gregorbroker/gregor/tests/rig/node"
 )
 
+// This test covers the classes of these vulnerabilities of Kafka:
+//   - CVE-2026-33558: passwords are in the debug log.
+//   - CVE-2017-12610: a login with PLAIN or SCRAM acts for another user.
 func TestLogin(t *testing.T) {
 	t.Parallel()
 	sw := rig.Gregor(t)
