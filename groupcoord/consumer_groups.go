@@ -158,7 +158,7 @@ func classicGroupOf(g *classic.Group) *consumer.ClassicGroup {
 // receives the result of the append.
 func (k *consumerGroups) outcome(d consumer.Decision, then func(now int64, err error)) runtime.Outcome {
 	k.log(d.Events)
-	return runtime.Outcome{Records: d.Records, Split: d.Split, Done: func(now int64, err error) {
+	return runtime.Outcome{Records: d.Records, Split: d.Split, Together: d.Together, Done: func(now int64, err error) {
 		switch {
 		case err != nil && err != runtime.ErrCommitTimeout:
 			k.Failed(d, now)

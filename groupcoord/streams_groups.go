@@ -43,7 +43,7 @@ func (k *streamsGroups) expire(now int64) runtime.Outcome {
 // receives the result of the append.
 func (k *streamsGroups) outcome(d streams.Decision, then func(now int64, err error)) runtime.Outcome {
 	k.log(d.Events)
-	return runtime.Outcome{Records: d.Records, Split: d.Split, Done: func(now int64, err error) {
+	return runtime.Outcome{Records: d.Records, Split: d.Split, Together: d.Together, Done: func(now int64, err error) {
 		if err != nil && err != runtime.ErrCommitTimeout {
 			k.Failed(d, now)
 		}

@@ -30,6 +30,7 @@ func (c *change) advance(names func() *modern.Set, bump bool) int32 {
 	if bump || hash != g.Hash {
 		epoch++
 		c.put(epochRecord(g.ID, epoch, hash))
+		c.together = len(c.out)
 		c.beginRebalance(epoch)
 	}
 	g.hashEpoch = epoch

@@ -109,3 +109,24 @@ func TestRevocationWaitsForANewerReport(t *testing.T) {
 		}
 	}
 }
+
+// Another member still subscribes to the topic, so the group's hash does not reveal a missing epoch.
+func TestNewSubscriptionIsNotStoredWithoutItsEpoch(t *testing.T) {
+	s := newSearcher(t)
+	a := s.beats("a", modern.EpochJoin)
+	s.beats("b", modern.EpochJoin)
+	s.after(200)
+	g := s.gs.Get("g")
+	before := g.Epoch
+	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	r.Version, r.Group, r.MemberID, r.MemberEpoch, r.SubscribedTopicNames = 1, "g", "a", a.Epoch, []string{}
+	_, d, bad := s.gs.Heartbeat(g, &HeartbeatRequest{Req: r, ClientID: "c", Host: "h"}, nil, s.at)
+	if bad != nil {
+		t.Fatal(bad.Message)
+	}
+	d.Records = d.Records[:max(d.Together, 1)] // the smallest first batch
+	s.write(d)
+	if g.Epoch != before+1 {
+		t.Fatalf("the group epoch is %d, want %d\n%s", g.Epoch, before+1, picture(s.gs))
+	}
+}

@@ -162,12 +162,13 @@ type draft struct {
 
 // change collects the records, reasons and log event of one decision about a group.
 type change struct {
-	gs      *Groups
-	g       *Group
-	ctx     modern.DecisionContext
-	out     []runtime.Record
-	reasons []string // for a new group epoch
-	event   modern.LogEvent
+	gs       *Groups
+	g        *Group
+	ctx      modern.DecisionContext
+	out      []runtime.Record
+	reasons  []string // for a new group epoch
+	event    modern.LogEvent
+	together int // see modern.Decision.Together
 }
 
 func (c *change) put(r runtime.Record) { c.out = append(c.out, r) }
@@ -178,7 +179,7 @@ func (c *change) addReason(format string, args ...any) {
 }
 
 func (c *change) decision() Decision {
-	d := Decision{Decision: modern.Decision{Group: c.g.ID, Records: c.out, Split: true}}
+	d := Decision{Decision: modern.Decision{Group: c.g.ID, Records: c.out, Split: true, Together: c.together}}
 	if c.event.Text != "" {
 		d.Events = []modern.LogEvent{c.event}
 	}

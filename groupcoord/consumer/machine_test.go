@@ -309,7 +309,8 @@ func (m *machine) append(d Decision) bool {
 	n := len(d.Records)
 	if !ok && d.Split {
 		n = rapid.IntRange(0, n-1).Draw(m.t, "part")
-	} else if !ok {
+	}
+	if !ok && (!d.Split || n < d.Together) {
 		n = 0
 	}
 	for _, r := range d.Records[:n] {
@@ -492,7 +493,8 @@ func (m *machine) settle() {
 		m.move()
 	}
 	m.pass(11_000) // longer than the pause between two searches for regular expressions
-	m.rest(10)
+	// These clients never report a gain, so a revocation may wait for the rebalance timeout (modern.Reports.Delays).
+	m.rest(40)
 }
 
 // rest() sends the given number of heartbeats of every member, and checks that the group is stable.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregorbroker/gregor/groupcoord/modern"
 	"github.com/gregorbroker/gregor/groupcoord/pattern"
+	"github.com/gregorbroker/gregor/groupcoord/runtime"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -129,10 +130,26 @@ func (c *change) advanceMatched(after map[string]*modern.Set, bump bool) {
 		c.addReason("the metadata of a matched topic changed")
 	}
 	if bump || hash != g.Hash {
-		c.put(epochRecord(g.ID, g.Epoch+1, hash))
+		c.putEpochOfMatches(epochRecord(g.ID, g.Epoch+1, hash))
 		g.hashEpoch = g.Epoch + 1
 		c.beginRebalance(g.Epoch + 1)
 	}
+}
+
+// putEpochOfMatches adds the epoch record so that no match can be stored without it. Kafka writes one batch that ends
+// with the epoch. Large matches may need several batches, so there the epoch comes first.
+func (c *change) putEpochOfMatches(epoch runtime.Record) {
+	const smallBytes = 16 << 10
+	bytes := 0
+	for _, r := range c.out {
+		bytes += len(r.Key) + len(r.Value)
+	}
+	if bytes > smallBytes {
+		c.out = slices.Insert(c.out, 0, epoch)
+		return
+	}
+	c.put(epoch)
+	c.together = len(c.out)
 }
 
 func sortedKeys[V any](m map[string]V) []string {

@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -223,6 +224,26 @@ func TestMatchesWholeNames(t *testing.T) {
 	for expr, want := range map[string][]string{"a|ab": {"a", "ab"}, "a.*?": {"a", "ab", "abc"}, "": nil, "(": nil, "^b$": {"b"}, ".*b": {"ab", "b", "xab"}} {
 		if got, _ := matches(expr, w, nil, func() bool { return false }); !slices.Equal(got, want) {
 			t.Errorf("%q matches %v", expr, got)
+		}
+	}
+}
+
+func TestMatchIsNotStoredWithoutItsEpoch(t *testing.T) {
+	for topics, wantTogether := range map[int]int{1: 2, 100: 0} { // large matches may still be split
+		s := newSearcher(t)
+		for i := range topics {
+			s.made(fmt.Sprintf("t%0200d", i))
+		}
+		s.joins("m", "t.*")
+		s.after(0)
+		g := s.gs.Get("g")
+		before := g.Epoch
+		s.searches[0].Run(func() bool { return false })
+		d := s.gs.MatchingDone(s.searches[0], s.at)
+		d.Records = d.Records[:max(d.Together, 1)] // the smallest first batch
+		s.write(d)
+		if g.Epoch != before+1 || d.Together != wantTogether {
+			t.Errorf("%d topics: epoch %d after %d, and %d records together", topics, g.Epoch, before, d.Together)
 		}
 	}
 }

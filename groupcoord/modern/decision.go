@@ -23,10 +23,13 @@ type Decision struct {
 	Records []runtime.Record
 	// Split allows the records to be appended in several batches. The group is valid after each batch. If
 	// a batch fails, the next decision writes the missing records.
-	Split  bool
-	Events []LogEvent
-	Left   *Member  // the member whose request to leave has caused this decision
-	fired  []*Timer // timers of members that have caused this decision
+	Split bool
+	// Together is the number of leading records that must be in one batch: a member's change and the group epoch that
+	// it causes. No later decision could see that the epoch is missing, so the old target assignment would stay.
+	Together int
+	Events   []LogEvent
+	Left     *Member  // the member whose request to leave has caused this decision
+	fired    []*Timer // timers of members that have caused this decision
 }
 
 // LogEvent is an event for the broker's log.

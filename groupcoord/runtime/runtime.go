@@ -124,6 +124,8 @@ type Outcome struct {
 	// Split allows the records to be appended in several batches, in order. If a batch fails, the batches
 	// before it remain in the log, and the batches after it are not appended.
 	Split bool
+	// Together is the number of leading records that Split keeps in one batch.
+	Together int
 	// Out, if not nil, is the outbox to which Done adds its reply. Out.Send is called after Done. If
 	// several operations end at the same time, Send is called once, after all their Done functions.
 	Out Outbox

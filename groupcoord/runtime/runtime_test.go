@@ -458,6 +458,30 @@ func TestSplitOutcomesFitTheLog(t *testing.T) {
 	})
 }
 
+func TestSplitKeepsTheLeadingRecordsTogether(t *testing.T) {
+	// A batch has room for two records.
+	for together, stored := range map[int]int{0: 5, 2: 5, 3: 0, 5: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench()
+			defer b.rt.Close()
+			b.log.MaxBatch = 2000
+			b.rt.Lead(0, 1)
+			synctest.Wait()
+			b.rt.Do(0, "", func(*register, int64) runtime.Outcome {
+				o := runtime.Outcome{Split: true, Together: together}
+				for i := range 5 {
+					o.Records = append(o.Records, runtime.Record{Key: fmt.Append(nil, i), Value: make([]byte, 800)})
+				}
+				return o
+			}, nil)
+			synctest.Wait()
+			if len(b.last.values) != stored {
+				t.Errorf("%d together: %d records are stored, want %d", together, len(b.last.values), stored)
+			}
+		})
+	}
+}
+
 // The records of one outcome can be split into several batches. If one of these batches fails, the
 // later batches are not appended. The log therefore contains the first records of the outcome without
 // gaps.

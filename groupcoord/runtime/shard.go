@@ -228,7 +228,7 @@ func (s *shard[M]) gather(o Outcome, scope string, now int64) {
 	limit := s.rt.opts.Log.MaxBatchBytes(s.partition)
 	size := sizeOf(o.Records)
 	switch large := batch.HeaderSize+size > limit; {
-	case large && o.Split && len(o.Records) > 1:
+	case large && o.Split && len(o.Records) > max(o.Together, 1):
 		s.split(o, scope, now)
 		return
 	case large || o.Producer != nil || o.marker != nil:
@@ -258,12 +258,12 @@ func (s *shard[M]) split(o Outcome, scope string, now int64) {
 		}
 	}
 	rest, limit := o.Records, s.rt.opts.Log.MaxBatchBytes(s.partition)
-	for first == nil {
-		n := fitting(rest, limit)
+	for together := o.Together; first == nil; together = 0 {
+		n := max(fitting(rest, limit), together)
 		if n == len(rest) {
 			break
 		}
-		s.gather(Outcome{Records: rest[:n], Split: true, Producer: o.Producer, Done: note}, scope, now)
+		s.gather(Outcome{Records: rest[:n], Producer: o.Producer, Done: note}, scope, now)
 		s.flush(now)
 		rest = rest[n:]
 	}

@@ -12,12 +12,13 @@ import (
 
 // change collects the records and log events of one decision about a group.
 type change struct {
-	gs      *Groups
-	g       *Group
-	ctx     modern.DecisionContext
-	out     []runtime.Record
-	events  []modern.LogEvent
-	reasons []string // for a new group epoch
+	gs       *Groups
+	g        *Group
+	ctx      modern.DecisionContext
+	out      []runtime.Record
+	events   []modern.LogEvent
+	reasons  []string // for a new group epoch
+	together int      // see modern.Decision.Together
 
 	// These fields are nil unless a heartbeat has caused the decision.
 	draft    *Member // the sender, with the changes of the decision
@@ -42,7 +43,8 @@ func (c *change) log(text string) {
 }
 
 func (c *change) decision() Decision {
-	return Decision{Decision: modern.Decision{Group: c.g.ID, Records: c.out, Events: c.events, Split: true}}
+	d := modern.Decision{Group: c.g.ID, Records: c.out, Events: c.events, Split: true, Together: c.together}
+	return Decision{Decision: d}
 }
 
 // currentLayout returns the layout of the topology that the group has after the decision.
@@ -108,6 +110,7 @@ func (c *change) beginEpoch(v records.StreamsGroupMetadataValue) {
 	c.epoch = c.g.Epoch + 1
 	v.Epoch = c.epoch
 	c.out = append(c.out, modern.Put(&records.StreamsGroupMetadataKey{GroupID: c.g.ID}, &v))
+	c.together = len(c.out)
 }
 
 // recordRebalance counts a new epoch and records its reasons, when the decision can no longer be refused.

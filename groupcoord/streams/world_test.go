@@ -97,7 +97,7 @@ func (w *world) apply(d Decision) bool {
 		w.events = append(w.events, e.Text)
 	}
 	if len(d.Records) > 0 && w.refuse != nil && w.refuse() {
-		if d.Split { // the first batch is written
+		if d.Split && len(d.Records)/2 >= d.Together { // the first batch is written
 			half := d.Records[:len(d.Records)/2]
 			w.log = append(w.log, half...)
 			w.replay(w.gs, half, false)
