@@ -49,19 +49,23 @@ func (c Checker) FindReuse(buf []byte) *Reuse {
 	if !valid || !ok {
 		return nil
 	}
-	q.want.LastSeq = b.FirstSeq
-	searchErr := q.run()
-	// Without the stored records, FindRetried would trust the sequence numbers, and new records would be lost. A real
-	// retry comes long before retention or compaction.
-	isRemoved := used.MaxOffset < q.start || q.found != nil && q.found.Count() == 0
-	if isRemoved && used.IsNewer {
-		return &Reuse{IsNew: true, newest: used.Newest}
+	var stored batch.View // has the first sequence number of the sent batch
+	if used.IsNewer {     // false for a true retry, which thus needs only FindRetried
+		q.want.LastSeq = b.FirstSeq
+		if q.run() == nil {
+			stored = q.found
+		}
+		// Without the stored records, FindRetried would trust the sequence numbers, and new records would be lost. A
+		// real retry comes long before retention or compaction.
+		isRemoved := used.MaxOffset < q.start || q.found != nil && q.found.Count() == 0
+		if isRemoved {
+			return &Reuse{IsNew: true, newest: used.Newest}
+		}
 	}
 	if retried, err := l.FindRetried(buf); err != nil || retried.Duplicate {
 		return nil
 	}
-	beginsWithOther := searchErr == nil && q.found != nil && !l.env.hasFirstRecord(q.found, sent)
-	return &Reuse{IsNew: used.IsNewer && beginsWithOther, newest: used.Newest}
+	return &Reuse{IsNew: stored != nil && !l.env.hasFirstRecord(stored, sent), newest: used.Newest}
 }
 
 // allowsReuse reports whether the sender's Reuse still holds: another copy of the batch may have been stored since.
@@ -79,7 +83,8 @@ func (e *Env) hasFirstRecord(stored, sent batch.View) bool {
 	return e.digestOfRecord(stored, delta) == e.digestOfRecord(sent, 0)
 }
 
-// digestOfRecord returns a digest of a record's key and value, or "" if the batch has no such record.
+// digestOfRecord returns a digest of a record's key and value, or "" if the batch has no such record. Unlike
+// Scanner.SameRecords it ignores headers: a record that differs only there may be a retry, and must not count as new.
 func (e *Env) digestOfRecord(v batch.View, offsetDelta int32) string {
 	records := e.Slots.Scanner(nil)
 	records.MaxBytes = maxRecordBytes
