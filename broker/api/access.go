@@ -61,7 +61,7 @@ func (z *Authorizer) of(c *conn.Call) access {
 	if c.Conn.IsTrusted() {
 		return access{}
 	}
-	return access{rules: z.Rules(), client: clientOf(c), header: &c.Header, auditor: z.Auditor, counts: z}
+	return access{rules: z.Rules(), client: ClientOf(c), header: &c.Header, auditor: z.Auditor, counts: z}
 }
 
 // describes returns a function that reports whether the client of a request may describe a topic. The
@@ -71,7 +71,7 @@ func (z *Authorizer) describes(c *conn.Call) func(topic string) bool {
 	if z == nil {
 		return nil
 	}
-	client := clientOf(c)
+	client := ClientOf(c)
 	if z.Rules().IsSuperUser(&client) {
 		return nil
 	}
@@ -89,8 +89,8 @@ func (z *Authorizer) Count(allowed bool) {
 	}
 }
 
-// clientOf returns the principal and address of the client that has sent a request.
-func clientOf(c *conn.Call) authz.Client {
+// ClientOf returns the principal and address of the client that has sent a request.
+func ClientOf(c *conn.Call) authz.Client {
 	client := authz.Client{Principal: c.Principal()}
 	if tcp, ok := c.Conn.RemoteAddr().(*net.TCPAddr); ok {
 		client.Host = tcp.AddrPort().Addr().Unmap()

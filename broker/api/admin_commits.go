@@ -44,7 +44,7 @@ func (s *Server) recordCommit(c *conn.Call, r *kmsg.OffsetCommitRequest, granted
 			}
 		}
 	}
-	client := clientOf(c)
+	client := ClientOf(c)
 	who := committer{client.Principal.String(), client.Host.String(), strings.Clone(c.Header.ClientID), strings.Clone(r.Group)}
 	if s.committers.isFrequent(who, time.Now()) && !movesBack {
 		s.committers.count(who)

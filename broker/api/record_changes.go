@@ -54,7 +54,7 @@ func (s *Server) recordCall(c *conn.Call, shown kmsg.Request, granted []authz.Gr
 
 // recordErrors adds the errors of the response to the audit log, when the handler replies.
 func (s *Server) recordErrors(c *conn.Call) {
-	client, header := clientOf(c), c.Header
+	client, header := ClientOf(c), c.Header
 	c.EditReply(func(resp kmsg.Response) {
 		if err := changeErrors(resp); err != nil {
 			go s.auditor.Failed(&client, &header, err) // it waits for the disk, and the caller may hold a lock
@@ -68,6 +68,6 @@ func (s *Server) recordRequest(c *conn.Call, old any, req kmsg.Request, granted 
 	if s.auditor == nil {
 		return nil
 	}
-	client := clientOf(c)
+	client := ClientOf(c)
 	return s.auditor.Request(&client, &c.Header, old, req, granted)
 }

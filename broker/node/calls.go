@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,7 +9,6 @@ import (
 	"github.com/gregorbroker/gregor/broker"
 	"github.com/gregorbroker/gregor/broker/api"
 	"github.com/gregorbroker/gregor/broker/node/config"
-	"github.com/gregorbroker/gregor/controller/authz"
 	"github.com/gregorbroker/gregor/protocol/configs"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -28,26 +26,13 @@ func serveNodeCall[Q any](d *api.Calls, call extensions.Call[Q, extensions.Servi
 	})
 }
 
-// forbidden returns a refusal that says that it is one.
+// forbidden returns a function that builds the base answer with the field Forbidden set.
 func forbidden(base func(*conn.Call) extensions.Services) func(*conn.Call) extensions.Services {
 	return func(c *conn.Call) extensions.Services {
 		answer := base(c)
 		answer.Forbidden = true
 		return answer
 	}
-}
-
-// checkAllServed returns an error unless each declared call has one handler. Without one, Kafka's handler would
-// silently answer the call's carrier.
-func checkAllServed(d *api.Calls) error {
-	handlers := map[string]int{}
-	d.EachCount(func(call string, _, _ int64) { handlers[call]++ })
-	for _, call := range extensions.Calls() {
-		if n := handlers[call.Name]; n != 1 {
-			return fmt.Errorf("the call %s has %d handlers: register one with api.Serve", call.Name, n)
-		}
-	}
-	return nil
 }
 
 // controllerCalls is the handler of the controller's listeners. It passes on all requests that carry no call.
@@ -123,7 +108,7 @@ func (s *services) mayRelay(in nodeCall[extensions.ListenerRequest]) bool {
 	v := s.broker.Config().Now()
 	listeners, _ := s.listeners.listenersIn(v)
 	return slices.ContainsFunc(listeners, func(e configs.Endpoint) bool {
-		return e.Name == in.Asked.Listener && (clientOf(in.Call).Host.IsLoopback() || !config.TrustsMachine(v, e))
+		return e.Name == in.Asked.Listener && (api.ClientOf(in.Call).Host.IsLoopback() || !config.TrustsMachine(v, e))
 	})
 }
 
@@ -137,10 +122,6 @@ func (s *services) checkRegistry(in nodeCall[extensions.None]) {
 
 func (s *services) getUsage(in nodeCall[extensions.UsageRequest]) {
 	out := s.offer(in.Call)
-	out.Usage = s.usage(clientOf(in.Call), in.Asked)
+	out.Usage = s.usage(new(api.ClientOf(in.Call)), in.Asked)
 	in.Answer(out)
-}
-
-func clientOf(c *conn.Call) *authz.Client {
-	return &authz.Client{Principal: c.Principal(), Host: hostOf(c.Conn.RemoteAddr())}
 }

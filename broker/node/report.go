@@ -37,7 +37,7 @@ func (h *reporter) serveCalls(d *api.Calls) {
 // checkPeer returns the part that all these answers share.
 func (h *reporter) checkPeer(c *conn.Call) extensions.Services {
 	peer := &extensions.PeerCheck{Node: h.n.cfg.ID}
-	z, client := h.n.authorizer, clientOf(c)
+	z, client := h.n.authorizer, new(api.ClientOf(c))
 	isNode := z == nil ||
 		z.Rules().Allows(client, kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster, authz.ClusterName)
 	if !isNode {
@@ -55,7 +55,7 @@ func (h *reporter) getStatus(in nodeCall[extensions.StatusRequest]) {
 }
 
 func (h *reporter) getReport(in nodeCall[extensions.ReportRequest]) {
-	out, client := h.checkPeer(in.Call), clientOf(in.Call)
+	out, client := h.checkPeer(in.Call), new(api.ClientOf(in.Call))
 	go func() {
 		if len(in.Asked.Relay) > 0 {
 			out.Reports = h.links().relayReports(h.n.killed, in.Asked)

@@ -68,14 +68,23 @@ type refusalKey struct {
 	topic     ids.TopicID
 	partition int32
 	epoch     int16
-	final     bool // the entry has only the Final refusals, and later batches do not delete it
+	kind      refusalKind
 	producer  int64
 }
 
+// refusalKind says what an entry of refusedBatches remembers.
+type refusalKind uint8
+
+const (
+	allRefusals   refusalKind = iota // until the client begins again
+	finalRefusals                    // only those with Refusal.Final; later batches do not delete the entry
+	admittedReuse                    // the latest batch that repeated a final refusal, in any partition; the key has no topic
+)
+
 // refusalKeys returns the two keys under which the refusals of a producer may be recorded.
 func refusalKeys(tp ids.TopicPartition, topic ids.TopicID, s Sequences) (byID, byName refusalKey) {
-	byID = refusalKey{topic: topic, partition: tp.Partition, epoch: s.epoch, producer: s.producer}
-	byName = refusalKey{name: tp.Topic, partition: tp.Partition, epoch: s.epoch, producer: s.producer}
+	byID = refusalKey{kind: allRefusals, topic: topic, partition: tp.Partition, epoch: s.epoch, producer: s.producer}
+	byName = refusalKey{kind: allRefusals, name: tp.Topic, partition: tp.Partition, epoch: s.epoch, producer: s.producer}
 	return byID, byName
 }
 
@@ -214,7 +223,7 @@ func (m *Manager) RecordRefusal(tp ids.TopicPartition, topic ids.TopicID, r Refu
 	}
 	m.refused.add(k, r, m.opts.Monotonic())
 	if r.Final {
-		k.final = true
+		k.kind = finalRefusals
 		m.refused.add(k, r, m.opts.Monotonic())
 	}
 }

@@ -47,8 +47,8 @@ func (o *AppendOptions) findReuse(p *Partition, log *partlog.Log, v batch.View) 
 func (t *refusedBatches) admitReuse(ofPartition refusalKey, next Refusal, now int64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	ofPartition.final = true
-	ofProducer := refusalKey{producer: next.producer, epoch: next.epoch, partition: -1, final: true}
+	ofPartition.kind = finalRefusals
+	ofProducer := refusalKey{kind: admittedReuse, producer: next.producer, epoch: next.epoch}
 	refused, ok := t.getLocked(ofPartition)
 	if ok && refused.latest.first == next.first && refused.latest.Connection == next.Connection {
 		t.deleteLocked(ofProducer) // so that the entry gets the present time
