@@ -38,6 +38,7 @@ type Cluster struct {
 	o            Options
 	folder       *folder
 	network      *faultnet.Network
+	ports        ports
 	authority    *authority // nil without TLS
 	nodePassword string
 	controllers  []string // their addresses
@@ -67,6 +68,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if o.InMemoryNetwork {
 		c.network = faultnet.NewInMemory()
 	}
+	c.ports = ports{&c.o, c.network}
 	if c.folder, c.layout, err = openFolder(o); err != nil {
 		return nil, err
 	}
@@ -115,7 +117,7 @@ func (c *Cluster) createMembers() (err error) {
 	}
 	infos := c.layout.Members
 	for i := range infos {
-		if err := c.reserveStored(&infos[i]); err != nil {
+		if err := c.ports.reserveStored(&infos[i]); err != nil {
 			return err
 		}
 	}

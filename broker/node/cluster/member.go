@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregorbroker/gregor/broker/node/config"
 	"github.com/gregorbroker/gregor/broker/node/faultdisk"
+	"github.com/gregorbroker/gregor/broker/node/faultnet"
 	"github.com/gregorbroker/gregor/broker/node/format"
 	"github.com/gregorbroker/gregor/internal/neterr"
 )
@@ -57,24 +58,30 @@ func (o Options) roles(id int) (broker, controller bool) {
 	return !controller, controller
 }
 
+// ports chooses the addresses of nodes.
+type ports struct {
+	o       *Options
+	network *faultnet.Network
+}
+
 // reserveStored takes the ports that the options demand, and those that a node had before. A former port that is in
 // use becomes "". This happens for all nodes before any gets a free port, which might be the former port of another.
-func (c *Cluster) reserveStored(info *memberInfo) (err error) {
-	if broker, _ := c.o.roles(info.ID); broker {
-		host, port := c.o.clientAddress(info.ID)
+func (p ports) reserveStored(info *memberInfo) (err error) {
+	if broker, _ := p.o.roles(info.ID); broker {
+		host, port := p.o.clientAddress(info.ID)
 		if former, _, _ := net.SplitHostPort(info.Client); port == 0 && former == host {
-			info.Client, _ = c.network.Reserve(info.ID, info.Client, true)
+			info.Client, _ = p.network.Reserve(info.ID, info.Client, true)
 		} else if port == 0 {
 			info.Client = ""
-		} else if info.Client, err = c.reserve(info.ID, host, port, true); err != nil {
+		} else if info.Client, err = p.reserve(info.ID, host, port, true); err != nil {
 			return err
 		}
 	}
 	if info.Internal != "" {
-		info.Internal, _ = c.network.Reserve(info.ID, info.Internal, false)
+		info.Internal, _ = p.network.Reserve(info.ID, info.Internal, false)
 	}
 	if former := info.Controller; former != "" {
-		info.Controller, _ = c.network.Reserve(info.ID, former, false)
+		info.Controller, _ = p.network.Reserve(info.ID, former, false)
 		if info.Controller == "" && !slices.Contains(info.FormerControllers, former) {
 			info.FormerControllers = append(info.FormerControllers, former)
 		}
@@ -82,9 +89,15 @@ func (c *Cluster) reserveStored(info *memberInfo) (err error) {
 	return nil
 }
 
-func (c *Cluster) reserve(id int, host string, port int, forClients bool) (string, error) {
+func (p ports) reserve(id int, host string, port int, forClients bool) (reserved string, err error) {
 	address := net.JoinHostPort(host, strconv.Itoa(port))
-	reserved, err := c.network.Reserve(id, address, forClients)
+	reserved = address
+	if p.o.ReserveSocket != nil {
+		reserved, err = p.o.ReserveSocket(id, address)
+	}
+	if err == nil {
+		reserved, err = p.network.Reserve(id, reserved, forClients)
+	}
 	switch {
 	case neterr.Is(err, syscall.EADDRINUSE):
 		return "", fmt.Errorf("node %d cannot listen on %s: the port is in use: stop the process that uses it, or listen on another port", id, address)
@@ -95,30 +108,30 @@ func (c *Cluster) reserve(id int, host string, port int, forClients bool) (strin
 }
 
 // reserveMissing gives a node free ports for the listeners that have none.
-func (c *Cluster) reserveMissing(info *memberInfo) (err error) {
-	broker, controller := c.o.roles(info.ID)
-	if host, _ := c.o.clientAddress(info.ID); broker && info.Client == "" {
-		info.Client, err = c.reserve(info.ID, host, 0, true)
+func (p ports) reserveMissing(info *memberInfo) (err error) {
+	broker, controller := p.o.roles(info.ID)
+	if host, _ := p.o.clientAddress(info.ID); broker && info.Client == "" {
+		info.Client, err = p.reserve(info.ID, host, 0, true)
 	}
 	if err == nil && broker && info.Internal == "" {
-		info.Internal, err = c.reserve(info.ID, loopback, 0, false)
+		info.Internal, err = p.reserve(info.ID, loopback, 0, false)
 	}
 	if err == nil && controller && info.Controller == "" {
-		info.Controller, err = c.reserve(info.ID, loopback, 0, false)
+		info.Controller, err = p.reserve(info.ID, loopback, 0, false)
 	}
 	return err
 }
 
-func (c *Cluster) reserveRegistry(m *member) (err error) {
-	if !c.o.SchemaRegistry || !m.isBroker() {
+func (p ports) reserveRegistry(m *member) (err error) {
+	if !p.o.SchemaRegistry || !m.isBroker() {
 		return nil
 	}
-	r := config.Registry{TLS: c.o.TLS}
-	if m.ID == 1 && c.o.RegistryPort != 0 {
-		r.Address, _ = c.reserve(m.ID, "localhost", c.o.RegistryPort, true)
+	r := config.Registry{TLS: p.o.TLS}
+	if m.ID == 1 && p.o.RegistryPort != 0 {
+		r.Address, _ = p.reserve(m.ID, "localhost", p.o.RegistryPort, true)
 	}
 	if r.Address == "" {
-		r.Address, err = c.reserve(m.ID, loopback, 0, true)
+		r.Address, err = p.reserve(m.ID, loopback, 0, true)
 	}
 	m.registry = r.URL()
 	return err
@@ -127,10 +140,10 @@ func (c *Cluster) reserveRegistry(m *member) (err error) {
 // newMember gives a node its remaining ports, its disks and its certificate.
 func (c *Cluster) newMember(info memberInfo) (*member, error) {
 	m := &member{memberInfo: info}
-	if err := c.reserveMissing(&m.memberInfo); err != nil {
+	if err := c.ports.reserveMissing(&m.memberInfo); err != nil {
 		return nil, err
 	}
-	if err := c.reserveRegistry(m); err != nil {
+	if err := c.ports.reserveRegistry(m); err != nil {
 		return nil, err
 	}
 	for _, former := range m.FormerControllers {

@@ -38,6 +38,10 @@ type Options struct {
 	Version      string
 	Store        objects.Store // for tests: replaces the store that the properties name
 	DiskRules    vfs.Rules     // for tests: the file system that disks in memory imitate
+
+	// ReserveSocket takes a real port for a listener of a network in memory, which then gets the returned address.
+	// Its caller can thus relay real clients. It may be nil.
+	ReserveSocket func(node int, address string) (string, error)
 }
 
 // Topic is gregor.Topic.

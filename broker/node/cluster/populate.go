@@ -198,6 +198,24 @@ func (c *Cluster) createTopics(ctx context.Context, broker string) error {
 	return nil
 }
 
+// CreateTopic creates a new topic, and waits until every node that serves knows its leaders.
+func (c *Cluster) CreateTopic(ctx context.Context, t Topic) error {
+	if err := (Options{Nodes: c.o.Nodes, Topics: []Topic{t}}).checkTopics(); err != nil {
+		return err
+	}
+	for _, r := range c.runs() {
+		n := r.serving()
+		if n == nil || !r.member.isBroker() || !c.hasQuorum(nil) {
+			continue
+		}
+		if n.Image().Topics.ByName(t.Name) != nil {
+			return fmt.Errorf("topic %q exists already: choose another name", t.Name)
+		}
+		return c.createTopicBatch(ctx, r.member.Internal, []Topic{t})
+	}
+	return fmt.Errorf("cannot create topic %q, because too many nodes are down: restart them", t.Name)
+}
+
 // topicBatches splits the topics into requests of at most recordsPerRequest records. A larger topic is sent alone.
 func (o Options) topicBatches() (batches [][]Topic) {
 	defaultPartitions := 1 // any node may be the active controller, so the largest value counts

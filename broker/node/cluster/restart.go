@@ -170,7 +170,7 @@ func (c *Cluster) startAndWait(nodes []int, choose func([]*member) ([]*member, e
 func (c *Cluster) AddBroker() (id int, err error) {
 	err = c.startAndWait(nil, func([]*member) ([]*member, error) {
 		info := memberInfo{ID: len(c.all()) + 1}
-		if err := c.reserveStored(&info); err != nil {
+		if err := c.ports.reserveStored(&info); err != nil {
 			return nil, err
 		}
 		m, err := c.newMember(info)
