@@ -12,7 +12,7 @@ import (
 )
 
 // withoutChanges has the commands that only read, and those that run a server.
-var withoutChanges = strings.Split("acl list,acl who,audit verify,audit verify-topic,backup list,backup status,backup verify,chaos,check,cluster brokers,cluster features,cluster wait,config show,console,"+
+var withoutChanges = strings.Split("acl list,acl who,audit verify,audit verify-topic,backup list,backup status,backup verify,chaos,run,check,cluster brokers,cluster features,cluster wait,config show,console,"+
 	"doctor,dump,group describe,group list,logdir list,mirror status,quota list,random-uuid,schema check,schema get,schema list,schema verify,server,share describe,share jobs,share list,"+
 	"top,topic describe,topic list,txn describe,txn list,user list,version", ",")
 

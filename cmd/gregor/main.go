@@ -15,6 +15,7 @@
 //	tools/cli           the commands that work with a cluster; its package comment says how to add one
 //	tools/cli/server    runs nodes in this process
 //	tools/cli/offline   reads and writes the files of a node
+//	tools/cli/runcmd    gives the tests of an application a temporary cluster
 //	tools/cli/chaoscmd  tests an application against a failing cluster
 //	tools/scripts       Kafka's scripts
 //	tools/console       the web console
@@ -30,7 +31,7 @@ import (
 
 	_ "github.com/gregorbroker/gregor/storage/objects/cloud" // adds the stores of the clouds
 	"github.com/gregorbroker/gregor/tools/cli"
-	"github.com/gregorbroker/gregor/tools/cli/chaoscmd"
+	"github.com/gregorbroker/gregor/tools/cli/child"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/cli/offline"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -42,6 +43,7 @@ import (
 var releaseVersion string
 
 func main() {
+	child.ExitIfGuard()
 	if args := scripts.OwnCommand(os.Args); args != nil {
 		os.Exit(run(args))
 	}
@@ -61,7 +63,7 @@ func isScriptName(name string) bool {
 }
 
 // run executes a command and returns the exit code: 0 for success and a clean shutdown, 1 for an error, 2 for an
-// invalid command line and for directories that could not be checked. gregor chaos passes the status of its command on.
+// invalid command line and for directories that could not be checked. run and chaos pass their command's status on.
 func run(args []string) int {
 	cmd, ctx := newRootCommand(), context.Background()
 	cmd.SetArgs(args)
@@ -74,14 +76,18 @@ func run(args []string) int {
 		ctx, stop = command.UntilSignal(ctx)
 		defer stop()
 	}
-	if err = cmd.ExecuteContext(ctx); err != nil && connects {
+	err = cmd.ExecuteContext(ctx)
+	var tested child.StatusError
+	if errors.As(err, &tested) && tested.Err == nil {
+		return tested.Status
+	}
+	if err != nil && connects {
 		command.PrintError(os.Stderr, errors.New(cli.WithCures(ctx, strings.TrimPrefix(found.CommandPath(), "gregor "), err)))
 	} else if err != nil {
 		command.PrintError(os.Stderr, err)
 	}
 	var usage human.UsageError
 	var unchecked offline.UncheckedError
-	var tested chaoscmd.StatusError
 	switch {
 	case err == nil:
 		return 0

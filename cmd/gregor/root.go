@@ -13,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/cli/help"
 	"github.com/gregorbroker/gregor/tools/cli/offline"
 	"github.com/gregorbroker/gregor/tools/cli/produce"
+	"github.com/gregorbroker/gregor/tools/cli/runcmd"
 	"github.com/gregorbroker/gregor/tools/cli/server"
 	"github.com/gregorbroker/gregor/tools/console"
 )
@@ -73,7 +74,7 @@ to 9094, and their metrics are on the next three ports.`,
 		cli.QuotaCommand(), cli.SchemaCommand(), cli.LogDirCommand(), cli.BackupCommand(), cli.RestoreCommand(),
 		cli.MirrorCommand(), cli.ClusterCommand(), offline.WithRecover(cli.QuorumCommand()), bench.Command(),
 		cli.DoctorCommand(), cli.TopCommand(), console.Command())
-	add("Test an application:", chaoscmd.Command())
+	add("Test an application:", runcmd.Command(version), chaoscmd.Command())
 	add("Examine files:", offline.DumpCommand(), offline.CheckCommand(), offline.AuditCommand())
 	root.AddCommand(help.Topics()...)
 	command.MarkUsageErrors(root)

@@ -27,6 +27,8 @@ var withoutReason = map[string]int{
 	"controller/audit: os.Truncate": 3,
 	// The temporary file of a write that has failed.
 	"tools/setup: os.Remove": 1,
+	// The temporary folder of gregor run and gregor chaos.
+	"tools/cli/child: os.RemoveAll": 1,
 	// The JUnit report that the user has named.
 	"tools/cli/chaoscmd: os.WriteFile": 2,
 	// The certificates, the lock and the temporary folders of nodes inside another program.

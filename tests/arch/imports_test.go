@@ -104,7 +104,7 @@ func mayImport(may []string, dep string) bool {
 
 // The operations on a cluster and their faces reach it only through Kafka's protocol, like any client.
 func TestClientsDoNotImportTheServer(t *testing.T) {
-	notClients := []string{"tools/cli/server", "tools/cli/offline", "tools/cli/dump", "tools/cli/chaoscmd", "tools/chaos"}
+	notClients := []string{"tools/cli/server", "tools/cli/offline", "tools/cli/dump", "tools/cli/runcmd", "tools/cli/chaoscmd", "tools/chaos"}
 	server := []string{"broker", "controller/decide", "sharegroup", "groupcoord"}
 	isIn := func(folders []string, pkg string) bool {
 		return slices.ContainsFunc(folders, func(folder string) bool { return under(pkg, folder) })

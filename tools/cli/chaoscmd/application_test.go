@@ -6,7 +6,14 @@ import (
 	"context"
 	"os"
 	"testing"
+
+	"github.com/gregorbroker/gregor/tools/cli/child"
 )
+
+func TestMain(m *testing.M) {
+	child.ExitIfGuard()
+	m.Run()
+}
 
 func TestAScriptIsUnfinishedIfTheWaitForItsChildIsInterrupted(t *testing.T) {
 	output, stdout, err := os.Pipe()
@@ -15,9 +22,15 @@ func TestAScriptIsUnfinishedIfTheWaitForItsChildIsInterrupted(t *testing.T) {
 	}
 	defer output.Close()
 	defer stdout.Close()
-	const child = `trap '' TERM; echo started; exec sleep 600`
-	app := &application{args: []string{"sh", "-c", `sh -c "$0"; true`, child}, stdout: stdout}
-	if err := app.start(""); err != nil {
+	t.Setenv("TMPDIR", t.TempDir())
+	guard, err := child.StartGuard()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer guard.Close()
+	const script = `trap '' TERM; echo started; exec sleep 600`
+	app := &application{args: []string{"sh", "-c", `sh -c "$0"; true`, script}, stdout: stdout}
+	if err := app.start(guard, ""); err != nil {
 		t.Fatal(err)
 	}
 	defer app.kill()

@@ -22,6 +22,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/tools/chaos"
 	"github.com/gregorbroker/gregor/tools/chaos/judge"
+	"github.com/gregorbroker/gregor/tools/cli/child"
 	"github.com/gregorbroker/gregor/tools/cli/command"
 	"github.com/gregorbroker/gregor/tools/human"
 )
@@ -31,12 +32,6 @@ type flags struct {
 	duration              time.Duration
 	listen, output, junit string
 	overrides             []string
-}
-
-// StatusError passes the exit status of a failed application on.
-type StatusError struct {
-	error
-	Status int
 }
 
 // Command returns gregor chaos.
@@ -126,7 +121,7 @@ func (f *flags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	failure := fmt.Errorf("%s: %s (seed %d)", report.Result, human.Text(report.Reason), report.Seed)
-	return StatusError{errors.Join(err, failure), max(report.CommandStatus, 1)}
+	return child.StatusError{Status: max(report.CommandStatus, 1), Err: errors.Join(err, failure)}
 }
 
 // test runs the application under faults. Each signal ends one phase: the faults, the wait for the clients, and the wait for the exit.
@@ -134,6 +129,11 @@ func (f *flags) test(ctx context.Context, o chaos.Options, app *application) (_ 
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
+	guard, err := child.StartGuard()
+	if err != nil {
+		return judge.Report{}, err
+	}
+	defer func() { err = errors.Join(err, guard.Close()) }()
 	run, err := chaos.Start(ctx, o)
 	if err != nil {
 		return judge.Report{}, err
@@ -141,7 +141,7 @@ func (f *flags) test(ctx context.Context, o chaos.Options, app *application) (_ 
 	defer func() { err = errors.Join(err, run.Close()) }()
 	addresses := strings.Join(run.Addrs(), ",")
 	run.Say("seed %d; the cluster is at %s, and the faults begin with the first write", o.Seed, addresses)
-	if err := app.start(addresses); err != nil {
+	if err := app.start(guard, addresses); err != nil {
 		return judge.Report{}, err
 	}
 	defer app.kill()
@@ -164,7 +164,7 @@ func (f *flags) test(ctx context.Context, o chaos.Options, app *application) (_ 
 	run.Say("the faults have ended")
 	phase(app.exited, run.AwaitClients)
 	if app.terminate() {
-		run.Say(terminateNotice)
+		run.Say(child.TerminateNotice)
 		phase(nil, func(ctx context.Context) { app.awaitExit(ctx, run.HasConnections) })
 	}
 	end := app.ending()

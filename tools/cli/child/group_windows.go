@@ -1,4 +1,4 @@
-package chaoscmd
+package child
 
 import (
 	"os"
@@ -9,24 +9,29 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-const terminateNotice = "killing the command and its children, because Windows has no SIGTERM"
+const tempVariable = "TMP"
 
-// processGroup is a job object with a command and the processes that it starts. Windows kills them when the job's
+// TerminateNotice says what Terminate does.
+const TerminateNotice = "killing the command and its children, because Windows has no SIGTERM"
+
+// group is a job object with a command and the processes that it starts. Windows kills them when the job's
 // handle is closed, and so also when gregor is killed.
-type processGroup struct{ job windows.Handle }
+type group struct{ job windows.Handle }
 
-// startGroup keeps Ctrl+C from the command, which must outlive the last fault. The command is suspended until it
-// belongs to the job, because an earlier child would stay outside.
-func startGroup(cmd *exec.Cmd) (processGroup, error) {
+// startGroup suspends the command until it belongs to the job, because an earlier child would stay outside.
+func startGroup(cmd *exec.Cmd, mode Mode, _ string) (*group, error) {
 	job, err := windows.CreateJobObject(nil, nil)
 	if err != nil {
-		return processGroup{}, os.NewSyscallError("CreateJobObject", err)
+		return nil, os.NewSyscallError("CreateJobObject", err)
 	}
-	g := processGroup{job}
-	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP | windows.CREATE_SUSPENDED}
+	g := &group{job}
+	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_SUSPENDED}
+	if mode == Background {
+		cmd.SysProcAttr.CreationFlags |= windows.CREATE_NEW_PROCESS_GROUP
+	}
 	if err = cmd.Start(); err != nil {
 		g.kill()
-		return processGroup{}, err
+		return nil, err
 	}
 	pid := uint32(cmd.Process.Pid)
 	if err = g.add(pid); err == nil {
@@ -36,7 +41,7 @@ func startGroup(cmd *exec.Cmd) (processGroup, error) {
 		g.kill()
 		_ = cmd.Process.Kill() // the first error says more
 		_ = cmd.Wait()
-		return processGroup{}, err
+		return nil, err
 	}
 	return g, nil
 }
@@ -49,7 +54,7 @@ var jobLimits = windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION{
 	},
 }
 
-func (g processGroup) add(pid uint32) error {
+func (g *group) add(pid uint32) error {
 	_, err := windows.SetInformationJobObject(g.job, windows.JobObjectExtendedLimitInformation,
 		uintptr(unsafe.Pointer(&jobLimits)), uint32(unsafe.Sizeof(jobLimits)))
 	if err != nil {
@@ -87,16 +92,28 @@ func resume(pid uint32) error {
 	return os.NewSyscallError("ResumeThread", err)
 }
 
-// terminate kills the processes. A group can receive only Ctrl+Break, at which a JVM prints its threads and continues.
-func (g processGroup) terminate() {
-	_ = windows.TerminateJobObject(g.job, terminatedStatus) // the report names a command that has not exited
+// Terminate kills the processes. A group can receive only Ctrl+Break, at which a JVM prints its threads and continues.
+func (g *group) Terminate() {
+	_ = windows.TerminateJobObject(g.job, TerminatedStatus) // the report names a command that has not exited
 }
 
 // kill must be the last call.
-func (g processGroup) kill() {
-	g.terminate()
+func (g *group) kill() {
+	g.Terminate()
 	_ = windows.CloseHandle(g.job) // it fails only for an invalid handle
 }
 
-// isEmpty is called after terminate, which no process can handle or postpone.
-func (processGroup) isEmpty() bool { return true }
+// IsEmpty is called after Terminate, which no process can handle or postpone.
+func (*group) IsEmpty() bool { return true }
+
+// PassKey does nothing, because the console sends Ctrl+C to a command in the foreground too.
+func (*group) PassKey(syscall.Signal) {}
+
+// killLeftovers does nothing, because the job has ended with gregor.
+func killLeftovers(int, int, string) {}
+
+func session() int { return 0 }
+
+func detached() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS | windows.CREATE_NEW_PROCESS_GROUP}
+}

@@ -1,0 +1,103 @@
+package runcmd
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"github.com/gregorbroker/gregor/broker/node/cluster"
+	"github.com/gregorbroker/gregor/tools/cli/child"
+	"github.com/gregorbroker/gregor/tools/cli/command"
+)
+
+// runApplication returns the exit status of the command. The cluster outlives all its processes, so that they can
+// close their clients.
+func runApplication(
+	ctx context.Context, o cluster.Options, args []string, guard *child.Guard, signals <-chan os.Signal,
+) (status int, err error) {
+	starting, stop := untilSignal(ctx, signals, true)
+	c, err := cluster.Start(starting, o)
+	if err == nil {
+		defer func() { err = errors.Join(err, c.Close()) }()
+	}
+	if s := stop(); s != nil {
+		return child.SignalStatus(s.(syscall.Signal)), nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Env = addressesOf(c).variables()
+	p, err := guard.Start(cmd, child.Foreground)
+	if err != nil {
+		return 0, err
+	}
+	awaitExit(p, signals)
+	p.Kill()
+	return p.Status(), nil
+}
+
+// untilSignal returns a context that ends at a signal. The function ends it too, and returns that signal or nil.
+func untilSignal(ctx context.Context, signals <-chan os.Signal, endsAtKeys bool) (context.Context, func() os.Signal) {
+	ctx, cancel := context.WithCancel(ctx)
+	received := make(chan os.Signal, 1)
+	go func() {
+		defer close(received)
+		for ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case s := <-signals:
+				if endsAtKeys || !isKey(s) {
+					received <- s
+					cancel()
+				}
+			}
+		}
+	}()
+	return ctx, func() os.Signal {
+		cancel()
+		return <-received
+	}
+}
+
+func (a addresses) variables() []string {
+	all := append(child.AddressVariables(a.BootstrapServers), "SCHEMA_REGISTRY_URL="+a.SchemaRegistryURL)
+	if a.CAFile != "" {
+		all = append(all, "KAFKA_SSL_CA_LOCATION="+a.CAFile)
+	}
+	return all
+}
+
+// awaitExit returns when all processes have exited, or have had their time after one SIGTERM.
+func awaitExit(p *child.Process, signals <-chan os.Signal) {
+	var overdue <-chan time.Time
+	terminate := func() {
+		if overdue == nil {
+			p.Terminate()
+			overdue = time.After(child.ExitTime)
+		}
+	}
+	for {
+		select {
+		case s := <-signals:
+			if isKey(s) {
+				p.PassKey(s.(syscall.Signal))
+			} else {
+				terminate()
+			}
+		case <-overdue:
+			command.Notice("killing the command, which still runs %v after SIGTERM", child.ExitTime)
+			return
+		case <-p.Exited:
+			terminate()
+			for began := time.Now(); !p.IsEmpty() && time.Since(began) < child.CleanUpTime; {
+				time.Sleep(20 * time.Millisecond)
+			}
+			return
+		}
+	}
+}

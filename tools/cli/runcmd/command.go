@@ -1,0 +1,144 @@
+// Package runcmd is gregor run: a temporary cluster for the tests of an application in any language.
+//
+//	command       the flags
+//	application   runs a command beside the cluster
+//	serve         without a command: reads requests, and writes answers
+//	requests      the protocol, which docs/guide/testing.md promises and the packages of testkits/ speak
+//	relay         connects real sockets to the nodes, which then use a network in memory
+//	log           the nodes' log
+package runcmd
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregorbroker/gregor/broker/node/cluster"
+	"github.com/gregorbroker/gregor/broker/node/inprocess"
+	"github.com/gregorbroker/gregor/protocol/configs/properties"
+	"github.com/gregorbroker/gregor/tools/cli/child"
+	"github.com/gregorbroker/gregor/tools/human"
+)
+
+const maxNodes = 100
+
+type flags struct {
+	version                  string
+	nodes                    int
+	topics, users, overrides []string
+	tls                      bool
+	listen, logLevel         string
+}
+
+// Command returns gregor run.
+func Command(version string) *cobra.Command {
+	f := flags{version: version}
+	cmd := &cobra.Command{
+		Use:   "run [flags] [-- COMMAND [ARG...]]",
+		Short: "Run tests with a temporary cluster",
+		Long: `Starts a cluster with temporary data on free ports, runs the command, and passes its exit code on. The
+command gets KAFKA_BOOTSTRAP_SERVERS, KAFKA_BROKERS, SPRING_KAFKA_BOOTSTRAP_SERVERS and SCHEMA_REGISTRY_URL.
+The data and the command's processes are removed at the end, also if gregor or its parent is killed.
+Under nohup, gregor outlives its parent.
+
+Without a command, it prints the addresses as one line of JSON, and answers requests such as
+{"op":"kill","node":1} until its standard input is closed. docs/guide/testing.md lists them.`,
+		Example: `  gregor run -- pytest
+  gregor run --nodes 3 --topic orders:6 -- ./gradlew test`,
+		Args: cobra.ArbitraryArgs,
+		RunE: f.run,
+	}
+	fl := cmd.Flags()
+	fl.SetInterspersed(false)
+	fl.IntVar(&f.nodes, "nodes", 1, "number of nodes; topics have up to three replicas")
+	fl.StringArrayVar(&f.topics, "topic", nil, "`name[:partitions]` of a topic to create; may be given several times")
+	fl.StringArrayVar(&f.users, "user", nil,
+		"`name:password` for SCRAM; all clients must then log in; may be given several times")
+	fl.BoolVar(&f.tls, "tls", false, "use TLS; KAFKA_SSL_CA_LOCATION names the PEM file that clients must trust")
+	fl.StringArrayVar(&f.overrides, "override", nil, "`key=value`: a property of all nodes; may be given several times")
+	fl.StringVar(&f.listen, "listen", "",
+		"`address` of the first node; the others have the next ports (default: free ports of 127.0.0.1)")
+	fl.StringVar(&f.logLevel, "log-level", "error", "debug, info, warn or error; the nodes log to standard error")
+	return cmd
+}
+
+func (f *flags) options() (cluster.Options, error) {
+	o := cluster.Options{Nodes: f.nodes, TLS: f.tls, Listen: f.listen, Version: f.version,
+		SchemaRegistry: true, Properties: map[string]string{}}
+	if f.nodes < 1 || f.nodes > maxNodes {
+		return o, human.Usage("--nodes %d: give 1 to %d", f.nodes, maxNodes)
+	}
+	for _, topic := range f.topics {
+		name, count, hasCount := strings.Cut(topic, ":")
+		partitions, err := strconv.Atoi(count)
+		if hasCount && (err != nil || partitions < 1) {
+			return o, human.Usage("--topic %q: write a name and at least 1 partition, such as orders:6", topic)
+		}
+		o.Topics = append(o.Topics, cluster.Topic{Name: name, Partitions: partitions})
+	}
+	for _, user := range f.users {
+		name, password, _ := strings.Cut(user, ":")
+		if name == "" || password == "" {
+			return o, human.Usage("--user needs a name and a password, such as alice:secret")
+		}
+		o.Users = append(o.Users, cluster.User{Name: name, Password: password})
+	}
+	if err := properties.Override(o.Properties, f.overrides); err != nil {
+		return o, human.AsUsage(err)
+	}
+	return o, nil
+}
+
+func (f *flags) run(cmd *cobra.Command, args []string) error {
+	o, err := f.options()
+	if err != nil {
+		return err
+	}
+	if cmd.ArgsLenAtDash() == 0 && len(args) == 0 { // `gregor run -- $UNSET` must not pass for a successful test
+		return human.Usage("no command follows --: name one, such as gregor run -- pytest")
+	}
+	var level slog.Level
+	if level.UnmarshalText([]byte(f.logLevel)) != nil {
+		return human.Usage("--log-level %q: write debug, info, warn or error", f.logLevel)
+	}
+	signals := watchSignals()
+	guard, err := child.StartGuard()
+	if err != nil {
+		return err
+	}
+	log := newLossyWriter(cmd.ErrOrStderr())
+	defer log.close()
+	o.Log = inprocess.SlogOutput(slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level})))
+	status := 0
+	if len(args) == 0 {
+		err = serve(cmd, o, signals)
+	} else {
+		status, err = runApplication(cmd.Context(), o, args, guard, signals)
+	}
+	err = errors.Join(err, guard.Close())
+	if status != 0 {
+		return child.StatusError{Status: status, Err: err}
+	}
+	return err
+}
+
+// watchSignals also delivers the end of the parent, as SIGHUP. An ignored signal stays ignored, also for the command.
+func watchSignals() <-chan os.Signal {
+	signals := make(chan os.Signal, 4)
+	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGHUP} {
+		if !signal.Ignored(s) {
+			signal.Notify(signals, s)
+		}
+	}
+	child.AfterParentExits(func() { signals <- syscall.SIGHUP })
+	return signals
+}
+
+// isKey reports whether a terminal sends the signal for a key. A program may go on after it, as a debugger does.
+func isKey(s os.Signal) bool { return s == syscall.SIGINT || s == syscall.SIGQUIT }
