@@ -36,7 +36,7 @@ func (m *Manager) run() {
 	if !m.register() {
 		return
 	}
-	l := loop{Manager: m, fenced: true}
+	l := loop{Manager: m, fenced: true, impaired: new(extensions.ImpairmentList)}
 	timer := time.NewTimer(m.o.HeartbeatInterval)
 	defer timer.Stop()
 	for {
@@ -75,6 +75,7 @@ type loop struct {
 	// metadata does not contain them yet.
 	directoriesAdded bool
 	heartbeats       failure.Last
+	impaired         *extensions.ImpairmentList // from the latest response
 }
 
 // applyMailbox updates the state according to the mailbox, and reports whether a heartbeat must be sent now.
@@ -177,6 +178,7 @@ func (l *loop) heartbeat(mail *mailbox) *kmsg.BrokerHeartbeatRequest {
 		report := l.o.Links()
 		report.IntervalMs = l.o.HeartbeatInterval.Milliseconds()
 		report.Draining = mail.draining
+		report.Known = l.impaired.Digest()
 		extensions.HealthTag.Set(&req.UnknownTags, report)
 	}
 	return req
@@ -205,10 +207,10 @@ func (l *loop) receive(resp kmsg.Response, sent *mailbox) error {
 	l.mail.offlineReported = max(l.mail.offlineReported, len(sent.offline))
 	l.mail.cordonedChanged = l.mail.cordonedChanged && !slices.Equal(l.mail.cordoned, sent.cordoned)
 	l.mu.Unlock()
-	impaired, _ := extensions.ImpairmentsTag.Get(&r.UnknownTags)
-	impaired, awaited := extensions.CutAwaited(impaired)
+	impaired, awaited := l.impaired.ReadAnswer(&r.UnknownTags)
+	l.impaired = impaired
 	if l.o.Impaired != nil {
-		l.o.Impaired(impaired)
+		l.o.Impaired(impaired.All)
 	}
 	l.noteAwaited(awaited, r.IsFenced)
 	l.released = l.leaving && r.ShouldShutdown

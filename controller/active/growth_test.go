@@ -49,7 +49,7 @@ func newBusyController(t *testing.T) *busyController {
 			req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Feature, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 		}
 		b.epoch = run(b, decide.RegisterBroker, req).(*kmsg.BrokerRegistrationResponse).BrokerEpoch
-		run(b, decide.BrokerHeartbeat, &kmsg.BrokerHeartbeatRequest{BrokerID: id, BrokerEpoch: b.epoch, CurrentMetadataOffset: math.MaxInt64})
+		run(b, heartbeat, &kmsg.BrokerHeartbeatRequest{BrokerID: id, BrokerEpoch: b.epoch, CurrentMetadataOffset: math.MaxInt64})
 	}
 	return b
 }
@@ -159,4 +159,8 @@ func TestRequestsCostTheSameAfterMany(t *testing.T) {
 			t.Errorf("%s cost more because many exist", kind)
 		}
 	}
+}
+
+func heartbeat(e *decide.Env, req *kmsg.BrokerHeartbeatRequest) (decide.Decision, error) {
+	return decide.BrokerHeartbeat(e, req)
 }

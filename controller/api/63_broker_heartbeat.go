@@ -12,17 +12,6 @@ import (
 // slow commit does not fence the broker. It also passes the connection to the heartbeat monitor. When
 // this connection closes, the monitor checks whether the broker's process has ended.
 func (s *Server) brokerHeartbeat() handle {
-	decided := command(s.parts.Active, func(e *decide.Env, req *kmsg.BrokerHeartbeatRequest) (decide.Decision, error) {
-		e.Sessions.Renew(ids.NodeID(req.BrokerID), req.BrokerEpoch, e.Now)
-		report, reports, _ := extensions.HealthTag.Read(&req.UnknownTags) // a malformed report is empty
-		recovered := s.parts.Heartbeats != nil && e.Sessions.Observe(e.Image, ids.NodeID(req.BrokerID), req.BrokerEpoch, report, e.Now)
-		d, err := decide.BrokerHeartbeat(e, req)
-		if impaired := e.Sessions.Answer(ids.NodeID(req.BrokerID)); err == nil && reports && len(impaired) > 0 {
-			extensions.ImpairmentsTag.Set(extensions.StampedTags(d.Reply), impaired)
-		}
-		d.Recovered = recovered
-		return d, err
-	})
 	return typed(func(r *request, req *kmsg.BrokerHeartbeatRequest) {
 		s.duplicates.recordHeartbeat(ids.NodeID(req.BrokerID), req.BrokerEpoch, r.client.Host)
 		if r.conn != nil && s.parts.Heartbeats != nil {
@@ -35,6 +24,32 @@ func (s *Server) brokerHeartbeat() handle {
 				reply(resp)
 			}
 		}
-		decided(r)
+		s.decideHeartbeat(r, req)
 	})
+}
+
+// decideHeartbeat decodes the report and encodes its answer outside the controller's loop. Both can name hundreds of
+// brokers.
+func (s *Server) decideHeartbeat(r *request, req *kmsg.BrokerHeartbeatRequest) {
+	id := ids.NodeID(req.BrokerID)
+	report, reports, _ := extensions.HealthTag.Read(&req.UnknownTags) // a malformed report is empty
+	var impaired *extensions.ImpairmentList
+	var awaited []ids.NodeID
+	reply := r.reply
+	r.reply = func(resp kmsg.Response) {
+		if answer, ok := resp.(*kmsg.BrokerHeartbeatResponse); ok && answer.ErrorCode == 0 && reports {
+			impaired.Answer(&answer.UnknownTags, id, report.Known, awaited)
+		}
+		reply(resp)
+	}
+	command(s.parts.Active, func(e *decide.Env, req *kmsg.BrokerHeartbeatRequest) (decide.Decision, error) {
+		e.Sessions.Renew(id, req.BrokerEpoch, e.Now)
+		recovered := s.parts.Heartbeats != nil && e.Sessions.Observe(e.Image, id, req.BrokerEpoch, report, e.Now)
+		d, err := decide.BrokerHeartbeat(e, req, report.Draining...)
+		if err == nil {
+			impaired, awaited = e.Sessions.Answer(id)
+		}
+		d.Recovered = recovered
+		return d, err
+	})(r)
 }

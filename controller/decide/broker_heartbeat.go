@@ -29,8 +29,9 @@ const (
 )
 
 // BrokerHeartbeat changes the state of a broker as the broker asks, if the current state allows this
-// change. The caller must already have renewed the broker's session.
-func BrokerHeartbeat(e *Env, req *kmsg.BrokerHeartbeatRequest) (Decision, error) {
+// change. The caller must already have renewed the broker's session. The draining partitions are those in the
+// request's HealthReport.
+func BrokerHeartbeat(e *Env, req *kmsg.BrokerHeartbeatRequest, draining ...extensions.DrainingPartition) (Decision, error) {
 	b, refusal := e.checkEpoch(req.BrokerID, req.BrokerEpoch)
 	if refusal != nil {
 		return Decision{}, refusal
@@ -61,14 +62,13 @@ func BrokerHeartbeat(e *Env, req *kmsg.BrokerHeartbeatRequest) (Decision, error)
 	fenced := next == stateFenced || next == stateShutdownNow
 	d.Session = &SessionUpdate{Broker: b.ID, Epoch: b.Epoch, Heartbeat: true, MetadataOffset: req.CurrentMetadataOffset, OfflineDirs: req.OfflineLogDirs,
 		Fenced: fenced, ShuttingDown: next == stateControlled, Gone: next == stateShutdownNow, LogEnds: ends}
-	report, _ := extensions.HealthTag.Get(&req.UnknownTags)
-	d.Session.Drains = next == stateUnfenced && len(report.Draining) > 0
+	d.Session.Drains = next == stateUnfenced && len(draining) > 0
 	d.Orderly = req.WantShutdown || d.Session.Drains
 	if !postponed {
 		e.updateDirectories(&d, b, req)
 	}
 	if d.Session.Drains && len(d.Records) == 0 {
-		e.handOverEarly(&d, b, report.Draining)
+		e.handOverEarly(&d, b, draining)
 	}
 	if next == stateUnfenced && len(d.Records) == 0 {
 		e.giveWay(&d, b.ID)

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -20,15 +19,21 @@ type Sessions struct {
 	Fixed bool
 
 	sessionMs int64
-	impaired  []extensions.Impairment
-	outageAt  int64 // when so many links last failed that they singled out no broker, in ms
+	impaired  *extensions.ImpairmentList // sorted by broker
+	outageAt  int64                      // when so many links last failed that they singled out no broker, in ms
 	brokers   map[ids.NodeID]*session
 	// inherited is set if brokers had registered before this controller became active.
 	inherited bool
+
+	members   []*member      // sorted by id
+	membersOf *image.Cluster // the registrations in members; nil after a session was added, replaced or removed
+	links     linkFindings
+	graph     linkGraph
 }
 
 type session struct {
 	health
+	index   int // in Sessions.members
 	epoch   int64
 	contact int64 // ms; 0: no heartbeat yet, or the session has ended
 	// heard is set when this controller has received a heartbeat of the broker's current process.
@@ -97,6 +102,7 @@ type SessionUpdate struct {
 // start at the current time, which is the parameter `now` (ms).
 func NewSessions(img *image.Image, sessionMs, now int64) *Sessions {
 	l := &Sessions{sessionMs: sessionMs, brokers: map[ids.NodeID]*session{}, inherited: img.Cluster.Brokers() > 0}
+	l.impaired = new(extensions.ImpairmentList)
 	img.Cluster.EachBroker(func(b *image.Broker) bool {
 		s := newSession()
 		s.epoch, s.registered = b.Epoch, ids.Offset(b.Epoch)
@@ -171,9 +177,13 @@ func (l *Sessions) Apply(t *SessionUpdate, previous, last ids.Offset) {
 	}
 	if t.Removed {
 		delete(l.brokers, t.Broker)
+		l.membersOf = nil
 		return
 	}
 	s := l.brokers[t.Broker]
+	if s == nil || t.NewIncarnation || s.epoch != t.Epoch {
+		l.membersOf = nil
+	}
 	if s == nil || t.NewIncarnation {
 		former := s
 		s = newSession()
@@ -276,13 +286,13 @@ func (l *Sessions) heard(id ids.NodeID, epoch int64) bool {
 // none.
 func (l *Sessions) Expired(img *image.Image, now int64) (expired []ids.NodeID, next int64) {
 	next = math.MaxInt64
-	for _, id := range slices.Sorted(maps.Keys(l.brokers)) {
-		s, b := l.brokers[id], img.Cluster.Broker(id)
-		if b == nil || b.Fenced || b.Epoch != s.epoch || s.contact == 0 {
+	l.updateMembers(img)
+	for _, m := range l.members {
+		if m.fenced || m.registration.Epoch != m.epoch || m.contact == 0 {
 			continue
 		}
-		if at := s.contact + l.timeout(b); at <= now {
-			expired = append(expired, id)
+		if at := m.contact + m.timeoutMs; at <= now {
+			expired = append(expired, m.id)
 		} else {
 			next = min(next, at)
 		}
@@ -318,9 +328,10 @@ func (l *Sessions) offlineDirs(id ids.NodeID) [][16]byte {
 // shutting down, or MaxInt64 if there is no such broker.
 func (l *Sessions) lowestOffset(img *image.Image) int64 {
 	low := int64(math.MaxInt64)
-	for id, s := range l.brokers {
-		if b := img.Cluster.Broker(id); b != nil && !b.Fenced && s.shutdownOffset < 0 {
-			low = min(low, s.offset)
+	l.updateMembers(img)
+	for _, m := range l.members {
+		if !m.fenced && m.shutdownOffset < 0 {
+			low = min(low, m.offset)
 		}
 	}
 	return low

@@ -3,9 +3,9 @@ package decide
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
+	"weak"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/extensions"
@@ -50,8 +50,9 @@ type health struct {
 	passedOver            bool // BalanceLeaders gives the broker no partition
 	// unfencedAt is the offset of the decision that has unfenced the broker: 0 if another controller has made it, and MaxInt64 before it.
 	unfencedAt int64
-	reached    bool         // all other brokers have connected to the broker since then
-	awaited    []ids.NodeID // those that have not
+	reached    bool // all other brokers have connected to the broker since then
+	// leadsNoneOf is the version of the topics in which this impaired broker was found to lead no partition.
+	leadsNoneOf weak.Pointer[image.Topics]
 }
 
 func (h *health) onProbation(now int64) bool { return now < h.impairedAt+h.probation }
@@ -107,59 +108,76 @@ func (l *Sessions) Observe(img *image.Image, id ids.NodeID, epoch int64, report 
 		s.impair(now)
 	}
 	recovered = slices.ContainsFunc(s.report.KeptTopics, func(t ids.TopicID) bool { return !slices.Contains(report.KeptTopics, t) })
+	l.updateMembers(img)
+	own := l.members[s.index]
+	if own.broken.update(s.report.Unreachable, report.Unreachable) {
+		l.links = linkFindings{}
+	}
+	if own.pending.update(s.report.Pending, report.Pending) {
+		l.links.current = false
+	}
 	s.report, s.beatAt = report, now
-	links := l.links(img, func(r *extensions.HealthReport) map[ids.NodeID]int64 { return r.Unreachable })
-	l.findImpaired(img, links, now)
-	for id, s := range l.brokers {
-		l.checkReached(img, id)
-		was := s.passedOver
-		unreachable := slices.ContainsFunc(links, func(k link) bool { return k.to == id && l.rank(k.from) < 0 })
-		available := s.reached && !unreachable && !l.overdue(img.Cluster.Broker(id), now)
-		s.passedOver = !available || s.onProbation(now) || l.rank(id) >= 0
-		recovered = recovered || (was && !s.passedOver)
+	l.findImpaired(now)
+	if !l.links.unreachableIsCurrent {
+		l.markUnreachable()
+	}
+	for _, m := range l.members {
+		if m.fenced {
+			m.reached, m.unfencedAt = false, math.MaxInt64
+		} else if !m.reached {
+			m.reached = l.allHaveConnected(m)
+		}
+		was := m.passedOver
+		available := m.reached && !m.unreachable && !m.overdue(m.timeoutMs, now)
+		m.passedOver = !available || m.onProbation(now) || m.rank >= 0
+		recovered = recovered || (was && !m.passedOver)
 	}
 	return recovered
 }
 
-// Answer returns the result of the latest Observe, for the response to a broker's heartbeat.
-func (l *Sessions) Answer(id ids.NodeID) []extensions.Impairment {
-	if s := l.brokers[id]; s != nil && s.report.Checked > 0 && len(s.awaited) > 0 {
-		return append(slices.Clip(l.impaired), extensions.Impairment{Broker: id, Awaited: s.awaited})
-	}
-	return l.impaired
-}
-
-// checkReached finds the brokers that have not connected to the given one since it was unfenced. An impaired broker may never
-// do that, and Apache Kafka and older releases do not try.
-func (l *Sessions) checkReached(img *image.Image, id ids.NodeID) {
-	s, b := l.brokers[id], img.Cluster.Broker(id)
-	fenced := b == nil || b.Fenced
-	if fenced {
-		s.reached, s.unfencedAt = false, math.MaxInt64
-	}
-	if s.reached {
-		return
-	}
-	s.awaited = nil
-	for other, o := range l.brokers {
-		if reg := img.Cluster.Broker(other); o == s || reg == nil || !reg.Active() || l.rank(other) >= 0 {
-			continue
-		}
-		_, pending := o.report.Pending[id]
-		_, unreachable := o.report.Unreachable[id]
-		unaware := o.beatAt == 0 || o.report.Checked > 0 && o.report.Checked < s.unfencedAt
-		if pending || unreachable || unaware {
-			s.awaited = append(s.awaited, other)
+// Answer returns the result of the latest Observe, for the response to a broker's heartbeat: the impaired brokers, and
+// those that have not connected to this one.
+func (l *Sessions) Answer(id ids.NodeID) (impaired *extensions.ImpairmentList, awaited []ids.NodeID) {
+	if s := l.brokers[id]; s != nil && s.report.Checked > 0 && !s.reached {
+		for _, other := range l.members {
+			if l.members[s.index].awaits(other) {
+				awaited = append(awaited, other.id)
+			}
 		}
 	}
-	slices.Sort(s.awaited)
-	s.reached = !fenced && len(s.awaited) == 0
+	return l.impaired, awaited
 }
 
-// overdue reports whether the next heartbeat of a broker is late. A long session allows longer stalls.
+// allHaveConnected reports whether m awaits no broker. It begins with the one that m has awaited last.
+func (l *Sessions) allHaveConnected(m *member) bool {
+	for range l.members {
+		if m.awaits(l.members[m.lastAwaited]) {
+			return false
+		}
+		m.lastAwaited = (m.lastAwaited + 1) % len(l.members)
+	}
+	return true
+}
+
+// awaits reports whether another broker has yet to connect to m since m was unfenced. An impaired broker may never do
+// that, and Apache Kafka and older releases do not try.
+func (m *member) awaits(o *member) bool {
+	if o == m || !o.active || o.rank >= 0 {
+		return false
+	}
+	_, pending := o.report.Pending[m.id]
+	_, unreachable := o.report.Unreachable[m.id]
+	unaware := o.beatAt == 0 || o.report.Checked > 0 && o.report.Checked < m.unfencedAt
+	return pending || unreachable || unaware
+}
+
+// overdue reports whether the next heartbeat is late. A long session allows longer stalls.
+func (h *health) overdue(session, now int64) bool {
+	return now-h.beatAt > cmp.Or(h.report.IntervalMs, session/4)+max(leastLateness, session/8)
+}
+
 func (l *Sessions) overdue(b *image.Broker, now int64) bool {
-	s, timeout := l.brokers[b.ID], l.timeout(b)
-	return now-s.beatAt > cmp.Or(s.report.IntervalMs, timeout/4)+max(leastLateness, timeout/8)
+	return l.brokers[b.ID].overdue(l.timeout(b), now)
 }
 
 // mostImpaired is the number of brokers that may be impaired in the same way. If there are more, the cause is probably
@@ -183,78 +201,72 @@ func (l *Sessions) stallsAlone(img *image.Image, s *session, now int64) bool {
 	return 2*punctual > others && stalling < l.mostImpaired()
 }
 
-// link is the direction in which one broker cannot connect to another.
-type link struct{ from, to ids.NodeID }
-
-// links returns the links in one part of the reports of unfenced brokers, sorted.
-func (l *Sessions) links(img *image.Image, part func(*extensions.HealthReport) map[ids.NodeID]int64) (links []link) {
-	for from, s := range l.brokers {
-		for to, epoch := range part(&s.report) {
-			if b, o := img.Cluster.Broker(from), l.brokers[to]; b != nil && b.Active() && o != nil && o != s && o.epoch == epoch {
-				links = append(links, link{from, to})
-			}
+// findImpaired updates l.impaired and the ranks.
+func (l *Sessions) findImpaired(now int64) {
+	for _, m := range l.members {
+		present := m.active && !m.stalls && !m.overdue(m.timeoutMs, now) && now-m.absentAt > m.timeoutMs
+		if present != m.present {
+			m.present, l.links.current = present, false
 		}
 	}
-	slices.SortFunc(links, func(a, b link) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to)) })
-	return links
-}
-
-func (l *Sessions) findImpaired(img *image.Image, links []link, now int64) {
-	// A broker that is or was absent explains its links, and reports about it may be outdated.
-	present := func(id ids.NodeID) bool {
-		b, s := img.Cluster.Broker(id), l.brokers[id]
-		return b != nil && b.Active() && !s.stalls && !l.overdue(b, now) && now-s.absentAt > l.timeout(b)
+	changed := !l.links.current
+	if changed {
+		l.examineLinks()
 	}
-	explained := func(k link) bool { return !present(k.from) || !present(k.to) }
-	broken := slices.DeleteFunc(slices.Clone(links), explained)
-	// When all links fail, their reports arrive one after another. The first ones would single out a broker.
-	pending := l.links(img, func(r *extensions.HealthReport) map[ids.NodeID]int64 { return r.Pending })
-	if len(broken) > 0 && l.explain(append(slices.DeleteFunc(pending, explained), broken...)) == nil {
+	if l.links.outage {
 		l.outageAt = now
 	}
-	l.impaired = slices.DeleteFunc(l.explain(broken), func(i extensions.Impairment) bool {
-		return l.rank(i.Broker) < 0 && l.outageAt > 0 && now-l.outageAt <= l.timeout(img.Cluster.Broker(i.Broker))+recoveryTime
-	})
-	for _, i := range l.impaired {
-		if s := l.brokers[i.Broker]; s.reached { // it is no relapse if the name of a restarted broker is outdated
-			s.impair(now)
+	count := 0
+	for _, m := range l.members {
+		mayRecover := m.rank < 0 && l.outageAt > 0 && now-l.outageAt <= m.timeoutMs+recoveryTime
+		lacksLinks := m.blame != nil && !mayRecover
+		if lacksLinks && m.reached { // it is no relapse if the name of a restarted broker is outdated
+			m.impair(now)
+		}
+		m.stalls = m.stalls && m.onProbation(now)
+		rank := -1
+		if lacksLinks || m.stalls {
+			rank = count
+			count++
+		}
+		if rank != m.rank {
+			m.rank, l.links, changed = rank, linkFindings{}, true
 		}
 	}
-	for id, s := range l.brokers {
-		if s.stalls = s.stalls && s.onProbation(now); s.stalls {
-			l.impaired = append(l.impaired, extensions.Impairment{Broker: id, Stalls: true})
-		}
+	if changed {
+		l.listImpaired()
 	}
-	slices.SortFunc(l.impaired, func(a, b extensions.Impairment) int { return cmp.Compare(a.Broker, b.Broker) })
 }
 
-// explain returns a few brokers that are an end of all links, or nil if that needs too many. The other brokers reach each
-// other, which coordinators and leaders need. Of two equal ends it takes the one that it took last, so that the choice is stable.
-func (l *Sessions) explain(links []link) (found []extensions.Impairment) {
-	for len(links) > 0 {
-		if len(found) == l.mostImpaired() {
-			return nil
+// listImpaired keeps an equal list, because that may be encoded already.
+func (l *Sessions) listImpaired() {
+	var all []extensions.Impairment
+	for _, m := range l.members {
+		if m.stalls {
+			all = append(all, extensions.Impairment{Broker: m.id, Stalls: true})
+		} else if m.rank >= 0 {
+			all = append(all, *m.blame)
 		}
-		ends := map[ids.NodeID]extensions.Impairment{}
-		for _, k := range links {
-			from, to := ends[k.from], ends[k.to]
-			from.Broker, from.CannotReach = k.from, append(from.CannotReach, k.to)
-			to.Broker, to.UnreachableFrom = k.to, append(to.UnreachableFrom, k.from)
-			ends[k.from], ends[k.to] = from, to
-		}
-		worst := slices.MaxFunc(slices.Collect(maps.Values(ends)), func(a, b extensions.Impairment) int {
-			return cmp.Or(cmp.Compare(len(a.CannotReach)+len(a.UnreachableFrom), len(b.CannotReach)+len(b.UnreachableFrom)),
-				cmp.Compare(l.rank(a.Broker), l.rank(b.Broker)), cmp.Compare(len(a.UnreachableFrom), len(b.UnreachableFrom)), cmp.Compare(a.Broker, b.Broker))
-		})
-		found = append(found, worst)
-		links = slices.DeleteFunc(links, func(k link) bool { return k.from == worst.Broker || k.to == worst.Broker })
 	}
-	return found
+	if !slices.EqualFunc(all, l.impaired.All, sameImpairment) {
+		l.impaired = &extensions.ImpairmentList{All: all}
+	}
+}
+
+func sameImpairment(a, b extensions.Impairment) bool {
+	sameLinks := slices.Equal(a.CannotReach, b.CannotReach) && slices.Equal(a.UnreachableFrom, b.UnreachableFrom)
+	return a.Broker == b.Broker && a.Stalls == b.Stalls && sameLinks
 }
 
 // rank returns the index of a broker in l.impaired, or -1.
 func (l *Sessions) rank(id ids.NodeID) int {
-	return slices.IndexFunc(l.impaired, func(i extensions.Impairment) bool { return i.Broker == id })
+	at, found := slices.BinarySearchFunc(l.impaired.All, id, func(i extensions.Impairment, id ids.NodeID) int {
+		return cmp.Compare(i.Broker, id)
+	})
+	if !found {
+		return -1
+	}
+	return at
 }
 
 func (l *Sessions) passesOver(id ids.NodeID) bool {
@@ -271,11 +283,15 @@ func (l *Sessions) keeps(leader ids.NodeID, topic ids.TopicID) bool {
 // giveWay moves the leaderships of a broker to other replicas in sync, if it is impaired. It is called for the broker's own
 // heartbeat: a broker that is cut off may still have a lease, and would not learn of its successors.
 func (e *Env) giveWay(d *Decision, id ids.NodeID) {
-	at := e.Sessions.rank(id)
-	if at < 0 {
+	at, own := e.Sessions.rank(id), e.Sessions.brokers[id]
+	if at < 0 || own == nil || own.leadsNoneOf.Value() == e.Image.Topics {
 		return
 	}
-	impaired := e.Sessions.impaired[at]
+	if !e.leadsAny(id) {
+		own.leadsNoneOf = weak.Make(e.Image.Topics)
+		return
+	}
+	impaired := e.Sessions.impaired.All[at]
 	possible := func(r ids.NodeID) bool {
 		s := e.Sessions.brokers[r]
 		return e.active(r) && s != nil && e.Sessions.rank(r) < 0 && e.Now-s.impairedAt > lastResortAfter && !e.Sessions.overdue(e.Image.Cluster.Broker(r), e.Now)

@@ -40,7 +40,7 @@ func TestImpairedBrokers(t *testing.T) {
 				}
 			}
 		}
-		if got := l.Answer(1); !slices.EqualFunc(got, c.want, func(i extensions.Impairment, id ids.NodeID) bool { return i.Broker == id }) {
+		if got := l.impaired.All; !slices.EqualFunc(got, c.want, func(i extensions.Impairment, id ids.NodeID) bool { return i.Broker == id }) {
 			t.Errorf("%s: %v are impaired, want %v", name, got, c.want)
 		}
 	}
@@ -59,5 +59,53 @@ func TestBackdatedSessionOutlastsTheLease(t *testing.T) {
 	l.Backdate(img.Cluster.Broker(1), fetched, 250)
 	if _, end := l.Expired(img, fetched+1500); end != fetched+2*500+session*3/4 {
 		t.Errorf("the session ends %d ms after the last fetch", end-fetched)
+	}
+}
+
+// cutZones returns a function that sends one heartbeat of each of 300 brokers. Two of their three zones are cut from
+// each other, and the argument is a broker that the reports leave out.
+func cutZones(t testing.TB) (*Sessions, func(except ids.NodeID)) {
+	const brokers = 300
+	d := image.NewDelta(image.Empty())
+	for id := range ids.NodeID(brokers) {
+		if err := d.Replay(&records.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: 7}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	img, now := d.Apply(image.Provenance{}), int64(1e6)
+	l := NewSessions(img, 2000, now)
+	return l, func(except ids.NodeID) {
+		unreachable := [3]map[ids.NodeID]int64{{}, {}}
+		for id := range ids.NodeID(brokers) {
+			if zone := id % 3; zone < 2 && id != except {
+				unreachable[1-zone][id] = 7
+			}
+		}
+		now += 250
+		for id := range ids.NodeID(brokers) {
+			l.Observe(img, id, 7, extensions.HealthReport{IntervalMs: 250, Unreachable: unreachable[id%3]}, now)
+			l.Expired(img, now)
+		}
+	}
+}
+
+func TestUnchangedReportsAreNotExaminedAgain(t *testing.T) {
+	l, round := cutZones(t)
+	round(ids.NoNode)
+	// One examination allocates three times for each impaired broker.
+	if n := testing.AllocsPerRun(3, func() { round(ids.NoNode) }); n > 100 || len(l.impaired.All) != 100 {
+		t.Errorf("300 heartbeats allocate %v times, and %d brokers are impaired", n, len(l.impaired.All))
+	}
+}
+
+// An operation is 250 ms of heartbeats.
+func BenchmarkCutZones(b *testing.B) {
+	for name, step := range map[string]ids.NodeID{"same reports": 0, "changing reports": 1} {
+		b.Run(name, func(b *testing.B) {
+			_, round := cutZones(b)
+			for except := ids.NodeID(0); b.Loop(); except ^= step {
+				round(except)
+			}
+		})
 	}
 }

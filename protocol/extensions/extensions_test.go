@@ -101,6 +101,8 @@ var payloads = []payload{
 		`{"intervalMs":1,"unreachable":{"2":3},"pending":{"4":5},"checked":6}`),
 	pin(HealthTag, 1000019, HealthReport{Draining: []DrainingPartition{{Partition: 1}}},
 		`{"intervalMs":0,"draining":[{"topicId":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"partition":1}]}`),
+	pin(HealthTag, 1000019, HealthReport{Known: 5}, `{"intervalMs":0,"known":5}`),
+	pin(ImpairmentsTag, 1000019, []Impairment{{Broker: 1, Unchanged: true}}, `[{"broker":1,"unchanged":true}]`),
 	pin(ImpairmentsTag, 1000019,
 		[]Impairment{{Broker: 1, Stalls: true, UnreachableFrom: []ids.NodeID{2}, CannotReach: []ids.NodeID{3}, Awaited: []ids.NodeID{4}}},
 		`[{"broker":1,"stalls":true,"unreachableFrom":[2],"cannotReach":[3],"awaited":[4]}]`),

@@ -86,6 +86,8 @@ type HealthReport struct {
 	// Draining is set by a broker that stops, but waits for the jobs of these partitions. It gives up the others.
 	// A controller that ignores the field moves all partitions after the wait.
 	Draining []DrainingPartition `json:"draining,omitempty"`
+	// Known is the digest of the sender's ImpairmentList.
+	Known uint64 `json:"known,omitempty"`
 }
 
 // DrainingPartition is a partition whose leader waits for the answers of a queue's workers.
@@ -103,14 +105,8 @@ type Impairment struct {
 	// Awaited has the brokers that have not connected to this one since it was unfenced. An entry with this field is no
 	// impairment: it ends the response to that broker's own heartbeat, if its report has the field Checked.
 	Awaited []ids.NodeID `json:"awaited,omitempty"`
-}
-
-// CutAwaited separates the impairments in the response to a heartbeat from Impairment.Awaited.
-func CutAwaited(all []Impairment) (_ []Impairment, awaited []ids.NodeID) {
-	if last := len(all) - 1; last >= 0 && len(all[last].Awaited) > 0 {
-		return all[:last], all[last].Awaited
-	}
-	return all, nil
+	// Unchanged marks an entry that stands for the whole list whose digest the heartbeat has contained.
+	Unchanged bool `json:"unchanged,omitempty"`
 }
 
 // Problem returns the main reason, for a person.
