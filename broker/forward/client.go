@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/gregorbroker/gregor/internal/backoff"
 	"github.com/gregorbroker/gregor/protocol/conn"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/failure"
@@ -143,7 +144,7 @@ func (c *Client) Close() {
 // ends, and then returns the last error. The version of req must be set.
 func (c *Client) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	var obstacle error
-	for {
+	for failures := 1; ; failures++ {
 		resp, changed, err := c.try(ctx, req)
 		c.record(resp, err)
 		if err == nil || errors.Is(err, ErrClosed) {
@@ -152,7 +153,7 @@ func (c *Client) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error
 		if ctx.Err() == nil || obstacle == nil || failure.IsRefusal(err) {
 			obstacle = err // keep the cause of the failure; do not replace it by the error of ctx
 		}
-		if ctx.Err() != nil || !c.pause(ctx, changed) {
+		if ctx.Err() != nil || !c.pause(ctx, changed, failures) {
 			return nil, gaveUpError{failure.WithFix(obstacle), ctx.Err()}
 		}
 		c.o.Logger.Debug("request to the controller is repeated", zap.Int16("key", req.Key()), zap.Error(err))
@@ -218,10 +219,17 @@ func (c *Client) adjustClock(resp kmsg.Response) {
 	}
 }
 
+// longestDialBackoff is a multiple of RetryBackoff. A longer pause after a short outage could cost a broker its lease.
+const longestDialBackoff = 5
+
 // pause waits for the retry backoff or until the leader changes. It returns false when
 // ctx ended.
-func (c *Client) pause(ctx context.Context, changed <-chan struct{}) bool {
-	t := time.NewTimer(c.o.RetryBackoff)
+func (c *Client) pause(ctx context.Context, changed <-chan struct{}, failures int) bool {
+	delay := c.o.RetryBackoff
+	if !c.Connected() { // all brokers dial a dead controller until its successor is elected
+		delay = backoff.Delay(delay, longestDialBackoff*delay, failures)
+	}
+	t := time.NewTimer(delay)
 	defer t.Stop()
 	select {
 	case <-ctx.Done():
@@ -255,9 +263,7 @@ func (c *Client) connect(ctx context.Context) (Peer, <-chan struct{}, error) {
 			continue
 		case c.dialLock <- struct{}{}:
 		}
-		err = c.dialWhile(ctx, leader, changed)
-		<-c.dialLock
-		if err != nil {
+		if err := c.dialFor(ctx, leader, changed); err != nil {
 			return nil, changed, fmt.Errorf("controller %d: %w", leader.Leader, err)
 		}
 	}
@@ -279,21 +285,6 @@ func (c *Client) current() (Peer, ids.LeaderAndEpoch, <-chan struct{}, error) {
 		}
 	}
 	return nil, c.leader, c.changed, nil
-}
-
-// dialWhile calls dial, and cancels the call when the leader changes. This is necessary because a
-// paused node accepts connections but never answers.
-func (c *Client) dialWhile(ctx context.Context, leader ids.LeaderAndEpoch, changed <-chan struct{}) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		select {
-		case <-changed:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return c.dial(ctx, leader)
 }
 
 // dial connects to the given leader. It does nothing if there is a connection already, or if the

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	askTimeout  = 2 * time.Second
+	askTimeout  = conn.SetUpTime
 	askInterval = 200 * time.Millisecond
 )
 

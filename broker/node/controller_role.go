@@ -22,6 +22,7 @@ import (
 // quorumOptions returns the options for the metadata quorum.
 func (n *Node) quorumOptions() raftio.Options {
 	cfg, v, f := n.cfg, n.cfg.Values, n.folders
+	requestTimeout := ms(v.Int(prop.ControllerQuorumRequestTimeoutMs))
 	o := raftio.Options{
 		FS: f.disk.fs, Dir: filepath.Join(cfg.MetadataDir, format.MetadataFolder),
 		ClusterID: f.meta.ClusterID, DirectoryID: f.meta.DirectoryID, NodeID: cfg.ID,
@@ -32,7 +33,7 @@ func (n *Node) quorumOptions() raftio.Options {
 			FetchTimeout:     v.Timeouts().QuorumFetch,
 			FetchMaxWait:     v.Timeouts().QuorumWait,
 			ElectionBackoff:  cmp.Or(ms(v.Int(prop.ControllerQuorumElectionBackoffMaxMs)), time.Millisecond), // 0 would mean the default
-			RequestTimeout:   ms(v.Int(prop.ControllerQuorumRequestTimeoutMs)),
+			RequestTimeout:   requestTimeout,
 			RetryBackoff:     cmp.Or(ms(v.Int(prop.ControllerQuorumRetryBackoffMs)), time.Millisecond),
 			FetchMaxBytes:    v.Int(prop.ControllerQuorumFetchMaxBytes),
 			SnapshotMaxBytes: v.Int(prop.ControllerQuorumFetchSnapshotMaxBytes),
@@ -41,7 +42,7 @@ func (n *Node) quorumOptions() raftio.Options {
 			RetentionBytes:   cmp.Or(v.Long(prop.MetadataMaxRetentionBytes), 1),
 			RetentionMs:      cmp.Or(v.Long(prop.MetadataMaxRetentionMs), 1),
 		},
-		Dial:  n.dialer(cfg.ControllerNames[0], ms(v.Int(prop.ControllerQuorumRequestTimeoutMs))).Dial,
+		Dial:  n.dialer(cfg.ControllerNames[0], max(requestTimeout, conn.SetUpTime)).Dial,
 		Clock: n.clock.Now, ClusterTime: n.clock, Logger: n.log.Named(controllerLogger), Failed: n.quorumFailed,
 	}
 	if !v.IsSet(prop.ControllerQuorumRequestTimeoutMs) {

@@ -1,6 +1,7 @@
 package raftio
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,7 +91,7 @@ func (w *network) attempt(ctx context.Context, m raft.Message) (reply raft.Messa
 	l := w.lineTo(lineKey{m.To.ID, fetches})
 	addr := w.node.o.address(m.To.Endpoints)
 	client, connection, err := l.open(ctx, w.node, addr)
-	if err != nil {
+	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return reply, err
 	}
 	if _, ok := m.Body.(raft.VersionsRequest); ok {
@@ -164,7 +165,7 @@ func (w *network) silence(addr string, dial conn.DialFunc) *conn.Silence {
 	return w.silences[addr]
 }
 
-// open returns an open connection to addr, and its number.
+// open returns an open connection to addr, and its number. The set-up of a new one may outlast ctx.
 func (l *line) open(ctx context.Context, n *Node, addr string) (*conn.Client, uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -175,8 +176,13 @@ func (l *line) open(ctx context.Context, n *Node, addr string) (*conn.Client, ui
 	if l.client != nil {
 		return l.client, l.opened, nil
 	}
+	if err := ctx.Err(); err != nil { // the request has waited for an earlier attempt
+		return nil, 0, fmt.Errorf("dial %s: %w", addr, err)
+	}
+	setUp, cancel := context.WithTimeout(n.ctx, max(n.o.Config.RequestTimeout, conn.SetUpTime))
+	defer cancel()
 	dial := func(ctx context.Context) (net.Conn, error) { return n.dial(ctx, addr) }
-	c, err := n.net.silence(addr, dial).Client(ctx, dial, clientID(n.o.NodeID))
+	c, err := n.net.silence(addr, dial).Client(setUp, dial, clientID(n.o.NodeID))
 	if err != nil {
 		return nil, 0, fmt.Errorf("dial %s: %w", addr, err)
 	}

@@ -38,6 +38,10 @@ type Security struct {
 	Login func(ctx context.Context, nc net.Conn, host string) (net.Conn, error)
 }
 
+// SetUpTime is the least time that a node gives a new connection, also if the request that needs it has less. TCP, TLS,
+// SCRAM and the exchange of versions take up to eight round trips. Otherwise each attempt on a long link would fail.
+const SetUpTime = 3 * time.Second
+
 // Dialer opens connections to a listener of other nodes. Every connection between nodes is opened by a
 // Dialer.
 type Dialer struct {

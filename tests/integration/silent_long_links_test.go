@@ -42,6 +42,34 @@ func TestSilentDeadlinesSpareLongHandshakes(t *testing.T) {
 	}
 }
 
+// A check of readiness has less time than a new connection needs. So has a request of the quorum here.
+func TestConnectionSetUpOutlivesItsRequest(t *testing.T) {
+	t.Parallel()
+	for trip, quorumTimeout := range map[time.Duration]string{150 * time.Millisecond: "700", 300 * time.Millisecond: "2000"} {
+		t.Run(trip.String(), func(t *testing.T) {
+			rig.Run(t, func(t *testing.T) {
+				c := startFar(t, trip, rig.Options{Nodes: 2, Controllers: 3, TLS: true, Users: []rig.User{{Name: "u", Password: "secret", Super: true}},
+					Topics: []rig.Topic{{Name: "t", Partitions: 2}},
+					Properties: rig.WithDefaults(nil, failureTimeout, "2000", "controller.quorum.request.timeout.ms", quorumTimeout,
+						"listener.name.controller.sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256",
+						"listener.name.controller.scram-sha-256.sasl.jaas.config",
+						`org.apache.kafka.common.security.scram.ScramLoginModule required username="u" password="secret";`),
+					NodeProperties: map[int]map[string]string{6: {"sasl.mechanism.controller.protocol": "SCRAM-SHA-256"}},
+				}, kgo.SASL(rig.Scram256("u", "secret")))
+				withScram, err := c.AddBroker()
+				c.Must(err)
+				for other := 1; other < withScram; other++ {
+					c.Must(c.SetLink(withScram, other, faultnet.Link{Latency: trip / 2}))
+				}
+				for _, id := range []int{withScram, 1, 3, 4} {
+					c.Restart(id)
+					c.Must(c.WaitInSync(c.Ctx))
+				}
+			})
+		})
+	}
+}
+
 // The followers of a frozen controller campaign at the same time.
 func TestSilentControllerIsReplacedOverLongLinks(t *testing.T) {
 	t.Parallel()
