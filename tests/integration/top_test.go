@@ -23,6 +23,7 @@ import (
 	"github.com/gregorbroker/gregor/tools/admin/dial"
 	"github.com/gregorbroker/gregor/tools/admin/top"
 	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/setup"
 )
 
 func topRows(c *rig.Rig, args ...string) (rows []top.Row) {
@@ -242,6 +243,19 @@ func TestDoctorNotesWhoTakesMostOfTheTime(t *testing.T) {
 		time.Sleep(3 * usage.Period)
 		if out := awaitDoctorText(c, `client id bulk.*: the brokers throttle it`); strings.Count(out, "Note: ") != 1 {
 			t.Errorf("want one note in:\n%s", out)
+		}
+	})
+}
+
+func TestTopHidesTheClientsOfNodes(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		p := rig.Init(t, setup.Request{Combined: rig.Hosts(t, 3)})
+		p.Start()
+		for _, asking := range []string{"--internal", "-o json", "--client-id gregor-*"} {
+			p.AwaitOutput("gregor-audit-", cli.TopCommand, strings.Fields(asking)...)
+		}
+		if out := p.AwaitOutput("admin", cli.TopCommand); strings.Contains(out, "-audit-") || strings.Contains(out, "broker-") {
+			t.Error(out)
 		}
 	})
 }

@@ -24,9 +24,10 @@ const topInterval = 2 * time.Second
 
 type topOptions struct {
 	Options
-	query  top.Query
-	broker int32
-	once   bool
+	query    top.Query
+	broker   int32
+	once     bool
+	internal bool
 }
 
 // TopCommand returns gregor top.
@@ -62,12 +63,14 @@ answer or is Apache Kafka, and a single output then ends with exit code 1.`,
 	}
 	f.Int32Var(&o.broker, "broker", 0, "ask only the broker with this `id`")
 	f.BoolVar(&o.once, "once", false, "print all rows once, also at a terminal")
+	f.BoolVar(&o.internal, "internal", false, "also count the nodes' own clients, such as those of the audit log, as -o json does")
 	o.Register(cmd)
 	return cmd
 }
 
 func (o *topOptions) run(cmd *cobra.Command) error {
 	f := cmd.Flags()
+	o.query.HideOwn = !o.internal && !o.JSON()
 	o.query.Only = map[string]string{}
 	for _, dimension := range top.Dimensions {
 		if f.Changed(dimension) {

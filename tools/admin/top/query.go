@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/gregorbroker/gregor/internal/fair"
+	"github.com/gregorbroker/gregor/internal/lazyregexp"
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/usage"
 	"github.com/gregorbroker/gregor/tools/human"
@@ -32,6 +33,8 @@ type Query struct {
 	Only   map[string]string // dimension → name or family; a * at the end matches any text
 	Broker *int32            // nil = all
 	Sort   string            // the name of a column; "" = the time, or for topics the bytes
+	// HideOwn leaves out the clients that nodes run for themselves, unless Only selects by client id.
+	HideOwn bool
 }
 
 // Check returns a usage error unless Read accepts the query.
@@ -56,7 +59,14 @@ func (q Query) HasTopics() bool {
 	return selectsTopic || slices.Contains(q.By, Topic)
 }
 
+// ownClientID matches the clients of nodes, and their sums. Commands, the console and mirrors are applications.
+var ownClientID = lazyregexp.New(
+	`^(gregor-(audit-[0-9*]+|balancer)|broker-[0-9*]+-(probe|fetcher|registry|share|claims|groups|txn|tier))$`)
+
 func (q Query) selects(k usage.Key) bool {
+	if _, isAsked := q.Only[ClientID]; q.HideOwn && !isAsked && ownClientID.MatchString(k.ClientID) {
+		return false
+	}
 	for dimension, wanted := range q.Only {
 		name := *nameIn(&k, dimension)
 		prefix, isPrefix := strings.CutSuffix(wanted, usage.Several)
