@@ -152,7 +152,13 @@ func (s *Store) findProgress(ctx context.Context, number int, alsoFormat1 bool) 
 }
 
 // objectName has no dot, and is new in the store.
-func (w *Writer) objectName() string { return fmt.Sprint(w.Run.Name, "-", w.objects.Add(1)) }
+func (w *Writer) objectName(t *Topic) string {
+	name := fmt.Sprint(w.Run.Name, "-", w.objects.Add(1))
+	if w.store.IsFolder && len(t.folder()) > maxFolderName+len("/") {
+		return name + byIDSuffix
+	}
+	return name
+}
 
 func (w *Writer) progressKey(n int) string {
 	return fmt.Sprint(progressKey, w.Run.Name, ".", n, jsonSuffix)

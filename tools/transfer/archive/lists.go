@@ -5,12 +5,19 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
 )
 
 const (
 	topicsKey = "topics/"
+	// idsKey replaces topicsKey for objects whose names end with byIDSuffix. Older releases keep such a name when they
+	// continue a backup, and prune nothing below this key.
+	idsKey     = "topic-ids/"
+	byIDSuffix = "-id"
+	// maxFolderName is the length of the longest name that file systems accept, in bytes.
+	maxFolderName = 255
 	// listLength is the number of entries in a list. A run has fewer than that of each level, so its size grows with the
 	// logarithm of the number of packs.
 	listLength = 16
@@ -36,14 +43,20 @@ func sum(refs []Ref) (s Summary) {
 
 func (t *Topic) folder() string { return fmt.Sprintf("%s-%s/", t.Name, ids.UUID(t.ID)) }
 
+func (t *Topic) idFolder() string { return ids.UUID(t.ID).String() + "/" }
+
 func (t *Topic) key(r Ref) string {
-	switch {
-	case r.isSegment():
+	if r.isSegment() {
 		return segmentsKey + t.folder() + r.Name + ".log"
-	case r.Level > 0:
-		return topicsKey + t.folder() + r.Name + jsonSuffix
 	}
-	return topicsKey + t.folder() + r.Name + packSuffix
+	folder := topicsKey + t.folder()
+	if strings.HasSuffix(r.Name, byIDSuffix) {
+		folder = idsKey + t.idFolder()
+	}
+	if r.Level > 0 {
+		return folder + r.Name + jsonSuffix
+	}
+	return folder + r.Name + packSuffix
 }
 
 func (s *Store) entries(ctx context.Context, t *Topic, list Ref) (entries []Ref, _ error) {
@@ -98,7 +111,7 @@ func (w *Writer) Fold(ctx context.Context, t *Topic, refs []Ref) (folded []Ref, 
 			if err != nil {
 				return nil, err
 			}
-			list := Ref{Name: w.objectName(), Level: entries[0].Level + 1, Size: int64(len(data)), Summary: sum(entries)}
+			list := Ref{Name: w.objectName(t), Level: entries[0].Level + 1, Size: int64(len(data)), Summary: sum(entries)}
 			if err := w.store.put(ctx, t.key(list), data); err != nil {
 				return nil, err
 			}

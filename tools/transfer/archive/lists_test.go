@@ -3,6 +3,7 @@ package archive
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -97,5 +98,45 @@ func TestCheckSomeReachesEveryObject(t *testing.T) {
 	must(t, faulty.Delete(ctx, root+topic.key(packs[0])))
 	if err := s.CheckSome(ctx, topic, 0); !IsDamage(err) {
 		t.Errorf("without the first pack: %v", err)
+	}
+}
+
+func TestLongTopicNames(t *testing.T) {
+	for _, c := range []struct {
+		length   int
+		inFolder bool
+		prefix   string // earlier releases have written those with topics/
+	}{{232, true, "topics/LL"}, {233, true, "topic-ids/"}, {249, true, "topic-ids/"}, {249, false, "topics/LL"}} {
+		ctx := t.Context()
+		s, err := Open(t.TempDir(), nil)
+		must(t, err)
+		if !c.inFolder {
+			s = newStore(objectstest.NewMemory(), "")
+		}
+		pruneTo := func(want int) {
+			t.Helper()
+			_, err := pruneAll(ctx, s)
+			must(t, err)
+			checkRuns(t, s)
+			if found, err := s.list(ctx, c.prefix); len(found) != want {
+				t.Fatalf("%+v: %d objects, want %d: %v", c, len(found), want, err)
+			}
+		}
+		w, err := s.Begin(ctx, time.Now(), true)
+		must(t, err)
+		topic := &Topic{Name: strings.Repeat("L", c.length), Logs: Logs{Partitions: make([]Partition, 1)}}
+		w.Run.Topics = []*Topic{topic}
+		for range listLength - 1 {
+			must(t, addRecord(ctx, w, topic, 0))
+		}
+		must(t, w.Finish(ctx))
+		must(t, backUp(ctx, s, attempt{}))
+		pruneTo(listLength + 1)
+		s.IsFolder = !c.inFolder // a backup can be copied to another kind of store
+		checkRuns(t, s)
+		s.IsFolder = c.inFolder
+		must(t, backUp(ctx, s, attempt{renews: true}))
+		must(t, backUp(ctx, s, attempt{}))
+		pruneTo(2)
 	}
 }

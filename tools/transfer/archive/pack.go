@@ -107,7 +107,7 @@ func (w *Writer) Upload(ctx context.Context, t *Topic, p *Pack) (_ Ref, err erro
 	if p.data, err = encode(p.data, p.chunks); err != nil {
 		return Ref{}, err
 	}
-	ref := Ref{Name: w.objectName(), Size: int64(len(p.data)), Summary: p.summary}
+	ref := Ref{Name: w.objectName(t), Size: int64(len(p.data)), Summary: p.summary}
 	return ref, w.store.put(ctx, t.key(ref), p.data)
 }
 

@@ -322,7 +322,7 @@ func (p *pruning) removeUnneeded(ctx context.Context) error {
 func (p *pruning) writerOf(key string) (number int, isRecords bool) {
 	name := path.Base(key)
 	switch {
-	case strings.HasPrefix(key, topicsKey):
+	case strings.HasPrefix(key, topicsKey), strings.HasPrefix(key, idsKey):
 		return RunNumber(name), RunNumber(name) > 0 && (strings.HasSuffix(name, packSuffix) || strings.HasSuffix(name, jsonSuffix))
 	case strings.HasPrefix(key, segmentsKey):
 		return p.oldProgress, slices.Contains([]string{".log", ".indexes", ".rsm-manifest"}, path.Ext(name))
@@ -378,6 +378,7 @@ func (p *pruning) mark(ctx context.Context, t *Topic) error {
 	for _, err := range p.store.packs(ctx, t, isNew) {
 		if err != nil {
 			p.needed[t.folder()] = true
+			p.needed[t.idFolder()] = true
 			return err
 		}
 	}
