@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -98,6 +99,25 @@ func TopicError(t kmsg.MetadataResponseTopic) error {
 	default:
 		return fmt.Errorf("topic %s: %w", *t.Topic, err)
 	}
+}
+
+// TypedTopicError is TopicError for a name that a person has typed. It does not advise the creation of a topic that
+// differs from another only in case: that is rarely meant, and disks that ignore case refuse it.
+func TypedTopicError(ctx context.Context, cl *kgo.Client, t kmsg.MetadataResponseTopic) error {
+	if t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+		return TopicError(t)
+	}
+	all, err := Metadata(ctx, cl, nil)
+	if err != nil {
+		return TopicError(t)
+	}
+	for _, other := range all.Topics {
+		if name := other.Topic; name != nil && *name != *t.Topic && strings.EqualFold(*name, *t.Topic) {
+			return fmt.Errorf("topic %s: %s: the topic does not exist, but %s does; names are case-sensitive",
+				*t.Topic, kerr.UnknownTopicOrPartition.Message, *name)
+		}
+	}
+	return TopicError(t)
 }
 
 // Leaderless returns one line, with the cure, about the partitions of a topic that have no leader, or "" if there are

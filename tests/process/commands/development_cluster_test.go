@@ -82,6 +82,14 @@ func TestDevelopmentClusterRefusesTheFolderOfOneNode(t *testing.T) {
 	}
 }
 
+func TestCommaInDataGetsAWarning(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir() + "," + t.TempDir()
+	p := rig.Launch(t, "--data", data, "--listen", "127.0.0.1:0")
+	p.AwaitOutput("Kafka Server started")
+	p.AwaitOutput("The comma in " + data + " separates folders")
+}
+
 func TestClusterStartsAlthoughItsRegistryPortWasTakenMeanwhile(t *testing.T) {
 	other, err := conn.ReservePort("localhost:0", false)
 	if err != nil {

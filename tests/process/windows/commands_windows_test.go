@@ -19,6 +19,9 @@ func TestDevelopmentNode(t *testing.T) {
 	w.run(`check .\gregor-data`, "")
 	w.run(`dump --records .\gregor-data\greetings-0\00000000000000000000.log`, "hello")
 	w.run(`dump --records .\gregor-data\__cluster_metadata-0\`, "TopicRecord")
+	w.run(`dump --records .\gregor-data\greetings-?\*.log`, "hello")
+	w.write(`copy [1]\leader-epoch-checkpoint`, "0\n1\n7 0\n")
+	w.run("dump", "epoch.*7", `copy [1]\*`)
 	w.run(`dump .\gregor-data\greetings-0\leader-epoch-checkpoint`, "epoch")
 	w.start("")
 	w.readGreeting()
@@ -49,6 +52,7 @@ func TestInit(t *testing.T) {
 	w.produce("orders"+asAdmin, "first\n")
 	w.awaitFiles(1, `topics\orders-0`)
 	w.run(`init .\prod --renew`, "node.pem")
+	w.run("init --nodes "+w.address("localhost"), `gregor server "my trial/`, "my trial")
 	w.stop(p)
 }
 

@@ -27,7 +27,7 @@ func (r *reader) findPartitions(ctx context.Context) error {
 	r.refreshedAt = time.Now()
 	for _, name := range r.topics {
 		t := found[name]
-		switch err := admin.TopicError(t); {
+		switch err := admin.TypedTopicError(ctx, r.cl, t); {
 		case r.follow && t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 			command.Notice("waiting for %v", err)
 		case err != nil:

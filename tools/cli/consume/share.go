@@ -169,7 +169,7 @@ func checkTopics(ctx context.Context, cl *kgo.Client, topics []string) error {
 	}
 	var errs []error
 	for _, name := range topics {
-		errs = append(errs, admin.TopicError(found[name]))
+		errs = append(errs, admin.TypedTopicError(ctx, cl, found[name]))
 	}
 	return errors.Join(errs...)
 }

@@ -2,6 +2,8 @@ package offline
 
 import (
 	"fmt"
+	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -73,9 +75,24 @@ func (f dumpFlags) run(cmd *cobra.Command, paths []string) error {
 	if o.Decoder != dump.ByFolder && !slices.Contains(dump.Decoders, o.Decoder) {
 		return human.Usage("--decoder %q: write one of %v", f.decoder, dump.Decoders)
 	}
+	if runtime.GOOS == "windows" {
+		paths = expandWildcards(paths)
+	}
 	damaged, err := dump.Run(vfs.OS, paths, o, cmd.OutOrStdout())
 	if err == nil && damaged > 0 {
 		err = fmt.Errorf("%d damaged places; the lines with damage describe them", damaged)
 	}
 	return err
+}
+
+// expandWildcards replaces * and ?, which the shells of Windows leave to the program. A bracket is no wildcard there.
+func expandWildcards(patterns []string) (paths []string) {
+	for _, pattern := range patterns {
+		matches, err := filepath.Glob(strings.ReplaceAll(pattern, "[", "[[]"))
+		if err != nil || len(matches) == 0 {
+			matches = []string{pattern} // the dump reports a missing file
+		}
+		paths = append(paths, matches...)
+	}
+	return paths
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -106,6 +107,9 @@ func (r initReport) path(names ...string) string {
 	whole := filepath.ToSlash(filepath.Join(r.request.Folder, path.Join(names...)))
 	if plainWord.MatchString(whole) {
 		return whole
+	}
+	if runtime.GOOS == "windows" { // cmd.exe knows only double quotes, which no path contains there
+		return `"` + human.Text(whole) + `"`
 	}
 	return "'" + strings.ReplaceAll(human.Text(whole), "'", `'\''`) + "'"
 }

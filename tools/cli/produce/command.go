@@ -242,7 +242,7 @@ func countPartitions(ctx context.Context, cl *kgo.Client, topic string, wanted i
 	if err != nil {
 		return 0, err
 	}
-	if err := admin.TopicError(found[topic]); err != nil {
+	if err := admin.TypedTopicError(ctx, cl, found[topic]); err != nil {
 		return 0, err
 	}
 	n := int32(len(found[topic].Partitions))
