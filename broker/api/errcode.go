@@ -75,7 +75,7 @@ var codes = []struct {
 	{partlog.ErrMissing, kerr.CorruptMessage},
 	{partlog.ErrFailed, kerr.KafkaStorageError},
 	{partlog.ErrDiskFull, kerr.KafkaStorageError},
-	{partlog.ErrTooManyFiles, kerr.KafkaStorageError},
+	{partlog.ErrFileUnavailable, kerr.KafkaStorageError},
 	{partlog.ErrFolderRefused, kerr.KafkaStorageError},
 	{partlog.ErrClosed, kerr.NotLeaderForPartition},
 }

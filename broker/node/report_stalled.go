@@ -17,7 +17,8 @@ const stallTime = 15 * time.Second
 // transactions, queues, remote storage and the registry.
 func (h *reporter) stalledWork() []extensions.StalledWork {
 	n := h.n
-	out := slices.Concat(n.certificates.refused(), h.stalledAudit(), h.stalledCompaction(), h.refusedLogs())
+	out := slices.Concat(n.certificates.refused(), h.stalledAudit(), h.stalledCompaction(),
+		h.refusedLogs(), h.heldFolder())
 	if series := n.links.Reports.Failure(); series.Err != nil && time.Since(series.Since) > stallTime {
 		out = append(out, extensions.StalledWork{Problem: "its requests to the active controller fail",
 			Error: series.Err.Error(), Cure: "The logs of both nodes have the details", NeedsCluster: true})
@@ -63,7 +64,23 @@ func (h *reporter) refusedLogs() []extensions.StalledWork {
 		return nil
 	}
 	return []extensions.StalledWork{{Problem: fmt.Sprintf("it refuses to open %d of its logs", len(errs)),
-		Error: errs[0].Error(), Cure: "Delete the refused topic, which leaves that folder as it is, and choose another name"}}
+		Error: errs[0].Error(),
+		Cure:  "Delete the refused topic, and create it under another name. Other topics keep their records"}}
+}
+
+func (h *reporter) heldFolder() []extensions.StalledWork {
+	if h.n.broker == nil {
+		return nil
+	}
+	err := h.n.broker.MetricSources().Replicas.Deleted.Held()
+	if err == nil {
+		return nil
+	}
+	return []extensions.StalledWork{{
+		Problem: "it cannot rename the folder of a deleted partition, so an undelete or a new topic of that name waits",
+		Error:   err.Error(),
+		Cure:    "Close the program that has the file open, such as a viewer or a virus scanner",
+	}}
 }
 
 func (h *reporter) stalledCompaction() []extensions.StalledWork {

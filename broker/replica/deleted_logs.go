@@ -111,9 +111,20 @@ func (x DeletedLogs) Describe(id ids.TopicID) extensions.DeletedReport {
 		for i := range t.Partitions {
 			r.Partitions = append(r.Partitions, t.Partition(i))
 		}
+		var held error
+		r.Renaming, held = x.m.opts.Logs.Retired.Queued(t.Name) // first, because a log waits before it leaves the queue
+		if held != nil {
+			r.Held = held.Error()
+		}
 		r.Copies, _ = unlessHangs(x.m.disks, nil, func() []*logdir.Copy { return x.m.opts.Logs.Retired.Waiting.Examine(id, t.Partitions) })
 	}
 	return r
+}
+
+// Held returns an error while an open file prevents the rename of a deleted partition's folder.
+func (x DeletedLogs) Held() error {
+	_, held := x.m.opts.Logs.Retired.Queued("")
+	return held
 }
 
 func reportOf(t *image.DeletedTopic, returnedAs string) extensions.DeletedTopic {

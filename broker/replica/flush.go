@@ -50,7 +50,8 @@ func (p *Partition) startFlushLocked() {
 func (p *Partition) flushAsLeader() {
 	flushed := p.log.Load()
 	err := flushed.FlushIfDue()
-	if errors.Is(err, partlog.ErrTooManyFiles) && flushed.Err() == nil { // the records are in the log, so their producers wait
+	// The records are in the log, so their producers wait.
+	if errors.Is(err, partlog.ErrFileUnavailable) && flushed.Err() == nil {
 		p.m.inBackground(func() {
 			p.m.opts.Tasks.Sleep(p.m.workers.stop, nil, flushRetryDelay)
 			p.m.disks.queueFlush(p, p.flushAsLeader)

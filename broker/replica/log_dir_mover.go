@@ -13,6 +13,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/logdir"
 	"github.com/gregorbroker/gregor/storage/partlog"
 	"github.com/gregorbroker/gregor/storage/throttle"
+	"github.com/gregorbroker/gregor/storage/vfs"
 	"go.uber.org/zap"
 )
 
@@ -227,7 +228,7 @@ func (v *mover) step(p *Partition, throttled bool) (n int, again bool, err error
 
 // isShortage reports whether err means a lack of disk space or file descriptors.
 func isShortage(err error) bool {
-	return errors.Is(err, partlog.ErrDiskFull) || errors.Is(err, syscall.ENOSPC) || partlog.FilesRanOut(err)
+	return errors.Is(err, partlog.ErrDiskFull) || errors.Is(err, syscall.ENOSPC) || vfs.Unavailable(err)
 }
 
 // failed() is called when copying a partition has returned an error. If the error is temporary, the

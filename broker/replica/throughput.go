@@ -145,7 +145,7 @@ func (p *Partition) isAdding(broker ids.NodeID) bool {
 
 // routineErrors are the errors of a change of the leader and of a failed disk. Kafka counts neither as a failed request.
 var routineErrors = []error{ErrNotLeader, ErrStopped, ErrFencedEpoch, ErrUnknownEpoch, ErrOffline, logdir.ErrOffline,
-	partlog.ErrClosed, partlog.ErrFailed, partlog.ErrDiskFull, partlog.ErrTooManyFiles}
+	partlog.ErrClosed, partlog.ErrFailed, partlog.ErrDiskFull, partlog.ErrFileUnavailable}
 
 func isRoutine(err error) bool {
 	return slices.ContainsFunc(routineErrors, func(e error) bool { return errors.Is(err, e) })

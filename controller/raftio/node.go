@@ -17,6 +17,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/extensions"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/partlog"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // Node is one replica of the metadata quorum. Its methods are safe for concurrent use.
@@ -160,7 +161,7 @@ func (n *Node) maintain() error {
 // this error by opening many connections. The maintenance is then repeated later, and the node
 // continues.
 func (n *Node) tolerateShortage(err error) error {
-	if !partlog.FilesRanOut(err) {
+	if !vfs.Unavailable(err) {
 		return err
 	}
 	n.o.Logger.Warn("Retention of the metadata log waits until files can be opened", zap.Error(err))
@@ -170,7 +171,7 @@ func (n *Node) tolerateShortage(err error) error {
 // awaitFiles waits for a moment if err means that the process cannot open more files, and reports whether to try
 // again. Otherwise clients that open many connections could end the node at the next election.
 func (n *Node) awaitFiles(err error) bool {
-	if !partlog.FilesRanOut(err) || errors.Is(err, partlog.ErrFailed) || n.closing.Load() {
+	if !vfs.Unavailable(err) || errors.Is(err, partlog.ErrFailed) || n.closing.Load() {
 		return false
 	}
 	n.driver.log("The quorum waits until files can be opened: "+err.Error(), n.wall())

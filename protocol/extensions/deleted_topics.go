@@ -107,6 +107,10 @@ type DeletedReport struct {
 	// These fields describe the one topic that was asked for.
 	Partitions []DeletedPartition
 	Copies     []*DeletedLog
+	// Renaming is set while Copies may lack logs whose folders are not renamed yet. Held is the error of the last
+	// attempt, if a file was open in some program.
+	Renaming bool   `json:",omitempty"`
+	Held     string `json:",omitempty"`
 }
 
 // DeletedTopic is an image.DeletedTopic that waits, or that has returned under the name ReturnedAs.

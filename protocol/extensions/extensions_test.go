@@ -143,6 +143,8 @@ var payloads = []payload{
 		`"inSync":[3],"from":[4],"end":5}],"Copies":[{"Partition":1,"Start":2,"End":{"Offset":3,"Epoch":4},"Bytes":5,`+
 		`"DeletedAt":6,"ClosedAt":7,"Damaged":true,"Certain":true,"Open":[{"ProducerID":1,"ProducerEpoch":2,"LastSequence":3,`+
 		`"LastTimestamp":4,"CoordinatorEpoch":5,"CurrentTxnStartOffset":6}]}]}`),
+	pin(deletedReportTag, 1000062, DeletedReport{Renaming: true, Held: "e"},
+		`{"Offset":0,"Topics":null,"WithoutUndelete":0,"Partitions":null,"Copies":null,"Renaming":true,"Held":"e"}`),
 	pin(deletedMarkerTag, 1000063, DeletedMarker{ID: id, LeaderEpoch: 3, Partition: 4, First: 5, ProducerEpoch: 6, Commit: true},
 		`{"ID":`+idJSON+`,"LeaderEpoch":3,"Partition":4,"First":5,"ProducerEpoch":6,"Commit":true}`),
 	pin(markerErrorTag, 1000063, "failed", "failed"),

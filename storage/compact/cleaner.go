@@ -16,6 +16,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/partlog/defects"
 	"github.com/gregorbroker/gregor/storage/segment"
 	"github.com/gregorbroker/gregor/storage/throttle"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // Cleaner chooses logs and compacts them. The owner calls CleanOne from one or more
@@ -131,7 +132,7 @@ func brokenDisk(err error) bool {
 // closed or deleted, or if the disk is full.
 func mayRetry(err error) bool {
 	return err == nil || errors.Is(err, ErrStopped) || errors.Is(err, partlog.ErrChanged) || errors.Is(err, partlog.ErrClosed) ||
-		errors.Is(err, partlog.ErrDiskFull) || partlog.FilesRanOut(err) ||
+		errors.Is(err, partlog.ErrDiskFull) || vfs.Unavailable(err) ||
 		errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 

@@ -238,7 +238,7 @@ func TestConnectionsTakeAllFiles(t *testing.T) {
 		n.s.Tick(n.now, n.hw)
 		few.most = few.open
 		for i := range 110 {
-			if err := n.append(n.log(numbered(i), id1)); err != nil && (round < 5 || !errors.Is(err, partlog.ErrTooManyFiles)) {
+			if err := n.append(n.log(numbered(i), id1)); err != nil && (round < 5 || !errors.Is(err, partlog.ErrFileUnavailable)) {
 				t.Fatalf("round %d, partition %d: %v", round, i, err)
 			}
 		}

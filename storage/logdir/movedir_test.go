@@ -319,10 +319,10 @@ func TestFilesRunOut(t *testing.T) {
 	}
 	l, _, _ := n.s.Partition(ids.TopicPartition{Topic: "t"})
 	faulty.Set(vfs.Fault{Op: vfs.OpOpen, Err: syscall.EMFILE})
-	if err := n.append(l); !errors.Is(err, partlog.ErrTooManyFiles) {
+	if err := n.append(l); !errors.Is(err, partlog.ErrFileUnavailable) {
 		t.Fatal(err)
 	}
-	if _, err := l.Read(0, 100, 1, true); !errors.Is(err, partlog.ErrTooManyFiles) {
+	if _, err := l.Read(0, 100, 1, true); !errors.Is(err, partlog.ErrFileUnavailable) {
 		t.Fatal(err)
 	}
 	n.s.Tick(n.now, n.hw)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -249,6 +250,9 @@ func (s *Set) openDir(d *Dir) error {
 	}
 	if d.ignoresCase = vfs.IgnoresCase(d.fs, d.Path, MetaFile); d.ignoresCase {
 		d.claims = map[ids.TopicPartition]*claim{{Topic: ids.MetadataTopic}: {topic: ids.MetadataTopic}}
+		if runtime.GOOS == "linux" && s.o.FS == vfs.OS { // it may be a folder of Windows in a container
+			d.fs.FS = vfs.KeepMovable(d.fs.FS)
+		}
 	}
 	if err := s.list(d); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -43,6 +44,7 @@ type Register struct {
 type retiredFolders struct {
 	finishMu bubble.Mutex // held while removals are done
 	queue    []removal    // guarded by Set.mu
+	held     error        // why the queue is not empty, if that is vfs.ErrBusy; guarded by Set.mu
 	trash    []trash      // guarded by Set.mu
 	waiting  waitingDir
 	strays   strayList
@@ -156,6 +158,20 @@ func (g *Register) hasQueued(d *Dir) bool {
 	return len(d.retired.queue) > 0
 }
 
+// Queued reports whether removed partitions of a topic still have their names; "" means any topic. `held` is set if an
+// open file delays them. Queued does no I/O.
+func (g *Register) Queued(topic string) (queued bool, held error) {
+	matches := func(r removal) bool { return topic == "" || r.tp.Topic == topic }
+	g.s.mu.Lock()
+	defer g.s.mu.Unlock()
+	for _, d := range g.s.OnlineDirs() {
+		if slices.ContainsFunc(d.retired.queue, matches) {
+			queued, held = true, cmp.Or(held, d.retired.held)
+		}
+	}
+	return queued, held
+}
+
 // Finish renames the folders of the removed partitions, durably. The log directories do not wait for each other.
 func (g *Register) Finish() error {
 	dirs := slices.DeleteFunc(g.s.OnlineDirs(), func(d *Dir) bool { return !g.hasQueued(d) })
@@ -216,7 +232,7 @@ func (g *Register) finishIn(d *Dir) error {
 		return nil
 	}
 	if errors.Is(err, vfs.ErrBusy) && done < len(list) {
-		g.postponeFirst(d)
+		g.postponeFirst(d, err)
 	}
 	if ioFailure(err) {
 		g.s.FailDir(d, err)
@@ -225,9 +241,10 @@ func (g *Register) finishIn(d *Dir) error {
 }
 
 // postponeFirst lets the removals of other partitions pass one whose folder has an open file.
-func (g *Register) postponeFirst(d *Dir) {
+func (g *Register) postponeFirst(d *Dir, cause error) {
 	g.s.mu.Lock()
 	defer g.s.mu.Unlock()
+	d.retired.held = cause
 	var others, postponed []removal
 	for _, r := range d.retired.queue {
 		if r.tp == d.retired.queue[0].tp {
@@ -244,6 +261,9 @@ func (g *Register) dequeue(d *Dir, done []ids.TopicPartition) {
 	g.s.mu.Lock()
 	defer g.s.mu.Unlock()
 	d.retired.queue = append([]removal(nil), d.retired.queue[len(done):]...)
+	if len(d.retired.queue) == 0 {
+		d.retired.held = nil
+	}
 	for _, tp := range done {
 		i := slices.Index(g.queuedIn[tp], d)
 		g.queuedIn[tp] = slices.Delete(g.queuedIn[tp], i, i+1)
@@ -359,7 +379,7 @@ func (g *Register) publish(d *Dir, renamed []Removed) error {
 	if g.onRemoval != nil {
 		g.onRemoval(renamed)
 	}
-	if err := d.fs.SyncDir(d.Path); !partlog.FilesRanOut(err) {
+	if err := d.fs.SyncDir(d.Path); !vfs.Unavailable(err) {
 		return err
 	}
 	return nil // the next checkpoint makes the names durable

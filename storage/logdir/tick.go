@@ -32,7 +32,7 @@ func ioFailure(err error) bool {
 		return errors.Is(err, partlog.ErrFailed) // vfs.AwaitRelease has given up, and only a restart repairs the log
 	}
 	return !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, partlog.ErrClosed) && !errors.Is(err, partlog.ErrDiskFull) &&
-		!errors.Is(err, partlog.ErrMissing) && !errors.Is(err, partlog.ErrTooManyFiles) &&
+		!errors.Is(err, partlog.ErrMissing) && !errors.Is(err, partlog.ErrFileUnavailable) &&
 		!errors.Is(err, partlog.ErrPolicyNeeded) && !errors.Is(err, partlog.ErrFolderRefused) && !shortage(err)
 }
 

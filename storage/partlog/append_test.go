@@ -336,3 +336,28 @@ func TestReplicaThatStartsInsideABatch(t *testing.T) {
 		readAll(t, l, 5, 1<<20)
 	}
 }
+
+// Windows ends a write at a range that another program has locked. Bytes that stayed after the end of the log would
+// return as records at the next start, or damage the segment.
+func TestWriteThatMeetsALockLeavesNothing(t *testing.T) {
+	fsys, cfg := vfs.NewFaulty(vfs.NewMem()), DefaultConfig()
+	l := mustOpen(t, testOptions(fsys, quietEnv(), &cfg))
+	appendOne(t, l, true)
+	var batches []byte
+	for i := range ids.Offset(3) {
+		b := batch.View(makeBatch(1, testNow, 60, 1, batch.Options{}))
+		b.SetBaseOffset(1 + i)
+		b.SetLeaderEpoch(1)
+		batches = append(batches, b...)
+	}
+	fsys.Set(vfs.Fault{Op: vfs.OpWrite, Name: ".log", Times: 1, Short: true, Err: vfs.ErrBusy})
+	if _, err := l.AppendAsFollower(batches, 1); !errors.Is(err, ErrFileUnavailable) || l.Err() != nil {
+		t.Fatalf("the append returns %v, and the log has the error %v", err, l.Err())
+	}
+	if err := l.Close(false); err != nil {
+		t.Fatal(err)
+	}
+	if end := mustOpen(t, testOptions(fsys, quietEnv(), &cfg)).EndOffset(); end != 1 {
+		t.Errorf("the log ends at %d after a kill, but only one record was accepted", end)
+	}
+}

@@ -72,12 +72,11 @@ func (r *DiskSpace) refuses(o Origin, bytes int) bool {
 	return false
 }
 
-// ErrTooManyFiles is returned while the process can open no more files, or another program holds the one that
-// is needed (vfs.ErrBusy). Both pass, and callers repeat the operation later.
-var ErrTooManyFiles = errors.New("too many open files")
+// ErrFileUnavailable wraps the errors of vfs.Unavailable. Callers repeat the operation later.
+var ErrFileUnavailable = errors.New("a file is temporarily unavailable")
 
-// asShortage returns ErrDiskFull or ErrTooManyFiles if err means a full disk, an exceeded quota or a
-// lack of file descriptors. For all other errors it returns nil. It also returns nil for a failed
+// asShortage returns ErrDiskFull or ErrFileUnavailable if err means a full disk, an exceeded quota or an
+// unavailable file. For all other errors it returns nil. It also returns nil for a failed
 // sync, even if the disk is full: written data may be lost, so the log must stop.
 func (r *DiskSpace) asShortage(err error) error {
 	var p *fs.PathError
@@ -90,18 +89,10 @@ func (r *DiskSpace) asShortage(err error) error {
 			r.SetLevel(SpaceForNone)
 		}
 		return fmt.Errorf("%w: %w", ErrDiskFull, err)
-	case errors.Is(err, vfs.ErrBusy):
-		return fmt.Errorf("%.0w%w", ErrTooManyFiles, err) // without its text, which would mislead
-	case FilesRanOut(err):
-		return fmt.Errorf("%w: %w", ErrTooManyFiles, err)
+	case vfs.Unavailable(err):
+		return fmt.Errorf("%w: %w", ErrFileUnavailable, err)
 	}
 	return nil
-}
-
-// FilesRanOut reports whether an operation failed because the process or the machine can
-// open no more files, or for the other cause of ErrTooManyFiles.
-func FilesRanOut(err error) bool {
-	return errors.Is(err, ErrTooManyFiles) || vfs.RanOut(err) || errors.Is(err, vfs.ErrBusy)
 }
 
 // failUnlessTemporary returns the error of an operation that left the log unchanged. It also stops the

@@ -8,6 +8,7 @@ import (
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/gregorbroker/gregor/storage/epochs"
 	"github.com/gregorbroker/gregor/storage/segment"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // EpochsFlushFile is the name of the temporary file with which a flush replaces leader-epoch-checkpoint.
@@ -368,7 +369,7 @@ func (l *Log) unloadSealed() error {
 		}
 		if err != nil {
 			s.IndexFilesStale = true // if too many files are open, the index is not saved now; the segment is still unloaded, to close its files
-			if err = l.failUnlessTemporary("save an index", err); !errors.Is(err, ErrTooManyFiles) {
+			if err = l.failUnlessTemporary("save an index", err); !errors.Is(err, ErrFileUnavailable) {
 				return err
 			}
 		} else if s == l.segs.active() || s.UsedSinceTick || s.HasUnsavedIndexes() {
@@ -398,7 +399,7 @@ func (l *Log) saveActiveIndexes(busy bool) (err error) {
 		l.skipSaves = indexTicks - 1
 		err = s.Save(false, false)
 	}
-	if err != nil && !FilesRanOut(err) {
+	if err != nil && !vfs.Unavailable(err) {
 		return l.failUnlessTemporary("save an index", err)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/gregorbroker/gregor/protocol/ids"
+	"github.com/gregorbroker/gregor/storage/vfs"
 )
 
 // FlushDue reports whether flush.messages or more records are not durable, or a transactional batch with FlushTransactions.
@@ -24,14 +25,14 @@ func (l *Log) FlushDue() (durable ids.Offset, due bool) {
 //
 // The batches are already in the log, so a lack of space or file descriptors must not be an error: the producer would
 // assume that its records were refused. In that case only the batches are synced. After a crash, epochs and transaction
-// indexes are rebuilt from the batches. If even that lacks a descriptor, the error is ErrTooManyFiles, and the caller must
-// try again. After any other error the log fails.
+// indexes are rebuilt from the batches. If even that lacks a descriptor, the error is ErrFileUnavailable, and the
+// caller must try again. After any other error the log fails.
 func (l *Log) FlushIfDue() error {
 	if _, due := l.FlushDue(); !due {
 		return nil
 	}
 	err := l.Flush()
-	if errors.Is(err, ErrDiskFull) || errors.Is(err, ErrTooManyFiles) {
+	if errors.Is(err, ErrDiskFull) || errors.Is(err, ErrFileUnavailable) {
 		err = l.syncBatches()
 	}
 	return err
@@ -59,7 +60,7 @@ func (l *Log) syncBatches() error {
 	switch {
 	case l.closed: // its directory may be gone, which is no failure of the disk
 		return l.errf("flush", ErrClosed)
-	case FilesRanOut(err) && l.failed == nil:
+	case vfs.Unavailable(err) && l.failed == nil:
 		return l.failUnlessTemporary("flush", err)
 	case err != nil:
 		return l.fail("flush", err)

@@ -76,7 +76,7 @@ func TestFlushMessagesWithoutRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	fsys.Set(vfs.Fault{Op: vfs.OpSyncDir, Err: syscall.EMFILE})
-	if err := appendAndFlush(l); !errors.Is(err, ErrTooManyFiles) || l.Err() != nil {
+	if err := appendAndFlush(l); !errors.Is(err, ErrFileUnavailable) || l.Err() != nil {
 		t.Fatal("a new file whose name nobody could sync:", err)
 	}
 	if durable, due := l.FlushDue(); durable != 4 || !due {

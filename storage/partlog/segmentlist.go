@@ -207,7 +207,7 @@ func (u listUpdate) write() error {
 		if err := deletion.Remove(f.dir.FS, name, deletion.NoRecords); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		if err := f.dir.FS.SyncDir(f.dir.Path); err != nil && !FilesRanOut(err) { // the sync after the deletion covers it
+		if err := f.dir.FS.SyncDir(f.dir.Path); err != nil && !vfs.Unavailable(err) { // the sync after the deletion covers it
 			return err
 		}
 		return nil

@@ -130,12 +130,12 @@ func (d *detached) rename() error {
 	}
 	for _, name := range d.kept {
 		// A truncation may have removed the file. A lack of descriptors must not keep the segments, which have left the log.
-		if err := vfs.SyncFile(d.dir.FS, name); err != nil && !errors.Is(err, fs.ErrNotExist) && !FilesRanOut(err) {
+		if err := vfs.SyncFile(d.dir.FS, name); err != nil && !errors.Is(err, fs.ErrNotExist) && !vfs.Unavailable(err) {
 			return err
 		}
 	}
 	if d.keptNew {
-		if err := d.dir.FS.SyncDir(d.dir.Path); err != nil && !FilesRanOut(err) {
+		if err := d.dir.FS.SyncDir(d.dir.Path); err != nil && !vfs.Unavailable(err) {
 			return err
 		}
 	}

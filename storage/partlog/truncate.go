@@ -306,7 +306,7 @@ func (l *Log) restart(r RemotePart, keep *strayDir) error {
 	if err := errors.Join(l.saveEpochs(), l.dir.syncNames(l.dir.Path)); err != nil {
 		return l.fail("truncate", err)
 	}
-	if _, err := l.rollTo(off, l.config.Load(), l.env.Clock()); errors.Is(err, ErrDiskFull) || errors.Is(err, ErrTooManyFiles) {
+	if _, err := l.rollTo(off, l.config.Load(), l.env.Clock()); errors.Is(err, ErrDiskFull) || errors.Is(err, ErrFileUnavailable) {
 		return nil // the next append creates the segment; after a restart before it, the log is empty
 	} else if err != nil {
 		return l.fail("truncate", err)

@@ -46,8 +46,8 @@ func (s *Segment) Append(buf []byte) error {
 		return err
 	}
 	if _, err := f.WriteAt(buf, s.size); err != nil {
-		if vfs.RanOut(err) || errors.Is(err, vfs.ErrBusy) {
-			return &AppendError{err} // the file could not be opened, so nothing was written
+		if vfs.NotOpened(err) {
+			return &AppendError{err}
 		}
 		if terr := deletion.Truncate(f, s.size, deletion.Unfinished); terr != nil {
 			return errors.Join(err, terr)

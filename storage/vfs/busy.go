@@ -12,6 +12,16 @@ import (
 // healthy, and the operation can be repeated. Only Windows and its shared folders have this rule.
 var ErrBusy = errors.New("the file, or one in the folder, is open in some program")
 
+// Unavailable reports whether an operation can be repeated later, because it has lacked a descriptor or met ErrBusy.
+func Unavailable(err error) bool { return RanOut(err) || errors.Is(err, ErrBusy) }
+
+// NotOpened reports whether an operation of a File has done nothing, because the file was Unavailable when it had to be
+// opened again. A write can also meet ErrBusy after some of its bytes, at a range that another program has locked.
+func NotOpened(err error) bool {
+	failed, ok := errors.AsType[*fs.PathError](err)
+	return RanOut(err) || ok && failed.Op == "open" && errors.Is(err, ErrBusy)
+}
+
 const (
 	// shortWait is the time for which every operation on Windows is repeated. Scanners open each new file for a moment.
 	shortWait = 2 * time.Second

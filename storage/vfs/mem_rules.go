@@ -30,7 +30,7 @@ var defaultRules = string(Ext4)
 func (m *Mem) WithRules(r Rules) *Mem {
 	m.rules, m.top = r, bareMem{m}
 	if r == NTFS {
-		m.top = trackOpenFiles(m.top)
+		m.top = KeepMovable(m.top)
 	}
 	return m
 }
@@ -96,7 +96,9 @@ func (m *Mem) refusesRename(n, target *memNode) bool {
 	if m.rules != NTFS {
 		return false
 	}
-	return n.isHeld() || n.isDir && n.contains((*memNode).isOpen) || target != nil && target.isOpen()
+	containsOpenFile := n.isDir && n.contains((*memNode).isOpen)
+	replacesOpenFile := target != nil && target.isOpen()
+	return n.isHeld() || containsOpenFile || replacesOpenFile
 }
 
 func (n *memNode) isHeld() bool { return n.holders > 0 }

@@ -2,9 +2,11 @@ package vfs
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -146,5 +148,83 @@ func TestAppendedFileCanBeRotated(t *testing.T) {
 	must(t, errors.Join(err, f.Sync()))
 	if b, err := ReadFile(OS, name+".1", 9); string(b) != "ab" {
 		t.Errorf("read %q, %v", b, err)
+	}
+}
+
+// A scanner takes a file in the moment in which it is closed for the rename of its folder.
+func TestHeldFileIsOpenedAgainLater(t *testing.T) {
+	for _, removed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			disk := NewFaulty(bareMem{NewMem().WithRules(NTFS)})
+			fsys := KeepMovable(disk)
+			must(t, fsys.MkdirAll("/a"))
+			put(t, fsys, "/a/log", []byte("old"), false)
+			f, err := fsys.OpenFile("/a/log", os.O_RDWR)
+			must(t, err)
+			disk.Set(Fault{Op: OpOpen, Err: ErrBusy})
+			must(t, fsys.Rename("/a", "/b"))
+			if _, err := f.WriteAt([]byte("new"), 0); !NotOpened(err) {
+				t.Fatal(err)
+			}
+			must(t, fsys.Rename("/b", "/c"))
+			disk.Set()
+			if removed {
+				must(t, fsys.Remove("/c/log"))
+			}
+			b := make([]byte, 3)
+			if _, err := f.ReadAt(b, 0); string(b) != "old" {
+				t.Fatalf("read %q, %v", b, err)
+			}
+		})
+	}
+}
+
+type beforeRename struct {
+	FS
+	call func()
+}
+
+func (b *beforeRename) Rename(from, to string) error {
+	b.call()
+	return b.FS.Rename(from, to)
+}
+
+func TestRenameDoesNotDelayOtherFolders(t *testing.T) {
+	disk := &beforeRename{FS: bareMem{NewMem().WithRules(NTFS)}}
+	fsys := KeepMovable(disk)
+	must(t, errors.Join(fsys.MkdirAll("/t-1"), fsys.MkdirAll("/t-10")))
+	disk.call = func() { put(t, fsys, "/t-10/log", nil, false) }
+	must(t, fsys.Rename("/t-1", "/t-1-delete"))
+}
+
+func TestWritesSurviveRenamesOfTheirFolder(t *testing.T) {
+	const writers, rounds = 4, 200
+	fsys := KeepMovable(bareMem{NewMem().WithRules(NTFS)})
+	must(t, fsys.MkdirAll("/0"))
+	var writing sync.WaitGroup
+	for i := range writers {
+		f, err := fsys.OpenFile(fmt.Sprint("/0/", i), os.O_RDWR|os.O_CREATE)
+		must(t, err)
+		writing.Go(func() {
+			defer f.Close()
+			for at := range int64(rounds) {
+				if _, err := f.WriteAt([]byte{1}, at); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	for i := range rounds {
+		must(t, fsys.Rename(fmt.Sprint("/", i), fmt.Sprint("/", i+1)))
+	}
+	writing.Wait()
+	for i := range writers {
+		b, err := ReadFile(fsys, fmt.Sprintf("/%d/%d", rounds, i), rounds)
+		if len(b) != rounds || slices.Contains(b, 0) {
+			t.Errorf("file %d has %v, %v", i, b, err)
+		}
+	}
+	if index := fsys.(*openFiles).index; len(index.paths)+len(index.within) > 0 {
+		t.Errorf("closed files are still listed: %v", index.within)
 	}
 }

@@ -1,7 +1,9 @@
 package vfs
 
 import (
+	"errors"
 	"math"
+	"os"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -20,5 +22,27 @@ func TestSpaceCountsInFragments(t *testing.T) {
 		if free, total := spaceOf(&c.st); free != c.free || total != c.total {
 			t.Errorf("%+v: %d of %d bytes are free, want %d of %d", c.st, free, total, c.free, c.total)
 		}
+	}
+}
+
+// A mount point or a security policy gives these codes although the folder is writable. Waiting would only hide them.
+func TestRefusalOfLinuxIsNoHeldFile(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"/1-0", "/T-0", "/t-0", "/u-0"} {
+		must(t, OS.MkdirAll(dir+name))
+	}
+	for _, code := range []error{unix.EACCES, unix.EBUSY} {
+		for _, err := range []error{
+			&os.LinkError{Op: "rename", Old: dir + "/t-0", New: dir + "/t-0-delete", Err: code},
+			&os.PathError{Op: "remove", Path: dir + "/t-0", Err: code},
+		} {
+			if errors.Is(nameError(err), ErrBusy) {
+				t.Error(err)
+			}
+		}
+	}
+	err := nameError(&os.PathError{Op: "unlinkat", Path: dir + "/.nfs01", Err: unix.EBUSY})
+	if !errors.Is(err, ErrBusy) {
+		t.Errorf("a removed file that is still open on NFS: %v", err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-func systemFS() FS { return trackOpenFiles(osFS{}) }
+func systemFS() FS { return KeepMovable(osFS{}) }
 
 // maxPlainPath is MAX_PATH without the room that a folder must leave for a short file name.
 const maxPlainPath = 260 - 12

@@ -174,7 +174,9 @@ func (f *PooledFile) mustSync() bool { return f.dirty && !f.inBulk }
 // closeDescriptor closes the descriptor until the next operation. Callers hold f.mu.
 func (f *PooledFile) closeDescriptor() {
 	if f.mustSync() {
-		f.err = f.file.Sync()
+		if err := f.file.Sync(); !NotOpened(err) { // a suspended movableFile has no descriptor to lose
+			f.err = err
+		}
 	} else if f.dirty {
 		f.needsSync = f.pool.begun.Load() + 1
 	}
@@ -194,7 +196,7 @@ func (f *PooledFile) Pin() {
 func (f *PooledFile) Unpin(name string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.name, f.pinned = name, false; RanOut(f.err) || errors.Is(f.err, ErrBusy) {
+	if f.name, f.pinned = name, false; Unavailable(f.err) {
 		f.err = nil
 	}
 	f.settle()

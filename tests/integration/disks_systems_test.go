@@ -20,6 +20,7 @@ import (
 	"github.com/gregorbroker/gregor/storage/vfs"
 	"github.com/gregorbroker/gregor/tests/rig"
 	"github.com/gregorbroker/gregor/tools/cli"
+	"github.com/gregorbroker/gregor/tools/cli/produce"
 )
 
 // These tests give a node the disks of macOS and Windows.
@@ -35,6 +36,9 @@ func TestNameThatDiffersInCaseIsRefused(t *testing.T) {
 		c.write("orders", "a")
 		c.refused("create Orders", "'orders'.* ignores the case")
 		c.refused("create __Cluster_Metadata", "'__cluster_metadata'")
+		if _, err := c.CommandAt(1, produce.Command(), "ORDERS"); !strings.Contains(fmt.Sprint(err), "but orders does") {
+			t.Errorf("produce says: %v", err)
+		}
 		both, err := c.Admin.CreateTopics(c.Ctx, 1, 1, nil, "pair", "PAIR")
 		if err != nil || both["pair"].Err != nil || both["PAIR"].Err == nil {
 			t.Errorf("two names in one request: %v, %v", both, err)
@@ -105,6 +109,43 @@ func TestNameThatTheDiskRefusesCostsOneTopic(t *testing.T) {
 		c.run("delete con.events", "")
 		c.run("create events", "")
 		c.expect("events", "0!")
+	})
+}
+
+// deleteHeldTopic deletes the topic t while another program has its segment open.
+func deleteHeldTopic(t *testing.T) (c undeleteCluster, release func()) {
+	c = startOnDisk(t, vfs.NTFS)
+	c.run("create t", "")
+	c.write("t", "ab")
+	release, err := cluster.HoldFiles(c.Cluster, rig.Disk{Node: 1, LogDir: 1}, ".log")
+	c.Must(err)
+	c.run("delete t", "")
+	return c, release
+}
+
+func TestUndeleteWaitsForAHeldFile(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c, release := deleteHeldTopic(t)
+		time.AfterFunc(15*time.Second, release)
+		c.run("undelete t --execute", "")
+		c.expect("t", "0a 1b 2!")
+	})
+}
+
+func TestCommandsNameAHeldFolder(t *testing.T) {
+	rig.Run(t, func(t *testing.T) {
+		c, release := deleteHeldTopic(t)
+		c.refused("undelete t --execute", "t-0.*open in some program.*Close that program")
+		c.run("create t", "")
+		awaitDoctorText(c.Rig, `(?s)cannot rename.*t-0.*Close the program`)
+		if out, err := c.CommandAt(1, cli.DoctorCommand()); strings.Contains(fmt.Sprint(out, err), "Disk error") {
+			t.Errorf("doctor blames the disk: %s%v", out, err)
+		}
+		release()
+		c.expect("t", "0!")
+		awaitDoctorText(c.Rig, "Nothing is wrong")
+		c.run("undelete t --as old --execute", "")
+		c.expect("old", "0a 1b 2!")
 	})
 }
 

@@ -22,6 +22,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -168,6 +169,9 @@ func (r *Report) answered(check string, err error) bool {
 		r.skip(check, tooOld)
 	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.GroupAuthorizationFailed):
 		r.Forbidden = append(r.Forbidden, check)
+	case errors.Is(err, kerr.KafkaStorageError): // the code's description blames the disk, which may be healthy
+		cause := strings.ReplaceAll(err.Error(), kerr.KafkaStorageError.Description, "the broker cannot use the log now")
+		r.Failed = append(r.Failed, fmt.Errorf("not checked: %s: %s", check, cause))
 	default:
 		r.Failed = append(r.Failed, fmt.Errorf("not checked: %s: %w", check, err))
 	}

@@ -48,6 +48,9 @@ func (u *Undeletion) hasOpenTransaction() bool {
 }
 
 func (u *Undeletion) checkLosses(accepted bool) error {
+	if len(u.Losses) > 0 && !accepted && u.held != nil {
+		return u.held
+	}
 	if len(u.Losses) > 0 && !accepted {
 		return fmt.Errorf("%s. Start the brokers that are down and repeat the command, or add --accept-loss", u.Losses[0])
 	}

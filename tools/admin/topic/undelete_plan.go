@@ -31,6 +31,7 @@ type Undeletion struct {
 
 	topic    extensions.DeletedTopic
 	replaces ids.TopicID
+	held     error // an open file keeps a broker from offering its logs
 }
 
 // UndeleteOptions are the optional choices for a topic's return.
@@ -68,7 +69,7 @@ func PlanUndelete(ctx context.Context, cl *kgo.Client, name string, o UndeleteOp
 	}
 	for began := time.Now(); ; sleep.For(ctx, askAgainAfter) {
 		all, err := askDeleted(ctx, cl, t.ID)
-		waits := all.slow && ctx.Err() == nil && time.Since(began) < returnTimeout // the recovery of large logs goes on after a request has ended
+		waits := ctx.Err() == nil && time.Since(began) < all.timeForMoreLogs()
 		if err != nil && waits {
 			continue
 		} else if err != nil {
@@ -78,9 +79,38 @@ func PlanUndelete(ctx context.Context, cl *kgo.Client, name string, o UndeleteOp
 			return nil, errors.New("it has just returned or was given up: repeat the command")
 		}
 		if settled := u.chooseLogs(all); (settled || time.Since(began) > settleTime) && (len(u.Losses) == 0 || !waits) {
+			u.held = all.heldFolder()
 			return u, u.findOutcomes(ctx, cl)
 		}
 	}
+}
+
+// heldTimeout is long enough for a virus scanner. After it, the user must learn which file is open.
+const heldTimeout = 30 * time.Second
+
+// timeForMoreLogs returns for how long a plan with losses waits for the logs that brokers are still preparing.
+func (all reports) timeForMoreLogs() (limit time.Duration) {
+	if all.slow { // the recovery of large logs goes on after a request has ended
+		return returnTimeout
+	}
+	for _, r := range all.byBroker {
+		if r.Held != "" {
+			limit = heldTimeout
+		} else if r.Renaming {
+			return returnTimeout
+		}
+	}
+	return limit
+}
+
+func (all reports) heldFolder() error {
+	for id, r := range all.byBroker {
+		if r.Held != "" {
+			return fmt.Errorf("broker %d cannot use its logs yet: %s. Close that program and repeat the command",
+				id, r.Held)
+		}
+	}
+	return nil
 }
 
 // validate asks the controller whether the topic can return. A broker may not know yet of the topic that is to be replaced.
@@ -188,9 +218,11 @@ func explainLoss(p extensions.DeletedPartition, copies map[ids.NodeID]*extension
 		switch c := copies[id]; {
 		case all.byBroker[id] == nil:
 			causes = append(causes, fmt.Sprintf("broker %d does not answer", id))
+		case c == nil && all.byBroker[id].Renaming:
+			causes = append(causes, fmt.Sprintf("broker %d has not renamed its folder yet", id))
 		case c == nil:
-			causes = append(causes, fmt.Sprintf("broker %d has no log (its disk was full or lost, the partition was empty, "+
-				"or its folder is not renamed yet)", id))
+			causes = append(causes,
+				fmt.Sprintf("broker %d has no log (its disk was full or lost, or the partition was empty)", id))
 		case c.Damaged || c.End.Offset < p.End:
 			causes = append(causes, fmt.Sprintf("broker %d has lost a part of its log", id))
 		default:
