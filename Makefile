@@ -38,7 +38,7 @@ quick-build: program
 	mkdir -p bin && cp -f .cache/gregor bin/gregor
 image: ## the image localhost/gregor:dev
 	GO_LDFLAGS='$(LDFLAGS)' deploy/image/build
-packages: ## archives, deb and rpm
+packages: ## archives, deb, rpm, and the packages for Python, Node.js and Java
 	deploy/packages/build
 release: ## build and start all files of VERSION=v1.2.3
 	deploy/release '$(VERSION)'
@@ -72,10 +72,11 @@ stress: program ## repeat PACKAGE COUNT times, also under load
 
 check: ## gofmt, vet, staticcheck, the Go API, templates, dead code
 	tests/lint/go
-lint: ## scripts, workflows, deploy/, Python and the tests' applications
+lint: ## scripts, workflows, deploy/, testkits/, Python and the tests' applications
 	tests/deploy/lint.sh
 	tests/lint/python
 	tests/lint/apps
+	tests/lint/testkits
 cross: ## compile for macOS, Windows and ARM
 	tests/lint/go cross
 
@@ -95,6 +96,8 @@ conformance: $(BUILD) ## Apache Kafka's own integration tests
 	$(GO) run ./tests/conformance $(SELECT)
 browser: $(BUILD) ## Chromium uses the console
 	GREGOR_TEST_BINARY='$(CURDIR)/bin/gregor' tests/browser/run
+testkits: $(BUILD) ## install and test the packages for Python, Node.js and Java
+	testkits/test
 deploy-test: ## run the image, packages and chart
 	tests/deploy/run
 ktls: ## kernel TLS, in a virtual machine
@@ -162,6 +165,6 @@ record-data: ## record the data folders of release NAME
 .PHONY: help run program install build image packages release clean test test-packages test-virtual test-process test-all
 .PHONY: stress check lint cross race race-nodes race-faults race-packages interop conformance browser deploy-test ktls
 .PHONY: faults-cores faults-nodes faults-mutants faults-processes soak fuzz scale scale-nodes scale-tests bench docs
-.PHONY: test-disks templates pgo record-data
+.PHONY: testkits test-disks templates pgo record-data
 .PHONY: test-subject simulate-quorum simulate-replication simulate-log simulate-coordinators faults-core-mutants quick-build
 .PHONY: windows windows-program windows-storage windows-library wine

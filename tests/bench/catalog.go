@@ -197,6 +197,10 @@ func ofNewNodes() []measurement {
 			shows("format_ms", "format a folder", "ms"),
 			shows("program_mb", "program; Kafka: its jars, without a JVM", "MB"),
 		}},
+		{name: "fixture", subject: footprint, run: fixture, rows: []row{
+			shows("one_ms", "a test in Python: from its fixture to the first acknowledged record", "ms", partOfKafka(20)),
+			shows("three_ms", "… with three nodes", "ms", partOfKafka(10)),
+		}},
 		{name: "idle", subject: footprint, run: onNewNode(idleConnections), kafka: oneRound, rows: []row{
 			shows("kib_per_connection", "10,000 idle connections: memory of each", "KiB", atMost(20)),
 		}},

@@ -34,7 +34,7 @@ scripts=()
 while read -r file; do
   [[ -f $file && ! -L $file ]] || continue
   if [[ $file == *.sh ]] || head -n 1 "$file" | grep -qaE '^#!.*[/ ](ba|da)?sh\b|^# shellcheck shell='; then scripts+=("$file"); fi
-done < <(git ls-files --cached --others --exclude-standard .ci deploy tests/{deploy,browser,lint,bench,process/windows,rig/stress,rig/fuzz,faults/cores/soak})
+done < <(git ls-files --cached --others --exclude-standard .ci deploy testkits tests/{deploy,browser,lint,bench,process/windows,rig/stress,rig/fuzz,faults/cores/soak})
 shellcheck --external-sources --source-path=SCRIPTDIR "${scripts[@]}"
 
 step actionlint

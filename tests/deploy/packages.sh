@@ -10,7 +10,7 @@ if ! isolated; then
   install_packages systemd rpm curl
   if [[ -z ${DIST:-} ]]; then
     install_goreleaser
-    TARGETS=linux_$(go env GOHOSTARCH) deploy/packages/build >"$cache/packages.log" 2>&1 || fail "$(cat "$cache/packages.log")"
+    KITS='' TARGETS=linux_$(go env GOHOSTARCH) deploy/packages/build >"$cache/packages.log" 2>&1 || fail "$(cat "$cache/packages.log")"
   fi
   isolate 600 "$@"
 fi

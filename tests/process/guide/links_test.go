@@ -96,6 +96,9 @@ func TestIndexListsEveryPage(t *testing.T) {
 
 var metricName = regexp.MustCompile(`\b(?:gregor|kafka)_[a-z0-9_]+`)
 
+// notMetrics are programs, fixtures and files whose names look like those of metrics.
+var notMetrics = []string{"kafka_exporter", "kafka_broker", "kafka_cluster", "gregor_kafka", "gregor_1"}
+
 // TestMetricsExist compares the guide with the list of metrics, which is generated from the code.
 func TestMetricsExist(t *testing.T) {
 	known := metricName.FindAllString(readPage(t, "tests/process/promises/testdata/metrics.txt").prose, -1)
@@ -105,7 +108,7 @@ func TestMetricsExist(t *testing.T) {
 			found++
 			isPrefix := strings.HasSuffix(name, "_")
 			matches := func(metric string) bool { return metric == name || isPrefix && strings.HasPrefix(metric, name) }
-			if name != "kafka_exporter" && !slices.ContainsFunc(known, matches) {
+			if !slices.Contains(notMetrics, name) && !slices.ContainsFunc(known, matches) {
 				t.Errorf("%s: there is no metric %s", file, name)
 			}
 		}
