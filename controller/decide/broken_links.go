@@ -123,10 +123,10 @@ func (g *linkGraph) add(from int, others []int) {
 	}
 }
 
-// cover returns a few members that are an end of all links, or nil if that needs more than the limit. The other brokers
-// reach each other, which coordinators and leaders need. Of two equal ends it takes the one that is already impaired,
-// so that the choice is stable.
-func (g *linkGraph) cover(limit int) (ends []int) {
+// coverGreedily is like cover, and always takes the member with the most links. The other brokers reach each other,
+// which coordinators and leaders need. Of two equal ends it takes the one that is already impaired, so that the choice
+// is stable.
+func (g *linkGraph) coverGreedily(limit int) (ends []int) {
 	all, incoming := make([]int, len(g.members)), make([]int, len(g.members)) // links that are not covered yet
 	for i := range all {
 		all[i], incoming[i] = len(g.out[i])+len(g.in[i]), len(g.in[i])

@@ -1,7 +1,9 @@
 package decide
 
 import (
+	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/gregorbroker/gregor/controller/image"
@@ -42,6 +44,53 @@ func TestImpairedBrokers(t *testing.T) {
 		}
 		if got := l.impaired.All; !slices.EqualFunc(got, c.want, func(i extensions.Impairment, id ids.NodeID) bool { return i.Broker == id }) {
 			t.Errorf("%s: %v are impaired, want %v", name, got, c.want)
+		}
+	}
+}
+
+// Each broker fetches from about a fifth of the brokers in the other racks.
+func TestCutBetweenRacksImpairsOneOfThem(t *testing.T) {
+	for _, c := range []struct{ racks, cuts, want string }{
+		{"abc", "ab ba", "a b"},
+		{"abc", "ab", "a b"},
+		{"aabbc", "ab ba", "a b"},
+		{"abc", "ab ba bc cb", "b"},
+		{"abc", "ab ba bc cb ac ca", "none"},
+		{"ab", "ab ba", "none"},
+	} {
+		rack := func(id ids.NodeID) string { return string(c.racks[int(id)%len(c.racks)]) }
+		d, random := image.NewDelta(image.Empty()), rand.New(rand.NewPCG(1, 1))
+		var unreachable [60]map[ids.NodeID]int64
+		for id := range ids.NodeID(len(unreachable)) {
+			if err := d.Replay(&records.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: 7, Rack: new(rack(id))}); err != nil {
+				t.Fatal(err)
+			}
+			unreachable[id] = map[ids.NodeID]int64{}
+			for to := range ids.NodeID(len(unreachable)) {
+				if strings.Contains(c.cuts, rack(id)+rack(to)) && random.IntN(5) == 0 {
+					unreachable[id][to] = 7
+				}
+			}
+		}
+		img := d.Apply(image.Provenance{})
+		l, lists := NewSessions(img, 2000, 1e6), map[*extensions.ImpairmentList]bool{}
+		for round := range int64(4) {
+			for id, others := range unreachable {
+				l.Observe(img, ids.NodeID(id), 7, extensions.HealthReport{IntervalMs: 250, Unreachable: others}, 1e6+250*round)
+				if round > 1 {
+					lists[l.impaired] = true
+				}
+			}
+		}
+		got := "none"
+		for n, i := range l.impaired.All {
+			if n > 0 && got != rack(i.Broker) {
+				t.Fatalf("%v: brokers of two racks are impaired", c)
+			}
+			got = rack(i.Broker)
+		}
+		if !strings.Contains(c.want, got) || len(lists) > 1 {
+			t.Errorf("%v: rack %s is impaired, in %d different lists", c, got, len(lists))
 		}
 	}
 }

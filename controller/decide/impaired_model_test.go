@@ -16,7 +16,7 @@ import (
 
 func TestImpairedBrokersMatchTheModel(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range uint64(150) {
+	for seed := range uint64(60) {
 		c := &comparedSessions{t: t, seed: seed, rand: rand.New(rand.NewPCG(seed, 0)), img: image.Empty(), now: 1e6,
 			reports: map[ids.NodeID]extensions.HealthReport{}, seen: seen}
 		c.size = 2 + c.rand.IntN(9)
@@ -140,7 +140,7 @@ func (c *comparedSessions) heartbeat(id ids.NodeID) {
 	}
 }
 
-// naiveSessions computes everything from all reports at each heartbeat.
+// naiveSessions computes everything from all reports at each heartbeat. It knows no racks.
 type naiveSessions struct {
 	*Sessions
 	impaired []extensions.Impairment

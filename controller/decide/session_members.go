@@ -16,6 +16,7 @@ type member struct {
 	id             ids.NodeID
 	registration   *image.Broker // may be nil
 	fenced, active bool
+	rack           string
 	timeoutMs      int64
 	rank           int // see Sessions.rank
 
@@ -39,6 +40,9 @@ func (l *Sessions) updateMembers(img *image.Image) {
 		m := &member{session: l.brokers[id], id: id, registration: b, fenced: true, rank: l.rank(id)}
 		if b != nil {
 			m.fenced, m.active, m.timeoutMs = b.Fenced, b.Active(), l.timeout(b)
+		}
+		if b != nil && b.Rack != nil {
+			m.rack = *b.Rack
 		}
 		m.index, l.members[i] = i, m
 	}
