@@ -38,6 +38,7 @@ type Options struct {
 	Version      string
 	Store        objects.Store // for tests: replaces the store that the properties name
 	DiskRules    vfs.Rules     // for tests: the file system that disks in memory imitate
+	OnDial       func()        // for tests: is called when a node tries to connect
 
 	// ReserveSocket takes a real port for a listener of a network in memory, which then gets the returned address.
 	// Its caller can thus relay real clients. It may be nil.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"slices"
 	"sync/atomic"
 
@@ -56,6 +57,12 @@ func (c *Cluster) launch(m *member) *run {
 	r := &run{member: m, host: c.network.NewHost(m.ID), mount: faultdisk.NewMount(m.disks), cancel: cancel, ready: make(chan struct{}), done: make(chan struct{})}
 	o := node.Options{FS: r.mount, Now: c.clock.of(m), Monotonic: c.clock.now,
 		Reserve: r.host.Reserve, Dial: r.host.Dial, Version: c.o.Version, Store: c.o.Store}
+	if c.o.OnDial != nil {
+		o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			c.o.OnDial()
+			return r.host.Dial(ctx, address)
+		}
+	}
 	o.Log, r.mute = c.o.Log.Open(zap.Int("node", m.ID))
 	clusterID := c.layout.ClusterID
 	m.run.Store(r)
