@@ -306,6 +306,7 @@ func ofLongRuns() []measurement {
 			shows("all_s", "… the added instance processes both of its tasks", "s"),
 		}},
 	}
+	all = append(all, ofManyBrokers()...)
 	for i := range all {
 		all[i].byName = true
 	}
