@@ -71,7 +71,7 @@ func (e *Env) addPartitions(d *Decision, rules *topicRules, t *kmsg.CreatePartit
 func (e *Env) placeAdded(topic *image.Topic, t *kmsg.CreatePartitionsRequestTopic, more int) ([]*image.Partition, *Error) {
 	factor := len(topic.Partition(0).Replicas)
 	if t.Assignment == nil {
-		parts, err := e.place(more, factor)
+		parts, err := e.place(more, factor, topic.Partitions...)
 		if err != nil && err.Message == allFenced {
 			return nil, errorf(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): %s", factor, allFenced)
 		}

@@ -242,12 +242,13 @@ func (e *Env) placeTopic(t *kmsg.CreateTopicsRequestTopic) ([]*image.Partition, 
 
 const allFenced = "All brokers are currently fenced or in controlled shutdown."
 
-// place chooses the replicas of n partitions.
-func (e *Env) place(n, factor int) ([]*image.Partition, *Error) {
+// place chooses the replicas of n partitions, which follow the existing ones of their topic.
+func (e *Env) place(n, factor int, existing ...*image.Partition) ([]*image.Partition, *Error) {
 	p := newPlacer(e)
 	if err := p.check(factor); err != nil {
 		return nil, err
 	}
+	p.count(existing)
 	out := make([]*image.Partition, 0, n)
 	for range n {
 		replicas := p.next(factor)

@@ -3,76 +3,34 @@ package decide
 import (
 	"math/rand/v2"
 	"slices"
-	"strings"
 
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/protocol/ids"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The racks form a ring, and the brokers of each rack also form a ring. The first replica of a
-// partition is the leader. It is placed one rack later than the leader of the previous partition, so
-// that leaders are spread over the racks. The following racks get the other replicas, one after the
-// other. So the replicas of one partition are spread over the racks first, and then over the brokers
-// of a rack. With three racks A, B and C of three brokers each:
-//
-//	partition 0: A0 B0 C0    partition 3: A1 B1 C1
-//	partition 1: B1 C1 A1    partition 4: B2 C2 A2
-//	partition 2: C2 A2 B2    partition 5: C0 A0 B0
-//
-// Each partition uses the next broker of every rack. When each rack has had one leader, the placement
-// starts again, but one broker later: partitions 0 to 2 use the brokers 0, 1 and 2, and partitions 3
-// to 5 use the brokers 1, 2 and 0. So all brokers lead equally often. (In Kafka, some brokers lead
-// more often if the number of racks is a multiple of the number of brokers in a rack.)
-//
-// In each rack, unfenced brokers are used before fenced brokers. The leader is never fenced. The rings
-// are shuffled when the number of placed partitions reaches the number of unfenced brokers, so that
-// the same brokers do not always follow each other.
-
-// ring is a ring of brokers in one rack. The brokers are either all fenced or all unfenced.
-type ring struct {
-	brokers []ids.NodeID
-	start   int   // position at which round 0 starts
-	index   int   // number of brokers taken in the latest round
-	at      round // the latest round
-}
-
-// round identifies the placement of one partition. n is the partition's number, and turned is the
-// number of brokers by which the rings have advanced.
-type round struct{ n, turned int }
-
-// take returns the next broker of a round. After it has returned each broker once, it returns false
-// until the next round.
-func (c *ring) take(r round) (ids.NodeID, bool) {
-	if c.at != r {
-		c.at, c.index = r, 0
-	}
-	if c.index >= len(c.brokers) {
-		return ids.NoNode, false
-	}
-	b := c.brokers[(c.start+r.turned+c.index)%len(c.brokers)]
-	c.index++
-	return b, true
-}
-
-type rack struct {
-	name             string
-	unfenced, fenced ring
-}
-
-func (r *rack) take(at round) (ids.NodeID, bool) {
-	if b, ok := r.unfenced.take(at); ok {
-		return b, true
-	}
-	return r.fenced.take(at)
-}
-
-// placer places the partitions of one topic.
+// placer places the partitions of one topic, one replica after the other. A partition is spread over as many racks as
+// possible. Within that rule, each replica goes to a broker with the fewest replicas of the topic, so that a small topic
+// uses as many brokers as it can. All unfenced brokers lead equally often. Chance decides between equal brokers, so that
+// many topics are spread too, and the partitions of a failed broker go to many others.
 type placer struct {
-	rand            *rand.Rand
-	racks           []*rack
-	total, unfenced int
-	n, offset       int // n is the number of the next round, offset is the index of the rack that gets the leader
+	rand     *rand.Rand
+	brokers  []*candidate
+	unfenced int
+}
+
+// candidate is a broker with its share of the topic.
+type candidate struct {
+	id           ids.NodeID
+	rack         *rack
+	fenced       bool
+	holds, leads int
+}
+
+// rack sums up the candidates in a rack. Brokers without a rack share one.
+type rack struct {
+	brokers, holds, leads int
+	current               int // the replicas of the partition that is being placed
 }
 
 // newPlacer collects the brokers that can take replicas: they are registered, not in an
@@ -90,36 +48,17 @@ func newPlacer(e *Env) *placer {
 		if b.Rack != nil {
 			name = "=" + *b.Rack
 		}
-		r := byName[name]
-		if r == nil {
-			r = &rack{name: name}
-			byName[name] = r
-			p.racks = append(p.racks, r)
+		if byName[name] == nil {
+			byName[name] = &rack{}
 		}
-		p.total++
-		if b.Fenced {
-			r.fenced.brokers = append(r.fenced.brokers, b.ID)
-		} else {
+		byName[name].brokers++
+		p.brokers = append(p.brokers, &candidate{id: b.ID, rack: byName[name], fenced: b.Fenced})
+		if !b.Fenced {
 			p.unfenced++
-			r.unfenced.brokers = append(r.unfenced.brokers, b.ID)
 		}
 		return true
 	})
-	slices.SortFunc(p.racks, func(a, b *rack) int { return strings.Compare(a.name, b.name) })
-	for _, r := range p.racks {
-		r.fenced.start, r.unfenced.start = start(p.rand, r.fenced.brokers), start(p.rand, r.unfenced.brokers)
-	}
-	if len(p.racks) > 0 {
-		p.offset = p.rand.IntN(len(p.racks))
-	}
 	return p
-}
-
-func start(r *rand.Rand, brokers []ids.NodeID) int {
-	if len(brokers) == 0 {
-		return 0
-	}
-	return r.IntN(len(brokers))
 }
 
 // AllCordoned reports whether none of the broker's log directories takes new replicas.
@@ -142,51 +81,86 @@ func (p *placer) check(replicas int) *Error {
 		return errorf(kerr.InvalidReplicationFactor, "Invalid replication factor %d: the replication factor must be positive.", replicas)
 	case p.unfenced == 0:
 		return errorf(kerr.InvalidReplicationFactor, "All brokers are currently fenced, or have all their log directories cordoned.")
-	case replicas > p.total:
-		return errorf(kerr.InvalidReplicationFactor, "The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", replicas, p.total)
+	case replicas > len(p.brokers):
+		return errorf(kerr.InvalidReplicationFactor, "The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", replicas, len(p.brokers))
 	}
 	return nil
 }
 
-// next() returns the replicas of the next partition. Before that, check(replicas) must have succeeded.
+// count adds the partitions that the topic has already.
+func (p *placer) count(existing []*image.Partition) {
+	byID := map[ids.NodeID]*candidate{}
+	for _, b := range p.brokers {
+		byID[b.id] = b
+	}
+	for _, partition := range existing {
+		for i, id := range partition.Replicas {
+			if b := byID[id]; b != nil {
+				b.take(i == 0)
+			}
+		}
+	}
+}
+
+func (b *candidate) take(leads bool) {
+	b.holds++
+	b.rack.holds++
+	if leads {
+		b.leads++
+		b.rack.leads++
+	}
+}
+
+// next returns the replicas of the next partition. Before that, check(replicas) must have succeeded.
 func (p *placer) next(replicas int) []ids.NodeID {
-	if p.n == p.unfenced && p.unfenced > 1 {
-		p.shuffle()
-	}
-	now := round{p.n, p.n%len(p.racks) + p.n/len(p.racks)}
-	p.offset %= len(p.racks)
-	out := make([]ids.NodeID, 0, replicas)
-	first := p.offset
-	for {
-		if b, ok := p.racks[first].unfenced.take(now); ok {
-			out = append(out, b)
-			break
+	all := p.brokers
+	p.rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	out, isBetter := make([]ids.NodeID, replicas), isBetterLeader
+	for i := range out { // all[:i] are chosen
+		best := i
+		for j := i + 1; j < len(all); j++ {
+			if isBetter(all[j], all[best]) {
+				best = j
+			}
 		}
-		first = (first + 1) % len(p.racks)
+		all[i], all[best] = all[best], all[i]
+		all[i].take(i == 0)
+		all[i].rack.current++
+		out[i], isBetter = all[i].id, isBetterFollower
 	}
-	for at := p.offset; len(out) < replicas; at = (at + 1) % len(p.racks) {
-		if at == first {
-			first = -1 // skip this rack once: its broker is the leader
-			continue
-		}
-		if b, ok := p.racks[at].take(now); ok {
-			out = append(out, b)
-		}
+	for _, b := range all[:replicas] {
+		b.rack.current = 0
 	}
-	p.n++
-	p.offset++
+	// The first follower succeeds a failed leader, so the order of the choice must not favour a rack.
+	followers := out[1:]
+	p.rand.Shuffle(len(followers), func(i, j int) { followers[i], followers[j] = followers[j], followers[i] })
 	return out
 }
 
-func (p *placer) shuffle() {
-	p.rand.Shuffle(len(p.racks), func(i, j int) { p.racks[i], p.racks[j] = p.racks[j], p.racks[i] })
-	for _, r := range p.racks {
-		for _, c := range []*ring{&r.unfenced, &r.fenced} {
-			c.at, c.index = round{}, 0
-			p.rand.Shuffle(len(c.brokers), func(i, j int) { c.brokers[i], c.brokers[j] = c.brokers[j], c.brokers[i] })
-		}
+func isBetterLeader(a, b *candidate) bool {
+	switch {
+	case a.fenced != b.fenced:
+		return b.fenced
+	case a.leads != b.leads:
+		return a.leads < b.leads
+	case a.holds != b.holds:
+		return a.holds < b.holds
 	}
-	p.n = 0
+	return a.rack.leads*b.rack.brokers < b.rack.leads*a.rack.brokers
+}
+
+func isBetterFollower(a, b *candidate) bool {
+	switch fuller := a.rack.holds*b.rack.brokers - b.rack.holds*a.rack.brokers; {
+	case a.rack.current != b.rack.current:
+		return a.rack.current < b.rack.current
+	case a.fenced != b.fenced:
+		return b.fenced
+	case a.holds != b.holds:
+		return a.holds < b.holds
+	case fuller != 0:
+		return fuller < 0
+	}
+	return a.leads > b.leads // the other broker gets a replica soon, as a leader
 }
 
 // directoryFor returns the log directory of a new replica. If the broker has several directories, the
