@@ -32,6 +32,7 @@ import (
 	"github.com/gregorbroker/gregor/controller/decide"
 	"github.com/gregorbroker/gregor/controller/image"
 	"github.com/gregorbroker/gregor/controller/liveness"
+	"github.com/gregorbroker/gregor/controller/rackloss"
 	"github.com/gregorbroker/gregor/controller/raftio"
 	"github.com/gregorbroker/gregor/controller/records"
 	"github.com/gregorbroker/gregor/protocol/configs"
@@ -355,6 +356,11 @@ func (c *Controller) readBootstrap(file string) (decide.Bootstrap, error) {
 
 // BalancerMetrics returns the metrics of the automatic balancer.
 func (c *Controller) BalancerMetrics() balancer.Metrics { return c.balancer.Metrics() }
+
+// RackLosses returns the partitions that the loss of each rack would stop. It does not use the controller's loop.
+func (c *Controller) RackLosses() []rackloss.Loss {
+	return decide.RackLosses(&decide.Env{Node: decide.Node{ID: c.o.Raft.NodeID, Config: c.o.Config}, Image: c.Image()})
+}
 
 // QuorumMetrics returns the metrics of this node's replica of the metadata log.
 func (c *Controller) QuorumMetrics() raftio.Metrics { return c.node.Metrics() }

@@ -76,7 +76,7 @@ func (n *Node) sources() []monitor.Source {
 	list := []monitor.Source{monitor.Build(n.o.Version), monitor.Certificates(n.certificates.states, n.failedHandshakes), monitor.ClientLogins(n.loginCounts.each),
 		monitor.Quorum(n.controller.QuorumMetrics), monitor.Metadata(n.controller.Metrics, ignoresVoters, n.cfg.Controller)}
 	if n.cfg.Controller {
-		list = append(list, monitor.Balancer(n.controller.BalancerMetrics))
+		list = append(list, monitor.Balancer(n.controller.BalancerMetrics), monitor.Racks(n.controller.RackLosses))
 	}
 	if n.audit != nil {
 		list = append(list, monitor.Audit(n.audit.Missing, n.audit.Unsent, n.audit.RotatedBytes))

@@ -159,6 +159,14 @@ groups:
         annotations:
           summary: "Partitions of {{ $labels.job }} refuse records with acks=all."
           runbook: docs/guide/troubleshooting.md#a-partition-has-no-leader
+      - alert: GregorRackAtRisk
+        # A controller that is cut off has old metadata, so all controllers must agree.
+        expr: min by (job, rack) (sum without (cause) (gregor_rack_loss_partitions{cause=~"placement|cordon"})) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The loss of rack {{ $labels.rack }} would stop partitions of {{ $labels.job }}."
+          runbook: docs/guide/troubleshooting.md#replication
       - alert: GregorUnderReplicated
         expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0
         for: 10m

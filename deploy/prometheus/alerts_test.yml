@@ -263,6 +263,20 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, severity: critical}
             exp_annotations: {summary: "Partitions of bad refuse records with acks=all.", runbook: "docs/guide/troubleshooting.md#a-partition-has-no-leader"}
+  - name: GregorRackAtRisk
+    interval: 1m
+    input_series:
+      - {series: 'gregor_rack_loss_partitions{job="bad",instance="node1",rack="a",cause="cordon"}', values: 5x20 0x20}
+      - {series: 'gregor_rack_loss_partitions{job="bad",instance="node1",rack="a",cause="placement"}', values: 0x20 5x20}
+      - {series: 'gregor_rack_loss_partitions{job="good",instance="node1",rack="a",cause="racks"}', values: 5x40}
+      - {series: 'gregor_rack_loss_partitions{job="good",instance="node1",rack="a",cause="placement"}', values: 5x20 0x20}
+      - {series: 'gregor_rack_loss_partitions{job="good",instance="node2",rack="a",cause="placement"}', values: 5x40}
+    alert_rule_test:
+      - alertname: GregorRackAtRisk
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: bad, rack: a, severity: warning}
+            exp_annotations: {summary: "The loss of rack a would stop partitions of bad.", runbook: "docs/guide/troubleshooting.md#replication"}
   - name: GregorUnderReplicated
     interval: 1m
     input_series:

@@ -18,6 +18,7 @@ var allowed = []struct {
 	why    string
 }{
 	{"controller/balance", []string{"protocol/extensions"}, "the commands and the controller plan alike"},
+	{"controller/rackloss", []string{"protocol/ids"}, "the commands and the controller judge racks alike"},
 	{"protocol/extensions", []string{"protocol/ids"}, "payloads are values and bytes"},
 	{"protocol/ids", nil, "identifiers have no logic"},
 	{"protocol/invariant", nil, "invariants import nothing"},
@@ -30,7 +31,7 @@ var allowed = []struct {
 	{"controller/records", []string{"protocol/ids", "protocol/invariant", "protocol/schema/wire"}, "records are bytes and structs"},
 	{"controller/authz", []string{"controller/image", "protocol/ids", "protocol/invariant", "protocol/principal"}, "authz is pure over an image"},
 	{"controller/raft", []string{"protocol/ids", "protocol/invariant"}, "the raft core does no IO and decodes no records"},
-	{"controller/decide", []string{"controller/balance", "controller/image", "controller/records", "controller/authz", "protocol"}, "a decision is a pure function from image and request to records"},
+	{"controller/decide", []string{"controller/balance", "controller/rackloss", "controller/image", "controller/records", "controller/authz", "protocol"}, "a decision is a pure function from image and request to records"},
 	{"controller", []string{"controller", "storage", "protocol"}, "controller → storage → protocol"},
 	{"groupcoord/runtime", []string{"groupcoord", "protocol"}, "the runtime reaches logs through ports that broker implements"},
 	{"groupcoord", []string{"groupcoord", "protocol"}, "groupcoord declares ports; broker implements them"},

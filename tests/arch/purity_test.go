@@ -16,7 +16,7 @@ var pure = []string{
 	"groupcoord/streams/topology", "groupcoord/streams/sticky",
 	"sharegroup/window", "protocol/jobformat", "broker/backlog/spans.go",
 	"broker/tier/missing_records.go", "broker/tier/policy.go",
-	"protocol/sasl", "internal/backoff", "controller/balance", "internal/tokens",
+	"protocol/sasl", "internal/backoff", "controller/balance", "controller/rackloss", "internal/tokens",
 	"storage/epochs", "storage/logdir/retired", "storage/partlog/defects", "storage/producers",
 	"broker/replica/core.go", "broker/replica/high_watermark.go", "broker/replica/isr.go", "broker/replica/integrity",
 	"broker/telemetry/subscriptions.go", "broker/telemetry/clients.go", "broker/telemetry/otlp.go",
